@@ -75,7 +75,8 @@ func New(cfg Config) (*Driver, error) {
 	return &Driver{
 		cfg: cfg, rules: r, memory: memory{cfg.Folder}, log: cfg.Logger,
 		warned: map[pci.Warning]bool{}, standing: map[pci.Address]*Standing{}, jobs: map[string]*job{}, announced: map[pci.Address]bool{},
-		met: map[pci.Address]identified{}, uses: map[use]time.Time{}, claims: map[string]*sync.Mutex{}, staged: map[pci.Address]string{}, asked: map[pci.Address]string{}, again: map[string]time.Time{}, retries: map[string]int{"begin": 0, "drive": 0, "finish": 0},
+		retries: map[string]int{"begin": 0, "drive": 0, "finish": 0}, met: map[pci.Address]identified{}, uses: map[use]time.Time{},
+		asked: map[pci.Address]string{}, again: map[string]time.Time{}, staged: map[pci.Address]string{}, claims: map[string]*sync.Mutex{},
 	}, nil
 }
 
@@ -144,8 +145,8 @@ func (d *Driver) Addresses() ([]pci.Address, error) {
 	return out, nil
 }
 
-// look reads the host and brings the drives that the rules select together with what is known of them.
-// What is stored is fresh when the conductor was asked just now.
+// look reads the host and brings the drives that the rules select together with what is known of them. What is stored is fresh
+// when the conductor was asked just now.
 func (d *Driver) look(fresh bool) ([]view, error) {
 	found, warnings, err := d.cfg.Scanner.Scan()
 	if err != nil {

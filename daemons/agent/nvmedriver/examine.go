@@ -116,7 +116,7 @@ func (j *job) firstSight(ctx context.Context, v view) (why string, err error) {
 		v.kept, _ = j.memory.load(v.now.Serial, address) // what is damaged is found out again
 	}
 	if users, err := j.users(ctx, pci.Device{Address: j.address, Driver: driver}, j.key); err != nil || len(users) > 0 {
-		return hostUses(users), err
+		return usedByHost(users), err
 	}
 	k, err := j.plan(v)
 	switch {

@@ -189,7 +189,7 @@ func (v *view) obstacle() string {
 	case v.held():
 		return ""
 	case len(v.users) > 0:
-		return hostUses(v.users)
+		return usedByHost(v.users)
 	case v.kept.Refused != "" && v.kept.Policy == v.policy:
 		return "it could not be erased after a guest: " + v.kept.Refused
 	case v.kept.Seen == "":
@@ -204,7 +204,7 @@ func (v *view) obstacle() string {
 	return ""
 }
 
-func hostUses(users []string) string { return "the host uses it: " + strings.Join(users, ", ") }
+func usedByHost(users []string) string { return "the host uses it: " + strings.Join(users, ", ") }
 
 // mute is how long a controller may not answer: it does not while it is reset, or gets another driver.
 const mute = 90 * time.Second
