@@ -7,5 +7,5 @@
 //
 // Devices have one deployable with one attach handle and four attributes. Every figure is the median of the rounds.
 // What real databases and a real Placement add is measured beside the store and by the side-by-side test of
-// daemons/internal/conductord. Output is a section of docs/benchmarks.md.
+// daemons/internal/cmd/conductor. Output is a section of docs/benchmarks.md.
 package main

@@ -7,13 +7,13 @@ import (
 	"context"
 	"os"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/agentd"
+	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
 func main() {
 	home, _ := os.UserHomeDir() // none: ~ is not looked at
-	os.Exit(agentd.Daemon{Sysfs: "/sys"}.Main(context.Background(), service.Invocation{
+	os.Exit(agentcmd.Daemon{Sysfs: "/sys"}.Main(context.Background(), service.Invocation{
 		Args: os.Args[1:], Environ: os.Environ(), Home: home, Stdout: os.Stdout, Stderr: os.Stderr,
 	}))
 }

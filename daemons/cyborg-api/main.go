@@ -9,7 +9,7 @@ import (
 	"os"
 	"runtime/debug"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/apid"
+	apicmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/api"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
@@ -21,7 +21,7 @@ func main() {
 		debug.SetMemoryLimit(memory)
 	}
 	home, _ := os.UserHomeDir() // none: ~ is not looked at
-	os.Exit(apid.Main(context.Background(), service.Invocation{
+	os.Exit(apicmd.Main(context.Background(), service.Invocation{
 		Args: os.Args[1:], Environ: os.Environ(), Home: home, Stdout: os.Stdout, Stderr: os.Stderr,
 	}))
 }

@@ -8,13 +8,13 @@ import (
 	"context"
 	"os"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/conductord"
+	conductorcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/conductor"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
 func main() {
 	home, _ := os.UserHomeDir() // none: ~ is not looked at
-	os.Exit(conductord.Daemon{}.Main(context.Background(), service.Invocation{
+	os.Exit(conductorcmd.Daemon{}.Main(context.Background(), service.Invocation{
 		Args: os.Args[1:], Environ: os.Environ(), Home: home, Stdout: os.Stdout, Stderr: os.Stderr,
 	}))
 }

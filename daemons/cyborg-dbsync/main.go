@@ -7,7 +7,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/dbsync"
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/dbsync"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 

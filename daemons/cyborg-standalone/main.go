@@ -8,9 +8,9 @@ import (
 	"os"
 	"os/signal"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/demo"
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/standalone"
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/standalone/demo"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
-	"github.com/go-cyborg/cyborg/daemons/internal/standalone"
 )
 
 const usage = `usage: cyborg-standalone demo [-o json] [--sysfs DIR --device-spec JSON]

@@ -7,8 +7,8 @@ import (
 	"os/signal"
 	"syscall"
 
+	statuscmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/status"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
-	"github.com/go-cyborg/cyborg/daemons/internal/upgradecheck"
 	"github.com/go-cyborg/cyborg/pci/sysfs"
 )
 
@@ -16,7 +16,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	home, _ := os.UserHomeDir() // without one there are fewer places to look for files
-	os.Exit(upgradecheck.Program{
+	os.Exit(statuscmd.Program{
 		Invocation: service.Invocation{
 			Program: "cyborg-status", Args: os.Args[1:], Environ: os.Environ(), Home: home, Stdout: os.Stdout, Stderr: os.Stderr,
 		},

@@ -11,7 +11,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
-	"github.com/go-cyborg/cyborg/daemons/internal/apid"
+	apicmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/api"
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/nova"
@@ -66,7 +66,7 @@ func newStack(t *testing.T, settings api.Config, p policy.Config) *stack {
 	if settings.Policy, err = policy.New(policy.Defaults(), nil, p); err != nil {
 		t.Fatal(err)
 	}
-	parts := apid.Parts{Store: database, Conductor: s.conductor, Agents: s.agents, Placement: provider}
+	parts := apicmd.Parts{Store: database, Conductor: s.conductor, Agents: s.agents, Placement: provider}
 	s.Handler, _, err = parts.Handler(settings)
 	if err != nil {
 		t.Fatal(err)

@@ -12,8 +12,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/standalone"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
-	"github.com/go-cyborg/cyborg/daemons/internal/standalone"
 )
 
 // hostName is the host of testdata/site.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/dbsync"
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/dbsync"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver/simhost"
-	"github.com/go-cyborg/cyborg/daemons/internal/agentd"
-	"github.com/go-cyborg/cyborg/daemons/internal/dbsync"
+	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/dbsync"
 	"github.com/go-cyborg/cyborg/daemons/internal/peerstack"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
@@ -65,7 +65,7 @@ func (c *cloud) startAgent() {
 	}
 	c.ConfigureCyborg("agent.conf", c.DatabaseURL("cyborg"), "nvme_driver")
 	c.Append("agent.conf", "[DEFAULT]\nstate_path = "+c.T.TempDir()+"\n[nvme]\ndevice_spec = {}\n")
-	c.Run("agent", agentd.Daemon{Sysfs: dir, Drives: c.host}.Main, "agent.conf")
+	c.Run("agent", agentcmd.Daemon{Sysfs: dir, Drives: c.host}.Main, "agent.conf")
 }
 
 // logs help to see why something did not come.

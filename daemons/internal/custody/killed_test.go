@@ -21,8 +21,8 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver/simhost"
-	"github.com/go-cyborg/cyborg/daemons/internal/agentd"
-	"github.com/go-cyborg/cyborg/daemons/internal/conductord"
+	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
+	conductorcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/conductor"
 	"github.com/go-cyborg/cyborg/daemons/internal/peerstack"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
@@ -47,15 +47,15 @@ func beDaemon() {
 		return
 	}
 	v := service.Invocation{Args: os.Args[1:], Environ: os.Environ(), Stdout: os.Stdout, Stderr: os.Stderr}
-	if name == conductord.Program {
-		os.Exit(conductord.Daemon{}.Main(context.Background(), v))
+	if name == conductorcmd.Program {
+		os.Exit(conductorcmd.Daemon{}.Main(context.Background(), v))
 	}
 	client, err := rpc.Dial("unix", os.Getenv(machineVariable))
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	os.Exit(agentd.Daemon{Sysfs: os.Getenv(treeVariable), Drives: remoteMachine{client}}.Main(context.Background(), v))
+	os.Exit(agentcmd.Daemon{Sysfs: os.Getenv(treeVariable), Drives: remoteMachine{client}}.Main(context.Background(), v))
 }
 
 // processes are conductor and agent as processes, on a real RabbitMQ.
@@ -93,9 +93,9 @@ func TestIntegrationKilled(t *testing.T) {
 		if _, err := c.store.Release(t.Context(), request, arq.LeaveDelete); err != nil { // as the REST API does
 			t.Fatal(err)
 		}
-		victims := [][]string{{agentd.Program}, {conductord.Program}, {agentd.Program, conductord.Program}}[random.IntN(3)]
-		c.kill(agentd.Program) // its next start looks at once, so that the erase is under way when it is killed
-		c.start(agentd.Program)
+		victims := [][]string{{agentcmd.Program}, {conductorcmd.Program}, {agentcmd.Program, conductorcmd.Program}}[random.IntN(3)]
+		c.kill(agentcmd.Program) // its next start looks at once, so that the erase is under way when it is killed
+		c.start(agentcmd.Program)
 		<-time.After(time.Duration(random.IntN(2500)) * time.Millisecond)
 		for _, name := range victims {
 			c.kill(name)
@@ -177,8 +177,8 @@ func newProcesses(t testing.TB, plug func(func(address string, drive nvmesim.Con
 			t.Error(err)
 		}
 	})
-	c.start(conductord.Program)
-	c.start(agentd.Program)
+	c.start(conductorcmd.Program)
+	c.start(agentcmd.Program)
 	return c
 }
 

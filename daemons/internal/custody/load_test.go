@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/agentd"
+	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -36,14 +36,14 @@ func BenchmarkAgentErases64Drives(b *testing.B) {
 			break
 		}
 		if time.Now().After(deadline) {
-			b.Fatalf("%d drives are being erased: %s", cleaning, p.logs[agentd.Program])
+			b.Fatalf("%d drives are being erased: %s", cleaning, p.logs[agentcmd.Program])
 		}
 	}
 	<-time.After(20 * time.Second) // first looks are over
 	for b.Loop() {
-		before := p.cpu(b, agentd.Program)
+		before := p.cpu(b, agentcmd.Program)
 		<-time.After(time64)
-		b.ReportMetric(100*(p.cpu(b, agentd.Program)-before).Seconds()/time64.Seconds(), "%core")
+		b.ReportMetric(100*(p.cpu(b, agentcmd.Program)-before).Seconds()/time64.Seconds(), "%core")
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/conductord"
+	conductorcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/conductor"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
@@ -49,7 +49,7 @@ func (s *Stack) Ready(name string) {
 // GoConductor runs our conductor in this process.
 func (s *Stack) GoConductor(config string) (stop func()) {
 	s.T.Helper()
-	stop = s.Run("conductor", conductord.Daemon{}.Main, config)
+	stop = s.Run("conductor", conductorcmd.Daemon{}.Main, config)
 	s.consumed(s.GoLog("conductor"))
 	return stop
 }

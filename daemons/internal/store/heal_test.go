@@ -12,7 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/dbsync"
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/dbsync"
 )
 
 // healStep is one step of heal_flow.json.

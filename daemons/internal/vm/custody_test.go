@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/explain"
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/agent/explain"
 )
 
 // folder is where the agent keeps what it knows of the drive.

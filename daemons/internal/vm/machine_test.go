@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/explain"
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/agent/explain"
 )
 
 // Addresses of the machine's devices. QEMU gives the same ones each time.

@@ -19,9 +19,9 @@ import (
 	"github.com/google/uuid"
 	_ "modernc.org/sqlite" // the conductor's database is read to compare bytes
 
-	"github.com/go-cyborg/cyborg/daemons/internal/apid"
-	"github.com/go-cyborg/cyborg/daemons/internal/conductord"
-	"github.com/go-cyborg/cyborg/daemons/internal/explain"
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/agent/explain"
+	apicmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/api"
+	conductorcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/conductor"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
@@ -45,9 +45,9 @@ func newCloud(t *testing.T) *cloud {
 		t.Fatal(err)
 	}
 	c := &cloud{t: t, api: fmt.Sprintf("http://127.0.0.1:%d/v2", port)}
-	c.daemon("conductor", conductord.Daemon{}.Main, file)
+	c.daemon("conductor", conductorcmd.Daemon{}.Main, file)
 	until(t, 30*time.Second, "the database", func() bool { _, err := os.Stat(database); return err == nil })
-	c.daemon("API", apid.Main, file)
+	c.daemon("API", apicmd.Main, file)
 	until(t, 30*time.Second, "the API", func() bool {
 		answer, err := http.Get(c.api)
 		if err == nil {

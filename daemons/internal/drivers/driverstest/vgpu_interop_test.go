@@ -11,7 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/go-cyborg/cyborg/arq"
-	"github.com/go-cyborg/cyborg/daemons/internal/agentd"
+	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/driverstest"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
@@ -50,7 +50,7 @@ func newVGPUHost(s *peerstack.Stack, h recordedHost) *vgpuHost {
 	if err := file.Close(); err != nil {
 		s.T.Fatal(err)
 	}
-	s.Run("agent", agentd.Daemon{Sysfs: root}.Main, "vgpu.conf")
+	s.Run("agent", agentcmd.Daemon{Sysfs: root}.Main, "vgpu.conf")
 	s.Until("the agent can be called", func() bool {
 		out, err := exec.Command("rabbitmqctl", "-q", "list_queues", "-p", s.Name, "name", "consumers").Output()
 		return err == nil && strings.Contains(string(out), "cyborg-agent."+h.name+"\t1")

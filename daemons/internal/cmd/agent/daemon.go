@@ -1,0 +1,226 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"github.com/go-cyborg/cyborg/daemons/agent"
+	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver"
+	"github.com/go-cyborg/cyborg/daemons/internal/config"
+	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
+	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers/cards"
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers/pciids"
+	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
+	"github.com/go-cyborg/cyborg/daemons/internal/service"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/pci/sysfs"
+	"github.com/go-cyborg/cyborg/rpc"
+)
+
+// Program is the daemon's name.
+const Program = "cyborg-agent"
+
+// What the daemon needs to be ready.
+const (
+	conditionBus     = "message bus"
+	conditionReports = "reports"
+	// conditionFirst is good once a report was taken; alerts of the first release know it.
+	conditionFirst = "first report"
+)
+
+// conditionRules is bad while a driver has no rules. The daemon serves all the same, so systemd does not wait for it.
+const conditionRules = "device rules"
+
+// Daemon is cyborg-agent.
+type Daemon struct {
+	Sysfs string       // root of the host's PCI tree, usually /sys
+	Names pciids.Files // where names of devices are looked up; nil is the system's pci.ids
+	// Drives reaches the NVMe drives; nil is this machine, or nobody where Sysfs is another one's.
+	Drives nvmedriver.Machine
+}
+
+// host is what the drivers see of the machine. log may be nil.
+func (d Daemon) host(tree cards.Tree, log *slog.Logger) drivers.Host {
+	names := d.Names
+	if names == nil {
+		names = pciids.System()
+	}
+	machine := d.Drives
+	if machine == nil {
+		machine = nvmedriver.MachineOf(d.Sysfs)
+	}
+	return drivers.Host{PCI: tree, Names: names, Logger: log, Drives: machine}
+}
+
+// Main runs the daemon and returns its exit code.
+func (d Daemon) Main(ctx context.Context, v service.Invocation) int {
+	v.Program, v.Judge = Program, deployment.Agent
+	v.Commands = []service.Term{
+		{Text: "explain [--sysfs DIR] [-o table|json|html]", Help: "say of every PCI function of this host what becomes of it and why; exit code 1 when a start would fail"},
+		{Text: commandReport, Help: "print what the drivers find on this host, as a report has it; nothing is sent"},
+	}
+	v.Commands = append(v.Commands, nvmeUsages()...)
+	for _, command := range []struct {
+		name string
+		run  func(context.Context, service.Invocation) (code int, ok bool)
+	}{{commandNVMe, d.nvme}, {commandExplain, d.explain}, {commandReport, d.printReport}} {
+		if service.HelpAsked(v.Args) || !slices.Contains(v.Args, command.name) {
+			continue
+		}
+		if code, ok := command.run(ctx, v); ok {
+			return code
+		}
+	}
+	v.Check = func(cfg *config.Config) error { return check(cfg, d.host(sysfs.New(d.Sysfs), nil)) }
+	v.Advise = d.advise
+	return service.Main(ctx, v, d.start)
+}
+
+// check finds what no start could succeed with, the drivers' own validation included.
+func check(cfg *config.Config, host drivers.Host) error {
+	limits, err := messaging.Limits(cfg)
+	if err != nil { // Check reports it
+		limits = cyborgrpc.DefaultLimits()
+	}
+	made, err := drivers.Load(drivers.OptionsOf(cfg), host)
+	problems := []error{messaging.Check(cfg), err}
+	for _, driver := range made {
+		if _, err := driver.InitHost(context.Background(), caps{limits.Conductor}); err != nil {
+			problems = append(problems, fmt.Errorf("%s: %w", driver.Name(), err))
+		}
+		// The first report ends a start for devices that may not be managed; it is repeated when the host cannot be
+		// read.
+		if _, err := driver.Discover(context.Background()); isConfig(err) {
+			problems = append(problems, fmt.Errorf("%s: %w", driver.Name(), err))
+		}
+	}
+	return errors.Join(problems...)
+}
+
+func isConfig(err error) bool {
+	_, ok := errors.AsType[*agent.ConfigError](err)
+	return ok
+}
+
+// caps are those of a client that is not made yet.
+type caps struct{ conductor rpc.Version }
+
+var _ agent.Caps = caps{}
+
+// SupportsObjectIndirection implements [agent.Caps].
+func (c caps) SupportsObjectIndirection() bool { return c.conductor.Supports(agent.IndirectionVersion) }
+
+// Cap implements [agent.Caps].
+func (c caps) Cap() rpc.Version { return c.conductor }
+
+// start wires the agent: indirection first, so that no object operation can run without it.
+func (d Daemon) start(ctx context.Context, p *service.Process) ([]service.Part, error) {
+	p.Readiness.Require(conditionBus, conditionReports, conditionFirst)
+	p.Readiness.Watch(conditionRules)
+	p.Readiness.Set(conditionRules, nil) // until a driver says otherwise
+	status := func(text string) { p.Status(text, patience+messaging.Timeout(p.Config)) }
+	status("starting")
+	names, err := providerNames(ctx, p, status)
+	if err != nil {
+		return nil, err
+	}
+	registry, err := cyborg.NewRegistry()
+	if err != nil {
+		return nil, err
+	}
+	limits, err := messaging.Limits(p.Config)
+	if err != nil {
+		return nil, err
+	}
+	measured := messaging.NewMetrics(p.Registry, p.Program)
+	bus, err := messaging.Open(p.Config, p.Logger.Named("oslo.messaging"), measured)
+	if err != nil {
+		return nil, err
+	}
+	conductor, err := agent.Connect(bus, agent.ConnectConfig{
+		Cap: limits.Conductor, Timeout: messaging.Timeout(p.Config), RouteWait: messaging.RouteWait,
+		Logger: p.Logger.Named("cyborg.conductor.rpcapi"), Observe: measured.Observe, Interceptors: measured.Client(),
+	})
+	if err != nil {
+		return nil, err
+	}
+	log := p.Logger.Named("cyborg.agent.manager")
+	follow := newReports(p, status, log)
+	runner, err := d.agent(p, conductor, agent.Config{
+		Hostname: names[0], OtherName: other(names), Logger: log, Reported: follow.ended,
+		NoRules: func(err error) { p.Readiness.Set(conditionRules, err) },
+	})
+	if err != nil {
+		return nil, err
+	}
+	servers, err := newServers(p, bus, names, messaging.Service{
+		Topic: cyborgrpc.AgentTopic, Endpoint: endpoint(runner, names, imagesOf(p.Config)), Wire: cyborgrpc.NewWire(registry),
+		Logger: p.Logger.Named("cyborg.agent"), Metrics: measured,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return slices.Concat(
+		[]service.Part{service.Held("message bus", conductor.Close, bus.Close)},
+		servers,
+		[]service.Part{{Name: "agent", Run: func(ctx context.Context) error {
+			defer follow.close()
+			return runner.Run(rpc.WithRequest(ctx, rpc.AdminContext()))
+		}}},
+	), nil
+}
+
+// newServers makes the RPC server of [DEFAULT] host, and one of the provider's name where that is another: conductors
+// call the host that Nova named in a bind, which is the provider's.
+func newServers(p *service.Process, bus rpc.Transport, names []string, s messaging.Service) ([]service.Part, error) {
+	s.Ready = func(up bool) { p.Readiness.Set(conditionBus, messaging.Consuming(up)) }
+	server, err := messaging.NewServer(p.Config, bus, s)
+	if err != nil {
+		return nil, err
+	}
+	parts := []service.Part{{Name: "rpc server", Run: server.Run}}
+	for _, name := range names {
+		if name == p.Config.String("DEFAULT", "host") {
+			continue
+		}
+		s.Name, s.Ready = name, nil
+		server, err := messaging.NewServer(p.Config, bus, s)
+		if err != nil {
+			return nil, err
+		}
+		parts = append(parts, service.Part{Name: "rpc server of " + name, Run: server.Run})
+	}
+	return parts, nil
+}
+
+// other is the second of the host's names, "" where there is one only.
+func other(names []string) string {
+	if len(names) < 2 {
+		return ""
+	}
+	return names[1]
+}
+
+// agent makes the agent of c with the drivers of the configuration.
+func (d Daemon) agent(p *service.Process, conductor *agent.Remote, c agent.Config) (*agent.Agent, error) {
+	for _, text := range slices.Concat(drivers.Deprecated(p.Config), drivers.WithoutDrives(p.Config), withheldDrives(p.Config)) {
+		c.Logger.Warn(text)
+	}
+	host := d.host(sysfs.New(d.Sysfs), c.Logger)
+	host.Cleanups = conductor.Cleanups()
+	measured := newDriveMetrics(p.Registry)
+	host.Erased = measured.ended
+	made, err := drivers.Load(drivers.OptionsOf(p.Config), host)
+	if err != nil {
+		return nil, err
+	}
+	measured.watch(made)
+	c.NUMANodes = p.Config.IsSet("upgrade_levels", "conductor") // written out: all conductors are upgraded
+	c.Drivers, c.Conductor, c.Inventory = made, conductor, conductor.Inventory()
+	return agent.New(c)
+}

@@ -1,0 +1,99 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"github.com/go-cyborg/cyborg/daemons/agent"
+	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/rpc"
+)
+
+// host is what an agent does for others.
+type host interface {
+	Preview(ctx context.Context) ([]*cyborg.DriverDevice, error)
+	Program(ctx context.Context, driverName string, path agent.ControlPath, image string) (bool, error)
+	CreateMdev(ctx context.Context, parent pci.Address, kind, uuid string) error
+	RemoveMdev(ctx context.Context, parent pci.Address, kind, uuid string) error
+	CleanupDevice(ctx context.Context, device string) (answer string, err error)
+}
+
+// images fetches what FPGAs are programmed with, as the caller in ctx may. The caller removes the file.
+type images func(ctx context.Context, id string) (file string, remove func(), err error)
+
+// endpoint is what the agent answers to. names are those of its host.
+func endpoint(h host, names []string, fetch images) *rpc.Endpoint {
+	ep := rpc.NewEndpoint("", cyborgrpc.AgentVersion)
+	cyborgrpc.PreviewReport.Handle(ep, func(ctx context.Context, a cyborgrpc.PreviewReportArgs) ([]cyborgrpc.ReportedDevice, error) {
+		if !slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, a.Hostname) }) {
+			return nil, refusal(fmt.Errorf("this agent reports the devices of %s, not those of %s", strings.Join(names, " or "), a.Hostname))
+		}
+		devices, err := h.Preview(ctx)
+		if err != nil {
+			return nil, refusal(err)
+		}
+		reported := make([]cyborgrpc.ReportedDevice, len(devices))
+		for i, d := range devices {
+			reported[i].Device = d
+		}
+		return reported, nil
+	})
+	cyborgrpc.FPGAProgram.Handle(ep, func(ctx context.Context, a cyborgrpc.FPGAProgramArgs) (cyborgrpc.Truth, error) {
+		if uuid.Validate(a.BitstreamUUID) != nil {
+			return false, refusal(fmt.Errorf("expected a uuid but received %s", a.BitstreamUUID))
+		}
+		image, remove, err := fetch(ctx, a.BitstreamUUID)
+		if err != nil {
+			return false, refusal(err)
+		}
+		defer remove()
+		done, err := h.Program(ctx, a.DriverName, agent.ControlPath{Type: a.ControlpathID.CpidType, Info: string(a.ControlpathID.CpidInfo)}, image)
+		return cyborgrpc.Truth(done), refusal(err)
+	})
+	mdev := func(do func(ctx context.Context, parent pci.Address, kind, uuid string) error) func(context.Context, cyborgrpc.MdevArgs) (rpc.Null, error) {
+		return func(ctx context.Context, a cyborgrpc.MdevArgs) (rpc.Null, error) {
+			parent, err := pci.ParseAddress(a.PCIAddr)
+			if err == nil {
+				err = do(ctx, parent, a.AskedType, a.AHUUID)
+			}
+			return rpc.Null{}, refusal(err)
+		}
+	}
+	HandleCleanup(ep, h.CleanupDevice)
+	cyborgrpc.CreateVGPUMdev.Handle(ep, mdev(h.CreateMdev))
+	cyborgrpc.RemoveVGPUMdev.Handle(ep, mdev(h.RemoveMdev))
+	return ep
+}
+
+// HandleCleanup has clean, which is that of an [agent.Agent], answer to cleanup_device.
+func HandleCleanup(ep *rpc.Endpoint, clean func(ctx context.Context, device string) (answer string, err error)) {
+	cyborgrpc.CleanupDevice.Handle(ep, func(ctx context.Context, a cyborgrpc.CleanupDeviceArgs) (string, error) {
+		if a.Device == nil {
+			return "", refusal(errors.New("cleanup_device: device is missing"))
+		}
+		answer, err := clean(ctx, a.Device.UUID.Value())
+		return answer, refusal(err)
+	})
+}
+
+// refusal is an error whose text the caller is to read, in the class that a Python agent would answer with; nil for none.
+func refusal(err error) error {
+	class := rpc.Class{Module: "builtins", Name: "RuntimeError"}
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, fs.ErrExist):
+		class = cyborgrpc.ErrMdevExists
+	case errors.Is(err, fs.ErrNotExist):
+		class = cyborgrpc.ErrNoMdev
+	}
+	return &rpc.RemoteError{Class: class, Message: err.Error()}
+}

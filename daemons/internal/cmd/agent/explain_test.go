@@ -1,0 +1,172 @@
+package agent_test
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/agent/explain"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
+)
+
+// copied writes the tree of a host from a table of devices.
+func copied(t *testing.T, table string) string {
+	t.Helper()
+	tree, err := recorded.ParseDevices(table)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	if err := tree.Expand(dir); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+const gpuHost = "0000:25:00.0  10de  25b6  0302  nvidia  0  totalvfs=16 numvfs=2 iommu=4\n" +
+	"0000:25:00.4  10de  25b6  0302  nvidia  0  physfn=0000:25:00.0 vf=0 vfio=vfio0\n" +
+	"0000:25:00.5  10de  25b6  0302  nvidia  0  physfn=0000:25:00.0 vf=1\n" +
+	"0000:5e:00.0  144d  a824  010802  nvme  0  nvme=nvme0:\n"
+
+// TestExplain: each function has the verdict that a report follows, and the reason.
+func TestExplain(t *testing.T) {
+	t.Parallel()
+	dir := copied(t, gpuHost)
+	rules := pciDriver + "device_spec = {\"vendor_id\": \"10de\", \"managed\": false}\nexclude_list = 0000:25:00.0\n"
+	code, stdout, stderr := run(t, rules, "explain", "--sysfs", dir, "-o", "json")
+	var host explain.Host
+	if err := json.Unmarshal([]byte(stdout), &host); err != nil || code != 0 {
+		t.Fatalf("exit code %d, %v: %s", code, err, stderr)
+	}
+	var got []string
+	for _, f := range host.Functions {
+		got = append(got, f.Address+" "+string(f.Verdict))
+		if (f.Verdict == explain.Offered) != (len(f.Reports) == 1) {
+			t.Errorf("%s is %s with the reports %v", f.Address, f.Verdict, f.Reports)
+		}
+	}
+	want := "0000:25:00.0 excluded, 0000:25:00.4 offered, 0000:25:00.5 offered, 0000:5e:00.0 unmatched"
+	if text := strings.Join(got, ", "); text != want {
+		t.Errorf("got  %s\nwant %s", text, want)
+	}
+	if f := host.Functions[2]; !strings.Contains(f.Reports[0].AttachInfo, `"managed": false`) || f.Parent != "0000:25:00.0" {
+		t.Errorf("%+v", f)
+	}
+	if len(host.Warnings) != 1 || !strings.HasPrefix(host.Warnings[0], "0000:25:00.5: ") {
+		t.Errorf("warnings: %q", host.Warnings)
+	}
+}
+
+// TestExplainTellsWhatStopsAStart: the exit code is 1 then, and the host is shown all the same.
+func TestExplainTellsWhatStopsAStart(t *testing.T) {
+	t.Parallel()
+	dir := copied(t, gpuHost)
+	for rule, words := range map[string][]string{
+		`{"vendor_id": "144d"}`: {"refused", "excluded pci class: 0000:5e:00.0"},
+		`{"vendor": "144d"}`:    {"not known while the configuration is wrong", "vendor"},
+	} {
+		code, stdout, _ := run(t, pciDriver+"device_spec = "+rule+"\n", "explain", "--sysfs", dir)
+		for _, word := range append(words, "An agent does not start", "0000:25:00.4") {
+			if code != 1 || !strings.Contains(stdout, word) {
+				t.Errorf("%s: exit code %d, without %q:\n%s", rule, code, word, stdout)
+			}
+		}
+	}
+	if code, _, stderr := run(t, pciDriver, "explain", "--sysfs", filepath.Join(dir, "none")); code != 1 || !strings.Contains(stderr, "none") {
+		t.Errorf("without a tree: exit code %d, %s", code, stderr)
+	}
+	if code, _, stderr := run(t, pciDriver, "explain", "-o", "yaml"); code != 1 || !strings.Contains(stderr, "table") {
+		t.Errorf("an unknown form: exit code %d, %s", code, stderr)
+	}
+}
+
+// TestExplainKnowsBridges: sysfs nests a function below the bridge that it is behind.
+func TestExplainKnowsBridges(t *testing.T) {
+	t.Parallel()
+	dir := copied(t, "0000:24:00.0  10de  1000  0604  pcieport  0\n0000:25:00.0  10de  25b6  0302  nvidia  0\n")
+	link := filepath.Join(dir, "bus/pci/devices/0000:25:00.0")
+	target := "../../../devices/pci0000:24/0000:24:00.0/0000:25:00.0"
+	was, err := os.Readlink(link)
+	if err == nil {
+		err = os.Rename(filepath.Join(filepath.Dir(link), was), filepath.Join(filepath.Dir(link), target))
+	}
+	if err == nil {
+		err = os.Remove(link)
+	}
+	if err == nil {
+		err = os.Symlink(target, link)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, stdout, stderr := run(t, pciDriver, "explain", "--sysfs", dir, "-o", "json")
+	if !strings.Contains(stdout, `"bridge": "0000:24:00.0"`) {
+		t.Errorf("no bridge:\n%s\n%s", stdout, stderr)
+	}
+}
+
+// explained runs explain on a host.
+func explained(t *testing.T, table, text string) (host explain.Host, at map[string]explain.Function) {
+	t.Helper()
+	_, stdout, stderr := run(t, text, "explain", "--sysfs", copied(t, table), "-o", "json")
+	if err := json.Unmarshal([]byte(stdout), &host); err != nil {
+		t.Fatalf("%v: %s", err, stderr)
+	}
+	at = map[string]explain.Function{}
+	for _, f := range host.Functions {
+		at[f.Address] = f
+	}
+	return host, at
+}
+
+// TestExplainSeveralDrivers: what one driver reports is offered, whatever the rules of another say and whichever is first.
+func TestExplainSeveralDrivers(t *testing.T) {
+	t.Parallel()
+	const table = "0000:b1:00.0  8086  37c8  0b40  c6xx  1\n0000:b2:00.0  8086  37c8  0b40  c6xx  1\n0000:b3:00.0  8086  1533  0200  igb  1\n"
+	for _, enabled := range []string{"intel_qat_driver, pci_driver", "pci_driver, intel_qat_driver"} {
+		_, at := explained(t, table, "[agent]\nenabled_drivers = "+enabled+
+			"\n[pci]\ndevice_spec = {\"vendor_id\": \"8086\", \"address\": \"0000:b2:00.0\"}\nexclude_list = 0000:b2:00.0\n")
+		for address, want := range map[string]string{
+			"0000:b1:00.0": "offered taken by intel_qat_driver",
+			"0000:b2:00.0": "offered taken by intel_qat_driver, though named in [pci] exclude_list",
+			"0000:b3:00.0": "unmatched no rule of [pci] device_spec matches",
+		} {
+			if f := at[address]; string(f.Verdict)+" "+f.Reason != want {
+				t.Errorf("%s: %s is %s: %s\nwant %s", enabled, address, f.Verdict, f.Reason, want)
+			}
+		}
+	}
+}
+
+// TestExplainDriverThatFails: its cards are not called those that nobody takes, and the warnings say why it fails.
+func TestExplainDriverThatFails(t *testing.T) {
+	t.Parallel()
+	host, at := explained(t, gpuHost, "[agent]\nenabled_drivers = nvidia_gpu_driver\n[gpu_devices]\nenabled_vgpu_types = nvidia-35\n"+
+		"[vgpu_nvidia-35]\ndevice_addresses = 0000:25:00.0\n")
+	if reason := at["0000:25:00.0"].Reason; reason != "not known: nvidia_gpu_driver failed, see the warnings" {
+		t.Errorf("reason: %s", reason)
+	}
+	if text := strings.Join(host.Warnings, "\n"); !strings.Contains(text, "nvidia_gpu_driver: ") {
+		t.Errorf("warnings: %s", text)
+	}
+}
+
+// TestExplainWithoutRules: that nobody wrote rules is another reason than rules that do not match.
+func TestExplainWithoutRules(t *testing.T) {
+	t.Parallel()
+	host, _ := explained(t, gpuHost, pciDriver)
+	if text := strings.Join(host.Warnings, "\n"); !strings.Contains(text, "[pci] device_spec is not set") {
+		t.Errorf("warnings: %s", text)
+	}
+}
+
+// TestExplainStub: a card whose driver is not loaded is described to no conductor, so none offers it.
+func TestExplainStub(t *testing.T) {
+	t.Parallel()
+	_, at := explained(t, "0000:3d:00.0  8086  09c4  1200  -  0  totalvfs=1\n", "[agent]\nenabled_drivers = intel_fpga_driver\n")
+	if f := at["0000:3d:00.0"]; f.Verdict != explain.Unmatched || f.Reports != nil || !strings.Contains(f.Reason, "intel_fpga_driver takes it for no new device") {
+		t.Errorf("%+v", f)
+	}
+}

@@ -1,0 +1,157 @@
+package agent_test
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver"
+	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver/simhost"
+	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
+	"github.com/go-cyborg/cyborg/daemons/internal/service"
+	"github.com/go-cyborg/cyborg/nvme"
+	"github.com/go-cyborg/cyborg/nvme/nvmesim"
+)
+
+// driveHost is a host with two drives, of which one cannot be erased as its rule says.
+type driveHost struct {
+	daemon agentcmd.Daemon
+	drives *simhost.Host
+	config string
+}
+
+func newDriveHost(t *testing.T) *driveHost {
+	t.Helper()
+	dir := copied(t, "0000:5e:00.0  144d  a824  010802  nvme  0\n0000:5f:00.0  144d  a825  010802  nvme  0\n")
+	h := &driveHost{drives: &simhost.Host{}, config: filepath.Join(t.TempDir(), "cyborg.conf")}
+	for address, drive := range map[string]nvmesim.Config{
+		"0000:5e:00.0": {Serial: "S1", Model: "one", SanitizeCrypto: true}, "0000:5f:00.0": {Serial: "S2", Model: "two", Format: true},
+	} {
+		if err := h.drives.Plug(address, drive); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := h.drives.Write("0000:5e:00.0", []byte("data"), 512); err != nil {
+		t.Fatal(err)
+	}
+	h.daemon = agentcmd.Daemon{Sysfs: dir, Names: driveNames(t), Drives: h.drives}
+	text := "[DEFAULT]\nhost = h\ntransport_url = rabbit://guest:guest@127.0.0.1:1/\nstate_path = " + filepath.Dir(h.config) + "\n" +
+		"[agent]\nenabled_drivers = nvme_driver\n[nvme]\ndevice_spec = {\"clear_strategy\": \"crypto\"}\n[upgrade_levels]\nagent = 1.1\n"
+	if err := os.WriteFile(h.config, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return h
+}
+
+func (h *driveHost) run(t *testing.T, args ...string) (code int, stdout, stderr string) {
+	t.Helper()
+	var out, problems strings.Builder
+	code = h.daemon.Main(t.Context(), service.Invocation{Args: append([]string{"--config-file", h.config}, args...), Stdout: &out, Stderr: &problems})
+	return code, out.String(), problems.String()
+}
+
+// TestNVMeTools: an operator sees what each drive would get and where it stands. No tool changes a drive.
+func TestNVMeTools(t *testing.T) {
+	t.Parallel()
+	h := newDriveHost(t)
+	code, stdout, stderr := h.run(t, "nvme", "plan")
+	var plans []struct {
+		Address, Refused string
+		Steps            []nvme.Step
+	}
+	if err := json.Unmarshal([]byte(stdout), &plans); err != nil || code != 0 || len(plans) != 2 {
+		t.Fatalf("exit code %d, %v: %s%s", code, err, stdout, stderr)
+	}
+	if p := plans[0]; len(p.Steps) != 1 || p.Steps[0].Method != nvme.MethodSanitizeCrypto || p.Refused != "" {
+		t.Errorf("%+v", p)
+	}
+	if p := plans[1]; p.Steps != nil || !strings.Contains(p.Refused, "clear_strategy crypto is not possible") {
+		t.Errorf("%+v", p)
+	}
+	if code, stdout, _ := h.run(t, "nvme", "verify", "0000:5e:00.0"); code != 0 || !strings.Contains(stdout, `"data": 1`) {
+		t.Errorf("verify: exit code %d: %s", code, stdout)
+	}
+	if code, stdout, _ := h.run(t, "nvme", "status"); code != 0 || !strings.Contains(stdout, "0000:5e:00.0  S1") || !strings.Contains(stdout, "The states are not known") {
+		t.Errorf("status: exit code %d: %s", code, stdout)
+	}
+	if code, stdout, stderr := h.run(t, "nvme", "status", "-o", "json"); code != 0 || !json.Valid([]byte(stdout)) || !strings.Contains(stderr, "The states are not known") {
+		t.Errorf("status as JSON: exit code %d: %s%s", code, stdout, stderr)
+	}
+	for _, wrong := range []struct {
+		args []string
+		code int
+		says string
+	}{
+		{[]string{"nvme"}, 2, "nvme adopt ADDRESS --serial SERIAL"},
+		{[]string{"nvme", "erase"}, 2, "nvme status"},
+		{[]string{"nvme", "adopt", "0000:5e:00.0"}, 2, "--serial SERIAL"},
+		{[]string{"nvme", "adopt", "0000:5e:00.0", "--serial", "S1"}, 1, "nothing is adopted, a guest may have the drive"}, // no conductor answers
+		{[]string{"nvme", "plan", "0000:01:00.0"}, 1, "no rule of [nvme] device_spec selects an NVMe drive at 0000:01:00.0"},
+		{[]string{"nvme", "verify", "5e"}, 1, "5e"},
+	} {
+		if code, _, stderr := h.run(t, wrong.args...); code != wrong.code || !strings.Contains(stderr, wrong.says) {
+			t.Errorf("%q: exit code %d: %s", wrong.args, code, stderr)
+		}
+	}
+	if !h.drives.Holds("0000:5e:00.0", []byte("data")) || len(h.drives.Wrong()) > 0 {
+		t.Error("a tool changed a drive")
+	}
+}
+
+// TestNVMeExplained: explain says why a drive is given to nobody, and changes nothing.
+func TestNVMeExplained(t *testing.T) {
+	t.Parallel()
+	h := newDriveHost(t)
+	code, stdout, _ := h.run(t, "explain")
+	if !strings.Contains(stdout, nvmedriver.Name+": it was never seen") {
+		t.Errorf("exit code %d: %s", code, stdout)
+	}
+}
+
+// TestTwoDriversOfOneDrive: a drive that one driver erases and the other gives away ends the start.
+func TestTwoDriversOfOneDrive(t *testing.T) {
+	t.Parallel()
+	for other, section := range map[string]string{"pci_driver": "pci", "generic_ssd_driver": "nvme"} {
+		h := newDriveHost(t)
+		text, err := os.ReadFile(h.config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		more := strings.Replace(string(text), "enabled_drivers = nvme_driver", "enabled_drivers = nvme_driver, "+other, 1) +
+			"[pci]\ndevice_spec = {\"product_id\": \"a824\"}\n[workarounds]\nallow_unsafe_devices = true\n"
+		if err := os.WriteFile(h.config, []byte(more), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		code, _, stderr := h.run(t, "check-config")
+		for _, want := range []string{
+			"nvme_driver and " + other + " both take 0000:5e:00.0", ", and one of them erases what the other gives to guests: ",
+			"leave them out of [" + section + "] device_spec, or take the other driver out",
+		} {
+			if code != 1 || !strings.Contains(stderr, want) {
+				t.Errorf("%s: exit code %d, no %q: %s", other, code, want, stderr)
+			}
+		}
+	}
+}
+
+// TestWithheldDrives: while calls to agents are limited to 1.0, which is the default, nobody gets a drive, and the agent says so.
+func TestWithheldDrives(t *testing.T) {
+	t.Parallel()
+	h := newDriveHost(t)
+	const advice = "warning: nvme_driver: conductors and APIs give NVMe drives to nobody until they have [upgrade_levels] agent = 1.1"
+	if code, _, stderr := h.run(t, "check-config"); code != 0 || strings.Contains(stderr, advice) {
+		t.Errorf("with 1.1: exit code %d: %s", code, stderr)
+	}
+	text, err := os.ReadFile(h.config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(h.config, []byte(strings.ReplaceAll(string(text), "agent = 1.1", "")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if code, _, stderr := h.run(t, "check-config"); code != 0 || !strings.Contains(stderr, advice) {
+		t.Errorf("exit code %d: %s", code, stderr)
+	}
+}

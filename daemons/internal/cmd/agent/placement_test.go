@@ -1,0 +1,28 @@
+package agent_test
+
+import (
+	"fmt"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+)
+
+// TestNoProviderEndsTheStart: Placement answers that it has neither name, so the process ends, names both and says who
+// makes the provider.
+func TestNoProviderEndsTheStart(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(placementtest.New(nil))
+	defer server.Close()
+	code, _, stderr := run(t, fmt.Sprintf("[DEFAULT]\nhost = short\ntransport_url = rabbit://u:p@127.0.0.1:1/\n[agent]\nenabled_drivers = fake_driver\n"+
+		"resource_provider_name = long.example\nresource_provider_startup_retries = 0\n[placement]\nauth_type = none\nendpoint_override = %s\n", server.URL))
+	if code != 1 {
+		t.Errorf("exit code %d", code)
+	}
+	for _, word := range []string{"long.example", "short", "nova-compute makes"} {
+		if !strings.Contains(stderr, word) {
+			t.Errorf("%q is not said: %s", word, stderr)
+		}
+	}
+}

@@ -1,0 +1,92 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/agent"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// answer is what Placement says to one question.
+type answer func(name string) error
+
+func none(name string) error { return &reconcile.NoRootError{Host: name} }
+func there(string) error     { return nil }
+func away(string) error {
+	return &reconcile.TransportError{Op: "GET /resource_providers", Err: errors.New("connection refused")}
+}
+
+// TestLookup: the configured name, then [DEFAULT] host, repeated after 1, 2, 4 seconds. Only answers of Placement end
+// the start; one that is away leaves the question to the conductor.
+func TestLookup(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		retries int
+		answers []answer // in order; the last one stands
+		asked   string
+		names   []string
+		took    time.Duration
+		says    string // the error
+	}{
+		"configured":                 {3, []answer{there}, "fqdn", []string{"fqdn"}, 0, ""},
+		"host":                       {3, []answer{none, there}, "fqdn host", []string{"host"}, 0, ""},
+		"nova-compute comes later":   {3, []answer{none, none, none, none, there}, "fqdn host fqdn host fqdn", []string{"fqdn"}, 3 * time.Second, ""},
+		"neither":                    {3, []answer{none}, "fqdn host fqdn host fqdn host fqdn host", nil, 7 * time.Second, `"fqdn" or "host": nova-compute makes`},
+		"neither, no retries":        {0, []answer{none}, "fqdn host", nil, 0, `"fqdn" or "host": nova-compute makes`},
+		"away":                       {2, []answer{away}, "fqdn fqdn fqdn", []string{"fqdn", "host"}, 3 * time.Second, ""},
+		"away, then back":            {2, []answer{away, there}, "fqdn fqdn", []string{"fqdn"}, time.Second, ""},
+		"away for the second name":   {1, []answer{none, away, none, away}, "fqdn host fqdn host", []string{"fqdn", "host"}, time.Second, ""},
+		"away, and then has neither": {1, []answer{away, none}, "fqdn fqdn host", nil, time.Second, "nova-compute makes"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				var asked []string
+				l := lookup{
+					names: []string{"fqdn", "host"}, retries: tt.retries, log: slog.New(slog.DiscardHandler), status: func(string) {},
+					ask: func(_ context.Context, name string) error {
+						say := tt.answers[min(len(asked), len(tt.answers)-1)]
+						asked = append(asked, name)
+						return say(name)
+					},
+				}
+				began := time.Now()
+				names, err := l.find(t.Context())
+				if got := strings.Join(asked, " "); got != tt.asked || time.Since(began) != tt.took {
+					t.Errorf("asked for %s in %s, want %s in %s", got, time.Since(began), tt.asked, tt.took)
+				}
+				if !slices.Equal(names, tt.names) || (err != nil) != (tt.says != "") || !strings.Contains(fmt.Sprint(err), tt.says) && err != nil {
+					t.Errorf("names %q, error %v", names, err)
+				}
+				if _, missing := errors.AsType[*agent.NoProviderError](err); err != nil && !missing {
+					t.Errorf("error %#v", err)
+				}
+			})
+		})
+	}
+}
+
+// TestLookupStops: who is told to stop does not wait for the next try.
+func TestLookupStops(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second/2)
+		defer cancel()
+		l := lookup{
+			names: []string{"h"}, retries: 9, log: slog.New(slog.DiscardHandler), status: func(string) {},
+			ask: func(_ context.Context, name string) error { return none(name) },
+		}
+		began := time.Now()
+		if _, err := l.find(ctx); !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != time.Second/2 {
+			t.Errorf("find() = %v after %s", err, time.Since(began))
+		}
+	})
+}

@@ -1,0 +1,112 @@
+package agent
+
+import (
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/agent"
+	"github.com/go-cyborg/cyborg/daemons/internal/service"
+)
+
+// standing is readiness that follows reports, with what was logged and told to systemd.
+type standing struct {
+	reports
+	readiness *service.Readiness
+	log       strings.Builder
+	told      string
+}
+
+func newStanding() *standing {
+	s := &standing{}
+	log := slog.New(slog.NewTextHandler(&s.log, nil))
+	s.readiness = service.NewReadiness(log)
+	s.readiness.Require(conditionReports)
+	s.reports.log, s.reports.set = log, func(err error) { s.readiness.Set(conditionReports, err) }
+	s.reports.status = func(text string) { s.told = text }
+	return s
+}
+
+// is compares readiness and systemd's status.
+func (s *standing) is(t *testing.T, when string, ready bool, says string) {
+	t.Helper()
+	reasons := s.readiness.Reasons()
+	if (len(reasons) == 0) != ready || strings.HasPrefix(s.told, "ready") != ready {
+		t.Errorf("%s: reasons %v, systemd is told %q", when, reasons, s.told)
+	}
+	if !strings.Contains(s.told, says) || !ready && !strings.Contains(reasons[0].Reason, says) {
+		t.Errorf("%s: %q is not said: %v, %q", when, says, reasons, s.told)
+	}
+}
+
+var errAway = errors.New("placement is away")
+
+// TestReadinessFollowsReports: not ready until a report was taken, not ready again after three periods without one,
+// and one line when that is over.
+func TestReadinessFollowsReports(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newStanding()
+		defer s.close()
+		s.ended(errAway)
+		s.is(t, "the first one failed", false, "placement is away")
+		s.ended(nil)
+		s.is(t, "the first one was taken", true, "")
+		s.log.Reset()
+		for period := 1; period <= 2; period++ {
+			<-time.After(agent.DefaultInterval)
+			s.ended(errAway)
+			s.is(t, "periods without one are few", true, "")
+		}
+		<-time.After(agent.DefaultInterval)
+		s.ended(errAway)
+		<-time.After(agent.DefaultInterval / 2)
+		synctest.Wait()
+		s.is(t, "three periods without one", false, "placement is away")
+		if n := strings.Count(s.log.String(), "\n"); n != 1 || !strings.Contains(s.log.String(), "no report was taken since") {
+			t.Errorf("log:\n%s", s.log.String())
+		}
+		s.log.Reset()
+		s.ended(nil)
+		s.is(t, "it is over", true, "")
+		if n := strings.Count(s.log.String(), "\n"); n != 1 || !strings.Contains(s.log.String(), "good again") {
+			t.Errorf("log:\n%s", s.log.String())
+		}
+		s.log.Reset()
+		s.ended(errAway)
+		s.ended(nil)
+		s.ended(nil)
+		if n := strings.Count(s.log.String(), "\n"); n != 1 || !strings.Contains(s.log.String(), "reports are taken again") {
+			t.Errorf("log after one failure:\n%s", s.log.String())
+		}
+	})
+}
+
+// TestReportThatNeverEnds: a pass that hangs is no report either.
+func TestReportThatNeverEnds(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newStanding()
+		defer s.close()
+		s.ended(nil)
+		<-time.After(4 * agent.DefaultInterval)
+		synctest.Wait()
+		s.is(t, "a pass hangs", false, "does not end")
+	})
+}
+
+// TestWithheldForWantOfRules: systemd does not wait for an operator; the condition for the rules says what is wrong.
+func TestWithheldForWantOfRules(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newStanding()
+		defer s.close()
+		s.ended(&agent.NoRulesError{Reason: "write rules"})
+		if reasons := s.readiness.Reasons(); len(reasons) != 0 || !strings.Contains(s.told, "nothing is reported: write rules") {
+			t.Errorf("reasons %v, systemd is told %q", reasons, s.told)
+		}
+	})
+}

@@ -1,0 +1,174 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/api"
+	"github.com/go-cyborg/cyborg/daemons/internal/config"
+	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
+	"github.com/go-cyborg/cyborg/daemons/internal/database"
+	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
+	"github.com/go-cyborg/cyborg/daemons/internal/identity"
+	"github.com/go-cyborg/cyborg/daemons/internal/keystone"
+	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
+	"github.com/go-cyborg/cyborg/daemons/internal/policy"
+	"github.com/go-cyborg/cyborg/daemons/internal/service"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/reconcile/placement"
+	"github.com/go-cyborg/cyborg/rpc"
+	"github.com/go-cyborg/cyborg/rpc/amqp"
+)
+
+// Program is the daemon's name.
+const Program = "cyborg-api"
+
+// Main runs the daemon and returns its exit code.
+func Main(ctx context.Context, v service.Invocation) int {
+	v.Program, v.Check, v.Judge, v.Commands = Program, check, deployment.API, usages()
+	v.Advise = func(cfg *config.Config, log *slog.Logger) {
+		messaging.Advise(cfg, log)
+		database.Advise(cfg, log)
+		if settings, err := api.Settings(cfg); err == nil {
+			adviseAPI(cfg, settings.Policy, log)
+		}
+	}
+	if !service.HelpAsked(v.Args) && slices.Contains(v.Args, commandPolicy) {
+		return runPolicy(ctx, v)
+	}
+	return service.Main(ctx, v, start)
+}
+
+// adviseAPI logs what a start warns of in the API's own options.
+func adviseAPI(cfg *config.Config, enforcer *policy.Enforcer, log *slog.Logger) {
+	api.AdvisePolicy(cfg, enforcer, log)
+	if text := cfg.String("api", "public_endpoint"); text != "" && !strings.HasPrefix(text, "http://") && !strings.HasPrefix(text, "https://") {
+		log.Warn("[api] public_endpoint is no URL, so clients cannot follow the links in answers: write https://HOST", "value", text)
+	}
+}
+
+// check finds what no start could succeed with, beside the verdict of package deployment.
+func check(cfg *config.Config) error {
+	_, settings := api.Settings(cfg)
+	problems := []error{messaging.Check(cfg), database.Check(cfg), settings, checkListener(cfg)}
+	if !deployment.API(cfg).Trial {
+		problems = append(problems, keystone.OptionsOf(cfg, "placement").CheckFiles())
+	}
+	if asksForTokens(cfg) {
+		problems = append(problems, identity.OptionsOf(cfg).Keystone.CheckFiles())
+	}
+	return errors.Join(problems...)
+}
+
+// asksForTokens reports whether callers must have a token. Those of a trial are on this host.
+func asksForTokens(cfg *config.Config) bool {
+	return !deployment.API(cfg).Trial && cfg.String("api", "auth_strategy") != "noauth"
+}
+
+func start(ctx context.Context, p *service.Process) (_ []service.Part, err error) {
+	log := p.Logger.Named("cyborg.api")
+	settings, err := api.Settings(p.Config)
+	if err != nil {
+		return nil, err
+	}
+	adviseAPI(p.Config, settings.Policy, log)
+	if settings.Authenticator, err = newAuthenticator(p); err != nil {
+		return nil, err
+	}
+	place, err := newPlacement(p.Config)
+	if err != nil {
+		return nil, err
+	}
+	db, err := database.Open(ctx, p.Config, p.Logger.Named("cyborg.db"))
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, db.Close())
+		}
+	}()
+	listener, err := listen(p.Config) // after the wait for the database: until then clients are refused and try elsewhere
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, listener.Close())
+		}
+	}()
+	remote, err := connect(p)
+	if err != nil {
+		return nil, err
+	}
+	parts := Parts{Store: db, Conductor: remote.conductor, Agents: remote.agents, Placement: place, Log: log}
+	Observe(&settings, p.Registry, p.Logger.Named("cyborg.api.access"))
+	handler, leaver, err := parts.Handler(settings)
+	if err != nil {
+		return nil, err
+	}
+	return []service.Part{
+		service.Held("database", func(context.Context) error { return db.Close() }),
+		service.Held("message bus", remote.client.Close, remote.bus.Close),
+		{Name: "health", Run: newHealth(p, db.Ping, remote.bus.Impediment).run},
+		{Name: "leaving requests", Run: leaver.Run},
+		{Name: "policy", Run: func(ctx context.Context) error { return api.FollowPolicy(ctx, p.Config, settings.Policy, log) }},
+		serve(p.Config, listener, handler, log),
+	}, nil
+}
+
+// remotes are the services behind the message bus.
+type remotes struct {
+	bus       *amqp.Transport
+	client    *rpc.Client
+	conductor *cyborgrpc.ConductorAPI
+	agents    *cyborgrpc.AgentAPI
+}
+
+// connect makes the clients; the bus may be away.
+func connect(p *service.Process) (r remotes, err error) {
+	registry, err := cyborg.NewRegistry()
+	if err != nil {
+		return r, err
+	}
+	limits, err := messaging.Limits(p.Config)
+	if err != nil {
+		return r, err
+	}
+	measured := messaging.NewMetrics(p.Registry, p.Program)
+	if r.bus, err = messaging.Open(p.Config, p.Logger.Named("oslo.messaging"), measured); err != nil {
+		return r, err
+	}
+	wire := cyborgrpc.NewWire(registry)
+	r.client = messaging.NewClient(p.Config, r.bus, wire, p.Logger.Named("cyborg.conductor.rpcapi"), measured)
+	if r.conductor, err = cyborgrpc.NewConductorAPI(r.client, wire, limits); err != nil {
+		return r, err
+	}
+	r.agents, err = cyborgrpc.NewAgentAPI(r.client, limits)
+	return r, err
+}
+
+func newAuthenticator(p *service.Process) (api.Authenticator, error) {
+	if !asksForTokens(p.Config) {
+		return api.NoAuth(), nil
+	}
+	o := identity.OptionsOf(p.Config)
+	o.Log = p.Logger.Named("cyborg.api.identity")
+	return identity.New(o)
+}
+
+// newPlacement makes the client of Placement; a trial has none that other processes reach, and it is nil then.
+func newPlacement(cfg *config.Config) (api.Reserver, error) {
+	if deployment.API(cfg).Trial {
+		return nil, nil
+	}
+	o := keystone.OptionsOf(cfg, "placement")
+	session, err := keystone.New(o)
+	if err != nil {
+		return nil, err
+	}
+	return placement.New(session.Service("placement"), placement.Config{Timeout: o.Timeout}), nil
+}

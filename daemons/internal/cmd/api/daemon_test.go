@@ -1,0 +1,223 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"io"
+	"math/big"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/service"
+)
+
+// daemon is a cyborg-api that runs for a test, on a unix socket and a database of its own. Its message bus is away.
+type daemon struct {
+	dir  string
+	log  *lockedBuffer
+	http *http.Client
+	stop func() int
+}
+
+// lockedBuffer is a log; ready is closed once it says that the service is.
+type lockedBuffer struct {
+	mu    sync.Mutex
+	b     bytes.Buffer
+	ready chan struct{}
+	once  sync.Once
+}
+
+func (l *lockedBuffer) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if bytes.Contains(p, []byte("service is ready")) {
+		l.once.Do(func() { close(l.ready) })
+	}
+	return l.b.Write(p)
+}
+
+func (l *lockedBuffer) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.b.String()
+}
+
+func writeConfig(t *testing.T, dir, api string) string {
+	t.Helper()
+	file := filepath.Join(dir, "cyborg.conf")
+	text := "[DEFAULT]\ntransport_url = rabbit://guest:guest@127.0.0.1:1/\n[database]\nconnection = sqlite:///" + dir + "/c.sqlite\n[api]\n" + api + "\n"
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
+// newDaemon starts one with options of [api]; with secure its client speaks TLS.
+func newDaemon(t *testing.T, api string, secure *tls.Config) *daemon {
+	t.Helper()
+	dir, err := os.MkdirTemp("", "api") // a socket's path is short
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	d := &daemon{dir: dir, log: &lockedBuffer{ready: make(chan struct{})}}
+	socket := filepath.Join(dir, "s")
+	ctx, cancel := context.WithCancel(context.Background())
+	code := make(chan int, 1)
+	go func() {
+		code <- Main(ctx, service.Invocation{
+			Args: []string{"--config-file", writeConfig(t, dir, "unix_socket = "+socket+"\n"+api)}, Stdout: d.log, Stderr: d.log,
+		})
+	}()
+	d.stop = sync.OnceValue(func() int { cancel(); return <-code })
+	t.Cleanup(func() { d.stop() })
+	d.http = &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		c, err := (&net.Dialer{}).DialContext(ctx, "unix", socket)
+		if err == nil && secure != nil {
+			c = tls.Client(c, secure)
+		}
+		return c, err
+	}}}
+	t.Cleanup(d.http.CloseIdleConnections)
+	select {
+	case <-d.log.ready:
+	case <-time.After(30 * time.Second):
+		t.Fatalf("the daemon is not ready:\n%s", d.log)
+	}
+	return d
+}
+
+func (d *daemon) get(t *testing.T, path string) (int, string) {
+	t.Helper()
+	resp, err := d.http.Get("http://api" + path)
+	if err != nil {
+		t.Fatalf("%v\n%s", err, d.log)
+	}
+	defer func() { _ = resp.Body.Close() }()
+	body, err := io.ReadAll(resp.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return resp.StatusCode, string(body)
+}
+
+// TestServesWithoutMessageBus: reads need the database alone; every request has a line in the log, and a stop is orderly.
+func TestServesWithoutMessageBus(t *testing.T) {
+	d := newDaemon(t, "max_limit = 10", nil)
+	if code, body := d.get(t, "/accelerator/v2/devices"); code != 200 || body != `{"devices": []}` {
+		t.Errorf("%d %s", code, body)
+	}
+	d.http.CloseIdleConnections()
+	if code := d.stop(); code != 0 {
+		t.Errorf("exit code %d\n%s", code, d.log)
+	}
+	if line := "GET /accelerator/v2/devices status=200"; !strings.Contains(d.log.String(), line) || !strings.Contains(d.log.String(), "req-") {
+		t.Errorf("the log lacks %q:\n%s", line, d.log)
+	}
+}
+
+// TestSurplusConnections: those beyond the limit are closed at once, and a closed one makes room.
+func TestSurplusConnections(t *testing.T) {
+	d := newDaemon(t, "max_connections = 2", nil)
+	d.http.CloseIdleConnections()
+	dial := func() net.Conn {
+		c, err := net.Dial("unix", filepath.Join(d.dir, "s"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = c.Close() })
+		return c
+	}
+	served := func(c net.Conn) bool {
+		_ = c.SetDeadline(time.Now().Add(10 * time.Second))
+		_, _ = io.WriteString(c, "GET /healthcheck HTTP/1.1\r\nHost: a\r\n\r\n")
+		n, _ := c.Read(make([]byte, 1))
+		return n == 1
+	}
+	var first net.Conn
+	for first = dial(); !served(first); first = dial() { // the closed connection of the start makes room soon
+	}
+	if !served(dial()) {
+		t.Error("the second connection is not served")
+	}
+	if served(dial()) {
+		t.Error("the third connection is served")
+	}
+	_ = first.Close()
+	for end := time.Now().Add(30 * time.Second); !served(dial()); {
+		if time.Now().After(end) {
+			t.Fatal("a closed connection makes no room")
+		}
+	}
+}
+
+// TestWrongListeners: what no start could listen with is found by a check of the configuration, with its place.
+func TestWrongListeners(t *testing.T) {
+	t.Parallel()
+	for api, want := range map[string]string{
+		"host_ip = 0.0.0.0":     "no loopback address",
+		"enable_ssl_api = true": "[ssl] cert_file and key_file",
+		"enable_ssl_api = true\n[ssl]\ncert_file = /none\nkey_file = /none": "[ssl] cert_file /none",
+		"auth_strategy = basic": "auth_strategy",
+	} {
+		var out, problems bytes.Buffer
+		code := Main(t.Context(), service.Invocation{
+			Args: []string{"check-config", "--config-file", writeConfig(t, t.TempDir(), api)}, Stdout: &out, Stderr: &problems,
+		})
+		if code != 1 || !strings.Contains(problems.String(), want) {
+			t.Errorf("%q: exit code %d, %s", api, code, &problems)
+		}
+	}
+}
+
+// certificate writes a certificate for 127.0.0.1 and its key.
+func certificate(t *testing.T, dir string) *x509.CertPool {
+	t.Helper()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	template := &x509.Certificate{
+		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "api"}, NotAfter: time.Now().Add(time.Hour), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	private, err := x509.MarshalECPrivateKey(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, block := range map[string]*pem.Block{"cert.pem": {Type: "CERTIFICATE", Bytes: der}, "key.pem": {Type: "EC PRIVATE KEY", Bytes: private}} {
+		if err := os.WriteFile(filepath.Join(dir, name), pem.EncodeToMemory(block), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	pool := x509.NewCertPool()
+	pool.AppendCertsFromPEM(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+	return pool
+}
+
+// TestTLS: with the files of [ssl] the API speaks HTTPS, and plain HTTP no more.
+func TestTLS(t *testing.T) {
+	dir := t.TempDir()
+	roots := certificate(t, dir)
+	d := newDaemon(t, "enable_ssl_api = true\n[ssl]\ncert_file = "+dir+"/cert.pem\nkey_file = "+dir+"/key.pem",
+		&tls.Config{RootCAs: roots, ServerName: "127.0.0.1", MinVersion: tls.VersionTLS12})
+	if code, body := d.get(t, "/v2/devices"); code != 200 {
+		t.Errorf("%d %s", code, body)
+	}
+}

@@ -1,0 +1,51 @@
+package api
+
+import (
+	"context"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/service"
+)
+
+// What /readyz shows. Lists are answered without the message bus.
+const (
+	conditionDatabase = "database"
+	conditionBus      = "message bus"
+)
+
+const (
+	lookEvery = 15 * time.Second
+	lookFor   = 10 * time.Second // the longest a look may take
+)
+
+// health looks at what the API depends on. Whether Keystone answers shows in its log: asking it costs a request.
+type health struct {
+	readiness *service.Readiness
+	database  func(context.Context) error
+	bus       func() error
+}
+
+func newHealth(p *service.Process, database func(context.Context) error, bus func() error) *health {
+	p.Readiness.Require(conditionDatabase)
+	p.Readiness.Watch(conditionBus)
+	return &health{readiness: p.Readiness, database: database, bus: bus}
+}
+
+func (h *health) run(ctx context.Context) error {
+	ticker := time.NewTicker(lookEvery)
+	defer ticker.Stop()
+	for {
+		look, cancel := context.WithTimeout(ctx, lookFor)
+		err := h.database(look)
+		cancel()
+		if ctx.Err() == nil {
+			h.readiness.Set(conditionDatabase, err)
+			h.readiness.Set(conditionBus, h.bus())
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-ticker.C:
+		}
+	}
+}

@@ -1,0 +1,154 @@
+package api
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/api"
+	"github.com/go-cyborg/cyborg/daemons/internal/config"
+	"github.com/go-cyborg/cyborg/daemons/internal/service"
+)
+
+// Limits of a connection. The peer reads header lines of 16 KiB; a token with a large catalog fills one.
+const (
+	maxHeader   = 64 << 10
+	headerTime  = 10 * time.Second
+	requestTime = time.Minute // for header and body
+	answerTime  = time.Minute // for a client to take the answer
+	idleTime    = 75 * time.Second
+)
+
+// address is where the API listens, as [service.Listen] takes it.
+func address(cfg *config.Config) string {
+	if path := cfg.String("api", "unix_socket"); path != "" {
+		return "unix:" + path
+	}
+	return net.JoinHostPort(cfg.String("api", "host_ip"), strconv.FormatInt(cfg.Int("api", "port"), 10))
+}
+
+// listen occupies the address and bounds the number of connections.
+func listen(cfg *config.Config) (net.Listener, error) {
+	secure, err := tlsConfig(cfg)
+	if err != nil {
+		return nil, err
+	}
+	l, err := service.Listen(address(cfg))
+	if err != nil {
+		return nil, err
+	}
+	if !asksForTokens(cfg) {
+		if err := api.CheckListener(api.NoAuth(), l.Addr()); err != nil {
+			return nil, errors.Join(err, l.Close())
+		}
+	}
+	if most := cfg.Int("api", "max_connections"); most > 0 {
+		l = &limited{Listener: l, free: make(chan struct{}, most)}
+	}
+	if secure != nil {
+		l = tls.NewListener(l, secure)
+	}
+	return l, nil
+}
+
+// checkListener finds what keeps the API from listening, but for an address in use.
+func checkListener(cfg *config.Config) error {
+	_, err := tlsConfig(cfg)
+	ip := net.ParseIP(cfg.String("api", "host_ip"))
+	if cfg.String("api", "unix_socket") == "" && ip != nil && !asksForTokens(cfg) {
+		err = errors.Join(err, api.CheckListener(api.NoAuth(), &net.TCPAddr{IP: ip, Port: int(cfg.Int("api", "port"))}))
+	}
+	return err
+}
+
+// tlsConfig is nil where the API speaks plain HTTP.
+func tlsConfig(cfg *config.Config) (*tls.Config, error) {
+	if !cfg.Bool("api", "enable_ssl_api") {
+		return nil, nil
+	}
+	certificate, key := cfg.String("ssl", "cert_file"), cfg.String("ssl", "key_file")
+	if certificate == "" || key == "" {
+		return nil, fmt.Errorf("%s: [api] enable_ssl_api needs [ssl] cert_file and key_file", cfg.Origin("api", "enable_ssl_api"))
+	}
+	pair, err := tls.LoadX509KeyPair(certificate, key)
+	if err != nil {
+		return nil, fmt.Errorf("%s: [ssl] cert_file %s with key_file %s: %w", cfg.Origin("ssl", "cert_file"), certificate, key, err)
+	}
+	out := &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{pair}}
+	if file := cfg.String("ssl", "ca_file"); file != "" {
+		pem, err := os.ReadFile(file)
+		out.ClientCAs, out.ClientAuth = x509.NewCertPool(), tls.RequireAndVerifyClientCert
+		if err == nil && !out.ClientCAs.AppendCertsFromPEM(pem) {
+			err = errors.New("no certificate in it")
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: [ssl] ca_file %s: %w", cfg.Origin("ssl", "ca_file"), file, err)
+		}
+	}
+	return out, nil
+}
+
+// limited closes connections beyond a number at once, so that their clients try elsewhere instead of waiting.
+type limited struct {
+	net.Listener
+	free chan struct{} // one element for each connection
+}
+
+// Accept implements [net.Listener].
+func (l *limited) Accept() (net.Conn, error) {
+	for {
+		c, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		select {
+		case l.free <- struct{}{}:
+			return &counted{Conn: c, release: sync.OnceFunc(func() { <-l.free })}, nil
+		default:
+			_ = c.Close()
+		}
+	}
+}
+
+type counted struct {
+	net.Conn
+	release func()
+}
+
+// Close implements [net.Conn].
+func (c *counted) Close() error {
+	defer c.release()
+	return c.Conn.Close()
+}
+
+// serve returns the part that serves the API; requests under way are finished.
+func serve(cfg *config.Config, l net.Listener, handler http.Handler, log *slog.Logger) service.Part {
+	log.Info("serving the REST API", "address", l.Addr().String(), "tls", cfg.Bool("api", "enable_ssl_api"))
+	return service.Server("api", l, &http.Server{
+		Handler: patient(handler), MaxHeaderBytes: maxHeader, ReadHeaderTimeout: headerTime, ReadTimeout: requestTime, IdleTimeout: idleTime,
+	}, log)
+}
+
+// patient bounds the time that a client may take for its answer, from the moment that there is one: programming a
+// device may take its time.
+func patient(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		next.ServeHTTP(&bounded{ResponseWriter: w}, r)
+	})
+}
+
+type bounded struct{ http.ResponseWriter }
+
+// WriteHeader implements [http.ResponseWriter].
+func (b *bounded) WriteHeader(status int) {
+	_ = http.NewResponseController(b.ResponseWriter).SetWriteDeadline(time.Now().Add(answerTime)) // a test's recorder has none
+	b.ResponseWriter.WriteHeader(status)
+}

@@ -1,0 +1,91 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/api"
+	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/reconcile"
+	"github.com/go-cyborg/cyborg/rpc"
+)
+
+// Programs is the part of the store that lets a deployable be programmed by one alone.
+type Programs interface {
+	Device(ctx context.Context, id string) (d reconcile.Device, host string, err error)
+	ProgramDeployable(ctx context.Context, deployable string) (device, attempt string, err error)
+	RenewSteps(ctx context.Context, attempts []string) (lost []string, err error)
+	EndStep(ctx context.Context, attempt, bitstream string) error
+}
+
+// programmer loads images through the agent of a deployable's host.
+type programmer struct {
+	store  Programs
+	agents Agents
+	log    *slog.Logger
+}
+
+var _ api.Programmer = (*programmer)(nil)
+
+// Program implements [api.Programmer]. Nobody gets an attach handle of the deployable before the host has answered.
+func (p *programmer) Program(ctx context.Context, d store.Deployable, image string) error {
+	id, attempt, err := p.store.ProgramDeployable(ctx, d.UUID)
+	if err != nil {
+		return err
+	}
+	driver := ""
+	if d.DriverName != nil {
+		driver = *d.DriverName
+	}
+	device, host, err := p.store.Device(ctx, id)
+	var args cyborgrpc.FPGAProgramArgs
+	if err == nil {
+		args, err = cyborgrpc.ProgramArgs(device, driver, image)
+	}
+	done := false
+	if err == nil {
+		done, err = p.ask(context.WithoutCancel(ctx), host, attempt, args) // a caller that goes away stops no host
+	}
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, rpc.ErrClosed) {
+		p.log.WarnContext(ctx, "nobody knows how a programming ended; its attach handles stay reserved until cyborg-conductor release-step is told",
+			"deployable", d.UUID, "host", host, "error", err)
+		return err
+	}
+	if !done {
+		image = ""
+		if err == nil {
+			err = fmt.Errorf("driver %s on %s could not program the device", driver, host)
+		}
+	}
+	return errors.Join(err, p.store.EndStep(context.WithoutCancel(ctx), attempt, image))
+}
+
+// ask waits for the host and renews the mark of the step meanwhile.
+func (p *programmer) ask(ctx context.Context, host, attempt string, args cyborgrpc.FPGAProgramArgs) (bool, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	renewed := make(chan struct{})
+	go func() {
+		defer close(renewed)
+		ticker := time.NewTicker(store.StepExpiry / 4)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-ticker.C:
+			}
+			if _, err := p.store.RenewSteps(ctx, []string{attempt}); err != nil && ctx.Err() == nil {
+				p.log.Warn("the mark of a running programming is not renewed", "host", host, "error", err)
+			}
+		}
+	}()
+	done, err := p.agents.FPGAProgram(ctx, host, args)
+	cancel()
+	<-renewed
+	return done, err
+}

@@ -1,0 +1,120 @@
+package api_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	apicmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/api"
+	"github.com/go-cyborg/cyborg/daemons/internal/peerstack"
+)
+
+// load is a kind of request, with the ratio that is promised for it.
+type load struct {
+	name     string
+	callers  int
+	requests int
+	method   string
+	path     string
+	body     string
+	promised float64
+}
+
+// perSecond sends the requests of a load, and gives how many a second were answered.
+func perSecond(t *testing.T, client *http.Client, url, token string, l load) float64 {
+	t.Helper()
+	var next atomic.Int64
+	var group sync.WaitGroup
+	start := time.Now()
+	for range l.callers {
+		group.Go(func() {
+			for next.Add(1) <= int64(l.requests) {
+				request, err := http.NewRequestWithContext(t.Context(), l.method, url+"/v2"+l.path, strings.NewReader(l.body))
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				request.Header.Set("X-Auth-Token", token)
+				request.Header.Set("Content-Type", "application/json")
+				answer, err := client.Do(request)
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				text, _ := io.ReadAll(answer.Body)
+				_ = answer.Body.Close()
+				if answer.StatusCode >= http.StatusMultipleChoices {
+					t.Errorf("%s %s: %d %.200s", l.method, l.path, answer.StatusCode, text)
+					return
+				}
+			}
+		})
+	}
+	group.Wait()
+	return float64(l.requests) / time.Since(start).Seconds()
+}
+
+// TestSpeedBesidePython prints the section of docs/benchmarks.md on the REST API: this one and that of Cyborg 17 on one
+// database with 1,000 requests, with one valid token, in turns.
+func TestSpeedBesidePython(t *testing.T) {
+	if os.Getenv("CYBORG_BENCH") == "" {
+		t.Skip("CYBORG_BENCH is not set: bench/run sets it")
+	}
+	s := peerstack.New(t, peerstack.Config{})
+	s.Inside("cyborg-dbsync", "--config-file", s.Dir+"/cyborg.conf", "upgrade")
+	s.GoConductor("cyborg.conf")
+	s.Run("api", apicmd.Main, "cyborg.conf")
+	s.Until("the API answers", func() bool {
+		answer, err := s.HTTP.Get(s.URL("accelerator"))
+		if err == nil {
+			_ = answer.Body.Close()
+		}
+		return err == nil
+	}, s.GoLog("api"))
+	s.PythonAPI()
+	ours := s.Accelerators(s.URL("accelerator"))
+	profile := ours.Profile()
+	one := ours.Request(profile)
+	token := s.Token("demo", "demo")
+	pool := http.DefaultTransport.(*http.Transport).Clone()
+	pool.MaxIdleConnsPerHost = 32
+	defer pool.CloseIdleConnections()
+	client := &http.Client{Transport: pool}
+	create := load{method: http.MethodPost, path: "/accelerator_requests", body: `{"device_profile_name": "` + profile + `"}`}
+	fill := create
+	fill.callers, fill.requests = 8, 999
+	perSecond(t, client, s.URL("accelerator"), token, fill)
+
+	alone, together := create, create
+	alone.name, alone.callers, alone.requests, alone.promised = "create, 1 caller", 1, 40, 3
+	together.name, together.callers, together.requests, together.promised = "create, 32 callers", 32, 160, 10
+	show := "/accelerator_requests/" + one
+	fmt.Println("## REST API: this one and that of Cyborg 17 on one database with 1,000 accelerator requests")
+	fmt.Println()
+	fmt.Println("| request | ours, a second | Python, a second | ours ÷ Python | promised |")
+	fmt.Println("|---|---|---|---|---|")
+	for _, l := range []load{
+		{name: "list, 1 caller", callers: 1, requests: 8, method: http.MethodGet, path: "/accelerator_requests", promised: 50},
+		{name: "show, 1 caller", callers: 1, requests: 100, method: http.MethodGet, path: show, promised: 10},
+		{name: "show, 32 callers", callers: 32, requests: 320, method: http.MethodGet, path: show, promised: 10},
+		alone, together,
+	} {
+		var fast, slow, ratios []float64
+		for range 5 {
+			f := perSecond(t, client, s.URL("accelerator"), token, l)
+			p := perSecond(t, client, s.URL("cyborg"), token, l)
+			fast, slow, ratios = append(fast, f), append(slow, p), append(ratios, f/p)
+		}
+		for _, values := range [][]float64{fast, slow, ratios} {
+			slices.Sort(values)
+		}
+		fmt.Printf("| %s | %.0f | %.1f | %.1f | ≥ %.0f |\n", l.name, fast[2], slow[2], ratios[2], l.promised)
+	}
+}

@@ -1,0 +1,83 @@
+package api
+
+import (
+	"context"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/api"
+	"github.com/go-cyborg/cyborg/daemons/internal/service"
+)
+
+// watched is a log that notices a text.
+type watched struct {
+	text  string
+	found func()
+}
+
+func (w *watched) Write(p []byte) (int, error) {
+	if strings.Contains(string(p), w.text) {
+		w.found()
+	}
+	return len(p), nil
+}
+
+// TestRefusesWhileItWaits: a start that waits for the database takes no connection, which would hang until then.
+func TestRefusesWhileItWaits(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	file, socket := filepath.Join(dir, "cyborg.conf"), filepath.Join(dir, "s")
+	text := "[DEFAULT]\ntransport_url = rabbit://guest:guest@127.0.0.1:1/\n[api]\nunix_socket = " + socket +
+		"\n[database]\nconnection = mysql+pymysql://u:p@localhost/c?unix_socket=" + dir + "/none\n"
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	waits, code := make(chan struct{}), make(chan int)
+	log := &watched{text: "trying again", found: sync.OnceFunc(func() { close(waits) })}
+	go func() {
+		code <- Main(ctx, service.Invocation{Args: []string{"--config-file", file}, Stdout: log, Stderr: log})
+	}()
+	select {
+	case <-waits:
+	case c := <-code:
+		t.Fatalf("the start does not wait, exit code %d", c)
+	}
+	if c, err := net.Dial("unix", socket); err == nil {
+		_ = c.Close()
+		t.Error("a connection was taken")
+	}
+	cancel()
+	<-code
+}
+
+// TestEventsAreCounted: what no answer tells is a number that operators can watch.
+func TestEventsAreCounted(t *testing.T) {
+	t.Parallel()
+	var settings api.Config
+	registry := prometheus.NewRegistry()
+	Observe(&settings, registry, nil)
+	settings.Happened(api.RowLeftOut)
+	families, err := registry.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := map[string]float64{}
+	for _, f := range families {
+		for _, m := range f.GetMetric() {
+			if f.GetName() == "cyborg_api_events_total" {
+				got[m.GetLabel()[0].GetValue()] = m.GetCounter().GetValue()
+			}
+		}
+	}
+	if len(got) != 2 || got["row_left_out"] != 1 || got["managed_unseen"] != 0 {
+		t.Errorf("counted %v", got)
+	}
+}

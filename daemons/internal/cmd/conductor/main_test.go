@@ -1,0 +1,47 @@
+package conductor_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"testing"
+
+	"go.uber.org/goleak"
+
+	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
+	conductorcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/conductor"
+	"github.com/go-cyborg/cyborg/daemons/internal/service"
+)
+
+// serveEnv makes the test binary a conductor that can be killed: CONFIG-FILE of it.
+const serveEnv = "CYBORG_TEST_CONDUCTOR_CONFIG"
+
+// These make the test binary a daemon that can be sent signals: its name, and the root of its host's PCI tree.
+const (
+	daemonEnv = "CYBORG_TEST_DAEMON"
+	sysfsEnv  = "CYBORG_TEST_SYSFS"
+)
+
+// mainOf is the program of a name on a host.
+func mainOf(program, sysfs string) func(context.Context, service.Invocation) int {
+	if program == agentcmd.Program {
+		return agentcmd.Daemon{Sysfs: sysfs}.Main
+	}
+	return conductorcmd.Daemon{}.Main
+}
+
+func TestMain(m *testing.M) {
+	if name := os.Getenv(daemonEnv); name != "" {
+		os.Exit(mainOf(name, os.Getenv(sysfsEnv))(context.Background(), service.Invocation{
+			Args: os.Args[1:], Environ: os.Environ(), Stdout: os.Stdout, Stderr: os.Stderr,
+		}))
+	}
+	if file := os.Getenv(serveEnv); file != "" {
+		if err := serveLab(context.Background(), file, func() { fmt.Println("ready") }); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+		return
+	}
+	goleak.VerifyTestMain(m)
+}

@@ -1,0 +1,57 @@
+package conductor
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/go-cyborg/cyborg/reconcile/placement"
+)
+
+// metrics are the conductor's own, prefix cyborg_.
+type metrics struct {
+	rows     *rows
+	requests *prometheus.CounterVec
+	seconds  prometheus.Histogram
+	moves    *prometheus.HistogramVec
+	orphaned prometheus.Gauge
+	overdue  prometheus.Gauge
+	restored prometheus.Counter
+}
+
+func newMetrics(registry prometheus.Registerer) *metrics {
+	m := &metrics{
+		rows: newRows(),
+		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "cyborg_placement_requests_total", Help: "Requests to Placement by status; code 0 is no answer.",
+		}, []string{"code"}),
+		seconds: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Name: "cyborg_placement_request_seconds", Help: "Time that requests to Placement took.", Buckets: prometheus.DefBuckets,
+		}),
+		moves: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Name: "cyborg_arq_transition_seconds", Help: "Time that binds, unbinds and deletions of accelerator requests took, by the state they led to.",
+			Buckets: append(slices.Clip(prometheus.DefBuckets), 30, 60),
+		}, []string{"to"}),
+		orphaned: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "cyborg_arq_orphaned", Help: "Accelerator requests that have been bound for an hour and whose device nothing is allocated from; every conductor counts all of them.",
+		}),
+		overdue: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "cyborg_nvme_cleanups_overdue", Help: "NVMe drives that have waited for their erase, or been erased, for an hour; every conductor counts all of them.",
+		}),
+		restored: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "cyborg_placement_reserved_mismatch_total", Help: "Reservations in Placement that somebody else had taken out and that were written again.",
+		}),
+	}
+	registry.MustRegister(m.rows, m.requests, m.seconds, m.moves, m.orphaned, m.overdue, m.restored)
+	return m
+}
+
+// placement is the configuration of a client that is counted.
+func (m *metrics) placement() placement.Config {
+	return placement.Config{Observe: func(_, _ string, status int, took time.Duration) {
+		m.requests.WithLabelValues(strconv.Itoa(status)).Inc()
+		m.seconds.Observe(took.Seconds())
+	}}
+}

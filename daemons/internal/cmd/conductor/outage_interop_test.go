@@ -1,0 +1,126 @@
+package conductor_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/keystone"
+	"github.com/go-cyborg/cyborg/daemons/internal/peerstack"
+	"github.com/go-cyborg/cyborg/reconcile/placement"
+)
+
+// TestInteropOutage: what operators are told when Keystone and Placement do not serve the conductor.
+func TestInteropOutage(t *testing.T) {
+	s := newStack(t)
+	s.tokenAlone()
+	s.Inside("cyborg-dbsync", "--config-file", s.Dir+"/cyborg.conf", "upgrade")
+	s.notReady()
+	stop := s.GoConductor("cyborg.conf")
+	s.agentIsTold()
+	s.outageIsSummed()
+	stop()
+	fmt.Fprintln(os.Stdout, "interop: a token without a project, /readyz of a refused one, and the words of an outage")
+}
+
+// placementClient logs in with the [placement] section of a text.
+func (s *stack) placementClient(name, section string) *placement.Client {
+	s.T.Helper()
+	session, err := keystone.New(keystone.OptionsOf(mustLoad(s.T, filepath.Join(s.Root, s.Write(name, section))), "placement"))
+	if err != nil {
+		s.T.Fatal(err)
+	}
+	s.T.Cleanup(session.Close)
+	return placement.New(session.Service("placement"), placement.Config{})
+}
+
+// tokenAlone: a token is enough, and one that is none is not.
+func (s *stack) tokenAlone() {
+	s.T.Helper()
+	for _, plugin := range []string{"token", "v3token"} {
+		section := "[placement]\nauth_type = " + plugin + "\nauth_url = " + s.URL("keystone") + "\ntoken = "
+		client := s.placementClient("token.conf", section+s.Token("cyborg", "service")+"\n")
+		if tree, err := client.Tree(s.T.Context(), peerstack.Host); err != nil || len(tree.Providers) != 1 {
+			s.T.Errorf("%s: %+v, %v", plugin, tree, err)
+		}
+		err := s.placementClient("token.conf", section+"none\n").Ping(s.T.Context())
+		if err == nil || !strings.Contains(err.Error(), "keystone answered 404 to POST "+s.URL("keystone")+"/v3/auth/tokens") {
+			s.T.Errorf("%s: a token that is none gives %v", plugin, err)
+		}
+	}
+}
+
+// notReady: Keystone takes the credentials, but Placement does not serve them.
+func (s *stack) notReady() {
+	s.T.Helper()
+	text, err := os.ReadFile(s.File("cyborg.conf"))
+	if err != nil {
+		s.T.Fatal(err)
+	}
+	member := strings.Replace(s.Auth("placement", "demo"), "project_name = service", "project_name = demo", 1)
+	listen := fmt.Sprintf("127.0.0.1:%d", peerstack.FreePort(s.T))
+	s.Write("member.conf", strings.Replace(string(text), s.Auth("placement", "cyborg"), member, 1)+"[operations]\nlisten = "+listen+"\n")
+	defer s.GoConductor("member.conf")()
+	want, got := "placement answered 403 to GET "+s.Front.URL+"/resource_providers", ""
+	s.Until("/readyz says why", func() bool {
+		resp, err := s.HTTP.Get("http://" + listen + "/readyz")
+		if err != nil {
+			return false
+		}
+		defer resp.Body.Close()
+		body, err := io.ReadAll(resp.Body)
+		got = string(body)
+		return err == nil && resp.StatusCode == http.StatusServiceUnavailable && strings.Contains(got, want)
+	}, s.GoLog("conductor"))
+}
+
+// agentIsTold: the log of Cyborg 17's agent says why its report failed.
+func (s *stack) agentIsTold() {
+	s.T.Helper()
+	s.Front.Refuse(func(r *http.Request) bool {
+		return r.Header.Get("OpenStack-API-Version") == "placement "+placement.Microversion
+	})
+	log := s.Dir + "/told.log"
+	stop, out := s.Start("cyborg-agent-told", "cyborg-agent", "--config-file", s.Dir+"/cyborg.conf", "--log-file", log)
+	s.Until("the agent's log says why", func() bool {
+		text, err := os.ReadFile(s.Root + log)
+		return err == nil && strings.Contains(string(text), "PlacementServerError") && strings.Contains(string(text), "placement answered 503 to GET "+s.Front.URL)
+	}, out, s.Root+log, s.GoLog("conductor"))
+	stop()
+	s.Front.Refuse(nil)
+}
+
+// outageIsSummed: Placement fails after nine of 500 devices.
+func (s *stack) outageIsSummed() {
+	s.T.Helper()
+	const host = "peer-host-500"
+	s.AddHost(host)
+	made := 0
+	s.Front.Refuse(func(r *http.Request) bool {
+		if r.Method == http.MethodPost && r.URL.Path == "/resource_providers" {
+			made++
+		}
+		return made > 9
+	})
+	defer s.Front.Refuse(nil)
+	s.report("cyborg.conf", host, 500, 1)
+	log := s.GoLog("conductor")
+	var lines []string
+	s.Until("the report is done", func() bool {
+		text, err := os.ReadFile(log)
+		lines = nil
+		for line := range strings.Lines(string(text)) {
+			if strings.Contains(line, "inventory problem") && strings.Contains(line, host) {
+				lines = append(lines, line)
+			}
+		}
+		return err == nil && strings.Contains(string(text), "devices=500")
+	}, log)
+	if len(lines) != 1 || !strings.Contains(lines[0], "devices wait for the next report: ") || !strings.Contains(lines[0], s.Front.URL) {
+		s.T.Errorf("%d lines: %.3000s", len(lines), strings.Join(lines, ""))
+	}
+}

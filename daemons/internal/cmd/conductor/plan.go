@@ -1,0 +1,146 @@
+package conductor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
+	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
+	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/reconcile"
+	"github.com/go-cyborg/cyborg/rpc"
+)
+
+// plan shows what the next report would change.
+func (t *tool) plan(ctx context.Context, host string) error {
+	reported, err := t.report(ctx, host)
+	if err != nil {
+		return err
+	}
+	p, err := conductor.PlanReport(ctx, &reconcile.Runner{Store: t.store, Placement: t.placement}, host, reported)
+	if err != nil {
+		return err
+	}
+	if t.cfg.Bool("plan", "json") {
+		if p.Devices == nil {
+			p.Devices = []reconcile.DevicePlan{}
+		}
+		if p.Problems == nil {
+			p.Problems = []reconcile.Problem{}
+		}
+		return t.writeJSON(p)
+	}
+	return writePlan(t.Stdout, p)
+}
+
+// report reads the report from a file, or asks the agent of the host for it.
+func (t *tool) report(ctx context.Context, host string) ([]cyborgrpc.ReportedDevice, error) {
+	file := t.cfg.String("plan", "report")
+	if file == "" {
+		return t.ask(ctx, host)
+	}
+	registry, err := cyborg.NewRegistry()
+	if err != nil {
+		return nil, err
+	}
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, fmt.Errorf("--report: %w", err)
+	}
+	var reported []cyborgrpc.ReportedDevice
+	if err := cyborgrpc.NewWire(registry).Deserialize(ctx, text, &reported); err != nil {
+		return nil, fmt.Errorf("--report %s: %w", file, err)
+	}
+	return reported, nil
+}
+
+// byFile says how a plan is made where no agent answers.
+const byFile = "write what the host would report into a file with `cyborg-agent --config-file /etc/cyborg/cyborg.conf report > FILE` there, " +
+	"which sends nothing and may run beside any agent, and give it with --report FILE"
+
+// ask gets the report from the agent of a host.
+func (t *tool) ask(ctx context.Context, host string) (_ []cyborgrpc.ReportedDevice, err error) {
+	if !t.cfg.IsSet("DEFAULT", "transport_url") {
+		return nil, fmt.Errorf("the agent of %s is asked over the message bus, and [DEFAULT] transport_url is missing: write it, or %s", host, byFile)
+	}
+	agents, hangUp, err := t.agents(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, hangUp()) }()
+	reported, err := preview(rpc.WithRequest(ctx, rpc.AdminContext()), agents, host)
+	switch {
+	case errors.Is(err, rpc.ErrNoSuchMethod), errors.Is(err, rpc.ErrUnsupportedVersion):
+		return nil, fmt.Errorf("the agent of %s cannot say what it would report, as that of Cyborg 17 cannot: %s (%w)", host, byFile, err)
+	case errors.Is(err, rpc.ErrUndeliverable), errors.Is(err, context.DeadlineExceeded):
+		return nil, fmt.Errorf("no agent of %s answers: see that cyborg-agent runs there, or %s (%w)", host, byFile, err)
+	case err != nil:
+		return nil, fmt.Errorf("the agent of %s would report nothing: %w", host, err)
+	}
+	return reported, nil
+}
+
+// agents is a client of the agents with a connection of its own to the message bus. hangUp ends that.
+func (t *tool) agents(ctx context.Context) (_ *cyborgrpc.AgentAPI, hangUp func() error, err error) {
+	limits, err := messaging.Limits(t.cfg)
+	if err != nil {
+		return nil, nil, err
+	}
+	registry, err := cyborg.NewRegistry()
+	if err != nil {
+		return nil, nil, err
+	}
+	bus, err := t.open(t.cfg)
+	if err != nil {
+		return nil, nil, err
+	}
+	client := rpc.NewClient(bus, rpc.ClientConfig{Serializer: cyborgrpc.NewWire(registry), Exceptions: cyborgrpc.Exceptions(), Timeout: messaging.Timeout(t.cfg)})
+	hangUp = func() error {
+		ctx := context.WithoutCancel(ctx)
+		return errors.Join(client.Close(ctx), bus.Close(ctx))
+	}
+	agents, err := cyborgrpc.NewAgentAPI(client, limits)
+	if err != nil {
+		return nil, nil, errors.Join(err, hangUp())
+	}
+	return agents, hangUp, nil
+}
+
+// preview asks the agent that serves under the host's name in Placement, else the one under the first part of that: an
+// agent serves as [DEFAULT] host, which is the short name unless it is set. Only the agent of the host answers.
+func preview(ctx context.Context, agents *cyborgrpc.AgentAPI, host string) ([]cyborgrpc.ReportedDevice, error) {
+	reported, err := agents.PreviewReport(ctx, host, host)
+	if short, _, long := strings.Cut(host, "."); long && errors.Is(err, rpc.ErrUndeliverable) {
+		return agents.PreviewReport(ctx, short, host)
+	}
+	return reported, err
+}
+
+// writePlan writes one row for each step and each problem.
+func writePlan(w io.Writer, p reconcile.Plan) error {
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintf(table, "VERDICT\tDEVICE\tSTEP\n")
+	for _, name := range p.Renamed {
+		fmt.Fprintf(table, "take over\thost %s\t-\n", line(name))
+	}
+	for i := range p.Devices {
+		d := &p.Devices[i]
+		if len(d.Steps) == 0 {
+			fmt.Fprintf(table, "%s\t%s\t-\n", d.Verdict, line(d.Device()))
+		}
+		for _, s := range d.Steps {
+			fmt.Fprintf(table, "%s\t%s\t%s\n", d.Verdict, line(d.Device()), line(s.String()))
+		}
+	}
+	for _, problem := range p.Problems {
+		fmt.Fprintf(table, "problem\t%s\t%s\n", line(problem.Device), line(problem.String()))
+	}
+	fmt.Fprintf(table, "unchanged\t%d\t-\n", p.Unchanged)
+	return table.Flush()
+}

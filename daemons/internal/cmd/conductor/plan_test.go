@@ -1,0 +1,115 @@
+package conductor_test
+
+import (
+	"bytes"
+	"context"
+	"strings"
+	"testing"
+
+	conductorcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/conductor"
+	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers/fake"
+	"github.com/go-cyborg/cyborg/daemons/internal/service"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/rpc"
+	"github.com/go-cyborg/cyborg/rpc/memory"
+)
+
+// previewed is how an agent answers preview_report; nil for one that does not know it.
+type previewed func(context.Context, cyborgrpc.PreviewReportArgs) ([]cyborgrpc.ReportedDevice, error)
+
+// reportOfFake is what the fake driver finds on the host that is asked for.
+func reportOfFake(ctx context.Context, a cyborgrpc.PreviewReportArgs) ([]cyborgrpc.ReportedDevice, error) {
+	found, err := fake.New(a.Hostname).Discover(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return []cyborgrpc.ReportedDevice{{Device: found[0]}}, nil
+}
+
+// servePreview runs an agent on the bus until the test ends.
+func servePreview(t *testing.T, bus *memory.Bus, host string, answer previewed) {
+	t.Helper()
+	ep := rpc.NewEndpoint("", cyborgrpc.AgentVersion)
+	if answer != nil {
+		cyborgrpc.PreviewReport.Handle(ep, answer)
+	}
+	onBus(t, bus, host, ep)
+}
+
+// onBus is the agent of a host until the test ends.
+func onBus(t *testing.T, bus *memory.Bus, host string, ep *rpc.Endpoint) {
+	t.Helper()
+	registry, err := cyborg.NewRegistry()
+	if err != nil {
+		t.Fatal(err)
+	}
+	up := make(chan struct{})
+	server, err := rpc.NewServer(bus, rpc.ServerConfig{
+		Target: rpc.Target{Topic: cyborgrpc.AgentTopic, Server: host}, Endpoints: []*rpc.Endpoint{ep},
+		Serializer: cyborgrpc.NewWire(registry), Exceptions: cyborgrpc.Exceptions(), Ready: func(ready bool) {
+			if ready {
+				close(up)
+			}
+		},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	ended := make(chan error, 1)
+	go func() { ended <- server.Run(ctx) }()
+	t.Cleanup(func() {
+		cancel()
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
+	})
+	<-up
+}
+
+// TestPlanAsksTheAgent: under the host's name in Placement, else under the first part of it; a host whose agent cannot
+// answer is told how to get the report otherwise.
+func TestPlanAsksTheAgent(t *testing.T) {
+	t.Parallel()
+	const file = "cyborg-agent --config-file /etc/cyborg/cyborg.conf report > FILE"
+	w := newToolWorld(t)
+	servePreview(t, w.bus, "short", reportOfFake)
+	servePreview(t, w.bus, "python", nil)
+	servePreview(t, w.bus, "ruleless", func(context.Context, cyborgrpc.PreviewReportArgs) ([]cyborgrpc.ReportedDevice, error) {
+		return nil, &rpc.RemoteError{Class: rpc.Class{Module: "builtins", Name: "RuntimeError"}, Message: "write rules"}
+	})
+	for _, name := range []string{"short.example.org", "python", "ruleless", "nowhere.example.org"} {
+		if _, err := w.placement.CreateProvider("", name, ""); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for host, says := range map[string][]string{
+		toolHost:              {"sync provider " + toolHost + "_FakeDevice"},
+		"short.example.org":   {"sync provider short_example_org_FakeDevice"},
+		"python":              {"as that of Cyborg 17", "--report FILE", file},
+		"ruleless":            {"would report nothing", "write rules"},
+		"nowhere.example.org": {"no agent of nowhere.example.org answers", "--report FILE", file},
+	} {
+		code, out, stderr := w.run("plan", "--hostname", host)
+		if planned := strings.HasPrefix(says[0], "sync"); planned != (code == 0) {
+			t.Errorf("%s: exit code %d: %s", host, code, stderr)
+		}
+		for _, words := range says {
+			if !strings.Contains(out+stderr, words) {
+				t.Errorf("%s: %q is not said:\n%s%s", host, words, out, stderr)
+			}
+		}
+	}
+}
+
+// TestPlanWithoutBus: no default broker is asked; the message says what to write.
+func TestPlanWithoutBus(t *testing.T) {
+	t.Parallel()
+	w := newToolWorld(t)
+	var stderr bytes.Buffer
+	v := service.Invocation{Args: []string{"--config-file", w.file, "plan", "--hostname", toolHost}, Stdout: &stderr, Stderr: &stderr}
+	if code := (conductorcmd.Daemon{}).Main(t.Context(), v); code != 1 || !strings.Contains(stderr.String(), "[DEFAULT] transport_url is missing") || !strings.Contains(stderr.String(), "--report FILE") {
+		t.Errorf("exit code %d: %s", code, stderr.String())
+	}
+}

@@ -1,0 +1,56 @@
+package conductor
+
+import (
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+)
+
+// rows are the gauges of what the database holds. They show one look at it as a whole, and nothing while nobody
+// knows: a number of before an outage is none that the database says.
+type rows struct {
+	last                    atomic.Pointer[store.Counts]
+	arqs, devices, retained *prometheus.Desc
+}
+
+func newRows() *rows {
+	return &rows{
+		arqs: prometheus.NewDesc("cyborg_arq_state",
+			"Accelerator requests in the database by state; every conductor counts all of them.", []string{"state"}, nil),
+		devices: prometheus.NewDesc("cyborg_devices",
+			"Devices in the database by type and device_state; every conductor counts all of them.", []string{"type", "state"}, nil),
+		retained: prometheus.NewDesc("cyborg_devices_retained",
+			"Devices that their hosts do not report any more and that are kept because something holds them.", nil, nil),
+	}
+}
+
+// count takes over a look at the database; nil is none.
+func (r *rows) count(c *store.Counts) { r.last.Store(c) }
+
+// Describe implements [prometheus.Collector].
+func (r *rows) Describe(to chan<- *prometheus.Desc) {
+	to <- r.arqs
+	to <- r.devices
+	to <- r.retained
+}
+
+// Collect implements [prometheus.Collector].
+func (r *rows) Collect(to chan<- prometheus.Metric) {
+	c := r.last.Load()
+	if c == nil {
+		return
+	}
+	gauge := func(d *prometheus.Desc, n int, labels ...string) {
+		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(n), labels...)
+	}
+	for _, s := range arq.States() {
+		gauge(r.arqs, c.Requests[s], string(s))
+	}
+	for kind, n := range c.Devices { // a kind that is gone has no line
+		gauge(r.devices, n, kind.Type, string(kind.State))
+	}
+	gauge(r.retained, c.Retained)
+}

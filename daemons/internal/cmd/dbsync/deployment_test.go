@@ -1,0 +1,70 @@
+package dbsync_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/dbsync"
+	"github.com/go-cyborg/cyborg/daemons/internal/service"
+)
+
+// TestNoFileForADeployment: the tables of a deployment never go to a new SQLite file because nothing names its server.
+func TestNoFileForADeployment(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	file := filepath.Join(dir, "cyborg.conf")
+	conf := func(text string) {
+		t.Helper()
+		if err := os.WriteFile(file, []byte("[DEFAULT]\nstate_path = "+dir+"\n"+text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	conf("transport_url = rabbit://u:p@controller/\n")
+	if code, _, stderr := run(t, nil, "--config-file", file, "upgrade"); code != 1 || !strings.Contains(stderr, "[database] connection is missing") {
+		t.Errorf("code %d: %s", code, stderr)
+	}
+	if _, err := os.Stat(filepath.Join(dir, "cyborg.sqlite")); !os.IsNotExist(err) {
+		t.Errorf("a file was made: %v", err)
+	}
+	conf("") // a trial
+	if code, _, stderr := run(t, nil, "--config-file", file, "upgrade"); code != 0 || !strings.Contains(stderr, "WARNING cyborg.dbsync [-] the database is a SQLite file") {
+		t.Errorf("code %d: %s", code, stderr)
+	}
+}
+
+// TestDatabaseOfADirectory: a connection in cyborg.conf.d loses to that of a named file. The daemons, which find both,
+// use the other one, so the operator is told.
+func TestDatabaseOfADirectory(t *testing.T) {
+	t.Parallel()
+	home := t.TempDir()
+	if err := os.Mkdir(filepath.Join(home, "cyborg.conf.d"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for name, text := range map[string]string{
+		"cyborg.conf":            "[database]\nconnection = sqlite:///" + home + "/old.sqlite\n",
+		"cyborg.conf.d/new.conf": "[database]\nconnection = sqlite:///" + home + "/new.sqlite\n",
+	} {
+		if err := os.WriteFile(filepath.Join(home, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	upgrade := func(args ...string) string {
+		var out, problems strings.Builder
+		p := dbsync.Program{Invocation: service.Invocation{Program: "cyborg-dbsync", Args: append(args, "upgrade"), Home: home, Stdout: &out, Stderr: &problems}}
+		if code := p.Run(t.Context()); code != 0 {
+			t.Errorf("%v: code %d: %s", args, code, &problems)
+		}
+		return problems.String()
+	}
+	if log := upgrade(); strings.Contains(log, "is lost") {
+		t.Errorf("a directory that comes last is warned of:\n%s", log)
+	}
+	if _, err := os.Stat(filepath.Join(home, "old.sqlite")); err == nil {
+		t.Error("the directory does not count")
+	}
+	if log := upgrade("--config-file", filepath.Join(home, "cyborg.conf")); !strings.Contains(log, "new.conf:2 is lost") {
+		t.Errorf("no warning:\n%s", log)
+	}
+}

@@ -1,0 +1,93 @@
+package standalone_test
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/standalone"
+)
+
+// TestDriverFails: what is stored of a driver's devices stays while the driver fails, and other drivers report.
+func TestDriverFails(t *testing.T) {
+	t.Parallel()
+	sysfs, file := host(t, goodPCI+"[agent]\nenabled_drivers = pci_driver,fake_driver\n")
+	services := running(t)
+	report(t, services, sysfs, file)
+	before := stored(t, services.URL())
+	if len(before) != 2 {
+		t.Fatalf("stored are %v, want two", before)
+	}
+	if types := []string{before[0].Type, before[1].Type}; !slices.Contains(types, "GPU") || !slices.Contains(types, "FPGA") {
+		t.Fatalf("stored are %v", before)
+	}
+	vendor := filepath.Join(sysfs, "bus", "pci", "devices", "0000:25:00.4", "vendor")
+	if err := os.Remove(vendor); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Mkdir(vendor, 0o750); err != nil {
+		t.Fatal(err)
+	}
+	report(t, services, sysfs, file)
+	if diff := cmp.Diff(before, stored(t, services.URL())); diff != "" {
+		t.Error(diff)
+	}
+}
+
+// running are services for the host h until the test ends.
+func running(t *testing.T) *standalone.Services {
+	t.Helper()
+	ctx, cancel := context.WithCancel(context.Background())
+	services, err := standalone.Open(ctx, standalone.Config{StateDir: t.TempDir(), Listen: "127.0.0.1:0", Hosts: []string{"h"}})
+	if err != nil {
+		cancel()
+		t.Fatal(err)
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- services.Run(ctx) }()
+	t.Cleanup(func() {
+		cancel()
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
+	})
+	return services
+}
+
+// report starts an agent, which stops when it has reported.
+func report(t *testing.T, services *standalone.Services, sysfs, file string) {
+	t.Helper()
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	if err := services.RunAgent(ctx, standalone.AgentConfig{Config: settings(t, file), Sysfs: sysfs, Ready: stop}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// device is what the REST API shows of one.
+type device struct{ UUID, Type, Model string }
+
+func stored(t *testing.T, base string) []device {
+	t.Helper()
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, base+"/v2/devices", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	answer, err := client.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	var body struct{ Devices []device }
+	if err := json.NewDecoder(answer.Body).Decode(&body); err != nil {
+		t.Fatal(err)
+	}
+	return body.Devices
+}

@@ -1,0 +1,49 @@
+package standalone_test
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/standalone"
+)
+
+// TestDrivesOfACopy: a PCI tree that is not this machine's lists drives that nobody reaches. What is known of drives is kept
+// in the state directory.
+func TestDrivesOfACopy(t *testing.T) {
+	t.Parallel()
+	sysfs, file := host(t, "[agent]\nenabled_drivers = nvme_driver\n[nvme]\ndevice_spec = {}\n")
+	state := t.TempDir()
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	defer cancel()
+	stderr := &buffer{text: "the drives are on another machine", found: make(chan struct{})}
+	said, code := stderr.found, make(chan int, 1)
+	args := []string{"--config-file", file, "--sysfs", sysfs, "--state-dir", state, "--listen", "127.0.0.1:0"}
+	go func() { code <- standalone.Main(ctx, args, nil, &buffer{}, stderr) }()
+	select {
+	case <-said:
+	case <-ctx.Done():
+		t.Error("nobody says why the drive waits")
+	}
+	cancel()
+	if c := <-code; c != 0 {
+		t.Errorf("exit code %d: %s", c, stderr)
+	}
+	if _, err := os.Stat(filepath.Join(state, "nvme")); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestDrivesAreOnOffer: API and agent of one process are of one release, so nobody is told to upgrade agents first.
+func TestDrivesAreOnOffer(t *testing.T) {
+	t.Parallel()
+	sysfs, file := host(t, "[agent]\nenabled_drivers = nvme_driver\n")
+	stderr := &buffer{}
+	code := standalone.Main(t.Context(), []string{"--sysfs", sysfs, "--config-file", file, "check-config"}, nil, &buffer{}, stderr)
+	if code != 0 || !strings.Contains(stderr.String(), "[nvme] device_spec is not set") || strings.Contains(stderr.String(), "upgrade_levels") {
+		t.Errorf("exit code %d: %s", code, stderr)
+	}
+}

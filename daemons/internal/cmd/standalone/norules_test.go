@@ -1,0 +1,94 @@
+package standalone_test
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/standalone"
+	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
+)
+
+const bothDrivers = "[agent]\nenabled_drivers = pci_driver,fake_driver\n"
+
+// TestRulesAreLost restarts an agent with other rules: without any the devices on the bus stay what they were, a card
+// that vanished goes, and an empty list empties the host. The fake driver reports all the time.
+func TestRulesAreLost(t *testing.T) {
+	t.Parallel()
+	sysfs, _ := host(t, "")
+	tree, err := sysfstest.ParseDevices("0000:42:00.0  8086  37c9  0b4000  -  0\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := tree.Expand(sysfs); err != nil {
+		t.Fatal(err)
+	}
+	services := running(t)
+	const rules = `device_spec = [{"vendor_id": "10de"}, {"vendor_id": "8086"}]` + "\n"
+	const fake = "miss model info"
+	_, file := host(t, rules+bothDrivers)
+	report(t, services, sysfs, file)
+	before := stored(t, services.URL())
+	for _, step := range []struct {
+		name, rules string
+		unplug      bool
+		want        []string
+	}{
+		{"no rules", "", false, []string{"25b6", "37c9", fake}},
+		{"a name that nobody knows", strings.Replace(rules, "device_spec", "whitelist", 1), false, []string{"25b6", "37c9", fake}},
+		{"rules are back", rules, false, []string{"25b6", "37c9", fake}},
+		{"no rules, a card vanished", "", true, []string{"25b6", fake}},
+		{"empty list", "device_spec = []\n", false, []string{fake}},
+		{"no rules on a host that has nothing", "", false, []string{fake}},
+	} {
+		if step.unplug {
+			if err := os.Remove(filepath.Join(sysfs, "bus", "pci", "devices", "0000:42:00.0")); err != nil {
+				t.Fatal(err)
+			}
+		}
+		_, file := host(t, step.rules+bothDrivers)
+		report(t, services, sysfs, file)
+		var models []string
+		for _, d := range stored(t, services.URL()) {
+			models = append(models, d.Model)
+			if !slices.Contains(before, d) {
+				t.Errorf("%s: %v is not what it was", step.name, d)
+			}
+		}
+		slices.Sort(models)
+		if diff := cmp.Diff(step.want, models); diff != "" {
+			t.Errorf("%s: %s", step.name, diff)
+		}
+	}
+}
+
+// TestServeWithoutRules: check-config warns and accepts, serve comes up and says what is missing.
+func TestServeWithoutRules(t *testing.T) {
+	t.Parallel()
+	sysfs, file := host(t, "")
+	args := []string{"--config-file", file, "--sysfs", sysfs, "--state-dir=" + t.TempDir(), "--listen", "127.0.0.1:0"}
+	stderr := &buffer{}
+	if code := standalone.Main(t.Context(), append(slices.Clone(args), "check-config"), nil, &buffer{}, stderr); code != 0 ||
+		!strings.Contains(stderr.String(), "warning: pci_driver: [pci] device_spec is not set") {
+		t.Errorf("check-config: exit code %d: %s", code, stderr)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	stderr = &buffer{text: "agent is ready", found: make(chan struct{})}
+	ready, code := stderr.found, make(chan int, 1)
+	go func() { code <- standalone.Main(ctx, args, nil, &buffer{}, stderr) }()
+	select {
+	case <-ready:
+	case <-ctx.Done():
+	}
+	cancel()
+	if c := <-code; c != 0 || !strings.Contains(stderr.String(), "WARNING cyborg.service") || !strings.Contains(stderr.String(), "device_spec = []") {
+		t.Errorf("exit code %d: %s", c, stderr)
+	}
+}

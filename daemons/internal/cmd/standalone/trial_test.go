@@ -1,0 +1,69 @@
+package standalone_test
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/standalone"
+	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
+)
+
+// TestTrialByName: the program says that its parts are embedded, also where the file names real ones, and demands none.
+func TestTrialByName(t *testing.T) {
+	t.Parallel()
+	sysfs, file := host(t, goodPCI)
+	f, err := os.OpenFile(file, os.O_APPEND|os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.WriteString("[DEFAULT]\ntransport_url = rabbit://u:p@controller/\n[placement]\nauth_type = password\n"); err != nil {
+		t.Fatal(err)
+	}
+	if err := f.Close(); err != nil {
+		t.Fatal(err)
+	}
+	stderr := &buffer{}
+	code := standalone.Main(t.Context(), []string{"--sysfs", sysfs, "--config-file", file, "check-config"}, nil, &buffer{}, stderr)
+	if code != 0 || strings.Count(stderr.String(), "warning: ") != 4 {
+		t.Errorf("exit code %d: %s", code, stderr)
+	}
+}
+
+// TestHelp has this command's own options beside those of the daemons.
+func TestHelp(t *testing.T) {
+	t.Parallel()
+	var out, problems strings.Builder
+	code := standalone.Main(t.Context(), []string{"--help"}, nil, &out, &problems)
+	for _, want := range []string{"--state-dir DIR", "--listen ADDR", "--config-file PATH"} {
+		if code != 0 || !strings.Contains(out.String(), want) {
+			t.Errorf("exit code %d, no %q: %s%s", code, want, &out, &problems)
+		}
+	}
+}
+
+// TestWithoutConfiguration: serve takes this machine's accelerators, or a fake one, and says so.
+func TestWithoutConfiguration(t *testing.T) {
+	t.Parallel()
+	accelerated, _ := host(t, goodPCI)
+	tree, err := sysfstest.ParseDevices("0000:00:02.0  8086  1533  0200  igb  0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	other := t.TempDir()
+	if err := tree.Expand(other); err != nil {
+		t.Fatal(err)
+	}
+	for root, want := range map[string][]string{
+		accelerated: {"enabled_drivers = pci_driver", `device_spec = [{"address":"`},
+		other:       {"enabled_drivers = fake_driver"},
+	} {
+		var out, problems strings.Builder
+		code := standalone.Main(t.Context(), []string{"--sysfs", root, "check-config"}, nil, &out, &problems)
+		for _, text := range want {
+			if code != 0 || !strings.Contains(out.String(), text) {
+				t.Errorf("exit code %d, no %q: %s%s", code, text, &out, &problems)
+			}
+		}
+	}
+}

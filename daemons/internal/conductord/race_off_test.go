@@ -1,5 +1,0 @@
-//go:build !race
-
-package conductord_test
-
-const raceEnabled = false
