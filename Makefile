@@ -49,7 +49,7 @@ $(LINT):
 	@mv $(BIN)/golangci-lint $(LINT)
 
 compat: $(APIDIFF) ## What was released still works, and what it stored still opens.
-	$(GO) test -count=1 ./daemons/internal/compat -args -apidiff $(APIDIFF)
+	$(GO) test -count=1 ./daemons/internal/test/compat -args -apidiff $(APIDIFF)
 
 consumers: ## The examples as somebody else's module, fetched through git and as a zip.
 	$(GO) test -count=1 -run TestConsumers -v ./examples -args -consumers

@@ -24,7 +24,7 @@ var fragments = map[string]string{
 	"daemons/internal/identity/doc.go":          aConfig + "var settings api.Config",
 	"daemons/internal/keystone/doc.go":          aConfig,
 	"daemons/internal/messaging/doc.go":         aConfig + "var log *slog.Logger; var registry prometheus.Registerer; var wire cyborgrpc.Wire",
-	"daemons/internal/peerstack/doc.go":         "var t *testing.T",
+	"daemons/internal/test/peerstack/doc.go":    "var t *testing.T",
 	"daemons/internal/policy/doc.go":            "var overrides policy.Rules; var target, credentials map[string]any",
 	"daemons/internal/cmd/standalone/doc.go":    aContext + aConfig + "var dir string",
 	"daemons/internal/store/doc.go":             aContext,

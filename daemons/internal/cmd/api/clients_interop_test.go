@@ -17,8 +17,8 @@ import (
 	apicmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/api"
 	conductorcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/conductor"
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/dbsync"
-	"github.com/go-cyborg/cyborg/daemons/internal/peerstack"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
 // TestInteropClients: what works with the API of Cyborg 17 works with ours. All parts share one Keystone, Placement and

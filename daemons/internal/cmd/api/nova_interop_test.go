@@ -14,7 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	conductorcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/conductor"
-	"github.com/go-cyborg/cyborg/daemons/internal/peerstack"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
 // novaSequence: what Nova does for an instance works, also while conductors restart between the steps and die in the

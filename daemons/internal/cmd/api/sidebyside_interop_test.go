@@ -13,7 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/peerstack"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
 // sideBySide: the API of Cyborg 17 and ours, on one database and one message bus, answer the same requests alike, but

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	apicmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/api"
-	"github.com/go-cyborg/cyborg/daemons/internal/peerstack"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
 // load is a kind of request, with the ratio that is promised for it.

@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/peerstack"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
 // tempest: the API tests of cyborg-tempest-plugin pass, and those of its classes for the new defaults of policies under

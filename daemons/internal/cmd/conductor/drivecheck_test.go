@@ -9,9 +9,9 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	statuscmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/status"
-	"github.com/go-cyborg/cyborg/daemons/internal/peerstack"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 

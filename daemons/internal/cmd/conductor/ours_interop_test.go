@@ -11,9 +11,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/dbsync"
-	"github.com/go-cyborg/cyborg/daemons/internal/peerstack"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
 // TestInteropServicesOnOurDatabase: the peer's conductor, API and agent do their whole work on a MariaDB database that

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/keystone"
-	"github.com/go-cyborg/cyborg/daemons/internal/peerstack"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
 

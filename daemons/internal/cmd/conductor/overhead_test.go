@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
-	"github.com/go-cyborg/cyborg/daemons/internal/peerstack"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 	"github.com/go-cyborg/cyborg/rpc"
 )
 

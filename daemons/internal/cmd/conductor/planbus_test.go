@@ -9,8 +9,8 @@ import (
 
 	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
 	conductorcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/conductor"
-	"github.com/go-cyborg/cyborg/daemons/internal/peerstack"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
 // TestIntegrationPlan: the sub-command finds the process cyborg-agent of a host over the message bus; no conductor

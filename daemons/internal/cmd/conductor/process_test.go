@@ -15,8 +15,8 @@ import (
 
 	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
 	conductorcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/conductor"
-	"github.com/go-cyborg/cyborg/daemons/internal/peerstack"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
 // logBuffer is a log that a test can wait on.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/peerstack"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
 // process is a conductor in a process of its own, which can be killed.

@@ -16,8 +16,8 @@ import (
 	"github.com/google/uuid"
 	_ "github.com/lib/pq" // the database of one test
 
-	"github.com/go-cyborg/cyborg/daemons/internal/peerstack"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
 // stack adds what the tests of the conductor do with a [peerstack.Stack].

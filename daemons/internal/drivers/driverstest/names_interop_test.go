@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/pciids"
-	"github.com/go-cyborg/cyborg/daemons/internal/peerstack"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 	"github.com/go-cyborg/cyborg/pci"
 )
 

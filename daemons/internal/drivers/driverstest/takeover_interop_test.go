@@ -25,7 +25,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/driverstest"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
-	"github.com/go-cyborg/cyborg/daemons/internal/peerstack"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 	"github.com/go-cyborg/cyborg/pci/sysfs"
 	"github.com/go-cyborg/cyborg/rpc"
 )

@@ -62,7 +62,7 @@ func conditions(t *testing.T) any {
 // eachFile hands over the source of the daemons.
 func eachFile(t *testing.T, look func(path string, file *ast.File)) {
 	t.Helper()
-	err := filepath.WalkDir(filepath.Join("..", ".."), func(path string, _ fs.DirEntry, err error) error {
+	err := filepath.WalkDir(filepath.Join("..", "..", ".."), func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return err
 		}

@@ -1,4 +1,4 @@
-package custody_test
+package nvmecleanup_test
 
 import (
 	"database/sql"
@@ -12,7 +12,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
-	"github.com/go-cyborg/cyborg/daemons/internal/peerstack"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
 // trail is what becomes of the only drive: its state, its attach handle, and what Placement has reserved of it. MariaDB

@@ -1,4 +1,4 @@
-package custody_test
+package nvmecleanup_test
 
 import (
 	"bytes"
@@ -23,9 +23,9 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver/simhost"
 	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
 	conductorcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/conductor"
-	"github.com/go-cyborg/cyborg/daemons/internal/peerstack"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
 	"github.com/go-cyborg/cyborg/reconcile"

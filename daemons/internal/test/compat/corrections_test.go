@@ -85,7 +85,7 @@ func (c *corrections) check(t *testing.T, release, kind string, lost []string) {
 			continue
 		}
 		t.Errorf("%s had this, and it is gone or different:\n%s\n    Keep it working: an old name as an alias of the new one, a new method in an interface of its own. "+
-			"If the old behaviour was wrong, add the line above with its reason to daemons/internal/compat/%s (docs/compatibility.md).", filepath.Base(release), line, correctionsFile)
+			"If the old behaviour was wrong, add the line above with its reason to daemons/internal/test/compat/%s (docs/compatibility.md).", filepath.Base(release), line, correctionsFile)
 	}
 }
 

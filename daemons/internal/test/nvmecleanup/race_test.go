@@ -1,5 +1,5 @@
 //go:build race
 
-package custody_test
+package nvmecleanup_test
 
 const raced = true

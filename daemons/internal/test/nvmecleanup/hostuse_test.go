@@ -1,4 +1,4 @@
-package custody_test
+package nvmecleanup_test
 
 import (
 	"strings"

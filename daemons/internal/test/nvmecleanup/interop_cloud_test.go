@@ -1,4 +1,4 @@
-package custody_test
+package nvmecleanup_test
 
 import (
 	"bytes"
@@ -10,8 +10,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver/simhost"
 	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/dbsync"
-	"github.com/go-cyborg/cyborg/daemons/internal/peerstack"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
 	"github.com/go-cyborg/cyborg/reconcile"

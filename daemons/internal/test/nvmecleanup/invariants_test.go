@@ -1,4 +1,4 @@
-package custody_test
+package nvmecleanup_test
 
 import (
 	"context"
@@ -46,7 +46,7 @@ func TestInvariants(t *testing.T) {
 			all.add(p.tally)
 		})
 		if t.Failed() {
-			t.Fatalf("seed %d: go test ./daemons/internal/custody -run TestInvariants -v -args -runs 1 -seed %d", *first+i, *first+i)
+			t.Fatalf("seed %d: go test ./daemons/internal/test/nvmecleanup -run TestInvariants -v -args -runs 1 -seed %d", *first+i, *first+i)
 		}
 	}
 	t.Logf("%d runs: %+v", *runs, all)
