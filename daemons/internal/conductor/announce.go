@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/arq"
-	"github.com/go-cyborg/cyborg/daemons/internal/nova"
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
 )
 
 // announceAgain is Nova's default arq_binding_timeout: nobody waits longer for an event.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
-	"github.com/go-cyborg/cyborg/daemons/internal/keystone"
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/keystone"
 )
 
 // Authenticator checks the tokens of requests. It is an [api.Authenticator].

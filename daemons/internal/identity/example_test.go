@@ -10,7 +10,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
 	"github.com/go-cyborg/cyborg/daemons/internal/identity"
-	"github.com/go-cyborg/cyborg/daemons/internal/keystone"
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/keystone"
 )
 
 func Example() {

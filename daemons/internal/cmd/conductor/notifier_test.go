@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
-	"github.com/go-cyborg/cyborg/daemons/internal/nova"
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
 )
 
 // TestEventsWithoutNova: in a trial nobody waits for them; a deployment without [nova] must not take them for sent.

@@ -9,9 +9,9 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
-	"github.com/go-cyborg/cyborg/daemons/internal/glance"
-	"github.com/go-cyborg/cyborg/daemons/internal/keystone"
-	"github.com/go-cyborg/cyborg/daemons/internal/nova"
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/glance"
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/keystone"
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
-	"github.com/go-cyborg/cyborg/daemons/internal/keystone"
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/keystone"
 )
 
 // computeVersion is the compute API microversion of every request of Cyborg.

@@ -21,7 +21,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver/simhost"
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
-	"github.com/go-cyborg/cyborg/daemons/internal/nova"
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/store/simclock"
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"

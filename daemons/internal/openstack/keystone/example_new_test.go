@@ -3,7 +3,7 @@ package keystone_test
 import (
 	"fmt"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/keystone"
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/keystone"
 )
 
 func ExampleNew() {

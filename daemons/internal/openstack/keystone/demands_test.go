@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
-	"github.com/go-cyborg/cyborg/daemons/internal/keystone"
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/keystone"
 )
 
 func optionsOf(t *testing.T, section, text string) keystone.Options {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/gophercloud/gophercloud/v2"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/glance"
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/glance"
 )
 
 func TestImages(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/glance"
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/glance"
 )
 
 // TestDownload: the content arrives as the service has it, or not at all.

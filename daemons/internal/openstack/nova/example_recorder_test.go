@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/go-cyborg/cyborg/arq"
-	"github.com/go-cyborg/cyborg/daemons/internal/nova"
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
 )
 
 func ExampleRecorder() {
