@@ -8,8 +8,8 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
+	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
 	"github.com/go-cyborg/cyborg/daemons/internal/leaving"
-	"github.com/go-cyborg/cyborg/daemons/internal/policy"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/policy"
+	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
 )
 
 // A bind with an id that is no UUID is refused by its field, and nothing is stored.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"unicode"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/policy"
+	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
 )
 
 // counted is a body that goes on for ever and tells how much was read of it.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/policy"
+	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
 )
 
 // newHandle binds a request to a handle with a type and an attach_info.

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
-	"github.com/go-cyborg/cyborg/daemons/internal/policy"
 )
 
 // policyPeriod is how soon a changed file counts. The peer looks at each request.

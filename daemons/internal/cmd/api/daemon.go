@@ -8,14 +8,14 @@ import (
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
+	"github.com/go-cyborg/cyborg/daemons/internal/api/authtoken"
+	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/database"
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
-	"github.com/go-cyborg/cyborg/daemons/internal/identity"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/keystone"
-	"github.com/go-cyborg/cyborg/daemons/internal/policy"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile/placement"
@@ -58,7 +58,7 @@ func check(cfg *config.Config) error {
 		problems = append(problems, keystone.OptionsOf(cfg, "placement").CheckFiles())
 	}
 	if asksForTokens(cfg) {
-		problems = append(problems, identity.OptionsOf(cfg).Keystone.CheckFiles())
+		problems = append(problems, authtoken.OptionsOf(cfg).Keystone.CheckFiles())
 	}
 	return errors.Join(problems...)
 }
@@ -155,9 +155,9 @@ func newAuthenticator(p *service.Process) (api.Authenticator, error) {
 	if !asksForTokens(p.Config) {
 		return api.NoAuth(), nil
 	}
-	o := identity.OptionsOf(p.Config)
+	o := authtoken.OptionsOf(p.Config)
 	o.Log = p.Logger.Named("cyborg.api.identity")
-	return identity.New(o)
+	return authtoken.New(o)
 }
 
 // newPlacement makes the client of Placement; a trial has none that other processes reach, and it is nil then.

@@ -11,9 +11,9 @@ import (
 	"text/tabwriter"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
+	"github.com/go-cyborg/cyborg/daemons/internal/api/authtoken"
+	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
-	"github.com/go-cyborg/cyborg/daemons/internal/identity"
-	"github.com/go-cyborg/cyborg/daemons/internal/policy"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/rpc"
 )
@@ -99,7 +99,7 @@ func callerOf(ctx context.Context, cfg *config.Config, environ []string) (api.Ca
 			User: "user", ProjectID: "project", Roles: roles, IsAdmin: slices.Contains(roles, "admin"), IsAdminProject: true,
 		}}, nil
 	}
-	callers, err := identity.New(identity.OptionsOf(cfg))
+	callers, err := authtoken.New(authtoken.OptionsOf(cfg))
 	if err != nil {
 		return api.Caller{}, err
 	}

@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/agent/pcidriver"
+	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
-	"github.com/go-cyborg/cyborg/daemons/internal/policy"
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/pci/specschema"
 )

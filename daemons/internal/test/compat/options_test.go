@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
-	"github.com/go-cyborg/cyborg/daemons/internal/policy"
 )
 
 // options are those of cyborg.conf and of the daemons' command lines, with all that decides what a value means. A former

@@ -1,4 +1,4 @@
-package identity_test
+package authtoken_test
 
 import (
 	"encoding/json"
@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
-	"github.com/go-cyborg/cyborg/daemons/internal/identity"
+	"github.com/go-cyborg/cyborg/daemons/internal/api/authtoken"
 )
 
 const complete = "auth_type = password\nauth_url = https://k\nusername = u\npassword = hunter2\nuser_domain_name = D\n"
@@ -32,10 +32,10 @@ func TestCheck(t *testing.T) {
 	} {
 		cfg := read(t, text)
 		var got []string
-		if err := identity.Check(cfg); err != nil {
+		if err := authtoken.Check(cfg); err != nil {
 			got = strings.Split(err.Error(), "\n")
 		}
-		if _, err := identity.New(identity.OptionsOf(cfg)); (err == nil) != (len(got) == 0) {
+		if _, err := authtoken.New(authtoken.OptionsOf(cfg)); (err == nil) != (len(got) == 0) {
 			t.Errorf("New says %v, Check %q", err, got)
 		}
 		if len(got) != len(want) {

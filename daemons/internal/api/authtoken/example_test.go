@@ -1,4 +1,4 @@
-package identity_test
+package authtoken_test
 
 import (
 	"errors"
@@ -9,12 +9,12 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
-	"github.com/go-cyborg/cyborg/daemons/internal/identity"
+	"github.com/go-cyborg/cyborg/daemons/internal/api/authtoken"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/keystone"
 )
 
 func Example() {
-	callers, err := identity.New(identity.Options{Keystone: keystone.Options{ // or identity.OptionsOf(cfg)
+	callers, err := authtoken.New(authtoken.Options{Keystone: keystone.Options{ // or authtoken.OptionsOf(cfg)
 		Section: "keystone_authtoken", AuthType: "password", ServiceType: "identity", Interfaces: []string{"internal"},
 		Auth: gophercloud.AuthOptions{
 			IdentityEndpoint: "https://keystone.example/v3", Username: "cyborg", Password: "secret", DomainName: "Default",

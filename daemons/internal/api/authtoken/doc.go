@@ -1,7 +1,7 @@
-// Package identity tells the REST API who calls it: it checks the tokens of requests with Keystone v3, as
+// Package authtoken tells the REST API who calls it: it checks the tokens of requests with Keystone v3, as
 // keystonemiddleware does for the Python services.
 //
-//	callers, err := identity.New(identity.OptionsOf(cfg))
+//	callers, err := authtoken.New(authtoken.OptionsOf(cfg))
 //	settings.Authenticator = callers // settings is an api.Config
 //
 // [Authenticator.Authenticate] reads X-Auth-Token, which says who the caller is, and X-Service-Token, with which
@@ -20,4 +20,4 @@
 // it is over.
 //
 // An Authenticator is safe for concurrent use and starts no goroutine.
-package identity
+package authtoken

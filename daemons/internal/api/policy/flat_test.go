@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/policy"
+	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
 )
 
 // TestNestingIsRefused: what no policy needs and a YAML parser chokes on is refused at once, with its line.

@@ -1,4 +1,4 @@
-package identity_test
+package authtoken_test
 
 import (
 	"bytes"

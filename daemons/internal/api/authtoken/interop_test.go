@@ -1,4 +1,4 @@
-package identity_test
+package authtoken_test
 
 import (
 	_ "embed"
@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
-	"github.com/go-cyborg/cyborg/daemons/internal/identity"
+	"github.com/go-cyborg/cyborg/daemons/internal/api/authtoken"
 )
 
 //go:embed testdata/interop/callers.py
@@ -138,9 +138,9 @@ func (p *peer) compare(tokens map[string]string, section string) (alike, shown i
 	return alike, len(requests)
 }
 
-func (p *peer) open(section string) *identity.Authenticator {
+func (p *peer) open(section string) *authtoken.Authenticator {
 	p.t.Helper()
-	a, err := identity.New(identity.OptionsOf(read(p.t, section)))
+	a, err := authtoken.New(authtoken.OptionsOf(read(p.t, section)))
 	if err != nil {
 		p.t.Fatal(err)
 	}
@@ -179,7 +179,7 @@ func shape(t *testing.T, caller api.Caller) map[string]any {
 func (p *peer) revoke(token, section string) {
 	p.t.Helper()
 	long, short := p.open(section), p.open(section+"token_cache_time = 1\n")
-	valid := func(a *identity.Authenticator) bool {
+	valid := func(a *authtoken.Authenticator) bool {
 		_, err := call(a, "GET", "/v2/devices", "X-Auth-Token", token)
 		if err != nil && !errors.Is(err, api.ErrUnauthorized) {
 			p.t.Error(err)

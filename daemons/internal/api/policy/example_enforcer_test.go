@@ -3,7 +3,7 @@ package policy_test
 import (
 	"fmt"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/policy"
+	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
 )
 
 func ExampleNew() {

@@ -1,4 +1,4 @@
-package identity_test
+package authtoken_test
 
 import (
 	"cmp"
@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
+	"github.com/go-cyborg/cyborg/daemons/internal/api/authtoken"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
-	"github.com/go-cyborg/cyborg/daemons/internal/identity"
 )
 
 // cloud is a Keystone that knows some tokens. Its answers have the form of Keystone 30's.
@@ -154,12 +154,12 @@ func read(t *testing.T, text string) *config.Config {
 }
 
 // open makes an Authenticator with what a deployment writes and some more options.
-func (c *cloud) open(t *testing.T, more string, log *slog.Logger) *identity.Authenticator {
+func (c *cloud) open(t *testing.T, more string, log *slog.Logger) *authtoken.Authenticator {
 	t.Helper()
-	o := identity.OptionsOf(read(t, "auth_type = password\nauth_url = "+c.server.URL+"\nusername = cyborg\npassword = secret\nuser_domain_name = Default\n"+
+	o := authtoken.OptionsOf(read(t, "auth_type = password\nauth_url = "+c.server.URL+"\nusername = cyborg\npassword = secret\nuser_domain_name = Default\n"+
 		"project_name = service\nproject_domain_name = Default\n"+more))
 	o.Log = log
-	a, err := identity.New(o)
+	a, err := authtoken.New(o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -168,7 +168,7 @@ func (c *cloud) open(t *testing.T, more string, log *slog.Logger) *identity.Auth
 }
 
 // call sends a request with headers in pairs.
-func call(a *identity.Authenticator, method, path string, headers ...string) (api.Caller, error) {
+func call(a *authtoken.Authenticator, method, path string, headers ...string) (api.Caller, error) {
 	r := httptest.NewRequest(method, path, nil)
 	for i := 0; i+1 < len(headers); i += 2 {
 		r.Header.Add(headers[i], headers[i+1])

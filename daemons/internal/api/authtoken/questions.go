@@ -1,4 +1,4 @@
-package identity
+package authtoken
 
 import (
 	"context"
