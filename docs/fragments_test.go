@@ -28,7 +28,7 @@ var fragments = map[string]string{
 	"daemons/internal/api/policy/doc.go":         "var overrides policy.Rules; var target, credentials map[string]any",
 	"daemons/internal/cmd/standalone/doc.go":     aContext + aConfig + "var dir string",
 	"daemons/internal/store/doc.go":              aContext,
-	"daemons/internal/textfile/doc.go":           "var content []byte",
+	"daemons/internal/config/textfile/doc.go":    "var content []byte",
 	"docs/indirection.md":                        "type DeviceList struct{ ovo.Base }",
 	"docs/ovo.md":                                "const NVME = `NVME`; var undo func(*ovo.Data) error",
 	"docs/nvme.md":                               aDrive,

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/textfile"
+	"github.com/go-cyborg/cyborg/daemons/internal/config/textfile"
 )
 
 // Config is what was read. It does not change; its methods are safe for

@@ -3,7 +3,7 @@ package config
 import (
 	"slices"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/upgradelevels"
+	"github.com/go-cyborg/cyborg/daemons/internal/config/upgradelevels"
 )
 
 func agentOptions(f Facts) []Option {

@@ -3,7 +3,7 @@ package cyborgrpc
 import (
 	"encoding/json"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/upgradelevels"
+	"github.com/go-cyborg/cyborg/daemons/internal/config/upgradelevels"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/rpc"
 )

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/upgradelevels"
+	"github.com/go-cyborg/cyborg/daemons/internal/config/upgradelevels"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/ovo/ovorpc"
 	"github.com/go-cyborg/cyborg/rpc"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/upgradelevels"
+	"github.com/go-cyborg/cyborg/daemons/internal/config/upgradelevels"
 	"github.com/go-cyborg/cyborg/rpc"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
-	"github.com/go-cyborg/cyborg/daemons/internal/dburl"
+	"github.com/go-cyborg/cyborg/daemons/internal/config/dburl"
 	"github.com/go-cyborg/cyborg/rpc/amqp"
 )
 

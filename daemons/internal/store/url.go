@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/dburl"
+	"github.com/go-cyborg/cyborg/daemons/internal/config/dburl"
 )
 
 // dbURL is a [dburl.URL] whose query is used up option by option.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/goccy/go-yaml"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/textfile"
+	"github.com/go-cyborg/cyborg/daemons/internal/config/textfile"
 	"github.com/go-cyborg/cyborg/internal/spelling"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/textfile"
+	"github.com/go-cyborg/cyborg/daemons/internal/config/textfile"
 )
 
 // TestFilesAsPeopleSaveThem: a byte-order mark is read; what cannot be read is named on one line, with its place.

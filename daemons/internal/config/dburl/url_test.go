@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/dburl"
+	"github.com/go-cyborg/cyborg/daemons/internal/config/dburl"
 )
 
 // TestHosts: where a database is, with the options that go before the host of the URL.
