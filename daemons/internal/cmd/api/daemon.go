@@ -12,11 +12,11 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
-	"github.com/go-cyborg/cyborg/daemons/internal/database"
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/keystone"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
+	"github.com/go-cyborg/cyborg/daemons/internal/store/storeconfig"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 	"github.com/go-cyborg/cyborg/rpc"
@@ -31,7 +31,7 @@ func Main(ctx context.Context, v service.Invocation) int {
 	v.Program, v.Check, v.Judge, v.Commands = Program, check, deployment.API, usages()
 	v.Advise = func(cfg *config.Config, log *slog.Logger) {
 		messaging.Advise(cfg, log)
-		database.Advise(cfg, log)
+		storeconfig.Advise(cfg, log)
 		if settings, err := api.Settings(cfg); err == nil {
 			adviseAPI(cfg, settings.Policy, log)
 		}
@@ -53,7 +53,7 @@ func adviseAPI(cfg *config.Config, enforcer *policy.Enforcer, log *slog.Logger) 
 // check finds what no start could succeed with, beside the verdict of package deployment.
 func check(cfg *config.Config) error {
 	_, settings := api.Settings(cfg)
-	problems := []error{messaging.Check(cfg), database.Check(cfg), settings, checkListener(cfg)}
+	problems := []error{messaging.Check(cfg), storeconfig.Check(cfg), settings, checkListener(cfg)}
 	if !deployment.API(cfg).Trial {
 		problems = append(problems, keystone.OptionsOf(cfg, "placement").CheckFiles())
 	}
@@ -82,7 +82,7 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 	if err != nil {
 		return nil, err
 	}
-	db, err := database.Open(ctx, p.Config, p.Logger.Named("cyborg.db"))
+	db, err := storeconfig.Open(ctx, p.Config, p.Logger.Named("cyborg.db"))
 	if err != nil {
 		return nil, err
 	}

@@ -10,11 +10,11 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
-	"github.com/go-cyborg/cyborg/daemons/internal/database"
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/daemons/internal/store/storeconfig"
 	"github.com/go-cyborg/cyborg/ovo"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile/placement"
@@ -37,7 +37,7 @@ func (d Daemon) Main(ctx context.Context, v service.Invocation) int {
 	v.Program, v.Check, v.Judge, v.Commands = Program, check, deployment.Conductor, usages()
 	v.Advise = func(cfg *config.Config, log *slog.Logger) {
 		messaging.Advise(cfg, log)
-		database.Advise(cfg, log)
+		storeconfig.Advise(cfg, log)
 	}
 	if !service.HelpAsked(v.Args) && slices.ContainsFunc(v.Args, func(arg string) bool { return slices.Contains(commands(), arg) }) {
 		return d.runTool(ctx, v)
@@ -47,12 +47,12 @@ func (d Daemon) Main(ctx context.Context, v service.Invocation) int {
 
 // check finds what no start could succeed with, beside the verdict of package deployment.
 func check(cfg *config.Config) error {
-	return errors.Join(messaging.Check(cfg), database.Check(cfg), checkClients(cfg))
+	return errors.Join(messaging.Check(cfg), storeconfig.Check(cfg), checkClients(cfg))
 }
 
 func start(ctx context.Context, p *service.Process) (_ []service.Part, err error) {
 	log := p.Logger.Named("cyborg.conductor.manager")
-	db, err := database.Open(ctx, p.Config, p.Logger.Named("cyborg.db"))
+	db, err := storeconfig.Open(ctx, p.Config, p.Logger.Named("cyborg.db"))
 	if err != nil {
 		return nil, err
 	}

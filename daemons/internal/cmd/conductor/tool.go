@@ -12,11 +12,11 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
-	"github.com/go-cyborg/cyborg/daemons/internal/database"
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/daemons/internal/store/storeconfig"
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 	"github.com/go-cyborg/cyborg/rpc/amqp"
 )
@@ -112,7 +112,7 @@ func (d Daemon) run(ctx context.Context, v service.Invocation, cfg *config.Confi
 	o.Log = slog.New(slog.DiscardHandler)
 	o.Existing, o.Attempts = true, 1 // whoever waits at the terminal is told at once
 	if t.store, err = store.Open(ctx, o); err != nil {
-		return database.Named(cfg, err)
+		return storeconfig.Named(cfg, err)
 	}
 	defer func() { err = errors.Join(err, t.store.Close()) }()
 	return do(ctx)

@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
-	"github.com/go-cyborg/cyborg/daemons/internal/database"
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/daemons/internal/store/storeconfig"
 )
 
 // NovaFunc makes the client that finds the owners of ARQs, from [nova]. It is
@@ -153,7 +153,7 @@ func (p Program) run(ctx context.Context, c *config.Config, cmd command) (err er
 	for _, text := range append(c.Replaced(), c.Lost("database", "connection")...) {
 		log.Warn(text)
 	}
-	cfg, err := database.Config(c, log)
+	cfg, err := storeconfig.Config(c, log)
 	if err != nil {
 		return err
 	}

@@ -9,11 +9,11 @@ import (
 	"slices"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
-	"github.com/go-cyborg/cyborg/daemons/internal/database"
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/daemons/internal/store/storeconfig"
 	"github.com/go-cyborg/cyborg/pci"
 )
 
@@ -95,7 +95,7 @@ func (p Program) check(ctx context.Context, c *config.Config) []Result {
 	if all.open == nil {
 		all.open = messaging.OpenBus
 	}
-	cfg, err := database.Config(c, slog.New(slog.DiscardHandler))
+	cfg, err := storeconfig.Config(c, slog.New(slog.DiscardHandler))
 	if missing := deployment.DBSync(c).Missing; missing != nil { // the default would be a new SQLite file
 		err = errors.New(flat(missing))
 	}

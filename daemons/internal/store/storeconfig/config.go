@@ -1,4 +1,4 @@
-package database
+package storeconfig
 
 import (
 	"errors"

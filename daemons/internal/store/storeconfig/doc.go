@@ -1,4 +1,4 @@
-// Package database opens the store that the [database] section of cyborg.conf
+// Package storeconfig opens the store that the [database] section of cyborg.conf
 // names ([Open]), or says how ([Config]).
 //
 // Read are connection (default: cyborg.sqlite in state_path),
@@ -7,4 +7,4 @@
 // mysql_wsrep_sync_wait and sqlite_synchronous. The others have no effect:
 // conflicts and lost connections are always retried, and readers use the same
 // server as writers.
-package database
+package storeconfig
