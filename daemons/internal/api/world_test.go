@@ -13,8 +13,8 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
-	"github.com/go-cyborg/cyborg/daemons/internal/leaving"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/daemons/internal/teardown"
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
@@ -87,7 +87,7 @@ func newWorld(t *testing.T, c Config, p policy.Config) *world {
 	if c.Policy, err = policy.New(policy.Defaults(), nil, p); err != nil {
 		t.Fatal(err)
 	}
-	c.Store, c.Conductor, c.Leaver = s, conductor{s}, &leaving.Leaver{Store: s}
+	c.Store, c.Conductor, c.Leaver = s, conductor{s}, &teardown.Leaver{Store: s}
 	if c.Authenticator == nil {
 		c.Authenticator = NoAuth()
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/go-cyborg/cyborg/arq"
-	"github.com/go-cyborg/cyborg/daemons/internal/leaving"
+	"github.com/go-cyborg/cyborg/daemons/internal/teardown"
 	"github.com/go-cyborg/cyborg/ovo"
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/rpc"
@@ -42,7 +42,7 @@ func TestDeletedWithoutItsAgent(t *testing.T) {
 	if err := bind(); !errors.As(err, &none) || none.Resource != "AttachHandle" {
 		t.Errorf("the next request while the mediated device is there: %v", err)
 	}
-	other := &leaving.Leaver{Store: s.store, Agents: s.agents}
+	other := &teardown.Leaver{Store: s.store, Agents: s.agents}
 	s.expire(t)
 	if err := other.Sweep(t.Context()); err == nil {
 		t.Error("nothing is wrong while the agent is away")

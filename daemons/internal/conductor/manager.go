@@ -9,10 +9,10 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
-	"github.com/go-cyborg/cyborg/daemons/internal/leaving"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/glance"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/daemons/internal/teardown"
 	"github.com/go-cyborg/cyborg/ovo"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -77,7 +77,7 @@ type Notifier interface {
 
 // Agents runs the steps that only the host can do.
 type Agents interface {
-	leaving.Agents
+	teardown.Agents
 	CreateVGPUMdev(ctx context.Context, host string, args cyborgrpc.MdevArgs) error
 	// FPGAProgram loads an image; false means that the driver could not.
 	FPGAProgram(ctx context.Context, host string, args cyborgrpc.FPGAProgramArgs) (bool, error)
@@ -152,7 +152,7 @@ type Manager struct {
 	busy inFlight
 
 	steps  map[arq.Step]step
-	leaver *leaving.Leaver
+	leaver *teardown.Leaver
 	hosts  background // hosts that are waited for
 	marks  marks
 	// unsettled are the attach handles of abandoned steps that the log has named.
@@ -199,7 +199,7 @@ func New(cfg Config) (*Manager, error) {
 		programming: make(chan struct{}, cfg.BindWorkers),
 		marks:       marks{store: cfg.Store, log: cfg.Logger, held: map[string]bool{}, over: map[string]string{}},
 	}
-	m.leaver = &leaving.Leaver{Store: cfg.Store, Agents: cfg.Agents, Log: cfg.Logger}
+	m.leaver = &teardown.Leaver{Store: cfg.Store, Agents: cfg.Agents, Log: cfg.Logger}
 	m.steps = map[arq.Step]step{
 		arq.StepReserve: {prepare: m.reserveStep},
 		arq.StepMdev:    {prepare: m.makeMdev, undo: m.leaver.RemoveMdev},

@@ -6,14 +6,14 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
-	"github.com/go-cyborg/cyborg/daemons/internal/leaving"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/daemons/internal/teardown"
 )
 
 // makeMdev is the step that makes a mediated device. One that is there already belongs to nobody, since the handle is
 // this step's: a Python service left it behind, or an operator said of a step that it had ended.
 func (m *Manager) makeMdev(ctx context.Context, r arq.Request) (work, error) {
-	args, err := leaving.MdevArgs(*r.Handle)
+	args, err := teardown.MdevArgs(*r.Handle)
 	if err != nil {
 		return nil, err
 	}

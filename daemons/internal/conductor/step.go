@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/go-cyborg/cyborg/arq"
-	"github.com/go-cyborg/cyborg/daemons/internal/leaving"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/daemons/internal/teardown"
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
@@ -20,7 +20,7 @@ type step struct {
 	prepare func(ctx context.Context, r arq.Request) (do work, err error)
 	// undo takes back what do has left on the host, or may have. A step without it stays done, and when nobody knows
 	// how it ended an operator has to say.
-	undo leaving.Undo
+	undo teardown.Undo
 }
 
 // work is what a host is asked for. It returns the image that was loaded, if any, and a *[silentError] when the host
@@ -139,7 +139,7 @@ func (m *Manager) settle(ctx context.Context, r arq.Request, bitstream string, s
 	if undo := m.steps[r.Step()].undo; undo != nil && stepErr == nil {
 		err := m.cfg.Store.AskHost(ctx, attempt)
 		if err == nil {
-			err = leaving.Ask(ctx, undo, r.Hostname, *r.Handle)
+			err = teardown.Ask(ctx, undo, r.Hostname, *r.Handle)
 		}
 		if err != nil {
 			m.log.Warn("what a step has made is not removed yet: a sweep does it", "handle", r.Handle.UUID, "host", r.Hostname, "error", err)

@@ -6,21 +6,21 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
-	"github.com/go-cyborg/cyborg/daemons/internal/leaving"
+	"github.com/go-cyborg/cyborg/daemons/internal/teardown"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
 // Store is everything that the API needs of the database.
 type Store interface {
 	api.Store
-	leaving.Store
+	teardown.Store
 	Programs
 	Offer(ctx context.Context, claims []reconcile.Claim) (lost []reconcile.Claim, err error)
 }
 
 // Agents is everything that the API asks agents for.
 type Agents interface {
-	leaving.Agents
+	teardown.Agents
 	FPGAProgram(ctx context.Context, host string, args cyborgrpc.FPGAProgramArgs) (bool, error)
 }
 
@@ -34,8 +34,8 @@ type Parts struct {
 }
 
 // Handler makes the API of settings that say who calls and what is allowed. Whoever serves it also runs the leaver.
-func (p Parts) Handler(settings api.Config) (*api.Handler, *leaving.Leaver, error) {
-	leaver := &leaving.Leaver{Store: p.Store, Agents: p.Agents, Log: p.Log}
+func (p Parts) Handler(settings api.Config) (*api.Handler, *teardown.Leaver, error) {
+	leaver := &teardown.Leaver{Store: p.Store, Agents: p.Agents, Log: p.Log}
 	settings.Store, settings.Conductor, settings.Leaver, settings.Log = p.Store, conductor{p.Conductor}, leaver, p.Log
 	settings.Programmer = &programmer{store: p.Store, agents: p.Agents, log: p.Log}
 	if p.Placement != nil {

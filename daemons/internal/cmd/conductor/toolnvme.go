@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/arq"
-	"github.com/go-cyborg/cyborg/daemons/internal/leaving"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/daemons/internal/teardown"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/rpc"
@@ -144,7 +144,7 @@ func (t *tool) tellAgent(ctx context.Context, host string, d reconcile.Device) (
 	if !agents.SupportsCleaning() {
 		return "", errors.New("[upgrade_levels] agent = 1.0 keeps this program from it")
 	}
-	return leaving.TellOfCleanup(rpc.WithRequest(ctx, rpc.AdminContext()), agents, host, arq.Device{ID: d.ID, UUID: d.UUID, Type: d.Type})
+	return teardown.TellOfCleanup(rpc.WithRequest(ctx, rpc.AdminContext()), agents, host, arq.Device{ID: d.ID, UUID: d.UUID, Type: d.Type})
 }
 
 // forceAvailable declares a drive clean. Who did so is recorded before anything is changed.
