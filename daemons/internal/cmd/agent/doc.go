@@ -5,7 +5,7 @@
 // operation: the remotable methods are bound to the conductor's client, under the cap [upgrade_levels] conductor,
 // when the process starts, and there is nothing else they could run on, since no database driver is linked.
 //
-//	daemon := agentcmd.Daemon{Sysfs: "/sys"}
+//	daemon := agent.Daemon{Sysfs: "/sys"}
 //	os.Exit(daemon.Main(ctx, service.Invocation{…}))
 //
 // The agent answers on topic cyborg-agent at [DEFAULT] host, and at the name of its resource provider where that is

@@ -1,6 +1,6 @@
 // Package api is the process cyborg-api: it makes the REST API of package api from cyborg.conf and serves it.
 //
-//	os.Exit(apicmd.Main(ctx, service.Invocation{…}))
+//	os.Exit(api.Main(ctx, service.Invocation{…}))
 //
 // # What it talks to
 //

@@ -1,7 +1,7 @@
 // Package conductor is the process cyborg-conductor: it makes a conductor of package conductor from cyborg.conf and
 // serves it on the message bus, topic cyborg-conductor.
 //
-//	daemon := conductorcmd.Daemon{}
+//	daemon := conductor.Daemon{}
 //	os.Exit(daemon.Main(ctx, service.Invocation{…}))
 //
 // Remotable methods run here against the database: indirection is never set in this process. [upgrade_levels] limits
