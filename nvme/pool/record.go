@@ -1,0 +1,143 @@
+package pool
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/go-cyborg/cyborg/nvme"
+)
+
+// Owner identifies the user of a drive. The pool only compares and records the fields; outside OpenStack they can name a
+// pod, its namespace and its claim.
+type Owner struct {
+	Instance string `json:"instance_uuid,omitempty"`
+	Project  string `json:"project_id,omitempty"`
+	ARQ      string `json:"arq_uuid,omitempty"` // the request through which the instance had the drive
+}
+
+// Record describes one finished erase attempt. It is stored as one line of the drive's records.jsonl.
+//
+// The lines of one drive at one address form a hash chain. Hashes are computed over the stored bytes, so keep lines
+// verbatim. A legacy line has neither LineHash nor PreviousLine, and is linked only by [nvme.Record.Previous].
+type Record struct {
+	// LineHash is the SHA-256 of this line without this key. It must stay the first field.
+	LineHash string `json:"line_sha256,omitempty"`
+	// PreviousLine is the [HashLine] of the preceding line, or "" at the start of a chain.
+	PreviousLine string `json:"previous_line_sha256,omitempty"`
+
+	Attempt string `json:"attempt"`
+	Device  string `json:"device_uuid"`
+	Host    string `json:"host"`
+	// Cause classifies a failure in one word. It is "" after a successful erase.
+	Cause string `json:"cause,omitempty"`
+	// Owner last had the drive. It is zero if the drive had no owner or the owner is unknown.
+	Owner
+	// Record must stay the last field: the legacy hash covers the line from its first key on.
+	nvme.Record
+}
+
+// ParseRecord decodes one line. It ignores unknown keys and does not check hashes; see [VerifyChain].
+func ParseRecord(line []byte) (Record, error) {
+	var r Record
+	if err := json.Unmarshal(line, &r); err != nil {
+		return Record{}, fmt.Errorf("parse erase record: %w", err)
+	}
+	if r.Version < 1 {
+		return Record{}, errors.New("parse erase record: record_version is missing")
+	}
+	return r, nil
+}
+
+// Seal encodes the record as the line that follows previous, which is empty at the start of a chain. The line has no
+// trailing newline.
+func (r Record) Seal(previous []byte) ([]byte, error) {
+	r.LineHash, r.PreviousLine, r.Previous = "", HashLine(previous), legacyHash(previous)
+	body, err := json.Marshal(r)
+	if err != nil {
+		return nil, fmt.Errorf("encode erase record: %w", err)
+	}
+	return append(sealPrefix(HashLine(body)), body[1:]...), nil
+}
+
+// IsLegacy reports whether the record lacks a line hash. The chain does not protect the attempt, device, host and cause
+// of a legacy record unless the next record is a sealed one.
+func (r Record) IsLegacy() bool { return r.LineHash == "" }
+
+// IsChainStart reports whether the record names no predecessor.
+func (r Record) IsChainStart() bool { return r.Previous == "" && r.PreviousLine == "" }
+
+// Follows reports whether the record names the given line as its predecessor.
+func (r Record) Follows(previous []byte) bool {
+	return r.Previous == legacyHash(previous) && (r.IsLegacy() || r.PreviousLine == HashLine(previous))
+}
+
+// HashLine returns the hexadecimal SHA-256 of a line without surrounding white space, or "" for an empty line.
+func HashLine(line []byte) string {
+	if line = bytes.TrimSpace(line); len(line) == 0 {
+		return ""
+	}
+	sum := sha256.Sum256(line)
+	return hex.EncodeToString(sum[:])
+}
+
+// ChainError reports the first line at which a chain is broken.
+type ChainError struct {
+	Index  int // zero-based
+	Reason string
+}
+
+func (e *ChainError) Error() string { return fmt.Sprintf("erase record %d: %s", e.Index+1, e.Reason) }
+
+// VerifyChain checks the lines of one drive at one address, oldest first, and returns a [*ChainError] if one was changed,
+// removed or reordered. The chain is not signed: it detects neither the removal of the newest lines nor a rewrite that
+// recomputes all later hashes.
+func VerifyChain(lines [][]byte) error {
+	var previous []byte
+	for i, line := range lines {
+		if err := VerifyLink(previous, line); err != nil {
+			return &ChainError{Index: i, Reason: err.Error()}
+		}
+		previous = line
+	}
+	return nil
+}
+
+// VerifyLink checks that line is intact and follows previous, which is empty at the start of a chain.
+func VerifyLink(previous, line []byte) error {
+	r, err := ParseRecord(line)
+	switch {
+	case err != nil:
+		return err
+	case !r.matchesLine(line):
+		return errors.New("the content does not match line_sha256")
+	case r.Follows(previous):
+		return nil
+	case r.IsChainStart():
+		return errors.New("the record starts a new chain")
+	}
+	return errors.New("the preceding record is missing or was changed")
+}
+
+// matchesLine reports whether line, from which r was parsed, has the hash that it claims.
+func (r Record) matchesLine(line []byte) bool {
+	if r.IsLegacy() {
+		return r.PreviousLine == "" && r.Owner == Owner{}
+	}
+	rest, ok := bytes.CutPrefix(bytes.TrimSpace(line), sealPrefix(r.LineHash))
+	return ok && HashLine(append([]byte("{"), rest...)) == r.LineHash
+}
+
+func sealPrefix(hash string) []byte { return []byte(`{"line_sha256":"` + hash + `",`) }
+
+// legacyHash returns the [nvme.Record.Hash] that the writer of line computed, whichever fields the type had at the time.
+func legacyHash(line []byte) string {
+	start := bytes.Index(line, []byte(`"record_version":`))
+	if start < 0 {
+		return HashLine(line)
+	}
+	return HashLine(append([]byte("{"), line[start:]...))
+}
