@@ -39,6 +39,7 @@ const (
 
 // kept is what is known of a drive.
 type kept struct {
+	Version int    `json:"version,omitempty"` // 0 in files of the first release
 	Address string `json:"address"`
 	Drive
 	Driver string `json:"driver"` // that the host had bound, to be given back
@@ -107,6 +108,7 @@ func (m memory) load(serial, address string) (k kept, err error) {
 }
 
 func (m memory) save(k kept) error {
+	k.Version = 1
 	text, err := json.MarshalIndent(k, "", " ")
 	if err != nil {
 		return err

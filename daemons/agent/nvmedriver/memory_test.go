@@ -113,3 +113,15 @@ func TestOverrule(t *testing.T) {
 		}
 	}
 }
+
+func TestStoredSentencesNeverChange(t *testing.T) {
+	t.Parallel()
+	for got, want := range map[seen]string{
+		seenZeroes: "all of it read as zeroes", seenRecord: "an earlier erase is on record", seenAdopted: "an operator adopted it",
+		seenOption: "[nvme] adopt_nonempty is set", seenStored: "the conductor knew it",
+	} {
+		if string(got) != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -1,0 +1,135 @@
+package compat_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver"
+	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver/simhost"
+	"github.com/go-cyborg/cyborg/nvme"
+	"github.com/go-cyborg/cyborg/nvme/nvmesim"
+	"github.com/go-cyborg/cyborg/nvme/pool"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// nvmeSnapshot is the state directory that a released agent wrote, and its conductor's inventory at the same moment.
+type nvmeSnapshot struct {
+	Files map[string]string
+
+	mu        sync.Mutex
+	Inventory reconcile.Inventory
+}
+
+func (s *nvmeSnapshot) setState(device string, state reconcile.DeviceState) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	d := &s.Inventory.Devices[slices.IndexFunc(s.Inventory.Devices, func(d reconcile.Device) bool { return d.UUID == device })]
+	d.State = state
+	d.Deployables[0].Handles[0].InUse = state != reconcile.StateAvailable
+	return nil
+}
+
+func (s *nvmeSnapshot) cleanups() cyborg.DeviceCleanups {
+	moveTo := func(state reconcile.DeviceState) func(context.Context, string, string) error {
+		return func(_ context.Context, device, _ string) error {
+			<-time.After(time.Second) // after the pass that reads the inventory
+			return s.setState(device, state)
+		}
+	}
+	return cyborg.DeviceCleanups{
+		Begin: moveTo(reconcile.StateCleaning), Release: moveTo(reconcile.StatePendingCleaning), Doubt: moveTo(reconcile.StatePendingCleaning),
+		Finish: func(ctx context.Context, device, attempt string, outcome cyborg.DeviceState, _ string) error {
+			return moveTo(reconcile.DeviceState(outcome))(ctx, device, attempt)
+		},
+	}
+}
+
+// runDriver restores the state directory, runs today's driver on it for five passes and returns the drives' status.
+func (s *nvmeSnapshot) runDriver(t *testing.T, dir string, host *simhost.Host) []nvmedriver.Standing {
+	t.Helper()
+	for name, content := range s.Files {
+		requireNVMe(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o700))
+		requireNVMe(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
+	}
+	driver, err := nvmedriver.New(nvmedriver.Config{
+		Host: "compute-1", DeviceSpec: []pci.OptionValue{{Text: "{}"}}, Folder: dir, Cleanups: s.cleanups(), Scanner: host, Machine: host,
+	})
+	requireNVMe(t, err)
+	ctx, cancel := context.WithCancel(t.Context())
+	wait, err := driver.Start(ctx, func() {})
+	requireNVMe(t, err)
+	defer wait()
+	defer cancel()
+	for range 5 {
+		s.mu.Lock()
+		driver.Stored(ctx, s.Inventory)
+		_, err := driver.Discover(ctx)
+		s.mu.Unlock()
+		requireNVMe(t, err)
+		<-time.After(time.Minute)
+	}
+	return driver.Drives()
+}
+
+func requireNVMe(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestStoredNVMeStateOpensAndOnlyTheInterruptedEraseRuns(t *testing.T) {
+	t.Parallel()
+	drives := []struct {
+		serial, reason     string
+		state              nvme.State
+		hadData, keepsData bool
+		records            int
+	}{
+		{serial: "CLEAN", state: nvme.Available, records: 2},
+		{serial: "FAILED", state: nvme.Failed, reason: "sanitize-block", hadData: true, keepsData: true, records: 2},
+		{serial: "HALF", state: nvme.Available, hadData: true, records: 2},
+		{serial: "DATA", reason: "cyborg-agent nvme adopt", hadData: true, keepsData: true},
+	}
+	content, err := os.ReadFile(filepath.Join("testdata", "nvme", "ca6cf3a.json"))
+	requireNVMe(t, err)
+	var snapshot nvmeSnapshot
+	requireNVMe(t, json.Unmarshal(content, &snapshot))
+	synctest.Test(t, func(t *testing.T) {
+		<-time.After(time.Hour) // the snapshot was taken in the first hour of simulated time
+		dir, host, data := t.TempDir(), &simhost.Host{}, []byte("tenant data")
+		for i, d := range drives {
+			address := fmt.Sprintf("0000:%02x:00.0", i+1)
+			requireNVMe(t, host.Plug(address, nvmesim.Config{Serial: d.serial, Model: "simulated", SanitizeBlock: true, NamespaceSize: 256 << 10}))
+			if d.hadData {
+				requireNVMe(t, host.Write(address, data, 8192))
+			}
+		}
+		status := snapshot.runDriver(t, dir, host)
+		for i, want := range drives {
+			got := status[i]
+			if got.State != want.state || !strings.Contains(got.Reason, want.reason) || host.Holds(got.Address, data) != want.keepsData {
+				t.Errorf("got %+v (has data: %t), want %+v", got, host.Holds(got.Address, data), want)
+			}
+			name := want.serial + "@" + got.Address + "/records.jsonl"
+			records, _ := os.ReadFile(filepath.Join(dir, name)) // a missing file has no records
+			lines := slices.Collect(bytes.Lines(records))
+			if len(lines) != want.records || !bytes.HasPrefix(records, []byte(snapshot.Files[name])) {
+				t.Errorf("%s: want %d records that start with the stored ones, got\n%s", name, want.records, records)
+			}
+			requireNVMe(t, pool.VerifyChain(lines))
+		}
+	})
+}
