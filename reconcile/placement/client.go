@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// Microversion is what every request asks for: Rocky's. It has nested
+	// Microversion is the API version of provider requests (Rocky). It has nested
 	// providers (1.14), POST with a body (1.20), error codes (1.23) and
 	// reserved up to total (1.26).
 	Microversion = "1.26"
@@ -100,6 +100,7 @@ func (e *Error) Error() string {
 // request is one request; route names it for observers.
 type request struct {
 	method, route, path string
+	microversion        string // "" means [Microversion]
 	body, answer        any
 	ok                  []int
 	says                func() bool // whether the answer is one to the request; nil: it is
@@ -117,7 +118,9 @@ func (c *Client) do(ctx context.Context, r request) error {
 	defer cancel()
 	opts := &gophercloud.RequestOpts{OkCodes: r.ok, JSONBody: r.body, JSONResponse: r.answer}
 	start := time.Now()
-	resp, err := c.service.Request(ctx, r.method, c.service.ServiceURL(r.path), opts)
+	service := *c.service
+	service.Microversion = cmp.Or(r.microversion, Microversion)
+	resp, err := service.Request(ctx, r.method, c.service.ServiceURL(r.path), opts)
 	if err == nil && r.answer == nil {
 		_ = resp.Body.Close() // an empty body; gophercloud closes the others
 	}

@@ -7,7 +7,8 @@
 //
 // # Requests
 //
-// Every request asks for one microversion, [Microversion]. A host's tree is
+// Provider requests use [Microversion]; allocation requests use 1.30, which
+// Rocky also has. A host's tree is
 // one request; a new provider takes three: POST, PUT traits, PUT inventories,
 // each carrying the generation the one before answered. Traits come before the
 // inventory, so nothing is scheduled onto a provider that is not described.

@@ -55,6 +55,11 @@ func (p *Placement) PostAllocations(all map[string]NewAllocation) error {
 	p.before("PostAllocations")
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	return p.replaceAllocations(all)
+}
+
+// replaceAllocations implements PostAllocations. The caller holds p.mu.
+func (p *Placement) replaceAllocations(all map[string]NewAllocation) error {
 	for _, id := range slices.Sorted(maps.Keys(all)) {
 		if all[id].Unchecked {
 			continue

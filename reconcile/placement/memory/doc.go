@@ -22,7 +22,7 @@
 //
 // Version document, resource providers (list by name, uuid and tree; show,
 // create, delete), inventories (all and one class), traits (of a provider,
-// show, create, delete), resource classes, usages, allocations and allocation
+// show, create, delete), resource classes, usages, allocations, reshaper and allocation
 // candidates of a single provider, at microversions 1.0 to 1.39 with the
 // shapes, statuses, error bodies, codes and generations of Placement 15,
 // against whose recorded answers it is tested. Tokens are not asked for.

@@ -54,6 +54,7 @@ func New(p *Placement) *Handler {
 		"PUT /allocations/{consumer}":    h.putAllocations,
 		"DELETE /allocations/{consumer}": h.deleteAllocations,
 		"POST /allocations":              h.postAllocations,
+		"POST /reshaper":                 h.reshape,
 		"GET /allocation_candidates":     h.candidates,
 	} {
 		h.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { answerTo(w, r, serve) })

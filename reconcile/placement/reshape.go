@@ -1,0 +1,132 @@
+package placement
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+)
+
+// fullInventory has every field of an inventory, so that it can be written back unchanged.
+type fullInventory struct {
+	Total           int     `json:"total"`
+	Reserved        int     `json:"reserved"`
+	MinUnit         int     `json:"min_unit"`
+	MaxUnit         int     `json:"max_unit"`
+	StepSize        int     `json:"step_size"`
+	AllocationRatio float64 `json:"allocation_ratio"`
+}
+
+type fullInventories struct {
+	Generation  *int                     `json:"resource_provider_generation"`
+	Inventories map[string]fullInventory `json:"inventories"`
+}
+
+// AllocateReserved is like [Client.SetAllocations], but may take reserved units
+// of the given providers. It lowers their reservations and writes the
+// allocations in one Placement transaction, so the units are never available to
+// another consumer. It then restores the reservations.
+//
+// Lowering a reservation uses POST /reshaper, which Placement's default policy
+// grants only to the service role.
+func (c *Client) AllocateReserved(ctx context.Context, consumer string, a Allocations, providers ...string) error {
+	original, lowered := map[string]fullInventories{}, map[string]fullInventories{}
+	for _, id := range providers {
+		have, err := c.readInventories(ctx, id)
+		if err != nil {
+			return err
+		}
+		consumers, err := c.ProviderAllocations(ctx, id)
+		if err != nil {
+			return err
+		}
+		consumers[consumer] = a.Providers[id]
+		if want := lowerReservations(have, consumers); !maps.Equal(want.Inventories, have.Inventories) {
+			original[id], lowered[id] = have, want
+		}
+	}
+	if len(lowered) == 0 {
+		return c.SetAllocations(ctx, consumer, a)
+	}
+	err := c.do(ctx, request{
+		method: http.MethodPost, route: "/reshaper", path: "reshaper", microversion: allocationMicroversion,
+		body: map[string]any{"inventories": lowered, "allocations": map[string]allocationsBody{consumer: encodeAllocations(a)}},
+		ok:   []int{http.StatusNoContent},
+	})
+	if hasStatus(err, http.StatusForbidden) {
+		return fmt.Errorf("allocating a reserved device needs the service role for the Placement user: %w", err)
+	}
+	if err != nil {
+		return err
+	}
+	for id := range lowered {
+		if failed := c.restoreInventories(ctx, id, lowered[id], original[id]); failed != nil {
+			err = errors.Join(err, fmt.Errorf("restore reservation of provider %s after allocating: %w", id, failed))
+		}
+	}
+	return err
+}
+
+// lowerReservations returns inventories with just enough unreserved units for the consumers.
+func lowerReservations(have fullInventories, consumers map[string]Resources) fullInventories {
+	want := fullInventories{Generation: have.Generation, Inventories: map[string]fullInventory{}}
+	for class, v := range have.Inventories {
+		used := 0
+		for _, resources := range consumers {
+			used += resources[class]
+		}
+		v.Reserved = max(0, min(v.Reserved, v.Total-used))
+		want.Inventories[class] = v
+	}
+	return want
+}
+
+// restoreInventories writes original back, unless another writer has replaced lowered.
+func (c *Client) restoreInventories(ctx context.Context, provider string, lowered, original fullInventories) error {
+	return c.updateInventories(ctx, provider, func(have map[string]fullInventory) map[string]fullInventory {
+		if maps.Equal(have, lowered.Inventories) {
+			return original.Inventories
+		}
+		return have
+	})
+}
+
+// updateInventories reads a provider's inventories and writes the result of
+// update if it differs. It starts again after a conflict.
+func (c *Client) updateInventories(ctx context.Context, provider string, update func(map[string]fullInventory) map[string]fullInventory) error {
+	for try := 1; ; try++ {
+		have, err := c.readInventories(ctx, provider)
+		if err != nil {
+			return err
+		}
+		want := update(maps.Clone(have.Inventories))
+		if maps.Equal(want, have.Inventories) {
+			return nil
+		}
+		err = c.writeInventories(ctx, provider, fullInventories{Generation: have.Generation, Inventories: want})
+		if !raced(err) || try == maxTries {
+			return err
+		}
+		if err := pause(ctx, try); err != nil {
+			return err
+		}
+	}
+}
+
+func (c *Client) readInventories(ctx context.Context, provider string) (fullInventories, error) {
+	var have fullInventories
+	err := c.do(ctx, request{
+		method: http.MethodGet, route: "/resource_providers/{uuid}/inventories", path: "resource_providers/" + provider + "/inventories",
+		answer: &have, ok: []int{http.StatusOK}, says: func() bool { return have.Generation != nil && have.Inventories != nil },
+	})
+	return have, err
+}
+
+func (c *Client) writeInventories(ctx context.Context, provider string, want fullInventories) error {
+	var got fullInventories
+	return c.do(ctx, request{
+		method: http.MethodPut, route: "/resource_providers/{uuid}/inventories", path: "resource_providers/" + provider + "/inventories",
+		body: want, answer: &got, ok: []int{http.StatusOK}, says: func() bool { return got.Generation != nil },
+	})
+}
