@@ -1,0 +1,50 @@
+package nova
+
+import (
+	"context"
+	"net/url"
+)
+
+// Evacuation is Nova's migration record of an evacuation.
+type Evacuation struct {
+	Status   string `json:"status"`    // accepted, pre-migrating, done, completed, failed or error
+	DestNode string `json:"dest_node"` // empty until the target has claimed the server
+}
+
+// HasFailed reports whether Nova has recorded a failure. Some failures leave the record open instead.
+func (e Evacuation) HasFailed() bool { return e.Status == "failed" || e.Status == "error" }
+
+// IsOpen reports whether Nova has recorded no outcome. If the source's nova-compute starts in this state, it destroys
+// the guest and drops the allocation on the source.
+func (e Evacuation) IsOpen() bool { return e.Status == "accepted" || e.Status == "pre-migrating" }
+
+// LastEvacuation returns the newest evacuation of a server, or the zero value if there is none.
+func (c *Client) LastEvacuation(ctx context.Context, id string) (Evacuation, error) {
+	var body struct {
+		Migrations []Evacuation `json:"migrations"` // newest first
+	}
+	err := c.getJSON(ctx, "os-migrations?migration_type=evacuation&instance_uuid="+url.QueryEscape(id), &body)
+	if err != nil || len(body.Migrations) == 0 {
+		return Evacuation{}, err
+	}
+	return body.Migrations[0], nil
+}
+
+// IsRebuiltInPlace reports whether the server's newest rebuild is an ordinary rebuild rather than an evacuation.
+// Both operations have the same task states.
+func (c *Client) IsRebuiltInPlace(ctx context.Context, id string) (bool, error) {
+	var body struct {
+		Actions []struct {
+			Action string `json:"action"`
+		} `json:"instanceActions"` // newest first
+	}
+	if err := c.getJSON(ctx, "servers/"+url.PathEscape(id)+"/os-instance-actions", &body); err != nil {
+		return false, err
+	}
+	for _, a := range body.Actions {
+		if a.Action == "rebuild" || a.Action == "evacuate" {
+			return a.Action == "rebuild", nil
+		}
+	}
+	return false, nil
+}

@@ -1,0 +1,41 @@
+package nova
+
+import (
+	"maps"
+	"strconv"
+	"strings"
+)
+
+// Flavor is the copy of a flavor that Nova embeds in a server.
+type Flavor struct {
+	VCPUs       int64             `json:"vcpus"`
+	MemoryMB    int64             `json:"ram"`
+	RootGB      int64             `json:"disk"`
+	EphemeralGB int64             `json:"ephemeral"`
+	SwapMB      int64             `json:"swap"`
+	ExtraSpecs  map[string]string `json:"extra_specs"`
+}
+
+// NodeResources returns the amounts, by resource class, that the server's flavor requests from its compute node.
+// Requests that come from image properties, ports or numbered request groups are not included.
+func (s Server) NodeResources() map[string]int64 {
+	f := s.Flavor
+	amounts := map[string]int64{"VCPU": f.VCPUs, "MEMORY_MB": f.MemoryMB, "DISK_GB": f.EphemeralGB + (f.SwapMB+1023)/1024}
+	if !s.VolumeBacked {
+		amounts["DISK_GB"] += f.RootGB
+	}
+	if f.ExtraSpecs["hw:cpu_policy"] == "dedicated" || f.ExtraSpecs["resources:PCPU"] != "" {
+		amounts["VCPU"], amounts["PCPU"] = 0, f.VCPUs
+	}
+	for key, text := range f.ExtraSpecs {
+		class, isResource := strings.CutPrefix(key, "resources:")
+		if n, err := strconv.ParseInt(text, 10, 64); isResource && err == nil {
+			amounts[class] = n
+		}
+	}
+	if amounts["PCPU"] > 0 && f.ExtraSpecs["hw:emulator_threads_policy"] == "isolate" {
+		amounts["PCPU"]++
+	}
+	maps.DeleteFunc(amounts, func(_ string, n int64) bool { return n <= 0 })
+	return amounts
+}

@@ -1,0 +1,135 @@
+package nova
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/gophercloud/gophercloud/v2"
+)
+
+// Errors of the lookups. Any other error means that Nova gave no usable answer.
+var (
+	// ErrNotFound is a 404. It does not prove a deletion: Nova also hides the servers of other projects this way.
+	ErrNotFound = errors.New("not found in Nova")
+	// ErrForbidden means that Nova's policy denies the request, or hides the server's host.
+	ErrForbidden = errors.New("the [nova] credentials lack the permission")
+)
+
+// Server is the state of a Nova server.
+type Server struct {
+	ID, ProjectID, UserID string
+	Status                string // ACTIVE, ERROR, SOFT_DELETED, ...
+	Task                  string // task_state; empty when no operation is running
+	Host                  string // compute service; empty when the server is on no host
+	Node                  string // hypervisor_hostname, which Nova sends as the hostname of an ARQ
+	Flavor                Flavor
+	VolumeBacked          bool
+}
+
+type serverBody struct {
+	ID        string          `json:"id"`
+	ProjectID string          `json:"tenant_id"`
+	UserID    string          `json:"user_id"`
+	Status    string          `json:"status"`
+	Task      string          `json:"OS-EXT-STS:task_state"`
+	Host      json.RawMessage `json:"OS-EXT-SRV-ATTR:host"` // null without a host, absent without the permission
+	Node      string          `json:"OS-EXT-SRV-ATTR:hypervisor_hostname"`
+	Flavor    Flavor          `json:"flavor"`
+	Image     json.RawMessage `json:"image"` // "" for a server that boots from a volume
+}
+
+// Server reads a server with one request. It returns [ErrNotFound], [ErrForbidden], or another error if Nova or the
+// server's cell is down.
+func (c *Client) Server(ctx context.Context, id string) (Server, error) {
+	var body struct {
+		Server serverBody `json:"server"`
+	}
+	if err := c.getJSON(ctx, "servers/"+url.PathEscape(id), &body); err != nil {
+		return Server{}, err
+	}
+	b := body.Server
+	switch {
+	case !strings.EqualFold(b.ID, id):
+		return Server{}, fmt.Errorf("read server %s: Nova returned server %q", id, b.ID)
+	case b.Host == nil && b.Status == "UNKNOWN":
+		return Server{}, fmt.Errorf("read server %s: its cell is down", id)
+	case b.Host == nil:
+		return Server{}, fmt.Errorf("read the host of server %s: %w", id, ErrForbidden)
+	}
+	s := Server{
+		ID: b.ID, ProjectID: b.ProjectID, UserID: b.UserID, Status: b.Status, Task: b.Task, Node: b.Node,
+		Flavor: b.Flavor, VolumeBacked: string(b.Image) == `""`,
+	}
+	if err := json.Unmarshal(b.Host, &s.Host); err != nil {
+		return Server{}, fmt.Errorf("read the host of server %s: %w", id, err)
+	}
+	return s, nil
+}
+
+// IsDeleted reports, with one request, whether Nova lists the server with status DELETED. It is false for a
+// soft-deleted, archived or unknown server, and for a server whose cell is down.
+func (c *Client) IsDeleted(ctx context.Context, id string) (bool, error) {
+	servers, err := c.listServers(ctx, "deleted=true&uuid="+url.QueryEscape(id))
+	// Nova silently drops filters that the caller may not use, so the list can hold other servers.
+	return slices.ContainsFunc(servers, func(s serverBody) bool { return strings.EqualFold(s.ID, id) && s.Status == "DELETED" }), err
+}
+
+// CheckReadServers returns [ErrForbidden] unless the credentials can read the servers of all projects with their hosts.
+func (c *Client) CheckReadServers(ctx context.Context) error {
+	servers, err := c.listServers(ctx, "limit=1")
+	if err != nil || len(servers) == 0 {
+		return err
+	}
+	if _, err = c.Server(ctx, servers[0].ID); errors.Is(err, ErrNotFound) {
+		if deleted, err := c.IsDeleted(ctx, servers[0].ID); err != nil || deleted {
+			return err
+		}
+		return fmt.Errorf("read server %s of another project: %w", servers[0].ID, ErrForbidden)
+	}
+	return err
+}
+
+// CheckReadDeletedServers returns [ErrForbidden] unless the credentials can list the deleted servers of all projects.
+func (c *Client) CheckReadDeletedServers(ctx context.Context) error {
+	// Nova refuses the status filter to non-administrators, whereas it silently drops the other two.
+	servers, err := c.listServers(ctx, "deleted=true&status=DELETED&limit=1&uuid=00000000-0000-0000-0000-000000000000")
+	if err == nil && len(servers) > 0 {
+		return fmt.Errorf("filter servers by uuid: %w", ErrForbidden)
+	}
+	return err
+}
+
+func (c *Client) listServers(ctx context.Context, query string) ([]serverBody, error) {
+	var body struct {
+		Servers []serverBody `json:"servers"`
+	}
+	if err := c.getJSON(ctx, "servers/detail?all_tenants=1&"+query, &body); err != nil {
+		return nil, err
+	}
+	return body.Servers, nil
+}
+
+func (c *Client) getJSON(ctx context.Context, path string, body any) error {
+	resp, err := c.service.Get(ctx, c.service.ServiceURL(path), body, nil)
+	if err == nil {
+		return resp.Body.Close()
+	}
+	if code, ok := errors.AsType[gophercloud.ErrUnexpectedResponseCode](err); ok && code.Method == http.MethodGet && strings.HasSuffix(code.URL, path) {
+		// The condition excludes responses of Keystone, which say nothing about the server.
+		switch code.Actual {
+		case http.StatusNotFound:
+			err = ErrNotFound
+		case http.StatusForbidden:
+			err = ErrForbidden
+		default:
+			err = fmt.Errorf("HTTP %d", code.Actual)
+		}
+	}
+	return fmt.Errorf("nova GET /%s: %w", path, err)
+}
