@@ -30,7 +30,7 @@ type Remote struct {
 	client    *rpc.Client
 	conductor *cyborgrpc.ConductorAPI
 	inventory Inventory
-	cleanups  *cyborg.DeviceCleanups // a pointer: a Remote can be compared
+	objects   *cyborg.Objects // a pointer: a Remote can be compared
 }
 
 var _ Conductor = (*Remote)(nil)
@@ -54,7 +54,7 @@ func Connect(t rpc.Transport, cfg ConnectConfig) (*Remote, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Remote{client: client, conductor: conductor, inventory: RemoteInventory(objects), cleanups: &objects.DeviceCleanup}, nil
+	return &Remote{client: client, conductor: conductor, inventory: RemoteInventory(objects), objects: &objects}, nil
 }
 
 // SupportsObjectIndirection implements [Caps].
@@ -72,7 +72,10 @@ func (r *Remote) ReportData(ctx context.Context, hostname string, devices []*cyb
 func (r *Remote) Inventory() Inventory { return r.inventory }
 
 // Cleanups record in the conductor what becomes of devices that are erased between two guests.
-func (r *Remote) Cleanups() cyborg.DeviceCleanups { return *r.cleanups }
+func (r *Remote) Cleanups() cyborg.DeviceCleanups { return r.objects.DeviceCleanup }
+
+// DriveRecords returns the methods that store erase records and drive state in the conductor.
+func (r *Remote) DriveRecords() cyborg.DriveRecords { return r.objects.DriveRecord }
 
 // Close fails calls that still wait and deletes the reply queue.
 func (r *Remote) Close(ctx context.Context) error { return r.client.Close(ctx) }

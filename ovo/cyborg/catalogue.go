@@ -9,7 +9,8 @@ func Namespace() ovo.Namespace { return ovo.Namespace{Prefix: "cyborg_object", P
 func Classes() []*ovo.Class {
 	return append(sharedClasses(),
 		arqClass(), extARQClass(), fpgaExtARQClass(), attachHandleClass(),
-		deviceListClass(), controlpathIDListClass(), deployableListClass(), attachHandleListClass(), deviceCleanupClass())
+		deviceListClass(), controlpathIDListClass(), deployableListClass(), attachHandleListClass(), deviceCleanupClass(),
+		driveRecordClass())
 }
 
 // NewRegistry makes the registry of the current classes. An error means a mistake in a declaration; the

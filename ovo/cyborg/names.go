@@ -9,4 +9,5 @@ const (
 	NameDeployableList    = "DeployableList"
 	NameAttachHandleList  = "AttachHandleList"
 	NameDeviceCleanup     = "DeviceCleanup"
+	NameDriveRecord       = "DriveRecord"
 )

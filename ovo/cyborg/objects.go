@@ -11,6 +11,7 @@ type Objects struct {
 	AttachHandle      AttachHandles
 	AttachHandleList  AttachHandleLists
 	DeviceCleanup     DeviceCleanups
+	DriveRecord       DriveRecords
 }
 
 // Local fills the methods with bodies that run against db, as in the conductor. They are as safe for
@@ -23,6 +24,7 @@ func Local(db Store) Objects {
 		AttachHandle:      localAttachHandles(db),
 		AttachHandleList:  localAttachHandleLists(db),
 		DeviceCleanup:     localDeviceCleanups(db),
+		DriveRecord:       localDriveRecords(db),
 	}
 }
 
@@ -30,13 +32,13 @@ func Local(db Store) Objects {
 // those of via: refusals of its cap, failures of the bodies, time-outs.
 func Remote(r *ovo.Registry, via ovo.Indirection) (Objects, error) {
 	var o Objects
-	err := r.Bind(via, &o.DeviceList, &o.ControlpathIDList, &o.DeployableList, &o.AttachHandle, &o.AttachHandleList, &o.DeviceCleanup)
+	err := r.Bind(via, &o.DeviceList, &o.ControlpathIDList, &o.DeployableList, &o.AttachHandle, &o.AttachHandleList, &o.DeviceCleanup, &o.DriveRecord)
 	return o, err
 }
 
 // Dispatcher serves every method of o to remote callers, by class and Python name. more are the method sets of classes
 // that r has beside the catalogue.
 func (o Objects) Dispatcher(r *ovo.Registry, more ...any) (*ovo.Dispatcher, error) {
-	own := []any{o.DeviceList, o.ControlpathIDList, o.DeployableList, o.AttachHandle, o.AttachHandleList, o.DeviceCleanup}
+	own := []any{o.DeviceList, o.ControlpathIDList, o.DeployableList, o.AttachHandle, o.AttachHandleList, o.DeviceCleanup, o.DriveRecord}
 	return r.Dispatcher(append(own, more...)...)
 }

@@ -88,3 +88,20 @@ func (d dialect) clock(ago time.Duration) string {
 	}
 	return fmt.Sprintf("strftime('%%Y-%%m-%%d %%H:%%M:%%f000', 'now', '-%d seconds')", seconds)
 }
+
+// onConflict returns the clause that turns an INSERT into an update of the given columns when a row with the same value
+// in the unique column key exists. Without columns, the existing row stays unchanged.
+func (d dialect) onConflict(key string, columns ...string) string {
+	clause, assignment := " ON CONFLICT ("+key+") DO UPDATE SET ", "%s = excluded.%[1]s"
+	if d.name == "mysql" {
+		clause, assignment = " ON DUPLICATE KEY UPDATE ", "%s = VALUES(%[1]s)"
+	}
+	if len(columns) == 0 {
+		columns = []string{key}
+	}
+	assignments := make([]string, len(columns))
+	for i, column := range columns {
+		assignments[i] = fmt.Sprintf(assignment, column)
+	}
+	return clause + strings.Join(assignments, ", ")
+}

@@ -119,6 +119,7 @@ func TestInteropDatabase(t *testing.T) {
 				charset(t, s, "utf8")
 				if c.name == "our upgrade" {
 					dropIndexes(t, s)
+					dropExtensions(t, s)
 				}
 				live := mysqlListing(t, s.Raw())
 				if c.name == "our upgrade" {

@@ -99,6 +99,7 @@ func upgradeAgain(t *testing.T, broken *store.Store, url, engine string) {
 	}
 	upgrade(t, s)
 	if engine == "mysql" {
+		dropExtensions(t, s)
 		tables := query(t, s.Raw(), "SHOW TABLES")
 		if len(tables) != 10 {
 			t.Errorf("%d tables", len(tables))

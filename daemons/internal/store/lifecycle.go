@@ -82,19 +82,22 @@ func (s *Store) FinishCleanup(ctx context.Context, device, attempt string, outco
 // DoubtDevice has a device erased that is available and shows signs of use; one that waits for its erase already needs no
 // doubt. One in another state, or that a request has, is a *[cyborg.CleanupError].
 func (s *Store) DoubtDevice(ctx context.Context, device, reason string) error {
-	return s.cleanup(ctx, "DoubtDevice", device, "", func(t *tx, d cleaned) error {
-		if d.Request {
-			return d.refuse("an accelerator request has it")
-		}
-		if d.State == nvme.PendingCleaning { // its answer was lost
-			return nil
-		}
-		if _, err := d.State.Next(nvme.EventSuspectDirty); err != nil {
-			return d.refuse(err.Error())
-		}
-		s.log.WarnContext(ctx, "an nvme drive that was clean is erased again", "device", device, "reason", reason)
-		return t.oweCleanup(ctx, d.ID)
-	})
+	return s.cleanup(ctx, "DoubtDevice", device, "", func(t *tx, d cleaned) error { return t.markDirty(ctx, d, reason) })
+}
+
+// markDirty moves an available drive to pending_cleaning.
+func (t *tx) markDirty(ctx context.Context, d cleaned, reason string) error {
+	if d.Request {
+		return d.refuse("an accelerator request has it")
+	}
+	if d.State == nvme.PendingCleaning { // a repeated call
+		return nil
+	}
+	if _, err := d.State.Next(nvme.EventSuspectDirty); err != nil {
+		return d.refuse(err.Error())
+	}
+	t.s.log.WarnContext(ctx, "withdrawing an available nvme drive until it is erased again", "device", d.UUID, "reason", reason)
+	return t.oweCleanup(ctx, d.ID)
 }
 
 // RetryCleanup has a device erased whose last erase failed. Errors: as [Store.BeginCleanup].

@@ -39,7 +39,8 @@ func (s *Store) CheckSchema(ctx context.Context) error {
 }
 
 // Upgrade brings the database to a revision ([RevisionNamed]), or creates it there when it is empty; at [Head] it also
-// makes the indexes of [Store.MissingIndexes]. A database that has all that is left alone; one of a newer Cyborg or
+// creates the indexes of [Store.MissingIndexes] and the extension tables ([ExtensionVersion]).
+// A database that has all that is left alone; one of a newer Cyborg or
 // of another service is refused untouched with a [*SchemaError]. An upgrade that was interrupted is completed by the
 // next one. On PostgreSQL and SQLite only Head can be created.
 func (s *Store) Upgrade(ctx context.Context, target string) error {
@@ -50,7 +51,10 @@ func (s *Store) Upgrade(ctx context.Context, target string) error {
 	if err := s.upgradeTables(ctx, target); err != nil || target != Head {
 		return err
 	}
-	return s.makeIndexes(ctx)
+	if err := s.makeIndexes(ctx); err != nil {
+		return err
+	}
+	return s.createExtensions(ctx)
 }
 
 func (s *Store) upgradeTables(ctx context.Context, target string) error {

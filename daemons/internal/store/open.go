@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/jmoiron/sqlx"
@@ -31,6 +32,8 @@ type Store struct {
 	idle   int           // connections kept while nobody needs them
 	// asFound: see Config.Existing.
 	asFound bool
+	// extended caches a positive answer of [Store.HasExtensions].
+	extended atomic.Bool
 }
 
 // Open connects to the database and refuses it when its schema is not the one
@@ -43,6 +46,9 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	err = s.CheckSchema(ctx)
 	if err == nil {
 		err = s.keepLog(ctx)
+	}
+	if err == nil {
+		_, err = s.HasExtensions(ctx)
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.Close())

@@ -28,6 +28,7 @@ func TestInteropEveryRevision(t *testing.T) {
 			}
 			upgrade(t, s)
 			dropIndexes(t, s)
+			dropExtensions(t, s)
 			wantListing(t, want, mysqlListing(t, s.Raw()))
 			if id := p.tool("cyborg-dbsync", "version"); id != store.Head {
 				t.Errorf("the peer reads revision %s", id)

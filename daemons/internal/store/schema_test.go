@@ -128,6 +128,7 @@ func TestSchemaVectorsIntegration(t *testing.T) {
 			charset(t, s, set)
 			upgrade(t, s)
 			dropIndexes(t, s)
+			dropExtensions(t, s)
 			wantListing(t, mysqlVector(t, name), mysqlListing(t, s.Raw()))
 		})
 	}
@@ -150,6 +151,7 @@ func postgresSchema(t *testing.T) {
 	s := connect(t, freshDatabase(t, needs(t, "postgres")))
 	upgrade(t, s)
 	dropIndexes(t, s)
+	dropExtensions(t, s)
 	var want object
 	vector(t, "schema_postgresql_models_patched.json", &want)
 	for _, key := range []string{"backend", "server", "alembic_version"} {
@@ -162,6 +164,7 @@ func sqliteSchema(t *testing.T) {
 	s := connect(t, "sqlite:///"+filepath.Join(t.TempDir(), "c.sqlite"))
 	upgrade(t, s)
 	dropIndexes(t, s)
+	dropExtensions(t, s)
 	var file struct{ Objects []object }
 	vector(t, "schema_sqlite_create_schema.json", &file)
 	want := object{}
@@ -215,6 +218,7 @@ func TestUpgradeFromEveryRevisionIntegration(t *testing.T) {
 			}
 			upgrade(t, s)
 			dropIndexes(t, s)
+			dropExtensions(t, s)
 			wantListing(t, want, mysqlListing(t, s.Raw()))
 		})
 	}

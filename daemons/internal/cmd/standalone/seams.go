@@ -18,6 +18,7 @@ type Store interface {
 	apicmd.Store
 	cyborg.Store
 	cyborg.CleanupKeeper
+	cyborg.DriveRecordStore
 }
 
 // Seams decorate parts of the services. A nil seam leaves its part as it is. Tests use them to take one

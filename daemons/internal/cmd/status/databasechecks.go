@@ -100,3 +100,19 @@ func (c *checks) indexes(ctx context.Context) Result {
 	return result(Warning, "No index on %s: every report and bind reads the whole table, which takes longer with each host."+
 		" Run: cyborg-dbsync upgrade", strings.Join(missing, " and "))
 }
+
+// checkExtensions names the features that are off because the extension tables are missing.
+func (c *checks) checkExtensions(ctx context.Context) Result {
+	if r := c.usable(ctx); r != nil {
+		return *r
+	}
+	present, err := c.store.HasExtensions(ctx)
+	if err != nil {
+		return result(Failure, "Cannot read the version of the go_cyborg_* tables: %v", err)
+	}
+	if present {
+		return result(Success, "The go_cyborg_* tables are up to date.")
+	}
+	return result(Warning, "The go_cyborg_* tables are missing or outdated, so these features are off: %s. Run: cyborg-dbsync upgrade",
+		strings.Join(store.ExtensionFeatures(), "; "))
+}

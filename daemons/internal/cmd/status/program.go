@@ -125,6 +125,7 @@ func (p Program) check(ctx context.Context, c *config.Config) []Result {
 		{"Downgrade safety", all.downgrade},
 		{"Deployables not on offer", all.withdrawn},
 		{"Database indexes", all.indexes},
+		{"Extension tables", all.checkExtensions},
 		{"NVMe devices", all.drives},
 	} {
 		r := check.run(ctx)

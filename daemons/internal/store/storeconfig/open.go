@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
@@ -13,6 +14,18 @@ import (
 // Open connects to the database of the configuration. One that is embedded is created or upgraded; a server's is left
 // as it is.
 func Open(ctx context.Context, cfg *config.Config, log *slog.Logger) (*store.Store, error) {
+	db, err := connect(ctx, cfg, log)
+	if err != nil {
+		return nil, err
+	}
+	if present, err := db.HasExtensions(ctx); err == nil && !present && log != nil {
+		log.WarnContext(ctx, "the go_cyborg_* tables are missing, so some features are off; run cyborg-dbsync upgrade",
+			"features", strings.Join(store.ExtensionFeatures(), "; "))
+	}
+	return db, nil
+}
+
+func connect(ctx context.Context, cfg *config.Config, log *slog.Logger) (*store.Store, error) {
 	c := store.OptionsOf(cfg)
 	c.Log = log
 	if !c.Embedded() {

@@ -1,0 +1,93 @@
+package store
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+)
+
+// EraseRecord is the stored copy of one line of an agent's records.jsonl. Records outlive their device and host.
+type EraseRecord struct {
+	Line   []byte    `db:"record"`
+	Stored time.Time `db:"created_at"`
+	// Digest is the SHA-256 of Line at the time it was stored, in hexadecimal.
+	Digest string `db:"digest"`
+}
+
+// IsIntact reports whether the line still matches its digest.
+func (r EraseRecord) IsIntact() bool { return r.Digest == recordDigest(r.Line) }
+
+func recordDigest(line []byte) string { return fmt.Sprintf("%x", sha256.Sum256(line)) }
+
+// EraseFilter selects the erase records that match all of its non-empty fields, ignoring case. The JSON keys are those
+// of a record.
+type EraseFilter struct {
+	Instance string `json:"instance_uuid"`
+	Serial   string `json:"serial"`
+	Host     string `json:"host"`
+	Attempt  string `json:"attempt"`
+}
+
+func eraseRecordTable() extensionTable {
+	return extensionTable{
+		name: "go_cyborg_erase_records",
+		columns: []string{
+			"id {id}", "created_at {time} NOT NULL", "digest VARCHAR(64) NOT NULL UNIQUE", "device_uuid VARCHAR(255) NOT NULL",
+			"instance_uuid VARCHAR(255) NOT NULL", "serial_number VARCHAR(255) NOT NULL", "hostname VARCHAR(255) NOT NULL",
+			"attempt VARCHAR(255) NOT NULL", "record {blob} NOT NULL",
+		},
+		indexes: []string{"device_uuid", "instance_uuid", "serial_number", "hostname", "attempt"},
+		feature: "NVMe erase records and certificates",
+	}
+}
+
+// searchKey encodes a value for an indexed column, so that all engines accept it and compare it in the same way.
+func searchKey(value string) string {
+	key := url.PathEscape(strings.ToLower(value))
+	return key[:min(len(key), 255)]
+}
+
+// AddEraseRecord stores an erase record unless the same one is stored already. It returns a
+// *[cyborg.InvalidArgumentError] if the record is not a JSON object.
+func (s *Store) AddEraseRecord(ctx context.Context, device, record string) error {
+	line := []byte(record)
+	var keys *EraseFilter
+	if err := json.Unmarshal(line, &keys); err != nil || keys == nil {
+		return &cyborg.InvalidArgumentError{Method: cyborg.NameDriveRecord + ".add", Argument: "record", Reason: "is not an erase record in JSON"}
+	}
+	return s.write(ctx, "AddEraseRecord", func(t *tx) error {
+		if err := t.requireExtensions(ctx); err != nil {
+			return err
+		}
+		_, err := t.exec(ctx, "INSERT INTO go_cyborg_erase_records (created_at, digest, device_uuid, instance_uuid, serial_number, hostname, attempt, record)"+
+			" VALUES (?, ?, ?, ?, ?, ?, ?, ?)"+s.d.onConflict("digest"), t.now(), recordDigest(line), searchKey(device),
+			searchKey(keys.Instance), searchKey(keys.Serial), searchKey(keys.Host), searchKey(keys.Attempt), line)
+		return err
+	})
+}
+
+// EraseRecords returns the matching records in the order in which they were stored.
+func (s *Store) EraseRecords(ctx context.Context, f EraseFilter) (records []EraseRecord, err error) {
+	conditions, args := []string{"1 = 1"}, []any(nil)
+	for _, c := range []struct{ column, value string }{
+		{"instance_uuid", f.Instance}, {"serial_number", f.Serial}, {"hostname", f.Host}, {"attempt", f.Attempt},
+	} {
+		if c.value != "" {
+			conditions, args = append(conditions, c.column+" = ?"), append(args, searchKey(c.value))
+		}
+	}
+	err = s.read(ctx, "EraseRecords", func(t *tx) error {
+		if err := t.requireExtensions(ctx); err != nil {
+			return err
+		}
+		records = nil
+		return t.all(ctx, &records, "SELECT record, created_at, digest FROM go_cyborg_erase_records WHERE "+strings.Join(conditions, " AND ")+" ORDER BY id", args...)
+	})
+	return records, err
+}

@@ -1,0 +1,152 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+)
+
+// ExtensionVersion is the version of the extension tables that this release needs. Extension tables belong to this
+// project: they are outside the alembic revision and have no foreign keys into Cyborg's tables. A later version only
+// adds to an earlier one, so a release also runs on tables of a higher version.
+const ExtensionVersion = 1
+
+const (
+	extensionPrefix       = "go_cyborg_"
+	extensionVersionTable = extensionPrefix + "version"
+)
+
+// ErrNoExtensions is returned by operations that need the extension tables when these are missing or outdated. It
+// matches [errors.ErrUnsupported].
+var ErrNoExtensions = fmt.Errorf("%w: the go_cyborg_* tables are missing or outdated; run cyborg-dbsync upgrade", errors.ErrUnsupported)
+
+// extensionTable declares an extension table for all engines.
+type extensionTable struct {
+	name string // including extensionPrefix
+	// columns are column and constraint definitions. They may use the types {id} (an auto-incremented primary key),
+	// {time}, {text} and {blob}.
+	columns []string
+	indexes []string // one index per entry: column names separated by ", "
+	feature string   // the feature that is off without the table
+}
+
+func extensionTables() []extensionTable {
+	return []extensionTable{
+		auditTable(),
+		driveStateTable(),
+		eraseRecordTable(),
+	}
+}
+
+// ExtensionFeatures lists the features that are off without the extension tables.
+func ExtensionFeatures() []string {
+	var features []string
+	for _, table := range extensionTables() {
+		if table.feature != "" && !slices.Contains(features, table.feature) {
+			features = append(features, table.feature)
+		}
+	}
+	return features
+}
+
+// createStatements returns idempotent statements that create the table and its indexes.
+func (e extensionTable) createStatements(d dialect) []string {
+	types := map[string][]string{
+		"mysql":      {"{id}", "BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY", "{time}", "DATETIME", "{text}", "MEDIUMTEXT", "{blob}", "MEDIUMBLOB"},
+		"postgresql": {"{id}", "BIGSERIAL PRIMARY KEY", "{time}", "TIMESTAMP", "{text}", "TEXT", "{blob}", "BYTEA"},
+		"sqlite":     {"{id}", "INTEGER PRIMARY KEY", "{time}", "DATETIME", "{text}", "TEXT", "{blob}", "BLOB"},
+	}[d.name]
+	definitions := slices.Clone(e.columns)
+	var indexes []string
+	for _, columns := range e.indexes {
+		name := e.name + "_" + strings.ReplaceAll(columns, ", ", "_")
+		if d.name == "mysql" { // MySQL has no CREATE INDEX IF NOT EXISTS
+			definitions = append(definitions, "INDEX "+name+" ("+columns+")")
+		} else {
+			indexes = append(indexes, "CREATE INDEX IF NOT EXISTS "+name+" ON "+e.name+" ("+columns+")")
+		}
+	}
+	create := "CREATE TABLE IF NOT EXISTS " + e.name + " (" + strings.NewReplacer(types...).Replace(strings.Join(definitions, ", ")) + ")"
+	if d.name == "mysql" {
+		create += innoDB
+	}
+	return append([]string{create}, indexes...)
+}
+
+// HasExtensions reports whether the extension tables exist at [ExtensionVersion] or later. Only a positive answer is
+// cached, so a running service notices an upgrade at once.
+func (s *Store) HasExtensions(ctx context.Context) (present bool, err error) {
+	if s.extended.Load() {
+		return true, nil
+	}
+	err = s.look(ctx, "HasExtensions", func(t *tx) error {
+		present, err = t.hasExtensions(ctx)
+		return err
+	})
+	return present, err
+}
+
+// hasExtensions is [Store.HasExtensions] within a transaction.
+func (t *tx) hasExtensions(ctx context.Context) (bool, error) {
+	if t.s.extended.Load() {
+		return true, nil
+	}
+	// Ask the catalog first: on PostgreSQL, a query of a missing table aborts the transaction.
+	query := map[string]string{
+		"mysql":      "SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = ?",
+		"postgresql": "SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = current_schema() AND table_name = ?",
+		"sqlite":     "SELECT COUNT(*) FROM sqlite_master WHERE name = ?",
+	}[t.s.d.name]
+	var tables, version int
+	if _, err := t.one(ctx, &tables, query, extensionVersionTable); err != nil || tables == 0 {
+		return false, err
+	}
+	if _, err := t.one(ctx, &version, "SELECT COALESCE(MAX(version), 0) FROM "+extensionVersionTable); err != nil || version < ExtensionVersion {
+		return false, err
+	}
+	t.s.extended.Store(true)
+	return true, nil
+}
+
+// requireExtensions returns [ErrNoExtensions] unless the extension tables exist.
+func (t *tx) requireExtensions(ctx context.Context) error {
+	present, err := t.hasExtensions(ctx)
+	if err == nil && !present {
+		return ErrNoExtensions
+	}
+	return err
+}
+
+// createExtensions creates the extension tables. The version is written last, so the next upgrade completes an
+// interrupted one. Missing privileges only cause a warning, because the services run without the tables.
+func (s *Store) createExtensions(ctx context.Context) error {
+	if present, err := s.HasExtensions(ctx); err != nil || present {
+		return err
+	}
+	s.log.LogAttrs(ctx, slog.LevelInfo, "creating the extension tables", slog.Int("version", ExtensionVersion))
+	var statements []string
+	versions := extensionTable{name: extensionVersionTable, columns: []string{"version INTEGER NOT NULL PRIMARY KEY"}}
+	for _, table := range append(extensionTables(), versions) {
+		statements = append(statements, table.createStatements(s.d)...)
+	}
+	statements = append(statements,
+		fmt.Sprintf("INSERT INTO %s (version) VALUES (%d)%s", extensionVersionTable, ExtensionVersion, s.d.onConflict("version")))
+	err := s.write(ctx, "upgrade", func(t *tx) error {
+		for _, statement := range statements {
+			if _, err := t.exec(ctx, statement); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if isKind(err, Denied) || isKind(err, ReadOnly) {
+		s.log.LogAttrs(ctx, slog.LevelWarn, "cannot create the extension tables; some features stay off",
+			slog.String("features", strings.Join(ExtensionFeatures(), "; ")), slog.Any("error", err))
+		return nil
+	}
+	s.extended.Store(err == nil)
+	return err
+}
