@@ -136,8 +136,11 @@ func (t *tx) bind(ctx context.Context, q *arq.Request, b arq.Bind) (refused, err
 	if drive {
 		q.Device.State = string(nvme.Allocated)
 	}
-	if err := t.saveRequest(ctx, q, at); err != nil || event == arq.EventBind {
+	if err := t.saveRequest(ctx, q, at); err != nil {
 		return nil, err
+	}
+	if event == arq.EventBind {
+		return nil, t.recordAssignment(ctx, *q)
 	}
 	return nil, t.beginStep(ctx, q)
 }

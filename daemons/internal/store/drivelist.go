@@ -21,6 +21,8 @@ type Drive struct {
 	// Attempt is the attempt of an agent that erases it; Running says that the agent was heard of in time.
 	Attempt string
 	Running bool
+	// WaitReason explains why the erase gate delays the erase. Instance is then the instance that it waits for.
+	WaitReason string
 }
 
 // driveHolder is a request or an attempt that has a handle of a device.
@@ -55,6 +57,9 @@ func (s *Store) DriveList(ctx context.Context) (out []Drive, err error) {
 		for i, r := range rows {
 			out[i] = Drive{UUID: r.UUID, Host: r.Host, Path: value(r.Path), State: reconcile.DeviceState(value(r.State)), Since: latest(r.Created, r.Updated)}
 			at[r.ID] = &out[i]
+		}
+		if err := t.addWaitReasons(ctx, out); err != nil {
+			return err
 		}
 		return t.driveHolders(ctx, at)
 	})

@@ -35,6 +35,8 @@ type extensionTable struct {
 
 func extensionTables() []extensionTable {
 	return []extensionTable{
+		assignmentTable(),
+		eraseWaitTable(),
 		auditTable(),
 		driveStateTable(),
 		eraseRecordTable(),

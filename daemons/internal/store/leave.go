@@ -71,7 +71,10 @@ func (t *tx) finish(ctx context.Context, q *arq.Request, o arq.Outcome) error {
 		}
 		q.Handle, q.DeployableID, q.DeployableUUID, q.Device = nil, 0, "", arq.Device{}
 	}
-	return t.saveRequest(ctx, q, t.s.later(claimed))
+	if err := t.saveRequest(ctx, q, t.s.later(claimed)); err != nil {
+		return err
+	}
+	return t.recordAssignment(ctx, *q)
 }
 
 // sameStart is an error when the started bind of a request is another one than
@@ -175,6 +178,9 @@ func (t *tx) release(ctx context.Context, q arq.Request, how arq.Leave) (arq.Rel
 	out := arq.Released{Before: q, Settlement: arq.SettleNothing}
 	var err error
 	if q.Handle != nil {
+		if err := t.ensureAssignments(ctx, q); err != nil {
+			return out, err
+		}
 		if out.Settlement, err = t.settle(ctx, &q, how); err != nil {
 			return out, err
 		}

@@ -40,6 +40,12 @@ func (s *Store) BeginCleanup(ctx context.Context, device, attempt string) error 
 				return err
 			}
 		}
+		if err := t.countErase(ctx, device, 1); err != nil {
+			return err
+		}
+		if err := t.countTwinErases(ctx, d); err != nil {
+			return err
+		}
 		return t.mark(ctx, stepMark{handle: d.Handle, attempt: attempt, kind: arq.StepClean, asked: true})
 	})
 }
@@ -51,7 +57,10 @@ func (s *Store) ReleaseCleanup(ctx context.Context, device, attempt string) erro
 		if d.State == nvme.PendingCleaning && d.Attempt == "" { // its answer was lost
 			return nil
 		}
-		return t.end(ctx, d, attempt, nvme.EventPostpone)
+		if err := t.end(ctx, d, attempt, nvme.EventPostpone); err != nil {
+			return err
+		}
+		return t.countErase(ctx, device, -1)
 	})
 }
 
@@ -71,7 +80,7 @@ func (s *Store) FinishCleanup(ctx context.Context, device, attempt string, outco
 		if err := t.end(ctx, d, attempt, event); err != nil || event != nvme.EventCleaned {
 			return err
 		}
-		return t.freeDevice(ctx, d.ID)
+		return t.freeDevice(ctx, d)
 	})
 	if err == nil && event == nvme.EventFail {
 		s.log.WarnContext(ctx, "an nvme drive was not erased and is given to nobody", "device", device, "attempt", attempt, "reason", reason)
@@ -117,7 +126,7 @@ func (s *Store) ForceAvailable(ctx context.Context, device string) error {
 		if led, err := t.obey(ctx, d, nvme.EventForce, nvme.Available); err != nil || !led {
 			return err
 		}
-		return t.freeDevice(ctx, d.ID)
+		return t.freeDevice(ctx, d)
 	})
 }
 
@@ -137,6 +146,9 @@ func (s *Store) RemoveUncleaned(ctx context.Context, device string) error {
 			if _, err := t.dropStep(ctx, d.Attempt); err != nil {
 				return err
 			}
+		}
+		if err := t.clearEraseWait(ctx, device); err != nil {
+			return err
 		}
 		now, err := t.lockDevice(ctx, d.ID)
 		if err != nil {
@@ -253,13 +265,16 @@ func (t *tx) end(ctx context.Context, d cleaned, attempt string, e nvme.Event) e
 }
 
 // freeDevice gives back the handles of a device that has become available. It comes on offer with the next report.
-func (t *tx) freeDevice(ctx context.Context, device int64) error {
-	if _, err := t.exec(ctx, "UPDATE attach_handles SET in_use = FALSE, updated_at = ? WHERE deployable_id IN"+
-		" (SELECT id FROM deployables WHERE device_id = ?) AND NOT EXISTS"+
-		" (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = attach_handles.id)", t.now(), device); err != nil {
+func (t *tx) freeDevice(ctx context.Context, d cleaned) error {
+	if err := t.clearEraseWait(ctx, d.UUID); err != nil {
 		return err
 	}
-	_, err := t.withdrawDevice(ctx, device)
+	if _, err := t.exec(ctx, "UPDATE attach_handles SET in_use = FALSE, updated_at = ? WHERE deployable_id IN"+
+		" (SELECT id FROM deployables WHERE device_id = ?) AND NOT EXISTS"+
+		" (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = attach_handles.id)", t.now(), d.ID); err != nil {
+		return err
+	}
+	_, err := t.withdrawDevice(ctx, d.ID)
 	return err
 }
 

@@ -79,6 +79,20 @@ func (t *tx) oweTwins(ctx context.Context, device int64) error {
 	return nil
 }
 
+// countTwinErases records that an erase of d also destroys the data of its twins, so that they cannot be restored.
+func (t *tx) countTwinErases(ctx context.Context, d cleaned) error {
+	pending, err := t.twins(ctx, d.ID, nvme.PendingCleaning)
+	if err != nil {
+		return err
+	}
+	for _, other := range pending {
+		if err := t.countErase(ctx, other.UUID, 1); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // SerialOf is the serial number in the vendor_board_info of an NVMe device, "" for none.
 func SerialOf(board *string) string {
 	var b struct {

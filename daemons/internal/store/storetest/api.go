@@ -245,11 +245,13 @@ func statements(t *testing.T, target Target) {
 	f.ok2(f.Offer(f.ctx, claims))
 	spent("offer of 256", 1)
 	q := f.requests(1)[0]
+	_, err = f.HasExtensions(f.ctx) // asked once per process
+	f.ok(err)
 	c.reset()
 	f.bind(q, reconcile.Deployable{Offer: claims[0].Offer})
-	spent("bind", 7)
+	spent("bind", 9) // two of them record the assignment
 	f.release(q, arq.LeaveUnbind)
-	spent("unbind", 5)
+	spent("unbind", 6)
 	_, err = f.Withdraw(f.ctx, seen)
 	f.ok(err)
 	spent("withdrawal of 256", 1)

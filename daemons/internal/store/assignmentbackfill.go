@@ -1,0 +1,94 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/go-cyborg/cyborg/arq"
+)
+
+// BackfillAssignments records the bindings made by older or Python conductors, so that they survive a deletion by an
+// older or Python API. It also imports the drive holders that were recorded before the extension tables existed.
+func (s *Store) BackfillAssignments(ctx context.Context) error {
+	extended, err := s.HasExtensions(ctx)
+	if extended {
+		err = s.write(ctx, "BackfillAssignments", func(t *tx) error { return t.importHolders(ctx) })
+	}
+	if err != nil {
+		return err
+	}
+	var missing []arq.Request
+	if err := s.read(ctx, "BackfillAssignments", func(t *tx) (err error) {
+		missing, err = t.findUnrecorded(ctx, extended)
+		return err
+	}); err != nil {
+		return err
+	}
+	for _, q := range missing {
+		err := s.write(ctx, "BackfillAssignments", func(t *tx) error {
+			current, err := t.lockOwner(ctx, q.UUID)
+			if err != nil {
+				return err
+			}
+			return t.ensureAssignments(ctx, current)
+		})
+		if _, isGone := errors.AsType[*arq.NotFoundError](err); err != nil && !isGone {
+			return err
+		}
+	}
+	return nil
+}
+
+// findUnrecorded returns the bound ARQs that should have an assignment and have none.
+func (t *tx) findUnrecorded(ctx context.Context, extended bool) ([]arq.Request, error) {
+	bound, err := t.requests(ctx, "e.state = 'Bound' AND e.instance_uuid IS NOT NULL AND e.attach_handle_id IS NOT NULL")
+	if err != nil {
+		return nil, err
+	}
+	bound = slices.DeleteFunc(bound, func(q arq.Request) bool { return !extended && q.Device.Type != arq.DeviceTypeNVMe })
+	histories := map[string][]Assignment{}
+	for _, q := range bound {
+		histories[q.InstanceUUID] = nil
+	}
+	all, err := t.readAssignments(ctx, slices.Collect(maps.Keys(histories))...)
+	for _, a := range all {
+		histories[a.InstanceUUID] = append(histories[a.InstanceUUID], a)
+	}
+	return slices.DeleteFunc(bound, func(q arq.Request) bool { return isRecorded(histories[q.InstanceUUID], q) }), err
+}
+
+// importHolders moves the drive holders into the assignment table. It skips drives that have a newer assignment there.
+func (t *tx) importHolders(ctx context.Context) error {
+	holders, err := t.readHolders(ctx, "")
+	if err != nil {
+		return err
+	}
+	for _, holder := range holders {
+		var id int64 // the lock keeps binds and erases of the drive out
+		if _, err := t.one(ctx, &id, "SELECT id FROM devices WHERE uuid = ?"+t.s.d.forUpdate, holder.DeviceUUID); err != nil {
+			return err
+		}
+		last, found, err := t.lastAssignment(ctx, holder.DeviceUUID)
+		if err == nil && found && last.ID == 0 {
+			err = t.importHolder(ctx, last)
+		}
+		if err != nil {
+			return err
+		}
+		if err := t.deleteHolder(ctx, holder.DeviceUUID); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// importHolder inserts a drive holder. If its ARQ still exists, that supplies the project and Nova's name of the host.
+func (t *tx) importHolder(ctx context.Context, a Assignment) error {
+	if _, err := t.one(ctx, &a, "SELECT COALESCE(project_id, '') AS project_id, COALESCE(hostname, '') AS hostname"+
+		" FROM extended_accelerator_requests WHERE uuid = ? AND instance_uuid = ?", a.ARQUUID, a.InstanceUUID); err != nil {
+		return err
+	}
+	return t.insertAssignment(ctx, a)
+}

@@ -1,0 +1,222 @@
+package store
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-cyborg/cyborg/arq"
+)
+
+// Assignment records that an ARQ was bound to an attach handle. It outlives the ARQ, because Nova deletes the ARQs of
+// a server before it knows whether an evacuation will succeed.
+//
+// Without the extension tables only the last assignment of each NVMe drive is kept, without its project; see lease.go.
+type Assignment struct {
+	ID           int64  `db:"id"` // ascending in bind order
+	InstanceUUID string `db:"instance_uuid"`
+	ProjectID    string `db:"project_id"`
+	ARQUUID      string `db:"arq_uuid"`
+	Hostname     string `db:"hostname"`
+	DeviceUUID   string `db:"device_uuid"`
+	HandleUUID   string `db:"handle_uuid"`
+	ProviderUUID string `db:"provider_uuid"`
+	ProfileID    int64  `db:"profile_id"`
+	GroupID      int    `db:"group_id"`
+	BitstreamID  string `db:"bitstream_id"` // image that the deployable carried
+	// SetSize is the number of ARQs that the instance had on the host, including this one.
+	SetSize int `db:"set_size"`
+	// Erases counts the erases begun since the bind, except those that ended without touching the drive.
+	Erases int `db:"erases"`
+}
+
+const (
+	assignmentColumns = "instance_uuid, project_id, arq_uuid, hostname, device_uuid, handle_uuid, provider_uuid, profile_id, group_id," +
+		" bitstream_id, set_size, erases"
+	selectAssignments = "SELECT id, " + assignmentColumns + " FROM go_cyborg_assignments"
+)
+
+func assignmentTable() extensionTable {
+	return extensionTable{
+		name: "go_cyborg_assignments",
+		columns: []string{
+			"id {id}", "created_at {time} NOT NULL", "instance_uuid VARCHAR(255) NOT NULL", "project_id VARCHAR(255) NOT NULL",
+			"arq_uuid VARCHAR(36) NOT NULL", "hostname VARCHAR(255) NOT NULL", "device_uuid VARCHAR(36) NOT NULL",
+			"handle_uuid VARCHAR(36) NOT NULL", "provider_uuid VARCHAR(36) NOT NULL", "profile_id INTEGER NOT NULL",
+			"group_id INTEGER NOT NULL", "bitstream_id VARCHAR(36) NOT NULL", "set_size INTEGER NOT NULL", "erases INTEGER NOT NULL",
+		},
+		indexes: []string{"instance_uuid", "device_uuid", "handle_uuid"},
+		feature: "restoring ARQs after a failed evacuation",
+	}
+}
+
+// Describes reports whether a records the current binding of q.
+func (a Assignment) Describes(q arq.Request) bool {
+	return q.Handle != nil && a.HandleUUID == q.Handle.UUID && a.ARQUUID == q.UUID && a.InstanceUUID == q.InstanceUUID
+}
+
+// LastSet returns the assignments that an instance last held together on a host, oldest first. The history is the
+// result of [Store.Assignments]. The result is shorter than its last element's SetSize if records are missing.
+func LastSet(history []Assignment, host string) []Assignment {
+	var set []Assignment
+	for _, a := range slices.Backward(history) {
+		isRepeat := slices.ContainsFunc(set, func(b Assignment) bool { return b.HandleUUID == a.HandleUUID })
+		if isRepeat || !strings.EqualFold(a.Hostname, host) {
+			continue
+		}
+		if set = append(set, a); len(set) >= set[0].SetSize {
+			break
+		}
+	}
+	slices.Reverse(set)
+	return set
+}
+
+// Assignments returns the current and former assignments of an instance, oldest first.
+func (s *Store) Assignments(ctx context.Context, instance string) (history []Assignment, err error) {
+	err = s.look(ctx, "Assignments", func(t *tx) error {
+		history, err = t.readAssignments(ctx, instance)
+		return err
+	})
+	return history, err
+}
+
+func (t *tx) readAssignments(ctx context.Context, instances ...string) (history []Assignment, err error) {
+	extended, err := t.hasExtensions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !extended {
+		return t.readInstanceHolders(ctx, instances)
+	}
+	err = allIn(ctx, t, &history, selectAssignments+" WHERE instance_uuid IN ? ORDER BY id", instances)
+	return history, err
+}
+
+// lastAssignment returns the current or last assignment of a device.
+func (t *tx) lastAssignment(ctx context.Context, deviceUUID string) (a Assignment, found bool, err error) {
+	extended, err := t.hasExtensions(ctx)
+	if extended {
+		found, err = t.one(ctx, &a, selectAssignments+" WHERE device_uuid = ? ORDER BY id DESC LIMIT 1", deviceUUID)
+	}
+	if err != nil || found {
+		return a, found, err
+	}
+	return t.readDeviceHolder(ctx, deviceUUID)
+}
+
+// recordAssignment records the binding of an ARQ that has been saved as Bound. It ignores other ARQs.
+func (t *tx) recordAssignment(ctx context.Context, q arq.Request) error {
+	if q.State != arq.Bound || q.Handle == nil {
+		return nil
+	}
+	extended, err := t.hasExtensions(ctx)
+	if err != nil || !extended && q.Device.Type != arq.DeviceTypeNVMe {
+		return err
+	}
+	a := Assignment{
+		InstanceUUID: q.InstanceUUID, ProjectID: q.ProjectID, ARQUUID: q.UUID, Hostname: q.Hostname, DeviceUUID: q.Device.UUID,
+		HandleUUID: q.Handle.UUID, ProviderUUID: q.DeviceRPUUID, ProfileID: q.ProfileID, GroupID: q.GroupID,
+	}
+	if _, err := t.one(ctx, &a, "SELECT COALESCE((SELECT bitstream_id FROM deployables WHERE id = ?), '') AS bitstream_id, COUNT(*) AS set_size"+
+		" FROM extended_accelerator_requests WHERE instance_uuid = ? AND hostname = ? AND state IN ('Bound', 'BindStarted')",
+		q.DeployableID, q.InstanceUUID, q.Hostname); err != nil {
+		return err
+	}
+	if !extended {
+		return t.saveHolder(ctx, a)
+	}
+	return t.insertAssignment(ctx, a)
+}
+
+func (t *tx) insertAssignment(ctx context.Context, a Assignment) error {
+	return t.insert(ctx, "go_cyborg_assignments", assignmentColumns+", created_at", [][]any{{
+		a.InstanceUUID, a.ProjectID, a.ARQUUID, a.Hostname, a.DeviceUUID, a.HandleUUID, a.ProviderUUID, a.ProfileID, a.GroupID,
+		a.BitstreamID, a.SetSize, a.Erases, t.now(),
+	}})
+}
+
+// ensureAssignments records the binding of a locked ARQ that an older or Python conductor has bound. It records the
+// instance's other ARQs too, while their number is still known.
+func (t *tx) ensureAssignments(ctx context.Context, q arq.Request) error {
+	if q.State != arq.Bound || q.InstanceUUID == "" {
+		return nil
+	}
+	history, err := t.readAssignments(ctx, q.InstanceUUID)
+	if err != nil || isRecorded(history, q) {
+		return err
+	}
+	siblings, err := t.requests(ctx, "e.instance_uuid = ?", q.InstanceUUID)
+	if err != nil {
+		return err
+	}
+	for _, sibling := range siblings {
+		if isRecorded(history, sibling) {
+			continue
+		}
+		if err := t.recordAssignment(ctx, sibling); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func isRecorded(history []Assignment, q arq.Request) bool {
+	return slices.ContainsFunc(history, func(a Assignment) bool { return a.Describes(q) })
+}
+
+// setAssignmentProject corrects the project in the assignments of an instance.
+func (t *tx) setAssignmentProject(ctx context.Context, instance, project string) error {
+	extended, err := t.hasExtensions(ctx)
+	if extended {
+		_, err = t.exec(ctx, "UPDATE go_cyborg_assignments SET project_id = ? WHERE instance_uuid = ?", project, instance)
+	}
+	return err
+}
+
+// countErase adds delta to the erase count of the last assignment of a locked device.
+func (t *tx) countErase(ctx context.Context, deviceUUID string, delta int) error {
+	a, found, err := t.lastAssignment(ctx, deviceUUID)
+	if err != nil || !found {
+		return err
+	}
+	a.Erases = max(0, a.Erases+delta)
+	if a.ID == 0 {
+		return t.setHolderErases(ctx, a)
+	}
+	_, err = t.exec(ctx, "UPDATE go_cyborg_assignments SET erases = ? WHERE id = ?", a.Erases, a.ID)
+	return err
+}
+
+// PruneAssignments deletes the assignments whose handle was bound again before the given time, unless their instance
+// still has an ARQ.
+func (s *Store) PruneAssignments(ctx context.Context, before time.Time) error {
+	return s.write(ctx, "PruneAssignments", func(t *tx) error {
+		if extended, err := t.hasExtensions(ctx); !extended {
+			return err
+		}
+		var old []Assignment
+		if err := t.all(ctx, &old, "SELECT a.id, a.instance_uuid FROM go_cyborg_assignments a JOIN (SELECT handle_uuid, MAX(id) AS id"+
+			" FROM go_cyborg_assignments WHERE created_at < ? GROUP BY handle_uuid) b ON b.handle_uuid = a.handle_uuid AND b.id > a.id",
+			s.d.time(before)); err != nil {
+			return err
+		}
+		var live []string
+		if err := t.all(ctx, &live, "SELECT DISTINCT instance_uuid FROM extended_accelerator_requests WHERE instance_uuid IS NOT NULL"); err != nil {
+			return err
+		}
+		slices.Sort(live)
+		var ids []int64
+		for _, a := range old {
+			if _, isLive := slices.BinarySearch(live, a.InstanceUUID); !isLive {
+				ids = append(ids, a.ID)
+			}
+		}
+		return chunks(ids, maxIn, func(part []int64) error {
+			list, args := in(part)
+			_, err := t.exec(ctx, "DELETE FROM go_cyborg_assignments WHERE id IN "+list, args...)
+			return err
+		})
+	})
+}

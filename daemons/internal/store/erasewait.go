@@ -1,0 +1,173 @@
+package store
+
+import (
+	"context"
+
+	"github.com/go-cyborg/cyborg/nvme"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// eraseWaitTable has a row for each drive whose erase the gate has refused or an operator has allowed. The row applies
+// only while assignment_id is the drive's last assignment.
+func eraseWaitTable() extensionTable {
+	return extensionTable{
+		name: "go_cyborg_erase_waits",
+		columns: []string{
+			"device_uuid VARCHAR(36) NOT NULL PRIMARY KEY", "assignment_id BIGINT NOT NULL", "instance_uuid VARCHAR(255) NOT NULL",
+			"reason {text} NOT NULL", "allowed INTEGER NOT NULL",
+		},
+		feature: "listing and overriding erases that wait for an instance",
+	}
+}
+
+// EraseCandidate is an NVMe device that an agent wants to erase.
+type EraseCandidate struct {
+	Host  string
+	State nvme.State
+	// The remaining fields are set only in state pending_cleaning. They include the rows that other hosts have of
+	// the same drive.
+
+	Providers []string
+	Holders   []Assignment // last assignments whose data is still on the drive
+	Allowed   bool         // an operator has overridden the erase gate
+}
+
+// EraseCandidate reads the stored facts that the erase gate needs. It returns a *[cyborg.CleanupError] for a device
+// that is neither waiting for an erase nor being erased.
+func (s *Store) EraseCandidate(ctx context.Context, device string) (c EraseCandidate, err error) {
+	err = s.cleanup(ctx, "EraseCandidate", device, "", func(t *tx, d cleaned) error {
+		c = EraseCandidate{State: d.State}
+		if d.State == nvme.Cleaning {
+			return nil
+		}
+		if err := d.checkPending(); err != nil {
+			return err
+		}
+		if _, err := t.one(ctx, &c.Host, "SELECT hostname FROM devices WHERE id = ?", d.ID); err != nil {
+			return err
+		}
+		twins, err := t.twins(ctx, d.ID, nvme.PendingCleaning)
+		if err != nil {
+			return err
+		}
+		for _, row := range append([]twin{{ID: d.ID, UUID: d.UUID}}, twins...) {
+			if err := t.addHolder(ctx, &c, row); err != nil {
+				return err
+			}
+		}
+		c.Allowed, err = t.isEraseAllowed(ctx, device)
+		return err
+	})
+	return c, err
+}
+
+// checkPending refuses a device that is not waiting for its erase.
+func (d cleaned) checkPending() error {
+	if d.Request {
+		return d.refuse("an accelerator request has it")
+	}
+	if _, err := d.State.Next(nvme.EventBegin); err != nil {
+		return d.refuse(err.Error())
+	}
+	return nil
+}
+
+func (t *tx) addHolder(ctx context.Context, c *EraseCandidate, device twin) error {
+	var names []string
+	if err := t.all(ctx, &names, "SELECT name FROM deployables WHERE device_id = ? ORDER BY id", device.ID); err != nil {
+		return err
+	}
+	for _, name := range names {
+		c.Providers = append(c.Providers, reconcile.ProviderUUID(name))
+	}
+	a, _, err := t.lastAssignment(ctx, device.UUID)
+	if a.InstanceUUID != "" && a.Erases == 0 {
+		c.Holders = append(c.Holders, a)
+	}
+	return err
+}
+
+func (t *tx) isEraseAllowed(ctx context.Context, device string) (bool, error) {
+	if extended, err := t.hasExtensions(ctx); !extended {
+		return false, err
+	}
+	a, _, err := t.lastAssignment(ctx, device)
+	if err != nil {
+		return false, err
+	}
+	var one int
+	return t.one(ctx, &one, "SELECT 1 FROM go_cyborg_erase_waits WHERE device_uuid = ? AND assignment_id = ? AND allowed = 1", device, a.ID)
+}
+
+// SetEraseWait stores the reason why the erase of a drive is waiting, for [Store.DriveList]. An empty reason clears it.
+// It does nothing without the extension tables.
+func (s *Store) SetEraseWait(ctx context.Context, device, instance, reason string) error {
+	return s.cleanup(ctx, "SetEraseWait", device, "", func(t *tx, d cleaned) error {
+		if extended, err := t.hasExtensions(ctx); !extended || d.State != nvme.PendingCleaning {
+			return err
+		}
+		if allowed, err := t.isEraseAllowed(ctx, device); err != nil || allowed {
+			return err
+		}
+		return t.saveEraseWait(ctx, device, instance, reason, 0)
+	})
+}
+
+// AllowErase overrides the erase gate for a drive in state pending_cleaning, until the drive is clean or bound again.
+// It stores the audit entry in the same transaction.
+func (s *Store) AllowErase(ctx context.Context, device string, audit AuditEntry) error {
+	return s.cleanup(ctx, "AllowErase", device, "", func(t *tx, d cleaned) error {
+		if d.checkPending() != nil {
+			return d.refuse("it is not waiting for an erase")
+		}
+		if err := t.appendAudit(ctx, audit); err != nil {
+			return err
+		}
+		if err := t.importHolders(ctx); err != nil { // a later import would change the assignment's ID
+			return err
+		}
+		return t.saveEraseWait(ctx, device, "", "", 1)
+	})
+}
+
+func (t *tx) saveEraseWait(ctx context.Context, device, instance, reason string, allowed int) error {
+	a, _, err := t.lastAssignment(ctx, device)
+	if err != nil {
+		return err
+	}
+	_, err = t.exec(ctx, "INSERT INTO go_cyborg_erase_waits (device_uuid, assignment_id, instance_uuid, reason, allowed) VALUES (?, ?, ?, ?, ?)"+
+		t.s.d.onConflict("device_uuid", "assignment_id", "instance_uuid", "reason", "allowed"), device, a.ID, instance, reason, allowed)
+	return err
+}
+
+func (t *tx) clearEraseWait(ctx context.Context, device string) error {
+	extended, err := t.hasExtensions(ctx)
+	if extended {
+		_, err = t.exec(ctx, "DELETE FROM go_cyborg_erase_waits WHERE device_uuid = ?", device)
+	}
+	return err
+}
+
+// addWaitReasons sets the reason and the instance of the drives whose erase is waiting.
+func (t *tx) addWaitReasons(ctx context.Context, drives []Drive) error {
+	if extended, err := t.hasExtensions(ctx); !extended {
+		return err
+	}
+	type wait struct {
+		Device   string `db:"device_uuid"`
+		Instance string `db:"instance_uuid"`
+		Reason   string `db:"reason"`
+	}
+	var rows []wait
+	err := t.all(ctx, &rows, "SELECT device_uuid, instance_uuid, reason FROM go_cyborg_erase_waits WHERE reason <> ''")
+	waits := map[string]wait{}
+	for _, w := range rows {
+		waits[w.Device] = w
+	}
+	for i, d := range drives {
+		if w, ok := waits[d.UUID]; ok && d.State == reconcile.StatePendingCleaning {
+			drives[i].Instance, drives[i].WaitReason = w.Instance, w.Reason
+		}
+	}
+	return err
+}

@@ -1,0 +1,196 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/nvme"
+)
+
+// Restoration asks to bind an instance to devices that it held before.
+type Restoration struct {
+	InstanceUUID, ProjectID, Hostname string
+	// Devices are the former assignments to bind again. One that is still bound is left as it is.
+	Devices []Assignment
+	// Current are the instance's ARQs as the caller has read them. Those that Devices does not describe are deleted.
+	Current []arq.Request
+	Audit   AuditEntry
+	DryRun  bool // check everything, then roll back
+}
+
+// Restored is the result of a [Restoration].
+type Restored struct {
+	Bound    []arq.Request // all ARQs of the instance
+	Released []arq.Released
+}
+
+// RestoreError explains why an instance cannot get its devices back.
+type RestoreError struct{ Reason string }
+
+// Error implements error.
+func (e *RestoreError) Error() string { return e.Reason }
+
+func refuseRestore(a Assignment, reason string) error {
+	return &RestoreError{Reason: fmt.Sprintf("device %s on host %s %s", a.DeviceUUID, a.Hostname, reason)}
+}
+
+var errDryRun = errors.New("dry run")
+
+// Restore carries out a restoration in one transaction. It returns a *[RestoreError] and changes nothing if any device
+// is gone, taken, reprogrammed or no longer holds the instance's data. The caller creates mediated devices.
+func (s *Store) Restore(ctx context.Context, r Restoration) (out Restored, err error) {
+	var refused *RestoreError
+	err = s.write(ctx, "Restore", func(t *tx) (err error) {
+		out, err = t.restore(ctx, r)
+		if refused, _ = errors.AsType[*RestoreError](err); err == nil && r.DryRun {
+			return errDryRun
+		}
+		return err
+	})
+	switch {
+	case refused != nil:
+		return Restored{}, refused
+	case err != nil && !errors.Is(err, errDryRun):
+		return Restored{}, err
+	}
+	return out, nil
+}
+
+func (t *tx) restore(ctx context.Context, r Restoration) (out Restored, err error) {
+	if err := t.appendAudit(ctx, r.Audit); err != nil {
+		return out, err
+	}
+	current, err := t.requests(ctx, "e.instance_uuid = ?", r.InstanceUUID)
+	if err != nil {
+		return out, err
+	}
+	if !slices.EqualFunc(current, r.Current, func(a, b arq.Request) bool { return a.UUID == b.UUID && a.State == b.State }) {
+		return out, &RestoreError{Reason: "the ARQs of the instance have changed meanwhile; run the command again"}
+	}
+	for _, q := range current {
+		if isRecorded(r.Devices, q) {
+			continue
+		}
+		if q, err = t.lockOwner(ctx, q.UUID); err != nil {
+			return out, err
+		}
+		released, err := t.release(ctx, q, arq.LeaveDelete)
+		if err != nil {
+			return out, err
+		}
+		out.Released = append(out.Released, released)
+	}
+	for _, a := range r.Devices {
+		if slices.ContainsFunc(current, a.Describes) {
+			continue
+		}
+		if err := t.rebind(ctx, r, a); err != nil {
+			return out, err
+		}
+	}
+	out.Bound, err = t.requests(ctx, "e.instance_uuid = ?", r.InstanceUUID)
+	return out, err
+}
+
+// formerHandle is the current state of the attach handle of an assignment.
+type formerHandle struct {
+	ID           int64  `db:"id"`
+	DeployableID int64  `db:"deployable_id"`
+	BitstreamID  string `db:"bitstream_id"`
+	DeviceType   string `db:"d_type"`
+	Profiles     int    `db:"profiles"` // 0 if the assignment's device profile was deleted
+}
+
+// rebind creates a bound ARQ for a former assignment.
+func (t *tx) rebind(ctx context.Context, r Restoration, a Assignment) error {
+	var h formerHandle
+	found, err := t.one(ctx, &h, "SELECT h.id, h.deployable_id, COALESCE(p.bitstream_id, '') AS bitstream_id, d.`type` AS d_type,"+
+		" (SELECT COUNT(*) FROM device_profiles WHERE id = ?) AS profiles FROM attach_handles h"+
+		" JOIN deployables p ON p.id = h.deployable_id JOIN devices d ON d.id = p.device_id WHERE h.uuid = ?", a.ProfileID, a.HandleUUID)
+	switch {
+	case err != nil:
+		return err
+	case !found:
+		return refuseRestore(a, "has been removed")
+	case h.Profiles == 0:
+		return refuseRestore(a, "was requested with a device profile that has been deleted")
+	case a.BitstreamID != "" && h.BitstreamID != a.BitstreamID:
+		return refuseRestore(a, "has been reprogrammed; it carried image "+a.BitstreamID)
+	case h.DeviceType == arq.DeviceTypeNVMe:
+		err = t.reclaimDrive(ctx, a, h)
+	default:
+		h.ID, err = t.reclaimHandle(ctx, a, h)
+	}
+	if err != nil {
+		return err
+	}
+	id := uuid.NewString()
+	if err := t.insert(ctx, "extended_accelerator_requests", "uuid, state, substate, project_id, device_profile_id, device_profile_group_id,"+
+		" hostname, device_rp_uuid, instance_uuid, deployable_id, attach_handle_id, created_at, updated_at", [][]any{{
+		id, string(arq.Bound), "Initial", null(r.ProjectID), a.ProfileID, a.GroupID,
+		r.Hostname, a.ProviderUUID, r.InstanceUUID, h.DeployableID, h.ID, t.now(), t.now(),
+	}}); err != nil {
+		return err
+	}
+	q, err := t.request(ctx, id)
+	if err != nil {
+		return err
+	}
+	return t.recordAssignment(ctx, q)
+}
+
+// reclaimDrive moves an untouched drive back to allocated. This is the only transition that skips a pending erase; it
+// is safe because the drive returns to the instance whose data it holds.
+func (t *tx) reclaimDrive(ctx context.Context, a Assignment, h formerHandle) error {
+	d, err := t.lockCleaned(ctx, a.DeviceUUID)
+	if err != nil {
+		return err
+	}
+	last, _, err := t.lastAssignment(ctx, a.DeviceUUID)
+	switch {
+	case err != nil:
+		return err
+	case d.Request || last.ARQUUID != a.ARQUUID || last.InstanceUUID != a.InstanceUUID:
+		return refuseRestore(a, "has been bound again since")
+	case last.Erases > 0 || d.State != nvme.PendingCleaning && d.State != nvme.Allocated:
+		return refuseRestore(a, "no longer holds the instance's data: its erase has started")
+	}
+	if err := t.untwin(ctx, d); err != nil {
+		return err
+	}
+	if _, err := t.exec(ctx, "UPDATE devices SET device_state = ?, updated_at = ? WHERE id = ?", string(nvme.Allocated), t.now(), d.ID); err != nil {
+		return err
+	}
+	if _, err := t.exec(ctx, "UPDATE attach_handles SET in_use = TRUE, updated_at = ? WHERE id = ?", t.now(), h.ID); err != nil {
+		return err
+	}
+	if _, err := t.withdrawDevice(ctx, d.ID); err != nil { // invalidates reports that read the old state
+		return err
+	}
+	return t.clearEraseWait(ctx, d.UUID)
+}
+
+// reclaimHandle takes the former handle of a device that stores no data, or else another handle of its deployable.
+func (t *tx) reclaimHandle(ctx context.Context, a Assignment, former formerHandle) (int64, error) {
+	n, err := t.exec(ctx, "UPDATE attach_handles SET in_use = TRUE, updated_at = ? WHERE id = ? AND in_use = FALSE AND NOT EXISTS"+
+		" (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = attach_handles.id)", t.now(), former.ID)
+	var h *arq.Handle
+	if err == nil && n > 0 {
+		h, err = t.taken(ctx, former.ID)
+	}
+	if err == nil && h == nil {
+		h, err = t.allocate(ctx, former.DeployableID)
+	}
+	if err != nil {
+		return 0, err
+	}
+	if h == nil {
+		return 0, refuseRestore(a, "has no free attach handle: other instances hold them, or the host has not removed a mediated device yet")
+	}
+	return h.ID, nil
+}
