@@ -1,18 +1,23 @@
 package service
 
 import (
+	"context"
 	"strings"
 	"testing"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
+	"github.com/go-cyborg/cyborg/daemons/internal/config"
 )
 
 // TestHelp: every daemon prints it for both names, whatever else the command line says.
 func TestHelp(t *testing.T) {
 	t.Parallel()
-	for _, args := range []string{"-h", "--help", "--config-file /no/such.conf --help", "check-config -h"} {
+	for _, args := range []string{"-h", "--help", "--config-file /no/such.conf --help", "help"} {
 		var out, problems strings.Builder
 		code := Main(t.Context(), Invocation{
 			Program: "cyborg-test", Args: strings.Fields(args), Stdout: &out, Stderr: &problems,
-			Commands: []Term{{"plan", "make a plan"}}, Flags: []Term{{"--sysfs DIR", "another tree"}},
+			Commands: []cli.Command{{Use: "plan", Short: "Make a plan", Run: func(context.Context, *cli.Call) error { return nil }}},
+			Options:  []config.Option{{Name: "dir", Flag: "sysfs", Help: "another tree"}},
 		}, nil)
 		for _, want := range []string{
 			"usage: cyborg-test ", "check-config", "sample-config", "plan   ", "-h, --help", "--version", "--sysfs DIR",

@@ -2,15 +2,14 @@ package service
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"log/slog"
-	"slices"
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
 )
@@ -30,9 +29,8 @@ type Invocation struct {
 	Stdout, Stderr io.Writer
 	// Options are declared beside the table all daemons share.
 	Options []config.Option
-	// Commands are the program's own sub-commands, Flags what it takes out of the
-	// command line itself: both for --help.
-	Commands, Flags []Term
+	// Commands are the program's own sub-commands.
+	Commands []cli.Command
 	// Check adds the daemon's own checks; it must report every problem. An
 	// option whose value is not valid, which is reported beside it, reads as
 	// unset. May be nil.
@@ -51,69 +49,12 @@ type Invocation struct {
 // something until ctx ends; signals are handled meanwhile.
 type Start func(context.Context, *Process) ([]Part, error)
 
-// Main runs a daemon and returns its exit code: 0 after an orderly stop, else 1.
-// It understands --help, --version and the sub-commands check-config and
-// sample-config. An error before the log is open goes to Stderr.
-func Main(ctx context.Context, v Invocation, start Start) int {
-	if slices.Contains(v.Args, "--version") {
-		fmt.Fprintln(v.Stdout, Version())
-		return 0
-	}
-	schema, err := config.NewSchema(config.Options(config.HostFacts(ctx, v.Program)), v.Options)
-	if err != nil {
-		return v.fail(err)
-	}
-	source := config.Source{Program: v.Program, Args: v.Args, Environ: v.Environ, Home: v.Home, Assumed: v.Assumed}
-	switch {
-	case HelpAsked(v.Args):
-		v.help(schema)
-		return 0
-	case slices.Contains(v.Args, commandSample):
-		if err := config.WriteSample(v.Stdout); err != nil {
-			return v.fail(err)
-		}
-		return 0
-	case slices.Contains(v.Args, commandCheck):
-		return config.CheckConfig(schema, source, v.Stdout, v.Stderr, v.checkAloud)
-	}
-	p, err := Open(v, schema, source)
-	if err != nil {
-		return v.fail(err)
-	}
-	defer func() { _ = p.Logger.Close() }()
-	if err := p.run(ctx, start); err != nil {
-		p.log.Error("service failed", "error", err)
-		if p.Logger.file != nil {
-			v.fail(err)
-		}
-		return 1
-	}
-	return 0
-}
-
-// Load reads the configuration for a sub-command of the program, which has options of its own.
-func (v Invocation) Load(ctx context.Context, own ...config.Option) (*config.Config, error) {
-	schema, err := config.NewSchema(config.Options(config.HostFacts(ctx, v.Program)), own)
-	if err != nil {
-		return nil, err
-	}
-	return config.Load(schema, config.Source{Program: v.Program, Args: v.Args, Environ: v.Environ, Home: v.Home})
-}
-
-func (v Invocation) fail(err error) int {
-	fmt.Fprintf(v.Stderr, "%s: %v\n", v.Program, err)
-	return 1
-}
-
 // Open reads and checks the configuration and opens the log. The caller closes
 // the process's Logger.
 func Open(v Invocation, schema *config.Schema, source config.Source) (*Process, error) {
 	c, err := config.Read(schema, source)
 	if err != nil {
 		return nil, err
-	}
-	if words := c.Args(); len(words) > 0 {
-		return nil, &config.ArgumentError{Argument: words[0], Reason: "not known to this program"}
 	}
 	if err := c.CheckAll(v.check); err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/agent"
 	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver"
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
@@ -60,22 +61,7 @@ func (d Daemon) host(tree cards.Tree, log *slog.Logger) drivers.Host {
 // Main runs the daemon and returns its exit code.
 func (d Daemon) Main(ctx context.Context, v service.Invocation) int {
 	v.Program, v.Judge = Program, deployment.Agent
-	v.Commands = []service.Term{
-		{Text: "explain [--sysfs DIR] [-o table|json|html]", Help: "say of every PCI function of this host what becomes of it and why; exit code 1 when a start would fail"},
-		{Text: commandReport, Help: "print what the drivers find on this host, as a report has it; nothing is sent"},
-	}
-	v.Commands = append(v.Commands, nvmeUsages()...)
-	for _, command := range []struct {
-		name string
-		run  func(context.Context, service.Invocation) (code int, ok bool)
-	}{{commandNVMe, d.nvme}, {commandExplain, d.explain}, {commandReport, d.printReport}} {
-		if service.HelpAsked(v.Args) || !slices.Contains(v.Args, command.name) {
-			continue
-		}
-		if code, ok := command.run(ctx, v); ok {
-			return code
-		}
-	}
+	v.Commands = []cli.Command{d.explainCommand(), d.reportCommand(), d.nvmeCommand()}
 	v.Check = func(cfg *config.Config) error { return check(cfg, d.host(sysfs.New(d.Sysfs), nil)) }
 	v.Advise = d.advise
 	return service.Main(ctx, v, d.start)

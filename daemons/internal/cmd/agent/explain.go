@@ -2,57 +2,40 @@ package agent
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"io"
-	"slices"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/agent/explain"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
-	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
-// commandExplain is the sub-command that says of every PCI function of the host what becomes of it and why. It changes
-// nothing.
 const commandExplain = "explain"
 
-func explainOptions() []config.Option {
-	return []config.Option{
-		{Group: commandExplain, Name: "sysfs", Flag: "sysfs", Help: "with explain: read this copy of a host's /sys, and ask no service"},
-		{
-			Group: commandExplain, Name: "output", Flag: "output", Short: "o", Default: "table", Choices: []string{"table", "json", "html"},
-			Help: "with explain: the form, one of table, json, html (a page with a picture of the host)",
-		},
+func (d Daemon) explainCommand() cli.Command {
+	return cli.Command{
+		Use: commandExplain, Short: "Show whether each PCI function of this host is managed, and why",
+		Long:    "Changes nothing. Exits with code 1 if the agent would fail to start. The HTML output includes a diagram of the host.",
+		Example: Program + " explain -o html", Run: d.explainHost,
+		Flags: append(cli.OutputFlags("table", "json", "html"),
+			config.Option{Group: commandExplain, Name: "sysfs", Flag: "sysfs", Help: "read this copy of a host's /sys and contact no service"}),
 	}
 }
 
-// explain runs the sub-command; the exit code is 1 when a start would fail. ok is false when the command line does not
-// ask for it.
-func (d Daemon) explain(ctx context.Context, v service.Invocation) (code int, ok bool) {
-	fail := func(err error) (int, bool) {
-		fmt.Fprintf(v.Stderr, "%s: %v\n", Program, err)
-		return 1, true
-	}
-	cfg, err := v.Load(ctx, explainOptions()...)
+func (d Daemon) explainHost(ctx context.Context, call *cli.Call) error {
+	cfg, err := call.LoadConfig(ctx)
 	if err != nil {
-		return fail(err)
-	}
-	switch words := cfg.Args(); {
-	case !slices.Contains(words, commandExplain):
-		return 0, false
-	case len(words) > 1:
-		return fail(errors.New("write explain [--sysfs DIR] [-o table|json|html], and no other word"))
+		return err
 	}
 	host, err := d.view(ctx, cfg)
 	if err != nil {
-		return fail(err)
+		return err
 	}
 	write := map[string]func(io.Writer, *explain.Host) error{"table": explain.Table, "json": explain.JSON, "html": explain.Page}
-	if err := write[cfg.String(commandExplain, "output")](v.Stdout, host); err != nil {
-		return fail(err)
+	if err := write[call.Format()](call.Stdout, host); err != nil {
+		return err
 	}
 	if len(host.Problems) > 0 {
-		return 1, true
+		return cli.Exit(1)
 	}
-	return 0, true
+	return nil
 }

@@ -2,10 +2,8 @@ package agent
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -13,108 +11,75 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/agent"
 	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver"
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
-	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/pci/sysfs"
 )
 
-// commandNVMe is the sub-command for the drives of nvme_driver on this host. A running agent is left alone.
-const commandNVMe = "nvme"
-
-// nvmeUsages are its commands.
-func nvmeUsages() []service.Term {
-	return []service.Term{
-		{Text: "nvme status [-o table|json]", Help: "say where each NVMe drive of this host stands, and why one is given to nobody"},
-		{Text: "nvme plan [ADDRESS]", Help: "say how the drives, or one, would be erased and who keeps them from it; nothing is changed"},
-		{Text: "nvme verify ADDRESS", Help: "read some hundred places of a drive and say what they hold"},
-		{Text: "nvme adopt ADDRESS --serial SERIAL", Help: "let a drive be erased that was never seen and holds data"},
+// nvmeCommand returns the commands for the drives of nvme_driver on this host. They can run beside the agent.
+func (d Daemon) nvmeCommand() cli.Command {
+	return cli.Command{
+		Use: "nvme", Short: "Inspect and adopt the NVMe drives of this host", UsageCode: 2,
+		Flags: append(cli.OutputFlags(), cli.StringFlag("serial", "serial number of the drive, to confirm that its data may be destroyed")),
+		Commands: []cli.Command{{
+			Use: "status", Short: "Show the state of each drive and why it is unschedulable",
+			Example: Program + " nvme status --json", Run: d.withDrives(nvmeTool.status),
+		}, {
+			Use: "plan [ADDRESS]", Short: "Show, as JSON, how drives would be erased and what prevents it",
+			Example: Program + " nvme plan 0000:5e:00.0", MaxArgs: 1, Run: d.withDrives(nvmeTool.plan),
+		}, {
+			Use: "verify ADDRESS", Short: "Read samples from a drive and describe their content as JSON",
+			Example: Program + " nvme verify 0000:5e:00.0", MinArgs: 1, MaxArgs: 1, Run: d.withDrives(nvmeTool.sampleDrive),
+		}, {
+			Use: "adopt ADDRESS --serial SERIAL", Short: "Allow the agent to erase a drive that holds unknown data",
+			Example: Program + " nvme adopt 0000:5e:00.0 --serial S4CNNX0N800123", MinArgs: 1, MaxArgs: 1, Run: d.withDrives(nvmeTool.adopt),
+		}},
 	}
 }
 
-func nvmeOptions() []config.Option {
-	return []config.Option{
-		{Group: commandNVMe, Name: "serial", Flag: "serial", Help: "with nvme adopt: serial number of the drive whose data may go"},
-		{Group: commandNVMe, Name: "output", Flag: "output", Short: "o", Default: "table", Choices: []string{"table", "json"}, Help: "with nvme status: the form, table or json"},
-	}
-}
-
-// nvme runs the sub-command and returns its exit code. ok is false when the command line does not ask for it.
-func (d Daemon) nvme(ctx context.Context, v service.Invocation) (code int, ok bool) {
-	fail := func(code int, err error) (int, bool) {
-		fmt.Fprintf(v.Stderr, "%s: %v\n", Program, err)
-		return code, true
-	}
-	cfg, err := v.Load(ctx, nvmeOptions()...)
-	if err != nil {
-		return fail(1, err)
-	}
-	words := cfg.Args()
-	if len(words) == 0 || words[0] != commandNVMe {
-		return 0, false
-	}
-	options := drivers.OptionsOf(cfg)
-	if !slices.Contains(options.Enabled, nvmedriver.Name) {
-		return fail(1, fmt.Errorf("[agent] enabled_drivers does not name %s, which erases NVMe drives", nvmedriver.Name))
-	}
-	options.Enabled = []string{nvmedriver.Name}
-	made, err := drivers.Load(options, d.host(sysfs.New(d.Sysfs), nil))
-	if err != nil {
-		return fail(1, err)
-	}
-	t := nvmeTool{drives: made[0].(*nvmedriver.Driver), cfg: cfg, out: v.Stdout, problems: v.Stderr}
-	do := t.command(words[1:])
-	if do == nil {
-		lines := []string{"write one of"}
-		for _, u := range nvmeUsages() {
-			lines = append(lines, "  "+Program+" "+u.Text+": "+u.Help)
-		}
-		return fail(2, errors.New(strings.Join(lines, "\n")))
-	}
-	if err := do(ctx); err != nil {
-		return fail(1, err)
-	}
-	return 0, true
-}
-
-// nvmeTool is one run of the sub-command.
+// nvmeTool is one run of an nvme sub-command.
 type nvmeTool struct {
-	drives        *nvmedriver.Driver
-	cfg           *config.Config
-	out, problems io.Writer
+	*cli.Call
+	drives *nvmedriver.Driver
+	cfg    *config.Config
 }
 
-// command is what the words ask for, nil for nothing that there is.
-func (t nvmeTool) command(words []string) func(context.Context) error {
-	serial := t.cfg.String(commandNVMe, "serial")
-	switch {
-	case len(words) == 1 && words[0] == "status":
-		return t.status
-	case len(words) > 0 && len(words) < 3 && words[0] == "plan":
-		return func(ctx context.Context) error { return t.plan(ctx, words[1:]) }
-	case len(words) == 2 && words[0] == "verify":
-		return func(ctx context.Context) error {
-			found, err := t.drives.Sample(ctx, words[1])
-			if err != nil {
-				return err
-			}
-			return t.show(found)
+// withDrives returns a command body that loads nvme_driver and runs body.
+func (d Daemon) withDrives(body func(nvmeTool, context.Context) error) func(context.Context, *cli.Call) error {
+	return func(ctx context.Context, call *cli.Call) error {
+		cfg, err := call.LoadConfig(ctx)
+		if err != nil {
+			return err
 		}
-	case len(words) == 2 && words[0] == "adopt" && serial != "":
-		return func(ctx context.Context) error { return t.adopt(ctx, words[1], serial) }
+		options := drivers.OptionsOf(cfg)
+		if !slices.Contains(options.Enabled, nvmedriver.Name) {
+			return fmt.Errorf("[agent] enabled_drivers does not name %s, which erases NVMe drives", nvmedriver.Name)
+		}
+		options.Enabled = []string{nvmedriver.Name}
+		loaded, err := drivers.Load(options, d.host(sysfs.New(d.Sysfs), nil))
+		if err != nil {
+			return err
+		}
+		return body(nvmeTool{Call: call, drives: loaded[0].(*nvmedriver.Driver), cfg: cfg}, ctx)
 	}
-	return nil
 }
 
-func (t nvmeTool) show(v any) error {
-	out := json.NewEncoder(t.out)
-	out.SetIndent("", "  ")
-	return out.Encode(v)
+func (t nvmeTool) sampleDrive(ctx context.Context) error {
+	samples, err := t.drives.Sample(ctx, t.Args[0])
+	if err != nil {
+		return err
+	}
+	return cli.WriteJSON(t.Stdout, samples)
 }
 
 // adopt lets a drive be erased. Without a conductor nobody knows whether a guest has it.
-func (t nvmeTool) adopt(ctx context.Context, address, serial string) error {
+func (t nvmeTool) adopt(ctx context.Context) error {
+	address, serial := t.Args[0], t.String("serial")
+	if serial == "" {
+		return cli.Usagef("--serial is required")
+	}
 	if err := t.stored(ctx); err != nil {
 		return fmt.Errorf("nothing is adopted, a guest may have the drive: %w", err)
 	}
@@ -127,7 +92,7 @@ func (t nvmeTool) adopt(ctx context.Context, address, serial string) error {
 			state = "; it is in error, so run cyborg-conductor nvme retry " + s.Device + " as well"
 		}
 	}
-	_, err := fmt.Fprintf(t.out, "%s is adopted: the agent takes it with its next pass, within a minute%s\n", address, state)
+	_, err := fmt.Fprintf(t.Stdout, "%s is adopted: the agent takes it with its next pass, within a minute%s\n", address, state)
 	return err
 }
 
@@ -146,13 +111,13 @@ func (t nvmeTool) status(ctx context.Context) error {
 	}
 	drives := t.drives.Drives()
 	const notKnown = "The states are not known:"
-	if t.cfg.String(commandNVMe, "output") == "json" {
+	if t.Format() == "json" {
 		if unknown != nil {
-			fmt.Fprintln(t.problems, notKnown, unknown)
+			fmt.Fprintln(t.Stderr, notKnown, unknown)
 		}
-		return t.show(drives)
+		return cli.WriteJSON(t.Stdout, drives)
 	}
-	table := tabwriter.NewWriter(t.out, 0, 0, 2, ' ', 0)
+	table := tabwriter.NewWriter(t.Stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "ADDRESS\tSERIAL\tMODEL\tSTATE\tDOING\tSINCE\tREASON")
 	for _, s := range drives {
 		doing := s.Doing
@@ -170,7 +135,7 @@ func (t nvmeTool) status(ctx context.Context) error {
 		return err
 	}
 	if unknown != nil {
-		fmt.Fprintln(t.out, notKnown, unknown)
+		fmt.Fprintln(t.Stdout, notKnown, unknown)
 	}
 	return nil
 }
@@ -190,7 +155,8 @@ type plans struct {
 }
 
 // plan says how drives would be erased.
-func (t nvmeTool) plan(ctx context.Context, addresses []string) error {
+func (t nvmeTool) plan(ctx context.Context) error {
+	addresses := t.Args
 	if len(addresses) == 0 {
 		all, err := t.drives.Addresses()
 		if err != nil {
@@ -213,5 +179,5 @@ func (t nvmeTool) plan(ctx context.Context, addresses []string) error {
 		}
 		out[i].Explanation = &explained
 	}
-	return t.show(out)
+	return cli.WriteJSON(t.Stdout, out)
 }

@@ -5,37 +5,36 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
-	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/pci/sysfs"
 )
 
-// commandReport is the sub-command that prints what the drivers find on this host, in the form of a report. It sends
-// nothing and needs no service, so it runs beside the agent of Cyborg 17, too.
-const commandReport = "report"
+func (d Daemon) reportCommand() cli.Command {
+	return cli.Command{
+		Use: "report", Short: "Print the report that the agent would send",
+		Long:    "Sends nothing and needs no service, so it can run beside a Python agent.",
+		Example: Program + " report", Flags: cli.OutputFlags("json"), Run: d.printReport,
+	}
+}
 
-// printReport runs the sub-command and returns its exit code. ok is false when the command line does not ask for it.
-func (d Daemon) printReport(ctx context.Context, v service.Invocation) (code int, ok bool) {
-	cfg, err := v.Load(ctx)
-	if err == nil && (len(cfg.Args()) != 1 || cfg.Args()[0] != commandReport) {
-		return 0, false
-	}
-	var text []byte
-	if err == nil {
-		text, err = d.reportOf(ctx, cfg)
-	}
+func (d Daemon) printReport(ctx context.Context, call *cli.Call) error {
+	cfg, err := call.LoadConfig(ctx)
 	if err != nil {
-		fmt.Fprintf(v.Stderr, "%s: %v\n", Program, err)
-		return 1, true
+		return err
+	}
+	text, err := d.reportOf(ctx, cfg)
+	if err != nil {
+		return err
 	}
 	if string(text) == "[]" {
-		fmt.Fprintf(v.Stderr, "%s: no enabled driver finds a device on this host; check-config says more\n", Program)
+		fmt.Fprintf(call.Stderr, "%s: no enabled driver finds a device on this host; run check-config for details\n", Program)
 	}
-	fmt.Fprintf(v.Stdout, "%s\n", text)
-	return 0, true
+	_, err = fmt.Fprintf(call.Stdout, "%s\n", text)
+	return err
 }
 
 func (d Daemon) reportOf(ctx context.Context, cfg *config.Config) ([]byte, error) {

@@ -36,7 +36,7 @@ func TestReportCommand(t *testing.T) {
 	if code, _, stderr = run(t, fake, "report", "more"); code != 1 || stderr == "" {
 		t.Errorf("with another word: exit code %d: %s", code, stderr)
 	}
-	for _, words := range [][]string{{"--help"}, {"report", "--help"}} {
+	for _, words := range [][]string{{"--help"}, {"-h"}} {
 		if code, stdout, _ = run(t, fake, words...); code != 0 || !strings.Contains(stdout, "\n  report ") {
 			t.Errorf("--help does not list it, exit code %d:\n%.600s", code, stdout)
 		}

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"slices"
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
 	"github.com/go-cyborg/cyborg/daemons/internal/api/authtoken"
 	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
@@ -28,16 +28,13 @@ const Program = "cyborg-api"
 
 // Main runs the daemon and returns its exit code.
 func Main(ctx context.Context, v service.Invocation) int {
-	v.Program, v.Check, v.Judge, v.Commands = Program, check, deployment.API, usages()
+	v.Program, v.Check, v.Judge, v.Commands = Program, check, deployment.API, []cli.Command{policyCommand()}
 	v.Advise = func(cfg *config.Config, log *slog.Logger) {
 		messaging.Advise(cfg, log)
 		storeconfig.Advise(cfg, log)
 		if settings, err := api.Settings(cfg); err == nil {
 			adviseAPI(cfg, settings.Policy, log)
 		}
-	}
-	if !service.HelpAsked(v.Args) && slices.Contains(v.Args, commandPolicy) {
-		return runPolicy(ctx, v)
 	}
 	return service.Main(ctx, v, start)
 }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -13,74 +12,60 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
 	"github.com/go-cyborg/cyborg/daemons/internal/api/authtoken"
 	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
-	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-const commandPolicy = "policy"
+// exitDenied is the exit code of "policy check" when the rule denies the caller.
+const exitDenied = 3
 
-// usages are the sub-commands for --help.
-func usages() []service.Term {
-	return []service.Term{
-		{Text: "policy list (--role ROLE... | --token TOKEN) [--json]", Help: "what a caller with these roles in a project, or with a token, may do, and by which rule"},
-		{Text: "policy check RULE (--role ROLE... | --token TOKEN) [--json]", Help: "the same for one rule; exit code 3 when it refuses"},
+func policyCommand() cli.Command {
+	return cli.Command{
+		Use: "policy", Short: "Evaluate the API policy for a caller", UsageCode: 2,
+		Flags: append([]config.Option{
+			{Group: "policy", Name: "role", Flag: "role", Kind: config.MultiStr, Help: "role of the caller; may be repeated"},
+			{Group: "policy", Name: "token", Flag: "token", Secret: true, Help: "token of the caller, validated with Keystone; defaults to $OS_TOKEN"},
+		}, cli.OutputFlags()...),
+		Commands: []cli.Command{{
+			Use: "list (--role ROLE... | --token TOKEN)", Short: "List the operations that a caller may perform, with the deciding rule",
+			Example: Program + " policy list --role member", Run: evaluatePolicy,
+		}, {
+			Use: "check RULE (--role ROLE... | --token TOKEN)", Short: "Evaluate one rule; exit with code 3 if it denies the caller",
+			Example: Program + " policy check cyborg:device:disable --role admin", MinArgs: 1, MaxArgs: 1, Run: evaluatePolicy,
+		}},
 	}
 }
 
-func policyOptions() []config.Option {
-	return []config.Option{
-		{Group: "policy", Name: "role", Flag: "role", Kind: config.MultiStr, Help: "role of the caller; may be repeated"},
-		{Group: "policy", Name: "token", Flag: "token", Secret: true, Help: "token of the caller, which Keystone is asked for; OS_TOKEN in the environment counts too"},
-		{Group: "policy", Name: "json", Flag: "json", Kind: config.Bool, Default: false, Help: "print JSON instead of a table"},
-	}
-}
-
-// Exit codes of the sub-commands, beside 0.
-const (
-	exitFailed  = 1
-	exitUsage   = 2
-	exitRefused = 3
-)
-
-// runPolicy runs "policy list" or "policy check" and returns the exit code.
-func runPolicy(ctx context.Context, v service.Invocation) int {
-	fail := func(code int, err error) int {
-		fmt.Fprintf(v.Stderr, "%s: %v\n", Program, err)
-		return code
-	}
-	cfg, err := v.Load(ctx, policyOptions()...)
+// evaluatePolicy evaluates the rule in the argument, or all rules if there is no argument.
+func evaluatePolicy(ctx context.Context, call *cli.Call) error {
+	cfg, err := call.LoadConfig(ctx)
 	if err != nil {
-		return fail(exitFailed, err)
+		return err
 	}
 	settings, err := api.Settings(cfg)
 	if err != nil {
-		return fail(exitFailed, err)
+		return err
 	}
-	words := cfg.Args()
-	rules := settings.Policy.Operations()
-	switch {
-	case len(words) == 2 && words[0] == commandPolicy && words[1] == "list":
-	case len(words) == 3 && words[0] == commandPolicy && words[1] == "check":
-		rules = words[2:]
-	default:
-		return fail(exitUsage, errors.New("write policy list, or policy check RULE; --help lists the options"))
+	rules := call.Args
+	if len(rules) == 0 {
+		rules = settings.Policy.Operations()
 	}
-	caller, err := callerOf(ctx, cfg, v.Environ)
+	caller, err := callerOf(ctx, cfg, call.Source.Environ)
 	if err != nil {
-		return fail(exitFailed, err)
+		return err
 	}
 	answers := make([]policy.Answer, len(rules))
 	for i, rule := range rules {
 		answers[i] = caller.Ask(settings.Policy, rule)
 	}
-	if err := printAnswers(v, cfg.Bool("policy", "json"), answers); err != nil {
-		return fail(exitFailed, err)
+	if err := printAnswers(call, answers); err != nil {
+		return err
 	}
-	if words[1] == "check" && !answers[0].Allowed {
-		return exitRefused
+	if len(call.Args) > 0 && !answers[0].Allowed {
+		return cli.Exit(exitDenied)
 	}
-	return 0
+	return nil
 }
 
 // callerOf is who the options describe: somebody with roles in a project, or the holder of a token.
@@ -112,14 +97,11 @@ func callerOf(ctx context.Context, cfg *config.Config, environ []string) (api.Ca
 	return callers.Authenticate(request)
 }
 
-func printAnswers(v service.Invocation, asJSON bool, answers []policy.Answer) error {
-	if asJSON {
-		out := json.NewEncoder(v.Stdout)
-		out.SetEscapeHTML(false)
-		out.SetIndent("", "  ")
-		return out.Encode(answers)
+func printAnswers(call *cli.Call, answers []policy.Answer) error {
+	if call.Format() == "json" {
+		return cli.WriteJSON(call.Stdout, answers)
 	}
-	table := tabwriter.NewWriter(v.Stdout, 0, 0, 2, ' ', 0)
+	table := tabwriter.NewWriter(call.Stdout, 0, 0, 2, ' ', 0)
 	for _, a := range answers {
 		word := "no"
 		if a.Allowed {

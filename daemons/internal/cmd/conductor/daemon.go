@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"slices"
 	"time"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/manage"
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
@@ -34,13 +34,10 @@ type Daemon struct {
 
 // Main runs the daemon and returns its exit code.
 func (d Daemon) Main(ctx context.Context, v service.Invocation) int {
-	v.Program, v.Check, v.Judge, v.Commands = Program, check, deployment.Conductor, usages()
+	v.Program, v.Check, v.Judge, v.Commands = Program, check, deployment.Conductor, manage.Tool{OpenBus: d.bus}.ConductorCommands()
 	v.Advise = func(cfg *config.Config, log *slog.Logger) {
 		messaging.Advise(cfg, log)
 		storeconfig.Advise(cfg, log)
-	}
-	if !service.HelpAsked(v.Args) && slices.ContainsFunc(v.Args, func(arg string) bool { return slices.Contains(commands(), arg) }) {
-		return d.runTool(ctx, v)
 	}
 	return service.Main(ctx, v, start)
 }

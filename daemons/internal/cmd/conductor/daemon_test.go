@@ -98,10 +98,10 @@ func run(t *testing.T, dir, text string, args ...string) (code int, stderr strin
 	return code, problems.String()
 }
 
-// TestHelp names the sub-commands, also beside one.
+// TestHelp names the sub-commands.
 func TestHelp(t *testing.T) {
 	t.Parallel()
-	for _, args := range [][]string{{"--help"}, {"plan", "-h"}} {
+	for _, args := range [][]string{{"--help"}, {"-h"}} {
 		var out, problems bytes.Buffer
 		code := conductorcmd.Daemon{}.Main(t.Context(), service.Invocation{Args: args, Stdout: &out, Stderr: &problems})
 		for _, want := range []string{"plan --hostname HOST", "forget-host HOST", "release-step HANDLE", "nvme force-available DEVICE", "check-config"} {

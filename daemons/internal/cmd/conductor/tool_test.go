@@ -400,14 +400,14 @@ func TestToolUsage(t *testing.T) {
 	}
 }
 
-func TestACommandIsAWordOfItsOwn(t *testing.T) {
+func TestFlagValueIsNotTakenForACommand(t *testing.T) {
 	t.Chdir(t.TempDir())
 	if err := os.WriteFile("plan", nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	var out, errs bytes.Buffer
-	v := service.Invocation{Args: []string{"--config-file", "plan"}, Stdout: &out, Stderr: &errs}
-	if code := (conductorcmd.Daemon{}).Main(t.Context(), v); code != 2 || !strings.Contains(errs.String(), "is not a command") {
+	v := service.Invocation{Args: []string{"--config-file", "plan", "sample-config"}, Stdout: &out, Stderr: &errs}
+	if code := (conductorcmd.Daemon{}).Main(t.Context(), v); code != 0 || !strings.Contains(out.String(), "[DEFAULT]") {
 		t.Errorf("exit code %d: %s", code, errs.String())
 	}
 }

@@ -148,7 +148,7 @@ func TestRetryCleanup(t *testing.T) {
 			if state, inUse := w.state(id); state != reconcile.StatePendingCleaning || !inUse || len(told) != tt.told {
 				t.Errorf("the drive is %s, in use: %t, the agent was told %d times", state, inUse, len(told))
 			}
-			if code, _, stderr := w.run("nvme", "retry", id); code != 1 || !strings.Contains(stderr, "pending_cleaning") || !strings.Contains(stderr, "cyborg-conductor nvme") {
+			if code, _, stderr := w.run("nvme", "retry", id); code != 1 || !strings.Contains(stderr, "pending_cleaning") || !strings.Contains(stderr, "cyborg-manage nvme list") {
 				t.Errorf("again: %d %s", code, stderr)
 			}
 		})

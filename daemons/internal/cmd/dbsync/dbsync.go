@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"slices"
 	"strings"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
@@ -36,12 +36,12 @@ type command struct {
 }
 
 var commands = []command{
-	{"upgrade", "bring the schema to the newest revision, or to --revision REV; creates it when absent", (*session).upgrade, store.Connect, true},
-	{"stamp", "write a revision into alembic_version and change nothing else", (*session).stamp, store.Connect, true},
-	{"version", "print the revision of the database", (*session).version, store.ConnectAsFound, false},
-	{"create_schema", "create the tables in an empty database", (*session).createSchema, store.Connect, false},
-	{"prepare-downgrade", "make attach handles what Cyborg 17.0.0 writes, before the way back; with all agents stopped", (*session).prepareDowngrade, store.ConnectAsFound, false},
-	{"online_data_migrations", "fill in project_id of old ARQs and device_state of old devices", (*session).migrateData, store.ConnectAsFound, false},
+	{"upgrade", "Create the schema or upgrade it to the newest revision (or to --revision)", (*session).upgrade, store.Connect, true},
+	{"stamp", "Write a revision into alembic_version and change nothing else", (*session).stamp, store.Connect, true},
+	{"version", "Print the revision of the database", (*session).version, store.ConnectAsFound, false},
+	{"create_schema", "Create the tables in an empty database", (*session).createSchema, store.Connect, false},
+	{"prepare-downgrade", "Rewrite attach handles for a rollback to Cyborg 17.0.0; stop all agents first", (*session).prepareDowngrade, store.ConnectAsFound, false},
+	{"online_data_migrations", "Fill in project_id of old ARQs and device_state of old devices", (*session).migrateData, store.ConnectAsFound, false},
 }
 
 // session is a command with the store it works on.
@@ -54,82 +54,32 @@ type session struct {
 	nova     NovaFunc
 }
 
-// errPartly ends the program with the peer's code for data migrations of which
-// one failed; the lines have been printed.
-var errPartly = errors.New("some migrations failed")
+// exitMigrationFailed is Python Cyborg's exit code when a data migration fails.
+const exitMigrationFailed = 2
 
-// Options are the flags of the commands, declared beside the configuration.
-func Options() []config.Option {
-	return []config.Option{{Group: "dbsync", Name: "revision", Flag: "revision", Help: "alembic revision to upgrade to or to stamp", Ours: true}}
-}
-
-// Run does what the command line says and returns the exit code.
+// Run runs the command line and returns the exit code.
 func (p Program) Run(ctx context.Context) int {
-	if slices.Contains(p.Args, "--version") {
-		fmt.Fprintln(p.Stdout, service.Version())
-		return 0
+	root := cli.Command{
+		Short: "Create and migrate the Cyborg database",
+		Flags: []config.Option{{Group: "dbsync", Name: "revision", Flag: "revision", Help: "alembic revision to upgrade to or to stamp", Ours: true}},
 	}
-	schema, err := config.NewSchema(config.Options(config.HostFacts(ctx, p.Program)), p.Options, Options())
-	if err == nil && service.HelpAsked(p.Args) {
-		usage(p.Stdout)
-		schema.Help(p.Stdout)
-		return 0
+	for _, cmd := range commands {
+		root.Commands = append(root.Commands, cli.Command{
+			Use: cmd.name, Short: cmd.help, Example: p.Program + " --config-file /etc/cyborg/cyborg.conf " + cmd.name,
+			Run: func(ctx context.Context, call *cli.Call) error {
+				cfg, err := call.ReadConfig(ctx)
+				if err != nil {
+					return err
+				}
+				// Only these sections matter here: a misspelled one could select the wrong database.
+				if err := cfg.CheckNames("database", "nova"); err != nil {
+					return err
+				}
+				return p.run(ctx, cfg, cmd)
+			},
+		})
 	}
-	if err == nil {
-		err = p.do(ctx, schema)
-	}
-	var argument *config.ArgumentError
-	var wrong usageError
-	switch {
-	case err == nil:
-		return 0
-	case errors.Is(err, errPartly):
-		return 2
-	case errors.As(err, &argument), errors.As(err, &wrong):
-		usage(p.Stderr)
-		fmt.Fprintf(p.Stderr, "%s: %v\n", p.Program, err)
-		return 2
-	}
-	fmt.Fprintf(p.Stderr, "%s: %v\n", p.Program, err)
-	return 1
-}
-
-// usageError is a mistake on the command line.
-type usageError string
-
-func (e usageError) Error() string { return string(e) }
-
-func (p Program) do(ctx context.Context, schema *config.Schema) error {
-	c, cmd, err := p.parse(schema)
-	if err != nil {
-		return err
-	}
-	return p.run(ctx, c, cmd)
-}
-
-func (p Program) parse(schema *config.Schema) (*config.Config, command, error) {
-	c, err := config.Read(schema, config.Source{Program: p.Program, Args: p.Args, Environ: p.Environ, Home: p.Home})
-	if err != nil {
-		return nil, command{}, err
-	}
-	words := c.Args()
-	if len(words) == 0 {
-		return nil, command{}, usageError("a command is required")
-	}
-	i := slices.IndexFunc(commands, func(c command) bool { return c.name == words[0] })
-	if i < 0 || len(words) > 1 {
-		return nil, command{}, usageError(fmt.Sprintf("%q is not a command", words[len(words)-1]))
-	}
-	// The other options are no business of this program, but [databse] would have it work on another database.
-	return c, commands[i], c.CheckNames("database", "nova")
-}
-
-func usage(w io.Writer) {
-	fmt.Fprint(w, "usage: cyborg-dbsync [-h] [--version] [OPTION]... COMMAND\n\n")
-	for _, c := range commands {
-		fmt.Fprintf(w, "  %-24s%s\n", c.name, c.help)
-	}
-	fmt.Fprintln(w)
+	return p.Execute(ctx, root)
 }
 
 func (p Program) run(ctx context.Context, c *config.Config, cmd command) (err error) {
@@ -211,7 +161,7 @@ func (s *session) migrateData(ctx context.Context) error {
 	}
 	if failed {
 		fmt.Fprintln(s.out, "Some migrations failed unexpectedly. Check log for details.")
-		return errPartly
+		return cli.Exit(exitMigrationFailed)
 	}
 	return nil
 }

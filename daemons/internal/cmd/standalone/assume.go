@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/config"
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/pci/sysfs"
 )
@@ -21,12 +21,8 @@ const (
 // assume says what a trial without any configuration serves: the accelerators of this machine, or a fake one where it has
 // none. It returns the text of a configuration file, and what to tell the user; both are empty when somebody has
 // configured something.
-func (f serveFlags) assume(ctx context.Context, source config.Source) (text, said string) {
-	schema, err := config.NewSchema(config.Options(config.HostFacts(ctx, source.Program)))
-	if err != nil {
-		return "", ""
-	}
-	cfg, err := config.Load(schema, source)
+func (f serveFlags) assume(ctx context.Context, call *cli.Call) (text, said string) {
+	cfg, err := call.LoadConfig(ctx)
 	if err != nil || len(cfg.Files()) > 0 || cfg.IsSet("agent", "enabled_drivers") || cfg.IsSet("pci", "device_spec") {
 		return "", ""
 	}

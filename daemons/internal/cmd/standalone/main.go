@@ -1,18 +1,17 @@
 package standalone
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
-	"slices"
-	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/agent"
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	apicmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/api"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
@@ -23,7 +22,13 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-const program = "cyborg-standalone"
+const (
+	program = "cyborg-standalone"
+
+	defaultSysfs    = "/sys"
+	defaultStateDir = "cyborg-state"
+	defaultListen   = "127.0.0.1:6666"
+)
 
 // conditionRules is bad while a driver has no rules, as in cyborg-agent.
 const conditionRules = "device rules"
@@ -34,54 +39,41 @@ type serveFlags struct {
 	assumed                 string // what is served for want of a configuration
 }
 
-// Main is the serve command: services and an agent until a signal ends them. It returns the exit code.
+// Main runs the serve command with the given arguments and returns the exit code.
 func Main(ctx context.Context, args, environ []string, stdout, stderr io.Writer) int {
-	f, rest, err := parseServe(args)
-	if err != nil {
-		fmt.Fprintf(stderr, "cyborg-standalone serve: %v\n", err)
-		return 1
+	home, _ := os.UserHomeDir() // without a home directory, only /etc is searched
+	v := service.Invocation{Program: program, Args: args, Environ: environ, Home: home, Stdout: stdout, Stderr: stderr}
+	return v.Execute(ctx, ServeCommand())
+}
+
+// ServeCommand returns the command that runs all services and an agent in this process.
+func ServeCommand() cli.Command {
+	command := service.DaemonCommand(program+" serve", describeDaemon)
+	command.Use, command.Short = "serve", "Run the API, conductor, agent, database and Placement in one process"
+	command.Flags = []config.Option{
+		cli.StringFlag("sysfs", "root of the PCI tree (default "+defaultSysfs+")"),
+		cli.StringFlag("state-dir DIR", "directory for the database and the NVMe state (default "+defaultStateDir+")"),
+		cli.StringFlag("listen ADDR", "address:port of the API (default "+defaultListen+")"),
 	}
-	home, _ := os.UserHomeDir() // none: ~ is not looked at
-	assumed, said := f.assume(ctx, config.Source{Program: program, Args: rest, Environ: environ, Home: home})
-	f.assumed = said
-	return service.Main(ctx, service.Invocation{
-		Program: program, Args: rest, Environ: environ, Home: home, Assumed: assumed, Stdout: stdout, Stderr: stderr,
-		Check: f.check,
+	return command
+}
+
+func describeDaemon(ctx context.Context, call *cli.Call) (service.Invocation, service.Start) {
+	f := serveFlags{
+		sysfs:    cmp.Or(call.String("sysfs"), defaultSysfs),
+		stateDir: cmp.Or(call.String("state-dir"), defaultStateDir),
+		listen:   cmp.Or(call.String("listen"), defaultListen),
+	}
+	var assumed string
+	assumed, f.assumed = f.assume(ctx, call)
+	return service.Invocation{
+		Program: program, Assumed: assumed, Stdout: call.Stdout, Stderr: call.Stderr, Check: f.check, Judge: deployment.Standalone,
 		Advise: func(cfg *config.Config, log *slog.Logger) {
 			host := hostOf(f.sysfs)
 			host.Logger = log
 			drivers.Advise(cfg, optionsOf(cfg, f.stateDir), host)
 		},
-		Judge: deployment.Standalone,
-		Flags: []service.Term{
-			{Text: "--sysfs DIR", Help: "root of the PCI tree, /sys where not given"},
-			{Text: "--state-dir DIR", Help: "directory of the database and of what is known of NVMe drives, cyborg-state where not given"},
-			{Text: "--listen ADDR", Help: "address:port of the API, 127.0.0.1:6666 where not given"},
-		},
-	}, f.start)
-}
-
-// parseServe takes this command's options out of the command line.
-func parseServe(args []string) (f serveFlags, rest []string, err error) {
-	own := flag.NewFlagSet("serve", flag.ContinueOnError)
-	own.SetOutput(io.Discard)
-	own.StringVar(&f.sysfs, "sysfs", "/sys", "")
-	own.StringVar(&f.stateDir, "state-dir", "cyborg-state", "")
-	own.StringVar(&f.listen, "listen", "127.0.0.1:6666", "")
-	var mine []string
-	for i := 0; i < len(args); i++ {
-		name, _, inline := strings.Cut(strings.TrimLeft(args[i], "-"), "=")
-		if !strings.HasPrefix(args[i], "-") || !slices.Contains([]string{"sysfs", "state-dir", "listen"}, name) {
-			rest = append(rest, args[i])
-			continue
-		}
-		mine = append(mine, args[i])
-		if !inline && i+1 < len(args) {
-			i++
-			mine = append(mine, args[i])
-		}
-	}
-	return f, rest, own.Parse(mine)
+	}, f.start
 }
 
 // check finds what no start could succeed with, before anything is written: options of the drivers, a PCI tree that

@@ -3,11 +3,9 @@ package status
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"log/slog"
-	"slices"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
@@ -33,51 +31,30 @@ type Program struct {
 // exitUnexpected is the peer's code when the program itself fails.
 const exitUnexpected = 255
 
-// Run does what the command line says and returns the exit code.
+// Run runs the command line and returns the exit code.
 func (p Program) Run(ctx context.Context) int {
-	switch {
-	case slices.Contains(p.Args, "--version"):
-		fmt.Fprintln(p.Stdout, service.Version())
-		return 0
-	case service.HelpAsked(p.Args):
-		usage(p.Stdout)
-		return 0
-	}
-	args := slices.DeleteFunc(slices.Clone(p.Args), func(a string) bool { return a == "--json" })
-	schema, err := config.NewSchema(config.Options(config.HostFacts(ctx, p.Program)), p.Options)
+	return p.Execute(ctx, cli.Command{Short: "Check a Cyborg deployment", Commands: []cli.Command{{
+		Use: "upgrade", Short: "Prepare an upgrade", Commands: []cli.Command{{
+			Use: "check", Short: "Check the configuration, the database and the services before an upgrade",
+			Long:    "Exits with code 0 if all checks pass, 1 after a warning and 2 after a failure.",
+			Example: p.Program + " upgrade check --json", Flags: cli.OutputFlags(), Run: p.checkUpgrade,
+		}},
+	}}})
+}
+
+func (p Program) checkUpgrade(ctx context.Context, call *cli.Call) error {
+	cfg, err := call.ReadConfig(ctx)
 	if err != nil {
-		return p.fail(err, exitUnexpected)
+		return err
 	}
-	c, err := config.Read(schema, config.Source{Program: p.Program, Args: args, Environ: p.Environ, Home: p.Home})
-	if argument := new(config.ArgumentError); errors.As(err, &argument) {
-		usage(p.Stderr)
-		return p.fail(err, int(Failure))
-	}
-	if err != nil {
-		return p.fail(err, 1)
-	}
-	if !slices.Equal(c.Args(), []string{"upgrade", "check"}) {
-		usage(p.Stderr)
-		return p.fail(errors.New("the command is: upgrade check"), int(Failure))
-	}
-	rs := p.check(ctx, c)
-	write := writeTable
-	if len(args) < len(p.Args) {
+	results, write := p.check(ctx, cfg), writeTable
+	if call.Format() == "json" {
 		write = writeJSON
 	}
-	if err := write(p.Stdout, rs); err != nil {
-		return p.fail(err, exitUnexpected)
+	if err := write(p.Stdout, results); err != nil {
+		return &cli.ExitError{Code: exitUnexpected, Err: err}
 	}
-	return int(worst(rs))
-}
-
-func (p Program) fail(err error, code int) int {
-	fmt.Fprintf(p.Stderr, "%s: %v\n", p.Program, err)
-	return code
-}
-
-func usage(w io.Writer) {
-	fmt.Fprint(w, "usage: cyborg-status [--config-file PATH] [--config-dir DIR] [--version] upgrade check [--json]\n\n")
+	return cli.Exit(int(worst(results)))
 }
 
 // checks is everything that is looked at, in the order of the table.

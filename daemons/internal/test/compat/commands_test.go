@@ -44,6 +44,31 @@ cyborg-agent --config-file deployment.conf --config-dir conf.d check-config
 cyborg-agent --config-file deployment.conf check-config --debug --log-config-append x --log-date-format x --log-dir . --log-file x --syslog-log-facility LOG_USER --use-journal --use-json --use-syslog
 cyborg-agent --config-file deployment.conf check-config --nodebug --nouse-journal --nouse-json --nouse-syslog
 cyborg-agent --nonsense
+cyborg-agent --help
+cyborg-agent sample-config
+cyborg-agent --config-file trial.conf report
+cyborg-agent --config-file trial.conf report more
+cyborg-agent --config-file trial.conf explain --sysfs sys
+cyborg-agent --config-file trial.conf explain --sysfs sys --output html
+cyborg-agent --config-file trial.conf explain --sysfs sys -o yaml
+cyborg-agent --config-file nvme.conf nvme
+cyborg-agent --config-file nvme.conf nvme plan
+cyborg-agent --config-file nvme.conf nvme plan ffff:ff:1f.0 -o json
+cyborg-agent --config-file nvme.conf nvme verify ffff:ff:1f.0
+cyborg-agent --config-file nvme.conf nvme adopt ffff:ff:1f.0
+cyborg-api --version
+cyborg-api --nonsense
+cyborg-api --config-file trial.conf check-config
+cyborg-api --config-file trial.conf policy
+cyborg-api --config-file trial.conf policy list --role member --json
+cyborg-api --config-file trial.conf policy check cyborg:device:disable --role member
+cyborg-conductor --config-file tools.conf steps --json
+cyborg-conductor --config-file tools.conf steps more
+cyborg-conductor --config-file tools.conf release-step none --force
+cyborg-conductor --config-file tools.conf nvme --json
+cyborg-conductor --config-file tools.conf nvme retry none
+cyborg-conductor --config-file tools.conf nvme force-available none --force
+cyborg-conductor --config-file tools.conf forget-host unknown
 cyborg-conductor --version
 cyborg-conductor --config-file trial.conf check-config
 cyborg-conductor --config-file tools.conf check-config
@@ -114,6 +139,7 @@ func commandFolder(t *testing.T) string {
 		os.Mkdir(filepath.Join(dir, "conf.d"), 0o755),
 		write("trial.conf", trial),
 		write("misspelt.conf", trial+"[pci]\ndevice_specs = {}\n"),
+		write("nvme.conf", trial+"state_path = "+dir+"\n[agent]\nenabled_drivers = nvme_driver\n[nvme]\ndevice_spec = {\"address\": \"ffff:ff:1f.7\"}\n"),
 		write("tools.conf", trial+"[placement]"+service),
 		write("deployment.conf", trial+"transport_url = rabbit://guest:guest@"+bus+"/\n[placement]"+service+"[nova]"+service),
 		write("report.json", string(raw)),

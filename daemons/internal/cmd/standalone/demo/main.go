@@ -3,45 +3,46 @@ package demo
 import (
 	"context"
 	"errors"
-	"flag"
-	"fmt"
 	"io"
+	"os"
+	"os/signal"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
+	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
-// Main is the demo command. It returns the exit code: 0 when every step holds.
+// Main runs the demo command with the given arguments and returns the exit code.
 func Main(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	flags := flag.NewFlagSet("demo", flag.ContinueOnError)
-	flags.SetOutput(stderr)
-	var o Options
-	format := flags.String("o", "table", "output: table, or json for one JSON object per step and line")
-	flags.StringVar(&o.Sysfs, "sysfs", "", "root of another PCI tree, for example /sys")
-	flags.StringVar(&o.DeviceSpec, "device-spec", "", "value of [pci] device_spec")
-	switch err := flags.Parse(args); {
-	case errors.Is(err, flag.ErrHelp): // it was printed
-		return 0
-	case err != nil:
-		return 2
-	}
-	show := Tables(stdout)
-	switch {
-	case flags.NArg() > 0:
-		return fail(stderr, fmt.Errorf("demo takes no argument %q", flags.Arg(0)))
-	case *format == "json":
-		show = Lines(stdout)
-	case *format != "table":
-		return fail(stderr, fmt.Errorf("-o %s: write table or json", *format))
-	}
-	ok, err := Run(ctx, o, show)
-	switch {
-	case err != nil:
-		return fail(stderr, err)
-	case !ok:
-		return fail(stderr, fmt.Errorf("a step of the story does not hold"))
-	}
-	return 0
+	return service.Invocation{Program: "cyborg-standalone", Args: args, Stdout: stdout, Stderr: stderr}.Execute(ctx, Command())
 }
 
-func fail(stderr io.Writer, err error) int {
-	fmt.Fprintf(stderr, "cyborg-standalone demo: %v\n", err)
-	return 1
+// Command returns the demo command of cyborg-standalone.
+func Command() cli.Command {
+	output := cli.OutputFlags()
+	output[0].Choices = nil // runCommand checks the format, because the released exit code for a wrong one is 1
+	return cli.Command{
+		Use: "demo", Short: "Run a scripted demonstration and check each step", Long: "The JSON output has one object per step and line.",
+		Example: "cyborg-standalone demo -o json", UsageCode: 1, FlagCode: 2, Run: runCommand,
+		Flags: append(output,
+			cli.StringFlag("sysfs", "root of another PCI tree, for example /sys"),
+			cli.StringFlag("device-spec", "value of [pci] device_spec")),
+	}
+}
+
+func runCommand(ctx context.Context, call *cli.Call) error {
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt)
+	defer stop()
+	show := Tables(call.Stdout)
+	switch format := call.Format(); format {
+	case "table":
+	case "json":
+		show = Lines(call.Stdout)
+	default:
+		return cli.Usagef("-o %s: use table or json", format)
+	}
+	ok, err := Run(ctx, Options{Sysfs: call.String("sysfs"), DeviceSpec: call.String("device-spec")}, show)
+	if err == nil && !ok {
+		return errors.New("a step of the demonstration failed")
+	}
+	return err
 }

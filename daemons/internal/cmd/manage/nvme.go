@@ -1,13 +1,15 @@
-package conductor
+package manage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"text/tabwriter"
 	"time"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
+	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/teardown"
@@ -16,11 +18,28 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// What the sub-command nvme does with a device.
-const (
-	wordRetry = "retry"
-	wordForce = "force-available"
-)
+func (t Tool) nvmeListCommand() cli.Command {
+	return cli.Command{
+		Use: "list", Short: "List the NVMe drives with their state and holder", Example: Program + " nvme list",
+		Flags: cli.OutputFlags(), Run: t.withStore((*session).listDrives),
+	}
+}
+
+func (t Tool) nvmeRetryCommand() cli.Command {
+	return cli.Command{
+		Use: "retry DEVICE", Short: "Retry the failed erase of a drive", Example: Program + " nvme retry " + exampleUUID,
+		MinArgs: 1, MaxArgs: 1, Run: t.withStore((*session).retryCleanup),
+	}
+}
+
+func (t Tool) nvmeForceCommand() cli.Command {
+	return cli.Command{
+		Use: "force-available DEVICE --force", Short: "Make a drive available although its erase failed",
+		Long: "Warning: " + unerasedHelp + ".", Example: Program + " nvme force-available " + exampleUUID + " --force",
+		Flags:   []config.Option{cli.BoolFlag("force", "confirm that the drive was erased by other means")},
+		MinArgs: 1, MaxArgs: 1, Run: t.withStore((*session).forceAvailable),
+	}
+}
 
 // unerasedHelp says what force-available risks.
 const unerasedHelp = "the next guest can read what the last one left on the drive, so erase it by hand first"
@@ -65,7 +84,7 @@ func addressOf(path string) string {
 func (v driveView) holder() string {
 	switch {
 	case v.Request != "":
-		return "request " + line(v.Request) + " of instance " + orDash(v.Instance)
+		return "request " + cli.Printable(v.Request) + " of instance " + cmp.Or(v.Instance, "-")
 	case v.Erase == "running":
 		return "its agent erases it"
 	case v.Erase != "":
@@ -74,9 +93,8 @@ func (v driveView) holder() string {
 	return "-"
 }
 
-// drives lists the NVMe devices.
-func (t *tool) drives(ctx context.Context) error {
-	found, err := t.store.DriveList(ctx)
+func (s *session) listDrives(ctx context.Context) error {
+	found, err := s.store.DriveList(ctx)
 	if err != nil {
 		return err
 	}
@@ -84,23 +102,16 @@ func (t *tool) drives(ctx context.Context) error {
 	for i, d := range found {
 		views[i] = viewOfDrive(d)
 	}
-	if t.cfg.Bool("plan", "json") {
-		return t.writeJSON(views)
-	}
-	table := tabwriter.NewWriter(t.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(table, "HOST\tADDRESS\tDEVICE\tSTATE\tSINCE\tHELD BY\n")
-	for _, v := range views {
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n",
-			line(v.Host), orDash(v.Address), line(v.Device), orDash(string(v.State)), v.Since.Format(time.RFC3339), v.holder())
-	}
-	return table.Flush()
+	return cli.WriteList(s.Call, views, []string{"HOST", "ADDRESS", "DEVICE", "STATE", "SINCE", "HELD BY"}, func(v driveView) []string {
+		return []string{v.Host, v.Address, v.Device, string(v.State), v.Since.Format(time.RFC3339), v.holder()}
+	})
 }
 
 // drive reads a device that somebody named.
-func (t *tool) drive(ctx context.Context, id string) (reconcile.Device, string, error) {
-	d, host, err := t.store.Device(ctx, id)
+func (s *session) drive(ctx context.Context, id string) (reconcile.Device, string, error) {
+	d, host, err := s.store.Device(ctx, id)
 	if _, none := errors.AsType[*arq.NotFoundError](err); none {
-		return d, host, fmt.Errorf("no device %s is stored; %s %s lists the drives that there are", line(id), Program, commandNVMe)
+		return d, host, fmt.Errorf("no device %s is stored; see %s nvme list", cli.Printable(id), Program)
 	}
 	return d, host, err
 }
@@ -108,35 +119,35 @@ func (t *tool) drive(ctx context.Context, id string) (reconcile.Device, string, 
 // refusedDrive says what else can be done with a drive whose state does not take what was asked.
 func refusedDrive(err error) error {
 	if _, refused := errors.AsType[*cyborg.CleanupError](err); refused {
-		return fmt.Errorf("%w; only a drive in state %s takes this, see %s %s", err, reconcile.StateError, Program, commandNVMe)
+		return fmt.Errorf("%w; only a drive in state %s takes this, see %s nvme list", err, reconcile.StateError, Program)
 	}
 	return err
 }
 
 // retryCleanup has a drive erased again.
-func (t *tool) retryCleanup(ctx context.Context, id string) error {
-	d, host, err := t.drive(ctx, id)
+func (s *session) retryCleanup(ctx context.Context) error {
+	d, host, err := s.drive(ctx, s.Args[0])
 	if err != nil {
 		return err
 	}
-	if err := t.store.RetryCleanup(ctx, d.UUID); err != nil {
+	if err := s.store.RetryCleanup(ctx, d.UUID); err != nil {
 		return refusedDrive(err)
 	}
-	fmt.Fprintf(t.Stdout, "device %s on %s waits for its erase\n", d.UUID, line(host))
-	if answer, err := t.tellAgent(ctx, host, d); err != nil {
-		fmt.Fprintf(t.Stdout, "its agent was not told and looks by itself within a minute: %s\n", line(err.Error()))
+	fmt.Fprintf(s.Stdout, "device %s on %s waits for its erase\n", d.UUID, cli.Printable(host))
+	if answer, err := s.tellAgent(ctx, host, d); err != nil {
+		fmt.Fprintf(s.Stdout, "its agent was not told and looks by itself within a minute: %s\n", cli.Printable(err.Error()))
 	} else {
-		fmt.Fprintf(t.Stdout, "its agent answers: %s\n", line(answer))
+		fmt.Fprintf(s.Stdout, "its agent answers: %s\n", cli.Printable(answer))
 	}
 	return nil
 }
 
 // tellAgent tells the agent of a host that a drive waits for its erase.
-func (t *tool) tellAgent(ctx context.Context, host string, d reconcile.Device) (answer string, err error) {
-	if !t.cfg.IsSet("DEFAULT", "transport_url") {
+func (s *session) tellAgent(ctx context.Context, host string, d reconcile.Device) (answer string, err error) {
+	if !s.cfg.IsSet("DEFAULT", "transport_url") {
 		return "", errors.New("[DEFAULT] transport_url is missing")
 	}
-	agents, hangUp, err := t.agents(ctx)
+	agents, hangUp, err := s.agents(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -148,38 +159,42 @@ func (t *tool) tellAgent(ctx context.Context, host string, d reconcile.Device) (
 }
 
 // forceAvailable declares a drive clean. Who did so is recorded before anything is changed.
-func (t *tool) forceAvailable(ctx context.Context, id string) (err error) {
-	if !t.cfg.Bool("plan", "force") {
-		return fmt.Errorf("%s needs --force, because nobody has seen that the drive is erased: %s", wordForce, unerasedHelp)
+func (s *session) forceAvailable(ctx context.Context) (err error) {
+	if !s.Bool("force") {
+		return fmt.Errorf("force-available needs --force, because nobody has seen that the drive is erased: %s", unerasedHelp)
 	}
-	d, host, err := t.drive(ctx, id)
+	d, host, err := s.drive(ctx, s.Args[0])
 	if err != nil {
 		return err
 	}
-	logger, err := service.NewLogger(service.LogConfigOf(t.Invocation, t.cfg))
+	logger, err := service.NewLogger(service.LogConfigOf(service.Invocation{Program: s.Source.Program, Stderr: s.Stderr}, s.cfg))
 	if err != nil {
 		return fmt.Errorf("device %s stays as it is: %w", d.UUID, err)
 	}
 	defer func() { err = errors.Join(err, logger.Close()) }()
-	trail := auditTrail{file: trailFile(t.cfg), log: logger.Named("cyborg.conductor.audit")}
-	r := t.recordOf(d, host)
+	trail := auditTrail{file: trailFile(s.cfg), log: logger.Named("cyborg.conductor.audit")}
+	r := s.recordOf(d, host)
 	if err := trail.write(r); err != nil {
 		return fmt.Errorf("device %s stays as it is, because it cannot be recorded who declares it clean: %w; "+
 			"make [DEFAULT] state_path and the file writable for this user, or run the command as their owner", d.UUID, err)
 	}
-	refused := t.store.ForceAvailable(ctx, d.UUID)
+	refused := s.store.ForceAvailable(ctx, d.UUID)
 	unwritten := trail.write(r.ended(refused))
 	if refused != nil {
 		return errors.Join(refusedDrive(refused), unwritten)
+	}
+	entry := s.newAuditEntry("nvme force-available", d.UUID, "serial number "+r.Serial+" on "+host)
+	if err := s.store.AppendAudit(ctx, entry); err != nil && !errors.Is(err, store.ErrNoExtensions) {
+		fmt.Fprintf(s.Stderr, "cannot copy the record to the audit log: %v\n", err)
 	}
 	offer := "on offer after the next report of its host"
 	if d.Status == reconcile.StatusMaintaining {
 		offer = "on offer once it is enabled"
 	}
-	fmt.Fprintf(t.Stdout, "device %s on %s is available, unverified, and %s\n", d.UUID, line(host), offer)
+	fmt.Fprintf(s.Stdout, "device %s on %s is available, unverified, and %s\n", d.UUID, cli.Printable(host), offer)
 	if unwritten != nil {
 		return fmt.Errorf("device %s is available, and that it is could not be recorded in %s: %w", d.UUID, trail.file, unwritten)
 	}
-	fmt.Fprintf(t.Stdout, "recorded in %s\n", trail.file)
+	fmt.Fprintf(s.Stdout, "recorded in %s\n", trail.file)
 	return nil
 }

@@ -1,4 +1,4 @@
-package conductor
+package manage
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
@@ -17,33 +18,44 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// plan shows what the next report would change.
-func (t *tool) plan(ctx context.Context, host string) error {
-	reported, err := t.report(ctx, host)
+const reportHelp = "read the report from this file, written by cyborg-agent report, instead of asking the agent"
+
+func (t Tool) hostPlanCommand() cli.Command {
+	return cli.Command{
+		Use: "plan HOST", Short: "Show the changes that the host's next report would make",
+		Example: Program + " host plan compute-1", MinArgs: 1, MaxArgs: 1,
+		Flags: append(cli.OutputFlags(), cli.StringFlag("report", reportHelp)),
+		Run:   t.runActions((*session).connectPlacement, (*session).openStore, (*session).requireKnownHost, (*session).planHost),
+	}
+}
+
+func (s *session) planHost(ctx context.Context) error {
+	host := s.Args[0]
+	reported, err := s.report(ctx, host)
 	if err != nil {
 		return err
 	}
-	p, err := conductor.PlanReport(ctx, &reconcile.Runner{Store: t.store, Placement: t.placement}, host, reported)
+	p, err := conductor.PlanReport(ctx, &reconcile.Runner{Store: s.store, Placement: s.placement}, host, reported)
 	if err != nil {
 		return err
 	}
-	if t.cfg.Bool("plan", "json") {
+	if s.Format() == "json" {
 		if p.Devices == nil {
 			p.Devices = []reconcile.DevicePlan{}
 		}
 		if p.Problems == nil {
 			p.Problems = []reconcile.Problem{}
 		}
-		return t.writeJSON(p)
+		return cli.WriteJSON(s.Stdout, p)
 	}
-	return writePlan(t.Stdout, p)
+	return writePlan(s.Stdout, p)
 }
 
 // report reads the report from a file, or asks the agent of the host for it.
-func (t *tool) report(ctx context.Context, host string) ([]cyborgrpc.ReportedDevice, error) {
-	file := t.cfg.String("plan", "report")
+func (s *session) report(ctx context.Context, host string) ([]cyborgrpc.ReportedDevice, error) {
+	file := s.String("report")
 	if file == "" {
-		return t.ask(ctx, host)
+		return s.ask(ctx, host)
 	}
 	registry, err := cyborg.NewRegistry()
 	if err != nil {
@@ -65,11 +77,11 @@ const byFile = "write what the host would report into a file with `cyborg-agent 
 	"which sends nothing and may run beside any agent, and give it with --report FILE"
 
 // ask gets the report from the agent of a host.
-func (t *tool) ask(ctx context.Context, host string) (_ []cyborgrpc.ReportedDevice, err error) {
-	if !t.cfg.IsSet("DEFAULT", "transport_url") {
+func (s *session) ask(ctx context.Context, host string) (_ []cyborgrpc.ReportedDevice, err error) {
+	if !s.cfg.IsSet("DEFAULT", "transport_url") {
 		return nil, fmt.Errorf("the agent of %s is asked over the message bus, and [DEFAULT] transport_url is missing: write it, or %s", host, byFile)
 	}
-	agents, hangUp, err := t.agents(ctx)
+	agents, hangUp, err := s.agents(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -87,8 +99,8 @@ func (t *tool) ask(ctx context.Context, host string) (_ []cyborgrpc.ReportedDevi
 }
 
 // agents is a client of the agents with a connection of its own to the message bus. hangUp ends that.
-func (t *tool) agents(ctx context.Context) (_ *cyborgrpc.AgentAPI, hangUp func() error, err error) {
-	limits, err := messaging.Limits(t.cfg)
+func (s *session) agents(ctx context.Context) (_ *cyborgrpc.AgentAPI, hangUp func() error, err error) {
+	limits, err := messaging.Limits(s.cfg)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -96,11 +108,11 @@ func (t *tool) agents(ctx context.Context) (_ *cyborgrpc.AgentAPI, hangUp func()
 	if err != nil {
 		return nil, nil, err
 	}
-	bus, err := t.open(t.cfg)
+	bus, err := s.openBus(s.cfg)
 	if err != nil {
 		return nil, nil, err
 	}
-	client := rpc.NewClient(bus, rpc.ClientConfig{Serializer: cyborgrpc.NewWire(registry), Exceptions: cyborgrpc.Exceptions(), Timeout: messaging.Timeout(t.cfg)})
+	client := rpc.NewClient(bus, rpc.ClientConfig{Serializer: cyborgrpc.NewWire(registry), Exceptions: cyborgrpc.Exceptions(), Timeout: messaging.Timeout(s.cfg)})
 	hangUp = func() error {
 		ctx := context.WithoutCancel(ctx)
 		return errors.Join(client.Close(ctx), bus.Close(ctx))
@@ -127,19 +139,19 @@ func writePlan(w io.Writer, p reconcile.Plan) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(table, "VERDICT\tDEVICE\tSTEP\n")
 	for _, name := range p.Renamed {
-		fmt.Fprintf(table, "take over\thost %s\t-\n", line(name))
+		fmt.Fprintf(table, "take over\thost %s\t-\n", cli.Printable(name))
 	}
 	for i := range p.Devices {
 		d := &p.Devices[i]
 		if len(d.Steps) == 0 {
-			fmt.Fprintf(table, "%s\t%s\t-\n", d.Verdict, line(d.Device()))
+			fmt.Fprintf(table, "%s\t%s\t-\n", d.Verdict, cli.Printable(d.Device()))
 		}
 		for _, s := range d.Steps {
-			fmt.Fprintf(table, "%s\t%s\t%s\n", d.Verdict, line(d.Device()), line(s.String()))
+			fmt.Fprintf(table, "%s\t%s\t%s\n", d.Verdict, cli.Printable(d.Device()), cli.Printable(s.String()))
 		}
 	}
 	for _, problem := range p.Problems {
-		fmt.Fprintf(table, "problem\t%s\t%s\n", line(problem.Device), line(problem.String()))
+		fmt.Fprintf(table, "problem\t%s\t%s\n", cli.Printable(problem.Device), cli.Printable(problem.String()))
 	}
 	fmt.Fprintf(table, "unchanged\t%d\t-\n", p.Unchanged)
 	return table.Flush()

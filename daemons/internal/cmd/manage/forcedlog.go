@@ -1,4 +1,4 @@
-package conductor
+package manage
 
 import (
 	"encoding/json"
@@ -6,10 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"os/user"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
@@ -51,19 +48,12 @@ type forcedRecord struct {
 }
 
 // recordOf is the record of a device that this user declares clean.
-func (t *tool) recordOf(d reconcile.Device, host string) forcedRecord {
+func (s *session) recordOf(d reconcile.Device, host string) forcedRecord {
 	r := forcedRecord{
-		Version: 1, Outcome: outcomeAsked, Assurance: "unverified", User: strconv.Itoa(os.Getuid()),
+		Version: 1, Outcome: outcomeAsked, Assurance: "unverified",
 		Device: d.UUID, Host: host, Address: addressOf(d.ControlPath.Info), Serial: store.SerialOf(d.VendorBoardInfo), Model: d.Model,
 	}
-	if u, err := user.Current(); err == nil {
-		r.User = u.Username
-	}
-	for _, v := range t.Environ {
-		if name, ok := strings.CutPrefix(v, "SUDO_USER="); ok {
-			r.SudoUser = name
-		}
-	}
+	r.User, r.SudoUser = s.currentUser()
 	return r
 }
 

@@ -1,0 +1,54 @@
+package cli
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"text/tabwriter"
+	"unicode"
+)
+
+// WriteJSON writes v as indented JSON.
+func WriteJSON(w io.Writer, v any) error {
+	out := json.NewEncoder(w)
+	out.SetEscapeHTML(false)
+	out.SetIndent("", "  ")
+	return out.Encode(v)
+}
+
+// WriteList writes items as a JSON array or as a table, as selected with [OutputFlags].
+func WriteList[T any](c *Call, items []T, header []string, row func(T) []string) error {
+	if c.Format() == "json" {
+		return WriteJSON(c.Stdout, append([]T{}, items...)) // [] instead of null
+	}
+	rows := [][]string{header}
+	for _, item := range items {
+		rows = append(rows, row(item))
+	}
+	return WriteTable(c.Stdout, rows)
+}
+
+// WriteTable writes rows in aligned columns. An empty cell is shown as a dash.
+func WriteTable(w io.Writer, rows [][]string) error {
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	for _, row := range rows {
+		cells := make([]string, len(row))
+		for i, cell := range row {
+			cells[i] = cmp.Or(Printable(cell), "-")
+		}
+		fmt.Fprintln(table, strings.Join(cells, "\t"))
+	}
+	return table.Flush()
+}
+
+// Printable replaces control characters with spaces, so that stored text cannot break a line or control the terminal.
+func Printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if !unicode.IsPrint(r) {
+			return ' '
+		}
+		return r
+	}, text)
+}

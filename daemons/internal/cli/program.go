@@ -1,0 +1,123 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/config"
+)
+
+const exitUsage = 2
+
+// Program is a command tree together with the process that runs it.
+type Program struct {
+	Root    Command
+	Version string
+	// Source holds the program's name, arguments and environment.
+	Source         config.Source
+	Stdout, Stderr io.Writer
+}
+
+// Execute runs the command that the arguments name and returns the exit code.
+func (p Program) Execute(ctx context.Context) int {
+	if slices.Contains(p.Source.Args, "--version") {
+		fmt.Fprintln(p.Stdout, p.Version)
+		return 0
+	}
+	t, err := newTree(p)
+	if err == nil {
+		err = t.execute(ctx)
+	}
+	if err == nil {
+		return 0
+	}
+	exit, ok := errors.AsType[*ExitError](err)
+	if !ok {
+		exit = &ExitError{Code: 1, Err: err}
+	}
+	if exit.Err != nil {
+		fmt.Fprintf(p.Stderr, "%s: %v\n", p.Source.Program, err)
+	}
+	return exit.Code
+}
+
+func (t *tree) execute(ctx context.Context) error {
+	root, args := t.nodes[0], t.Source.Args
+	if len(args) > 0 && slices.Contains([]string{"completion", cobra.ShellCompRequestCmd, cobra.ShellCompNoDescRequestCmd}, args[0]) {
+		root.cobra.SetArgs(args)
+		return root.cobra.ExecuteContext(ctx)
+	}
+	args = slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return arg == "-h" || arg == "--help" })
+	if len(args) > 0 && args[0] == "help" {
+		args = args[1:]
+	}
+	n := t.findNode(args)
+	if len(args) < len(t.Source.Args) {
+		t.writeHelp(n)
+		return nil
+	}
+	words, values, err := n.schema.ParseArgs(args)
+	if err == nil {
+		err = checkChoices(n.Flags, values)
+	}
+	if err != nil {
+		return &ExitError{Code: cmp.Or(n.FlagCode, exitUsage), Err: t.addUsage(n, err)}
+	}
+	call := &Call{Args: words[len(n.path):], Source: t.Source, Stdout: t.Stdout, Stderr: t.Stderr, options: n.Flags, values: values}
+	n.cobra.RunE = func(*cobra.Command, []string) error { return n.run(ctx, call) }
+	root.cobra.SetArgs(append([]string{}, n.path...)) // nil would make cobra read os.Args
+	err = root.cobra.ExecuteContext(ctx)
+	if _, ok := errors.AsType[usageError](err); ok {
+		return &ExitError{Code: cmp.Or(n.UsageCode, exitUsage), Err: t.addUsage(n, err)}
+	}
+	return err
+}
+
+// findNode returns the deepest command that the arguments name. They are parsed once per command, because only a
+// command's own flags tell a flag's value from a positional argument.
+func (t *tree) findNode(args []string) *node {
+	found := t.nodes[0]
+	for _, n := range t.nodes {
+		words, _, _ := n.schema.ParseArgs(args) // the caller reports a wrong flag
+		if len(n.path) > len(found.path) && hasPrefix(words, n.path) {
+			found = n
+		}
+	}
+	return found
+}
+
+func hasPrefix(words, prefix []string) bool {
+	return len(words) >= len(prefix) && slices.Equal(words[:len(prefix)], prefix)
+}
+
+func checkChoices(flags []config.Option, values map[string][]string) error {
+	for _, flag := range flags {
+		for _, value := range values[flag.Flag] {
+			if len(flag.Choices) > 0 && !slices.Contains(flag.Choices, value) {
+				return fmt.Errorf("invalid value %q for --%s: use %s", value, flag.Flag, strings.Join(flag.Choices, " or "))
+			}
+		}
+	}
+	return nil
+}
+
+func (n *node) run(ctx context.Context, call *Call) error {
+	switch {
+	case len(call.Args) > n.MaxArgs && len(n.Commands) > 0:
+		return Usagef("%q is not a command", call.Args[0])
+	case len(call.Args) > n.MaxArgs:
+		return Usagef("unexpected argument %q", call.Args[n.MaxArgs])
+	case len(call.Args) < n.MinArgs:
+		return Usagef("an argument is missing")
+	case n.Run == nil:
+		return Usagef("a command is required")
+	}
+	return n.Run(ctx, call)
+}

@@ -1,0 +1,86 @@
+package cli
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/config"
+)
+
+// tree is the cobra tree of a program.
+type tree struct {
+	Program
+	shared []config.Option // the options of all programs that have a flag
+	nodes  []*node         // depth first, starting with the root
+}
+
+// node is a command with the flags and usage code that it inherits.
+type node struct {
+	Command
+	path   []string // command names below the root
+	schema *config.Schema
+	cobra  *cobra.Command
+}
+
+func newTree(p Program) (*tree, error) {
+	t := &tree{Program: p}
+	t.shared = slices.DeleteFunc(config.Options(config.Facts{}), func(o config.Option) bool { return o.Flag == "" })
+	p.Root.Use = p.Source.Program
+	root, err := t.addNode(p.Root, nil)
+	if err != nil {
+		return nil, err
+	}
+	root.SilenceErrors, root.SilenceUsage = true, true
+	root.SetOut(p.Stdout)
+	root.SetErr(p.Stderr)
+	return t, nil
+}
+
+func (t *tree) addNode(c Command, path []string) (*cobra.Command, error) {
+	schema, err := config.NewSchema(c.Flags, t.shared)
+	if err != nil {
+		return nil, err
+	}
+	// Cobra completes only runnable commands. execute sets RunE, which takes precedence, on the selected one.
+	command := &cobra.Command{Use: c.Use, Short: c.Short, Run: func(*cobra.Command, []string) {}}
+	if err := addFlagCompletion(command, schema.Options()); err != nil {
+		return nil, err
+	}
+	t.nodes = append(t.nodes, &node{Command: c, path: path, schema: schema, cobra: command})
+	for _, child := range c.Commands {
+		name, _, _ := strings.Cut(child.Use, " ")
+		child.Flags = slices.Concat(child.Flags, c.Flags)
+		child.UsageCode, child.FlagCode = cmp.Or(child.UsageCode, c.UsageCode), cmp.Or(child.FlagCode, c.FlagCode)
+		sub, err := t.addNode(child, append(slices.Clone(path), name))
+		if err != nil {
+			return nil, err
+		}
+		command.AddCommand(sub)
+	}
+	return command, nil
+}
+
+func addFlagCompletion(command *cobra.Command, options []config.Option) error {
+	flags := command.Flags()
+	flags.StringArray("config-file", nil, "configuration file")
+	flags.StringArray("config-dir", nil, "directory of configuration files")
+	for _, o := range options {
+		switch {
+		case o.Flag == "":
+			continue
+		case o.Kind == config.Bool:
+			flags.BoolP(o.Flag, o.Short, false, o.Help)
+		default:
+			flags.StringP(o.Flag, o.Short, "", o.Help)
+		}
+		if len(o.Choices) > 0 {
+			if err := command.RegisterFlagCompletionFunc(o.Flag, cobra.FixedCompletions(o.Choices, cobra.ShellCompDirectiveNoFileComp)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,41 @@
+package manage
+
+import (
+	"context"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
+	"github.com/go-cyborg/cyborg/daemons/internal/config"
+	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
+	"github.com/go-cyborg/cyborg/daemons/internal/service"
+)
+
+// Program is the program's name.
+const Program = "cyborg-manage"
+
+// Tool is cyborg-manage.
+type Tool struct {
+	// OpenBus connects to the message bus; nil uses [DEFAULT] transport_url.
+	OpenBus func(*config.Config) (messaging.Bus, error)
+}
+
+// Main runs a command and returns the exit code: 0 on success, 1 on failure, 2 for a wrong command line.
+func (t Tool) Main(ctx context.Context, v service.Invocation) int {
+	v.Program = Program
+	return v.Execute(ctx, cli.Command{Short: "Inspect and repair a Cyborg deployment", Commands: []cli.Command{
+		{Use: "arq", Short: "Inspect and repair accelerator requests (ARQs)", Commands: []cli.Command{}},
+		t.auditLogCommand(),
+		{Use: "host", Short: "Manage compute hosts", Commands: []cli.Command{
+			t.hostPlanCommand(),
+			t.hostForgetCommand(),
+		}},
+		{Use: "nvme", Short: "Manage NVMe drives and their erase records", Commands: []cli.Command{
+			t.nvmeListCommand(),
+			t.nvmeRetryCommand(),
+			t.nvmeForceCommand(),
+		}},
+		{Use: "operation", Short: "Manage operations that run on hosts", Commands: []cli.Command{
+			t.operationListCommand(),
+			t.operationReleaseCommand(),
+		}},
+	}})
+}

@@ -1,0 +1,68 @@
+package manage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
+	"github.com/go-cyborg/cyborg/daemons/internal/config"
+	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
+	"github.com/go-cyborg/cyborg/reconcile"
+	"github.com/go-cyborg/cyborg/rpc/amqp"
+)
+
+const orphansHelp = "remove only the resource providers that have no device in the database"
+
+func (t Tool) hostForgetCommand() cli.Command {
+	return cli.Command{
+		Use: "forget HOST", Short: "Remove the devices and resource providers of a decommissioned host",
+		Long:    "Stop the host's agent first. Nothing is removed while a device is allocated.",
+		Example: Program + " host forget compute-1", MinArgs: 1, MaxArgs: 1,
+		Flags: []config.Option{cli.BoolFlag("orphans", orphansHelp)},
+		Run:   t.runActions((*session).connectPlacement, (*session).openStore, (*session).requireKnownHost, (*session).forgetHost),
+	}
+}
+
+// requireKnownHost fails if neither the database nor Placement knows the host in the first argument.
+func (s *session) requireKnownHost(ctx context.Context) error {
+	host := s.Args[0]
+	if devices, err := s.store.DevicesByHostname(ctx, host); err != nil || len(devices) > 0 {
+		return err
+	}
+	_, err := s.placement.Tree(ctx, host)
+	if _, unknown := errors.AsType[*reconcile.NoRootError](err); unknown {
+		return fmt.Errorf("unknown host %q: it has no device in the database and no resource provider in Placement; use the hypervisor's host name", host)
+	}
+	return err
+}
+
+func (s *session) forgetHost(ctx context.Context) error {
+	host := s.Args[0]
+	removeQueue := s.cfg.IsSet("DEFAULT", "transport_url") && !s.Bool("orphans")
+	if removeQueue {
+		err := messaging.CheckAgentGone(ctx, s.cfg, host)
+		if _, running := errors.AsType[*amqp.ConsumedError](err); running {
+			return fmt.Errorf("cannot forget host %s while its agent runs; stop the agent first: %w", host, err)
+		}
+	}
+	removed, err := conductor.Forgetter{Store: s.store, Placement: s.placement, Providers: s.placement}.Forget(ctx, host, s.Bool("orphans"))
+	for _, device := range removed.Devices {
+		fmt.Fprintln(s.Stdout, "removed device", cli.Printable(device))
+	}
+	for _, name := range removed.Providers {
+		fmt.Fprintln(s.Stdout, "removed provider", cli.Printable(name))
+	}
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(s.Stdout, "%d devices and %d providers without a row of %s removed\n", len(removed.Devices), len(removed.Providers), host)
+	if !removeQueue {
+		return nil
+	}
+	if err := messaging.DeleteAgentQueue(ctx, s.cfg, host); err != nil {
+		return fmt.Errorf("removed the devices and providers, but cannot delete the agent's queue: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,79 @@
+package manage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
+	"github.com/go-cyborg/cyborg/daemons/internal/config"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+)
+
+const forceReleaseWarning = "--force releases the handle while a conductor is still waiting for the host; " +
+	"stop the agent first, or the next guest may get a card that is being written"
+
+func (t Tool) operationListCommand() cli.Command {
+	return cli.Command{
+		Use: "list", Short: "List the host operations that hold an attach handle", Example: Program + " operation list",
+		Flags: cli.OutputFlags(), Run: t.withStore((*session).listOperations),
+	}
+}
+
+func (t Tool) operationReleaseCommand() cli.Command {
+	return cli.Command{
+		Use: "release HANDLE", Short: "Release an attach handle held by a host operation whose outcome is unknown",
+		Long: forceReleaseWarning + ".", Example: Program + " operation release " + exampleUUID, MinArgs: 1, MaxArgs: 1,
+		Flags: []config.Option{cli.BoolFlag("force", "release the handle even if the operation is running")},
+		Run:   t.withStore((*session).releaseOperation),
+	}
+}
+
+// operationView is one row of "operation list".
+type operationView struct {
+	Host    string    `json:"host"`
+	Device  string    `json:"device"`
+	Handle  string    `json:"handle"`
+	Kind    arq.Step  `json:"kind"`
+	Request string    `json:"request"` // empty if the operation has no ARQ
+	State   string    `json:"state"`   // running or unknown
+	Since   time.Time `json:"since"`
+}
+
+func (s *session) listOperations(ctx context.Context) error {
+	operations, err := s.store.Steps(ctx)
+	if err != nil {
+		return err
+	}
+	views := make([]operationView, len(operations))
+	for i, o := range operations {
+		views[i] = operationView{Host: o.Host, Device: o.Device, Handle: o.Handle.UUID, Kind: o.Kind, Request: o.Request, State: "running", Since: o.Since}
+		if !o.Running {
+			views[i].State = "unknown"
+		}
+	}
+	return cli.WriteList(s.Call, views, []string{"HOST", "DEVICE", "HANDLE", "STEP", "REQUEST", "STATE", "SINCE"}, func(v operationView) []string {
+		return []string{v.Host, v.Device, v.Handle, string(v.Kind), v.Request, v.State, v.Since.Format(time.RFC3339)}
+	})
+}
+
+func (s *session) releaseOperation(ctx context.Context) error {
+	handle := s.Args[0]
+	kind, err := s.store.ReleaseStep(ctx, handle, s.Bool("force"))
+	if _, running := errors.AsType[*store.StepRunningError](err); running {
+		return fmt.Errorf("%w: wait for it; %s", err, forceReleaseWarning)
+	}
+	if _, missing := errors.AsType[*arq.NotFoundError](err); missing {
+		return fmt.Errorf("no operation holds attach handle %s; see %s operation list", cli.Printable(handle), Program)
+	}
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(s.Stdout, "released attach handle %s from its %s operation\n", cli.Printable(handle), cli.Printable(string(kind)))
+	if kind == arq.StepClean {
+		fmt.Fprintln(s.Stdout, "the drive stays reserved until it is erased; the agent resumes or restarts the erase")
+	}
+	return nil
+}

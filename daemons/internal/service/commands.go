@@ -1,0 +1,72 @@
+package service
+
+import (
+	"context"
+	"slices"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
+	"github.com/go-cyborg/cyborg/daemons/internal/config"
+)
+
+// Main runs a daemon or one of its sub-commands and returns the exit code: 0 after an orderly stop, otherwise 1. Errors
+// that occur before the log is open go to Stderr.
+func Main(ctx context.Context, v Invocation, start Start) int {
+	root := DaemonCommand(v.Program, func(context.Context, *cli.Call) (Invocation, Start) { return v, start })
+	root.Commands = append(root.Commands, v.Commands...)
+	return v.Execute(ctx, root)
+}
+
+// Execute runs a command tree with the invocation's arguments and returns the exit code.
+func (v Invocation) Execute(ctx context.Context, root cli.Command) int {
+	root.Flags = slices.Concat(root.Flags, v.Options)
+	return cli.Program{
+		Root: root, Version: Version(), Stdout: v.Stdout, Stderr: v.Stderr,
+		Source: config.Source{Program: v.Program, Args: v.Args, Environ: v.Environ, Home: v.Home},
+	}.Execute(ctx)
+}
+
+// DaemonCommand returns the command that runs a daemon, with the sub-commands check-config and sample-config. Examples
+// call it by name. describe supplies the daemon once the flags are parsed.
+func DaemonCommand(name string, describe func(context.Context, *cli.Call) (Invocation, Start)) cli.Command {
+	withDaemon := func(run func(context.Context, Invocation, Start, *config.Schema, config.Source) error) func(context.Context, *cli.Call) error {
+		return func(ctx context.Context, call *cli.Call) error {
+			schema, err := call.Schema(ctx)
+			if err != nil {
+				return err
+			}
+			v, start := describe(ctx, call)
+			call.Source.Assumed = v.Assumed
+			return run(ctx, v, start, schema, call.Source)
+		}
+	}
+	const configFile = " --config-file /etc/cyborg/cyborg.conf"
+	return cli.Command{
+		Short: "Run the service until it receives SIGTERM or SIGINT", Example: name + configFile, UsageCode: 1, FlagCode: 1,
+		Run: withDaemon(runDaemon),
+		Commands: []cli.Command{{
+			Use: "check-config", Short: "Print the effective configuration and all problems in it", Example: name + configFile + " check-config",
+			Run: withDaemon(func(_ context.Context, v Invocation, _ Start, schema *config.Schema, source config.Source) error {
+				return cli.Exit(config.CheckConfig(schema, source, v.Stdout, v.Stderr, v.checkAloud))
+			}),
+		}, {
+			Use: "sample-config", Short: "Print a sample configuration file", Example: name + " sample-config",
+			Run: func(_ context.Context, call *cli.Call) error { return config.WriteSample(call.Stdout) },
+		}},
+	}
+}
+
+func runDaemon(ctx context.Context, v Invocation, start Start, schema *config.Schema, source config.Source) error {
+	p, err := Open(v, schema, source)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = p.Logger.Close() }()
+	if err = p.run(ctx, start); err == nil {
+		return nil
+	}
+	p.log.Error("service failed", "error", err)
+	if p.Logger.file == nil { // the log line went to standard error
+		return cli.Exit(1)
+	}
+	return err
+}
