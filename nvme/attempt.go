@@ -12,16 +12,16 @@ const (
 	firstPause   = time.Second
 	longestPause = 15 * time.Second
 	stallTime    = 5 * time.Minute
-	// again is how often a command is repeated whose outcome nobody knows, and a sanitize that failed is tried twice.
-	again = 3
-	// zeroChunk is zeroed at once: small enough for progress and for a deadline.
+	// maxRetries limits the repetitions of a command after a transient failure or an unknown outcome.
+	maxRetries = 3
+	// zeroChunk is the number of bytes zeroed between two progress reports and deadline checks.
 	zeroChunk = 64 << 20
 )
 
-// rejectedError is an erase command that the drive claims to have and rejected before it started.
+// rejectedError reports that the drive rejected an advertised erase command before starting it.
 type rejectedError struct{ StatusError }
 
-// try carries a method out. A *rejectedError lets another one follow.
+// try runs one erase method. After a *rejectedError the next method may be tried.
 func (e *eraser) try(ctx context.Context, m Method) error {
 	switch m {
 	case MethodSanitizeCrypto:
@@ -36,8 +36,8 @@ func (e *eraser) try(ctx context.Context, m Method) error {
 	return e.zero(ctx, m)
 }
 
-// send sends a command that destroys data, with a look at the drive before each time. A drive that is busy is asked again
-// until the time is up.
+// send sends a destructive command, checking identity and users before each try. A busy drive is retried until the
+// timeout.
 func (e *eraser) send(ctx context.Context, m Method, command func() Command) error {
 	errs, unreserved := 0, false
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
@@ -63,7 +63,7 @@ func (e *eraser) send(ctx context.Context, m Method, command func() Command) err
 			if err := e.unreserve(ctx, m); err != nil {
 				return err
 			}
-		case answer.Status.Busy(), answer.Status.passing() && errs < again:
+		case answer.Status.Busy(), answer.Status.passing() && errs < maxRetries:
 			if answer.Status.passing() {
 				errs++
 			}
@@ -81,22 +81,22 @@ func (e *eraser) send(ctx context.Context, m Method, command func() Command) err
 	}
 }
 
-// unreserve takes the reservations away that a guest left.
+// unreserve clears the reservations that a guest left.
 func (e *eraser) unreserve(ctx context.Context, m Method) error {
 	t, able := e.t.(Unreserver)
 	if !able {
-		return &EraseError{Method: m, Reason: "a namespace is reserved by somebody"}
+		return &EraseError{Method: m, Reason: "a namespace is reserved and the transport cannot clear reservations"}
 	}
 	for _, s := range e.spaces {
 		if err := t.Unreserve(ctx, s.ID); err != nil {
-			return &EraseError{Method: m, Reason: fmt.Sprintf("the reservation of namespace %d stays", s.ID), Err: err}
+			return &EraseError{Method: m, Reason: fmt.Sprintf("cannot clear the reservation of namespace %d", s.ID), Err: err}
 		}
 	}
-	e.note("reservations that somebody had left were taken away")
+	e.note("leftover reservations were cleared")
 	return nil
 }
 
-// reason puts into words what a status asks an operator to do.
+// reason explains a failure status to an operator.
 func reason(s Status) string {
 	switch s.Code() {
 	case StatusLocked, StatusDenied:
@@ -106,12 +106,12 @@ func reason(s Status) string {
 	case StatusMemoryEnabled:
 		return "the drive's memory region is enabled, which forbids a sanitize"
 	case StatusSanitizeFailed:
-		return "an earlier sanitize failed, and the drive takes nothing but another one"
+		return "an earlier sanitize failed, and the drive accepts only another sanitize"
 	}
 	return "the drive refused it"
 }
 
-// sanitize starts a sanitize and follows it to its end. One that failed is tried once more.
+// sanitize starts a sanitize and waits for it to finish. A failed sanitize is repeated once.
 func (e *eraser) sanitize(ctx context.Context, m Method, action SanitizeAction) error {
 	command := Sanitize(action)
 	if len(e.attempt.Marks.Patterns) > 0 {
@@ -128,8 +128,8 @@ func (e *eraser) sanitize(ctx context.Context, m Method, action SanitizeAction) 
 		}
 		err := e.send(ctx, m, func() Command { return command })
 		if lost, ok := errors.AsType[*UnknownOutcomeError](err); ok {
-			if unknown++; unknown == again {
-				return &EraseError{Method: m, Reason: "nobody knows whether the command ran", Err: lost}
+			if unknown++; unknown == maxRetries {
+				return &EraseError{Method: m, Reason: "the outcome of the command is unknown", Err: lost}
 			}
 			if err := e.wait(ctx, m); err != nil {
 				return err
@@ -139,7 +139,7 @@ func (e *eraser) sanitize(ctx context.Context, m Method, action SanitizeAction) 
 				return err
 			}
 			if !known || log.Status != SanitizeInProgress || log.Command != command.CDW10 {
-				continue // it did not arrive, or an older one looks like it
+				continue // the command did not arrive, or the log may describe an older sanitize
 			}
 		} else if err != nil {
 			return err
@@ -158,11 +158,11 @@ func (e *eraser) sanitize(ctx context.Context, m Method, action SanitizeAction) 
 	}
 }
 
-// log reads the Sanitize Status log; known is false where the drive has none or gives none.
+// log reads the Sanitize Status log. The result known is false if the log is unavailable.
 func (e *eraser) log(ctx context.Context) (log SanitizeLog, known bool, err error) {
 	err = e.t.Admin(ctx, GetLog(logSanitize, 512), e.page[:512])
 	switch {
-	case crashed(err):
+	case isFatal(err):
 		return SanitizeLog{}, false, err
 	case err != nil:
 		return SanitizeLog{}, false, nil
@@ -170,7 +170,7 @@ func (e *eraser) log(ctx context.Context) (log SanitizeLog, known bool, err erro
 	return DecodeSanitizeLog(e.page[:512]), true, nil
 }
 
-// follow waits until no sanitize runs, and gives the last log.
+// follow waits until no sanitize is running and returns the last log.
 func (e *eraser) follow(ctx context.Context, m Method) (SanitizeLog, error) {
 	var last SanitizeLog
 	moved := e.o.Clock.Now()
@@ -204,7 +204,7 @@ func (e *eraser) follow(ctx context.Context, m Method) (SanitizeLog, error) {
 func (e *eraser) wait(ctx context.Context, m Method) error {
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
 		err := e.t.Admin(ctx, Identify(cnsController, 0), e.page)
-		if err == nil || crashed(err) {
+		if err == nil || isFatal(err) {
 			return err
 		}
 		if e.left() <= 0 {
@@ -216,7 +216,7 @@ func (e *eraser) wait(ctx context.Context, m Method) error {
 	}
 }
 
-// format formats every namespace by its identifier, also where one command may reach all: what that is differs.
+// format formats each namespace separately, because drives differ in which namespaces a broadcast erases.
 func (e *eraser) format(ctx context.Context, m Method, erase SecureErase) error {
 	targets, err := e.reach(ctx, m)
 	if err != nil {
@@ -235,7 +235,7 @@ func (e *eraser) format(ctx context.Context, m Method, erase SecureErase) error 
 }
 
 func (e *eraser) formatOne(ctx context.Context, m Method, id uint32, n Namespace, erase SecureErase) error {
-	for range again {
+	for range maxRetries {
 		if e.left() <= 0 {
 			return &TimeoutError{Method: m, Timeout: e.o.Timeout}
 		}
@@ -252,7 +252,7 @@ func (e *eraser) formatOne(ctx context.Context, m Method, id uint32, n Namespace
 			return err
 		}
 	}
-	return &EraseError{Method: m, Reason: "it was cut off each time; give it more time"}
+	return &EraseError{Method: m, Reason: "it was cut off each time; increase the timeout"}
 }
 
 // zero writes zeroes over every namespace.

@@ -7,9 +7,6 @@ import (
 	"slices"
 )
 
-// readChunk is read at once where all of a drive is.
-const readChunk = 1 << 20
-
 // firstData reads a namespace up to the first byte that is not zero, and gives its offset; -1 where there is none. It tells
 // of each part that it has read.
 func (e *eraser) firstData(ctx context.Context, s namespace, read func(bytes int64)) (int64, error) {
@@ -29,38 +26,38 @@ func (e *eraser) firstData(ctx context.Context, s namespace, read func(bytes int
 	return -1, nil
 }
 
-// Blank reads all of a drive. It returns "" when everything is zero, and else where something is, or what nobody can read: a
-// namespace that is not attached, or capacity outside of every namespace. It changes nothing. A first look with [Sample]
-// saves most drives with data from being read; Progress is told how far it is.
+// Blank reads a whole drive without changing it and returns "" if every byte is zero. Otherwise it describes the first
+// data found, or a part that cannot be read: a detached namespace or unallocated capacity. It reports to o.Progress and
+// stops when ctx ends. Call [Sample] first to recognize most non-empty drives quickly.
 func Blank(ctx context.Context, t Transport, o Options) (holds string, err error) {
-	e := &eraser{t: t, h: idle{}, o: o, page: make([]byte, PageSize)}
-	if err := e.guard(ctx); err != nil {
-		return "", err
-	}
-	if err := e.survey(ctx); err != nil {
+	e, err := inspectDrive(ctx, t, o)
+	if err != nil {
 		return "", err
 	}
 	if e.unlisted || e.controller.FreeCapacity > 0 {
-		return "capacity outside of every namespace, which nobody can read", nil
+		return "capacity outside of every namespace, which cannot be read", nil
 	}
-	var total, done int64
 	for _, s := range e.spaces {
 		if s.Detached || s.BlockSize == 0 {
 			return fmt.Sprintf("namespace %d, which cannot be read", s.ID), nil
 		}
-		total += int64(s.Size) * int64(s.BlockSize)
 	}
+	buf, advance := make([]byte, readChunk), e.trackRead()
 	for _, s := range e.spaces {
-		at, err := e.firstData(ctx, s, func(n int64) {
-			done += n
-			e.progress(Progress{Done: float64(done) / float64(total)})
-		})
-		if err != nil {
-			return "", fmt.Errorf("namespace %d: %w", s.ID, err)
-		}
-		if at >= 0 {
-			return fmt.Sprintf("data at byte %d of namespace %d", at, s.ID), nil
+		for x := range allExtents(s.Namespace) {
+			part := buf[:x.length]
+			if _, err := e.readErased(ctx, s, part, x.offset, false); err != nil {
+				return "", fmt.Errorf("namespace %d: read at byte %d: %w", s.ID, x.offset, err)
+			}
+			if !isFilled(part, 0) {
+				at := x.offset + int64(slices.IndexFunc(part, func(b byte) bool { return b != 0 }))
+				return fmt.Sprintf("data at byte %d of namespace %d", at, s.ID), nil
+			}
+			advance(x.length)
 		}
 	}
 	return "", nil
 }
+
+// isFilled reports whether every byte of b equals value.
+func isFilled(b []byte, value byte) bool { return bytes.Count(b, []byte{value}) == len(b) }

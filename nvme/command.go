@@ -25,22 +25,22 @@ const (
 // AllNamespaces is the broadcast namespace identifier.
 const AllNamespaces uint32 = 0xffffffff
 
-// Command is a submission without its buffer: what struct nvme_passthru_cmd of linux/nvme_ioctl.h carries.
+// Command holds the fields of struct nvme_passthru_cmd (linux/nvme_ioctl.h), without the data buffer.
 type Command struct {
 	Opcode    uint8
 	Namespace uint32
 	CDW10     uint32
 	CDW11     uint32
 	CDW12     uint32
-	Timeout   time.Duration // 0 = the kernel's default of 60 s; below 0 = too late to send, see [Command.Validate]
+	Timeout   time.Duration // 0 = the kernel's default of 60 s; negative = expired, see [Command.Validate]
 	DataLen   uint32        // bytes transferred
 }
 
-// Validate reports a command that must not be sent because its time is up: one with a negative Timeout. The error is a
-// [context.DeadlineExceeded]. A [Transport] calls it first.
+// Validate returns an error wrapping [context.DeadlineExceeded] if Timeout is negative. A [Transport] calls it before
+// sending the command.
 func (c Command) Validate() error {
 	if c.Timeout < 0 {
-		return fmt.Errorf("nvme command 0x%02x was not sent: its time ended %s ago: %w", c.Opcode, -c.Timeout, context.DeadlineExceeded)
+		return fmt.Errorf("nvme command 0x%02x was not sent: its deadline passed %s ago: %w", c.Opcode, -c.Timeout, context.DeadlineExceeded)
 	}
 	return nil
 }
@@ -62,8 +62,8 @@ func (c Command) Passthru(addr uint64) [PassthruSize]byte {
 	return b
 }
 
-// milliseconds is a timeout as the kernel takes it, rounded up: only 0 asks for the default. What is out of range
-// becomes the nearest value.
+// milliseconds converts a timeout for the kernel. It rounds up, because 0 selects the default, and clamps to the valid
+// range.
 func milliseconds(d time.Duration) uint32 {
 	if d == 0 {
 		return 0
@@ -99,15 +99,15 @@ func Sanitize(action SanitizeAction) Command {
 // SecureErase is the SES field of Format NVM.
 type SecureErase uint8
 
-// The erases of Format NVM.
+// Secure erase settings of Format NVM.
 const (
 	EraseNone     SecureErase = 0
 	EraseUserData SecureErase = 1
 	EraseCrypto   SecureErase = 2
 )
 
-// Format formats a namespace, or all of them, with LBA format index and the given erase. It is one synchronous command:
-// once issued it cannot be interrupted, so timeout is the time left for the whole cleanup. A negative one is too late.
+// Format formats one or all namespaces with an LBA format index and a secure erase setting. The command is synchronous
+// and cannot be interrupted, so pass the time left for the whole erase. A negative timeout fails [Command.Validate].
 func Format(namespace uint32, index uint8, erase SecureErase, timeout time.Duration) Command {
 	return Command{
 		Opcode: OpFormat, Namespace: namespace, Timeout: timeout,
@@ -115,7 +115,7 @@ func Format(namespace uint32, index uint8, erase SecureErase, timeout time.Durat
 	}
 }
 
-// Attach attaches a namespace to the controllers in a list ([ControllerList]); Detach takes it from them.
+// Attach attaches a namespace to the controllers in a [ControllerList].
 func Attach(namespace uint32) Command {
 	return Command{Opcode: OpNamespaceAttachment, Namespace: namespace, DataLen: PageSize}
 }
@@ -125,16 +125,16 @@ func Detach(namespace uint32) Command {
 	return Command{Opcode: OpNamespaceAttachment, Namespace: namespace, CDW10: 1, DataLen: PageSize}
 }
 
-// CreateNamespace makes a namespace as a page like that of Identify Namespace says ([NewNamespace]). Which identifier it
-// got is in the list of allocated ones.
+// CreateNamespace creates the namespace described by a [NewNamespace] page. Its identifier then appears in the
+// allocated namespace list.
 func CreateNamespace() Command { return Command{Opcode: OpNamespaceManagement, DataLen: PageSize} }
 
-// DeleteNamespace gives a namespace's capacity back; it does not erase.
+// DeleteNamespace deletes a namespace without erasing its data.
 func DeleteNamespace(namespace uint32) Command {
 	return Command{Opcode: OpNamespaceManagement, Namespace: namespace, CDW10: 1}
 }
 
-// Features that a guest can change, and that the next one would meet.
+// Features that a guest can change and that would affect the next guest.
 const (
 	FeatureErrorRecovery uint8 = 0x05 // of a namespace
 	FeatureWriteCache    uint8 = 0x06
@@ -151,7 +151,7 @@ func SetFeature(id uint8, namespace, value uint32, saved bool) Command {
 	return Command{Opcode: OpSetFeatures, Namespace: namespace, CDW10: uint32(id) | bit(saved, 31), CDW11: value}
 }
 
-// ControllerList is the page that [Attach] and [Detach] want.
+// ControllerList returns the data page for [Attach] and [Detach].
 func ControllerList(ids ...uint16) []byte {
 	page := make([]byte, PageSize)
 	binary.LittleEndian.PutUint16(page, uint16(len(ids)))
@@ -161,7 +161,7 @@ func ControllerList(ids ...uint16) []byte {
 	return page
 }
 
-// NewNamespace is the page that [CreateNamespace] wants: size in blocks, and the LBA format.
+// NewNamespace returns the data page for [CreateNamespace], given a size in blocks and an LBA format index.
 func NewNamespace(blocks uint64, format uint8) []byte {
 	page := make([]byte, PageSize)
 	binary.LittleEndian.PutUint64(page, blocks)

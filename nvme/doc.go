@@ -1,20 +1,20 @@
-// Package nvme erases an NVMe drive between two tenants and says whether it did.
+// Package nvme erases an NVMe drive between two tenants and verifies the result.
 //
 //	record, err := nvme.Erase(ctx, transport, host, nvme.Options{Address: "0000:5e:00.0", Serial: "S4CNNX0N800123"})
 //	if err != nil {
-//		return err // the drive counts as not erased; the record says how far it was
+//		return err // the drive is not clean; the record describes the attempt
 //	}
 //
-// [Erase] finds out who uses the drive, takes the strongest method that is safe, follows it to its end and looks for what
-// was there before; [Explain] says beforehand what it would do. Its parts stand alone, too: the structures a controller
-// returns ([DecodeController], [DecodeNamespace], [DecodeSanitizeLog], [Status]), the commands it takes ([Command]), the
-// choice of the erase from capabilities and policy ([NewPlan]), and the lifecycle that keeps an unclean drive from being
-// handed out ([State.Next]).
+// [Erase] checks that the drive is unused, runs the strongest safe method, restores the namespace layout and verifies
+// that the old data is gone. [Explain] is its dry run. [Blank] checks whether a drive is empty, and a [Fingerprint]
+// detects writes after an erase. The building blocks are also exported: decoders ([DecodeController],
+// [DecodeNamespace], [DecodeSanitizeLog], [Status]), commands ([Command]), the choice of method ([NewPlan]) and the
+// lifecycle ([State.Next]).
 //
-// The package opens no file and no device. Reading and writing a drive is the work of a [Transport], and what else the
-// machine does with it is known to a [Host]: package nvme/linux has both, package nvme/nvmesim is a drive in memory.
+// The package opens no files or devices. A [Transport] carries commands to the drive, and a [Host] reports its users.
+// Package nvme/linux implements both; package nvme/nvmesim simulates a drive in memory.
 //
-// # Words
+// # Terms
 //
 // A controller is one PCI function. Its namespaces may be shared with other controllers of the same NVM subsystem. A
 // subsystem is exclusive when every controller in it is ours and idle; only then may a command that reaches the whole
@@ -23,7 +23,7 @@
 //
 // # Choosing an erase
 //
-//	idle := nvme.Topology{Exclusive: true, Writable: true} // nobody uses the drive, and it can be written
+//	idle := nvme.Topology{Exclusive: true, Writable: true} // the drive is unused and writable
 //	plan, err := nvme.NewPlan(controller, idle, nvme.Policy{}) // the strongest erase that is safe here
 //	if refused, ok := errors.AsType[*nvme.RefusedError](err); ok {
 //		return refused // do not offer this drive: it could not be cleaned when it comes back
@@ -42,8 +42,8 @@
 //
 // # Limits
 //
-// Discard and the Dataset Management command never count as erasure. Overwrite by Sanitize is never chosen. Sanitize
-// of a single namespace is not used. What is no user data stays: firmware, boot partitions, logs.
+// Discard (Dataset Management) is never treated as erasure. Sanitize Overwrite and Sanitize Namespace are not used.
+// Firmware, boot partitions and logs are not erased.
 //
 // Structures and numbers follow the NVM Express Base and NVM Command Set specifications and linux/nvme_ioctl.h.
 package nvme

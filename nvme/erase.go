@@ -12,14 +12,15 @@ import (
 
 const defaultTimeout = 15 * time.Minute
 
-// Erase erases the drive with a serial number and makes sure that it did. The drive is clean when the error is nil; the
-// record says what was done in either case, and is the zero Record when nothing was sent.
+// Erase erases the drive with serial number o.Serial and verifies the result. The drive is clean if the error is nil.
+// The record describes the attempt in either case; it is the zero Record if the initial checks failed.
 //
-// Nothing that destroys data is sent to another drive, nor while the host names a user. The methods that the policy allows
-// are tried from the strongest one; after a drive has rejected a command that it claims to have, none of less assurance
-// follows. What failed after it started is an error, and the drive counts as not erased.
+// No destructive command is sent to a different drive or while the host reports a user. The methods allowed by the
+// policy are tried strongest first. If the drive rejects a method that it advertises, no weaker method is tried. A
+// method that fails after starting is an error.
 //
-// With a Journal another process can go on: it adopts a sanitize that runs in the drive and starts anything else again.
+// With a Journal, another process can resume an interrupted erase: it waits for a running sanitize and restarts any
+// other method.
 func Erase(ctx context.Context, t Transport, h Host, o Options) (Record, error) {
 	if err := o.Policy.Validate(); err != nil {
 		return Record{}, err
@@ -43,21 +44,21 @@ func Erase(ctx context.Context, t Transport, h Host, o Options) (Record, error) 
 	return e.close(e.run(ctx))
 }
 
-// eraser is one call of [Erase].
+// eraser holds the state of one operation on a drive.
 type eraser struct {
 	t          Transport
 	h          Host
 	o          Options
-	page       []byte // of the answers of the drive
+	page       []byte // buffer for admin command data
 	started    time.Time
 	controller Controller
 	spaces     []namespace
-	unlisted   bool // the drive does not say which namespaces are detached
+	unlisted   bool // the drive does not list its detached namespaces
 	attempt    Attempt
 	record     Record
 }
 
-// namespace is one that the drive has.
+// namespace is an allocated namespace.
 type namespace struct {
 	ID uint32
 	Namespace
@@ -77,7 +78,7 @@ func (e *eraser) run(ctx context.Context) error {
 	e.record.Namespaces = layout(before)
 	if done {
 		err := e.check(ctx)
-		if crashed(err) {
+		if isFatal(err) {
 			return err
 		}
 		if done = err == nil; !done {
@@ -116,7 +117,7 @@ func (e *eraser) check(ctx context.Context) error {
 	return e.verify(ctx)
 }
 
-// erase plans, marks the drive and tries the methods.
+// erase plans the erase, writes the canaries and tries the methods.
 func (e *eraser) erase(ctx context.Context) error {
 	if err := e.unprotect(ctx); err != nil {
 		return err
@@ -164,14 +165,14 @@ func (e *eraser) uncover(ctx context.Context, first Method) error {
 		return err
 	}
 	err := e.attachAll(ctx, first)
-	if err != nil && !crashed(err) {
+	if err != nil && !isFatal(err) {
 		e.note("not all of the drive can be verified: %v", err)
 		return nil
 	}
 	return err
 }
 
-// strength orders methods by what is left after them: nothing, what a vendor chose to leave, or what no address reaches.
+// strength ranks methods: a purge, then a vendor-defined format, then zeroing, which misses spare blocks.
 func strength(m Method) int {
 	switch {
 	case m.Assurance() == Purge:
@@ -182,7 +183,7 @@ func strength(m Method) int {
 	return 0
 }
 
-// inspect finds out which drive this is, and that it may be erased.
+// inspect checks that the drive may be erased, loads the journal and starts the record.
 func (e *eraser) inspect(ctx context.Context) error {
 	if err := e.guard(ctx); err != nil {
 		return err
@@ -208,7 +209,7 @@ func (e *eraser) inspect(ctx context.Context) error {
 	return nil
 }
 
-// guard makes sure, right before something is destroyed, that this is the drive and that nobody uses it.
+// guard checks the drive's identity and that it is unused. It runs immediately before each destructive command.
 func (e *eraser) guard(ctx context.Context) error {
 	if err := e.t.Admin(ctx, Identify(cnsController, 0), e.page); err != nil {
 		return fmt.Errorf("identify the drive: %w", err)
@@ -224,7 +225,7 @@ func (e *eraser) guard(ctx context.Context) error {
 	if h, ok := e.h.(Identifier); ok {
 		there, err := h.Serial(ctx, e.o.Address)
 		if err != nil {
-			return fmt.Errorf("which drive is at the address: %w", err)
+			return fmt.Errorf("read the serial number at the address: %w", err)
 		}
 		if there = strings.TrimSpace(there); there != "" && there != c.Serial {
 			return &IdentityError{Want: e.o.Serial, Have: there}
@@ -232,7 +233,7 @@ func (e *eraser) guard(ctx context.Context) error {
 	}
 	users, err := e.h.Users(ctx, e.o.Address)
 	if err != nil {
-		return fmt.Errorf("who uses the drive: %w", err)
+		return fmt.Errorf("list the users of the drive: %w", err)
 	}
 	if len(users) > 0 {
 		return &InUseError{users}
@@ -240,7 +241,7 @@ func (e *eraser) guard(ctx context.Context) error {
 	return nil
 }
 
-// close ends the attempt and its record.
+// close completes the record and clears the journal after a success.
 func (e *eraser) close(err error) (Record, error) {
 	r := &e.record
 	r.Finished, r.Result = e.o.Clock.Now().UTC(), ResultClean
@@ -271,7 +272,7 @@ func (e *eraser) note(format string, args ...any) {
 	}
 }
 
-// left is the time that the erase still has, below 0 when it is up.
+// left returns the time until the timeout, which is negative once it has passed.
 func (e *eraser) left() time.Duration { return e.o.Timeout - e.o.Clock.Now().Sub(e.started) }
 
 func (e *eraser) progress(p Progress) {

@@ -1,33 +1,44 @@
 package nvme
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"time"
 )
 
-// IdentityError says that another drive is where one was to be erased. Nothing was sent to it.
+// IdentityError reports that the drive is not the expected one. No destructive command was sent to it.
 type IdentityError struct{ Want, Have string }
 
 func (e *IdentityError) Error() string {
 	return fmt.Sprintf("the drive has the serial number %q, not %q: nothing was erased", e.Have, e.Want)
 }
 
-// InUseError says who uses a drive that was to be erased.
+// ErrNoDevice is wrapped by the I/O errors of a [Transport] for a namespace that the host does not expose.
+var ErrNoDevice = errors.New("the host has no block device for the namespace")
+
+// StaleNodeError reports a device node that is missing or leads to a different device. Nothing was written through it.
+type StaleNodeError struct{ Path, Reason string }
+
+func (e *StaleNodeError) Error() string {
+	return fmt.Sprintf("%s %s: /dev is stale and must be mounted from the host (in a container: --volume /dev:/dev)", e.Path, e.Reason)
+}
+
+// InUseError lists the users that prevent an erase.
 type InUseError struct{ Users []string }
 
 func (e *InUseError) Error() string {
 	return "the drive is in use and was not erased: " + strings.Join(e.Users, ", ")
 }
 
-// Rejection is an erase that a drive claims and does not do.
+// Rejection is an erase method that the drive advertises but rejected.
 type Rejection struct {
 	Method Method `json:"method"`
 	Status Status `json:"status"`
 }
 
-// BlockedError is a drive that rejects the erase commands it has, usually because the firmware of the host froze it at
-// boot. Weaker methods were not tried: the drive can do better once it is free.
+// BlockedError reports that a drive rejects the erase commands it advertises, usually because the host firmware froze
+// it at boot. Weaker methods are not tried, because the stronger ones work once the drive is unfrozen.
 type BlockedError struct {
 	Model    string
 	Rejected []Rejection
@@ -38,15 +49,15 @@ func (e *BlockedError) Error() string {
 	for i, r := range e.Rejected {
 		parts[i] = fmt.Sprintf("%s (status %s)", r.Method, r.Status)
 	}
-	return fmt.Sprintf("the drive %s is blocked: it rejects %s although it has them. Switch the machine off and on again, which a reboot does not do; "+
+	return fmt.Sprintf("the drive %s is blocked: it rejects %s although it advertises support. Switch the machine off and on again, which a reboot does not do; "+
 		"if that does not help, turn off \"Block SID\" or \"security freeze lock\" in the firmware's setup", e.Model, strings.Join(parts, ", "))
 }
 
-// EraseError is an erase that started and did not come to a good end. The drive counts as not erased.
+// EraseError reports that an erase failed. The drive must be treated as not erased.
 type EraseError struct {
 	Method Method
 	Reason string
-	Err    error // nil when the drive's answer is the whole reason
+	Err    error // underlying error, or nil
 }
 
 func (e *EraseError) Error() string {
@@ -57,22 +68,22 @@ func (e *EraseError) Error() string {
 	return text
 }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *EraseError) Unwrap() error { return e.Err }
 
-// TimeoutError is an erase whose time is up. A sanitize goes on in the drive, and a later call with the same Journal adopts
-// it.
+// TimeoutError reports that an erase exceeded its timeout. A sanitize continues in the drive, and a later call with the
+// same Journal resumes waiting for it.
 type TimeoutError struct {
 	Method  Method
 	Timeout time.Duration
-	Done    float64 // how far it was
+	Done    float64 // last reported progress, 0 to 1
 }
 
 func (e *TimeoutError) Error() string {
 	return fmt.Sprintf("%s was not done within %s; the last progress was %.0f %%", e.Method, e.Timeout, 100*e.Done)
 }
 
-// VerifyError is data that an erase left behind.
+// VerifyError reports data that survived an erase.
 type VerifyError struct {
 	Namespace uint32
 	Offset    int64
@@ -83,14 +94,14 @@ func (e *VerifyError) Error() string {
 	return fmt.Sprintf("the erase left data behind: namespace %d holds %s at byte %d", e.Namespace, e.Found, e.Offset)
 }
 
-// ChangedError is a drive that is erased and must not be handed on: a guest, or age, has changed it.
+// ChangedError reports that a drive was erased but must not be reused, because its firmware changed or it is unhealthy.
 type ChangedError struct{ Reason string }
 
 func (e *ChangedError) Error() string {
-	return "the drive was erased, and is not as it was: " + e.Reason
+	return "the drive was erased but must not be reused: " + e.Reason
 }
 
-// LayoutError is a drive whose namespaces are not what they were before the erase.
+// LayoutError reports that the namespaces differ from the baseline or, without a baseline, from those before the erase.
 type LayoutError struct{ Before, After string }
 
 func (e *LayoutError) Error() string {

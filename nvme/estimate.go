@@ -2,14 +2,14 @@ package nvme
 
 import "time"
 
-// zeroRate is what a drive zeroes in a second, for estimates: slow ones do half of it, fast ones several times as much.
+// zeroRate is the assumed throughput in bytes per second. Real drives range from half of it to several times as much.
 const zeroRate = 1 << 30
 
-// notReported is how a Sanitize Status log says that it has no estimate. Older drives say 0.
+// notReported marks a missing estimate in the Sanitize Status log. Older drives use 0.
 const notReported = 0xffffffff
 
-// Estimate is how long a method takes on a drive with so many bytes; false when nobody knows. Drives say it of a sanitize,
-// never of a format, which takes from a second to some minutes.
+// Estimate returns the expected duration of a method on a drive of the given size, or false if it is unknown. Drives
+// report estimates for a sanitize but not for a format, which takes from a second to a few minutes.
 func Estimate(m Method, log SanitizeLog, bytes uint64) (time.Duration, bool) {
 	var seconds uint32
 	switch m {

@@ -6,25 +6,25 @@ import (
 	"time"
 )
 
-// Explanation is what [Erase] would do with a drive.
+// Explanation describes how [Erase] would erase a drive.
 type Explanation struct {
 	Serial     string   `json:"serial"`
 	Model      string   `json:"model"`
 	Firmware   string   `json:"firmware"`
 	Namespaces []Layout `json:"namespaces"`
-	Users      []string `json:"users,omitempty"` // who keep it from being erased
-	Steps      []Step   `json:"steps"`           // in order; a later one follows only a rejection
+	Users      []string `json:"users,omitempty"` // current users, which prevent an erase
+	Steps      []Step   `json:"steps"`           // in order; a step runs only if the previous one is rejected
 }
 
-// Step is a method with what it guarantees and how long it takes.
+// Step is an erase method with its assurance level and estimated duration.
 type Step struct {
 	Method    Method        `json:"method"`
 	Assurance Assurance     `json:"assurance"`
-	Estimate  time.Duration `json:"estimate_ns,omitempty"` // 0 when nobody knows
+	Estimate  time.Duration `json:"estimate_ns,omitempty"` // 0 if unknown
 }
 
-// Explain says what [Erase] would do with the same options. It sends nothing that changes the drive, and needs no idle one.
-// A drive that cannot be erased as the policy asks is a [*RefusedError].
+// Explain describes what [Erase] would do with the same options. It does not change the drive, which may be in use. It
+// returns a [*RefusedError] if the drive cannot be erased under the policy.
 func Explain(ctx context.Context, t Transport, h Host, o Options) (Explanation, error) {
 	e := &eraser{t: t, h: idle{}, o: o, page: make([]byte, PageSize)}
 	if err := e.guard(ctx); err != nil {
@@ -60,23 +60,24 @@ func Explain(ctx context.Context, t Transport, h Host, o Options) (Explanation, 
 	return out, nil
 }
 
-// idle is a host on which nobody uses anything.
+// idle is a Host without users, for read-only operations.
 type idle struct{}
 
 func (idle) Users(context.Context, string) ([]string, error) { return nil, nil }
 func (idle) Driver(context.Context, string) (string, error)  { return "", nil }
 func (idle) Bind(context.Context, string, string) error      { return nil }
 
-// Sampled is what some hundred places of a drive hold.
+// Sampled counts the sampled locations of a drive by content.
 type Sampled struct {
 	Places     int `json:"places"`
 	Zeroes     int `json:"zeroes"`
-	Constant   int `json:"constant"` // one other value throughout
-	Data       int `json:"data"`     // data, or the noise that a new key leaves of it
+	Constant   int `json:"constant"` // filled with one nonzero byte value
+	Data       int `json:"data"`     // data, or the noise left by a crypto erase
 	Unreadable int `json:"unreadable"`
 }
 
-// Sample reads some hundred places of the drive. It changes nothing, and is no proof: a drive may hold data elsewhere.
+// Sample reads a few hundred locations without changing the drive. Unlike [Blank], it cannot prove that a drive is
+// empty.
 func Sample(ctx context.Context, t Transport, o Options) (Sampled, error) {
 	e := &eraser{t: t, h: idle{}, o: o, page: make([]byte, PageSize)}
 	if err := e.guard(ctx); err != nil {
@@ -93,7 +94,7 @@ func Sample(ctx context.Context, t Transport, o Options) (Sampled, error) {
 			err := t.ReadAt(ctx, m.Namespace, content, m.Offset)
 			out.Places++
 			switch {
-			case crashed(err):
+			case isFatal(err):
 				return out, err
 			case err != nil:
 				out.Unreadable++

@@ -9,8 +9,8 @@ import (
 
 const logFirmware = 0x03
 
-// NextFirmware is the firmware that the next reset of a drive brings, "" for the one that it has. A drive that does not tell
-// answers with a *[StatusError].
+// NextFirmware returns the firmware revision that the next reset activates, or "" if none is staged. It returns a
+// [*StatusError] if the drive has no firmware log.
 func NextFirmware(ctx context.Context, t Transport) (string, error) {
 	page := make([]byte, 512)
 	if err := t.Admin(ctx, GetLog(logFirmware, 512), page); err != nil {
@@ -23,7 +23,7 @@ func NextFirmware(ctx context.Context, t Transport) (string, error) {
 	return strings.Trim(string(page[8*next:8*next+8]), " \x00"), nil
 }
 
-// firmware makes sure that the drive has the firmware of the baseline, also after its next reset.
+// firmware checks that both the running and the staged firmware match the baseline.
 func (e *eraser) firmware(ctx context.Context, b *Baseline) error {
 	is := e.controller.FW
 	if b.Firmware == "" {
@@ -34,7 +34,7 @@ func (e *eraser) firmware(ctx context.Context, b *Baseline) error {
 	}
 	next, err := NextFirmware(ctx, e.t)
 	if _, answered := errors.AsType[*StatusError](err); answered {
-		e.note("the drive does not say which firmware its next reset brings: %v", err)
+		e.note("cannot read the staged firmware revision: %v", err)
 		return nil
 	}
 	if err != nil || next == "" || next == b.Next || next == b.Firmware {

@@ -5,15 +5,15 @@ import (
 	"strings"
 )
 
-// flaw is what drives of a model do not do although they say so.
+// quirk lists erase methods that a drive model advertises but that do not work.
 type flaw struct {
-	model    string // how the model's name begins, behind the maker's name
-	firmware string // how the firmware's revision begins; "" is any
+	model    string // prefix of a word in the model name
+	firmware string // prefix of the firmware revision; "" matches any
 	methods  []Method
 	reason   string
 }
 
-// flaws is the only place that knows models. An entry needs a public report.
+// quirks holds all model-specific knowledge. Each entry needs a public report.
 var flaws = []flaw{
 	{
 		model: "SSDPEKNW", methods: []Method{MethodSanitizeCrypto, MethodSanitizeBlock},
@@ -21,7 +21,7 @@ var flaws = []flaw{
 	},
 }
 
-// flawOf finds the entry of a drive; the zero flaw stands against nothing.
+// flawOf returns the quirk of a drive, or the zero quirk, which excludes no method.
 func flawOf(c Controller) flaw {
 	for _, f := range flaws {
 		words := strings.Fields(c.Model)

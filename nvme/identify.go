@@ -55,7 +55,7 @@ func DecodeController(b []byte) (Controller, error) {
 	}, nil
 }
 
-// Capabilities prints the fields that decide an erase, for refusals and reports.
+// Capabilities formats the fields that determine the erase method, for error messages and reports.
 func (c Controller) Capabilities() string {
 	sanicap := c.sanicap | bit(c.SanitizeCrypto, 0) | bit(c.SanitizeBlock, 1) | bit(c.SanitizeOverwrite, 2)
 	fna := uint32(c.fna) | bit(c.FormatAll, 0) | bit(c.EraseAll, 1) | bit(c.FormatCrypto, 2)
@@ -165,5 +165,5 @@ func wholePage(what string, b []byte) error {
 	return fmt.Errorf("%s is all zero", what)
 }
 
-// padded is a text without its padding, which some drives put in front.
+// padded returns a string field without its padding, which some drives put in front.
 func padded(b []byte) string { return strings.Trim(string(b), " \x00") }

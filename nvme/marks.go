@@ -5,20 +5,19 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"slices"
 )
 
-// Marks are what an erase is verified by: patterns that were written to the drive before, and salted hashes of what was
-// there. They say nothing about the data, and work whatever an erased block reads as.
+// Marks hold the evidence for verifying an erase: canaries (patterns written before the erase) and salted hashes of the
+// old content. They contain no tenant data and work whatever value erased blocks read as.
 type Marks struct {
-	Key      []byte `json:"key,omitempty"` // of this erase alone; patterns and hashes follow from it
+	Key      []byte `json:"key,omitempty"` // random per erase; seeds the canaries and salts the hashes
 	Patterns []Mark `json:"patterns,omitempty"`
 	Hashes   []Mark `json:"hashes,omitempty"`
 }
 
-// Mark is one place.
+// Mark is the location of a canary or hashed sample.
 type Mark struct {
 	Namespace uint32 `json:"nsid"`
 	Offset    int64  `json:"offset"`
@@ -28,15 +27,16 @@ type Mark struct {
 
 const (
 	markSize    = 4096
-	regular     = 32  // patterns at regular distances, the first and the last block among them
-	scattered   = 32  // patterns anywhere
-	hashedBlock = 256 // places whose content is hashed
+	regular     = 32  // evenly spaced canaries, including the first and last block
+	scattered   = 32  // canaries at random locations
+	hashedBlock = 256 // locations whose content is hashed
 	keySize     = 32
 
 	largestBlock = 64 << 10 // bytes; drives have 512 or 4096
 )
 
-// places chooses where one of some namespaces is marked: first for patterns, then for hashes. Many share the places.
+// places chooses the locations of canaries and hashed samples in one namespace. The totals are divided among many
+// namespaces.
 func places(key []byte, id uint32, n Namespace, many int) (patterns, hashes []Mark) {
 	regular, scattered, hashed := max(regular/many, 2), max(scattered/many, 1), max(hashedBlock/many, 1)
 	length := int64(max(markSize, int(n.BlockSize)))
@@ -69,7 +69,7 @@ func places(key []byte, id uint32, n Namespace, many int) (patterns, hashes []Ma
 	return patterns, hashes
 }
 
-// check refuses places that no erase marks: the journal is damaged.
+// check rejects impossible locations, which indicate a damaged journal.
 func (m Marks) check() error {
 	for _, place := range slices.Concat(m.Patterns, m.Hashes) {
 		if place.Length <= 0 || place.Length > largestBlock || place.Offset < 0 {
@@ -79,7 +79,7 @@ func (m Marks) check() error {
 	return nil
 }
 
-// pattern is what is written to a place.
+// pattern returns the canary for the location.
 func (m Mark) pattern(key []byte) []byte {
 	out := make([]byte, 0, m.Length)
 	seed := binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint32(slices.Clone(key), m.Namespace), uint64(m.Offset))
@@ -97,7 +97,7 @@ func (m Mark) hash(key, content []byte) []byte {
 	return h.Sum(nil)[:16]
 }
 
-// constant reports whether all bytes are the same: such content says nothing.
+// constant reports whether all bytes are equal.
 func constant(b []byte) bool { return len(b) == 0 || bytes.Count(b, b[:1]) == len(b) }
 
 // mark prepares the verification. A drive that takes no data any more, because its last sanitize failed or its firmware
@@ -119,7 +119,7 @@ func (e *eraser) mark(ctx context.Context) error {
 		for _, m := range hashes {
 			content := make([]byte, m.Length)
 			if err := e.t.ReadAt(ctx, m.Namespace, content, m.Offset); err != nil {
-				if crashed(err) {
+				if isFatal(err) {
 					return err
 				}
 				e.note("namespace %d could not be read before the erase: %v", s.ID, err)
@@ -149,7 +149,7 @@ func (e *eraser) mark(ctx context.Context) error {
 			continue
 		}
 		if err := writer.WriteAt(ctx, m.Namespace, m.pattern(marks.Key), m.Offset); err != nil {
-			if crashed(err) {
+			if isFatal(err) {
 				return err
 			}
 			e.note("patterns could not be written to namespace %d: %v", m.Namespace, err)
@@ -173,7 +173,7 @@ func (e *eraser) verify(ctx context.Context) error {
 	for i, m := range slices.Concat(marks.Patterns, marks.Hashes) {
 		content := make([]byte, m.Length)
 		if err := e.t.ReadAt(ctx, m.Namespace, content, m.Offset); err != nil {
-			if crashed(err) {
+			if isFatal(err) {
 				return err
 			}
 			if e.record.Method == MethodZero { // after which everything can be read
@@ -218,7 +218,7 @@ func (e *eraser) mute(ctx context.Context) (mute bool, err error) {
 		if s.Detached || s.Size == 0 {
 			continue
 		}
-		if err := e.t.ReadAt(ctx, s.ID, make([]byte, s.BlockSize), 0); err == nil || crashed(err) {
+		if err := e.t.ReadAt(ctx, s.ID, make([]byte, s.BlockSize), 0); err == nil || isFatal(err) {
 			return false, err
 		}
 		mute = true
@@ -238,9 +238,4 @@ func (e *eraser) verifyZeroes(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// crashed reports an error after which nothing more may be tried: the caller gave up.
-func crashed(err error) bool {
-	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 }

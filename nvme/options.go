@@ -6,61 +6,67 @@ import (
 	"time"
 )
 
-// Options say which drive [Erase] erases, and how. Serial is required, and Address where the Host needs it.
+// Options select the drive that [Erase] erases and the way it does so. Serial is required; Address is required if the
+// Host needs it.
 type Options struct {
-	// Serial is that of the drive. Another one at the same place is left alone.
+	// Serial is the drive's serial number. A drive with a different one is never touched.
 	Serial string
-	// Address is what the Host calls the controller. Package nvme/linux needs it: the PCI address.
+	// Address identifies the controller to the Host. Package nvme/linux requires the PCI address.
 	Address string
-	// Policy chooses the methods; the zero value takes the strongest one that is safe.
+	// Policy restricts the erase methods. The zero value selects the strongest safe method.
 	Policy Policy
-	// Idle are the identifiers of further controllers of the subsystem that nobody uses. A drive with others is erased
-	// only by what cannot reach them.
+	// Idle lists other controllers of the subsystem that the caller declares unused. If the subsystem has controllers
+	// that are not known to be idle, only methods that cannot affect them are used.
 	Idle []uint16
-	// Timeout is for the whole erase; 0 is 15 minutes. A sanitize that it ends goes on in the drive.
+	// Timeout limits the erase, excluding the final read of [VerifyFull]; 0 means 15 minutes. A sanitize continues in
+	// the drive after the timeout.
 	Timeout time.Duration
-	// Baseline is how the drive was when it came into service ([Explain] says it): namespaces that a guest changed are made
-	// again, and other firmware is an error. Nil leaves both as they are found.
+	// Baseline describes the drive when it entered service; build it from the result of [Explain]. Erase restores its
+	// namespaces and fails if the firmware differs. Nil leaves the namespaces unchanged and accepts any firmware.
 	Baseline *Baseline
-	// Verify is how the outcome is looked at.
+	// Verify selects how the result is verified.
 	Verify Verification
-	// Journal lets another process go on where this one was stopped; nil for none.
+	// Journal lets another process resume an interrupted erase. It may be nil.
 	Journal Journal
-	// Progress is told how far the erase is, every few seconds; may be nil.
+	// Progress, if not nil, is called periodically during an erase or a full read.
 	Progress func(Progress)
-	// Previous is the hash of the drive's last record, which the new one continues.
+	// Previous is the hash of the drive's previous record. It links the new record into the chain.
 	Previous string
-	// Clock and Random are for tests; nil are the real ones.
+	// Clock and Random are for tests. Nil selects the system clock and crypto/rand.
 	Clock  Clock
 	Random io.Reader
 }
 
-// Baseline is what a guest must not have changed.
+// Baseline is the firmware and namespace layout that a drive must have after an erase. With no Namespaces, the layout
+// is left unchanged.
 type Baseline struct {
-	Firmware   string   `json:"firmware,omitempty"` // "" is any
-	Next       string   `json:"next,omitempty"`     // firmware that the drive's next reset was to bring then, see [NextFirmware]
+	Firmware   string   `json:"firmware,omitempty"` // "" accepts any revision
+	Next       string   `json:"next,omitempty"`     // revision that was staged for the next reset; see [NextFirmware]
 	Namespaces []Layout `json:"namespaces"`
 }
 
 // Verification is how an erase is checked.
 type Verification string
 
-// The ways to check. Patterns that were written before, and hashes of what was there, must not be found afterwards.
+// Verification modes. Canaries written before the erase and samples of the old content must be gone afterwards, and the
+// final namespaces must not contain recognizable data.
 const (
-	VerifySample Verification = ""     // at some hundred places
-	VerifyFull   Verification = "full" // and every block of what was zeroed
+	VerifySample Verification = ""     // read a few hundred locations
+	VerifyFull   Verification = "full" // read every block
 	VerifyNone   Verification = "none"
 )
 
-// Progress is how far an erase is.
+// Progress describes a running erase or read.
 type Progress struct {
 	Method  Method
-	Done    float64       // 0 to 1; 0 also where the drive does not tell
-	Left    time.Duration // an estimate; 0 when nobody knows
-	Stalled bool          // the drive has not moved on for minutes
+	Done    float64       // 0 to 1; stays 0 if the drive reports no progress
+	Left    time.Duration // estimated remaining time; 0 if unknown
+	Stalled bool          // the drive has made no progress for several minutes
+	// Bytes of TotalBytes have been read. Both are 0 except while a whole drive is read.
+	Bytes, TotalBytes int64
 }
 
-// Clock tells and passes time.
+// Clock provides the current time and sleeps.
 type Clock interface {
 	Now() time.Time
 	// Sleep waits, or returns the error of ctx.
@@ -82,13 +88,13 @@ func (realClock) Sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Journal keeps what is known of a running erase beyond the end of the process.
+// Journal persists the state of a running erase across process restarts.
 type Journal interface {
-	// Load gives what was saved last, the zero Attempt when there is nothing.
+	// Load returns the last saved Attempt, or the zero Attempt if there is none.
 	Load() (Attempt, error)
-	// Save returns when a loss of power cannot undo it any more.
+	// Save stores the attempt durably before it returns.
 	Save(a Attempt) error
-	// Clear forgets the attempt: it came to an end.
+	// Clear removes the attempt after a successful erase.
 	Clear() error
 }
 
@@ -96,12 +102,12 @@ type Journal interface {
 type Attempt struct {
 	Serial   string    `json:"serial"`
 	Started  time.Time `json:"started"`
-	Method   Method    `json:"method,omitempty"`   // whose command was sent, or was about to be
+	Method   Method    `json:"method,omitempty"`   // method whose command was sent or about to be sent
 	Command  uint32    `json:"command,omitempty"`  // dword 10 of a sanitize
-	Known    []uint32  `json:"known,omitempty"`    // namespaces before others were made to reach free capacity
-	Detached []uint32  `json:"detached,omitempty"` // namespaces that were attached to reach them
+	Known    []uint32  `json:"known,omitempty"`    // namespaces that existed before temporary ones were created
+	Detached []uint32  `json:"detached,omitempty"` // namespaces that were attached for the erase
 	Marks    Marks     `json:"marks,omitzero"`
-	// Honest is a drive whose log said, after the patterns were written, that it holds data since its last sanitize. On
-	// others nobody can tell whether a finished sanitize came after them.
+	// Honest records that the drive cleared its Global Data Erased bit when the canaries were written. Only then does
+	// the bit prove that nothing was written after a finished sanitize.
 	Honest bool `json:"honest,omitempty"`
 }

@@ -17,16 +17,17 @@ const (
 	MethodZero           Method = "zero"
 )
 
-// Assurance is what a method guarantees.
+// Assurance is the level of protection that an erase method provides.
 type Assurance string
 
-// Purge withstands laboratory means, clear only the drive's own interface (NIST SP 800-88).
+// Purge resists laboratory recovery; Clear only prevents recovery through the drive's interface (NIST SP 800-88).
 const (
 	Purge Assurance = "purge"
 	Clear Assurance = "clear"
 )
 
-// Assurance is what the method guarantees. Format with a user-data erase counts as clear: a vendor may do no more.
+// Assurance returns the method's assurance level. A user-data Format is only Clear, because its effect depends on the
+// vendor.
 func (m Method) Assurance() Assurance {
 	switch m {
 	case MethodSanitizeCrypto, MethodSanitizeBlock, MethodFormatCrypto:
@@ -35,7 +36,7 @@ func (m Method) Assurance() Assurance {
 	return Clear
 }
 
-// Topology says how far a command may reach.
+// Topology describes the controllers and namespaces that an erase command would affect or miss.
 type Topology struct {
 	// Exclusive: every controller of the NVM subsystem is ours and idle or part of this cleanup.
 	Exclusive bool
@@ -51,10 +52,10 @@ type Topology struct {
 // before it as unsupported ([Status.Unsupported]) before anything started.
 type Plan struct{ Attempts []Method }
 
-// RefusedError is a drive that cannot be erased as the policy asks. Such a drive must not be offered at all.
+// RefusedError reports that a drive cannot be erased under the policy. Such a drive must not be given to a tenant.
 type RefusedError struct {
 	Policy Policy
-	// Reason says for each method that the policy allows what stands against it.
+	// Reason explains why each method allowed by the policy is unusable.
 	Reason string
 }
 
@@ -63,8 +64,8 @@ func (e *RefusedError) Error() string {
 	return fmt.Sprintf("clear_action %s with clear_strategy %s is not possible: %s", e.Policy.Action, e.Policy.Strategy, e.Reason)
 }
 
-// NewPlan chooses the erase for a controller. It returns a [*PolicyError] for a policy without a meaning and a
-// [*RefusedError] when nothing that the policy allows is possible and safe.
+// NewPlan chooses the erase methods for a controller. It returns a [*PolicyError] for an invalid policy and a
+// [*RefusedError] if no allowed method is both supported and safe.
 func NewPlan(c Controller, t Topology, p Policy) (Plan, error) {
 	if err := p.Validate(); err != nil {
 		return Plan{}, err
@@ -90,7 +91,7 @@ func NewPlan(c Controller, t Topology, p Policy) (Plan, error) {
 	return plan, nil
 }
 
-// candidates is the order of attempts by policy, strongest first.
+// candidates returns the methods that a policy allows, strongest first.
 func candidates(p Policy) []Method {
 	switch {
 	case p.Action == ActionZero:
@@ -109,8 +110,7 @@ func candidates(p Policy) []Method {
 	return []Method{MethodSanitizeCrypto, MethodSanitizeBlock, MethodFormatCrypto, MethodFormatUser, MethodZero}
 }
 
-// obstacle says what stands against a method, "" for nothing: first what the drive cannot do at all, then how far the
-// command would reach.
+// obstacle returns the reason why a method is unusable, or "". Missing support takes precedence over topology.
 func obstacle(m Method, c Controller, t Topology) string {
 	switch m {
 	case MethodSanitizeCrypto:

@@ -2,10 +2,10 @@ package nvme
 
 import "fmt"
 
-// ClearAction is what an operator asks to be done with a released drive ([nvme] device_spec, key clear_action).
+// ClearAction selects the kind of erase for a released drive ([nvme] device_spec, key clear_action).
 type ClearAction string
 
-// ClearStrategy is how the drive shall do it (key clear_strategy).
+// ClearStrategy selects between crypto and block erase (key clear_strategy).
 type ClearStrategy string
 
 // The values of the two keys; an absent key means auto.
@@ -25,7 +25,7 @@ type Policy struct {
 	Strategy ClearStrategy
 }
 
-// Validate reports unknown values and combinations without a meaning; it returns a [*PolicyError].
+// Validate returns a [*PolicyError] for an unknown value or an invalid combination.
 func (p Policy) Validate() error {
 	p = p.withDefaults()
 	switch p.Action {
@@ -54,7 +54,7 @@ func (p Policy) withDefaults() Policy {
 	return p
 }
 
-// PolicyError is a value of an erase policy that cannot be followed.
+// PolicyError reports an invalid value in an erase policy.
 type PolicyError struct{ Key, Value, Reason string }
 
 // Error names key, value and what is allowed.

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Record says what was done to a drive. It is for the operator's files: no data of a tenant is in it.
+// Record documents one erase for audits. It contains no tenant data.
 type Record struct {
 	Version      int           `json:"record_version"`
 	Serial       string        `json:"serial"`
@@ -20,7 +20,7 @@ type Record struct {
 	Namespaces   []Layout      `json:"namespaces"`
 	Method       Method        `json:"method,omitempty"`
 	Assurance    Assurance     `json:"assurance,omitempty"`
-	Adopted      bool          `json:"adopted,omitempty"` // a sanitize of an earlier process was followed to its end
+	Adopted      bool          `json:"adopted,omitempty"` // the sanitize was started by an earlier process
 	Rejected     []Rejection   `json:"rejected,omitempty"`
 	Verification Verified      `json:"verification"`
 	Notes        []string      `json:"notes,omitempty"`
@@ -37,26 +37,27 @@ const (
 	ResultError = "error"
 )
 
-// Layout is a namespace as the drive has it.
+// Layout is the size and format of a namespace.
 type Layout struct {
 	ID        uint32 `json:"nsid"`
 	Blocks    uint64 `json:"blocks"`
 	BlockSize uint32 `json:"block_size"`
-	// Metadata is how many bytes follow each block, and Protection what of them the drive checks (DPS).
+	// Metadata is the number of metadata bytes per block. Protection is the protection information setting (DPS).
 	Metadata   uint16 `json:"metadata,omitempty"`
 	Protection uint8  `json:"protection,omitempty"`
 	Attached   bool   `json:"attached"`
 }
 
-// Verified is what was looked at after an erase.
+// Verified describes the reads that verified an erase.
 type Verified struct {
 	Mode       string `json:"mode"`
-	Patterns   int    `json:"patterns"`             // written before, and not found again
-	Hashes     int    `json:"hashes"`               // of earlier content, not found again
-	Unreadable int    `json:"unreadable,omitempty"` // places that give no data any more
+	Patterns   int    `json:"patterns"`             // canaries written before the erase and gone after it
+	Hashes     int    `json:"hashes"`               // samples of old content that are gone
+	Unreadable int    `json:"unreadable,omitempty"` // reads that failed with a status that is normal for erased blocks
 }
 
-// Hash identifies the record; the next one of the drive names it.
+// Hash returns the SHA-256 of the record's JSON, which the drive's next record stores as Previous. Fields added to
+// Record are omitted when empty, so that older records keep their hashes.
 func (r Record) Hash() (string, error) {
 	text, err := json.Marshal(r)
 	if err != nil {

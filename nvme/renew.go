@@ -25,7 +25,7 @@ func (e *eraser) renew(ctx context.Context) error {
 	return e.health(ctx)
 }
 
-// health makes sure that the drive warns of nothing. One that is too hot after its erase gets time to cool down.
+// health fails if the drive reports a critical warning. A drive that is only too hot gets time to cool down.
 func (e *eraser) health(ctx context.Context) error {
 	const (
 		hot     = 1 << 1
@@ -35,15 +35,15 @@ func (e *eraser) health(ctx context.Context) error {
 	for try := 0; ; try++ {
 		err := e.t.Admin(ctx, GetLog(logHealth, 512), page)
 		switch {
-		case crashed(err):
+		case isFatal(err):
 			return err
 		case err != nil:
-			e.note("the drive says nothing of its health: %v", err)
+			e.note("cannot read the health log: %v", err)
 			return nil
 		case page[0] == 0:
 			return nil
 		case page[0] != hot || try == coolers:
-			return &ChangedError{fmt.Sprintf("it warns of its health (critical warning 0x%02x)", page[0])}
+			return &ChangedError{fmt.Sprintf("it is unhealthy (critical warning 0x%02x)", page[0])}
 		}
 		if err := e.o.Clock.Sleep(ctx, time.Minute); err != nil {
 			return err
@@ -70,7 +70,7 @@ func (e *eraser) features(ctx context.Context) error {
 				e.note("feature 0x%02x of namespace %d was 0x%x, and is 0x%x again", id, s.ID, now, before)
 			}
 		}
-		if crashed(err) {
+		if isFatal(err) {
 			return err
 		}
 		if _, answered := errors.AsType[*StatusError](err); err != nil && !answered {

@@ -2,9 +2,9 @@ package nvme
 
 import "context"
 
-// resume looks at what runs in the drive already. done tells that an interrupted erase of ours came to its end: its sanitize
-// still runs and is followed, or it succeeded and nobody wrote to the drive since. Anything else is started again, because
-// nobody knows what was written meanwhile.
+// resume waits for a running sanitize and reports whether it completes the journaled attempt. A sanitize that had
+// already finished qualifies only if the drive proves that nothing was written since. In all other cases the erase must
+// start again.
 func (e *eraser) resume(ctx context.Context) (done bool, err error) {
 	log, known, err := e.log(ctx)
 	if err != nil || !known {
@@ -17,7 +17,7 @@ func (e *eraser) resume(ctx context.Context) (done bool, err error) {
 		method := a.Method
 		if !ours {
 			method = MethodSanitizeBlock
-			e.note("a sanitize that somebody else had started was waited for")
+			e.note("waited for a sanitize that another program had started")
 		}
 		if log, err = e.follow(ctx, method); err != nil {
 			return false, err

@@ -16,7 +16,7 @@ const (
 // SanitizeStatus is the outcome in SSTAT bits 2:0 of the Sanitize Status log.
 type SanitizeStatus uint8
 
-// What the drive says of its most recent sanitize.
+// Outcomes of the most recent sanitize.
 const (
 	SanitizeNever      SanitizeStatus = 0
 	SanitizeOK         SanitizeStatus = 1
@@ -25,7 +25,7 @@ const (
 	SanitizeOKForced   SanitizeStatus = 4 // succeeded and deallocated although "no deallocate" was asked
 )
 
-// String names the outcome; one that this package does not know is "unknown".
+// String returns the name of the outcome, or "unknown".
 func (s SanitizeStatus) String() string {
 	switch s {
 	case SanitizeNever:
@@ -42,7 +42,7 @@ func (s SanitizeStatus) String() string {
 	return "unknown"
 }
 
-// String names the action; one that this package does not know is "unknown".
+// String returns the name of the action, or "unknown".
 func (a SanitizeAction) String() string {
 	switch a {
 	case SanitizeExitFailure:
@@ -63,7 +63,7 @@ type SanitizeLog struct {
 	GlobalDataErased bool    // nothing was written since the last successful sanitize
 	Progress         float64 // 0 to 1 while in progress, else 0
 	PassesDone       uint8   // overwrite passes completed
-	Command          uint32  // SCDW10: dword 10 of the Sanitize that this log speaks of
+	Command          uint32  // SCDW10: dword 10 of the Sanitize that this log describes
 	BlockSeconds     uint32  // estimated seconds of a block erase; 0xffffffff = not reported
 	CryptoSeconds    uint32  // estimated seconds of a crypto erase; 0xffffffff = not reported
 	StateInformation uint8   // SSI, newer revisions
@@ -71,7 +71,7 @@ type SanitizeLog struct {
 
 const idleProgress = 0xffff
 
-// DecodeSanitizeLog reads log page 81h. Older drives return fewer bytes: what is absent counts as zero.
+// DecodeSanitizeLog decodes log page 81h. Older drives return fewer bytes; missing fields are zero.
 func DecodeSanitizeLog(b []byte) SanitizeLog {
 	var page [40]byte
 	copy(page[:], b)
@@ -88,14 +88,13 @@ func DecodeSanitizeLog(b []byte) SanitizeLog {
 	return log
 }
 
-// Action is the action of the Sanitize that the log speaks of.
+// Action returns the action of the Sanitize that the log describes.
 func (l SanitizeLog) Action() SanitizeAction { return SanitizeAction(l.Command & 7) }
 
 // Restricted reports whether a failure leaves the drive refusing everything but a new Sanitize (AUSE was 0).
 func (l SanitizeLog) Restricted() bool { return l.Command>>3&1 == 0 }
 
-// Done reports whether the Sanitize sent with dword 10 = command has succeeded. A success of another command is not
-// ours.
+// Done reports whether the most recent Sanitize succeeded and was sent with the given dword 10.
 func (l SanitizeLog) Done(command uint32) bool {
 	return (l.Status == SanitizeOK || l.Status == SanitizeOKForced) && l.Command == command
 }

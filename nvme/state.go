@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// State is the lifecycle state of a drive, in the spelling of device_state in database and messages.
+// State is the lifecycle state of a drive, spelled as device_state is in the database and in messages.
 type State string
 
 // The states; a drive may be handed out in Available only.
@@ -18,19 +18,19 @@ const (
 	Failed          State = "error"
 )
 
-// Event is what moves a drive from one state to another.
+// Event triggers a state transition.
 type Event string
 
-// The events of the lifecycle. Anything that is not in the table of [State.Next] is forbidden: above all nothing but a
-// finished cleaning, or an operator who takes the responsibility, leads back to Available once a guest had the drive.
+// Lifecycle events. [State.Next] rejects every transition that is not listed for it. Once a guest has had a drive, only
+// a finished cleaning or an operator's override makes it Available again.
 const (
 	EventBind         Event = "bind"           // an accelerator request takes the drive
 	EventBindUndone   Event = "bind_undone"    // the request never reached Bound
 	EventRelease      Event = "release"        // unbind or delete after Bound, or an allocation without a request
 	EventBegin        Event = "begin"          // the agent is about to send the first destructive command
-	EventPostpone     Event = "postpone"       // nothing destructive was sent, the attempt is given back
+	EventPostpone     Event = "postpone"       // the attempt ended before any destructive command
 	EventCleaned      Event = "cleaned"        // erased and verified
-	EventFail         Event = "fail"           // the erase, its verification or a precondition failed for good
+	EventFail         Event = "fail"           // the erase, its verification or a precondition failed permanently
 	EventRetry        Event = "retry"          // an operator asks for another cleaning
 	EventForce        Event = "force"          // an operator declares the drive clean, recorded as unverified
 	EventSuspectDirty Event = "suspect_dirty"  // an available drive shows signs of use or of an unfinished erase
@@ -46,7 +46,7 @@ var transitions = map[State]map[Event]State{
 	Failed:          {EventRetry: PendingCleaning, EventForce: Available},
 }
 
-// StateError is an event that the present state does not allow; the drive stays as it is.
+// StateError reports an event that the current state does not allow.
 type StateError struct {
 	State State
 	Event Event
@@ -57,7 +57,7 @@ func (e *StateError) Error() string {
 	return fmt.Sprintf("a drive in state %q does not take %q", e.State, e.Event)
 }
 
-// Next is the state after an event, or a [*StateError]. An unknown or empty state takes nothing: it is not available.
+// Next returns the state after an event, or a [*StateError]. An unknown or empty state accepts no event.
 func (s State) Next(e Event) (State, error) {
 	if next, ok := transitions[s][e]; ok {
 		return next, nil
@@ -65,7 +65,7 @@ func (s State) Next(e Event) (State, error) {
 	return s, &StateError{State: s, Event: e}
 }
 
-// From lists the states in which an event is taken, in alphabetical order: what a database compares before it sets.
+// From lists the states that accept the event, in alphabetical order, for use in a compare-and-set.
 func (e Event) From() []State {
 	var out []State
 	for _, s := range slices.Sorted(maps.Keys(transitions)) {
@@ -82,6 +82,6 @@ func States() []State { return []State{Available, Allocated, PendingCleaning, Cl
 // Usable reports whether a drive in this state may be handed out.
 func (s State) Usable() bool { return s == Available }
 
-// InService reports whether a drive in this state is free or with a guest. In any other, an unknown one included, its next
-// guest waits until it is erased.
+// InService reports whether a drive in this state is free or assigned to a guest. In every other state, including an
+// unknown one, it must be erased before its next use.
 func (s State) InService() bool { return s == Available || s == Allocated }

@@ -6,38 +6,45 @@ import "fmt"
 // DNR 14. Zero is success (NVM Express Base Specification, "Status Field").
 type Status uint16
 
-// Statuses that decide what happens next; compare with [Status.Code].
+// Status codes that affect an erase. Compare them with [Status.Code].
 const (
-	StatusSuccess            Status = 0x000
-	StatusInvalidOpcode      Status = 0x001
-	StatusInvalidField       Status = 0x002
-	StatusTransfer           Status = 0x004
-	StatusPowerLoss          Status = 0x005
-	StatusInternal           Status = 0x006
-	StatusAborted            Status = 0x007
-	StatusQueueDeleted       Status = 0x008
-	StatusInvalidNamespace   Status = 0x00b
-	StatusDenied             Status = 0x015
-	StatusSanitizeFailed     Status = 0x01c
-	StatusSanitizeInProgress Status = 0x01d
-	StatusWriteProtected     Status = 0x020
-	StatusInterrupted        Status = 0x021
-	StatusTransient          Status = 0x022
-	StatusNotReady           Status = 0x024
-	StatusNamespaceNotReady  Status = 0x082
-	StatusReserved           Status = 0x083
-	StatusFormatInProgress   Status = 0x084
-	StatusInvalidLogPage     Status = 0x109
-	StatusInvalidFormat      Status = 0x10a
-	StatusNoCapacity         Status = 0x115
-	StatusAttached           Status = 0x118
-	StatusSelfTest           Status = 0x11d
-	StatusFirmwareBusy       Status = 0x11e
-	StatusMemoryEnabled      Status = 0x123
-	StatusLocked             Status = 0x286
-	StatusUnwritten          Status = 0x287
-	StatusHostPath           Status = 0x370
-	StatusAbortedByHost      Status = 0x371
+	StatusSuccess             Status = 0x000
+	StatusInvalidOpcode       Status = 0x001
+	StatusInvalidField        Status = 0x002
+	StatusTransfer            Status = 0x004
+	StatusPowerLoss           Status = 0x005
+	StatusInternal            Status = 0x006
+	StatusAborted             Status = 0x007
+	StatusQueueDeleted        Status = 0x008
+	StatusInvalidNamespace    Status = 0x00b
+	StatusSequence            Status = 0x00c
+	StatusDenied              Status = 0x015
+	StatusSanitizeFailed      Status = 0x01c
+	StatusSanitizeInProgress  Status = 0x01d
+	StatusWriteProtected      Status = 0x020
+	StatusInterrupted         Status = 0x021
+	StatusTransient           Status = 0x022
+	StatusNotReady            Status = 0x024
+	StatusNamespaceNotReady   Status = 0x082
+	StatusReserved            Status = 0x083
+	StatusFormatInProgress    Status = 0x084
+	StatusInvalidLogPage      Status = 0x109
+	StatusInvalidFormat       Status = 0x10a
+	StatusNotSaveable         Status = 0x10d
+	StatusNoCapacity          Status = 0x115
+	StatusNoIdentifier        Status = 0x116
+	StatusAttached            Status = 0x118
+	StatusNotAttached         Status = 0x11a
+	StatusSelfTest            Status = 0x11d
+	StatusFirmwareBusy        Status = 0x11e
+	StatusMemoryEnabled       Status = 0x123
+	StatusGuardCheck          Status = 0x282
+	StatusApplicationTagCheck Status = 0x283
+	StatusReferenceTagCheck   Status = 0x284
+	StatusLocked              Status = 0x286
+	StatusUnwritten           Status = 0x287
+	StatusHostPath            Status = 0x370
+	StatusAbortedByHost       Status = 0x371
 )
 
 const codeMask = 0x7ff
@@ -57,7 +64,7 @@ func (s Status) Unsupported() bool {
 	return s.Code() == StatusInvalidOpcode || s.Code() == StatusInvalidField
 }
 
-// Busy reports a drive that cannot do it at the moment, and can later.
+// Busy reports whether the drive refused a command that it may accept later.
 func (s Status) Busy() bool {
 	switch s.Code() {
 	case StatusInterrupted, StatusTransient, StatusNotReady, StatusNamespaceNotReady, StatusFormatInProgress, StatusSelfTest, StatusFirmwareBusy,
@@ -67,12 +74,17 @@ func (s Status) Busy() bool {
 	return false
 }
 
-// passing reports a failure that may be over with the next try.
+// passing reports whether the failure may not recur on a retry.
 func (s Status) passing() bool {
-	return !s.DoNotRetry() && (s.Code() == StatusTransfer || s.Code() == StatusInternal)
+	return !s.DoNotRetry() && (s.Code() == StatusTransfer || s.Code() == StatusInternal || s.Code() == StatusSequence)
 }
 
-// Unknown reports a command that was given up: nobody knows what the drive did of it.
+// isProtectionError reports whether a block failed an end-to-end protection check.
+func (s Status) isProtectionError() bool {
+	return s.Code() >= StatusGuardCheck && s.Code() <= StatusReferenceTagCheck
+}
+
+// Unknown reports whether the command was aborted, so that its effect is unknown.
 func (s Status) Unknown() bool {
 	switch s.Code() {
 	case StatusPowerLoss, StatusAborted, StatusQueueDeleted, StatusHostPath, StatusAbortedByHost:

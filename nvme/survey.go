@@ -20,7 +20,7 @@ const (
 	cnsSubsystem      = 0x13
 )
 
-// survey asks the drive for its namespaces. What the host shows is no help: it hides some that hold data.
+// survey reads the namespaces from the drive itself, because the kernel hides some that hold data.
 func (e *eraser) survey(ctx context.Context) error {
 	active, err := e.list(ctx, cnsActive)
 	if err != nil {
@@ -28,7 +28,7 @@ func (e *eraser) survey(ctx context.Context) error {
 	}
 	allocated, err := e.list(ctx, cnsAllocated)
 	if _, answered := errors.AsType[*StatusError](err); answered {
-		allocated = nil // a drive that cannot manage namespaces has no such list, and none that are detached
+		allocated = nil // a drive without namespace management has no such list and no detached namespaces
 	} else if err != nil {
 		return fmt.Errorf("namespaces of the drive: %w", err)
 	}
@@ -49,7 +49,7 @@ func (e *eraser) survey(ctx context.Context) error {
 		}
 		s.formats = formats(e.page)
 		if s.BlockSize > largestBlock || s.Size > math.MaxInt64/uint64(max(s.BlockSize, 1)) {
-			return fmt.Errorf("namespace %d says that it has %d blocks of %d bytes, which no drive can", id, s.Size, s.BlockSize)
+			return fmt.Errorf("namespace %d reports an impossible size: %d blocks of %d bytes", id, s.Size, s.BlockSize)
 		}
 		e.spaces = append(e.spaces, s)
 	}
@@ -74,7 +74,7 @@ func (e *eraser) unprotect(ctx context.Context) error {
 			return err
 		}
 		err := e.t.Admin(ctx, SetFeature(FeatureWriteProtect, s.ID, 0, false), nil)
-		if crashed(err) {
+		if isFatal(err) {
 			return err
 		}
 		s.WriteProtected = err != nil
@@ -118,8 +118,8 @@ func (e *eraser) others(ctx context.Context, cns uint8, id uint32) (others []uin
 	return slices.DeleteFunc(ids, func(id uint16) bool { return id == e.controller.ID || slices.Contains(e.o.Idle, id) }), named, err
 }
 
-// reach makes everything on the drive reachable for formats and zeroes, and gives the namespaces: those that nobody has
-// attached are attached, and capacity outside of all gets a namespace of its own. [eraser.restore] undoes it.
+// reach makes the whole drive accessible to Format and zeroing and returns its namespaces. It attaches detached
+// namespaces and creates a temporary one over unallocated capacity.
 func (e *eraser) reach(ctx context.Context, m Method) ([]namespace, error) {
 	if err := e.attachAll(ctx, m); err != nil {
 		return nil, err
@@ -255,7 +255,8 @@ func (e *eraser) compare(ctx context.Context, before []namespace) error {
 	return nil
 }
 
-// temporary reports a namespace that an erase made, this one or an interrupted one before it. The only one of a drive stays.
+// temporary reports whether this erase or an interrupted one created the namespace. A namespace created on a drive that
+// had none is kept.
 func (e *eraser) temporary(s namespace) bool {
 	return len(e.attempt.Known) > 0 && !slices.Contains(e.attempt.Known, s.ID)
 }

@@ -4,60 +4,74 @@ import "context"
 
 // Transport carries commands to one controller. It is used by one goroutine at a time.
 //
-// An error is a [*StatusError] when the drive completed the command with one, a [*UnknownOutcomeError] when nobody
-// knows whether it ran, and anything else when it certainly did not. A command that was issued cannot be interrupted:
-// the context is looked at before it starts.
+// An error is a [*StatusError] if the drive failed the command and an [*UnknownOutcomeError] if the command may or may
+// not have run. Any other error means that it did not run; if that error has a Temporary method that returns true, the
+// command is retried. The context is checked before a command starts; a started command cannot be interrupted.
 type Transport interface {
-	// Admin sends an admin command; buf receives or provides its data and may be nil. What [Command.Validate]
-	// refuses is not sent.
+	// Admin sends an admin command; buf receives or provides its data and may be nil. A command that fails
+	// [Command.Validate] is not sent.
 	Admin(ctx context.Context, c Command, buf []byte) error
 	// Zero writes zeroes over length bytes of a namespace from offset, both multiples of the block size, and
 	// flushes.
 	Zero(ctx context.Context, namespace uint32, offset, length int64) error
-	// ReadAt reads len(buf) bytes of a namespace from offset, both multiples of the block size, past every cache of
-	// the host.
+	// ReadAt reads len(buf) bytes of a namespace from offset, both multiples of the block size, bypassing the host's
+	// caches.
 	ReadAt(ctx context.Context, namespace uint32, buf []byte, offset int64) error
 	// Close releases the controller.
 	Close() error
 }
 
-// Writer is an optional ability of a [Transport]. With it an erase is verified by patterns that it wrote before.
+// Writer is an optional interface of a [Transport]. It lets an erase write canaries for its verification.
 type Writer interface {
 	// WriteAt writes len(buf) bytes to a namespace at offset, both multiples of the block size, and flushes.
 	WriteAt(ctx context.Context, namespace uint32, buf []byte, offset int64) error
 }
 
-// Resulter is an optional ability of a [Transport]. Without it the features that a guest changed stay as they are.
+// Resulter is an optional interface of a [Transport]. Without it, features that a guest changed are not restored.
 type Resulter interface {
 	// AdminResult is Admin with the result of the command: dword 0 of its completion.
 	AdminResult(ctx context.Context, c Command, buf []byte) (uint32, error)
 }
 
-// Unreserver is an optional ability of a [Transport]. Without it a reservation that a guest left keeps a drive from being
-// formatted.
+// Unreserver is an optional interface of a [Transport]. Without it, a reservation left by a guest blocks the erase.
 type Unreserver interface {
-	// Unreserve takes away whatever reservation there is on a namespace.
+	// Unreserve clears all reservations on a namespace.
 	Unreserve(ctx context.Context, namespace uint32) error
 }
 
-// Resetter is an optional ability of a [Transport].
+// Resetter is an optional interface of a [Transport]. It lets an erase reset the controller before verification.
 type Resetter interface {
 	// Reset resets the controller and waits until it answers and its namespaces can be used.
 	Reset(ctx context.Context) error
 }
 
-// Identifier is an optional ability of a [Host]. With it a drive is left alone when the address is another one's.
+// Identifier is an optional interface of a [Host]. It lets an erase stop if the address belongs to a different drive.
 type Identifier interface {
-	// Serial is the serial number of the drive at address, "" when the host does not know it.
+	// Serial returns the serial number of the drive at address, or "" if it is unknown.
 	Serial(ctx context.Context, address string) (string, error)
 }
 
-// Host answers who uses a controller's namespaces and moves it between host drivers.
+// Host reports the users of a controller's namespaces and binds the controller to host drivers.
 type Host interface {
-	// Users names what holds the controller at address open: mounts, device-mapper, a guest. Empty means idle.
+	// Users describes each user of the controller at address, such as a mount, a volume or a guest. Empty means idle.
 	Users(ctx context.Context, address string) ([]string, error)
-	// Driver is the host driver bound to address, "" for none.
+	// Driver returns the host driver bound to address, or "" if there is none.
 	Driver(ctx context.Context, address string) (string, error)
 	// Bind binds address to driver ("" unbinds) and waits until that is done.
 	Bind(ctx context.Context, address, driver string) error
+}
+
+// Port is another controller of the same drive in this host.
+type Port struct {
+	ID      uint16 // controller identifier (CNTLID)
+	Address string // as passed to [Host.Users]
+}
+
+// PortLister is an optional interface of a [Host]. It lets a dual-port drive be erased while its other ports have no users
+// and no namespaces of their own.
+//
+// A stopped guest is not a user. A caller that assigns several ports of one drive to guests must not list those ports.
+type PortLister interface {
+	// OtherPorts returns the other visible ports of the drive at address. Virtual functions are not ports.
+	OtherPorts(ctx context.Context, address string) ([]Port, error)
 }

@@ -7,7 +7,7 @@ import "github.com/go-cyborg/cyborg/nvme"
 type Config struct {
 	Model, Serial  string
 	Firmware       string // "" = 1.0
-	NextFirmware   string // that a reset of the drive brings, by its log; "" = the same
+	NextFirmware   string // revision that the firmware log shows as staged; "" = none
 	Namespaces     int    // 0 = 1; below 0 = none
 	NamespaceSize  int    // bytes of each, rounded up to whole blocks; 0 = 1 MiB
 	Free           int    // bytes outside of every namespace
@@ -15,24 +15,41 @@ type Config struct {
 	SanitizeBlock  bool   // SANICAP bit 1
 	Format         bool   // OACS bit 1
 	FormatCrypto   bool   // FNA bit 2
-	FormatAll      bool   // FNA bits 0 and 1: a format reaches all namespaces
-	Manage         bool   // OACS bit 3: namespaces can be made, deleted, attached and detached
+	FormatAll      bool   // FNA bits 0 and 1: a format affects all namespaces
+	Manage         bool   // OACS bit 3: namespace management and attachment
 	Siblings       []uint16
-	Hidden         []uint32 // namespaces that the host does not show: they take no I/O, and hold data
-	Reserved       bool     // a guest left a reservation: nothing is formatted until [Drive.Unreserve]
+	Hidden         []uint32 // namespaces without a device node: they hold data but reject I/O
+	Reserved       bool     // a reservation blocks Format until [Drive.Unreserve] is called
 	Warning        uint8    // critical warning in the health log
-	Scarce         int      // bytes less than promised when a namespace is made again
+	Scarce         int      // bytes of reported free capacity that cannot be allocated
 	Steps          int      // log reads until a sanitize ends; 0 = 1
 	Stall          bool     // a sanitize starts and never ends
-	Fail           bool     // a sanitize starts and fails; the drive then takes nothing but another one
+	Fail           bool     // a sanitize starts and fails; the drive then rejects I/O and Format
 	Keep           bool     // erase commands succeed and erase nothing
-	// Reject answers an opcode with a status, whatever the drive claims. A frozen drive rejects Format and Sanitize as
-	// invalid opcodes; one that is locked answers 286h.
+
+	// BlockSize, Metadata, Protection and Extended are the initial [Format] of all namespaces. BlockSize is a power of two;
+	// values below 512 mean 512.
+	BlockSize, Metadata int
+	Protection          uint8
+	Extended            bool
+
+	Zoned            bool // namespaces are zoned: they reject Format and random writes
+	NoPassthrough    bool // I/O fails on interleaved metadata, as it does through a Linux block device
+	MaxNamespaces    int  // limit on allocated namespaces; 0 = none
+	VolatileCounters bool // [Drive.PowerCycle] resets the write counters, as a restart of QEMU does
+	NoSavedFeatures  bool // Set Features rejects the Save bit
+	BusyEvery        int  // every nth admin or I/O command fails with "namespace not ready"; 0 = never
+	// ErasedStatus, if not 0, fails reads of blocks that were not written since a sanitize or format.
+	ErasedStatus nvme.Status
+
+	// Reject fails an opcode with a status, regardless of the advertised capabilities. A frozen drive rejects Format
+	// and Sanitize as invalid opcodes; a locked drive returns 286h.
 	Reject map[uint8]nvme.Status
-	// Busy is how many commands that erase are refused for now ("format in progress") before the first one is taken.
+	// Busy is the number of erase commands that fail with "format in progress" before one is accepted.
 	Busy int
-	// Cut is how many of the first formats the host gives up in the middle: a part is erased, and the outcome is unknown.
+	// Cut is the number of initial formats that the host aborts halfway, with an unknown outcome.
 	Cut int
-	// Interrupt is asked before and after each command; its error is the caller's, who has crashed there. Nil for never.
+	// Interrupt, if not nil, is called before and after each command. Its error is returned to the caller, which
+	// simulates a crash at that point.
 	Interrupt func(command string) error
 }

@@ -3,8 +3,8 @@
 //	drive := nvmesim.New(nvmesim.Config{SanitizeBlock: true, Steps: 3})
 //	err := drive.Write(1, []byte("a secret"), 4096)
 //
-// It keeps the data of its namespaces, and of the capacity outside of them, so a test can write a secret, erase and look
-// for it ([Drive.Holds]). What a real drive may refuse, forget or claim without doing it is a field of [Config]. A sanitize
-// runs in the background: each read of the Sanitize Status log is one step of progress, and neither a reset nor a power
-// loss ends it. [Config.Interrupt] stops a caller at any point, as a crash does; the drive stays for the next one.
+// The drive stores the data of its namespaces and of unallocated capacity, so a test can write a secret, erase, and
+// search for it with [Drive.Holds]. [Config] selects the capabilities, block format and faults. A sanitize advances one
+// step with each read of the Sanitize Status log and survives resets and power loss. [Config.Interrupt] simulates a
+// crash of the caller at any command.
 package nvmesim

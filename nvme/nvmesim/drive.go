@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"slices"
 
@@ -16,7 +17,7 @@ import (
 type Drive struct {
 	config  Config
 	spaces  []*space // allocated, in the order of their identifiers
-	free    []byte   // capacity outside of them, with what was written there once
+	free    []byte   // unallocated capacity, including the data of deleted namespaces
 	sent    []nvme.Command
 	running bool
 	command uint32
@@ -26,8 +27,13 @@ type Drive struct {
 	cut     int
 	busy    int
 	noise   *rand.ChaCha8
-	// features by identifier and namespace; those that nobody set have their default, 0.
+	// features holds values by feature and namespace identifier. The default is 0.
 	features map[[2]uint32]uint32
+	formats  []Format // LBA format table
+	ports    []uint16 // other controllers that share all namespaces
+	commands int      // received so far, for Config.BusyEvery
+
+	writeCommands, writtenBytes uint64
 }
 
 // space is a namespace.
@@ -36,6 +42,9 @@ type space struct {
 	data      []byte
 	attached  bool
 	protected bool
+	format    Format
+	metadata  []byte
+	unwritten []bool // per sector: erased and not written since
 }
 
 var (
@@ -47,9 +56,14 @@ var (
 	_ nvme.Unreserver = (*Drive)(nil)
 )
 
-const blockSize = 512
+const (
+	sectorSize = 512
+	dulbe      = 1 << 16 // Error Recovery feature: reads of deallocated blocks fail
 
-// New makes a drive whose namespaces are numbered from 1 and hold zeroes.
+	statusZoneInvalidWrite nvme.Status = 0x1bc
+)
+
+// New returns a drive whose namespaces are numbered from 1 and contain zeroes.
 func New(c Config) *Drive {
 	if c.Namespaces == 0 {
 		c.Namespaces = 1
@@ -60,16 +74,22 @@ func New(c Config) *Drive {
 	if c.Steps == 0 {
 		c.Steps = 1
 	}
-	d := &Drive{config: c, free: make([]byte, whole(c.Free)), noise: rand.NewChaCha8([32]byte{1}), features: map[[2]uint32]uint32{}}
+	f := Format{BlockSize: max(c.BlockSize, sectorSize), Metadata: c.Metadata, Protection: c.Protection, Extended: c.Extended}
+	d := &Drive{
+		formats: formatTable(f, c.Format), config: c, free: make([]byte, roundUp(c.Free, f.BlockSize)),
+		noise: rand.NewChaCha8([32]byte{1}), features: map[[2]uint32]uint32{},
+	}
 	for i := range max(c.Namespaces, 0) {
-		d.spaces = append(d.spaces, &space{id: uint32(i + 1), data: make([]byte, whole(c.NamespaceSize)), attached: true})
+		s := newSpace(uint32(i+1), make([]byte, roundUp(c.NamespaceSize, f.BlockSize)), f)
+		s.attached = true
+		d.spaces = append(d.spaces, s)
 	}
 	return d
 }
 
-func whole(n int) int { return (n + blockSize - 1) / blockSize * blockSize }
+func roundUp(n, unit int) int { return (n + unit - 1) / unit * unit }
 
-// Write stores data anywhere in a namespace, as a program of a guest would through its file system.
+// Write stores data at any byte offset of a namespace, as a guest would through its file system.
 func (d *Drive) Write(namespace uint32, data []byte, offset int64) error {
 	s := d.space(namespace)
 	if s == nil {
@@ -79,26 +99,28 @@ func (d *Drive) Write(namespace uint32, data []byte, offset int64) error {
 		return fmt.Errorf("write of %d bytes at %d is outside namespace %d", len(data), offset, namespace)
 	}
 	copy(s.data[offset:], data)
-	d.erased = false
+	d.countWrite(s, offset, len(data))
 	return nil
 }
 
 // Holds reports whether secret is anywhere on the drive, namespaces that are not attached and free capacity included.
 func (d *Drive) Holds(secret []byte) bool {
-	return bytes.Contains(d.free, secret) || slices.ContainsFunc(d.spaces, func(s *space) bool { return bytes.Contains(s.data, secret) })
+	return bytes.Contains(d.free, secret) || slices.ContainsFunc(d.spaces, func(s *space) bool {
+		return bytes.Contains(s.data, secret) || bytes.Contains(s.metadata, secret)
+	})
 }
 
 // Sent returns the admin commands received so far.
 func (d *Drive) Sent() []nvme.Command { return append([]nvme.Command(nil), d.sent...) }
 
-// Detach takes a namespace from the controller, as a guest can; its data stays.
+// Detach detaches a namespace, as a guest can. The data is kept.
 func (d *Drive) Detach(namespace uint32) {
 	if s := d.space(namespace); s != nil {
 		s.attached = false
 	}
 }
 
-// Delete gives a namespace's capacity back, as a guest can; its data stays there.
+// Delete deletes a namespace, as a guest can. The data remains in the unallocated capacity.
 func (d *Drive) Delete(namespace uint32) {
 	if s := d.space(namespace); s != nil {
 		d.free = append(d.free, s.data...)
@@ -113,7 +135,29 @@ func (d *Drive) Protect(namespace uint32) {
 	}
 }
 
-// Admin executes the commands of this package's documentation; any other opcode is an invalid opcode.
+// PowerCycle simulates a loss of power. Data and a running sanitize survive it.
+func (d *Drive) PowerCycle() {
+	if d.config.VolatileCounters {
+		d.writeCommands, d.writtenBytes = 0, 0
+	}
+}
+
+// AddPort adds a controller to which all namespaces are attached, and returns its identifier.
+func (d *Drive) AddPort() uint16 {
+	id := slices.Max(d.controllerIDs()) + 1
+	d.ports = append(d.ports, id)
+	return id
+}
+
+// BlockSize returns the current block size of a namespace, or 0 if it does not exist.
+func (d *Drive) BlockSize(namespace uint32) int {
+	if s := d.space(namespace); s != nil {
+		return s.format.BlockSize
+	}
+	return 0
+}
+
+// Admin executes an admin command. Opcodes that package nvme does not use fail as invalid.
 func (d *Drive) Admin(ctx context.Context, c nvme.Command, buf []byte) error {
 	_, err := d.AdminResult(ctx, c, buf)
 	return err
@@ -144,10 +188,13 @@ func (d *Drive) AdminResult(ctx context.Context, c nvme.Command, buf []byte) (ui
 	return 0, nil
 }
 
-// execute does a command; cut tells that the host gave it up.
+// execute runs a command. The result cut reports that the host aborted it.
 func (d *Drive) execute(c nvme.Command, buf []byte) (status nvme.Status, cut bool) {
 	if status, ok := d.config.Reject[c.Opcode]; ok {
 		return status, false
+	}
+	if d.isBusy() {
+		return nvme.StatusNamespaceNotReady, false
 	}
 	erases := c.Opcode == nvme.OpSanitize || c.Opcode == nvme.OpFormat
 	if erases && d.busy < d.config.Busy {
@@ -175,15 +222,16 @@ func (d *Drive) execute(c nvme.Command, buf []byte) (status nvme.Status, cut boo
 	return nvme.StatusInvalidOpcode, false
 }
 
-// Zero zeroes a range of a namespace. Like a drive it takes whole blocks only, and at least one.
+// Zero zeroes one or more whole blocks of a namespace.
 func (d *Drive) Zero(ctx context.Context, namespace uint32, offset, length int64) error {
 	return d.io(ctx, "zero", namespace, offset, length, func(s *space, blocks []byte) error {
-		if s.protected {
-			return &nvme.StatusError{Opcode: nvme.OpWriteZeroes, Status: nvme.StatusWriteProtected}
+		if status := d.writeStatus(s); status != nvme.StatusSuccess {
+			return &nvme.StatusError{Opcode: nvme.OpWriteZeroes, Status: status}
 		}
-		d.erased = false
+		d.countWrite(s, offset, len(blocks))
 		if !d.config.Keep {
 			clear(blocks)
+			s.clearMetadata(offset, len(blocks))
 		}
 		return nil
 	})
@@ -191,7 +239,14 @@ func (d *Drive) Zero(ctx context.Context, namespace uint32, offset, length int64
 
 // ReadAt reads from a namespace: whole blocks, at least one.
 func (d *Drive) ReadAt(ctx context.Context, namespace uint32, buf []byte, offset int64) error {
-	return d.io(ctx, "read", namespace, offset, int64(len(buf)), func(_ *space, blocks []byte) error {
+	return d.io(ctx, "read", namespace, offset, int64(len(buf)), func(s *space, blocks []byte) error {
+		status := d.config.ErasedStatus
+		if d.features[[2]uint32{uint32(nvme.FeatureErrorRecovery), namespace}]&dulbe != 0 {
+			status = nvme.StatusUnwritten
+		}
+		if status != nvme.StatusSuccess && slices.Contains(s.unwritten[offset/sectorSize:][:len(buf)/sectorSize], true) {
+			return &nvme.StatusError{Status: status}
+		}
 		copy(buf, blocks)
 		return nil
 	})
@@ -200,21 +255,22 @@ func (d *Drive) ReadAt(ctx context.Context, namespace uint32, buf []byte, offset
 // WriteAt writes whole blocks, at least one.
 func (d *Drive) WriteAt(ctx context.Context, namespace uint32, buf []byte, offset int64) error {
 	return d.io(ctx, "write", namespace, offset, int64(len(buf)), func(s *space, blocks []byte) error {
-		if s.protected {
-			return &nvme.StatusError{Status: nvme.StatusWriteProtected}
+		if status := d.writeStatus(s); status != nvme.StatusSuccess {
+			return &nvme.StatusError{Status: status}
 		}
-		d.erased = false
+		d.countWrite(s, offset, len(blocks))
+		s.clearMetadata(offset, len(blocks))
 		copy(blocks, buf)
 		return nil
 	})
 }
 
-// Reset resets the controller: a sanitize goes on, and so does everything that is stored.
+// Reset resets the controller. Stored data and a running sanitize are unaffected.
 func (d *Drive) Reset(ctx context.Context) error {
 	return errors.Join(ctx.Err(), d.interrupt("reset"))
 }
 
-// Unreserve takes the reservation away.
+// Unreserve clears the reservation.
 func (d *Drive) Unreserve(ctx context.Context, _ uint32) error {
 	d.config.Reserved = false
 	return ctx.Err()
@@ -223,7 +279,7 @@ func (d *Drive) Unreserve(ctx context.Context, _ uint32) error {
 // Close does nothing.
 func (d *Drive) Close() error { return nil }
 
-// io runs an I/O command on the blocks that it names.
+// io validates the range of an I/O command and calls do with its blocks.
 func (d *Drive) io(ctx context.Context, name string, namespace uint32, offset, length int64, do func(*space, []byte) error) error {
 	blocks, s, err := d.blocks(ctx, namespace, offset, length)
 	if err == nil {
@@ -241,7 +297,7 @@ func (d *Drive) io(ctx context.Context, name string, namespace uint32, offset, l
 	return nil
 }
 
-// blocks is the range of a namespace that an I/O command names by its first block and their number.
+// blocks returns the addressed range of a namespace, or the error with which the command fails.
 func (d *Drive) blocks(ctx context.Context, namespace uint32, offset, length int64) ([]byte, *space, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, nil, err
@@ -249,13 +305,17 @@ func (d *Drive) blocks(ctx context.Context, namespace uint32, offset, length int
 	s := d.space(namespace)
 	switch {
 	case s == nil || !s.attached || slices.Contains(d.config.Hidden, namespace):
-		return nil, nil, &nvme.StatusError{Status: nvme.StatusInvalidNamespace}
+		return nil, nil, fmt.Errorf("%w: %w", nvme.ErrNoDevice, &nvme.StatusError{Status: nvme.StatusInvalidNamespace})
+	case d.config.NoPassthrough && s.format.needsPassthrough():
+		return nil, nil, fmt.Errorf("the block device of namespace %d has size 0: %w", namespace, io.EOF)
+	case d.isBusy():
+		return nil, nil, &nvme.StatusError{Status: nvme.StatusNamespaceNotReady}
 	case d.running:
 		return nil, nil, &nvme.StatusError{Status: nvme.StatusSanitizeInProgress}
 	case d.status == nvme.SanitizeFailed:
 		return nil, nil, &nvme.StatusError{Status: nvme.StatusSanitizeFailed}
-	case offset%blockSize != 0 || length%blockSize != 0 || length == 0:
-		return nil, nil, fmt.Errorf("%d bytes at %d of namespace %d are not whole blocks of %d bytes", length, offset, namespace, blockSize)
+	case offset%int64(s.format.BlockSize) != 0 || length%int64(s.format.BlockSize) != 0 || length == 0:
+		return nil, nil, fmt.Errorf("%d bytes at %d of namespace %d are not whole blocks of %d bytes", length, offset, namespace, s.format.BlockSize)
 	case offset < 0 || length < 0 || offset > int64(len(s.data))-length:
 		return nil, nil, fmt.Errorf("%d bytes at %d are outside namespace %d", length, offset, namespace)
 	}
@@ -276,4 +336,35 @@ func (d *Drive) space(id uint32) *space {
 		}
 	}
 	return nil
+}
+
+func (d *Drive) controllerIDs() []uint16 {
+	return slices.Concat([]uint16{0}, d.config.Siblings, d.ports)
+}
+
+// isBusy counts a command and reports whether Config.BusyEvery refuses it.
+func (d *Drive) isBusy() bool {
+	d.commands++
+	return d.config.BusyEvery > 0 && d.commands%d.config.BusyEvery == 0
+}
+
+// writeStatus returns the status of a write to the namespace.
+func (d *Drive) writeStatus(s *space) nvme.Status {
+	switch {
+	case s.protected:
+		return nvme.StatusWriteProtected
+	case d.config.Zoned:
+		return statusZoneInvalidWrite
+	}
+	return nvme.StatusSuccess
+}
+
+// countWrite updates the logs and the allocation state after a write.
+func (d *Drive) countWrite(s *space, offset int64, length int) {
+	d.erased = false
+	d.writeCommands++
+	d.writtenBytes += uint64(length)
+	size := s.format.BlockSize
+	start, end := int(offset)/size*size, min(roundUp(int(offset)+length, size), len(s.data))
+	clear(s.unwritten[start/sectorSize : end/sectorSize])
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
-// wipe is what an erase does to some data: a new key leaves noise behind, any other way zeroes.
+// wipe erases data. A crypto erase leaves noise; other methods leave zeroes.
 func (d *Drive) wipe(data []byte, crypto bool) {
 	switch {
 	case d.config.Keep:
@@ -14,6 +14,14 @@ func (d *Drive) wipe(data []byte, crypto bool) {
 		_, _ = d.noise.Read(data) // never fails
 	default:
 		clear(data)
+	}
+}
+
+func (d *Drive) wipeNamespace(s *space, crypto bool) {
+	d.wipe(s.data, crypto)
+	d.wipe(s.metadata, crypto)
+	for i := range s.unwritten {
+		s.unwritten[i] = !d.config.Keep
 	}
 }
 
@@ -30,7 +38,10 @@ func (d *Drive) sanitize(c nvme.Command) nvme.Status {
 	return nvme.StatusSuccess
 }
 
-// Log pages that the drive has.
+// dataUnit is the unit in bytes of the Data Units Written counter.
+const dataUnit = 512_000
+
+// Supported log pages.
 const (
 	logHealth   = 0x02
 	logFirmware = 0x03
@@ -43,8 +54,12 @@ func (d *Drive) log(c nvme.Command, buf []byte) nvme.Status {
 	}
 	switch c.CDW10 & 0xff {
 	case logHealth:
+		var page [512]byte
+		page[0] = d.config.Warning
+		binary.LittleEndian.PutUint64(page[48:], (d.writtenBytes+dataUnit-1)/dataUnit)
+		binary.LittleEndian.PutUint64(page[80:], d.writeCommands)
 		clear(buf)
-		buf[0] = d.config.Warning
+		copy(buf, page[:])
 		return nvme.StatusSuccess
 	case logFirmware:
 		clear(buf)
@@ -85,13 +100,13 @@ func (d *Drive) advance() {
 		d.running, d.status, d.erased = false, nvme.SanitizeOK, true
 		crypto := nvme.SanitizeAction(d.command&7) == nvme.SanitizeCrypto
 		for _, s := range d.spaces {
-			d.wipe(s.data, crypto)
+			d.wipeNamespace(s, crypto)
 		}
 		d.wipe(d.free, crypto)
 	}
 }
 
-// format erases attached namespaces. One without an erase keeps the data: the drive only forgets where it is.
+// format executes Format NVM on attached namespaces. Without a secure erase setting the data is kept.
 func (d *Drive) format(c nvme.Command) (status nvme.Status, cut bool) {
 	erase := nvme.SecureErase(c.CDW10 >> 9 & 7)
 	switch {
@@ -108,19 +123,26 @@ func (d *Drive) format(c nvme.Command) (status nvme.Status, cut bool) {
 	case c.Namespace != nvme.AllNamespaces && d.space(c.Namespace) == nil:
 		return nvme.StatusInvalidNamespace, false
 	}
+	f, ok := d.selectFormat(int(c.CDW10&0xf), uint8(c.CDW10>>5&0xf), c.CDW10>>4&1 == 1)
+	if !ok || d.config.Zoned {
+		return nvme.StatusInvalidFormat, false
+	}
 	cut = d.cut < d.config.Cut
 	if cut {
 		d.cut++
 	}
 	for _, s := range d.spaces {
-		if !s.attached || erase == nvme.EraseNone || c.Namespace != nvme.AllNamespaces && c.Namespace != s.id && !d.config.FormatAll {
+		if !s.attached || c.Namespace != nvme.AllNamespaces && c.Namespace != s.id && !d.config.FormatAll {
 			continue
 		}
-		part := s.data
-		if cut {
-			part = part[:len(part)/2/blockSize*blockSize]
+		s.setFormat(f)
+		switch {
+		case erase == nvme.EraseNone:
+		case cut:
+			d.wipe(s.data[:len(s.data)/2/sectorSize*sectorSize], erase == nvme.EraseCrypto)
+		default:
+			d.wipeNamespace(s, erase == nvme.EraseCrypto)
 		}
-		d.wipe(part, erase == nvme.EraseCrypto)
 	}
 	return nvme.StatusSuccess, cut
 }

@@ -8,13 +8,15 @@ import (
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
-// Data structures of Identify that the drive answers.
+// Supported Identify data structures (CNS values).
 const (
 	cnsNamespace   = 0x00
 	cnsController  = 0x01
 	cnsActive      = 0x02
+	cnsDescriptors = 0x03
 	cnsAllocated   = 0x10
 	cnsAllocatedNS = 0x11
+	cnsAttachedTo  = 0x12
 	cnsSubsystem   = 0x13
 )
 
@@ -24,6 +26,10 @@ func (d *Drive) identify(c nvme.Command, buf []byte) nvme.Status {
 	case cnsController:
 		d.controller(page[:])
 	case cnsNamespace, cnsAllocatedNS:
+		if c.Namespace == nvme.AllNamespaces && d.config.Manage {
+			d.describeFormats(page[:])
+			break
+		}
 		s := d.space(c.Namespace)
 		if s == nil {
 			return nvme.StatusInvalidNamespace
@@ -31,12 +37,22 @@ func (d *Drive) identify(c nvme.Command, buf []byte) nvme.Status {
 		if cns == cnsNamespace && !s.attached {
 			break // all zero
 		}
-		binary.LittleEndian.PutUint64(page[0:], uint64(len(s.data)/blockSize))
-		binary.LittleEndian.PutUint64(page[8:], uint64(len(s.data)/blockSize))
-		page[130] = 9 // LBADS of format 0: 2^9 bytes
-		if s.protected {
-			page[99] = 1
+		d.describeNamespace(s, page[:])
+	case cnsDescriptors:
+		page[0], page[1] = 4, 1 // command set identifier, one byte
+		if d.config.Zoned {
+			page[4] = 2
 		}
+	case cnsAttachedTo:
+		s := d.space(c.Namespace)
+		if s == nil {
+			return nvme.StatusInvalidNamespace
+		}
+		ids := d.ports
+		if s.attached {
+			ids = append([]uint16{0}, ids...)
+		}
+		copy(page[:], nvme.ControllerList(ids...))
 	case cnsActive, cnsAllocated:
 		if cns == cnsAllocated && !d.config.Manage {
 			return nvme.StatusInvalidField
@@ -49,7 +65,7 @@ func (d *Drive) identify(c nvme.Command, buf []byte) nvme.Status {
 			}
 		}
 	case cnsSubsystem:
-		copy(page[:], nvme.ControllerList(append([]uint16{0}, d.config.Siblings...)...))
+		copy(page[:], nvme.ControllerList(d.controllerIDs()...))
 	default:
 		return nvme.StatusInvalidField
 	}
@@ -70,7 +86,7 @@ func (d *Drive) controller(page []byte) {
 	if d.config.Manage {
 		page[256] |= 1 << 3
 	}
-	if len(d.config.Siblings) > 0 {
+	if len(d.controllerIDs()) > 1 {
 		page[76] = 1 << 1
 	}
 	binary.LittleEndian.PutUint64(page[296:], uint64(len(d.free)))
@@ -92,8 +108,11 @@ func (d *Drive) controller(page []byte) {
 	}
 }
 
-// set sets a feature; that of write protection counts at once.
+// set executes Set Features. Write protection takes effect immediately.
 func (d *Drive) set(c nvme.Command) nvme.Status {
+	if d.config.NoSavedFeatures && c.CDW10>>31 == 1 {
+		return nvme.StatusNotSaveable
+	}
 	d.features[[2]uint32{c.CDW10 & 0xff, c.Namespace}] = c.CDW11
 	if s := d.space(c.Namespace); s != nil && uint8(c.CDW10) == nvme.FeatureWriteProtect {
 		s.protected = c.CDW11 != 0
@@ -101,7 +120,7 @@ func (d *Drive) set(c nvme.Command) nvme.Status {
 	return nvme.StatusSuccess
 }
 
-// manage makes and deletes namespaces. Data stays where it was written.
+// manage creates or deletes a namespace without erasing its data.
 func (d *Drive) manage(c nvme.Command, buf []byte) nvme.Status {
 	if !d.config.Manage {
 		return nvme.StatusInvalidOpcode
@@ -116,16 +135,23 @@ func (d *Drive) manage(c nvme.Command, buf []byte) nvme.Status {
 	if len(buf) < nvme.PageSize {
 		return nvme.StatusInvalidField
 	}
+	f, ok := d.selectFormat(int(buf[26]&0xf), buf[29], buf[26]>>4&1 == 1)
+	if !ok {
+		return nvme.StatusInvalidFormat
+	}
+	if d.config.MaxNamespaces > 0 && len(d.spaces) >= d.config.MaxNamespaces {
+		return nvme.StatusNoIdentifier
+	}
 	blocks := binary.LittleEndian.Uint64(buf)
-	if blocks == 0 || blocks > uint64((len(d.free)-d.config.Scarce)/blockSize) {
+	if blocks == 0 || blocks > uint64(max(len(d.free)-d.config.Scarce, 0)/f.BlockSize) {
 		return nvme.StatusNoCapacity
 	}
 	id := uint32(1)
 	for d.space(id) != nil {
 		id++
 	}
-	size := int(blocks) * blockSize
-	s := &space{id: id, data: append([]byte(nil), d.free[:size]...)}
+	size := int(blocks) * f.BlockSize
+	s := newSpace(id, append([]byte(nil), d.free[:size]...), f)
 	d.free = append([]byte(nil), d.free[size:]...)
 	at := 0
 	for at < len(d.spaces) && d.spaces[at].id < id {

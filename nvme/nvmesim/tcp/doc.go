@@ -1,4 +1,4 @@
-// Package tcp serves a simulated drive over NVMe/TCP, so that the kernel of a Linux host has it like any other.
+// Package tcp serves a simulated drive over NVMe/TCP, so that a Linux kernel can use it like a real drive.
 //
 //	target := tcp.Target{Drive: drive, Name: "nqn.2027-01.org.example:drive"}
 //	err := target.Serve(ctx, listener)
@@ -7,5 +7,6 @@
 //
 //	nvme connect --transport tcp --traddr ADDRESS --trsvcid PORT --nqn nqn.2027-01.org.example:drive --nr-io-queues 1
 //
-// No digests, no authentication, one host at a time: it is for tests of code that talks to drives through the kernel.
+// The target is meant for tests. It serves one host at a time and supports no digests, authentication or I/O with
+// metadata.
 package tcp

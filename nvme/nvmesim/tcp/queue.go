@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
-// Types of the units that are exchanged, and their sizes.
+// Protocol data unit (PDU) types and sizes.
 const (
 	unitInitRequest  = 0
 	unitInitResponse = 1
@@ -25,18 +25,18 @@ const (
 	initSize    = 128
 	commandSize = headSize + 64
 	shortSize   = 24
-	last        = 4       // flag of the last unit with data
-	largest     = 1 << 20 // bytes of a unit, and of the data of a command
+	last        = 4       // flag of the last data PDU
+	largest     = 1 << 20 // size limit in bytes of a PDU and of a command's data
 )
 
-// queue is a connection: a pair of queues of the controller.
+// queue is one connection, which carries a submission and a completion queue.
 type queue struct {
 	target *Target
 	conn   net.Conn
 	io     bool // not the admin queue
 }
 
-// run answers commands one after the other.
+// run serves commands sequentially.
 func (q *queue) run(ctx context.Context) error {
 	for {
 		kind, unit, err := q.receive()
@@ -59,7 +59,7 @@ func (q *queue) run(ctx context.Context) error {
 	}
 }
 
-// receive gives a unit without its common header.
+// receive reads a PDU and returns it without its common header.
 func (q *queue) receive() (kind uint8, unit []byte, err error) {
 	var head [headSize]byte
 	if _, err := io.ReadFull(q.conn, head[:]); err != nil {
@@ -87,7 +87,7 @@ func (q *queue) send(kind, flags, size uint8, unit, data []byte) error {
 
 func (q *queue) command(ctx context.Context, unit []byte) error {
 	if len(unit) < commandSize-headSize {
-		return errors.New("a command is cut off")
+		return errors.New("truncated command")
 	}
 	sqe, data := unit[:64], unit[64:]
 	if sqe[0] == opFabrics {
@@ -98,13 +98,13 @@ func (q *queue) command(ctx context.Context, unit []byte) error {
 		return q.respond(sqe, result, status)
 	}
 	if !q.io && sqe[0] == opAsyncEvent {
-		return nil // answered when something happens, which nothing does
+		return nil // never completes, because the simulator raises no events
 	}
-	length := binary.LittleEndian.Uint32(sqe[32:]) // of the data, in the descriptor
+	length := binary.LittleEndian.Uint32(sqe[32:]) // data length from the SGL descriptor
 	if length > largest {
 		return fmt.Errorf("%d bytes of data", length)
 	}
-	gives := sqe[0]&3 == 1 // the host gives data
+	gives := sqe[0]&3 == 1 // data flows from host to controller
 	if gives && len(data) == 0 && length > 0 {
 		var err error
 		if data, err = q.fetch(sqe, length); err != nil {
@@ -132,7 +132,7 @@ func (q *queue) command(ctx context.Context, unit []byte) error {
 	return q.respond(sqe, result, status)
 }
 
-// fetch asks the host for the data of a command that did not bring it.
+// fetch requests the data of a command that had no in-capsule data.
 func (q *queue) fetch(sqe []byte, length uint32) ([]byte, error) {
 	ask := make([]byte, shortSize-headSize)
 	copy(ask, sqe[2:4])

@@ -11,16 +11,16 @@ import (
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 )
 
-// Target is a drive for hosts on the network.
+// Target exports a simulated drive over NVMe/TCP.
 type Target struct {
 	Drive *nvmesim.Drive
 	Name  string // NQN of the subsystem
 
-	mu         sync.Mutex // of the drive and the registers
+	mu         sync.Mutex // guards the drive and the registers
 	controlled uint32     // CC, the controller configuration
 }
 
-// Serve answers hosts until ctx ends.
+// Serve accepts connections until ctx ends.
 func (t *Target) Serve(ctx context.Context, l net.Listener) error {
 	var group sync.WaitGroup
 	defer group.Wait()
@@ -40,12 +40,12 @@ func (t *Target) Serve(ctx context.Context, l net.Listener) error {
 			end := context.AfterFunc(ctx, func() { _ = c.Close() })
 			defer end()
 			defer func() { _ = c.Close() }()
-			_ = (&queue{target: t, conn: c}).run(ctx) // a host that goes away is no failure
+			_ = (&queue{target: t, conn: c}).run(ctx) // a disconnect is not a failure
 		})
 	}
 }
 
-// Commands and registers of a fabric.
+// Fabrics commands and registers.
 const (
 	opFabrics     = 0x7f
 	typeSet       = 0x00
@@ -66,7 +66,7 @@ const (
 // capabilities: 128 entries, contiguous queues, 10 s to get ready, the NVM command set.
 const capabilities = 127 | 1<<16 | 20<<24 | 1<<37
 
-// fabrics answers the commands that only a fabric has.
+// fabrics executes a Fabrics command.
 func (t *Target) fabrics(sqe []byte) (result uint64, status nvme.Status) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -103,7 +103,7 @@ func (t *Target) register(offset uint32) uint64 {
 	return 0
 }
 
-// admin has the drive execute an admin command; data is what it takes or gives.
+// admin executes an admin command with data as its input or output buffer.
 func (t *Target) admin(ctx context.Context, sqe, data []byte) (result uint64, status nvme.Status) {
 	c := nvme.Command{
 		Opcode: sqe[0], Namespace: binary.LittleEndian.Uint32(sqe[4:]), CDW10: binary.LittleEndian.Uint32(sqe[40:]),
@@ -118,7 +118,7 @@ func (t *Target) admin(ctx context.Context, sqe, data []byte) (result uint64, st
 	case c.Opcode == nvme.OpSetFeatures && cns == featureQueues, c.Opcode == nvme.OpGetFeatures && cns == featureQueues:
 		return 0, nvme.StatusSuccess // one queue each way
 	case identify && (cns == 3 || cns == 5 || cns == 6):
-		return 0, nvme.StatusSuccess // nothing to say
+		return 0, nvme.StatusSuccess // an empty page is a valid answer
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -134,7 +134,7 @@ func (t *Target) admin(ctx context.Context, sqe, data []byte) (result uint64, st
 	return uint64(value), statusOf(err)
 }
 
-// describe adds to Identify Controller what a host needs to know of a fabric.
+// describe adds the Fabrics fields to an Identify Controller page.
 func (t *Target) describe(page []byte) {
 	binary.LittleEndian.PutUint16(page[78:], controllerID) // CNTLID
 	binary.LittleEndian.PutUint32(page[80:], version14)    // VER
@@ -153,14 +153,14 @@ const (
 	opFlush = 0x00
 	opWrite = 0x01
 	opRead  = 0x02
-	block   = 512
 )
 
-// io has the drive execute an I/O command.
+// io executes an I/O command.
 func (t *Target) io(ctx context.Context, sqe, data []byte) nvme.Status {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	id := binary.LittleEndian.Uint32(sqe[4:])
+	block := int64(t.Drive.BlockSize(id))
 	offset := int64(binary.LittleEndian.Uint64(sqe[40:])) * block
 	switch sqe[0] {
 	case opFlush:

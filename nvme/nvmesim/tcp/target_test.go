@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 )
 
-// talk sends units to a target and gives what it answers until it hangs up.
+// talk sends PDUs to a target and returns everything it sends before it disconnects.
 func talk(t testing.TB, units []byte) []byte {
 	t.Helper()
 	here, there := net.Pipe()
@@ -38,7 +38,7 @@ func unit(sqe [64]byte, data []byte) []byte {
 	return append(append(out, sqe[:]...), data...)
 }
 
-// TestIdentify is the beginning of a host's conversation: the drive says who it is.
+// TestIdentify initializes a connection and reads Identify Controller.
 func TestIdentify(t *testing.T) {
 	t.Parallel()
 	var sqe [64]byte

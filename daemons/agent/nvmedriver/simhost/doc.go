@@ -1,4 +1,3 @@
-// Package simhost is a host whose NVMe drives are simulated: for demonstrations, and for tests of whatever erases drives
-// between two guests. It knows which drive a guest has, as the kernel of a real host does, and notes every command that
-// destroys data of a drive in use.
+// Package simhost simulates a host with NVMe drives, for the demo and for tests of drive cleanup. It tracks which
+// drives are in use and records every destructive command sent to such a drive.
 package simhost

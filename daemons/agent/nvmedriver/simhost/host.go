@@ -14,12 +14,12 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// Host is the machine. Its zero value has no drive. It is safe for concurrent use.
+// Host is a simulated machine. The zero value has no drives. It is safe for concurrent use.
 type Host struct {
-	// Secretive has the machine not name who uses a drive, as Linux does not name a pool of ZFS. A claim fails all the same. It is
-	// set before the machine is used.
+	// Secretive hides host users from [Host.Users], as Linux hides a ZFS pool. An exclusive open still fails. Set it
+	// before using the Host.
 	Secretive bool
-	// Stuck has no drive come up with the driver nvme.
+	// Stuck makes every bind to the nvme driver fail.
 	Stuck bool
 
 	mu    sync.Mutex
@@ -27,6 +27,8 @@ type Host struct {
 	boots int
 	plugs int
 	wrong []string
+
+	staleDev bool
 }
 
 // slot is a PCI function with a drive.
@@ -34,11 +36,13 @@ type slot struct {
 	address pci.Address
 	plugged int
 	driver  string // "" for none
-	user    string // who has the drive: a guest, or something on the host
+	user    string // the guest or host user of the drive; "" if idle
 	config  nvmesim.Config
 	drive   *nvmesim.Drive
-	claimer *transport // that has claimed the drive, and is not closed
-	eraser  *transport // that has sent a command which destroys data, and is not closed
+	claimer *transport // open transport that holds the exclusive claim
+	eraser  *transport // open transport that has sent a destructive command
+
+	controllerID uint16 // 0 for the first port of a drive
 }
 
 var (
@@ -47,7 +51,7 @@ var (
 	_ nvme.Identifier    = (*Host)(nil)
 )
 
-// Plug puts a drive into the machine, or another one in its place.
+// Plug inserts a new drive at address, replacing any drive there.
 func (h *Host) Plug(address string, c nvmesim.Config) error {
 	at, err := pci.ParseAddress(address)
 	if err != nil {
@@ -63,7 +67,7 @@ func (h *Host) Plug(address string, c nvmesim.Config) error {
 	return nil
 }
 
-// Change makes a drive behave in another way while it stays plugged in. What it held is gone.
+// Change reconfigures a drive without unplugging it. Its data is lost.
 func (h *Host) Change(address string, how func(*nvmesim.Config)) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -75,7 +79,7 @@ func (h *Host) Change(address string, how func(*nvmesim.Config)) error {
 	return err
 }
 
-// Move has drives answer at other addresses, as after a start of the machine with another card.
+// Move changes the addresses of drives, as a reboot with a changed PCI topology does.
 func (h *Host) Move(to map[string]string) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -97,7 +101,7 @@ func (h *Host) Move(to map[string]string) error {
 	return nil
 }
 
-// Pull takes a drive out.
+// Pull removes a drive.
 func (h *Host) Pull(address string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -107,7 +111,7 @@ func (h *Host) Pull(address string) {
 // Assign gives a drive to a guest, as libvirt does.
 func (h *Host) Assign(address, guest string) error { return h.use(address, guest, "vfio-pci") }
 
-// Mount has something on the host use a drive.
+// Mount marks a drive as mounted on the host.
 func (h *Host) Mount(address, where string) error { return h.use(address, "mounted on "+where, "nvme") }
 
 func (h *Host) use(address, user, driver string) error {
@@ -127,7 +131,7 @@ func (h *Host) use(address, user, driver string) error {
 	return nil
 }
 
-// Leave ends the use of a drive. Libvirt gives it back to the host's driver.
+// Leave ends the use of a drive and rebinds it to the nvme driver, as libvirt does.
 func (h *Host) Leave(address string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -136,17 +140,18 @@ func (h *Host) Leave(address string) {
 	}
 }
 
-// Reboot starts the machine again: guests are gone, and every drive is the host's.
+// Reboot power-cycles the machine: guests stop and every drive returns to the nvme driver.
 func (h *Host) Reboot() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.boots++
 	for _, s := range h.slots {
 		s.user, s.driver, s.eraser, s.claimer = "", "nvme", nil, nil
+		s.drive.PowerCycle()
 	}
 }
 
-// Die closes what a process had open that was killed.
+// Die releases all open transports, as the death of their process does.
 func (h *Host) Die() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -155,7 +160,7 @@ func (h *Host) Die() {
 	}
 }
 
-// Write writes what a user writes.
+// Write stores data in namespace 1, as a user of the drive would.
 func (h *Host) Write(address string, data []byte, offset int64) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -174,8 +179,8 @@ func (h *Host) Holds(address string, data []byte) bool {
 	return s != nil && s.drive.Holds(data)
 }
 
-// Wrong is what must never happen, and did: commands that destroyed data of a drive in use, and two erases of one drive at
-// once.
+// Wrong returns the recorded safety violations: destructive commands sent to a drive in use, and concurrent erases of
+// one drive.
 func (h *Host) Wrong() []string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -268,6 +273,9 @@ func (h *Host) Open(address string, claim bool) (nvme.Transport, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	s := h.slots[address]
+	if h.staleDev {
+		return nil, &nvme.StaleNodeError{Path: "/dev/nvme0n1", Reason: "belongs to another drive"}
+	}
 	if claim && s.user != "" {
 		return nil, &nvme.InUseError{Users: []string{s.user}}
 	}

@@ -2,6 +2,7 @@ package simhost
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 
 	"github.com/go-cyborg/cyborg/nvme"
@@ -21,14 +22,19 @@ var (
 	_ nvme.Unreserver = (*transport)(nil)
 )
 
-// destroys notes a command that destroys data.
+// destroys records a violation if a destructive command reaches a drive that is in use or already being erased.
 func (t *transport) destroys(what string) {
 	s := t.slot
 	if s.user != "" {
 		t.host.wrong = append(t.host.wrong, fmt.Sprintf("%s of %s, which is in use: %s", what, s.address, s.user))
 	}
+	for _, port := range t.host.slots {
+		if port != s && port.drive == s.drive && port.user != "" {
+			t.host.wrong = append(t.host.wrong, fmt.Sprintf("%s of %s, whose port %s is in use: %s", what, s.address, port.address, port.user))
+		}
+	}
 	if s.eraser != nil && s.eraser != t {
-		t.host.wrong = append(t.host.wrong, fmt.Sprintf("%s of %s, which somebody else erases", what, s.address))
+		t.host.wrong = append(t.host.wrong, fmt.Sprintf("%s of %s, which another transport is erasing", what, s.address))
 	}
 	s.eraser = t
 }
@@ -46,7 +52,11 @@ func (t *transport) AdminResult(ctx context.Context, c nvme.Command, buf []byte)
 	if c.Opcode == nvme.OpSanitize || c.Opcode == nvme.OpFormat || c.Opcode == nvme.OpNamespaceManagement {
 		t.destroys(fmt.Sprintf("command 0x%02x", c.Opcode))
 	}
-	return t.slot.drive.AdminResult(ctx, c, buf)
+	result, err := t.slot.drive.AdminResult(ctx, c, buf)
+	if err == nil && c == nvme.Identify(1, 0) && len(buf) >= nvme.PageSize {
+		binary.LittleEndian.PutUint16(buf[78:], t.slot.controllerID) // CNTLID
+	}
+	return result, err
 }
 
 // Zero implements [nvme.Transport].

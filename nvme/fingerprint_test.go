@@ -1,0 +1,97 @@
+package nvme_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-cyborg/cyborg/nvme"
+	"github.com/go-cyborg/cyborg/nvme/nvmesim"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// storeFingerprint takes a fingerprint and passes it through JSON.
+func storeFingerprint(t *testing.T, d nvme.Transport) (stored nvme.Fingerprint) {
+	t.Helper()
+	f, err := nvme.TakeFingerprint(t.Context(), d, nvme.Options{Serial: serial})
+	must(t, err)
+	text, err := json.Marshal(f)
+	must(t, errors.Join(err, json.Unmarshal(text, &stored)))
+	return stored
+}
+
+func wantChange(t *testing.T, d nvme.Transport, f nvme.Fingerprint, want string) {
+	t.Helper()
+	changes, err := nvme.CheckFingerprint(t.Context(), d, f)
+	if got := strings.Join(changes, "; "); err != nil || !strings.Contains(got, want) || want == "" && got != "" {
+		t.Errorf("changes = %q, %v; want %q", got, err, want)
+	}
+}
+
+func TestFingerprintSurvivesPowerLoss(t *testing.T) {
+	t.Parallel()
+	for _, c := range []nvmesim.Config{{SanitizeCrypto: true}, {Format: true, VolatileCounters: true}, {BlockSize: 4096, Namespaces: 2}} {
+		c.Serial = serial
+		d := nvmesim.New(c)
+		_, err := erase(t, d, nil)
+		must(t, err)
+		f := storeFingerprint(t, d)
+		d.PowerCycle()
+		wantChange(t, d, f, "")
+	}
+}
+
+func TestFingerprintDetectsSignaturesWithoutCounters(t *testing.T) {
+	t.Parallel()
+	const size = 5<<20 + 512
+	for _, offset := range []int64{510, 1080, 4096, 64<<10 + 64, 1<<20 + 1080, size - 8192, size - 1} {
+		d := nvmesim.New(nvmesim.Config{Serial: serial, Namespaces: 2, NamespaceSize: size, VolatileCounters: true})
+		f := storeFingerprint(t, d)
+		must(t, d.Write(2, []byte{1}, offset))
+		d.PowerCycle()
+		wantChange(t, d, f, "content of namespace 2")
+	}
+}
+
+func TestFingerprintDetectsUnsampledWriteAndNewFormat(t *testing.T) {
+	t.Parallel()
+	d := nvmesim.New(nvmesim.Config{Serial: serial, Format: true, NoPassthrough: true})
+	f := storeFingerprint(t, d)
+	must(t, d.Write(1, secret, 520<<10))
+	wantChange(t, d, f, "write commands rose from 0 to 1")
+	must(t, d.Reformat(1, nvmesim.Format{BlockSize: 512, Metadata: 8, Extended: true}))
+	wantChange(t, d, f, "namespaces changed")
+	wantChange(t, d, nvme.Fingerprint{}, "no fingerprint")
+	wantChange(t, d, nvme.Fingerprint{Version: 2}, "version 2")
+	if _, err := nvme.TakeFingerprint(t.Context(), d, nvme.Options{Serial: serial}); err == nil {
+		t.Error("an unreadable drive has a fingerprint")
+	}
+}
+
+func TestBlankReportsEstimateAndStopsWhenCanceled(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	now := &clock{}
+	d := nvmesim.New(nvmesim.Config{Serial: serial, NamespaceSize: 4 << 20, Interrupt: func(command string) error {
+		if command == "after read" {
+			return now.Sleep(t.Context(), time.Minute)
+		}
+		return nil
+	}})
+	var last nvme.Progress
+	_, err := nvme.Blank(ctx, d, nvme.Options{Serial: serial, Clock: now, Progress: func(p nvme.Progress) { last = p; cancel() }})
+	want := nvme.Progress{Done: 0.25, Left: 3 * time.Minute, Bytes: 1 << 20, TotalBytes: 4 << 20}
+	if !errors.Is(err, context.Canceled) || last != want {
+		t.Errorf("error %v, progress %+v; want %+v", err, last, want)
+	}
+}

@@ -1,0 +1,95 @@
+package nvme
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+const (
+	firstRetryPause = 250 * time.Millisecond
+	// busyLimit bounds the retries of one auxiliary command, so that a drive that only an erase can repair still gets it.
+	busyLimit = 2 * time.Minute
+)
+
+// retry repeats an idempotent operation with exponential backoff. A transient failure is retried maxRetries times. A busy
+// drive is retried beyond that until limit or the timeout of the erase has passed.
+func (e *eraser) retry(ctx context.Context, limit time.Duration, operation func() error) error {
+	var waited time.Duration
+	for tries, pause := 0, firstRetryPause; ; tries, pause = tries+1, min(2*pause, longestPause) {
+		err := operation()
+		if err == nil || isFatal(err) {
+			return err
+		}
+		canWait := isBusy(err) && waited < limit && e.left() > 0
+		if !canWait && (tries >= maxRetries || !isTransient(err)) {
+			return err
+		}
+		if err := e.o.Clock.Sleep(ctx, pause); err != nil {
+			return err
+		}
+		waited += pause
+	}
+}
+
+// retryWrite is retry for an operation that changes the drive. It checks identity and users again after each pause.
+func (e *eraser) retryWrite(ctx context.Context, limit time.Duration, operation func() error) error {
+	first := true
+	return e.retry(ctx, limit, func() error {
+		if !first {
+			if err := e.guard(ctx); err != nil {
+				return err
+			}
+		}
+		first = false
+		return operation()
+	})
+}
+
+// query sends a read-only admin command, with retries.
+func (e *eraser) query(ctx context.Context, c Command, buf []byte) error {
+	return e.retry(ctx, busyLimit, func() error { return e.t.Admin(ctx, c, buf) })
+}
+
+// readAt reads from a namespace, with retries.
+func (e *eraser) readAt(ctx context.Context, id uint32, buf []byte, offset int64) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return e.retry(ctx, busyLimit, func() error { return e.t.ReadAt(ctx, id, buf, offset) })
+}
+
+// statusOf returns the status with which the drive failed a command, or StatusSuccess if err carries none.
+func statusOf(err error) Status {
+	if failed, ok := errors.AsType[*StatusError](err); ok {
+		return failed.Status
+	}
+	return StatusSuccess
+}
+
+// isBusy reports whether the drive or the kernel refused a command that it may accept later.
+func isBusy(err error) bool {
+	temporary, ok := errors.AsType[interface {
+		error
+		Temporary() bool
+	}](err)
+	return statusOf(err).Busy() || ok && temporary.Temporary()
+}
+
+// isTransient reports whether repeating a failed command may succeed.
+func isTransient(err error) bool {
+	_, unknown := errors.AsType[*UnknownOutcomeError](err)
+	return unknown || isBusy(err) || statusOf(err).Unknown() || statusOf(err).passing()
+}
+
+// isFatal reports whether err forbids any further command, even where a failure is otherwise tolerated.
+func isFatal(err error) bool {
+	if err == nil {
+		return false
+	}
+	_, stale := errors.AsType[*StaleNodeError](err)
+	_, inUse := errors.AsType[*InUseError](err)
+	_, replaced := errors.AsType[*IdentityError](err)
+	canceled := errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
+	return canceled || stale || inUse || replaced
+}
