@@ -6,16 +6,16 @@ import (
 	"github.com/google/uuid"
 )
 
-// Accelerators is an accelerator API in the hands of Nova, which works for the user demo.
+// Accelerators calls an accelerator API as Nova does: with the token of the user demo and Nova's service token.
 type Accelerators struct {
 	stack *Stack
 	url   string
 }
 
-// Accelerators are those of the API at a URL, without the version.
+// Accelerators returns a client for the API at url, which has no version suffix.
 func (s *Stack) Accelerators(url string) Accelerators { return Accelerators{s, url} }
 
-// Do sends a request to a path below the version.
+// Do sends a request to a path below /v2.
 func (a Accelerators) Do(method, path string, body any) (int, map[string]any) {
 	a.stack.T.Helper()
 	status, _, answer := a.stack.Call(a.stack.Token("demo", "demo"), method, a.url+"/v2"+path, body,
@@ -23,13 +23,13 @@ func (a Accelerators) Do(method, path string, body any) (int, map[string]any) {
 	return status, answer
 }
 
-// Profile makes a device profile for one fake device and returns its name.
+// Profile creates a device profile for one fake device and returns its name.
 func (a Accelerators) Profile() string {
 	a.stack.T.Helper()
 	return a.ProfileOf(map[string]string{"resources:FPGA": "1", "trait:CUSTOM_FAKE_DEVICE": "required"})
 }
 
-// ProfileOf makes a device profile with one group and returns its name.
+// ProfileOf creates a device profile with one group and returns its name.
 func (a Accelerators) ProfileOf(group map[string]string) string {
 	a.stack.T.Helper()
 	name := "p-" + uuid.NewString()[:8]
@@ -41,7 +41,7 @@ func (a Accelerators) ProfileOf(group map[string]string) string {
 	return name
 }
 
-// Request makes the accelerator request of a profile and returns its UUID.
+// Request creates the ARQ of a device profile and returns its UUID.
 func (a Accelerators) Request(profile string) string {
 	a.stack.T.Helper()
 	status, answer := a.Do(http.MethodPost, "/accelerator_requests", map[string]string{"device_profile_name": profile})
@@ -51,7 +51,7 @@ func (a Accelerators) Request(profile string) string {
 	return answer["arqs"].([]any)[0].(map[string]any)["uuid"].(string)
 }
 
-// Bind gives the fake device of [Host] to an instance for a request. The status of a success is 202.
+// Bind binds an ARQ to an instance and the fake device of [Host]. The status is 202 on success.
 func (a Accelerators) Bind(arq, instance string) (int, map[string]any) {
 	a.stack.T.Helper()
 	return a.BindTo(arq, FakeProvider, instance)
@@ -63,7 +63,7 @@ func (a Accelerators) BindTo(arq, provider, instance string) (int, map[string]an
 	return a.patch(arq, "add", Host, provider, instance)
 }
 
-// Unbind takes it back.
+// Unbind releases the device of an ARQ.
 func (a Accelerators) Unbind(arq string) (int, map[string]any) {
 	a.stack.T.Helper()
 	return a.patch(arq, "remove", nil, nil, nil)
@@ -83,7 +83,7 @@ func (a Accelerators) patch(arq, op string, host, provider, instance any) (int, 
 	}})
 }
 
-// State is that of a request, "" for one that is gone.
+// State returns the state of an ARQ, or "" if the ARQ does not exist.
 func (a Accelerators) State(arq string) string {
 	a.stack.T.Helper()
 	_, answer := a.Do(http.MethodGet, "/accelerator_requests/"+arq, nil)

@@ -11,10 +11,10 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
-// GoLog is where a daemon that [Stack.Run] started in this process writes its log.
+// GoLog returns the path of the log of a daemon started by [Stack.Run].
 func (s *Stack) GoLog(name string) string { return s.File("go-" + name + ".log") }
 
-// Run runs one of our daemons in this process until stop is called, or the test ends. stop waits for its end.
+// Run runs a Go daemon in this process until stop is called or the test ends. stop waits for the daemon to exit.
 func (s *Stack) Run(name string, main func(context.Context, service.Invocation) int, config string) (stop func()) {
 	s.T.Helper()
 	log, err := os.Create(s.GoLog(name))
@@ -29,7 +29,7 @@ func (s *Stack) Run(name string, main func(context.Context, service.Invocation) 
 	stop = sync.OnceFunc(func() {
 		cancel()
 		if code := <-ended; code != 0 {
-			s.T.Errorf("the Go %s ended with %d", name, code)
+			s.T.Errorf("the Go %s exited with code %d", name, code)
 		}
 		log.Close()
 	})
@@ -37,7 +37,7 @@ func (s *Stack) Run(name string, main func(context.Context, service.Invocation) 
 	return stop
 }
 
-// Ready waits until a daemon that [Stack.Run] started says that its service is ready.
+// Ready waits until a daemon started by [Stack.Run] logs that it is ready.
 func (s *Stack) Ready(name string) {
 	s.T.Helper()
 	s.Until(name+" is ready", func() bool {
@@ -46,25 +46,25 @@ func (s *Stack) Ready(name string) {
 	}, s.GoLog(name))
 }
 
-// GoConductor runs our conductor in this process.
+// GoConductor runs the Go conductor in this process.
 func (s *Stack) GoConductor(config string) (stop func()) {
 	s.T.Helper()
 	stop = s.Run("conductor", conductorcmd.Daemon{}.Main, config)
-	s.consumed(s.GoLog("conductor"))
+	s.waitForConductor(s.GoLog("conductor"))
 	return stop
 }
 
-// PythonConductor runs that of Cyborg 17.
+// PythonConductor runs the conductor of Cyborg 17.
 func (s *Stack) PythonConductor(config string) (stop func()) {
 	s.T.Helper()
 	log := s.Dir + "/python-conductor.log"
 	p := s.start("cyborg-conductor", "cyborg-conductor", "--config-file", s.Dir+"/"+config, "--log-file", log)
-	s.consumed(p.log, s.Root+log)
+	s.waitForConductor(p.log, s.Root+log)
 	return p.stop
 }
 
-// consumed waits until exactly one conductor serves the topic.
-func (s *Stack) consumed(logs ...string) {
+// waitForConductor waits until exactly one conductor serves the topic.
+func (s *Stack) waitForConductor(logs ...string) {
 	s.T.Helper()
 	s.Until("a conductor consumes", func() bool {
 		out, err := exec.Command("rabbitmqctl", "-q", "list_queues", "-p", s.Name, "name", "consumers").Output()

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 )
 
-// Write makes a file in the stack's directory and returns its name inside the root.
+// Write creates a file in the stack's directory and returns its path inside the chroot.
 func (s *Stack) Write(name, text string) string {
 	s.T.Helper()
 	if err := os.WriteFile(s.File(name), []byte(text), 0o644); err != nil {
@@ -15,7 +15,7 @@ func (s *Stack) Write(name, text string) string {
 	return s.Dir + "/" + name
 }
 
-// Append adds to a file of the stack's directory. Of options that a configuration has twice the last value counts.
+// Append appends text to a file in the stack's directory. If an option is then set twice, the last value takes effect.
 func (s *Stack) Append(name, text string) {
 	s.T.Helper()
 	old, err := os.ReadFile(s.File(name))
@@ -25,10 +25,10 @@ func (s *Stack) Append(name, text string) {
 	s.Write(name, string(old)+text)
 }
 
-// File is the name that a file of the stack's directory has outside the root.
+// File returns the path, outside the chroot, of a file in the stack's directory.
 func (s *Stack) File(name string) string { return filepath.Join(s.Root, s.Dir, name) }
 
-// Auth is a section with the credentials of a user.
+// Auth returns a configuration section with the credentials of a user in the service project.
 func (s *Stack) Auth(section, user string) string {
 	return fmt.Sprintf(`[%s]
 auth_url = %s/v3
@@ -42,7 +42,7 @@ region_name = RegionOne
 `, section, s.URL(keystone), user, Password)
 }
 
-func (s *Stack) configure() {
+func (s *Stack) writeConfigs() {
 	s.T.Helper()
 	rounds := "[identity]\npassword_hash_rounds = 4\n"
 	if s.config.CostlyLogins {
@@ -85,12 +85,12 @@ paste.filter_factory = oslo_middleware.http_proxy_to_wsgi:HTTPProxyToWSGI.factor
 	}
 }
 
-// configureServer says how many processes shall serve a peer.
+// configureServer writes the gunicorn configuration of a Python service.
 func (s *Stack) configureServer(name string, workers int) {
 	s.T.Helper()
 	text := fmt.Sprintf("wsgi_app = '%s.wsgi.api:application'\nbind = '127.0.0.1:%d'\nworkers = %d\nthreads = 4\n"+
 		"keepalive = 75\ngraceful_timeout = 1\n", name, s.ports[name], workers)
-	if name == cyborg { // it hands the process's own arguments to oslo.config
+	if name == cyborg { // cyborg-api passes sys.argv to oslo.config
 		text += fmt.Sprintf("import sys\n"+
 			"sys.argv = ['cyborg-api', '--config-file', '%[1]s/cyborg.conf', '--log-file', '%[1]s/api.log']\n", s.Dir)
 	}

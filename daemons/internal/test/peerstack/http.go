@@ -7,7 +7,7 @@ import (
 	"net/http"
 )
 
-// Call sends JSON to a service and returns its answer. headers are names and values in turn.
+// Call sends a JSON request and returns the response's status, header and body. headers alternates names and values.
 func (s *Stack) Call(token, method, url string, body any, headers ...string) (int, http.Header, map[string]any) {
 	s.T.Helper()
 	raw, err := json.Marshal(body)

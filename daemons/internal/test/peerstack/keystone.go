@@ -11,22 +11,22 @@ import (
 //go:embed manage.py
 var manageScript string
 
-// tokens are those that were asked for, by user and project.
+// tokens caches tokens by user and project.
 type tokens struct {
-	mu    sync.Mutex
-	known map[[2]string]string
+	mu     sync.Mutex
+	cached map[[2]string]string
 }
 
-// Token is one of a user for a project; it stays the same.
+// Token returns a cached token of a user, scoped to a project.
 func (s *Stack) Token(user, project string) string {
 	s.T.Helper()
 	s.tokens.mu.Lock()
 	defer s.tokens.mu.Unlock()
 	key := [2]string{user, project}
-	if s.tokens.known[key] == "" {
-		s.tokens.known[key] = s.Login(user, project)
+	if s.tokens.cached[key] == "" {
+		s.tokens.cached[key] = s.Login(user, project)
 	}
-	return s.tokens.known[key]
+	return s.tokens.cached[key]
 }
 
 // Login asks Keystone for a new token.
@@ -66,12 +66,12 @@ func (s *Stack) startKeystone() {
 		python = append(python, string(raw))
 	}
 	s.Inside(python...)
-	s.gunicorn(keystone)
-	s.personas()
+	s.startGunicorn(keystone)
+	s.populateKeystone()
 }
 
-// identity sends a request to Keystone as the administrator.
-func (s *Stack) identity(method, path string, body any) map[string]any {
+// callKeystone sends a request to Keystone as the administrator.
+func (s *Stack) callKeystone(method, path string, body any) map[string]any {
 	s.T.Helper()
 	status, _, answer := s.Call(s.Token("admin", "admin"), method, s.URL(keystone)+"/v3"+path, body)
 	if status >= http.StatusBadRequest {
@@ -80,26 +80,26 @@ func (s *Stack) identity(method, path string, body any) map[string]any {
 	return answer
 }
 
-func (s *Stack) create(kind string, fields map[string]any) string {
+func (s *Stack) createResource(kind string, fields map[string]any) string {
 	s.T.Helper()
-	return s.identity(http.MethodPost, "/"+kind+"s", map[string]any{kind: fields})[kind].(map[string]any)["id"].(string)
+	return s.callKeystone(http.MethodPost, "/"+kind+"s", map[string]any{kind: fields})[kind].(map[string]any)["id"].(string)
 }
 
-func (s *Stack) find(kind, name string) string {
+func (s *Stack) findID(kind, name string) string {
 	s.T.Helper()
-	list := s.identity(http.MethodGet, "/"+kind+"s?name="+url.QueryEscape(name), nil)[kind+"s"].([]any)
+	list := s.callKeystone(http.MethodGet, "/"+kind+"s?name="+url.QueryEscape(name), nil)[kind+"s"].([]any)
 	if len(list) == 0 {
 		s.T.Fatalf("keystone has no %s %s", kind, name)
 	}
 	return list[0].(map[string]any)["id"].(string)
 }
 
-// personas makes users, projects and the catalog of a small cloud.
-func (s *Stack) personas() {
+// populateKeystone creates the users, projects and service catalog.
+func (s *Stack) populateKeystone() {
 	s.T.Helper()
 	projects := map[string]string{}
 	for _, name := range []string{"service", "demo"} {
-		projects[name] = s.create("project", map[string]any{"name": name, "domain_id": "default"})
+		projects[name] = s.createResource("project", map[string]any{"name": name, "domain_id": "default"})
 	}
 	for _, user := range []struct {
 		name, project string
@@ -111,17 +111,17 @@ func (s *Stack) personas() {
 		{"demo", "demo", []string{"member"}},
 		{"reader", "demo", []string{"reader"}},
 	} {
-		id := s.create("user", map[string]any{"name": user.name, "password": Password, "domain_id": "default"})
+		id := s.createResource("user", map[string]any{"name": user.name, "password": Password, "domain_id": "default"})
 		for _, role := range user.roles {
-			s.identity(http.MethodPut, "/projects/"+projects[user.project]+"/users/"+id+"/roles/"+s.find("role", role), nil)
+			s.callKeystone(http.MethodPut, "/projects/"+projects[user.project]+"/users/"+id+"/roles/"+s.findID("role", role), nil)
 		}
 	}
 	for kind, at := range map[string]string{
 		"placement": s.Front.URL, "compute": s.Nova.URL + "/v2.1", "accelerator": s.URL(accelerator) + "/accelerator/v2",
 	} {
-		id := s.create("service", map[string]any{"name": kind, "type": kind})
+		id := s.createResource("service", map[string]any{"name": kind, "type": kind})
 		for _, interfaceName := range []string{"public", "internal"} {
-			s.create("endpoint", map[string]any{
+			s.createResource("endpoint", map[string]any{
 				"service_id": id, "interface": interfaceName, "url": at, "region_id": "RegionOne",
 			})
 		}

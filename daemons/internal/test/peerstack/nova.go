@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// Nova takes every event.
+// Nova is a stub of the compute API that accepts and records every external event.
 type Nova struct {
 	URL string
 
@@ -47,14 +47,14 @@ func (n *Nova) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(raw)
 }
 
-// Events are the bodies that Nova got.
+// Events returns the bodies of the event requests received so far.
 func (n *Nova) Events() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.Clone(n.events)
 }
 
-// During calls a function while Nova works on an event, before its answer; nil calls none.
+// During sets a function that is called for each event before the response is sent. nil removes it.
 func (n *Nova) During(f func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-// Front is what the catalog names as Placement: it passes requests on and notes them.
+// Front is a recording proxy for Placement. The service catalog points to it.
 type Front struct {
 	URL string
 
@@ -23,14 +23,14 @@ type Front struct {
 	refuse func(*http.Request) bool
 }
 
-func newFront(t *testing.T, behind string, transport http.RoundTripper) *Front {
+func newFront(t *testing.T, backend string, transport http.RoundTripper) *Front {
 	t.Helper()
-	target, err := url.Parse(behind)
+	target, err := url.Parse(backend)
 	if err != nil {
 		t.Fatal(err)
 	}
 	proxy := httputil.NewSingleHostReverseProxy(target)
-	proxy.Transport = transport // the usual one keeps two connections, fewer than the conductor uses
+	proxy.Transport = transport // the default keeps two idle connections, fewer than the conductor uses
 	proxy.ErrorLog = log.New(io.Discard, "", 0)
 	f := &Front{}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -49,14 +49,14 @@ func newFront(t *testing.T, behind string, transport http.RoundTripper) *Front {
 	return f
 }
 
-// Seen are the requests so far, each "METHOD PATH".
+// Seen returns the recorded requests, each as "METHOD PATH".
 func (f *Front) Seen() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Clone(f.seen)
 }
 
-// Take gives the requests since the last call of it.
+// Take returns the recorded requests and clears the record.
 func (f *Front) Take() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -65,35 +65,35 @@ func (f *Front) Take() []string {
 	return out
 }
 
-// Refuse answers 503 to requests that the function chooses; nil passes everything on.
-func (f *Front) Refuse(these func(*http.Request) bool) {
+// Refuse makes the proxy answer 503 to matching requests. With nil it forwards every request.
+func (f *Front) Refuse(match func(*http.Request) bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.refuse = these
+	f.refuse = match
 }
 
 func (s *Stack) startPlacement() {
 	s.T.Helper()
 	s.Inside("placement-manage", "--config-file", s.Dir+"/placement.conf", "db", "sync")
-	s.services.placement = s.gunicorn(placement)
+	s.services.placement = s.startGunicorn(placement)
 	s.AddHost(Host)
 }
 
-// StopPlacement takes Placement away. The front then answers 502.
+// StopPlacement stops Placement. The proxy then answers 502.
 func (s *Stack) StopPlacement() {
 	s.services.placement.stop()
 	s.HTTP.CloseIdleConnections()
 }
 
-// RestartPlacement lets a number of processes serve it.
+// RestartPlacement restarts Placement with the given number of worker processes.
 func (s *Stack) RestartPlacement(workers int) {
 	s.T.Helper()
 	s.StopPlacement()
 	s.configureServer(placement, workers)
-	s.services.placement = s.For(s.services.t).gunicorn(placement)
+	s.services.placement = s.For(s.services.t).startGunicorn(placement)
 }
 
-// Placement sends a request to the real Placement, past the front.
+// Placement sends a request directly to Placement, bypassing the proxy.
 func (s *Stack) Placement(method, path string, body any) (int, map[string]any) {
 	s.T.Helper()
 	status, _, answer := s.Call(s.Token("cyborg", "service"), method, s.URL(placement)+path, body,
@@ -101,7 +101,7 @@ func (s *Stack) Placement(method, path string, body any) (int, map[string]any) {
 	return status, answer
 }
 
-// AddHost makes the provider that nova-compute would have made.
+// AddHost creates the root resource provider of a host, as nova-compute would.
 func (s *Stack) AddHost(name string) {
 	s.T.Helper()
 	status, answer := s.Placement(http.MethodPost, "/resource_providers", map[string]any{"name": name})
@@ -110,7 +110,7 @@ func (s *Stack) AddHost(name string) {
 	}
 }
 
-// Providers is what Placement holds, by name of the provider, without generations.
+// Providers returns each resource provider's UUID, parent, inventories and traits, keyed by provider name.
 func (s *Stack) Providers() map[string]any {
 	s.T.Helper()
 	_, list := s.Placement(http.MethodGet, "/resource_providers", nil)

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Inside runs a program of the peers to its end and returns its output.
+// Inside runs a command in the chroot, waits for it and returns its standard output.
 func (s *Stack) Inside(args ...string) string {
 	s.T.Helper()
 	cmd := exec.Command("chroot", append([]string{s.Root, "env", "LC_ALL=C.UTF-8"}, args...)...)
@@ -24,7 +24,7 @@ func (s *Stack) Inside(args ...string) string {
 	return string(out)
 }
 
-// process is a daemon of the peers.
+// process is a daemon running in the chroot.
 type process struct {
 	cmd  *exec.Cmd
 	done chan struct{}
@@ -32,7 +32,7 @@ type process struct {
 	once sync.Once
 }
 
-// Start runs a daemon of the peers until stop is called, or the test ends. Its output is in the file log.
+// Start runs a daemon in the chroot until stop is called or the test ends. log is the path of its output.
 func (s *Stack) Start(name string, args ...string) (stop func(), log string) {
 	s.T.Helper()
 	p := s.start(name, args...)
@@ -57,7 +57,7 @@ func (s *Stack) start(name string, args ...string) *process {
 	}
 	p := &process{cmd: cmd, done: make(chan struct{}), log: log.Name()}
 	go func() {
-		_ = cmd.Wait() // it was told to end
+		_ = cmd.Wait() // an error is expected after a signal
 		log.Close()
 		close(p.done)
 	}()
@@ -65,13 +65,13 @@ func (s *Stack) start(name string, args ...string) *process {
 	return p
 }
 
-// stop ends the process as systemd does and waits: first kindly, then by force, its children too.
+// stop sends SIGTERM, waits for the process to exit, and then kills its process group, as systemd does.
 func (p *process) stop() {
 	p.once.Do(func() {
 		_ = p.cmd.Process.Signal(syscall.SIGTERM)
 		select {
 		case <-p.done:
-		case <-time.After(patience):
+		case <-time.After(defaultTimeout):
 		}
 		_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL)
 	})
@@ -80,10 +80,10 @@ func (p *process) stop() {
 // PythonAPI runs the accelerator API of Cyborg 17 with cyborg.conf until stop is called, or the test ends.
 func (s *Stack) PythonAPI() (stop func()) {
 	s.T.Helper()
-	return s.gunicorn(cyborg).stop
+	return s.startGunicorn(cyborg).stop
 }
 
-func (s *Stack) gunicorn(name string) *process {
+func (s *Stack) startGunicorn(name string) *process {
 	s.T.Helper()
 	p := s.start("gunicorn-"+name, "GUNICORN_CMD_ARGS=--config "+s.Dir+"/gunicorn-"+name+".py", "gunicorn")
 	s.Until(name+" listens", func() bool {
@@ -96,13 +96,13 @@ func (s *Stack) gunicorn(name string) *process {
 	return p
 }
 
-// Until waits for a condition; the files help to see why it did not come.
+// Until waits for a condition. On timeout it prints the end of each log file and fails the test.
 func (s *Stack) Until(what string, ok func() bool, logs ...string) {
 	s.T.Helper()
-	s.UntilWithin(patience, what, ok, logs...)
+	s.UntilWithin(defaultTimeout, what, ok, logs...)
 }
 
-// UntilWithin is [Stack.Until] with a time of its own.
+// UntilWithin is [Stack.Until] with an explicit timeout.
 func (s *Stack) UntilWithin(limit time.Duration, what string, ok func() bool, logs ...string) {
 	s.T.Helper()
 	deadline := time.After(limit)
@@ -116,7 +116,7 @@ func (s *Stack) UntilWithin(limit time.Duration, what string, ok func() bool, lo
 				text, _ := os.ReadFile(file)
 				s.T.Logf("%s:\n%s", file, text[max(0, len(text)-4000):])
 			}
-			s.T.Fatalf("waited in vain: %s", what)
+			s.T.Fatalf("timed out waiting until %s", what)
 		}
 	}
 }

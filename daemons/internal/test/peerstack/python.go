@@ -13,10 +13,10 @@ import (
 	"time"
 )
 
-// scriptLife ends a script that hangs.
-const scriptLife = 15 * time.Minute
+// scriptTimeout is the time after which a script is killed.
+const scriptTimeout = 15 * time.Minute
 
-// Python is a script that runs in a root of the peers.
+// Python is a script running in a chroot.
 type Python struct {
 	t      *testing.T
 	cmd    *exec.Cmd
@@ -25,10 +25,10 @@ type Python struct {
 	errors bytes.Buffer
 }
 
-// StartPython runs the text of a script with arguments.
+// StartPython starts the Python source code script in the chroot at root.
 func StartPython(t *testing.T, root, script string, args ...string) *Python {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), scriptLife)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), scriptTimeout)
 	args = append([]string{root, "python3", "-W", "ignore", "-c", script}, args...)
 	p := &Python{t: t, cmd: exec.CommandContext(ctx, "chroot", args...)}
 	p.cmd.Env = append(os.Environ(), "LC_ALL=C.UTF-8")
@@ -47,7 +47,7 @@ func StartPython(t *testing.T, root, script string, args ...string) *Python {
 	}
 	t.Cleanup(func() {
 		cancel()
-		_ = p.cmd.Wait() // an error where Finish has waited
+		_ = p.cmd.Wait() // fails if Finish has already waited
 	})
 	return p
 }
@@ -56,32 +56,32 @@ func StartPython(t *testing.T, root, script string, args ...string) *Python {
 func (p *Python) Ready() {
 	p.t.Helper()
 	if line, _ := p.out.ReadString('\n'); strings.TrimSpace(line) != "ready" {
-		p.died(line)
+		p.failWithOutput(line)
 	}
 }
 
-// Ask sends a line of JSON and reads one into the answer.
+// Ask sends question as a line of JSON and decodes the next line of output into answer.
 func (p *Python) Ask(question, answer any) {
 	p.t.Helper()
 	raw, err := json.Marshal(question)
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	_, _ = p.in.Write(append(raw, '\n')) // a script that is gone says nothing either
+	_, _ = p.in.Write(append(raw, '\n')) // if the script has exited, the read below fails too
 	line, _ := p.out.ReadString('\n')
 	if err := json.Unmarshal([]byte(line), answer); err != nil {
-		p.died(line)
+		p.failWithOutput(line)
 	}
 }
 
-func (p *Python) died(said string) {
+func (p *Python) failWithOutput(output string) {
 	p.t.Helper()
 	_ = p.in.Close()
 	_ = p.cmd.Wait()
-	p.t.Fatalf("python said %q: %s", said, p.errors.String())
+	p.t.Fatalf("python printed %q: %s", output, p.errors.String())
 }
 
-// Finish ends the script's input and reads its last line into v.
+// Finish closes the script's input, waits for it to exit and decodes its last line of output into v.
 func (p *Python) Finish(v any) {
 	p.t.Helper()
 	_ = p.in.Close()
@@ -91,6 +91,6 @@ func (p *Python) Finish(v any) {
 	}
 	lines := strings.Split(strings.TrimSpace(string(raw)), "\n")
 	if err := json.Unmarshal([]byte(lines[len(lines)-1]), v); err != nil {
-		p.t.Fatalf("python said %q: %v: %s", raw, err, p.errors.String())
+		p.t.Fatalf("python printed %q: %v: %s", raw, err, p.errors.String())
 	}
 }

@@ -6,10 +6,10 @@ import (
 	"testing"
 )
 
-// Current is the suite of Debian whose peers are Cyborg 17.0.0 and oslo.versionedobjects 3.12.
+// Current is the Debian suite that has Cyborg 17.0.0 and oslo.versionedobjects 3.12.
 const Current = "forky"
 
-// Generations are the roots of the Python peers by suite of Debian. Without any the test is skipped.
+// Generations returns the chroots named by CYBORG_PEERS, keyed by Debian suite. It skips the test if there are none.
 func Generations(t *testing.T) map[string]string {
 	t.Helper()
 	found := map[string]string{}
@@ -23,7 +23,7 @@ func Generations(t *testing.T) map[string]string {
 	return found
 }
 
-// Root is the root of Cyborg 17.0.0. Without it the test is skipped.
+// Root returns the chroot with Cyborg 17.0.0. It skips the test if CYBORG_PEERS does not name it.
 func Root(t *testing.T) string {
 	t.Helper()
 	dir, ok := Generations(t)[Current]

@@ -11,37 +11,37 @@ import (
 	"testing"
 	"time"
 
-	_ "github.com/go-sql-driver/mysql" // the databases of the peers
+	_ "github.com/go-sql-driver/mysql" // registers the driver for Stack.MySQL
 	"github.com/google/uuid"
 )
 
 const (
-	// Host is the compute host of the stack's cyborg.conf. Placement knows it.
+	// Host is the compute host in the stack's cyborg.conf. It has a resource provider in Placement.
 	Host = "peer-host-1"
 	// FakeProvider is the provider of the fake driver's device on [Host].
 	FakeProvider = "922aaf1a-3f2b-3c55-894d-3b9a39b9a80d"
-	// Password is that of every user.
+	// Password is the password of every user.
 	Password = "peerpass"
 )
 
-// patience is how long a condition may take to come true.
-const patience = 90 * time.Second
+// defaultTimeout limits the wait for a condition or for a process to exit.
+const defaultTimeout = 90 * time.Second
 
-// Config is what a test may want otherwise.
+// Config holds the optional settings of a stack.
 type Config struct {
-	// CostlyLogins lets Keystone hash passwords as in a deployment, which takes it 0.3 s each time.
+	// CostlyLogins makes Keystone hash passwords at production strength, which takes 0.3 s per login.
 	CostlyLogins bool
 }
 
-// Stack is what [New] started. Its methods end the test when something fails.
+// Stack is a set of running services. Its methods fail the test on any error.
 type Stack struct {
 	T    *testing.T
-	Root string // of the chroot
-	Dir  string // of the configuration, as seen inside the root
-	Name string // of the vhost, and how names of databases begin
+	Root string // path of the chroot
+	Dir  string // configuration directory, as seen inside the chroot
+	Name string // name of the vhost and prefix of the database names
 
 	Nova  *Nova
-	Front *Front // in front of Placement
+	Front *Front // proxy for Placement
 	HTTP  *http.Client
 
 	config   Config
@@ -50,13 +50,13 @@ type Stack struct {
 	services *services
 }
 
-// services are the parts that live as long as the stack, whoever restarts them.
+// services holds the processes that live as long as the stack, even if a subtest restarts them.
 type services struct {
 	t         *testing.T
 	placement *process
 }
 
-// For is the stack in the hands of a subtest: what it starts ends with that, and what fails is that.
+// For returns a view of the stack for a subtest. Errors fail that subtest, and processes it starts end with it.
 func (s *Stack) For(t *testing.T) *Stack {
 	part := *s
 	part.T = t
@@ -80,7 +80,7 @@ func New(t *testing.T, c Config) *Stack {
 	t.Cleanup(pool.CloseIdleConnections)
 	s := &Stack{
 		T: t, Root: root, Dir: strings.TrimPrefix(dir, root), Name: "cyborg_test_" + uuid.NewString()[:8],
-		HTTP: &http.Client{Transport: pool}, config: c, tokens: &tokens{known: map[[2]string]string{}},
+		HTTP: &http.Client{Transport: pool}, config: c, tokens: &tokens{cached: map[[2]string]string{}},
 		ports: map[string]int{}, services: &services{t: t},
 	}
 	for _, name := range []string{keystone, placement, cyborg, accelerator} {
@@ -88,18 +88,18 @@ func New(t *testing.T, c Config) *Stack {
 	}
 	s.Nova = newNova(t)
 	s.Front = newFront(t, s.URL(placement), pool)
-	if err := makeVhost(t, s.Name, "guest"); err != nil {
+	if err := createVhost(t, s.Name, "guest"); err != nil {
 		t.Fatal(err)
 	}
 	s.makeDatabase(placement)
 	s.makeDatabase(cyborg)
-	s.configure()
+	s.writeConfigs()
 	s.startKeystone()
 	s.startPlacement()
 	return s
 }
 
-// FreePort is a port that nobody listens on.
+// FreePort returns an unused TCP port on the loopback interface.
 func FreePort(t *testing.T) int {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -110,21 +110,21 @@ func FreePort(t *testing.T) int {
 	return l.Addr().(*net.TCPAddr).Port
 }
 
-// What has a port of its own.
+// Names of the services that listen on a port.
 const (
 	keystone    = "keystone"
 	placement   = "placement"
 	cyborg      = "cyborg"      // the API of Cyborg 17
-	accelerator = "accelerator" // the API of the catalog and of cyborg.conf: ours
+	accelerator = "accelerator" // the Go API, which the catalog and cyborg.conf name
 )
 
-// URL is where something listens: keystone, placement, cyborg for the API of Cyborg 17, or accelerator for ours, which
-// is the one in the catalog.
+// URL returns the base URL of a service: "keystone", "placement", "cyborg" (the API of Cyborg 17) or "accelerator" (the
+// Go API, which is in the catalog).
 func (s *Stack) URL(service string) string {
 	return fmt.Sprintf("http://127.0.0.1:%d", s.ports[service])
 }
 
-// MySQL is a connection to MariaDB with the account of the integration tests.
+// MySQL connects to a MariaDB database with the account of the integration tests.
 func (s *Stack) MySQL(database string) *sql.DB {
 	s.T.Helper()
 	db, err := sql.Open("mysql", "cyborg_test:cyborg_test@tcp(127.0.0.1:3306)/"+database)
@@ -147,7 +147,7 @@ func (s *Stack) makeDatabase(kind string) {
 	})
 }
 
-// DatabaseURL is the URL of the database of cyborg or placement, as their configuration has it.
+// DatabaseURL returns the SQLAlchemy URL of one of the stack's databases, such as "cyborg" or "placement".
 func (s *Stack) DatabaseURL(kind string) string {
 	return "mysql+pymysql://cyborg_test:cyborg_test@127.0.0.1:3306/" + s.Name + "_" + kind + "?charset=utf8"
 }

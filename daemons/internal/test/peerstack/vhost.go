@@ -12,8 +12,8 @@ import (
 	"github.com/google/uuid"
 )
 
-// Vhost makes a virtual host of the test's own on the broker of CYBORG_TEST_AMQP_URL, and gives its URL. Without a broker the
-// test is skipped; .ci/integration and .ci/interop name one.
+// Vhost creates a private virtual host on the broker of CYBORG_TEST_AMQP_URL and returns its URL. It skips the test if
+// the variable is unset; .ci/integration and .ci/interop set it.
 func Vhost(t testing.TB) string {
 	t.Helper()
 	base := os.Getenv("CYBORG_TEST_AMQP_URL")
@@ -25,18 +25,18 @@ func Vhost(t testing.TB) string {
 		t.Fatal(err)
 	}
 	name := strings.NewReplacer("/", "-", " ", "-").Replace(t.Name()) + "-" + uuid.NewString()[:8]
-	if err := makeVhost(t, name, u.User.Username()); err != nil {
-		t.Skip(err)
+	if err := createVhost(t, name, u.User.Username()); err != nil {
+		t.Fatal(err)
 	}
 	u.Path = "/" + name
 	return u.String()
 }
 
-// makeVhost makes a virtual host for a user until the test ends.
-func makeVhost(t testing.TB, name, user string) error {
+// createVhost creates a virtual host for a user and deletes it when the test ends.
+func createVhost(t testing.TB, name, user string) error {
 	t.Helper()
 	if out, err := exec.CommandContext(t.Context(), "rabbitmqctl", "-q", "add_vhost", name).CombinedOutput(); err != nil {
-		return fmt.Errorf("a virtual host cannot be made: %w %s", err, out)
+		return fmt.Errorf("create virtual host: %w: %s", err, out)
 	}
 	t.Cleanup(func() { RabbitMQ(t, "delete_vhost", name) })
 	RabbitMQ(t, "set_permissions", "-p", name, user, ".*", ".*", ".*")
