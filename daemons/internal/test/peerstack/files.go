@@ -44,9 +44,12 @@ region_name = RegionOne
 
 func (s *Stack) writeConfigs() {
 	s.T.Helper()
-	rounds := "[identity]\npassword_hash_rounds = 4\n"
+	tuning := "[identity]\npassword_hash_rounds = 4\n"
 	if s.config.CostlyLogins {
-		rounds = ""
+		tuning = ""
+	}
+	if s.config.SerialKeystone {
+		tuning += "[cache]\nenabled = true\nbackend = oslo_cache.dict\n"
 	}
 	s.Write("keystone.conf", fmt.Sprintf(`[DEFAULT]
 log_file = %[1]s/keystone.log
@@ -61,7 +64,7 @@ key_repository = %[1]s/fernet
 key_repository = %[1]s/fernet
 [credential]
 key_repository = %[1]s/credential
-`, s.Dir)+rounds)
+`, s.Dir)+tuning)
 	s.Write("placement.conf", "[DEFAULT]\nlog_file = "+s.Dir+"/placement.log\n[api]\nauth_strategy = keystone\n"+
 		"[placement_database]\nconnection = "+s.DatabaseURL(placement)+"\n"+s.Auth("keystone_authtoken", "placement"))
 	s.Write("api-paste.ini", `[pipeline:main]
@@ -89,7 +92,10 @@ paste.filter_factory = oslo_middleware.http_proxy_to_wsgi:HTTPProxyToWSGI.factor
 func (s *Stack) configureServer(name string, workers int) {
 	s.T.Helper()
 	text := fmt.Sprintf("wsgi_app = '%s.wsgi.api:application'\nbind = '127.0.0.1:%d'\nworkers = %d\nthreads = 4\n"+
-		"keepalive = 75\ngraceful_timeout = 1\n", name, s.ports[name], workers)
+		"keepalive = 75\ntimeout = 600\ngraceful_timeout = 1\n", name, s.ports[name], workers)
+	if name == keystone && s.config.SerialKeystone {
+		text += "threads = 1\n"
+	}
 	if name == cyborg { // cyborg-api passes sys.argv to oslo.config
 		text += fmt.Sprintf("import sys\n"+
 			"sys.argv = ['cyborg-api', '--config-file', '%[1]s/cyborg.conf', '--log-file', '%[1]s/api.log']\n", s.Dir)

@@ -1,6 +1,7 @@
 package peerstack
 
 import (
+	"cmp"
 	_ "embed"
 	"encoding/json"
 	"net/http"
@@ -94,30 +95,43 @@ func (s *Stack) findID(kind, name string) string {
 	return list[0].(map[string]any)["id"].(string)
 }
 
+// AddProject creates a project and returns its ID.
+func (s *Stack) AddProject(name string) string {
+	s.T.Helper()
+	return s.createResource("project", map[string]any{"name": name, "domain_id": "default"})
+}
+
+// AddUser creates a user with roles in a project.
+func (s *Stack) AddUser(name, projectID string, roles ...string) {
+	s.T.Helper()
+	id := s.createResource("user", map[string]any{"name": name, "password": Password, "domain_id": "default"})
+	for _, role := range roles {
+		s.callKeystone(http.MethodPut, "/projects/"+projectID+"/users/"+id+"/roles/"+s.findID("role", role), nil)
+	}
+}
+
+// SetEndpoint changes the URL of a service in the catalog.
+func (s *Stack) SetEndpoint(service, address string) {
+	s.T.Helper()
+	list := s.callKeystone(http.MethodGet, "/endpoints?service_id="+s.findID("service", service), nil)
+	for _, endpoint := range list["endpoints"].([]any) {
+		id := endpoint.(map[string]any)["id"].(string)
+		s.callKeystone(http.MethodPatch, "/endpoints/"+id, map[string]any{"endpoint": map[string]any{"url": address}})
+	}
+}
+
 // populateKeystone creates the users, projects and service catalog.
 func (s *Stack) populateKeystone() {
 	s.T.Helper()
-	projects := map[string]string{}
-	for _, name := range []string{"service", "demo"} {
-		projects[name] = s.createResource("project", map[string]any{"name": name, "domain_id": "default"})
-	}
-	for _, user := range []struct {
-		name, project string
-		roles         []string
-	}{
-		{"placement", "service", []string{"service", "admin"}},
-		{"cyborg", "service", []string{"service", "admin"}},
-		{"nova", "service", []string{"service"}},
-		{"demo", "demo", []string{"member"}},
-		{"reader", "demo", []string{"reader"}},
-	} {
-		id := s.createResource("user", map[string]any{"name": user.name, "password": Password, "domain_id": "default"})
-		for _, role := range user.roles {
-			s.callKeystone(http.MethodPut, "/projects/"+projects[user.project]+"/users/"+id+"/roles/"+s.findID("role", role), nil)
-		}
-	}
+	service, demo := s.AddProject("service"), s.AddProject("demo")
+	s.AddUser("placement", service, "service", "admin")
+	s.AddUser("cyborg", service, "service", "admin")
+	s.AddUser("nova", service, "service")
+	s.AddUser("demo", demo, "member")
+	s.AddUser("reader", demo, "reader")
+	compute := cmp.Or(s.config.ComputeURL, s.Nova.URL)
 	for kind, at := range map[string]string{
-		"placement": s.Front.URL, "compute": s.Nova.URL + "/v2.1", "accelerator": s.URL(accelerator) + "/accelerator/v2",
+		"placement": s.Front.URL, "compute": compute + "/v2.1", "accelerator": s.URL(accelerator) + "/accelerator/v2",
 	} {
 		id := s.createResource("service", map[string]any{"name": kind, "type": kind})
 		for _, interfaceName := range []string{"public", "internal"} {

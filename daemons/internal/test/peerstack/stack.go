@@ -31,6 +31,11 @@ const defaultTimeout = 90 * time.Second
 type Config struct {
 	// CostlyLogins makes Keystone hash passwords at production strength, which takes 0.3 s per login.
 	CostlyLogins bool
+	// SerialKeystone gives Keystone one thread and a cache. Set it when many services log in at once: concurrent
+	// logins find the SQLite database locked and fail with 500.
+	SerialKeystone bool
+	// ComputeURL replaces the Nova stub in the service catalog. It has no version suffix.
+	ComputeURL string
 }
 
 // Stack is a set of running services. Its methods fail the test on any error.
@@ -91,8 +96,8 @@ func New(t *testing.T, c Config) *Stack {
 	if err := createVhost(t, s.Name, "guest"); err != nil {
 		t.Fatal(err)
 	}
-	s.makeDatabase(placement)
-	s.makeDatabase(cyborg)
+	s.CreateDatabase(placement)
+	s.CreateDatabase(cyborg)
 	s.writeConfigs()
 	s.startKeystone()
 	s.startPlacement()
@@ -135,7 +140,8 @@ func (s *Stack) MySQL(database string) *sql.DB {
 	return db
 }
 
-func (s *Stack) makeDatabase(kind string) {
+// CreateDatabase creates the database that [Stack.DatabaseURL] names and drops it when the test ends.
+func (s *Stack) CreateDatabase(kind string) {
 	s.T.Helper()
 	if _, err := s.MySQL("").Exec("CREATE DATABASE " + s.Name + "_" + kind + " CHARACTER SET utf8mb3"); err != nil {
 		s.T.Fatal(err)
