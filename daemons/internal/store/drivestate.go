@@ -47,7 +47,14 @@ func (t *tx) readStoredDrive(ctx context.Context, device string) (cyborg.StoredD
 	}
 	_, err := t.one(ctx, &row, "SELECT (SELECT state FROM go_cyborg_drive_states WHERE device_uuid = ?) AS state,"+
 		" (SELECT record FROM go_cyborg_erase_records WHERE device_uuid = ? ORDER BY id DESC LIMIT 1) AS record", device, device)
-	return cyborg.StoredDrive{Device: device, State: string(row.State), LastRecord: string(row.Record)}, err
+	if err != nil {
+		return cyborg.StoredDrive{}, err
+	}
+	owner, _, err := t.lastAssignment(ctx, device)
+	return cyborg.StoredDrive{
+		Device: device, State: string(row.State), LastRecord: string(row.Record),
+		Instance: owner.InstanceUUID, Project: owner.ProjectID, ARQ: owner.ARQUUID,
+	}, err
 }
 
 // SaveDriveState replaces the agent's saved state of an NVMe device.

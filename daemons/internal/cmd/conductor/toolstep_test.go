@@ -76,7 +76,7 @@ func TestSteps(t *testing.T) {
 	if code, out, stderr := w.run("release-step", handle); code != 0 || !strings.Contains(out, handle) {
 		t.Errorf("%d\n%s%s", code, out, stderr)
 	}
-	if code, _, stderr := w.run("release-step", handle); code != 1 || !strings.Contains(stderr, "cyborg-manage operation list lists") {
+	if code, _, stderr := w.run("release-step", handle); code != 1 || !strings.Contains(stderr, "cyborg-manage operation list") {
 		t.Errorf("released twice: %d %s", code, stderr)
 	}
 	if code, _, stderr := w.run("forget-host", toolHost); code != 0 || w.devices() != 0 {
