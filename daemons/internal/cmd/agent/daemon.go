@@ -206,6 +206,7 @@ func (d Daemon) agent(p *service.Process, conductor *agent.Remote, c agent.Confi
 		return nil, err
 	}
 	measured.watch(made)
+	c.Reported = d.withUdevCheck(c.Reported, made, c.Logger)
 	c.NUMANodes = p.Config.IsSet("upgrade_levels", "conductor") // written out: all conductors are upgraded
 	c.Drivers, c.Conductor, c.Inventory = made, conductor, conductor.Inventory()
 	return agent.New(c)

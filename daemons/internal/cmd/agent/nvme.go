@@ -35,6 +35,9 @@ func (d Daemon) nvmeCommand() cli.Command {
 		}, {
 			Use: "adopt ADDRESS --serial SERIAL", Short: "Allow the agent to erase a drive that holds unknown data",
 			Example: Program + " nvme adopt 0000:5e:00.0 --serial S4CNNX0N800123", MinArgs: 1, MaxArgs: 1, Run: d.withDrives(nvmeTool.adopt),
+		}, {
+			Use: "udev-rules", Short: "Print udev rules that stop the host from activating volumes on managed drives",
+			Example: udevRemedy, Run: d.withDrives(nvmeTool.printUdevRules),
 		}},
 	}
 }
@@ -42,6 +45,7 @@ func (d Daemon) nvmeCommand() cli.Command {
 // nvmeTool is one run of an nvme sub-command.
 type nvmeTool struct {
 	*cli.Call
+	daemon Daemon
 	drives *nvmedriver.Driver
 	cfg    *config.Config
 }
@@ -62,7 +66,7 @@ func (d Daemon) withDrives(body func(nvmeTool, context.Context) error) func(cont
 		if err != nil {
 			return err
 		}
-		return body(nvmeTool{Call: call, drives: loaded[0].(*nvmedriver.Driver), cfg: cfg}, ctx)
+		return body(nvmeTool{Call: call, daemon: d, drives: loaded[0].(*nvmedriver.Driver), cfg: cfg}, ctx)
 	}
 }
 
@@ -109,6 +113,7 @@ func (t nvmeTool) status(ctx context.Context) error {
 	if _, err := t.drives.Discover(ctx); err != nil {
 		return err
 	}
+	defer t.printUdevWarning()
 	drives := t.drives.Drives()
 	const notKnown = "The states are not known:"
 	if t.Format() == "json" {
