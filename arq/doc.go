@@ -17,6 +17,12 @@
 //
 // What becomes of the handle of a request that leaves is [Settle]'s decision.
 //
+// # Evacuation
+//
+// Nova deletes the requests of a server before an evacuation that can still
+// fail. [DecideErase] says when the drive of a deleted request may be erased, and
+// [DecideAttach] whether the handles of an instance may be given to Nova.
+//
 // # attach_info
 //
 // [HandleInfo] reads the JSON text of an attach handle without losing anything:

@@ -27,6 +27,8 @@ type Config struct {
 	Policy        *policy.Enforcer
 	// Inventories follows the status of devices in Placement; nil leaves it.
 	Inventories Inventories
+	// HostGuard checks the listing of an instance's ARQs; nil allows every listing.
+	HostGuard HostGuard
 	// Programmer loads images; nil answers 501.
 	Programmer Programmer
 	// PublicEndpoint is the base of links; empty takes scheme and Host of the

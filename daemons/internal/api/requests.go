@@ -90,6 +90,9 @@ func (c *call) listRequests() (int, any, error) {
 	if !one {
 		return http.StatusOK, requestsView{readable(c, rows, c.requestView)}, nil
 	}
+	if err := c.checkHost(instance, rows); err != nil {
+		return 0, nil, err
+	}
 	// Nova attaches what it gets: a part of an instance's devices is worse than none.
 	view, err := c.requestsView(rows)
 	return http.StatusOK, view, err

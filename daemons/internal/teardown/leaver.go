@@ -64,13 +64,24 @@ func (l *Leaver) delete(ctx context.Context, requests []arq.Request, release fun
 		case errors.As(err, &gone):
 		case err != nil:
 			return err
-		case out.Settlement == arq.SettleRemove:
-			hosts.Go(func() { l.remove(context.WithoutCancel(ctx), out.Before) })
-		case out.Settlement == arq.SettleClean:
-			hosts.Go(func() { l.Clean(ctx, out.Before.Hostname, out.Before.Device) })
+		default:
+			hosts.Go(func() { l.NotifyHosts(ctx, out) })
 		}
 	}
 	return nil
+}
+
+// NotifyHosts starts the pending host operations of deleted ARQs. Failures are logged and retried later.
+func (l *Leaver) NotifyHosts(ctx context.Context, deleted ...arq.Released) {
+	for _, out := range deleted {
+		switch out.Settlement {
+		case arq.SettleRemove:
+			l.remove(context.WithoutCancel(ctx), out.Before)
+		case arq.SettleClean:
+			l.Clean(ctx, out.Before.Hostname, out.Before.Device)
+		case arq.SettleFree, arq.SettleNothing:
+		}
+	}
 }
 
 // remove removes the mediated device of a request that is gone.

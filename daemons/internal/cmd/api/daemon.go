@@ -101,6 +101,7 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 	if err != nil {
 		return nil, err
 	}
+	settings.HostGuard = newHostGuard(p.Config, db, place, log)
 	parts := Parts{Store: db, Conductor: remote.conductor, Agents: remote.agents, Placement: place, Log: log}
 	Observe(&settings, p.Registry, p.Logger.Named("cyborg.api.access"))
 	handler, leaver, err := parts.Handler(settings)

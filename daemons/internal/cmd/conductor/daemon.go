@@ -13,7 +13,6 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
-	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/store/storeconfig"
 	"github.com/go-cyborg/cyborg/ovo"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
@@ -82,7 +81,7 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 	if err != nil {
 		return nil, err
 	}
-	manager, err := newManager(p.Config, db, place, registry, agents, own, log)
+	manager, gate, err := newGatedManager(p.Config, db, place, registry, agents, own, log)
 	if err != nil {
 		return nil, err
 	}
@@ -96,6 +95,7 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 		service.Held("message bus", client.Close, bus.Close),
 		{Name: "health", Run: newHealth(p, db, place.Ping, own).run},
 		{Name: "heal", Run: func(ctx context.Context) error { return heal(ctx, p.Config, db, log) }},
+		{Name: "erase gate", Run: gate.Run},
 		{Name: "sweep", Run: manager.Run},
 		{Name: "rpc server", Run: func(ctx context.Context) error {
 			return serveThenFinish(ctx, p.Config.Seconds("DEFAULT", "graceful_shutdown_timeout"), log, server.Run, manager.Close)
@@ -104,7 +104,7 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 }
 
 // newManager makes the conductor. Remotable methods get their bodies here; indirection is never set.
-func newManager(cfg *config.Config, db *store.Store, place *placement.Client, registry *ovo.Registry, agents *cyborgrpc.AgentAPI, measured *metrics, log *slog.Logger) (*conductor.Manager, error) {
+func newManager(cfg *config.Config, db gatedStore, place *placement.Client, registry *ovo.Registry, agents *cyborgrpc.AgentAPI, measured *metrics, log *slog.Logger) (*conductor.Manager, error) {
 	dispatcher, err := cyborg.Local(db).Dispatcher(registry)
 	if err != nil {
 		return nil, err

@@ -22,7 +22,9 @@ type Tool struct {
 func (t Tool) Main(ctx context.Context, v service.Invocation) int {
 	v.Program = Program
 	return v.Execute(ctx, cli.Command{Short: "Inspect and repair a Cyborg deployment", Commands: []cli.Command{
-		{Use: "arq", Short: "Inspect and repair accelerator requests (ARQs)", Commands: []cli.Command{}},
+		{Use: "arq", Short: "Inspect and repair accelerator requests (ARQs)", Commands: []cli.Command{
+			t.arqRestoreCommand(),
+		}},
 		t.auditLogCommand(),
 		{Use: "host", Short: "Manage compute hosts", Commands: []cli.Command{
 			t.hostPlanCommand(),
@@ -31,6 +33,7 @@ func (t Tool) Main(ctx context.Context, v service.Invocation) int {
 		{Use: "nvme", Short: "Manage NVMe drives and their erase records", Commands: []cli.Command{
 			t.nvmeListCommand(),
 			t.nvmeRetryCommand(),
+			t.nvmeAllowEraseCommand(),
 			t.nvmeForceCommand(),
 		}},
 		{Use: "operation", Short: "Manage operations that run on hosts", Commands: []cli.Command{

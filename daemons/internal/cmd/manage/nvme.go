@@ -54,10 +54,13 @@ type driveView struct {
 	Request  string                `json:"request"`  // "" for none
 	Instance string                `json:"instance"` // "" for none
 	Erase    string                `json:"erase"`    // running, unknown, or "" for none
+	// Waiting explains why the erase has not started.
+	Waiting string `json:"waiting,omitempty"`
 }
 
 func viewOfDrive(d store.Drive) driveView {
 	v := driveView{Host: d.Host, Address: addressOf(d.Path), Device: d.UUID, State: d.State, Since: d.Since, Request: d.Request, Instance: d.Instance}
+	v.Waiting = d.WaitReason
 	switch {
 	case d.Running:
 		v.Erase = "running"
@@ -85,6 +88,8 @@ func (v driveView) holder() string {
 	switch {
 	case v.Request != "":
 		return "request " + cli.Printable(v.Request) + " of instance " + cmp.Or(v.Instance, "-")
+	case v.Waiting != "":
+		return cli.Printable(v.Waiting)
 	case v.Erase == "running":
 		return "its agent erases it"
 	case v.Erase != "":

@@ -137,14 +137,14 @@ func (s *Services) openPlacement() error {
 	return nil
 }
 
-func (s *Services) openConductor(db Store) error {
-	dispatcher, err := cyborg.Local(db).Dispatcher(s.registry)
-	if err != nil {
-		return err
-	}
+func (s *Services) openConductor(db Store) (err error) {
 	s.client = placement.NewNoAuth(s.PlacementURL(), nil, placement.Config{})
 	seams := s.cfg.Seams
 	if s.agents, err = cyborgrpc.NewAgentAPI(s.rpc, through(seams.Limits, s.limits())); err != nil {
+		return err
+	}
+	dispatcher, err := cyborg.Local(s.addEraseGate(db)).Dispatcher(s.registry)
+	if err != nil {
 		return err
 	}
 	s.conductor, err = conductor.New(conductor.Config{
@@ -203,7 +203,7 @@ func (s *Services) openAPI(db Store) error {
 			return err
 		}
 	}
-	settings.Authenticator = api.NoAuth()
+	settings.Authenticator, settings.HostGuard = api.NoAuth(), s.newHostGuard()
 	handler, leaver, err := apicmd.Parts{
 		Store: db, Conductor: conductor, Agents: s.agents, Placement: through[reconcile.Placement](s.cfg.Seams.Placement, s.client), Log: s.log,
 	}.Handler(settings)

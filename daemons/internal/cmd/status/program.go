@@ -103,6 +103,7 @@ func (p Program) check(ctx context.Context, c *config.Config) []Result {
 		{"Deployables not on offer", all.withdrawn},
 		{"Database indexes", all.indexes},
 		{"Extension tables", all.checkExtensions},
+		{"Nova permissions", all.checkNovaPermissions},
 		{"NVMe devices", all.drives},
 	} {
 		r := check.run(ctx)

@@ -15,7 +15,7 @@ func TestServices(t *testing.T) {
 	newWorld(t, "").store(nil).want(check, statuscmd.Success, "SKIPPED", "trial")
 	newWorld(t, placement).store(nil).want(check, statuscmd.Failure, "[nova] is missing")
 	newWorld(t, placement+"[nova]\nauth_type = password\n").store(nil).want(check, statuscmd.Failure, "[nova] auth_url", "[nova] password")
-	newWorld(t, placement+"[nova]\nauth_type = none\nendpoint_override = http://n\n").store(nil).want(check, statuscmd.Success, "configured")
+	newWorld(t, placement+serveNova(t, 200, 200)).store(nil).want(check, statuscmd.Success, "configured")
 	w := newWorld(t, placement+"[database]\nconnection =\n")
 	w.want(check, statuscmd.Failure, "[database] connection is missing")
 	w.want("Device state backfill", statuscmd.Failure, "[database] connection is missing")

@@ -97,40 +97,40 @@ func attempts(t *testing.T, target Target) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
-	f.ok(f.BeginCleanup(f.ctx, d.UUID, "a"))
-	refused("a second attempt while the first one runs", f.BeginCleanup(f.ctx, d.UUID, "b"))
+	f.ok(f.BeginCleanup(f.ctx, d.UUID, f.host+"a"))
+	refused("a second attempt while the first one runs", f.BeginCleanup(f.ctx, d.UUID, f.host+"b"))
 	f.expire(handle)
-	f.ok(f.BeginCleanup(f.ctx, d.UUID, "a")) // it is heard of again
-	refused("a second attempt after a renewal", f.BeginCleanup(f.ctx, d.UUID, "b"))
+	f.ok(f.BeginCleanup(f.ctx, d.UUID, f.host+"a")) // it is heard of again
+	refused("a second attempt after a renewal", f.BeginCleanup(f.ctx, d.UUID, f.host+"b"))
 	f.expire(handle)
-	f.ok(f.BeginCleanup(f.ctx, d.UUID, "b"))
-	refused("the late end of the first one", f.FinishCleanup(f.ctx, d.UUID, "a", cyborg.Available, ""))
-	refused("the late failure of the first one", f.FinishCleanup(f.ctx, d.UUID, "a", cyborg.Error, "x"))
-	refused("the late return of the first one", f.ReleaseCleanup(f.ctx, d.UUID, "a"))
+	f.ok(f.BeginCleanup(f.ctx, d.UUID, f.host+"b"))
+	refused("the late end of the first one", f.FinishCleanup(f.ctx, d.UUID, f.host+"a", cyborg.Available, ""))
+	refused("the late failure of the first one", f.FinishCleanup(f.ctx, d.UUID, f.host+"a", cyborg.Error, "x"))
+	refused("the late return of the first one", f.ReleaseCleanup(f.ctx, d.UUID, f.host+"a"))
 	f.wantDevice(true, reconcile.StateCleaning, true, "")
-	f.ok(f.ReleaseCleanup(f.ctx, d.UUID, "b"))
-	f.ok(f.BeginCleanup(f.ctx, d.UUID, "c"))
-	f.ok(f.FinishCleanup(f.ctx, d.UUID, "c", cyborg.Available, ""))
+	f.ok(f.ReleaseCleanup(f.ctx, d.UUID, f.host+"b"))
+	f.ok(f.BeginCleanup(f.ctx, d.UUID, f.host+"c"))
+	f.ok(f.FinishCleanup(f.ctx, d.UUID, f.host+"c", cyborg.Available, ""))
 	f.wantDevice(true, reconcile.StateAvailable, false, "")
-	f.ok(f.FinishCleanup(f.ctx, d.UUID, "c", cyborg.Available, "")) // its answer was lost
+	f.ok(f.FinishCleanup(f.ctx, d.UUID, f.host+"c", cyborg.Available, "")) // its answer was lost
 
 	f.offer(f.inventory()[:1])
 	q, err := f.Begin(f.ctx, f.bindTo(f.requests(1)[0], f.inventory()[0].Deployables[0]))
 	f.ok(err)
-	refused("the end of an attempt after the next bind", f.FinishCleanup(f.ctx, d.UUID, "c", cyborg.Available, ""))
+	refused("the end of an attempt after the next bind", f.FinishCleanup(f.ctx, d.UUID, f.host+"c", cyborg.Available, ""))
 	refused("a doubt about a device that a request has", f.DoubtDevice(f.ctx, d.UUID, "x"))
 	if q.State != arq.BindStarted {
 		t.Errorf("the request is %s", q.State)
 	}
 	f.wantDevice(true, reconcile.StateAllocated, true, "")
 	f.raw("UPDATE devices SET device_state = 'pending_cleaning' WHERE uuid = '%s'", d.UUID)
-	refused("an erase under a request", f.BeginCleanup(f.ctx, d.UUID, "d"))
+	refused("an erase under a request", f.BeginCleanup(f.ctx, d.UUID, f.host+"d"))
 	f.raw("UPDATE devices SET device_state = 'error' WHERE uuid = '%s'", d.UUID)
 	refused("a release by force under a request", f.ForceAvailable(f.ctx, d.UUID))
 	refused("another erase under a request", f.RetryCleanup(f.ctx, d.UUID))
 
 	gpu := f.insert(f.device(2, 1))[1]
-	refused("a device that is no drive", f.BeginCleanup(f.ctx, gpu.UUID, "e"))
+	refused("a device that is no drive", f.BeginCleanup(f.ctx, gpu.UUID, f.host+"e"))
 }
 
 // renamedHost: a guest got a drive while its host had another name. It is not erased under the new one before its request is gone.
@@ -151,17 +151,17 @@ func renamedHost(t *testing.T, target Target) {
 	now := under("new", `{"firmware": "2", "serial": "`+serial+`"}`, reconcile.StatePendingCleaning)
 	another := under("third", `{"serial": "another `+serial+`"}`, reconcile.StatePendingCleaning)
 	conflict := new(cyborg.CleanupError)
-	if err := f.BeginCleanup(f.ctx, now, "a"); !errors.As(err, &conflict) || !strings.Contains(conflict.Reason, before+" of host "+f.host+"old") {
+	if err := f.BeginCleanup(f.ctx, now, f.host+"a"); !errors.As(err, &conflict) || !strings.Contains(conflict.Reason, before+" of host "+f.host+"old") {
 		t.Errorf("under the new name: %v", err)
 	}
-	f.ok(f.BeginCleanup(f.ctx, another, "b"))
+	f.ok(f.BeginCleanup(f.ctx, another, f.host+"b"))
 	f.raw("UPDATE devices SET device_state = 'error' WHERE uuid = '%s'", now)
 	if err := f.ForceAvailable(f.ctx, now); !errors.As(err, &conflict) {
 		t.Errorf("declared clean under the new name: %v", err)
 	}
 	f.raw("UPDATE devices SET device_state = 'pending_cleaning' WHERE uuid = '%s'", now)
 	f.raw("UPDATE devices SET device_state = 'pending_cleaning' WHERE uuid = '%s'", before)
-	f.ok(f.BeginCleanup(f.ctx, now, "a"))
+	f.ok(f.BeginCleanup(f.ctx, now, f.host+"a"))
 }
 
 // uncleaned: no request gets a drive that nobody could erase afterwards.
@@ -219,7 +219,7 @@ func givenUp(t *testing.T, target Target) {
 	d.State = reconcile.StatePendingCleaning
 	all := f.insert(d)
 	id, handle := all[len(all)-1].UUID, all[len(all)-1].Deployables[0].Handles[0].UUID
-	f.ok(f.BeginCleanup(f.ctx, id, "a"))
+	f.ok(f.BeginCleanup(f.ctx, id, f.host+"a"))
 	if err := f.RemoveUncleaned(f.ctx, id); err == nil {
 		t.Error("a drive that is being erased was removed")
 	}

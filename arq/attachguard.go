@@ -1,0 +1,76 @@
+package arq
+
+// Whereabouts compares an instance's allocations in Placement with the host of its bound requests.
+type Whereabouts int
+
+// The results of the comparison.
+const (
+	AllocationsUnknown Whereabouts = iota // Placement did not answer
+	AllocatedNowhere
+	AllocatedHere      // on the host of the requests
+	AllocatedOnBoth    // on the host of the requests and on a former host
+	AllocatedElsewhere // only on other hosts
+)
+
+// AttachEvidence describes an instance whose bound requests Nova is about to attach. Nova ignores the hostname of a
+// request, so a handle of another host would attach whichever local device has the same address.
+type AttachEvidence struct {
+	Instance Instance
+
+	// These fields apply if the server exists.
+
+	OnHost       bool // all requests are on Instance.Host
+	Evacuating   bool // an evacuation to the host of the requests is running
+	SeveralHosts bool // the requests are on more than one host
+
+	// These fields apply if Nova does not show the server.
+
+	Allocations Whereabouts
+	HasMoved    bool // the instance is known to have held devices on another host
+	HasHistory  bool // moves are recorded, so a false HasMoved is reliable
+}
+
+// AttachDecision is the result of [DecideAttach].
+type AttachDecision string
+
+// The decisions about attach handles.
+const (
+	AttachAllowed    AttachDecision = "allowed"
+	AttachWrongHost  AttachDecision = "wrong host"
+	AttachUnverified AttachDecision = "unverified" // retry when Nova and Placement answer
+)
+
+// DecideAttach decides whether the attach handles of an instance may be given out. An outage of Placement does not
+// block an instance that has never moved.
+func DecideAttach(e AttachEvidence) AttachDecision {
+	switch e.Instance.Presence {
+	case ServerDeleted:
+		return AttachAllowed // nothing can be attached to it
+	case ServerExists:
+		isArriving := e.Evacuating || e.Instance.Host == ""
+		if e.OnHost || isArriving && !e.SeveralHosts {
+			return AttachAllowed
+		}
+		return AttachWrongHost
+	default:
+		return decideAttachByAllocations(e)
+	}
+}
+
+func decideAttachByAllocations(e AttachEvidence) AttachDecision {
+	isNovaDown := e.Instance.Presence == NovaUnreachable
+	var isDoubtful bool
+	switch e.Allocations {
+	case AllocatedElsewhere:
+		return AttachWrongHost
+	case AllocatedHere:
+	case AllocatedOnBoth: // looks the same during an evacuation and after one whose cleanup failed
+		isDoubtful = isNovaDown
+	case AllocatedNowhere, AllocationsUnknown:
+		isDoubtful = e.HasMoved && e.Instance.Presence != ServerUnknown || isNovaDown && !e.HasHistory
+	}
+	if isDoubtful || e.HasMoved && e.Allocations == AllocationsUnknown {
+		return AttachUnverified
+	}
+	return AttachAllowed
+}

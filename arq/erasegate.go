@@ -1,0 +1,58 @@
+package arq
+
+// EraseEvidence describes the instance that last held a drive. A deleted request does not prove that the instance has
+// left the drive: Nova deletes the requests at the start of an evacuation, which can still fail.
+type EraseEvidence struct {
+	PlacementAnswered bool
+	DriveAllocated    bool // Placement allocates the drive to the instance
+	HasAllocations    bool // Placement allocates anything to the instance
+	Instance          Instance
+	// HasNewerRequests is set if the instance has requests that were bound after it lost the drive, all on Instance.Host.
+	HasNewerRequests bool
+}
+
+// EraseDecision is the result of [DecideErase]. Every value but [EraseNow] is a readable reason to wait.
+type EraseDecision string
+
+// The decisions about an erase.
+const (
+	EraseNow               EraseDecision = "the instance has left the drive"
+	WaitForPlacement       EraseDecision = "Placement cannot be reached"
+	WaitForDriveAllocation EraseDecision = "Placement still allocates the drive to it"
+	WaitForAllocations     EraseDecision = "it still has allocations in Placement, and Nova does not show where it is"
+	WaitForNova            EraseDecision = "Nova cannot be reached"
+	WaitForTask            EraseDecision = "Nova has not finished an operation on it"
+	WaitForRestore         EraseDecision = "it still exists and has no newer ARQs on its host"
+)
+
+// DecideErase decides whether a drive may be erased. A missing allocation is not enough, because a nova-compute that
+// restarts during an evacuation drops the allocation on the source before the outcome is known.
+func DecideErase(e EraseEvidence) EraseDecision {
+	switch {
+	case !e.PlacementAnswered:
+		return WaitForPlacement
+	case e.DriveAllocated:
+		return WaitForDriveAllocation
+	}
+	switch e.Instance.Presence {
+	case ServerDeleted:
+		return EraseNow
+	case ServerUnknown, NovaUnreadable:
+		if e.HasAllocations {
+			return WaitForAllocations
+		}
+		return EraseNow
+	case ServerExists:
+		switch {
+		case e.Instance.Host == "":
+			return EraseNow
+		case e.Instance.Task != "":
+			return WaitForTask
+		case e.HasNewerRequests:
+			return EraseNow
+		}
+		return WaitForRestore
+	default:
+		return WaitForNova
+	}
+}

@@ -1,0 +1,20 @@
+package arq
+
+// Presence is the result of looking an instance up in Nova.
+type Presence int
+
+// The results of a lookup. The zero value permits the least.
+const (
+	NovaUnreachable Presence = iota // Nova or the server's cell did not answer
+	NovaUnreadable                  // there are no credentials that may read servers
+	ServerUnknown                   // the consumer is not a Nova server, or its record has been archived
+	ServerDeleted                   // Nova lists the server as deleted
+	ServerExists
+)
+
+// Instance is Nova's view of the consumer of a request.
+type Instance struct {
+	Presence Presence
+	Host     string // compute node of an existing server; empty if it is on no host
+	Task     string // running operation of an existing server; empty if there is none
+}

@@ -1,0 +1,43 @@
+package manage
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
+	"github.com/go-cyborg/cyborg/daemons/internal/config"
+)
+
+func (t Tool) nvmeAllowEraseCommand() cli.Command {
+	return cli.Command{
+		Use: "allow-erase DEVICE --reason TEXT", Short: "Erase a drive that is waiting for its last instance",
+		Long:    "Warning: this destroys the data of an instance that may still exist. The command is audited.",
+		Example: Program + " nvme allow-erase " + exampleUUID + ` --reason "the owner gave up the data"`,
+		Flags:   []config.Option{cli.StringFlag("reason", "justification for the audit log (required)")},
+		MinArgs: 1, MaxArgs: 1, Run: t.withStore((*session).allowErase),
+	}
+}
+
+func (s *session) allowErase(ctx context.Context) error {
+	detail := strings.TrimSpace(s.String("reason"))
+	if detail == "" {
+		return cli.Usagef("--reason is required, because the erase destroys the data of an instance that may still exist")
+	}
+	d, host, err := s.drive(ctx, s.Args[0])
+	if err != nil {
+		return err
+	}
+	candidate, err := s.store.EraseCandidate(ctx, d.UUID)
+	if err != nil {
+		return fmt.Errorf("%w; only a drive in state pending_cleaning can wait, see %s nvme list", err, Program)
+	}
+	for _, holder := range candidate.Holders {
+		detail += " (data of instance " + holder.InstanceUUID + ")"
+	}
+	if err := s.store.AllowErase(ctx, d.UUID, s.newAuditEntry("nvme allow-erase", d.UUID, detail)); err != nil {
+		return err
+	}
+	fmt.Fprintf(s.Stdout, "device %s on %s will be erased as soon as no guest has it open\n", d.UUID, cli.Printable(host))
+	return nil
+}

@@ -1,0 +1,39 @@
+package standalone
+
+import (
+	"context"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/evacuation"
+	"github.com/go-cyborg/cyborg/daemons/internal/service"
+	"github.com/go-cyborg/cyborg/daemons/internal/teardown"
+)
+
+// gatedStore is the database as agents see it: an erase begins only if the gate allows it.
+type gatedStore struct {
+	Store
+	gate *evacuation.Gate
+}
+
+// BeginCleanup implements cyborg.CleanupKeeper.
+func (s gatedStore) BeginCleanup(ctx context.Context, device, attempt string) error {
+	if err := s.gate.Check(ctx, device); err != nil {
+		return err
+	}
+	return s.Store.BeginCleanup(ctx, device, attempt)
+}
+
+// addEraseGate puts an erase gate in front of db and adds it to the running parts.
+func (s *Services) addEraseGate(db Store) Store {
+	notifier := &teardown.Leaver{Agents: s.agents, Log: s.log}
+	gate := &evacuation.Gate{Store: s.store, Cloud: s.cloud(), Notify: notifier.Clean, Log: s.log}
+	s.parts = append(s.parts, service.Part{Name: "erase gate", Run: gate.Run})
+	return gatedStore{db, gate}
+}
+
+func (s *Services) newHostGuard() evacuation.Guard {
+	return evacuation.Guard{Store: s.store, Cloud: s.cloud()}
+}
+
+func (s *Services) cloud() evacuation.Cloud {
+	return evacuation.Cloud{Placement: s.client, Standalone: true}
+}

@@ -1,0 +1,164 @@
+package evacuation
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/nvme"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+)
+
+// GateStore is the part of the database that a [Gate] uses.
+type GateStore interface {
+	EraseCandidate(ctx context.Context, device string) (store.EraseCandidate, error)
+	SetEraseWait(ctx context.Context, device, instance, reason string) error
+	Requests(ctx context.Context, f store.RequestFilter) ([]arq.Request, error)
+	Assignments(ctx context.Context, instance string) ([]store.Assignment, error)
+	BackfillAssignments(ctx context.Context) error
+	PruneAssignments(ctx context.Context, before time.Time) error
+}
+
+// Gate delays the erase of a drive until its last instance has left it. All exported fields are required. A Gate is
+// safe for concurrent use.
+type Gate struct {
+	Store GateStore
+	Cloud Cloud
+	// Notify tells the agent of a host to try an erase again.
+	Notify func(ctx context.Context, host string, d arq.Device)
+	Log    *slog.Logger
+
+	waiting watchList
+}
+
+// evidenceTimeout keeps a check well within the agent's RPC timeout.
+const evidenceTimeout = 20 * time.Second
+
+// ruling is a decision about one drive.
+type ruling struct {
+	decision arq.EraseDecision
+	instance string // empty if unknown
+	cause    error  // why Nova or Placement did not answer
+}
+
+// reason is the text that operators see for a drive that waits.
+func (r ruling) reason(device string) string {
+	if r.instance == "" {
+		return "erase is waiting: " + string(r.decision)
+	}
+	text := fmt.Sprintf("erase is waiting for instance %s: %s", r.instance, r.decision)
+	if r.cause == nil {
+		text += fmt.Sprintf("; after a failed evacuation run cyborg-manage arq restore %s, or give up the data with"+
+			" cyborg-manage nvme allow-erase %s --reason TEXT", r.instance, device)
+	}
+	return text
+}
+
+// Check returns nil if an erase of the device may begin or has begun. Otherwise it returns a *[cyborg.CleanupError]
+// with the reason, and [Gate.Run] notifies the agent when the wait is over.
+func (g *Gate) Check(ctx context.Context, device string) error {
+	c, err := g.Store.EraseCandidate(ctx, device)
+	if err != nil || c.State == nvme.Cleaning {
+		return err
+	}
+	r, err := g.decide(ctx, c)
+	if err != nil {
+		return err
+	}
+	if r.decision == arq.EraseNow {
+		g.waiting.remove(device)
+		return g.Store.SetEraseWait(ctx, device, "", "")
+	}
+	g.noteWait(ctx, device, c.Host, r)
+	return &cyborg.CleanupError{UUID: device, State: string(c.State), Reason: r.reason(device)}
+}
+
+// noteWait watches a drive and stores the reason for its wait. It logs the reason when that changes.
+func (g *Gate) noteWait(ctx context.Context, device, host string, r ruling) {
+	reason := r.reason(device)
+	if g.waiting.add(device, reason, time.Now()) {
+		log := g.Log.With("device", device, "host", host, "instance", r.instance, "reason", reason)
+		if r.cause != nil {
+			log.WarnContext(ctx, "cannot verify that the nvme drive is unused; erase delayed", "error", r.cause)
+		} else {
+			log.InfoContext(ctx, "nvme erase delayed")
+		}
+	}
+	if err := g.Store.SetEraseWait(ctx, device, r.instance, reason); err != nil && ctx.Err() == nil {
+		g.Log.WarnContext(ctx, "cannot store the reason for a delayed erase", "device", device, "error", err)
+	}
+}
+
+// decide collects the evidence about a drive. Only database failures are errors.
+func (g *Gate) decide(ctx context.Context, c store.EraseCandidate) (ruling, error) {
+	if c.Allowed {
+		return ruling{decision: arq.EraseNow}, nil
+	}
+	// Any consumer blocks the erase: an older conductor may have bound the drive without a record.
+	for _, provider := range c.Providers {
+		bounded, cancel := context.WithTimeout(ctx, evidenceTimeout)
+		consumers, err := g.Cloud.Placement.ProviderAllocations(bounded, provider)
+		cancel()
+		if err == nil && len(consumers) == 0 {
+			continue
+		}
+		r := ruling{decision: arq.DecideErase(arq.EraseEvidence{PlacementAnswered: err == nil, DriveAllocated: true}), cause: err}
+		if len(consumers) > 0 {
+			r.instance = slices.Min(slices.Collect(maps.Keys(consumers)))
+		} else if len(c.Holders) > 0 {
+			r.instance = c.Holders[0].InstanceUUID
+		}
+		return r, nil
+	}
+	for _, holder := range c.Holders {
+		if r, err := g.decideForHolder(ctx, holder); err != nil || r.decision != arq.EraseNow {
+			return r, err
+		}
+	}
+	return ruling{decision: arq.EraseNow}, nil
+}
+
+// decideForHolder decides about a drive that Placement no longer allocates.
+func (g *Gate) decideForHolder(ctx context.Context, holder store.Assignment) (r ruling, err error) {
+	ctx, cancel := context.WithTimeout(ctx, evidenceTimeout)
+	defer cancel()
+	r.instance = holder.InstanceUUID
+	e := arq.EraseEvidence{PlacementAnswered: true}
+	e.Instance, r.cause = g.Cloud.findInstance(ctx, r.instance)
+	switch e.Instance.Presence {
+	case arq.ServerExists:
+		e.HasNewerRequests, err = g.hasNewerRequests(ctx, holder, e.Instance.Host)
+	case arq.ServerUnknown, arq.NovaUnreadable:
+		allocations, cause := g.Cloud.Placement.Allocations(ctx, r.instance)
+		e.PlacementAnswered, e.HasAllocations, r.cause = cause == nil, !allocations.IsEmpty(), cause
+	case arq.ServerDeleted, arq.NovaUnreachable:
+	}
+	r.decision = arq.DecideErase(e)
+	return r, err
+}
+
+// hasNewerRequests reports whether the holder's instance has replaced the drive with ARQs on the given node. ARQs that
+// it held together with the drive do not count: they remain when a deletion is interrupted.
+func (g *Gate) hasNewerRequests(ctx context.Context, holder store.Assignment, node string) (bool, error) {
+	requests, err := g.Store.Requests(ctx, store.RequestFilter{Instance: holder.InstanceUUID})
+	bound := filterBound(requests)
+	if err != nil || len(bound) == 0 {
+		return false, err
+	}
+	history, err := g.Store.Assignments(ctx, holder.InstanceUUID)
+	if err != nil || !g.Cloud.areOnHost(ctx, bound, history, node) {
+		return false, err
+	}
+	if !slices.Contains(store.LastSet(history, holder.Hostname), holder) {
+		return true, nil
+	}
+	// The drive belongs to the last set on its host, so only ARQs on another host are newer.
+	tree, err := g.Cloud.Placement.Tree(ctx, node)
+	return err == nil && !strings.EqualFold(holder.Hostname, node) && !hasProvider(tree, holder.ProviderUUID), nil
+}

@@ -1,0 +1,147 @@
+package evacuation
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/reconcile"
+	"github.com/go-cyborg/cyborg/reconcile/placement"
+)
+
+// Restorer binds a server again to the devices that it last held on the host that Nova names.
+type Restorer struct {
+	Store *store.Store
+	Cloud Cloud
+}
+
+// Result describes a restoration.
+type Result struct {
+	store.Restored
+	Host               string
+	AllocationRepaired bool
+	Warnings           []string
+}
+
+// Restore repairs the server's allocation and then its ARQs, so that the scheduler cannot give a device away in
+// between. Running it again completes an interrupted run. The caller creates and removes mediated devices.
+func (r Restorer) Restore(ctx context.Context, instance string, audit store.AuditEntry, dryRun bool) (out Result, err error) {
+	server, warnings, err := r.readIdleServer(ctx, instance)
+	if err != nil {
+		return out, err
+	}
+	out.Host, out.Warnings = nodeOf(server), warnings
+	tree, err := r.Cloud.Placement.Tree(ctx, out.Host)
+	if err != nil {
+		return out, err
+	}
+	plan, err := r.planRestoration(ctx, server, tree)
+	if err != nil {
+		return out, err
+	}
+	audit.Detail = fmt.Sprintf("%d device(s) on host %s", len(plan.Devices), out.Host)
+	plan.Audit, plan.DryRun = audit, true
+	if out.Restored, err = r.Store.Restore(ctx, plan); err != nil {
+		return out, err
+	}
+	have, err := r.Cloud.Placement.Allocations(ctx, server.ID)
+	if err != nil {
+		return out, err
+	}
+	repair, err := planAllocation(have, server, tree, out.Bound)
+	out.AllocationRepaired, out.Warnings = repair.isChange, append(out.Warnings, repair.warnings...)
+	if err != nil || dryRun {
+		return out, err
+	}
+	// An evacuation that starts after this check changes the consumer's generation or its ARQs, and both are guarded.
+	if now, _, err := r.readIdleServer(ctx, instance); err != nil {
+		return out, err
+	} else if nodeOf(now) != out.Host {
+		return out, errors.New("the server has just moved to " + nodeOf(now))
+	}
+	if err := r.writeAllocation(ctx, server.ID, repair); err != nil {
+		return out, fmt.Errorf("repair the allocation: %w", err)
+	}
+	plan.DryRun = false
+	out.Restored, err = r.Store.Restore(ctx, plan)
+	return out, err
+}
+
+// readIdleServer returns a server that is on a host and that Nova is not working on.
+func (r Restorer) readIdleServer(ctx context.Context, instance string) (server nova.Server, warnings []string, err error) {
+	if r.Cloud.Nova == nil {
+		return server, nil, errors.New("[nova] is missing: the server's host cannot be looked up")
+	}
+	// Nova clears the task, then sets the new host, then closes the record. Reading the record first cannot miss all three.
+	last, err := r.Cloud.Nova.LastEvacuation(ctx, instance)
+	if isOutage(err) {
+		return server, nil, err
+	}
+	mayBeFinishing := err != nil || last.Status == "pre-migrating"
+	if server, err = r.Cloud.Nova.Server(ctx, instance); err != nil {
+		return server, nil, err
+	}
+	if nodeOf(server) == "" {
+		return server, nil, errors.New("the server is on no host; delete leftover ARQs with cyborg-manage arq release")
+	}
+	if server.Task != "" || mayBeFinishing && server.Status != "ERROR" {
+		return server, nil, fmt.Errorf("the server may still be in an operation (task state %q); wait for it, or if it is stuck"+
+			" run openstack server set --state error %s", server.Task, server.ID)
+	}
+	if last.IsOpen() {
+		warnings = append(warnings, fmt.Sprintf("Nova still lists the evacuation as %s: at its next start, nova-compute on %s destroys the guest"+
+			" and drops its allocation; run this command again after that", last.Status, server.Host))
+	}
+	return server, warnings, nil
+}
+
+func (r Restorer) planRestoration(ctx context.Context, server nova.Server, tree reconcile.Tree) (plan store.Restoration, err error) {
+	plan = store.Restoration{InstanceUUID: server.ID, ProjectID: server.ProjectID, Hostname: nodeOf(server)}
+	if extended, err := r.Store.HasExtensions(ctx); err != nil || !extended {
+		return plan, cmp.Or(err, store.ErrNoExtensions)
+	}
+	if err := r.Store.BackfillAssignments(ctx); err != nil {
+		return plan, err
+	}
+	if plan.Current, err = r.Store.Requests(ctx, store.RequestFilter{Instance: server.ID}); err != nil {
+		return plan, err
+	}
+	history, err := r.Store.Assignments(ctx, server.ID)
+	if err != nil {
+		return plan, err
+	}
+	for i, a := range history {
+		if hasProvider(tree, a.ProviderUUID) { // the record may have the agent's name for the host
+			history[i].Hostname = plan.Hostname
+		}
+	}
+	plan.Devices = store.LastSet(history, plan.Hostname)
+	if n := len(plan.Devices); n == 0 || n < plan.Devices[n-1].SetSize {
+		return plan, &store.RestoreError{Reason: "there is no complete record of the devices that the server held on " + plan.Hostname}
+	}
+	// Never delete a bound ARQ on the server's own host: its drive would be erased.
+	for _, q := range filterBound(plan.Current) {
+		isPlanned := slices.ContainsFunc(plan.Devices, func(a store.Assignment) bool { return a.Describes(q) })
+		if !isPlanned && hasProvider(tree, q.DeviceRPUUID) {
+			return plan, &store.RestoreError{Reason: "ARQ " + q.UUID + " is bound on " + plan.Hostname + " but is not among the recorded devices"}
+		}
+	}
+	return plan, nil
+}
+
+// writeAllocation tries an ordinary write first, because taking reserved units needs the service role.
+func (r Restorer) writeAllocation(ctx context.Context, instance string, repair allocationRepair) error {
+	if !repair.isChange {
+		return nil
+	}
+	err := r.Cloud.Placement.SetAllocations(ctx, instance, repair.want)
+	if refused, ok := errors.AsType[*placement.Error](err); ok && refused.Status == http.StatusConflict && !placement.IsConflict(err) {
+		return r.Cloud.Placement.AllocateReserved(ctx, instance, repair.want, repair.deviceProviders...)
+	}
+	return err
+}

@@ -1,0 +1,216 @@
+package storetest
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// RunAssignments runs the cases of the assignment history. They affect all rows, so they run one after another and
+// need their own database.
+func RunAssignments(t *testing.T, target Target) {
+	for _, c := range []testCase{
+		{"a restore binds the last set of handles", restoreLastSet},
+		{"a touched drive is not restored", restoreTouchedDrive},
+		{"a taken handle is not restored and its record is pruned", restoreTakenHandle},
+		{"an override ends with the binding", overrideEndsWithBinding},
+		{"bindings of older conductors are recorded", backfillOlderBindings},
+		{"drive holders are kept without the extension tables", holdersWithoutExtensions},
+	} {
+		t.Run(target.Engine+"/"+c.name, func(t *testing.T) { c.run(t, target) })
+	}
+}
+
+// bindInstance binds one ARQ of an instance to each device.
+func (f *fixture) bindInstance(instance string, devices ...reconcile.Device) []arq.Request {
+	f.Helper()
+	requests := f.requests(len(devices))
+	for i, d := range devices {
+		b := f.bindTo(requests[i], d.Deployables[0])
+		b.InstanceUUID = instance
+		q, err := f.Begin(f.ctx, b)
+		if f.ok(err); q.State == arq.BindStarted {
+			q, err = f.Finish(f.ctx, q, arq.Outcome{Event: arq.EventStepDone})
+			f.ok(err)
+		}
+		requests[i] = q
+	}
+	return requests
+}
+
+func (f *fixture) deleteAll(requests []arq.Request) {
+	f.Helper()
+	for _, q := range requests {
+		f.release(q, arq.LeaveDelete)
+	}
+}
+
+func (f *fixture) readLastSet(instance string) []store.Assignment {
+	f.Helper()
+	history, err := f.Assignments(f.ctx, instance)
+	f.ok(err)
+	return store.LastSet(history, f.host)
+}
+
+func (f *fixture) restoreInstance(instance string) (store.Restored, error) {
+	f.Helper()
+	current, err := f.Requests(f.ctx, store.RequestFilter{Instance: instance})
+	f.ok(err)
+	return f.Restore(f.ctx, store.Restoration{
+		InstanceUUID: instance, Hostname: f.host, Devices: f.readLastSet(instance), Current: current, Audit: store.AuditEntry{ID: uuid.NewString()},
+	})
+}
+
+// wantRestored restores an instance and checks that it has exactly the handles of its former ARQs.
+func (f *fixture) wantRestored(former []arq.Request) []arq.Request {
+	f.Helper()
+	out, err := f.restoreInstance(former[0].InstanceUUID)
+	f.ok(err)
+	handles := map[int64]bool{}
+	for _, q := range out.Bound {
+		handles[q.Handle.ID] = q.State == arq.Bound
+	}
+	for _, q := range former {
+		if len(out.Bound) != len(former) || !handles[q.Handle.ID] {
+			f.Fatalf("restored %+v, want the handles of %+v", out.Bound, former)
+		}
+	}
+	return out.Bound
+}
+
+func (f *fixture) wantRestoreRefused(instance, reason string) {
+	f.Helper()
+	_, err := f.restoreInstance(instance)
+	if refused, ok := errors.AsType[*store.RestoreError](err); !ok || !strings.Contains(refused.Reason, reason) {
+		f.Errorf("restore: got %v, want a refusal with %q", err, reason)
+	}
+}
+
+func (f *fixture) readCandidate(d reconcile.Device) store.EraseCandidate {
+	f.Helper()
+	c, err := f.EraseCandidate(f.ctx, d.UUID)
+	f.ok(err)
+	return c
+}
+
+func restoreLastSet(t *testing.T, target Target) {
+	f, instance := newFixture(t, target, nil), uuid.NewString()
+	ds := f.insert(f.nvmeDevice(1), f.device(2, 7), f.device(3, 1))
+	f.deleteAll(f.bindInstance(instance, ds[2]))
+	held := f.bindInstance(instance, ds[0], ds[1], ds[1])
+	f.deleteAll(held)
+	held = f.wantRestored(held)
+	f.wantDevice(true, reconcile.StateAllocated, true, "")
+	f.deleteAll(held[1:]) // an interrupted deletion
+	f.deleteAll(f.wantRestored(held))
+	f.wantRestored(held)
+}
+
+func restoreTouchedDrive(t *testing.T, target Target) {
+	f, instance := newFixture(t, target, nil), uuid.NewString()
+	d := f.insert(f.nvmeDevice(1))[0]
+	held := f.bindInstance(instance, d)
+	f.deleteAll(held)
+	f.ok(f.BeginCleanup(f.ctx, d.UUID, "untouched"))
+	f.ok(f.ReleaseCleanup(f.ctx, d.UUID, "untouched"))
+	f.deleteAll(f.wantRestored(held))
+
+	f.ok(f.BeginCleanup(f.ctx, d.UUID, "failed"))
+	f.ok(f.FinishCleanup(f.ctx, d.UUID, "failed", cyborg.DeviceState(reconcile.StateError), "I/O error"))
+	f.ok(f.RetryCleanup(f.ctx, d.UUID))
+	f.wantRestoreRefused(instance, "erase has started")
+
+	f.ok(f.BeginCleanup(f.ctx, d.UUID, "done"))
+	f.ok(f.FinishCleanup(f.ctx, d.UUID, "done", cyborg.Available, ""))
+	f.offer(f.inventory())
+	f.deleteAll(f.bindInstance(uuid.NewString(), d))
+	f.wantRestoreRefused(instance, "bound again")
+}
+
+func restoreTakenHandle(t *testing.T, target Target) {
+	f, first, second := newFixture(t, target, nil), uuid.NewString(), uuid.NewString()
+	d := f.insert(f.device(1, 1))[0]
+	f.deleteAll(f.bindInstance(first, d))
+	held := f.bindInstance(second, d)
+	f.ok(f.PruneAssignments(f.ctx, time.Now().Add(-time.Hour)))
+	f.wantRestoreRefused(first, "no free attach handle")
+	f.deleteAll(held)
+	f.ok(f.PruneAssignments(f.ctx, time.Now().Add(time.Hour)))
+	if len(f.readLastSet(first)) != 0 || len(f.readLastSet(second)) != 1 {
+		t.Error("pruning must keep exactly the last assignment of the handle")
+	}
+}
+
+func overrideEndsWithBinding(t *testing.T, target Target) {
+	f, instance := newFixture(t, target, nil), uuid.NewString()
+	d := f.insert(f.nvmeDevice(1))[0]
+	held := f.bindInstance(instance, d)
+	if f.AllowErase(f.ctx, d.UUID, store.AuditEntry{ID: uuid.NewString()}) == nil {
+		t.Error("allowed the erase of a bound drive")
+	}
+	f.deleteAll(held)
+	f.ok(f.SetEraseWait(f.ctx, d.UUID, instance, "reason"))
+	if got := f.drives()[0]; got.WaitReason != "reason" || got.Instance != instance {
+		t.Errorf("listed as %+v", got)
+	}
+	f.ok(f.AllowErase(f.ctx, d.UUID, store.AuditEntry{ID: uuid.NewString()}))
+	f.ok(f.SetEraseWait(f.ctx, d.UUID, instance, "a concurrent check"))
+	if !f.readCandidate(d).Allowed {
+		t.Error("the override was lost")
+	}
+	f.deleteAll(f.wantRestored(held))
+	if f.readCandidate(d).Allowed {
+		t.Error("the override applies to a later binding")
+	}
+}
+
+func backfillOlderBindings(t *testing.T, target Target) {
+	f, instance := newFixture(t, target, nil), uuid.NewString()
+	ds := f.insert(f.nvmeDevice(1), f.nvmeDevice(2))
+	held := f.bindInstance(instance, ds...)
+	f.raw("DELETE FROM go_cyborg_assignments")
+	f.deleteAll(held)
+	f.wantRestored(held)
+
+	f.raw("DELETE FROM go_cyborg_assignments")
+	f.ok(f.BackfillAssignments(f.ctx))
+	f.raw("DELETE FROM extended_accelerator_requests WHERE instance_uuid = '%s'", instance) // by a Python API
+	f.wantRestored(held)
+}
+
+func holdersWithoutExtensions(t *testing.T, target Target) {
+	setup := newFixture(t, target, nil)
+	for _, table := range []string{"version", "assignments", "erase_waits"} {
+		setup.raw("DROP TABLE go_cyborg_%s", table)
+	}
+	f, instance := newFixture(t, target, func(cfg *store.Config) { cfg.Existing = true }), uuid.NewString()
+	if extended, err := f.HasExtensions(f.ctx); extended || err != nil {
+		t.Fatalf("the extension tables are back: %v", err)
+	}
+	d := f.insert(f.nvmeDevice(1))[0]
+	held := f.bindInstance(instance, d)
+	f.ok(f.BackfillAssignments(f.ctx))
+	f.raw("DELETE FROM extended_accelerator_requests WHERE instance_uuid = '%s'", instance) // by a Python API
+	_, err := f.OweCleanup(f.ctx, d.UUID)
+	f.ok(err)
+	f.ok(f.SetEraseWait(f.ctx, d.UUID, instance, "reason"))
+	f.ok(f.BeginCleanup(f.ctx, d.UUID, "untouched"))
+	f.ok(f.ReleaseCleanup(f.ctx, d.UUID, "untouched"))
+	if got := f.readCandidate(d).Holders; len(got) != 1 || !got[0].Describes(held[0]) || len(f.readLastSet(instance)) != 1 {
+		t.Fatalf("holders: %+v", got)
+	}
+	f.ok(f.Upgrade(f.ctx, store.Head))
+	f.ok(f.BackfillAssignments(f.ctx))
+	f.wantRestored(held)
+	if n := f.rawString("SELECT COUNT(*) FROM quota_usages"); n != "0" {
+		t.Errorf("%s rows are left in quota_usages", n)
+	}
+}
