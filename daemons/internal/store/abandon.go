@@ -7,17 +7,11 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// ownStep is the condition that the mark u is that of the bind which request e
-// was begun with.
-const ownStep = "u.reserved = e.attach_handle_id AND u.until_refresh = e.id AND " + isStep
-
 // StuckBinds returns the requests in BindStarted whose outside step nobody
 // carries out any more: its mark has expired. Where there is none, because a
 // Python conductor began the bind, it has been BindStarted since before a time.
 func (s *Store) StuckBinds(ctx context.Context, before time.Time) ([]arq.Request, error) {
-	return s.requestsWhere(ctx, "StuckBinds", "e.state = 'BindStarted' AND ("+
-		"e.updated_at < ? AND NOT EXISTS (SELECT 1 FROM quota_usages u WHERE "+ownStep+")"+
-		" OR EXISTS (SELECT 1 FROM quota_usages u WHERE "+ownStep+" AND "+s.d.expired()+"))", s.d.time(before))
+	return s.requestsWhere(ctx, "StuckBinds", "e.state = 'BindStarted' AND (e.updated_at < ? AND NOT "+hasBindLease+" OR "+s.d.hasExpiredBindLease()+")", s.d.time(before))
 }
 
 // Abandon ends a bind that [Store.StuckBinds] returned, as BindFailed. If its
@@ -60,22 +54,16 @@ func (t *tx) abandoned(ctx context.Context, q arq.Request) (arq.Event, error) {
 	if q.Handle == nil {
 		return arq.EventStepFailed, nil
 	}
-	var mark struct {
-		Attempt string `db:"user_id"`
-		Asked   int    `db:"in_use"`
-		Expired bool   `db:"expired"`
-	}
-	marked, err := t.one(ctx, &mark, "SELECT u.user_id, u.in_use, CASE WHEN "+t.s.d.expired()+" THEN TRUE ELSE FALSE END AS expired"+
-		" FROM quota_usages u WHERE u.project_id = ? AND u.until_refresh = ? AND "+isStep+t.s.d.forUpdate, q.Handle.UUID, q.ID)
+	lease, leased, err := t.lockBindLease(ctx, q)
 	switch {
 	case err != nil:
 		return "", err
-	case marked && !mark.Expired:
+	case leased && !lease.Expired:
 		return "", superseded(q)
-	case marked && mark.Asked == 0:
-		_, err := t.dropStep(ctx, mark.Attempt)
+	case leased && lease.Asked == 0:
+		_, err := t.dropStep(ctx, lease.Attempt)
 		return arq.EventStepFailed, err
-	case marked, q.Handle.Type == arq.HandleMDEV:
+	case leased, q.Handle.Type == arq.HandleMDEV:
 		return arq.EventStepTimedOut, nil
 	}
 	return arq.EventStepFailed, nil

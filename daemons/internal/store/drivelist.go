@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -69,8 +68,7 @@ func (s *Store) DriveList(ctx context.Context) (out []Drive, err error) {
 func (t *tx) driveHolders(ctx context.Context, at map[int64]*Drive) error {
 	const ofDrives = " JOIN deployables p ON p.id = h.deployable_id JOIN devices d ON d.id = p.device_id WHERE d.`type` = 'NVME'"
 	var attempts, requests []driveHolder
-	if err := t.all(ctx, &attempts, "SELECT p.device_id, u.user_id AS name, u.created_at, CASE WHEN "+t.s.d.expired()+" THEN TRUE ELSE FALSE END AS expired"+
-		" FROM quota_usages u JOIN attach_handles h ON h.id = u.reserved"+ofDrives+" AND u.resource = ? ORDER BY u.id", stepPrefix+string(arq.StepClean)); err != nil {
+	if err := t.all(ctx, &attempts, t.s.d.selectEraseLeases(ofDrives)); err != nil {
 		return err
 	}
 	if err := t.all(ctx, &requests, "SELECT p.device_id, e.uuid AS name, e.instance_uuid, e.created_at, e.updated_at"+

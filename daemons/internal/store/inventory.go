@@ -165,7 +165,7 @@ func (t *tx) fillHandles(ctx context.Context, at map[int64]*reconcile.Deployable
 	}
 	var refs []reference
 	query = "SELECT e.id, e.uuid, e.attach_handle_id, '' AS step FROM extended_accelerator_requests e WHERE e.attach_handle_id IN ?" +
-		" UNION ALL SELECT 0, '', u.reserved, u.resource FROM quota_usages u WHERE " + isStep + " ORDER BY id"
+		" UNION ALL " + selectLeaseReferences + " ORDER BY id"
 	if err := allIn(ctx, t, &refs, query, handles); err != nil {
 		return err
 	}

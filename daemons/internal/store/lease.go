@@ -5,7 +5,206 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/go-cyborg/cyborg/arq"
 )
+
+// This file holds all queries on quota_usages, a table that every Cyborg database has and Python Cyborg does not use.
+//
+// A lease reserves an attach handle for a host operation. Expiry frees nothing: it only means that the outcome of the
+// operation is unknown. A lease uses the columns as follows:
+//
+//	resource       leasePrefix and the kind of operation
+//	user_id        the attempt that holds the lease
+//	reserved       id of the attach handle
+//	project_id     UUID of the attach handle
+//	until_refresh  id of the ARQ, or 0
+//	in_use         1 once the host may have been called
+//	updated_at     last renewal, by the database's clock
+//
+// Joins use ids, because MySQL refuses to compare strings of tables with different collations. In the SQL fragments,
+// u is the lease, h an attach handle and e an ARQ.
+const (
+	stepPrefix   = "cyborg-step:"
+	isStep       = "u.resource LIKE '" + stepPrefix + "%'"
+	isEraseLease = "u.resource = '" + stepPrefix + string(arq.StepClean) + "'"
+
+	selectHandleLease = "SELECT 1 FROM quota_usages u WHERE u.reserved = h.id AND " + isStep
+	hasStep           = "EXISTS (" + selectHandleLease + ")"
+	hasNonEraseLease  = "EXISTS (" + selectHandleLease + " AND NOT (" + isEraseLease + "))"
+
+	selectBindLease = "SELECT 1 FROM quota_usages u WHERE u.reserved = e.attach_handle_id AND u.until_refresh = e.id AND " + isStep
+	hasBindLease    = "EXISTS (" + selectBindLease + ")"
+
+	// selectLeaseReferences has the columns of type reference.
+	selectLeaseReferences = "SELECT 0, '', u.reserved, u.resource FROM quota_usages u WHERE " + isStep
+)
+
+// expired returns the SQL condition that lease u was not renewed in time.
+func (d dialect) expired() string { return "u.updated_at < " + d.clock(StepExpiry) }
+
+func (d dialect) expiredColumn() string {
+	return "CASE WHEN " + d.expired() + " THEN TRUE ELSE FALSE END AS expired"
+}
+
+func (d dialect) hasExpiredBindLease() string {
+	return "EXISTS (" + selectBindLease + " AND " + d.expired() + ")"
+}
+
+// selectEraseLeases returns a query for type driveHolder. joins must join deployable p and end in a WHERE clause.
+func (d dialect) selectEraseLeases(joins string) string {
+	return "SELECT p.device_id, u.user_id AS name, u.created_at, " + d.expiredColumn() +
+		" FROM quota_usages u JOIN attach_handles h ON h.id = u.reserved" + joins + " AND " + isEraseLease + " ORDER BY u.id"
+}
+
+// stepMark describes a lease to create.
+type stepMark struct {
+	handle  arq.Handle
+	attempt string
+	kind    arq.Step
+	asked   bool  // the host may be called from now on
+	request int64 // id of the ARQ, or 0
+}
+
+// mark creates a lease. The caller has locked the handle's row.
+func (t *tx) mark(ctx context.Context, l stepMark) error {
+	now := t.s.d.clock(0)
+	inUse := 0
+	if l.asked {
+		inUse = 1
+	}
+	_, err := t.exec(ctx, "INSERT INTO quota_usages (project_id, user_id, resource, in_use, reserved, until_refresh, created_at, updated_at)"+
+		" VALUES (?, ?, ?, ?, ?, ?, "+now+", "+now+")", l.handle.UUID, l.attempt, stepPrefix+string(l.kind), inUse, l.handle.ID, l.request)
+	return err
+}
+
+func (t *tx) askHost(ctx context.Context, attempt string) error {
+	n, err := t.exec(ctx, "UPDATE quota_usages SET in_use = 1, updated_at = "+t.s.d.clock(0)+" WHERE user_id = ?", attempt)
+	if err == nil && n == 0 {
+		return ErrStepLost
+	}
+	return err
+}
+
+func (t *tx) dropStep(ctx context.Context, attempt string) (int64, error) {
+	return t.exec(ctx, "DELETE FROM quota_usages WHERE user_id = ?", attempt)
+}
+
+func (t *tx) deleteHandleLease(ctx context.Context, handle string, kind arq.Step) error {
+	_, err := t.exec(ctx, "DELETE FROM quota_usages WHERE project_id = ? AND resource = ?", handle, stepPrefix+string(kind))
+	return err
+}
+
+func (t *tx) renewLease(ctx context.Context, attempt string) error {
+	_, err := t.exec(ctx, "UPDATE quota_usages SET updated_at = "+t.s.d.clock(0)+" WHERE user_id = ?", attempt)
+	return err
+}
+
+// RenewSteps keeps the marks of running steps from expiring, in one statement,
+// and returns the attempts whose step is not theirs any more.
+func (s *Store) RenewSteps(ctx context.Context, attempts []string) (lost []string, err error) {
+	if len(attempts) == 0 {
+		return nil, nil
+	}
+	err = s.write(ctx, "RenewSteps", func(t *tx) error {
+		lost = nil
+		list, args := in(attempts)
+		n, err := t.exec(ctx, "UPDATE quota_usages SET updated_at = "+s.d.clock(0)+" WHERE user_id IN "+list, args...)
+		if err != nil || n == int64(len(attempts)) {
+			return err
+		}
+		var left []string
+		if err := t.all(ctx, &left, "SELECT user_id FROM quota_usages WHERE user_id IN "+list, args...); err != nil {
+			return err
+		}
+		lost = slices.DeleteFunc(slices.Clone(attempts), func(a string) bool { return slices.Contains(left, a) })
+		return nil
+	})
+	return lost, err
+}
+
+// TakeStep gives an expired step to another attempt, which settles it, and
+// reports whether it did: of several that try one succeeds.
+func (s *Store) TakeStep(ctx context.Context, attempt, by string) (taken bool, err error) {
+	err = s.write(ctx, "TakeStep", func(t *tx) error {
+		n, err := t.exec(ctx, "UPDATE quota_usages SET user_id = ?, updated_at = "+s.d.clock(0)+
+			" WHERE user_id = ? AND updated_at < "+s.d.clock(StepExpiry), by, attempt)
+		taken = n > 0
+		return err
+	})
+	return taken, err
+}
+
+// stepRow is a step with what its handle belongs to.
+type stepRow struct {
+	Attempt  string     `db:"user_id"`
+	Handle   string     `db:"project_id"`
+	Resource string     `db:"resource"`
+	Asked    int        `db:"in_use"`
+	Expired  bool       `db:"expired"`
+	Began    *time.Time `db:"created_at"`
+	Renewed  *time.Time `db:"updated_at"`
+	HandleID *int64     `db:"h_id"`
+	Type     *string    `db:"h_type"`
+	Info     *string    `db:"h_info"`
+	Host     *string    `db:"hostname"`
+	Device   *string    `db:"d_uuid"`
+	Request  *string    `db:"request"`
+}
+
+func (t *tx) listLeases(ctx context.Context) ([]stepRow, error) {
+	var rows []stepRow
+	err := t.all(ctx, &rows, "SELECT u.user_id, u.project_id, u.resource, u.in_use, "+t.s.d.expiredColumn()+","+
+		" u.created_at, u.updated_at, h.id AS h_id, h.attach_type AS h_type, h.attach_info AS h_info, d.hostname, d.uuid AS d_uuid,"+
+		" (SELECT MIN(e.uuid) FROM extended_accelerator_requests e WHERE e.attach_handle_id = h.id) AS request"+
+		" FROM quota_usages u LEFT JOIN attach_handles h ON h.id = u.reserved LEFT JOIN deployables p ON p.id = h.deployable_id"+
+		" LEFT JOIN devices d ON d.id = p.device_id WHERE "+isStep+" ORDER BY u.id")
+	return rows, err
+}
+
+func (t *tx) lockHandleLease(ctx context.Context, handle string) (row stepRow, found bool, err error) {
+	found, err = t.one(ctx, &row, "SELECT u.resource, u.reserved AS h_id, "+t.s.d.expiredColumn()+
+		" FROM quota_usages u WHERE u.project_id = ? AND "+isStep+t.s.d.forUpdate, handle)
+	return row, found, err
+}
+
+func (t *tx) lockBindLease(ctx context.Context, q arq.Request) (row stepRow, found bool, err error) {
+	found, err = t.one(ctx, &row, "SELECT u.user_id, u.in_use, "+t.s.d.expiredColumn()+
+		" FROM quota_usages u WHERE u.project_id = ? AND u.until_refresh = ? AND "+isStep+t.s.d.forUpdate, q.Handle.UUID, q.ID)
+	return row, found, err
+}
+
+// lockLeasedHandles locks the leases of an attempt and returns the ids of their handles.
+func (t *tx) lockLeasedHandles(ctx context.Context, attempt string) (ids []int64, err error) {
+	err = t.all(ctx, &ids, "SELECT reserved FROM quota_usages WHERE user_id = ? ORDER BY id"+t.s.d.forUpdate, attempt)
+	return ids, err
+}
+
+// findProgrammingLease returns the UUID of a handle for which another attempt is programming the device.
+func (t *tx) findProgrammingLease(ctx context.Context, device int64, ownAttempt string) (handle string, found bool, err error) {
+	found, err = t.one(ctx, &handle, "SELECT h.uuid FROM quota_usages u JOIN attach_handles h ON h.id = u.reserved"+
+		" JOIN deployables p ON p.id = h.deployable_id WHERE p.device_id = ? AND u.in_use = 1 AND u.resource = ? AND u.user_id <> ? ORDER BY u.id LIMIT 1",
+		device, stepPrefix+string(arq.StepProgram), ownAttempt)
+	return handle, found, err
+}
+
+// driveHandle is an attach handle of a drive with its erase lease, if any.
+type driveHandle struct {
+	ID      int64   `db:"id"`
+	UUID    string  `db:"uuid"`
+	Request bool    `db:"request"`
+	Attempt *string `db:"attempt"`
+	Expired bool    `db:"expired"`
+}
+
+func (t *tx) readDriveHandles(ctx context.Context, device int64) (handles []driveHandle, err error) {
+	err = t.all(ctx, &handles, "SELECT h.id, h.uuid, u.user_id AS attempt, "+t.s.d.expiredColumn()+","+
+		" CASE WHEN EXISTS (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = h.id) THEN TRUE ELSE FALSE END AS request"+
+		" FROM attach_handles h JOIN deployables p ON p.id = h.deployable_id LEFT JOIN quota_usages u ON u.reserved = h.id AND u.resource = ?"+
+		" WHERE p.device_id = ? ORDER BY h.id", stepPrefix+string(arq.StepClean), device)
+	return handles, err
+}
 
 // A drive holder is the last [Assignment] of an NVMe drive in a database without the extension tables. The erase gate
 // cannot work without it, so it is a row of quota_usages:

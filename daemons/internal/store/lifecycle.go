@@ -16,8 +16,7 @@ import (
 func (s *Store) BeginCleanup(ctx context.Context, device, attempt string) error {
 	return s.cleanup(ctx, "BeginCleanup", device, attempt, func(t *tx, d cleaned) error {
 		if d.State == nvme.Cleaning && d.Attempt == attempt {
-			_, err := t.exec(ctx, "UPDATE quota_usages SET updated_at = "+s.d.clock(0)+" WHERE user_id = ?", attempt)
-			return err
+			return t.renewLease(ctx, attempt)
 		}
 		switch {
 		case d.Request:
@@ -217,17 +216,8 @@ func (t *tx) lockCleaned(ctx context.Context, device string) (cleaned, error) {
 	case row.Type != arq.DeviceTypeNVMe:
 		return cleaned{}, d.refuse("devices of type " + row.Type + " are never cleaned")
 	}
-	var handles []struct {
-		ID      int64   `db:"id"`
-		UUID    string  `db:"uuid"`
-		Request bool    `db:"request"`
-		Attempt *string `db:"attempt"`
-		Expired bool    `db:"expired"`
-	}
-	if err := t.all(ctx, &handles, "SELECT h.id, h.uuid, u.user_id AS attempt, CASE WHEN "+t.s.d.expired()+" THEN TRUE ELSE FALSE END AS expired,"+
-		" CASE WHEN EXISTS (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = h.id) THEN TRUE ELSE FALSE END AS request"+
-		" FROM attach_handles h JOIN deployables p ON p.id = h.deployable_id LEFT JOIN quota_usages u ON u.reserved = h.id AND u.resource = ?"+
-		" WHERE p.device_id = ? ORDER BY h.id", stepPrefix+string(arq.StepClean), d.ID); err != nil {
+	handles, err := t.readDriveHandles(ctx, d.ID)
+	if err != nil {
 		return cleaned{}, err
 	}
 	for i, h := range handles {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
@@ -57,8 +56,7 @@ func (s *Store) AttachHandlesByHostname(ctx context.Context, host string) ([]cyb
 
 // named is the condition that an ARQ names attach handle h, or that a step has it which somebody waits for. Nobody waits for
 // the erase of a drive: its agent must see that no ARQ has it.
-const named = "(EXISTS (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = h.id) OR" +
-	" EXISTS (SELECT 1 FROM quota_usages u WHERE u.reserved = h.id AND " + isStep + " AND u.resource <> '" + stepPrefix + string(arq.StepClean) + "'))"
+const named = "(EXISTS (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = h.id) OR " + hasNonEraseLease + ")"
 
 // ReferencedAttachHandlesByHostname returns those of a host's attach handles
 // that an ARQ names, whatever its state, or that a step has for one.

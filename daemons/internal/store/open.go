@@ -11,6 +11,7 @@ import (
 
 	"github.com/jmoiron/sqlx"
 
+	"github.com/go-cyborg/cyborg/internal/backoff"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -118,12 +119,8 @@ func (s *Store) firstConnection(ctx context.Context, cfg Config) error {
 		}
 		s.log.LogAttrs(ctx, slog.LevelWarn, "database not available, trying again",
 			slog.Int("attempt", attempt), slog.Duration("after", cfg.RetryInterval), slog.Any("error", err))
-		t := time.NewTimer(cfg.RetryInterval)
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			t.Stop()
-			return fmt.Errorf("connect: %w", ctx.Err())
+		if err := backoff.Sleep(ctx, cfg.RetryInterval); err != nil {
+			return fmt.Errorf("connect: %w", err)
 		}
 	}
 }

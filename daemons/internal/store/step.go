@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/go-cyborg/cyborg/arq"
@@ -35,20 +34,6 @@ func (e *DeviceBusyError) Error() string {
 	return fmt.Sprintf("device %s is being programmed for attach handle %s (cyborg-conductor steps)", e.Device, e.Handle)
 }
 
-// The marks of steps are rows of quota_usages, a table that every database of
-// Cyborg has and nothing else uses. docs/database.md describes the columns.
-// Rows are joined by their ids: the texts of two tables may have different
-// collations on MySQL, which refuses to compare them.
-const (
-	stepPrefix = "cyborg-step:"
-	isStep     = "u.resource LIKE '" + stepPrefix + "%'"
-	// hasStep is the condition that a step has attach handle h.
-	hasStep = "EXISTS (SELECT 1 FROM quota_usages u WHERE u.reserved = h.id AND " + isStep + ")"
-)
-
-// expired is the condition that the mark u was not renewed in time.
-func (d dialect) expired() string { return "u.updated_at < " + d.clock(StepExpiry) }
-
 // Attempt names the bind that a request was begun with, and with it the run of
 // its step: the time of the last change differs from bind to bind, see later.
 func Attempt(started arq.Request) string {
@@ -61,39 +46,10 @@ func (t *tx) beginStep(ctx context.Context, q *arq.Request) error {
 	return t.mark(ctx, stepMark{handle: *q.Handle, attempt: Attempt(*q), kind: q.Step(), request: q.ID})
 }
 
-// stepMark is what is written of a step that begins.
-type stepMark struct {
-	handle  arq.Handle
-	attempt string
-	kind    arq.Step
-	asked   bool  // the host may be asked for something from now on
-	request int64 // id of the request that the step is for; 0 for none
-}
-
-// mark gives a handle to a step. The handle's row is locked.
-func (t *tx) mark(ctx context.Context, m stepMark) error {
-	now := t.s.d.clock(0)
-	inUse := 0
-	if m.asked {
-		inUse = 1
-	}
-	_, err := t.exec(ctx, "INSERT INTO quota_usages (project_id, user_id, resource, in_use, reserved, until_refresh, created_at, updated_at)"+
-		" VALUES (?, ?, ?, ?, ?, ?, "+now+", "+now+")", m.handle.UUID, m.attempt, stepPrefix+string(m.kind), inUse, m.handle.ID, m.request)
-	return err
-}
-
 // AskHost notes that the host is about to be asked for something: from then on
 // only its answer says how the step ended. [ErrStepLost]: it must not be asked.
 func (s *Store) AskHost(ctx context.Context, attempt string) error {
 	return s.write(ctx, "AskHost", func(t *tx) error { return t.askHost(ctx, attempt) })
-}
-
-func (t *tx) askHost(ctx context.Context, attempt string) error {
-	n, err := t.exec(ctx, "UPDATE quota_usages SET in_use = 1, updated_at = "+t.s.d.clock(0)+" WHERE user_id = ?", attempt)
-	if err == nil && n == 0 {
-		return ErrStepLost
-	}
-	return err
 }
 
 // StartProgramming notes that the FPGA of a started bind is about to be
@@ -147,10 +103,7 @@ func (t *tx) alone(ctx context.Context, d arq.Device, attempt string) error {
 	if _, err := t.one(ctx, &id, "SELECT id FROM devices WHERE id = ?"+t.s.d.forUpdate, d.ID); err != nil {
 		return err
 	}
-	var handle string
-	busy, err := t.one(ctx, &handle, "SELECT h.uuid FROM quota_usages u JOIN attach_handles h ON h.id = u.reserved"+
-		" JOIN deployables p ON p.id = h.deployable_id WHERE p.device_id = ? AND u.in_use = 1 AND u.resource = ? AND u.user_id <> ? ORDER BY u.id LIMIT 1",
-		d.ID, stepPrefix+string(arq.StepProgram), attempt)
+	handle, busy, err := t.findProgrammingLease(ctx, d.ID, attempt)
 	if err == nil && busy {
 		return &DeviceBusyError{Device: d.UUID, Handle: handle}
 	}
@@ -163,8 +116,7 @@ func (t *tx) alone(ctx context.Context, d arq.Device, attempt string) error {
 // alone.
 func (s *Store) EndStep(ctx context.Context, attempt, bitstream string) error {
 	return s.write(ctx, "EndStep", func(t *tx) error {
-		var handles []int64 // of one deployable
-		err := t.all(ctx, &handles, "SELECT reserved FROM quota_usages WHERE user_id = ? ORDER BY id"+s.d.forUpdate, attempt)
+		handles, err := t.lockLeasedHandles(ctx, attempt) // all of one deployable
 		if err != nil || len(handles) == 0 {
 			return err
 		}
@@ -191,43 +143,4 @@ func (t *tx) freeOwnerless(ctx context.Context, handle int64) error {
 		" (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = attach_handles.id) AND NOT EXISTS"+
 		" (SELECT 1 FROM deployables p JOIN devices d ON d.id = p.device_id WHERE p.id = attach_handles.deployable_id AND d.`type` = 'NVME')", t.now(), handle)
 	return err
-}
-
-func (t *tx) dropStep(ctx context.Context, attempt string) (int64, error) {
-	return t.exec(ctx, "DELETE FROM quota_usages WHERE user_id = ?", attempt)
-}
-
-// RenewSteps keeps the marks of running steps from expiring, in one statement,
-// and returns the attempts whose step is not theirs any more.
-func (s *Store) RenewSteps(ctx context.Context, attempts []string) (lost []string, err error) {
-	if len(attempts) == 0 {
-		return nil, nil
-	}
-	err = s.write(ctx, "RenewSteps", func(t *tx) error {
-		lost = nil
-		list, args := in(attempts)
-		n, err := t.exec(ctx, "UPDATE quota_usages SET updated_at = "+s.d.clock(0)+" WHERE user_id IN "+list, args...)
-		if err != nil || n == int64(len(attempts)) {
-			return err
-		}
-		var left []string
-		if err := t.all(ctx, &left, "SELECT user_id FROM quota_usages WHERE user_id IN "+list, args...); err != nil {
-			return err
-		}
-		lost = slices.DeleteFunc(slices.Clone(attempts), func(a string) bool { return slices.Contains(left, a) })
-		return nil
-	})
-	return lost, err
-}
-
-// TakeStep gives an expired step to another attempt, which settles it, and
-// reports whether it did: of several that try one succeeds.
-func (s *Store) TakeStep(ctx context.Context, attempt, by string) (taken bool, err error) {
-	err = s.write(ctx, "TakeStep", func(t *tx) error {
-		n, err := t.exec(ctx, "UPDATE quota_usages SET user_id = ?, updated_at = "+s.d.clock(0)+
-			" WHERE user_id = ? AND updated_at < "+s.d.clock(StepExpiry), by, attempt)
-		taken = n > 0
-		return err
-	})
-	return taken, err
 }

@@ -29,32 +29,10 @@ type Step struct {
 	Request      string // uuid of a request that has the handle, too; may be empty
 }
 
-// stepRow is a step with what its handle belongs to.
-type stepRow struct {
-	Attempt  string     `db:"user_id"`
-	Handle   string     `db:"project_id"`
-	Resource string     `db:"resource"`
-	Asked    int        `db:"in_use"`
-	Expired  bool       `db:"expired"`
-	Began    *time.Time `db:"created_at"`
-	Renewed  *time.Time `db:"updated_at"`
-	HandleID *int64     `db:"h_id"`
-	Type     *string    `db:"h_type"`
-	Info     *string    `db:"h_info"`
-	Host     *string    `db:"hostname"`
-	Device   *string    `db:"d_uuid"`
-	Request  *string    `db:"request"`
-}
-
 // Steps lists every step that has an attach handle, the oldest first.
 func (s *Store) Steps(ctx context.Context) (out []Step, err error) {
 	err = s.read(ctx, "Steps", func(t *tx) error {
-		var rows []stepRow
-		err := t.all(ctx, &rows, "SELECT u.user_id, u.project_id, u.resource, u.in_use, CASE WHEN "+s.d.expired()+" THEN TRUE ELSE FALSE END AS expired,"+
-			" u.created_at, u.updated_at, h.id AS h_id, h.attach_type AS h_type, h.attach_info AS h_info, d.hostname, d.uuid AS d_uuid,"+
-			" (SELECT MIN(e.uuid) FROM extended_accelerator_requests e WHERE e.attach_handle_id = h.id) AS request"+
-			" FROM quota_usages u LEFT JOIN attach_handles h ON h.id = u.reserved LEFT JOIN deployables p ON p.id = h.deployable_id"+
-			" LEFT JOIN devices d ON d.id = p.device_id WHERE "+isStep+" ORDER BY u.id")
+		rows, err := t.listLeases(ctx)
 		out = make([]Step, len(rows))
 		for i, r := range rows {
 			out[i] = r.step()
@@ -96,9 +74,7 @@ func (e *StepRunningError) Error() string {
 // [*StepRunningError]. None at all is an [*arq.NotFoundError].
 func (s *Store) ReleaseStep(ctx context.Context, handle string, force bool) (kind arq.Step, err error) {
 	err = s.write(ctx, "ReleaseStep", func(t *tx) error {
-		var row stepRow
-		found, err := t.one(ctx, &row, "SELECT u.resource, u.reserved AS h_id, CASE WHEN "+s.d.expired()+" THEN TRUE ELSE FALSE END AS expired"+
-			" FROM quota_usages u WHERE u.project_id = ? AND "+isStep+s.d.forUpdate, handle)
+		row, found, err := t.lockHandleLease(ctx, handle)
 		kind = stepKind(row.Resource)
 		switch {
 		case err != nil:
@@ -113,8 +89,7 @@ func (s *Store) ReleaseStep(ctx context.Context, handle string, force bool) (kin
 		if err := t.freeOwnerless(ctx, value(row.HandleID)); err != nil {
 			return err
 		}
-		_, err = t.exec(ctx, "DELETE FROM quota_usages WHERE project_id = ? AND resource = ?", handle, row.Resource)
-		return err
+		return t.deleteHandleLease(ctx, handle, kind)
 	})
 	return kind, err
 }

@@ -5,10 +5,11 @@ import (
 	"database/sql"
 	"errors"
 	"log/slog"
-	"math/rand/v2"
 	"time"
 
 	"github.com/jmoiron/sqlx"
+
+	"github.com/go-cyborg/cyborg/internal/backoff"
 )
 
 // Bounds of running a transaction again.
@@ -119,21 +120,9 @@ func (s *Store) run(ctx context.Context, op string, opts *sql.TxOptions, fn func
 		unknown = unknown || committing && !isKind(err, Contention)
 		s.log.LogAttrs(ctx, slog.LevelDebug, "running a transaction again",
 			slog.String("op", op), slog.Int("failures", *failures), slog.Any("error", err))
-		if !pause(ctx, *failures) {
+		if (backoff.Policy{Initial: firstPause, Max: maxPause, Jitter: 1}).Wait(ctx, *failures) != nil {
 			return wrap(ctx, op, err)
 		}
-	}
-}
-
-// pause sleeps for a random time below a bound that doubles with each failure.
-func pause(ctx context.Context, failures int) bool {
-	t := time.NewTimer(rand.N(min(firstPause<<failures, maxPause)))
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 

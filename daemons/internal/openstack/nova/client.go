@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
+
+	"github.com/go-cyborg/cyborg/internal/backoff"
 )
 
 // Microversion is that of the compute API which every request asks for, as Cyborg 17 does.
@@ -63,16 +65,12 @@ func (c *Client) Notify(ctx context.Context, events []Event) error {
 		if err == nil || try == maxTries || ctx.Err() != nil || !Unavailable(err) {
 			return err
 		}
-		wait := time.Duration(try) * patience / 4
+		wait := backoff.Policy{Initial: patience / 4}.Delay(try - 1)
 		if time.Since(start)+wait > patience {
 			return err
 		}
-		timer := time.NewTimer(wait)
-		select {
-		case <-ctx.Done():
-			timer.Stop()
+		if backoff.Sleep(ctx, wait) != nil {
 			return errors.Join(err, ctx.Err())
-		case <-timer.C:
 		}
 	}
 }
