@@ -11,6 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/keystone"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
+	"github.com/go-cyborg/cyborg/internal/backoff"
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
@@ -88,13 +89,11 @@ func (l *lookup) find(ctx context.Context) ([]string, error) {
 			l.log.Warn("placement does not tell which resource provider is this host's; the conductor is asked", "error", err)
 			return l.names, nil
 		}
-		wait := time.Second << min(try, 16)
+		wait := backoff.Policy{Initial: time.Second, Max: time.Second << 16}.Delay(try)
 		l.log.Warn("the host's resource provider is not found, trying again", "in", wait, "try", try+1, "of", l.retries+1, "error", err)
 		l.status("looking for the host's resource provider: " + err.Error())
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
-			return nil, ctx.Err()
+		if err := backoff.Sleep(ctx, wait); err != nil {
+			return nil, err
 		}
 	}
 }
