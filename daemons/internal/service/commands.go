@@ -65,7 +65,7 @@ func runDaemon(ctx context.Context, v Invocation, start Start, schema *config.Sc
 		return nil
 	}
 	p.log.Error("service failed", "error", err)
-	if p.Logger.file == nil { // the log line went to standard error
+	if !p.Logger.HasFile() { // the log line went to standard error
 		return cli.Exit(1)
 	}
 	return err

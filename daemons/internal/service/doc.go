@@ -25,17 +25,6 @@
 // Parts are started in their order and stopped in the reverse one, each waited
 // for, within [DEFAULT] graceful_shutdown_timeout (0 is no limit) in all.
 //
-// # Logging
-//
-// A zap core writes OpenStack's line format or its JSON form; the rest of the
-// program sees a *slog.Logger. [Logger.Named] gives a record its logger name
-// (cyborg.conductor.manager), for which default_log_levels counts. A log file that
-// was renamed is followed; [Rotation] renames it here.
-//
-// # What it does not do
-//
-// It reads no Python logging configuration and no format strings: such options cause a warning each.
-//
 // Types are safe for concurrent use where their comments say so. Followed: the
 // behaviour of oslo.log 8.3, oslo.service 4.8 and oslo.reports 3.9 as measured.
 package service

@@ -38,13 +38,3 @@ func ExampleNewReadiness() {
 	fmt.Println(readiness.Reasons())
 	// Output: [{database starting}]
 }
-
-func ExampleNewLogger() {
-	logger, err := service.NewLogger(service.LogConfig{Stderr: os.Stdout, Levels: []string{"amqp=WARN"}})
-	if err != nil {
-		panic(err)
-	}
-	defer func() { _ = logger.Close() }()
-	logger.Named("amqp").Info("too much detail for the default level")
-	// Output:
-}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
+	"github.com/go-cyborg/cyborg/daemons/internal/logging"
 )
 
 // unixPrefix marks the address of a unix socket.
@@ -48,7 +49,7 @@ func checkSocket(c *config.Config) error {
 	if !ok {
 		return nil
 	}
-	if err := writable(filepath.Dir(path)); err != nil {
+	if err := logging.CheckWritable(filepath.Dir(path)); err != nil {
 		return fmt.Errorf("%s: option [operations] listen: %w", c.Origin("operations", "listen"), err)
 	}
 	return nil

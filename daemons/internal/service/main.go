@@ -12,6 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
+	"github.com/go-cyborg/cyborg/daemons/internal/logging"
 )
 
 // Invocation is how a daemon was called.
@@ -59,7 +60,7 @@ func Open(v Invocation, schema *config.Schema, source config.Source) (*Process, 
 	if err := c.CheckAll(v.check); err != nil {
 		return nil, err
 	}
-	logger, err := NewLogger(LogConfigOf(v, c))
+	logger, err := logging.NewLogger(logging.ConfigOf(c, v.Program, v.Stderr))
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +93,7 @@ func (p *Process) registerMetrics() {
 func (p *Process) greet() {
 	p.log.Info("starting", "program", p.Program, "version", Version(), "files", p.Config.Files())
 	p.warn(p.Config)
-	if err := p.Logger.noSyslog; err != nil {
+	if err := p.Logger.SyslogError(); err != nil {
 		p.log.Warn("nothing is written to syslog until it can be reached", "error", err)
 	}
 	if texts := p.Config.Overridden(); len(texts) > 0 {

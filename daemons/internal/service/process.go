@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
+	"github.com/go-cyborg/cyborg/daemons/internal/logging"
 )
 
 // Errors of [Process.Run] that are not a part's own.
@@ -42,7 +43,7 @@ type Process struct {
 	// Config is the configuration at start.
 	Config *config.Config
 	// Logger is the daemon's log.
-	Logger *Logger
+	Logger *logging.Logger
 	// Registry collects the daemon's metrics.
 	Registry *prometheus.Registry
 	// Readiness is what /readyz and systemd are told.

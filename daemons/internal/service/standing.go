@@ -7,6 +7,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
+	"github.com/go-cyborg/cyborg/daemons/internal/logging"
 )
 
 // judge is the verdict on a configuration.
@@ -20,7 +21,7 @@ func (v Invocation) judge(c *config.Config) deployment.Verdict {
 // check finds everything that the daemon would not start with, beside wrong values. A start, check-config and HUP ask
 // it.
 func (v Invocation) check(c *config.Config) error {
-	problems := []error{v.judge(c).Missing, v.checkLog(c), checkSocket(c)}
+	problems := []error{v.judge(c).Missing, logging.CheckConfig(c, v.Program), checkSocket(c)}
 	if v.Check != nil {
 		problems = append(problems, v.Check(c))
 	}
@@ -33,11 +34,11 @@ func (v Invocation) checkAloud(c *config.Config) error {
 	for _, f := range slices.Concat(verdict.Without, verdict.Embedded) {
 		fmt.Fprintln(v.Stderr, "warning:", f.Text)
 	}
-	if text := LogConfigOf(v, c).rotationWarning(); text != "" {
+	if text := logging.ConfigOf(c, v.Program, v.Stderr).RotationWarning(); text != "" {
 		fmt.Fprintln(v.Stderr, "warning:", text)
 	}
 	if v.Advise != nil {
-		v.Advise(c, warningLines(v.Stderr))
+		v.Advise(c, logging.NewWarningLogger(v.Stderr))
 	}
 	return v.check(c)
 }
@@ -54,7 +55,7 @@ func (p *Process) warn(c *config.Config) {
 	for _, f := range verdict.Without {
 		p.log.Error(f.Text, "part", string(f.Part))
 	}
-	if text := LogConfigOf(p.called, c).rotationWarning(); text != "" {
+	if text := logging.ConfigOf(c, p.called.Program, p.called.Stderr).RotationWarning(); text != "" {
 		p.log.Warn(text)
 	}
 }

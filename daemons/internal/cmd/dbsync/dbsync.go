@@ -11,6 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
+	"github.com/go-cyborg/cyborg/daemons/internal/logging"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/store/storeconfig"
@@ -91,7 +92,7 @@ func (p Program) run(ctx context.Context, c *config.Config, cmd command) (err er
 	if _, err := store.RevisionNamed(revision); err != nil && cmd.revises { // before a SQLite file is made for nothing
 		return fmt.Errorf("%s: %w", cmd.name, err)
 	}
-	logger, err := service.NewLogger(service.LogConfigOf(p.Invocation, c))
+	logger, err := logging.NewLogger(logging.ConfigOf(c, p.Program, p.Stderr))
 	if err != nil {
 		return err
 	}

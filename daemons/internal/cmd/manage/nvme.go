@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
-	"github.com/go-cyborg/cyborg/daemons/internal/service"
+	"github.com/go-cyborg/cyborg/daemons/internal/logging"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/teardown"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
@@ -172,7 +172,7 @@ func (s *session) forceAvailable(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	logger, err := service.NewLogger(service.LogConfigOf(service.Invocation{Program: s.Source.Program, Stderr: s.Stderr}, s.cfg))
+	logger, err := logging.NewLogger(logging.ConfigOf(s.cfg, s.Source.Program, s.Stderr))
 	if err != nil {
 		return fmt.Errorf("device %s stays as it is: %w", d.UUID, err)
 	}

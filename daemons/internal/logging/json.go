@@ -1,4 +1,4 @@
-package service
+package logging
 
 import (
 	"encoding/json"
@@ -28,7 +28,7 @@ type jsonRecord struct {
 
 func formatJSON(o origin, e zapcore.Entry, fields []zapcore.Field) []byte {
 	level, number := levelName(e.Level)
-	request, attrs := attributes(fields)
+	request, attrs := splitFields(fields)
 	record := jsonRecord{
 		Message: e.Message, Asctime: e.Time.Local().Format("2006-01-02 15:04:05"),
 		Name: loggerName(e), LevelName: level, LevelNo: number, Process: o.pid, Hostname: o.host,

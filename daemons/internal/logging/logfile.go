@@ -1,4 +1,4 @@
-package service
+package logging
 
 import (
 	"errors"
@@ -13,26 +13,26 @@ import (
 	"time"
 )
 
-// logFile appends to whatever file is under its path: when that was renamed or deleted, as logrotate does it, the next
-// record begins a new one. With a [Rotation] it renames the file itself.
+// logFile appends to the file at a path. If that file is renamed or deleted, for example by logrotate, the next record
+// creates a new one. With a [Rotation], logFile rotates the file itself.
 type logFile struct {
 	path     string
 	rotation Rotation
-	instead  io.Writer // for records while the file under the path cannot be opened
+	fallback io.Writer // receives records while the file cannot be opened
 
-	mu    sync.Mutex
-	file  *os.File
-	next  time.Time // when the file is renamed by its age, zero for never
-	moved bool      // records go to instead
+	mu            sync.Mutex
+	file          *os.File
+	next          time.Time // time of the next rotation by age; zero for none
+	usingFallback bool      // records currently go to the fallback
 }
 
 func openLogFile(path string, r Rotation, instead io.Writer) (*logFile, error) {
-	f := &logFile{path: path, rotation: r, instead: instead}
+	f := &logFile{path: path, rotation: r, fallback: instead}
 	begun := time.Now()
 	if info, err := os.Stat(path); err == nil {
 		begun = info.ModTime()
 	}
-	f.next = r.next(begun)
+	f.next = r.nextRotation(begun)
 	return f, f.Reopen()
 }
 
@@ -55,31 +55,30 @@ func (f *logFile) reopen() error {
 	return nil
 }
 
-// Write appends a record. Whatever keeps a file from being followed or renamed, the record is written.
+// Write appends a record. The record is written even if reopening or rotating the file fails.
 func (f *logFile) Write(p []byte) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	info, err := f.follow()
+	info, err := f.followPath()
 	if err != nil {
-		if !f.moved {
-			fmt.Fprintf(f.instead, "%v; records go to standard error until then\n", err)
+		if !f.usingFallback {
+			fmt.Fprintf(f.fallback, "%v; records go to standard error until then\n", err)
 		}
-		f.moved = true
-		return f.instead.Write(p)
+		f.usingFallback = true
+		return f.fallback.Write(p)
 	}
-	f.moved = false
+	f.usingFallback = false
 	var problem error
-	if info != nil && info.Mode().IsRegular() && info.Size() > 0 && f.due(info.Size()+int64(len(p))) {
-		problem = errors.Join(f.rotation.rename(f.path, f.next), f.reopen())
-		f.next = f.rotation.next(time.Now())
+	if info != nil && info.Mode().IsRegular() && info.Size() > 0 && f.needsRotation(info.Size()+int64(len(p))) {
+		problem = errors.Join(f.rotation.rotateFile(f.path, f.next), f.reopen())
+		f.next = f.rotation.nextRotation(time.Now())
 	}
 	n, err := f.file.Write(p)
 	return n, errors.Join(err, problem)
 }
 
-// follow opens the file that stands under the path now, if it is another one, and describes it. An error says that
-// it cannot be opened: what is written to the old one nobody finds.
-func (f *logFile) follow() (fs.FileInfo, error) {
+// followPath reopens the path if it now names another file, and returns that file's status.
+func (f *logFile) followPath() (fs.FileInfo, error) {
 	mine, err := f.file.Stat()
 	if err != nil {
 		return nil, err
@@ -93,8 +92,8 @@ func (f *logFile) follow() (fs.FileInfo, error) {
 	return f.file.Stat()
 }
 
-// due reports whether the file is to be renamed before it grows to size.
-func (f *logFile) due(size int64) bool {
+// needsRotation reports whether the file must be rotated before it grows to size.
+func (f *logFile) needsRotation(size int64) bool {
 	return f.rotation.MaxBytes > 0 && f.rotation.Keep > 0 && size >= f.rotation.MaxBytes || !f.next.IsZero() && !time.Now().Before(f.next)
 }
 
@@ -107,16 +106,16 @@ func (f *logFile) Close() error {
 	return f.file.Close()
 }
 
-// checkLogFile finds what [openLogFile] would fail with, and makes no file.
+// checkLogFile reports the errors that [openLogFile] would return, without creating the file.
 func checkLogFile(path string) error {
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		err = writable(filepath.Dir(path))
+		err = CheckWritable(filepath.Dir(path))
 	case err == nil && info.IsDir():
 		err = &fs.PathError{Op: "open", Path: path, Err: syscall.EISDIR}
 	case err == nil:
-		err = writable(path)
+		err = CheckWritable(path)
 	}
 	if err != nil {
 		return fmt.Errorf("log file: %w; make its directory writable for this user or change log_file", err)
@@ -124,14 +123,14 @@ func checkLogFile(path string) error {
 	return nil
 }
 
-// madeByUnits are the directories that systemd makes when it starts a daemon.
-var madeByUnits = []string{"/run/cyborg", "/var/log/cyborg"}
+// systemdDirectories lists the directories that systemd creates when it starts a daemon.
+var systemdDirectories = []string{"/run/cyborg", "/var/log/cyborg"}
 
-// writable asks the system whether this user may write to a file or into a directory.
-func writable(path string) error {
+// CheckWritable returns an error if this user cannot write to a file or directory.
+func CheckWritable(path string) error {
 	const writeAccess = 2
 	err := syscall.Access(path, writeAccess)
-	if errors.Is(err, fs.ErrNotExist) && slices.Contains(madeByUnits, filepath.Clean(path)) {
+	if errors.Is(err, fs.ErrNotExist) && slices.Contains(systemdDirectories, filepath.Clean(path)) {
 		return nil
 	}
 	if err != nil {

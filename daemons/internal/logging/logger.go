@@ -1,4 +1,4 @@
-package service
+package logging
 
 import (
 	"context"
@@ -15,35 +15,34 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// LogConfig says how and where a daemon logs. The zero value logs lines at INFO
+// Config says how and where a daemon logs. The zero value logs lines at INFO
 // to Stderr.
-type LogConfig struct {
-	// Debug lets DEBUG records pass.
+type Config struct {
+	// Debug enables DEBUG records.
 	Debug bool
-	// Levels are logger=LEVEL pairs; the longest dotted prefix of a record's
-	// logger counts. They stand below Debug and above the general level.
+	// Levels are logger=LEVEL pairs that override the general level. The longest dotted prefix of a logger's name
+	// applies.
 	Levels []string
 	// JSON selects oslo.log's JSON form.
 	JSON bool
-	// File is appended to; empty logs to Stderr. One that was renamed is followed by a new one under the old name.
+	// File is the file to append to; empty logs to Stderr. If the file is renamed, a new one is created.
 	File string
-	// Rotation renames File by its size or age; the zero value leaves that to others.
+	// Rotation rotates File by size or age. The zero value disables rotation.
 	Rotation Rotation
 	// Stderr is the fall-back, os.Stderr when nil. AlsoStderr writes there
 	// beside File.
 	Stderr     io.Writer
 	AlsoStderr bool
-	// Syslog is the facility (LOG_USER, LOG_LOCAL0, …) of a local syslog daemon
-	// to write to as well; empty does not.
+	// Syslog is the facility (LOG_USER, LOG_LOCAL0, …) under which records also go to the local syslog daemon. Empty
+	// disables syslog.
 	Syslog string
 	// Program is the name used with syslog.
 	Program string
-	// Request tells on whose behalf a context runs; nil means that no record has
-	// a request.
+	// Request extracts the request from a context. If it is nil, records carry no request.
 	Request func(context.Context) (Request, bool)
 }
 
-// Request is what a log line says about the request it belongs to.
+// Request holds the request context that appears in a log line.
 type Request struct {
 	GlobalID, ID                       string
 	User, Project, Domain, SystemScope string
@@ -68,20 +67,19 @@ type Logger struct {
 	core    *core
 	file    *logFile
 	closers []io.Closer
-	// noSyslog says why the syslog daemon could not be reached at the start.
-	noSyslog error
-	request  func(context.Context) (Request, bool)
+	// syslogErr is the error from connecting to the syslog daemon at startup.
+	syslogErr error
+	request   func(context.Context) (Request, bool)
 }
 
-// NewLogger opens the log. The error says which file or socket cannot be opened,
-// or which level is not one.
-func NewLogger(c LogConfig) (*Logger, error) {
+// NewLogger opens the log. It fails if the file cannot be opened or if a level or facility is invalid.
+func NewLogger(c Config) (*Logger, error) {
 	levels, err := newLevels(c.Debug, c.Levels)
 	if err != nil {
 		return nil, err
 	}
 	l := &Logger{request: c.Request}
-	out, err := l.open(c)
+	out, err := l.openOutputs(c)
 	if err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
@@ -94,7 +92,7 @@ func NewLogger(c LogConfig) (*Logger, error) {
 	return l, nil
 }
 
-func (l *Logger) open(c LogConfig) (output, error) {
+func (l *Logger) openOutputs(c Config) (output, error) {
 	var out output
 	stderr := &lockedWriter{w: c.Stderr}
 	if c.Stderr == nil {
@@ -116,15 +114,15 @@ func (l *Logger) open(c LogConfig) (output, error) {
 		}
 		l.closers = append(l.closers, w)
 		out = append(out, w)
-		l.noSyslog = w.missing()
+		l.syslogErr = w.checkConnection()
 	}
-	if len(out) == 0 || c.AlsoStderr || l.noSyslog != nil && c.File == "" {
+	if len(out) == 0 || c.AlsoStderr || l.syslogErr != nil && c.File == "" {
 		out = append(out, stderr)
 	}
 	return out, nil
 }
 
-// Named returns the log of one module, in the peer's style: cyborg.agent.manager.
+// Named returns the logger of one module, named as in Python Cyborg: cyborg.agent.manager.
 func (l *Logger) Named(name string) *slog.Logger {
 	handler := zapslog.NewHandler(l.core,
 		zapslog.WithName(name),
@@ -134,6 +132,12 @@ func (l *Logger) Named(name string) *slog.Logger {
 	)
 	return slog.New(requestHandler{Handler: handler, request: l.request})
 }
+
+// HasFile reports whether the log is written to a file.
+func (l *Logger) HasFile() bool { return l.file != nil }
+
+// SyslogError returns the error from connecting to the syslog daemon at startup, if any.
+func (l *Logger) SyslogError() error { return l.syslogErr }
 
 // SetLevels replaces debug and default_log_levels, as on HUP.
 func (l *Logger) SetLevels(debug bool, pairs []string) error {
@@ -145,8 +149,7 @@ func (l *Logger) SetLevels(debug bool, pairs []string) error {
 	return nil
 }
 
-// Reopen opens the log file anew, as after its rotation; without a file it does
-// nothing.
+// Reopen reopens the log file, for example after a rotation. Without a file it does nothing.
 func (l *Logger) Reopen() error {
 	if l.file == nil {
 		return nil
@@ -189,10 +192,10 @@ func (h requestHandler) WithGroup(name string) slog.Handler {
 	return requestHandler{h.Handler.WithGroup(name), h.request}
 }
 
-// requestKey marks the attribute; formats look for the value's type.
+// requestKey is the key of the attribute that carries the [Request].
 const requestKey = "context"
 
-// levelNames are oslo.log's names and Python's numbers.
+// levelName returns oslo.log's name and Python's number for a level.
 func levelName(l zapcore.Level) (name string, number int) {
 	switch {
 	case l <= zapcore.DebugLevel:

@@ -1,24 +1,25 @@
-package service
+package logging
 
 import (
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 )
 
-// LogConfigOf is the log that the configuration asks for.
-func LogConfigOf(v Invocation, c *config.Config) LogConfig {
-	l := LogConfig{
+// ConfigOf returns the log settings of a program from its configuration.
+func ConfigOf(c *config.Config, program string, stderr io.Writer) Config {
+	l := Config{
 		Debug: c.Bool("DEFAULT", "debug"), Levels: c.List("DEFAULT", "default_log_levels"),
 		JSON: c.Bool("DEFAULT", "use_json"), File: c.String("DEFAULT", "log_file"),
-		AlsoStderr: c.Bool("DEFAULT", "use_stderr"), Stderr: v.Stderr, Program: v.Program, Request: requestOf,
+		AlsoStderr: c.Bool("DEFAULT", "use_stderr"), Stderr: stderr, Program: program, Request: requestOf,
 	}
 	if dir := c.String("DEFAULT", "log_dir"); dir != "" {
 		if l.File == "" {
-			l.File = v.Program + ".log"
+			l.File = program + ".log"
 		}
 		if !filepath.IsAbs(l.File) {
 			l.File = filepath.Join(dir, l.File)
@@ -39,16 +40,16 @@ func LogConfigOf(v Invocation, c *config.Config) LogConfig {
 	return l
 }
 
-// checkLog finds what [NewLogger] would fail with, each problem with the place of its option. It makes no file and connects
-// to nothing.
-func (v Invocation) checkLog(c *config.Config) error {
+// CheckConfig reports the errors that [NewLogger] would return, each with the location of its option. It creates no file
+// and opens no connection.
+func CheckConfig(c *config.Config, program string) error {
 	var problems []error
 	add := func(option string, err error) {
 		if err != nil {
 			problems = append(problems, fmt.Errorf("%s: %w", c.Origin("DEFAULT", option), err))
 		}
 	}
-	l := LogConfigOf(v, c)
+	l := ConfigOf(c, program, nil)
 	_, err := newLevels(l.Debug, l.Levels)
 	add("default_log_levels", err)
 	add("log_rotate_interval", l.Rotation.check())
@@ -66,8 +67,8 @@ func (v Invocation) checkLog(c *config.Config) error {
 	return errors.Join(problems...)
 }
 
-// rotationWarning says why what log_rotation_type asks for will not happen; "" when it will, or when nothing is asked for.
-func (l LogConfig) rotationWarning() string {
+// RotationWarning explains why log_rotation_type has no effect. It returns "" if rotation works or is not configured.
+func (l Config) RotationWarning() string {
 	const nothing = "option [DEFAULT] log_rotation_type has no effect: "
 	switch {
 	case l.Rotation.Unit == "" && l.Rotation.MaxBytes == 0 && l.Rotation.Keep == 0 && l.Rotation.Every == 0:
@@ -79,7 +80,7 @@ func (l LogConfig) rotationWarning() string {
 	case l.Rotation.Unit == "" && l.Rotation.Keep <= 0:
 		return nothing + "max_logfile_count is not above 0"
 	}
-	if err := writable(filepath.Dir(l.File)); err != nil {
+	if err := CheckWritable(filepath.Dir(l.File)); err != nil {
 		return fmt.Sprintf("%sthe log file cannot be renamed: %v", nothing, err)
 	}
 	return ""

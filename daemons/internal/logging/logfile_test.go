@@ -1,4 +1,4 @@
-package service
+package logging
 
 import (
 	"fmt"
@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -43,7 +42,7 @@ func content(t *testing.T, path string) string {
 func TestLogFileThatCannotBeOpened(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "a.log")
-	l, stderr := newTestLogger(t, LogConfig{File: path})
+	l, stderr := newTestLogger(t, Config{File: path})
 	log := l.Named("x")
 	log.Info("first")
 	if err := os.Rename(path, path+".1"); err != nil {
@@ -73,7 +72,7 @@ func TestLogFileThatCannotBeOpened(t *testing.T) {
 func TestRenamedLogFileIsFollowed(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "a.log")
-	l, _ := newTestLogger(t, LogConfig{File: path})
+	l, _ := newTestLogger(t, Config{File: path})
 	log := l.Named("x")
 	log.Info("first")
 	if err := os.Rename(path, path+".1"); err != nil {
@@ -144,7 +143,7 @@ func TestLogrotateRule(t *testing.T) {
 	}
 	dir := t.TempDir()
 	conf, path := filepath.Join(t.TempDir(), "rule"), filepath.Join(dir, "cyborg-agent.log")
-	l, _ := newTestLogger(t, LogConfig{File: path})
+	l, _ := newTestLogger(t, Config{File: path})
 	if err := os.WriteFile(conf, []byte(ownRule(t, rule, dir, path)), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -159,19 +158,6 @@ func TestLogrotateRule(t *testing.T) {
 	}
 	if got := names(t, dir); !slices.Contains(got, "cyborg-agent.log.1") || !slices.Contains(got, "cyborg-agent.log.3.gz") {
 		t.Errorf("files %q", got)
-	}
-}
-
-// TestHangupReopensTheLog: what a postrotate script sends.
-func TestHangupReopensTheLog(t *testing.T) {
-	t.Parallel()
-	path := filepath.Join(t.TempDir(), "a.log")
-	b := newBench(t, "[DEFAULT]\nlog_file = "+path+"\n")
-	t.Cleanup(func() { _ = b.Logger.Close() })
-	before := b.Logger.file.file // under its path still, so nothing but the signal opens another one
-	b.handle(syscall.SIGHUP)
-	if b.Logger.file.file == before || !strings.Contains(content(t, path), "configuration was read again") {
-		t.Error("the old file is still open")
 	}
 }
 
@@ -242,46 +228,11 @@ func TestNextRotation(t *testing.T) {
 		{"weekday", 6, "2027-01-04 00:00:00"},
 		{"weekday", 0, "2027-01-05 00:00:00"},
 	} {
-		if got := (Rotation{Unit: tc.unit, Every: tc.every}).next(wednesday).Format(time.DateTime); got != tc.want {
+		if got := (Rotation{Unit: tc.unit, Every: tc.every}).nextRotation(wednesday).Format(time.DateTime); got != tc.want {
 			t.Errorf("%d %s: %s, want %s", tc.every, tc.unit, got, tc.want)
 		}
 	}
-	if !(Rotation{}).next(wednesday).IsZero() {
+	if !(Rotation{}).nextRotation(wednesday).IsZero() {
 		t.Error("no rotation was asked for")
-	}
-}
-
-// TestLogRotationOptions: what log_rotation_type asks for is done, or a warning says why it is not.
-func TestLogRotationOptions(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	file := "log_file = " + filepath.Join(dir, "a.log") + "\n"
-	for text, want := range map[string]Rotation{
-		file: {},
-		file + "log_rotation_type = Size\nmax_logfile_size_mb = 10\n":                                        {MaxBytes: 10 << 20, Every: 1, Keep: 30},
-		file + "log_rotation_type = interval\nmax_logfile_count = 3\n":                                       {Unit: "days", Every: 1, Keep: 3},
-		file + "log_rotation_type = interval\nlog_rotate_interval = 5\nlog_rotate_interval_type = weekday\n": {Unit: "weekday", Every: 5, Keep: 30},
-		file + "log_rotation_type = none\nlog_rotate_interval = 5\nlog_rotate_interval_type = weekday\n":     {},
-	} {
-		b := newBench(t, "[DEFAULT]\n"+text)
-		if got := b.Logger.file.rotation; got != want {
-			t.Errorf("%q: %+v, want %+v", text, got, want)
-		}
-		if log := content(t, filepath.Join(dir, "a.log")); strings.Contains(log, "WARNING") {
-			t.Errorf("%q: %s", text, log)
-		}
-		_ = b.Logger.Close()
-	}
-	for text, want := range map[string]string{
-		"log_rotation_type = size\n":                               "there is no log_file",
-		"log_rotation_type = interval\n":                           "there is no log_file",
-		file + "log_rotation_type = size\nmax_logfile_count=0\n":   "max_logfile_count",
-		file + "log_rotation_type = size\nmax_logfile_size_mb=0\n": "max_logfile_size_mb",
-	} {
-		b := newBench(t, "[DEFAULT]\nuse_stderr = true\n"+text)
-		if !strings.Contains(b.logged(), "WARNING cyborg.service [-] option [DEFAULT] log_rotation_type has no effect: "+want) {
-			t.Errorf("%q: no warning in %s", text, b.logged())
-		}
-		_ = b.Logger.Close()
 	}
 }

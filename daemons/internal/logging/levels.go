@@ -1,4 +1,4 @@
-package service
+package logging
 
 import (
 	"fmt"
@@ -32,8 +32,8 @@ func newLevels(debug bool, pairs []string) (*levels, error) {
 	return l, nil
 }
 
-// of returns the level of the longest dotted prefix of name.
-func (l *levels) of(name string) zapcore.Level {
+// levelFor returns the level of the longest dotted prefix of name.
+func (l *levels) levelFor(name string) zapcore.Level {
 	for name != "" {
 		if level, ok := l.byName[name]; ok {
 			return level

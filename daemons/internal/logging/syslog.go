@@ -1,4 +1,4 @@
-package service
+package logging
 
 import (
 	"fmt"
@@ -7,8 +7,8 @@ import (
 	"sync"
 )
 
-// syslogWriter writes to the local syslog daemon. Records carry their own level in the text; the priority is INFO for all
-// of them. While there is no syslog daemon, in a container say, records are lost to it, and every one asks again.
+// syslogWriter writes to the local syslog daemon. All records have priority INFO and carry their own level in the text.
+// While no syslog daemon runs, each write tries to connect and drops its record.
 type syslogWriter struct {
 	priority syslog.Priority
 	program  string
@@ -22,7 +22,7 @@ func openSyslog(facility, program string) (*syslogWriter, error) {
 	return &syslogWriter{priority: priority | syslog.LOG_INFO, program: program}, err
 }
 
-// dial connects when that was not done yet. mu is held.
+// dial connects unless a connection exists. The caller holds mu.
 func (w *syslogWriter) dial() error {
 	if w.conn != nil {
 		return nil
@@ -35,8 +35,8 @@ func (w *syslogWriter) dial() error {
 	return nil
 }
 
-// missing says why nothing arrives.
-func (w *syslogWriter) missing() error {
+// checkConnection returns an error if the syslog daemon is unreachable.
+func (w *syslogWriter) checkConnection() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.dial()

@@ -1,4 +1,4 @@
-package service
+package logging
 
 import (
 	"errors"
@@ -17,7 +17,7 @@ type core struct {
 	fields []zapcore.Field
 }
 
-// shared is what all cores of one log have in common.
+// shared holds the state that all cores of one log share.
 type shared struct {
 	levels atomic.Pointer[levels]
 	out    output
@@ -34,18 +34,18 @@ type origin struct {
 // format turns a record into bytes, the final newline included.
 type format func(origin, zapcore.Entry, []zapcore.Field) []byte
 
-// Enabled lets pass what any logger lets pass; Check knows the name.
+// Enabled reports whether any logger accepts the level. Check applies the level of the record's own logger.
 func (c *core) Enabled(level zapcore.Level) bool { return level >= c.levels.Load().lowest }
 
 // Check adds the core when the level of the record's logger allows it.
 func (c *core) Check(e zapcore.Entry, ce *zapcore.CheckedEntry) *zapcore.CheckedEntry {
-	if e.Level >= c.levels.Load().of(e.LoggerName) {
+	if e.Level >= c.levels.Load().levelFor(e.LoggerName) {
 		return ce.AddCore(e, c)
 	}
 	return ce
 }
 
-// With keeps the fields as they are: the formats want names and values.
+// With stores the fields unencoded, because the formats need their names and values.
 func (c *core) With(fields []zapcore.Field) zapcore.Core {
 	return &core{shared: c.shared, fields: append(slices.Clip(c.fields), fields...)}
 }
@@ -71,7 +71,7 @@ func (o output) write(record []byte) error {
 	return errors.Join(problems...)
 }
 
-// lockedWriter keeps the records of a writer apart.
+// lockedWriter serializes writes so that records do not interleave.
 type lockedWriter struct {
 	mu sync.Mutex
 	w  io.Writer

@@ -1,4 +1,4 @@
-package service
+package logging
 
 import (
 	"bytes"
@@ -14,7 +14,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-func newTestLogger(t *testing.T, c LogConfig) (*Logger, *bytes.Buffer) {
+func newTestLogger(t *testing.T, c Config) (*Logger, *bytes.Buffer) {
 	t.Helper()
 	var b bytes.Buffer
 	c.Stderr, c.Request = &b, requestOf
@@ -53,7 +53,7 @@ func TestLineFormat(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			l, out := newTestLogger(t, LogConfig{})
+			l, out := newTestLogger(t, Config{})
 			tc.log(l.Named("cyborg.agent.manager"))
 			prefix := regexp.MustCompile(`^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{3} \d+ `)
 			got := out.String()
@@ -69,16 +69,16 @@ func TestLineFormat(t *testing.T) {
 
 func TestDebugLinesEndWithTheirPlace(t *testing.T) {
 	t.Parallel()
-	l, out := newTestLogger(t, LogConfig{Debug: true})
+	l, out := newTestLogger(t, Config{Debug: true})
 	l.Named("x").Debug("d")
-	if !regexp.MustCompile(`DEBUG x \[-\] d service\.TestDebugLines\S+ \S+/logger_test\.go:\d+\n$`).MatchString(out.String()) {
+	if !regexp.MustCompile(`DEBUG x \[-\] d logging\.TestDebugLines\S+ \S+/logger_test\.go:\d+\n$`).MatchString(out.String()) {
 		t.Errorf("got %q", out.String())
 	}
 }
 
 func TestLevelsByLoggerName(t *testing.T) {
 	t.Parallel()
-	l, out := newTestLogger(t, LogConfig{Levels: []string{"amqp=WARN", "cyborg.agent=DEBUG", "cyborg.agent.quiet=ERROR"}})
+	l, out := newTestLogger(t, Config{Levels: []string{"amqp=WARN", "cyborg.agent=DEBUG", "cyborg.agent.quiet=ERROR"}})
 	for _, name := range []string{"amqp.channel", "amqpx", "cyborg.agent", "cyborg.agent.quiet.x", "cyborg"} {
 		log := l.Named(name)
 		log.Debug("d-" + name)
@@ -106,7 +106,7 @@ func TestLevelsByLoggerName(t *testing.T) {
 
 func TestJSONFormat(t *testing.T) {
 	t.Parallel()
-	l, out := newTestLogger(t, LogConfig{JSON: true})
+	l, out := newTestLogger(t, Config{JSON: true})
 	ctx := rpc.WithRequest(t.Context(), &rpc.RequestContext{RequestID: "req-2", User: "u"})
 	l.Named("cyborg.api").ErrorContext(ctx, "bad", "error", errors.New("e"), "n", 3)
 	var got struct {
@@ -133,7 +133,7 @@ func TestJSONFormat(t *testing.T) {
 func TestLogFileIsReopened(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "a.log")
-	l, stderr := newTestLogger(t, LogConfig{File: path, AlsoStderr: true})
+	l, stderr := newTestLogger(t, Config{File: path, AlsoStderr: true})
 	log := l.Named("x")
 	log.Info("first")
 	if err := os.Rename(path, path+".1"); err != nil {
@@ -156,7 +156,7 @@ func TestLogFileIsReopened(t *testing.T) {
 
 func TestUnwritableLogFile(t *testing.T) {
 	t.Parallel()
-	_, err := NewLogger(LogConfig{File: filepath.Join(t.TempDir(), "no", "a.log")})
+	_, err := NewLogger(Config{File: filepath.Join(t.TempDir(), "no", "a.log")})
 	if err == nil || !strings.Contains(err.Error(), "open log file") || !strings.Contains(err.Error(), "log_file") {
 		t.Errorf("error %v", err)
 	}

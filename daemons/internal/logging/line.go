@@ -1,4 +1,4 @@
-package service
+package logging
 
 import (
 	"fmt"
@@ -18,15 +18,14 @@ import (
 //
 //	2026-11-29 15:51:10.123 4711 INFO cyborg.agent.manager [-] message key=value
 //
-// Time is local and without zone. A message's own newlines stay; attributes
-// follow the message, quoted when they need it. DEBUG records end with function,
-// file and line, as the peer's.
+// The time is local and has no zone. Newlines in the message are kept. Attributes follow the message and are quoted if
+// necessary. As in oslo.log, DEBUG records end with the function, file and line.
 func formatLine(o origin, e zapcore.Entry, fields []zapcore.Field) []byte {
 	level, _ := levelName(e.Level)
-	request, attrs := attributes(fields)
+	request, attrs := splitFields(fields)
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s %d %s %s [%s] %s",
-		e.Time.Local().Format("2006-01-02 15:04:05.000"), o.pid, level, loggerName(e), requestText(request), wordsOf(e, attrs))
+		e.Time.Local().Format("2006-01-02 15:04:05.000"), o.pid, level, loggerName(e), requestText(request), formatMessage(e, attrs))
 	if e.Level <= zapcore.DebugLevel && e.Caller.Defined {
 		fmt.Fprintf(&b, " %s %s:%d", functionName(e.Caller.Function), e.Caller.File, e.Caller.Line)
 	}
@@ -34,8 +33,8 @@ func formatLine(o origin, e zapcore.Entry, fields []zapcore.Field) []byte {
 	return []byte(b.String())
 }
 
-// wordsOf is a record's message with its attributes.
-func wordsOf(e zapcore.Entry, attrs []attribute) string {
+// formatMessage formats a record's message and attributes.
+func formatMessage(e zapcore.Entry, attrs []attribute) string {
 	var b strings.Builder
 	b.WriteString(e.Message)
 	for _, a := range attrs {
@@ -47,18 +46,17 @@ func wordsOf(e zapcore.Entry, attrs []attribute) string {
 	return b.String()
 }
 
-// warningLines is a log whose warnings are lines of check-config, in the words that stand in the log of a start.
-func warningLines(w io.Writer) *slog.Logger {
+// NewWarningLogger returns a logger that prints warnings and errors in the format of check-config.
+func NewWarningLogger(w io.Writer) *slog.Logger {
 	c := &core{shared: &shared{out: output{w}, format: func(_ origin, e zapcore.Entry, fields []zapcore.Field) []byte {
-		_, attrs := attributes(fields)
-		return []byte("warning: " + wordsOf(e, attrs) + "\n")
+		_, attrs := splitFields(fields)
+		return []byte("warning: " + formatMessage(e, attrs) + "\n")
 	}}}
 	c.levels.Store(&levels{general: zapcore.WarnLevel, lowest: zapcore.WarnLevel})
 	return (&Logger{core: c}).Named("")
 }
 
-// requestText is oslo.log's context: a missing global id is the word None, any
-// other missing part a hyphen.
+// requestText formats the request as oslo.log does: None for a missing global ID and a hyphen for other missing parts.
 func requestText(r *Request) string {
 	if r == nil {
 		return "-"
@@ -93,9 +91,8 @@ type attribute struct {
 	value any
 }
 
-// attributes takes the request out of the fields and names the rest; a group's
-// name stands before its members, with a dot.
-func attributes(fields []zapcore.Field) (*Request, []attribute) {
+// splitFields splits the fields into the request and the other attributes. Members of a group are named group.member.
+func splitFields(fields []zapcore.Field) (*Request, []attribute) {
 	var request *Request
 	var out []attribute
 	var groups []string
@@ -117,7 +114,7 @@ func attributes(fields []zapcore.Field) (*Request, []attribute) {
 	return request, out
 }
 
-// appendFields keeps the field's own key first: an error adds details beside it.
+// appendFields appends the field's own key first, followed by any detail keys that an error added.
 func appendFields(out []attribute, prefix, key string, fields map[string]any) []attribute {
 	if value, ok := fields[key]; ok {
 		out = append(out, attribute{prefix + key, value})
@@ -145,7 +142,7 @@ func attributeText(value any) string {
 	return fmt.Sprint(value)
 }
 
-// quoteIfNeeded also quotes what a terminal does not print but obeys, such as marks that turn the order of letters round.
+// quoteIfNeeded quotes text that is empty or contains separators or control characters, such as bidirectional marks.
 func quoteIfNeeded(text string) string {
 	if text == "" || strings.ContainsFunc(text, func(r rune) bool { return r == ' ' || r == '"' || r == '=' || !unicode.IsPrint(r) }) {
 		return strconv.Quote(text)

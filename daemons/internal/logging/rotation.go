@@ -1,4 +1,4 @@
-package service
+package logging
 
 import (
 	"errors"
@@ -11,22 +11,22 @@ import (
 	"time"
 )
 
-// Rotation says when a daemon renames its log file and begins a new one, and how many it keeps: what oslo.log asks of
-// Python's RotatingFileHandler and TimedRotatingFileHandler, with their names of files. The zero value leaves the file to
-// logrotate.
+// Rotation configures when the log file is rotated and how many old files are kept. It follows Python's
+// RotatingFileHandler and TimedRotatingFileHandler, including their file names. The zero value disables rotation.
 type Rotation struct {
-	// MaxBytes is the size that a file stays below; 0 is no limit. Renamed files are FILE.1, FILE.2 and so on.
+	// MaxBytes is the size limit of a file; 0 means no limit. Rotated files are named FILE.1, FILE.2 and so on.
 	MaxBytes int64
-	// Unit is Seconds, Minutes, Hours, Days, Midnight or Weekday in any case; "" does not look at the time. Renamed files
-	// end with the time at which they began.
+	// Unit is Seconds, Minutes, Hours, Days, Midnight or Weekday, ignoring case. Empty disables rotation by time. The
+	// name of a rotated file ends with its start time.
 	Unit string
-	// Every is the number of units; for Weekday it is the last day of a file, 0 for Monday, and for Midnight nothing.
+	// Every is the number of units per file. For Weekday it is the file's last day, 0 being Monday. Midnight ignores
+	// it.
 	Every int
-	// Keep is the number of renamed files that stay; without any, files renamed by time all stay, and none is by size.
+	// Keep is the number of rotated files to keep. Zero keeps all files rotated by time and disables rotation by size.
 	Keep int
 }
 
-// units are the intervals with the end of the names that files get.
+// units maps each rotation unit to its length and the layout of its file name suffix.
 var units = map[string]struct {
 	length time.Duration
 	layout string
@@ -41,7 +41,7 @@ var units = map[string]struct {
 
 const day = 24 * time.Hour
 
-// check refuses an interval that is none.
+// check validates the rotation interval.
 func (r Rotation) check() error {
 	switch unit := strings.ToLower(r.Unit); {
 	case unit == "weekday" && (r.Every < 0 || r.Every > 6):
@@ -52,8 +52,8 @@ func (r Rotation) check() error {
 	return nil
 }
 
-// next is the time at which a file that was begun, or last written to, is renamed; zero for never.
-func (r Rotation) next(begun time.Time) time.Time {
+// nextRotation returns the rotation time of a file that was created or last written at begun, or zero if there is none.
+func (r Rotation) nextRotation(begun time.Time) time.Time {
 	unit := strings.ToLower(r.Unit)
 	year, month, date := begun.Date()
 	midnight := func(days int) time.Time { return time.Date(year, month, date+days, 0, 0, 0, 0, begun.Location()) }
@@ -69,10 +69,10 @@ func (r Rotation) next(begun time.Time) time.Time {
 	return begun.Add(time.Duration(r.Every) * units[unit].length)
 }
 
-// rename moves the file out of the way; at is when it was due.
-func (r Rotation) rename(path string, at time.Time) error {
+// rotateFile renames the file for the rotation that was due at the given time.
+func (r Rotation) rotateFile(path string, at time.Time) error {
 	if r.Unit == "" {
-		return r.shift(path)
+		return r.shiftFiles(path)
 	}
 	unit := units[strings.ToLower(r.Unit)]
 	length := unit.length
@@ -82,11 +82,11 @@ func (r Rotation) rename(path string, at time.Time) error {
 	if err := os.Rename(path, path+"."+at.Add(-length).Format(unit.layout)); err != nil {
 		return err
 	}
-	return r.prune(path, unit.layout)
+	return r.pruneFiles(path, unit.layout)
 }
 
-// shift renames FILE to FILE.1, FILE.1 to FILE.2 and so on; the last one is overwritten.
-func (r Rotation) shift(path string) error {
+// shiftFiles renames FILE to FILE.1, FILE.1 to FILE.2 and so on; the last one is overwritten.
+func (r Rotation) shiftFiles(path string) error {
 	for i := r.Keep - 1; i > 0; i-- {
 		if err := os.Rename(fmt.Sprintf("%s.%d", path, i), fmt.Sprintf("%s.%d", path, i+1)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -95,8 +95,8 @@ func (r Rotation) shift(path string) error {
 	return os.Rename(path, path+".1")
 }
 
-// prune deletes the oldest files with a time in their names, compressed ones included.
-func (r Rotation) prune(path, layout string) error {
+// pruneFiles deletes the oldest files with a time in their names, compressed ones included.
+func (r Rotation) pruneFiles(path, layout string) error {
 	if r.Keep <= 0 {
 		return nil
 	}
