@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Highest values of the address fields. The specification of PCI bounds bus,
-// slot and function; the domain bound is the conductor's and the hypervisor's.
+// Maximum values of the address fields. The PCI specification limits bus, slot and function; the conductor and the
+// hypervisor limit the domain.
 const (
 	maxDomain   = 0xffff
 	maxBus      = 0xff
@@ -17,9 +17,8 @@ const (
 	maxFunction = 0x7
 )
 
-// ErrWideDomain says that an address lies in a PCI domain above ffff, as the
-// kernel numbers the buses behind a volume management device (10000:...).
-// Such devices cannot be addressed by an attach handle and are skipped.
+// ErrWideDomain means that an address has a PCI domain above ffff. The kernel uses such domains (10000:...) behind a
+// volume management device. An attach handle cannot address these devices, so they are skipped.
 var ErrWideDomain = errors.New("pci domain above ffff")
 
 // Address is a complete PCI address. The zero value is 0000:00:00.0. Addresses
@@ -31,7 +30,7 @@ type Address struct {
 	Function uint8 // at most 7
 }
 
-// AddressError says why a text is not a complete PCI address.
+// AddressError explains why a string is not a complete PCI address.
 type AddressError struct {
 	Text   string
 	Reason string // "empty", "incomplete", "width", "not hex", ...
@@ -45,10 +44,9 @@ func (e *AddressError) Error() string {
 // Is reports whether target is [ErrWideDomain] and the domain was too wide.
 func (e *AddressError) Is(target error) bool { return target == ErrWideDomain && e.wide }
 
-// ParseAddress reads a complete address DDDD:BB:SS.F: exactly 4, 2, 2 and 1
-// hexadecimal ASCII digits in either case, slot at most 1f, function at most
-// 7. Everything else, white space included, gives an [*AddressError]; one that
-// is [ErrWideDomain] when only the domain has more than four digits.
+// ParseAddress parses a complete address DDDD:BB:SS.F: exactly 4, 2, 2 and 1 hexadecimal ASCII digits in either case,
+// slot at most 1f, function at most 7. Any other input, including white space, yields an [*AddressError]. The error
+// matches [ErrWideDomain] if the only problem is a domain of more than four digits.
 func ParseAddress(s string) (Address, error) {
 	domain, rest, ok1 := strings.Cut(s, ":")
 	bus, rest, ok2 := strings.Cut(rest, ":")
@@ -56,31 +54,31 @@ func ParseAddress(s string) (Address, error) {
 	if !ok1 || !ok2 || !ok3 {
 		return Address{}, &AddressError{Text: s, Reason: shapeReason(s)}
 	}
-	a, reason := addressOf([4]string{domain, bus, slot, function}, [4]bool{true, true, true, true})
+	a, reason := parseFields([4]string{domain, bus, slot, function}, [4]bool{true, true, true, true})
 	if reason == "" {
 		return a, nil
 	}
 	e := &AddressError{Text: s, Reason: reason}
 	if len(domain) > 4 && len(domain) <= 8 && allHex(domain) {
-		_, rest := addressOf([4]string{"0000", bus, slot, function}, [4]bool{true, true, true, true})
+		_, rest := parseFields([4]string{"0000", bus, slot, function}, [4]bool{true, true, true, true})
 		e.wide = rest == ""
 	}
 	return Address{}, e
 }
 
-// ParseAddressFields reads the four address texts of a stored cpid_info or
-// attach_info: hexadecimal digits in either case, leading zeros optional, not
-// wider than 4, 2, 2 and 1 digits. Anything else gives an [*AddressError].
+// ParseAddressFields parses the four address fields of a stored cpid_info or attach_info: at most 4, 2, 2 and 1
+// hexadecimal digits in either case, with optional leading zeros. Any other input yields an [*AddressError].
 func ParseAddressFields(domain, bus, slot, function string) (Address, error) {
-	a, reason := addressOf([4]string{domain, bus, slot, function}, [4]bool{})
+	a, reason := parseFields([4]string{domain, bus, slot, function}, [4]bool{})
 	if reason != "" {
 		return Address{}, &AddressError{Text: domain + ":" + bus + ":" + slot + "." + function, Reason: reason}
 	}
 	return a, nil
 }
 
-// addressOf converts the four field texts; exact demands the full width.
-func addressOf(fields [4]string, exact [4]bool) (Address, string) {
+// parseFields converts the four fields to an address, or returns the reason why it cannot. If exact[i] is set, field i
+// must have its full width.
+func parseFields(fields [4]string, exact [4]bool) (Address, string) {
 	var v [4]uint64
 	width := [4]int{4, 2, 2, 1}
 	for i, f := range fields {
@@ -144,13 +142,13 @@ func isHexDigit(r rune) bool {
 	return r >= '0' && r <= '9' || r >= 'a' && r <= 'f' || r >= 'A' && r <= 'F'
 }
 
-// String gives the canonical form: four, two, two and one lower-case digits,
+// String returns the canonical form: four, two, two and one lower-case digits,
 // as the kernel names the function in /sys/bus/pci/devices.
 func (a Address) String() string {
 	return fmt.Sprintf("%04x:%02x:%02x.%x", a.Domain, a.Bus, a.Slot, a.Function)
 }
 
-// fields gives the texts of domain, bus, slot and function in full width.
+// fields returns domain, bus, slot and function as zero-padded hexadecimal strings.
 func (a Address) fields() [4]string {
 	return [4]string{
 		fmt.Sprintf("%04x", a.Domain), fmt.Sprintf("%02x", a.Bus),

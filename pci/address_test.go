@@ -54,7 +54,7 @@ func TestAddressProperties(t *testing.T) {
 		}
 		order := 0
 		switch {
-		case a.String() < b.String(): // full width: text order is address order
+		case a.String() < b.String(): // zero-padded strings sort in address order
 			order = -1
 		case a.String() > b.String():
 			order = 1

@@ -7,8 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci/specschema"
 )
 
-// BenchmarkSelect decides for 4,096 devices with 32 rules of which the last
-// one matches.
+// BenchmarkSelect runs 4,096 devices through 32 rules; only the last rule matches.
 func BenchmarkSelect(b *testing.B) {
 	values := make([]pci.OptionValue, 32)
 	for i := range values {

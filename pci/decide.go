@@ -5,17 +5,17 @@ import (
 	"slices"
 )
 
-// hostFacts are the facts that rules need beside the device at hand, and the texts that are the same for all devices.
+// hostFacts holds the host-wide data needed to evaluate rules, and the messages shared by all devices.
 type hostFacts struct {
 	names     Names
 	unmatched string
 	netdevs   map[string]Address // interface name to address
 	pfs       map[Address]bool   // physical functions
-	held      map[int][]Device   // by IOMMU group, the functions that a driver of the host has
+	held      map[int][]Device   // functions bound to a host driver, by IOMMU group
 }
 
 func newHostFacts(devices []Device, names Names) *hostFacts {
-	f := &hostFacts{names: names, unmatched: names.unmatched(), netdevs: map[string]Address{}, pfs: map[Address]bool{}, held: map[int][]Device{}}
+	f := &hostFacts{names: names, unmatched: names.unmatchedReason(), netdevs: map[string]Address{}, pfs: map[Address]bool{}, held: map[int][]Device{}}
 	for _, d := range devices {
 		for _, name := range d.NetDevs {
 			f.netdevs[name] = d.Address
@@ -23,44 +23,43 @@ func newHostFacts(devices []Device, names Names) *hostFacts {
 		if d.PhysicalFunction() {
 			f.pfs[d.Address] = true
 		}
-		if d.IOMMUGroup != nil && d.heldByHost() {
+		if d.IOMMUGroup != nil && d.isHeldByHost() {
 			f.held[*d.IOMMUGroup] = append(f.held[*d.IOMMUGroup], d)
 		}
 	}
 	return f
 }
 
-// decide applies inclusion, exclusion and class guard to one device, in the
-// order of the specification ("Internal device-class exclusions"). matching are
-// the rules that match it.
+// decide applies inclusion, exclusion and the class guard to one device, in the order required by the specification
+// ("Internal device-class exclusions"). matching lists the rules that match the device.
 func (s Selector) decide(d Device, matching []*Rule, facts *hostFacts) Decision {
 	if len(matching) == 0 {
 		return Decision{Device: d, Verdict: Unmatched, Reason: facts.unmatched}
 	}
 	first := matching[0]
-	out := Decision{Device: d, Rule: &first.Location, Managed: first.managed(), ManagedExplicit: first.Managed != nil}
+	out := Decision{Device: d, Rule: &first.Location, Managed: first.isManaged(), ManagedExplicit: first.Managed != nil}
 	guarded := d.Class.Excluded() && !s.ErasesNVMe || !d.Class.Known()
 	switch {
 	case s.Exclude.Contains(d.Address):
 		out.Verdict = Excluded
-		out.Reason = facts.names.excluded()
+		out.Reason = facts.names.excludedReason()
 		return out
 	case guarded && !s.AllowUnsafe:
 		out.Verdict = Refused
-		out.Reason = facts.names.refused(d.Class)
+		out.Reason = facts.names.refusedReason(d.Class)
 		return out
 	}
 	out.Verdict = Selected
 	out.Unsafe = guarded
 	out.Reason = "selected by " + first.Location.String()
-	for _, other := range facts.blocking(d) {
+	for _, other := range facts.blockingDevices(d) {
 		out.BlockedBy = append(out.BlockedBy, other.Address)
 	}
 	return out
 }
 
-// matching gives the rules that match the device, in configuration order.
-func (s Selector) matching(d Device, facts *hostFacts) []*Rule {
+// matchingRules returns the rules that match the device, in configuration order.
+func (s Selector) matchingRules(d Device, facts *hostFacts) []*Rule {
 	var out []*Rule
 	for i := range s.Spec.Rules {
 		if r := &s.Spec.Rules[i]; r.matches(d, facts, s.MatchParent) {
@@ -70,10 +69,10 @@ func (s Selector) matching(d Device, facts *hostFacts) []*Rule {
 	return out
 }
 
-// warnings are those of the selected devices, in the order of the rules that selected them. matching are the rules that
-// match the device of each decision.
-func (s Selector) warnings(decisions []Decision, matching [][]*Rule, facts *hostFacts) []Warning {
-	vfs := map[Address]int{} // selected virtual functions by their physical one
+// collectWarnings returns the warnings for the selected devices, ordered by the rule that selected them. matching[i]
+// lists the rules that match the device of decisions[i].
+func (s Selector) collectWarnings(decisions []Decision, matching [][]*Rule, facts *hostFacts) []Warning {
+	vfs := map[Address]int{} // number of selected virtual functions per physical function
 	for _, d := range decisions {
 		if d.Verdict == Selected && d.Device.Parent != nil {
 			vfs[*d.Device.Parent]++
@@ -92,37 +91,38 @@ func (s Selector) warnings(decisions []Decision, matching [][]*Rule, facts *host
 		rule := &s.Spec.Rules[i]
 		if n := count[rule]; n > 0 && rule.matchesAll() {
 			out = append(out, Warning{WarnMatchesAll, rule.Location.String(), fmt.Sprintf(
-				"the rule restricts nothing and selects %d of the host's %d pci devices; name a vendor and a product", n, len(decisions))})
+				"the rule restricts nothing and selects %d of the host's %d pci devices; add vendor_id and product_id", n, len(decisions))})
 		}
 		out = append(out, byRule[rule]...)
 	}
 	return out
 }
 
-// decisionWarnings are those of one selected device; vfs counts the virtual functions of it that are selected, too.
+// decisionWarnings returns the warnings for one selected device. vfs is the number of its virtual functions that are
+// also selected.
 func decisionWarnings(d Decision, matching []*Rule, vfs int, facts *hostFacts) []Warning {
 	var out []Warning
 	where := d.Device.Address.String()
 	if d.Unsafe {
-		out = append(out, Warning{WarnUnsafe, where, facts.names.unsafe()})
+		out = append(out, Warning{WarnUnsafe, where, facts.names.unsafeMessage()})
 	}
 	later := slices.IndexFunc(matching, func(r *Rule) bool { return r.Managed != nil && *r.Managed != d.Managed })
 	if later > 0 {
 		out = append(out, Warning{WarnManagedDiffers, where, fmt.Sprintf(
-			"managed is %t because of %s; %s, which matches too, says %t and is not used",
+			"managed is %t because of %s; %s also matches and sets %t, but is ignored",
 			d.Managed, d.Rule, matching[later].Location, *matching[later].Managed)})
 	}
-	if d.Device.Class.bridge() && matching[0].vendorAlone() {
+	if d.Device.Class.isBridge() && matching[0].isVendorOnly() {
 		out = append(out, Warning{WarnBridge, where, fmt.Sprintf(
-			"the device is a bridge (class %s), selected by a rule that names a vendor alone; a guest that gets it takes what is behind it "+
+			"the device is a bridge (class %s) selected by a vendor-only rule; assigning it to a guest removes the devices behind it "+
 				"from the host: add a product_id to the rule", d.Device.Class)})
 	}
-	if !d.Managed && !d.Device.assignable() {
+	if !d.Managed && !d.Device.isAssignable() {
 		out = append(out, Warning{WarnNotAssignable, where, fmt.Sprintf(
 			"managed is false, but the device is not bound to an assignment-capable driver (kernel driver %s); "+
 				"bind it before a guest uses it", driverText(d.Device.Driver))})
 	}
-	if blocking := facts.blocking(d.Device); blocking != nil {
+	if blocking := facts.blockingDevices(d.Device); blocking != nil {
 		out = append(out, blockedWarning(d.Device, blocking))
 	}
 	if vfs > 0 {
@@ -133,11 +133,10 @@ func decisionWarnings(d Decision, matching []*Rule, vfs int, facts *hostFacts) [
 	return out
 }
 
-// UnsafeWarning is the warning that every driver gives for each device that
-// [workarounds] allow_unsafe_devices admitted (specification, "Unsafe-device
-// workaround"). The caller adds the address.
+// UnsafeWarning returns the warning that a driver logs for each device admitted by [workarounds] allow_unsafe_devices
+// (specification, "Unsafe-device workaround"). The caller adds the address.
 func UnsafeWarning(driver string) string {
 	names := Names{}.orCyborg()
 	names.Driver = driver
-	return names.unsafe()
+	return names.unsafeMessage()
 }

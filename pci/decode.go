@@ -20,8 +20,8 @@ const (
 	keyManaged         = "managed"
 )
 
-// entryDecoder turns one JSON object into a rule. It refuses whatever it does
-// not understand, also where the schema let it pass.
+// entryDecoder converts one JSON object to a rule. It rejects unknown keys and invalid values even if the schema
+// accepted them.
 type entryDecoder struct {
 	entry map[string]any
 	rule  Rule
@@ -32,42 +32,41 @@ func (d *entryDecoder) fail(pointer, reason, message string) {
 	d.errs = append(d.errs, &EntryError{Pointer: pointer, Reason: reason, Message: message})
 }
 
-// violation records a break of the schema, once for each place and keyword.
-func (d *entryDecoder) violation(pointer, keyword string) {
-	if !d.violated(pointer, keyword) {
+// addViolation records a schema violation, once per JSON pointer and keyword.
+func (d *entryDecoder) addViolation(pointer, keyword string) {
+	if !d.hasViolation(pointer, keyword) {
 		v := Violation{Pointer: pointer, Keyword: keyword}
 		d.fail(pointer, reasonSchema+keyword, v.message(d.entry))
 	}
 }
 
-// violated tells whether the schema was broken at a place, by any keyword if
-// none is given.
-func (d *entryDecoder) violated(pointer, keyword string) bool {
+// hasViolation reports whether a violation of keyword was recorded at pointer. An empty keyword matches any error.
+func (d *entryDecoder) hasViolation(pointer, keyword string) bool {
 	return slices.ContainsFunc(d.errs, func(e *EntryError) bool {
 		return e.Pointer == pointer && (keyword == "" || e.Reason == reasonSchema+keyword)
 	})
 }
 
-func (d *entryDecoder) members() {
+func (d *entryDecoder) decodeMembers() {
 	_, hasAddress := d.entry[keyAddress]
 	_, hasDevname := d.entry[keyDevname]
 	if hasAddress && hasDevname {
-		d.violation("", "not")
+		d.addViolation("", "not")
 	}
 	for _, key := range slices.Sorted(maps.Keys(d.entry)) {
 		value := d.entry[key]
-		if _, object := value.(map[string]any); object || !d.violated("/"+escapePointer(key), "") {
-			d.member(key, value)
+		if _, object := value.(map[string]any); object || !d.hasViolation("/"+escapePointer(key), "") {
+			d.decodeMember(key, value)
 		}
 	}
 }
 
-// member reads one member.
-func (d *entryDecoder) member(key string, value any) {
+// decodeMember decodes one key and value into the rule.
+func (d *entryDecoder) decodeMember(key string, value any) {
 	text, isText := value.(string)
 	switch key {
 	case keyVendor, keyProduct:
-		if id, ok := d.id("/"+key, value); !ok {
+		if id, ok := d.decodeID("/"+key, value); !ok {
 			return
 		} else if key == keyVendor {
 			d.rule.vendor = id
@@ -75,43 +74,42 @@ func (d *entryDecoder) member(key string, value any) {
 			d.rule.product = id
 		}
 	case keyAddress:
-		d.address(value)
+		d.decodeAddress(value)
 	case keyDevname:
 		if !isText {
-			d.violation("/"+key, "type")
+			d.addViolation("/"+key, "type")
 		} else if text == "" {
-			d.violation("/"+key, "minLength")
+			d.addViolation("/"+key, "minLength")
 		}
 		d.rule.devname = text
 	case keyPhysicalNetwork:
 		if !isText && value != nil {
-			d.violation("/"+key, "type")
+			d.addViolation("/"+key, "type")
 		}
 	case keyManaged:
-		d.managed(value)
+		d.decodeManaged(value)
 	default:
-		d.violation("", "additionalProperties")
+		d.addViolation("", "additionalProperties")
 	}
 }
 
-// managed reads the JSON booleans and the two texts that mean them.
-func (d *entryDecoder) managed(value any) {
+// decodeManaged accepts a JSON boolean or the strings "true" and "false".
+func (d *entryDecoder) decodeManaged(value any) {
 	switch value {
 	case true, "true":
 		d.rule.Managed = new(true)
 	case false, "false":
 		d.rule.Managed = new(false)
 	default:
-		d.violation("/"+keyManaged, "enum")
+		d.addViolation("/"+keyManaged, "enum")
 	}
 }
 
-// id reads a vendor or product id: "*", which gives "", or a hexadecimal
-// number up to ffff.
-func (d *entryDecoder) id(pointer string, value any) (string, bool) {
+// decodeID decodes a vendor or product ID, a hexadecimal number up to ffff. It returns "" for the wildcard "*".
+func (d *entryDecoder) decodeID(pointer string, value any) (string, bool) {
 	text, ok := value.(string)
 	if !ok {
-		d.violation(pointer, "type")
+		d.addViolation(pointer, "type")
 		return "", false
 	}
 	if text = pytext.TrimSpace(text); text == "*" {
@@ -119,19 +117,19 @@ func (d *entryDecoder) id(pointer string, value any) (string, bool) {
 	}
 	v, reason := parseHex(text, 0xffff)
 	if reason != "" {
-		d.violation(pointer, "pattern")
+		d.addViolation(pointer, "pattern")
 	}
 	return fmt.Sprintf("%04x", v), reason == ""
 }
 
-func (d *entryDecoder) address(value any) {
+func (d *entryDecoder) decodeAddress(value any) {
 	switch v := value.(type) {
 	case string:
-		d.globAddress(v)
+		d.decodeGlobAddress(v)
 	case map[string]any:
-		d.regexAddress(v)
+		d.decodeRegexAddress(v)
 	default:
-		d.violation("/"+keyAddress, "type")
+		d.addViolation("/"+keyAddress, "type")
 	}
 }
 

@@ -6,36 +6,34 @@ import (
 	"strings"
 )
 
-// Device is what a host knows of one PCI function. All facts are values; an
-// absent fact is the zero value of its field.
+// Device describes one PCI function of a host. Fields that are unknown or do not apply have their zero value.
 type Device struct {
 	Address Address
-	// VendorID and ProductID are four lower-case hexadecimal digits. They are
-	// compared with rules as they stand.
+	// VendorID and ProductID are four lower-case hexadecimal digits. They are compared with rules without
+	// normalization.
 	VendorID, ProductID string
-	// Class is the PCI class code; the zero value is "unknown", which the
-	// class guard treats as refused.
+	// Class is the PCI class code. The zero value means unknown, and the class guard refuses such a device.
 	Class Class
 	// Driver is the name of the bound kernel driver, "" when none is bound.
 	Driver string
 	// NUMANode is the host NUMA node, nil when the host does not know it.
 	NUMANode *int
-	// IOMMUGroup is the number of the function's IOMMU group, nil when the kernel uses no IOMMU. An IOMMU cannot
-	// keep functions of one group apart, so a guest gets none of them while the host uses another.
+	// IOMMUGroup is the number of the function's IOMMU group, or nil if the kernel uses no IOMMU. Functions in a group
+	// are not isolated from each other, so none can be assigned to a guest while the host uses another.
 	IOMMUGroup *int
 	// Parent is the physical function of a virtual function, nil otherwise.
 	// The parent itself may be gone from the host.
 	Parent *Address
 	// TotalVFs is sriov_totalvfs: above zero on a physical function.
 	TotalVFs int
-	// VFIODev is the name of the function's VFIO character device (vfio0), the
-	// generic sign of an assignment-capable binding; "" when there is none.
+	// VFIODev is the name of the function's VFIO character device, such as vfio0, or "" if it has none. Its presence
+	// shows that the bound driver supports assignment to guests.
 	VFIODev string
 	// NetDevs are the names of the function's network interfaces.
 	NetDevs []string
 }
 
-// PhysicalFunction reports whether the device can carry virtual functions.
+// PhysicalFunction reports whether the device supports SR-IOV virtual functions.
 func (d Device) PhysicalFunction() bool { return d.TotalVFs > 0 }
 
 // Class is a 24-bit PCI class code: base class, subclass and programming
@@ -46,7 +44,7 @@ type Class struct {
 	known bool
 }
 
-// NewClass gives the class of a 24-bit code such as 0x010802.
+// NewClass returns the class of a 24-bit code such as 0x010802.
 func NewClass(code uint32) Class { return Class{code: code & 0xffffff, known: true} }
 
 // ParseClass reads the content of a sysfs class file, such as "0x010802".
@@ -62,10 +60,10 @@ func ParseClass(text string) (Class, error) {
 // Known reports whether the class could be read.
 func (c Class) Known() bool { return c.known }
 
-// Code gives the 24 bits, zero when the class is unknown.
+// Code returns the 24 bits, zero when the class is unknown.
 func (c Class) Code() uint32 { return c.code }
 
-// String gives the sysfs text 0xCCSSPP, or "unknown".
+// String returns the sysfs text 0xCCSSPP, or "unknown".
 func (c Class) String() string {
 	if !c.known {
 		return "unknown"
@@ -73,15 +71,14 @@ func (c Class) String() string {
 	return fmt.Sprintf("0x%06x", c.code)
 }
 
-// classNVM is base class 01 (mass storage), subclass 08 (non-volatile memory,
-// which NVMe is, whatever its programming interface).
+// classNVM is base class 01 (mass storage), subclass 08 (non-volatile memory). It covers NVMe controllers with any
+// programming interface.
 const classNVM = 0x0108
 
-// Excluded reports whether the class guard refuses the class: non-volatile
-// memory controllers with any programming interface. The set is internal and
-// not configurable (specification, "Internal device-class exclusions").
-// An unknown class is not in the set; the guard refuses it on its own ground.
+// Excluded reports whether the class guard refuses the class. The excluded set is fixed: non-volatile memory
+// controllers with any programming interface (specification, "Internal device-class exclusions"). Excluded returns
+// false for an unknown class, which the guard refuses separately.
 func (c Class) Excluded() bool { return c.known && c.code>>8 == classNVM }
 
-// bridge reports whether the class is one of bridges (base class 06).
-func (c Class) bridge() bool { return c.known && c.code>>16 == 0x06 }
+// isBridge reports whether the base class is 06 (bridge).
+func (c Class) isBridge() bool { return c.known && c.code>>16 == 0x06 }

@@ -34,7 +34,7 @@ func ExampleParseClass() {
 	// Output: 0x010802 true <nil>
 }
 
-// All bad entries are reported at once, each with its place.
+// All invalid entries are reported at once, each with its location.
 func ExampleParseDeviceSpec() {
 	_, err := pci.ParseDeviceSpec([]pci.OptionValue{
 		{Option: pci.OptionDeviceSpec, Text: `{"vendor_id": "8086", "address": {"function": "(?!0)"}}`},

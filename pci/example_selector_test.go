@@ -6,7 +6,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// host gives the facts that package pci/sysfs would read.
+// host returns devices as package pci/sysfs would read them.
 func host() []pci.Device {
 	vga, nvme, parent := pci.NewClass(0x030200), pci.NewClass(0x010802), pci.Address{Bus: 0x25}
 	return []pci.Device{
@@ -17,8 +17,7 @@ func host() []pci.Device {
 	}
 }
 
-// The virtual functions of a card are handed out, its physical function, which
-// has the same ids, is not.
+// This example selects a card's virtual functions but excludes its physical function, which has the same IDs.
 func ExampleSelector() {
 	spec, err := pci.ParseDeviceSpec([]pci.OptionValue{
 		{Option: pci.OptionDeviceSpec, Text: `{"vendor_id": "10de", "product_id": "25b6", "managed": false}`},
@@ -52,8 +51,8 @@ func ExampleSelector() {
 	// {"bus": "25", "device": "00", "domain": "0000", "function": "4", "managed": false}
 }
 
-// A program names its own options; reasons and errors then speak of them. The sound function of the card, which the
-// host uses, keeps guests from the card.
+// A program can put its own option names in reasons and errors. Here the card cannot be assigned because the host uses
+// its audio function.
 func ExampleNames() {
 	names := pci.Names{DeviceSpec: "--devices", ExcludeList: "--except"}
 	spec, err := names.ParseDeviceSpec([]pci.OptionValue{{Text: `{"address": "0000:25:00.0"}`}}, nil)
@@ -76,7 +75,7 @@ func ExampleNames() {
 	// --except, value 1: not a complete pci address (incomplete); write DDDD:BB:SS.F in hexadecimal (entry: "25:00.1")
 }
 
-// A rule that takes in an NVMe drive stops the service before it reports.
+// A rule that selects an NVMe drive is an error, which stops the service before its first report.
 func ExampleClassError() {
 	spec, err := pci.ParseDeviceSpec([]pci.OptionValue{{Text: `{"vendor_id": "144d"}`}}, nil)
 	if err != nil {

@@ -7,26 +7,23 @@ import (
 	"strings"
 )
 
-// ExcludeList is the value of [pci] exclude_list: complete addresses that are
-// never reported. It excludes exactly these functions: excluding a physical
-// function leaves its virtual functions eligible, and the other way round.
-// It includes nothing. The zero value excludes nothing.
+// ExcludeList is the value of [pci] exclude_list: complete addresses that are never reported. Only the listed functions
+// are excluded: excluding a physical function leaves its virtual functions eligible, and vice versa. The zero value
+// excludes nothing.
 type ExcludeList struct {
 	addresses []Address // sorted, without duplicates
 }
 
-// ParseExcludeList reads the elements of the option as the configuration
-// parser split them. Each must be a complete address as for [ParseAddress]:
-// wildcards, patterns, short forms and surrounding white space are refused.
-// Duplicates and addresses that the host does not have are fine. place tells
-// where the option stands, for messages: "cyborg.conf:12"; empty when unknown.
-// The error is a [*ConfigError] that lists all bad elements.
+// ParseExcludeList parses the option's elements, already split by the configuration parser. Each must be a complete
+// address (see [ParseAddress]); wildcards, patterns, short forms and surrounding white space are rejected. Duplicates
+// and addresses absent from the host are allowed. place is the source position shown in errors, such as
+// "cyborg.conf:12", and may be empty. The error is a [*ConfigError] that lists all invalid elements.
 func ParseExcludeList(elements []string, place string) (ExcludeList, error) {
 	return ParseExcludeLines(elements, []string{place})
 }
 
-// ParseExcludeLines is [ParseExcludeList] for elements that stand in several
-// places: one for each element, the last one for all that follow.
+// ParseExcludeLines is like [ParseExcludeList] but takes one source position per element. If places is shorter than
+// elements, its last entry applies to the remaining elements.
 func ParseExcludeLines(elements, places []string) (ExcludeList, error) {
 	return parseExclude(OptionExcludeList, elements, places)
 }
@@ -60,7 +57,7 @@ func excludeError(where Location, text string, err error) *EntryError {
 		reason = e.Reason
 	}
 	if strings.ContainsAny(text, "[]'\"") {
-		reason = "no brackets and no quotes: the option lists addresses with commas between them, and nothing after = clears it"
+		reason = "no brackets and no quotes: separate the addresses with commas, or leave the value empty to clear the list"
 	}
 	return &EntryError{
 		Location: where,
@@ -76,5 +73,5 @@ func (l ExcludeList) Contains(a Address) bool {
 	return found
 }
 
-// Addresses gives the excluded addresses in ascending order.
+// Addresses returns the excluded addresses in ascending order.
 func (l ExcludeList) Addresses() []Address { return slices.Clone(l.addresses) }

@@ -54,8 +54,8 @@ func TestParseExcludeListAsSplit(t *testing.T) {
 	}
 }
 
-// TestExcludeListHasNoBrackets: who writes the option as a JSON list is told how it is written.
-func TestExcludeListHasNoBrackets(t *testing.T) {
+// TestExcludeListRejectsJSONList checks that the error explains the correct syntax.
+func TestExcludeListRejectsJSONList(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"[]", `["0000:25:00.1"]`, `"0000:25:00.1"`} {
 		if _, err := pci.ParseExcludeList([]string{text}, ""); err == nil || !strings.Contains(err.Error(), "no brackets and no quotes") {

@@ -42,8 +42,8 @@ func FuzzParseExcludeList(f *testing.F) {
 	})
 }
 
-// FuzzParseDeviceSpec: whatever is accepted with the schema is accepted
-// without it, and refusals name the same places; nothing is half applied.
+// FuzzParseDeviceSpec checks that parsing with and without the schema accepts the same input and reports the same error
+// locations, and that an error never comes with partial results.
 func FuzzParseDeviceSpec(f *testing.F) {
 	for _, seed := range []string{
 		`{}`, `[]`, ``, `null`, `[null]`, `{"vendor_id":"8086","product_id":" 0x10CA "}`, `{"address":"*:0a:00.1"}`,

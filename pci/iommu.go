@@ -5,29 +5,29 @@ import (
 	"strings"
 )
 
-// Subclasses of bridges (base class 06) that pass on what others send: PCI-to-PCI, CardBus and semi-transparent.
+// Bridge subclasses (base class 06) that only forward traffic: PCI-to-PCI, CardBus and semi-transparent.
 const (
 	classPCIBridge     = 0x0604
 	classCardBus       = 0x0607
 	classPCISemiBridge = 0x0609
 )
 
-// heldByHost reports whether the device keeps the others of its IOMMU group from guests. As in the kernel's VFIO, these
-// do not: one without a driver, one with a VFIO driver or pci-stub, and a bridge.
-func (d Device) heldByHost() bool {
+// isHeldByHost reports whether the device prevents the rest of its IOMMU group from being assigned to guests. As in the
+// kernel's VFIO, bridges, unbound devices and devices bound to a VFIO driver or pci-stub are exempt.
+func (d Device) isHeldByHost() bool {
 	switch d.Class.Code() >> 8 {
 	case classPCIBridge, classCardBus, classPCISemiBridge:
 		return false
 	}
-	return d.Driver != "" && d.Driver != "pci-stub" && !d.assignable()
+	return d.Driver != "" && d.Driver != "pci-stub" && !d.isAssignable()
 }
 
-// assignable reports whether the device has a driver that hands it to guests. Kernels before 6.1 have no directory
-// vfio-dev; the names of the drivers tell it there.
-func (d Device) assignable() bool { return d.VFIODev != "" || strings.Contains(d.Driver, "vfio") }
+// isAssignable reports whether the device's driver supports assignment to guests. Kernels before 6.1 have no vfio-dev
+// directory, so the driver name is checked too.
+func (d Device) isAssignable() bool { return d.VFIODev != "" || strings.Contains(d.Driver, "vfio") }
 
-// blocking gives the other functions of a device's IOMMU group that a driver of the host has.
-func (f *hostFacts) blocking(d Device) []Device {
+// blockingDevices returns the other functions in d's IOMMU group that are bound to a host driver.
+func (f *hostFacts) blockingDevices(d Device) []Device {
 	if d.IOMMUGroup == nil {
 		return nil
 	}
@@ -46,6 +46,6 @@ func blockedWarning(d Device, blocking []Device) Warning {
 		parts[i] = fmt.Sprintf("%s (kernel driver %s)", other.Address, other.Driver)
 	}
 	return Warning{WarnBlocked, d.Address.String(), fmt.Sprintf(
-		"no guest can have the device while the host uses others of its IOMMU group %d: %s; unbind them or bind them to vfio-pci",
+		"cannot assign the device while the host uses other functions in its IOMMU group %d: %s; unbind them or bind them to vfio-pci",
 		*d.IOMMUGroup, strings.Join(parts, ", "))}
 }

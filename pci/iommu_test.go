@@ -8,8 +8,8 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// TestBlockedBy has the rule of the kernel's VFIO: a group is for guests when each of its functions has no driver, a
-// VFIO driver or pci-stub, or is a bridge.
+// TestBlockedBy checks the kernel's VFIO rule: a group is assignable if each function is a bridge, is unbound, or is
+// bound to a VFIO driver or pci-stub.
 func TestBlockedBy(t *testing.T) {
 	t.Parallel()
 	spec := mustParse(t, `{"address": "0000:25:00.0"}`)
@@ -52,8 +52,9 @@ func TestBlockedBy(t *testing.T) {
 	}
 }
 
-// TestNotBlocked: only devices that are selected are judged, and a device does not block itself.
-func TestNotBlocked(t *testing.T) {
+// TestUnselectedOrLoneDeviceIsNotBlocked checks that BlockedBy is set only for selected devices and never lists the
+// device itself.
+func TestUnselectedOrLoneDeviceIsNotBlocked(t *testing.T) {
 	t.Parallel()
 	devices := []pci.Device{{Class: pci.NewClass(0x020000), Driver: "igb", IOMMUGroup: new(3)}, {
 		Address: pci.Address{Function: 1}, Class: pci.NewClass(0x020000), IOMMUGroup: new(3),

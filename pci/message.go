@@ -11,8 +11,8 @@ import (
 	"github.com/go-cyborg/cyborg/internal/spelling"
 )
 
-// entryKeys are the keys of an entry, novaKeys those that only Nova's option
-// of the same name has. They are never written.
+// entryKeys lists the valid keys of an entry. novaKeys lists the keys that only Nova's device_spec accepts. Both are
+// read-only.
 var (
 	entryKeys = []string{keyAddress, keyDevname, keyManaged, keyPhysicalNetwork, keyProduct, keyVendor}
 	novaKeys  = []string{
@@ -21,7 +21,7 @@ var (
 	}
 )
 
-// message says what is wrong with an entry at a place, and what to write.
+// message describes the violation and how to fix it.
 func (v Violation) message(entry map[string]any) string {
 	value := valueAt(entry, v.Pointer)
 	switch v.Keyword {
@@ -31,19 +31,19 @@ func (v Violation) message(entry map[string]any) string {
 		if v.Pointer != "" {
 			allowed = fieldNames[:]
 		}
-		return unknownKeys(object, allowed)
+		return describeUnknownKeys(object, allowed)
 	case "not":
-		return "address and devname exclude each other; give one of them"
+		return "address and devname are mutually exclusive; set only one"
 	}
-	want := v.want()
+	want := v.allowedValues()
 	if want == "" {
-		return fmt.Sprintf("%s breaks the schema (%s)", jsonText(value), v.Keyword)
+		return fmt.Sprintf("%s violates the schema (%s)", jsonText(value), v.Keyword)
 	}
 	return fmt.Sprintf("%s is not allowed; use %s", jsonText(value), want)
 }
 
-// want describes the values that a member may have.
-func (v Violation) want() string {
+// allowedValues describes the valid values of the offending member.
+func (v Violation) allowedValues() string {
 	switch v.Pointer {
 	case "/" + keyVendor, "/" + keyProduct:
 		return `a string with a hexadecimal id from 0 to ffff, or "*"`
@@ -62,9 +62,8 @@ func (v Violation) want() string {
 	return ""
 }
 
-// unknownKeys names the keys of an object that are not allowed, with a hint
-// for those that belong elsewhere or look like an allowed one.
-func unknownKeys(object map[string]any, allowed []string) string {
+// describeUnknownKeys lists the keys of object that are not allowed, with hints for Nova-only keys and likely typos.
+func describeUnknownKeys(object map[string]any, allowed []string) string {
 	var parts []string
 	for _, key := range slices.Sorted(maps.Keys(object)) {
 		if slices.Contains(allowed, key) {
@@ -78,10 +77,10 @@ func unknownKeys(object map[string]any, allowed []string) string {
 		}
 		parts = append(parts, part)
 	}
-	return fmt.Sprintf("unknown key %s; allowed are %s", strings.Join(parts, ", "), strings.Join(allowed, ", "))
+	return fmt.Sprintf("unknown key %s; allowed keys: %s", strings.Join(parts, ", "), strings.Join(allowed, ", "))
 }
 
-// valueAt gives the value at a JSON pointer of objects.
+// valueAt resolves a JSON pointer through nested objects.
 func valueAt(entry map[string]any, pointer string) any {
 	var value any = entry
 	for key := range strings.SplitSeq(strings.TrimPrefix(pointer, "/"), "/") {
@@ -94,7 +93,7 @@ func valueAt(entry map[string]any, pointer string) any {
 	return value
 }
 
-// jsonText prints a decoded value.
+// jsonText formats a decoded value as JSON.
 func jsonText(value any) string {
 	text, err := json.Marshal(value)
 	if err != nil {

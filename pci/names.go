@@ -6,21 +6,20 @@ import (
 	"strings"
 )
 
-// Names are what a program calls its options, for the texts of reasons, warnings and errors. The zero value has the
-// names of Cyborg's options. Where any field is set, an empty one says that the program has no such option, and no text
-// speaks of it.
+// Names holds the option names used in reasons, warnings and errors. The zero value selects Cyborg's names. If any
+// field is set, an empty field means that the program has no such option, and messages do not mention it.
 type Names struct {
-	// DeviceSpec holds the inclusion rules.
+	// DeviceSpec names the option that holds the inclusion rules.
 	DeviceSpec string
-	// ExcludeList holds the excluded addresses.
+	// ExcludeList names the option that holds the excluded addresses.
 	ExcludeList string
-	// AllowUnsafe sets [Selector.AllowUnsafe].
+	// AllowUnsafe names the option that sets [Selector.AllowUnsafe].
 	AllowUnsafe string
-	// Driver is who refuses and admits devices, such as "gpu plugin".
+	// Driver names the component that selects devices, such as "gpu plugin".
 	Driver string
 }
 
-// orCyborg gives Cyborg's names for the zero value.
+// orCyborg returns n, or Cyborg's names if n is the zero value.
 func (n Names) orCyborg() Names {
 	if n != (Names{}) {
 		return n
@@ -33,8 +32,8 @@ func (n Names) orCyborg() Names {
 	}
 }
 
-// ParseDeviceSpec is the function [ParseDeviceSpec] for rules of the program's option: errors, warnings and reasons
-// name it wherever a value has no Option of its own.
+// ParseDeviceSpec is like the function [ParseDeviceSpec], but messages use n.DeviceSpec as the option name for values
+// whose Option field is empty.
 func (n Names) ParseDeviceSpec(values []OptionValue, check SchemaCheck) (DeviceSpec, error) {
 	option := OptionDeviceSpec
 	if n != (Names{}) {
@@ -43,12 +42,12 @@ func (n Names) ParseDeviceSpec(values []OptionValue, check SchemaCheck) (DeviceS
 	return parseSpec(option, values, check)
 }
 
-// ParseExcludeList is the function [ParseExcludeList] with errors that name the program's option.
+// ParseExcludeList is like the function [ParseExcludeList], but errors use n.ExcludeList as the option name.
 func (n Names) ParseExcludeList(elements []string) (ExcludeList, error) {
 	return n.ParseExcludeLines(elements, nil)
 }
 
-// ParseExcludeLines is the function [ParseExcludeLines] with errors that name the program's option.
+// ParseExcludeLines is like the function [ParseExcludeLines], but errors use n.ExcludeList as the option name.
 func (n Names) ParseExcludeLines(elements, places []string) (ExcludeList, error) {
 	option := OptionExcludeList
 	if n != (Names{}) {
@@ -57,25 +56,27 @@ func (n Names) ParseExcludeLines(elements, places []string) (ExcludeList, error)
 	return parseExclude(option, elements, places)
 }
 
-func (n Names) unmatched() string { return "no rule" + after(" of ", n.DeviceSpec) + " matches" }
-
-func (n Names) excluded() string {
-	return cmp.Or(after("named in ", n.ExcludeList), "excluded by its address")
+func (n Names) unmatchedReason() string {
+	return "no rule" + prefixName(" of ", n.DeviceSpec) + " matches"
 }
 
-func (n Names) refused(c Class) string {
-	return "class " + classText(c) + " is refused" + after(" by the ", n.Driver)
+func (n Names) excludedReason() string {
+	return cmp.Or(prefixName("named in ", n.ExcludeList), "excluded by its address")
 }
 
-// unsafe is the warning for a device that the class guard would have refused.
-func (n Names) unsafe() string {
+func (n Names) refusedReason(c Class) string {
+	return "class " + classText(c) + " is refused" + prefixName(" by the ", n.Driver)
+}
+
+// unsafeMessage returns the warning for a device that bypassed the class guard.
+func (n Names) unsafeMessage() string {
 	return fmt.Sprintf("UNSAFE DEVICE admitted%s%s: "+
 		"it is not cleaned between tenants, so the next tenant can read the data of the last one; "+
 		"the operator is responsible for all multi-tenancy issues of its use",
-		after(" to the ", n.Driver), after(" by ", n.AllowUnsafe))
+		prefixName(" to the ", n.Driver), prefixName(" by ", n.AllowUnsafe))
 }
 
-// classRefusal says who refuses devices of an excluded class, and classRemedy what an operator can do about it.
+// classRefusal returns the first part of a [ClassError] message; classRemedy returns the suggested fixes.
 func (n Names) classRefusal() string {
 	if n.Driver == "" {
 		return "devices of an excluded pci class are refused"
@@ -86,10 +87,10 @@ func (n Names) classRefusal() string {
 func (n Names) classRemedy() string {
 	remedies := []string{"narrow " + cmp.Or(n.DeviceSpec, "the rules")}
 	if n.ExcludeList != "" {
-		remedies = append(remedies, "name the addresses in "+n.ExcludeList)
+		remedies = append(remedies, "add the addresses to "+n.ExcludeList)
 	}
 	if n.AllowUnsafe != "" {
-		remedies = append(remedies, "set "+n.AllowUnsafe+" = true and answer for data left on the devices between tenants")
+		remedies = append(remedies, "set "+n.AllowUnsafe+" = true and accept responsibility for data left on the devices between tenants")
 	}
 	if last := len(remedies) - 1; last > 0 {
 		remedies[last] = "or " + remedies[last]
@@ -101,11 +102,11 @@ func (n Names) parentRemedy() string {
 	if n.ExcludeList == "" {
 		return "narrow the rule"
 	}
-	return "name it in " + n.ExcludeList + " or narrow the rule"
+	return "add it to " + n.ExcludeList + " or narrow the rule"
 }
 
-// after puts words before a name, and gives nothing where there is no name.
-func after(words, name string) string {
+// prefixName returns words followed by name, or "" if name is empty.
+func prefixName(words, name string) string {
 	if name == "" {
 		return ""
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// texts are all texts of a selection that takes in an NVMe drive and a card with one of its virtual functions.
-func texts(t *testing.T, names pci.Names, options string) string {
+// allMessages returns the messages produced by selecting an NVMe drive, a card and one of its virtual functions.
+func allMessages(t *testing.T, names pci.Names, options string) string {
 	t.Helper()
 	spec, err := names.ParseDeviceSpec([]pci.OptionValue{{Text: options}}, nil)
 	if err != nil {
@@ -43,8 +43,8 @@ func texts(t *testing.T, names pci.Names, options string) string {
 	return b.String()
 }
 
-// TestNames: a program's own options stand in every text, and none of Cyborg's.
-func TestNames(t *testing.T) {
+// TestMessagesUseCustomOptionNames checks that no message mentions Cyborg's options when Names is set.
+func TestMessagesUseCustomOptionNames(t *testing.T) {
 	t.Parallel()
 	all := pci.Names{DeviceSpec: "--devices", ExcludeList: "--except", AllowUnsafe: "--unsafe", Driver: "gpu plugin"}
 	for _, options := range []string{`{}`, `{"address": ".7"}`} {
@@ -54,7 +54,7 @@ func TestNames(t *testing.T) {
 			{Driver: "gpu plugin"}:    nil,
 			{}:                        {"[pci] device_spec", "[pci] exclude_list"},
 		} {
-			got := texts(t, names, options)
+			got := allMessages(t, names, options)
 			for _, word := range words {
 				if !strings.Contains(got, word) {
 					t.Errorf("%+v: no text names %s:\n%s", names, word, got)
@@ -71,14 +71,14 @@ func TestNames(t *testing.T) {
 		}
 	}
 	want := "the gpu plugin refuses devices of an excluded pci class: 0000:5e:00.0 (class 0108, 0x010802, kernel driver nvme, " +
-		"selected by --devices, value 1); narrow --devices, name the addresses in --except, or set --unsafe = true"
-	if got := texts(t, all, `{}`); !strings.Contains(got, want) {
+		"selected by --devices, value 1); narrow --devices, add the addresses to --except, or set --unsafe = true"
+	if got := allMessages(t, all, `{}`); !strings.Contains(got, want) {
 		t.Errorf("got\n%s\nwithout\n%s", got, want)
 	}
 }
 
-// TestNamesOfValues: a value that says which option it was given by keeps that name, the former one of Cyborg's too.
-func TestNamesOfValues(t *testing.T) {
+// TestValueKeepsItsOptionName checks that OptionValue.Option overrides Names, even for Cyborg's deprecated option name.
+func TestValueKeepsItsOptionName(t *testing.T) {
 	t.Parallel()
 	names := pci.Names{DeviceSpec: "--devices"}
 	_, err := names.ParseDeviceSpec([]pci.OptionValue{{Text: "?"}, {Option: "--device", Text: "?"}, {Text: "?"}}, nil)
@@ -89,7 +89,7 @@ func TestNamesOfValues(t *testing.T) {
 	}
 }
 
-// TestErasesNVMe: a caller that erases drives has them selected like other devices; what nobody can name stays refused.
+// TestErasesNVMe checks that ErasesNVMe admits NVMe drives but not devices of unknown class.
 func TestErasesNVMe(t *testing.T) {
 	t.Parallel()
 	devices := []pci.Device{{VendorID: "144d", Class: pci.NewClass(0x010802)}, {VendorID: "144d", Address: pci.Address{Bus: 1}}}

@@ -19,31 +19,29 @@ const (
 
 // OptionValue is one value of the multi-valued option [pci] device_spec.
 type OptionValue struct {
-	// Option is the name as the operator wrote it: OptionDeviceSpec, OptionPassthroughWhitelist, or what another
-	// program than Cyborg calls its option, such as "--devices". Empty means OptionDeviceSpec, or the name in
-	// [Names].
+	// Option is the option name as the operator wrote it: OptionDeviceSpec, OptionPassthroughWhitelist, or another
+	// program's option, such as "--devices". It defaults to OptionDeviceSpec, or to the name in [Names].
 	Option string
-	// Text is the value after the configuration parser is done with it.
+	// Text is the value as returned by the configuration parser.
 	Text string
-	// Place is where the value stands, for messages: "cyborg.conf:12". Empty when unknown.
+	// Place is the source position shown in messages, such as "cyborg.conf:12". It is empty if unknown.
 	Place string
 }
 
-// Location says where in the configuration a rule stands. The indexes count
-// from 0 in data and from 1 in text.
+// Location identifies a rule in the configuration. Indexes are 0-based in the fields and 1-based in messages.
 type Location struct {
 	// Option is the name as the operator wrote it.
 	Option string
-	// Value counts the values given under that name, in configuration order.
+	// Value is the index among the values of that option, in configuration order.
 	Value int
-	// Element is the place in the value's JSON list, or -1 when the value is a
-	// single object.
+	// Element is the index in the value's JSON list, or -1 if the value is a single object.
 	Element int
-	// Place is that of the [OptionValue], or of the element of the exclude list.
+	// Place is the source position of the [OptionValue] or exclude list element.
 	Place string
 }
 
-// String gives "[pci] device_spec, value 2, element 1". Only Cyborg's own options stand in a section.
+// String returns a description such as "[pci] device_spec, value 2, element 1". The section is included only for
+// Cyborg's own options.
 func (l Location) String() string {
 	section := ""
 	switch l.Option {
@@ -57,17 +55,16 @@ func (l Location) String() string {
 	return s
 }
 
-// EntryError is one thing wrong with one configured value.
+// EntryError describes one problem in a configured value.
 type EntryError struct {
 	Location
-	// Pointer is the JSON pointer of the bad place inside the entry: "" is the
-	// entry itself, "/address/bus" a member.
+	// Pointer is the JSON pointer to the invalid part of the entry, such as "/address/bus", or "" for the whole entry.
 	Pointer string
-	// Reason is a stable word for programs: "not_json", "not_object",
+	// Reason is a stable machine-readable code: "not_json", "not_object",
 	// "not_list_or_object", "not_hex", "too_large", "regex", "exclude", or
 	// "schema:" and the JSON Schema keyword.
 	Reason string
-	// Message says what is wrong and what to write instead.
+	// Message describes the problem and how to fix it.
 	Message string
 	// Entry is the value as configured.
 	Entry string
@@ -86,8 +83,7 @@ func (e *EntryError) Error() string {
 	return b.String()
 }
 
-// ConfigError lists everything wrong with an option, in configuration order.
-// Nothing of the option may be used.
+// ConfigError lists all problems in an option, in configuration order. No part of the option may be used.
 type ConfigError struct {
 	Entries []*EntryError
 }
@@ -100,7 +96,7 @@ func (e *ConfigError) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// Unwrap gives the single errors, for errors.As with an [*EntryError].
+// Unwrap returns the individual errors, so that errors.As can find an [*EntryError].
 func (e *ConfigError) Unwrap() []error {
 	errs := make([]error, len(e.Entries))
 	for i, entry := range e.Entries {

@@ -24,24 +24,23 @@ const (
 	reasonSchema    = "schema:"
 )
 
-// ParseDeviceSpec reads inclusion rules in configuration order. Each value is one JSON object or a list of objects, an
-// empty list included. The error is a [*ConfigError] that lists everything wrong with all values; no rule is returned
-// with it.
+// ParseDeviceSpec parses inclusion rules in configuration order. Each value is one JSON object or a possibly empty list
+// of objects. On failure it returns no rules and a [*ConfigError] that lists the problems in all values.
 //
-// check may be nil: unknown keys, wrong types and bad patterns are refused all the same, in the same words. A check of
-// package pci/specschema holds each entry against the JSON Schema of Cyborg's specification, too. That is for services
-// that promise to follow the schema; it brings four modules and nine megabytes into the program.
+// check may be nil: unknown keys, wrong types and invalid patterns are still rejected, with the same messages. Pass the
+// Check function of package pci/specschema to also validate each entry against the JSON Schema in Cyborg's
+// specification. That adds four modules and nine megabytes, so use it only if the service must conform to the schema.
 func ParseDeviceSpec(values []OptionValue, check SchemaCheck) (DeviceSpec, error) {
 	return parseSpec(OptionDeviceSpec, values, check)
 }
 
-// parseSpec reads rules; option is the name of those values that have none.
+// parseSpec parses rules. option is the default for values whose Option field is empty.
 func parseSpec(option string, values []OptionValue, check SchemaCheck) (DeviceSpec, error) {
 	p := specParser{check: check}
 	counts := map[string]int{}
 	for _, v := range values {
 		name := cmp.Or(v.Option, option)
-		p.value(Location{Option: name, Value: counts[name], Element: -1, Place: v.Place}, v.Text)
+		p.parseValue(Location{Option: name, Value: counts[name], Element: -1, Place: v.Place}, v.Text)
 		counts[name]++
 	}
 	if p.errs != nil {
@@ -57,12 +56,12 @@ type specParser struct {
 	check    SchemaCheck
 	spec     DeviceSpec
 	errs     []*EntryError
-	unused   int // rules with physical_network, which is idle: one warning tells of all
-	unusedAt int // the place of that warning
+	unused   int // number of rules with the ignored key physical_network; they share one warning
+	unusedAt int // index of that warning
 }
 
-// value reads one option value.
-func (p *specParser) value(where Location, text string) {
+// parseValue parses one option value.
+func (p *specParser) parseValue(where Location, text string) {
 	doc, err := decodeJSON(text)
 	if err != nil {
 		p.errs = append(p.errs, &EntryError{
@@ -73,9 +72,9 @@ func (p *specParser) value(where Location, text string) {
 	}
 	switch doc := doc.(type) {
 	case map[string]any:
-		p.entry(where, text, doc)
+		p.parseEntry(where, text, doc)
 	case []any:
-		p.list(where, text, doc)
+		p.parseList(where, text, doc)
 	default:
 		p.errs = append(p.errs, &EntryError{
 			Location: where, Reason: reasonNotEntry, Entry: text,
@@ -84,7 +83,7 @@ func (p *specParser) value(where Location, text string) {
 	}
 }
 
-func (p *specParser) list(where Location, text string, elements []any) {
+func (p *specParser) parseList(where Location, text string, elements []any) {
 	var raw []json.RawMessage
 	if err := json.Unmarshal([]byte(text), &raw); err != nil || len(raw) != len(elements) {
 		raw = slices.Repeat([]json.RawMessage{json.RawMessage(text)}, len(elements))
@@ -92,7 +91,7 @@ func (p *specParser) list(where Location, text string, elements []any) {
 	for i, element := range elements {
 		where.Element = i
 		if object, ok := element.(map[string]any); ok {
-			p.entry(where, string(raw[i]), object)
+			p.parseEntry(where, string(raw[i]), object)
 			continue
 		}
 		p.errs = append(p.errs, &EntryError{
@@ -102,16 +101,15 @@ func (p *specParser) list(where Location, text string, elements []any) {
 	}
 }
 
-// entry reads one rule: first against the schema, then every member that the
-// schema found nothing wrong with.
-func (p *specParser) entry(where Location, text string, object map[string]any) {
+// parseEntry validates one rule against the schema, then decodes the members that passed.
+func (p *specParser) parseEntry(where Location, text string, object map[string]any) {
 	d := entryDecoder{entry: object, rule: Rule{Location: where}}
 	if p.check != nil {
 		for _, v := range p.check(object) {
-			d.violation(v.Pointer, v.Keyword)
+			d.addViolation(v.Pointer, v.Keyword)
 		}
 	}
-	d.members()
+	d.decodeMembers()
 	for _, e := range d.errs {
 		e.Location, e.Entry = where, text
 	}
@@ -120,10 +118,10 @@ func (p *specParser) entry(where Location, text string, object map[string]any) {
 	})
 	p.errs = append(p.errs, d.errs...)
 	p.spec.Rules = append(p.spec.Rules, d.rule)
-	p.warn(where, text, object, &d.rule)
+	p.addWarnings(where, text, object, &d.rule)
 }
 
-func (p *specParser) warn(where Location, text string, object map[string]any, r *Rule) {
+func (p *specParser) addWarnings(where Location, text string, object map[string]any, r *Rule) {
 	if r.matchesAll() {
 		p.spec.Warnings = append(p.spec.Warnings, Warning{
 			WarnMatchesAll, where.String(), "the rule restricts nothing and matches every pci device of the host",
@@ -131,7 +129,7 @@ func (p *specParser) warn(where Location, text string, object map[string]any, r 
 	}
 	for _, pointer := range duplicateKeys(text) {
 		p.spec.Warnings = append(p.spec.Warnings, Warning{
-			WarnDuplicateKey, where.String(), fmt.Sprintf("the key %s is given more than once; the last one counts", pointer),
+			WarnDuplicateKey, where.String(), fmt.Sprintf("the key %s is given more than once; the last value is used", pointer),
 		})
 	}
 	if _, ok := object[keyPhysicalNetwork]; ok {
@@ -162,8 +160,7 @@ func decodeJSON(text string) (any, error) {
 	return doc, nil
 }
 
-// duplicateKeys gives the JSON pointers of the keys that stand more than once
-// in one object. text is valid JSON.
+// duplicateKeys returns the JSON pointers of keys that occur more than once in an object. text must be valid JSON.
 func duplicateKeys(text string) []string {
 	var out []string
 	var walk func(dec *json.Decoder, at string)

@@ -18,8 +18,7 @@ type addressPattern struct {
 	concrete *Address    // set when every field names one value
 }
 
-// The address fields in their order: keys of an address object, highest
-// values, full widths in digits. They are never written.
+// Read-only tables for the four address fields: key in an address object, maximum value and width in digits.
 var (
 	fieldNames  = [4]string{"domain", "bus", "slot", "function"}
 	fieldLimits = [4]uint{maxDomain, maxBus, maxSlot, maxFunction}
@@ -36,18 +35,17 @@ func (p *addressPattern) matchesAll() bool {
 	return !slices.ContainsFunc(p.fields[:], func(s fieldSet) bool { return s.words != nil })
 }
 
-// fieldSet is the set of values that an address field may have, computed when
-// the rule is parsed: address fields are so narrow that every value can be
-// tried. The zero value has every value.
+// fieldSet is the set of values allowed in an address field. Fields are small enough to try every value when the rule
+// is parsed. The zero value contains all values.
 type fieldSet struct {
-	words []uint64 // a bit for each value; nil has all
+	words []uint64 // one bit per value; nil means all values
 }
 
 func (s fieldSet) has(v uint) bool {
 	return s.words == nil || s.words[v/64]&(1<<(v%64)) != 0
 }
 
-// newFieldSet gives the values up to limit for which keep holds.
+// newFieldSet returns the values up to limit for which keep holds.
 func newFieldSet(limit uint, keep func(uint) bool) fieldSet {
 	s := fieldSet{words: make([]uint64, limit/64+1)}
 	all := true
@@ -64,15 +62,15 @@ func newFieldSet(limit uint, keep func(uint) bool) fieldSet {
 	return s
 }
 
-// globAddress reads [[[domain]:]bus]:]slot[.function], where an empty field or
-// "*" is any value. Fields are right-aligned: "01" is a slot. The order of the
-// checks is the peer's, which decides what an error names.
-func (d *entryDecoder) globAddress(text string) {
+// decodeGlobAddress parses [[[domain]:]bus]:]slot[.function], where an empty field or "*" matches any value. Fields are
+// right-aligned: "01" is a slot. They are checked in the same order as in Python Cyborg, so that errors name the same
+// field.
+func (d *entryDecoder) decodeGlobAddress(text string) {
 	pointer := "/" + keyAddress
 	left, function, _ := strings.Cut(text, ".")
 	parts := strings.Split(left, ":")
 	if len(parts) > 3 || strings.ContainsAny(function, ".:") {
-		d.violation(pointer, "pattern")
+		d.addViolation(pointer, "pattern")
 		return
 	}
 	var fields [4]string
@@ -81,7 +79,7 @@ func (d *entryDecoder) globAddress(text string) {
 	values, concrete := [4]uint64{}, true
 	for _, i := range []int{3, 0, 1, 2} {
 		field := pytext.TrimSpace(fields[i])
-		blankFunction := i == 3 && field == "" && function != "" // refused by the peer, unlike others
+		blankFunction := i == 3 && field == "" && function != "" // Python rejects white space only in this field
 		if (field == "" || field == "*") && !blankFunction {
 			concrete = false
 			continue
@@ -108,8 +106,8 @@ func globMessage(i int, field, reason string) string {
 	return fmt.Sprintf("%s %q is neither hexadecimal nor \"*\" (patterns go into an address object)", fieldNames[i], field)
 }
 
-// regexAddress reads an object of patterns; an absent key is any value.
-func (d *entryDecoder) regexAddress(object map[string]any) {
+// decodeRegexAddress parses an object of regular expressions. A missing key matches any value.
+func (d *entryDecoder) decodeRegexAddress(object map[string]any) {
 	pointer := "/" + keyAddress
 	var bad []string
 	for _, key := range slices.Sorted(maps.Keys(object)) {
@@ -117,9 +115,9 @@ func (d *entryDecoder) regexAddress(object map[string]any) {
 		pattern, ok := object[key].(string)
 		switch {
 		case i < 0:
-			d.violation(pointer, "additionalProperties")
+			d.addViolation(pointer, "additionalProperties")
 		case !ok:
-			d.violation(pointer+"/"+key, "type")
+			d.addViolation(pointer+"/"+key, "type")
 		default:
 			set, err := compileFieldRegex(pattern, fieldLimits[i], fieldWidths[i])
 			if err != nil {
@@ -129,13 +127,13 @@ func (d *entryDecoder) regexAddress(object map[string]any) {
 		}
 	}
 	if bad != nil {
-		d.fail(pointer, reasonRegex, "not a regular expression of python: "+strings.Join(bad, "; "))
+		d.fail(pointer, reasonRegex, "not a valid Python regular expression: "+strings.Join(bad, "; "))
 	}
-	d.rule.address.concrete = concreteObject(object)
+	d.rule.address.concrete = literalAddress(object)
 }
 
-// concreteObject gives the address that an object spells out, digit by digit.
-func concreteObject(object map[string]any) *Address {
+// literalAddress returns the address if all four patterns are plain digits in canonical form, and nil otherwise.
+func literalAddress(object map[string]any) *Address {
 	var fields [4]string
 	for i, key := range fieldNames {
 		fields[i], _ = object[key].(string)
@@ -148,8 +146,8 @@ func concreteObject(object map[string]any) *Address {
 	return &a
 }
 
-// compileFieldRegex gives the values of an address field, printed in width
-// digits, at whose start the pattern matches.
+// compileFieldRegex returns the set of field values that match pattern. Each value is zero-padded to width digits, and
+// the match is anchored at the start.
 func compileFieldRegex(pattern string, limit uint, width int) (fieldSet, error) {
 	re, err := pyre.Parse(pattern)
 	if err != nil {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Fixed texts of the Python generic PCI driver.
+// Constants that must match the Python generic PCI driver.
 const (
 	// DeviceType is the device type of every PCI device that the generic
 	// driver reports, although a type PCI exists.
@@ -22,10 +22,9 @@ const (
 // Attribute is one attribute of a deployable.
 type Attribute struct{ Key, Value string }
 
-// Report is what the generic PCI driver tells the conductor of one device: one
-// control path, one deployable with one accelerator, one attach handle.
-// Conductors compare the texts byte for byte; a difference in CPIDInfo,
-// DeployableName or AttachInfo destroys stored rows.
+// Report describes one device as the generic PCI driver sends it to the conductor: one control path, one deployable
+// with one accelerator, and one attach handle. Conductors compare the strings byte for byte, so a change in CPIDInfo,
+// DeployableName or AttachInfo makes them delete stored rows.
 type Report struct {
 	Vendor, Model   string
 	StdBoardInfo    string
@@ -37,7 +36,7 @@ type Report struct {
 	AttachInfo      string
 }
 
-// NewReport gives the report of a selected device. host is [DEFAULT] host of the agent, not the name of its resource
+// NewReport returns the report of a selected device. host is [DEFAULT] host of the agent, not the name of its resource
 // provider. It must not be empty: DeployableName starts with it and is unique among all hosts.
 func NewReport(host string, d Decision) Report {
 	vendor := vendorName(d.Device.VendorID)
@@ -62,12 +61,11 @@ func NewReport(host string, d Decision) Report {
 	}
 }
 
-// CPIDInfo gives the control path text of an address, as Python's json module
-// prints it with sorted keys.
+// CPIDInfo returns the cpid_info JSON for an address, formatted as by Python's json module with sorted keys.
 func CPIDInfo(a Address) string { return addressJSON(a) + "}" }
 
-// AttachInfo gives the attach handle text of an address. managed nil leaves
-// the key out, which consumers read as true.
+// AttachInfo returns the attach_info JSON for an address. If managed is nil the key is omitted, which consumers treat
+// as true.
 func AttachInfo(a Address, managed *bool) string {
 	s := addressJSON(a)
 	if managed != nil {
@@ -76,13 +74,13 @@ func AttachInfo(a Address, managed *bool) string {
 	return s + "}"
 }
 
-// addressJSON gives the object of the address without its closing brace.
+// addressJSON returns the address as a JSON object without the closing brace.
 func addressJSON(a Address) string {
 	t := a.fields()
 	return `{"bus": "` + t[1] + `", "device": "` + t[2] + `", "domain": "` + t[0] + `", "function": "` + t[3] + `"`
 }
 
-// vendorName gives the name the generic driver knows for a vendor id, or "".
+// vendorName returns the name the generic driver knows for a vendor id, or "".
 func vendorName(id string) string {
 	switch id {
 	case "10de":
@@ -101,7 +99,7 @@ func vendorName(id string) string {
 	return ""
 }
 
-// attributes gives resource class and traits in the order of the Python
+// attributes returns resource class and traits in the order of the Python
 // driver: an unknown vendor has no vendor trait.
 func attributes(vendor, productID string) []Attribute {
 	traits := []string{ownerTrait}

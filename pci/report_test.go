@@ -43,7 +43,7 @@ func TestNewReport(t *testing.T) {
 	}
 }
 
-// TestReportCarriesExplicitManaged: the key appears only when the rule gives it.
+// TestReportCarriesExplicitManaged checks that the key appears only when the rule gives it.
 func TestReportCarriesExplicitManaged(t *testing.T) {
 	t.Parallel()
 	const address = `{"bus": "25", "device": "00", "domain": "0000", "function": "4"`

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Verdict is what became of one device.
+// Verdict is the outcome of selection for one device.
 type Verdict string
 
 // The verdicts.
@@ -23,23 +23,21 @@ const (
 	Refused Verdict = "refused"
 )
 
-// Decision is what was decided for one device, and why.
+// Decision records the verdict for one device and its reason.
 type Decision struct {
 	Device  Device
 	Verdict Verdict
-	// Rule is where the first matching rule stands; nil when Unmatched.
+	// Rule is the location of the first matching rule, or nil if the verdict is Unmatched.
 	Rule *Location
-	// Managed is the effective managed mode of the first matching rule: true
-	// when the rule does not say.
+	// Managed is the managed mode of the first matching rule. It defaults to true.
 	Managed bool
-	// ManagedExplicit tells that the rule says it, and that the report must
-	// carry the key.
+	// ManagedExplicit is true if the rule sets "managed". The report must then include the key.
 	ManagedExplicit bool
-	// Unsafe tells that the class guard would have refused the device and the
-	// workaround admitted it. Such a device keeps data between tenants.
+	// Unsafe is true if the device passed the class guard only because of [Selector.AllowUnsafe]. Such a device retains
+	// data between tenants.
 	Unsafe bool
-	// BlockedBy are the other functions of a selected device's IOMMU group that a driver of the host has. No guest
-	// can have the device while there are any.
+	// BlockedBy lists the other functions in a selected device's IOMMU group that are bound to a host driver. The
+	// device cannot be assigned to a guest until the list is empty.
 	BlockedBy []Address
 	// Reason explains the verdict to an operator.
 	Reason string
@@ -52,22 +50,18 @@ type Selector struct {
 	Spec DeviceSpec
 	// Exclude holds the addresses that are never reported.
 	Exclude ExcludeList
-	// AllowUnsafe is [workarounds] allow_unsafe_devices: it bypasses the class
-	// guard and nothing else. The operator then answers for data that passes
-	// between tenants.
+	// AllowUnsafe is [workarounds] allow_unsafe_devices. It bypasses only the class guard. The operator is then
+	// responsible for any data that leaks between tenants.
 	AllowUnsafe bool
-	// ErasesNVMe says that the caller erases every NVMe drive before its next tenant gets it. Such drives are then
-	// selected like other devices, without the warning that AllowUnsafe gives; a device of unknown class is still
-	// refused.
+	// ErasesNVMe declares that the caller erases every NVMe drive between tenants. NVMe drives are then selected like
+	// other devices, without the AllowUnsafe warning. A device of unknown class is still refused.
 	ErasesNVMe bool
-	// Names are what the caller calls these options. Reasons, warnings and errors speak of them.
+	// Names holds the option names used in reasons, warnings and errors.
 	Names Names
-	// MatchParent lets a rule with one concrete address of a physical function
-	// select its virtual functions too, as Nova does. The default, false, is
-	// what Cyborg 17 does at run time: the address selects the physical
-	// function alone. Switching it on makes a running host report all virtual
-	// functions next to an assignable physical function; assigning the
-	// physical function destroys them.
+	// MatchParent makes a rule with the exact address of a physical function also select its virtual functions, as in
+	// Nova. By default the address selects only the physical function, as in Cyborg 17. Enable it with care: the host
+	// then reports all virtual functions alongside the physical function, and assigning the physical function destroys
+	// them.
 	MatchParent bool
 }
 
@@ -75,18 +69,17 @@ type Selector struct {
 type Selection struct {
 	// Decisions has one element for each device, in ascending address order.
 	Decisions []Decision
-	// Warnings are in the order of the rules that selected the devices, those of one rule in ascending address
-	// order.
+	// Warnings is ordered by the rule that selected the device, then by address.
 	Warnings []Warning
-	// Names are those of the Selector.
+	// Names is copied from the Selector.
 	Names Names
 }
 
-// Selected gives the decisions whose device is to be reported, in ascending
+// Selected returns the decisions whose device is to be reported, in ascending
 // address order.
-func (s Selection) Selected() []Decision { return s.with(Selected) }
+func (s Selection) Selected() []Decision { return s.withVerdict(Selected) }
 
-func (s Selection) with(v Verdict) []Decision {
+func (s Selection) withVerdict(v Verdict) []Decision {
 	var out []Decision
 	for _, d := range s.Decisions {
 		if d.Verdict == v {
@@ -96,17 +89,15 @@ func (s Selection) with(v Verdict) []Decision {
 	return out
 }
 
-// ErrUnknownClass says that the class of a selected device cannot be read.
+// ErrUnknownClass means that the class of a selected device cannot be read.
 // It is transient: the report must be withheld, and the next may succeed.
 var ErrUnknownClass = errors.New("the pci class of selected devices cannot be read")
 
-// Err tells whether a report may be sent: nil, or an error for which
-// errors.As finds a [*ClassError] (a configuration error: at start the service
-// must stop, later the report is withheld), or errors.Is an
-// [ErrUnknownClass], or both.
+// Err returns nil if a report may be sent. Otherwise the error wraps a [*ClassError], [ErrUnknownClass], or both. A
+// ClassError is a configuration error: a starting service must exit, and a running service must withhold the report.
 func (s Selection) Err() error {
 	var excluded, unknown []Decision
-	for _, d := range s.with(Refused) {
+	for _, d := range s.withVerdict(Refused) {
 		if d.Device.Class.Known() {
 			excluded = append(excluded, d)
 		} else {
@@ -123,16 +114,16 @@ func (s Selection) Err() error {
 	return errors.Join(errs...)
 }
 
-// NewWarnings gives the warnings that the previous selection did not have.
+// NewWarnings returns the warnings that the previous selection did not have.
 func (s Selection) NewWarnings(previous Selection) []Warning {
 	return NewWarnings(s.Warnings, previous.Warnings)
 }
 
-// ClassError says that selected devices belong to an excluded PCI class.
+// ClassError means that selected devices belong to an excluded PCI class.
 type ClassError struct {
 	// Refused are the decisions for these devices.
 	Refused []Decision
-	// Names are those of the Selector.
+	// Names is copied from the Selector.
 	Names Names
 }
 
@@ -164,16 +155,16 @@ func driverText(driver string) string {
 	return driver
 }
 
-// Select decides for every device. It does not change devices.
+// Select returns a decision for every device. It does not modify devices.
 func (s Selector) Select(devices []Device) Selection {
 	devices = slices.SortedStableFunc(slices.Values(devices), func(a, b Device) int { return a.Address.Compare(b.Address) })
 	facts := newHostFacts(devices, s.Names.orCyborg())
 	sel := Selection{Decisions: make([]Decision, len(devices)), Names: s.Names}
 	matching := make([][]*Rule, len(devices))
 	for i, d := range devices {
-		matching[i] = s.matching(d, facts)
+		matching[i] = s.matchingRules(d, facts)
 		sel.Decisions[i] = s.decide(d, matching[i], facts)
 	}
-	sel.Warnings = s.warnings(sel.Decisions, matching, facts)
+	sel.Warnings = s.collectWarnings(sel.Decisions, matching, facts)
 	return sel
 }

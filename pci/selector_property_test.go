@@ -65,7 +65,7 @@ func drawSelector(t *rapid.T) pci.Selector {
 	}
 }
 
-// TestSelectorProperties checks what holds for every configuration and host.
+// TestSelectorProperties checks invariants on random configurations and hosts.
 func TestSelectorProperties(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -46,7 +46,7 @@ func codes(warnings []pci.Warning) []string {
 	return out
 }
 
-// TestFieldCases selects on the tables of field reports.
+// TestFieldCases runs the selector on device tables taken from field reports.
 func TestFieldCases(t *testing.T) {
 	t.Parallel()
 	const a16 = `{"vendor_id": "10de", "product_id": "25b6", "address": "0000:25:00.4", "managed": false}`
@@ -102,8 +102,8 @@ func TestFieldCases(t *testing.T) {
 	}
 }
 
-// TestParentAndFunctionsShareIDs is the card whose physical function and 24
-// virtual functions share vendor and product id.
+// TestParentAndFunctionsShareIDs covers a card whose physical function and 24 virtual functions have the same vendor
+// and product ID.
 func TestParentAndFunctionsShareIDs(t *testing.T) {
 	t.Parallel()
 	const name = "005-pf-and-vf-share-ids"
@@ -162,8 +162,8 @@ func TestClassErrorText(t *testing.T) {
 	want := "the generic pci driver refuses devices of an excluded pci class: " +
 		"0000:5e:00.0 (class 0108, 0x010802, kernel driver nvme, selected by [pci] device_spec, value 1), " +
 		"0000:5e:00.1 (class 0108, 0x010802, kernel driver nvme, selected by [pci] device_spec, value 1); " +
-		"narrow [pci] device_spec, name the addresses in [pci] exclude_list, or set " +
-		"[workarounds] allow_unsafe_devices = true and answer for data left on the devices between tenants"
+		"narrow [pci] device_spec, add the addresses to [pci] exclude_list, or set " +
+		"[workarounds] allow_unsafe_devices = true and accept responsibility for data left on the devices between tenants"
 	if err == nil || err.Error() != want {
 		t.Errorf("got  %v\nwant %s", err, want)
 	}
@@ -190,7 +190,7 @@ func TestAllowUnsafe(t *testing.T) {
 		t.Errorf("warnings %v", first)
 	}
 
-	// The same devices again: nothing new. One away and back: warned again.
+	// Unchanged devices produce no new warning. A device that disappears and returns does.
 	again := selector.Select(devices)
 	if fresh := again.NewWarnings(selection); fresh != nil {
 		t.Errorf("repeated: %v", fresh)
@@ -205,8 +205,7 @@ func TestAllowUnsafe(t *testing.T) {
 	}
 }
 
-// TestUnknownClassFailsClosed: a selected device whose class cannot be read is
-// refused; one that no rule selects is not.
+// TestUnknownClassFailsClosed checks that a device with an unreadable class is refused, but only if a rule selects it.
 func TestUnknownClassFailsClosed(t *testing.T) {
 	t.Parallel()
 	devices := []pci.Device{{Address: mustAddress(t, "0000:01:00.0"), VendorID: "8086", ProductID: "10c9"}}
@@ -270,7 +269,8 @@ func TestNotAssignableWarning(t *testing.T) {
 	}
 }
 
-// TestVariantDriverOfOldKernels: kernels before 6.1 have no vfio-dev; the driver's name tells that guests can have the device.
+// TestVariantDriverOfOldKernels checks that a VFIO driver is recognized by name on kernels before 6.1, which have no
+// vfio-dev.
 func TestVariantDriverOfOldKernels(t *testing.T) {
 	t.Parallel()
 	parent := pci.Address{Bus: 1}
@@ -283,8 +283,8 @@ func TestVariantDriverOfOldKernels(t *testing.T) {
 	}
 }
 
-// TestRulesThatTakeTooMuch: whoever selects a vendor's bridges by accident, or everything, is told so before a guest has them.
-func TestRulesThatTakeTooMuch(t *testing.T) {
+// TestOverbroadRulesWarn covers rules that select a vendor's bridges or every device.
+func TestOverbroadRulesWarn(t *testing.T) {
 	t.Parallel()
 	devices := []pci.Device{
 		{Address: pci.Address{Bus: 1}, VendorID: "8086", ProductID: "2030", Class: pci.NewClass(0x060400)},
@@ -307,9 +307,9 @@ func TestRulesThatTakeTooMuch(t *testing.T) {
 	}
 }
 
-// TestWarningsFollowTheRules: warnings are in the order of the entries that selected the devices, those about a
-// physical function and its virtual ones included, whatever the order of the devices.
-func TestWarningsFollowTheRules(t *testing.T) {
+// TestWarningsAreOrderedByRule checks that device order does not affect the order of warnings, including SR-IOV
+// warnings.
+func TestWarningsAreOrderedByRule(t *testing.T) {
 	t.Parallel()
 	parent := pci.Address{Bus: 2}
 	devices := []pci.Device{

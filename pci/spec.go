@@ -10,9 +10,8 @@ type DeviceSpec struct {
 	Warnings []Warning
 }
 
-// ExplicitManaged gives the places of the rules that say managed, true or
-// false. When there are any, the conductor cap must permit RPC 1.1
-// (specification, "Startup and periodic reporting").
+// ExplicitManaged returns the locations of the rules that set "managed". If there are any, the conductor's RPC version
+// cap must allow 1.1 (specification, "Startup and periodic reporting").
 func (s DeviceSpec) ExplicitManaged() []Location {
 	var out []Location
 	for _, r := range s.Rules {
@@ -26,9 +25,9 @@ func (s DeviceSpec) ExplicitManaged() []Location {
 // Rule is one inclusion rule. All of its properties must hold for a device to
 // match. The zero value matches every device.
 type Rule struct {
-	// Location is where the rule stands.
+	// Location identifies the rule in the configuration.
 	Location Location
-	// Managed is the explicit managed mode, nil when the rule does not say.
+	// Managed is the managed mode, or nil if the rule does not set it.
 	Managed *bool
 
 	vendor, product string // "" matches any
@@ -36,21 +35,21 @@ type Rule struct {
 	devname         string // "" when not given
 }
 
-// managed gives the effective mode: absent is true.
-func (r *Rule) managed() bool { return r.Managed == nil || *r.Managed }
+// isManaged returns the rule's managed mode, which defaults to true.
+func (r *Rule) isManaged() bool { return r.Managed == nil || *r.Managed }
 
 // matchesAll reports whether the rule restricts nothing.
 func (r *Rule) matchesAll() bool {
 	return r.vendor == "" && r.product == "" && r.devname == "" && r.address.matchesAll()
 }
 
-// vendorAlone reports whether the rule takes whatever a vendor makes.
-func (r *Rule) vendorAlone() bool {
+// isVendorOnly reports whether the rule restricts only the vendor.
+func (r *Rule) isVendorOnly() bool {
 	return r.vendor != "" && r.product == "" && r.devname == "" && r.address.matchesAll()
 }
 
-// matches tells whether all properties hold. A device whose parent matches the
-// one concrete address of a physical function matches too, if withParent.
+// matches reports whether d satisfies all properties of the rule. With withParent, the exact address of a physical
+// function also matches its virtual functions.
 func (r *Rule) matches(d Device, facts *hostFacts, withParent bool) bool {
 	if r.vendor != "" && r.vendor != d.VendorID || r.product != "" && r.product != d.ProductID {
 		return false
@@ -71,15 +70,15 @@ func (r *Rule) matches(d Device, facts *hostFacts, withParent bool) bool {
 	return withParent && concrete != nil && facts.pfs[*concrete] && d.Parent != nil && *d.Parent == *concrete
 }
 
-// Violation is one place where an entry breaks the JSON Schema.
+// Violation describes one JSON Schema violation in an entry.
 type Violation struct {
-	// Pointer is the absolute JSON pointer of the place, "" for the entry.
+	// Pointer is the absolute JSON pointer to the invalid value, or "" for the whole entry.
 	Pointer string
 	// Keyword is the JSON Schema keyword that failed.
 	Keyword string
 }
 
-// SchemaCheck checks one decoded entry (an object of encoding/json values with
-// json.Number for numbers) against the JSON Schema of device_spec entries. It
-// must not change the entry. Package pci/specschema has one; most programs need none.
+// SchemaCheck validates one device_spec entry against its JSON Schema. The entry holds encoding/json values, with
+// json.Number for numbers, and must not be modified. Package pci/specschema provides an implementation; most programs
+// do not need it.
 type SchemaCheck func(entry map[string]any) []Violation

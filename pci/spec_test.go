@@ -31,19 +31,19 @@ func TestParseDeviceSpecErrorTexts(t *testing.T) {
 				{Option: pci.OptionPassthroughWhitelist, Text: `{"vendorid":"10de"}`},
 				{Option: pci.OptionDeviceSpec, Text: `{"trusted":"true"}`},
 			},
-			`[pci] passthrough_whitelist, value 2: unknown key "vendorid" (did you mean vendor_id?); allowed are ` +
+			`[pci] passthrough_whitelist, value 2: unknown key "vendorid" (did you mean vendor_id?); allowed keys: ` +
 				`address, devname, managed, physical_network, product_id, vendor_id (entry: {"vendorid":"10de"})` + "\n" +
-				`[pci] device_spec, value 1: unknown key "trusted" (belongs to Nova's option); allowed are ` +
+				`[pci] device_spec, value 1: unknown key "trusted" (belongs to Nova's option); allowed keys: ` +
 				`address, devname, managed, physical_network, product_id, vendor_id (entry: {"trusted":"true"})`,
 		},
 		"address key": {
 			[]pci.OptionValue{{Text: `{"address":{"func":"4"}}`}},
-			`[pci] device_spec, value 1, /address: unknown key "func" (did you mean function?); allowed are ` +
+			`[pci] device_spec, value 1, /address: unknown key "func" (did you mean function?); allowed keys: ` +
 				`domain, bus, slot, function (entry: {"address":{"func":"4"}})`,
 		},
 		"pattern": {
 			[]pci.OptionValue{{Text: `{"address":{"bus":"(","slot":"*"}}`}},
-			`[pci] device_spec, value 1, /address: not a regular expression of python: ` +
+			`[pci] device_spec, value 1, /address: not a valid Python regular expression: ` +
 				`bus "(": missing ), unterminated subpattern at position 0; slot "*": nothing to repeat at position 0 ` +
 				`(entry: {"address":{"bus":"(","slot":"*"}})`,
 		},
@@ -91,8 +91,7 @@ func TestParseDeviceSpecErrorTexts(t *testing.T) {
 	}
 }
 
-// TestSchemaAndDecoderAgree parses every vector with and without the schema:
-// the decoder must find the same places by itself.
+// TestSchemaAndDecoderAgree checks that every vector yields the same error locations with and without the schema.
 func TestSchemaAndDecoderAgree(t *testing.T) {
 	t.Parallel()
 	var file matchFile
@@ -178,8 +177,8 @@ func TestExplicitManaged(t *testing.T) {
 	}
 }
 
-// TestAlmostJSON is how operators get the option wrong.
-func TestAlmostJSON(t *testing.T) {
+// TestMalformedJSONIsRejected covers common operator mistakes.
+func TestMalformedJSONIsRejected(t *testing.T) {
 	t.Parallel()
 	good := []string{`{"vendor_id": "8086", "product_id": "0443"}`, `[]`}
 	bad := []string{

@@ -25,7 +25,7 @@ func addressObject(kind, version string, fields object) object {
 	return fields
 }
 
-// reported gives the objects that the agent makes of a report.
+// reported converts a report to the objects that the agent sends.
 func reported(r pci.Report) object {
 	attributes := []any{}
 	for _, a := range r.Attributes {
@@ -69,7 +69,7 @@ func TestVectorsDiscovery(t *testing.T) {
 		vector(t, "discovery "+c.Name, func(t *testing.T) {
 			spec, err := parse(t, c.Entries...)
 			if err == nil && c.Error != "" {
-				t.Skip("the peer fails on an address in the text of lspci that no kernel gives")
+				t.Skip("Python Cyborg fails on this lspci address, which no kernel produces")
 			}
 			if err != nil {
 				if c.Error == "" {
@@ -97,8 +97,7 @@ func TestVectorsDiscovery(t *testing.T) {
 	}
 }
 
-// lspciTree builds the tree that an lspci text describes. Lines with what no
-// kernel gives (upper-case digits) are left out.
+// lspciTree builds a sysfs tree from lspci output. It skips lines with upper-case digits, which no kernel produces.
 func lspciTree(t *testing.T, text string) sysfstest.Tree {
 	t.Helper()
 	line := regexp.MustCompile(`(?m)^([0-9a-f]+:[0-9a-f]{2}:[0-9a-f]{2}\.[0-7]) .*\[([0-9a-f]{4})\]:.*\[([0-9a-f]{4}):([0-9a-f]{4})\]`)
@@ -113,8 +112,8 @@ func lspciTree(t *testing.T, text string) sysfstest.Tree {
 	return tree
 }
 
-// asSysfs brings a report made from an lspci text into the form that a sysfs
-// tree gives: no upper-case ids, no device twice, ascending addresses.
+// asSysfs normalizes a report derived from lspci output for comparison with a sysfs scan: no upper-case IDs, no
+// duplicates, ascending addresses.
 func asSysfs(report []map[string]any) []map[string]any {
 	byName := map[string]map[string]any{}
 	for _, device := range report {
@@ -148,9 +147,6 @@ func scanTree(t *testing.T, tree sysfstest.Tree) []pci.Device {
 	t.Helper()
 	dir := t.TempDir()
 	if err := tree.Expand(dir); err != nil {
-		if strings.Contains(err.Error(), "privilege") {
-			t.Skipf("this system lets nobody make symbolic links: %v", err)
-		}
 		t.Fatal(err)
 	}
 	devices, _, err := sysfs.New(dir).Scan()

@@ -86,8 +86,7 @@ type matchFile struct {
 	}
 }
 
-// hostDevices gives the devices with the facts that the doubles of the peer
-// had, and their names.
+// hostDevices returns the mock devices that Python Cyborg saw during recording, and their names.
 func (f matchFile) hostDevices(t *testing.T) ([]pci.Device, map[pci.Address]string) {
 	t.Helper()
 	var devices []pci.Device
@@ -114,7 +113,7 @@ func (f matchFile) hostDevices(t *testing.T) ([]pci.Device, map[pci.Address]stri
 	return devices, names
 }
 
-// place is one refused place of a configuration.
+// place is the location of one configuration error.
 type place struct {
 	Value   int    `json:"option_value"`
 	Element *int   `json:"element"`
@@ -173,7 +172,7 @@ func TestVectorsMatch(t *testing.T) {
 				t.Fatalf("%q: %v", c.Entries, err)
 			}
 			if c.Python.Error != "" {
-				return // accepted here and not there: nothing to compare with
+				return // Python rejects this input, so there is no result to compare
 			}
 			for _, withParent := range []bool{true, false} {
 				want := c.Python.MatchesWithoutParent

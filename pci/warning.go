@@ -9,20 +9,18 @@ type WarningCode string
 const (
 	// WarnMatchesAll: a rule without any property selects every device.
 	WarnMatchesAll WarningCode = "matches_all"
-	// WarnBridge: a bridge was selected by a rule that names a vendor alone.
+	// WarnBridge: a vendor-only rule selected a bridge.
 	WarnBridge WarningCode = "bridge"
-	// WarnDuplicateKey: a JSON key stands twice in an object; the last counts.
+	// WarnDuplicateKey: a JSON key occurs twice in an object; the last value is used.
 	WarnDuplicateKey WarningCode = "duplicate_key"
 	// WarnUnusedKey: an accepted key without effect (physical_network).
 	WarnUnusedKey WarningCode = "unused_key"
-	// WarnManagedDiffers: a later matching rule carries another explicit
-	// managed value; the first rule decided.
+	// WarnManagedDiffers: a later matching rule sets a different managed value; the first rule wins.
 	WarnManagedDiffers WarningCode = "managed_differs"
 	// WarnNotAssignable: managed=false on a function that is not bound to an
 	// assignment-capable driver.
 	WarnNotAssignable WarningCode = "not_assignable"
-	// WarnBlocked: another function of the device's IOMMU group has a driver of the host, so that no guest can have
-	// the device.
+	// WarnBlocked: the device cannot be assigned because another function in its IOMMU group is bound to a host driver.
 	WarnBlocked WarningCode = "blocked"
 	// WarnParentWithVFs: a physical function is selected together with virtual
 	// functions of its own; assigning it destroys them.
@@ -34,27 +32,25 @@ const (
 	WarnGone WarningCode = "gone"
 	// WarnWideDomain: devices in PCI domains above ffff are left out.
 	WarnWideDomain WarningCode = "wide_domain"
-	// WarnUnreadable: an optional fact could not be read and is unknown.
+	// WarnUnreadable: an optional attribute could not be read.
 	WarnUnreadable WarningCode = "unreadable"
 )
 
-// Warning is something the operator should know and that stops nothing.
-// Warnings are comparable, so that a caller who selects again and again can
-// tell new ones from old ones ([NewWarnings]).
+// Warning describes a non-fatal problem for the operator. Warnings are comparable, so a caller that selects
+// periodically can filter out repeats with [NewWarnings].
 type Warning struct {
 	Code WarningCode
 	// Where is the rule ("[pci] device_spec, value 1") or the address.
 	Where string
-	// Message says what is the matter and what to do.
+	// Message describes the problem and how to fix it.
 	Message string
 }
 
-// String gives "where: message".
+// String returns "where: message".
 func (w Warning) String() string { return fmt.Sprintf("%s: %s", w.Where, w.Message) }
 
-// NewWarnings gives those of now that are not among before, in their order.
-// With the warnings of one report and of the one before it, a periodic report
-// repeats nothing, while a device that reappears is warned about again.
+// NewWarnings returns the warnings in now that are not in before, preserving their order. Comparing consecutive reports
+// this way suppresses repeats, but warns again about a device that disappears and returns.
 func NewWarnings(now, before []Warning) []Warning {
 	old := make(map[Warning]bool, len(before))
 	for _, w := range before {

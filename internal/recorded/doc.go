@@ -1,3 +1,3 @@
-// Package recorded serves tests that play recorded cases. Other recordings than the ones that a test was written with
-// may hold operations or shapes that it does not know: each is one failed case, and the others still run.
+// Package recorded helps tests replay recorded cases. A newer recording may contain operations or data that make a test
+// panic. The helpers turn the panic into one failed case, so that the other cases still run.
 package recorded

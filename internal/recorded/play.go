@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Play plays a case and returns what is wrong, "" for nothing. That playing it panics is wrong, too.
+// Play calls run and returns its description of the failure, or "" on success. A panic is reported as a failure.
 func Play(run func() string) (problem string) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -15,7 +15,7 @@ func Play(run func() string) (problem string) {
 	return run()
 }
 
-// Guard is deferred in the subtest of a case: a panic fails this one only.
+// Guard turns a panic into a failure of the current subtest. Call it with defer.
 func Guard(t testing.TB) {
 	if p := recover(); p != nil {
 		t.Errorf("cannot be played: %v", p)

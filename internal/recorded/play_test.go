@@ -7,7 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/internal/recorded"
 )
 
-// failures is a testing.TB that counts.
+// failures is a testing.TB that counts calls to Errorf.
 type failures struct {
 	testing.TB
 	n int

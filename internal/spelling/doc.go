@@ -1,7 +1,7 @@
-// Package spelling finds what was meant where something else was written: the "did you mean" of messages.
+// Package spelling detects likely typos, for "did you mean" hints in error messages.
 //
 //	spelling.Meant("vendorid", []string{"address", "vendor_id"}) // "vendor_id"
-//	spelling.Lookalike("“10de”")                                // "a curly quote (“) stands at the beginning: …"
+//	spelling.Lookalike("“10de”")                                // "a curly quote (“) appears at the beginning: …"
 //
-// In names, capital letters and the separators '_', '-' and blank do not count.
+// Name comparisons ignore case, underscores, hyphens and spaces.
 package spelling

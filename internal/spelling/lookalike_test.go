@@ -7,11 +7,11 @@ func TestLookalike(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                       "",
 		`{"physical": "größe"}`:  "",
-		"a\u00a0b":               "a no-break space stands after a: write an ordinary one",
-		"\u3000b":                "a special space (U+3000) stands at the beginning: write an ordinary one",
-		"a\ufeff":                "an invisible character (U+FEFF) stands after a: remove it",
-		"„10de“":                 `a curly quote („) stands at the beginning: write "`,
-		"first “ then \u00a0":    `a curly quote (“) stands after first : write "`,
+		"a\u00a0b":               "a no-break space appears after a: use a regular space",
+		"\u3000b":                "a special space (U+3000) appears at the beginning: use a regular space",
+		"a\ufeff":                "an invisible character (U+FEFF) appears after a: remove it",
+		"„10de“":                 `a curly quote („) appears at the beginning: write "`,
+		"first “ then \u00a0":    `a curly quote (“) appears after first : write "`,
 		"plain 'and' \"quoted\"": "",
 	} {
 		if got := Lookalike(text); got != want {

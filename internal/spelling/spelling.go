@@ -2,21 +2,20 @@ package spelling
 
 import "strings"
 
-// Near reports whether the names are one edit apart at most: a letter too many, one missing, a wrong one, or two
-// neighbours the wrong way round.
-func Near(a, b string) bool { return edits(fold(a), fold(b)) <= 1 }
+// Near reports whether a and b differ by at most one edit: an insertion, deletion, substitution or swap of adjacent
+// letters.
+func Near(a, b string) bool { return editDistance(fold(a), fold(b)) <= 1 }
 
-// Meant gives the known name that a wrong one was meant to be, "" when none is like it. Like it is, in this order: a
-// name one edit away, one that begins with the wrong name or the other way round, and for a long name one that is two
-// edits away.
+// Meant returns the known name that is most likely intended by name, or "" if none is similar. It prefers a name within
+// one edit, then a prefix match in either direction, then, for long names, a name two edits away.
 func Meant(name string, known []string) string {
 	name = fold(name)
 	likenesses := []func(string) bool{
 		func(k string) bool { return k == name },
-		func(k string) bool { return edits(name, k) == 1 },
+		func(k string) bool { return editDistance(name, k) == 1 },
 		func(k string) bool { return len(name) > 3 && strings.HasPrefix(k, name) },
 		func(k string) bool { return len(k) > 3 && strings.HasPrefix(name, k) },
-		func(k string) bool { return len(name) > 7 && edits(name, k) == 2 },
+		func(k string) bool { return len(name) > 7 && editDistance(name, k) == 2 },
 	}
 	for _, like := range likenesses {
 		for _, k := range known {
@@ -32,9 +31,9 @@ func fold(s string) string {
 	return strings.ToLower(strings.NewReplacer("_", "", "-", "", " ", "").Replace(s))
 }
 
-// edits counts the edits between two texts (optimal string alignment). It fills a table row by row: row[j] is the
-// number for the first i bytes of a and the first j of b.
-func edits(a, b string) int {
+// editDistance returns the optimal string alignment distance between a and b. row[j] holds the distance between the
+// first i bytes of a and the first j bytes of b.
+func editDistance(a, b string) int {
 	before, last, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j

@@ -9,10 +9,10 @@ func TestNear(t *testing.T) {
 		near bool
 	}{
 		{"device_spec", "device_spec", true},
-		{"device_specs", "device_spec", true},  // one too many
-		{"exclude_lst", "exclude_list", true},  // one missing
-		{"datavase", "database", true},         // a wrong one
-		{"exclude_lsit", "exclude_list", true}, // two neighbours
+		{"device_specs", "device_spec", true},  // insertion
+		{"exclude_lst", "exclude_list", true},  // deletion
+		{"datavase", "database", true},         // substitution
+		{"exclude_lsit", "exclude_list", true}, // transposition
 		{"hots", "host", true},
 		{"xdatabase", "database", true},
 		{"Exclude-List", "exclude_list", true},

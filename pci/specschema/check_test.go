@@ -28,8 +28,7 @@ func decode(t *testing.T, text string) map[string]any {
 	return entry
 }
 
-// TestCheck makes every keyword of the schema fail once, because the library
-// compiles misspelt keywords and types in silence.
+// TestCheck makes every schema keyword fail once, because the library silently accepts misspelled keywords and types.
 func TestCheck(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string][]pci.Violation{
@@ -83,8 +82,8 @@ func TestCheckIsConcurrent(t *testing.T) {
 	wg.Wait()
 }
 
-// TestSchemaIsThatOfTheVectors keeps the embedded schema equal to the reference.
-func TestSchemaIsThatOfTheVectors(t *testing.T) {
+// TestSchemaMatchesVectors keeps the embedded schema equal to the reference.
+func TestSchemaMatchesVectors(t *testing.T) {
 	t.Parallel()
 	base, given := os.LookupEnv("VECTORS_DIR")
 	if !given {

@@ -1,10 +1,10 @@
 // Package specschema checks entries of [pci] device_spec against their JSON
 // Schema (draft 2020-12).
 //
-// [Check] is a check that [pci.ParseDeviceSpec] takes. Most programs need none: without it the same entries are
-// refused, in the same words. Use it in a service that promises to follow the schema of Cyborg's specification: a
-// change of either side then shows. It brings four modules and nine megabytes into the program.
+// Pass [Check] to [pci.ParseDeviceSpec]. Most programs do not need it, because the parser rejects the same entries with
+// the same messages. Use it in a service that must conform to the schema in Cyborg's specification, so that any
+// divergence is noticed. It adds four modules and nine megabytes to the program.
 //
-// The schema states keys, types and the shape of addresses and ids. What it cannot state (ranges of address fields,
-// validity of regular expressions) [pci.ParseDeviceSpec] checks itself.
+// The schema covers keys, types and the syntax of addresses and IDs. [pci.ParseDeviceSpec] itself checks the ranges of
+// address fields and the validity of regular expressions.
 package specschema

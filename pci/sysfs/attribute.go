@@ -9,9 +9,8 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// Attribute reads a file of a function that [FS.Scan] does not, such as
-// "nvidia/current_vgpu_type", without the white space around it. The error of a
-// file that does not exist is [io/fs.ErrNotExist].
+// Attribute reads a sysfs file of a PCI function, such as "nvidia/current_vgpu_type", and trims surrounding white
+// space. Use it for files that [FS.Scan] does not read. If the file is missing, the error matches [io/fs.ErrNotExist].
 func (f FS) Attribute(a pci.Address, name string) (string, error) {
 	root, err := f.open(f.root)
 	if err != nil {
@@ -25,8 +24,8 @@ func (f FS) Attribute(a pci.Address, name string) (string, error) {
 	return strings.TrimSpace(string(data)), nil
 }
 
-// Entries lists a directory of a function, sorted. The error of one that does not
-// exist is [io/fs.ErrNotExist].
+// Entries returns the sorted names in a subdirectory of a PCI function. If the directory is missing, the error matches
+// [io/fs.ErrNotExist].
 func (f FS) Entries(a pci.Address, name string) ([]string, error) {
 	root, err := f.open(f.root)
 	if err != nil {
@@ -41,8 +40,7 @@ func (f FS) Entries(a pci.Address, name string) ([]string, error) {
 	return names, nil
 }
 
-// Writable is nil when this process may write a file of a function. It writes
-// nothing.
+// Writable returns nil if this process can open a PCI function's sysfs file for writing. It writes nothing.
 func (f FS) Writable(a pci.Address, name string) error {
 	root, err := f.open(f.root)
 	if err != nil {
@@ -55,7 +53,7 @@ func (f FS) Writable(a pci.Address, name string) error {
 	return nil
 }
 
-// SetAttribute writes a file of a function that exists, such as
+// SetAttribute writes value to an existing sysfs file of a PCI function, such as
 // "mdev_supported_types/nvidia-35/create".
 func (f FS) SetAttribute(a pci.Address, name, value string) error {
 	root, err := f.open(f.root)

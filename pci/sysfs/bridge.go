@@ -6,8 +6,8 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// Bridge gives the bridge that a function is behind, below which the kernel nests it; ok is false for one that is behind
-// none.
+// Bridge returns the upstream bridge of a function, which is its parent directory in sysfs. ok is false if the function
+// is not behind a bridge.
 func (f FS) Bridge(a pci.Address) (bridge pci.Address, ok bool) {
 	root, err := f.open(f.root)
 	if err != nil {

@@ -14,17 +14,16 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// errOffBus says that a device no longer answers on the bus.
+// errOffBus means that a device no longer answers on the bus.
 var errOffBus = errors.New("the device does not answer (it reads as ffff)")
 
-// isGone tells whether an error on a file of a device means that the device
-// has vanished: opening answers ENOENT, reading an open file ENODEV.
+// isGone reports whether err means that the device has disappeared. Opening its files then fails with ENOENT, and
+// reading an open file fails with ENODEV.
 func isGone(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENODEV) || errors.Is(err, errOffBus)
 }
 
-// reader reads the facts of one device. The first error sticks, so that the
-// facts can be read one after another.
+// reader reads the attributes of one device. It keeps the first error, so the caller checks only once at the end.
 type reader struct {
 	dir      directory
 	address  pci.Address
@@ -43,32 +42,32 @@ func readDevice(root directory, at string, address pci.Address) (pci.Device, []p
 	r := &reader{dir: dir, address: address}
 	d := pci.Device{
 		Address:    address,
-		VendorID:   r.id("vendor"),
-		Class:      r.class(),
-		Driver:     r.driver(),
-		NUMANode:   r.numaNode(),
-		IOMMUGroup: r.iommuGroup(),
-		Parent:     r.parent(),
-		NetDevs:    r.names("net"),
+		VendorID:   r.readID("vendor"),
+		Class:      r.readClass(),
+		Driver:     r.readDriver(),
+		NUMANode:   r.readNUMANode(),
+		IOMMUGroup: r.readIOMMUGroup(),
+		Parent:     r.readParent(),
+		NetDevs:    r.listOptional("net"),
 	}
-	if d.Parent == nil { // virtual functions have none of their own
-		d.TotalVFs = r.totalVFs()
+	if d.Parent == nil { // a virtual function cannot have virtual functions
+		d.TotalVFs = r.readTotalVFs()
 	}
-	if names := r.names("vfio-dev"); len(names) > 0 {
+	if names := r.listOptional("vfio-dev"); len(names) > 0 {
 		d.VFIODev = names[0]
 	}
-	r.answers()
-	// An optional file that is absent looks like one of a device that has just
-	// gone, so one that every device has comes last.
-	d.ProductID = r.id("device")
+	r.checkResponding()
+	// A missing optional file could also mean that the device just disappeared. Read a mandatory file last to detect
+	// that.
+	d.ProductID = r.readID("device")
 	if r.err != nil {
 		return pci.Device{}, nil, r.err
 	}
 	return d, r.warnings, nil
 }
 
-// text reads a file that every device has.
-func (r *reader) text(name string) string {
+// readRequired reads a file that every device has.
+func (r *reader) readRequired(name string) string {
 	if r.err != nil {
 		return ""
 	}
@@ -77,8 +76,8 @@ func (r *reader) text(name string) string {
 	return strings.TrimSpace(string(data))
 }
 
-// optional reads a fact that a device may lack; ok tells whether it is there.
-func optional[T any](r *reader, read func(string) (T, error), name string) (value T, ok bool) {
+// readOptional reads an attribute that a device may lack. ok reports whether it exists.
+func readOptional[T any](r *reader, read func(string) (T, error), name string) (value T, ok bool) {
 	if r.err != nil {
 		return value, false
 	}
@@ -89,9 +88,9 @@ func optional[T any](r *reader, read func(string) (T, error), name string) (valu
 	return value, err == nil
 }
 
-// id reads vendor or device: 0x and four digits.
-func (r *reader) id(name string) string {
-	text := r.text(name)
+// readID reads vendor or device: 0x and four digits.
+func (r *reader) readID(name string) string {
+	text := r.readRequired(name)
 	if r.err != nil {
 		return ""
 	}
@@ -104,12 +103,10 @@ func (r *reader) id(name string) string {
 	return fmt.Sprintf("%04x", v)
 }
 
-// answers makes sure that the device is still on the bus. The files vendor and
-// device show what the kernel read when it found the device; of one that does
-// not answer any more every register reads as ones. Of a virtual function the
-// two ids always do, the others not. Without a configuration space that can be
-// read the files count.
-func (r *reader) answers() {
+// checkResponding verifies that the device is still on the bus. The vendor and device files are cached by the kernel,
+// so it reads the configuration header, which is all ones for an unresponsive device. (On a healthy virtual function
+// only the two IDs are all ones.) If the header is unreadable, the device is assumed to be present.
+func (r *reader) checkResponding() {
 	if r.err != nil {
 		return
 	}
@@ -122,13 +119,13 @@ func (r *reader) answers() {
 	}
 }
 
-// class reads the class; one that cannot be read stays unknown, and the class
-// guard refuses the device if a rule selects it.
-func (r *reader) class() pci.Class {
+// readClass reads the PCI class. On failure the class is unknown, so the class guard refuses the device if a rule
+// selects it.
+func (r *reader) readClass() pci.Class {
 	if r.err != nil {
 		return pci.Class{}
 	}
-	text := r.text("class")
+	text := r.readRequired("class")
 	if isGone(r.err) {
 		return pci.Class{}
 	}
@@ -144,9 +141,9 @@ func (r *reader) class() pci.Class {
 	return class
 }
 
-// numaNode reads numa_node: -1, nothing and no file mean unknown.
-func (r *reader) numaNode() *int {
-	data, _ := optional(r, r.dir.read, "numa_node")
+// readNUMANode reads numa_node. It returns nil if the file is missing, is empty or contains -1.
+func (r *reader) readNUMANode() *int {
+	data, _ := readOptional(r, r.dir.read, "numa_node")
 	node, err := strconv.Atoi(strings.TrimSpace(string(data)))
 	if err != nil || node < 0 {
 		return nil
@@ -154,10 +151,10 @@ func (r *reader) numaNode() *int {
 	return &node
 }
 
-// totalVFs reads sriov_totalvfs, which only physical functions have.
-func (r *reader) totalVFs() int {
+// readTotalVFs reads sriov_totalvfs, which only physical functions have.
+func (r *reader) readTotalVFs() int {
 	const name = "sriov_totalvfs"
-	data, ok := optional(r, r.dir.read, name)
+	data, ok := readOptional(r, r.dir.read, name)
 	if !ok {
 		return 0
 	}
@@ -170,19 +167,19 @@ func (r *reader) totalVFs() int {
 	return n
 }
 
-// driver gives the name of the bound driver, or "".
-func (r *reader) driver() string {
-	target, ok := optional(r, r.dir.link, "driver")
+// readDriver returns the name of the bound driver, or "".
+func (r *reader) readDriver() string {
+	target, ok := readOptional(r, r.dir.link, "driver")
 	if !ok {
 		return ""
 	}
 	return path.Base(target)
 }
 
-// iommuGroup gives the number of the IOMMU group. A kernel that uses no IOMMU has no groups.
-func (r *reader) iommuGroup() *int {
+// readIOMMUGroup returns the number of the IOMMU group. A kernel that uses no IOMMU has no groups.
+func (r *reader) readIOMMUGroup() *int {
 	const name = "iommu_group"
-	target, ok := optional(r, r.dir.link, name)
+	target, ok := readOptional(r, r.dir.link, name)
 	if !ok {
 		return nil
 	}
@@ -194,9 +191,9 @@ func (r *reader) iommuGroup() *int {
 	return &n
 }
 
-// parent gives the physical function, which may be gone.
-func (r *reader) parent() *pci.Address {
-	target, ok := optional(r, r.dir.link, "physfn")
+// readParent returns the physical function, which may be gone.
+func (r *reader) readParent() *pci.Address {
+	target, ok := readOptional(r, r.dir.link, "physfn")
 	if !ok {
 		return nil
 	}
@@ -208,9 +205,9 @@ func (r *reader) parent() *pci.Address {
 	return &a
 }
 
-// names lists a directory that a device may lack, sorted.
-func (r *reader) names(name string) []string {
-	names, _ := optional(r, r.dir.list, name)
+// listOptional lists a directory that a device may lack, sorted.
+func (r *reader) listOptional(name string) []string {
+	names, _ := readOptional(r, r.dir.list, name)
 	slices.Sort(names)
 	return names
 }

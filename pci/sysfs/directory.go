@@ -7,34 +7,33 @@ import (
 	"path/filepath"
 )
 
-// attributeSize bounds what is read of one attribute: sysfs gives at most a
-// page.
+// attributeSize is the read limit for one attribute. sysfs returns at most one page.
 const attributeSize = 4096
 
-// headerSize is what every function has of a configuration space. No more is
-// read: some devices lock up when registers are read that they do not have.
+// headerSize is the size of the configuration header that every function implements. Reading further is unsafe: some
+// devices lock up on access to unimplemented registers.
 const headerSize = 64
 
 // directory is the part of a file system that a scan needs. Names are relative
 // and use slashes.
 type directory interface {
 	read(name string) ([]byte, error)
-	// write writes a file that exists, at once; an empty text only opens it.
+	// write writes text to an existing file in one call. If text is empty, it only opens the file.
 	write(name, text string) error
-	// header gives the first 64 bytes of a file.
+	// header returns the first 64 bytes of a file.
 	header(name string) ([]byte, error)
 	list(name string) ([]string, error)
-	// link gives the target of a link, with slashes, without following it.
+	// link returns the target of a link, with slashes, without following it.
 	link(name string) (string, error)
-	// sub opens a directory below, through links.
+	// sub opens a subdirectory, following symbolic links.
 	sub(name string) (directory, error)
 	close() error
 }
 
-// rootDirectory keeps a scan inside its tree, whatever the links in it say.
+// rootDirectory is a directory whose symbolic links cannot escape the tree.
 type rootDirectory struct {
 	root *os.Root
-	top  *os.File // the same directory, for what is faster without package os; may be nil
+	top  *os.File // the same directory, for direct system calls; may be nil
 }
 
 func openDirectory(path string) (directory, error) {
@@ -49,12 +48,12 @@ func openDirectory(path string) (directory, error) {
 	return rootDirectory{root, top}, nil
 }
 
-func (d rootDirectory) read(name string) ([]byte, error) { return d.begin(name, attributeSize) }
+func (d rootDirectory) read(name string) ([]byte, error) { return d.readPrefix(name, attributeSize) }
 
-func (d rootDirectory) header(name string) ([]byte, error) { return d.begin(name, headerSize) }
+func (d rootDirectory) header(name string) ([]byte, error) { return d.readPrefix(name, headerSize) }
 
-// begin reads the first bytes of a file and asks the kernel for no more.
-func (d rootDirectory) begin(name string, size int64) (data []byte, err error) {
+// readPrefix reads the first size bytes of a file and never requests more from the kernel.
+func (d rootDirectory) readPrefix(name string, size int64) (data []byte, err error) {
 	file, err := d.root.Open(name)
 	if err != nil {
 		return nil, err
@@ -90,7 +89,7 @@ func (d rootDirectory) link(name string) (string, error) {
 }
 
 // sub follows links inside the tree and refuses those that lead out of it.
-func (d rootDirectory) sub(name string) (directory, error) { return d.below(name) }
+func (d rootDirectory) sub(name string) (directory, error) { return d.openSubdir(name) }
 
 func (d rootDirectory) close() error {
 	if d.top == nil {

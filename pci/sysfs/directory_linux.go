@@ -9,34 +9,34 @@ import (
 	"unsafe"
 )
 
-// fastDirectory is a directory of a Linux tree. What it holds is read with three calls to the kernel each; package os
-// makes several more to find out whether a file may block, which those of sysfs never do, and a host has thousands of
-// functions with a dozen files. It belongs to one goroutine.
+// fastDirectory reads each file with three system calls. Package os makes several more to check whether a file may
+// block, which sysfs files never do. The saving matters because a host can have thousands of functions with a dozen
+// files each. It is not safe for concurrent use.
 type fastDirectory struct {
 	fd     int
 	parent *os.Root
 	name   string
-	whole  *os.Root // for paths, links to files and writing; nil before the first
+	whole  *os.Root // opened lazily for nested paths, symbolic links and writes
 }
 
-// below opens a directory below this one, through links that stay inside.
-func (d rootDirectory) below(name string) (directory, error) {
+// openSubdir opens a subdirectory, following only symbolic links that stay inside the tree.
+func (d rootDirectory) openSubdir(name string) (directory, error) {
 	if d.top != nil {
 		if fd, err := openBeneath(int(d.top.Fd()), name); err == nil {
 			return &fastDirectory{fd: fd, parent: d.root, name: name}, nil
 		}
 	}
-	own, err := d.root.OpenRoot(name) // says what is wrong, or the kernel is older than 5.6
+	own, err := d.root.OpenRoot(name) // fallback for kernels before 5.6; also yields a descriptive error
 	if err != nil {
 		return nil, err
 	}
 	return rootDirectory{root: own}, nil
 }
 
-// openBeneath opens a directory with openat2, which does not leave the one that it starts in.
+// openBeneath opens a directory with openat2, refusing paths that resolve outside dir.
 func openBeneath(dir int, name string) (fd int, err error) {
 	const (
-		openat2        = 437 // the number on all architectures that have one list of calls
+		openat2        = 437 // system call number on architectures with the unified table
 		resolveBeneath = 0x08
 	)
 	at, err := syscall.BytePtrFromString(name)
@@ -54,8 +54,8 @@ func openBeneath(dir int, name string) (fd int, err error) {
 	return int(n), nil
 }
 
-// slowly is the same directory through package os.
-func (d *fastDirectory) slowly() (rootDirectory, error) {
+// openFallback returns the same directory, accessed through package os.
+func (d *fastDirectory) openFallback() (rootDirectory, error) {
 	if d.whole == nil {
 		var err error
 		if d.whole, err = d.parent.OpenRoot(d.name); err != nil {
@@ -65,17 +65,17 @@ func (d *fastDirectory) slowly() (rootDirectory, error) {
 	return rootDirectory{root: d.whole}, nil
 }
 
-func (d *fastDirectory) read(name string) ([]byte, error)   { return d.begin(name, attributeSize) }
-func (d *fastDirectory) header(name string) ([]byte, error) { return d.begin(name, headerSize) }
+func (d *fastDirectory) read(name string) ([]byte, error)   { return d.readPrefix(name, attributeSize) }
+func (d *fastDirectory) header(name string) ([]byte, error) { return d.readPrefix(name, headerSize) }
 
-func (d *fastDirectory) begin(name string, size int64) ([]byte, error) {
+func (d *fastDirectory) readPrefix(name string, size int64) ([]byte, error) {
 	fd, err := d.open(name)
-	if errors.Is(err, errNotHere) {
-		slow, err := d.slowly()
+	if errors.Is(err, errNeedsFallback) {
+		slow, err := d.openFallback()
 		if err != nil {
 			return nil, err
 		}
-		return slow.begin(name, size)
+		return slow.readPrefix(name, size)
 	}
 	if err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func (d *fastDirectory) begin(name string, size int64) ([]byte, error) {
 		case errors.Is(err, syscall.EINTR):
 		case err != nil:
 			return nil, &os.PathError{Op: "read", Path: name, Err: err}
-		default: // one read gives all that an attribute has
+		default: // a single read returns the whole attribute
 			return bytes.Clone(buffer[:n]), nil
 		}
 	}
@@ -96,8 +96,8 @@ func (d *fastDirectory) begin(name string, size int64) ([]byte, error) {
 
 func (d *fastDirectory) list(name string) (names []string, _ error) {
 	fd, err := d.open(name)
-	if errors.Is(err, errNotHere) {
-		slow, err := d.slowly()
+	if errors.Is(err, errNeedsFallback) {
+		slow, err := d.openFallback()
 		if err != nil {
 			return nil, err
 		}
@@ -124,7 +124,7 @@ func (d *fastDirectory) list(name string) (names []string, _ error) {
 
 func (d *fastDirectory) link(name string) (string, error) {
 	if strings.Contains(name, "/") {
-		slow, err := d.slowly()
+		slow, err := d.openFallback()
 		if err != nil {
 			return "", err
 		}
@@ -149,7 +149,7 @@ func (d *fastDirectory) link(name string) (string, error) {
 }
 
 func (d *fastDirectory) write(name, text string) error {
-	slow, err := d.slowly()
+	slow, err := d.openFallback()
 	if err != nil {
 		return err
 	}
@@ -157,7 +157,7 @@ func (d *fastDirectory) write(name, text string) error {
 }
 
 func (d *fastDirectory) sub(name string) (directory, error) {
-	slow, err := d.slowly()
+	slow, err := d.openFallback()
 	if err != nil {
 		return nil, err
 	}
@@ -172,12 +172,13 @@ func (d *fastDirectory) close() error {
 	return err
 }
 
-// errNotHere says that a name is a path or a link, which package os keeps inside the tree.
-var errNotHere = errors.New("not directly in the directory")
+// errNeedsFallback means that a name is a nested path or a symbolic link, which os.Root must resolve to stay inside the
+// tree.
+var errNeedsFallback = errors.New("not directly in the directory")
 
 func (d *fastDirectory) open(name string) (fd int, err error) {
 	if strings.Contains(name, "/") {
-		return 0, errNotHere
+		return 0, errNeedsFallback
 	}
 	for {
 		fd, err = syscall.Openat(d.fd, name, syscall.O_RDONLY|syscall.O_CLOEXEC|syscall.O_NOFOLLOW, 0)
@@ -185,7 +186,7 @@ func (d *fastDirectory) open(name string) (fd int, err error) {
 		case err == nil:
 			return fd, nil
 		case errors.Is(err, syscall.ELOOP):
-			return 0, errNotHere
+			return 0, errNeedsFallback
 		case !errors.Is(err, syscall.EINTR):
 			return 0, &os.PathError{Op: "openat", Path: name, Err: err}
 		}

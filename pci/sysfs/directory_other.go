@@ -2,8 +2,8 @@
 
 package sysfs
 
-// below opens a directory below this one, through links that stay inside.
-func (d rootDirectory) below(name string) (directory, error) {
+// openSubdir opens a subdirectory, following only symbolic links that stay inside the tree.
+func (d rootDirectory) openSubdir(name string) (directory, error) {
 	own, err := d.root.OpenRoot(name)
 	if err != nil {
 		return nil, err

@@ -2,28 +2,22 @@
 //
 //	devices, warnings, err := sysfs.New("/sys").Scan()
 //
-// The root is a value: tests and demonstrations read a directory of the same
-// shape (package recorded builds one from text). The package builds
-// everywhere, because nothing in it but the meaning of the files is Linux.
+// The root is configurable, so tests and demos can read an ordinary directory with the same layout (package recorded
+// builds one from text). The package builds on every platform.
 //
-// # What is read
+// # Files read
 //
-// Every entry of bus/pci/devices, named by its address, with the files vendor,
-// device, class, numa_node and sriov_totalvfs, the links driver, physfn and
-// iommu_group, and the directories vfio-dev and net. Ids come from vendor and
-// device alone: the raw configuration header of a virtual function holds
-// ffff:ffff. That header, the first 64 bytes of config, only tells whether the
-// device answers.
+// For every entry of bus/pci/devices, a scan reads the files vendor, device, class, numa_node and sriov_totalvfs, the
+// links driver, physfn and iommu_group, and the directories vfio-dev and net. IDs come only from vendor and device,
+// because the configuration header of a virtual function holds ffff:ffff. That header, the first 64 bytes of config, is
+// read only to check that the device responds.
 //
-// # What happens when devices come and go
+// # Hotplug and errors
 //
-// A device that vanishes while it is read (its files answer "no such file" or
-// "no such device", or its link in bus/pci/devices leads nowhere) is left out
-// with a warning. So are devices in domains above ffff, which no attach handle
-// can name, and devices that have fallen off the bus: vendor, or the whole
-// configuration header, reads as ones. The parent of a virtual function may be
-// gone; the function stays. Any other failure, a missing or empty
-// bus/pci/devices, and one of which every entry leads nowhere, is an error: a
-// caller must never take an unreadable host for an empty one, or it would
-// withdraw every free device.
+// A scan skips a device, with a warning, if it disappears while being read (ENOENT, ENODEV or a dangling link), if its
+// domain is above ffff and so does not fit an attach handle, or if it has fallen off the bus (vendor or the whole
+// configuration header reads as ones). A virtual function is returned even if its parent is gone.
+//
+// Any other failure is an error, as is a bus/pci/devices that is missing, is empty or holds only dangling links. A
+// caller that mistook an unreadable host for an empty one would withdraw every free device.
 package sysfs

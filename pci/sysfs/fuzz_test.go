@@ -8,7 +8,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// memory is one device in memory.
+// memory is an in-memory device directory.
 type memory map[string]string
 
 func (m memory) read(name string) ([]byte, error) {
@@ -37,8 +37,8 @@ func (m memory) sub(string) (directory, error) { return m, nil }
 
 func (m memory) close() error { return nil }
 
-// FuzzDevice feeds arbitrary attributes to the reader: it must not panic, and
-// what it gives must be in the form that rules compare with.
+// FuzzDevice checks that arbitrary attributes never cause a panic and that results are in the canonical form used by
+// rules.
 func FuzzDevice(f *testing.F) {
 	f.Add("0x8086\n", "0x10ca\n", "0x020000\n", "-1\n", "8\n", "../0000:01:00.0", "../../bus/pci/drivers/igb")
 	f.Add("0xffff\n", "0xffff", "0x0108", "1", "x", "../10000:01:00.0", "/")

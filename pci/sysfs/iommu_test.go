@@ -12,7 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
 )
 
-// groupsOf reads the IOMMU groups of a tree from their own side: the directory that lists the members of each.
+// groupsOf maps addresses to IOMMU groups by reading each group's member list.
 func groupsOf(t *testing.T, root string) map[string]int {
 	t.Helper()
 	members, err := filepath.Glob(filepath.Join(root, "kernel", "iommu_groups", "*", "devices", "*"))
@@ -30,7 +30,7 @@ func groupsOf(t *testing.T, root string) map[string]int {
 	return groups
 }
 
-// compareGroups scans a tree and compares what it says of each device with what the groups say of their members.
+// compareGroups checks the scanned IOMMU group of each device against the groups' member lists.
 func compareGroups(t *testing.T, root string) (grouped int) {
 	t.Helper()
 	devices, warnings, err := sysfs.New(root).Scan()
@@ -62,14 +62,14 @@ func TestIOMMUGroupsRecorded(t *testing.T) {
 	for _, name := range []string{"q35-igb-nvme-vfs", "q35-igb-variant", "q35-nvme-sriov"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if compareGroups(t, expand(t, recorded(t, name))) == 0 {
+			if compareGroups(t, expand(t, recordedTree(t, name))) == 0 {
 				t.Error("no device has a group")
 			}
 		})
 	}
 }
 
-// TestIOMMUGroupsOfThisHost holds on every running Linux, with an IOMMU or without.
+// TestIOMMUGroupsOfThisHost reads the real /sys and passes with or without an IOMMU.
 func TestIOMMUGroupsOfThisHost(t *testing.T) {
 	t.Parallel()
 	if entries, err := os.ReadDir("/sys/bus/pci/devices"); err != nil || len(entries) == 0 {

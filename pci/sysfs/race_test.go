@@ -13,7 +13,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
 )
 
-// faulty answers an error for one name of one device, from the nth use on.
+// faulty is a directory that injects an error for one file of one device.
 type faulty struct {
 	directory
 	name  string
@@ -131,7 +131,7 @@ func TestScanRaces(t *testing.T) {
 	}
 }
 
-// vanishing is a tree in which a device goes after some of its files were read.
+// vanishing is a directory whose device disappears after a number of reads.
 type vanishing struct {
 	directory
 	left *int
@@ -172,8 +172,8 @@ func (v vanishing) link(name string) (string, error) {
 	return v.directory.link(name)
 }
 
-// TestDeviceVanishes: whenever a device goes, it is gone or known with all of its facts.
-func TestDeviceVanishes(t *testing.T) {
+// TestVanishingDeviceIsSkippedOrComplete checks that a scan never returns a partly read device.
+func TestVanishingDeviceIsSkippedOrComplete(t *testing.T) {
 	t.Parallel()
 	tree, err := sysfstest.ParseDevices("0000:02:00.0  8086  10c9  0200  igb  0  totalvfs=2 numvfs=0 net=eth0 vfio=vfio0 iommu=1\n")
 	if err != nil {
@@ -195,13 +195,13 @@ func TestDeviceVanishes(t *testing.T) {
 	}
 	for n := 0; ; n++ {
 		left := n
-		got, _, err := readDevice(under{root, &left}, at, pci.Address{})
+		got, _, err := readDevice(vanishingParent{root, &left}, at, pci.Address{})
 		if err == nil {
 			if !reflect.DeepEqual(got, whole) {
 				t.Errorf("gone after %d files: %+v", n, got)
 			}
 			if left >= 0 {
-				return // it stayed
+				return // the scan finished before the device disappeared
 			}
 		} else if !isGone(err) {
 			t.Errorf("gone after %d files: %v", n, err)
@@ -209,19 +209,19 @@ func TestDeviceVanishes(t *testing.T) {
 	}
 }
 
-// under makes the directories below vanish.
-type under struct {
+// vanishingParent is a directory whose subdirectories disappear during the scan.
+type vanishingParent struct {
 	directory
 	left *int
 }
 
-func (u under) sub(name string) (directory, error) {
+func (u vanishingParent) sub(name string) (directory, error) {
 	d, err := u.directory.sub(name)
 	return vanishing{d, u.left}, err
 }
 
-// TestPlainDirectories: a tree reads the same where the kernel offers nothing but what package os needs.
-func TestPlainDirectories(t *testing.T) {
+// TestFallbackMatchesFastPath checks that a scan through package os alone returns the same devices.
+func TestFallbackMatchesFastPath(t *testing.T) {
 	t.Parallel()
 	tree, err := sysfstest.ParseDevices("0000:01:00.0  8086  10c9  0200  igb  0  totalvfs=1 numvfs=1 net=eth0 iommu=1\n" +
 		"0000:01:10.0  8086  10ca  0200  vfio-pci  0  physfn=0000:01:00.0 vf=0 vfio=vfio0 iommu=2\n")

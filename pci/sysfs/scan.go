@@ -16,12 +16,11 @@ import (
 // devicesDir holds one link for each function.
 const devicesDir = "bus/pci/devices"
 
-// ErrNoDevices says that bus/pci/devices is empty, which no running host's is.
+// ErrNoDevices means that bus/pci/devices is empty, which is not expected on a running host.
 var ErrNoDevices = errors.New("no pci device is listed")
 
-// ErrUnreadable says that devices are listed and none of them can be read: a
-// tree of which a part is missing, as in a container that sees /sys/bus and not
-// /sys/devices.
+// ErrUnreadable means that devices are listed but none can be read. This happens in a container that mounts /sys/bus
+// but not /sys/devices.
 var ErrUnreadable = errors.New("no listed pci device can be read")
 
 // FS is a sysfs tree. It holds no open file and is safe for concurrent use.
@@ -30,15 +29,12 @@ type FS struct {
 	open func(path string) (directory, error)
 }
 
-// New gives the tree at root: "/sys" on a running host, any directory of the
-// same shape elsewhere. Nothing is opened yet.
+// New returns the sysfs tree at root, which is "/sys" or a directory with the same layout. It opens no files.
 func New(root string) FS { return FS{root: root, open: openDirectory} }
 
-// Scan reads all PCI functions in ascending address order. Devices that are
-// left out have a warning each, those in wide domains one for all. The error
-// names the file; it is [ErrNoDevices] when the tree lists no device, and
-// [ErrUnreadable] when it lists some and each is left out, those in wide domains
-// aside. An error is transient: the next scan may succeed.
+// Scan reads all PCI functions in ascending address order. Each skipped device gets a warning; devices in domains above
+// ffff share one. The error names the file. It matches [ErrNoDevices] if the tree lists no device, and [ErrUnreadable]
+// if every device in a supported domain was skipped. Errors are transient: the next scan may succeed.
 func (f FS) Scan() ([]pci.Device, []pci.Warning, error) {
 	devices, warnings, err := f.scan()
 	if err != nil {
@@ -73,7 +69,7 @@ func (f FS) scan() ([]pci.Device, []pci.Warning, error) {
 		case errors.Is(f.err, pci.ErrWideDomain):
 			wide = append(wide, name)
 		case f.noAddress:
-			text := strconv.Quote(name) // which may move the cursor of a terminal
+			text := strconv.Quote(name) // escape terminal control characters
 			warnings = append(warnings, pci.Warning{Code: pci.WarnUnreadable, Where: text[1 : len(text)-1], Message: "left out: " + f.err.Error()})
 		case isGone(f.err):
 			warnings = append(warnings, pci.Warning{Code: pci.WarnGone, Where: name, Message: "left out: " + f.err.Error()})
@@ -90,23 +86,23 @@ func (f FS) scan() ([]pci.Device, []pci.Warning, error) {
 	return devices, append(warnings, wideWarning(wide)...), nil
 }
 
-// function is what was read of one entry.
-type function struct {
+// scanResult is the result of reading one entry of bus/pci/devices.
+type scanResult struct {
 	device    pci.Device
 	warnings  []pci.Warning
 	err       error
-	noAddress bool // its name is not one
+	noAddress bool // the entry's name is not a PCI address
 }
 
-// readers bounds how many functions are read at once: the kernel answers several, and a host has thousands.
-const readers = 8
+// maxReaders limits how many functions are read in parallel. A host can have thousands.
+const maxReaders = 8
 
-// readAll reads the entries of the tree, each into the place of its name.
-func readAll(root directory, names []string) []function {
-	out := make([]function, len(names))
+// readAll reads the named entries in parallel and returns the results in the same order.
+func readAll(root directory, names []string) []scanResult {
+	out := make([]scanResult, len(names))
 	var next atomic.Int64
 	var group sync.WaitGroup
-	for range min(readers, runtime.GOMAXPROCS(0), len(names)) {
+	for range min(maxReaders, runtime.GOMAXPROCS(0), len(names)) {
 		group.Go(func() {
 			for i := next.Add(1) - 1; i < int64(len(names)); i = next.Add(1) - 1 {
 				out[i] = readOne(root, names[i])
@@ -117,10 +113,10 @@ func readAll(root directory, names []string) []function {
 	return out
 }
 
-func readOne(root directory, name string) (f function) {
+func readOne(root directory, name string) (f scanResult) {
 	address, err := pci.ParseAddress(name)
 	if err != nil {
-		return function{err: err, noAddress: true}
+		return scanResult{err: err, noAddress: true}
 	}
 	f.device, f.warnings, f.err = readDevice(root, devicesDir+"/"+name, address)
 	return f

@@ -16,8 +16,8 @@ import (
 	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
 )
 
-// recorded gives a tree recorded from a real kernel.
-func recorded(t *testing.T, name string) sysfstest.Tree {
+// recordedTree returns a tree recorded from a real kernel.
+func recordedTree(t *testing.T, name string) sysfstest.Tree {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join("..", "testdata", "vectors", "pci", "sysfs", name+".json"))
 	if err != nil {
@@ -88,7 +88,7 @@ func TestScanRecordedTrees(t *testing.T) {
 
 	t.Run("virtual functions on", func(t *testing.T) {
 		t.Parallel()
-		got, warnings := scan(t, recorded(t, "q35-igb-nvme-vfs"))
+		got, warnings := scan(t, recordedTree(t, "q35-igb-nvme-vfs"))
 		if len(got) != 22 || warnings != nil {
 			t.Errorf("%d devices, warnings %v", len(got), warnings)
 		}
@@ -109,14 +109,14 @@ func TestScanRecordedTrees(t *testing.T) {
 	})
 	t.Run("no driver loaded", func(t *testing.T) {
 		t.Parallel()
-		got, _ := scan(t, recorded(t, "q35-igb-nvme-cold"))
+		got, _ := scan(t, recordedTree(t, "q35-igb-nvme-cold"))
 		if d := got["0000:01:00.0"]; d.TotalVFs != 8 || d.Driver != "" || !d.PhysicalFunction() {
 			t.Errorf("%+v", d)
 		}
 	})
 	t.Run("variant driver", func(t *testing.T) {
 		t.Parallel()
-		got, _ := scan(t, recorded(t, "q35-igb-variant"))
+		got, _ := scan(t, recordedTree(t, "q35-igb-variant"))
 		want := map[string][2]string{
 			"0000:81:10.0": {"sample-vfio-pci", "vfio0"},
 			"0000:81:10.2": {"vfio-pci", "vfio1"},
@@ -130,7 +130,7 @@ func TestScanRecordedTrees(t *testing.T) {
 	})
 	t.Run("parent gone", func(t *testing.T) {
 		t.Parallel()
-		got, warnings := scan(t, recorded(t, "q35-nvme-pf-gone"))
+		got, warnings := scan(t, recordedTree(t, "q35-nvme-pf-gone"))
 		if _, there := got["0000:02:00.0"]; there || len(got) != 9 || warnings != nil {
 			t.Errorf("%d devices, warnings %v", len(got), warnings)
 		}
@@ -164,7 +164,7 @@ func TestScanNUMANode(t *testing.T) {
 	}
 }
 
-func TestScanLeavesOut(t *testing.T) {
+func TestScanSkipsUnusableDevices(t *testing.T) {
 	t.Parallel()
 	const good = "0000:01:00.0  8086  10c9  0200  igb  0\n"
 	for name, tc := range map[string]struct {
@@ -218,14 +218,14 @@ func TestScanLeavesOut(t *testing.T) {
 	}
 }
 
-// TestOffTheBus: vendor shows an id that the kernel remembers; the configuration space tells, of a physical function
-// and of a virtual one, whose ids read as ones while it answers, too.
-func TestOffTheBus(t *testing.T) {
+// TestUnresponsiveDeviceIsSkipped checks detection through the configuration header, since the vendor file is cached.
+// It includes a virtual function, whose IDs read as ones even when it is healthy.
+func TestUnresponsiveDeviceIsSkipped(t *testing.T) {
 	t.Parallel()
 	for _, at := range []string{"0000:01:00.0", "0000:01:10.0"} {
 		t.Run(at, func(t *testing.T) {
 			t.Parallel()
-			tree := recorded(t, "q35-igb-nvme-vfs")
+			tree := recordedTree(t, "q35-igb-nvme-vfs")
 			config := ""
 			for name := range tree {
 				if strings.HasSuffix(name, at+"/config") {

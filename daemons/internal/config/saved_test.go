@@ -95,7 +95,7 @@ func TestCurlyQuotesAroundAValue(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := "option [nova] password at " + file + `:2: a curly quote (“) stands at the beginning: write ", or no quote; this one is a part of the value`
+	want := "option [nova] password at " + file + `:2: a curly quote (“) appears at the beginning: write ", or no quote; this one is a part of the value`
 	if got := c.Ignored(); len(got) != 1 || got[0] != want {
 		t.Errorf("%q, want %q", got, want)
 	}

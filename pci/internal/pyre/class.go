@@ -6,9 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// charSet is a character set under construction, seen through the only
-// characters that occur in subjects (lower-case hexadecimal digits) and their
-// upper-case forms.
+// charSet is a character set under construction. It tracks only the characters that can occur in a subject (lower-case
+// hexadecimal digits) and their upper-case forms.
 type charSet struct {
 	lower, upper uint16
 }
@@ -32,7 +31,7 @@ func (s *charSet) union(o charSet) {
 	s.upper |= o.upper
 }
 
-// mask gives the digits of the set. No other character folds to one of them.
+// mask returns the set as a bit mask of hexadecimal digits. Only A-F case-fold to such digits.
 func (s charSet) mask(flags flagSet) uint16 {
 	if flags.ignoreCase {
 		return s.lower | s.upper
@@ -40,7 +39,7 @@ func (s charSet) mask(flags flagSet) uint16 {
 	return s.lower
 }
 
-// category gives the set of \d, \D, \s, \S, \w or \W.
+// category returns the set of \d, \D, \s, \S, \w or \W.
 func category(letter byte) (charSet, bool) {
 	var s charSet
 	switch letter {
@@ -58,8 +57,8 @@ func category(letter byte) (charSet, bool) {
 	return s, true
 }
 
-// class parses a set after "[".
-func (p *parser) class(flags flagSet) term {
+// parseClass parses a set after "[".
+func (p *parser) parseClass(flags flagSet) term {
 	start := p.tokens.pos() - 1
 	negate := p.tokens.accept("^")
 	var set charSet
@@ -68,7 +67,7 @@ func (p *parser) class(flags flagSet) term {
 		if token == "]" && !empty {
 			break
 		}
-		item, literal, r := p.classItem(token)
+		item, literal, r := p.parseClassItem(token)
 		if !p.tokens.accept("-") {
 			set.union(item)
 			continue
@@ -78,7 +77,7 @@ func (p *parser) class(flags flagSet) term {
 			set.union(item)
 			break
 		}
-		_, endLiteral, endRune := p.classItem(end)
+		_, endLiteral, endRune := p.parseClassItem(end)
 		if !literal || !endLiteral || endRune < r {
 			p.fail(len(token)+1+len(end), "bad character range %s-%s", token, end)
 		}
@@ -99,33 +98,32 @@ func (p *parser) classToken(start int) string {
 	return token
 }
 
-// classItem reads one member of a set; literal tells that it is the single
-// code point r.
-func (p *parser) classItem(token string) (item charSet, literal bool, r rune) {
+// parseClassItem parses one member of a set. literal is true if the member is the single code point r.
+func (p *parser) parseClassItem(token string) (item charSet, literal bool, r rune) {
 	r, _ = utf8.DecodeRuneInString(token)
 	if token[0] == '\\' {
 		if set, ok := category(token[1]); ok {
 			return set, false, 0
 		}
-		r = p.classEscape(token)
+		r = p.parseClassEscape(token)
 	}
 	item.add(r, r)
 	return item, true, r
 }
 
-// classEscape reads an escape inside a set, which is a code point.
-func (p *parser) classEscape(token string) rune {
+// parseClassEscape reads an escape inside a set, which is a code point.
+func (p *parser) parseClassEscape(token string) rune {
 	switch c := token[1]; {
 	case c == 'b':
 		return '\b'
 	case '0' <= c && c <= '7':
-		return p.octal(token[1:] + p.tokens.while(2, "01234567"))
+		return p.parseOctal(token[1:] + p.tokens.readWhile(2, "01234567"))
 	}
-	return p.characterEscape(token)
+	return p.parseCharacterEscape(token)
 }
 
-// escape reads an escape outside of sets.
-func (p *parser) escape(token string, flags flagSet) term {
+// parseEscape reads an escape outside of sets.
+func (p *parser) parseEscape(token string, flags flagSet) term {
 	c := token[1]
 	if set, ok := category(c); ok {
 		return term{op: opSet, mask: set.mask(flags)}
@@ -138,30 +136,30 @@ func (p *parser) escape(token string, flags flagSet) term {
 	case c == 'b' || c == 'B':
 		return term{op: opBoundary, negate: c == 'B'}
 	case c == '0':
-		return literalNode(p.octal(token[1:]+p.tokens.while(2, "01234567")), flags)
+		return literalNode(p.parseOctal(token[1:]+p.tokens.readWhile(2, "01234567")), flags)
 	case '1' <= c && c <= '9':
-		return p.numeric(token[1:], flags)
+		return p.parseNumericEscape(token[1:], flags)
 	}
-	return literalNode(p.characterEscape(token), flags)
+	return literalNode(p.parseCharacterEscape(token), flags)
 }
 
-// numeric reads \1 to \99 as a group reference and three octal digits as a
+// parseNumericEscape reads \1 to \99 as a group reference and three octal digits as a
 // code point.
-func (p *parser) numeric(digits string, flags flagSet) term {
-	digits += p.tokens.while(1, "0123456789")
+func (p *parser) parseNumericEscape(digits string, flags flagSet) term {
+	digits += p.tokens.readWhile(1, "0123456789")
 	if len(digits) == 2 && digits[0] < '8' && digits[1] < '8' {
-		if third := p.tokens.while(1, "01234567"); third != "" {
-			return literalNode(p.octal(digits+third), flags)
+		if third := p.tokens.readWhile(1, "01234567"); third != "" {
+			return literalNode(p.parseOctal(digits+third), flags)
 		}
 	}
 	id, _ := strconv.Atoi(digits) // one or two decimal digits
 	if id >= len(p.widths) {
 		p.fail(len(digits), "invalid group reference %d", id)
 	}
-	return *p.reference(id)
+	return *p.newBackref(id)
 }
 
-func (p *parser) octal(digits string) rune {
+func (p *parser) parseOctal(digits string) rune {
 	v, _ := strconv.ParseUint(digits, 8, 32) // at most three octal digits
 	if v > 0o377 {
 		p.fail(len(digits)+1, "octal escape value \\%s outside of range 0-0o377", digits)
@@ -169,8 +167,8 @@ func (p *parser) octal(digits string) rune {
 	return rune(v)
 }
 
-// characterEscape reads the escapes that mean one code point everywhere.
-func (p *parser) characterEscape(token string) rune {
+// parseCharacterEscape parses escapes that denote the same code point inside and outside a set.
+func (p *parser) parseCharacterEscape(token string) rune {
 	r, _ := utf8.DecodeRuneInString(token[1:])
 	switch r {
 	case 'a':
@@ -186,13 +184,13 @@ func (p *parser) characterEscape(token string) rune {
 	case 'v':
 		return '\v'
 	case 'x':
-		return p.hex(token, 2)
+		return p.parseHex(token, 2)
 	case 'u':
-		return p.hex(token, 4)
+		return p.parseHex(token, 4)
 	case 'U':
-		return p.hex(token, 8)
+		return p.parseHex(token, 8)
 	case 'N':
-		return p.named()
+		return p.parseNamedCharacter()
 	}
 	if r < utf8.RuneSelf && (isASCIILetter(r) || '0' <= r && r <= '9') {
 		p.fail(len(token), "bad escape %s", token)
@@ -202,8 +200,8 @@ func (p *parser) characterEscape(token string) rune {
 
 func isASCIILetter(r rune) bool { return 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' }
 
-func (p *parser) hex(token string, n int) rune {
-	digits := p.tokens.while(n, "0123456789abcdefABCDEF")
+func (p *parser) parseHex(token string, n int) rune {
+	digits := p.tokens.readWhile(n, "0123456789abcdefABCDEF")
 	if len(digits) != n {
 		p.fail(len(token)+len(digits), "incomplete escape %s%s", token, digits)
 	}
@@ -214,12 +212,12 @@ func (p *parser) hex(token string, n int) rune {
 	return rune(v)
 }
 
-// named reads \N{NAME}.
-func (p *parser) named() rune {
+// parseNamedCharacter reads \N{NAME}.
+func (p *parser) parseNamedCharacter() rune {
 	if !p.tokens.accept("{") {
 		p.fail(0, "missing {")
 	}
-	name := p.until("}", "character name")
+	name := p.readUntil("}", "character name")
 	r, ok := asciiByName(strings.ToUpper(name))
 	if !ok {
 		p.fail(len(name)+4, "undefined character name %q (only names of ASCII characters are known)", name)

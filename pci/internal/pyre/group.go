@@ -6,20 +6,20 @@ import (
 	"unicode"
 )
 
-// group parses what follows "(". It gives nil for a comment, and global when
-// it was a group of global flags.
-func (p *parser) group(flags flagSet, mayBeGlobal bool) (node *term, global bool) {
+// parseGroup parses the input after "(". node is nil for a comment or for global flags; global is true in the latter
+// case.
+func (p *parser) parseGroup(flags flagSet, mayBeGlobal bool) (node *term, global bool) {
 	start := p.tokens.pos() - 1
 	if !p.tokens.accept("?") {
-		return p.capturing("", flags, start), false
+		return p.parseCapture("", flags, start), false
 	}
 	switch kind := p.tokens.get(); kind {
 	case "":
 		p.fail(0, "unexpected end of pattern")
 	case "P":
-		return p.python(flags, start), false
+		return p.parseNamedGroup(flags, start), false
 	case ":":
-		return &term{op: opGroup, subs: []sequence{p.closing(flags, start)}}, false
+		return &term{op: opGroup, subs: []sequence{p.parseGroupBody(flags, start)}}, false
 	case "#":
 		for token := p.tokens.get(); token != ")"; token = p.tokens.get() {
 			if token == "" {
@@ -28,34 +28,34 @@ func (p *parser) group(flags flagSet, mayBeGlobal bool) (node *term, global bool
 		}
 		return nil, false
 	case "=", "!", "<":
-		return p.lookaround(kind, flags, start), false
+		return p.parseLookaround(kind, flags, start), false
 	case "(":
-		return p.conditional(flags, start), false
+		return p.parseConditional(flags, start), false
 	case ">":
-		return &term{op: opAtomic, subs: []sequence{p.closing(flags, start)}}, false
+		return &term{op: opAtomic, subs: []sequence{p.parseGroupBody(flags, start)}}, false
 	default:
 		if !strings.Contains("iLmsxau-", kind) {
 			p.fail(len(kind)+1, "unknown extension ?%s", kind)
 		}
-		return p.flagGroup(kind, flags, start, mayBeGlobal)
+		return p.parseFlagGroup(kind, flags, start, mayBeGlobal)
 	}
 	return nil, false
 }
 
-// closing parses the content of a group and its ")".
-func (p *parser) closing(flags flagSet, start int) sequence {
-	body := p.alternatives(flags, false)
-	p.close(start)
+// parseGroupBody parses the content of a group and its ")".
+func (p *parser) parseGroupBody(flags flagSet, start int) sequence {
+	body := p.parseAlternatives(flags, false)
+	p.expectCloseParen(start)
 	return body
 }
 
-func (p *parser) close(start int) {
+func (p *parser) expectCloseParen(start int) {
 	if !p.tokens.accept(")") {
 		p.fail(p.tokens.pos()-start, "missing ), unterminated subpattern")
 	}
 }
 
-func (p *parser) capturing(name string, flags flagSet, start int) *term {
+func (p *parser) parseCapture(name string, flags flagSet, start int) *term {
 	id := len(p.widths)
 	p.widths = append(p.widths, width{})
 	p.closed = append(p.closed, false)
@@ -65,27 +65,27 @@ func (p *parser) capturing(name string, flags flagSet, start int) *term {
 		}
 		p.names[name] = id
 	}
-	body := p.closing(flags, start)
+	body := p.parseGroupBody(flags, start)
 	p.widths[id] = body.width(p.widths)
 	p.closed[id] = true
 	return &term{op: opGroup, group: id, subs: []sequence{body}}
 }
 
-// python parses (?P<name>...) and (?P=name).
-func (p *parser) python(flags flagSet, start int) *term {
+// parseNamedGroup parses (?P<name>...) and (?P=name).
+func (p *parser) parseNamedGroup(flags flagSet, start int) *term {
 	switch kind := p.tokens.get(); kind {
 	case "<":
-		name := p.until(">", "group name")
+		name := p.readUntil(">", "group name")
 		p.checkName(name)
-		return p.capturing(name, flags, start)
+		return p.parseCapture(name, flags, start)
 	case "=":
-		name := p.until(")", "group name")
+		name := p.readUntil(")", "group name")
 		p.checkName(name)
 		id, ok := p.names[name]
 		if !ok {
 			p.fail(len(name)+1, "unknown group name %q", name)
 		}
-		return p.reference(id)
+		return p.newBackref(id)
 	case "":
 		p.fail(0, "unexpected end of pattern")
 	default:
@@ -104,8 +104,8 @@ func (p *parser) checkName(name string) {
 	}
 }
 
-// reference gives a node for the text of an existing group.
-func (p *parser) reference(id int) *term {
+// newBackref returns a backreference to an existing group.
+func (p *parser) newBackref(id int) *term {
 	if !p.closed[id] {
 		p.fail(0, "cannot refer to an open group")
 	}
@@ -126,8 +126,8 @@ func (p *parser) checkBehind(id int) {
 	}
 }
 
-// lookaround parses (?=...), (?!...), (?<=...) and (?<!...).
-func (p *parser) lookaround(kind string, flags flagSet, start int) *term {
+// parseLookaround parses (?=...), (?!...), (?<=...) and (?<!...).
+func (p *parser) parseLookaround(kind string, flags flagSet, start int) *term {
 	n := term{op: opLook, behind: kind == "<"}
 	if n.behind {
 		switch kind = p.tokens.get(); kind {
@@ -143,7 +143,7 @@ func (p *parser) lookaround(kind string, flags flagSet, start int) *term {
 		}
 	}
 	n.negate = kind == "!"
-	body := p.closing(flags, start)
+	body := p.parseGroupBody(flags, start)
 	if n.negate && len(body) == 0 {
 		return &term{op: opFail}
 	}
@@ -161,9 +161,9 @@ func (p *parser) lookaround(kind string, flags flagSet, start int) *term {
 	return &n
 }
 
-// conditional parses (?(group)yes|no).
-func (p *parser) conditional(flags flagSet, start int) *term {
-	name := p.until(")", "group name")
+// parseConditional parses (?(group)yes|no).
+func (p *parser) parseConditional(flags flagSet, start int) *term {
+	name := p.readUntil(")", "group name")
 	id, known := p.names[name]
 	if isDecimal(name) {
 		n, err := strconv.ParseInt(name, 10, 32)
@@ -184,14 +184,14 @@ func (p *parser) conditional(flags flagSet, start int) *term {
 		}
 	}
 	p.checkBehind(id)
-	n := &term{op: opConditional, group: id, subs: []sequence{p.sequence(flags, false)}}
+	n := &term{op: opConditional, group: id, subs: []sequence{p.parseSequence(flags, false)}}
 	if p.tokens.accept("|") {
-		n.subs = append(n.subs, p.sequence(flags, false))
-		if p.tokens.next() == "|" {
+		n.subs = append(n.subs, p.parseSequence(flags, false))
+		if p.tokens.peek() == "|" {
 			p.fail(0, "conditional backref with more than two branches")
 		}
 	}
-	p.close(start)
+	p.expectCloseParen(start)
 	return n
 }
 
@@ -199,11 +199,11 @@ func isDecimal(s string) bool {
 	return s != "" && strings.Trim(s, "0123456789") == ""
 }
 
-// flagGroup parses (?flags), (?flags:...) and (?flags-flags:...).
-func (p *parser) flagGroup(first string, flags flagSet, start int, mayBeGlobal bool) (*term, bool) {
+// parseFlagGroup parses (?flags), (?flags:...) and (?flags-flags:...).
+func (p *parser) parseFlagGroup(first string, flags flagSet, start int, mayBeGlobal bool) (*term, bool) {
 	on, off, end := "", "", first
 	if first != "-" {
-		on, end = p.flagLetters(first, ")-:", "missing -, : or )")
+		on, end = p.parseFlagLetters(first, ")-:", "missing -, : or )")
 	}
 	if strings.Contains(on, "L") {
 		p.fail(0, "bad inline flags: cannot use 'L' flag with a str pattern")
@@ -225,7 +225,7 @@ func (p *parser) flagGroup(first string, flags flagSet, start int, mayBeGlobal b
 		if next == "" || !strings.Contains(allFlags, next) {
 			p.fail(len(next), "missing flag")
 		}
-		off, _ = p.flagLetters(next, ":", "missing :")
+		off, _ = p.parseFlagLetters(next, ":", "missing :")
 		if strings.ContainsAny(off, "auL") {
 			p.fail(0, "bad inline flags: cannot turn off flags 'a', 'u' and 'L'")
 		}
@@ -233,13 +233,13 @@ func (p *parser) flagGroup(first string, flags flagSet, start int, mayBeGlobal b
 	if off != "" && strings.ContainsAny(on, off) {
 		p.fail(1, "bad inline flags: flag turned on and off")
 	}
-	return &term{op: opGroup, subs: []sequence{p.closing(flags.with(on, off), start)}}, false
+	return &term{op: opGroup, subs: []sequence{p.parseGroupBody(flags.with(on, off), start)}}, false
 }
 
 const allFlags = "iLmsxau"
 
-// flagLetters reads flag letters up to one of the ends, which it gives too.
-func (p *parser) flagLetters(first, ends, missing string) (letters, end string) {
+// parseFlagLetters reads flag letters up to a terminator from ends, and returns both.
+func (p *parser) parseFlagLetters(first, ends, missing string) (letters, end string) {
 	letters = first
 	for {
 		token := p.tokens.get()

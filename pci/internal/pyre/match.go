@@ -2,30 +2,29 @@ package pyre
 
 import "errors"
 
-// Bounds of the backtracking, far beyond any useful pattern: the steps for all
-// subjects of a pattern together, and the depth of the recursion.
+// Backtracking limits, far above the needs of any useful pattern: total steps across all subjects, and recursion depth.
 const (
 	maxSteps        = 500_000
 	stepsPerSubject = 128
 	maxDepth        = 50_000
 )
 
-// ErrTooComplex says that matching a pattern takes more steps than any useful one does. Python would run for minutes or
-// exhaust its memory on it.
+// ErrTooComplex means that matching exceeded the backtracking limits. Python would run for minutes or exhaust its
+// memory on such a pattern.
 var ErrTooComplex = errors.New("pattern is too complex to match in bounded time")
 
 // Matcher tries one pattern against many subjects.
 type Matcher struct {
 	re      *Pattern
 	subject []byte // values of the digits, 0 to 15
-	begins  []int  // of the groups, -1 when unset
+	begins  []int  // start offset of each group, -1 when unset
 	ends    []int
-	steps   int // left for all subjects together
+	steps   int // remaining budget, shared by all subjects
 	depth   int
 	failed  bool // a bound was hit
 }
 
-// NewMatcher prepares a matcher for a number of subjects. It belongs to one goroutine.
+// NewMatcher returns a matcher with a step budget for the given number of subjects. It is not safe for concurrent use.
 func NewMatcher(re *Pattern, subjects uint) *Matcher {
 	return &Matcher{
 		re: re, begins: make([]int, re.groups+1), ends: make([]int, re.groups+1),
@@ -33,22 +32,21 @@ func NewMatcher(re *Pattern, subjects uint) *Matcher {
 	}
 }
 
-// Match tells whether the pattern matches at the start of the subject, as Python's re.match does. The subject holds the
+// Match reports whether the pattern matches at the start of the subject, as Python's re.match does. The subject holds the
 // values of its digits, 0 to 15. The error is [ErrTooComplex].
 func (m *Matcher) Match(subject []byte) (bool, error) {
 	m.subject = subject
 	for i := range m.begins {
 		m.begins[i], m.ends[i] = -1, -1
 	}
-	ok := m.seq(m.re.body, 0, func(int) bool { return true })
+	ok := m.matchSequence(m.re.body, 0, func(int) bool { return true })
 	if m.failed {
 		return false, ErrTooComplex
 	}
 	return ok, nil
 }
 
-// enter accounts for one step and one level; every true must be followed by a
-// leave.
+// enter consumes one step and one recursion level. If it returns true, the caller must call leave.
 func (m *Matcher) enter() bool {
 	m.steps--
 	m.depth++
@@ -64,8 +62,8 @@ func (m *Matcher) enter() bool {
 
 func (m *Matcher) leave() { m.depth-- }
 
-// seq matches a sequence from pos and then what follows it.
-func (m *Matcher) seq(s sequence, pos int, next func(int) bool) bool {
+// matchSequence matches s at pos, then calls next with the end position.
+func (m *Matcher) matchSequence(s sequence, pos int, next func(int) bool) bool {
 	if !m.enter() {
 		return false
 	}
@@ -75,11 +73,11 @@ func (m *Matcher) seq(s sequence, pos int, next func(int) bool) bool {
 		if n.op != opSet {
 			rest := s[i+1:]
 			if len(rest) == 0 {
-				return m.node(n, pos, next)
+				return m.matchNode(n, pos, next)
 			}
-			return m.node(n, pos, func(p int) bool { return m.seq(rest, p, next) })
+			return m.matchNode(n, pos, func(p int) bool { return m.matchSequence(rest, p, next) })
 		}
-		if !m.has(n.mask, pos) {
+		if !m.hasDigit(n.mask, pos) {
 			return false
 		}
 		pos++
@@ -87,12 +85,12 @@ func (m *Matcher) seq(s sequence, pos int, next func(int) bool) bool {
 	return next(pos)
 }
 
-func (m *Matcher) has(mask uint16, pos int) bool {
+func (m *Matcher) hasDigit(mask uint16, pos int) bool {
 	return pos < len(m.subject) && mask&(1<<m.subject[pos]) != 0
 }
 
-// node matches any node but opSet.
-func (m *Matcher) node(n *term, pos int, next func(int) bool) bool {
+// matchNode matches any node but opSet.
+func (m *Matcher) matchNode(n *term, pos int, next func(int) bool) bool {
 	switch n.op {
 	case opBegin:
 		return pos == 0 && next(pos)
@@ -102,37 +100,37 @@ func (m *Matcher) node(n *term, pos int, next func(int) bool) bool {
 		// subjects are not empty and consist of word characters
 		return (pos == 0 || pos == len(m.subject)) != n.negate && next(pos)
 	case opGroup:
-		return m.capture(n, pos, next)
+		return m.matchGroup(n, pos, next)
 	case opBranch:
 		for _, s := range n.subs {
-			if m.seq(s, pos, next) {
+			if m.matchSequence(s, pos, next) {
 				return true
 			}
 		}
 		return false
 	case opGreedy:
-		if mask, ok := n.single(); ok {
-			return m.run(n, mask, pos, next)
+		if mask, ok := n.repeatedSet(); ok {
+			return m.matchGreedySet(n, mask, pos, next)
 		}
-		return m.greedy(n, 0, -1, pos, next)
+		return m.matchGreedy(n, 0, -1, pos, next)
 	case opLazy:
-		return m.lazy(n, 0, -1, pos, next)
+		return m.matchLazy(n, 0, -1, pos, next)
 	case opPossessive:
-		return m.possessive(n, pos, next)
+		return m.matchPossessive(n, pos, next)
 	case opAtomic:
-		return m.once(n.subs[0], pos, next)
+		return m.matchAtomic(n.subs[0], pos, next)
 	case opLook:
-		return m.look(n, pos, next)
+		return m.matchLookaround(n, pos, next)
 	case opBackref:
-		return m.backref(n.group, pos, next)
+		return m.matchBackref(n.group, pos, next)
 	case opConditional:
-		return m.conditional(n, pos, next)
+		return m.matchConditional(n, pos, next)
 	}
 	return false // opFail
 }
 
-// single tells whether the node repeats exactly one digit of a set.
-func (n *term) single() (uint16, bool) {
+// repeatedSet returns the mask of the repeated character set. It returns false if n repeats anything else.
+func (n *term) repeatedSet() (uint16, bool) {
 	body := n.subs[0]
 	if len(body) == 1 && body[0].op == opSet {
 		return body[0].mask, true
@@ -140,10 +138,10 @@ func (n *term) single() (uint16, bool) {
 	return 0, false
 }
 
-// run is greedy for a set, without recursion.
-func (m *Matcher) run(n *term, mask uint16, pos int, next func(int) bool) bool {
+// matchGreedySet matches a greedy repetition of a character set without recursion.
+func (m *Matcher) matchGreedySet(n *term, mask uint16, pos int, next func(int) bool) bool {
 	end := pos
-	for uint64(end-pos) < n.max && m.has(mask, end) {
+	for uint64(end-pos) < n.max && m.hasDigit(mask, end) {
 		end++
 	}
 	for ; uint64(end-pos) >= n.min; end-- {
@@ -157,38 +155,38 @@ func (m *Matcher) run(n *term, mask uint16, pos int, next func(int) bool) bool {
 	return false
 }
 
-// greedy matches a repetition after count rounds. last is where the previous
-// optional round began: a round that matched nothing is the last one.
-func (m *Matcher) greedy(n *term, count uint64, last, pos int, next func(int) bool) bool {
+// matchGreedy continues a repetition after count iterations. last is the start of the previous optional iteration; an
+// empty iteration ends the loop.
+func (m *Matcher) matchGreedy(n *term, count uint64, last, pos int, next func(int) bool) bool {
 	if count < n.min {
-		return m.seq(n.subs[0], pos, func(p int) bool { return m.greedy(n, count+1, last, p, next) })
+		return m.matchSequence(n.subs[0], pos, func(p int) bool { return m.matchGreedy(n, count+1, last, p, next) })
 	}
 	if count < n.max && pos != last &&
-		m.seq(n.subs[0], pos, func(p int) bool { return m.greedy(n, count+1, pos, p, next) }) {
+		m.matchSequence(n.subs[0], pos, func(p int) bool { return m.matchGreedy(n, count+1, pos, p, next) }) {
 		return true
 	}
 	return next(pos)
 }
 
-func (m *Matcher) lazy(n *term, count uint64, last, pos int, next func(int) bool) bool {
+func (m *Matcher) matchLazy(n *term, count uint64, last, pos int, next func(int) bool) bool {
 	if count < n.min {
-		return m.seq(n.subs[0], pos, func(p int) bool { return m.lazy(n, count+1, last, p, next) })
+		return m.matchSequence(n.subs[0], pos, func(p int) bool { return m.matchLazy(n, count+1, last, p, next) })
 	}
 	if next(pos) {
 		return true
 	}
 	return count < n.max && pos != last &&
-		m.seq(n.subs[0], pos, func(p int) bool { return m.lazy(n, count+1, pos, p, next) })
+		m.matchSequence(n.subs[0], pos, func(p int) bool { return m.matchLazy(n, count+1, pos, p, next) })
 }
 
-func (m *Matcher) possessive(n *term, pos int, next func(int) bool) bool {
-	begins, ends := m.save()
+func (m *Matcher) matchPossessive(n *term, pos int, next func(int) bool) bool {
+	begins, ends := m.saveGroups()
 	last := -1
 	for count := uint64(0); count < n.max && (count < n.min || pos != last); count++ {
 		from := pos
-		if !m.first(n.subs[0], from, &pos) {
+		if !m.matchFirst(n.subs[0], from, &pos) {
 			if count < n.min {
-				m.restore(begins, ends)
+				m.restoreGroups(begins, ends)
 				return false
 			}
 			break
@@ -200,50 +198,50 @@ func (m *Matcher) possessive(n *term, pos int, next func(int) bool) bool {
 	if next(pos) {
 		return true
 	}
-	m.restore(begins, ends)
+	m.restoreGroups(begins, ends)
 	return false
 }
 
-// once matches a sequence in its first way only, and then what follows.
-func (m *Matcher) once(s sequence, pos int, next func(int) bool) bool {
-	begins, ends := m.save()
-	if m.first(s, pos, &pos) && next(pos) {
+// matchAtomic matches s and calls next, without backtracking into s.
+func (m *Matcher) matchAtomic(s sequence, pos int, next func(int) bool) bool {
+	begins, ends := m.saveGroups()
+	if m.matchFirst(s, pos, &pos) && next(pos) {
 		return true
 	}
-	m.restore(begins, ends)
+	m.restoreGroups(begins, ends)
 	return false
 }
 
-// first finds the first way in which a sequence matches, and where it ends.
-func (m *Matcher) first(s sequence, pos int, end *int) bool {
-	return m.seq(s, pos, func(p int) bool { *end = p; return true })
+// matchFirst finds the first match of s and stores its end position in end.
+func (m *Matcher) matchFirst(s sequence, pos int, end *int) bool {
+	return m.matchSequence(s, pos, func(p int) bool { *end = p; return true })
 }
 
-func (m *Matcher) look(n *term, pos int, next func(int) bool) bool {
+func (m *Matcher) matchLookaround(n *term, pos int, next func(int) bool) bool {
 	from := pos
 	if n.behind {
 		from -= n.back
 	}
-	begins, ends := m.save()
+	begins, ends := m.saveGroups()
 	end := 0
-	found := from >= 0 && m.first(n.subs[0], from, &end)
+	found := from >= 0 && m.matchFirst(n.subs[0], from, &end)
 	if n.negate {
-		m.restore(begins, ends)
+		m.restoreGroups(begins, ends)
 	}
 	if found != n.negate && !m.failed && next(pos) {
 		return true
 	}
-	m.restore(begins, ends)
+	m.restoreGroups(begins, ends)
 	return false
 }
 
-func (m *Matcher) capture(n *term, pos int, next func(int) bool) bool {
+func (m *Matcher) matchGroup(n *term, pos int, next func(int) bool) bool {
 	if n.group == 0 {
-		return m.seq(n.subs[0], pos, next)
+		return m.matchSequence(n.subs[0], pos, next)
 	}
 	begin, end := m.begins[n.group], m.ends[n.group]
 	m.begins[n.group] = pos
-	ok := m.seq(n.subs[0], pos, func(p int) bool {
+	ok := m.matchSequence(n.subs[0], pos, func(p int) bool {
 		before := m.ends[n.group]
 		m.ends[n.group] = p
 		if next(p) {
@@ -258,18 +256,18 @@ func (m *Matcher) capture(n *term, pos int, next func(int) bool) bool {
 	return ok
 }
 
-// set tells whether a group has matched. In a second round an open group still
-// has its old end, which counts if the round begins there, as in Python.
-func (m *Matcher) set(group int) bool {
+// hasMatched reports whether a group has matched. As in Python, a group reopened by a repetition keeps its previous
+// end, so it counts as matched if the new iteration starts there.
+func (m *Matcher) hasMatched(group int) bool {
 	return m.begins[group] >= 0 && m.ends[group] >= m.begins[group]
 }
 
-func (m *Matcher) backref(group, pos int, next func(int) bool) bool {
-	if !m.set(group) {
+func (m *Matcher) matchBackref(group, pos int, next func(int) bool) bool {
+	if !m.hasMatched(group) {
 		return false
 	}
 	for _, digit := range m.subject[m.begins[group]:m.ends[group]] {
-		if !m.has(1<<digit, pos) {
+		if !m.hasDigit(1<<digit, pos) {
 			return false
 		}
 		pos++
@@ -277,24 +275,24 @@ func (m *Matcher) backref(group, pos int, next func(int) bool) bool {
 	return next(pos)
 }
 
-func (m *Matcher) conditional(n *term, pos int, next func(int) bool) bool {
+func (m *Matcher) matchConditional(n *term, pos int, next func(int) bool) bool {
 	switch {
-	case m.set(n.group):
-		return m.seq(n.subs[0], pos, next)
+	case m.hasMatched(n.group):
+		return m.matchSequence(n.subs[0], pos, next)
 	case len(n.subs) == 2:
-		return m.seq(n.subs[1], pos, next)
+		return m.matchSequence(n.subs[1], pos, next)
 	}
 	return next(pos)
 }
 
-func (m *Matcher) save() (begins, ends []int) {
+func (m *Matcher) saveGroups() (begins, ends []int) {
 	if m.re.groups == 0 {
 		return nil, nil
 	}
 	return append([]int(nil), m.begins...), append([]int(nil), m.ends...)
 }
 
-func (m *Matcher) restore(begins, ends []int) {
+func (m *Matcher) restoreGroups(begins, ends []int) {
 	copy(m.begins, begins)
 	copy(m.ends, ends)
 }

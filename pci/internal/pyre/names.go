@@ -2,7 +2,7 @@ package pyre
 
 import "strings"
 
-// asciiByName gives the ASCII character with an upper-case Unicode name, for
+// asciiByName returns the ASCII character with an upper-case Unicode name, for
 // \N{NAME}.
 func asciiByName(name string) (rune, bool) {
 	if letter, ok := strings.CutPrefix(name, "LATIN SMALL LETTER "); ok {
@@ -22,8 +22,7 @@ func asciiLetter(s string) (rune, bool) {
 	return rune(s[0]), true
 }
 
-// asciiNames are the names of the printable characters that are no letters. It
-// is never written.
+// asciiNames maps Unicode names to printable ASCII characters other than letters. It is read-only.
 var asciiNames = map[string]rune{
 	"SPACE":                ' ',
 	"EXCLAMATION MARK":     '!',

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// flagSet are the inline flags that change how a pattern is read.
+// flagSet holds the inline flags that affect parsing.
 type flagSet struct {
 	ignoreCase, verbose bool
 }
@@ -19,13 +19,13 @@ type parser struct {
 	ascii  bool    // global flag a was given
 	uni    bool    // global flag u was given
 	names  map[string]int
-	// widths holds each group's width; closed tells which have one yet.
+	// widths holds each group's width, which is valid once the group is closed.
 	widths []width
 	closed []bool
 	// behind is the number of groups that existed when the outermost open
 	// lookbehind began, -1 outside of one.
 	behind int
-	// conditions are the numbers that conditional groups ask for.
+	// conditions maps each group number used by a conditional to its position in the pattern.
 	conditions map[int]int
 	depth      int
 }
@@ -47,7 +47,7 @@ func Parse(pattern string) (re *Pattern, err error) {
 		widths: make([]width, 1), closed: make([]bool, 1),
 	}
 	p.tokens = newTokenizer(pattern)
-	body := p.alternatives(p.flags, true)
+	body := p.parseAlternatives(p.flags, true)
 	if p.ascii && p.uni {
 		p.fail(0, "ASCII and UNICODE flags are incompatible")
 	}
@@ -62,20 +62,20 @@ func Parse(pattern string) (re *Pattern, err error) {
 	return &Pattern{body: body, groups: len(p.widths) - 1}, nil
 }
 
-// fail gives up; back is how far before the current position the fault began.
+// fail aborts parsing with an error located back characters before the current position.
 func (p *parser) fail(back int, format string, args ...any) {
 	panic(&Error{fmt.Sprintf(format, args...), p.tokens.pos() - back})
 }
 
-// alternatives parses a|b|c up to ")" or the end.
-func (p *parser) alternatives(flags flagSet, top bool) sequence {
+// parseAlternatives parses a|b|c up to ")" or the end.
+func (p *parser) parseAlternatives(flags flagSet, top bool) sequence {
 	if p.depth++; p.depth > maxNesting {
 		p.fail(0, "groups are nested more than %d deep", maxNesting)
 	}
 	defer func() { p.depth-- }()
 	var branches []sequence
 	for {
-		branches = append(branches, p.sequence(flags, top && branches == nil))
+		branches = append(branches, p.parseSequence(flags, top && branches == nil))
 		if !p.tokens.accept("|") {
 			break
 		}
@@ -89,12 +89,12 @@ func (p *parser) alternatives(flags flagSet, top bool) sequence {
 	return sequence{{op: opBranch, subs: branches}}
 }
 
-// sequence parses a concatenation. Only the first sequence of the pattern may
+// parseSequence parses a concatenation. Only the first sequence of the pattern may
 // begin with global flags.
-func (p *parser) sequence(flags flagSet, first bool) sequence {
+func (p *parser) parseSequence(flags flagSet, first bool) sequence {
 	var s sequence
 	for {
-		token := p.tokens.next()
+		token := p.tokens.peek()
 		if token == "" || token == "|" || token == ")" {
 			return s
 		}
@@ -104,9 +104,9 @@ func (p *parser) sequence(flags flagSet, first bool) sequence {
 		case flags.verbose && token == "#":
 			p.skipComment()
 		case token[0] == '\\':
-			s = append(s, p.escape(token, flags))
+			s = append(s, p.parseEscape(token, flags))
 		case token == "[":
-			s = append(s, p.class(flags))
+			s = append(s, p.parseClass(flags))
 		case token == ".":
 			s = append(s, term{op: opSet, mask: maskAll})
 		case token == "^":
@@ -114,9 +114,9 @@ func (p *parser) sequence(flags flagSet, first bool) sequence {
 		case token == "$":
 			s = append(s, term{op: opEnd})
 		case strings.Contains("*+?{", token):
-			s = p.repeat(s, token, flags)
+			s = p.parseRepeat(s, token, flags)
 		case token == "(":
-			node, global := p.group(flags, first && len(s) == 0)
+			node, global := p.parseGroup(flags, first && len(s) == 0)
 			if global {
 				flags = p.flags
 			} else if node != nil {
@@ -136,7 +136,7 @@ func (p *parser) skipComment() {
 	}
 }
 
-// verboseSpace is what the flag x skips.
+// verboseSpace lists the white space that the x flag ignores.
 const verboseSpace = " \t\n\r\v\f"
 
 func literalNode(r rune, flags flagSet) term {
@@ -145,8 +145,8 @@ func literalNode(r rune, flags flagSet) term {
 	return term{op: opSet, mask: set.mask(flags)}
 }
 
-// repeat applies a quantifier to the last item, or reads a "{" that is none.
-func (p *parser) repeat(s sequence, token string, flags flagSet) sequence {
+// parseRepeat applies a quantifier to the last item. A "{" that does not start a quantifier is a literal.
+func (p *parser) parseRepeat(s sequence, token string, flags flagSet) sequence {
 	start := p.tokens.pos() - 1
 	lo, hi := uint64(0), uint64(repeatInfinite)
 	switch token {
@@ -156,7 +156,7 @@ func (p *parser) repeat(s sequence, token string, flags flagSet) sequence {
 		lo = 1
 	case "{":
 		var ok bool
-		if lo, hi, ok = p.counts(); !ok {
+		if lo, hi, ok = p.parseCounts(); !ok {
 			return append(s, literalNode('{', flags))
 		}
 	}
@@ -186,11 +186,10 @@ func (n *term) isAnchor() bool {
 	return n.op == opBegin || n.op == opEnd || n.op == opBoundary
 }
 
-// counts reads the rest of {m}, {m,}, {,n} or {m,n}. Anything else is no
-// quantifier: nothing is consumed then.
-func (p *parser) counts() (lo, hi uint64, ok bool) {
+// parseCounts parses the rest of {m}, {m,}, {,n} or {m,n}. For other input it consumes nothing and returns false.
+func (p *parser) parseCounts() (lo, hi uint64, ok bool) {
 	mark := p.tokens.mark()
-	if p.tokens.next() == "}" {
+	if p.tokens.peek() == "}" {
 		return 0, 0, false
 	}
 	low := p.tokens.digits()
@@ -204,10 +203,10 @@ func (p *parser) counts() (lo, hi uint64, ok bool) {
 	}
 	lo, hi = 0, repeatInfinite
 	if low != "" {
-		lo = p.count(low)
+		lo = p.parseCount(low)
 	}
 	if high != "" {
-		hi = p.count(high)
+		hi = p.parseCount(high)
 	}
 	if hi < lo {
 		p.fail(0, "min repeat greater than max repeat")
@@ -215,7 +214,7 @@ func (p *parser) counts() (lo, hi uint64, ok bool) {
 	return lo, hi, true
 }
 
-func (p *parser) count(digits string) uint64 {
+func (p *parser) parseCount(digits string) uint64 {
 	var n uint64
 	for _, d := range digits {
 		if n = n*10 + uint64(d-'0'); n >= repeatInfinite {

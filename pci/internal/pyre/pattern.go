@@ -17,11 +17,11 @@ const (
 	opGroup                     // subs[0], captured when group > 0
 	opBranch                    // one of subs
 	opGreedy                    // subs[0], min to max times
-	opLazy                      // the same, fewest first
-	opPossessive                // the same, without giving back
-	opAtomic                    // subs[0] without giving back
+	opLazy                      // like opGreedy, fewest repetitions first
+	opPossessive                // like opGreedy, without backtracking
+	opAtomic                    // subs[0] without backtracking
 	opLook                      // lookaround of subs[0], behind and negate
-	opBackref                   // the text of group again
+	opBackref                   // backreference to group
 	opConditional               // subs[0] if group matched, else subs[1]
 )
 
@@ -34,7 +34,7 @@ type term struct {
 	group  int
 	min    uint64
 	max    uint64 // repeatInfinite when unbounded
-	back   int    // of a lookbehind: its width in digits
+	back   int    // width of a lookbehind, in digits
 	subs   []sequence
 }
 
@@ -44,7 +44,7 @@ type sequence []term
 const (
 	// repeatInfinite is Python's MAXREPEAT: counts must be below it.
 	repeatInfinite = math.MaxUint32
-	// widthLimit stands for every width beyond what a lookbehind may have.
+	// widthLimit caps computed widths. It exceeds the width of any valid lookbehind.
 	widthLimit = 1 << 33
 	maskAll    = 0xffff
 	// maxNesting bounds the depth of groups; Python's own bound is its stack.
@@ -65,7 +65,7 @@ type Error struct {
 
 func (e *Error) Error() string { return fmt.Sprintf("%s at position %d", e.msg, e.pos) }
 
-// width gives the least and greatest number of digits that a sequence matches,
+// width returns the least and greatest number of digits that a sequence matches,
 // both capped at widthLimit. groups holds the widths of the closed groups.
 func (s sequence) width(groups []width) width {
 	var total width

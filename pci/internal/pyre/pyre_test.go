@@ -17,7 +17,7 @@ import (
 // maxBus is the highest number of a PCI bus.
 const maxBus = 0xff
 
-// buses gives the set of buses that a pattern matches, as a number.
+// buses returns a bit set of the bus numbers that pattern matches.
 func buses(pattern string) (*big.Int, error) {
 	re, err := Parse(pattern)
 	if err != nil {
@@ -36,7 +36,7 @@ func buses(pattern string) (*big.Int, error) {
 	return n, nil
 }
 
-// TestEqualsPython compares with what Python 3.14 did with random patterns.
+// TestEqualsPython compares against recorded Python 3.14 results for random patterns.
 func TestEqualsPython(t *testing.T) {
 	t.Parallel()
 	data, err := os.ReadFile("testdata/python3.14.json")
@@ -60,8 +60,8 @@ func TestEqualsPython(t *testing.T) {
 	}
 }
 
-// TestRefuses covers refusals of constructs one by one.
-func TestRefuses(t *testing.T) {
+// TestParseRejectsInvalidPatterns covers each kind of syntax error.
+func TestParseRejectsInvalidPatterns(t *testing.T) {
 	t.Parallel()
 	for pattern, text := range map[string]string{
 		`\`:                          "bad escape (end of pattern)",
@@ -120,8 +120,8 @@ func TestRefuses(t *testing.T) {
 	}
 }
 
-// TestSpellings compares spellings of one set.
-func TestSpellings(t *testing.T) {
+// TestEquivalentPatternsMatchAlike compares different ways to write the same set.
+func TestEquivalentPatternsMatchAlike(t *testing.T) {
 	t.Parallel()
 	for plain, spellings := range map[string][]string{
 		"a": {
@@ -144,8 +144,8 @@ func TestSpellings(t *testing.T) {
 	}
 }
 
-// TestBounds makes sure that no pattern hangs or exhausts the stack.
-func TestBounds(t *testing.T) {
+// TestPathologicalPatternsTerminate makes sure that no pattern hangs or exhausts the stack.
+func TestPathologicalPatternsTerminate(t *testing.T) {
 	t.Parallel()
 	for _, pattern := range []string{
 		`(?:(?:a?){20}){20}b`,
@@ -208,8 +208,8 @@ func TestEqualsGo(t *testing.T) {
 	})
 }
 
-// TestAlgebra checks the constructs that Go lacks against each other.
-func TestAlgebra(t *testing.T) {
+// TestPythonOnlyConstructsAreConsistent checks the constructs that Go lacks against each other.
+func TestPythonOnlyConstructsAreConsistent(t *testing.T) {
 	t.Parallel()
 	all := new(big.Int).Sub(new(big.Int).Lsh(big.NewInt(1), maxBus+1), big.NewInt(1))
 	rapid.Check(t, func(t *rapid.T) {
@@ -246,8 +246,8 @@ func TestAlgebra(t *testing.T) {
 	})
 }
 
-// FuzzParse: no pattern panics or hangs, and an accepted one stands a group
-// around it and a lookahead in front.
+// FuzzParse checks that no pattern panics or hangs, and that adding a group and a lookahead to a valid pattern does not
+// change its matches.
 func FuzzParse(f *testing.F) {
 	for _, seed := range []string{
 		"", "0a$|81$", "(?!0a)", `(.)\1`, "(?P<x>.)(?P=x)", "(?i:[A-F])++", "(a)?(?(1)b|c)", "(?<=a)b{,1}", `\N{DIGIT ZERO}`, "[[:digit:]]", "(?x) a #c\n",
@@ -265,7 +265,7 @@ func FuzzParse(f *testing.F) {
 		}
 		got, err := buses("(?=" + strings.Repeat("0?", 2) + ")" + pattern)
 		if _, refused := errors.AsType[*Error](err); refused || errors.Is(err, ErrTooComplex) {
-			return // global flags must stand first; the budget is smaller now
+			return // global flags are no longer first, or the step budget ran out
 		}
 		if got.Cmp(want) != 0 {
 			t.Errorf("%q (%d groups) matches %x, behind a lookahead %x", pattern, re.groups, want, got)

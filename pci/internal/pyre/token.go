@@ -2,9 +2,8 @@ package pyre
 
 import "strings"
 
-// tokenizer cuts a pattern into tokens: one code point, or a backslash and
-// the code point behind it. The empty token is the end. Even names and
-// comments are read token by token, as in Python.
+// tokenizer splits a pattern into tokens: one code point, or a backslash and the following code point. The empty token
+// marks the end. As in Python, names and comments are tokenized too.
 type tokenizer struct {
 	runes []rune
 	at    int
@@ -12,7 +11,7 @@ type tokenizer struct {
 
 func newTokenizer(pattern string) *tokenizer {
 	t := &tokenizer{runes: []rune(pattern)}
-	// A last backslash stands alone if the run of backslashes is odd.
+	// An odd number of trailing backslashes leaves an incomplete escape.
 	run := 0
 	for i := len(t.runes) - 1; i >= 0 && t.runes[i] == '\\'; i-- {
 		run++
@@ -31,8 +30,8 @@ func (t *tokenizer) mark() int { return t.at }
 
 func (t *tokenizer) reset(mark int) { t.at = mark }
 
-// next gives the token ahead.
-func (t *tokenizer) next() string {
+// peek returns the next token without consuming it.
+func (t *tokenizer) peek() string {
 	if t.atEnd() {
 		return ""
 	}
@@ -42,9 +41,9 @@ func (t *tokenizer) next() string {
 	return string(t.runes[t.at])
 }
 
-// get consumes the token ahead.
+// get consumes and returns the next token.
 func (t *tokenizer) get() string {
-	token := t.next()
+	token := t.peek()
 	if token != "" && token[0] == '\\' {
 		t.at++
 	}
@@ -54,20 +53,20 @@ func (t *tokenizer) get() string {
 	return token
 }
 
-// accept consumes the token ahead if it is the wanted one.
+// accept consumes the next token if it equals want.
 func (t *tokenizer) accept(want string) bool {
-	if t.next() != want {
+	if t.peek() != want {
 		return false
 	}
 	t.get()
 	return true
 }
 
-// while consumes up to n tokens out of chars.
-func (t *tokenizer) while(n int, chars string) string {
+// readWhile consumes up to n tokens that occur in chars.
+func (t *tokenizer) readWhile(n int, chars string) string {
 	var b strings.Builder
 	for range n {
-		token := t.next()
+		token := t.peek()
 		if token == "" || !strings.Contains(chars, token) {
 			break
 		}
@@ -76,10 +75,10 @@ func (t *tokenizer) while(n int, chars string) string {
 	return b.String()
 }
 
-func (t *tokenizer) digits() string { return t.while(len(t.runes), "0123456789") }
+func (t *tokenizer) digits() string { return t.readWhile(len(t.runes), "0123456789") }
 
-// until consumes a name and the terminator behind it.
-func (p *parser) until(terminator, what string) string {
+// readUntil consumes a name and its terminator, and returns the name.
+func (p *parser) readUntil(terminator, what string) string {
 	var b strings.Builder
 	for {
 		token := p.tokens.get()

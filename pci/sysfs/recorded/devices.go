@@ -43,7 +43,7 @@ func newRow(f []string) (row, error) {
 	if len(r.class) != 4 && len(r.class) != 6 {
 		return row{}, fmt.Errorf("class %q has neither four nor six digits", r.class)
 	}
-	for _, word := range words(strings.Join(f[6:], " ")) {
+	for _, word := range splitWords(strings.Join(f[6:], " ")) {
 		key, value, ok := strings.Cut(word, "=")
 		if !ok {
 			return row{}, fmt.Errorf("%q is not key=value", word)
@@ -58,8 +58,8 @@ func newRow(f []string) (row, error) {
 	return r, nil
 }
 
-// words splits at blanks outside of double quotes, which it drops.
-func words(s string) []string {
+// splitWords splits s at spaces outside double quotes and removes the quotes.
+func splitWords(s string) []string {
 	var out []string
 	quoted := false
 	for word := range strings.FieldsFuncSeq(s, func(c rune) bool {
@@ -81,15 +81,15 @@ func busOf(address string) (domain, bus string, ok bool) {
 	return parts[0], parts[1], true
 }
 
-// home gives the directory of a device, below devices.
-func home(address string) string {
+// deviceDir returns the directory of a device, relative to /sys/devices.
+func deviceDir(address string) string {
 	domain, bus, _ := busOf(address)
 	return "pci" + domain + ":" + bus + "/" + address
 }
 
 // add puts the device into the tree.
 func (r row) add(t Tree) {
-	dir := "devices/" + home(r.address)
+	dir := "devices/" + deviceDir(r.address)
 	file := func(name, text string) { t[dir+"/"+name] = Node{Content: []byte(text + "\n")} }
 	link := func(name, target string) { t[name] = Node{Link: target} }
 
@@ -112,8 +112,8 @@ func (r row) add(t Tree) {
 		}
 	}
 	if parent, ok := r.extra["physfn"]; ok {
-		link(dir+"/physfn", "../../"+home(parent))
-		link("devices/"+home(parent)+"/virtfn"+r.extra["vf"], "../../"+home(r.address))
+		link(dir+"/physfn", "../../"+deviceDir(parent))
+		link("devices/"+deviceDir(parent)+"/virtfn"+r.extra["vf"], "../../"+deviceDir(r.address))
 	}
 	if value, ok := r.extra["iommu"]; ok {
 		group := "kernel/iommu_groups/" + value

@@ -1,5 +1,4 @@
-// Package recorded builds sysfs-like trees from text: for the demonstration,
-// which shows a host that this machine is not, and for tests.
+// Package recorded builds sysfs-like trees from text, to simulate a host in demos and tests.
 //
 // A [Tree] comes from a table of devices ([ParseDevices]) or from a recorded
 // tree in JSON ([ParseJSON]); trees can be merged ([Merge]). [Tree.Expand]
@@ -8,8 +7,7 @@
 //
 // # Table of devices
 //
-// One device a line, columns separated by tabs or two and more blanks, comment
-// lines beginning with "#":
+// Each line describes one device. Columns are separated by tabs or at least two spaces. Comment lines begin with "#":
 //
 //	address  vendor  device  class  driver|-  numa|-  extra...
 //

@@ -59,8 +59,7 @@ func ParseJSON(data []byte) (Tree, error) {
 	return t, nil
 }
 
-// Merge gives a tree with the nodes of all trees; of nodes with the same path
-// the last counts.
+// Merge returns the union of trees. If a path occurs more than once, the last node wins.
 func Merge(trees ...Tree) Tree {
 	out := Tree{}
 	for _, t := range trees {

@@ -1,8 +1,4 @@
-// Package sysfstest builds sysfs-like trees from text for tests that must not
-// touch the real /sys. It is package [recorded] under the name that tests know;
-// the forms of the text stand there.
+// Package sysfstest builds sysfs-like trees from text for tests. It forwards to package [recorded].
 //
-//	tree, err := sysfstest.ParseDevices("0000:25:00.0  10de  2236  0302  -  0")
-//	err = tree.Expand(dir)
-//	devices, _, err := sysfs.New(dir).Scan()
+// Deprecated: Use package [recorded], which has the same API.
 package sysfstest

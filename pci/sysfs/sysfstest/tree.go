@@ -14,6 +14,5 @@ func ParseDevices(table string) (Tree, error) { return recorded.ParseDevices(tab
 // ParseJSON reads a recorded tree.
 func ParseJSON(data []byte) (Tree, error) { return recorded.ParseJSON(data) }
 
-// Merge gives a tree with the nodes of all trees; of nodes with the same path
-// the last counts.
+// Merge returns the union of trees. If a path occurs more than once, the last node wins.
 func Merge(trees ...Tree) Tree { return recorded.Merge(trees...) }
