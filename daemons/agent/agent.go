@@ -12,23 +12,23 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// Agent finds and reports the accelerators of one host. Run it once.
+// Agent discovers and reports the accelerators of one host. Call [Agent.Run] at most once.
 type Agent struct {
 	cfg     Config
 	log     *slog.Logger
-	feature string // that needs indirection, "" for none
-	told    map[string]bool
-	objects *ovo.Registry // that writes what is reported
+	feature string // configured feature that requires object indirection, or ""
+	warned  map[string]bool
+	objects *ovo.Registry // checks that reported devices can be serialized
 
-	again chan struct{} // asks for a pass before its time
+	resync chan struct{} // requests an early report
 
-	asking sync.Mutex // held while drivers are asked
+	driverMu sync.Mutex // serializes driver calls
 
 	mu   sync.Mutex
-	name string // the host's in Placement
+	name string // name of the host's resource provider in Placement
 }
 
-// New validates cfg, reporting everything that is wrong with it, and starts nothing.
+// New returns an agent that is not yet running. The error lists all problems in cfg.
 func New(cfg Config) (*Agent, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -43,19 +43,19 @@ func New(cfg Config) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &Agent{cfg: cfg, told: map[string]bool{}, objects: objects, again: make(chan struct{}, 1)}
-	a.call(cfg.Hostname)
+	a := &Agent{cfg: cfg, warned: map[string]bool{}, objects: objects, resync: make(chan struct{}, 1)}
+	a.setHostname(cfg.Hostname)
 	return a, nil
 }
 
-// Run starts the agent and reports until ctx ends; it returns nil then, also during the start. A *[ConfigError]
-// of the start is returned at once, with nothing reported.
+// Run starts the agent and reports periodically until ctx is done, then returns nil. A *[ConfigError] during startup is
+// returned immediately, and no report is sent.
 func (a *Agent) Run(ctx context.Context) error {
 	if err := a.initHost(ctx); err != nil {
 		return fmt.Errorf("agent start: %w", err)
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	wait, err := a.startWork(ctx)
+	wait, err := a.startCustodians(ctx)
 	defer wait()
 	defer cancel()
 	if err != nil {
@@ -70,17 +70,18 @@ func (a *Agent) Run(ctx context.Context) error {
 			return fmt.Errorf("agent start: %w", err)
 		}
 		if !isNoRules(err) {
-			a.log.Error("first report failed; it is retried with the periodic report", "error", err)
+			a.log.Error("first report failed; will retry at the next interval", "error", err)
 		}
 	}
 	if a.cfg.Ready != nil {
 		a.cfg.Ready()
 	}
-	a.periodic(ctx)
+	a.reportPeriodically(ctx)
 	return nil
 }
 
-// initHost is phase one: local validation, nothing is sent. The problems of all drivers are reported at once.
+// initHost runs the first startup phase, which validates the local configuration and sends nothing. It returns the
+// errors of all drivers together.
 func (a *Agent) initHost(ctx context.Context) error {
 	var problems []error
 	for _, d := range a.cfg.Drivers {
@@ -95,8 +96,8 @@ func (a *Agent) initHost(ctx context.Context) error {
 	return errors.Join(problems...)
 }
 
-// periodic reports every interval until ctx ends. A pass that takes longer delays the next one.
-func (a *Agent) periodic(ctx context.Context) {
+// reportPeriodically sends a report every interval until ctx is done. A slow report delays the next one.
+func (a *Agent) reportPeriodically(ctx context.Context) {
 	tick := time.NewTicker(a.cfg.Interval)
 	defer tick.Stop()
 	for {
@@ -104,24 +105,24 @@ func (a *Agent) periodic(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-		case <-a.again:
+		case <-a.resync:
 		}
 		err := a.Report(ctx)
 		var config *ConfigError
 		switch {
 		case err == nil || ctx.Err() != nil || isNoRules(err):
 		case errors.As(err, &config):
-			a.log.Error("report withheld: the configuration does not fit the host", "error", err)
+			a.log.Error("report withheld: the configuration is invalid for this host", "error", err)
 		default:
-			a.log.Error("report failed; it is retried", "error", err)
+			a.log.Error("report failed; will retry", "error", err)
 		}
 	}
 }
 
-// once logs a warning the first time it is given.
-func (a *Agent) once(msg string, args ...any) {
-	if !a.told[msg] {
-		a.told[msg] = true
+// warnOnce logs a warning unless the same message was already logged.
+func (a *Agent) warnOnce(msg string, args ...any) {
+	if !a.warned[msg] {
+		a.warned[msg] = true
 		a.log.Warn(msg, args...)
 	}
 }

@@ -9,43 +9,44 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// DefaultInterval is the time between two reports of Cyborg 17.0.0.
+// DefaultInterval is the default time between reports, as in Cyborg 17.0.0.
 const DefaultInterval = 60 * time.Second
 
-// Conductor is what the agent needs of the conductor's client.
+// Conductor is the part of the conductor's RPC client that the agent uses.
 type Conductor interface {
 	Caps
-	// ReportData sends the devices of the host to be stored and offered.
+	// ReportData sends the host's devices to the conductor, which stores them and publishes them to Placement.
 	ReportData(ctx context.Context, hostname string, devices []*cyborg.DriverDevice) error
 }
 
-// Config is what an agent is made of.
+// Config configures an [Agent].
 type Config struct {
-	// Hostname is the name of the host's resource provider in Placement; reports are filed and persisted
-	// objects are read under it. Required.
+	// Hostname is the name of the host's resource provider in Placement. The agent uses it to report devices and to
+	// look up stored objects. Required.
 	Hostname string
-	// OtherName is tried when Placement has no provider of the name Hostname, and kept once a report was taken under
-	// it; "" for none.
+	// OtherName is an optional fallback, tried if Placement has no provider named Hostname. Once a report succeeds
+	// under OtherName, the agent keeps using it.
 	OtherName string
-	// Drivers are asked in this order. Required.
+	// Drivers are called in this order. Required.
 	Drivers []Driver
 	// Conductor receives the reports. Required.
 	Conductor Conductor
-	// Inventory reads and updates persisted state; required when the conductor's cap admits object operations.
+	// Inventory reads and updates stored state. It is required if the conductor's RPC version cap allows object
+	// operations.
 	Inventory Inventory
-	// NUMANodes stores the NUMA node of every device. Conductors of Cyborg 17 would then replace its attach handles: set
-	// it when all conductors are upgraded for good.
+	// NUMANodes adds each device's NUMA node to its attach handles. Cyborg 17 conductors would replace such handles, so
+	// set it only after all conductors are permanently upgraded.
 	NUMANodes bool
 	// Interval is the time between two reports; 0 means [DefaultInterval].
 	Interval time.Duration
-	// Ready is called once, when phase two has ended without a ConfigError; nil for nobody.
+	// Ready, if not nil, is called once after the first report attempt, unless that failed with a ConfigError.
 	Ready func()
-	// NoRules is told in every pass which drivers have no rules and what comes of it: an error around their
-	// *[NoRulesError]s, nil when there are none. Nil for nobody.
+	// NoRules, if not nil, is called on every report with an error that wraps the drivers' *[NoRulesError] values, or
+	// with nil if all drivers have rules.
 	NoRules func(error)
-	// Reported is told how every pass ended, the first one included: nil when a report was taken. Nil for nobody.
+	// Reported, if not nil, is called with the result of every report, including the first.
 	Reported func(error)
-	// Logger gets one record for every state change and every problem; nil discards.
+	// Logger receives state changes and problems. If nil, logs are discarded.
 	Logger *slog.Logger
 }
 
@@ -60,7 +61,7 @@ func (c Config) validate() error {
 	if c.Conductor == nil {
 		problems = append(problems, errors.New("agent: no conductor"))
 	} else if c.Inventory == nil && c.Conductor.SupportsObjectIndirection() {
-		problems = append(problems, errors.New("agent: the cap admits object operations, but there is no inventory to use them"))
+		problems = append(problems, errors.New("agent: an inventory is required when the RPC version cap allows object operations"))
 	}
 	return errors.Join(problems...)
 }

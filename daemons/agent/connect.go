@@ -11,31 +11,31 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// ConnectConfig says how an agent calls the conductor; its zero value is the default.
+// ConnectConfig configures the agent's conductor client. The zero value is valid.
 type ConnectConfig struct {
-	// Cap is the ceiling of outgoing calls ([upgrade_levels] conductor), 1.0 or 1.1; zero means the default, 1.1.
-	// Connect refuses others.
+	// Cap is the highest RPC version sent to the conductor ([upgrade_levels] conductor). It must be 1.0 or 1.1; zero
+	// means 1.1.
 	Cap       rpc.Version
-	Timeout   time.Duration // of a call, [DEFAULT] rpc_response_timeout; 0 is 60 s
+	Timeout   time.Duration // per call ([DEFAULT] rpc_response_timeout); 0 means 60 s
 	RouteWait time.Duration // how long a call waits for a conductor to exist; 0 fails it at once
 	Logger    *slog.Logger  // nil discards
-	// Observe is told of events and Interceptors run around every call, for metrics; nil for none.
+	// Observe receives RPC events and Interceptors wrap every call, for example to collect metrics. Both are optional.
 	Observe      func(rpc.Event)
 	Interceptors []rpc.Interceptor
 }
 
-// Remote is the conductor as an agent reaches it: the [Conductor] of a [Config] and, behind the same client and
-// the same cap, its [Inventory]. It is safe for concurrent use.
+// Remote is an agent's RPC client for the conductor. It implements [Conductor] and provides an [Inventory] that shares
+// its client and version cap. It is safe for concurrent use.
 type Remote struct {
 	client    *rpc.Client
 	conductor *cyborgrpc.ConductorAPI
 	inventory Inventory
-	objects   *cyborg.Objects // a pointer: a Remote can be compared
+	objects   *cyborg.Objects // a pointer keeps Remote comparable
 }
 
 var _ Conductor = (*Remote)(nil)
 
-// Connect makes an agent's client on a transport. Nothing is sent until it is used; Close it before the transport.
+// Connect returns a conductor client on t without sending anything. Close the client before the transport.
 func Connect(t rpc.Transport, cfg ConnectConfig) (*Remote, error) {
 	registry, err := cyborg.NewRegistry()
 	if err != nil {
@@ -68,14 +68,14 @@ func (r *Remote) ReportData(ctx context.Context, hostname string, devices []*cyb
 	return r.conductor.ReportData(ctx, hostname, devices)
 }
 
-// Inventory is the persisted state of the host, through remotable objects.
+// Inventory returns an [Inventory] that calls the conductor through remotable objects.
 func (r *Remote) Inventory() Inventory { return r.inventory }
 
-// Cleanups record in the conductor what becomes of devices that are erased between two guests.
+// Cleanups returns the remote methods that record the erase state of devices in the conductor.
 func (r *Remote) Cleanups() cyborg.DeviceCleanups { return r.objects.DeviceCleanup }
 
 // DriveRecords returns the methods that store erase records and drive state in the conductor.
 func (r *Remote) DriveRecords() cyborg.DriveRecords { return r.objects.DriveRecord }
 
-// Close fails calls that still wait and deletes the reply queue.
+// Close fails pending calls and deletes the reply queue.
 func (r *Remote) Close(ctx context.Context) error { return r.client.Close(ctx) }

@@ -13,9 +13,9 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// TestConnectTellsItsHooks: interceptors see the calls, and the observer what happens outside of them: here a reply
-// that comes when nobody waits for it any more.
-func TestConnectTellsItsHooks(t *testing.T) {
+// TestConnectCallsHooks checks that interceptors see calls and that the observer sees a reply arriving after its call
+// timed out.
+func TestConnectCallsHooks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		bus := memory.New()

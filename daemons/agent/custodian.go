@@ -9,15 +9,16 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Custodian is an optional ability of a [Driver]: it erases its devices between two guests.
+// Custodian is an optional interface for a [Driver] that erases its devices between guests.
 type Custodian interface {
-	// Start begins what goes on beside the reports until ctx ends; wait returns then. It is called before the first
-	// report, and its error ends the agent's start. look asks the agent for another pass soon.
-	Start(ctx context.Context, look func()) (wait func(), err error)
-	// Stored is told in every pass, before Discover, what the conductor has stored of the host.
+	// Start launches the driver's background work, which runs until ctx is done; wait blocks until the work has
+	// stopped. Start is called before the first report, and an error aborts startup. The driver can call resync to
+	// request an early report.
+	Start(ctx context.Context, resync func()) (wait func(), err error)
+	// Stored receives the conductor's stored inventory of the host. It is called before every Discover.
 	Stored(ctx context.Context, have reconcile.Inventory)
-	// Clean is told that a device waits for its erase, and says at once what becomes of that: accepted, running, or
-	// refused with a reason.
+	// Clean requests the erase of a device. It returns immediately with "accepted", "running", or "refused" and a
+	// reason.
 	Clean(ctx context.Context, device string) (answer string)
 }
 
@@ -30,12 +31,12 @@ func (a *Agent) custodians() (out []Custodian) {
 	return out
 }
 
-// startWork starts the custodians; wait returns when all have ended.
-func (a *Agent) startWork(ctx context.Context) (wait func(), err error) {
+// startCustodians starts every [Custodian]. wait blocks until all have stopped.
+func (a *Agent) startCustodians(ctx context.Context) (wait func(), err error) {
 	var waits []func()
 	var problems []error
 	for _, c := range a.custodians() {
-		w, err := c.Start(ctx, a.look)
+		w, err := c.Start(ctx, a.requestResync)
 		if err != nil {
 			problems = append(problems, err)
 			continue
@@ -49,24 +50,24 @@ func (a *Agent) startWork(ctx context.Context) (wait func(), err error) {
 	}, errors.Join(problems...)
 }
 
-// look asks for another pass soon.
-func (a *Agent) look() {
+// requestResync schedules an early report.
+func (a *Agent) requestResync() {
 	select {
-	case a.again <- struct{}{}:
-	default: // one is asked for
+	case a.resync <- struct{}{}:
+	default: // already requested
 	}
 }
 
-// tellStored tells the custodians what is stored. Without the conductor's answer there is no pass: a drive that it knows would
-// look like a new one.
-func (a *Agent) tellStored(ctx context.Context, store *persisted) error {
+// syncCustodians passes the stored inventory to every [Custodian]. If it cannot be read, the report must be skipped,
+// because known drives would look new.
+func (a *Agent) syncCustodians(ctx context.Context, store *storedState) error {
 	custodians := a.custodians()
 	if len(custodians) == 0 {
 		return nil
 	}
 	have, err := store.Inventory(ctx, a.hostname())
 	if err != nil {
-		return fmt.Errorf("%s: %w", cmp.Or(a.feature, featureFreeze), err)
+		return fmt.Errorf("%s: %w", cmp.Or(a.feature, featureStubs), err)
 	}
 	store.fresh = true
 	for _, c := range custodians {
@@ -75,7 +76,8 @@ func (a *Agent) tellStored(ctx context.Context, store *persisted) error {
 	return nil
 }
 
-// CleanupDevice tells the first driver that erases devices that one waits for it. Others see it in what is stored.
+// CleanupDevice forwards an erase request to the first [Custodian]. Other custodians learn about pending erases from
+// the stored inventory.
 func (a *Agent) CleanupDevice(ctx context.Context, device string) (answer string, err error) {
 	custodians := a.custodians()
 	if len(custodians) == 0 {

@@ -13,7 +13,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// custodian is a driver that erases its devices, and keeps what the agent does with it.
+// custodian is a fake Custodian that records the agent's calls.
 type custodian struct {
 	*driver
 	startErr error
@@ -35,9 +35,9 @@ func (c *custodian) Stored(_ context.Context, have reconcile.Inventory) {
 
 func (c *custodian) Clean(_ context.Context, device string) string { return "accepted " + device }
 
-// TestCustodian: a driver that erases devices begins before the first report, learns in each pass what is stored, which is read
-// once for that, can ask for a pass, and has ended when the agent has.
-func TestCustodian(t *testing.T) {
+// TestCustodianLifecycle checks that a Custodian starts before the first report, receives the stored inventory without
+// an extra read, can request a report, and stops with the agent.
+func TestCustodianLifecycle(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		d := &custodian{driver: &driver{discover: device(unmanaged)}}
@@ -80,8 +80,8 @@ func TestCustodian(t *testing.T) {
 	})
 }
 
-// TestCustodianFails: an agent whose drives nobody could erase does not start.
-func TestCustodianFails(t *testing.T) {
+// TestCustodianErrorAbortsStart checks that the agent does not start if it could not erase drives.
+func TestCustodianErrorAbortsStart(t *testing.T) {
 	t.Parallel()
 	d := &custodian{driver: &driver{discover: device(unmanaged)}, startErr: errBroken}
 	c := &conductor{minor: 1, info: unmanaged, cpid: cpid}

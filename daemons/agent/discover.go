@@ -11,27 +11,26 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// discovery is what the drivers say in one pass.
+// discovery is the combined result of one Discover call on each driver.
 type discovery struct {
 	devices []*cyborg.DriverDevice
-	failed  error          // transient failures of some drivers, joined: their devices are unknown
-	noRules error          // *[NoRulesError]s, joined: of their devices is known that they are among present
-	present map[place]bool // on the bus, as drivers without rules see it
+	failed  error              // joined transient errors; the state of those drivers' devices is unknown
+	noRules error              // joined *[NoRulesError] values
+	present map[deviceKey]bool // functions on the bus, as seen by drivers without rules
 }
 
-// incomplete tells whether stored devices may be there that no driver reports.
-func (d *discovery) incomplete() bool { return d.failed != nil || d.noRules != nil }
+// isIncomplete reports whether the host may have stored devices that no driver reported.
+func (d *discovery) isIncomplete() bool { return d.failed != nil || d.noRules != nil }
 
-// discover asks every driver. When all fail, or one finds that the configuration does not fit the host, there is
-// nothing to report.
+// discover runs discovery on every driver. It fails if all drivers fail or if any returns a ConfigError.
 func (a *Agent) discover(ctx context.Context) (discovery, error) {
-	a.asking.Lock()
-	defer a.asking.Unlock()
-	all := discovery{present: map[place]bool{}}
+	a.driverMu.Lock()
+	defer a.driverMu.Unlock()
+	all := discovery{present: map[deviceKey]bool{}}
 	var failures, noRules []error
-	silent := 0 // drivers of which nothing can be reported
+	silent := 0 // number of drivers that failed and returned no devices
 	for _, d := range a.cfg.Drivers {
-		found, err := a.ask(ctx, d)
+		found, err := a.discoverDriver(ctx, d)
 		all.devices = append(all.devices, found...)
 		if err == nil {
 			continue
@@ -49,7 +48,7 @@ func (a *Agent) discover(ctx context.Context) (discovery, error) {
 		}
 		noRules = append(noRules, err)
 		for _, address := range missing.Present {
-			all.present[place{pci: address}] = true
+			all.present[deviceKey{pci: address}] = true
 		}
 	}
 	all.failed, all.noRules = errors.Join(failures...), errors.Join(noRules...)
@@ -59,11 +58,11 @@ func (a *Agent) discover(ctx context.Context) (discovery, error) {
 	return all, nil
 }
 
-// ask gives those devices of a driver that can be reported. An error names the driver.
-func (a *Agent) ask(ctx context.Context, d Driver) ([]*cyborg.DriverDevice, error) {
+// discoverDriver returns the valid devices of one driver. Errors are prefixed with the driver name.
+func (a *Agent) discoverDriver(ctx context.Context, d Driver) ([]*cyborg.DriverDevice, error) {
 	found, err := d.Discover(ctx)
 	if err == nil {
-		found, err = a.whole(found)
+		found, err = a.filterValid(found)
 	} else {
 		found = nil
 	}
@@ -73,22 +72,22 @@ func (a *Agent) ask(ctx context.Context, d Driver) ([]*cyborg.DriverDevice, erro
 	return found, err
 }
 
-// freeze adds a stub for every persisted device that no driver reports and that may be there all the same: any of
-// them while a driver fails, else those that a driver without rules sees on the bus. What is unknown must not be taken
-// for missing. A conductor leaves the device of a stub as it is. What the report has read of the store is not read again:
-// nothing changes devices that nobody reports.
-func (a *Agent) freeze(ctx context.Context, store *persisted, found *discovery) error {
+// addStubs adds a stub for each unreported stored device that may still exist, so that the conductor leaves it
+// unchanged instead of deleting it. While a driver is failing, that is every unreported device; otherwise only those
+// that a driver without rules sees on the bus. An inventory already read for this report is reused, since
+// reconciliation does not modify unreported devices.
+func (a *Agent) addStubs(ctx context.Context, store *storedState, found *discovery) error {
 	if store.last == nil {
 		if _, err := store.Inventory(ctx, a.hostname()); err != nil {
 			return err
 		}
 	}
-	reported := make(map[place]bool, len(found.devices))
+	reported := make(map[deviceKey]bool, len(found.devices))
 	for _, d := range found.devices {
-		reported[placeOf(d.ControlpathID.Value().CpidInfo.Value())] = true
+		reported[deviceKeyOf(d.ControlpathID.Value().CpidInfo.Value())] = true
 	}
 	for _, d := range store.last.Devices {
-		at := placeOf(d.ControlPath.Info)
+		at := deviceKeyOf(d.ControlPath.Info)
 		if !reported[at] && (found.failed != nil || found.present[at]) {
 			found.devices = append(found.devices, inventory.Stub(d))
 		}
@@ -96,14 +95,14 @@ func (a *Agent) freeze(ctx context.Context, store *persisted, found *discovery) 
 	return nil
 }
 
-// place is what the text of a control path means: a PCI address in any spelling, else the text itself.
-type place struct {
+// deviceKey identifies a control path by its normalized PCI address or, if it has none, by its raw cpid_info.
+type deviceKey struct {
 	pci  pci.Address
 	text string
 }
 
-func placeOf(info string) place {
-	text := place{text: "text " + info} // never that of an address, which is empty
+func deviceKeyOf(info string) deviceKey {
+	text := deviceKey{text: "text " + info} // the prefix keeps this distinct from address keys, whose text is empty
 	parsed, err := arq.ParseHandleInfo(info)
 	if err != nil {
 		return text
@@ -112,5 +111,5 @@ func placeOf(info string) place {
 	if err != nil {
 		return text
 	}
-	return place{pci: address}
+	return deviceKey{pci: address}
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// TestDriverFails: the devices of the other drivers are reported, and what is stored beside them is frozen; where
-// that cannot be done nothing is reported.
-func TestDriverFails(t *testing.T) {
+// TestFailingDriverKeepsStoredDevices checks that other drivers still report and that remaining stored devices are sent
+// as stubs. If stubs are unavailable, the report is withheld.
+func TestFailingDriverKeepsStoredDevices(t *testing.T) {
 	t.Parallel()
 	const other = `{"bus": "42", "device": "00", "domain": "0000", "function": "0"}`
 	works := device(cpid)
@@ -24,7 +24,7 @@ func TestDriverFails(t *testing.T) {
 		first, second  func() ([]*cyborg.DriverDevice, error)
 		conductor      *conductor
 		reports, stubs []string
-		failed         bool // the pass, with errBroken
+		failed         bool // the report fails with errBroken
 	}{
 		"stored device of the broken driver": {works, broken, &conductor{minor: 1, info: other, cpid: other}, []string{cpid + " " + cpid}, []string{other}, false},
 		"the other way round":                {broken, works, &conductor{minor: 1, info: other, cpid: other}, []string{cpid + " " + cpid}, []string{other}, false},

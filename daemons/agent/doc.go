@@ -1,9 +1,9 @@
-// Package agent is Cyborg's compute-host agent as an importable package: it asks drivers for the host's
-// accelerators, checks them against what is persisted, and reports them to the conductor.
+// Package agent implements Cyborg's compute-host agent. It discovers accelerators through drivers, reconciles them with
+// stored state and reports them to the conductor.
 //
-// # Use
+// # Usage
 //
-// A custom agent is a main package that makes the drivers and an [Agent] and runs it:
+// A custom agent is a main package that creates its drivers and runs an [Agent]:
 //
 //	conductor, err := agent.Connect(transport, agent.ConnectConfig{})
 //	a, err := agent.New(agent.Config{
@@ -14,35 +14,40 @@
 //	})
 //	err = a.Run(ctx)
 //
-// [Driver] says what it must report. Packages pcidriver and nvmedriver are the drivers of cyborg-agent for PCI functions and
-// for NVMe drives; they run beside others. A driver that erases its devices between two guests is a [Custodian], too.
+// See [Driver] for the fields that a driver must report. Packages pcidriver and nvmedriver provide cyborg-agent's PCI
+// and NVMe drivers, which can be combined with custom ones. A driver that erases devices between guests also implements
+// [Custodian].
 //
 // # Phases
 //
-// Run starts in two phases (specification "Support VFIO variant driver managed mode", Startup and periodic
-// reporting). Phase one validates local configuration: [Driver.InitHost] of every driver, the check of the
-// conductor's RPC cap included. It sends nothing. Phase two is the first discovery, the reconciliation of
-// managed mode with persisted state, and the first report. A [ConfigError] in either phase ends Run; anything
-// else in phase two is logged and left to the periodic report, which repeats phase two every Config.Interval
-// until the context ends. A ConfigError there withholds that report and the agent goes on.
+// Run starts in two phases (specification "Support VFIO variant driver managed mode", Startup and periodic reporting).
+// Phase one sends nothing: it calls [Driver.InitHost] on every driver to validate the local configuration, including
+// the conductor's RPC version cap. Phase two discovers devices, reconciles their managed mode with stored state and
+// sends the first report. A [ConfigError] in either phase ends Run; other errors in phase two are only logged.
 //
-// # What a report carries
+// Phase two then repeats every Config.Interval until the context is done. After startup, a ConfigError only withholds
+// the current report.
 //
-// Persisted handles keep their identity: the report sends the persisted bytes of cpid_info and attach_info for every
-// device it matched, after any in-place update, so that a conductor which compares text sees no change. A withheld
-// report changes nothing. While a driver fails, or a device lacks a field that it must have, the other devices are
-// reported, and every persisted device that is not among them is sent as a stub, which freezes it: whose it is cannot
-// be told, and nothing is taken for missing. That needs indirection; without it the whole report waits. A driver that
-// can see the host and only lacks the operator's rules says so with a [NoRulesError]: then the stubs are for the
-// functions that it sees on the bus, and a card that has vanished is missing.
+// # Report contents
+//
+// For a device that is already stored, the report repeats the stored cpid_info and attach_info byte for byte, after any
+// in-place update. A conductor that compares them as strings therefore keeps the attach handles. A withheld report
+// changes nothing.
+//
+// If a driver fails or a device lacks a required field, the remaining devices are still reported. The agent cannot tell
+// which stored devices are affected, so it sends every unreported one as a stub, which the conductor leaves unchanged.
+// Stubs require object indirection; without it the whole report is withheld.
+//
+// A driver that can scan the host but has no selection rules returns a [NoRulesError]. Stubs are then sent only for
+// functions still on the bus, so a removed card is treated as missing.
 //
 // # The host's name
 //
-// A report that Placement has no provider for is repeated under Config.OtherName. When it knows neither, the error of
-// the pass is a [NoProviderError].
+// If Placement has no resource provider named Config.Hostname, the report is retried with Config.OtherName. If neither
+// exists, the report fails with a [NoProviderError].
 //
-// # What it does not do
+// # Scope
 //
-// It never reads configuration files, opens a database or talks to Placement. The objects it reads and updates
-// are run by the conductor through the indirection it is given.
+// The package does not read configuration files, open a database or contact Placement. It reads and updates stored
+// objects through the conductor.
 package agent

@@ -7,12 +7,11 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// Driver finds the accelerators of one kind on this host. The agent calls its methods one after the other,
-// never at once.
+// Driver discovers one kind of accelerator on this host. The agent never calls its methods concurrently.
 //
-// # What a device must have
+// # Required fields
 //
-// These fields of a [cyborg.DriverDevice] and of its parts must be set; the two board informations may be null:
+// These fields of a [cyborg.DriverDevice] and its children must be set. StdBoardInfo and VendorBoardInfo may be null.
 //
 //	DriverDevice         Vendor, Model, Type, StdBoardInfo, VendorBoardInfo, ControlpathID
 //	DriverControlPathID  CpidType, CpidInfo
@@ -20,41 +19,41 @@ import (
 //	DriverAttribute      Key, Value
 //	DriverAttachHandle   AttachType, AttachInfo
 //
-// An attach_info may also say "stateful" and "numa_node" ([arq.Describe]); the agent takes out what the conductor cannot
-// be told.
+// attach_info may also contain "stateful" and "numa_node" ([arq.Describe]). The agent removes these keys if the
+// conductor does not support them.
 //
-// The agent sets others that are not set: lists are empty, flags false, DriverName null; DeviceState stays unset. A
-// device without a required field is not reported, and what is stored of it stays as it is; one error names the driver
-// and everything that is missing. It is in the log, and [Agent.Report] returns it when there is nothing else to report.
+// Other fields get defaults: empty lists, false flags and a null DriverName. DeviceState stays unset. A device that
+// lacks a required field is not reported, and its stored rows are left unchanged. The agent logs one error with the
+// driver name and all missing fields; [Agent.Report] returns that error if there is nothing else to report.
 type Driver interface {
 	// Name is the driver's name in [agent] enabled_drivers.
 	Name() string
-	// InitHost validates the driver's configuration and what it needs of the conductor, before anything is
-	// discovered or sent. A wrong configuration is a *[ConfigError].
+	// InitHost validates the driver's configuration and returns its requirements on the conductor. It runs before any
+	// discovery or RPC. It must return a *[ConfigError] for an invalid configuration.
 	InitHost(ctx context.Context, conductor Caps) (Needs, error)
-	// Discover lists the devices of the host. A *[ConfigError] stops the agent at start and withholds the
-	// report later; a *[NoRulesError] says that the operator has not told the driver what to take. Any other error is
-	// transient and leaves its devices as they are stored. An unreadable host is an error, never an empty list.
+	// Discover lists the host's devices. A *[ConfigError] aborts startup or, later, withholds the report. A
+	// *[NoRulesError] means that no selection rules are configured. Any other error is transient and leaves stored
+	// devices unchanged. If the host cannot be read, Discover must return an error, not an empty list.
 	Discover(ctx context.Context) ([]*cyborg.DriverDevice, error)
 }
 
-// Caps is what a driver may ask about the conductor: local decisions that send nothing.
+// Caps describes the conductor's RPC version cap. Its methods use only local configuration.
 type Caps interface {
-	// SupportsObjectIndirection says whether the cap admits object operations.
+	// SupportsObjectIndirection reports whether the cap allows object operations.
 	SupportsObjectIndirection() bool
-	// Cap is the configured cap of outgoing conductor calls.
+	// Cap returns the highest RPC version that may be sent to the conductor.
 	Cap() rpc.Version
 }
 
-// Needs is what a driver's configuration asks of the deployment.
+// Needs lists the conductor features that a driver's configuration requires.
 type Needs struct {
-	// Indirection names the feature that cannot work without object operations in the conductor, "" for none.
-	// While it is set, a conductor that is too old withholds the report instead of being worked around.
+	// Indirection names a configured feature that requires the conductor's object operations, or is empty. If it is set
+	// and the conductor is too old, the agent withholds the report instead of falling back.
 	Indirection string
 }
 
-// RequireIndirection is nil when the cap admits object operations, and otherwise a *[ConfigError] that names
-// the feature, the version it requires, the cap and the option.
+// RequireIndirection returns nil if the RPC version cap allows object operations. Otherwise it returns a *[ConfigError]
+// that names the feature, the required version, the cap and the option.
 func RequireIndirection(conductor Caps, feature string) error {
 	if conductor.SupportsObjectIndirection() {
 		return nil

@@ -9,7 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// A cap decides locally what may be sent.
+// The RPC version cap is checked locally, without contacting the conductor.
 func ExampleConnect() {
 	conductor, err := agent.Connect(memory.New(), agent.ConnectConfig{Cap: rpc.Version{Major: 1}})
 	if err != nil {
@@ -19,6 +19,6 @@ func ExampleConnect() {
 	fmt.Println(agent.RequireIndirection(conductor, "this feature"))
 	fmt.Println(conductor.Close(context.Background()))
 	// Output:
-	// this feature needs conductor RPC version 1.1, but [upgrade_levels] conductor = 1.0 does not admit it: upgrade all conductors and raise the cap, or remove the setting
+	// this feature needs conductor RPC version 1.1, but [upgrade_levels] conductor = 1.0 does not allow it: upgrade all conductors and raise the cap, or remove the setting
 	// <nil>
 }

@@ -8,19 +8,19 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// Inventory is the persisted state of a host as the agent reads and updates it: collection reads, whatever the
-// number of devices, and one stale-checked update.
+// Inventory returns the agent access to a host's stored state. Each read returns a whole collection, so the number of
+// calls does not depend on the number of devices.
 type Inventory interface {
 	Devices(ctx context.Context, hostname string) (*cyborg.DeviceList, error)
 	ControlpathIDs(ctx context.Context, hostname string) (*cyborg.ControlpathIDList, error)
 	Deployables(ctx context.Context, hostname string) (*cyborg.DeployableList, error)
 	AttachHandles(ctx context.Context, hostname string) (handles, referenced *cyborg.AttachHandleList, err error)
-	// UpdateAttachInfo: see [cyborg.AttachHandles]. *[cyborg.StaleHandleError] and
-	// *[cyborg.HandleNotFoundError] are told apart from other errors.
+	// UpdateAttachInfo updates a handle if it is unchanged since it was read; see [cyborg.AttachHandles]. Otherwise it
+	// returns a *[cyborg.StaleHandleError] or a *[cyborg.HandleNotFoundError].
 	UpdateAttachInfo(ctx context.Context, u cyborg.AttachInfoUpdate) (*cyborg.AttachHandle, error)
 }
 
-// RemoteInventory is the [Inventory] behind remotable methods.
+// RemoteInventory returns an [Inventory] that uses the remotable methods of objects.
 func RemoteInventory(objects cyborg.Objects) Inventory { return remoteInventory{objects} }
 
 type remoteInventory struct{ objects cyborg.Objects }

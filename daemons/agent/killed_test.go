@@ -16,13 +16,13 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// mortal is the bus of a conductor that can be killed: nothing that it sends from then on arrives.
-type mortal struct {
+// killableBus simulates a conductor crash by dropping all messages sent after the kill.
+type killableBus struct {
 	*memory.Bus
 	dead atomic.Bool
 }
 
-func (m *mortal) Send(ctx context.Context, message rpc.Message, done func(error)) {
+func (m *killableBus) Send(ctx context.Context, message rpc.Message, done func(error)) {
 	if m.dead.Load() {
 		done(nil)
 		return
@@ -30,11 +30,11 @@ func (m *mortal) Send(ctx context.Context, message rpc.Message, done func(error)
 	m.Bus.Send(ctx, message, done)
 }
 
-// reports is what the database behind all conductors knows: when each host has reported.
+// reports records when each host reported. All conductors share it, like a database.
 type reports struct {
 	mu   sync.Mutex
 	at   map[string][]time.Time
-	lost int // accepted by a conductor that was killed before it had carried them out
+	lost int // reports accepted by a conductor that was killed before storing them
 }
 
 func (r *reports) losses() int {
@@ -43,10 +43,10 @@ func (r *reports) losses() int {
 	return r.lost
 }
 
-// conductor starts one that takes four seconds for a report, and returns what kills it.
-func (r *reports) conductor(t *testing.T, bus *memory.Bus) (kill func()) {
+// startConductor starts a conductor that takes four seconds per report, and returns a function that kills it.
+func (r *reports) startConductor(t *testing.T, bus *memory.Bus) (kill func()) {
 	t.Helper()
-	life := &mortal{Bus: bus}
+	life := &killableBus{Bus: bus}
 	ep := rpc.NewEndpoint("", "1.0")
 	cyborgrpc.ReportData.Handle(ep, func(_ context.Context, a cyborgrpc.ReportDataArgs) (rpc.Null, error) {
 		<-time.After(4 * time.Second)
@@ -75,13 +75,13 @@ func (r *reports) conductor(t *testing.T, bus *memory.Bus) (kill func()) {
 	}
 }
 
-// TestKilledConductors: the only conductor is killed five times in ten minutes, each time with reports that it had
-// accepted, and is back two seconds later. Between two reports of any host there are never more than two periods.
-func TestKilledConductors(t *testing.T) {
+// TestReportsSurviveConductorCrashes kills the only conductor mid-report five times in ten minutes and restarts it
+// after two seconds. No host may go more than two intervals without a stored report.
+func TestReportsSurviveConductorCrashes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		bus, stored, begin := memory.New(), &reports{at: map[string][]time.Time{}}, time.Now()
-		kill := stored.conductor(t, bus)
+		kill := stored.startConductor(t, bus)
 		ctx, cancel := context.WithCancel(t.Context())
 		var agents sync.WaitGroup
 		const hosts = 20
@@ -101,7 +101,7 @@ func TestKilledConductors(t *testing.T) {
 				t.Error("a kill hit no report")
 			}
 			<-time.After(2 * time.Second)
-			kill = stored.conductor(t, bus)
+			kill = stored.startConductor(t, bus)
 		}
 		<-time.After(2 * agent.DefaultInterval)
 		end := time.Now()
@@ -123,7 +123,7 @@ func TestKilledConductors(t *testing.T) {
 	})
 }
 
-// runAgent is the agent of a host with one device, until ctx ends.
+// runAgent runs an agent with one device until ctx is done.
 func runAgent(ctx context.Context, bus *memory.Bus, host string) error {
 	remote, err := agent.Connect(bus, agent.ConnectConfig{Cap: rpc.Version{Major: 1}, RouteWait: 5 * time.Second})
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// driver is a driver under test's control.
+// driver is a fake Driver.
 type driver struct {
 	needs   agent.Needs
 	initErr error
@@ -41,21 +41,21 @@ func (d *driver) Discover(context.Context) ([]*cyborg.DriverDevice, error) {
 	return d.discover()
 }
 
-// finds changes what the host has.
-func (d *driver) finds(discover func() ([]*cyborg.DriverDevice, error)) {
+// setDiscover replaces the driver's discovery function.
+func (d *driver) setDiscover(discover func() ([]*cyborg.DriverDevice, error)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.discover = discover
 }
 
-// cpid and the texts of one device.
+// The cpid_info and attach_info strings of the test device.
 const (
 	cpid      = `{"bus": "25", "device": "00", "domain": "0000", "function": "4"}`
 	managed   = `{"bus": "25", "device": "00", "domain": "0000", "function": "4", "managed": true}`
 	unmanaged = `{"bus": "25", "device": "00", "domain": "0000", "function": "4", "managed": false}`
 )
 
-// device is what a driver reports of the one device.
+// device returns a discovery function that reports the test device with the given attach_info.
 func device(info string) func() ([]*cyborg.DriverDevice, error) {
 	return func() ([]*cyborg.DriverDevice, error) {
 		return []*cyborg.DriverDevice{{
@@ -71,7 +71,7 @@ func device(info string) func() ([]*cyborg.DriverDevice, error) {
 	}
 }
 
-// conductor keeps reports; it is also the persisted state, one device with one handle.
+// conductor is a fake that records reports and stores one device with one attach handle.
 type conductor struct {
 	minor    int
 	reportFn func() error
@@ -87,7 +87,7 @@ type conductor struct {
 	named     bool
 	updates   []cyborg.AttachInfoUpdate
 	updateErr error
-	stale     func(*conductor) // what happens before the first update, which then fails; nil for nothing
+	stale     func(*conductor) // if set, runs before the first update, which then fails as stale
 }
 
 func (c *conductor) SupportsObjectIndirection() bool { return c.minor >= 1 }
@@ -173,7 +173,7 @@ func (c *conductor) UpdateAttachInfo(_ context.Context, u cyborg.AttachInfoUpdat
 	return &cyborg.AttachHandle{}, nil
 }
 
-// change alters what is stored.
+// change runs f with the conductor locked.
 func (c *conductor) change(f func(*conductor)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -198,8 +198,8 @@ func (l *lines) count(word string) int {
 	return strings.Count(l.text.String(), word)
 }
 
-// started makes an agent of one driver and returns its log and what its start says: nil once it is ready.
-func started(t *testing.T, d *driver, c *conductor) (log *lines, err error) {
+// startAgent runs an agent with one driver and returns its log and startup error.
+func startAgent(t *testing.T, d *driver, c *conductor) (log *lines, err error) {
 	t.Helper()
 	log = &lines{}
 	ctx, cancel := context.WithCancel(t.Context())

@@ -5,9 +5,9 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// untold are the keys of attach_info that the conductor must not be sent. Those of Cyborg 17 compare attach_info as text,
-// so they would replace a handle of which it says more than the Python driver did.
-func (a *Agent) untold() []string {
+// unsupportedKeys returns the attach_info keys that must not be sent to the conductor. Cyborg 17 conductors compare
+// attach_info as a string and would replace a handle that gained a key.
+func (a *Agent) unsupportedKeys() []string {
 	switch {
 	case !a.cfg.Conductor.SupportsObjectIndirection():
 		return []string{arq.KeyStateful, arq.KeyNUMANode}
@@ -17,16 +17,16 @@ func (a *Agent) untold() []string {
 	return nil
 }
 
-// undescribe takes keys out of the attach handles, and warns when devices that keep data do not say so any more.
-func (a *Agent) undescribe(devices []*cyborg.DriverDevice, keys ...string) {
-	if undescribed(devices, keys...) {
-		a.once("the conductor is too old to be told which devices keep data of their guests: Nova takes them for stateless, " +
+// stripMetadata removes keys from the attach handles and warns once if a device loses its "stateful" flag.
+func (a *Agent) stripMetadata(devices []*cyborg.DriverDevice, keys ...string) {
+	if removeAttachInfoKeys(devices, keys...) {
+		a.warnOnce("the conductor is too old to store which devices are stateful; Nova treats them as stateless " +
 			"and may move an instance without its data")
 	}
 }
 
-// undescribed takes keys out of the attach handles; stateful tells that it was one of them.
-func undescribed(devices []*cyborg.DriverDevice, keys ...string) (stateful bool) {
+// removeAttachInfoKeys removes keys from the attach handles and reports whether it removed a "stateful" flag.
+func removeAttachInfoKeys(devices []*cyborg.DriverDevice, keys ...string) (stateful bool) {
 	for _, d := range devices {
 		for _, p := range d.DeployableList.Value() {
 			for _, h := range p.AttachHandleList.Value() {

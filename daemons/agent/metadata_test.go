@@ -10,9 +10,9 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 )
 
-// TestMetadata: a conductor of Cyborg 17 gets the texts of its own drivers, since it compares them; a newer one is told
-// which devices keep data. NUMA nodes are told where all conductors are upgraded, and otherwise stay as they are stored.
-func TestMetadata(t *testing.T) {
+// TestMetadataDependsOnConductorVersion checks that a Cyborg 17 conductor gets no extra attach_info keys and a newer
+// one gets "stateful". "numa_node" is sent only if enabled; otherwise its stored value is kept.
+func TestMetadataDependsOnConductorVersion(t *testing.T) {
 	t.Parallel()
 	described := strings.TrimSuffix(cpid, "}") + `, "numa_node": 0, "stateful": true}`
 	stateful := strings.TrimSuffix(cpid, "}") + `, "stateful": true}`

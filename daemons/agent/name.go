@@ -9,10 +9,10 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// NoProviderError says that Placement has no resource provider of this host, whatever it is called.
+// NoProviderError means that Placement has no resource provider under any of this host's names.
 type NoProviderError struct {
-	Names []string // that were asked for
-	Err   error    // the last answer; may be nil
+	Names []string // the names that were tried
+	Err   error    // the last error; may be nil
 }
 
 func (e *NoProviderError) Error() string {
@@ -20,49 +20,49 @@ func (e *NoProviderError) Error() string {
 	for i, name := range e.Names {
 		names[i] = fmt.Sprintf("%q", name)
 	}
-	return fmt.Sprintf("placement has no resource provider named %s: nova-compute makes the provider of this host when it starts, under the name that "+
-		"`openstack hypervisor list` shows; see that it runs, or write that name as [agent] resource_provider_name", strings.Join(names, " or "))
+	return fmt.Sprintf("placement has no resource provider named %s: nova-compute creates this host's provider when it starts, under the name that "+
+		"`openstack hypervisor list` shows; check that nova-compute is running, or set that name in [agent] resource_provider_name", strings.Join(names, " or "))
 }
 
-// Unwrap gives the last answer.
+// Unwrap returns the last error.
 func (e *NoProviderError) Unwrap() error { return e.Err }
 
-// hostname is what the host is called in Placement, as far as is known.
+// hostname returns the resource provider name currently in use.
 func (a *Agent) hostname() string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.name
 }
 
-// call gives the host a name. Only the goroutine that reports does.
-func (a *Agent) call(name string) {
+// setHostname changes the resource provider name. Only the reporting goroutine may call it.
+func (a *Agent) setHostname(name string) {
 	a.log = a.cfg.Logger.With("host", name)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.name = name
 }
 
-// reportByName makes a pass under the name that the host has, and one under its other name if Placement has no such
-// provider. A name under which a report was taken is kept.
-func (a *Agent) reportByName(ctx context.Context) error {
+// reportWithFallbackName reports under the current name, and retries with the other name if Placement has no such
+// provider. It keeps the name that succeeded.
+func (a *Agent) reportWithFallbackName(ctx context.Context) error {
 	name, other := a.hostname(), a.cfg.OtherName
 	if name == other {
 		other = a.cfg.Hostname
 	}
-	err := a.pass(ctx)
+	err := a.reportOnce(ctx)
 	switch {
 	case !isNoRoot(err):
 		return err
 	case other == "" || other == name:
 		return &NoProviderError{Names: []string{name}, Err: err}
 	}
-	a.call(other)
-	err = a.pass(ctx)
+	a.setHostname(other)
+	err = a.reportOnce(ctx)
 	if err == nil {
-		a.log.Warn("placement has no resource provider of the configured name; the host reports under its other one", "missing", name)
+		a.log.Warn("resource provider not found in placement; reporting under the fallback host name", "missing", name)
 		return nil
 	}
-	a.call(name)
+	a.setHostname(name)
 	if isNoRoot(err) {
 		return &NoProviderError{Names: []string{name, other}, Err: err}
 	}

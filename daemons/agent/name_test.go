@@ -14,14 +14,14 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// placed is a conductor whose Placement has the providers of some names.
-type placed struct {
+// placementConductor is a fake conductor that accepts reports only for known provider names.
+type placementConductor struct {
 	*conductor
 	has   []string
 	asked []string
 }
 
-func (p *placed) ReportData(ctx context.Context, hostname string, devices []*cyborg.DriverDevice) error {
+func (p *placementConductor) ReportData(ctx context.Context, hostname string, devices []*cyborg.DriverDevice) error {
 	p.asked = append(p.asked, hostname)
 	if !slices.Contains(p.has, hostname) {
 		return fmt.Errorf("remote: %w", &reconcile.NoRootError{Host: hostname})
@@ -29,14 +29,14 @@ func (p *placed) ReportData(ctx context.Context, hostname string, devices []*cyb
 	return p.conductor.ReportData(ctx, hostname, devices)
 }
 
-// TestOtherName: the configured name counts; when Placement does not have it the other one is tried, and kept.
-func TestOtherName(t *testing.T) {
+// TestFallbackHostname checks that OtherName is tried, and then kept, only if Placement lacks Hostname.
+func TestFallbackHostname(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		other string
 		has   []string
-		asked string   // in three passes
-		says  []string // what the last pass ends with; nil for a report
+		asked string   // names tried over three reports
+		says  []string // parts of the last report's error; nil on success
 	}{
 		"configured":        {"host", []string{"host", "configured"}, "configured configured configured", nil},
 		"fallback":          {"host", []string{"host"}, "configured host host host", nil},
@@ -46,7 +46,7 @@ func TestOtherName(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c, log := &placed{conductor: &conductor{}, has: tt.has}, &lines{}
+			c, log := &placementConductor{conductor: &conductor{}, has: tt.has}, &lines{}
 			a, err := agent.New(agent.Config{
 				Hostname: "configured", OtherName: tt.other, Drivers: []agent.Driver{&driver{discover: device(cpid)}}, Conductor: c,
 				Logger: slog.New(slog.NewTextHandler(log, nil)),
@@ -69,18 +69,18 @@ func TestOtherName(t *testing.T) {
 					t.Errorf("the error does not say %s: %v", word, err)
 				}
 			}
-			if want := strings.Count(tt.asked, "host host"); log.count("reports under its other one") != min(want, 1) {
+			if want := strings.Count(tt.asked, "host host"); log.count("reporting under the fallback host name") != min(want, 1) {
 				t.Errorf("log: %s", log.text.String())
 			}
 		})
 	}
 }
 
-// TestOtherNameOtherTrouble: when the second name meets something else, that is what is told, and the next pass begins
-// anew.
-func TestOtherNameOtherTrouble(t *testing.T) {
+// TestFallbackHostnameErrorIsReturned checks that an unrelated error under OtherName is returned and that the next
+// report starts with Hostname again.
+func TestFallbackHostnameErrorIsReturned(t *testing.T) {
 	t.Parallel()
-	c := &placed{conductor: &conductor{reportFn: func() error { return errBroken }}, has: []string{"host"}}
+	c := &placementConductor{conductor: &conductor{reportFn: func() error { return errBroken }}, has: []string{"host"}}
 	a, err := agent.New(agent.Config{Hostname: "configured", OtherName: "host", Drivers: []agent.Driver{&driver{discover: device(cpid)}}, Conductor: c})
 	if err != nil {
 		t.Fatal(err)
@@ -95,8 +95,8 @@ func TestOtherNameOtherTrouble(t *testing.T) {
 	}
 }
 
-// TestReported: every pass tells how it ended.
-func TestReported(t *testing.T) {
+// TestReportedHookGetsEveryResult covers successful and failed reports.
+func TestReportedHookGetsEveryResult(t *testing.T) {
 	t.Parallel()
 	c := &conductor{}
 	var told []error

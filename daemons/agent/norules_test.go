@@ -21,7 +21,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// noRules is a driver that sees these functions and has not been told which to take.
+// noRules returns a discovery function that sees addresses but has no selection rules.
 func noRules(addresses ...pci.Address) func() ([]*cyborg.DriverDevice, error) {
 	return func() ([]*cyborg.DriverDevice, error) {
 		return nil, &agent.NoRulesError{Reason: "write rules", Present: addresses}
@@ -34,8 +34,9 @@ var (
 	elsewhere = pci.Address{Bus: 0x42}
 )
 
-// TestNoRules: of what is stored, a driver without rules freezes what is on the bus and what no other driver reports.
-func TestNoRules(t *testing.T) {
+// TestNoRulesStubsPresentDevices checks that stubs are sent for stored devices that are on the bus and that no other
+// driver reports.
+func TestNoRulesStubsPresentDevices(t *testing.T) {
 	t.Parallel()
 	const spaced = `{"domain":"0000","bus":"25","device":"00","function":"4"}`
 	const nowhere = `{"serial": "0000:25:00.4"}`
@@ -43,7 +44,7 @@ func TestNoRules(t *testing.T) {
 	broken := func() ([]*cyborg.DriverDevice, error) { return nil, errBroken }
 	for name, tt := range map[string]struct {
 		drivers        []func() ([]*cyborg.DriverDevice, error)
-		stored         string // its control path; "" for nothing
+		stored         string // cpid_info of the stored device, or ""
 		reports, stubs []string
 	}{
 		"on the bus":                      {drivers: list(noRules(elsewhere, stored)), stored: cpid, stubs: []string{cpid}},
@@ -92,11 +93,11 @@ func list(discover ...func() ([]*cyborg.DriverDevice, error)) []func() ([]*cybor
 	return discover
 }
 
-// TestNoRulesOverTime: the agent becomes ready and goes on, warns once, and tells in every pass how things stand. Where
-// the conductor cannot be asked nothing is reported, also not what another driver finds; once it can, reports go out.
+// TestNoRulesOverTime checks that the agent becomes ready, warns once and calls Config.NoRules on every report. All
+// reports are withheld until stored devices can be read from the conductor.
 func TestNoRulesOverTime(t *testing.T) {
 	t.Parallel()
-	for name, tt := range map[string]passes{
+	for name, tt := range map[string]noRulesCase{
 		"conductor can be asked": {conductor: &conductor{minor: 1}, sent: 5, words: []string{"test_driver: write rules"}},
 		"cap 1.0":                {conductor: &conductor{}, words: []string{"test_driver: write rules", "nothing is reported", "[upgrade_levels] conductor = 1.0"}},
 		"conductor is too old": {
@@ -116,17 +117,17 @@ func TestNoRulesOverTime(t *testing.T) {
 	}
 }
 
-// passes is an agent of two drivers, one without rules, in five passes.
-type passes struct {
+// noRulesCase runs five reports on an agent with two drivers, one of them without rules.
+type noRulesCase struct {
 	conductor *conductor
 	needs     agent.Needs
-	sent      int      // reports
-	words     []string // that Config.NoRules and the log are told
+	sent      int      // expected number of reports
+	words     []string // expected in the Config.NoRules error and the log
 }
 
-func (tt passes) run(t *testing.T) {
+func (tt noRulesCase) run(t *testing.T) {
 	c, log := tt.conductor, &lines{}
-	sent, ready, times, last := 0, 0, 0, "" // under the lock of c, as reportFn runs
+	sent, ready, times, last := 0, 0, 0, "" // guarded by c.mu, which is held during reportFn
 	c.reportFn = func() error { sent++; return nil }
 	tell := func(err error) { c.change(func(*conductor) { times, last = times+1, err.Error() }) }
 	a, err := agent.New(agent.Config{
@@ -155,7 +156,7 @@ func (tt passes) run(t *testing.T) {
 				t.Errorf("%q is not told: %s, log %s", word, last, log.text.String())
 			}
 		}
-		c.readErr = nil // upgraded; a cap stays until a restart
+		c.readErr = nil // simulate an upgraded conductor; the version cap changes only on restart
 	})
 	<-time.After(agent.DefaultInterval)
 	synctest.Wait()
@@ -170,7 +171,7 @@ func (tt passes) run(t *testing.T) {
 	}
 }
 
-// TestNoRulesAndOtherFailures: what is no matter of missing rules is told as without them, and repeats in the log.
+// TestNoRulesAndOtherFailures checks that missing rules do not hide unrelated errors, which are logged every time.
 func TestNoRulesAndOtherFailures(t *testing.T) {
 	t.Parallel()
 	broken := func() ([]*cyborg.DriverDevice, error) { return nil, errBroken }
@@ -196,7 +197,7 @@ func TestNoRulesAndOtherFailures(t *testing.T) {
 	}
 }
 
-// TestNoRulesWithRelease17: a conductor that serves RPC 1.0 gets no report, though the cap admits the question.
+// TestNoRulesWithRelease17 checks that an RPC 1.0 conductor gets no report even if the version cap is 1.1.
 func TestNoRulesWithRelease17(t *testing.T) {
 	t.Parallel()
 	bus, reports := memory.New(), atomic.Int32{}
@@ -231,8 +232,8 @@ func TestNoRulesWithRelease17(t *testing.T) {
 	}
 }
 
-// TestOneLookAtTheStore: a report reads what is stored once, five lists, whatever becomes of the drivers.
-func TestOneLookAtTheStore(t *testing.T) {
+// TestReportReadsInventoryOnce checks that a report reads the five stored lists once, even if drivers fail.
+func TestReportReadsInventoryOnce(t *testing.T) {
 	t.Parallel()
 	broken := func() ([]*cyborg.DriverDevice, error) { return nil, errBroken }
 	for name, drivers := range map[string][]func() ([]*cyborg.DriverDevice, error){

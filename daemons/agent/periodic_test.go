@@ -11,8 +11,8 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// TestPeriodic: a report every interval; a configuration error withholds it and the agent goes on.
-func TestPeriodic(t *testing.T) {
+// TestPeriodicReportSurvivesConfigError checks that a ConfigError withholds a report without stopping the agent.
+func TestPeriodicReportSurvivesConfigError(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		d := &driver{discover: device(unmanaged)}
@@ -39,17 +39,17 @@ func TestPeriodic(t *testing.T) {
 		}
 		reports(0, 1)
 		reports(agent.DefaultInterval+time.Second, 2)
-		c.change(func(c *conductor) { c.info, c.inUse = managed, true }) // the guest's device, and somebody changed the row
+		c.change(func(c *conductor) { c.info, c.inUse = managed, true }) // the row of an allocated device is modified externally
 		reports(agent.DefaultInterval, 2)
 		if log.count("report withheld") != 1 {
 			t.Errorf("log: %s", log.text.String())
 		}
-		d.finds(func() ([]*cyborg.DriverDevice, error) { return nil, errBroken })
+		d.setDiscover(func() ([]*cyborg.DriverDevice, error) { return nil, errBroken })
 		reports(agent.DefaultInterval, 2)
 		if log.count("report failed") != 1 {
 			t.Errorf("log: %s", log.text.String())
 		}
-		d.finds(device(unmanaged))
+		d.setDiscover(device(unmanaged))
 		c.change(func(c *conductor) { c.inUse = false })
 		reports(agent.DefaultInterval, 3)
 		cancel()

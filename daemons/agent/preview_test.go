@@ -9,8 +9,8 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// TestPreview: what a report would carry, stubs included, and nothing is reported or updated; an error where there
-// would be no report.
+// TestPreview checks that Preview returns the same devices, stubs and errors as a report, without sending or updating
+// anything.
 func TestPreview(t *testing.T) {
 	t.Parallel()
 	const other = `{"bus": "42", "device": "00", "domain": "0000", "function": "0"}`
@@ -61,7 +61,7 @@ func TestPreview(t *testing.T) {
 	}
 }
 
-// TestPreviewMetadata: a preview says of a device what a report would, and no more.
+// TestPreviewMetadata checks that Preview strips the same attach_info keys as a report.
 func TestPreviewMetadata(t *testing.T) {
 	t.Parallel()
 	plain := strings.TrimSuffix(cpid, "}")

@@ -12,20 +12,20 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// reconcile checks the discovered devices against persisted state, updates what may change in place, and puts
-// the persisted bytes into the objects to be reported. All is decided before anything is written. A conductor
-// that is too old is worked around, with one warning, unless feature, "" for none, needs it.
-func (a *Agent) reconcile(ctx context.Context, store *persisted, devices []*cyborg.DriverDevice, feature string) error {
-	discovered, err := values(devices)
+// reconcile compares discovered devices with stored state, applies in-place updates, and copies the stored strings into
+// the devices. All updates are planned before the first write. If the conductor is too old, reconcile warns once and
+// skips this work, or fails if feature is not empty.
+func (a *Agent) reconcile(ctx context.Context, store *storedState, devices []*cyborg.DriverDevice, feature string) error {
+	discovered, err := toReconcileDevices(devices)
 	if err != nil {
 		return err
 	}
-	report, err := a.settle(ctx, store, discovered)
+	report, err := a.applyManaged(ctx, store, discovered)
 	var tooOld *cyborgrpc.TooOldError
 	switch {
 	case errors.As(err, &tooOld) && feature == "":
-		a.once("reporting without a look at persisted state", "error", err)
-		a.undescribe(devices, arq.KeyStateful, arq.KeyNUMANode)
+		a.warnOnce("the conductor is too old; reporting without checking stored state", "error", err)
+		a.stripMetadata(devices, arq.KeyStateful, arq.KeyNUMANode)
 		return nil
 	case errors.As(err, &tooOld):
 		return fmt.Errorf("%s: %w", feature, err)
@@ -33,13 +33,14 @@ func (a *Agent) reconcile(ctx context.Context, store *persisted, devices []*cybo
 		return err
 	}
 	for i, d := range report {
-		carry(devices[i], d)
+		copyInfoStrings(devices[i], d)
 	}
 	return nil
 }
 
-// settle decides and updates until everything is as decided.
-func (a *Agent) settle(ctx context.Context, store *persisted, discovered []reconcile.Device) ([]reconcile.Device, error) {
+// applyManaged brings the stored attach handles in line with the discovered managed mode and returns the devices to
+// report.
+func (a *Agent) applyManaged(ctx context.Context, store *storedState, discovered []reconcile.Device) ([]reconcile.Device, error) {
 	var keep []string
 	if !a.cfg.NUMANodes {
 		keep = []string{arq.KeyNUMANode}
@@ -53,15 +54,15 @@ func (a *Agent) settle(ctx context.Context, store *persisted, discovered []recon
 	return done.Report, err
 }
 
-// persisted is the persisted state of the agent's host, as the decisions of one report need it.
-type persisted struct {
+// storedState reads and updates the host's stored state during one report.
+type storedState struct {
 	agent *Agent
-	last  *reconcile.Inventory // that was read, nil before
-	fresh bool                 // last was read in this pass, and nobody has decided on it
+	last  *reconcile.Inventory // the latest inventory read, or nil
+	fresh bool                 // the next Inventory call may reuse last
 }
 
-// Inventory implements [reconcile.ManagedStore] with five collection reads, whatever the number of devices.
-func (p *persisted) Inventory(ctx context.Context, host string) (reconcile.Inventory, error) {
+// Inventory implements [reconcile.ManagedStore] with five collection reads, regardless of the number of devices.
+func (p *storedState) Inventory(ctx context.Context, host string) (reconcile.Inventory, error) {
 	if p.fresh {
 		p.fresh = false
 		return *p.last, nil
@@ -74,7 +75,7 @@ func (p *persisted) Inventory(ctx context.Context, host string) (reconcile.Inven
 	return stored, nil
 }
 
-// Stored is what the conductor has stored of a host, as [Custodian]s are told it.
+// Stored reads a host's inventory from the conductor, in the form passed to [Custodian.Stored].
 func Stored(ctx context.Context, from Inventory, host string) (reconcile.Inventory, error) {
 	var l inventory.Lists
 	var err error
@@ -94,7 +95,7 @@ func Stored(ctx context.Context, from Inventory, host string) (reconcile.Invento
 }
 
 // UpdateAttachInfo implements [reconcile.ManagedStore].
-func (p *persisted) UpdateAttachInfo(ctx context.Context, u reconcile.InfoUpdate) error {
+func (p *storedState) UpdateAttachInfo(ctx context.Context, u reconcile.InfoUpdate) error {
 	h := u.Handle
 	_, err := p.agent.cfg.Inventory.UpdateAttachInfo(ctx, cyborg.AttachInfoUpdate{
 		UUID: h.UUID, AttachInfo: u.To, RequireUnallocated: u.RequireUnallocated,
@@ -117,8 +118,8 @@ func (p *persisted) UpdateAttachInfo(ctx context.Context, u reconcile.InfoUpdate
 	return nil
 }
 
-// values are the discovered objects as the values that decisions are made on.
-func values(devices []*cyborg.DriverDevice) ([]reconcile.Device, error) {
+// toReconcileDevices converts discovered objects to the value types of package reconcile.
+func toReconcileDevices(devices []*cyborg.DriverDevice) ([]reconcile.Device, error) {
 	out := make([]reconcile.Device, len(devices))
 	for i, d := range devices {
 		v, err := inventory.Reported(d)
@@ -130,8 +131,8 @@ func values(devices []*cyborg.DriverDevice) ([]reconcile.Device, error) {
 	return out, nil
 }
 
-// carry puts the texts of v into the object it was made from.
-func carry(d *cyborg.DriverDevice, v reconcile.Device) {
+// copyInfoStrings copies cpid_info and attach_info from v back to d, the object that v was converted from.
+func copyInfoStrings(d *cyborg.DriverDevice, v reconcile.Device) {
 	d.ControlpathID.Value().CpidInfo.Set(v.ControlPath.Info)
 	for i, dep := range d.DeployableList.Value() {
 		for j, h := range dep.AttachHandleList.Value() {

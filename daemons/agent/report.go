@@ -6,38 +6,39 @@ import (
 	"fmt"
 )
 
-// featureFreeze names in refusals why a report needs persisted state.
-const featureFreeze = "reading which devices are stored"
+// featureStubs is the feature name used in errors when stubs require stored state.
+const featureStubs = "reading which devices are stored"
 
-// Report makes one pass: discovery, reconciliation with persisted state, report. An error means that nothing
-// was reported; a *[ConfigError] that it repeats until the operator acts, and a *[NoRulesError], which is logged the
-// first time, that it repeats until he writes rules or the conductors are upgraded. The failure of some drivers is
-// logged, and the devices of the others are reported. It is a *[NoProviderError] when Placement knows the host under
-// none of its names.
+// Report discovers devices, reconciles them with stored state and sends one report. If only some drivers fail, it logs
+// their errors and reports the remaining devices.
+//
+// An error means that nothing was reported. A *[ConfigError] persists until the operator acts. A *[NoRulesError], which
+// is logged once, persists until rules are added or the conductors are upgraded. A *[NoProviderError] means that
+// Placement does not know the host.
 func (a *Agent) Report(ctx context.Context) error {
-	err := a.reportByName(ctx)
+	err := a.reportWithFallbackName(ctx)
 	if a.cfg.Reported != nil && ctx.Err() == nil {
 		a.cfg.Reported(err)
 	}
 	return err
 }
 
-// pass makes a report under the name that the host has at the moment.
-func (a *Agent) pass(ctx context.Context) error {
-	store := &persisted{agent: a}
-	if err := a.tellStored(ctx, store); err != nil {
+// reportOnce sends one report under the current host name.
+func (a *Agent) reportOnce(ctx context.Context) error {
+	store := &storedState{agent: a}
+	if err := a.syncCustodians(ctx, store); err != nil {
 		return err
 	}
 	found, err := a.discover(ctx)
 	if err != nil {
 		return err
 	}
-	err = a.complete(ctx, store, &found)
-	if err := a.noRules(&found, err); err != nil {
+	err = a.prepareReport(ctx, store, &found)
+	if err := a.handleNoRules(&found, err); err != nil {
 		return err
 	}
 	if found.failed != nil {
-		a.log.Error("discovery failed; devices that are not found stay as they are stored", "error", found.failed)
+		a.log.Error("discovery failed; undiscovered devices are left unchanged in the database", "error", found.failed)
 	}
 	if err := a.cfg.Conductor.ReportData(ctx, a.hostname(), found.devices); err != nil {
 		return fmt.Errorf("report %d devices: %w", len(found.devices), err)
@@ -46,19 +47,19 @@ func (a *Agent) pass(ctx context.Context) error {
 	return nil
 }
 
-// complete brings what was discovered together with persisted state, where the cap lets the agent read it.
-func (a *Agent) complete(ctx context.Context, store *persisted, found *discovery) error {
-	a.undescribe(found.devices, a.untold()...)
+// prepareReport merges the discovered devices with stored state, if the RPC version cap allows reading it.
+func (a *Agent) prepareReport(ctx context.Context, store *storedState, found *discovery) error {
+	a.stripMetadata(found.devices, a.unsupportedKeys()...)
 	if !a.cfg.Conductor.SupportsObjectIndirection() {
-		return a.alone(found)
+		return a.checkReportableWithoutStubs(found)
 	}
 	feature := a.feature
-	if feature == "" && found.incomplete() {
-		feature = featureFreeze
+	if feature == "" && found.isIncomplete() {
+		feature = featureStubs
 	}
 	err := a.reconcile(ctx, store, found.devices, feature)
-	if err == nil && found.incomplete() {
-		err = a.freeze(ctx, store, found)
+	if err == nil && found.isIncomplete() {
+		err = a.addStubs(ctx, store, found)
 	}
 	if err != nil {
 		return errors.Join(found.failed, err)
@@ -66,14 +67,14 @@ func (a *Agent) complete(ctx context.Context, store *persisted, found *discovery
 	return nil
 }
 
-// alone says why what was discovered cannot be reported without persisted state: nothing could be frozen. Nil when it
-// can.
-func (a *Agent) alone(found *discovery) error {
+// checkReportableWithoutStubs returns an error if discovery was incomplete. Such a report needs stubs, which cannot be
+// built without stored state.
+func (a *Agent) checkReportableWithoutStubs(found *discovery) error {
 	switch {
 	case found.failed != nil:
 		return found.failed
 	case found.noRules != nil:
-		return &IndirectionError{Feature: featureFreeze, Required: IndirectionVersion, Cap: a.cfg.Conductor.Cap()}
+		return &IndirectionError{Feature: featureStubs, Required: IndirectionVersion, Cap: a.cfg.Conductor.Cap()}
 	}
 	return nil
 }

@@ -9,17 +9,17 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// whole gives the devices that can be stored, each with the defaults that [Driver] promises. Of the others the error
-// says everything that they lack.
-func (a *Agent) whole(found []*cyborg.DriverDevice) ([]*cyborg.DriverDevice, error) {
+// filterValid returns the valid devices, with the defaults documented on [Driver] applied. The error lists the problems
+// of the invalid ones.
+func (a *Agent) filterValid(found []*cyborg.DriverDevice) ([]*cyborg.DriverDevice, error) {
 	devices := make([]*cyborg.DriverDevice, 0, len(found))
 	var problems []string
 	for i, d := range found {
-		if problem := a.fault(d); problem != "" {
+		if problem := a.describeProblems(d); problem != "" {
 			problems = append(problems, fmt.Sprintf("device %d: %s", i, problem))
 			continue
 		}
-		fill(d)
+		setDefaults(d)
 		devices = append(devices, d)
 	}
 	if len(problems) == 0 {
@@ -28,8 +28,8 @@ func (a *Agent) whole(found []*cyborg.DriverDevice) ([]*cyborg.DriverDevice, err
 	return devices, errors.New("the driver returned devices that cannot be reported: " + strings.Join(problems, "; "))
 }
 
-// fault says why d cannot be reported, "" when it can.
-func (a *Agent) fault(d *cyborg.DriverDevice) string {
+// describeProblems explains why d cannot be reported, or returns "" if d is valid.
+func (a *Agent) describeProblems(d *cyborg.DriverDevice) string {
 	if d == nil {
 		return "nil"
 	}
@@ -51,8 +51,8 @@ func (a *Agent) fault(d *cyborg.DriverDevice) string {
 	return strings.Join(faults, ", ")
 }
 
-// fill sets what a driver may leave out. The conductor of Cyborg 17 fails on fields that are not set.
-func fill(d *cyborg.DriverDevice) {
+// setDefaults fills in optional fields, because a Cyborg 17 conductor fails on unset ones.
+func setDefaults(d *cyborg.DriverDevice) {
 	if !d.Stub.IsSet() {
 		d.Stub.Set(false)
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// TestIncompleteDevice: one error names the driver and everything that its devices lack; whole devices are reported,
-// and what is stored beside them is frozen.
+// TestIncompleteDevice checks that one error names the driver and all missing fields, that valid devices are reported,
+// and that other stored devices are sent as stubs.
 func TestIncompleteDevice(t *testing.T) {
 	t.Parallel()
 	const other = `{"bus": "42", "device": "00", "domain": "0000", "function": "0"}`
@@ -72,8 +72,8 @@ func TestIncompleteDevice(t *testing.T) {
 	}
 }
 
-// TestDefaults: what a driver may leave out is set before the report, because a conductor of Cyborg 17 reads it.
-func TestDefaults(t *testing.T) {
+// TestOptionalFieldsGetDefaults checks the fields that a Cyborg 17 conductor requires to be set.
+func TestOptionalFieldsGetDefaults(t *testing.T) {
 	t.Parallel()
 	found, _ := device(cpid)()
 	bare := &cyborg.DriverDevice{

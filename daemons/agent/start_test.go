@@ -12,30 +12,30 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// TestPhaseOne: a driver's refusal stops the start before discovery, reads and reports.
-func TestPhaseOne(t *testing.T) {
+// TestInitHostErrorAbortsStart checks that no discovery, read or report follows the error.
+func TestInitHostErrorAbortsStart(t *testing.T) {
 	t.Parallel()
 	refusal := &agent.ConfigError{Err: errors.New("refused")}
 	d := &driver{initErr: refusal, discover: device(cpid)}
 	c := &conductor{minor: 1}
-	_, err := started(t, d, c)
+	_, err := startAgent(t, d, c)
 	if !errors.Is(err, refusal) || d.asked > 0 || c.reads > 0 || c.reports != nil {
 		t.Errorf("Run() = %v after %d discoveries, %d reads, reports %v", err, d.asked, c.reads, c.reports)
 	}
 }
 
-// TestStart is phase two: what is stored against what is discovered.
-func TestStart(t *testing.T) {
+// TestStartReconcilesStoredState covers the second startup phase.
+func TestStartReconcilesStoredState(t *testing.T) {
 	t.Parallel()
 	spaced := strings.ReplaceAll(cpid, " ", "")
 	for name, tt := range map[string]struct {
 		discover  func() ([]*cyborg.DriverDevice, error)
 		conductor *conductor
 		config    bool     // the start ends with a configuration error
-		words     []string // that the error names
+		words     []string // expected in the error
 		reports   []string
 		updates   int
-		logged    string // one record of this text
+		logged    string // expected once in the log
 	}{
 		"nothing stored":         {discover: device(unmanaged), conductor: &conductor{minor: 1}, reports: []string{cpid + " " + unmanaged}},
 		"equal, persisted bytes": {discover: device(managed), conductor: &conductor{minor: 1, info: spaced, cpid: spaced}, reports: []string{spaced + " " + spaced}},
@@ -82,7 +82,7 @@ func TestStart(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := tt.conductor
-			log, err := started(t, &driver{discover: tt.discover}, c)
+			log, err := startAgent(t, &driver{discover: tt.discover}, c)
 			var config *agent.ConfigError
 			if errors.As(err, &config) != tt.config || err != nil && !tt.config {
 				t.Fatalf("Run() = %v", err)
@@ -108,9 +108,9 @@ func TestStart(t *testing.T) {
 	}
 }
 
-// TestStateChangesBeforeAnUpdate: an update that finds another state than was read is tried once more on what is stored
-// then; a guest that came meanwhile keeps its mode, and the start ends.
-func TestStateChangesBeforeAnUpdate(t *testing.T) {
+// TestStaleUpdateIsRetried checks that a stale update is retried once against fresh state. If the device was allocated
+// meanwhile, its mode is kept and startup fails.
+func TestStaleUpdateIsRetried(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		meanwhile func(*conductor)
@@ -126,7 +126,7 @@ func TestStateChangesBeforeAnUpdate(t *testing.T) {
 			t.Parallel()
 			c := &conductor{minor: 1, info: managed, cpid: cpid}
 			c.stale = tt.meanwhile
-			_, err := started(t, &driver{discover: device(unmanaged)}, c)
+			_, err := startAgent(t, &driver{discover: device(unmanaged)}, c)
 			if _, config := errors.AsType[*agent.ConfigError](err); config != tt.config || err != nil && !config || len(c.updates) != tt.updates {
 				t.Errorf("Run() = %v after %d updates, want %d", err, len(c.updates), tt.updates)
 			}
@@ -137,24 +137,24 @@ func TestStateChangesBeforeAnUpdate(t *testing.T) {
 	}
 }
 
-// TestHeldDeviceIsNotReported: a guest's device that is gone, or newly excluded, keeps nobody from starting; the conductor
-// gets the report without it and retains it.
+// TestHeldDeviceIsNotReported checks that an allocated device that is gone or newly excluded does not block startup.
+// The report omits it, and the conductor retains it.
 func TestHeldDeviceIsNotReported(t *testing.T) {
 	t.Parallel()
 	c := &conductor{minor: 1, info: managed, cpid: cpid, inUse: true}
 	taken := 0
 	c.reportFn = func() error { taken++; return nil }
-	_, err := started(t, &driver{discover: func() ([]*cyborg.DriverDevice, error) { return nil, nil }}, c)
+	_, err := startAgent(t, &driver{discover: func() ([]*cyborg.DriverDevice, error) { return nil, nil }}, c)
 	if err != nil || taken != 1 || c.reports != nil || c.stubs != nil || c.updates != nil {
 		t.Errorf("Run() = %v, %d reports with %q and stubs %q, updates %v", err, taken, c.reports, c.stubs, c.updates)
 	}
 }
 
-// TestUpdateExpectsWhatWasRead: the stale check gets everything the decision was made on.
+// TestUpdateExpectsWhatWasRead checks that the update's precondition includes every field that the decision used.
 func TestUpdateExpectsWhatWasRead(t *testing.T) {
 	t.Parallel()
 	c := &conductor{minor: 1, info: managed, cpid: cpid}
-	if _, err := started(t, &driver{discover: device(unmanaged)}, c); err != nil {
+	if _, err := startAgent(t, &driver{discover: device(unmanaged)}, c); err != nil {
 		t.Fatal(err)
 	}
 	want := []cyborg.AttachInfoUpdate{{
@@ -169,25 +169,25 @@ func TestUpdateExpectsWhatWasRead(t *testing.T) {
 	}
 }
 
-// TestOldConductor: without a feature that needs indirection the agent reports and warns once; with one it
-// withholds the report and goes on.
+// TestOldConductor checks that the agent warns once and reports, unless a feature needs indirection. In that case it
+// withholds the report but keeps running.
 func TestOldConductor(t *testing.T) {
 	t.Parallel()
 	old := &cyborgrpc.TooOldError{Operation: "DeviceList.get_by_hostname", Err: errBroken}
 	c := &conductor{minor: 1, readErr: old}
-	log, err := started(t, &driver{discover: device(cpid)}, c)
+	log, err := startAgent(t, &driver{discover: device(cpid)}, c)
 	if err != nil || len(c.reports) != 1 || log.count("level=WARN") != 1 {
 		t.Errorf("without a feature: %v, %d reports, log %s", err, len(c.reports), log.text.String())
 	}
 	c = &conductor{minor: 1, readErr: old}
-	log, err = started(t, &driver{discover: device(cpid), needs: agent.Needs{Indirection: "managed mode"}}, c)
+	log, err = startAgent(t, &driver{discover: device(cpid), needs: agent.Needs{Indirection: "managed mode"}}, c)
 	if err != nil || c.reports != nil || log.count("managed mode") != 1 || log.count("upgrade conductors first") != 1 {
 		t.Errorf("with one: %v, %d reports, log %s", err, len(c.reports), log.text.String())
 	}
 }
 
-// TestNewRefuses lists everything that is missing.
-func TestNewRefuses(t *testing.T) {
+// TestNewRejectsIncompleteConfig checks that the error lists every missing field.
+func TestNewRejectsIncompleteConfig(t *testing.T) {
 	t.Parallel()
 	_, err := agent.New(agent.Config{})
 	for _, word := range []string{"hostname", "driver", "conductor"} {

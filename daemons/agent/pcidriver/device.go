@@ -6,8 +6,9 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// device is a report as the object tree that travels: device_state and the times stay unset, as in Python.
-func device(r pci.Report) *cyborg.DriverDevice {
+// newDriverDevice converts a report to the objects sent over RPC. As in Python, device_state and the timestamps stay
+// unset.
+func newDriverDevice(r pci.Report) *cyborg.DriverDevice {
 	attributes := make([]*cyborg.DriverAttribute, len(r.Attributes))
 	for i, a := range r.Attributes {
 		attributes[i] = &cyborg.DriverAttribute{Key: ovo.Of(a.Key), Value: ovo.Of(a.Value)}

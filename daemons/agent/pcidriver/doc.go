@@ -1,5 +1,5 @@
-// Package pcidriver is Cyborg's generic PCI driver: an [agent.Driver] that reports the PCI functions which device_spec
-// selects. The program cyborg-agent runs it as pci_driver; a custom agent runs it beside drivers of its own:
+// Package pcidriver implements Cyborg's generic PCI driver, an [agent.Driver] that reports the PCI functions selected
+// by device_spec. cyborg-agent runs it as pci_driver. A custom agent can combine it with its own drivers:
 //
 //	stock, err := pcidriver.New(pcidriver.Config{
 //		Host:       "compute-1",
@@ -7,7 +7,7 @@
 //	})
 //	drivers := []agent.Driver{stock, mine} // for agent.New
 //
-// [New] validates the options, InitHost checks the conductor's cap when a rule says managed, and every discovery reads
-// the host through a [Scanner] and applies inclusion, exclusion and class guard (package pci). What is reported equals
-// the Python driver's report byte for byte.
+// [New] validates the options. InitHost checks the conductor's RPC version cap if a rule sets "managed". Each discovery
+// reads the host through a [Scanner] and applies inclusion, exclusion and the class guard (package pci). Reports match
+// the Python driver's byte for byte.
 package pcidriver

@@ -22,8 +22,8 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// recordings are the vectors of package pci, or those of the environment.
-func recordings() string {
+// vectorsDir returns the directory of recorded vectors, from $VECTORS_DIR or package pci.
+func vectorsDir() string {
 	if root := os.Getenv("VECTORS_DIR"); root != "" {
 		return filepath.Join(root, "pci")
 	}
@@ -33,7 +33,7 @@ func recordings() string {
 // TestPrimitives compares the whole object tree with the recorded one, for every recording that has it.
 func TestPrimitives(t *testing.T) {
 	t.Parallel()
-	raw, err := os.ReadFile(filepath.Join(recordings(), "discovery.json"))
+	raw, err := os.ReadFile(filepath.Join(vectorsDir(), "discovery.json"))
 	if errors.Is(err, os.ErrNotExist) && os.Getenv("VECTORS_DIR") != "" {
 		return
 	}
@@ -107,7 +107,7 @@ func changesAsSets() cmp.Option {
 
 func recordedTree(t *testing.T, file string) pcidriver.Scanner {
 	t.Helper()
-	raw, err := os.ReadFile(filepath.Join(recordings(), "sysfs", file))
+	raw, err := os.ReadFile(filepath.Join(vectorsDir(), "sysfs", file))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -167,8 +167,8 @@ type caps struct{ minor int }
 func (c caps) SupportsObjectIndirection() bool { return c.minor >= 1 }
 func (c caps) Cap() rpc.Version                { return rpc.Version{Major: 1, Minor: c.minor} }
 
-// TestManagedNeedsIndirection: an explicit managed, true or false and under either option name, requires the cap;
-// a rule that does not say it does not.
+// TestManagedNeedsIndirection checks that RPC 1.1 is required exactly if a rule sets "managed", with either value and
+// under either option name.
 func TestManagedNeedsIndirection(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -210,7 +210,7 @@ func TestManagedNeedsIndirection(t *testing.T) {
 	}
 }
 
-// failing is a host that must not be read.
+// failing is a Scanner that always fails.
 type failing struct{}
 
 func (failing) Scan() ([]pci.Device, []pci.Warning, error) {
@@ -255,7 +255,7 @@ func TestDiscover(t *testing.T) {
 	}
 }
 
-// TestUnreadableHost: an unreadable host is a transient error, never an empty report.
+// TestUnreadableHost checks that an unreadable host is a transient error, never an empty report.
 func TestUnreadableHost(t *testing.T) {
 	t.Parallel()
 	devices, err := discover(t, pcidriver.Config{DeviceSpec: values(`{}`), Scanner: sysfs.New(filepath.Join(t.TempDir(), "nothing"))})
@@ -265,13 +265,13 @@ func TestUnreadableHost(t *testing.T) {
 	}
 }
 
-// scanned is a host with these functions.
+// scanned is a Scanner that returns a fixed list.
 type scanned []pci.Device
 
 func (s scanned) Scan() ([]pci.Device, []pci.Warning, error) { return s, nil, nil }
 
-// TestUnknownClass: a class that cannot be read withholds the report until it can; it is a configuration error only
-// beside a device of an excluded class.
+// TestUnknownClass checks that an unreadable class is a transient error, unless a device of an excluded class is also
+// selected.
 func TestUnknownClass(t *testing.T) {
 	t.Parallel()
 	unknown := pci.Device{Address: pci.Address{Bus: 1}, VendorID: "8086", ProductID: "10ca"}
@@ -290,8 +290,8 @@ func TestUnknownClass(t *testing.T) {
 	}
 }
 
-// TestNames: messages speak of the options of the program that runs the driver.
-func TestNames(t *testing.T) {
+// TestErrorsUseCustomOptionNames covers Config.Names.
+func TestErrorsUseCustomOptionNames(t *testing.T) {
 	t.Parallel()
 	cfg := pcidriver.Config{Host: "h", Scanner: hostTree(t), Names: pci.Names{DeviceSpec: "--rules", ExcludeList: "--never"}}
 	d, err := pcidriver.New(cfg)
@@ -318,8 +318,8 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// TestSchema: a check that the program gives looks at every entry, beside the driver's own.
-func TestSchema(t *testing.T) {
+// TestSchemaChecksEveryEntry covers Config.Schema.
+func TestSchemaChecksEveryEntry(t *testing.T) {
 	t.Parallel()
 	seen := 0
 	_, err := pcidriver.New(pcidriver.Config{
@@ -337,7 +337,7 @@ func TestSchema(t *testing.T) {
 	}
 }
 
-// TestOptionsRefused: bad values of both options are one configuration error that names each.
+// TestOptionsRefused checks that bad values of both options are one configuration error that names each.
 func TestOptionsRefused(t *testing.T) {
 	t.Parallel()
 	_, err := pcidriver.New(pcidriver.Config{

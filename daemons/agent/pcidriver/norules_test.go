@@ -14,7 +14,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci/sysfs"
 )
 
-// TestNoRules: no device_spec at all is not the same as one that selects nothing.
+// TestNoRules checks that an unset device_spec differs from one that selects nothing.
 func TestNoRules(t *testing.T) {
 	t.Parallel()
 	card, drive := pci.Address{Bus: 1}, pci.Address{Bus: 2}
@@ -57,7 +57,7 @@ func TestNoRules(t *testing.T) {
 	}
 }
 
-// TestNoRulesUnreadableHost: the driver cannot say what is on the bus, so it has failed like with rules.
+// TestNoRulesUnreadableHost checks that a failed scan is an ordinary error even without rules.
 func TestNoRulesUnreadableHost(t *testing.T) {
 	t.Parallel()
 	_, err := discover(t, pcidriver.Config{Scanner: sysfs.New(filepath.Join(t.TempDir(), "nothing"))})

@@ -11,8 +11,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// TestReportIsFromPCI: the objects that travel say what [reconcile.FromPCI] gives other programs.
-func TestReportIsFromPCI(t *testing.T) {
+// TestReportMatchesFromPCI compares the reported objects with [reconcile.FromPCI].
+func TestReportMatchesFromPCI(t *testing.T) {
 	t.Parallel()
 	driver, err := pcidriver.New(pcidriver.Config{
 		DeviceSpec: values(`{"vendor_id": "8086", "managed": false}`, `{"vendor_id": "1b36"}`), AllowUnsafe: true,
@@ -38,7 +38,7 @@ func TestReportIsFromPCI(t *testing.T) {
 		if got[i], err = inventory.Reported(o); err != nil {
 			t.Fatal(err)
 		}
-		h := &got[i].Deployables[0].Handles[0] // FromPCI leaves out what the agent may take out
+		h := &got[i].Deployables[0].Handles[0] // FromPCI omits the optional attach_info keys
 		h.Info = arq.Undescribed(h.Info, arq.KeyStateful, arq.KeyNUMANode)
 	}
 	if diff := cmp.Diff(want, got); diff != "" || len(got) == 0 {
