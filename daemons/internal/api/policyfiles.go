@@ -54,7 +54,7 @@ func AdvisePolicy(c *config.Config, e *policy.Enforcer, log *slog.Logger) {
 			log.Warn("[oslo_policy] policy_file does not exist: the defaults count", "file", path)
 		}
 	}
-	for _, text := range e.Doubts() {
+	for _, text := range e.Warnings() {
 		log.Warn("[oslo_policy] " + text)
 	}
 }

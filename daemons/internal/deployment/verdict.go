@@ -132,7 +132,7 @@ func (j *judgment) service(part Part) {
 	case j.Trial:
 		j.Embedded = append(j.Embedded, Finding{part, standIn[part]})
 	case j.cfg.Sets(section):
-		if err := keystone.OptionsOf(j.cfg, section).Demands(); err != nil {
+		if err := keystone.OptionsOf(j.cfg, section).CheckOptions(); err != nil {
 			j.wrong = append(j.wrong, err)
 		}
 	case part == Nova: // some deployment tools write none

@@ -1,5 +1,4 @@
-// Package inventory converts versioned objects into the plain inventory values that reconcile decides on: what
-// drivers report ([Reported]), what a host has stored ([Stored]), and a stored device as a report that changes
-// nothing ([Stub]). Agent and conductor share it, so that both read a report the same way. It converts and checks
-// shape; it decides nothing.
+// Package inventory converts between versioned objects and the plain values of package reconcile. [Reported] converts a
+// driver's report, [Stored] converts a host's stored objects, and [Stub] builds a report entry that leaves a stored
+// device unchanged. The agent and the conductor share the package, so both interpret reports the same way.
 package inventory

@@ -48,8 +48,8 @@ func TestReported(t *testing.T) {
 	}
 }
 
-// TestUnset: a field without which the device cannot be stored or compared is named.
-func TestUnset(t *testing.T) {
+// TestReportedNamesUnsetField covers each required field.
+func TestReportedNamesUnsetField(t *testing.T) {
 	t.Parallel()
 	first := func(d *cyborg.DriverDevice) *cyborg.DriverDeployable { return d.DeployableList.Value()[0] }
 	for path, unset := range map[string]func(*cyborg.DriverDevice){
@@ -77,8 +77,8 @@ func TestUnset(t *testing.T) {
 	}
 }
 
-// TestAllUnset: what is not set is named at once, nil parts among it.
-func TestAllUnset(t *testing.T) {
+// TestReportedListsAllUnsetFields checks that one error lists all unset fields and nil children.
+func TestReportedListsAllUnsetFields(t *testing.T) {
 	t.Parallel()
 	for want, d := range map[string]*cyborg.DriverDevice{
 		"type, vendor, model, std_board_info, vendor_board_info, controlpath_id are not set": {},
@@ -99,7 +99,7 @@ func TestAllUnset(t *testing.T) {
 	}
 }
 
-// TestStored joins separate reads; what has lost its parent between them is left out.
+// TestStored checks that lists are joined and objects without a parent are dropped.
 func TestStored(t *testing.T) {
 	t.Parallel()
 	one, two := ovo.Of[int64](1), ovo.Of[int64](2)
@@ -135,7 +135,7 @@ func TestStored(t *testing.T) {
 	}
 }
 
-// TestStub: the conductor can read what freezes a device, also after its way over the bus.
+// TestStub checks that the conductor can read a stub, including after serialization.
 func TestStub(t *testing.T) {
 	t.Parallel()
 	want := reconcile.Device{

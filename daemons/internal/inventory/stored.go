@@ -6,18 +6,18 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Lists are the persisted objects of one host as an agent reads them. They are separate reads: an object whose
-// parent is missing from its list is left out.
+// Lists holds the stored objects of one host. The lists are read separately and may be inconsistent, so [Stored] drops
+// objects whose parent is missing.
 type Lists struct {
 	Devices        *cyborg.DeviceList
 	ControlpathIDs *cyborg.ControlpathIDList
 	Deployables    *cyborg.DeployableList
 	AttachHandles  *cyborg.AttachHandleList
-	Referenced     *cyborg.AttachHandleList // the attach handles that any ARQ names
+	Referenced     *cyborg.AttachHandleList // attach handles referenced by an ARQ
 }
 
-// Stored joins the lists into the inventory of host, which keeps the spelling of the stored rows. Attributes are not among them and stay empty; an ARQ that
-// refers to a handle is known to exist, not which it is, and stands in as an empty UUID.
+// Stored joins the lists into an inventory, spelling the host name as in the stored rows. Attributes stay empty. The
+// lists do not say which ARQ references a handle, so such a handle gets one ARQ with an empty UUID.
 func Stored(host string, l Lists) reconcile.Inventory {
 	handles := handlesOf(l.AttachHandles.All(), l.Referenced.All())
 	deployables := map[int64][]reconcile.Deployable{}

@@ -6,7 +6,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Stub is a persisted device as it is reported when it is to stay as it is.
+// Stub returns a report entry that tells the conductor to leave a stored device unchanged.
 func Stub(d reconcile.Device) *cyborg.DriverDevice {
 	return &cyborg.DriverDevice{
 		Vendor: ovo.Of(d.Vendor), Model: ovo.Of(d.Model), Type: ovo.Of(cyborg.DeviceType(d.Type)),

@@ -7,17 +7,17 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// Bus is a transport that a command opens for itself.
+// Bus is a transport owned by a command-line tool.
 type Bus interface {
 	rpc.Transport
 	Close(ctx context.Context) error
 }
 
-// OpenBus is [Open] for a command, which logs and counts nothing of it.
+// OpenBus is like [Open] without logging or metrics, for command-line tools.
 func OpenBus(cfg *config.Config) (Bus, error) {
 	bus, err := Open(cfg, nil, nil)
 	if err != nil {
-		return nil, err // and no nil pointer in an interface
+		return nil, err // avoid returning a typed nil pointer
 	}
 	return bus, nil
 }

@@ -13,16 +13,16 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// calls are the metrics of one side, with the names, labels and buckets of oslo.metrics 0.17.
+// calls holds the RPC metrics of a client or server, with the names, labels and buckets of oslo.metrics 0.17.
 type calls struct {
 	start, end, failed *prometheus.CounterVec
 	seconds            *prometheus.HistogramVec
 	label              func(rpc.CallInfo) map[string]string
 	class              func(error) string
-	known              sync.Map // of *series by series key
+	known              sync.Map // maps seriesKey to *series
 }
 
-// seriesKey is what tells one series from another. Methods and versions are those that this program calls or serves.
+// seriesKey identifies a series. Only methods and versions that this program calls or serves occur in it.
 type seriesKey struct {
 	kind    rpc.Kind
 	target  rpc.Target
@@ -30,7 +30,7 @@ type seriesKey struct {
 	version rpc.Version
 }
 
-// series are the metrics of one method, so that a call looks up no labels.
+// series caches the metrics of one method, to avoid a label lookup per call.
 type series struct {
 	start, end prometheus.Counter
 	seconds    prometheus.Observer
@@ -40,7 +40,7 @@ type series struct {
 const (
 	// noValue is how oslo.metrics shows an unset label.
 	noValue = "None"
-	// someHost stands for the server of a call to a named one: hosts are too many for a label.
+	// someHost replaces the server name in client metrics, to limit label cardinality.
 	someHost = "host"
 )
 
@@ -97,9 +97,9 @@ func (c *calls) register(r prometheus.Registerer) {
 	r.MustRegister(c.start, c.end, c.failed, c.seconds)
 }
 
-// measure counts an invocation as oslo.metrics does: one that fails has neither an end nor a duration.
+// measure records an invocation. As in oslo.metrics, a failure updates neither the end counter nor the duration.
 func (c *calls) measure(ctx context.Context, i rpc.CallInfo, next func(context.Context) error) error {
-	s := c.of(i)
+	s := c.seriesFor(i)
 	s.start.Inc()
 	begun := time.Now()
 	err := next(ctx)
@@ -112,7 +112,7 @@ func (c *calls) measure(ctx context.Context, i rpc.CallInfo, next func(context.C
 	return nil
 }
 
-func (c *calls) of(i rpc.CallInfo) *series {
+func (c *calls) seriesFor(i rpc.CallInfo) *series {
 	i.Version.Revision = 0
 	if i.Side == rpc.SideClient && i.Target.Server != "" {
 		i.Target.Server = someHost
@@ -135,7 +135,7 @@ func orNone(s string) string {
 	return s
 }
 
-// versionText leaves the revision out: any is compatible, so a peer could choose it.
+// versionText formats a version label. It omits the revision, which a remote caller could vary without limit.
 func versionText(v rpc.Version) string {
 	if v.IsZero() {
 		return noValue
@@ -143,7 +143,7 @@ func versionText(v rpc.Version) string {
 	return strconv.Itoa(v.Major) + "." + strconv.Itoa(v.Minor)
 }
 
-// knownClasses are the exception classes that have a series of their own.
+// knownClasses returns the exception classes that get their own label value.
 func knownClasses() map[rpc.Class]bool {
 	known := map[rpc.Class]bool{
 		rpc.ErrNoSuchMethod: true, rpc.ErrUnsupportedVersion: true, rpc.ErrBadArguments: true,
@@ -155,10 +155,10 @@ func knownClasses() map[rpc.Class]bool {
 	return known
 }
 
-// remoteClass is the class of every failure without a series of its own, as a Python client sees it.
+// remoteClass is the label for all other exceptions, matching the class that a Python client raises.
 const remoteClass = "RemoteError"
 
-// serverClass names the class that a failed invocation is answered with.
+// serverClass returns a function that maps an error to the exception class sent in the reply.
 func serverClass(known map[rpc.Class]bool) func(error) string {
 	table := cyborgrpc.Exceptions()
 	return func(err error) string {
@@ -169,7 +169,7 @@ func serverClass(known map[rpc.Class]bool) func(error) string {
 	}
 }
 
-// clientClass names the class that a Python client raises for the same reason.
+// clientClass returns a function that maps an error to the exception class that a Python client would raise.
 func clientClass(known map[rpc.Class]bool) func(error) string {
 	return func(err error) string {
 		var failed *rpc.RemoteError

@@ -1,4 +1,4 @@
-// Package messaging makes the daemons' parts of the message bus from their configuration. It is the one place that
+// Package messaging builds RPC transports, clients and servers from the daemons' configuration. It is the one place that
 // reads [DEFAULT] transport_url, control_exchange, rpc_response_timeout, executor_thread_pool_size,
 // graceful_shutdown_timeout and rpc_ping_enabled, [oslo_messaging_rabbit] and [upgrade_levels].
 //
@@ -8,6 +8,5 @@
 //	limits, err := messaging.Limits(cfg)
 //	conductor, err := cyborgrpc.NewConductorAPI(client, wire, limits)
 //
-// Nothing here connects: the transport does with the first message, and tries for ever. [Check] finds what no
-// transport could be opened with.
+// The transport connects on first use and retries indefinitely. [Check] validates the configuration without connecting.
 package messaging

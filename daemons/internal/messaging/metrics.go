@@ -10,9 +10,9 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/amqp"
 )
 
-// Metrics counts what happens on the message bus: calls under the names of oslo.metrics ([Metrics.Client],
-// [Metrics.Server]), connections and messages under names of our own. No label takes its values from a peer. A nil
-// *Metrics counts nothing. It is safe for concurrent use.
+// Metrics collects message bus metrics. Call metrics ([Metrics.Client], [Metrics.Server]) use the names of
+// oslo.metrics; connection and event metrics start with cyborg_. Remote peers cannot create label values. A nil
+// *Metrics records nothing. It is safe for concurrent use.
 type Metrics struct {
 	client, server *calls
 	events         *prometheus.CounterVec
@@ -20,7 +20,7 @@ type Metrics struct {
 	links          *links
 
 	mu        sync.Mutex
-	connected map[string]bool // links that were up once
+	connected map[string]bool // links that have connected at least once
 }
 
 // NewMetrics registers the metrics of a process; program is its name.
@@ -29,11 +29,11 @@ func NewMetrics(registry prometheus.Registerer, program string) *Metrics {
 		client: newClientCalls(program), server: newServerCalls(program), links: newLinks(), connected: map[string]bool{},
 		events: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "cyborg_rpc_events_total",
-			Help: "Messages that went no usual way: returned (no queue), rejected (unreadable), refused (no such method, version or argument), " +
-				"stray (reply to nobody), duplicate, expired, reply_dropped; mismatch: an object of the broker differs from what was declared.",
+			Help: "Abnormal messaging events: returned (no queue), rejected (unreadable), refused (no such method, version or argument), " +
+				"stray (reply without a waiting call), duplicate, expired, reply_dropped, mismatch (queue or exchange differs from its declaration).",
 		}, []string{"event"}),
 		reconnects: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "cyborg_amqp_reconnects_total", Help: "Connections to the message broker after the first, by what they are for.",
+			Name: "cyborg_amqp_reconnects_total", Help: "Reconnections to the message broker, by connection purpose.",
 		}, []string{"link"}),
 	}
 	for _, kind := range []rpc.EventKind{
@@ -48,7 +48,7 @@ func NewMetrics(registry prometheus.Registerer, program string) *Metrics {
 	return m
 }
 
-// Observe counts an event; it is the hook of transports, clients and servers.
+// Observe counts an event. Pass it as the Observe hook of transports, clients and servers.
 func (m *Metrics) Observe(e rpc.Event) {
 	if m == nil {
 		return
@@ -60,15 +60,15 @@ func (m *Metrics) Observe(e rpc.Event) {
 		m.connected[e.Link] = true
 		m.mu.Unlock()
 		if again {
-			m.reconnects.WithLabelValues(role(e.Link)).Inc()
+			m.reconnects.WithLabelValues(linkRole(e.Link)).Inc()
 		}
-	case rpc.EventLost, rpc.EventBlocked, rpc.EventUnblocked: // states, which links tells
+	case rpc.EventLost, rpc.EventBlocked, rpc.EventUnblocked: // the links collector exports these as gauges
 	default:
 		m.events.WithLabelValues(string(e.Kind)).Inc()
 	}
 }
 
-// Client is the interceptors of a client; none if nothing is counted.
+// Client returns the interceptors that measure a client's calls, or nil if m is nil.
 func (m *Metrics) Client() []rpc.Interceptor {
 	if m == nil {
 		return nil
@@ -78,8 +78,8 @@ func (m *Metrics) Client() []rpc.Interceptor {
 	}}
 }
 
-// Server is the interceptors of a server with these endpoints; none if nothing is counted. What no endpoint serves is an
-// event and not an invocation.
+// Server returns the interceptors that measure calls to endpoints, or nil if m is nil. Calls that no endpoint serves
+// are counted as events, not invocations.
 func (m *Metrics) Server(endpoints ...*rpc.Endpoint) []rpc.Interceptor {
 	if m == nil {
 		return nil
@@ -94,19 +94,19 @@ func (m *Metrics) Server(endpoints ...*rpc.Endpoint) []rpc.Interceptor {
 	}}
 }
 
-// watch shows the connections of a transport on the page.
-func (m *Metrics) watch(h health) {
+// watchTransport exports the state of a transport's connections.
+func (m *Metrics) watchTransport(h health) {
 	if m != nil {
 		m.links.add(h)
 	}
 }
 
-// health is a transport that has connections.
+// health is a transport that reports the state of its connections.
 type health interface{ Health() []amqp.LinkState }
 
 var _ health = (*amqp.Transport)(nil)
 
-// links shows the connections as they stand when the page is made.
+// links is a collector that reads connection state at scrape time.
 type links struct {
 	up, blocked *prometheus.Desc
 
@@ -117,7 +117,7 @@ type links struct {
 func newLinks() *links {
 	return &links{
 		up:      prometheus.NewDesc("cyborg_amqp_connected", "Whether all connections for a purpose are up (1) or not (0).", []string{"link"}, nil),
-		blocked: prometheus.NewDesc("cyborg_amqp_blocked", "Whether the message broker takes no messages, short of memory or disk (1), or does (0).", nil, nil),
+		blocked: prometheus.NewDesc("cyborg_amqp_blocked", "Whether the message broker blocks publishers because it is low on memory or disk (1) or not (0).", nil, nil),
 	}
 }
 
@@ -144,7 +144,7 @@ func (l *links) Collect(out chan<- prometheus.Metric) {
 	up, blocked := map[string]float64{}, 0.0
 	for _, t := range transports {
 		for _, s := range t.Health() {
-			name := role(s.Link)
+			name := linkRole(s.Link)
 			if _, known := up[name]; !known {
 				up[name] = 1
 			}
@@ -163,8 +163,8 @@ func (l *links) Collect(out chan<- prometheus.Metric) {
 	out <- prometheus.MustNewConstMetric(l.blocked, prometheus.GaugeValue, blocked)
 }
 
-// role is what a link is for: publish, replies or server. A server's link has its topic and host in its name.
-func role(link string) string {
+// linkRole maps a link name to publish, replies or server, dropping the topic and host of server links.
+func linkRole(link string) string {
 	if link == "publish" || link == "replies" {
 		return link
 	}

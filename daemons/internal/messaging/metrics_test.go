@@ -27,15 +27,15 @@ import (
 
 var update = flag.Bool("update", false, "rewrite golden files")
 
-// page is what Prometheus reads.
-func page(t *testing.T, registry *prometheus.Registry) string {
+// scrapeMetrics returns the registry in Prometheus text format.
+func scrapeMetrics(t *testing.T, registry *prometheus.Registry) string {
 	t.Helper()
 	w := httptest.NewRecorder()
 	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/metrics", nil))
 	return w.Body.String()
 }
 
-// measured is a client and a server of the test's methods, counted.
+// measured is an instrumented test client and server.
 type measured struct {
 	registry *prometheus.Registry
 	metrics  *Metrics
@@ -53,7 +53,7 @@ var (
 	note = rpc.NewMethod[args, rpc.Null]("note", "1.0")
 )
 
-// newMeasured must be called in a bubble: work takes 30 ms of its time.
+// newMeasured must be called in a synctest bubble. The work method takes 30 ms of fake time.
 func newMeasured(t *testing.T) *measured {
 	t.Helper()
 	registry, err := cyborg.NewRegistry()
@@ -98,7 +98,7 @@ func newMeasured(t *testing.T) *measured {
 	return m
 }
 
-// TestMetricsPage: dashboards break when a name, a label or the meaning of a number changes.
+// TestMetricsPage pins metric names, labels and values, because dashboards depend on them.
 func TestMetricsPage(t *testing.T) {
 	t.Parallel()
 	const golden = "testdata/metrics.golden"
@@ -106,7 +106,7 @@ func TestMetricsPage(t *testing.T) {
 		m := newMeasured(t)
 		ctx := context.Background()
 		for _, outcome := range []string{"", "", "not found", "unmapped", "relayed", "slow"} {
-			_, _ = work.Call(ctx, m.remote, args{Outcome: outcome}) // the page tells how each ended
+			_, _ = work.Call(ctx, m.remote, args{Outcome: outcome}) // outcomes are checked through the metrics
 		}
 		_, _ = work.Call(ctx, m.remote.On("h"), args{})
 		_, _ = work.Call(ctx, m.remote.On("gone"), args{})
@@ -115,7 +115,7 @@ func TestMetricsPage(t *testing.T) {
 		if err := errors.Join(note.Cast(ctx, m.remote, args{}), note.CastAll(ctx, m.remote, args{})); err != nil {
 			t.Error(err)
 		}
-		<-time.After(time.Minute) // until the slow one is answered, and nobody waits for that
+		<-time.After(time.Minute) // wait for the late reply to the timed-out call
 		synctest.Wait()
 		for range 3 {
 			m.metrics.Observe(rpc.Event{Kind: rpc.EventConnected, Link: "t.h"})
@@ -123,8 +123,8 @@ func TestMetricsPage(t *testing.T) {
 		}
 		m.metrics.Observe(rpc.Event{Kind: rpc.EventConnected, Link: "publish"})
 		m.metrics.Observe(rpc.Event{Kind: rpc.EventReturned, Link: "publish", Queue: "t.gone"})
-		m.metrics.watch(states{{Link: "publish", State: amqp.StateBlocked}, {Link: "replies", State: amqp.StateUp}, {Link: "t.h", State: amqp.StateWaiting}})
-		got := page(t, m.registry)
+		m.metrics.watchTransport(states{{Link: "publish", State: amqp.StateBlocked}, {Link: "replies", State: amqp.StateUp}, {Link: "t.h", State: amqp.StateWaiting}})
+		got := scrapeMetrics(t, m.registry)
 		m.stop()
 		if *update {
 			if err := os.WriteFile(golden, []byte(got), 0o600); err != nil {
@@ -145,8 +145,7 @@ type states []amqp.LinkState
 
 func (s states) Health() []amqp.LinkState { return s }
 
-// TestMetricsAreBounded: whatever peers ask for or answer, and however many hosts are called, no series is added to the page
-// or remembered.
+// TestMetricsAreBounded checks that arbitrary requests, replies and host names create no new series or cache entries.
 func TestMetricsAreBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -173,11 +172,11 @@ func TestMetricsAreBounded(t *testing.T) {
 			m.metrics.Observe(rpc.Event{Kind: rpc.EventConnected, Link: "topic.host-" + id})
 		}
 		play(0)
-		before, remembered := seriesOf(page(t, m.registry)), m.metrics.server.size()+m.metrics.client.size()
+		before, remembered := seriesOf(scrapeMetrics(t, m.registry)), m.metrics.server.size()+m.metrics.client.size()
 		for n := range 20 {
 			play(n + 1)
 		}
-		after := seriesOf(page(t, m.registry))
+		after := seriesOf(scrapeMetrics(t, m.registry))
 		m.stop()
 		if diff := cmp.Diff(before, after); diff != "" {
 			t.Errorf("series were added (-before +after):\n%s", diff)
@@ -193,7 +192,7 @@ func (c *calls) size() (n int) {
 	return n
 }
 
-// seriesOf are the lines of a page without their values.
+// seriesOf returns the lines of a scrape without their values.
 func seriesOf(page string) []string {
 	var names []string
 	for line := range strings.Lines(page) {
@@ -204,7 +203,7 @@ func seriesOf(page string) []string {
 	return names
 }
 
-// TestIntegrationTransportIsCounted: the connections and the returned messages of a real broker.
+// TestIntegrationTransportIsCounted checks connection and returned-message metrics against a real broker.
 func TestIntegrationTransportIsCounted(t *testing.T) {
 	t.Parallel()
 	url := os.Getenv("CYBORG_TEST_AMQP_URL")
@@ -223,7 +222,7 @@ func TestIntegrationTransportIsCounted(t *testing.T) {
 	if err := <-done; !errors.Is(err, rpc.ErrUndeliverable) {
 		t.Fatal(err)
 	}
-	got := page(t, registry)
+	got := scrapeMetrics(t, registry)
 	for _, line := range []string{`cyborg_amqp_connected{link="publish"} 1`, `cyborg_amqp_blocked 0`, `cyborg_rpc_events_total{event="returned"} 1`} {
 		if !strings.Contains(got, line+"\n") {
 			t.Errorf("the page lacks %s:\n%s", line, got)

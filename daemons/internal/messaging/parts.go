@@ -14,19 +14,20 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/amqp"
 )
 
-// RouteWait is how long a call to a topic without a consumer is tried again: a conductor that restarts is gone for
-// less.
+// RouteWait is how long a call is retried while its topic has no consumer. It is long enough to cover a conductor
+// restart.
 const RouteWait = 5 * time.Second
 
-// Limits are the caps of outgoing calls. An error is a *[cyborgrpc.CapError] for each option that is no cap.
+// Limits returns the RPC version caps from [upgrade_levels]. The error holds a *[cyborgrpc.CapError] for each invalid
+// option.
 func Limits(cfg *config.Config) (cyborgrpc.Limits, error) {
 	return cyborgrpc.ParseLimits(cfg.String("upgrade_levels", "conductor"), cfg.String("upgrade_levels", "agent"))
 }
 
-// Timeout bounds calls that have no deadline of their own.
+// Timeout returns the timeout for calls without a deadline.
 func Timeout(cfg *config.Config) time.Duration { return cfg.Seconds("DEFAULT", "rpc_response_timeout") }
 
-// NewClient makes an RPC client with the time-out of the configuration, counted by m. The caller closes it.
+// NewClient returns an RPC client that uses the configured timeout and records metrics in m. The caller must close it.
 func NewClient(cfg *config.Config, t rpc.Transport, wire cyborgrpc.Wire, log *slog.Logger, m *Metrics) *rpc.Client {
 	return rpc.NewClient(t, rpc.ClientConfig{
 		Serializer: wire, Exceptions: cyborgrpc.Exceptions(), Logger: log,
@@ -34,18 +35,18 @@ func NewClient(cfg *config.Config, t rpc.Transport, wire cyborgrpc.Wire, log *sl
 	})
 }
 
-// Service is what a server serves.
+// Service describes the RPC service that [NewServer] exposes.
 type Service struct {
 	Topic    string
-	Name     string // of the server; "" is [DEFAULT] host
+	Name     string // server name; defaults to [DEFAULT] host
 	Endpoint *rpc.Endpoint
 	Wire     cyborgrpc.Wire
 	Logger   *slog.Logger  // nil discards
-	Metrics  *Metrics      // nil counts nothing
-	Ready    func(up bool) // told whenever the server begins or ceases to consume; may be nil
+	Metrics  *Metrics      // nil disables metrics
+	Ready    func(up bool) // called when the server starts or stops consuming; may be nil
 }
 
-// NewServer makes the RPC server of a service; its name is [DEFAULT] host.
+// NewServer returns the RPC server for s.
 func NewServer(cfg *config.Config, t rpc.Transport, s Service) (*rpc.Server, error) {
 	return rpc.NewServer(t, serverConfig(cfg, t, s))
 }
@@ -73,7 +74,7 @@ func serverConfig(cfg *config.Config, t rpc.Transport, s Service) rpc.ServerConf
 
 var errNotConsuming = errors.New("not connected")
 
-// Consuming says how the readiness of the message bus stands, for what [NewServer] tells.
+// Consuming converts the argument of Service.Ready to a readiness result: nil if up, an error otherwise.
 func Consuming(up bool) error {
 	if up {
 		return nil

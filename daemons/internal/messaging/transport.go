@@ -13,8 +13,8 @@ import (
 
 const rabbitGroup = "oslo_messaging_rabbit"
 
-// Open makes the transport of a configuration, counted by m. Everything that is wrong is reported at once, each problem
-// with the place where the option stands. It connects to nothing.
+// Open returns the configured transport, with metrics recorded in m. It does not connect. The error lists all invalid
+// options with their source positions.
 func Open(cfg *config.Config, log *slog.Logger, m *Metrics) (*amqp.Transport, error) {
 	c, problems := transportConfig(cfg, log)
 	c.Observe = m.Observe
@@ -25,12 +25,12 @@ func Open(cfg *config.Config, log *slog.Logger, m *Metrics) (*amqp.Transport, er
 	case problems != nil:
 		return nil, errors.Join(problems, t.Close(context.Background()))
 	}
-	m.watch(t)
+	m.watchTransport(t)
 	return t, nil
 }
 
-// DeleteAgentQueue deletes the queue of the agent of a host that is gone for good. One that is consumed stays: its agent
-// lives.
+// DeleteAgentQueue deletes the agent queue of a decommissioned host. It keeps a queue that has a consumer, since that
+// agent is still running.
 func DeleteAgentQueue(ctx context.Context, cfg *config.Config, host string) error {
 	c, err := transportConfig(cfg, nil)
 	if err != nil {
@@ -39,7 +39,7 @@ func DeleteAgentQueue(ctx context.Context, cfg *config.Config, host string) erro
 	return amqp.DeleteQueue(ctx, c, cyborgrpc.AgentTopic+"."+host)
 }
 
-// CheckAgentGone is an *[amqp.ConsumedError] while the agent of a host runs.
+// CheckAgentGone returns an *[amqp.ConsumedError] if the host's agent is still running.
 func CheckAgentGone(ctx context.Context, cfg *config.Config, host string) error {
 	c, err := transportConfig(cfg, nil)
 	if err != nil {
@@ -48,7 +48,7 @@ func CheckAgentGone(ctx context.Context, cfg *config.Config, host string) error 
 	return amqp.CheckUnused(ctx, c, cyborgrpc.AgentTopic+"."+host)
 }
 
-// Check reports what [Open] and [Limits] would refuse.
+// Check returns the configuration errors that [Open] and [Limits] would return.
 func Check(cfg *config.Config) error {
 	_, limits := Limits(cfg)
 	t, err := Open(cfg, nil, nil)
@@ -58,7 +58,7 @@ func Check(cfg *config.Config) error {
 	return errors.Join(t.Close(context.Background()), limits)
 }
 
-// Advise logs what [Open] warns of.
+// Advise logs the configuration warnings that [Open] would log.
 func Advise(cfg *config.Config, log *slog.Logger) {
 	if t, err := Open(cfg, log, nil); err == nil {
 		_ = t.Close(context.Background())

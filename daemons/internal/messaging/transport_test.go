@@ -24,7 +24,7 @@ func load(t *testing.T, text string) *config.Config {
 	return cfg
 }
 
-// read does not look whether values are valid.
+// read loads a configuration without validating it.
 func read(t *testing.T, text string) *config.Config {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "cyborg.conf")
@@ -42,7 +42,7 @@ func read(t *testing.T, text string) *config.Config {
 	return cfg
 }
 
-// TestOptionsReachTheTransport: what is set goes through, what is not keeps the transport's own default.
+// TestOptionsReachTheTransport checks that set options are passed on and unset ones keep the transport's defaults.
 func TestOptionsReachTheTransport(t *testing.T) {
 	t.Parallel()
 	facts := amqp.Options{Hostname: "h", ProcessName: "cyborg-agent"}
@@ -86,8 +86,9 @@ func TestOptionsReachTheTransport(t *testing.T) {
 	}
 }
 
-// TestCheckNamesThePlace: option, file and line, all problems together, and no password.
-func TestCheckNamesThePlace(t *testing.T) {
+// TestCheckReportsSourcePositions checks that the error lists every problem with option, file and line, and omits
+// passwords.
+func TestCheckReportsSourcePositions(t *testing.T) {
 	t.Parallel()
 	err := Check(load(t, "[DEFAULT]\n\n[oslo_messaging_rabbit]\nkombu_compression = lz4\nrabbit_qos_prefetch_count = -1\n"))
 	for _, word := range []string{"kombu_compression", "cyborg.conf:4", "gzip", "rabbit_qos_prefetch_count", "cyborg.conf:5"} {
@@ -101,8 +102,8 @@ func TestCheckNamesThePlace(t *testing.T) {
 	}
 }
 
-// TestReplyRetry: how long a server tries to answer a client that is gone, also by the option's former name and from the
-// query of transport_url, which comes first.
+// TestReplyRetry checks that the reply retry time is read from the option, its deprecated name or, with priority, the
+// transport_url query.
 func TestReplyRetry(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -137,7 +138,7 @@ func TestReplyRetry(t *testing.T) {
 	}
 }
 
-// TestTimeouts: the peer's options bound calls and the drain.
+// TestTimeouts checks that the oslo options set the call and shutdown timeouts.
 func TestTimeouts(t *testing.T) {
 	t.Parallel()
 	if got := Timeout(load(t, "[DEFAULT]\nrpc_response_timeout = 7\n")); got != 7*time.Second {
@@ -148,8 +149,8 @@ func TestTimeouts(t *testing.T) {
 	}
 }
 
-// TestCapsOfOptionsAndClients: what the table of options takes as a cap the clients take too, and nothing else; their
-// defaults are the same.
+// TestCapsOfOptionsAndClients checks that the option table and the RPC clients accept the same version caps and have
+// the same defaults.
 func TestCapsOfOptionsAndClients(t *testing.T) {
 	t.Parallel()
 	for _, option := range []string{"conductor", "agent"} {

@@ -15,10 +15,11 @@ import (
 type Authenticator struct {
 	options Options
 	session *keystone.Session
-	tokens  *tokens
+	tokens  *tokenCache
 }
 
-// New makes an Authenticator. It sends nothing: a Keystone that is down stops no start. The error is that of [Check].
+// New validates o.Keystone and returns an Authenticator. It does not contact Keystone, so an outage does not prevent
+// startup.
 func New(o Options) (*Authenticator, error) {
 	session, err := keystone.New(o.Keystone)
 	if err != nil {
@@ -30,21 +31,21 @@ func New(o Options) (*Authenticator, error) {
 	o.ServiceType = cmp.Or(o.ServiceType, accelerator)
 	if o.AnyServiceToken {
 		o.Log.Warn("[" + section + "] service_token_roles_required is false: " +
-			"any valid token passes for a service token; set it to true")
+			"any valid token is accepted as a service token; set it to true")
 	}
-	k := &questions{client: session.Service("identity"), options: o}
-	return &Authenticator{options: o, session: session, tokens: newTokens(k.ask, o.CacheTime)}, nil
+	k := &validator{client: session.Service("identity"), options: o}
+	return &Authenticator{options: o, session: session, tokens: newTokenCache(k.validate, o.CacheTime)}, nil
 }
 
 // Close closes idle connections.
 func (a *Authenticator) Close() { a.session.Close() }
 
-// Authenticate says who makes a request. The error is [api.ErrUnauthorized] when a token is missing or refused, and
-// another one when Keystone cannot be asked.
+// Authenticate identifies the caller of a request. It returns [api.ErrUnauthorized] if a token is missing or invalid,
+// and a different error if Keystone is unavailable.
 func (a *Authenticator) Authenticate(r *http.Request) (api.Caller, error) {
 	byService := false
-	if token := header(r, "X-Service-Token"); token != "" {
-		service, err := a.tokens.holder(r.Context(), token, false)
+	if token := firstHeader(r, "X-Service-Token"); token != "" {
+		service, err := a.tokens.lookup(r.Context(), token, false)
 		if err != nil {
 			return api.Caller{}, err
 		}
@@ -53,17 +54,17 @@ func (a *Authenticator) Authenticate(r *http.Request) (api.Caller, error) {
 		})
 		if !byService && !a.options.AnyServiceToken {
 			a.options.Log.WarnContext(r.Context(), "a service token has none of the roles in ["+section+"] "+
-				"service_token_roles: give one to the user of the service that calls",
+				"service_token_roles; grant one of them to the calling service's user",
 				"user", service.context.User, "roles", a.options.ServiceRoles)
 			return api.Caller{}, api.ErrUnauthorized
 		}
 	}
-	token := header(r, "X-Auth-Token", "X-Storage-Token")
+	token := firstHeader(r, "X-Auth-Token", "X-Storage-Token")
 	if token == "" {
 		return api.Caller{}, api.ErrUnauthorized
 	}
-	// What a service does for a user may take longer than the user's token lives.
-	user, err := a.tokens.holder(r.Context(), token, byService)
+	// A service may use an expired user token, because its work can outlast the token.
+	user, err := a.tokens.lookup(r.Context(), token, byService)
 	if err != nil {
 		return api.Caller{}, err
 	}
@@ -75,8 +76,9 @@ func (a *Authenticator) Authenticate(r *http.Request) (api.Caller, error) {
 	return caller, nil
 }
 
-// header is the value of the first header that the request has. One that was sent twice is no token.
-func header(r *http.Request, names ...string) string {
+// firstHeader returns the value of the first of the named headers that is present. Repeated values are joined with
+// commas, which makes them an invalid token.
+func firstHeader(r *http.Request, names ...string) string {
 	for _, name := range names {
 		if values := r.Header.Values(name); len(values) > 0 {
 			return strings.TrimSpace(strings.Join(values, ","))

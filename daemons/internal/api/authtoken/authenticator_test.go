@@ -10,8 +10,8 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// TestCaller: the context of a caller, for each scope that a token can have.
-func TestCaller(t *testing.T) {
+// TestCallerContextForEachScope checks the request context built from each kind of token.
+func TestCallerContextForEachScope(t *testing.T) {
 	t.Parallel()
 	const alice = `"user": {"id": "u1", "name": "alice", "domain": {"id": "ud", "name": "Users"}}`
 	for name, tt := range map[string]struct {
@@ -49,7 +49,7 @@ func TestCaller(t *testing.T) {
 	}
 }
 
-// TestServiceTokens: who counts as a service, and what an unfit service token does to the request.
+// TestServiceTokens checks which callers count as services and how an unsuitable service token affects the request.
 func TestServiceTokens(t *testing.T) {
 	t.Parallel()
 	const refused = "refused"
@@ -88,7 +88,7 @@ func TestServiceTokens(t *testing.T) {
 			} else if err != nil {
 				t.Error(err)
 			}
-			if asked := c.questions(); got != tt.want || asked != tt.asked {
+			if asked := c.takeRequests(); got != tt.want || asked != tt.asked {
 				t.Errorf("%q, want %q; asked for %q, want %q", got, tt.want, asked, tt.asked)
 			}
 		})

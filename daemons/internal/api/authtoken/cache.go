@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// cache keeps up to a number of values, each until a time of its own. Readers do not wait for each other.
+// cache is a size-limited map whose entries expire individually. Reads can run concurrently.
 type cache[T any] struct {
 	limit int
 
@@ -36,17 +36,17 @@ func (c *cache[T]) put(k key, value T, until time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, there := c.entries[k]; !there && len(c.entries) >= c.limit {
-		c.makeRoom()
+		c.evict()
 	}
 	c.entries[k] = entry[T]{value, until}
 }
 
-// looked is how many entries are looked at to make room for one.
-const looked = 16
+// evictionSample is the number of entries examined per eviction.
+const evictionSample = 16
 
-// makeRoom drops, of a few entries that the map happens to give, those that are over, or else the one that is over
-// first. Looking at all of them would make the readers wait.
-func (c *cache[T]) makeRoom() {
+// evict samples a few entries and removes those that have expired, or else the one that expires first. A full scan
+// would block readers for too long.
+func (c *cache[T]) evict() {
 	var first key
 	var until time.Time
 	now, n, dropped := time.Now(), 0, false
@@ -57,7 +57,7 @@ func (c *cache[T]) makeRoom() {
 		} else if until.IsZero() || e.until.Before(until) {
 			first, until = k, e.until
 		}
-		if n++; n == looked {
+		if n++; n == evictionSample {
 			break
 		}
 	}

@@ -21,20 +21,20 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 )
 
-// cloud is a Keystone that knows some tokens. Its answers have the form of Keystone 30's.
+// cloud is a fake Keystone that responds in the format of Keystone 30.
 type cloud struct {
 	server *httptest.Server
 
 	mu      sync.Mutex
-	tokens  map[string]string // what it says of each
-	past    map[string]bool   // those that are valid with allow_expired alone
+	tokens  map[string]string // response for each token
+	past    map[string]bool   // tokens that are valid only with allow_expired
 	own     string            // the newest token of the service itself
 	logins  int
-	noLogin bool                // refuse them
-	at      string              // its path in the catalog; "" is /v3/
-	asked   []string            // token and query of each question
-	serve   http.HandlerFunc    // answers questions instead; nil: nobody does
-	arrive  func(*http.Request) // is told of each question before it counts; nil: nobody is
+	noLogin bool                // reject logins
+	at      string              // Keystone's path in the catalog; defaults to /v3/
+	asked   []string            // token and query of each validation request
+	serve   http.HandlerFunc    // if set, handles validation requests
+	arrive  func(*http.Request) // if set, called before each validation request is recorded
 }
 
 const (
@@ -53,12 +53,12 @@ func newCloud(t *testing.T, tokens map[string]string) *cloud {
 	return c
 }
 
-// secure serves with TLS from now on.
-func (c *cloud) secure(t *testing.T) {
+// enableTLS switches the server to TLS.
+func (c *cloud) enableTLS(t *testing.T) {
 	t.Helper()
 	c.server.Close()
 	c.server = httptest.NewUnstartedServer(c)
-	c.server.Config.ErrorLog = log.New(io.Discard, "", 0) // who refuses its certificate
+	c.server.Config.ErrorLog = log.New(io.Discard, "", 0) // silence handshake errors from clients that reject the certificate
 	c.server.StartTLS()
 	t.Cleanup(c.server.Close)
 }
@@ -121,8 +121,8 @@ func (c *cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		expires.UTC().Format("2006-01-02T15:04:05.000000Z"), known)
 }
 
-// questions is what was asked since the last time.
-func (c *cloud) questions() string {
+// takeRequests returns the validation requests received since the previous call.
+func (c *cloud) takeRequests() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	text := strings.Join(c.asked, "|")
@@ -153,7 +153,7 @@ func read(t *testing.T, text string) *config.Config {
 	return cfg
 }
 
-// open makes an Authenticator with what a deployment writes and some more options.
+// open returns an Authenticator with a typical configuration plus the options in more.
 func (c *cloud) open(t *testing.T, more string, log *slog.Logger) *authtoken.Authenticator {
 	t.Helper()
 	o := authtoken.OptionsOf(read(t, "auth_type = password\nauth_url = "+c.server.URL+"\nusername = cyborg\npassword = secret\nuser_domain_name = Default\n"+
@@ -167,7 +167,7 @@ func (c *cloud) open(t *testing.T, more string, log *slog.Logger) *authtoken.Aut
 	return a
 }
 
-// call sends a request with headers in pairs.
+// call authenticates a request. headers alternates names and values.
 func call(a *authtoken.Authenticator, method, path string, headers ...string) (api.Caller, error) {
 	r := httptest.NewRequest(method, path, nil)
 	for i := 0; i+1 < len(headers); i += 2 {

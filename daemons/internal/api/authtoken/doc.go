@@ -1,23 +1,22 @@
-// Package authtoken tells the REST API who calls it: it checks the tokens of requests with Keystone v3, as
-// keystonemiddleware does for the Python services.
+// Package authtoken authenticates REST API requests by validating their tokens with Keystone v3, as keystonemiddleware
+// does for the Python services.
 //
 //	callers, err := authtoken.New(authtoken.OptionsOf(cfg))
 //	settings.Authenticator = callers // settings is an api.Config
 //
-// [Authenticator.Authenticate] reads X-Auth-Token, which says who the caller is, and X-Service-Token, with which
-// another service (Nova) calls on a user's behalf. Keystone is asked with the credentials of [keystone_authtoken].
+// [Authenticator.Authenticate] reads X-Auth-Token, which identifies the user, and X-Service-Token, which a service such
+// as Nova adds when it acts for a user. It logs in to Keystone with the credentials in [keystone_authtoken].
 //
-// # What is remembered
+// # Caching
 //
-// A valid token is good for token_cache_time without another question, and never beyond its own end; so a revoked
-// token is refused after that time at the latest. A refused one is refused for ten seconds. Both are found by a hash:
-// tokens themselves are neither kept nor logged. Simultaneous requests with the same token ask once.
+// A valid token is cached for token_cache_time or until it expires, so a revocation takes effect within that time. An
+// invalid token is cached for ten seconds. The cache key is a hash; tokens are never stored or logged. Concurrent
+// requests with the same token share one validation.
 //
-// # When Keystone does not answer
+// # Keystone outages
 //
-// Tokens that are remembered go on working. For others Authenticate returns an error that is not [api.ErrUnauthorized],
-// since nobody knows whether they are valid. The log has one ERROR when that begins, with what to do, and a line when
-// it is over.
+// Cached tokens keep working. Other tokens may or may not be valid, so Authenticate returns an error other than
+// [api.ErrUnauthorized]. One ERROR is logged when the outage begins, and one INFO when it ends.
 //
 // An Authenticator is safe for concurrent use and starts no goroutine.
 package authtoken

@@ -20,22 +20,22 @@ import (
 //go:embed testdata/interop/callers.py
 var callersScript string
 
-// request is one that both sides are shown.
+// request is a test request sent to both implementations.
 type request struct {
 	method, path, user, service string
 }
 
-// TestInteropCallers: a real Keystone's tokens make the same callers as in Cyborg 17, or are refused as there. Then one
-// is revoked, and the service itself logs in with an application credential.
+// TestInteropCallers checks that tokens from a real Keystone yield the same callers and rejections as in Cyborg 17. It
+// also covers revocation and a service login with an application credential.
 func TestInteropCallers(t *testing.T) {
 	p := newPeer(t)
-	p.service("accelerator")
-	p.service("image")
+	p.createService("accelerator")
+	p.createService("image")
 	demo := p.create("project", map[string]any{"name": "demo", "domain_id": "default"})
 	service := p.create("project", map[string]any{"name": "service", "domain_id": "default"})
-	alice := p.user("alice", map[string]string{"projects/" + demo: "member", "domains/default": "reader"})
-	cyborg := p.user("cyborg", map[string]string{"projects/" + service: "service"})
-	p.user("nova", map[string]string{"projects/" + service: "service"})
+	alice := p.createUser("alice", map[string]string{"projects/" + demo: "member", "domains/default": "reader"})
+	cyborg := p.createUser("cyborg", map[string]string{"projects/" + service: "service"})
+	p.createUser("nova", map[string]string{"projects/" + service: "service"})
 	project := func(id string) any { return map[string]any{"project": map[string]any{"id": id}} }
 	tokens := map[string]string{
 		"project":  p.token(p.url, "alice", project(demo)),
@@ -54,7 +54,7 @@ func TestInteropCallers(t *testing.T) {
 		}}, nil)
 	}
 	p.configure("short", time.Second)
-	brief := p.address()
+	brief := p.freeAddress()
 	p.serve("short", brief)
 	tokens["ended"], tokens["ended nova"] = p.token(brief, "alice", project(demo)), p.token(brief, "nova", project(service))
 	ended := time.NewTimer(2 * time.Second)
@@ -79,7 +79,7 @@ func TestInteropCallers(t *testing.T) {
 	}
 }
 
-// compare shows requests to both sides.
+// compare authenticates the same requests in Go and Python and compares the results.
 func (p *peer) compare(tokens map[string]string, section string) (alike, shown int) {
 	p.t.Helper()
 	var requests []request
@@ -118,15 +118,15 @@ func (p *peer) compare(tokens map[string]string, section string) (alike, shown i
 		}
 		var ours map[string]any
 		if err == nil {
-			ours = shape(p.t, caller)
+			ours = contextDict(p.t, caller)
 		}
 		want := theirs[i]
 		if want != nil && r.user == "system" && r.service != "" {
-			want["system_scope"] = "all" // the middleware puts the scope of the service in its place
+			want["system_scope"] = "all" // keystonemiddleware overwrites this with the service token's scope
 		}
 		for key := range want {
 			if _, there := ours[key]; ours != nil && !there {
-				delete(want, key) // what is no part of a caller
+				delete(want, key) // not part of the caller's identity
 			}
 		}
 		if diff := cmp.Diff(want, ours); diff != "" {
@@ -148,8 +148,8 @@ func (p *peer) open(section string) *authtoken.Authenticator {
 	return a
 }
 
-// shape is a caller as Cyborg's context shows itself.
-func shape(t *testing.T, caller api.Caller) map[string]any {
+// contextDict converts a caller to the dictionary form of Cyborg's request context.
+func contextDict(t *testing.T, caller api.Caller) map[string]any {
 	t.Helper()
 	c := caller.Context
 	null := func(text string) any {
@@ -175,7 +175,7 @@ func shape(t *testing.T, caller api.Caller) map[string]any {
 	return out
 }
 
-// revoke takes a token back: where it is remembered it goes on working, and it is refused when that time is over.
+// revoke revokes a token and checks that it works only until its cache entry expires.
 func (p *peer) revoke(token, section string) {
 	p.t.Helper()
 	long, short := p.open(section), p.open(section+"token_cache_time = 1\n")
@@ -192,6 +192,6 @@ func (p *peer) revoke(token, section string) {
 	p.call(p.admin, http.MethodDelete, p.url+"/v3/auth/tokens", nil, "X-Subject-Token", token)
 	p.until("the revoked token is refused", func() bool { return !valid(short) })
 	if !valid(long) {
-		p.t.Error("a remembered token is asked about again")
+		p.t.Error("a cached token was validated again")
 	}
 }

@@ -8,29 +8,29 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/keystone"
 )
 
-// section holds the options.
+// section is the configuration section that this package reads.
 const section = "keystone_authtoken"
 
 // accelerator is the type of this service in Keystone's catalog.
 const accelerator = "accelerator"
 
-// Options say how tokens are checked.
+// Options configures token validation.
 type Options struct {
-	// Keystone is the login of this service, and how it finds the identity service.
+	// Keystone holds this service's credentials and the Keystone endpoint settings.
 	Keystone keystone.Options
-	// ServiceRoles are the roles of which a service token needs one.
+	// ServiceRoles lists the accepted roles; a service token must have at least one.
 	ServiceRoles []string
-	// AnyServiceToken lets a request pass whose service token has no such role; it counts as one without that token.
+	// AnyServiceToken ignores a service token that has none of ServiceRoles, instead of rejecting the request.
 	AnyServiceToken bool
 	// ServiceType is the name of this service in the access rules of application credentials; "" is accelerator.
 	ServiceType string
-	// CacheTime is how long a valid token is trusted without asking Keystone again; with 0 or less it always is asked.
+	// CacheTime is how long a valid token is cached. Zero or less disables the cache.
 	CacheTime time.Duration
-	// Retries is how often a question is repeated that found no connection: after 0.5 s, 1 s, 2 s, …
+	// Retries is the number of retries after a connection error. The delays are 0.5 s, 1 s, 2 s and so on.
 	Retries int
 	// NoCatalog leaves the image service out of the callers' contexts.
 	NoCatalog bool
-	// Log takes what the operator has to know; nil discards.
+	// Log receives warnings and outage messages. If nil, they are discarded.
 	Log *slog.Logger
 }
 
@@ -44,6 +44,3 @@ func OptionsOf(cfg *config.Config) Options {
 		NoCatalog: !cfg.Bool(section, "include_service_catalog"),
 	}
 }
-
-// Check reports everything in [keystone_authtoken] with which no token could ever be checked. It connects to nothing.
-func Check(cfg *config.Config) error { return OptionsOf(cfg).Keystone.Check() }

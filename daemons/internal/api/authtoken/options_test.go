@@ -15,8 +15,8 @@ import (
 
 const complete = "auth_type = password\nauth_url = https://k\nusername = u\npassword = hunter2\nuser_domain_name = D\n"
 
-// TestCheck: what no start could succeed with, and what deployments write.
-func TestCheck(t *testing.T) {
+// TestOptionValidation covers unusable and typical configurations.
+func TestOptionValidation(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string][]string{
 		complete + "project_name = service\nproject_domain_name = D\nmemcached_servers = m:11211\ninterface = public\n": nil,
@@ -25,14 +25,14 @@ func TestCheck(t *testing.T) {
 			"application_credential_secret = x\nregion_name = R\n": nil,
 		"auth_section = creds\n[creds]\n" + complete: nil,
 		"": {"[keystone_authtoken] auth_type", "[keystone_authtoken] auth_url", "[keystone_authtoken] username", "[keystone_authtoken] password"},
-		"auth_type = none\nendpoint = http://k\n":                  {"cyborg.conf:2: [keystone_authtoken] auth_type: none is for services that ask for no token"},
+		"auth_type = none\nendpoint = http://k\n":                  {"cyborg.conf:2: [keystone_authtoken] auth_type: none disables authentication"},
 		"auth_section = creds\n[creds]\nauth_type = none\n":        {"cyborg.conf:4: [creds] auth_type (auth_section of [keystone_authtoken])"},
 		complete + "cafile = /nonexistent\n":                       {"[keystone_authtoken] cafile"},
 		complete + "certfile = /nonexistent\nkeyfile = /nowhere\n": {"[keystone_authtoken] certfile"},
 	} {
 		cfg := read(t, text)
 		var got []string
-		if err := authtoken.Check(cfg); err != nil {
+		if err := authtoken.OptionsOf(cfg).Keystone.Check(); err != nil {
 			got = strings.Split(err.Error(), "\n")
 		}
 		if _, err := authtoken.New(authtoken.OptionsOf(cfg)); (err == nil) != (len(got) == 0) {
@@ -50,7 +50,7 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// TestTokenHeaders: which header holds the token, and what is none.
+// TestTokenHeaders checks header precedence and malformed token headers.
 func TestTokenHeaders(t *testing.T) {
 	t.Parallel()
 	c := newCloud(t, map[string]string{"alice": member, "bob": member})
@@ -76,7 +76,7 @@ func TestTokenHeaders(t *testing.T) {
 	}
 }
 
-// TestRestrictedCredential: access rules hold for users, and not for a service that goes on for one.
+// TestRestrictedCredential checks that access rules apply to users but not to a service acting for a user.
 func TestRestrictedCredential(t *testing.T) {
 	t.Parallel()
 	c := newCloud(t, map[string]string{"nova": nova, "alice": member + `, "application_credential": {"id": "a", "restricted": true,
@@ -101,7 +101,7 @@ func TestRestrictedCredential(t *testing.T) {
 	}
 }
 
-// TestCatalog: the image service goes with the caller in the form of Keystone v2, unless it is not wanted.
+// TestCatalog checks that the caller's context has the image service in Keystone v2 format, unless disabled.
 func TestCatalog(t *testing.T) {
 	t.Parallel()
 	c := newCloud(t, map[string]string{"alice": member + `, "catalog": [{"type": "compute", "name": "nova", "endpoints": []},
@@ -124,15 +124,15 @@ func TestCatalog(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}
-	c.questions()
+	c.takeRequests()
 	_, err = call(c.open(t, "include_service_catalog = false\n", nil), "GET", "/v2/devices", "X-Auth-Token", "alice")
-	if asked := c.questions(); err != nil || asked != "alice nocatalog=1" {
+	if asked := c.takeRequests(); err != nil || asked != "alice nocatalog=1" {
 		t.Errorf("%v, asked for %q", err, asked)
 	}
 }
 
-// TestWhereKeystoneIs: catalogs have it with a version, without one, and with one of another age.
-func TestWhereKeystoneIs(t *testing.T) {
+// TestKeystoneEndpointVersions covers catalog URLs with the current version, no version and an old version.
+func TestKeystoneEndpointVersions(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ at, options string }{
 		{"/v3", ""}, {"/", ""}, {"", "region_name = R1\n"}, {"/v2.0", ""}, {"/v3/", "interface = internalURL\n"}, {"/v3", "interface =\n"},
@@ -152,11 +152,11 @@ func TestWhereKeystoneIs(t *testing.T) {
 	}
 }
 
-// TestCertificates: the CA of [keystone_authtoken] is the one that counts for log-ins and questions.
+// TestCertificates checks that logins and validations use the CA in [keystone_authtoken].
 func TestCertificates(t *testing.T) {
 	t.Parallel()
 	c := newCloud(t, map[string]string{"alice": member})
-	c.secure(t)
+	c.enableTLS(t)
 	file := t.TempDir() + "/ca.pem"
 	if err := os.WriteFile(file, c.certificate(), 0o600); err != nil {
 		t.Fatal(err)

@@ -6,30 +6,30 @@ import (
 	"sync"
 )
 
-// outage is whether Keystone can be asked. It says so once when that changes.
+// outage tracks whether Keystone is unavailable and logs each change once.
 type outage struct {
-	mu  sync.Mutex
-	now bool
+	mu   sync.Mutex
+	down bool
 }
 
 func (o *outage) begin(ctx context.Context, log *slog.Logger, err error) {
-	if o.change(true) {
-		log.ErrorContext(ctx, "tokens cannot be checked: requests with tokens that are not remembered get 503; "+
-			"see that Keystone runs, and check address and credentials in ["+section+"]", "error", err)
+	if o.setDown(true) {
+		log.ErrorContext(ctx, "token validation failed; requests with uncached tokens get 503; "+
+			"check that Keystone is running, and check the address and credentials in ["+section+"]", "error", err)
 	}
 }
 
 func (o *outage) end(ctx context.Context, log *slog.Logger) {
-	if o.change(false) {
-		log.InfoContext(ctx, "tokens can be checked again")
+	if o.setDown(false) {
+		log.InfoContext(ctx, "token validation recovered")
 	}
 }
 
-// change reports whether that is news.
-func (o *outage) change(now bool) bool {
+// setDown records whether Keystone is down and reports whether the value changed.
+func (o *outage) setDown(down bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	news := o.now != now
-	o.now = now
-	return news
+	changed := o.down != down
+	o.down = down
+	return changed
 }

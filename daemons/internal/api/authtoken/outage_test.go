@@ -14,13 +14,13 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
 )
 
-// TestSimultaneousCallers ask once, and the one whose request was sent may go away.
-func TestSimultaneousCallers(t *testing.T) {
+// TestConcurrentCallersShareValidation checks that one validation serves all callers, even if the first one cancels.
+func TestConcurrentCallersShareValidation(t *testing.T) {
 	t.Parallel()
 	c := newCloud(t, map[string]string{"alice": member})
 	asked, answer := make(chan struct{}), make(chan struct{})
 	c.arrive = func(*http.Request) {
-		close(asked) // a second question is a panic
+		close(asked) // panics on a second validation
 		<-answer
 	}
 	a := c.open(t, "", nil)
@@ -29,7 +29,7 @@ func TestSimultaneousCallers(t *testing.T) {
 	callers.Go(func() {
 		r := httptest.NewRequest(http.MethodGet, "/v2/devices", nil).WithContext(first)
 		r.Header.Set("X-Auth-Token", "alice")
-		_, _ = a.Authenticate(r) // nobody waits for it
+		_, _ = a.Authenticate(r) // the result is irrelevant
 	})
 	<-asked
 	for range 50 {
@@ -42,12 +42,12 @@ func TestSimultaneousCallers(t *testing.T) {
 	leave()
 	close(answer)
 	callers.Wait()
-	if got := c.questions(); got != "alice" {
+	if got := c.takeRequests(); got != "alice" {
 		t.Errorf("asked for %q", got)
 	}
 }
 
-// records is a log that can be read meanwhile.
+// records is a log buffer that is safe for concurrent use.
 type records struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -67,8 +67,8 @@ func (r *records) take() string {
 	return text
 }
 
-// TestOutage: known tokens go on working, others are neither valid nor refused. The log says so once, and when it is
-// over.
+// TestOutage checks that cached tokens keep working, that others fail without ErrUnauthorized, and that the start and
+// end of the outage are each logged once.
 func TestOutage(t *testing.T) {
 	t.Parallel()
 	broken := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }
@@ -77,7 +77,7 @@ func TestOutage(t *testing.T) {
 		why        string
 	}{
 		"questions": {func(c *cloud) { c.serve = broken }, func(c *cloud) { c.serve = nil }, "keystone answered 502"},
-		"no right":  {func(c *cloud) { c.serve = forbid }, func(c *cloud) { c.serve = nil }, "give it the role service"},
+		"no right":  {func(c *cloud) { c.serve = forbid }, func(c *cloud) { c.serve = nil }, "grant it the role service"},
 		"log-in": {
 			func(c *cloud) { c.own, c.noLogin = "revoked", true },
 			func(c *cloud) { c.noLogin = false }, "log in with [keystone_authtoken]: keystone answered 401",
@@ -115,7 +115,7 @@ func TestOutage(t *testing.T) {
 
 func forbid(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }
 
-// TestOwnTokenRevoked: the service logs in again and nobody notices.
+// TestOwnTokenRevoked checks that the service transparently logs in again.
 func TestOwnTokenRevoked(t *testing.T) {
 	t.Parallel()
 	c, log := newCloud(t, map[string]string{"alice": member, "bob": member}), &records{}

@@ -16,13 +16,13 @@ import (
 	"time"
 )
 
-// peer is a real Keystone out of the Python peers' root, with the users of a small cloud. All have the same password.
+// peer is a real Keystone running in the Python chroot. All its users have the same password.
 type peer struct {
 	t      *testing.T
-	root   string // of the chroot
-	dir    string // inside it
+	root   string // path of the chroot
+	dir    string // working directory inside the chroot
 	url    string
-	admin  string // token
+	admin  string // administrator's token
 	client *http.Client
 }
 
@@ -55,7 +55,7 @@ func newPeer(t *testing.T) *peer {
 		}
 	}
 	p.configure("long", time.Hour)
-	p.url = p.address()
+	p.url = p.freeAddress()
 	manage := []string{"keystone-manage", "--config-file", p.dir + "/long/keystone.conf"}
 	p.run(nil, append(manage, "db_sync")...)
 	for _, step := range []string{"fernet_setup", "credential_setup"} {
@@ -68,7 +68,7 @@ func newPeer(t *testing.T) *peer {
 	return p
 }
 
-// configure writes the configuration of a Keystone whose tokens live for a time. All share database and keys.
+// configure writes a Keystone configuration with the given token lifetime. All instances share the database and keys.
 func (p *peer) configure(name string, life time.Duration) {
 	p.t.Helper()
 	if err := os.Mkdir(filepath.Join(p.root, p.dir, name), 0o755); err != nil {
@@ -87,8 +87,8 @@ func (p *peer) write(name, text string) string {
 	return p.dir + "/" + name
 }
 
-// address is one that nobody has.
-func (p *peer) address() string {
+// freeAddress returns an unused listen address.
+func (p *peer) freeAddress() string {
 	p.t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -102,7 +102,7 @@ func (p *peer) command(args ...string) *exec.Cmd {
 	return exec.Command("chroot", append([]string{p.root, "env", "LC_ALL=C.UTF-8"}, args...)...)
 }
 
-// run runs a program of the peers to its end and returns its output.
+// run runs a program in the chroot and returns its output.
 func (p *peer) run(input []byte, args ...string) []byte {
 	p.t.Helper()
 	cmd := p.command(args...)
@@ -131,7 +131,7 @@ func (p *peer) serve(name, at string) {
 	p.t.Cleanup(func() {
 		_ = cmd.Process.Signal(syscall.SIGTERM)
 		_ = cmd.Wait()
-		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // its children
+		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // kill the whole process group
 		if p.t.Failed() {
 			p.t.Logf("%s", out.String())
 		}
@@ -153,7 +153,7 @@ func (p *peer) until(what string, ok func() bool) {
 		select {
 		case <-tick.C:
 		case <-deadline:
-			p.t.Fatalf("waited in vain: %s", what)
+			p.t.Fatalf("timed out waiting: %s", what)
 		}
 	}
 }
@@ -210,7 +210,7 @@ func (p *peer) login(at string, identity map[string]any, scope any) string {
 	return token
 }
 
-// credential makes an application credential for the holder of a token and returns what its log-in shows.
+// credential creates an application credential for a user and returns its ID.
 func (p *peer) credential(token, user, name string, rules any) (id string) {
 	p.t.Helper()
 	fields := map[string]any{"name": name, "secret": peerPassword}
@@ -222,15 +222,15 @@ func (p *peer) credential(token, user, name string, rules any) (id string) {
 	return made["application_credential"].(map[string]any)["id"].(string)
 }
 
-// create makes something and returns its id.
+// create creates a Keystone resource and returns its ID.
 func (p *peer) create(kind string, fields map[string]any) string {
 	p.t.Helper()
 	_, answer := p.call(p.admin, http.MethodPost, p.url+"/v3/"+kind+"s", map[string]any{kind: fields})
 	return answer[kind].(map[string]any)["id"].(string)
 }
 
-// user makes one with a role in a project or, with "domains/default", in a domain.
-func (p *peer) user(name string, grants map[string]string) string {
+// createUser creates a user with roles in projects or, for "domains/default", in a domain.
+func (p *peer) createUser(name string, grants map[string]string) string {
 	p.t.Helper()
 	id := p.create("user", map[string]any{"name": name, "password": peerPassword, "domain_id": "default"})
 	for where, role := range grants {
@@ -241,8 +241,8 @@ func (p *peer) user(name string, grants map[string]string) string {
 	return id
 }
 
-// service puts one into the catalog.
-func (p *peer) service(kind string) {
+// createService adds a service to the catalog.
+func (p *peer) createService(kind string) {
 	p.t.Helper()
 	id := p.create("service", map[string]any{"name": kind, "type": kind})
 	for _, name := range []string{"public", "internal"} {

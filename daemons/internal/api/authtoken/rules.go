@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// accessRule is what an application credential may be used for, as Keystone has it.
+// accessRule is Keystone's description of a request that an application credential may make.
 type accessRule struct {
 	Service string `json:"service"`
 	Method  string `json:"method"`
 	Path    string `json:"path"`
 }
 
-// rule is one for this service.
+// rule is a compiled access rule for this service.
 type rule struct {
 	method string
 	path   *regexp.Regexp
@@ -32,7 +32,7 @@ func rulesFor(serviceType string, all []accessRule) []rule {
 	return out
 }
 
-// pathPattern turns the path of a rule into a regular expression: * and {name} stand for one part, ** for any number.
+// pathPattern converts a rule's path to a regular expression. * and {name} match one segment; ** matches any number.
 func pathPattern(path string) string {
 	const part = "[^/]+"
 	var out strings.Builder
@@ -60,9 +60,9 @@ func pathPattern(path string) string {
 	return "^" + out.String() + "$"
 }
 
-// allows reports whether the token is good for a request. The API serves each path with and without /accelerator, so a
-// rule may name either.
-func (h *holder) allows(method, path string) bool {
+// allows reports whether the token's access rules permit a request. The API serves each path with and without the
+// /accelerator prefix, so a rule may use either form.
+func (h *tokenInfo) allows(method, path string) bool {
 	other := "/" + accelerator + path
 	if bare, prefixed := strings.CutPrefix(path, "/"+accelerator+"/"); prefixed {
 		other = "/" + bare

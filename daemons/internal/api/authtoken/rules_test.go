@@ -29,7 +29,7 @@ func TestAccessRules(t *testing.T) {
 		{"/v2/ä*", "/v2/äb", true},
 		{"", "/v2/devices", false},
 	} {
-		h := holder{limited: true, rules: rulesFor("accelerator", []accessRule{{"accelerator", "GET", tt.rule}})}
+		h := tokenInfo{limited: true, rules: rulesFor("accelerator", []accessRule{{"accelerator", "GET", tt.rule}})}
 		if got := h.allows("GET", tt.path); got != tt.want {
 			t.Errorf("%q allows %q: %t, want %t", tt.rule, tt.path, got, tt.want)
 		}
@@ -37,8 +37,8 @@ func TestAccessRules(t *testing.T) {
 			t.Errorf("%q allows POST", tt.rule)
 		}
 	}
-	other := holder{limited: true, rules: rulesFor("accelerator", []accessRule{{"compute", "GET", "/**"}})}
-	free := holder{}
+	other := tokenInfo{limited: true, rules: rulesFor("accelerator", []accessRule{{"compute", "GET", "/**"}})}
+	free := tokenInfo{}
 	if other.allows("GET", "/v2/devices") || !free.allows("GET", "/v2/devices") {
 		t.Error("a rule of another service counts, or a token without rules is limited")
 	}

@@ -12,52 +12,53 @@ import (
 )
 
 const (
-	// refusedFor is how long a refused token is refused without another question.
-	refusedFor = 10 * time.Second
-	// remembered is how many valid tokens are kept, and how many refused ones: a flood of these costs no valid one its
-	// place.
-	remembered = 10000
+	// invalidTokenTTL is how long an invalid token is cached.
+	invalidTokenTTL = 10 * time.Second
+	// cacheSize limits each of the two caches. Invalid tokens have their own cache, so a flood of them cannot evict
+	// valid ones.
+	cacheSize = 10000
 )
 
-// tokens knows the holders of tokens: from before, or by asking.
-type tokens struct {
-	// ask asks Keystone; the error is [api.ErrUnauthorized] for a token that is not valid.
-	ask     func(ctx context.Context, token string, expired bool) (*holder, error)
-	trusted time.Duration
-	valid   cache[*holder]
-	refused cache[struct{}]
-	asking  singleflight.Group
+// tokenCache caches the results of token validation.
+type tokenCache struct {
+	// validate calls Keystone. It returns [api.ErrUnauthorized] for an invalid token.
+	validate func(ctx context.Context, token string, expired bool) (*tokenInfo, error)
+	ttl      time.Duration
+	valid    cache[*tokenInfo]
+	refused  cache[struct{}]
+	inFlight singleflight.Group
 }
 
-func newTokens(ask func(context.Context, string, bool) (*holder, error), trusted time.Duration) *tokens {
-	return &tokens{
-		ask: ask, trusted: trusted,
-		valid: newCache[*holder](remembered), refused: newCache[struct{}](remembered),
+func newTokenCache(ask func(context.Context, string, bool) (*tokenInfo, error), trusted time.Duration) *tokenCache {
+	return &tokenCache{
+		validate: ask, ttl: trusted,
+		valid: newCache[*tokenInfo](cacheSize), refused: newCache[struct{}](cacheSize),
 	}
 }
 
-// holder returns who has a token. With expired it may be past its end, as far as Keystone allows.
-func (t *tokens) holder(ctx context.Context, token string, expired bool) (*holder, error) {
+// lookup returns the details of a token from the cache or from Keystone. If expired is true, it accepts an expired
+// token within Keystone's grace period.
+func (t *tokenCache) lookup(ctx context.Context, token string, expired bool) (*tokenInfo, error) {
 	k := keyOf(token, expired)
-	if h, err := t.known(k); h != nil || err != nil {
+	if h, err := t.getCached(k); h != nil || err != nil {
 		return h, err
 	}
-	v, err, _ := t.asking.Do(string(k[:]), func() (any, error) {
-		if h, err := t.known(k); h != nil || err != nil { // another question ended just now
+	v, err, _ := t.inFlight.Do(string(k[:]), func() (any, error) {
+		if h, err := t.getCached(k); h != nil || err != nil { // a concurrent validation just finished
 			return h, err
 		}
-		h, err := t.ask(context.WithoutCancel(ctx), token, expired) // others may wait for the answer
-		t.remember(k, h, err, expired)
+		h, err := t.validate(context.WithoutCancel(ctx), token, expired) // other requests may share this result
+		t.storeResult(k, h, err, expired)
 		return h, err
 	})
 	if err != nil {
 		return nil, err
 	}
-	return v.(*holder), nil
+	return v.(*tokenInfo), nil
 }
 
-// known is nil and nil for a token that Keystone has to be asked about.
-func (t *tokens) known(k key) (*holder, error) {
+// getCached returns the cached result, or nil, nil on a cache miss.
+func (t *tokenCache) getCached(k key) (*tokenInfo, error) {
 	if h, ok := t.valid.get(k); ok {
 		return h, nil
 	}
@@ -67,13 +68,13 @@ func (t *tokens) known(k key) (*holder, error) {
 	return nil, nil
 }
 
-func (t *tokens) remember(k key, h *holder, err error, expired bool) {
+func (t *tokenCache) storeResult(k key, h *tokenInfo, err error, expired bool) {
 	switch {
-	case t.trusted <= 0:
+	case t.ttl <= 0:
 	case errors.Is(err, api.ErrUnauthorized):
-		t.refused.put(k, struct{}{}, time.Now().Add(refusedFor))
+		t.refused.put(k, struct{}{}, time.Now().Add(invalidTokenTTL))
 	case err == nil:
-		until := time.Now().Add(t.trusted)
+		until := time.Now().Add(t.ttl)
 		if !expired && h.expires.Before(until) {
 			until = h.expires
 		}
@@ -81,12 +82,12 @@ func (t *tokens) remember(k key, h *holder, err error, expired bool) {
 	}
 }
 
-// key stands for a token and for whether it may be past its end.
+// key is a hash of a token and of whether expiry is allowed.
 type key [sha256.Size]byte
 
 func keyOf(token string, expired bool) key {
 	if expired {
-		token += "\x00" // which no header can have
+		token += "\x00" // cannot occur in a header
 	}
 	return sha256.Sum256([]byte(token))
 }

@@ -11,33 +11,33 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
 )
 
-// asker counts the questions about a token, whose end is known.
-type asker struct {
+// countingValidator counts validations of a token with a fixed expiry.
+type countingValidator struct {
 	ends    time.Time
 	revoked bool
 	n       int
 }
 
-func (a *asker) ask(_ context.Context, _ string, expired bool) (*holder, error) {
+func (a *countingValidator) ask(_ context.Context, _ string, expired bool) (*tokenInfo, error) {
 	a.n++
 	if a.revoked || !expired && !time.Now().Before(a.ends) {
 		return nil, api.ErrUnauthorized
 	}
-	return &holder{expires: a.ends}, nil
+	return &tokenInfo{expires: a.ends}, nil
 }
 
-// TestHowLongTokensAreTrusted asks about a token at some moments, in seconds.
-func TestHowLongTokensAreTrusted(t *testing.T) {
+// TestTokenCacheExpiry looks up a token at several times, given in seconds.
+func TestTokenCacheExpiry(t *testing.T) {
 	t.Parallel()
 	type moment struct {
 		at    int
 		valid bool
-		asked int // until then
+		asked int // cumulative number of validations
 	}
 	for name, tt := range map[string]struct {
 		trusted, ends int
 		expired       bool
-		revoked       int // when; 0: never
+		revoked       int // time of revocation; 0 means never
 		moments       []moment
 	}{
 		"for the cache time":  {trusted: 300, ends: 3600, moments: []moment{{0, true, 1}, {299, true, 1}, {300, true, 2}, {599, true, 2}}},
@@ -54,12 +54,12 @@ func TestHowLongTokensAreTrusted(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				start := time.Now()
 				after := func(seconds int) time.Time { return start.Add(time.Duration(seconds) * time.Second) }
-				a := &asker{ends: after(tt.ends)}
-				known := newTokens(a.ask, time.Duration(tt.trusted)*time.Second)
+				a := &countingValidator{ends: after(tt.ends)}
+				known := newTokenCache(a.ask, time.Duration(tt.trusted)*time.Second)
 				for _, m := range tt.moments {
 					time.Sleep(time.Until(after(m.at)))
 					a.revoked = tt.revoked != 0 && m.at >= tt.revoked
-					_, err := known.holder(t.Context(), "t", tt.expired)
+					_, err := known.lookup(t.Context(), "t", tt.expired)
 					if m.valid != (err == nil) || err != nil && !errors.Is(err, api.ErrUnauthorized) || a.n != m.asked {
 						t.Errorf("after %d s: %v after %d questions, want valid %t after %d", m.at, err, a.n, m.valid, m.asked)
 					}
@@ -69,21 +69,22 @@ func TestHowLongTokensAreTrusted(t *testing.T) {
 	}
 }
 
-// TestQuestionsDiffer: that a service may show a token that has ended does not make it good for its user.
-func TestQuestionsDiffer(t *testing.T) {
+// TestAllowExpiredIsCachedSeparately checks that an expired token accepted from a service is still rejected from its
+// user.
+func TestAllowExpiredIsCachedSeparately(t *testing.T) {
 	t.Parallel()
-	a := &asker{ends: time.Now().Add(-time.Minute)}
-	known := newTokens(a.ask, time.Hour)
+	a := &countingValidator{ends: time.Now().Add(-time.Minute)}
+	known := newTokenCache(a.ask, time.Hour)
 	for range 2 {
-		_, byService := known.holder(t.Context(), "t", true)
-		_, byUser := known.holder(t.Context(), "t", false)
+		_, byService := known.lookup(t.Context(), "t", true)
+		_, byUser := known.lookup(t.Context(), "t", false)
 		if byService != nil || !errors.Is(byUser, api.ErrUnauthorized) || a.n != 2 {
 			t.Errorf("%v, %v, %d questions", byService, byUser, a.n)
 		}
 	}
 }
 
-// TestCacheIsBounded: a new entry takes the place of one that is over, or else of the one that is over first.
+// TestCacheIsBounded checks that a new entry evicts expired entries, or else the entry that expires first.
 func TestCacheIsBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -102,38 +103,38 @@ func TestCacheIsBounded(t *testing.T) {
 		put(0, 30)
 		put(1, 10)
 		put(2, 20)
-		put(2, 25) // again: nothing has to go
+		put(2, 25) // overwriting evicts nothing
 		if got := fmt.Sprint(kept()); got != "[0 1 2]" {
 			t.Error(got)
 		}
 		put(3, 40)
 		if got := fmt.Sprint(kept()); got != "[0 2 3]" {
-			t.Errorf("%s: the first to end has to go", got)
+			t.Errorf("%s: want the earliest-expiring entry evicted", got)
 		}
 		time.Sleep(26 * time.Second)
 		put(4, 1)
 		if got := fmt.Sprint(kept()); got != "[0 3 4]" || len(c.entries) != 3 {
-			t.Errorf("%s: what is over has to go", got)
+			t.Errorf("%s: want expired entries evicted", got)
 		}
 	})
 }
 
-// TestRefusedTokensCostNoValidOne its place.
-func TestRefusedTokensCostNoValidOne(t *testing.T) {
+// TestInvalidTokensDoNotEvictValidOnes floods the cache with invalid tokens.
+func TestInvalidTokensDoNotEvictValidOnes(t *testing.T) {
 	t.Parallel()
 	questions := 0
-	known := newTokens(func(_ context.Context, token string, _ bool) (*holder, error) {
+	known := newTokenCache(func(_ context.Context, token string, _ bool) (*tokenInfo, error) {
 		questions++
 		if token != "good" {
 			return nil, api.ErrUnauthorized
 		}
-		return &holder{expires: time.Now().Add(time.Hour)}, nil
+		return &tokenInfo{expires: time.Now().Add(time.Hour)}, nil
 	}, time.Hour)
-	for n := range remembered + 100 {
-		_, _ = known.holder(t.Context(), "good", false)
-		_, _ = known.holder(t.Context(), fmt.Sprint(n), false)
+	for n := range cacheSize + 100 {
+		_, _ = known.lookup(t.Context(), "good", false)
+		_, _ = known.lookup(t.Context(), fmt.Sprint(n), false)
 	}
-	if want := 1 + remembered + 100; questions != want || len(known.refused.entries) != remembered {
+	if want := 1 + cacheSize + 100; questions != want || len(known.refused.entries) != cacheSize {
 		t.Errorf("%d questions, want %d; %d refused ones kept", questions, want, len(known.refused.entries))
 	}
 }

@@ -7,12 +7,11 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
-// Values are the attributes of a caller or of what is acted on. A nil value is
-// Python's None: its text is "None".
+// Values holds the attributes of a caller or a target. A nil value is Python's None and compares as "None".
 type Values map[string]any
 
-// text is the value's text as Python's str() gives it.
-func text(v any) string {
+// pythonStr formats v like Python's str().
+func pythonStr(v any) string {
 	text, _ := pytext.Str(v)
 	return text
 }
@@ -22,14 +21,14 @@ type check interface {
 	allows(r request) bool
 }
 
-// request is one question to the enforcer.
+// request is the input to one rule evaluation.
 type request struct {
 	target, creds Values
 	rules         map[string]check
 	depth         int
 }
 
-// maxDepth ends rules that refer to each other in a circle; they deny.
+// maxDepth limits recursion, so that circular rule references deny instead of looping.
 const maxDepth = 64
 
 type (
@@ -54,7 +53,7 @@ func (a anyOf) allows(r request) bool {
 
 func (n negation) allows(r request) bool { return !n.of.allows(r) }
 
-// Roles are compared without case.
+// Role names are case-insensitive.
 func (c roleIs) allows(r request) bool {
 	role, ok := expand(c.role, r.target)
 	roles, _ := r.creds["roles"].([]string)
@@ -67,8 +66,8 @@ func (c ruleIs) allows(r request) bool {
 	return ok && r.depth < maxDepth && rule.allows(r)
 }
 
-// A kind that is a Python literal (True, 'Member', 7) is compared itself, any
-// other names an attribute of the caller.
+// If kind is a Python literal (True, 'Member', 7), its value is compared. Otherwise kind names an attribute of the
+// caller.
 func (c valueIs) allows(r request) bool {
 	match, ok := expand(c.match, r.target)
 	if !ok {
@@ -84,10 +83,10 @@ func (c valueIs) allows(r request) bool {
 	if list, many := value.([]string); many {
 		return slices.Contains(list, match)
 	}
-	return text(value) == match
+	return pythonStr(value) == match
 }
 
-// expand inserts values of the target for %(name)s; a missing name fails.
+// expand replaces each %(name)s with the target's value. It returns false if a name is missing.
 func expand(pattern string, target Values) (string, bool) {
 	var b strings.Builder
 	for {
@@ -106,7 +105,7 @@ func expand(pattern string, target Values) (string, bool) {
 		if !ok || !known || !strings.HasPrefix(rest, "(") {
 			return "", false
 		}
-		b.WriteString(text(value))
+		b.WriteString(pythonStr(value))
 		pattern = after
 	}
 }

@@ -1,10 +1,10 @@
 package policy
 
-// legacyOwner is the predecessor of most rules. Its target is made from the
-// caller's own project, so that it passes for everybody with a token.
+// legacyOwner is the deprecated predecessor of most rules. Its target is built from the caller's own project, so it
+// passes for any authenticated caller.
 const legacyOwner = "is_admin:True or project_id:%(project_id)s"
 
-// Defaults are the rules of Cyborg 17.0.0.
+// Defaults returns the default rules of Cyborg 17.0.0.
 func Defaults() []Rule {
 	return append(baseRules(), apiRules()...)
 }

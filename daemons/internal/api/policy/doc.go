@@ -1,7 +1,6 @@
-// Package policy decides who may do what, with the rules and the rule language of
-// oslo.policy: `@` and the empty rule allow, `!` denies, `role:NAME`, `rule:NAME`
-// and `attribute:value` check, `and`, `or`, `not` and parentheses combine, and
-// %(name)s inserts a value of the target.
+// Package policy authorizes API requests with the rule language of oslo.policy. `@` and the empty rule allow; `!`
+// denies. The checks `role:NAME`, `rule:NAME` and `attribute:value` can be combined with `and`, `or`, `not` and
+// parentheses. %(name)s inserts a value from the target.
 //
 // [Defaults] are the rules of Cyborg 17.0.0. An operator's policy.yaml overrides
 // them by name ([ParseFile]). An [Enforcer] is built once from both:
@@ -9,10 +8,9 @@
 //	e, err := policy.New(policy.Defaults(), overrides, policy.Config{EnforceScope: true})
 //	err = e.Authorize("cyborg:arq:create", target, credentials)
 //
-// Unless EnforceNewDefaults is set, a rule that nobody overrode also passes when
-// its deprecated predecessor passes, as in the peer.
+// As in oslo.policy, a rule that is not overridden also passes if its deprecated predecessor passes, unless
+// EnforceNewDefaults is set.
 //
-// The package reads no file and no request; http: and https: checks are not
-// supported and fail closed. An Enforcer is safe for concurrent use.
-// Followed: oslo.policy as shipped with Cyborg 17.0.0.
+// The package does no I/O; http: and https: checks are unsupported and fail closed. An Enforcer is safe for concurrent
+// use. The behavior follows the oslo.policy shipped with Cyborg 17.0.0.
 package policy

@@ -10,19 +10,18 @@ import (
 
 // Rule is a registered default.
 type Rule struct {
-	// Name is what is asked for: cyborg:arq:create.
+	// Name identifies the rule, such as cyborg:arq:create.
 	Name string
 	// Check is the rule's text.
 	Check string
-	// Deprecated is the text of its predecessor, which also counts unless
-	// EnforceNewDefaults is set or the rule is overridden; empty means none.
+	// Deprecated is the rule's former check, if any. It also grants access unless EnforceNewDefaults is set or the rule
+	// is overridden.
 	Deprecated string
-	// ProjectScope refuses tokens of the system and of a domain.
+	// ProjectScope rejects system-scoped and domain-scoped tokens.
 	ProjectScope bool
 }
 
-// Config are the options of [oslo_policy] that matter. The zero value uses
-// deprecated predecessors and does not look at the scope of tokens.
+// Config holds the supported [oslo_policy] options. The zero value honors deprecated checks and ignores token scope.
 type Config struct {
 	// EnforceNewDefaults ignores the deprecated predecessors.
 	EnforceNewDefaults bool
@@ -30,23 +29,23 @@ type Config struct {
 	EnforceScope bool
 }
 
-// Enforcer answers whether a caller may do something. It is safe for concurrent use.
-type Enforcer struct{ now atomic.Pointer[ruleSet] }
+// Enforcer evaluates policy rules. It is safe for concurrent use.
+type Enforcer struct{ current atomic.Pointer[ruleSet] }
 
-// ruleSet is all rules at one time; it does not change.
+// ruleSet is an immutable snapshot of all rules.
 type ruleSet struct {
-	rules  map[string]check
-	scoped map[string]bool
-	doubts []string
+	rules    map[string]check
+	scoped   map[string]bool
+	warnings []string
 }
 
-// Replace makes the enforcer answer as another one does.
-func (e *Enforcer) Replace(other *Enforcer) { e.now.Store(other.now.Load()) }
+// Replace atomically replaces e's rules with those of other.
+func (e *Enforcer) Replace(other *Enforcer) { e.current.Store(other.current.Load()) }
 
-// Doubts are the rules of an operator that nobody asks for, and those that refer to a rule which does not exist.
-func (e *Enforcer) Doubts() []string { return e.now.Load().doubts }
+// Warnings returns warnings about overrides that are unused or refer to undefined rules.
+func (e *Enforcer) Warnings() []string { return e.current.Load().warnings }
 
-// DeniedError says that a rule does not pass. Its text is the peer's.
+// DeniedError means that a rule denied access. Its message matches Python Cyborg's.
 type DeniedError struct {
 	// Rule is the name of the rule.
 	Rule string
@@ -56,8 +55,8 @@ func (e *DeniedError) Error() string {
 	return "Access was denied to the following resource: " + e.Rule
 }
 
-// New builds an enforcer from defaults and an operator's overrides ([ParseFile]). Every default that cannot be read is
-// reported, and denies.
+// New builds an enforcer from defaults and an operator's overrides ([ParseFile]). A default that fails to parse is
+// listed in the error and denies access.
 func New(defaults []Rule, overrides Rules, c Config) (*Enforcer, error) {
 	e := &ruleSet{rules: map[string]check{}, scoped: map[string]bool{}}
 	var problems []error
@@ -77,21 +76,21 @@ func New(defaults []Rule, overrides Rules, c Config) (*Enforcer, error) {
 	}
 	known := slices.Sorted(maps.Keys(e.rules))
 	maps.Copy(e.rules, overrides)
-	e.doubts = doubts(known, overrides, e.rules)
+	e.warnings = lintOverrides(known, overrides, e.rules)
 	out := &Enforcer{}
-	out.now.Store(e)
+	out.current.Store(e)
 	return out, errors.Join(problems...)
 }
 
 // Authorize returns nil when the rule passes, else a *[DeniedError]. A rule that
 // does not exist never passes.
 func (e *Enforcer) Authorize(rule string, target, creds Values) error {
-	return e.now.Load().authorize(rule, target, creds)
+	return e.current.Load().authorize(rule, target, creds)
 }
 
 func (e *ruleSet) authorize(rule string, target, creds Values) error {
 	c, known := e.rules[rule]
-	if !known || e.scoped[rule] && !projectScoped(creds) {
+	if !known || e.scoped[rule] && !isProjectScoped(creds) {
 		return &DeniedError{Rule: rule}
 	}
 	if !c.allows(request{target: target, creds: creds, rules: e.rules}) {
@@ -100,9 +99,9 @@ func (e *ruleSet) authorize(rule string, target, creds Values) error {
 	return nil
 }
 
-// projectScoped tells tokens of the system and of a domain apart from those of a
-// project; one without any scope counts as the latter, as in oslo.policy.
-func projectScoped(creds Values) bool {
+// isProjectScoped reports whether the token has neither system nor domain scope. As in oslo.policy, an unscoped token
+// counts as project-scoped.
+func isProjectScoped(creds Values) bool {
 	for _, scope := range []string{"system_scope", "domain_id"} {
 		if v, _ := creds[scope].(string); v != "" {
 			return false

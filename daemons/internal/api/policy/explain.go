@@ -6,22 +6,22 @@ import (
 	"strings"
 )
 
-// Answer is what a rule says of a caller, and why.
+// Answer is the result of evaluating a rule, with an explanation.
 type Answer struct {
 	Rule    string `json:"rule"`
 	Allowed bool   `json:"allowed"`
-	// By is the way to the check that allows: names of rules and at last a check. Of what is refused it is the rule.
+	// By is the chain of rule names that leads to the passing check. For a denial it is the rule's text or the reason.
 	By string `json:"by"`
 }
 
-// Operations are the names of the rules that the API asks, in order.
+// Operations returns the sorted names of the rules that guard API operations.
 func (e *Enforcer) Operations() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(e.now.Load().rules)), func(name string) bool { return !strings.Contains(name, ":") })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(e.current.Load().rules)), func(name string) bool { return !strings.Contains(name, ":") })
 }
 
-// Explain answers as [Enforcer.Authorize] does, with the reason.
+// Explain evaluates a rule like [Enforcer.Authorize] and explains the result.
 func (e *Enforcer) Explain(rule string, target, creds Values) Answer {
-	return e.now.Load().explain(rule, target, creds)
+	return e.current.Load().explain(rule, target, creds)
 }
 
 func (e *ruleSet) explain(rule string, target, creds Values) Answer {
@@ -31,33 +31,33 @@ func (e *ruleSet) explain(rule string, target, creds Values) Answer {
 	case !known:
 		a.By = "there is no such rule"
 	case a.Allowed:
-		a.By = why(c, request{target: target, creds: creds, rules: e.rules})
-	case e.scoped[rule] && !projectScoped(creds):
+		a.By = tracePassingCheck(c, request{target: target, creds: creds, rules: e.rules})
+	case e.scoped[rule] && !isProjectScoped(creds):
 		a.By = "a token for a project is needed: [oslo_policy] enforce_scope"
 	default:
-		a.By = textOf(c)
+		a.By = formatCheck(c)
 	}
 	return a
 }
 
-// why follows what passes, down to a check that is no alternative.
-func why(c check, r request) string {
+// tracePassingCheck follows rule references and passing "or" branches to the check that granted access.
+func tracePassingCheck(c check, r request) string {
 	switch c := c.(type) {
 	case anyOf:
 		for _, part := range c {
 			if part.allows(r) {
-				return why(part, r)
+				return tracePassingCheck(part, r)
 			}
 		}
 	case ruleIs:
 		r.depth++
-		return textOf(c) + " > " + why(r.rules[c.name], r)
+		return formatCheck(c) + " > " + tracePassingCheck(r.rules[c.name], r)
 	}
-	return textOf(c)
+	return formatCheck(c)
 }
 
-// textOf writes a check in the rule language.
-func textOf(c check) string {
+// formatCheck formats a check in the rule language.
+func formatCheck(c check) string {
 	switch c := c.(type) {
 	case constant:
 		if c {
@@ -65,11 +65,11 @@ func textOf(c check) string {
 		}
 		return "!"
 	case allOf:
-		return joined(c, " and ")
+		return joinChecks(c, " and ")
 	case anyOf:
-		return joined(c, " or ")
+		return joinChecks(c, " or ")
 	case negation:
-		return "not " + inner(c.of)
+		return "not " + formatOperand(c.of)
 	case roleIs:
 		return "role:" + c.role
 	case ruleIs:
@@ -80,18 +80,18 @@ func textOf(c check) string {
 	return "?"
 }
 
-func joined(parts []check, operator string) string {
+func joinChecks(parts []check, operator string) string {
 	texts := make([]string, len(parts))
 	for i, p := range parts {
-		texts[i] = inner(p)
+		texts[i] = formatOperand(p)
 	}
 	return strings.Join(texts, operator)
 }
 
-func inner(c check) string {
+func formatOperand(c check) string {
 	switch c.(type) {
 	case allOf, anyOf:
-		return "(" + textOf(c) + ")"
+		return "(" + formatCheck(c) + ")"
 	}
-	return textOf(c)
+	return formatCheck(c)
 }

@@ -7,8 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
 )
 
-// TestExplain: the reason names the way to the check that counts, deprecated predecessors and the operator's rules
-// included.
+// TestExplain checks the trace to the deciding check, including deprecated and overridden rules.
 func TestExplain(t *testing.T) {
 	t.Parallel()
 	overrides, err := policy.ParseFile([]byte("cyborg:device:enable: role:gpu_operator and not (role:a or role:b)\n"))

@@ -15,20 +15,20 @@ import (
 	"github.com/go-cyborg/cyborg/internal/spelling"
 )
 
-// Rules are the rules of policy files by their names.
+// Rules maps names to the rules parsed from policy files.
 type Rules map[string]check
 
-// ParseFile reads a policy file: a YAML (or JSON) mapping from rule name to rule, the last one where a name stands twice.
-// A rule is text, or a list of lists as in old files: one of the inner lists must pass, with each of its checks.
+// ParseFile parses a policy file, a YAML or JSON mapping from names to rules. If a name occurs twice, the last rule
+// wins. A rule is a string or, in the legacy format, a list of lists that passes if all checks in any inner list pass.
 //
-// A file that is not UTF-8 is a *[textfile.EncodingError]. Each rule that cannot be read is reported. Curly quotes are no
-// quotes, so a rule with them would count for nobody: they are refused.
+// A file that is not UTF-8 yields a *[textfile.EncodingError]. Otherwise the error lists every invalid rule. Curly
+// quotes are rejected, because they would become part of the rule and it would never match.
 func ParseFile(content []byte) (Rules, error) {
 	text, err := textfile.Decode(content)
 	if err != nil {
 		return nil, err
 	}
-	if err := flat(text); err != nil {
+	if err := checkLimits(text); err != nil {
 		return nil, err
 	}
 	read := map[string]any{}
@@ -54,7 +54,7 @@ func ParseFile(content []byte) (Rules, error) {
 	return rules, nil
 }
 
-// parseValue reads a rule as it stands in a file. One without a value allows, like an empty one.
+// parseValue parses a rule from its decoded YAML value. A null rule allows access, like an empty one.
 func parseValue(rule any) (check, error) {
 	switch rule := rule.(type) {
 	case nil:
@@ -64,10 +64,10 @@ func parseValue(rule any) (check, error) {
 	case []any:
 		return parseList(rule)
 	}
-	return constant(false), fmt.Errorf("%v is neither text nor a list of checks; write a rule in quotes", rule)
+	return constant(false), fmt.Errorf("%v is not a string or a list of checks; put the rule in quotes", rule)
 }
 
-// parseList reads the lists of old files. An empty one allows; empty lists in it do not count.
+// parseList parses the legacy list-of-lists format. An empty outer list allows access; empty inner lists are ignored.
 func parseList(rule []any) (check, error) {
 	if len(rule) == 0 {
 		return constant(true), nil
@@ -82,7 +82,7 @@ func parseList(rule []any) (check, error) {
 		for _, c := range checks {
 			text, ok := c.(string)
 			if !ok {
-				return constant(false), fmt.Errorf("%v in a list is no check; a rule has no more than lists of checks in a list", c)
+				return constant(false), fmt.Errorf("list element %v is not a check; lists may be nested only two levels deep", c)
 			}
 			parsed, err := parseCheck(text)
 			if err != nil {
@@ -97,17 +97,17 @@ func parseList(rule []any) (check, error) {
 	return alternatives, nil
 }
 
-// The limits of a policy file. Cyborg's own rules are 6 KiB, without brackets in brackets.
+// Limits on policy files. Cyborg's default policy is 6 KiB and has no nested brackets.
 const (
 	maxSize    = 1 << 20 // bytes
 	maxNesting = 16
 )
 
-// flat refuses what the YAML parser would need gigabytes for: lists and mappings deep in others. Quoted text and comments
-// may hold any brackets.
-func flat(text string) error {
+// checkLimits rejects oversized or deeply nested input, which could make the YAML parser use gigabytes of memory.
+// Brackets in quotes and comments are ignored.
+func checkLimits(text string) error {
 	if len(text) > maxSize {
-		return fmt.Errorf("policy file of %d bytes: no more than %d are read", len(text), maxSize)
+		return fmt.Errorf("policy file of %d bytes exceeds the limit of %d", len(text), maxSize)
 	}
 	depth := 0
 	for i, line := range strings.Split(text, "\n") {
@@ -123,7 +123,7 @@ func flat(text string) error {
 			deepest = max(deepest, depth)
 		}
 		if deepest > maxNesting {
-			return fmt.Errorf("policy file, line %d: more than %d lists or mappings in each other; write one rule on a line, as NAME: \"RULE\"", i+1, maxNesting)
+			return fmt.Errorf("policy file, line %d: more than %d nested lists or mappings; write one rule per line, as NAME: \"RULE\"", i+1, maxNesting)
 		}
 	}
 	return nil
@@ -131,7 +131,7 @@ func flat(text string) error {
 
 var quotedOrComment = regexp.MustCompile(`"(\\.|[^"\\])*"|'[^']*'|(^|\s)#.*`)
 
-// yamlError is a parser's error on one line, without the excerpt of the file that the parser adds.
+// yamlError formats a YAML error on one line, omitting the parser's source excerpt.
 type yamlError struct {
 	err  error
 	text string

@@ -14,15 +14,14 @@ type parser struct {
 	depth  int
 }
 
-// parse reads a rule. A rule that is no sentence of the language is an error;
-// whoever ignores it must deny.
+// parse parses a rule. On a syntax error it also returns a check that always denies.
 func parse(rule string) (check, error) {
 	if rule == "" {
 		return constant(true), nil
 	}
 	tokens := tokenize(rule)
 	p := &parser{tokens: tokens}
-	c, err := p.expression()
+	c, err := p.parseExpression()
 	if err == nil && p.at < len(tokens) {
 		err = fmt.Errorf("%q is not expected", tokens[p.at])
 	}
@@ -32,8 +31,8 @@ func parse(rule string) (check, error) {
 	return c, nil
 }
 
-// tokenize splits at white space; parentheses count only at the ends of a word,
-// since %(name)s stands inside.
+// tokenize splits a rule at white space. Parentheses are tokens only at the start or end of a word, because %(name)s
+// contains them.
 func tokenize(rule string) []string {
 	var out []string
 	for word := range strings.FieldsSeq(rule) {
@@ -52,23 +51,23 @@ func tokenize(rule string) []string {
 	return out
 }
 
-func (p *parser) expression() (check, error) {
-	parts, err := p.list("or", p.term)
+func (p *parser) parseExpression() (check, error) {
+	parts, err := p.parseOperands("or", p.parseTerm)
 	if err != nil || len(parts) == 1 {
-		return first(parts), err
+		return firstOrDeny(parts), err
 	}
 	return anyOf(parts), nil
 }
 
-func (p *parser) term() (check, error) {
-	parts, err := p.list("and", p.factor)
+func (p *parser) parseTerm() (check, error) {
+	parts, err := p.parseOperands("and", p.parseFactor)
 	if err != nil || len(parts) == 1 {
-		return first(parts), err
+		return firstOrDeny(parts), err
 	}
 	return allOf(parts), nil
 }
 
-func (p *parser) list(operator string, part func() (check, error)) ([]check, error) {
+func (p *parser) parseOperands(operator string, part func() (check, error)) ([]check, error) {
 	var parts []check
 	for {
 		c, err := part()
@@ -83,7 +82,7 @@ func (p *parser) list(operator string, part func() (check, error)) ([]check, err
 	}
 }
 
-func (p *parser) factor() (check, error) {
+func (p *parser) parseFactor() (check, error) {
 	token := p.peek()
 	p.at++
 	if p.depth++; p.depth > maxDepth {
@@ -94,10 +93,10 @@ func (p *parser) factor() (check, error) {
 	case "", "and", "or", ")":
 		return nil, fmt.Errorf("a check is missing before %q", token)
 	case "not":
-		c, err := p.factor()
+		c, err := p.parseFactor()
 		return negation{c}, err
 	case "(":
-		c, err := p.expression()
+		c, err := p.parseExpression()
 		if err != nil {
 			return nil, err
 		}
@@ -139,7 +138,7 @@ func parseCheck(token string) (check, error) {
 	return valueIs{kind, match}, nil
 }
 
-func first(parts []check) check {
+func firstOrDeny(parts []check) check {
 	if len(parts) == 0 {
 		return constant(false)
 	}

@@ -146,12 +146,12 @@ func TestOverridesReplaceThePredecessorToo(t *testing.T) {
 	}
 }
 
-// TestFilesOfThePeer: the forms of rules that oslo.policy reads beside text, and what counts of two with one name.
-func TestFilesOfThePeer(t *testing.T) {
+// TestOsloPolicyFileFormats covers non-string rules and duplicate names.
+func TestOsloPolicyFileFormats(t *testing.T) {
 	t.Parallel()
 	caller := Values{"roles": []string{"a", "b", "two words"}}
 	for text, want := range map[string]bool{
-		"r: role:x\nr: role:a\n": true, "r: role:a\nr: role:x\n": false, // the last one counts
+		"r: role:x\nr: role:a\n": true, "r: role:a\nr: role:x\n": false, // the last rule wins
 		"r: [['role:x'], ['role:a']]": true, "r: [['role:x', 'role:a']]": false, "r: [['role:b', 'role:a']]": true,
 		"r: ['role:x', 'role:a']": true, "r: ['role:x']": false, "r:\n  - - role:a\n    - rule:s\ns: '!'\n": false,
 		"r: []": true, "r:": true, "r: ''": true, "r: [[]]": false, "r: [[], ['role:a']]": true, "r: ['', 'role:x']": false,
@@ -174,7 +174,7 @@ func TestFilesOfThePeer(t *testing.T) {
 	}
 }
 
-// No rule crashes, and one that is refused denies.
+// FuzzParse checks that no rule causes a panic and that invalid rules deny.
 func FuzzParse(f *testing.F) {
 	for _, s := range []string{"role:a and (rule:b or not c:%(d)s)", "((((", "not not !", "%", "a:%(x)s%", "' ':b"} {
 		f.Add(s)

@@ -12,7 +12,7 @@ import (
 // functionKey is the image property that names the function of a bitstream.
 const functionKey = "accel:function_id"
 
-// Image is what the conductor needs to know of a bitstream.
+// Image holds the metadata of an FPGA bitstream.
 type Image struct {
 	ID         string
 	FunctionID string // property accel:function_id; "" when it has none
@@ -36,7 +36,7 @@ func (c *Client) ByID(ctx context.Context, id string) (Image, error) {
 	return Image{ID: i.ID, FunctionID: i.Function}, err
 }
 
-// ByFunction finds the one image of a function; several or none are an error.
+// ByFunction returns the image with the given function ID. It fails unless exactly one image matches.
 func (c *Client) ByFunction(ctx context.Context, function string) (Image, error) {
 	var list struct {
 		Images []image `json:"images"`

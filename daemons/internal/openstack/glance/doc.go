@@ -1,3 +1,3 @@
-// Package glance finds the images that FPGAs are programmed with, in the image service: the conductor by their metadata
-// ([Client]), and agents download the content with the token of whoever asked for it ([Source]).
+// Package glance retrieves FPGA bitstreams from the image service. The conductor looks up metadata with a [Client].
+// Agents download the content from a [Source], using the requester's token.
 package glance

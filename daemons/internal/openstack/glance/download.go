@@ -17,15 +17,15 @@ import (
 	"strings"
 )
 
-// Source is an image service as its caller may use it.
+// Source is an image service endpoint and the token to access it.
 type Source struct {
 	Endpoint string // with or without the version
 	Token    string
 	HTTP     *http.Client // nil is the default
 }
 
-// SourceOf finds the image service in the catalog of a request context: the entries of Keystone v2 that services pass on.
-// An endpoint that is given counts instead of the catalog's.
+// SourceOf finds the image service in a request context's catalog, which is in Keystone v2 format. A non-empty endpoint
+// overrides the catalog.
 func SourceOf(catalog []json.RawMessage, region, endpoint, token string) (Source, error) {
 	s := Source{Endpoint: endpoint, Token: token}
 	for _, raw := range catalog {
@@ -38,7 +38,7 @@ func SourceOf(catalog []json.RawMessage, region, endpoint, token string) (Source
 		}
 		for _, e := range entry.Endpoints {
 			if s.Endpoint == "" && (region == "" || e["region"] == region) {
-				s.Endpoint = first(e["internalURL"], e["publicURL"])
+				s.Endpoint = firstNonEmpty(e["internalURL"], e["publicURL"])
 			}
 		}
 	}
@@ -48,7 +48,7 @@ func SourceOf(catalog []json.RawMessage, region, endpoint, token string) (Source
 	return s, nil
 }
 
-func first(texts ...string) string {
+func firstNonEmpty(texts ...string) string {
 	for _, t := range texts {
 		if t != "" {
 			return t
@@ -57,10 +57,10 @@ func first(texts ...string) string {
 	return ""
 }
 
-// versioned ends an endpoint that names a version.
-var versioned = regexp.MustCompile(`/v\d+(\.\d+)?/?$`)
+// versionSuffix matches an API version at the end of an endpoint.
+var versionSuffix = regexp.MustCompile(`/v\d+(\.\d+)?/?$`)
 
-// Download writes the content of an image and compares it with the hash that the service has of it.
+// Download writes an image's content to the writer and verifies it against the hash in the image's metadata.
 func (s Source) Download(ctx context.Context, id string, to io.Writer) error {
 	var about struct {
 		Algorithm string `json:"os_hash_algo"`
@@ -71,7 +71,7 @@ func (s Source) Download(ctx context.Context, id string, to io.Writer) error {
 	if err != nil {
 		return err
 	}
-	sum, want := hasher(about.Algorithm), about.Hash
+	sum, want := newHash(about.Algorithm), about.Hash
 	if sum == nil || want == "" {
 		sum, want = md5.New(), about.Checksum //nolint:gosec // as above
 	}
@@ -88,7 +88,7 @@ func (s Source) Download(ctx context.Context, id string, to io.Writer) error {
 	return nil
 }
 
-func hasher(algorithm string) hash.Hash {
+func newHash(algorithm string) hash.Hash {
 	switch algorithm {
 	case "sha256":
 		return sha256.New()
@@ -99,7 +99,7 @@ func hasher(algorithm string) hash.Hash {
 }
 
 func (s Source) get(ctx context.Context, path string, read func(io.Reader) error) (err error) {
-	target := strings.TrimSuffix(versioned.ReplaceAllString(s.Endpoint, ""), "/") + "/v2/images/" + path
+	target := strings.TrimSuffix(versionSuffix.ReplaceAllString(s.Endpoint, ""), "/") + "/v2/images/" + path
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
 	if err != nil {
 		return fmt.Errorf("ask the image service: %w", err)
@@ -109,7 +109,7 @@ func (s Source) get(ctx context.Context, path string, read func(io.Reader) error
 	if s.HTTP != nil {
 		client = *s.HTTP
 	}
-	client.CheckRedirect = withoutToken
+	client.CheckRedirect = checkRedirect
 	answer, err := client.Do(request)
 	if err != nil {
 		return fmt.Errorf("ask the image service: %w", err)
@@ -121,8 +121,8 @@ func (s Source) get(ctx context.Context, path string, read func(io.Reader) error
 	return read(answer.Body)
 }
 
-// withoutToken follows a service that sends its caller to another host, which does not get the caller's token.
-func withoutToken(request *http.Request, before []*http.Request) error {
+// checkRedirect limits redirects and removes the token from those that lead to another host.
+func checkRedirect(request *http.Request, before []*http.Request) error {
 	if request.URL.Hostname() != before[0].URL.Hostname() {
 		request.Header.Del("X-Auth-Token")
 	}

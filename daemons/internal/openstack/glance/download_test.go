@@ -14,7 +14,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/glance"
 )
 
-// TestDownload: the content arrives as the service has it, or not at all.
+// TestDownload checks that a download either matches the stored image or fails.
 func TestDownload(t *testing.T) {
 	t.Parallel()
 	sum := sha512.Sum512([]byte("bits"))
@@ -50,8 +50,8 @@ func TestDownload(t *testing.T) {
 	}
 }
 
-// TestTokenStaysWithTheService: content may lie on another host, which gets no token.
-func TestTokenStaysWithTheService(t *testing.T) {
+// TestRedirectToOtherHostDropsToken covers images stored on a separate host.
+func TestRedirectToOtherHostDropsToken(t *testing.T) {
 	t.Parallel()
 	store := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if token := r.Header.Get("X-Auth-Token"); token != "" {

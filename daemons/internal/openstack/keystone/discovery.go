@@ -14,44 +14,44 @@ import (
 	"strings"
 )
 
-// api is what is wanted of a service.
+// api describes the API version that a client needs.
 type api struct {
-	major int // version; 0: the endpoint is used as it is
-	// otherwise is put behind an endpoint without a version where no version document is to be had.
-	otherwise string
+	major int // major version; 0 disables version discovery
+	// fallbackPath is appended to an unversioned endpoint that serves no version document.
+	fallbackPath string
 }
 
 // identityType is the type of Keystone in its own catalog.
 const identityType = "identity"
 
-// apis are the versions that the clients of the daemons speak. Placement has one only, at its root.
-var apis = map[string]api{"compute": {major: 2}, identityType: {major: 3, otherwise: "v3"}, "image": {major: 2, otherwise: "v2"}}
+// apis lists the API version used for each service type. Placement is absent because its API is at the root URL.
+var apis = map[string]api{"compute": {major: 2}, identityType: {major: 3, fallbackPath: "v3"}, "image": {major: 2, fallbackPath: "v2"}}
 
-// address is where the requests of a login go. An endpoint with the wanted version is used as it is. Of another one the
-// service is asked for its versions, by the rules of keystoneauth (discover.py): in the catalog a wrong version is cut off,
-// and a service without a version document is used as it is.
-func (s *service) address(ctx context.Context, l *login) (*url.URL, error) {
+// resolveBaseURL returns the service's base URL, cached per login. An endpoint that has the wanted version is used
+// unchanged. Otherwise it runs version discovery like keystoneauth (discover.py): a wrong version is stripped from a
+// catalog URL, and the endpoint is kept if there is no version document.
+func (s *service) resolveBaseURL(ctx context.Context, l *login) (*url.URL, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.of == l {
+	if s.baseLogin == l {
 		return s.base, nil
 	}
-	places, project := s.places(l)
+	places, project := s.discoveryURLs(l)
 	if len(places) == 0 {
-		s.of, s.base = l, l.endpoint
+		s.baseLogin, s.base = l, l.endpoint
 		return s.base, nil
 	}
-	passing := false
+	transient := false
 	for _, at := range places {
-		versions, err := s.versions(ctx, at, l.token)
+		versions, err := s.fetchVersions(ctx, at, l.token)
 		switch {
-		case errors.Is(err, errNoDocument), errors.Is(err, errUnwell):
-			passing = passing || errors.Is(err, errUnwell)
+		case errors.Is(err, errNoDocument), errors.Is(err, errServerFailure):
+			transient = transient || errors.Is(err, errServerFailure)
 			continue
 		case err != nil:
-			return nil, fmt.Errorf("ask %s for its versions: %w", at.Redacted(), err)
+			return nil, fmt.Errorf("discover API versions at %s: %w", at.Redacted(), err)
 		}
-		found, ok := s.api.choose(at, versions)
+		found, ok := s.api.chooseVersion(at, versions)
 		if !ok && s.options.EndpointOverride != "" {
 			break
 		}
@@ -61,35 +61,35 @@ func (s *service) address(ctx context.Context, l *login) (*url.URL, error) {
 		if project != "" {
 			found = found.JoinPath(project)
 		}
-		s.of, s.base = l, found
+		s.baseLogin, s.base = l, found
 		return found, nil
 	}
 	base := l.endpoint
-	if _, versioned := versionOf(lastOf(places[0])); !versioned && s.api.otherwise != "" {
-		base = base.JoinPath(s.api.otherwise)
+	if _, versioned := parseVersion(lastSegment(places[0])); !versioned && s.api.fallbackPath != "" {
+		base = base.JoinPath(s.api.fallbackPath)
 	}
 	s.base = base
-	if !passing { // else the next request asks again
-		s.of = l
+	if !transient { // after a server error, the next request retries discovery
+		s.baseLogin = l
 	}
 	return base, nil
 }
 
-// places are the addresses where a version document may be; none when there is nothing to find out. project is what the
-// endpoint has behind its version.
-func (s *service) places(l *login) (_ []*url.URL, project string) {
+// discoveryURLs returns the URLs that may serve a version document, or nil if discovery is unnecessary. project is the
+// project ID at the end of the endpoint, if any.
+func (s *service) discoveryURLs(l *login) (_ []*url.URL, project string) {
 	if s.api.major == 0 {
 		return nil, ""
 	}
 	at := *l.endpoint
 	at.Path, at.RawPath = strings.TrimRight(at.Path, "/"), ""
-	if last := lastOf(&at); last != "" {
-		_, behind := versionOf(lastOf(parentOf(&at)))
+	if last := lastSegment(&at); last != "" {
+		_, behind := parseVersion(lastSegment(parentOf(&at)))
 		if last == l.project || l.project == "" && behind {
 			project, at = last, *parentOf(&at)
 		}
 	}
-	version, versioned := versionOf(lastOf(&at))
+	version, versioned := parseVersion(lastSegment(&at))
 	switch {
 	case versioned && (version[0] == s.api.major || s.options.EndpointOverride != ""):
 		return nil, ""
@@ -101,7 +101,7 @@ func (s *service) places(l *login) (_ []*url.URL, project string) {
 	return []*url.URL{l.endpoint}, ""
 }
 
-func lastOf(u *url.URL) string { return u.Path[strings.LastIndexByte(u.Path, '/')+1:] }
+func lastSegment(u *url.URL) string { return u.Path[strings.LastIndexByte(u.Path, '/')+1:] }
 
 func parentOf(u *url.URL) *url.URL {
 	up := *u
@@ -109,8 +109,8 @@ func parentOf(u *url.URL) *url.URL {
 	return &up
 }
 
-// versionOf reads v2, v2.1 or 2.1.
-func versionOf(text string) ([2]int, bool) {
+// parseVersion parses strings such as v2, v2.1 and 2.1.
+func parseVersion(text string) ([2]int, bool) {
 	major, minor, _ := strings.Cut(strings.TrimLeft(text, "v"), ".")
 	a, err := strconv.Atoi(major)
 	b, minorErr := strconv.Atoi(cmp.Or(minor, "0"))
@@ -127,21 +127,21 @@ type version struct {
 	} `json:"links"`
 }
 
-// Why an address that answers does not tell its versions: it has none to tell, or not now.
+// Permanent and transient reasons why a reachable URL returned no versions.
 var (
-	errNoDocument = errors.New("no version document")
-	errUnwell     = errors.New("server error")
+	errNoDocument    = errors.New("no version document")
+	errServerFailure = errors.New("server error")
 )
 
 // maxDocument is the longest version document that is read, in bytes.
 const maxDocument = 1 << 20
 
-// versions reads a version document. The token is sent only where it is asked for.
-func (s *service) versions(ctx context.Context, at *url.URL, token string) ([]version, error) {
-	resp, err := s.look(ctx, at, "")
+// fetchVersions downloads a version document. It sends the token only after a 401 response.
+func (s *service) fetchVersions(ctx context.Context, at *url.URL, token string) ([]version, error) {
+	resp, err := s.getDocument(ctx, at, "")
 	if err == nil && resp.StatusCode == http.StatusUnauthorized && token != "" {
 		_ = resp.Body.Close() // the answer is not used
-		resp, err = s.look(ctx, at, token)
+		resp, err = s.getDocument(ctx, at, token)
 	}
 	if sent, ok := errors.AsType[*url.Error](err); ok {
 		return nil, sent.Err
@@ -151,7 +151,7 @@ func (s *service) versions(ctx context.Context, at *url.URL, token string) ([]ve
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if resp.StatusCode >= http.StatusInternalServerError {
-		return nil, errUnwell
+		return nil, errServerFailure
 	}
 	text, err := io.ReadAll(io.LimitReader(resp.Body, maxDocument))
 	if err != nil {
@@ -160,10 +160,10 @@ func (s *service) versions(ctx context.Context, at *url.URL, token string) ([]ve
 	if resp.StatusCode >= http.StatusBadRequest {
 		return nil, errNoDocument
 	}
-	return document(text)
+	return parseVersionDocument(text)
 }
 
-func (s *service) look(ctx context.Context, at *url.URL, token string) (*http.Response, error) {
+func (s *service) getDocument(ctx context.Context, at *url.URL, token string) (*http.Response, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, at.String(), http.NoBody)
 	if err != nil {
 		return nil, err
@@ -172,14 +172,14 @@ func (s *service) look(ctx context.Context, at *url.URL, token string) (*http.Re
 	client := *s.bare
 	if token != "" {
 		r.Header.Set("X-Auth-Token", token)
-		client.CheckRedirect = stay // the token is for this service
+		client.CheckRedirect = refuseRedirect // do not leak the token through a redirect
 	}
 	return client.Do(r)
 }
 
-// document reads the three shapes of a version document: {"versions": […]}, {"versions": {"values": […]}} and, below a
-// version, {"version": {…}}.
-func document(text []byte) ([]version, error) {
+// parseVersionDocument accepts three formats: {"versions": […]}, {"versions": {"values": […]}} and, from a versioned
+// URL, {"version": {…}}.
+func parseVersionDocument(text []byte) ([]version, error) {
 	var body struct {
 		Versions json.RawMessage `json:"versions"`
 		Version  *version        `json:"version"`
@@ -202,11 +202,12 @@ func document(text []byte) ([]version, error) {
 	return nil, errNoDocument
 }
 
-// choose finds the newest version with the wanted major that is neither experimental nor of an unknown status.
-func (a api) choose(at *url.URL, versions []version) (found *url.URL, ok bool) {
+// chooseVersion returns the URL of the newest version with the wanted major number. It skips versions whose status is
+// experimental or unknown.
+func (a api) chooseVersion(at *url.URL, versions []version) (found *url.URL, ok bool) {
 	newest := [2]int{-1}
 	for _, v := range versions {
-		number, readable := versionOf(v.ID)
+		number, readable := parseVersion(v.ID)
 		if !readable || number[0] != a.major || !slices.Contains([]string{"current", "stable", "supported", "deprecated"}, strings.ToLower(v.Status)) {
 			continue
 		}
@@ -214,7 +215,7 @@ func (a api) choose(at *url.URL, versions []version) (found *url.URL, ok bool) {
 			if !strings.EqualFold(link.Rel, "self") || slices.Compare(number[:], newest[:]) <= 0 {
 				continue
 			}
-			if u, err := combined(at, link.Href); err == nil {
+			if u, err := resolveLink(at, link.Href); err == nil {
 				found, newest = u, number
 			}
 		}
@@ -222,15 +223,15 @@ func (a api) choose(at *url.URL, versions []version) (found *url.URL, ok bool) {
 	return found, found != nil
 }
 
-// combined is the address of a version's link. Scheme and host of such links are often those behind a proxy: they stay what
-// they were asked at, and of a link to another host only the version counts.
-func combined(at *url.URL, href string) (*url.URL, error) {
+// resolveLink resolves a version's link against at. Links often name a backend behind a proxy, so the scheme and host
+// of at are kept, and a link to another host contributes only its version.
+func resolveLink(at *url.URL, href string) (*url.URL, error) {
 	link, err := at.JoinPath("/").Parse(href)
 	if err != nil {
 		return nil, err
 	}
 	if link.Host != at.Host {
-		version, path := lastOf(&url.URL{Path: strings.TrimRight(href, "/")}), strings.TrimRight(at.Path, "/")
+		version, path := lastSegment(&url.URL{Path: strings.TrimRight(href, "/")}), strings.TrimRight(at.Path, "/")
 		if !strings.HasSuffix(path, version) {
 			path += "/" + version
 		}

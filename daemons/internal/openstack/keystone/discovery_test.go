@@ -14,7 +14,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/keystone"
 )
 
-// nova is a Keystone and a compute service that has its API below /v2.1 and answers 300 to anything beside it.
+// nova fakes Keystone and a compute service that serves /v2.1 and responds with 300 elsewhere.
 type nova struct {
 	habits
 	server *httptest.Server
@@ -23,16 +23,16 @@ type nova struct {
 	seen []string
 }
 
-// habits are what differs between clouds.
+// habits holds the behavior that varies between deployments.
 type habits struct {
 	catalog string // the endpoint's path
-	root    string // what GET of the root answers; "" is a version document
-	status  int    // of the root; 0 is 200
-	closed  bool   // the root wants a token
-	bare    bool   // the catalog has an entry without a URL before the one that counts, and no names
+	root    string // response body of the root URL; defaults to a version document
+	status  int    // status of the root URL; defaults to 200
+	closed  bool   // the root URL requires a token
+	bare    bool   // the catalog has no names and starts with an entry that has no URL
 }
 
-// versions is the version document of Nova 33, its links those of a host behind a proxy.
+// versions is the version document of Nova 33, with links to a host behind a proxy.
 const versions = `{"versions": [
 	{"id": "v2.0", "status": "SUPPORTED", "version": "", "min_version": "", "links": [{"rel": "self", "href": "http://10.0.0.9:8774/v2/"}]},
 	{"id": "v2.1", "status": "CURRENT", "version": "2.100", "min_version": "2.1", "links": [{"rel": "self", "href": "http://10.0.0.9:8774/v2.1/"}]},
@@ -97,13 +97,13 @@ func (n *nova) posted() string {
 	return strings.Join(n.seen, " ")
 }
 
-// endpoints are where Nova may be said to be, and where the events go then: "" is an error. TestInteropDiscovery asks
-// Cyborg 17 the same.
+// endpoints lists Nova endpoint configurations and the path that should receive events, or "" for an error.
+// TestInteropDiscovery runs the same cases against Cyborg 17.
 var endpoints = map[string]struct {
 	habits
 	override string // a path; "" is none
 	want     string
-	alone    bool // openstacksdk, which Cyborg 17 has above keystoneauth, gives up
+	alone    bool // Cyborg 17 fails in openstacksdk on this case
 }{
 	"versioned":                    {habits: habits{catalog: "/v2.1"}, want: "/v2.1"},
 	"no name, and one without URL": {habits: habits{catalog: "/v2.1", bare: true}, want: "/v2.1"},
@@ -157,7 +157,7 @@ func compute(t *testing.T, o keystone.Options) *gophercloud.ServiceClient {
 	return s.Service("compute")
 }
 
-// TestDiscovery: an endpoint without a version is asked for its versions, once for each log-in.
+// TestDiscovery checks that an unversioned endpoint is discovered once per login.
 func TestDiscovery(t *testing.T) {
 	t.Parallel()
 	for name, tt := range endpoints {
@@ -180,8 +180,8 @@ func TestDiscovery(t *testing.T) {
 	}
 }
 
-// TestDiscoveryAgain: a service that was not well when it was asked is asked again by the next request.
-func TestDiscoveryAgain(t *testing.T) {
+// TestDiscoveryIsRetriedAfterServerError checks that a transient failure is not cached.
+func TestDiscoveryIsRetriedAfterServerError(t *testing.T) {
 	t.Parallel()
 	n := newNova(t, habits{status: http.StatusServiceUnavailable})
 	client := compute(t, optionsOf(t, "nova", n.section("")))

@@ -1,25 +1,25 @@
-// Package keystone gives the daemons clients of other OpenStack services that log in to Keystone with the service
-// credentials of a configuration section ([placement], [nova], …).
+// Package keystone provides authenticated clients for other OpenStack services. They log in to Keystone with the
+// credentials in a configuration section such as [placement] or [nova].
 //
 //	session, err := keystone.New(keystone.OptionsOf(cfg, "placement"))
 //	client := session.Service("placement") // *gophercloud.ServiceClient
 //
-// A [Session] logs in with its first request and keeps the token until the service refuses it or it runs out; then
-// it logs in once more and repeats the request. So a Keystone that is down when the daemon starts stops nothing: the
-// request fails and the next one tries again. Every error names the address that was asked.
+// A [Session] logs in on its first request. When the token expires or is rejected, it logs in again and retries the
+// request. A Keystone outage therefore does not prevent startup; requests fail until Keystone is back. Every error
+// includes the URL that was contacted.
 //
 // # Endpoints
 //
-// The endpoint comes from the token's catalog, in the order of valid_interfaces, or is endpoint_override, in which
-// %(project_id)s and %(user_id)s stand for those of the token. One without a version, as http://nova:8774, is asked for its
-// versions, once for each log-in, and the newest of the wanted major version is used: Nova's root would answer 300 to
-// anything else. The rules are those of keystoneauth: a link's host does not count, and a service without a version
-// document is used as it is. Placement has one version, at its root.
+// The endpoint is endpoint_override, with %(project_id)s and %(user_id)s filled in from the token, or else the first
+// catalog entry that matches valid_interfaces. For an unversioned endpoint such as http://nova:8774, where Nova would
+// respond with 300, the session discovers the newest matching version once per login. As in keystoneauth, hosts in
+// version links are ignored, and an endpoint without a version document is kept. Placement needs no discovery.
 //
-// # Log-ins
+// # Authentication
 //
-// auth_type password, v3password, v3applicationcredential, token, v3token and none are known. Identity API v3 only.
-// A token without a project is good for its user's default project, else for what it was made for.
+// The supported values of auth_type are password, v3password, v3applicationcredential, token, v3token and none. Only
+// Identity API v3 is supported. If a token is configured without a project, the session uses the user's default
+// project, or else the token's original scope.
 //
 // A Session is safe for concurrent use and starts no goroutine.
 package keystone

@@ -2,17 +2,17 @@ package keystone
 
 import "net/url"
 
-// Choose is where a version document leads a client of Nova.
+// Choose returns the URL that a Nova client selects from a version document.
 func Choose(at, text string) (string, bool) {
 	u, err := url.Parse(at)
 	if err != nil {
 		return "", false
 	}
-	versions, err := document([]byte(text))
+	versions, err := parseVersionDocument([]byte(text))
 	if err != nil {
 		return "", false
 	}
-	found, ok := apis["compute"].choose(u, versions)
+	found, ok := apis["compute"].chooseVersion(u, versions)
 	if !ok {
 		return "", false
 	}

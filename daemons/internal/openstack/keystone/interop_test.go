@@ -15,7 +15,7 @@ import (
 //go:embed testdata/interop/events.py
 var eventsScript string
 
-// peer is the root of the Python peers that Cyborg 17 is in.
+// peer returns the path of the chroot that contains Cyborg 17.
 func peer(t *testing.T) string {
 	t.Helper()
 	for pair := range strings.FieldsSeq(os.Getenv("CYBORG_PEERS")) {
@@ -27,7 +27,7 @@ func peer(t *testing.T) string {
 	return ""
 }
 
-// TestInteropDiscovery: with the same configuration Cyborg 17 sends its events to the same addresses.
+// TestInteropDiscovery checks that with the same configuration Cyborg 17 sends its events to the same addresses.
 func TestInteropDiscovery(t *testing.T) {
 	root := peer(t)
 	dir, err := os.MkdirTemp(filepath.Join(root, "tmp"), "discovery-")

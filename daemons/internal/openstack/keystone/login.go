@@ -14,16 +14,16 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/tokens"
 )
 
-// login is what one login gave.
+// login is the result of authenticating with Keystone.
 type login struct {
 	token    string
-	expires  time.Time // zero: never
-	project  string    // its id; "" when the token has none
-	endpoint *url.URL  // as the catalog or the option has it
+	expires  time.Time // zero if the token never expires
+	project  string    // project ID, or "" if the token has none
+	endpoint *url.URL  // from the catalog or endpoint_override, before version discovery
 }
 
-// granted is Keystone's answer to a login, or to the question what a token is good for.
-type granted interface {
+// tokenResult is Keystone's response to creating or validating a token.
+type tokenResult interface {
 	ExtractToken() (*tokens.Token, error)
 	ExtractServiceCatalog() (*tokens.ServiceCatalog, error)
 	ExtractProject() (*tokens.Project, error)
@@ -44,17 +44,17 @@ func (s *Session) logIn(ctx context.Context) (*login, error) {
 	if err != nil {
 		return nil, err
 	}
-	answer, err := s.options.grant(ctx, identity)
+	answer, err := s.options.requestToken(ctx, identity)
 	if err != nil {
-		return nil, refusal(err)
+		return nil, loginError(err)
 	}
-	return s.options.login(answer)
+	return s.options.parseLogin(answer)
 }
 
-// grant asks for a token. One that is given for another without a scope is good for the user's default project, if there is
-// one; else the token of the options is used as it is, with the scope that it was made for.
-func (o Options) grant(ctx context.Context, identity *gophercloud.ServiceClient) (granted, error) {
-	auth := o.Auth // the client writes into its own
+// requestToken obtains a token from Keystone. A configured token without a configured scope is exchanged for one in the
+// user's default project. If there is no such project, the configured token is used with its original scope.
+func (o Options) requestToken(ctx context.Context, identity *gophercloud.ServiceClient) (tokenResult, error) {
+	auth := o.Auth // copy, because gophercloud modifies it
 	made := tokens.Create(ctx, identity, &auth)
 	if o.Auth.TokenID == "" || o.Auth.Scope != nil {
 		return made, made.Err
@@ -77,13 +77,13 @@ func (o Options) grant(ctx context.Context, identity *gophercloud.ServiceClient)
 	return own, nil
 }
 
-func (o Options) login(answer granted) (*login, error) {
+func (o Options) parseLogin(answer tokenResult) (*login, error) {
 	token, err := answer.ExtractToken()
 	if err != nil {
 		return nil, err
 	}
 	if token.ID == "" {
-		return nil, fmt.Errorf("keystone at %s answered without a token", redacted(o.Auth.IdentityEndpoint))
+		return nil, fmt.Errorf("keystone at %s answered without a token", redactURL(o.Auth.IdentityEndpoint))
 	}
 	catalog, err := answer.ExtractServiceCatalog()
 	if err != nil {
@@ -97,18 +97,18 @@ func (o Options) login(answer granted) (*login, error) {
 	if u, err := answer.ExtractUser(); err == nil && u != nil {
 		user = u.ID
 	}
-	l.endpoint, err = o.endpoint(catalog, l.project, user)
+	l.endpoint, err = o.findEndpoint(catalog, l.project, user)
 	return l, err
 }
 
-// The ids that an endpoint_override may ask for.
+// Placeholders allowed in endpoint_override.
 const (
 	projectID = "%(project_id)s"
 	userID    = "%(user_id)s"
 )
 
-// endpoint finds the service in a catalog.
-func (o Options) endpoint(catalog *tokens.ServiceCatalog, project, user string) (*url.URL, error) {
+// findEndpoint finds the service in a catalog.
+func (o Options) findEndpoint(catalog *tokens.ServiceCatalog, project, user string) (*url.URL, error) {
 	if o.EndpointOverride != "" {
 		return url.Parse(strings.NewReplacer(projectID, project, userID, user).Replace(o.EndpointOverride))
 	}
@@ -126,12 +126,12 @@ func (o Options) endpoint(catalog *tokens.ServiceCatalog, project, user string) 
 		}
 	}
 	return nil, fmt.Errorf("the catalog of keystone at %s has no endpoint of service type %s, interfaces %s, region %q",
-		redacted(o.Auth.IdentityEndpoint), o.ServiceType, strings.Join(o.Interfaces, ", "), o.Region)
+		redactURL(o.Auth.IdentityEndpoint), o.ServiceType, strings.Join(o.Interfaces, ", "), o.Region)
 }
 
-// refusal says in few words why there is no token. The type of an answer is not kept: clients would take it for one of
-// their service.
-func refusal(err error) error {
+// loginError summarizes a failed login. It drops the HTTP error type, so that callers do not mistake Keystone's status
+// for a response from their own service.
+func loginError(err error) error {
 	if sent, ok := errors.AsType[*url.Error](err); ok {
 		return fmt.Errorf("no answer from keystone at %s: %w", sent.URL, sent.Err)
 	}
@@ -151,8 +151,8 @@ func refusal(err error) error {
 	return fmt.Errorf("keystone answered %d to %s %s%s", answered.Actual, answered.Method, answered.URL, said)
 }
 
-// redacted is a URL of the configuration as it may be shown.
-func redacted(text string) string {
+// redactURL hides the password in a configured URL.
+func redactURL(text string) string {
 	u, err := url.Parse(text)
 	if err != nil {
 		return "its auth_url"

@@ -23,26 +23,26 @@ type Options struct {
 	// EndpointOverride is used instead of the catalog; required with none.
 	EndpointOverride string
 	ServiceType      string
-	ServiceName      string // "" is any
-	Region           string // "" is any
+	ServiceName      string // "" matches any name
+	Region           string // "" matches any region
 	Interfaces       []string
 	Insecure         bool
 	CAFile           string
 	CertFile         string
 	KeyFile          string
-	// Timeout bounds a request with the log-in that it may need; 0 is 10 s.
+	// Timeout limits a request, including any login. Zero means 10 s.
 	Timeout time.Duration
 
 	credentials string                              // the section of auth_type and Auth; "" is Section
 	override    string                              // the section of EndpointOverride; "" is Section
-	place       func(section, option string) string // where an option stands, for messages; nil: nobody knows
+	place       func(section, option string) string // formats an option's source position; may be nil
 }
 
-// authTokenSection is that of keystonemiddleware, which has some names of its own.
+// authTokenSection is keystonemiddleware's section, in which some options have different names.
 const authTokenSection = "keystone_authtoken"
 
-// OptionsOf reads a section; auth_section names another one for the credentials. The service of [keystone_authtoken] is
-// Keystone itself.
+// OptionsOf reads the options in section. If auth_section is set, the credentials come from that section. For
+// [keystone_authtoken], the target service is Keystone itself.
 func OptionsOf(cfg *config.Config, section string) Options {
 	auth := section
 	if other := cfg.String(section, "auth_section"); other != "" {
@@ -68,7 +68,8 @@ func OptionsOf(cfg *config.Config, section string) Options {
 	return o
 }
 
-// For gives another service the same log-in. endpoint is that service's [section] endpoint_override, "" for none.
+// For returns options that use the same credentials for another service. endpoint is that service's [section]
+// endpoint_override and may be empty.
 func (o Options) For(serviceType, section, endpoint string) Options {
 	o.ServiceType, o.ServiceName, o.EndpointOverride, o.override = serviceType, "", endpoint, section
 	return o
@@ -94,12 +95,12 @@ func authOptions(cfg *config.Config, section string) gophercloud.AuthOptions {
 			a.DomainName = or("user_domain_name", "default_domain_name")
 		}
 	}
-	a.Scope = scope(get, or)
-	return only(get("auth_type"), a)
+	a.Scope = authScope(get, or)
+	return keepPluginCredentials(get("auth_type"), a)
 }
 
-// only drops what the plugin does not read: a client that finds two ways to log in might take the other one.
-func only(plugin string, a gophercloud.AuthOptions) gophercloud.AuthOptions {
+// keepPluginCredentials clears credentials of other plugins, so that gophercloud cannot pick the wrong login method.
+func keepPluginCredentials(plugin string, a gophercloud.AuthOptions) gophercloud.AuthOptions {
 	switch plugin {
 	case authPassword, authV3Password:
 		a.TokenID, a.ApplicationCredentialID, a.ApplicationCredentialName, a.ApplicationCredentialSecret = "", "", "", ""
@@ -109,12 +110,12 @@ func only(plugin string, a gophercloud.AuthOptions) gophercloud.AuthOptions {
 		a = gophercloud.AuthOptions{IdentityEndpoint: a.IdentityEndpoint, TokenID: a.TokenID, Scope: a.Scope}
 	}
 	if a.UserID != "" {
-		a.Username = "" // the id says it all
+		a.Username = "" // the ID takes precedence
 	}
 	return a
 }
 
-func scope(get func(string) string, or func(a, b string) string) *gophercloud.AuthScope {
+func authScope(get func(string) string, or func(a, b string) string) *gophercloud.AuthScope {
 	switch {
 	case get("trust_id") != "":
 		return &gophercloud.AuthScope{TrustID: get("trust_id")}
@@ -136,8 +137,8 @@ func scope(get func(string) string, or func(a, b string) string) *gophercloud.Au
 	return nil
 }
 
-// transport is what carries the requests.
-func (o Options) transport() (*http.Transport, error) {
+// newTransport returns an HTTP transport with the configured TLS settings.
+func (o Options) newTransport() (*http.Transport, error) {
 	t := http.DefaultTransport.(*http.Transport).Clone()
 	t.MaxIdleConnsPerHost = 16
 	t.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: o.Insecure} //nolint:gosec // G402: the operator's own option

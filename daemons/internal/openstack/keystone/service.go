@@ -12,31 +12,32 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 )
 
-// placeholder stands for the endpoint in the requests of a service client until the catalog is known. No error shows it.
+// placeholder is the endpoint given to gophercloud. RoundTrip replaces it with the real one, and it never appears in
+// errors.
 const placeholder = "http://endpoint.invalid/"
 
-// maxRedirects is how often a request is sent to another place, as net/http has it.
+// maxRedirects is the redirect limit, the same as in net/http.
 const maxRedirects = 10
 
-// service is the transport of a service client: it puts token and endpoint into a request and, when the service refuses the
-// token, logs in again and repeats it once.
+// service is an HTTP transport that adds the token and endpoint to each request. If the token is rejected, it logs in
+// again and retries once.
 type service struct {
 	*Session
 	api api
 
-	mu   sync.Mutex
-	of   *login // whose endpoint base was found for
-	base *url.URL
+	mu        sync.Mutex
+	baseLogin *login // the login for which base was resolved
+	base      *url.URL
 }
 
 // RoundTrip implements [http.RoundTripper].
 func (s *service) RoundTrip(r *http.Request) (*http.Response, error) {
 	for again := false; ; again = true {
-		l, err := s.current(r.Context())
+		l, err := s.ensureLogin(r.Context())
 		if err != nil {
 			return nil, fmt.Errorf("log in with [%s]: %w", s.options.Section, err)
 		}
-		base, err := s.address(r.Context(), l)
+		base, err := s.resolveBaseURL(r.Context(), l)
 		if err != nil {
 			return nil, err
 		}
@@ -48,12 +49,12 @@ func (s *service) RoundTrip(r *http.Request) (*http.Response, error) {
 			return resp, nil
 		}
 		_ = resp.Body.Close() // the answer is not used
-		s.drop(l)
+		s.invalidateLogin(l)
 	}
 }
 
-// send sends a request below base, and where that says that it belongs elsewhere on the same host, there: with its method
-// and body, as keystoneauth does.
+// send sends a request relative to base. It follows redirects on the same host, preserving the method and body as
+// keystoneauth does.
 func (s *service) send(r *http.Request, base *url.URL, token string, again bool) (*http.Response, error) {
 	target, err := url.Parse(strings.TrimSuffix(base.String(), "/") + "/" + strings.TrimPrefix(r.URL.EscapedPath(), "/"))
 	if err != nil {
@@ -76,7 +77,7 @@ func (s *service) send(r *http.Request, base *url.URL, token string, again bool)
 			return resp, err
 		}
 		there, err := resp.Location()
-		if resp.StatusCode <= http.StatusMultipleChoices || resp.StatusCode >= http.StatusBadRequest || err != nil || !trusted(target, there) {
+		if resp.StatusCode <= http.StatusMultipleChoices || resp.StatusCode >= http.StatusBadRequest || err != nil || !isSafeRedirect(target, there) {
 			return resp, nil
 		}
 		_ = resp.Body.Close() // the answer is not used
@@ -84,18 +85,20 @@ func (s *service) send(r *http.Request, base *url.URL, token string, again bool)
 	}
 }
 
-// trusted reports whether a token may go where a service sends its caller.
-func trusted(from, to *url.URL) bool {
+// isSafeRedirect reports whether a redirect stays on the same host without downgrading from HTTPS, so that the token
+// may follow it.
+func isSafeRedirect(from, to *url.URL) bool {
 	return from.Hostname() == to.Hostname() && (from.Scheme != "https" || to.Scheme == "https")
 }
 
-// stay keeps net/http from following what send did not.
-func stay(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+// refuseRedirect stops net/http from following redirects that send declined.
+func refuseRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
-// explain puts the true address into the errors of a service client. It is a [gophercloud.RetryFunc] that never repeats.
-func (s *service) explain(_ context.Context, _, _ string, _ *gophercloud.RequestOpts, err error, _ uint) error {
+// rewriteError replaces the placeholder in an error with the real URL. It is a [gophercloud.RetryFunc] that never
+// retries.
+func (s *service) rewriteError(_ context.Context, _, _ string, _ *gophercloud.RequestOpts, err error, _ uint) error {
 	if sent, ok := errors.AsType[*url.Error](err); ok {
-		return sent.Err // what RoundTrip said
+		return sent.Err // RoundTrip's error already has the real URL
 	}
 	s.mu.Lock()
 	base := s.base
@@ -107,5 +110,5 @@ func (s *service) explain(_ context.Context, _, _ string, _ *gophercloud.Request
 		answered.URL = strings.TrimSuffix(base.Redacted(), "/") + "/" + strings.TrimPrefix(answered.URL, placeholder)
 		return answered
 	}
-	return fmt.Errorf("the answer of %s cannot be read: %w", base.Redacted(), err)
+	return fmt.Errorf("cannot read the response from %s: %w", base.Redacted(), err)
 }

@@ -9,23 +9,22 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 )
 
-// defaultTimeout is there because a server that takes a request and never answers would otherwise be waited for without
-// end.
+// defaultTimeout keeps an unresponsive server from blocking a request forever.
 const defaultTimeout = 10 * time.Second
 
-// early is how long before its end a token is replaced, as keystoneauth does.
-const early = 30 * time.Second
+// renewalMargin is how long before expiry a token is replaced, as in keystoneauth.
+const renewalMargin = 30 * time.Second
 
-// Session is a login with the options of one section.
+// Session maintains a Keystone login for one configuration section.
 type Session struct {
 	options Options
-	bare    *http.Client // without the token
+	bare    *http.Client // does not add the token
 
 	mu    sync.Mutex
 	login *login // nil: not logged in
 }
 
-// New makes a session. It sends nothing.
+// New validates o and returns a session without contacting Keystone.
 func New(o Options) (*Session, error) {
 	if err := o.Check(); err != nil {
 		return nil, err
@@ -33,30 +32,30 @@ func New(o Options) (*Session, error) {
 	if o.Timeout <= 0 {
 		o.Timeout = defaultTimeout
 	}
-	t, err := o.transport()
+	t, err := o.newTransport()
 	if err != nil {
 		return nil, err
 	}
 	return &Session{options: o, bare: &http.Client{Transport: t, Timeout: o.Timeout}}, nil
 }
 
-// Service makes a client of the session's service; kind is gophercloud's name of it, which decides the header of a
-// microversion and the version of the API that is looked for. Its requests log in where needed.
+// Service returns a client that logs in on demand. kind is gophercloud's service type; it selects the microversion
+// header and the API version to discover.
 func (s *Session) Service(kind string) *gophercloud.ServiceClient {
 	t := &service{Session: s, api: apis[kind]}
 	return &gophercloud.ServiceClient{
 		ProviderClient: &gophercloud.ProviderClient{
-			HTTPClient: http.Client{Transport: t, Timeout: s.options.Timeout, CheckRedirect: stay}, RetryFunc: t.explain,
+			HTTPClient: http.Client{Transport: t, Timeout: s.options.Timeout, CheckRedirect: refuseRedirect}, RetryFunc: t.rewriteError,
 		},
 		Endpoint: placeholder, Type: kind,
 	}
 }
 
-// current is the login to use now. Callers that come while one logs in wait for it.
-func (s *Session) current(ctx context.Context) (*login, error) {
+// ensureLogin returns a valid login, authenticating if necessary. Concurrent callers wait for it to finish.
+func (s *Session) ensureLogin(ctx context.Context) (*login, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if l := s.login; l != nil && (l.expires.IsZero() || time.Until(l.expires) > early) {
+	if l := s.login; l != nil && (l.expires.IsZero() || time.Until(l.expires) > renewalMargin) {
 		return l, nil
 	}
 	l, err := s.logIn(ctx)
@@ -66,7 +65,7 @@ func (s *Session) current(ctx context.Context) (*login, error) {
 	return l, err
 }
 
-func (s *Session) drop(l *login) {
+func (s *Session) invalidateLogin(l *login) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.login == l {

@@ -18,15 +18,15 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/keystone"
 )
 
-// cloud is a Keystone and a service whose API asks for its newest token.
+// cloud fakes Keystone and a service that accepts only the newest token.
 type cloud struct {
 	mu      sync.Mutex
 	server  *httptest.Server
-	logins  []map[string]any // bodies
-	valid   string           // the only token that the service takes
+	logins  []map[string]any // request bodies
+	valid   string           // the only token that the service accepts
 	expires time.Duration
 	refuse  int      // logins to refuse
-	seen    []string // method, path and body of what the service took
+	seen    []string // method, path and body of each accepted request
 }
 
 func newCloud(t *testing.T) *cloud {
@@ -108,8 +108,8 @@ func put(t *testing.T, client *gophercloud.ServiceClient, path string) error {
 	return resp.Body.Close()
 }
 
-// TestTokenIsKept: one login serves all requests until the service refuses the token; then the request is repeated
-// with its body after another login.
+// TestTokenIsKept checks that one login serves all requests until the token is rejected, and that the request is then
+// retried with its body.
 func TestTokenIsKept(t *testing.T) {
 	t.Parallel()
 	c := newCloud(t)
@@ -138,8 +138,8 @@ func TestTokenIsKept(t *testing.T) {
 	}
 }
 
-// TestTokenNearItsEnd is replaced before it is refused.
-func TestTokenNearItsEnd(t *testing.T) {
+// TestExpiringTokenIsRenewed checks that renewal happens before the service rejects the token.
+func TestExpiringTokenIsRenewed(t *testing.T) {
 	t.Parallel()
 	c := newCloud(t)
 	c.expires = 10 * time.Second
@@ -154,8 +154,8 @@ func TestTokenNearItsEnd(t *testing.T) {
 	}
 }
 
-// TestRefusedLogin is an error of the request, and the next one tries again. Keystone's answer is not the service's: a 404
-// of it must not say that a resource provider or an instance is gone.
+// TestRefusedLogin checks that a failed login fails only the current request. A 404 from Keystone must not look as if a
+// resource provider or instance were gone.
 func TestRefusedLogin(t *testing.T) {
 	t.Parallel()
 	c := newCloud(t)
@@ -178,16 +178,15 @@ func TestRefusedLogin(t *testing.T) {
 	}
 }
 
-// TestSilence: a Keystone that takes a log-in and never answers costs the request its time, and then the next one is as
-// good as the first. Without an option that time is 10 s.
-func TestSilence(t *testing.T) {
+// TestUnresponsiveKeystoneTimesOut checks the timeout, 10 s by default, and that the next request is unaffected.
+func TestUnresponsiveKeystoneTimesOut(t *testing.T) {
 	t.Parallel()
 	c := newCloud(t)
 	if got := open(t, c.options()).HTTPClient.Timeout; got != 10*time.Second {
 		t.Errorf("a request may take %s by default", got)
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		_, _ = io.Copy(io.Discard, r.Body) // or the end of the connection is not seen
+		_, _ = io.Copy(io.Discard, r.Body) // drain the body so that the server notices the disconnect
 		<-r.Context().Done()
 	}))
 	t.Cleanup(server.Close)

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// TestTokenWithoutProject: Keystone gives an unscoped token for one that is shown without a project, unless its user has a
-// default project. An unscoped one is good for nothing, so that the given one is used as it is.
+// TestTokenWithoutProject checks that the configured token is used directly if exchanging it yields an unscoped token,
+// which happens when the user has no default project.
 func TestTokenWithoutProject(t *testing.T) {
 	t.Parallel()
 	for _, plugin := range []string{"token", "v3token"} {
@@ -73,8 +73,8 @@ func TestTokenWithoutProject(t *testing.T) {
 	}
 }
 
-// TestErrorsSayWhere: the address that was asked is in every error, whoever did not answer or refused.
-func TestErrorsSayWhere(t *testing.T) {
+// TestErrorsIncludeURL covers connection failures and rejected requests.
+func TestErrorsIncludeURL(t *testing.T) {
 	t.Parallel()
 	c := newCloud(t)
 	broken := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }))
@@ -99,7 +99,7 @@ func TestErrorsSayWhere(t *testing.T) {
 	}
 }
 
-// TestRedirect: a service that has moved on its host gets the request there as it was, and only there.
+// TestRedirect checks that redirects preserve the request and are followed only on the same host.
 func TestRedirect(t *testing.T) {
 	t.Parallel()
 	c, elsewhere := newCloud(t), false

@@ -1,8 +1,8 @@
-// Package explain says of every PCI function of a host what becomes of it and why: as a table, as JSON and as a page that
-// draws the host.
+// Package explain shows why each PCI function of a host is or is not reported, as a table, as JSON or as an HTML
+// diagram.
 //
 //	err := explain.Page(out, host)
 //
-// It decides nothing: a [Host] is filled by whoever asked the drivers. The page is one file without scripts and without
-// addresses to load, so that it can be put into a bug report. What the host says of itself stays text there.
+// The package only formats a [Host] that the caller has filled in. The HTML page is a single file without scripts or
+// external resources, so it can be attached to a bug report. Strings read from the host are escaped.
 package explain

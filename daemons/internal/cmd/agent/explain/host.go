@@ -6,31 +6,31 @@ import (
 	"time"
 )
 
-// Verdict is what became of a function.
+// Verdict is the outcome of discovery for a PCI function.
 type Verdict string
 
-// The verdicts, from what guests get to what nobody asked for.
+// The verdicts, in display order.
 const (
-	Offered   Verdict = "offered"   // reported, and free as far as anybody knows
-	Held      Verdict = "held"      // reported, and a guest has it
-	Unsafe    Verdict = "unsafe"    // reported by the workaround: it keeps data between tenants
+	Offered   Verdict = "offered"   // reported and not known to be allocated
+	Held      Verdict = "held"      // reported and allocated to a guest
+	Unsafe    Verdict = "unsafe"    // reported only because of allow_unsafe_devices; retains data between tenants
 	Excluded  Verdict = "excluded"  // selected by a rule, and excluded by its address
 	Refused   Verdict = "refused"   // selected by a rule, and refused by the class guard
 	Unmatched Verdict = "unmatched" // nothing selects it
 )
 
-// Verdicts lists them in that order.
+// Verdicts returns all verdicts in display order.
 func Verdicts() []Verdict { return []Verdict{Offered, Held, Unsafe, Excluded, Refused, Unmatched} }
 
-// Meaning says what a verdict means.
+// Meaning describes the verdict for the page's legend.
 func (v Verdict) Meaning() string {
 	switch v {
 	case Offered:
 		return "reported, free for the next guest"
 	case Held:
-		return "reported, a guest has it"
+		return "reported, allocated to a guest"
 	case Unsafe:
-		return "reported although nobody cleans it between tenants"
+		return "reported, but not erased between tenants"
 	case Excluded:
 		return "named in exclude_list"
 	case Refused:
@@ -41,15 +41,15 @@ func (v Verdict) Meaning() string {
 	return ""
 }
 
-// Host is what is known of one host.
+// Host holds the discovery results of one host.
 type Host struct {
 	Name      string     `json:"host"`
 	At        time.Time  `json:"at"`
 	Functions []Function `json:"functions"` // in ascending address order
-	// Problems keep an agent with this configuration from starting.
+	// Problems lists the errors that would prevent the agent from starting.
 	Problems []string `json:"problems,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
-	// Note says what could not be found out, such as who holds the devices.
+	// Note describes information that was unavailable, such as device allocations.
 	Note string `json:"note,omitempty"`
 }
 
@@ -62,9 +62,9 @@ type Function struct {
 	Driver     string   `json:"kernel_driver,omitempty"`
 	IOMMUGroup *int     `json:"iommu_group,omitempty"`
 	NUMANode   *int     `json:"numa_node,omitempty"`
-	Bridge     string   `json:"bridge,omitempty"` // that the function is behind; empty at a root
+	Bridge     string   `json:"bridge,omitempty"` // upstream bridge; empty on a root bus
 	Parent     string   `json:"physical_function,omitempty"`
-	VFs        int      `json:"virtual_functions,omitempty"` // that there are
+	VFs        int      `json:"virtual_functions,omitempty"` // number of existing virtual functions
 	Verdict    Verdict  `json:"verdict"`
 	Rule       string   `json:"rule,omitempty"`
 	Reason     string   `json:"reason"`
@@ -72,18 +72,18 @@ type Function struct {
 	Holders    []Holder `json:"holders,omitempty"`
 }
 
-// Holder is a guest that has a function, or a part of it.
+// Holder describes a guest's allocation of a function or part of it.
 type Holder struct {
-	Handle string    `json:"attach_handle"` // its UUID; "openstack accelerator arq list" names the guest
+	Handle string    `json:"attach_handle"` // attach handle UUID; "openstack accelerator arq list" shows the guest
 	Since  time.Time `json:"since"`
 }
 
-// String says it in words.
+// String describes the allocation for display.
 func (h Holder) String() string {
 	return "held at least since " + h.Since.Format("2006-01-02 15:04 UTC") + " (attach handle " + h.Handle + ")"
 }
 
-// Report is what a driver says of a function.
+// Report describes how a driver reports a function.
 type Report struct {
 	Driver        string `json:"driver"`
 	Provider      string `json:"resource_provider"`
@@ -91,7 +91,7 @@ type Report struct {
 	AttachInfo    string `json:"attach_info"`
 }
 
-// Count is the number of functions of a verdict.
+// Count returns the number of functions with verdict v.
 func (h *Host) Count(v Verdict) int {
 	n := 0
 	for i := range h.Functions {
@@ -102,8 +102,9 @@ func (h *Host) Count(v Verdict) int {
 	return n
 }
 
-// nodes are the functions by NUMA node, unknown last; within one each physical function is followed by its virtual ones.
-func (h *Host) nodes() []node {
+// groupByNUMANode groups the functions by NUMA node, with the unknown node last. Virtual functions are nested under
+// their physical function.
+func (h *Host) groupByNUMANode() []node {
 	var out []node
 	at := map[int]int{}
 	place := map[string]int{}
@@ -147,19 +148,19 @@ func (h *Host) nodes() []node {
 	return out
 }
 
-// node is a socket with its memory; -1 is unknown.
+// node is a NUMA node. Number is -1 if unknown.
 type node struct {
 	Number int
 	cards  []*card
 }
 
-// card is a function with the virtual ones that it carries.
+// card is a PCI function and its virtual functions.
 type card struct {
 	*Function
 	Virtual []*Function
 }
 
-// asked reports whether somebody wants anything of the card, or would look for it.
-func (c *card) asked() bool {
+// isMatched reports whether a rule or driver matched the card or any of its virtual functions.
+func (c *card) isMatched() bool {
 	return c.Verdict != Unmatched || slices.ContainsFunc(c.Virtual, func(f *Function) bool { return f.Verdict != Unmatched })
 }

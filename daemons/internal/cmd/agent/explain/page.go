@@ -24,14 +24,14 @@ func Page(w io.Writer, h *Host) error {
 	for _, v := range Verdicts() {
 		view.Legend = append(view.Legend, legend{v, v.Meaning(), h.Count(v)})
 	}
-	for _, n := range h.nodes() {
+	for _, n := range h.groupByNUMANode() {
 		s := socket{Title: fmt.Sprintf("NUMA node %d", n.Number)}
 		if n.Number < 0 {
 			s.Title = "NUMA node unknown"
 		}
 		for _, c := range n.cards {
-			if c.asked() {
-				s.add(cardView{c, runs(c.Virtual)})
+			if c.isMatched() {
+				s.add(cardView{c, groupIntoRows(c.Virtual)})
 			} else {
 				s.Others = append(s.Others, c.Function)
 			}
@@ -56,7 +56,7 @@ type legend struct {
 type socket struct {
 	Title  string
 	Groups []group
-	Others []*Function // that nobody selects
+	Others []*Function // unmatched functions
 }
 
 // group is the cards behind a bridge, or those at the root.
@@ -65,7 +65,7 @@ type group struct {
 	Cards  []cardView
 }
 
-// add puts a card beside the others of its bridge.
+// add appends a card to the last group, or starts a new group if its bridge differs.
 func (s *socket) add(c cardView) {
 	if last := len(s.Groups) - 1; last >= 0 && s.Groups[last].Bridge == c.Bridge {
 		s.Groups[last].Cards = append(s.Groups[last].Cards, c)
@@ -79,13 +79,13 @@ type cardView struct {
 	Rows []row
 }
 
-// row is virtual functions that are alike but for address and holder.
+// row groups virtual functions that differ only in address and holder.
 type row struct {
-	First     *Function // what is said of all of them; without holders
+	First     *Function // the shared properties, without holders
 	Functions []*Function
 }
 
-// Text says how many functions of which verdict a row has.
+// Text summarizes the number of functions per verdict.
 func (r row) Text() string {
 	var parts []string
 	for _, v := range Verdicts() {
@@ -102,13 +102,13 @@ func (r row) Text() string {
 	return strings.Join(parts, ", ")
 }
 
-// runs puts functions that are alike into one row.
-func runs(functions []*Function) []row {
+// groupIntoRows puts similar functions into the same row.
+func groupIntoRows(functions []*Function) []row {
 	var out []row
 	at := map[string]int{}
 	for _, f := range functions {
 		verdict := f.Verdict
-		if verdict == Held { // offered otherwise
+		if verdict == Held { // held and offered functions share a row
 			verdict = Offered
 		}
 		key := strings.Join([]string{f.IDs, f.Driver, string(verdict), f.Rule, f.Reason}, "\x00")

@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/agent/explain"
 )
 
-// host has a card with virtual functions, of which a guest has one.
+// host returns a host with one SR-IOV card and one allocated virtual function.
 func host(virtual int) *explain.Host {
 	node, group := 1, 7
 	h := &explain.Host{Name: "compute-1", At: time.Date(2027, 1, 2, 3, 4, 5, 0, time.UTC), Functions: []explain.Function{{
@@ -30,7 +30,7 @@ func host(virtual int) *explain.Host {
 	return h
 }
 
-// TestPage: virtual functions that are alike are one row of squares; nothing runs and nothing is loaded.
+// TestPage checks that similar virtual functions share a row and that the page has no scripts or external resources.
 func TestPage(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
@@ -53,7 +53,7 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// TestPageSpreadsCards: those behind a bridge stay together, and those behind none fill the columns of their socket.
+// TestPageSpreadsCards checks that cards behind a bridge stay together and that other cards fill the socket's columns.
 func TestPageSpreadsCards(t *testing.T) {
 	t.Parallel()
 	for bridge, want := range map[string]string{"": `<div class="group root">`, "0000:3a:00.0": `<div class="group">`} {
@@ -66,7 +66,8 @@ func TestPageSpreadsCards(t *testing.T) {
 	}
 }
 
-// TestPageNamesHolders: every virtual function that a guest has is named with its handle, not the first of a row alone.
+// TestPageNamesHolders checks that every allocated virtual function is listed with its handle, not just the first in a
+// row.
 func TestPageNamesHolders(t *testing.T) {
 	t.Parallel()
 	h := host(3)
@@ -84,7 +85,7 @@ func TestPageNamesHolders(t *testing.T) {
 	}
 }
 
-// TestTable: a line for each function, and no text of the host moves the cursor.
+// TestTable checks that each function gets a line and that control characters are removed.
 func TestTable(t *testing.T) {
 	t.Parallel()
 	h := host(2)
@@ -104,7 +105,7 @@ func TestTable(t *testing.T) {
 	}
 }
 
-// TestJSON: what is written reads back as it was.
+// TestJSON checks that the output decodes to the original value.
 func TestJSON(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder

@@ -10,7 +10,7 @@ import (
 	"unicode"
 )
 
-// Table writes a line for each function, then what is wrong.
+// Table writes one line per function, followed by problems and warnings.
 func Table(w io.Writer, h *Host) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "ADDRESS\tIDS\tNAME\tCLASS\tDRIVER\tGROUP\tNODE\tVERDICT\tREASON")
@@ -27,8 +27,8 @@ func Table(w io.Writer, h *Host) error {
 		for _, holder := range f.Holders {
 			reasons = append(reasons, holder.String())
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", address, f.IDs, plain(f.Name), plain(f.Class), plain(orDash(f.Driver)), number(f.IOMMUGroup), number(f.NUMANode),
-			f.Verdict, plain(strings.Join(reasons, "; ")))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", address, f.IDs, stripControls(f.Name), stripControls(f.Class), stripControls(orDash(f.Driver)), formatNumber(f.IOMMUGroup), formatNumber(f.NUMANode),
+			f.Verdict, stripControls(strings.Join(reasons, "; ")))
 	}
 	if err := table.Flush(); err != nil {
 		return err
@@ -41,16 +41,16 @@ func Table(w io.Writer, h *Host) error {
 			fmt.Fprintf(w, "\n%s\n", part.title)
 		}
 		for _, text := range part.texts {
-			fmt.Fprintln(w, " ", plain(text))
+			fmt.Fprintln(w, " ", stripControls(text))
 		}
 	}
 	if h.Note != "" {
-		fmt.Fprintf(w, "\n%s\n", plain(h.Note))
+		fmt.Fprintf(w, "\n%s\n", stripControls(h.Note))
 	}
 	return nil
 }
 
-// JSON writes the host for programs.
+// JSON writes the host as indented JSON.
 func JSON(w io.Writer, h *Host) error {
 	out := json.NewEncoder(w)
 	out.SetEscapeHTML(false)
@@ -58,7 +58,7 @@ func JSON(w io.Writer, h *Host) error {
 	return out.Encode(h)
 }
 
-func number(n *int) string {
+func formatNumber(n *int) string {
 	if n == nil {
 		return "-"
 	}
@@ -72,8 +72,9 @@ func orDash(text string) string {
 	return text
 }
 
-// plain keeps a text of the host from moving the cursor of a terminal or turning the direction of a line.
-func plain(text string) string {
+// stripControls replaces non-printing characters with spaces, so that strings from the host cannot move the terminal
+// cursor or change text direction.
+func stripControls(text string) string {
 	return strings.Map(func(r rune) rune {
 		if !unicode.IsGraphic(r) {
 			return ' '

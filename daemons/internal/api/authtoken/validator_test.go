@@ -17,27 +17,27 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
 )
 
-// line answers requests without a network.
-type line func(*http.Request) (*http.Response, error)
+// roundTripFunc is an in-process HTTP transport.
+type roundTripFunc func(*http.Request) (*http.Response, error)
 
-func (l line) RoundTrip(r *http.Request) (*http.Response, error) { return l(r) }
+func (l roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) { return l(r) }
 
-func ask(t *testing.T, retries int, answer line) error {
+func ask(t *testing.T, retries int, answer roundTripFunc) error {
 	t.Helper()
-	q := &questions{options: Options{Retries: retries, Log: slog.New(slog.DiscardHandler)}, client: &gophercloud.ServiceClient{
+	q := &validator{options: Options{Retries: retries, Log: slog.New(slog.DiscardHandler)}, client: &gophercloud.ServiceClient{
 		Endpoint: "http://keystone/v3/", ProviderClient: &gophercloud.ProviderClient{HTTPClient: http.Client{Transport: answer}},
 	}}
-	_, err := q.ask(t.Context(), "secret", false)
+	_, err := q.validate(t.Context(), "secret", false)
 	return err
 }
 
-// TestNoConnection: the question is repeated after 0.5 s, 1 s, 2 s; an answer, whatever it is, ends that.
-func TestNoConnection(t *testing.T) {
+// TestConnectionErrorsAreRetried checks the delays of 0.5 s, 1 s and 2 s, and that any response ends the retries.
+func TestConnectionErrorsAreRetried(t *testing.T) {
 	t.Parallel()
 	refused := &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
 	for name, tt := range map[string]struct {
 		retries int
-		errs    []error // nil: an answer
+		errs    []error // result of each attempt; nil means a response
 		tries   int
 		took    time.Duration
 		want    error
@@ -67,8 +67,9 @@ func TestNoConnection(t *testing.T) {
 	}
 }
 
-// TestAnswersOfKeystone: what is no word about the token is no refusal of it, and no message shows the token.
-func TestAnswersOfKeystone(t *testing.T) {
+// TestKeystoneFailureIsNotUnauthorized checks that a server failure does not mark the token invalid and that errors
+// never contain the token.
+func TestKeystoneFailureIsNotUnauthorized(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		status int
@@ -76,7 +77,7 @@ func TestAnswersOfKeystone(t *testing.T) {
 		want   string
 	}{
 		"unknown":      {404, `{"error": {"message": "Could not find token: secret"}}`, api.ErrUnauthorized.Error()},
-		"not allowed":  {403, `{"error": {"message": "secret"}}`, "give it the role service"},
+		"not allowed":  {403, `{"error": {"message": "secret"}}`, "grant it the role service"},
 		"own token":    {401, `{"error": {"message": "secret"}}`, "keystone answered 401 to GET http://keystone/v3/auth/tokens"},
 		"broken":       {500, "X-Subject-Token: secret", "keystone answered 500"},
 		"no JSON":      {200, "<html>secret", "invalid character"},
@@ -102,11 +103,11 @@ func TestAnswersOfKeystone(t *testing.T) {
 	}
 }
 
-// TestLongTokens are refused without a question, which a web server would answer with an error of its own.
-func TestLongTokens(t *testing.T) {
+// TestOversizedTokenIsRejectedLocally checks that a token above the web server's header limit is not sent to Keystone.
+func TestOversizedTokenIsRejectedLocally(t *testing.T) {
 	t.Parallel()
-	q := &questions{}
-	if _, err := q.ask(t.Context(), strings.Repeat("x", longest+1), false); !errors.Is(err, api.ErrUnauthorized) {
+	q := &validator{}
+	if _, err := q.validate(t.Context(), strings.Repeat("x", maxTokenSize+1), false); !errors.Is(err, api.ErrUnauthorized) {
 		t.Error(err)
 	}
 }

@@ -8,16 +8,16 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// holder is who has a token, and what it is good for.
-type holder struct {
+// tokenInfo holds the identity, expiry and restrictions of a validated token.
+type tokenInfo struct {
 	context rpc.RequestContext // without the token
 	expires time.Time
-	rules   []rule // of an application credential
-	limited bool   // to what the rules allow
+	rules   []rule // access rules of an application credential
+	limited bool   // only requests that match rules are allowed
 }
 
-// description is what Keystone says of a token.
-type description struct {
+// tokenResponse is Keystone's description of a token.
+type tokenResponse struct {
 	ExpiresAt time.Time `json:"expires_at"`
 	User      named     `json:"user"`
 	Project   named     `json:"project"`
@@ -41,10 +41,10 @@ type named struct {
 	} `json:"domain"`
 }
 
-// holder makes what oslo.context and Cyborg make of a token: an administrator is who has the role admin, in whatever
-// scope, and without a word about it every project is the admin project. serviceType is this service in access rules.
-func (d *description) holder(serviceType string) *holder {
-	h := &holder{expires: d.ExpiresAt, context: rpc.RequestContext{
+// toTokenInfo interprets the token as oslo.context and Cyborg do: the admin role makes an administrator in any scope,
+// and is_admin_project defaults to true. serviceType selects the access rules that apply.
+func (d *tokenResponse) toTokenInfo(serviceType string) *tokenInfo {
+	h := &tokenInfo{expires: d.ExpiresAt, context: rpc.RequestContext{
 		User: d.User.ID, UserName: d.User.Name, UserDomain: d.User.Domain.ID,
 		ProjectID: d.Project.ID, ProjectName: d.Project.Name, ProjectDomain: d.Project.Domain.ID,
 		Domain: d.Domain.ID, IsAdminProject: d.IsAdminProject == nil || *d.IsAdminProject,
@@ -57,8 +57,8 @@ func (d *description) holder(serviceType string) *holder {
 	}
 	h.context.IsAdmin = slices.Contains(h.context.Roles, "admin")
 	for _, s := range d.Catalog {
-		if s.Type == "image" { // the only one that is passed on
-			h.context.ServiceCatalog = append(h.context.ServiceCatalog, s.entry())
+		if s.Type == "image" { // only the image service is forwarded
+			h.context.ServiceCatalog = append(h.context.ServiceCatalog, s.toV2Entry())
 		}
 	}
 	if d.Credential.Rules != nil {
@@ -67,7 +67,7 @@ func (d *description) holder(serviceType string) *holder {
 	return h
 }
 
-// service is an entry of a catalog of Keystone v3.
+// service is an entry in a Keystone v3 catalog.
 type service struct {
 	Type      string `json:"type"`
 	Name      string `json:"name"`
@@ -78,9 +78,9 @@ type service struct {
 	} `json:"endpoints"`
 }
 
-// entry is the service in the form of Keystone v2, which the peers' contexts have: one endpoint for each region, with a
-// URL for each interface.
-func (s service) entry() json.RawMessage {
+// toV2Entry converts the service to the Keystone v2 format used in Python request contexts: one endpoint per region,
+// with one URL per interface.
+func (s service) toV2Entry() json.RawMessage {
 	endpoints := []map[string]string{}
 	for _, e := range s.Endpoints {
 		i := slices.IndexFunc(endpoints, func(known map[string]string) bool { return known["region"] == e.Region })
@@ -94,7 +94,7 @@ func (s service) entry() json.RawMessage {
 		endpoints[i][e.Interface+"URL"] = e.URL
 	}
 	text, err := json.Marshal(map[string]any{"type": s.Type, "name": s.Name, "endpoints": endpoints})
-	if err != nil { // strings can always be written
+	if err != nil { // unreachable: the value holds only strings
 		return nil
 	}
 	return text

@@ -8,16 +8,17 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/config/textfile"
 )
 
-// TestFilesAsPeopleSaveThem: a byte-order mark is read; what cannot be read is named on one line, with its place.
-func TestFilesAsPeopleSaveThem(t *testing.T) {
+// TestFileEncodings checks that a byte-order mark is accepted and that unreadable input yields a one-line error with
+// its position.
+func TestFileEncodings(t *testing.T) {
 	t.Parallel()
 	for content, want := range map[string]string{
 		"\ufeff\"cyborg:device:get_one\": \"role:reader\"\r\n":   "",
 		"# who “may” look\ncyborg:device:get_one: role:reader\n": "",
 		"# a\ncyborg:device:get_one: 'role:\xe4'\n":              "line 2: this is Latin-1",
 		"\xff\xfe\"\x00c\x00\"\x00":                              "line 1: this is UTF-16 (little-endian)",
-		"\n\"cyborg:device:get_one\":\u00a0\"role:reader\"\n":    "line 2: a no-break space stands after",
-		"“cyborg:device:get_one”: “role:reader”\n":               "rule “cyborg:device:get_one”: a curly quote (“) stands at the beginning",
+		"\n\"cyborg:device:get_one\":\u00a0\"role:reader\"\n":    "line 2: a no-break space appears after",
+		"“cyborg:device:get_one”: “role:reader”\n":               "rule “cyborg:device:get_one”: a curly quote (“) appears at the beginning",
 		"cyborg:device:get_one: ‘role:reader’\n":                 "rule cyborg:device:get_one: a curly quote (‘)",
 		"a: b\n\tc: d\n": "line 2: found character",
 	} {
@@ -31,7 +32,7 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 	}
 }
 
-// FuzzParseFile: no file crashes the reader, and its errors stay on one line.
+// FuzzParseFile checks that no file crashes the reader, and its errors stay on one line.
 func FuzzParseFile(f *testing.F) {
 	for _, s := range []string{"a: b\n", "\ufeffa: b", "a: [", "\t", "“a”: b", "a: &x b\nc: *x\n", "? a\n: b\n", "{\"a\": \"b\"}", "a: [[r:x, c:d], e:f]\na: []"} {
 		f.Add([]byte(s))

@@ -29,8 +29,8 @@ func optionsOf(t *testing.T, section, text string) keystone.Options {
 	return keystone.OptionsOf(cfg, section)
 }
 
-// TestDemands: what each plugin needs, with everything that is missing at once.
-func TestDemands(t *testing.T) {
+// TestRequiredOptionsPerPlugin checks that all missing options are reported together.
+func TestRequiredOptionsPerPlugin(t *testing.T) {
 	t.Parallel()
 	const at = "auth_url = https://k:5000\n"
 	for text, want := range map[string][]string{
@@ -59,7 +59,7 @@ func TestDemands(t *testing.T) {
 		"auth_plugin = password\n" + at + "user_name = u\npassword = x\nuser_domain_name = D\ntenant_id = p": nil,
 	} {
 		var got []string
-		if err := optionsOf(t, "placement", text).Demands(); err != nil {
+		if err := optionsOf(t, "placement", text).CheckOptions(); err != nil {
 			for line := range strings.SplitSeq(err.Error(), "\n") {
 				place, rest, _ := strings.Cut(line, ": [placement] ")
 				option, _, _ := strings.Cut(rest, ":")
@@ -75,8 +75,8 @@ func TestDemands(t *testing.T) {
 	}
 }
 
-// TestOneWayToLogIn: options of another plugin that were left in the section do not decide how to log in.
-func TestOneWayToLogIn(t *testing.T) {
+// TestOtherPluginsOptionsAreIgnored checks that leftover options do not change the login method.
+func TestOtherPluginsOptionsAreIgnored(t *testing.T) {
 	t.Parallel()
 	c := newCloud(t)
 	o := optionsOf(t, "placement", "auth_type = v3applicationcredential\nauth_url = "+c.server.URL+"/identity/v3\napplication_credential_id = i\n"+

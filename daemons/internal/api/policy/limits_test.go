@@ -7,7 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
 )
 
-// TestNestingIsRefused: what no policy needs and a YAML parser chokes on is refused at once, with its line.
+// TestNestingIsRefused checks that deep nesting is rejected, with a line number, before YAML parsing.
 func TestNestingIsRefused(t *testing.T) {
 	t.Parallel()
 	for _, unit := range []string{"{,", "[,", "- ", "a: [\n", "{a: "} {
@@ -16,7 +16,7 @@ func TestNestingIsRefused(t *testing.T) {
 			t.Errorf("%q: %.200v", unit, err)
 		}
 	}
-	if _, err := policy.ParseFile([]byte(strings.Repeat("# much\n", 1<<18))); err == nil || !strings.Contains(err.Error(), "no more than") {
+	if _, err := policy.ParseFile([]byte(strings.Repeat("# much\n", 1<<18))); err == nil || !strings.Contains(err.Error(), "exceeds the limit") {
 		t.Errorf("a large file: %v", err)
 	}
 	text := "a: \"x:" + strings.Repeat("[", 99) + "\" # " + strings.Repeat("{", 99) + "\nb: '" + strings.Repeat("x:- or ", 99) + "x:y'\n"

@@ -8,12 +8,12 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
 )
 
-// TestDoubts: a rule that nobody asks for, or one that refers to nothing, is a mistake that no answer shows.
-func TestDoubts(t *testing.T) {
+// TestUnusedAndUndefinedRulesWarn covers mistakes that would otherwise go unnoticed.
+func TestUnusedAndUndefinedRulesWarn(t *testing.T) {
 	t.Parallel()
 	for file, want := range map[string]string{
 		`"cyborg:device:get_all": "!"`:                                              "",
-		`"cyborg:devices:get_all": "!"`:                                             "cyborg:devices:get_all has no effect: nothing asks for it (did you mean cyborg:device:get_all?)",
+		`"cyborg:devices:get_all": "!"`:                                             "cyborg:devices:get_all has no effect: no operation or rule uses it (did you mean cyborg:device:get_all?)",
 		`"cyborg:device:get_all": "rule:adminn or role:x"`:                          "rule:adminn, which does not exist and denies",
 		`{"ours": "role:operator", "cyborg:device:get_all": "not rule:ours"}`:       "",
 		`{"cyborg:ours": "role:operator", "cyborg:arq:create": "rule:cyborg:ours"}`: "",
@@ -26,13 +26,13 @@ func TestDoubts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := strings.Join(enforcer.Doubts(), "\n"); want == "" && got != "" || !strings.Contains(got, want) {
+		if got := strings.Join(enforcer.Warnings(), "\n"); want == "" && got != "" || !strings.Contains(got, want) {
 			t.Errorf("%s\ngot  %s\nwant %s", file, got, want)
 		}
 	}
 }
 
-// TestReplace: an enforcer answers as another one from then on, also what it lists.
+// TestReplace checks that decisions and listings use the new rules.
 func TestReplace(t *testing.T) {
 	t.Parallel()
 	open, err := policy.New([]policy.Rule{{Name: "a:b", Check: "@"}}, nil, policy.Config{})
