@@ -40,9 +40,9 @@ func TestFallbackHostname(t *testing.T) {
 	}{
 		"configured":        {"host", []string{"host", "configured"}, "configured configured configured", nil},
 		"fallback":          {"host", []string{"host"}, "configured host host host", nil},
-		"neither":           {"host", nil, "configured host configured host configured host", []string{`"configured" or "host"`, "nova-compute makes"}},
-		"no other name":     {"", nil, "configured configured configured", []string{`"configured"`, "nova-compute makes"}},
-		"one name for both": {"configured", nil, "configured configured configured", []string{`"configured"`, "nova-compute makes"}},
+		"neither":           {"host", nil, "configured host configured host configured host", []string{`"configured" or "host"`, "nova-compute creates"}},
+		"no other name":     {"", nil, "configured configured configured", []string{`"configured"`, "nova-compute creates"}},
+		"one name for both": {"configured", nil, "configured configured configured", []string{`"configured"`, "nova-compute creates"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -347,7 +347,7 @@ func TestOptionsRefused(t *testing.T) {
 	if _, ok := errors.AsType[*agent.ConfigError](err); !ok {
 		t.Fatalf("New() = %v, want a configuration error", err)
 	}
-	for _, word := range []string{"([DEFAULT] host) is empty", "device_spec, value 2", "vendorid", "exclude_list", "0000:02:*"} {
+	for _, word := range []string{"[DEFAULT] host is empty", "device_spec, value 2", "vendorid", "exclude_list", "0000:02:*"} {
 		if !strings.Contains(err.Error(), word) {
 			t.Errorf("the error does not name %s: %v", word, err)
 		}

@@ -106,7 +106,7 @@ func TestOutage(t *testing.T) {
 			c.set(func() { tt.end(c) })
 			see("bob", true)
 			see("alice", true)
-			if after := log.take(); strings.Count(after, "\n") != 1 || !strings.Contains(after, "again") || strings.Contains(text+after, "bob") {
+			if after := log.take(); strings.Count(after, "\n") != 1 || !strings.Contains(after, "recovered") || strings.Contains(text+after, "bob") {
 				t.Errorf("afterwards the log says\n%s", after)
 			}
 		})

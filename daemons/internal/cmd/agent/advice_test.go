@@ -9,7 +9,7 @@ import (
 func TestRulesWithWarnings(t *testing.T) {
 	t.Parallel()
 	for rule, want := range map[string]string{
-		`{"vendor_id": "10de", "vendor_id": "8086"}`: "the key /vendor_id is given more than once; the last one counts",
+		`{"vendor_id": "10de", "vendor_id": "8086"}`: "the key /vendor_id is given more than once; the last value is used",
 		`{}`: "matches every pci device",
 		`{"vendor_id": "10de", "physical_network": null}`: "physical_network is accepted and has no effect here",
 	} {

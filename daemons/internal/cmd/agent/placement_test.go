@@ -20,7 +20,7 @@ func TestNoProviderEndsTheStart(t *testing.T) {
 	if code != 1 {
 		t.Errorf("exit code %d", code)
 	}
-	for _, word := range []string{"long.example", "short", "nova-compute makes"} {
+	for _, word := range []string{"long.example", "short", "nova-compute creates"} {
 		if !strings.Contains(stderr, word) {
 			t.Errorf("%q is not said: %s", word, stderr)
 		}

@@ -39,12 +39,12 @@ func TestLookup(t *testing.T) {
 		"configured":                 {3, []answer{there}, "fqdn", []string{"fqdn"}, 0, ""},
 		"host":                       {3, []answer{none, there}, "fqdn host", []string{"host"}, 0, ""},
 		"nova-compute comes later":   {3, []answer{none, none, none, none, there}, "fqdn host fqdn host fqdn", []string{"fqdn"}, 3 * time.Second, ""},
-		"neither":                    {3, []answer{none}, "fqdn host fqdn host fqdn host fqdn host", nil, 7 * time.Second, `"fqdn" or "host": nova-compute makes`},
-		"neither, no retries":        {0, []answer{none}, "fqdn host", nil, 0, `"fqdn" or "host": nova-compute makes`},
+		"neither":                    {3, []answer{none}, "fqdn host fqdn host fqdn host fqdn host", nil, 7 * time.Second, `"fqdn" or "host": nova-compute creates`},
+		"neither, no retries":        {0, []answer{none}, "fqdn host", nil, 0, `"fqdn" or "host": nova-compute creates`},
 		"away":                       {2, []answer{away}, "fqdn fqdn fqdn", []string{"fqdn", "host"}, 3 * time.Second, ""},
 		"away, then back":            {2, []answer{away, there}, "fqdn fqdn", []string{"fqdn"}, time.Second, ""},
 		"away for the second name":   {1, []answer{none, away, none, away}, "fqdn host fqdn host", []string{"fqdn", "host"}, time.Second, ""},
-		"away, and then has neither": {1, []answer{away, none}, "fqdn fqdn host", nil, time.Second, "nova-compute makes"},
+		"away, and then has neither": {1, []answer{away, none}, "fqdn fqdn host", nil, time.Second, "nova-compute creates"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
