@@ -56,7 +56,7 @@ func TestFailedReportInWords(t *testing.T) {
 					t.Error(err)
 				}
 			}
-		}, "nova-compute makes the provider"},
+		}, "nova-compute creates this host's provider"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

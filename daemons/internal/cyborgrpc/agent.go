@@ -11,7 +11,7 @@ import (
 // AgentTopic is the topic of every agent; a call always names the agent's host as its server.
 const AgentTopic = "cyborg-agent"
 
-// AgentVersion is the highest version of the agent interface that this code speaks.
+// AgentVersion is the highest version of the agent interface that this package supports.
 const AgentVersion = upgradelevels.AgentVersion
 
 // The methods of the agent, version 1.0.
@@ -21,30 +21,29 @@ var (
 	RemoveVGPUMdev = rpc.NewMethod[MdevArgs, rpc.Null]("remove_vgpu_mdev", "1.0")
 )
 
-// CleanupDevice asks an agent, version 1.1, to look which devices of its host have to be erased. It answers before anything
-// is: what the agent does it records through the conductor.
+// CleanupDevice (version 1.1) asks an agent to check for devices that need erasing. The agent replies before erasing
+// and records its progress through the conductor.
 var CleanupDevice = rpc.NewMethod[CleanupDeviceArgs, string]("cleanup_device", "1.1").Idempotent()
 
 // CleanupDeviceArgs are the arguments of cleanup_device.
 type CleanupDeviceArgs struct {
-	Device *cyborg.Device `json:"device"` // that one is owed an erase
+	Device *cyborg.Device `json:"device"` // the device to erase
 }
 
-// PreviewReport asks an agent what it would report now. It is none of Cyborg 17's: an agent of that answers
+// PreviewReport asks an agent for the devices that it would report now. A Cyborg 17 agent lacks this method and returns
 // [rpc.ErrNoSuchMethod].
 var PreviewReport = rpc.NewMethod[PreviewReportArgs, []ReportedDevice]("preview_report", "1.0").Idempotent()
 
 // PreviewReportArgs are the arguments of preview_report.
 type PreviewReportArgs struct {
-	Hostname string `json:"hostname"` // name of the host's resource provider; an agent of another host refuses
+	Hostname string `json:"hostname"` // resource provider name; agents of other hosts reject the call
 }
 
-// ErrNoMdev is the class of what an agent answers to remove_vgpu_mdev when there is no such mediated device: it opens
-// the device's file in sysfs without a look before.
+// ErrNoMdev is the exception class that remove_vgpu_mdev raises if the mediated device does not exist. It comes from
+// opening the device's sysfs file.
 var ErrNoMdev = rpc.Class{Module: builtinsModule, Name: "FileNotFoundError"}
 
-// ErrMdevExists is the class of what an agent answers to create_vgpu_mdev when the kernel has a mediated device of that
-// UUID already.
+// ErrMdevExists is the exception class that create_vgpu_mdev raises if a mediated device with that UUID already exists.
 var ErrMdevExists = rpc.Class{Module: builtinsModule, Name: "FileExistsError"}
 
 // FPGAProgramArgs are the arguments of fpga_program.
@@ -54,8 +53,8 @@ type FPGAProgramArgs struct {
 	DriverName    string          `json:"driver_name"`
 }
 
-// Truth is a result of which callers look at the truth alone, as Python does: drivers outside the tree answer with
-// numbers or nothing where those in it answer with a boolean.
+// Truth is a boolean decoded with Python's truthiness rules. In-tree drivers return a boolean, but others may return a
+// number or None.
 type Truth bool
 
 // UnmarshalJSON reads any JSON value by Python's rules.
@@ -81,8 +80,8 @@ func (t *Truth) UnmarshalJSON(raw []byte) error {
 	return nil
 }
 
-// ControlpathDict is a control path as fpga_program takes it: a row whose cpid_info is parsed JSON already,
-// not an object.
+// ControlpathDict is the control path argument of fpga_program. It is a plain database row with cpid_info decoded, not
+// a versioned object.
 type ControlpathDict struct {
 	ID        int64           `json:"id"`
 	UUID      string          `json:"uuid"`
@@ -97,5 +96,5 @@ type ControlpathDict struct {
 type MdevArgs struct {
 	PCIAddr   string `json:"pci_addr"` // dddd:bb:dd.f
 	AskedType string `json:"asked_type"`
-	AHUUID    string `json:"ah_uuid"` // of the attach handle; it becomes the mdev's UUID
+	AHUUID    string `json:"ah_uuid"` // attach handle UUID, also used for the mediated device
 }

@@ -15,19 +15,19 @@ type AgentAPI struct {
 	remote rpc.Remote
 }
 
-// NewAgentAPI makes the client under the cap of limits; one that it does not support is a *[CapError].
+// NewAgentAPI returns a client with the version cap limits.Agent. An unsupported cap yields a *[CapError].
 func NewAgentAPI(client *rpc.Client, limits Limits) (*AgentAPI, error) {
-	limits, err := limits.checked()
+	limits, err := limits.withDefaults()
 	if err != nil {
 		return nil, err
 	}
 	return &AgentAPI{remote: rpc.Remote{Client: client, Target: rpc.Target{Topic: AgentTopic}, Cap: limits.Agent}}, nil
 }
 
-// ProgramArgs says how a device is programmed: through its control path, by a driver, with an image.
+// ProgramArgs builds the arguments of fpga_program for a device.
 func ProgramArgs(d reconcile.Device, driver, image string) (FPGAProgramArgs, error) {
 	if !json.Valid([]byte(d.ControlPath.Info)) {
-		return FPGAProgramArgs{}, fmt.Errorf("cpid_info of device %s is no JSON: %s", d.UUID, d.ControlPath.Info)
+		return FPGAProgramArgs{}, fmt.Errorf("cpid_info of device %s is not valid JSON: %s", d.UUID, d.ControlPath.Info)
 	}
 	return FPGAProgramArgs{
 		ControlpathID: ControlpathDict{
@@ -38,7 +38,7 @@ func ProgramArgs(d reconcile.Device, driver, image string) (FPGAProgramArgs, err
 	}, nil
 }
 
-// FPGAProgram programs a device of host; false means that the driver could not.
+// FPGAProgram programs a device on host. It returns false if the driver failed.
 func (a *AgentAPI) FPGAProgram(ctx context.Context, host string, args FPGAProgramArgs) (bool, error) {
 	done, err := FPGAProgram.Call(ctx, a.remote.On(host), args)
 	return bool(done), err
@@ -56,15 +56,16 @@ func (a *AgentAPI) RemoveVGPUMdev(ctx context.Context, host string, args MdevArg
 	return err
 }
 
-// SupportsCleaning says whether the cap of this client admits cleanup_device (RPC 1.1). It sends nothing.
+// SupportsCleaning reports whether the version cap allows cleanup_device (RPC 1.1). It sends nothing.
 func (a *AgentAPI) SupportsCleaning() bool { return a.remote.CanSendVersion(CleanupDevice.Version()) }
 
-// CleanupDevice tells the agent of a host that a device has to be erased, and returns what it says to that.
+// CleanupDevice asks the agent on host to erase a device and returns its reply.
 func (a *AgentAPI) CleanupDevice(ctx context.Context, host string, device *cyborg.Device) (string, error) {
 	return CleanupDevice.Call(ctx, a.remote.On(host), CleanupDeviceArgs{Device: device})
 }
 
-// PreviewReport asks the agent that serves as server what it would report of the host named hostname in Placement.
+// PreviewReport returns the devices that an agent would report. server is the agent's RPC server name, and hostname is
+// its resource provider name.
 func (a *AgentAPI) PreviewReport(ctx context.Context, server, hostname string) ([]ReportedDevice, error) {
 	return PreviewReport.Call(ctx, a.remote.On(server), PreviewReportArgs{Hostname: hostname})
 }

@@ -13,28 +13,28 @@ import (
 // ConductorTopic is the topic of every conductor.
 const ConductorTopic = "cyborg-conductor"
 
-// ConductorVersion is the highest version of the conductor interface that this code speaks.
+// ConductorVersion is the highest version of the conductor interface that this package supports.
 const ConductorVersion = upgradelevels.ConductorVersion
 
-// signsOfLife is how long nothing may be heard of a call that is watched before another conductor gets it. Only
-// methods of RPC 1.0 are: a Python conductor that lacks a method gives signs of life for ever.
-const signsOfLife = 10 * time.Second
+// heartbeatTimeout is how long a watched call may go without a heartbeat before it is sent again. Only RPC 1.0 methods
+// are watched, because a Python conductor sends heartbeats forever for a method that it lacks.
+const heartbeatTimeout = 10 * time.Second
 
-// The methods of the conductor, version 1.0. Idempotent ones are sent again when a connection is lost, watched ones
-// also when the conductor that took them was killed. The other deletions are not sent again for a mere silence: a copy
-// that overtakes the first would answer that there is nothing to delete.
+// The conductor's version 1.0 methods. Idempotent methods are resent after a lost connection, and watched methods also
+// when heartbeats stop. The unwatched deletions are not resent just because the reply is slow, since the duplicate
+// could fail with "not found".
 var (
-	ReportData              = rpc.NewMethod[ReportDataArgs, rpc.Null]("report_data", "1.0").Idempotent().Watched(signsOfLife)
+	ReportData              = rpc.NewMethod[ReportDataArgs, rpc.Null]("report_data", "1.0").Idempotent().Watched(heartbeatTimeout)
 	DeviceProfileCreate     = rpc.NewMethod[DeviceProfileArgs, json.RawMessage]("device_profile_create", "1.0")
 	DeviceProfileDelete     = rpc.NewMethod[DeviceProfileArgs, rpc.Null]("device_profile_delete", "1.0").Idempotent().RepeatAfter(-1)
 	ARQCreate               = rpc.NewMethod[ARQCreateArgs, json.RawMessage]("arq_create", "1.0")
 	ARQDeleteByUUID         = rpc.NewMethod[ARQDeleteByUUIDArgs, rpc.Null]("arq_delete_by_uuid", "1.0").Idempotent().RepeatAfter(-1)
-	ARQDeleteByInstanceUUID = rpc.NewMethod[ARQDeleteByInstanceArgs, rpc.Null]("arq_delete_by_instance_uuid", "1.0").Idempotent().Watched(signsOfLife)
+	ARQDeleteByInstanceUUID = rpc.NewMethod[ARQDeleteByInstanceArgs, rpc.Null]("arq_delete_by_instance_uuid", "1.0").Idempotent().Watched(heartbeatTimeout)
 	ARQApplyPatch           = rpc.NewMethod[ARQApplyPatchArgs, rpc.Null]("arq_apply_patch", "1.0")
 )
 
-// ObjectMethods are the object operations of the conductor, version 1.1. An error means that the names are
-// wrong, which is a mistake of the program.
+// ObjectMethods returns the conductor's version 1.1 object operations. An error indicates a programming mistake in the
+// method names.
 func ObjectMethods() (ovorpc.Methods, error) { return ovorpc.NewMethods(ovorpc.DefaultNames()) }
 
 // ReportDataArgs are the arguments of report_data.
@@ -43,9 +43,8 @@ type ReportDataArgs struct {
 	Devices  []ReportedDevice `json:"driver_device_list"`
 }
 
-// ReportedDevice is one device of a report. On the receiving side Err says why a device could not be read, so
-// that it can be refused without refusing its neighbours; Device is nil then, and Path its control path if at least
-// that can be read.
+// ReportedDevice is one device in a report. If the receiver cannot decode it, Err is set and Device is nil, so that the
+// other devices can still be processed. Path then holds the control path, if that part was readable.
 type ReportedDevice struct {
 	Device *cyborg.DriverDevice
 	Err    error
@@ -79,8 +78,8 @@ type ARQApplyPatchArgs struct {
 	ValidFields map[string]ARQFields `json:"valid_fields"` // by ARQ UUID
 }
 
-// ARQFields are the fields that a patch sets, as the API validated them: nil, sent as null, for those that it does not.
-// A peer that leaves one out means the same.
+// ARQFields holds the fields set by a patch, as validated by the API. Other fields are nil and are sent as null; an
+// omitted key means the same.
 type ARQFields struct {
 	Hostname     *string `json:"hostname"`
 	DeviceRPUUID *string `json:"device_rp_uuid"`

@@ -18,14 +18,14 @@ type ConductorAPI struct {
 	wire    Wire
 }
 
-// NewConductorAPI makes the client under the cap of limits; one that it does not support is a *[CapError]. The rpc
-// client's serializer must be wire.
+// NewConductorAPI returns a client with the version cap limits.Conductor. An unsupported cap yields a *[CapError].
+// client must use wire as its serializer.
 func NewConductorAPI(client *rpc.Client, wire Wire, limits Limits) (*ConductorAPI, error) {
 	objects, err := ObjectMethods()
 	if err != nil {
 		return nil, err
 	}
-	if limits, err = limits.checked(); err != nil {
+	if limits, err = limits.withDefaults(); err != nil {
 		return nil, err
 	}
 	return &ConductorAPI{
@@ -35,28 +35,28 @@ func NewConductorAPI(client *rpc.Client, wire Wire, limits Limits) (*ConductorAP
 	}, nil
 }
 
-// SupportsObjectIndirection says whether the cap of this client admits object operations (RPC 1.1). It sends
-// nothing and says nothing about what the conductors implement.
+// SupportsObjectIndirection reports whether the version cap allows object operations (RPC 1.1). It does not check
+// whether the conductors implement them.
 func (c *ConductorAPI) SupportsObjectIndirection() bool {
 	return c.remote.CanSendVersion(c.objects.ClassAction.Version())
 }
 
-// Cap is the cap of this client.
+// Cap returns the highest RPC version that this client may send.
 func (c *ConductorAPI) Cap() rpc.Version { return c.remote.Cap }
 
-// Indirection runs object methods in a conductor. Every call is refused locally when the cap is below 1.1. An
-// answer that shows the conductor to be too old is a *[TooOldError].
+// Indirection returns a client that runs object methods in a conductor. Calls fail locally if the version cap is below
+// 1.1, and with a *[TooOldError] if the conductor does not support them.
 func (c *ConductorAPI) Indirection() *Indirection {
-	return &Indirection{client: &ovorpc.Client{Methods: c.objects, Remote: c.remote, Reads: c.readsOnly}}
+	return &Indirection{client: &ovorpc.Client{Methods: c.objects, Remote: c.remote, Reads: c.isReadOnly}}
 }
 
-// readsOnly knows what the declaration of a class method says.
-func (c *ConductorAPI) readsOnly(object, method string) bool {
+// isReadOnly reports whether a class method is declared read-only.
+func (c *ConductorAPI) isReadOnly(object, method string) bool {
 	return c.wire.registry.Highest(object).ReadsOnly(method)
 }
 
-// ReportData sends the devices of a host to be stored and offered. hostname is the name of the host's resource
-// provider. *[reconcile.NoRootError] when Placement has no such provider.
+// ReportData sends a host's devices to be stored and published to Placement. hostname is the name of the host's
+// resource provider; if it does not exist, the error is a *[reconcile.NoRootError].
 func (c *ConductorAPI) ReportData(ctx context.Context, hostname string, devices []*cyborg.DriverDevice) error {
 	reported := make([]ReportedDevice, len(devices))
 	for i, d := range devices {
@@ -74,7 +74,7 @@ func (c *ConductorAPI) DeviceProfileCreate(ctx context.Context, p *cyborg.Device
 	}
 	var saved *cyborg.DeviceProfile
 	if err := c.wire.Deserialize(ctx, raw, &saved); err != nil {
-		return nil, fmt.Errorf("answer to device_profile_create: %w", err)
+		return nil, fmt.Errorf("decode the reply to device_profile_create: %w", err)
 	}
 	return saved, nil
 }
@@ -93,7 +93,7 @@ func (c *ConductorAPI) ARQCreate(ctx context.Context, arq *cyborg.ExtARQ, profil
 	}
 	var saved *cyborg.ExtARQ
 	if err := c.wire.Deserialize(ctx, raw, &saved); err != nil {
-		return nil, fmt.Errorf("answer to arq_create: %w", err)
+		return nil, fmt.Errorf("decode the reply to arq_create: %w", err)
 	}
 	return saved, nil
 }

@@ -1,5 +1,5 @@
-// Package cyborgrpc is the RPC contract of Cyborg's services: the methods of conductor and agent as values,
-// the exceptions they raise, and the clients. It is the only place that makes a remote.
+// Package cyborgrpc defines the RPC interfaces of Cyborg's conductor and agent: their methods, exceptions and clients.
+// No other daemon package constructs an [rpc.Remote].
 //
 // # Interfaces and their history
 //
@@ -14,7 +14,7 @@
 //	1.0  fpga_program, create_vgpu_mdev, remove_vgpu_mdev (17.0.0); preview_report (ours)
 //	1.1  cleanup_device (2027.1)
 //
-// # Caps
+// # Version caps
 //
 // [ParseLimits] reads [upgrade_levels] conductor and agent; [NewConductorAPI] and [NewAgentAPI] put them on
 // every client. A cap is a ceiling: a 1.0 call stays 1.0 under cap 1.1, and a 1.1 call under cap 1.0 fails
@@ -22,8 +22,8 @@
 //
 // # Objects on RPC 1.0
 //
-// Every peer of RPC 1.0 reads the object versions of 17.0.0, so [Wire], the serializer of all clients and
-// servers, writes objects at the versions of [cyborg.Release17Versions]; a reply takes the versions of the
-// object it answers ([Wire.Reply]). Content that those versions cannot express fails before it is sent.
-// Objects of the 1.1 methods are negotiated by manifest and pass through as they are.
+// Every RPC 1.0 service can read the object versions of Cyborg 17.0.0, so the serializer [Wire] writes objects at
+// [cyborg.Release17Versions]. A reply uses the versions found in the request ([Wire.Reply]). Data that those versions
+// cannot express causes an error before sending. The 1.1 methods negotiate versions by manifest, so Wire passes their
+// objects through unchanged.
 package cyborgrpc

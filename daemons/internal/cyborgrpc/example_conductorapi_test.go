@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// A client pinned to RPC 1.0 says what it may send without sending anything.
+// A client capped at RPC 1.0 reports its capabilities without contacting the conductor.
 func ExampleNewConductorAPI() {
 	registry, err := cyborg.NewRegistry()
 	if err != nil {
@@ -37,7 +37,7 @@ func ExampleNewConductorAPI() {
 	// <nil>
 }
 
-// Nobody serves agents here, so the call ends at once.
+// No agent is running in this example, so the call fails immediately.
 func ExampleNewAgentAPI() {
 	client := rpc.NewClient(memory.New(), rpc.ClientConfig{})
 	agents, err := cyborgrpc.NewAgentAPI(client, cyborgrpc.DefaultLimits())

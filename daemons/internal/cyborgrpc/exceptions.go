@@ -19,7 +19,7 @@ const (
 	builtinsModule = "builtins"
 )
 
-// Classes that Cyborg has not released yet: provisional.
+// Provisional exception classes that are not in any Cyborg release yet.
 const (
 	classAttachHandleStale = "AttachHandleStale"
 	classDeviceCleanup     = "DeviceCleanupRefused"
@@ -39,14 +39,14 @@ func cyborgExceptions() rpc.Exceptions {
 				return map[string]any{"uuid": e.UUID, "field": e.Field, "code": 409}
 			},
 			func(r *rpc.RemoteError) *cyborg.StaleHandleError {
-				return &cyborg.StaleHandleError{UUID: text(r, "uuid"), Field: text(r, "field")}
+				return &cyborg.StaleHandleError{UUID: stringKwarg(r, "uuid"), Field: stringKwarg(r, "field")}
 			}),
 		rpc.MapException(Module, classDeviceCleanup,
 			func(e *cyborg.CleanupError) map[string]any {
 				return map[string]any{"uuid": e.UUID, "state": e.State, "reason": e.Reason, "code": 409}
 			},
 			func(r *rpc.RemoteError) *cyborg.CleanupError {
-				return &cyborg.CleanupError{UUID: text(r, "uuid"), State: text(r, "state"), Reason: text(r, "reason")}
+				return &cyborg.CleanupError{UUID: stringKwarg(r, "uuid"), State: stringKwarg(r, "state"), Reason: stringKwarg(r, "reason")}
 			}),
 		rpc.MapException(Module, "ResourceNotFound",
 			func(e *cyborg.HandleNotFoundError) map[string]any {
@@ -54,14 +54,14 @@ func cyborgExceptions() rpc.Exceptions {
 			}, (func(*rpc.RemoteError) *cyborg.HandleNotFoundError)(nil)),
 		rpc.MapException(Module, "ResourceNotFound", notFoundKwargs,
 			func(r *rpc.RemoteError) *arq.NotFoundError {
-				return &arq.NotFoundError{Resource: text(r, "resource"), Msg: text(r, "msg")}
+				return &arq.NotFoundError{Resource: stringKwarg(r, "resource"), Msg: stringKwarg(r, "msg")}
 			}),
 		rpc.MapException(Module, "PlacementResourceProviderNotFound",
 			func(e *reconcile.NoRootError) map[string]any {
 				return map[string]any{"resource_provider": e.Host, "code": 404}
 			},
 			func(r *rpc.RemoteError) *reconcile.NoRootError {
-				return &reconcile.NoRootError{Host: text(r, "resource_provider")}
+				return &reconcile.NoRootError{Host: stringKwarg(r, "resource_provider")}
 			}),
 		rpc.MapException(Module, "ARQBadState",
 			func(e *arq.BadStateError) map[string]any {
@@ -72,7 +72,7 @@ func cyborgExceptions() rpc.Exceptions {
 				return map[string]any{"action": e.Method, "reason": e.Reason, "code": 500}
 			},
 			func(r *rpc.RemoteError) *UnsupportedMethodError {
-				return &UnsupportedMethodError{Method: text(r, "action"), Reason: text(r, "reason")}
+				return &UnsupportedMethodError{Method: stringKwarg(r, "action"), Reason: stringKwarg(r, "reason")}
 			}),
 		rpc.MapException(Module, "InvalidParameterValue",
 			func(e *arq.GroupError) map[string]any {
@@ -90,37 +90,37 @@ func objectExceptions() rpc.Exceptions {
 		rpc.MapException(ovoModule, "UnsupportedObjectError",
 			func(e *ovo.UnsupportedObjectError) map[string]any { return map[string]any{"objtype": e.Object} },
 			func(r *rpc.RemoteError) *ovo.UnsupportedObjectError {
-				return &ovo.UnsupportedObjectError{Object: text(r, "objtype")}
+				return &ovo.UnsupportedObjectError{Object: stringKwarg(r, "objtype")}
 			}),
 		rpc.MapException(ovoModule, "IncompatibleObjectVersion",
 			func(e *ovo.IncompatibleVersionError) map[string]any {
 				return map[string]any{"objname": e.Object, "objver": e.Got, "supported": e.Supported}
 			},
 			func(r *rpc.RemoteError) *ovo.IncompatibleVersionError {
-				return &ovo.IncompatibleVersionError{Object: text(r, "objname"), Got: text(r, "objver"), Supported: text(r, "supported")}
+				return &ovo.IncompatibleVersionError{Object: stringKwarg(r, "objname"), Got: stringKwarg(r, "objver"), Supported: stringKwarg(r, "supported")}
 			}),
 		rpc.MapException(ovoModule, "InvalidTargetVersion",
 			func(e *ovo.InvalidTargetError) map[string]any { return map[string]any{"version": e.Version} },
 			func(r *rpc.RemoteError) *ovo.InvalidTargetError {
-				return &ovo.InvalidTargetError{Version: text(r, "version")}
+				return &ovo.InvalidTargetError{Version: stringKwarg(r, "version")}
 			}),
 		rpc.MapException(ovoModule, "ObjectActionError",
 			func(e *ovo.ActionError) map[string]any {
 				return map[string]any{"action": e.Action, "reason": e.Reason}
 			},
 			func(r *rpc.RemoteError) *ovo.ActionError {
-				return &ovo.ActionError{Action: text(r, "action"), Reason: text(r, "reason")}
+				return &ovo.ActionError{Action: stringKwarg(r, "action"), Reason: stringKwarg(r, "reason")}
 			}),
 		rpc.MapException(ovoModule, "ReadOnlyFieldError",
 			func(e *ovo.ReadOnlyError) map[string]any { return map[string]any{"field": e.Field} },
-			func(r *rpc.RemoteError) *ovo.ReadOnlyError { return &ovo.ReadOnlyError{Field: text(r, "field")} }),
+			func(r *rpc.RemoteError) *ovo.ReadOnlyError { return &ovo.ReadOnlyError{Field: stringKwarg(r, "field")} }),
 	}
 }
 
-// builtinExceptions come last: they are what is left of an error that says nothing more precise.
+// builtinExceptions maps errors to generic Python exceptions. They come last so that more specific classes match first.
 func builtinExceptions() rpc.Exceptions {
 	return rpc.Exceptions{
-		toBuiltin[*ovo.FieldError]("ValueError"), // its text has the place, its inner error has not
+		toBuiltin[*ovo.FieldError]("ValueError"), // first, because only the outer error names the field
 		toBuiltin[*ovo.KeyError]("KeyError"),
 		toBuiltin[*ovo.TypeError]("TypeError"),
 		toBuiltin[*ovo.OverflowError]("OverflowError"),
@@ -135,14 +135,14 @@ func toBuiltin[E error](class string) rpc.Exception {
 	return rpc.MapException(builtinsModule, class, func(E) map[string]any { return nil }, (func(*rpc.RemoteError) E)(nil))
 }
 
-func text(r *rpc.RemoteError, key string) string {
+func stringKwarg(r *rpc.RemoteError, key string) string {
 	var s string
 	r.Kwarg(key, &s)
 	return s
 }
 
 func badState(r *rpc.RemoteError) *arq.BadStateError {
-	e := &arq.BadStateError{UUID: text(r, "uuid"), Have: arq.State(text(r, "state"))}
+	e := &arq.BadStateError{UUID: stringKwarg(r, "uuid"), Have: arq.State(stringKwarg(r, "state"))}
 	r.Kwarg("expected", &e.Want)
 	return e
 }
@@ -151,8 +151,8 @@ func notFoundKwargs(e *arq.NotFoundError) map[string]any {
 	return map[string]any{"resource": e.Resource, "msg": e.Msg, "code": 404}
 }
 
-// UnsupportedMethodError says that a class has no such remotable method. It travels as an exception of
-// Cyborg's own, never as a not-implemented one, which Python peers take for a cue to fall back.
+// UnsupportedMethodError means that a class has no such remotable method. It is sent as a Cyborg exception, because
+// NotImplementedError would make Python callers try a fallback.
 type UnsupportedMethodError struct {
 	Method string // Class.method
 	Reason string
@@ -162,11 +162,11 @@ func (e *UnsupportedMethodError) Error() string {
 	return fmt.Sprintf("Object action %s failed because: %s", e.Method, e.Reason)
 }
 
-// Unsupported turns what a dispatcher says of an undeclared method, or of an operation nobody implements, into
-// *[UnsupportedMethodError]; other errors stay as they are. Only err's own class counts: an error of that kind
-// somewhere inside a body's error is the body's failure, and no reason to ask for an upgrade of the conductor.
+// Unsupported converts a dispatcher's undeclared-method or not-implemented error to *[UnsupportedMethodError] and
+// returns other errors unchanged. It ignores wrapped errors: those come from inside a method and do not mean that the
+// conductor needs an upgrade.
 func Unsupported(method string, err error) error {
-	switch err.(type) { //nolint:errorlint // what err wraps does not count
+	switch err.(type) { //nolint:errorlint // wrapped errors must not match
 	case *ovo.UndeclaredMethodError, *ovo.NotImplementedError:
 		return &UnsupportedMethodError{Method: method, Reason: err.Error()}
 	}

@@ -11,11 +11,11 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// TooOldError says that a conductor does not know an object operation, class, version or method. The local cap
-// admitted the call, but cannot prove what a remote service implements.
+// TooOldError means that a conductor does not support an object operation, class, version or method, even though the
+// local version cap allowed the call.
 type TooOldError struct {
 	Operation string // Class.method, or the operation on an object
-	Err       error  // the conductor's answer
+	Err       error  // the conductor's error
 }
 
 func (e *TooOldError) Error() string {
@@ -23,7 +23,7 @@ func (e *TooOldError) Error() string {
 		e.Operation, e.Err)
 }
 
-// Unwrap gives the conductor's answer.
+// Unwrap returns the conductor's error.
 func (e *TooOldError) Unwrap() error { return e.Err }
 
 // Indirection is the [ovo.Indirection] of an agent.
@@ -34,23 +34,23 @@ var _ ovo.Indirection = (*Indirection)(nil)
 // ObjectClassActionVersions implements [ovo.Indirection].
 func (i *Indirection) ObjectClassActionVersions(ctx context.Context, object, method string, versions ovo.Manifest, args, kwargs json.RawMessage) (json.RawMessage, error) {
 	raw, err := i.client.ObjectClassActionVersions(ctx, object, method, versions, args, kwargs)
-	return raw, tooOld(object+"."+method, err)
+	return raw, wrapTooOld(object+"."+method, err)
 }
 
 // ObjectAction implements [ovo.Indirection].
 func (i *Indirection) ObjectAction(ctx context.Context, object json.RawMessage, method string, args, kwargs json.RawMessage) (json.RawMessage, error) {
 	raw, err := i.client.ObjectAction(ctx, object, method, args, kwargs)
-	return raw, tooOld("object method "+method, err)
+	return raw, wrapTooOld("object method "+method, err)
 }
 
 // ObjectBackportVersions implements [ovo.Indirection].
 func (i *Indirection) ObjectBackportVersions(ctx context.Context, object json.RawMessage, versions ovo.Manifest) (json.RawMessage, error) {
 	raw, err := i.client.ObjectBackportVersions(ctx, object, versions)
-	return raw, tooOld("converting an object", err)
+	return raw, wrapTooOld("converting an object", err)
 }
 
-// tooOld recognises the answers of a conductor that lacks the operation itself, the class, or the method.
-func tooOld(operation string, err error) error {
+// wrapTooOld wraps err in a *TooOldError if it shows that the conductor lacks the operation, class or method.
+func wrapTooOld(operation string, err error) error {
 	var unsupported *ovo.UnsupportedObjectError
 	var incompatible *ovo.IncompatibleVersionError
 	var method *UnsupportedMethodError

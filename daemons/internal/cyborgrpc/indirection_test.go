@@ -12,7 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// emptyStore has no rows; updates are stale.
+// emptyStore has no rows and rejects every update as stale.
 type emptyStore struct{}
 
 func (emptyStore) DevicesByHostname(context.Context, string) ([]cyborg.DeviceRow, error) {
@@ -53,7 +53,7 @@ func serveObjects(t *testing.T, ep *rpc.Endpoint, objects cyborg.Objects) {
 	methods.Serve(ep, d)
 }
 
-// remote are the methods of a caller whose requests are recorded.
+// remote returns remotable methods that call ep, and a recorder of their requests.
 func remote(t *testing.T, ep *rpc.Endpoint) (cyborg.Objects, *recorder) {
 	t.Helper()
 	client, bus, wire := service(t, cyborgrpc.ConductorTopic, ep)
@@ -68,14 +68,13 @@ func remote(t *testing.T, ep *rpc.Endpoint) (cyborg.Objects, *recorder) {
 	return objects, bus
 }
 
-// TestOldConductor: a conductor without the operation, or without the class, is told as too old, once and without
-// a second attempt.
+// TestOldConductor checks that a missing operation or class yields a TooOldError without a retry.
 func TestOldConductor(t *testing.T) {
 	t.Parallel()
 	for name, ep := range map[string]func(t *testing.T) *rpc.Endpoint{
 		"interface 1.0":  func(*testing.T) *rpc.Endpoint { return rpc.NewEndpoint("", "1.0") },
 		"no such method": func(*testing.T) *rpc.Endpoint { return rpc.NewEndpoint("", "1.1") },
-		"no such class":  classless,
+		"no such class":  release17Endpoint,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -94,8 +93,8 @@ func TestOldConductor(t *testing.T) {
 	}
 }
 
-// classless is a conductor of 17.0.0's classes.
-func classless(t *testing.T) *rpc.Endpoint {
+// release17Endpoint returns a conductor endpoint that knows only the classes of 17.0.0.
+func release17Endpoint(t *testing.T) *rpc.Endpoint {
 	t.Helper()
 	r, err := cyborg.NewRelease17()
 	if err != nil {
@@ -119,8 +118,8 @@ func serving(t *testing.T, d *ovo.Dispatcher) *rpc.Endpoint {
 	return ep
 }
 
-// TestUpdateIsTyped: what a body says arrives as the same error.
-func TestUpdateIsTyped(t *testing.T) {
+// TestRemoteMethodErrorKeepsItsType checks that the caller receives the method's typed error.
+func TestRemoteMethodErrorKeepsItsType(t *testing.T) {
 	t.Parallel()
 	ep := rpc.NewEndpoint("", "1.1")
 	serveObjects(t, ep, cyborg.Local(emptyStore{}))

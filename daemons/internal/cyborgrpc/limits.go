@@ -10,8 +10,8 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// Limits are the caps of outgoing calls: [upgrade_levels] conductor and agent. A zero cap is the default: no client
-// goes without one.
+// Limits holds the RPC version caps of outgoing calls, from [upgrade_levels]. A zero field selects the default cap; it
+// does not mean unlimited.
 type Limits struct {
 	Conductor rpc.Version // 1.0 or 1.1
 	Agent     rpc.Version // 1.0 or 1.1
@@ -21,12 +21,12 @@ type Limits struct {
 func DefaultLimits() Limits {
 	limits, err := ParseLimits("", "")
 	if err != nil {
-		panic("cyborgrpc: " + err.Error()) // a default that is no version is a mistake of the program
+		panic("cyborgrpc: " + err.Error()) // an invalid default is a programming error
 	}
 	return limits
 }
 
-// CapError says that the value of an option of [upgrade_levels] is no cap that this client supports.
+// CapError means that an [upgrade_levels] option has an unsupported value.
 type CapError struct {
 	Option  string // conductor or agent
 	Value   string
@@ -38,8 +38,8 @@ func (e *CapError) Error() string {
 		e.Option, e.Value, strings.Join(e.Allowed, " or "))
 }
 
-// checked is l with defaults for zero caps; a cap that a client does not support is a *[CapError].
-func (l Limits) checked() (Limits, error) {
+// withDefaults fills in zero caps and returns a *[CapError] for unsupported ones.
+func (l Limits) withDefaults() (Limits, error) {
 	conductor, agent := "", ""
 	if !l.Conductor.IsZero() {
 		conductor = l.Conductor.String()
@@ -50,8 +50,8 @@ func (l Limits) checked() (Limits, error) {
 	return ParseLimits(conductor, agent)
 }
 
-// ParseLimits reads the two options; "" stands for the default. Only numbers are caps: there is no auto. All
-// that is wrong is reported at once, as *[CapError].
+// ParseLimits parses the two [upgrade_levels] options. An empty string selects the default; "auto" is not supported.
+// The error holds a *[CapError] for each invalid value.
 func ParseLimits(conductor, agent string) (Limits, error) {
 	var limits Limits
 	err := errors.Join(

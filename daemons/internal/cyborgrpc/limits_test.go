@@ -14,8 +14,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// TestParseLimits: caps are numbers that this client supports; everything else names option, value and what is
-// allowed, both options at once.
+// TestParseLimits checks that the error for unsupported caps names each option, its value and the allowed values.
 func TestParseLimits(t *testing.T) {
 	t.Parallel()
 	one, oneOne := rpc.Version{Major: 1}, rpc.Version{Major: 1, Minor: 1}
@@ -56,8 +55,8 @@ func TestParseLimits(t *testing.T) {
 	}
 }
 
-// TestConductorCaps: cap 1.0 keeps the 1.0 methods and refuses object operations before anything is sent; 1.1
-// admits both and relabels nothing.
+// TestConductorCaps checks that cap 1.0 rejects object operations locally, and that cap 1.1 allows them without
+// changing the version of 1.0 calls.
 func TestConductorCaps(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -110,7 +109,7 @@ func TestConductorCaps(t *testing.T) {
 	}
 }
 
-// TestNoClientWithoutCap: a zero cap is the default, and a client is not made with one that it does not support.
+// TestNoClientWithoutCap checks that a zero cap selects the default and that an unsupported cap is rejected.
 func TestNoClientWithoutCap(t *testing.T) {
 	t.Parallel()
 	client := rpc.NewClient(memory.New(), rpc.ClientConfig{})
@@ -143,7 +142,7 @@ func TestNoClientWithoutCap(t *testing.T) {
 	}
 }
 
-// TestAgentCalls: every agent call names its host and stays at 1.0.
+// TestAgentCalls checks that every agent call names its host and stays at 1.0.
 func TestAgentCalls(t *testing.T) {
 	t.Parallel()
 	ep := rpc.NewEndpoint("", cyborgrpc.AgentVersion)

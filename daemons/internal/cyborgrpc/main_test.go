@@ -32,7 +32,7 @@ type sent struct {
 	Args                           map[string]json.RawMessage
 }
 
-// recorder is a transport that keeps requests.
+// recorder is a transport that records requests.
 type recorder struct {
 	rpc.Transport
 	mu   sync.Mutex
@@ -64,7 +64,7 @@ func (r *recorder) requests() []sent {
 	return append([]sent(nil), r.sent...)
 }
 
-// service runs an endpoint at a topic and gives a client whose requests are recorded.
+// service runs an endpoint at a topic and returns a client whose requests are recorded.
 func service(t *testing.T, topic string, ep *rpc.Endpoint) (*rpc.Client, *recorder, cyborgrpc.Wire) {
 	t.Helper()
 	wire := cyborgrpc.NewWire(registry(t))

@@ -8,8 +8,8 @@ import (
 	"io"
 )
 
-// ARQPatches is the patch of several ARQs in the order in which they are carried out: on the wire a JSON
-// object by ARQ UUID, whose order counts because an error stops the later ones.
+// ARQPatches is an ordered list of ARQ patches, encoded as a JSON object keyed by ARQ UUID. The order matters, because
+// an error stops the remaining patches.
 type ARQPatches []ARQPatch
 
 // ARQPatch is the patch of one ARQ.
@@ -32,7 +32,7 @@ const (
 	OpRemove = "remove"
 )
 
-// Binds says whether the patch binds the ARQ; its first operation decides.
+// Binds reports whether the patch binds the ARQ; its first operation decides.
 func (p ARQPatch) Binds() bool { return len(p.Ops) > 0 && p.Ops[0].Op == OpAdd }
 
 // MarshalJSON writes the patches as an object in their order.

@@ -9,7 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 )
 
-// TestPatchesKeepTheirOrder: an error stops the later ones, so the order of the object is the order of work.
+// TestPatchesKeepTheirOrder checks that JSON key order is preserved, since patches are applied in that order.
 func TestPatchesKeepTheirOrder(t *testing.T) {
 	t.Parallel()
 	host := "h"
@@ -49,7 +49,7 @@ func TestPatchesRefused(t *testing.T) {
 	}
 }
 
-// FuzzPatches: no panic, and what is read is written and read again the same.
+// FuzzPatches checks that decoding never panics and that decoded patches survive a round trip.
 func FuzzPatches(f *testing.F) {
 	for _, seed := range []string{`{}`, `{"a": [{"path": "/hostname", "op": "add", "value": "h"}]}`, `{"b": [], "a": null}`, `{"a": [{"value": null}]} x`} {
 		f.Add([]byte(seed))

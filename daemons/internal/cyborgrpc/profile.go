@@ -7,7 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo"
 )
 
-// GroupDicts are the groups of a device profile as its object carries them, in their order.
+// GroupDicts converts request groups to the ordered dicts stored in a DeviceProfile object.
 func GroupDicts(groups []arq.Group) ([]any, error) {
 	dicts := make([]any, len(groups))
 	for i, g := range groups {
@@ -26,7 +26,8 @@ func GroupDicts(groups []arq.Group) ([]any, error) {
 	return dicts, nil
 }
 
-// GroupsOf reads the groups of a peer's device profile. One that is no flat dict of texts is *[arq.GroupError].
+// GroupsOf converts the dicts of a received DeviceProfile to request groups. It returns an *[arq.GroupError] for a
+// group that is not a flat dict of strings.
 func GroupsOf(dicts []any) ([]arq.Group, error) {
 	groups := make([]arq.Group, len(dicts))
 	for i, value := range dicts {

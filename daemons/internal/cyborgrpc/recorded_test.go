@@ -19,10 +19,10 @@ import (
 // unreadable are the recorded requests whose objects 17.0.0 itself refused.
 var unreadable = []string{"report_data_bad_namespace", "report_data_newer_object_version", "report_data_unknown_object"}
 
-// The recordings of fpga_program carry a text made up for them as controlpath_id; Cyborg itself sends a row.
+// The fpga_program recordings use a made-up string as controlpath_id, whereas Cyborg sends a database row.
 
-// TestRecordedRequestsAreRelayed: what Cyborg 17.0.0 was recorded to send is decoded into our arguments, and these are
-// sent on as exactly the same message: method, version, arguments, object versions, fields and changes.
+// TestRecordedRequestsAreRelayed decodes requests recorded from Cyborg 17.0.0 and sends them again. Method, version,
+// arguments, object versions, fields and changes must all be identical.
 func TestRecordedRequestsAreRelayed(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join("..", "..", "..", "rpc", "testdata", "vectors", "rpc")
@@ -45,7 +45,7 @@ func TestRecordedRequestsAreRelayed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			got := relay(t, want)
-			if diff := cmp.Diff(normal(t, want), normal(t, got)); diff != "" {
+			if diff := cmp.Diff(normalizeRequest(t, want), normalizeRequest(t, got)); diff != "" {
 				t.Errorf("sent on otherwise:\n%s", diff)
 			}
 		})
@@ -84,7 +84,7 @@ func recordedRequest(t *testing.T, file string) (r sent, ok bool) {
 	return sent{}, false
 }
 
-// relay has a server of ours decode a request and call on with what it got.
+// relay has a Go server decode a request and forward it, and returns the forwarded request.
 func relay(t *testing.T, want sent) sent {
 	t.Helper()
 	topic, _, _ := strings.Cut(want.Topic, ".")
@@ -110,7 +110,7 @@ func relay(t *testing.T, want sent) sent {
 	client, _, _ := service(t, topic, ep)
 	recorded := rpc.NewMethod[map[string]json.RawMessage, any](want.Method, want.Version)
 	_, err := recorded.Call(t.Context(), rpc.Remote{Client: client, Target: rpc.Target{Topic: topic}}, want.Args)
-	if len(out.requests()) != 1 { // nobody answers it: an error is what a relayed call ends with
+	if len(out.requests()) != 1 { // the forwarded call has no server, so err is expected
 		t.Fatalf("%d requests sent on: %v", len(out.requests()), err)
 	}
 	return out.requests()[0]
@@ -120,8 +120,8 @@ func relays[A, R any](m *rpc.Method[A, R], ep *rpc.Endpoint, to rpc.Remote) {
 	m.Handle(ep, func(ctx context.Context, args A) (R, error) { return m.Call(ctx, to, args) })
 }
 
-// normal is a request with its JSON parsed and its lists of changes, which come from sets, sorted.
-func normal(t *testing.T, r sent) map[string]any {
+// normalizeRequest parses a request and sorts its lists of changed fields, whose order is arbitrary.
+func normalizeRequest(t *testing.T, r sent) map[string]any {
 	t.Helper()
 	args := map[string]any{}
 	for name, raw := range r.Args {

@@ -13,20 +13,19 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// swallowed is a bus whose conductor takes requests and is killed before it does anything.
-type swallowed struct{ rpc.Transport }
+// droppingBus accepts requests and never replies, like a conductor that crashes.
+type droppingBus struct{ rpc.Transport }
 
-func (swallowed) Send(_ context.Context, m rpc.Message, done func(error)) {
+func (droppingBus) Send(_ context.Context, m rpc.Message, done func(error)) {
 	m.Progress.MarkSent()
 	done(nil)
 }
 
-// TestWhatIsSentAgain: of the calls that a killed conductor took, those are sent again within their minute that may
-// safely run twice, as their declarations say.
-func TestWhatIsSentAgain(t *testing.T) {
+// TestOnlyIdempotentCallsAreResent checks which calls are sent again within their timeout after a conductor crash.
+func TestOnlyIdempotentCallsAreResent(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		bus := &recorder{Transport: swallowed{memory.New()}}
+		bus := &recorder{Transport: droppingBus{memory.New()}}
 		registry := registry(t)
 		wire := cyborgrpc.NewWire(registry)
 		client := rpc.NewClient(bus, rpc.ClientConfig{Serializer: wire})

@@ -7,7 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 )
 
-// TestTruth: a driver's answer counts by its truth.
+// TestTruth checks that JSON values are decoded with Python's truthiness rules.
 func TestTruth(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]cyborgrpc.Truth{

@@ -23,7 +23,7 @@ type Wire struct {
 
 var _ rpc.Serializer = Wire{}
 
-// NewWire makes the serializer over the current classes.
+// NewWire returns a serializer for the classes in registry.
 func NewWire(registry *ovo.Registry) Wire {
 	return Wire{registry: registry, versions: cyborg.Release17Versions()}
 }
@@ -37,12 +37,12 @@ func (w Wire) Serialize(ctx context.Context, v any) (json.RawMessage, error) {
 	case ovo.Object:
 		return w.appendObject(nil, v)
 	case []ReportedDevice:
-		return w.report(v)
+		return w.encodeReport(v)
 	}
 	return rpc.JSON{}.Serialize(ctx, v)
 }
 
-func (w Wire) report(devices []ReportedDevice) (json.RawMessage, error) {
+func (w Wire) encodeReport(devices []ReportedDevice) (json.RawMessage, error) {
 	out := json.RawMessage{'['}
 	for i, d := range devices {
 		if i > 0 {
@@ -62,13 +62,13 @@ func (w Wire) appendObject(dst []byte, o ovo.Object) ([]byte, error) {
 		return nil, err
 	}
 	out, err := w.registry.AppendAt(dst, o, w.versions[view.Class().Name()], w.versions)
-	if _, ok := errors.AsType[*ovo.InvalidTargetError](err); ok { // it was received at an older version than 17.0.0's: it goes on as it came
+	if _, ok := errors.AsType[*ovo.InvalidTargetError](err); ok { // the object predates 17.0.0, so forward it at its received version
 		return w.registry.Append(dst, o)
 	}
 	return out, err
 }
 
-// Reply writes result as the answer to received: at the version that received came with, its children too.
+// Reply serializes result at the object versions used by received and its children.
 func (w Wire) Reply(received, result ovo.Object) (json.RawMessage, error) {
 	versions := ovo.Manifest{}
 	name, err := w.collectVersions(received, versions)
@@ -111,7 +111,7 @@ func (w Wire) Deserialize(ctx context.Context, raw json.RawMessage, v any) error
 	case *[]ReportedDevice:
 		return w.readReport(raw, v)
 	case **cyborg.ExtARQ, **cyborg.DeviceProfile, **cyborg.Device:
-		if string(bytes.TrimSpace(raw)) == "null" { // no method takes or returns None in their place
+		if string(bytes.TrimSpace(raw)) == "null" { // these objects are never optional
 			return &ovo.TypeError{Message: "an object is required, not None"}
 		}
 		return ovo.Serializer{Registry: w.registry}.Deserialize(ctx, raw, v)
@@ -119,8 +119,8 @@ func (w Wire) Deserialize(ctx context.Context, raw json.RawMessage, v any) error
 	return rpc.JSON{}.Deserialize(ctx, raw, v)
 }
 
-// pathOf is the control path of a device that cannot be read as a whole, nil without a readable one.
-func (w Wire) pathOf(device json.RawMessage) *cyborg.DriverControlPathID {
+// decodeControlPath extracts the control path from a malformed device. It returns nil if that fails too.
+func (w Wire) decodeControlPath(device json.RawMessage) *cyborg.DriverControlPathID {
 	var primitive struct {
 		Data struct {
 			Path json.RawMessage `json:"controlpath_id"`
@@ -136,8 +136,8 @@ func (w Wire) pathOf(device json.RawMessage) *cyborg.DriverControlPathID {
 	return path
 }
 
-// readReport reads every device of a report by itself: one that is malformed gets an Err and leaves the others
-// alone. Only a value that is no list at all is an error of the argument.
+// readReport decodes each device separately, so a malformed device only sets its own Err. It fails only if raw is not a
+// JSON list.
 func (w Wire) readReport(raw json.RawMessage, into *[]ReportedDevice) error {
 	r := pyjson.NewReader(raw)
 	devices := []ReportedDevice{}
@@ -150,7 +150,7 @@ func (w Wire) readReport(raw json.RawMessage, into *[]ReportedDevice) error {
 		device, derr := ovo.Decode[cyborg.DriverDevice](w.registry, element)
 		d := ReportedDevice{Device: device, Err: derr}
 		if derr != nil {
-			d.Path = w.pathOf(element)
+			d.Path = w.decodeControlPath(element)
 		}
 		devices = append(devices, d)
 	}

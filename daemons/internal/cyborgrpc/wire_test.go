@@ -23,7 +23,7 @@ func extARQ(info map[string]any) *cyborg.ExtARQ {
 	})}
 }
 
-// versions are name and version of every object in a primitive.
+// versions returns the name and version of every object in a serialized value.
 func versions(t *testing.T, raw json.RawMessage) map[string]string {
 	t.Helper()
 	var v any
@@ -51,7 +51,7 @@ func versions(t *testing.T, raw json.RawMessage) map[string]string {
 	return out
 }
 
-// TestRequestsTravelAtRelease17: every object of RPC 1.0 is written at the version of 17.0.0.
+// TestRequestsTravelAtRelease17 checks that every object of RPC 1.0 is written at the version of 17.0.0.
 func TestRequestsTravelAtRelease17(t *testing.T) {
 	t.Parallel()
 	wire := cyborgrpc.NewWire(registry(t))
@@ -79,7 +79,7 @@ func TestRequestsTravelAtRelease17(t *testing.T) {
 	}
 }
 
-// TestUnexpressibleContent: what 17.0.0 cannot hold fails before it is sent.
+// TestUnexpressibleContent checks that data which 17.0.0 objects cannot hold causes an error before sending.
 func TestUnexpressibleContent(t *testing.T) {
 	t.Parallel()
 	_, err := cyborgrpc.NewWire(registry(t)).Serialize(t.Context(), extARQ(map[string]any{"spare": nil}))
@@ -88,7 +88,7 @@ func TestUnexpressibleContent(t *testing.T) {
 	}
 }
 
-// TestReplyTakesTheVersionReceived: the object's and its children's.
+// TestReplyTakesTheVersionReceived checks the versions of both the object and its children.
 func TestReplyTakesTheVersionReceived(t *testing.T) {
 	t.Parallel()
 	r := registry(t)
@@ -128,7 +128,7 @@ func received(t *testing.T, r *ovo.Registry, version string, m ovo.Manifest) *cy
 	return o
 }
 
-// TestMalformedDeviceLeavesTheOthers: one device that cannot be read does not refuse the report.
+// TestMalformedDeviceLeavesTheOthers checks that one device that cannot be read does not refuse the report.
 func TestMalformedDeviceLeavesTheOthers(t *testing.T) {
 	t.Parallel()
 	wire := cyborgrpc.NewWire(registry(t))
@@ -160,8 +160,8 @@ func TestMalformedDeviceLeavesTheOthers(t *testing.T) {
 	}
 }
 
-// TestNoneIsNoObject: where a request or an answer must hold an object, null is refused, not handed on as nil.
-func TestNoneIsNoObject(t *testing.T) {
+// TestNullObjectIsRejected checks that null is an error where an object is required.
+func TestNullObjectIsRejected(t *testing.T) {
 	t.Parallel()
 	wire := cyborgrpc.NewWire(registry(t))
 	var arq *cyborg.ExtARQ
@@ -174,7 +174,7 @@ func TestNoneIsNoObject(t *testing.T) {
 	}
 }
 
-// TestGroupsKeepTheirOrder: on the bus and back.
+// TestGroupsKeepTheirOrder checks that a serialization round trip preserves order.
 func TestGroupsKeepTheirOrder(t *testing.T) {
 	t.Parallel()
 	groups := []arq.Group{{
@@ -209,7 +209,7 @@ func TestGroupsKeepTheirOrder(t *testing.T) {
 	}
 }
 
-// TestExceptionsCrossTheBus: each error arrives as what the table says.
+// TestExceptionsCrossTheBus checks that each error arrives with the type given in the exception table.
 func TestExceptionsCrossTheBus(t *testing.T) {
 	t.Parallel()
 	as := func(target any) func(error) bool { return func(err error) bool { return errors.As(err, target) } }

@@ -1,17 +1,16 @@
-// Package deployment decides what a configuration is: that of a trial, where parts that are embedded in a program may
-// stand in for the services of a cloud, or that of a deployment, where they must not. For each program it says what is
-// missing, what stands in, and what is served without.
+// Package deployment decides whether a configuration runs in development mode, where embedded substitutes may replace
+// cloud services, or in production mode, where they may not. For each program it lists the missing settings, the
+// substitutes in use and the optional services that are not configured.
 //
 //	v := deployment.Conductor(cfg)
-//	if v.Missing != nil { … } // no start: the list of all of it
+//	if v.Missing != nil { … } // do not start; the error lists every problem
 //
-// A trial's message bus and database are on this machine (a loopback address, a Unix socket, a SQLite file), and
-// nothing is set in [keystone_authtoken], [placement] or [nova]. cyborg-standalone is a trial by its name.
+// Development mode requires a local message bus and database (loopback address, Unix socket or SQLite file) and empty
+// [keystone_authtoken], [placement] and [nova] sections. cyborg-standalone always runs in development mode.
 //
-// What is not set counts as what the programs would use: rabbit:// is a broker on this host, and no [database]
-// connection is a SQLite file. In a deployment neither will do, so there they are missing. No configuration at all is
-// no trial either: the files of a deployment were not found.
+// Unset options take their defaults: a local broker and a SQLite file. Production mode reports them as missing instead.
+// Having no configuration at all also selects production mode, because it suggests that the files were not found.
 //
-// The package looks at values alone: no file is read, no name is looked up, nothing is sent. Whether a value that is
-// set can be used is up to the package that uses it; credentials are judged by package keystone.
+// The package does no name lookups or network I/O. Each value is validated by the package that uses it; credentials are
+// validated by package keystone.
 package deployment

@@ -15,8 +15,8 @@ const (
 		"project_name = service\nproject_domain_name = Default\n"
 )
 
-// lacks compares the list of what is missing, line by line; nil is an empty one.
-func lacks(t *testing.T, err error, want ...string) {
+// wantMissing compares err with want line by line. A nil error has no lines.
+func wantMissing(t *testing.T, err error, want ...string) {
 	t.Helper()
 	var lines []string
 	if err != nil {
@@ -38,58 +38,60 @@ func lacks(t *testing.T, err error, want ...string) {
 	}
 }
 
-// TestEachDemandsWhatItUses: an agent never [placement], [nova] or [database].
-func TestEachDemandsWhatItUses(t *testing.T) {
+// TestProgramsRequireOnlyTheirServices checks, for example, that the agent does not require [placement], [nova] or
+// [database].
+func TestProgramsRequireOnlyTheirServices(t *testing.T) {
 	t.Parallel()
 	cfg := read(t, "[keystone_authtoken]\nregion_name = R\n")
-	const why = "this is none|[keystone_authtoken] stands at|cyborg.conf:1"
-	lacks(t, deployment.Conductor(cfg).Missing, "[DEFAULT] transport_url", "[database] connection", "[placement]", "[nova]", why)
-	lacks(t, deployment.Agent(cfg).Missing, "[DEFAULT] transport_url", why)
-	lacks(t, deployment.DBSync(cfg).Missing, "[database] connection", why)
-	lacks(t, deployment.Tool(cfg).Missing, "[database] connection", "[placement]", why)
-	lacks(t, deployment.Agent(read(t, remoteBus)).Missing)
-	lacks(t, deployment.DBSync(read(t, remoteDB)).Missing)
+	const why = "production mode|[keystone_authtoken] is configured at|cyborg.conf:1"
+	wantMissing(t, deployment.Conductor(cfg).Missing, "[DEFAULT] transport_url", "[database] connection", "[placement]", "[nova]", why)
+	wantMissing(t, deployment.Agent(cfg).Missing, "[DEFAULT] transport_url", why)
+	wantMissing(t, deployment.DBSync(cfg).Missing, "[database] connection", why)
+	wantMissing(t, deployment.Tool(cfg).Missing, "[database] connection", "[placement]", why)
+	wantMissing(t, deployment.Agent(read(t, remoteBus)).Missing)
+	wantMissing(t, deployment.DBSync(read(t, remoteDB)).Missing)
 	complete := deployment.Conductor(read(t, remoteBus+remoteDB+"[placement]\n"+credentials+"[nova]\n"+credentials))
-	lacks(t, complete.Missing)
+	wantMissing(t, complete.Missing)
 	if complete.Trial || len(complete.Embedded)+len(complete.Without) > 0 {
 		t.Errorf("%+v", complete)
 	}
 }
 
-// TestEverythingAtOnce: one list of what is missing and of what cannot log in, with the places.
-func TestEverythingAtOnce(t *testing.T) {
+// TestAllProblemsAreListedTogether checks that one error has all missing settings and unusable credentials, with source
+// positions.
+func TestAllProblemsAreListedTogether(t *testing.T) {
 	t.Parallel()
 	v := deployment.Conductor(read(t, "[database]\nconnection =\n[placement]\nauth_type = password\nauth_url = keystone:5000/v3\nproject_name = service\n"+
 		"[nova]\nauth_section = creds\nendpoint_override = nova:8774\n[creds]\nauth_type = v3applicationcredential\napplication_credential_id = i\n"))
-	lacks(t, v.Missing,
+	wantMissing(t, v.Missing,
 		"[DEFAULT] transport_url", "[database] connection",
 		"cyborg.conf:5|[placement] auth_url|scheme", "cyborg.conf:3|[placement] username", "cyborg.conf:3|[placement] password",
 		"cyborg.conf:3|[placement] project_domain_name",
 		"cyborg.conf:9|[nova] endpoint_override|scheme", "cyborg.conf:10|[creds] auth_url|[nova]", "cyborg.conf:10|[creds] application_credential_secret",
-		"this is none",
+		"production mode",
 	)
 }
 
-// TestMissingNova: beside a real Placement the conductor serves without it; credentials that are incomplete end the
-// start.
+// TestMissingNova checks that the conductor starts without [nova] in production mode, but not with incomplete [nova]
+// credentials.
 func TestMissingNova(t *testing.T) {
 	t.Parallel()
 	deployed := remoteBus + remoteDB + "[placement]\n" + credentials
 	for _, text := range []string{deployed, deployed + "[nova]\n"} {
 		v := deployment.Conductor(read(t, text))
-		lacks(t, v.Missing)
+		wantMissing(t, v.Missing)
 		if !v.Lacks(deployment.Nova) || len(v.Without) != 1 || !strings.Contains(v.Without[0].Text, "[nova]") || len(v.Embedded) > 0 {
 			t.Errorf("%+v\n%s", v, text)
 		}
 	}
-	lacks(t, deployment.Conductor(read(t, deployed+"[nova]\nregion_name = R\n")).Missing,
+	wantMissing(t, deployment.Conductor(read(t, deployed+"[nova]\nregion_name = R\n")).Missing,
 		"[nova] auth_type", "[nova] auth_url", "[nova] username", "[nova] password")
-	// Without a Placement it is one more thing that is missing.
-	lacks(t, deployment.Conductor(read(t, remoteBus+remoteDB)).Missing, "[placement]", "[nova]", "this is none|controller|cyborg.conf:2|db|cyborg.conf:4")
+	// If [placement] is missing too, the error lists both.
+	wantMissing(t, deployment.Conductor(read(t, remoteBus+remoteDB)).Missing, "[placement]", "[nova]", "production mode|controller|cyborg.conf:2|db|cyborg.conf:4")
 }
 
-// TestValuesThatAreNotValid are reported by the package that reads them, and not as missing.
-func TestValuesThatAreNotValid(t *testing.T) {
+// TestInvalidValuesAreNotReportedAsMissing checks that invalid values are left to the package that reads them.
+func TestInvalidValuesAreNotReportedAsMissing(t *testing.T) {
 	t.Parallel()
 	cfg := read(t, "[DEFAULT]\ntransport_url = rabbit://$none@h/\n[database]\nconnection = $none\n")
 	for _, judge := range []func(*config.Config) deployment.Verdict{deployment.Agent, deployment.DBSync} {

@@ -2,34 +2,34 @@ package deployment
 
 import "github.com/go-cyborg/cyborg/daemons/internal/config"
 
-// named are the options that name a part which has no section of credentials.
-var named = map[Part]config.Name{
+// urlOptions maps each part that is configured by a single URL to its option.
+var urlOptions = map[Part]config.Name{
 	Bus:      {Group: "DEFAULT", Option: "transport_url"},
 	Database: {Group: "database", Option: "connection"},
 }
 
-// example is what a deployment writes there.
-var example = map[Part]string{
+// exampleURLs holds the production examples shown in errors.
+var exampleURLs = map[Part]string{
 	Bus:      "rabbit://USER:PASSWORD@HOST:5672/",
 	Database: "mysql+pymysql://USER:PASSWORD@HOST/DATABASE",
 }
 
-// standIn says what serves where a part is embedded.
-var standIn = map[Part]string{
-	Database:  "the database is a SQLite file on this host, made where there is none: for trials",
-	Placement: "Placement is in the memory of this process and forgotten with it: for trials",
-	Nova:      "there is no Nova: what it would be told is logged: for trials",
-	Tokens:    "no token is asked for and every caller is an administrator, on loopback addresses only: for trials",
+// embeddedWarnings describes the substitute for each part in development mode.
+var embeddedWarnings = map[Part]string{
+	Database:  "development mode: the database is a SQLite file on this host, created if missing",
+	Placement: "development mode: Placement is in the memory of this process and is lost on exit",
+	Nova:      "development mode: there is no Nova; events are only logged",
+	Tokens:    "development mode: no token is required and every caller is an administrator, on loopback addresses only",
 }
 
-// absent says what is missing where a section has nothing to log in with.
-var absent = map[Part]string{Placement: noPlacement, Tokens: noTokens}
+// missingSectionErrors holds the message for each required section that has no credentials.
+var missingSectionErrors = map[Part]string{Placement: noPlacement, Tokens: noTokens}
 
 const (
-	noTokens = "[keystone_authtoken] is missing or empty: write the credentials there with which callers' tokens are checked, " + credentials +
+	noTokens = "[keystone_authtoken] is missing or empty: add the credentials for validating tokens, " + credentials +
 		"; or set [api] auth_strategy = noauth, for loopback addresses"
-	noPlacement = "[placement] is missing or empty: write the credentials of Placement there, " + credentials
-	noNova      = "[nova] is missing or empty: Nova is not told how binds end, and instances wait for it in vain; write its credentials there, " +
+	noPlacement = "[placement] is missing or empty: add the credentials for Placement, " + credentials
+	noNova      = "[nova] is missing or empty: Nova gets no bind events, so instances time out waiting for them; add the credentials for Nova, " +
 		credentials + ", and restart"
 	credentials = "such as auth_type, auth_url, username, password, user_domain_name, project_name and project_domain_name"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/keystone"
 )
 
-// Part is something that a program uses.
+// Part is an external service that a program depends on.
 type Part string
 
 // The parts, by the names that /readyz shows.
@@ -22,122 +22,123 @@ const (
 	Tokens    Part = "keystone_authtoken"
 )
 
-// Verdict is what a configuration means for a program.
+// Verdict is the result of checking a configuration for one program.
 type Verdict struct {
-	// Trial allows embedded parts.
+	// Trial is true in development mode, which allows embedded substitutes.
 	Trial bool
-	// Missing joins everything that the program uses and that is not named, or cannot be logged in to: it must not
-	// start.
+	// Missing joins the errors for required services whose address or credentials are missing or unusable. If it is not
+	// nil, the program must not start.
 	Missing error
-	// Embedded are the parts that stand in for a service: a WARNING each.
+	// Embedded lists the services replaced by substitutes. Each is logged as a WARNING.
 	Embedded []Finding
-	// Without are the services that the program serves without, although it is not ready then: an ERROR each.
+	// Without lists unconfigured services that keep the program from being ready, but not from running. Each is logged
+	// as an ERROR.
 	Without []Finding
 }
 
-// Lacks reports whether the program serves without a part.
+// Lacks reports whether part is listed in v.Without.
 func (v Verdict) Lacks(part Part) bool {
 	return slices.ContainsFunc(v.Without, func(f Finding) bool { return f.Part == part })
 }
 
-// Finding says how it stands with a part, and what to do about it.
+// Finding is a message for the operator about one part.
 type Finding struct {
 	Part Part
 	Text string
 }
 
-// Conductor judges a configuration for cyborg-conductor.
-func Conductor(cfg *config.Config) Verdict { return judge(cfg, Bus, Database, Placement, Nova) }
+// Conductor checks a configuration for cyborg-conductor.
+func Conductor(cfg *config.Config) Verdict { return checkParts(cfg, Bus, Database, Placement, Nova) }
 
-// API judges a configuration for cyborg-api.
+// API checks a configuration for cyborg-api.
 func API(cfg *config.Config) Verdict {
 	uses := []Part{Bus, Database, Placement, Tokens}
 	if cfg.String("api", "auth_strategy") == "noauth" {
 		uses = uses[:3]
 	}
-	v := judge(cfg, uses...)
+	v := checkParts(cfg, uses...)
 	for i := range v.Embedded {
 		if v.Embedded[i].Part == Placement {
-			v.Embedded[i].Text = "there is no Placement: it is not told when a device is enabled or disabled: for trials"
+			v.Embedded[i].Text = "development mode: there is no Placement to update when a device is enabled or disabled"
 		}
 	}
 	return v
 }
 
-// Agent judges a configuration for cyborg-agent, which reaches everything through the conductor.
-func Agent(cfg *config.Config) Verdict { return judge(cfg, Bus) }
+// Agent checks a configuration for cyborg-agent, which reaches everything through the conductor.
+func Agent(cfg *config.Config) Verdict { return checkParts(cfg, Bus) }
 
-// Tool judges a configuration for the commands that look at the database and at Placement.
-func Tool(cfg *config.Config) Verdict { return judge(cfg, Database, Placement) }
+// Tool checks a configuration for commands that use the database and Placement.
+func Tool(cfg *config.Config) Verdict { return checkParts(cfg, Database, Placement) }
 
-// DBSync judges a configuration for cyborg-dbsync.
-func DBSync(cfg *config.Config) Verdict { return judge(cfg, Database) }
+// DBSync checks a configuration for cyborg-dbsync.
+func DBSync(cfg *config.Config) Verdict { return checkParts(cfg, Database) }
 
-// Standalone is the verdict for cyborg-standalone, whatever its configuration says.
+// Standalone returns the fixed verdict for cyborg-standalone.
 func Standalone(*config.Config) Verdict {
 	return Verdict{Trial: true, Embedded: []Finding{
 		{Bus, "the message bus is in this process"},
 		{Database, "the database is a SQLite file in the state directory"},
 		{Placement, "Placement is in the memory of this process"},
-		{Nova, "there is no Nova: what it would be told is kept in memory"},
+		{Nova, "there is no Nova: events are kept in memory"},
 	}}
 }
 
-// judge is the one place that decides.
-func judge(cfg *config.Config, uses ...Part) Verdict {
-	why := elsewhere(cfg)
-	j := judgment{cfg: cfg, Verdict: Verdict{Trial: len(why) == 0}}
+// checkParts checks the configuration of the parts that a program uses.
+func checkParts(cfg *config.Config, uses ...Part) Verdict {
+	why := productionReasons(cfg)
+	j := verdictBuilder{cfg: cfg, Verdict: Verdict{Trial: len(why) == 0}}
 	for _, part := range uses {
-		if option, ok := named[part]; ok {
-			j.address(part, option)
+		if option, ok := urlOptions[part]; ok {
+			j.checkAddress(part, option)
 		} else {
-			j.service(part)
+			j.checkService(part)
 		}
 	}
 	problems := append(j.absent, j.wrong...)
-	if len(problems) > 0 { // the list is of everything
+	if len(problems) > 0 { // startup fails anyway, so include the non-fatal findings
 		for _, f := range j.Without {
 			problems = append(problems, errors.New(f.Text))
 		}
 		j.Without = nil
 	}
 	if len(j.absent) > 0 {
-		problems = append(problems, fmt.Errorf("embedded parts and defaults serve a trial only, and this is none: %s", strings.Join(why, ", ")))
+		problems = append(problems, fmt.Errorf("production mode does not allow defaults or embedded services; it applies because %s", strings.Join(why, ", ")))
 	}
 	j.Missing = errors.Join(problems...)
 	return j.Verdict
 }
 
-// judgment is a verdict in the making.
-type judgment struct {
+// verdictBuilder accumulates the findings for a Verdict.
+type verdictBuilder struct {
 	Verdict
 	cfg           *config.Config
 	absent, wrong []error
 }
 
-// address judges a part that one option names.
-func (j *judgment) address(part Part, option config.Name) {
+// checkAddress checks a part that is configured by a single URL.
+func (j *verdictBuilder) checkAddress(part Part, option config.Name) {
 	switch {
-	case !j.Trial && unset(j.cfg, option):
-		j.absent = append(j.absent, fmt.Errorf("%s is missing: write %s", option, example[part]))
-	case part == Database && inFile(j.cfg):
-		j.Embedded = append(j.Embedded, Finding{part, standIn[part]})
+	case !j.Trial && isUnset(j.cfg, option):
+		j.absent = append(j.absent, fmt.Errorf("%s is missing: write %s", option, exampleURLs[part]))
+	case part == Database && usesSQLite(j.cfg):
+		j.Embedded = append(j.Embedded, Finding{part, embeddedWarnings[part]})
 	}
 }
 
-// service judges a part that is reached with the credentials of its section.
-func (j *judgment) service(part Part) {
+// checkService checks a part that is configured by a section of credentials.
+func (j *verdictBuilder) checkService(part Part) {
 	section := string(part)
 	switch {
 	case j.Trial:
-		j.Embedded = append(j.Embedded, Finding{part, standIn[part]})
+		j.Embedded = append(j.Embedded, Finding{part, embeddedWarnings[part]})
 	case j.cfg.Sets(section):
 		if err := keystone.OptionsOf(j.cfg, section).CheckOptions(); err != nil {
 			j.wrong = append(j.wrong, err)
 		}
-	case part == Nova: // some deployment tools write none
+	case part == Nova: // some deployment tools omit [nova]
 		j.Without = append(j.Without, Finding{part, noNova})
 	default:
-		j.absent = append(j.absent, errors.New(absent[part]))
+		j.absent = append(j.absent, errors.New(missingSectionErrors[part]))
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
 )
 
-// read is a configuration of one file; without a text there is none.
+// read loads a configuration from text. If text is empty, no file is used.
 func read(t *testing.T, text string, environ ...string) *config.Config {
 	t.Helper()
 	source := config.Source{Root: t.TempDir(), Environ: environ}
@@ -34,8 +34,8 @@ func read(t *testing.T, text string, environ ...string) *config.Config {
 	return cfg
 }
 
-// TestTrial: a trial's broker and database are on loopback, a Unix socket or a SQLite file.
-func TestTrial(t *testing.T) {
+// TestLocalServicesSelectDevelopmentMode covers loopback addresses, Unix sockets and SQLite files.
+func TestLocalServicesSelectDevelopmentMode(t *testing.T) {
 	t.Parallel()
 	bus := func(url string) string { return "[DEFAULT]\ntransport_url = " + url + "\n" }
 	database := func(url string) string { return "[database]\nconnection = " + url + "\n" }
@@ -70,19 +70,19 @@ func TestTrial(t *testing.T) {
 	}
 }
 
-// TestSectionsOfADeployment: nothing is set in them in a trial, in a file or in the environment.
-func TestSectionsOfADeployment(t *testing.T) {
+// TestCredentialsSelectProductionMode covers sections set in a file or in the environment.
+func TestCredentialsSelectProductionMode(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
 		"[placement]\nregion_name = R\n", "[Placement]\nregion_name =\n", "[nova]\nof_a_newer_release = 1\n",
 		"[keystone_authtoken]\nwww_authenticate_uri = http://127.0.0.1:5000\n",
 	} {
 		if deployment.Conductor(read(t, text)).Trial {
-			t.Errorf("a trial:\n%s", text)
+			t.Errorf("unexpected development mode:\n%s", text)
 		}
 	}
 	if deployment.Conductor(read(t, "\n", "OS_PLACEMENT__AUTH_TYPE=password")).Trial {
-		t.Error("a trial with [placement] in the environment")
+		t.Error("unexpected development mode with [placement] in the environment")
 	}
 	for _, text := range []string{"#[placement]\n", "[placement]\n", "[nova]\n\n[keystone_authtoken]\n", "[Placement]\n#auth_type = password\n", "[DEFAULT]\nhost = a\n  [nova]\n", "[service_user]\n", "[api]\n"} {
 		if !deployment.Conductor(read(t, text)).Trial {
@@ -91,8 +91,8 @@ func TestSectionsOfADeployment(t *testing.T) {
 	}
 }
 
-// TestSampleIsATrial: a new user changes the addresses of what sample-config prints, and nothing else.
-func TestSampleIsATrial(t *testing.T) {
+// TestSampleConfigSelectsDevelopmentMode uses the sample-config output with only the addresses changed.
+func TestSampleConfigSelectsDevelopmentMode(t *testing.T) {
 	t.Parallel()
 	var sample strings.Builder
 	if err := config.WriteSample(&sample); err != nil {
@@ -107,8 +107,8 @@ func TestSampleIsATrial(t *testing.T) {
 	}
 }
 
-// TestNoFiles: a deployment whose files are not found is no trial.
-func TestNoFiles(t *testing.T) {
+// TestNoFilesSelectsProductionMode checks that missing files do not enable development mode.
+func TestNoFilesSelectsProductionMode(t *testing.T) {
 	t.Parallel()
 	v := deployment.Conductor(read(t, ""))
 	if v.Trial || v.Missing == nil || !strings.Contains(v.Missing.Error(), "no configuration file was found") {
@@ -119,7 +119,7 @@ func TestNoFiles(t *testing.T) {
 	}
 }
 
-// embedded are the parts that stand in.
+// embedded returns the parts that are replaced by substitutes.
 func embedded(v deployment.Verdict) (out []deployment.Part) {
 	for _, f := range v.Embedded {
 		out = append(out, f.Part)
@@ -127,7 +127,8 @@ func embedded(v deployment.Verdict) (out []deployment.Part) {
 	return out
 }
 
-// TestEmbedded: each program hears of what is embedded in it; the standalone one is a trial by name.
+// TestEmbedded checks the substitutes listed for each program, and that cyborg-standalone is always in development
+// mode.
 func TestEmbedded(t *testing.T) {
 	t.Parallel()
 	const file = "[database]\nconnection = sqlite:///c.sqlite\n"

@@ -12,12 +12,13 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 )
 
-// Advise logs what the drivers of a host warn of until the first report. It makes them of o and asks the host alone.
+// Advise logs the warnings that the drivers in o would produce up to the first report. It runs discovery locally and
+// does not contact the conductor.
 func Advise(cfg *config.Config, o Options, host Host) {
 	for _, text := range slices.Concat(Deprecated(cfg), WithoutRules(cfg), WithoutDrives(cfg)) {
 		host.Logger.Warn(text)
 	}
-	made, _ := Load(o, host) // a check has the error
+	made, _ := Load(o, host) // the configuration check reports this error
 	for _, driver := range made {
 		_, err := driver.Discover(context.Background())
 		_, noRules := errors.AsType[*agent.NoRulesError](err)
@@ -28,7 +29,8 @@ func Advise(cfg *config.Config, o Options, host Host) {
 	}
 }
 
-// WithoutRules says which enabled drivers have no rules, and what to do. An agent logs it with its first report.
+// WithoutRules returns a warning for each enabled driver that has no selection rules. The agent logs the same text with
+// its first report.
 func WithoutRules(cfg *config.Config) []string {
 	if !slices.Contains(cfg.List("agent", "enabled_drivers"), pcidriver.Name) || len(cfg.Entries("pci", "device_spec")) > 0 {
 		return nil
@@ -36,21 +38,21 @@ func WithoutRules(cfg *config.Config) []string {
 	return []string{pcidriver.Name + ": " + pcidriver.NoRules}
 }
 
-// Deprecated says which options of drivers are set that later releases will not have, and until when they work. Whoever
-// runs drivers logs it at start.
+// Deprecated returns a warning for each deprecated driver option that is set. Programs that run drivers log them at
+// startup.
 func Deprecated(cfg *config.Config) []string {
 	if !cfg.IsSet("workarounds", "allow_unsafe_devices") {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s: [workarounds] allow_unsafe_devices is deprecated: it goes in 2027.2 at the earliest; "+
-		"hand NVMe drives to %s, which erases them between tenants",
+	return []string{fmt.Sprintf("%s: [workarounds] allow_unsafe_devices is deprecated: it will be removed in 2027.2 at the earliest; "+
+		"manage NVMe drives with %s, which erases them between tenants",
 		cfg.Origin("workarounds", "allow_unsafe_devices"), nvmedriver.Name)}
 }
 
-// WithoutDrives says that nvme_driver is enabled and takes no drive, and what to do. An agent logs it at start.
+// WithoutDrives returns a warning if nvme_driver is enabled without [nvme] device_spec. The agent logs it at startup.
 func WithoutDrives(cfg *config.Config) []string {
 	if !slices.Contains(cfg.List("agent", "enabled_drivers"), nvmedriver.Name) || len(cfg.Entries("nvme", "device_spec")) > 0 {
 		return nil
 	}
-	return []string{nvmedriver.Name + ": [nvme] device_spec is not set, so no drive is taken: write one line for each kind of drive, {} for all of them"}
+	return []string{nvmedriver.Name + ": [nvme] device_spec is not set, so no drive is managed: add one line for each kind of drive, or {} for all drives"}
 }

@@ -1,4 +1,3 @@
-// Package drivers makes the accelerator drivers that a configuration enables ([OptionsOf], [Load]): the names of
-// [agent] enabled_drivers that exist, and nothing else. A driver of another program needs no entry here; it is handed
-// to agent.New.
+// Package drivers creates the built-in drivers listed in [agent] enabled_drivers; see [OptionsOf] and [Load]. Custom
+// drivers need no entry here, because they are passed directly to agent.New.
 package drivers

@@ -19,15 +19,15 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// fuzzHost is a recorded host with its driver. One thing that the driver reads may have another text.
+// fuzzHost is a recorded host and its driver. The fuzzer can replace the content of one sysfs entry.
 type fuzzHost struct {
 	cards.Tree
 	driver     string
 	recording  driverstest.Case
 	devices    []pci.Device
 	names      cards.Names
-	name, text string            // of what is altered: a file or directory of every function
-	read       map[string]string // what the driver read
+	name, text string            // the replaced entry and its content, for every function
+	read       map[string]string // entries that the driver read
 }
 
 const netDevices = "net" // read by the scan
@@ -95,15 +95,15 @@ func (h *fuzzHost) note(name, text string) {
 	}
 }
 
-// capped is a conductor that is asked nothing.
+// capped is a conductor capped at RPC 1.0 that is never called.
 type capped struct{ agent.Conductor }
 
 func (capped) SupportsObjectIndirection() bool { return false }
 
 func (capped) Cap() rpc.Version { return rpc.Version{Major: 1} }
 
-// wantWhole: whatever the driver makes of its host, an agent can report it.
-func (h *fuzzHost) wantWhole(t testing.TB, o drivers.Options) {
+// wantReportable checks that the agent accepts every device that the driver returns.
+func (h *fuzzHost) wantReportable(t testing.TB, o drivers.Options) {
 	t.Helper()
 	made, err := drivers.Load(o, drivers.Host{PCI: h, Names: h.names, Machine: driverstest.Host})
 	if err != nil {
@@ -118,7 +118,7 @@ func (h *fuzzHost) wantWhole(t testing.TB, o drivers.Options) {
 	}
 }
 
-// options reads those of the recording through a cyborg.conf in dir. ok is false where no agent would start.
+// options loads the recorded options through a cyborg.conf in dir. ok is false if they are invalid.
 func (h *fuzzHost) options(t testing.TB, dir string) (o drivers.Options, ok bool) {
 	t.Helper()
 	file := filepath.Join(dir, "cyborg.conf")
@@ -132,14 +132,14 @@ func (h *fuzzHost) options(t testing.TB, dir string) (o drivers.Options, ok bool
 	return drivers.OptionsOf(cfg), true
 }
 
-// FuzzAttributes gives another text to one of the files and directories that drivers read.
+// FuzzAttributes fuzzes one of the sysfs files or directories that drivers read.
 func FuzzAttributes(f *testing.F) {
 	hosts, options := fuzzHosts(f), []drivers.Options{}
 	for i, h := range hosts {
 		o, _ := h.options(f, f.TempDir())
 		options = append(options, o)
 		h.read = map[string]string{}
-		h.wantWhole(f, o)
+		h.wantReportable(f, o)
 		for name, text := range h.read {
 			f.Add(i, name, text)
 		}
@@ -150,11 +150,11 @@ func FuzzAttributes(f *testing.F) {
 		}
 		h := hosts[i]
 		h.name, h.text = name, text
-		h.wantWhole(t, options[i])
+		h.wantReportable(t, options[i])
 	})
 }
 
-// FuzzOptions gives another value to one of the options that drivers read.
+// FuzzOptions fuzzes the value of one driver option.
 func FuzzOptions(f *testing.F) {
 	hosts, dir := fuzzHosts(f), f.TempDir()
 	for i, h := range hosts {
@@ -173,12 +173,12 @@ func FuzzOptions(f *testing.F) {
 		}
 		h.recording.Config[name] = json.RawMessage(value)
 		if o, ok := h.options(t, dir); ok {
-			h.wantWhole(t, o)
+			h.wantReportable(t, o)
 		}
 	})
 }
 
-// idsText is a pci.ids in the memory.
+// idsText is an in-memory pci.ids file.
 type idsText string
 
 // Find implements [cards.Names].
@@ -186,7 +186,7 @@ func (ids idsText) Find(devices []pci.Device) (pciids.Names, error) {
 	return pciids.Read(strings.NewReader(string(ids)), devices)
 }
 
-// FuzzIDs gives drivers another pci.ids.
+// FuzzIDs fuzzes the content of pci.ids.
 func FuzzIDs(f *testing.F) {
 	hosts, options := fuzzHosts(f), []drivers.Options{}
 	for i, h := range hosts {
@@ -200,6 +200,6 @@ func FuzzIDs(f *testing.F) {
 		}
 		h := hosts[i]
 		h.names = idsText(ids)
-		h.wantWhole(t, options[i])
+		h.wantReportable(t, options[i])
 	})
 }

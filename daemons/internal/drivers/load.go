@@ -22,39 +22,38 @@ import (
 	"github.com/go-cyborg/cyborg/pci/specschema"
 )
 
-// UnknownError says that [agent] enabled_drivers names a driver that does not exist.
+// UnknownError means that [agent] enabled_drivers names a driver that does not exist.
 type UnknownError struct {
 	Driver string
 	Known  []string
-	Place  string // where the option stands: "cyborg.conf:12"; "" when unknown
+	Place  string // source position such as "cyborg.conf:12", or "" if unknown
 }
 
 func (e *UnknownError) Error() string {
-	return fmt.Sprintf("%s[agent] enabled_drivers: there is no driver %q; known are %s", before(e.Place), e.Driver, strings.Join(e.Known, ", "))
+	return fmt.Sprintf("%s[agent] enabled_drivers: there is no driver %q; available drivers: %s", positionPrefix(e.Place), e.Driver, strings.Join(e.Known, ", "))
 }
 
-// ErrNoDriver says that [agent] enabled_drivers is empty.
+// ErrNoDriver means that [agent] enabled_drivers is empty.
 var ErrNoDriver = errors.New("[agent] enabled_drivers: no driver is enabled")
 
-// before puts a place in front of a message.
-func before(place string) string {
+// positionPrefix formats a source position as a message prefix.
+func positionPrefix(place string) string {
 	if place == "" {
 		return ""
 	}
 	return place + ": "
 }
 
-// Host is what drivers need of the machine.
+// Host holds the drivers' dependencies on the machine.
 type Host struct {
 	PCI     cards.Tree
 	Names   cards.Names        // nil reads the system's pci.ids
-	Machine string             // the kernel's name of the host; "" asks the kernel
+	Machine string             // the kernel's host name; defaults to os.Hostname
 	Logger  *slog.Logger       // nil discards
-	Drives  nvmedriver.Machine // nil is this machine
-	// Cleanups record in the conductor how drives were erased. Without them nothing is erased: a driver can be asked what
-	// it finds.
+	Drives  nvmedriver.Machine // defaults to the local machine
+	// Cleanups records erase state in the conductor. If it is unset, drivers can discover drives but never erase them.
 	Cleanups cyborg.DeviceCleanups
-	// Erased is told of every erase that has ended; nil for nobody.
+	// Erased, if not nil, is called after each erase ends.
 	Erased func(nvmedriver.Erasure)
 }
 
@@ -64,19 +63,19 @@ type Options struct {
 	Host          string            // [DEFAULT] host
 	DeviceSpec    []pci.OptionValue // [pci] device_spec
 	ExcludeList   []string          // [pci] exclude_list
-	ExcludePlaces []string          // where each of its addresses stands, for messages
+	ExcludePlaces []string          // source position of each ExcludeList element
 	AllowUnsafe   bool              // [workarounds] allow_unsafe_devices
 	VGPUTypes     []cards.VGPUType  // [gpu_devices] enabled_vgpu_types with their sections
 	SkipVFs       bool              // [gpu_devices] filter_sriov_vfs
-	NIC           *cards.NICOptions // [x710_static], where [nic_devices] enabled_nic_types has it
-	NVMe          nvmedriver.Config // of [nvme]: the rules, the time for an erase, the folder
-	Places        map[string]string // where options stand, by "[section] option", for messages
+	NIC           *cards.NICOptions // [x710_static], if listed in [nic_devices] enabled_nic_types
+	NVMe          nvmedriver.Config // [nvme] options and the state directory
+	Places        map[string]string // source positions, keyed by "[section] option"
 }
 
-// optionEnabled is how messages call the option that names the drivers.
+// optionEnabled is the name of the driver list option, for messages.
 const optionEnabled = "[agent] enabled_drivers"
 
-// nicSection is the one type of network cards that there is a driver for.
+// nicSection is the section of the only supported NIC type.
 const nicSection = "x710_static"
 
 // OptionsOf reads the options of a configuration.
@@ -116,12 +115,12 @@ func OptionsOf(cfg *config.Config) Options {
 	return o
 }
 
-// Load makes the enabled drivers in their order, one of each name. Everything that is wrong with them and their options
-// is reported at once, as *[agent.ConfigError]; that includes [ErrNoDriver]. A logger is told which functions of the
-// host two of them take.
+// Load creates the enabled drivers in order, ignoring duplicates. It returns all problems, including [ErrNoDriver], in
+// one *[agent.ConfigError]. If two drivers select the same function, Load logs a warning, or fails if one of them
+// erases devices.
 func Load(o Options, host Host) ([]agent.Driver, error) {
 	if len(o.Enabled) == 0 {
-		return nil, &agent.ConfigError{Err: fmt.Errorf("%s%w", before(o.Places[optionEnabled]), ErrNoDriver)}
+		return nil, &agent.ConfigError{Err: fmt.Errorf("%s%w", positionPrefix(o.Places[optionEnabled]), ErrNoDriver)}
 	}
 	var made []agent.Driver
 	var problems []error
@@ -129,7 +128,7 @@ func Load(o Options, host Host) ([]agent.Driver, error) {
 		if slices.Contains(o.Enabled[:i], name) {
 			continue
 		}
-		d, err := load(name, o, host)
+		d, err := newDriver(name, o, host)
 		if err != nil {
 			problems = append(problems, err)
 			continue
@@ -139,11 +138,11 @@ func Load(o Options, host Host) ([]agent.Driver, error) {
 	if err := errors.Join(problems...); err != nil {
 		return nil, &agent.ConfigError{Err: err}
 	}
-	if len(made) < 2 || host.Logger == nil && !slices.ContainsFunc(made, erases) {
+	if len(made) < 2 || host.Logger == nil && !slices.ContainsFunc(made, erasesDevices) {
 		return made, nil
 	}
-	for _, s := range shared(context.Background(), made) {
-		text := before(o.Places[optionEnabled]) + optionEnabled + ": " + s.text
+	for _, s := range findOverlaps(context.Background(), made) {
+		text := positionPrefix(o.Places[optionEnabled]) + optionEnabled + ": " + s.text
 		if s.fatal {
 			problems = append(problems, errors.New(text))
 		} else if host.Logger != nil {
@@ -156,7 +155,7 @@ func Load(o Options, host Host) ([]agent.Driver, error) {
 	return made, nil
 }
 
-func load(name string, o Options, host Host) (agent.Driver, error) {
+func newDriver(name string, o Options, host Host) (agent.Driver, error) {
 	switch name {
 	case pcidriver.Name:
 		return pcidriver.New(pcidriver.Config{
@@ -171,13 +170,13 @@ func load(name string, o Options, host Host) (agent.Driver, error) {
 		return nvmedriver.New(c)
 	}
 	if !slices.Contains(cards.Known(), name) {
-		return nil, o.unknown(name)
+		return nil, o.unknownError(name)
 	}
 	if host.Names == nil {
 		host.Names = pciids.System()
 	}
 	if host.Machine == "" {
-		host.Machine, _ = os.Hostname() // Host then
+		host.Machine, _ = os.Hostname() // on failure, cards.New falls back to Host
 	}
 	return cards.New(name, cards.Config{
 		Host: o.Host, Machine: host.Machine, PCI: host.PCI, Names: host.Names, AllowUnsafe: o.AllowUnsafe,
@@ -185,40 +184,39 @@ func load(name string, o Options, host Host) (agent.Driver, error) {
 	})
 }
 
-// known are the names that [agent] enabled_drivers may have.
-func known() []string {
+// knownDrivers returns the valid values of [agent] enabled_drivers.
+func knownDrivers() []string {
 	return append([]string{fake.Name, nvmedriver.Name, pcidriver.Name}, cards.Known()...)
 }
 
-func (o Options) unknown(name string) *UnknownError {
-	return &UnknownError{Driver: name, Known: known(), Place: o.Places[optionEnabled]}
+func (o Options) unknownError(name string) *UnknownError {
+	return &UnknownError{Driver: name, Known: knownDrivers(), Place: o.Places[optionEnabled]}
 }
 
-// Unknown returns an error for each enabled driver that does not exist here, whatever else is wrong with the options.
+// Unknown returns an error for each enabled driver that does not exist. It checks no other option.
 func (o Options) Unknown() []*UnknownError {
 	var out []*UnknownError
 	for _, name := range o.Enabled {
-		if !slices.Contains(known(), name) {
-			out = append(out, o.unknown(name))
+		if !slices.Contains(knownDrivers(), name) {
+			out = append(out, o.unknownError(name))
 		}
 	}
 	return out
 }
 
-// CheckCards reports what is wrong with the options of the enabled drivers for cards of known vendors. It reads no
-// host.
+// CheckCards validates the options of the enabled vendor drivers without reading the host.
 func (o Options) CheckCards() error {
 	var problems []error
 	for _, name := range o.Enabled {
 		if slices.Contains(cards.Known(), name) {
-			_, err := load(name, o, Host{})
+			_, err := newDriver(name, o, Host{})
 			problems = append(problems, err)
 		}
 	}
 	return errors.Join(problems...)
 }
 
-// deviceSpec gives the values of device_spec in a section under the names that the operator wrote.
+// deviceSpec returns a section's device_spec values, each with the option name that the operator used.
 func deviceSpec(cfg *config.Config, section string) []pci.OptionValue {
 	entries := cfg.Entries(section, "device_spec")
 	values := make([]pci.OptionValue, len(entries))

@@ -18,7 +18,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// TestOptionsOf: both names of device_spec are read, each under the name that the operator wrote.
+// TestOptionsOf checks that both names of device_spec are read, each under the name that the operator wrote.
 func TestOptionsOf(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -52,7 +52,7 @@ func TestOptionsOf(t *testing.T) {
 	}
 }
 
-// TestLoad: enabled drivers in their order; every problem of all of them at once.
+// TestLoad checks that drivers are created in order and that all their problems are returned together.
 func TestLoad(t *testing.T) {
 	t.Parallel()
 	made, err := drivers.Load(drivers.Options{Enabled: []string{"fake_driver", "pci_driver"}, Host: "compute-1"}, drivers.Host{})
@@ -72,7 +72,7 @@ func TestLoad(t *testing.T) {
 	}
 }
 
-// TestOptionsHaveEffect: no option that a driver reads is called ignored, and a wrong value is refused.
+// TestOptionsHaveEffect checks that no driver option is marked as ignored and that invalid values are rejected.
 func TestOptionsHaveEffect(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

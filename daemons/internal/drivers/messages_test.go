@@ -36,8 +36,8 @@ C 12  Processing accelerators
 	00  Processing accelerators
 `
 
-// advice makes the drivers of a configuration on a host and returns what they say, problems included.
-func advice(t *testing.T, host, ids, text string) string {
+// collectMessages loads the configured drivers on a host and returns their warnings and errors.
+func collectMessages(t *testing.T, host, ids, text string) string {
 	t.Helper()
 	dir := t.TempDir()
 	write := func(name, text string) string {
@@ -80,9 +80,9 @@ func advice(t *testing.T, host, ids, text string) string {
 	return log.String()
 }
 
-// TestMessages: what keeps a driver from its cards is said with the place and what to do; nothing is said of a good
-// configuration.
-func TestMessages(t *testing.T) {
+// TestMisconfigurationMessages checks that messages give the source position and a fix, and that a valid configuration
+// produces none.
+func TestMisconfigurationMessages(t *testing.T) {
 	t.Parallel()
 	const (
 		vgpu   = "enabled_drivers = nvidia_gpu_driver\n[gpu_devices]\nenabled_vgpu_types = nvidia-35\n"
@@ -91,7 +91,7 @@ func TestMessages(t *testing.T) {
 	)
 	for name, tt := range map[string]struct {
 		text  string
-		words []string // none: nothing is said
+		words []string // expected fragments; empty means no message
 	}{
 		"good":          {"enabled_drivers = nvidia_gpu_driver, xilinx_fpga_driver, nvidia_gpu_driver\n", nil},
 		"good mappings": {nic + "physical_device_mappings = p:ens5\ndevice_addresses = 0000:05:02.0\n", nil},
@@ -105,7 +105,7 @@ func TestMessages(t *testing.T) {
 		},
 		"type of another card": {
 			vgpu + "[vgpu_nvidia-35]\ndevice_addresses = 0000:3b:00.0\n",
-			[]string{"cyborg.conf:8: [vgpu_nvidia-35] device_addresses", "0000:3b:00.0 is no NVIDIA GPU"},
+			[]string{"cyborg.conf:8: [vgpu_nvidia-35] device_addresses", "0000:3b:00.0 is not an NVIDIA GPU"},
 		},
 		"short address": {
 			vgpu + "[vgpu_nvidia-35]\ndevice_addresses = 0c:00.0\n",
@@ -152,12 +152,12 @@ func TestMessages(t *testing.T) {
 		},
 		"drive as FPGA and as drive": {
 			"enabled_drivers = inspur_fpga_driver, inspur_nvme_ssd_driver\n" + unsafe,
-			[]string{"both report 0000:81:00.0; conductors take what inspur_fpga_driver says", "put the driver first"},
+			[]string{"both report 0000:81:00.0; the conductor uses the report of inspur_fpga_driver", "list the preferred driver first"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			said := advice(t, mixedHost, names, tt.text)
+			said := collectMessages(t, mixedHost, names, tt.text)
 			if tt.words == nil && said != "" {
 				t.Errorf("said %s", said)
 			}
@@ -168,20 +168,20 @@ func TestMessages(t *testing.T) {
 			}
 		})
 	}
-	said := advice(t, mixedHost, "", "enabled_drivers = nvidia_gpu_driver\n")
+	said := collectMessages(t, mixedHost, "", "enabled_drivers = nvidia_gpu_driver\n")
 	if !strings.Contains(said, "install the package pci.ids or hwdata") {
 		t.Errorf("without a pci.ids: %s", said)
 	}
 }
 
-// TestInspurNames: functions other than accelerators are FPGAs where the Python driver takes them for some, which is
-// where lspci has the vendor's former name.
+// TestInspurNames checks that, as in Python, non-accelerator functions count as FPGAs only if pci.ids has the vendor's
+// former name.
 func TestInspurNames(t *testing.T) {
 	t.Parallel()
-	const drive = "no FPGA"
+	const drive = "the device is an NVMe drive, not an FPGA, and retains data between tenants"
 	newer := strings.Replace(names, "Inspur Electronic Information Industry", "IEIT SYSTEMS", 1)
 	for ids, taken := range map[string]bool{names: true, newer: false} {
-		if said := advice(t, mixedHost, ids, "enabled_drivers = inspur_fpga_driver\n"); strings.Contains(said, drive) != taken {
+		if said := collectMessages(t, mixedHost, ids, "enabled_drivers = inspur_fpga_driver\n"); strings.Contains(said, drive) != taken {
 			t.Errorf("taken %t: %s", taken, said)
 		}
 	}

@@ -24,7 +24,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci/sysfs"
 )
 
-// TestVectors: each driver reports what the Python one of the same name does.
+// TestVectors compares each driver's report with a recording of the Python driver.
 func TestVectors(t *testing.T) {
 	registry, err := cyborg.NewRelease17()
 	if err != nil {
@@ -45,7 +45,7 @@ func TestVectors(t *testing.T) {
 	fmt.Fprintf(os.Stdout, "drivers vectors: %d passed, %d failed, 0 skipped\n", passed, failed)
 }
 
-// play returns what is wrong with our report, "" for nothing.
+// play runs one recorded case and returns the difference, or "" if the reports match.
 func play(t *testing.T, registry *ovo.Registry, driver string, raw json.RawMessage) string {
 	var c driverstest.Case
 	if err := json.Unmarshal(raw, &c); err != nil {
@@ -75,24 +75,24 @@ func play(t *testing.T, registry *ovo.Registry, driver string, raw json.RawMessa
 		}
 		got = append(got, v)
 	}
-	differ(driver, c.Primitives)
+	applyKnownDifferences(driver, c.Primitives)
 	if diff := cmp.Diff(c.Primitives, got, changesAsSets(), cmpopts.EquateEmpty()); diff != "" {
 		return c.Case + ": " + diff
 	}
 	return ""
 }
 
-// differ applies what we do otherwise on purpose to what was recorded (docs/drivers.md).
-func differ(driver string, primitives []any) {
+// applyKnownDifferences adjusts a recording for the intentional differences listed in docs/drivers.md.
+func applyKnownDifferences(driver string, primitives []any) {
 	for _, p := range primitives {
 		data := p.(map[string]any)["cyborg_object.data"].(map[string]any)
 		deployables := data["deployable_list"].([]any)
 		switch driver {
-		case "inspur_fpga_driver": // an NVMe drive is no FPGA
+		case "inspur_fpga_driver": // NVMe drives are not reported as FPGAs
 			if strings.Contains(data["std_board_info"].(string), "Non-Volatile memory controller") {
 				data["stub"] = true
 			}
-		case "huawei_ascend_driver": // without a resource class no conductor takes it
+		case "huawei_ascend_driver": // conductors require a resource class
 			object := deployables[0].(map[string]any)
 			fields := object["cyborg_object.data"].(map[string]any)
 			path := data["controlpath_id"].(map[string]any)["cyborg_object.data"].(map[string]any)["cpid_info"].(string)
@@ -111,7 +111,7 @@ func differ(driver string, primitives []any) {
 			fields["attribute_list"] = attributes
 			object["cyborg_object.changes"] = append(object["cyborg_object.changes"].([]any), "attribute_list")
 		}
-		// The order of virtual functions is that of a set in Python.
+		// Python keeps virtual functions in a set, so their order is arbitrary.
 		slices.SortFunc(deployables, func(a, b any) int { return strings.Compare(nameOf(a), nameOf(b)) })
 	}
 }
@@ -120,7 +120,7 @@ func nameOf(deployable any) string {
 	return deployable.(map[string]any)["cyborg_object.data"].(map[string]any)["name"].(string)
 }
 
-// wantError: the option that is wrong is refused in words that hold the peer's.
+// wantError checks that err contains Python's error message.
 func wantError(err error, want string) string {
 	_, words, _ := strings.Cut(want, ": ")
 	words = strings.TrimPrefix(words, "Invalid vGPU config: ")
@@ -155,7 +155,7 @@ func report(t *testing.T, driver string, c driverstest.Case) ([]*cyborg.DriverDe
 	return made[0].Discover(context.Background())
 }
 
-// changesAsSets compares lists of texts without their order.
+// changesAsSets compares string lists ignoring order.
 func changesAsSets() cmp.Option {
 	texts := func(list []any) bool {
 		return !slices.ContainsFunc(list, func(v any) bool { _, ok := v.(string); return !ok })

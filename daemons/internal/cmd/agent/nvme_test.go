@@ -126,8 +126,8 @@ func TestTwoDriversOfOneDrive(t *testing.T) {
 		}
 		code, _, stderr := h.run(t, "check-config")
 		for _, want := range []string{
-			"nvme_driver and " + other + " both take 0000:5e:00.0", ", and one of them erases what the other gives to guests: ",
-			"leave them out of [" + section + "] device_spec, or take the other driver out",
+			"nvme_driver and " + other + " both select 0000:5e:00.0", ", so one would erase devices that the other assigns to guests: ",
+			"leave them out of [" + section + "] device_spec, or disable the other driver",
 		} {
 			if code != 1 || !strings.Contains(stderr, want) {
 				t.Errorf("%s: exit code %d, no %q: %s", other, code, want, stderr)

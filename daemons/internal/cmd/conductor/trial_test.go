@@ -179,7 +179,7 @@ func TestRefusedDeployment(t *testing.T) {
 		}
 		for _, word := range []string{
 			"[database] connection is missing", "cyborg.conf:4: [placement] password", "cyborg.conf:4: [placement] user_domain_name",
-			"cyborg.conf:8: [nova] auth_type", "cyborg.conf:9: [nova] auth_url", "this is none",
+			"cyborg.conf:8: [nova] auth_type", "cyborg.conf:9: [nova] auth_url", "production mode",
 		} {
 			if strings.Count(stderr, word) != 1 {
 				t.Errorf("%v: %q does not stand there once:\n%s", args, word, stderr)

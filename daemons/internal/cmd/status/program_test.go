@@ -200,7 +200,7 @@ func TestOptions(t *testing.T) {
 	const drivers = "Agent drivers"
 	newWorld(t, "").want(drivers, statuscmd.Success)
 	newWorld(t, "[agent]\nenabled_drivers = pci_driver, nvmf_spdk_driver,other_driver\n").want(drivers, statuscmd.Failure,
-		"cyborg.conf:4", `no driver "nvmf_spdk_driver"`, `no driver "other_driver"`, "known are fake_driver, nvme_driver, pci_driver", "[pci] device_spec")
+		"cyborg.conf:4", `no driver "nvmf_spdk_driver"`, `no driver "other_driver"`, "available drivers: fake_driver, nvme_driver, pci_driver", "[pci] device_spec")
 
 	ssd := newWorld(t, "[agent]\nenabled_drivers = inspur_nvme_ssd_driver\n")
 	ssd.want(drivers, statuscmd.Failure, "allow_unsafe_devices = true")

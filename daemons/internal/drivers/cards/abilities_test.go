@@ -19,11 +19,11 @@ import (
 	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
 )
 
-// TestProgram: each card is programmed by the command that the Python driver runs.
+// TestProgram checks that each card is programmed by the command that the Python driver runs.
 func TestProgram(t *testing.T) {
 	t.Parallel()
 	raw, err := os.ReadFile(filepath.Join(os.Getenv("VECTORS_DIR"), "drivers", "program.json"))
-	if errors.Is(err, fs.ErrNotExist) { // no other recordings, or none of these commands
+	if errors.Is(err, fs.ErrNotExist) { // $VECTORS_DIR is unset or lacks this file
 		raw, err = os.ReadFile(filepath.Join("..", "testdata", "vectors", "drivers", "program.json"))
 	}
 	var cases []struct {
@@ -70,8 +70,8 @@ func TestProgram(t *testing.T) {
 	}
 }
 
-// TestMdev: a mediated device is made and removed through the card's directory; one that is there, or is not, is told
-// apart.
+// TestMdev checks creating and removing a mediated device through sysfs, and the errors for existing and missing
+// devices.
 func TestMdev(t *testing.T) {
 	t.Parallel()
 
@@ -112,7 +112,7 @@ func TestMdev(t *testing.T) {
 		t.Errorf("removed twice: %v", err)
 	}
 	if err := m.CreateMdev(t.Context(), card, "../..", "new"); err == nil {
-		t.Error("a type that leads elsewhere is taken")
+		t.Error("a type name with path traversal was accepted")
 	}
 }
 
@@ -121,8 +121,8 @@ type readOnly struct{ cards.Tree }
 
 func (readOnly) Writable(pci.Address, string) error { return fs.ErrPermission }
 
-// TestRights: without the right to make mediated devices of a configured type there is no start.
-func TestRights(t *testing.T) {
+// TestMissingMdevPermissionAbortsStart checks InitHost with a read-only sysfs.
+func TestMissingMdevPermissionAbortsStart(t *testing.T) {
 	t.Parallel()
 	types := []cards.VGPUType{{Name: "nvidia-35", Addresses: []string{"0000:0c:00.0"}}}
 	for _, configured := range []bool{true, false} {

@@ -6,17 +6,17 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// findAscend takes Ascend 310 chips. The Python driver takes this product id of any vendor, gives the chips no resource
-// class, so no conductor has ever stored one, and a name that two of them share. Here they are told apart.
+// findAscend discovers Ascend 310 chips. Unlike the Python driver, it checks the vendor ID and gives each chip a unique
+// name and a resource class. This is compatible, because no conductor could store the Python driver's reports.
 func findAscend(c *Config, all []pci.Device) ([]card, error) {
-	found := selected(all, func(d *pci.Device) bool { return d.VendorID == "19e5" && d.ProductID == "d100" })
+	found := filterDevices(all, func(d *pci.Device) bool { return d.VendorID == "19e5" && d.ProductID == "d100" })
 	return withNames(c, found, func(d *pci.Device, names pciids.Names) card {
 		return card{
 			address: d.Address, kind: cyborg.AICHIP, vendor: d.VendorID, model: names.Device(d.VendorID, d.ProductID),
-			board: `{"device_id": "` + d.ProductID + `", "class": ` + text(names.Class(d.Class)) + `}`,
+			board: `{"device_id": "` + d.ProductID + `", "class": ` + quoteJSON(names.Class(d.Class)) + `}`,
 			deployables: []deployable{{
-				name: c.Host + "_" + d.Address.String(), driver: "huawei", accelerators: 1, handles: []handle{whole(d)},
-				attributes: described("CUSTOM_AICHIP", "CUSTOM_AICHIP_HUAWEI", "CUSTOM_AICHIP_PRODUCT_ID_D100"),
+				name: c.Host + "_" + d.Address.String(), driver: "huawei", accelerators: 1, handles: []handle{pciHandle(d)},
+				attributes: newAttributes("CUSTOM_AICHIP", "CUSTOM_AICHIP_HUAWEI", "CUSTOM_AICHIP_PRODUCT_ID_D100"),
 			}},
 		}
 	})

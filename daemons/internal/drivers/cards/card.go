@@ -11,13 +11,13 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// card is what a driver says of one device. Conductors compare its texts byte for byte.
+// card is a driver's description of one device. Conductors compare its strings byte for byte.
 type card struct {
 	address            pci.Address
 	kind               cyborg.DeviceType
 	vendor, model      string
 	board, vendorBoard string
-	stub               bool // what is stored of it stays as it is, and a new one is not taken
+	stub               bool // leave the stored device unchanged, and do not create a new one
 	deployables        []deployable
 	warning            string // "" for none
 }
@@ -37,23 +37,23 @@ type handle struct {
 	info string
 }
 
-// missing is what the Python drivers write for want of a text.
+// Placeholders that the Python drivers report for missing information.
 const (
 	missingModel = "miss_model_info"
 	missingBoard = "miss_vb_info"
 )
 
-// whole is the handle of a function as it is.
-func whole(d *pci.Device) handle {
-	return handle{cyborg.AttachPCI, arq.Describe(pci.AttachInfo(d.Address, nil), class(d) == classNVM, d.NUMANode)}
+// pciHandle returns the attach handle for passing through a whole function.
+func pciHandle(d *pci.Device) handle {
+	return handle{cyborg.AttachPCI, arq.Describe(pci.AttachInfo(d.Address, nil), classOf(d) == classNVM, d.NUMANode)}
 }
 
-// described gives resource class and traits their keys: rc, then trait0 and so on.
-func described(class string, traits ...string) []attribute {
-	return append([]attribute{{"rc", class}}, numbered(0, traits)...)
+// newAttributes returns the attributes rc, trait0, trait1 and so on.
+func newAttributes(class string, traits ...string) []attribute {
+	return append([]attribute{{"rc", class}}, traitAttributes(0, traits)...)
 }
 
-func numbered(from int, traits []string) []attribute {
+func traitAttributes(from int, traits []string) []attribute {
 	out := make([]attribute, len(traits))
 	for i, t := range traits {
 		out[i] = attribute{"trait" + strconv.Itoa(from+i), t}
@@ -61,8 +61,8 @@ func numbered(from int, traits []string) []attribute {
 	return out
 }
 
-// object is the card on the wire.
-func (c card) object() *cyborg.DriverDevice {
+// toDriverDevice converts the card to the object sent over RPC.
+func (c card) toDriverDevice() *cyborg.DriverDevice {
 	deployables := make([]*cyborg.DriverDeployable, len(c.deployables))
 	for i, p := range c.deployables {
 		attributes := make([]*cyborg.DriverAttribute, len(p.attributes))
@@ -86,8 +86,9 @@ func (c card) object() *cyborg.DriverDevice {
 	}
 }
 
-// trait writes a text as a part of a trait's name, in which Placement takes capital letters, digits and underscores.
-func trait(text string) string {
+// sanitizeTrait converts text to the characters that Placement allows in traits: upper-case letters, digits and
+// underscores.
+func sanitizeTrait(text string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
 		case 'a' <= r && r <= 'z':
@@ -99,8 +100,8 @@ func trait(text string) string {
 	}, text)
 }
 
-// text is a name as Python writes it into JSON.
-func text(name string) string {
-	out, _ := pyjson.AppendString(nil, strings.ToValidUTF8(name, "\uFFFD")) // any other text can be written
+// quoteJSON encodes name as a JSON string, as Python does.
+func quoteJSON(name string) string {
+	out, _ := pyjson.AppendString(nil, strings.ToValidUTF8(name, "\uFFFD")) // cannot fail on valid UTF-8
 	return string(out)
 }

@@ -1,12 +1,12 @@
-// Package cards has the drivers of Cyborg's own tree for accelerators of known vendors. Each finds its cards by their
-// ids, without rules of the operator, and reports them as the Python driver of the same name does, byte for byte: a
-// conductor, Python or ours, that knows a card from the one keeps its rows for the other.
+// Package cards implements Cyborg's in-tree vendor drivers. Each driver finds its cards by PCI ID, without selection
+// rules. Its reports match the Python driver of the same name byte for byte, so switching between the Python and Go
+// agents preserves the stored rows.
 //
 //	driver, err := cards.New("nvidia_gpu_driver", cards.Config{Host: "compute-1", PCI: sysfs.New("/sys"), Names: pciids.System()})
 //
 // [Known] lists the names. docs/drivers.md describes each driver: what it selects, resource class, traits, rights, and
 // where it differs from the Python one on purpose.
 //
-// The cards come from the PCI tree, their model names from the system's pci.ids. Without that file the drivers that
-// report a model name fail, which leaves what is stored as it is.
+// Cards are read from sysfs and model names from the system's pci.ids. If that file is missing, drivers that report a
+// model name fail, which leaves their stored devices unchanged.
 package cards

@@ -15,26 +15,27 @@ import (
 // Tree is the PCI tree of the host.
 type Tree interface {
 	Scan() ([]pci.Device, []pci.Warning, error)
-	// Attribute reads a file of a function, Entries lists a directory; what is not there is [io/fs.ErrNotExist].
+	// Attribute reads a function's sysfs file and Entries lists a directory. Both return [io/fs.ErrNotExist] for a
+	// missing entry.
 	Attribute(a pci.Address, name string) (string, error)
 	Entries(a pci.Address, name string) ([]string, error)
-	// Writable is nil when this process may write a file, SetAttribute does so.
+	// Writable returns nil if this process may write a file. SetAttribute writes it.
 	Writable(a pci.Address, name string) error
 	SetAttribute(a pci.Address, name, value string) error
 }
 
-// Names finds what devices and classes are called.
+// Names looks up the names of devices and classes.
 type Names interface {
 	Find(devices []pci.Device) (pciids.Names, error)
 }
 
-// Config is what the drivers are made of. Those that have no use for a field leave it alone.
+// Config configures the drivers. Each driver ignores the fields that it does not need.
 type Config struct {
-	Host    string // [DEFAULT] host: names of resource providers start with it. Required
-	Machine string // the kernel's name of the host, with which some drivers name them instead; "" is Host
+	Host    string // [DEFAULT] host, the prefix of resource provider names; required
+	Machine string // the kernel's host name, which some drivers use as the prefix; defaults to Host
 	PCI     Tree   // required
 	Names   Names  // required
-	// AllowUnsafe is [workarounds] allow_unsafe_devices: without it no driver hands out what keeps data between
+	// AllowUnsafe is [workarounds] allow_unsafe_devices. Without it, no driver offers devices that retain data between
 	// tenants.
 	AllowUnsafe bool
 	// VGPUTypes are [gpu_devices] enabled_vgpu_types with their addresses.
@@ -43,17 +44,17 @@ type Config struct {
 	SkipVFs bool
 	// NIC is [x710_static]; nil where [nic_devices] enabled_nic_types does not name it.
 	NIC *NICOptions
-	// Places say where options stand, by "[section] option", for messages; may be nil.
+	// Places holds the source positions of options, keyed by "[section] option". It may be nil.
 	Places map[string]string
 	Logger *slog.Logger // nil discards
-	// Run runs a vendor's tool and returns what it says; nil executes it.
+	// Run runs a vendor tool and returns its output. It defaults to executing the command.
 	Run func(ctx context.Context, command []string) ([]byte, error)
 
-	driver string // its name
+	driver string // the driver's name
 }
 
-// option is how messages call an option, "[section] option": with the place where it stands.
-func (c *Config) option(name string) string {
+// describeOption prefixes name, in the form "[section] option", with its source position.
+func (c *Config) describeOption(name string) string {
 	if place := c.Places[name]; place != "" {
 		return place + ": " + name
 	}
@@ -62,16 +63,16 @@ func (c *Config) option(name string) string {
 
 // Driver implements [agent.Driver].
 type Driver struct {
-	name string
-	kind kind
-	cfg  Config
-	said map[string]bool // warnings that the log has, with their devices
+	name   string
+	kind   kind
+	cfg    Config
+	warned map[string]bool // warnings already logged, keyed by message and device
 }
 
 var _ agent.Driver = (*Driver)(nil)
 
-// New makes the driver of a name that [Known] lists, with what it can do besides finding cards. Everything that is
-// wrong with its options is one *[agent.ConfigError].
+// New returns the driver with a name from [Known]. The result also implements [agent.Programmer] or [agent.Mediator]
+// where supported. All invalid options are returned in one *[agent.ConfigError].
 func New(name string, cfg Config) (agent.Driver, error) {
 	k, known := kinds()[name]
 	if !known {
@@ -82,14 +83,14 @@ func New(name string, cfg Config) (agent.Driver, error) {
 		cfg.Machine = cfg.Host
 	}
 	if cfg.Run == nil {
-		cfg.Run = run
+		cfg.Run = runTool
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	var problems error
 	if cfg.Host == "" {
-		problems = errors.New("the name of the host ([DEFAULT] host) is empty: names of resource providers start with it")
+		problems = errors.New("[DEFAULT] host is empty; it is required as the prefix of resource provider names")
 	}
 	if k.check != nil {
 		problems = errors.Join(problems, k.check(&cfg))
@@ -97,15 +98,15 @@ func New(name string, cfg Config) (agent.Driver, error) {
 	if problems != nil {
 		return nil, &agent.ConfigError{Err: problems}
 	}
-	if k.instead != "" {
-		cfg.Logger.Warn(name + " is deprecated: enable " + k.instead + " in its place, which erases drives between tenants")
+	if k.replacement != "" {
+		cfg.Logger.Warn(name + " is deprecated: enable " + k.replacement + " in its place, which erases drives between tenants")
 	}
-	d := &Driver{name: name, kind: k, cfg: cfg, said: map[string]bool{}}
+	d := &Driver{name: name, kind: k, cfg: cfg, warned: map[string]bool{}}
 	switch {
 	case k.program != nil:
-		return programming{d}, nil
+		return fpgaDriver{d}, nil
 	case k.mediates:
-		return mediating{d}, nil
+		return mdevDriver{d}, nil
 	}
 	return d, nil
 }
@@ -113,14 +114,14 @@ func New(name string, cfg Config) (agent.Driver, error) {
 // Name implements [agent.Driver].
 func (d *Driver) Name() string { return d.name }
 
-// InitHost implements [agent.Driver]: these drivers ask nothing of the conductor.
+// InitHost implements [agent.Driver]. These drivers have no requirements on the conductor.
 func (d *Driver) InitHost(context.Context, agent.Caps) (agent.Needs, error) {
 	return agent.Needs{}, nil
 }
 
 // Discover implements [agent.Driver].
 func (d *Driver) Discover(context.Context) ([]*cyborg.DriverDevice, error) {
-	all, _, err := d.cfg.PCI.Scan() // warnings are of functions that are left out, which the generic driver names
+	all, _, err := d.cfg.PCI.Scan() // the generic PCI driver logs the warnings about skipped functions
 	if err != nil {
 		return nil, agent.Unreadable(fmt.Errorf("discover pci devices: %w", err))
 	}
@@ -129,27 +130,27 @@ func (d *Driver) Discover(context.Context) ([]*cyborg.DriverDevice, error) {
 		return nil, err
 	}
 	if len(found) == 0 {
-		d.warn("this host has no card for " + d.name + ", which looks for PCI functions with " + d.kind.takes)
+		d.warnOnce("this host has no card for " + d.name + ", which looks for PCI functions with " + d.kind.selects)
 	}
-	if d.kind.astray != nil {
-		for _, text := range d.kind.astray(&d.cfg, all) {
-			d.warn(text)
+	if d.kind.unmatched != nil {
+		for _, text := range d.kind.unmatched(&d.cfg, all) {
+			d.warnOnce(text)
 		}
 	}
 	out := make([]*cyborg.DriverDevice, len(found))
 	for i := range found {
 		if w := found[i].warning; w != "" {
-			d.warn(w, "driver", d.name, "device", found[i].address.String())
+			d.warnOnce(w, "driver", d.name, "device", found[i].address.String())
 		}
-		out[i] = found[i].object()
+		out[i] = found[i].toDriverDevice()
 	}
 	return out, nil
 }
 
-// warn logs a text the first time that it is given with these attributes.
-func (d *Driver) warn(text string, attributes ...any) {
-	if key := text + fmt.Sprint(attributes...); !d.said[key] {
-		d.said[key] = true
+// warnOnce logs a warning once per combination of message and attributes.
+func (d *Driver) warnOnce(text string, attributes ...any) {
+	if key := text + fmt.Sprint(attributes...); !d.warned[key] {
+		d.warned[key] = true
 		d.cfg.Logger.Warn(text, attributes...)
 	}
 }

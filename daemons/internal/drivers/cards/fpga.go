@@ -13,27 +13,28 @@ const (
 	fpgaTraits = "CUSTOM_FPGA_"
 )
 
-// inspurName is how lspci named the vendor when the Python driver was written. Newer files of names have another.
+// inspurName is the vendor name that the Python driver looks for in lspci output. Newer pci.ids files use a different
+// name.
 const inspurName = "Inspur Electronic Information Industry Co., Ltd."
 
-// findInspurFPGA takes what the Python driver does: accelerators of the vendor, and all of its functions on a host
-// whose pci.ids has the vendor's former name. Among these may be NVMe drives, which keep data between tenants: one that
-// is stored stays as it is, and a new one is not taken.
+// findInspurFPGA selects the same devices as the Python driver: the vendor's accelerators, or all its functions if
+// pci.ids has the former vendor name. That can include NVMe drives, which retain data between tenants. They are
+// reported as stubs unless AllowUnsafe is set.
 func findInspurFPGA(c *Config, all []pci.Device) ([]card, error) {
-	found := selected(all, func(d *pci.Device) bool { return d.VendorID == "1bd4" })
-	named, err := named(c, found, cyborg.FPGA, fpgaBoard, fpgaClass, fpgaTraits)
+	found := filterDevices(all, func(d *pci.Device) bool { return d.VendorID == "1bd4" })
+	named, err := newNamedCards(c, found, cyborg.FPGA, fpgaBoard, fpgaClass, fpgaTraits)
 	var out []card
 	for i, f := range named {
-		if class(&found[i]) != classAccelerator && !strings.Contains(f.model, inspurName) {
+		if classOf(&found[i]) != classAccelerator && !strings.Contains(f.model, inspurName) {
 			continue
 		}
-		if class(&found[i]) == classNVM {
-			f.stub, f.warning = !c.AllowUnsafe, "an NVMe drive, which keeps data between tenants, is no FPGA: "
+		if classOf(&found[i]) == classNVM {
+			f.stub, f.warning = !c.AllowUnsafe, "the device is an NVMe drive, not an FPGA, and retains data between tenants: "
 			if f.stub {
-				f.warning += "it is not taken anew, and one that is stored stays as it is; " +
+				f.warning += "it is not added, and is left unchanged if already stored; " +
 					"release its accelerator requests and remove it"
 			} else {
-				f.warning += "[workarounds] allow_unsafe_devices hands it out as one, uncleaned"
+				f.warning += "[workarounds] allow_unsafe_devices offers it as an FPGA without erasing it"
 			}
 		}
 		out = append(out, f)
@@ -41,11 +42,11 @@ func findInspurFPGA(c *Config, all []pci.Device) ([]card, error) {
 	return out, err
 }
 
-// findXilinx makes one card of the functions of a slot: the first is the control path, and a request gets all of them.
-// Of more than two the Python driver keeps the first and the last.
+// findXilinx combines the functions of a slot into one card. The first function is the control path, and a request gets
+// all of the card's handles. Like the Python driver, it keeps only the first and last function of a slot.
 func findXilinx(c *Config, all []pci.Device) ([]card, error) {
-	found := selected(all, func(d *pci.Device) bool { return d.VendorID == "10ee" && class(d) == classAccelerator })
-	functions, err := named(c, found, cyborg.FPGA, fpgaBoard, fpgaClass, fpgaTraits)
+	found := filterDevices(all, func(d *pci.Device) bool { return d.VendorID == "10ee" && classOf(d) == classAccelerator })
+	functions, err := newNamedCards(c, found, cyborg.FPGA, fpgaBoard, fpgaClass, fpgaTraits)
 	var out []card
 	for _, f := range functions {
 		last := len(out) - 1
@@ -63,26 +64,26 @@ func sameSlot(a, b pci.Address) bool {
 	return slot(a) == slot(b)
 }
 
-// slot is an address without its function.
+// slot formats an address without its function number.
 func slot(a pci.Address) string {
 	text := a.String()
 	return text[:len(text)-2]
 }
 
-// fpgaconf is the command that programs an Intel card.
+// fpgaconf returns the command that programs an Intel card.
 func fpgaconf(a pci.Address, image string) []string {
-	_, bus, device, function := parts(a)
+	_, bus, device, function := splitAddress(a)
 	return []string{"/usr/bin/fpgaconf", "--bus", "0x" + bus, "--device", "0x" + device, "--function", "0x" + function, image}
 }
 
-// xbmgmt is the command that programs a Xilinx card. It wants a colon before the function.
+// xbmgmt returns the command that programs a Xilinx card. The tool expects a colon before the function number.
 func xbmgmt(a pci.Address, image string) []string {
-	domain, bus, device, function := parts(a)
+	domain, bus, device, function := splitAddress(a)
 	return []string{"/opt/xilinx/xrt/bin/xbmgmt", "program", "--device", domain + ":" + bus + ":" + device + ":" + function, "--base", "--image", image}
 }
 
-// parts are the digits of an address: dddd, bb, dd, f.
-func parts(a pci.Address) (domain, bus, device, function string) {
+// splitAddress returns the fields of an address as dddd, bb, dd and f.
+func splitAddress(a pci.Address) (domain, bus, device, function string) {
 	text := a.String()
 	return text[:4], text[5:7], text[8:10], text[11:]
 }

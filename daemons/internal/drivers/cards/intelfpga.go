@@ -9,33 +9,33 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// findIntelFPGA takes the programmable acceleration card with an Arria 10: the whole card, or its virtual functions,
-// which are then the handles of one resource provider. A card whose driver is not loaded cannot be described; what is
-// stored of it stays as it is.
+// findIntelFPGA discovers Arria 10 programmable acceleration cards. Each card is one resource provider, whose handles
+// are its virtual functions or else the card itself. A card whose kernel driver is not loaded cannot be inspected and
+// is reported as a stub.
 func findIntelFPGA(c *Config, all []pci.Device) ([]card, error) {
 	var out []card
-	for _, d := range selected(all, func(d *pci.Device) bool { return d.VendorID == intel && d.ProductID == "09c4" && d.TotalVFs > 0 }) {
-		traits, loaded, err := c.fpgaTraits(d.Address)
+	for _, d := range filterDevices(all, func(d *pci.Device) bool { return d.VendorID == intel && d.ProductID == "09c4" && d.TotalVFs > 0 }) {
+		traits, loaded, err := c.readFPGATraits(d.Address)
 		if err != nil {
 			return nil, err
 		}
-		found := plain(&d, cyborg.FPGA)
+		found := newUnnamedCard(&d, cyborg.FPGA)
 		found.stub = !loaded
-		p := deployable{name: c.Machine + "_" + d.Address.String(), driver: "intel", accelerators: 1, handles: []handle{whole(&d)}}
+		p := deployable{name: c.Machine + "_" + d.Address.String(), driver: "intel", accelerators: 1, handles: []handle{pciHandle(&d)}}
 		if loaded {
 			traits = append([]string{"CUSTOM_FPGA_INTEL", "CUSTOM_FPGA_INTEL_PAC_ARRIA10"}, traits...)
 		}
-		p.attributes = append(numbered(0, traits), attribute{"rc", fpgaClass})
-		if functions := virtualOf(&d, all); len(functions) > 0 {
+		p.attributes = append(traitAttributes(0, traits), attribute{"rc", fpgaClass})
+		if functions := virtualFunctions(&d, all); len(functions) > 0 {
 			p.accelerators, p.handles = len(functions), nil
 			for _, f := range functions {
-				of, _, err := c.fpgaTraits(f.Address)
+				of, _, err := c.readFPGATraits(f.Address)
 				if err != nil {
 					return nil, err
 				}
-				p.name = c.Machine + "_" + f.Address.String() // of the last one
-				p.handles = append(p.handles, whole(&f))
-				p.attributes = append(p.attributes, numbered(max(0, len(traits)-1), of)...) // the number of the last trait again, as the peer counts
+				p.name = c.Machine + "_" + f.Address.String() // named after the last virtual function
+				p.handles = append(p.handles, pciHandle(&f))
+				p.attributes = append(p.attributes, traitAttributes(max(0, len(traits)-1), of)...) // reuses the last trait number, as Python does
 			}
 		}
 		found.deployables = []deployable{p}
@@ -44,8 +44,9 @@ func findIntelFPGA(c *Config, all []pci.Device) ([]card, error) {
 	return out, nil
 }
 
-// fpgaTraits reads what a function can do and which region it programs; loaded tells whether its driver is.
-func (c *Config) fpgaTraits(a pci.Address) (traits []string, loaded bool, err error) {
+// readFPGATraits returns the traits for a function's accelerator function IDs and regions. loaded reports whether its
+// kernel driver is loaded.
+func (c *Config) readFPGATraits(a pci.Address) (traits []string, loaded bool, err error) {
 	devices, err := c.PCI.Entries(a, "fpga")
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(devices) == 0 {
 		return nil, false, nil
@@ -73,7 +74,7 @@ func (c *Config) fpgaTraits(a pci.Address) (traits []string, loaded bool, err er
 			if err != nil {
 				return nil, false, err
 			}
-			traits = append(traits, part.trait+trait(id))
+			traits = append(traits, part.trait+sanitizeTrait(id))
 		}
 	}
 	return traits, true, nil

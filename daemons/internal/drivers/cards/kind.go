@@ -6,21 +6,21 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// kind is one driver.
+// kind defines one vendor driver.
 type kind struct {
-	// takes says which cards the driver looks for.
-	takes string
+	// selects describes the cards that the driver looks for.
+	selects string
 	// check validates the options; may be nil.
 	check func(*Config) error
 	// find reports the cards among all functions of the host.
 	find func(*Config, []pci.Device) ([]card, error)
-	// astray says what the options name and the host does not have; may be nil.
-	astray func(*Config, []pci.Device) []string
-	// mediates tells that the cards have mediated devices.
+	// unmatched returns warnings about configured devices that the host lacks. It may be nil.
+	unmatched func(*Config, []pci.Device) []string
+	// mediates is true if the cards support mediated devices.
 	mediates bool
-	// instead is the driver that takes the place of this one; "" where it stays.
-	instead string
-	// program loads an image through the card's tool; nil where the driver programs nothing.
+	// replacement names the successor of a deprecated driver, or is empty.
+	replacement string
+	// program returns the vendor command that loads an image. It is nil if the driver cannot program cards.
 	program func(a pci.Address, image string) []string
 }
 
@@ -30,18 +30,18 @@ const nvmeDriver = "nvme_driver"
 func kinds() map[string]kind {
 	return map[string]kind{
 		"nvidia_gpu_driver": {
-			takes: "vendor 10de, class 0300 or 0302", check: checkVGPU, find: findNVIDIA, astray: strayVGPU, mediates: true,
+			selects: "vendor 10de, class 0300 or 0302", check: checkVGPU, find: findNVIDIA, unmatched: unmatchedVGPUAddresses, mediates: true,
 		},
-		"intel_fpga_driver":  {takes: "8086:09c4 with SR-IOV", find: findIntelFPGA, program: fpgaconf},
-		"inspur_fpga_driver": {takes: "vendor 1bd4, class 1200", find: findInspurFPGA},
-		"xilinx_fpga_driver": {takes: "vendor 10ee, class 1200", find: findXilinx, program: xbmgmt},
-		"intel_qat_driver":   {takes: "8086:37c8", find: findQAT},
+		"intel_fpga_driver":  {selects: "8086:09c4 with SR-IOV", find: findIntelFPGA, program: fpgaconf},
+		"inspur_fpga_driver": {selects: "vendor 1bd4, class 1200", find: findInspurFPGA},
+		"xilinx_fpga_driver": {selects: "vendor 10ee, class 1200", find: findXilinx, program: xbmgmt},
+		"intel_qat_driver":   {selects: "8086:37c8", find: findQAT},
 		"intel_nic_driver": {
-			takes: "8086:158a, 8086:158b and 8086:1572", check: checkNIC, find: findNIC, astray: strayNIC,
+			selects: "8086:158a, 8086:158b and 8086:1572", check: checkNIC, find: findNIC, unmatched: unmatchedNICOptions,
 		},
-		"huawei_ascend_driver":   {takes: "19e5:d100", find: findAscend},
-		"inspur_nvme_ssd_driver": {takes: "vendor 1bd4, class 0108", check: checkSSD, find: findInspurSSD, instead: nvmeDriver},
-		"generic_ssd_driver":     {takes: "class 0108", check: checkSSD, find: findSSD, instead: nvmeDriver},
+		"huawei_ascend_driver":   {selects: "19e5:d100", find: findAscend},
+		"inspur_nvme_ssd_driver": {selects: "vendor 1bd4, class 0108", check: checkSSD, find: findInspurSSD, replacement: nvmeDriver},
+		"generic_ssd_driver":     {selects: "class 0108", check: checkSSD, find: findSSD, replacement: nvmeDriver},
 	}
 }
 

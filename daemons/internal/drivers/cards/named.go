@@ -17,26 +17,26 @@ const (
 	classAccelerator = 0x1200
 )
 
-func class(d *pci.Device) uint32 { return d.Class.Code() >> 8 }
+func classOf(d *pci.Device) uint32 { return d.Class.Code() >> 8 }
 
-// named makes the cards of drivers that report model and class by their names: one deployable with one accelerator
-// each. resource is the resource class, traits start with prefix.
-func named(c *Config, found []pci.Device, kind cyborg.DeviceType, board, resource, prefix string) ([]card, error) {
+// newNamedCards builds cards whose model and class names come from pci.ids. Each has one deployable with one
+// accelerator. resource is the resource class, and prefix starts each trait.
+func newNamedCards(c *Config, found []pci.Device, kind cyborg.DeviceType, board, resource, prefix string) ([]card, error) {
 	return withNames(c, found, func(d *pci.Device, names pciids.Names) card {
 		vendor := strings.ToUpper(vendorName(d.VendorID))
 		return card{
 			address: d.Address, kind: kind, vendor: d.VendorID, model: names.Device(d.VendorID, d.ProductID),
-			board:       `{"product_id": "` + d.ProductID + `", "controller": ` + text(names.Class(d.Class)) + `}`,
+			board:       `{"product_id": "` + d.ProductID + `", "controller": ` + quoteJSON(names.Class(d.Class)) + `}`,
 			vendorBoard: `{"vendor_info": "` + board + `"}`,
 			deployables: []deployable{{
-				name: c.Host + "_" + d.Address.String(), driver: vendor, accelerators: 1, handles: []handle{whole(d)},
-				attributes: described(resource, prefix+vendor, prefix+"PRODUCT_ID_"+strings.ToUpper(d.ProductID)),
+				name: c.Host + "_" + d.Address.String(), driver: vendor, accelerators: 1, handles: []handle{pciHandle(d)},
+				attributes: newAttributes(resource, prefix+vendor, prefix+"PRODUCT_ID_"+strings.ToUpper(d.ProductID)),
 			}},
 		}
 	})
 }
 
-// withNames makes a card of each function with the names of all; where there is none, pci.ids is not read.
+// withNames looks up the devices' names and builds one card per device. It does not read pci.ids if found is empty.
 func withNames(c *Config, found []pci.Device, of func(*pci.Device, pciids.Names) card) ([]card, error) {
 	if len(found) == 0 {
 		return nil, nil
@@ -73,7 +73,7 @@ func vendorName(id string) string {
 	return ""
 }
 
-// selected are the functions that a driver takes.
-func selected(all []pci.Device, takes func(*pci.Device) bool) []pci.Device {
+// filterDevices returns the devices that satisfy the predicate.
+func filterDevices(all []pci.Device, takes func(*pci.Device) bool) []pci.Device {
 	return slices.DeleteFunc(slices.Clone(all), func(d pci.Device) bool { return !takes(&d) })
 }

@@ -10,14 +10,14 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// NICOptions are those of [x710_static].
+// NICOptions holds the options of [x710_static].
 type NICOptions struct {
 	Networks  []string // physical_device_mappings: "physnet:interface|interface"
 	Functions []string // function_device_mappings: "function:interface|interface"
-	Addresses []string // device_addresses; none stands for all
+	Addresses []string // device_addresses; empty means all
 }
 
-// mapping names what an interface belongs to.
+// mapping assigns interfaces to a named network or function.
 type mapping struct {
 	name       string
 	interfaces []string
@@ -30,7 +30,7 @@ const (
 	optionAddresses = "[x710_static] device_addresses"
 )
 
-// parseMappings reads the "name:interface|interface" items of an option, which messages call where.
+// parseMappings parses "name:interface|interface" items. where identifies the option in errors.
 func parseMappings(where string, items []string) ([]mapping, error) {
 	var out []mapping
 	var problems []error
@@ -44,7 +44,7 @@ func parseMappings(where string, items []string) ([]mapping, error) {
 		case name == "":
 			wrong = fmt.Sprintf("Missing key in mapping: '%s': write NAME:INTERFACE|INTERFACE", item)
 		case slices.ContainsFunc(out, func(m mapping) bool { return m.name == name }):
-			wrong = fmt.Sprintf("Key %s in mapping: %s not unique: write all of its interfaces into one, with | between them",
+			wrong = fmt.Sprintf("Key %s in mapping: %s not unique: list all its interfaces in one mapping, separated by |",
 				name, item)
 		}
 		if wrong != "" {
@@ -62,8 +62,8 @@ func parseMappings(where string, items []string) ([]mapping, error) {
 	return out, errors.Join(problems...)
 }
 
-// of is the name that an interface belongs to, or "".
-func of(mappings []mapping, netdev string) string {
+// lookupMapping returns the name of the mapping that contains netdev, or "".
+func lookupMapping(mappings []mapping, netdev string) string {
 	i := slices.IndexFunc(mappings, func(m mapping) bool { return slices.Contains(m.interfaces, netdev) })
 	if i < 0 {
 		return ""
@@ -75,34 +75,34 @@ func checkNIC(c *Config) error {
 	if c.NIC == nil {
 		return nil
 	}
-	_, networks := parseMappings(c.option(optionNetworks), c.NIC.Networks)
-	_, functions := parseMappings(c.option(optionFunctions), c.NIC.Functions)
+	_, networks := parseMappings(c.describeOption(optionNetworks), c.NIC.Networks)
+	_, functions := parseMappings(c.describeOption(optionFunctions), c.NIC.Functions)
 	problems := []error{networks, functions}
 	for _, text := range c.NIC.Addresses {
 		if a, err := pci.ParseAddress(text); err != nil || len(text) != len(a.String()) {
-			problems = append(problems, fmt.Errorf("%s: %s is no PCI address: write dddd:bb:dd.f", c.option(optionAddresses), text))
+			problems = append(problems, fmt.Errorf("%s: %s is not a PCI address: write dddd:bb:dd.f", c.describeOption(optionAddresses), text))
 		}
 	}
 	return errors.Join(problems...)
 }
 
-// strayNIC says which interfaces and addresses of the options belong to no card that the driver takes, or that nobody
-// reads the options.
-func strayNIC(c *Config, all []pci.Device) (out []string) {
+// unmatchedNICOptions returns warnings for configured interfaces and addresses that match no supported card, and for NIC options
+// that are set but not enabled.
+func unmatchedNICOptions(c *Config, all []pci.Device) (out []string) {
 	if c.NIC == nil {
 		for _, name := range []string{"[x710_static]", "[nic_devices] enabled_nic_types"} {
 			if c.Places[name] != "" {
-				return []string{c.option(name) + " has no effect: " + c.driver + " reads [x710_static], and only with " +
+				return []string{c.describeOption(name) + " has no effect: " + c.driver + " reads [x710_static], and only with " +
 					"[nic_devices] enabled_nic_types = x710_static"}
 			}
 		}
 		return nil
 	}
 	var interfaces, addresses []string
-	for _, d := range selected(all, isNIC) {
+	for _, d := range filterDevices(all, isNIC) {
 		interfaces = append(interfaces, d.NetDevs...)
 		addresses = append(addresses, d.Address.String())
-		for _, f := range virtualOf(&d, all) {
+		for _, f := range virtualFunctions(&d, all) {
 			addresses = append(addresses, f.Address.String())
 		}
 	}
@@ -110,38 +110,38 @@ func strayNIC(c *Config, all []pci.Device) (out []string) {
 		name  string
 		items []string
 	}{{optionNetworks, c.NIC.Networks}, {optionFunctions, c.NIC.Functions}} {
-		mappings, _ := parseMappings("", o.items) // New has refused what is wrong
+		mappings, _ := parseMappings("", o.items) // already validated by New
 		for _, m := range mappings {
 			for _, i := range m.interfaces {
 				if !slices.Contains(interfaces, i) {
-					out = append(out, c.option(o.name)+": no physical function of the driver's cards has the interface "+i)
+					out = append(out, c.describeOption(o.name)+": no physical function of a supported card has the interface "+i)
 				}
 			}
 		}
 	}
 	for _, a := range c.NIC.Addresses {
 		if !slices.Contains(addresses, strings.ToLower(a)) {
-			out = append(out, c.option(optionAddresses)+": "+a+" is no function of the driver's cards")
+			out = append(out, c.describeOption(optionAddresses)+": "+a+" is not a function of a supported card")
 		}
 	}
 	return out
 }
 
-// findNIC takes network cards: each virtual function that the options allow is a resource provider of its own, or the
-// whole card where it has none. Traits tell what its interface belongs to.
+// findNIC discovers network cards. Each allowed virtual function becomes a resource provider; a card without virtual
+// functions becomes one itself. Traits name the network and function mapped to the card's interface.
 func findNIC(c *Config, all []pci.Device) ([]card, error) {
 	var o NICOptions
 	if c.NIC != nil {
 		o = *c.NIC
 	}
-	networks, _ := parseMappings("", o.Networks) // New has refused what is wrong
+	networks, _ := parseMappings("", o.Networks) // already validated by New
 	purposes, _ := parseMappings("", o.Functions)
 	allowed := func(a pci.Address) bool {
 		return len(o.Addresses) == 0 || slices.ContainsFunc(o.Addresses, func(text string) bool { return strings.EqualFold(text, a.String()) })
 	}
 	var out []card
-	for _, d := range selected(all, isNIC) {
-		functions, kind := virtualOf(&d, all), "CUSTOM_VF"
+	for _, d := range filterDevices(all, isNIC) {
+		functions, kind := virtualFunctions(&d, all), "CUSTOM_VF"
 		if len(functions) == 0 {
 			functions, kind = []pci.Device{d}, "CUSTOM_PF"
 		}
@@ -149,28 +149,28 @@ func findNIC(c *Config, all []pci.Device) ([]card, error) {
 		if len(functions) == 0 {
 			continue
 		}
-		found := plain(&d, cyborg.NIC)
+		found := newUnnamedCard(&d, cyborg.NIC)
 		netdev := ""
 		if len(d.NetDevs) > 0 {
 			netdev = d.NetDevs[0]
-		} else if len(networks)+len(purposes) > 0 { // its traits would change
+		} else if len(networks)+len(purposes) > 0 { // reporting it would drop its mapped traits
 			found.stub = true
-			found.warning = "the card has no network interface, so nobody can tell its network: what is stored of it stays as it is"
+			found.warning = "cannot determine the physical network because the card has no network interface; the stored device is left unchanged"
 		}
-		network, traits := of(networks, netdev), []string{kind}
-		for _, name := range []string{of(purposes, netdev), network} {
+		network, traits := lookupMapping(networks, netdev), []string{kind}
+		for _, name := range []string{lookupMapping(purposes, netdev), network} {
 			if name != "" {
-				traits = append(traits, "CUSTOM_"+trait(name))
+				traits = append(traits, "CUSTOM_"+sanitizeTrait(name))
 			}
 		}
 		for _, f := range functions {
-			h := whole(&f)
+			h := pciHandle(&f)
 			if network != "" {
-				h.info = strings.TrimSuffix(h.info, "}") + `, "physical_network": ` + text(network) + "}"
+				h.info = strings.TrimSuffix(h.info, "}") + `, "physical_network": ` + quoteJSON(network) + "}"
 			}
 			found.deployables = append(found.deployables, deployable{
 				name: c.Machine + "_" + f.Address.String(), driver: "intel", accelerators: 1,
-				attributes: described("CUSTOM_NIC", traits...), handles: []handle{h},
+				attributes: newAttributes("CUSTOM_NIC", traits...), handles: []handle{h},
 			})
 		}
 		out = append(out, found)

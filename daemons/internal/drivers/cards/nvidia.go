@@ -24,21 +24,21 @@ func (t VGPUType) option() string { return "[vgpu_" + t.Name + "] device_address
 const (
 	ownerTrait = "OWNER_CYBORG"
 	mdevTypes  = "mdev_supported_types"
-	// mostMdevs is more than any card has. A wrong number must not become as many handles.
-	mostMdevs = 4096
+	// maxMdevs exceeds the capacity of any real card. It stops a bogus sysfs value from creating that many handles.
+	maxMdevs = 4096
 )
 
-// checkVGPU validates the types: each has cards, each card one type.
+// checkVGPU verifies that each vGPU type lists at least one card and that no card is listed twice.
 func checkVGPU(c *Config) error {
 	var problems []error
 	fail := func(option, format string, args ...any) {
-		problems = append(problems, fmt.Errorf("%s: %s", c.option(option), fmt.Sprintf(format, args...)))
+		problems = append(problems, fmt.Errorf("%s: %s", c.describeOption(option), fmt.Sprintf(format, args...)))
 	}
 	seen := map[string]bool{}
 	for _, t := range c.VGPUTypes {
 		if len(t.Addresses) == 0 {
 			fail("[gpu_devices] enabled_vgpu_types",
-				"Missing device addresses config for vgpu type %s: write the cards that have it into %s", t.Name, t.option())
+				"Missing device addresses config for vgpu type %s: list its cards in %s", t.Name, t.option())
 		}
 		for _, text := range t.Addresses {
 			a, err := pci.ParseAddress(text)
@@ -46,7 +46,7 @@ func checkVGPU(c *Config) error {
 			case err != nil || len(text) != len(a.String()):
 				fail(t.option(), "Incorrect PCI address: %s: write dddd:bb:dd.f", text)
 			case seen[a.String()]:
-				fail(t.option(), "Duplicate types for PCI address %s: a card has one, and stands once", text)
+				fail(t.option(), "Duplicate types for PCI address %s: list each card under one type only", text)
 			}
 			seen[a.String()] = true
 		}
@@ -54,44 +54,45 @@ func checkVGPU(c *Config) error {
 	return errors.Join(problems...)
 }
 
-// isNVIDIA selects GPUs.
+// isNVIDIA reports whether d is an NVIDIA GPU that filter_sriov_vfs does not exclude.
 func (c *Config) isNVIDIA(d *pci.Device) bool {
-	return d.VendorID == "10de" && (class(d) == classVGA || class(d) == class3D) && !(c.SkipVFs && d.Parent != nil)
+	return d.VendorID == "10de" && (classOf(d) == classVGA || classOf(d) == class3D) && !(c.SkipVFs && d.Parent != nil)
 }
 
-// strayVGPU says which addresses of types belong to no GPU of the host.
-func strayVGPU(c *Config, all []pci.Device) (out []string) {
-	cards := selected(all, c.isNVIDIA)
+// unmatchedVGPUAddresses returns a warning for each configured vGPU address that is not a GPU of this host.
+func unmatchedVGPUAddresses(c *Config, all []pci.Device) (out []string) {
+	cards := filterDevices(all, c.isNVIDIA)
 	for _, t := range c.VGPUTypes {
 		for _, a := range t.Addresses {
 			if !slices.ContainsFunc(cards, func(d pci.Device) bool { return strings.EqualFold(a, d.Address.String()) }) {
-				out = append(out, c.option(t.option())+": "+a+" is no NVIDIA GPU of this host")
+				out = append(out, c.describeOption(t.option())+": "+a+" is not an NVIDIA GPU of this host")
 			}
 		}
 	}
 	return out
 }
 
-// findNVIDIA takes GPUs, whole or as mediated devices of the type that the options name for them.
+// findNVIDIA discovers GPUs. A GPU with a configured vGPU type is reported as mediated devices, and any other as a
+// whole device.
 func findNVIDIA(c *Config, all []pci.Device) ([]card, error) {
-	found := selected(all, c.isNVIDIA)
-	out, err := named(c, found, cyborg.GPU, "gpu_vb_info", "PGPU", "")
+	found := filterDevices(all, c.isNVIDIA)
+	out, err := newNamedCards(c, found, cyborg.GPU, "gpu_vb_info", "PGPU", "")
 	if err != nil {
 		return nil, err
 	}
 	for i := range out {
 		p := &out[i].deployables[0]
 		product := "CUSTOM_NVIDIA_" + strings.ToUpper(found[i].ProductID)
-		p.attributes = described("PGPU", ownerTrait, product)
+		p.attributes = newAttributes("PGPU", ownerTrait, product)
 		for _, t := range c.VGPUTypes {
 			if !slices.ContainsFunc(t.Addresses, func(a string) bool { return strings.EqualFold(a, found[i].Address.String()) }) {
 				continue
 			}
-			n, name, err := c.vgpu(found[i].Address, t.Name)
+			n, name, err := c.readVGPUType(found[i].Address, t.Name)
 			if err != nil {
 				return nil, err
 			}
-			p.accelerators, p.attributes, p.handles = n, described("VGPU", ownerTrait, product+"_"+trait(name)), nil
+			p.accelerators, p.attributes, p.handles = n, newAttributes("VGPU", ownerTrait, product+"_"+sanitizeTrait(name)), nil
 			for k := range n {
 				p.handles = append(p.handles, handle{
 					cyborg.AttachMDEV, arq.Describe(mdevInfo(found[i].Address, t.Name, t.Name+"_"+strconv.Itoa(k)), false, found[i].NUMANode),
@@ -102,27 +103,27 @@ func findNVIDIA(c *Config, all []pci.Device) ([]card, error) {
 	return out, nil
 }
 
-// vgpu reads how many mediated devices of a type a card can have, those that exist included, and the type's name: the
-// second word of "GRID T4-2B".
-func (c *Config) vgpu(a pci.Address, kind string) (n int, name string, err error) {
+// readVGPUType returns a card's capacity for a mediated device type, including existing devices, and the type's short
+// name ("T4-2B" for "GRID T4-2B").
+func (c *Config) readVGPUType(a pci.Address, kind string) (n int, name string, err error) {
 	types, err := c.PCI.Entries(a, mdevTypes)
 	if errors.Is(err, fs.ErrNotExist) {
-		return 0, "", c.noMdev(a, kind)
+		return 0, "", c.noMdevError(a, kind)
 	}
 	if err != nil {
 		return 0, "", err
 	}
 	if !slices.Contains(types, kind) {
 		return 0, "", fmt.Errorf("%s: %s has no vGPU type %s, only %s",
-			c.option(VGPUType{Name: kind}.option()), a, kind, strings.Join(types, ", "))
+			c.describeOption(VGPUType{Name: kind}.option()), a, kind, strings.Join(types, ", "))
 	}
 	dir := mdevTypes + "/" + kind + "/"
 	text, err := c.PCI.Attribute(a, dir+"available_instances")
 	if err == nil {
 		n, err = strconv.Atoi(text)
 	}
-	if err == nil && (n < 0 || n > mostMdevs) {
-		err = fmt.Errorf("%savailable_instances says %d", dir, n)
+	if err == nil && (n < 0 || n > maxMdevs) {
+		err = fmt.Errorf("%savailable_instances has the invalid value %d", dir, n)
 	}
 	if err != nil {
 		return 0, "", fmt.Errorf("mediated devices of %s: %w", a, err)
@@ -140,18 +141,19 @@ func (c *Config) vgpu(a pci.Address, kind string) (n int, name string, err error
 	return n + len(made), text, nil
 }
 
-// noMdev says why a card has no mediated devices. Newer drivers offer virtual GPUs as virtual functions.
-func (c *Config) noMdev(a pci.Address, kind string) error {
+// noMdevError explains why a card has no mediated devices. Newer NVIDIA drivers expose vGPUs as virtual functions
+// instead.
+func (c *Config) noMdevError(a pci.Address, kind string) error {
 	if _, err := c.PCI.Entries(a, "nvidia"); err == nil {
 		return fmt.Errorf("%s offers virtual GPUs as virtual functions, not as mediated devices of type %s: set the type of "+
 			"each in nvidia/current_vgpu_type, select the functions with pci_driver, and take %s out of %s",
-			a, kind, kind, c.option("[gpu_devices] enabled_vgpu_types"))
+			a, kind, kind, c.describeOption("[gpu_devices] enabled_vgpu_types"))
 	}
 	return fmt.Errorf("%s: %s offers no mediated devices: is the vGPU driver of the host loaded and SR-IOV on?",
-		c.option(VGPUType{Name: kind}.option()), a)
+		c.describeOption(VGPUType{Name: kind}.option()), a)
 }
 
-// mdevInfo is the attach_info of a mediated device that is made when a guest gets it.
+// mdevInfo returns the attach_info of a mediated device. The device itself is created at bind time.
 func mdevInfo(a pci.Address, kind, mark string) string {
-	return `{"asked_type": ` + text(kind) + ", " + strings.TrimSuffix(strings.TrimPrefix(pci.CPIDInfo(a), "{"), "}") + `, "vgpu_mark": ` + text(mark) + "}"
+	return `{"asked_type": ` + quoteJSON(kind) + ", " + strings.TrimSuffix(strings.TrimPrefix(pci.CPIDInfo(a), "{"), "}") + `, "vgpu_mark": ` + quoteJSON(mark) + "}"
 }

@@ -13,13 +13,14 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// programming is a driver whose cards take images.
-type programming struct{ *Driver }
+// fpgaDriver is a driver that can program its cards.
+type fpgaDriver struct{ *Driver }
 
-var _ agent.Programmer = programming{}
+var _ agent.Programmer = fpgaDriver{}
 
-// InitHost implements [agent.Driver]. Without the vendor's tool cards are handed out, and programming them fails.
-func (p programming) InitHost(context.Context, agent.Caps) (agent.Needs, error) {
+// InitHost implements [agent.Driver]. A missing vendor tool is only a warning, because cards can still be assigned
+// without programming.
+func (p fpgaDriver) InitHost(context.Context, agent.Caps) (agent.Needs, error) {
 	tool := p.kind.program(pci.Address{}, "")[0]
 	if _, err := exec.LookPath(tool); err != nil {
 		p.cfg.Logger.Warn("cards cannot be programmed on this host: the vendor's tool is missing", "driver", p.name, "tool", tool)
@@ -27,14 +28,14 @@ func (p programming) InitHost(context.Context, agent.Caps) (agent.Needs, error) 
 	return agent.Needs{}, nil
 }
 
-// Programs implements [agent.Programmer]: the name of a vendor, whatever its case.
-func (p programming) Programs(driverName string) bool {
+// Programs implements [agent.Programmer]. It compares driverName with the vendor name, ignoring case.
+func (p fpgaDriver) Programs(driverName string) bool {
 	vendor, _, _ := strings.Cut(p.name, "_")
 	return strings.EqualFold(driverName, vendor)
 }
 
-// Program implements [agent.Programmer] with the vendor's tool. What that says is in the log when it fails.
-func (p programming) Program(ctx context.Context, path agent.ControlPath, image string) (bool, error) {
+// Program implements [agent.Programmer] by running the vendor tool. If the tool fails, its output is logged.
+func (p fpgaDriver) Program(ctx context.Context, path agent.ControlPath, image string) (bool, error) {
 	if path.Type != pci.HandleType {
 		return false, fmt.Errorf("invalid type for controlpath_id: %s, expected: %s", path.Type, pci.HandleType)
 	}
@@ -48,34 +49,34 @@ func (p programming) Program(ctx context.Context, path agent.ControlPath, image 
 	}
 	command := p.kind.program(address, image)
 	if out, err := p.cfg.Run(ctx, command); err != nil {
-		p.cfg.Logger.Error("an image could not be loaded", "driver", p.name, "device", address.String(),
+		p.cfg.Logger.Error("FPGA programming failed", "driver", p.name, "device", address.String(),
 			"command", strings.Join(command, " "), "output", tail(out), "error", err)
 		return false, nil
 	}
 	return true, nil
 }
 
-// toolTime bounds a vendor's tool: nothing is reported while it runs. After that, or when the tool ends, a child that it
-// left behind is waited for briefly.
+// toolTimeout limits a vendor tool, because reports are blocked while it runs. childWaitDelay limits the wait for child
+// processes that outlive the tool.
 const (
-	toolTime  = 10 * time.Minute
-	childTime = 5 * time.Second
+	toolTimeout    = 10 * time.Minute
+	childWaitDelay = 5 * time.Second
 )
 
-// run runs a command and returns what it says.
-func run(ctx context.Context, command []string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, toolTime)
+// runTool runs a command and returns its combined output.
+func runTool(ctx context.Context, command []string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, toolTimeout)
 	defer cancel()
 	tool := exec.CommandContext(ctx, command[0], command[1:]...)
-	tool.WaitDelay = childTime
+	tool.WaitDelay = childWaitDelay
 	out, err := tool.CombinedOutput()
-	if errors.Is(err, exec.ErrWaitDelay) { // the tool itself ended well
+	if errors.Is(err, exec.ErrWaitDelay) { // the tool itself succeeded
 		err = nil
 	}
 	return out, err
 }
 
-// tail is the end of a tool's output, where the reason stands.
+// tail returns the end of a tool's output, which usually has the error.
 func tail(out []byte) string {
 	const most = 2000
 	return string(out[max(0, len(out)-most):])

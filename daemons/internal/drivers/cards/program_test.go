@@ -5,10 +5,10 @@ import (
 	"testing"
 )
 
-// TestToolsThatLeaveAChild: the agent reports nothing while a tool runs, so it does not wait for what the tool left behind.
-func TestToolsThatLeaveAChild(t *testing.T) {
+// TestToolWithBackgroundChildSucceeds checks that a child process that outlives the tool does not cause an error.
+func TestToolWithBackgroundChildSucceeds(t *testing.T) {
 	t.Parallel()
-	out, err := run(t.Context(), []string{"sh", "-c", "sleep 8 & echo loaded"})
+	out, err := runTool(t.Context(), []string{"sh", "-c", "sleep 8 & echo loaded"})
 	if err != nil || !strings.Contains(string(out), "loaded") {
 		t.Errorf("%q, %v", out, err)
 	}

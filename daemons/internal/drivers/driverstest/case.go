@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// Case is what a driver of Cyborg 17 reported of given inputs.
+// Case holds the inputs and the recorded report of a Cyborg 17 driver.
 type Case struct {
 	Case       string                     `json:"case"`
 	Inputs     map[string]json.RawMessage `json:"inputs"`
@@ -21,10 +21,10 @@ type Case struct {
 // Host is the name of the host in the recordings.
 const Host = "cmphost"
 
-// elsewhere are the recordings that are not reports of a driver, or that another test plays.
-var elsewhere = []string{"lspci_lines.json", "program.json", "pci_driver.json", "fake_driver.json"}
+// skippedFiles lists recordings that are not driver reports or that other tests replay.
+var skippedFiles = []string{"lspci_lines.json", "program.json", "pci_driver.json", "fake_driver.json"}
 
-// Recordings are the cases of each driver, each a [Case], in a directory or below $VECTORS_DIR.
+// Recordings returns the JSON-encoded [Case] values for each driver, from dir or from $VECTORS_DIR.
 func Recordings(t testing.TB, dir string) map[string][]json.RawMessage {
 	t.Helper()
 	if root := os.Getenv("VECTORS_DIR"); root != "" {
@@ -36,7 +36,7 @@ func Recordings(t testing.TB, dir string) map[string][]json.RawMessage {
 	}
 	out := map[string][]json.RawMessage{}
 	for _, file := range files {
-		if slices.Contains(elsewhere, filepath.Base(file)) {
+		if slices.Contains(skippedFiles, filepath.Base(file)) {
 			continue
 		}
 		driver := strings.TrimSuffix(filepath.Base(file), ".json")

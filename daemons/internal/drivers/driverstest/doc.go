@@ -1,4 +1,3 @@
-// Package driverstest has the hosts on which drivers of Cyborg 17 were recorded, for tests of ours: the PCI tree, the
-// options and the names that lspci printed. [Recordings] lists them. Its own tests let the real Python drivers and ours
-// take turns on them.
+// Package driverstest recreates the hosts on which Cyborg 17's drivers were recorded: sysfs tree, options and lspci
+// names. [Recordings] lists them. The package's interop tests alternate the Python and Go drivers on these hosts.
 package driverstest

@@ -10,14 +10,14 @@ import (
 	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
 )
 
-// Expand makes a directory the /sys of the host. The names are those that lspci prints.
+// Expand writes the host's sysfs tree under root and returns its parsed lspci output.
 func (c *Case) Expand(root string) (Lines, error) {
 	lspci, err := c.Lspci()
 	if err != nil {
 		return nil, err
 	}
 	names := parseLspci(lspci)
-	tree, err := sysfstest.ParseDevices(table(names, c.Case))
+	tree, err := sysfstest.ParseDevices(deviceTable(names, c.Case))
 	if err != nil {
 		return nil, err
 	}
@@ -29,11 +29,11 @@ func (c *Case) Expand(root string) (Lines, error) {
 	return names, tree.Expand(root)
 }
 
-// hasParent names a function in the title of a case that is a virtual one.
+// hasParent extracts the address of a virtual function from a case's title.
 var hasParent = regexp.MustCompile(`([0-9a-f]{4}:[0-9a-f]{2}:[0-9a-f]{2}\.[0-7])_has_physfn`)
 
-// table describes the functions of lspci's lines as package recorded reads them.
-func table(ls Lines, title string) string {
+// deviceTable converts lspci lines to the table format of package recorded.
+func deviceTable(ls Lines, title string) string {
 	var out strings.Builder
 	virtual := ""
 	if m := hasParent.FindStringSubmatch(title); m != nil {
@@ -76,7 +76,7 @@ func addFiles(tree sysfstest.Tree, raw json.RawMessage) error {
 			node.Link = *e[2]
 		}
 		tree[below(*e[0])] = node
-		if _, class, ok := strings.Cut(string(node.Content), "PCI_CLASS="); ok { // the recordings lack the file that a kernel has
+		if _, class, ok := strings.Cut(string(node.Content), "PCI_CLASS="); ok { // the recordings omit the class file
 			class, _, _ = strings.Cut(class, "\n")
 			tree[filepath.ToSlash(filepath.Join(filepath.Dir(below(*e[0])), "class"))] = sysfstest.Node{Content: []byte(fmt.Sprintf("0x%06s\n", class))}
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// Lspci is what the program prints on the host of the case.
+// Lspci returns the recorded lspci output.
 func (c *Case) Lspci() (text string, err error) {
 	if raw, ok := c.Inputs["lspci -nn -D"]; ok {
 		err = json.Unmarshal(raw, &text)
@@ -18,13 +18,13 @@ func (c *Case) Lspci() (text string, err error) {
 	return text, err
 }
 
-// line is what lspci prints of one function.
+// line is one parsed line of lspci output.
 type line struct{ address, class, code, name, vendor, product string }
 
-// Lines are what lspci prints of a host. They are its pci.ids, too.
+// Lines is a host's parsed lspci output. It also serves as the host's pci.ids.
 type Lines []line
 
-// lspciPattern is what the Python drivers read a line with.
+// lspciPattern is the regular expression that the Python drivers use to parse a line.
 var lspciPattern = regexp.MustCompile(`^([0-9a-fA-F]{4}:[0-9a-fA-F]{2}:[0-9a-fA-F]{2}\.[0-9a-fA-F]) (.*?) \[([0-9a-fA-F]{4})\]: (.*?) \[([0-9a-fA-F]{4}):([0-9a-fA-F]{4})\]`)
 
 func parseLspci(text string) (out Lines) {
@@ -36,7 +36,7 @@ func parseLspci(text string) (out Lines) {
 	return out
 }
 
-// Find gives the names that the lines have.
+// Find looks up device and class names in the lspci output.
 func (ls Lines) Find(devices []pci.Device) (pciids.Names, error) {
 	var ids strings.Builder
 	for i := range devices {

@@ -15,8 +15,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// TestInteropNames: of every device and class that the peers' pci.ids has, and of ones that it lacks, the names are
-// those that the real lspci prints.
+// TestInteropNames compares names with the real lspci for every device and class in pci.ids, and for some unknown ones.
 func TestInteropNames(t *testing.T) {
 	t.Parallel()
 	root := peerstack.Root(t)
@@ -66,11 +65,11 @@ func TestInteropNames(t *testing.T) {
 	fmt.Fprintf(os.Stdout, "interop: names of %d PCI devices beside lspci: %d differ\n", len(devices), differ)
 }
 
-// idLine is a vendor, a class, or what belongs to one.
+// idLine matches a vendor, device, class or subclass line of pci.ids.
 var idLine = regexp.MustCompile(`^(\t?)(?:C )?([0-9a-f]{2,4}) `)
 
-// everyDevice makes a device of each that a pci.ids names, and of one more of each vendor. The classes take turns, with
-// one more of each base class.
+// everyDevice returns every device in pci.ids plus one unknown device per vendor. It cycles through all classes plus
+// one unknown subclass per base class.
 func everyDevice(t *testing.T, content string) []pci.Device {
 	t.Helper()
 	var classes []string

@@ -36,15 +36,14 @@ var agentScript string
 // recordedHost is the host of a recording, with a name of its own.
 type recordedHost struct {
 	name, driver string
-	dir          string // of /sys and cyborg.conf, as seen inside the peers' root
+	dir          string // holds sys and cyborg.conf; path inside the Python chroot
 	names        driverstest.Lines
-	virtual      bool // GPUs are split
+	virtual      bool // the host has vGPU types
 }
 
-// TestInteropDrivers: on the recorded host of each driver the real Python driver reports to our conductor, ours takes
-// over, and the Python one comes back. No row comes or goes, no UUID and no provider changes; of an Ascend chip, which
-// the Python driver cannot report, the row comes with our driver and stays. Then our agent makes and removes a virtual
-// GPU for either conductor.
+// TestInteropDrivers reports each recorded host to the Go conductor with the Python driver, then the Go driver, then
+// Python again. Rows, UUIDs and providers must not change, except that the Go driver adds the Ascend chip that Python
+// cannot report. Finally the Go agent creates and removes a vGPU for each conductor implementation.
 func TestInteropDrivers(t *testing.T) {
 	s := peerstack.New(t, peerstack.Config{})
 	s.Inside("cyborg-dbsync", "--config-file", s.Dir+"/cyborg.conf", "upgrade")
@@ -62,7 +61,7 @@ func TestInteropDrivers(t *testing.T) {
 		"a virtual GPU made and removed through either conductor: failed %t\n", len(hosts), devices, t.Failed())
 }
 
-// takeOver lets the Python drivers, ours and the Python ones again report, and counts the devices.
+// takeOver reports with the Python, Go and Python drivers in turn and returns the number of devices.
 func takeOver(t *testing.T, s *peerstack.Stack, hosts []recordedHost) (devices int) {
 	t.Helper()
 	python := startAgents(t, s)
@@ -76,7 +75,7 @@ func takeOver(t *testing.T, s *peerstack.Stack, hosts []recordedHost) (devices i
 			t.Errorf("%s: the Python driver made %d devices", h.name, rows)
 		}
 	}
-	reportOurs(t, s, hosts)
+	reportWithGoAgent(t, s, hosts)
 	second := stateOf(s, hosts)
 	for _, h := range hosts {
 		if h.driver == "huawei_ascend_driver" {
@@ -96,7 +95,7 @@ func takeOver(t *testing.T, s *peerstack.Stack, hosts []recordedHost) (devices i
 	return devices
 }
 
-// recordedHosts are those of all reports that succeed.
+// recordedHosts returns the hosts of all successful recordings.
 func recordedHosts(t *testing.T, s *peerstack.Stack) (hosts []recordedHost) {
 	t.Helper()
 	all := driverstest.Recordings(t, "../testdata/vectors/drivers")
@@ -129,7 +128,7 @@ func recordedHosts(t *testing.T, s *peerstack.Stack) (hosts []recordedHost) {
 	return hosts
 }
 
-// agents is the Python process that plays the agents of all hosts.
+// agents is the Python process that acts as the agent of every host.
 type agents struct {
 	t    *testing.T
 	in   io.Writer
@@ -164,7 +163,7 @@ func startAgents(t *testing.T, s *peerstack.Stack) *agents {
 	}
 	t.Cleanup(func() {
 		in.Close()
-		_ = cmd.Wait() // what it has to say it has said
+		_ = cmd.Wait() // its output was already checked
 	})
 	a.answer("ready")
 	return a
@@ -189,8 +188,8 @@ func (a *agents) report(h recordedHost) {
 	a.answer(`""`)
 }
 
-// reportOurs makes a report of each host with an agent of ours.
-func reportOurs(t *testing.T, s *peerstack.Stack, hosts []recordedHost) {
+// reportWithGoAgent reports each host with the Go agent.
+func reportWithGoAgent(t *testing.T, s *peerstack.Stack, hosts []recordedHost) {
 	t.Helper()
 	cfg, err := driverstest.Load(s.File("cyborg.conf"))
 	if err != nil {
@@ -233,7 +232,7 @@ func reportOurs(t *testing.T, s *peerstack.Stack, hosts []recordedHost) {
 	}
 }
 
-// state is what is stored of a host: rows by table, without the time of their last change, and providers.
+// state holds a host's rows, by table and without update times, and its providers.
 type state map[string][]string
 
 func stateOf(s *peerstack.Stack, hosts []recordedHost) map[string]state {
@@ -267,7 +266,7 @@ func stateOf(s *peerstack.Stack, hosts []recordedHost) map[string]state {
 	return out
 }
 
-// rows are what a query gives, without updated_at and without what only our drivers know of a handle.
+// rows returns the result of a query without updated_at and without the attach_info keys that only Go drivers set.
 func rows(t *testing.T, db *sql.DB, query string, args ...any) (out []string) {
 	t.Helper()
 	found, err := db.Query(query, args...)

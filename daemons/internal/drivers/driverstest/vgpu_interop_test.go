@@ -21,7 +21,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// vgpuHost is a host with files where a kernel makes mediated devices.
+// vgpuHost is a host whose mediated device interface is simulated with regular files.
 type vgpuHost struct {
 	s         *peerstack.Stack
 	kind      string // directory of the type
@@ -59,7 +59,7 @@ func newVGPUHost(s *peerstack.Stack, h recordedHost) *vgpuHost {
 	return v
 }
 
-// connect makes the client that plays the accelerator API.
+// connect creates an RPC client that acts as the accelerator API.
 func (v *vgpuHost) connect() {
 	t := v.s.T
 	t.Helper()
@@ -96,8 +96,8 @@ func (v *vgpuHost) write(name, text string) {
 	}
 }
 
-// written waits until somebody has written into a file, and returns what.
-func (v *vgpuHost) written(name string) (text string) {
+// waitForWrite waits until a file has been written and returns its content.
+func (v *vgpuHost) waitForWrite(name string) (text string) {
 	v.s.T.Helper()
 	v.s.Until(name+" is written", func() bool {
 		raw, err := os.ReadFile(filepath.Join(v.kind, name))
@@ -107,7 +107,7 @@ func (v *vgpuHost) written(name string) (text string) {
 	return text
 }
 
-// bindAndUnbind gives a virtual GPU to an instance and takes it back, and plays the kernel.
+// bindAndUnbind binds a vGPU to an instance and unbinds it, simulating the kernel's side.
 func (v *vgpuHost) bindAndUnbind(host string) {
 	t := v.s.T
 	t.Helper()
@@ -148,23 +148,23 @@ func (v *vgpuHost) bindAndUnbind(host string) {
 	patch(cyborgrpc.OpAdd, cyborgrpc.ARQFields{
 		Hostname: &host, DeviceRPUUID: &provider, InstanceUUID: new(uuid.NewString()), ProjectID: new("project"),
 	})
-	mdev := v.written("create")
+	mdev := v.waitForWrite("create")
 	if err := uuid.Validate(mdev); err != nil {
 		t.Errorf("made %q: %v", mdev, err)
 	}
 	v.write("devices/"+mdev+"/remove", "")
 	v.write("create", "")
-	v.state(request, "Bound")
+	v.waitForState(request, "Bound")
 	patch(cyborgrpc.OpRemove, cyborgrpc.ARQFields{})
-	if text := v.written("devices/" + mdev + "/remove"); text != "1" {
+	if text := v.waitForWrite("devices/" + mdev + "/remove"); text != "1" {
 		t.Errorf("removed with %q", text)
 	}
 	must(os.RemoveAll(filepath.Join(v.kind, "devices", mdev)))
-	v.state(request, "Unbound")
+	v.waitForState(request, "Unbound")
 }
 
-// state waits until a request has a state.
-func (v *vgpuHost) state(request, want string) {
+// waitForState waits until an ARQ reaches the wanted state.
+func (v *vgpuHost) waitForState(request, want string) {
 	v.s.T.Helper()
 	db := v.s.MySQL(v.s.Name + "_cyborg")
 	v.s.Until("the request is "+want, func() bool {

@@ -16,8 +16,8 @@ const Name = "fake_driver"
 // units is the number of accelerators of the one deployable.
 const units = 16
 
-// foreign is what Python replaces in the host name.
-var foreign = regexp.MustCompile(`[^A-Za-z0-9_-]`)
+// invalidNameChars matches the characters that Python replaces in the host name.
+var invalidNameChars = regexp.MustCompile(`[^A-Za-z0-9_-]`)
 
 // Driver implements [agent.Driver].
 type Driver struct{ host string }
@@ -53,7 +53,7 @@ func (d Driver) Discover(context.Context) ([]*cyborg.DriverDevice, error) {
 			CpidInfo: ovo.Of(`{"domain":"0000","bus":"0c","device":"00","function":"0"}`),
 		}),
 		DeployableList: ovo.Of([]*cyborg.DriverDeployable{{
-			Name:            ovo.Of(foreign.ReplaceAllString(d.host+"_FakeDevice", "_")),
+			Name:            ovo.Of(invalidNameChars.ReplaceAllString(d.host+"_FakeDevice", "_")),
 			NumAccelerators: ovo.Of[int64](units), DriverName: ovo.NullOf("fake"),
 			AttributeList: ovo.NullOf([]*cyborg.DriverAttribute{
 				{Key: ovo.Of("traits1"), Value: ovo.Of("CUSTOM_FAKE_DEVICE")},

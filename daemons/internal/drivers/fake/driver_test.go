@@ -41,10 +41,10 @@ type vector struct {
 	Primitives []any             `json:"primitives"`
 }
 
-// recordedHost is the host of cases that name none.
+// recordedHost is the default host name of a recorded case.
 const recordedHost = "cmphost"
 
-// TestVectors compares the primitives with those of the Python driver; sets of changed names as sets.
+// TestVectors compares serialized reports with the Python driver's, ignoring the order of changed fields.
 func TestVectors(t *testing.T) {
 	cases, ok := loadVectors(t)
 	if !ok {
@@ -86,7 +86,7 @@ func TestVectors(t *testing.T) {
 	fmt.Fprintf(os.Stdout, "fakedriver vectors: %d passed, %d failed, 0 skipped\n", passed, failed)
 }
 
-// changesAsSets compares lists of texts without their order: nothing else in these primitives is one.
+// changesAsSets compares string lists ignoring order. The only such lists here are the changed fields.
 func changesAsSets() cmp.Option {
 	return cmp.FilterValues(func(a, b []any) bool { return texts(a) && texts(b) },
 		cmpopts.SortSlices(func(a, b any) bool { return a.(string) < b.(string) }))

@@ -3,6 +3,5 @@
 //	names, err := pciids.System().Find(devices)
 //	text := names.Device("10de", "1eb8") // NVIDIA Corporation TU104GL [Tesla T4]
 //
-// The file is read anew each time, so that an update of it needs no restart; only the names that are asked for are
-// kept.
+// The file is read on every lookup, so an update needs no restart. Only the requested device names are kept in memory.
 package pciids

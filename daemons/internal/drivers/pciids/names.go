@@ -13,13 +13,12 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// Names are those of some devices and their classes. A device or class that the file does not know has the name that
-// lspci gives it.
+// Names holds the names of a set of devices and their classes. Unknown IDs get the same fallback names as in lspci.
 type Names struct {
 	vendors, devices, classes map[string]string
 }
 
-// Device is the name of a function: vendor and device. The ids are four lower-case hexadecimal digits.
+// Device returns the vendor and device name. Both IDs are four lower-case hexadecimal digits.
 func (n Names) Device(vendor, product string) string {
 	name, known := n.vendors[vendor]
 	if !known {
@@ -31,7 +30,7 @@ func (n Names) Device(vendor, product string) string {
 	return name + " Device"
 }
 
-// Class is the name of a class, or of the base class where the file does not know the subclass.
+// Class returns the name of a class, or of its base class if the subclass is unknown.
 func (n Names) Class(c pci.Class) string {
 	text := fmt.Sprintf("%06x", c.Code())
 	for _, key := range []string{text[:4], text[:2]} {
@@ -42,10 +41,10 @@ func (n Names) Class(c pci.Class) string {
 	return "Class"
 }
 
-// Files are the places where the file may be; the first that there is counts. One that ends in .gz is compressed.
+// Files lists candidate paths of pci.ids. The first that exists is used, and decompressed if it ends in .gz.
 type Files []string
 
-// System are the places that distributions use.
+// System returns the paths used by common distributions.
 func System() Files {
 	return Files{"/usr/share/misc/pci.ids", "/usr/share/hwdata/pci.ids", "/usr/share/pci.ids", "/usr/share/misc/pci.ids.gz", "/usr/share/hwdata/pci.ids.gz"}
 }
@@ -58,22 +57,22 @@ func (f Files) Find(devices []pci.Device) (Names, error) {
 			continue
 		}
 		if err != nil {
-			return Names{}, fmt.Errorf("names of pci devices: %w", err)
+			return Names{}, fmt.Errorf("look up pci device names: %w", err)
 		}
 		defer func() { _ = file.Close() }()
 		var content io.Reader = file
 		if strings.HasSuffix(path, ".gz") {
 			if content, err = gzip.NewReader(file); err != nil {
-				return Names{}, fmt.Errorf("names of pci devices: %s: %w", path, err)
+				return Names{}, fmt.Errorf("look up pci device names: %s: %w", path, err)
 			}
 		}
 		names, err := Read(content, devices)
 		if err != nil {
-			return Names{}, fmt.Errorf("names of pci devices: %s: %w", path, err)
+			return Names{}, fmt.Errorf("look up pci device names: %s: %w", path, err)
 		}
 		return names, nil
 	}
-	return Names{}, fmt.Errorf("names of pci devices: none of %s is there: install the package pci.ids or hwdata", strings.Join(f, ", "))
+	return Names{}, fmt.Errorf("look up pci device names: none of %s exists: install the package pci.ids or hwdata", strings.Join(f, ", "))
 }
 
 // Read finds the names of devices and their classes in the content of a pci.ids file.
@@ -85,14 +84,14 @@ func Read(r io.Reader, devices []pci.Device) (Names, error) {
 	}
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, 1<<20)
-	vendor, class := "", "" // whose lines follow; "" for none that is wanted
+	vendor, class := "", "" // the current section; both are empty while skipping
 	for lines.Scan() {
 		line := lines.Text()
 		switch {
 		case line == "" || line[0] == '#':
 		case strings.HasPrefix(line, "\t\t"): // subsystems and programming interfaces
 		case line[0] == '\t':
-			id, name, ok := entry(line[1:])
+			id, name, ok := parseEntry(line[1:])
 			switch {
 			case !ok:
 			case class != "":
@@ -101,13 +100,13 @@ func Read(r io.Reader, devices []pci.Device) (Names, error) {
 				n.devices[vendor+id] = name
 			}
 		case strings.HasPrefix(line, "C "):
-			id, name, ok := entry(line[2:])
+			id, name, ok := parseEntry(line[2:])
 			vendor, class = "", ""
 			if ok {
 				n.classes[id], class = name, id
 			}
 		default:
-			id, name, ok := entry(line)
+			id, name, ok := parseEntry(line)
 			vendor, class = "", ""
 			if ok && vendors[id] {
 				n.vendors[id], vendor = name, id
@@ -117,8 +116,9 @@ func Read(r io.Reader, devices []pci.Device) (Names, error) {
 	return n, lines.Err()
 }
 
-// entry takes a line apart: an id, white space, a name. Old files are no UTF-8, which nothing could report.
-func entry(line string) (id, name string, ok bool) {
+// parseEntry splits a line into ID and name. It replaces invalid UTF-8, which occurs in old files and cannot be
+// serialized.
+func parseEntry(line string) (id, name string, ok bool) {
 	id, name, ok = strings.Cut(line, " ")
 	return strings.ToLower(id), strings.ToValidUTF8(strings.TrimSpace(name), "\uFFFD"), ok
 }

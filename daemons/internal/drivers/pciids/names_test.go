@@ -17,7 +17,7 @@ const ids = "# comment\n10de  NVIDIA Corporation\n\t1eb8  TU104GL [Tesla T4]\n\t
 
 var devices = []pci.Device{{VendorID: "10de", ProductID: "1eb8"}, {VendorID: "10de", ProductID: "2236"}, {VendorID: "19e5", ProductID: "d100"}}
 
-// TestNames are those of lspci -nn, also for what the file does not know.
+// TestNames checks that names match lspci -nn, including for unknown IDs.
 func TestNames(t *testing.T) {
 	t.Parallel()
 	n, err := pciids.Read(strings.NewReader(ids), devices)
@@ -38,7 +38,8 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// TestFiles: the first file that there is counts, compressed ones too; without any the error says what to install.
+// TestFiles checks that the first existing file is used, even if compressed, and that the error for no file names the
+// package to install.
 func TestFiles(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -61,7 +62,7 @@ func TestFiles(t *testing.T) {
 	}
 }
 
-// TestLatin1: a name that is no UTF-8 is readable, and can be reported.
+// TestLatin1 checks that a Latin-1 name is returned as valid UTF-8.
 func TestLatin1(t *testing.T) {
 	t.Parallel()
 	n, err := pciids.Read(strings.NewReader("10de  Soci\xe9t\xe9\n"), devices)

@@ -11,45 +11,45 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/amqp"
 )
 
-// elsewhere says what makes a configuration that of a deployment; nothing does for a trial. An address that cannot be
-// read may be anywhere. Sections in which nothing is set do not count: sample-config prints them.
-func elsewhere(cfg *config.Config) []string {
-	bus, database := named[Bus], named[Database]
-	if len(cfg.Files()) == 0 && unset(cfg, bus) && unset(cfg, database) {
+// productionReasons returns the reasons why cfg selects production mode, or nil for development mode. An unparsable
+// address counts as remote. Empty sections are ignored, because sample-config prints them.
+func productionReasons(cfg *config.Config) []string {
+	bus, database := urlOptions[Bus], urlOptions[Database]
+	if len(cfg.Files()) == 0 && isUnset(cfg, bus) && isUnset(cfg, database) {
 		return []string{"no configuration file was found"}
 	}
 	var why []string
-	brokers, err := brokers(cfg)
-	why = append(why, remote("message bus", cfg.Origin(bus.Group, bus.Option), brokers, err)...)
+	brokers, err := brokerHosts(cfg)
+	why = append(why, remoteReasons("message bus", cfg.Origin(bus.Group, bus.Option), brokers, err)...)
 	u, err := databaseURL(cfg)
-	why = append(why, remote("database", cfg.Origin(database.Group, database.Option), u.Hosts(), err)...)
+	why = append(why, remoteReasons("database", cfg.Origin(database.Group, database.Option), u.Hosts(), err)...)
 	for _, section := range []string{"keystone_authtoken", "placement", "nova"} {
 		if at, ok := cfg.Section(section); ok && cfg.Filled(section) {
-			why = append(why, fmt.Sprintf("[%s] stands at %s", section, at))
+			why = append(why, fmt.Sprintf("[%s] is configured at %s", section, at))
 		}
 	}
 	return why
 }
 
-// remote says that a part is not on this machine.
-func remote(part string, at config.Origin, hosts []string, err error) []string {
+// remoteReasons returns a reason if part is, or may be, on another machine.
+func remoteReasons(part string, at config.Origin, hosts []string, err error) []string {
 	if err != nil {
 		return []string{fmt.Sprintf("the address of the %s cannot be read (%s)", part, at)}
 	}
-	if i := slices.IndexFunc(hosts, func(h string) bool { return !loopback(h) }); i >= 0 {
+	if i := slices.IndexFunc(hosts, func(h string) bool { return !isLoopback(h) }); i >= 0 {
 		return []string{fmt.Sprintf("the %s is on %s (%s)", part, hosts[i], at)}
 	}
 	return nil
 }
 
-// brokers are the hosts of transport_url.
-func brokers(cfg *config.Config) ([]string, error) {
+// brokerHosts returns the hosts in transport_url.
+func brokerHosts(cfg *config.Config) ([]string, error) {
 	if _, err := cfg.Value("DEFAULT", "transport_url"); err != nil {
 		return nil, err
 	}
 	text := cfg.String("DEFAULT", "transport_url")
 	if text == "" {
-		return nil, nil // as rabbit://
+		return nil, nil // same as the default, rabbit://
 	}
 	u, err := amqp.ParseURL(text)
 	var hosts []string
@@ -59,12 +59,12 @@ func brokers(cfg *config.Config) ([]string, error) {
 	return hosts, err
 }
 
-// databaseURL is where [database] leads; without a connection it is a SQLite file.
+// databaseURL parses [database] connection, which defaults to a SQLite file.
 func databaseURL(cfg *config.Config) (dburl.URL, error) {
 	if _, err := cfg.Value("database", "connection"); err != nil {
 		return dburl.URL{}, err
 	}
-	if unset(cfg, named[Database]) {
+	if isUnset(cfg, urlOptions[Database]) {
 		return dburl.URL{Backend: "sqlite"}, nil
 	}
 	u, err := dburl.Parse(cfg.String("database", "connection"), cfg.String("database", "connection_parameters"))
@@ -74,20 +74,20 @@ func databaseURL(cfg *config.Config) (dburl.URL, error) {
 	return u.WithOptionFile()
 }
 
-// inFile reports whether the database is a SQLite file.
-func inFile(cfg *config.Config) bool {
+// usesSQLite reports whether the database is a SQLite file.
+func usesSQLite(cfg *config.Config) bool {
 	u, err := databaseURL(cfg)
 	return err == nil && u.Backend == "sqlite"
 }
 
-// unset reports whether an option says nothing; one whose value is not valid is reported as that.
-func unset(cfg *config.Config, n config.Name) bool {
+// isUnset reports whether an option is unset or empty. An invalid value counts as set and is reported elsewhere.
+func isUnset(cfg *config.Config, n config.Name) bool {
 	_, err := cfg.Value(n.Group, n.Option)
 	return err == nil && (!cfg.IsSet(n.Group, n.Option) || cfg.String(n.Group, n.Option) == "")
 }
 
-// loopback reports whether a host is this machine whatever the name service says; no name is the clients' localhost.
-func loopback(host string) bool {
+// isLoopback reports whether host is local, without a DNS lookup. Clients treat an empty host as localhost.
+func isLoopback(host string) bool {
 	name := strings.ToLower(strings.TrimSuffix(host, "."))
 	if name == "" || name == "localhost" || strings.HasSuffix(name, ".localhost") {
 		return true

@@ -13,23 +13,23 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// overlap is what is wrong with two drivers that have functions in common.
+// overlap describes a conflict between two drivers that select the same functions.
 type overlap struct {
 	text  string
-	fatal bool // one of them erases what the other gives to guests
+	fatal bool // one driver would erase devices that the other assigns to guests
 }
 
-// erases reports whether a driver erases its devices.
-func erases(d agent.Driver) bool { return d.Name() == nvmedriver.Name }
+// erasesDevices reports whether a driver erases its devices.
+func erasesDevices(d agent.Driver) bool { return d.Name() == nvmedriver.Name }
 
-// shared says which functions of the host two drivers report, and what to do. A conductor stores what the first of a
-// report says of a device.
-func shared(ctx context.Context, made []agent.Driver) []overlap {
+// findOverlaps describes the functions that two drivers both report, with a suggested fix. The conductor stores only
+// the first entry for a device.
+func findOverlaps(ctx context.Context, made []agent.Driver) []overlap {
 	var pairs [][2]string
 	functions := map[[2]string][]pci.Address{}
 	owner := map[pci.Address]string{}
 	for _, d := range made {
-		for _, a := range reports(ctx, d) {
+		for _, a := range reportedAddresses(ctx, d) {
 			first, taken := owner[a]
 			if !taken {
 				owner[a] = d.Name()
@@ -45,26 +45,26 @@ func shared(ctx context.Context, made []agent.Driver) []overlap {
 	out := make([]overlap, len(pairs))
 	for i, pair := range pairs {
 		out[i].fatal = slices.Contains(pair[:], nvmedriver.Name)
-		remedy := "put the driver first that shall have them, or take one out"
+		remedy := "list the preferred driver first, or disable one"
 		switch {
 		case slices.Contains(pair[:], pcidriver.Name):
-			remedy = "leave them out of [pci] device_spec, or take the other driver out"
+			remedy = "leave them out of [pci] device_spec, or disable the other driver"
 		case out[i].fatal:
-			remedy = "leave them out of [nvme] device_spec, or take the other driver out"
+			remedy = "leave them out of [nvme] device_spec, or disable the other driver"
 		}
-		fault := fmt.Sprintf("report %s; conductors take what %s says", few(functions[pair]), pair[0])
+		fault := fmt.Sprintf("report %s; the conductor uses the report of %s", formatAddresses(functions[pair]), pair[0])
 		if out[i].fatal {
-			fault = fmt.Sprintf("take %s, and one of them erases what the other gives to guests", few(functions[pair]))
+			fault = fmt.Sprintf("select %s, so one would erase devices that the other assigns to guests", formatAddresses(functions[pair]))
 		}
 		out[i].text = fmt.Sprintf("%s and %s both %s: %s", pair[0], pair[1], fault, remedy)
 	}
 	return out
 }
 
-// reports are the functions that a driver reports, in ascending order: control paths and what guests get. A driver that
-// fails reports none; the agent tells why.
-func reports(ctx context.Context, d agent.Driver) []pci.Address {
-	if drives, ok := d.(*nvmedriver.Driver); ok { // those that wait, too
+// reportedAddresses returns the sorted addresses of a driver's control paths and attach handles. It returns nil if
+// discovery fails; the agent logs that error later.
+func reportedAddresses(ctx context.Context, d agent.Driver) []pci.Address {
+	if drives, ok := d.(*nvmedriver.Driver); ok { // includes drives that are selected but not yet reported
 		selected, _ := drives.Addresses()
 		return selected
 	}
@@ -94,8 +94,8 @@ func reports(ctx context.Context, d agent.Driver) []pci.Address {
 	return slices.Compact(out)
 }
 
-// few lists addresses, of many the first ones.
-func few(addresses []pci.Address) string {
+// formatAddresses lists up to eight addresses and counts the rest.
+func formatAddresses(addresses []pci.Address) string {
 	const most = 8
 	var out []string
 	for _, a := range addresses[:min(len(addresses), most)] {
