@@ -6,24 +6,23 @@ import (
 	"strings"
 )
 
-// Flags that every daemon understands beside those of its options.
+// Flags that every daemon accepts in addition to its option flags.
 const (
 	flagConfigFile = "config-file"
 	flagConfigDir  = "config-dir"
 )
 
-// commandLine is the command line taken apart.
+// commandLine is a parsed command line.
 type commandLine struct {
-	places          []place
+	places          []configPath
 	hasFile, hasDir bool
 	values          map[Name][]string
 	rest            []string
 }
 
-// parseArgs takes the command line apart: options may stand before and after
-// the words that are no options, `--` ends them, `--name value` and
-// `--name=value` are the same, `--debug` and `--nodebug` set a Bool. As for
-// argparse the beginning of a long name will do when no other begins so.
+// parseArgs parses the command line. Flags may appear before and after positional arguments, and `--` ends them.
+// `--name value` equals `--name=value`; `--debug` and `--nodebug` set a Bool. As in argparse, a long flag may be
+// shortened to any unique prefix.
 func parseArgs(schema *Schema, args []string) (commandLine, error) {
 	line := commandLine{values: map[Name][]string{}}
 	flags := schema.flags()
@@ -61,26 +60,27 @@ func (l *commandLine) set(f flagTarget, value string) {
 	switch f.places {
 	case flagConfigFile:
 		l.hasFile = true
-		l.places = append(l.places, place{path: value, flag: f.places})
+		l.places = append(l.places, configPath{path: value, flag: f.places})
 	case flagConfigDir:
 		l.hasDir = true
-		l.places = append(l.places, place{path: value, flag: f.places})
+		l.places = append(l.places, configPath{path: value, flag: f.places})
 	default:
 		l.values[f.name] = append(l.values[f.name], value)
 	}
 }
 
-// flagTarget is what a flag sets: an option, or the places to read. constant is the value of a flag without one.
+// flagTarget describes the effect of a flag: it sets an option or adds a configuration path. constant is the implied
+// value of a flag that takes no argument.
 type flagTarget struct {
 	name     Name
 	places   string
 	constant string
 }
 
-// flags are the targets by name on the command line, with '-' in place of '_'.
+// flags maps flag names, spelled with '-', to their targets.
 type flags map[string]flagTarget
 
-// find looks a flag up; reason says why there is none.
+// find looks up a flag by name or unique prefix. On failure, reason is not empty.
 func (fs flags) find(name string, long bool) (f flagTarget, reason string) {
 	name = strings.ReplaceAll(name, "_", "-")
 	if f, known := fs[name]; known {
@@ -122,7 +122,7 @@ func (s *Schema) flags() flags {
 	return out
 }
 
-// flagNames are the names of an option on the command line: its flag, the former ones, the short one.
+// flagNames returns an option's main, deprecated and short flag names.
 func (d declared) flagNames() []string {
 	if d.Flag == "" {
 		return nil

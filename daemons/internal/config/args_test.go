@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestNamesOfThePeer: what init scripts and charts write on the command line of the Python services.
-func TestNamesOfThePeer(t *testing.T) {
+// TestPythonServiceFlagsAreAccepted covers the flags that init scripts and charts pass to Python Cyborg.
+func TestPythonServiceFlagsAreAccepted(t *testing.T) {
 	t.Parallel()
 	for args, want := range map[string]string{ // option=value
 		"-d": "debug=true", "--debug": "debug=true", "--nodebug": "debug=false",
@@ -16,7 +16,7 @@ func TestNamesOfThePeer(t *testing.T) {
 		"--log-date-format %H": "log_date_format=%H", "--syslog-log-facility LOG_LOCAL1": "syslog_log_facility=LOG_LOCAL1",
 		"--watch-log-file": "watch_log_file=true", "--nowatch-log-file": "watch_log_file=false",
 		"--use-syslog": "use_syslog=true", "--nouse-syslog": "use_syslog=false", "--use-journal": "use_journal=true", "--use-json": "use_json=true",
-		"--syslog LOG_LOCAL1": "syslog_log_facility=LOG_LOCAL1", // the beginning of a name
+		"--syslog LOG_LOCAL1": "syslog_log_facility=LOG_LOCAL1", // an abbreviated flag
 	} {
 		c, err := Read(realSchema(t), Source{Args: strings.Fields(args), Root: t.TempDir()})
 		if err != nil {
@@ -38,8 +38,8 @@ func TestNamesOfThePeer(t *testing.T) {
 	}
 }
 
-// TestFlagsWithoutEffectSaySo where they are used, and in the help.
-func TestFlagsWithoutEffectSaySo(t *testing.T) {
+// TestIgnoredFlagsAreReported checks both the warning and the help text.
+func TestIgnoredFlagsAreReported(t *testing.T) {
 	t.Parallel()
 	c, err := Read(realSchema(t), Source{Args: []string{"--watch-log-file", "--log-config-append", "x"}, Root: t.TempDir()})
 	if err != nil {

@@ -7,18 +7,17 @@ import (
 	"slices"
 )
 
-// CheckConfig is the check-config sub-command: it prints the effective values to
-// out and every problem, deprecated name, ignored or replaced value and unknown
-// option to problems, and returns the exit code: 0, or 1 when a daemon would refuse to start. extra adds
-// the daemon's own checks as [Config.CheckAll] calls them; it may be nil.
+// CheckConfig implements the check-config sub-command. It prints the effective values to out, and errors and warnings
+// to problems. It returns exit code 1 if a daemon would refuse to start, and 0 otherwise. extra, if not nil, runs the
+// daemon's own checks (see [Config.CheckAll]).
 func CheckConfig(schema *Schema, source Source, out, problems io.Writer, extra func(*Config) error) int {
 	c, err := Read(schema, source)
 	if err != nil {
-		report(problems, "error", err)
+		printErrors(problems, "error", err)
 		return 1
 	}
 	if err := c.Write(out); err != nil {
-		report(problems, "error", err)
+		printErrors(problems, "error", err)
 		return 1
 	}
 	for _, text := range slices.Concat(c.Warnings(), c.Ignored()) {
@@ -31,26 +30,25 @@ func CheckConfig(schema *Schema, source Source, out, problems io.Writer, extra f
 		fmt.Fprintf(problems, "no effect: %s is ignored here\n", text)
 	}
 	for _, e := range c.Unknown() {
-		fmt.Fprintf(problems, "unknown: option %s at %s is ignored\n", e.Origin.As.guarded(), e.Origin)
+		fmt.Fprintf(problems, "unknown: option %s at %s is ignored\n", e.Origin.As.masked(), e.Origin)
 	}
 	if err := c.CheckAll(extra); err != nil {
-		report(problems, "error", err)
+		printErrors(problems, "error", err)
 		return 1
 	}
 	return 0
 }
 
-// report prints each of the joined errors on its own line, also of those inside an
-// error that adds no words to them.
-func report(w io.Writer, level string, err error) {
+// printErrors prints each joined error on its own line. It looks through wrappers that add no text.
+func printErrors(w io.Writer, level string, err error) {
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		for _, e := range joined.Unwrap() {
-			report(w, level, e)
+			printErrors(w, level, e)
 		}
 		return
 	}
 	if inner := errors.Unwrap(err); inner != nil && inner.Error() == err.Error() {
-		report(w, level, inner)
+		printErrors(w, level, inner)
 		return
 	}
 	fmt.Fprintf(w, "%s: %v\n", level, err)

@@ -10,20 +10,19 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/config/textfile"
 )
 
-// Config is what was read. It does not change; its methods are safe for
-// concurrent use.
+// Config is a loaded configuration. It is immutable and safe for concurrent use.
 type Config struct {
 	schema   *Schema
 	source   Source
 	line     commandLine
-	places   []place
+	places   []configPath
 	layers   []layer
 	headers  []header
 	resolved []resolved
 	unknown  []Entry
 	warnings []string
 	ignored  []string
-	// overridden are values that a later file replaces.
+	// overridden describes values replaced by a later file.
 	overridden []string
 	misspelt   []*NameError
 }
@@ -34,7 +33,7 @@ type resolved struct {
 	value any
 	err   error
 	state state
-	// items and cleared are those of a joined list.
+	// items and cleared are set only for an [Option.Joined] list.
 	items   []Entry
 	cleared []clearing
 }
@@ -48,12 +47,11 @@ const (
 	read
 )
 
-// Entry is one occurrence of a multi-valued option, one item of a joined list, or
-// an occurrence of an option nobody declared.
+// Entry is one occurrence of a multi-valued or undeclared option, or one item of a joined list.
 type Entry struct {
 	// Value is the text after expansion of $name.
 	Value string
-	// Origin tells where it stands; Origin.As is the operator's spelling.
+	// Origin is the entry's source. Origin.As is the name that the operator used.
 	Origin Origin
 }
 
@@ -102,10 +100,10 @@ func Read(schema *Schema, source Source) (*Config, error) {
 	return c, nil
 }
 
-// noFile is the place of what [Source.Assumed] says.
+// noFile is the file name shown for values from [Source.Assumed].
 const noFile = "(no file)"
 
-func (c *Config) readFile(p place) error {
+func (c *Config) readFile(p configPath) error {
 	content, err := os.ReadFile(p.path)
 	if err != nil {
 		flag := p.flag
@@ -133,16 +131,15 @@ func (c *Config) resolve() {
 	for i, d := range c.schema.options {
 		r := &c.resolved[i]
 		r.found, r.err = c.find(d)
-		c.warnings = append(c.warnings, d.deprecations(r.found)...)
+		c.warnings = append(c.warnings, d.deprecationWarnings(r.found)...)
 	}
 	for i := range c.resolved {
 		c.convert(i)
 	}
 }
 
-// Check returns every problem with the values of the options in use, joined, and
-// the misspelt names of options that decide ([Config.CheckNames]); options that
-// are [Option.Inert] here are left alone.
+// Check returns all invalid values and misspelled critical names ([Config.CheckNames]) as one joined error. It skips
+// [Option.Inert] options.
 func (c *Config) Check() error {
 	problems := []error{c.CheckNames()}
 	for i, d := range c.schema.options {
@@ -161,8 +158,8 @@ func (c *Config) Check() error {
 	return errors.Join(problems...)
 }
 
-// CheckAll joins what [Config.Check] finds and what a daemon's own checks find beside it; extra may be nil. An option
-// whose value is not valid reads as unset there.
+// CheckAll joins the errors of [Config.Check] and of extra, which may be nil. Inside extra, options with invalid values
+// appear unset.
 func (c *Config) CheckAll(extra func(*Config) error) error {
 	problems := c.Check()
 	if extra != nil {
@@ -171,8 +168,7 @@ func (c *Config) CheckAll(extra func(*Config) error) error {
 	return problems
 }
 
-// Args returns the words of the command line that are no options: the
-// sub-command.
+// Args returns the positional command-line arguments, starting with the sub-command.
 func (c *Config) Args() []string { return slices.Clone(c.line.rest) }
 
 // Files returns the files that were read, in order of application.
@@ -184,27 +180,24 @@ func (c *Config) Files() []string {
 	return out
 }
 
-// Warnings returns the deprecation warnings in oslo.config's words, one for each
-// deprecated name in use.
+// Warnings returns one warning per deprecated name in use, worded as in oslo.config.
 func (c *Config) Warnings() []string { return slices.Clone(c.warnings) }
 
-// Ignored returns warnings about what stands in the files and does not count: a
-// value that another one replaces although no later file does ([Config.Overridden]),
-// items of a joined list that an empty value clears, and names in the daemons'
-// sections that nobody knows, with the one that was probably meant. No secret
-// stands in them.
+// Ignored returns warnings about settings that have no effect: duplicate values (other than those in
+// [Config.Overridden]), joined list items cleared by an empty value, and unknown names in the daemons' sections, with a
+// suggested correction. Secrets are masked.
 func (c *Config) Ignored() []string { return slices.Clone(c.ignored) }
 
-// Overridden tells which values of earlier files later ones replace, as files are layered for. No secret stands there.
+// Overridden describes the values that a later file replaces, which is normal for layered files. Secrets are masked.
 func (c *Config) Overridden() []string { return slices.Clone(c.overridden) }
 
 // Unknown returns the settings in sections of other services, section by section
 // in the order of the files.
 func (c *Config) Unknown() []Entry { return slices.Clone(c.unknown) }
 
-// Value returns the converted value of an option: string, int64 (or *big.Int
-// beyond it), float64, bool, []string or map[string]string, nil when unset. The
-// error is a *[ValueError]; an option nobody declared is an error as well.
+// Value returns an option's value as a string, int64 (*big.Int if larger), float64, bool, []string or
+// map[string]string, or nil if unset. It returns a *[ValueError] for an invalid value and a plain error for an
+// undeclared option.
 func (c *Config) Value(group, option string) (any, error) {
 	i, ok := c.schema.index[normalName(orDefault(group), option)]
 	if !ok {
@@ -213,22 +206,22 @@ func (c *Config) Value(group, option string) (any, error) {
 	return c.resolved[i].value, c.resolved[i].err
 }
 
-// IsSet reports whether the option has a value from anywhere but its default.
+// IsSet reports whether the option was set explicitly.
 func (c *Config) IsSet(group, option string) bool {
-	return len(c.resolved[c.at(group, option)].found) > 0
+	return len(c.resolved[c.indexOf(group, option)].found) > 0
 }
 
-// Origin tells where the value of a single-valued option comes from.
+// Origin returns the source of a single-valued option's value.
 func (c *Config) Origin(group, option string) Origin {
-	found := c.resolved[c.at(group, option)].found
+	found := c.resolved[c.indexOf(group, option)].found
 	if len(found) == 0 {
 		return Origin{Place: FromDefault, As: normalName(group, option)}
 	}
 	return found[len(found)-1].origin
 }
 
-// String returns the text of an option, empty when unset. Like its siblings it
-// panics for an option that is not declared: that is a mistake of the program.
+// String returns a string option, or "" if unset. Like the other typed getters, it panics if the option is not
+// declared.
 func (c *Config) String(group, option string) string { return get[string](c, group, option) }
 
 // Bool returns a Bool, false when unset.
@@ -245,19 +238,19 @@ func (c *Config) Dict(group, option string) map[string]string {
 	return get[map[string]string](c, group, option)
 }
 
-// Int returns an Int or a Port, 0 when unset. Numbers beyond 64 bits, which
-// oslo.config accepts, come out as the largest of their sign.
+// Int returns an Int or Port option, or 0 if unset. oslo.config accepts integers of any size; Int clamps them to the
+// int64 range.
 func (c *Config) Int(group, option string) int64 {
-	return clampInt(c.resolved[c.at(group, option)].value)
+	return clampInt(c.resolved[c.indexOf(group, option)].value)
 }
 
 // Seconds returns a number of seconds as a duration, 0 when unset.
 func (c *Config) Seconds(group, option string) time.Duration {
-	seconds, ok := c.resolved[c.at(group, option)].value.(float64)
+	seconds, ok := c.resolved[c.indexOf(group, option)].value.(float64)
 	if !ok {
 		seconds = float64(c.Int(group, option))
 	}
-	// Three hundred years stand for every longer time: the duration would wrap.
+	// Clamp to the longest Duration, about 290 years, to avoid overflow.
 	const limit = float64(1<<63-1) / float64(time.Second)
 	if seconds >= limit {
 		return time.Duration(1<<63 - 1)
@@ -265,11 +258,10 @@ func (c *Config) Seconds(group, option string) time.Duration {
 	return time.Duration(seconds * float64(time.Second))
 }
 
-// Entries returns each occurrence of a MultiStr, or each item of a joined List,
-// with its place and the name it was given under; the default's values have no
+// Entries returns each occurrence of a MultiStr, or each item of a joined List, with its origin. Default values have no
 // file.
 func (c *Config) Entries(group, option string) []Entry {
-	i := c.at(group, option)
+	i := c.indexOf(group, option)
 	r := c.resolved[i]
 	if c.schema.options[i].Joined && len(r.found) > 0 {
 		return slices.Clone(r.items)
@@ -286,11 +278,11 @@ func (c *Config) Entries(group, option string) []Entry {
 }
 
 func get[T any](c *Config, group, option string) T {
-	value, _ := c.resolved[c.at(group, option)].value.(T)
+	value, _ := c.resolved[c.indexOf(group, option)].value.(T)
 	return value
 }
 
-func (c *Config) at(group, option string) int {
+func (c *Config) indexOf(group, option string) int {
 	i, ok := c.schema.index[normalName(orDefault(group), option)]
 	if !ok {
 		panic(fmt.Sprintf("config: option %s is not declared", Name{group, option}))

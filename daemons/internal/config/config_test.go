@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// read reads one file with the real table of options.
+// read1 loads one file with the real option table.
 func read1(t *testing.T, text string, environ ...string) (*Config, error) {
 	t.Helper()
 	dir := t.TempDir()
@@ -49,8 +49,8 @@ func TestDefaultsAreValid(t *testing.T) {
 	}
 }
 
-// Old and new name of device_spec: all values count, the old ones first, and one
-// warning is written.
+// TestOldAndNewNameTogether checks that values under both names of device_spec are used, the deprecated ones first,
+// with one warning.
 func TestOldAndNewNameTogether(t *testing.T) {
 	t.Parallel()
 	c, err := read1(t, "[PCI]\npassthrough_whitelist = o1\ndevice-spec = n1\npassthrough_whitelist = o2\n")
@@ -101,8 +101,8 @@ func TestVersionCaps(t *testing.T) {
 		{"conductor", " 1.1 ", ""},
 		{"agent", "1.0", ""},
 		{"agent", "1.1", ""},
-		{"conductor", "auto", "set the version by hand"},
-		{"conductor", "AUTO", "set the version by hand"},
+		{"conductor", "auto", "set the version explicitly"},
+		{"conductor", "AUTO", "set the version explicitly"},
 		{"conductor", "1", "MAJOR.MINOR"},
 		{"conductor", "", "MAJOR.MINOR"},
 		{"conductor", "1.01", "MAJOR.MINOR"},
@@ -124,7 +124,7 @@ func TestVersionCaps(t *testing.T) {
 			}
 			continue
 		}
-		for _, part := range []string{tc.says, "[upgrade_levels] " + tc.option, "cyborg.conf:2", "allowed are 1.0"} {
+		for _, part := range []string{tc.says, "[upgrade_levels] " + tc.option, "cyborg.conf:2", "allowed values: 1.0"} {
 			if err == nil || !strings.Contains(err.Error(), part) {
 				t.Errorf("%s = %q: error %v does not say %q", tc.option, tc.value, err, part)
 			}
@@ -301,7 +301,7 @@ func TestSelfReferenceIsAnError(t *testing.T) {
 	}
 }
 
-// TestReferenceToDefaultByName: oslo.config knows no group DEFAULT there.
+// TestReferenceToDefaultByName checks that $DEFAULT.name is rejected, as in oslo.config.
 func TestReferenceToDefaultByName(t *testing.T) {
 	t.Parallel()
 	c, err := read1(t, "[DEFAULT]\nhost = n1\n[nova]\nusername = ${DEFAULT.host}\n[placement]\nusername = $host\n")
@@ -325,7 +325,8 @@ func TestHostFactsNameThisHost(t *testing.T) {
 	}
 }
 
-// TestUnreadableDirectory: a default cyborg.conf.d that is there and cannot be read may hold what protects devices.
+// TestUnreadableDirectory checks that an unreadable cyborg.conf.d is an error, since it may hold settings that protect
+// devices.
 func TestUnreadableDirectory(t *testing.T) {
 	t.Parallel()
 	root := t.TempDir()

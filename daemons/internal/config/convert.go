@@ -47,15 +47,15 @@ func (c *Config) convert(i int) {
 		}
 	}
 	if comment && e.Origin.Place == FromFile {
-		e.Err = fmt.Errorf("%w (a comment behind a value is a part of it: write it on a line of its own)", e.Err)
+		e.Err = fmt.Errorf("%w (inline comments are part of the value: put the comment on its own line)", e.Err)
 	}
 	r.err = e
 }
 
-// What is wrong with a secret value, without a word of it.
+// Errors for secret options. They never include the value.
 var (
-	errSecret = errors.New("the value, which is secret, is not of the option's type")
-	errDollar = errors.New("the value, which is secret, has a dollar sign before a name, as a reference to an option has: write $$ for a literal $")
+	errSecret = errors.New("the secret value is not of the option's type")
+	errDollar = errors.New("the secret value contains $name, which is read as a reference to an option: write $$ for a literal $")
 )
 
 // entryError says which occurrence of a multi-valued or joined option is wrong.
@@ -146,7 +146,7 @@ func parseBool(text string) (any, error) {
 	case "false", "0", "off", "no":
 		return false, nil
 	}
-	return nil, fmt.Errorf("unexpected boolean value %q; allowed are true, 1, on, yes, false, 0, off, no", text)
+	return nil, fmt.Errorf("unexpected boolean value %q; allowed values: true, 1, on, yes, false, 0, off, no", text)
 }
 
 func (d declared) parseString(text string) (string, error) {
@@ -170,7 +170,7 @@ func (d declared) parseString(text string) (string, error) {
 	return "", fmt.Errorf("valid values are [%s], but found %q", strings.Join(d.Choices, ", "), text)
 }
 
-// parseInt follows Python's int(). White space alone is unset.
+// parseInt parses text like Python's int(). A blank value means unset.
 func (d declared) parseInt(text string) (any, error) {
 	text = pytext.TrimSpace(text)
 	if text == "" {
@@ -181,7 +181,7 @@ func (d declared) parseInt(text string) (any, error) {
 		return nil, fmt.Errorf("%q is not an integer", text)
 	}
 	size, _ := new(big.Float).SetInt(n).Float64()
-	if err := d.inBounds(size); err != nil {
+	if err := d.checkRange(size); err != nil {
 		return nil, err
 	}
 	if n.IsInt64() {
@@ -190,7 +190,7 @@ func (d declared) parseInt(text string) (any, error) {
 	return n, nil
 }
 
-// parseFloat follows Python's float(). White space alone is unset.
+// parseFloat parses text like Python's float(). A blank value means unset.
 func (d declared) parseFloat(text string) (any, error) {
 	text = pytext.TrimSpace(text)
 	if text == "" {
@@ -200,13 +200,13 @@ func (d declared) parseFloat(text string) (any, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%q is not a number", text)
 	}
-	return v, d.inBounds(v)
+	return v, d.checkRange(v)
 }
 
 // portMax is the largest port number.
 const portMax = 65535
 
-func (d declared) inBounds(v float64) error {
+func (d declared) checkRange(v float64) error {
 	low, high := d.Min, d.Max
 	if d.Kind == Port {
 		low, high = cmpOr(low, 0), cmpOr(high, portMax)
@@ -227,22 +227,21 @@ func cmpOr(bound *float64, fallback float64) *float64 {
 	return &fallback
 }
 
-// parseList splits at commas; quotes mean nothing. Trailing commas are dropped,
-// empty items in the middle are kept.
+// parseList splits at commas, even inside quotes. It drops trailing commas but keeps empty items in the middle.
 func (d declared) parseList(text string) (any, error) {
 	s := strings.TrimRight(pytext.TrimSpace(text), ",")
-	s, err := d.unbound(s, "[", "]")
+	s, err := d.stripBrackets(s, "[", "]")
 	if err != nil || s == "" {
 		return []string{}, err
 	}
-	return d.join(strings.Split(s, ","), func(part string) (string, error) {
+	return d.convertItems(strings.Split(s, ","), func(part string) (string, error) {
 		return d.parseString(pytext.TrimSpace(part))
 	})
 }
 
-// join converts the parts; a part that its type refuses takes the next one in,
-// comma included, since a comma may belong to the item (oslo.config's rule).
-func (d declared) join(parts []string, item func(string) (string, error)) ([]string, error) {
+// convertItems converts comma-separated parts. As in oslo.config, a part that fails is joined with the next one and
+// retried, because the comma may belong to the item.
+func (d declared) convertItems(parts []string, item func(string) (string, error)) ([]string, error) {
 	out := []string{}
 	for len(parts) > 0 {
 		part := parts[0]
@@ -263,14 +262,14 @@ func (d declared) join(parts []string, item func(string) (string, error)) ([]str
 	return out, nil
 }
 
-// parseDict reads name:value pairs; the first colon separates.
+// parseDict parses name:value pairs, splitting each at its first colon.
 func (d declared) parseDict(text string) (any, error) {
-	s, err := d.unbound(pytext.TrimSpace(text), "{", "}")
+	s, err := d.stripBrackets(pytext.TrimSpace(text), "{", "}")
 	out := map[string]string{}
 	if err != nil || s == "" {
 		return out, err
 	}
-	_, err = d.join(strings.Split(s, ","), func(part string) (string, error) {
+	_, err = d.convertItems(strings.Split(s, ","), func(part string) (string, error) {
 		key, value, ok := strings.Cut(part, ":")
 		if !ok {
 			return "", errors.New(`value should be NAME:VALUE pairs separated by ","`)
@@ -291,7 +290,7 @@ func (d declared) addPair(out map[string]string, key, value string) error {
 	return nil
 }
 
-func (d declared) unbound(s, left, right string) (string, error) {
+func (d declared) stripBrackets(s, left, right string) (string, error) {
 	if !d.Bounds {
 		return s, nil
 	}

@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// TestFilesOfDeployments: what DevStack, kolla-ansible, Debian, charts and operators for Kubernetes write, and a file
-// that is shared with Nova, starts every daemon without a word about its names.
-func TestFilesOfDeployments(t *testing.T) {
+// TestDeploymentToolFilesLoadCleanly checks that files from DevStack, kolla-ansible, Debian, Kubernetes charts and
+// operators, and a file shared with Nova, cause no unknown-name warnings.
+func TestDeploymentToolFilesLoadCleanly(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("testdata/deployments/*.conf")
 	if err != nil || len(files) < 5 {
@@ -36,9 +36,8 @@ func TestFilesOfDeployments(t *testing.T) {
 	}
 }
 
-// TestOneWrongLetterInADeployment: whichever letter is missing from the name of an option or section that decides, no
-// daemon starts with the file.
-func TestOneWrongLetterInADeployment(t *testing.T) {
+// TestTypoInCriticalNamePreventsStart removes each letter in turn from the names of critical options and sections.
+func TestTypoInCriticalNamePreventsStart(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("testdata/deployments/shared-with-nova.conf")
 	if err != nil {
@@ -58,7 +57,7 @@ func TestOneWrongLetterInADeployment(t *testing.T) {
 		case !assigned:
 			continue
 		default:
-			if d, known := schema.owner(Name{section, name}); !known || !d.Decides {
+			if d, known := schema.findOption(Name{section, name}); !known || !d.Decides {
 				continue
 			}
 		}

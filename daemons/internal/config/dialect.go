@@ -24,13 +24,12 @@ type scanner struct {
 	done    []assignment
 }
 
-// parseFile reads oslo.config's INI dialect with exact line numbers. Its rules are
-// those of oslo_config.iniparser, one deliberate difference apart: an assignment
-// before any section is reported at its own line.
+// parseFile parses oslo.config's INI dialect and records line numbers. It follows oslo_config.iniparser, except that an
+// assignment before the first section is reported at its own line.
 func parseFile(file, text string) ([]assignment, error) {
 	s := &scanner{file: file}
 	for i, line := range splitLines(text) {
-		if err := s.line(i+1, strings.TrimRightFunc(line, pytext.IsSpace)); err != nil {
+		if err := s.scanLine(i+1, strings.TrimRightFunc(line, pytext.IsSpace)); err != nil {
 			return nil, err
 		}
 	}
@@ -38,7 +37,7 @@ func parseFile(file, text string) ([]assignment, error) {
 	return s.done, nil
 }
 
-func (s *scanner) line(number int, line string) error {
+func (s *scanner) scanLine(number int, line string) error {
 	fail := func(reason string) error {
 		return &ParseError{File: s.file, Line: number, Reason: reason}
 	}
@@ -48,7 +47,7 @@ func (s *scanner) line(number int, line string) error {
 		return nil
 	case line[0] == ' ' || line[0] == '\t':
 		if s.open == nil {
-			return fail("unexpected continuation line: a blank or comment line ends a value, and no option starts with a blank")
+			return fail("unexpected continuation line: a blank or comment line ends a value, and option names must not be indented")
 		}
 		s.parts = append(s.parts, strings.TrimLeftFunc(line, pytext.IsSpace))
 		return nil
@@ -70,7 +69,7 @@ func (s *scanner) line(number int, line string) error {
 	key, value, found := cutAssignment(line)
 	switch {
 	case !found:
-		return fail("no ':' or '=' found in assignment: a line that continues a value starts with a blank")
+		return fail("no ':' or '=' found in assignment: indent the line if it continues a value")
 	case key == "":
 		return fail("key cannot be empty")
 	case s.section == "":
@@ -103,7 +102,7 @@ func cutAssignment(line string) (key, value string, found bool) {
 	if value == "" || value[0] != '"' && value[0] != '\'' || value[0] != value[len(value)-1] {
 		return key, value, true
 	}
-	// The lone quote is both ends of itself: oslo.config makes it empty.
+	// oslo.config treats a lone quote character as an empty quoted string.
 	return key, value[1:max(1, len(value)-1)], true
 }
 

@@ -1,10 +1,8 @@
 // Package config reads the configuration of the daemons as oslo.config does:
 // the same files, the same INI dialect, the same precedence, the same types.
 //
-// An [Option] declares one setting; a [Schema] is a checked set of options and
-// is a value, never a global. [Load] reads everything a [Source] names and
-// checks it, [Read] reads without checking the values, which is what the
-// check-config sub-command needs:
+// An [Option] declares one setting, and a [Schema] is a validated set of options. [Load] reads and validates the
+// configuration from a [Source]. [Read] skips validation, for the check-config sub-command.
 //
 //	schema, err := config.NewSchema(config.Options(config.HostFacts(ctx, "cyborg-agent")))
 //	cfg, err := config.Load(schema, config.Source{
@@ -12,17 +10,19 @@
 //	})
 //	for _, entry := range cfg.Entries("pci", "device_spec") { … }
 //
-// # Where a value comes from
+// # Precedence
 //
-// From the highest to the lowest: the environment variable OS_<GROUP>__<OPTION>, the command line, the files (the last
-// one wins), the declared default. Multi-valued options collect every occurrence in every file, joined lists
-// ([Option.Joined]) those of the environment as well. Files are those of --config-file and --config-dir in the order of
-// the command line; without --config-file cyborg.conf and PROGRAM.conf are looked for in ~/.cyborg, ~, /etc/cyborg and
-// /etc, without --config-dir cyborg.conf.d and PROGRAM.conf.d in the same places.
+// From highest to lowest: the environment variable OS_<GROUP>__<OPTION>, the command line, the files (the last one
+// wins) and the default. Multi-valued options collect every occurrence in every file; joined lists ([Option.Joined])
+// also include the environment.
+//
+// Files are read in the order of the --config-file and --config-dir flags. Without --config-file, the package searches
+// ~/.cyborg, ~, /etc/cyborg and /etc for cyborg.conf and PROGRAM.conf. Without --config-dir, it searches the same
+// directories for cyborg.conf.d and PROGRAM.conf.d.
 //
 // # Dialect
 //
-// A value goes on over indented lines; a blank line or a comment in column 0
+// A value continues on indented lines; a blank line or a comment in column 0
 // ends it. There are no inline comments, no escapes and no interpolation except
 // $name, ${name}, $group.name and ${group.name}; a literal dollar sign before a
 // name is written $$. One pair of quotes around a whole value is removed. Group
@@ -31,18 +31,15 @@
 //
 // # Errors
 //
-// [NameError] tells of a misspelt name of an option that decides what a daemon
-// runs on or protects, [ParseError] names file and line, [FileError] the file
-// that cannot be read, [ValueError] option, spelling, file, line and value. [Load]
-// and [Config.Check] report all problems at once, joined; a secret's value never
-// stands in a message. What is ignored without being an error, [Config.Ignored]
-// tells.
+// [NameError] reports a misspelled critical option, [ParseError] a syntax error, [FileError] an unreadable file and
+// [ValueError] an invalid value. Each gives the source position. [Load] and [Config.Check] return all problems
+// together, and never include a secret's value. [Config.Ignored] lists settings that are valid but have no effect.
 //
-// # What it does not do
+// # Limitations
 //
 // Sections of other services are ignored, because services share files;
 // [Config.Unknown] lists their options. Remote configuration sources are not read.
 //
-// A [Config] never changes after it was read and is safe for concurrent use.
-// Followed: oslo.config 10.7 as measured (docs/config.md).
+// A [Config] is immutable and safe for concurrent use. The behavior matches recordings of oslo.config 10.7
+// (docs/config.md).
 package config

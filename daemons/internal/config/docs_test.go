@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// docs/config.md has one row for each option of our own, and no other.
+// TestOwnOptionsAreDocumented checks that docs/config.md has exactly one row per Go-only option.
 func TestOwnOptionsAreDocumented(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../../docs/config.md")

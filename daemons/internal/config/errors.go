@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// ParseError tells that a file is not in oslo.config's INI dialect, or not UTF-8. The line itself is no part of it: it
-// may be the rest of a password.
+// ParseError means that a file is not valid UTF-8 or not in oslo.config's INI dialect. It omits the offending line,
+// which may be part of a password.
 type ParseError struct {
 	// File is the path as it was given, Line counts from 1.
 	File string
@@ -19,13 +19,11 @@ func (e *ParseError) Error() string {
 	return fmt.Sprintf("parse %s: at %s:%d, %s", e.File, e.File, e.Line, e.Reason)
 }
 
-// FileError tells that a file or directory named on the command line cannot be
-// read.
+// FileError means that a configuration file or directory cannot be read.
 type FileError struct {
 	// Path is the file or directory.
 	Path string
-	// Flag is how it was asked for: --config-file or --config-dir; empty for
-	// a file found by default.
+	// Flag is --config-file or --config-dir, or empty for a default path.
 	Flag string
 	Err  error
 }
@@ -42,15 +40,15 @@ func (e *FileError) Error() string {
 // Unwrap returns the system's error.
 func (e *FileError) Unwrap() error { return e.Err }
 
-// ValueError tells that an option's value is not valid.
+// ValueError means that an option's value is not valid.
 type ValueError struct {
 	// Option is the option's current name.
 	Option Name
-	// Origin is where the value stands; its As is the operator's spelling.
+	// Origin is the value's source. Origin.As is the name that the operator used.
 	Origin Origin
 	// Value is the text as written, masked when the option is secret.
 	Value string
-	// Err says what is wrong with it.
+	// Err describes the problem.
 	Err error
 }
 
@@ -64,10 +62,10 @@ func (e *ValueError) Error() string {
 	return b.String()
 }
 
-// Unwrap returns what is wrong with the value.
+// Unwrap returns the underlying error.
 func (e *ValueError) Unwrap() error { return e.Err }
 
-// ArgumentError tells that the command line cannot be understood.
+// ArgumentError means that a command-line argument is invalid.
 type ArgumentError struct {
 	// Argument is the offending argument.
 	Argument string

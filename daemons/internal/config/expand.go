@@ -8,11 +8,9 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
-// expand replaces $name, ${name}, $group.name and ${group.name} by the text of
-// the option's value, as string.Template.safe_substitute does for oslo.config:
-// $$ and \$ are a literal dollar sign, a dollar sign without a name stays. A name
-// without group is looked for in the group of the option at hand, then in
-// DEFAULT. An unknown name is an error.
+// expand replaces $name, ${name}, $group.name and ${group.name} with option values, as oslo.config does with
+// string.Template.safe_substitute. $$, \$ and a dollar sign without a name all yield a literal dollar sign. An
+// unqualified name is looked up in group, then in DEFAULT. An unknown name is an error.
 func (c *Config) expand(text, group string) (string, error) {
 	if !strings.Contains(text, "$") {
 		return text, nil
@@ -26,13 +24,13 @@ func (c *Config) expand(text, group string) (string, error) {
 			return b.String(), nil
 		}
 		b.WriteString(text[:i])
-		name, length := reference(text[i:])
+		name, length := parseReference(text[i:])
 		if name == "" {
 			b.WriteByte('$')
 			text = text[i+length:]
 			continue
 		}
-		value, err := c.referenced(name, group)
+		value, err := c.resolveReference(name, group)
 		if err != nil {
 			return "", err
 		}
@@ -41,9 +39,9 @@ func (c *Config) expand(text, group string) (string, error) {
 	}
 }
 
-// reference reads what stands at a dollar sign: a name, or none and the number
-// of bytes that stand for a literal dollar sign.
-func reference(text string) (name string, length int) {
+// parseReference parses the reference at the start of text and returns its name and length in bytes. The name is empty
+// for a literal dollar sign.
+func parseReference(text string) (name string, length int) {
 	rest := text[1:]
 	if strings.HasPrefix(rest, "$") {
 		return "", len("$$")
@@ -53,7 +51,7 @@ func reference(text string) (name string, length int) {
 		rest = rest[1:]
 	}
 	n := 0
-	for n < len(rest) && nameByte(rest[n], n == 0) {
+	for n < len(rest) && isNameByte(rest[n], n == 0) {
 		n++
 	}
 	switch {
@@ -67,7 +65,7 @@ func reference(text string) (name string, length int) {
 	return "", len("$")
 }
 
-func nameByte(c byte, first bool) bool {
+func isNameByte(c byte, first bool) bool {
 	switch {
 	case c == '_', 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z':
 		return true
@@ -77,8 +75,8 @@ func nameByte(c byte, first bool) bool {
 	return false
 }
 
-// referenced is the text of the option that a reference names.
-func (c *Config) referenced(name, group string) (string, error) {
+// resolveReference returns the value of the named option as a string.
+func (c *Config) resolveReference(name, group string) (string, error) {
 	i, ok := c.lookupReference(name, group)
 	if !ok {
 		return "", &referenceError{name, " names no option (write $$ for a literal dollar sign)"}
@@ -93,7 +91,7 @@ func (c *Config) referenced(name, group string) (string, error) {
 	return pythonText(c.resolved[i].value), nil
 }
 
-// referenceError says that what stands behind a dollar sign has no value.
+// referenceError means that a $name reference cannot be resolved.
 type referenceError struct{ name, reason string }
 
 func (e *referenceError) Error() string { return fmt.Sprintf("$%s%s", e.name, e.reason) }
@@ -102,12 +100,12 @@ func (c *Config) lookupReference(name, group string) (int, bool) {
 	candidates := []Name{{group, name}, {defaultGroup, name}}
 	if g, option, dotted := strings.Cut(name, "."); dotted {
 		if g == defaultGroup {
-			return 0, false // no group to oslo.config: its options are named without it
+			return 0, false // oslo.config does not accept DEFAULT as a qualifier
 		}
 		candidates = []Name{{g, option}}
 	}
 	for _, n := range candidates {
-		// A reference is taken literally: neither case nor '-' is equalised.
+		// References must match exactly; case and '-' are not normalized.
 		if i, ok := c.schema.index[n]; ok && !c.schema.options[i].Foreign {
 			return i, true
 		}
@@ -115,7 +113,7 @@ func (c *Config) lookupReference(name, group string) (int, bool) {
 	return 0, false
 }
 
-// pythonText is str(value) of the Python value that oslo.config would insert.
+// pythonText formats a value like Python's str(), as oslo.config does for substitution.
 func pythonText(value any) string {
 	switch v := value.(type) {
 	case nil:

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// What was read can be written again, and reads the same.
+// FuzzParseFile checks that parsed assignments survive being written and parsed again.
 func FuzzParseFile(f *testing.F) {
 	for _, c := range []string{
 		"[DEFAULT]\na = 1\n", "[a]\nb = \"\"\"x\"\"\"\n c\n", "[a\"]\n`k` = `v\\\n", "[pci]\n- = 1\n- = 2\n[PCI]\n-: 3",
@@ -38,8 +38,8 @@ func FuzzParseFile(f *testing.F) {
 	})
 }
 
-// write gives the text of a file with these assignments, and the line of each. A form feed is no blank that continues a
-// value, and lets a key begin with any sign; quotes keep the blanks of a value's first line.
+// write formats assignments as a file and returns their line numbers. A leading form feed lets a key start with any
+// character without becoming a continuation line. Quotes preserve white space in a value's first line.
 func write(assignments []assignment) (text string, lines []int) {
 	var b strings.Builder
 	line := 1
@@ -56,7 +56,7 @@ func write(assignments []assignment) (text string, lines []int) {
 	return b.String(), lines
 }
 
-// No text crashes the types or the expansion of references.
+// FuzzConvert checks that type conversion and reference expansion never panic.
 func FuzzConvert(f *testing.F) {
 	f.Add("${a} $b.c $$ \\$x", byte(0))
 	f.Add("1_0,-5,a:b", byte(7))

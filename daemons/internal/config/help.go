@@ -33,7 +33,7 @@ func (s *Schema) Help(w io.Writer) {
 	}
 }
 
-// HelpLine writes a term of the command line and what it means.
+// HelpLine writes one aligned help entry.
 func HelpLine(w io.Writer, term, help string) {
 	const column = 26
 	if len(term) >= column {

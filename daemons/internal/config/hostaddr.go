@@ -14,15 +14,15 @@ func parseHostAddress(text string) (any, error) {
 		return text, nil
 	}
 	name := strings.TrimSuffix(text, ".")
-	if text == "" || len(text) > 253 || !validHostName(name) {
+	if text == "" || len(text) > 253 || !isValidHostName(name) {
 		return nil, fmt.Errorf("%s is not a valid host address", text)
 	}
 	return name, nil
 }
 
-// validHostName wants labels of letters, digits and inner hyphens, and a last
-// label that is no number: a mistyped address is not a name.
-func validHostName(name string) bool {
+// isValidHostName reports whether each label consists of letters, digits and inner hyphens. The last label must not be
+// numeric, so that a mistyped IP address is rejected.
+func isValidHostName(name string) bool {
 	labels := strings.Split(name, ".")
 	for _, label := range labels {
 		if label == "" || len(label) > 63 || label[0] == '-' || label[len(label)-1] == '-' {
@@ -42,8 +42,8 @@ func isLetter(c byte) bool { return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z'
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
-// listenAddress wants what a server can listen on: address:port, :port or unix:/path.
-func listenAddress(text string) error {
+// validateListenAddress accepts address:port, :port or unix:/path.
+func validateListenAddress(text string) error {
 	if text == "" || strings.HasPrefix(text, "unix:") {
 		return nil
 	}
@@ -61,7 +61,7 @@ func listenAddress(text string) error {
 	return nil
 }
 
-// parseURI wants an absolute URI with a host.
+// parseURI accepts an absolute URI with a host.
 func (d declared) parseURI(text string) (any, error) {
 	u, err := url.Parse(text)
 	switch {

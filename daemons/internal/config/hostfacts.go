@@ -8,12 +8,11 @@ import (
 	"time"
 )
 
-// lookupTime bounds the name service: start-up must not hang on it.
-const lookupTime = 5 * time.Second
+// lookupTimeout keeps a slow DNS lookup from blocking startup.
+const lookupTimeout = 5 * time.Second
 
-// HostFacts asks the host for its names. FQDN is the first name with a dot that
-// the name service knows for this host, else the host name, as Python's
-// socket.getfqdn.
+// HostFacts looks up the host's names. As with Python's socket.getfqdn, FQDN is the first resolved name that contains a
+// dot, or else the host name.
 func HostFacts(ctx context.Context, program string) Facts {
 	f := Facts{Program: program}
 	f.Hostname, _ = os.Hostname()
@@ -21,7 +20,7 @@ func HostFacts(ctx context.Context, program string) Facts {
 	if strings.Contains(f.Hostname, ".") {
 		return f
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookupTime)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	addresses, err := net.DefaultResolver.LookupHost(ctx, f.Hostname)
 	if err != nil {

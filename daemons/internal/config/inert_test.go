@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestOptionsWithoutEffect are named as such, whatever they say, and never called not valid.
+// TestOptionsWithoutEffect checks that ignored options are reported as ignored, never as invalid.
 func TestOptionsWithoutEffect(t *testing.T) {
 	t.Parallel()
 	const text = "[DEFAULT]\nuse_journal = true\nlog_color = maybe\nlog_date_format = %H\n[oslo_concurrency]\nlock_path = /run/lock/cyborg\n" +
@@ -27,7 +27,7 @@ func TestOptionsWithoutEffect(t *testing.T) {
 		}
 	}
 	if strings.Contains(problems.String(), "conn_pool_ttl") {
-		t.Errorf("an option with its default is no news:\n%s", &problems)
+		t.Errorf("an option set to its default was reported:\n%s", &problems)
 	}
 	for _, want := range []string{"#log_color has no effect here\n", "#rate_limit_burst has no effect here\n", "log_rotate_interval_type = days\n"} {
 		if !strings.Contains(out.String(), want) {
@@ -44,7 +44,7 @@ func TestOptionsWithoutEffect(t *testing.T) {
 	}
 }
 
-// TestOptionsOfTheAPI: what nobody reads is called without effect; what the API and its check of tokens read is not.
+// TestOptionsOfTheAPI checks that only the unused API and token options are reported as ignored.
 func TestOptionsOfTheAPI(t *testing.T) {
 	t.Parallel()
 	const text = "[api]\nauth_strategy = noauth\nhost_ip = 0.0.0.0\nport = 1\npublic_endpoint = https://a\n[keystone_authtoken]\n" +
@@ -69,7 +69,7 @@ func TestOptionsOfTheAPI(t *testing.T) {
 	}
 }
 
-// TestDefaultsAreNotRefused: the default of every option, those without effect included, is one of its own values.
+// TestDefaultsAreNotRefused checks that every default is valid, even for ignored options.
 func TestDefaultsAreNotRefused(t *testing.T) {
 	t.Parallel()
 	c := readFiles(t, nil)

@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// findJoined returns every occurrence of a joined list from the lowest to the highest precedence: file by file in the
-// order of the lines, whatever name stands there, then the command line, then the environment. An empty variable is
-// no occurrence: templates of containers leave variables empty, and nothing may lose its protection by that.
+// findJoined returns every occurrence of a joined list in increasing precedence: files in line order, under any of the
+// option's names, then the command line, then the environment. An empty variable is ignored, because container
+// templates often leave variables empty and that must not clear an exclude list.
 func (c *Config) findJoined(d declared) []setting {
 	var out []setting
 	for _, l := range c.layers {
@@ -28,13 +28,13 @@ func (c *Config) findJoined(d declared) []setting {
 	return out
 }
 
-// clearing is an empty value of a joined list and what it took away.
+// clearing records an empty value in a joined list and the items that it removed.
 type clearing struct {
 	at    Origin
 	items []Entry
 }
 
-// convertJoined makes one list of all occurrences. One that is left empty clears what stood before it.
+// convertJoined concatenates all occurrences. An empty occurrence clears the preceding items.
 func (c *Config) convertJoined(d declared, r *resolved) (any, error) {
 	r.items = []Entry{}
 	for i, s := range r.found {
@@ -58,8 +58,8 @@ func (c *Config) convertJoined(d declared, r *resolved) (any, error) {
 	return values, nil
 }
 
-// unprotected warns of the items that empty values have cleared and no later one names again.
-func (d declared) unprotected(r resolved) []string {
+// clearedItemWarnings warns about items that an empty value cleared and that were not added again.
+func (d declared) clearedItemWarnings(r resolved) []string {
 	var out []string
 	for _, c := range r.cleared {
 		var gone []string

@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// readFiles reads files in the order of their names, as of a cyborg.conf.d.
+// readFiles loads files in name order, like a cyborg.conf.d directory.
 func readFiles(t *testing.T, files map[string]string, environ ...string) *Config {
 	t.Helper()
 	dir := t.TempDir()
@@ -25,7 +25,7 @@ func short(c *Config, text string) string {
 	return strings.ReplaceAll(text, filepath.Dir(c.Files()[0])+string(filepath.Separator), "")
 }
 
-// excluded lists the addresses of exclude_list with their places.
+// excluded lists the addresses in exclude_list with their origins.
 func excluded(c *Config) string {
 	var out []string
 	for _, e := range c.Entries("pci", "exclude_list") {
@@ -118,7 +118,7 @@ func ignored(c *Config) []string {
 	return out
 }
 
-// TestJoinedListReadsUnderFormerNames: the order is that of the lines, whatever name stands there.
+// TestJoinedListReadsUnderFormerNames checks that items keep line order under both current and deprecated names.
 func TestJoinedListReadsUnderFormerNames(t *testing.T) {
 	t.Parallel()
 	schema, err := NewSchema([]Option{{Group: "g", Name: "new", Kind: List, Joined: true, Flag: "new", Deprecated: []Name{{Option: "old"}}}})
@@ -139,7 +139,7 @@ func TestJoinedListReadsUnderFormerNames(t *testing.T) {
 	}
 }
 
-// TestJoinedListIsShownOnce: check-config shows the effective list in one line, after every place it comes from.
+// TestJoinedListIsShownOnce checks that check-config prints all origins and then the combined list on one line.
 func TestJoinedListIsShownOnce(t *testing.T) {
 	t.Parallel()
 	c := readFiles(t, map[string]string{"a.conf": "[pci]\nexclude_list = A\nexclude_list = B,C\n", "b.conf": "[pci]\nexclude_list = D\n"})
@@ -152,7 +152,7 @@ func TestJoinedListIsShownOnce(t *testing.T) {
 	}
 }
 
-// TestJoinedListNamesTheWrongLine: an item that does not expand is reported where it stands.
+// TestJoinedListNamesTheWrongLine checks that an expansion error points at the offending line.
 func TestJoinedListNamesTheWrongLine(t *testing.T) {
 	t.Parallel()
 	c := readFiles(t, map[string]string{"a.conf": "[pci]\nexclude_list = A\nexclude_list = $nothing\n", "b.conf": "[pci]\nexclude_list = B\n"})

@@ -2,7 +2,7 @@ package config
 
 import "slices"
 
-// sections returns the sections of the daemons. Foreign options make no section ours.
+// sections returns the sections that have at least one non-foreign option.
 func (s *Schema) sections() []string {
 	var out []string
 	for _, d := range s.options {
@@ -13,8 +13,8 @@ func (s *Schema) sections() []string {
 	return out
 }
 
-// namesIn returns the names, former ones included, that options have in a section. Those that decide come first: where
-// a wrong name is like two, it is taken for the one that matters.
+// namesIn returns a section's option names, including deprecated ones. Critical options come first, so that an
+// ambiguous typo is matched to them.
 func (s *Schema) namesIn(section string) []string {
 	var first, then []string
 	for _, d := range s.options {
@@ -31,8 +31,8 @@ func (s *Schema) namesIn(section string) []string {
 	return append(first, then...)
 }
 
-// owner returns the option that has a name, former ones included.
-func (s *Schema) owner(n Name) (declared, bool) {
+// findOption looks up an option by its current or deprecated name.
+func (s *Schema) findOption(n Name) (declared, bool) {
 	i := slices.IndexFunc(s.options, func(d declared) bool { return slices.Contains(d.names(), n) })
 	if i < 0 {
 		return declared{}, false
@@ -40,8 +40,8 @@ func (s *Schema) owner(n Name) (declared, bool) {
 	return s.options[i], true
 }
 
-// elsewhere returns the one option that fits, under the name that fits, and nothing where several do.
-func (s *Schema) elsewhere(fits func(d declared, name string) bool) (Name, declared) {
+// findUnique searches all sections for an option that satisfies fits. It returns zero values unless exactly one does.
+func (s *Schema) findUnique(fits func(d declared, name string) bool) (Name, declared) {
 	var right Name
 	var option declared
 	for _, d := range s.options {

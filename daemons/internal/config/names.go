@@ -8,24 +8,24 @@ import (
 	"strings"
 )
 
-// NameError tells of a misspelt name in the files: the option or section that was meant decides what a daemon runs on
-// or what it protects, and stands in no file.
+// NameError reports a likely misspelling of a critical option or section ([Option.Decides]) that is not set under its
+// correct name.
 type NameError struct {
-	// Name is as the operator wrote it; without Option it is the whole section.
+	// Name is the name as written. Name.Option is empty for a section.
 	Name Name
-	// Places are where it stands.
+	// Places lists its occurrences.
 	Places []Origin
-	// Meant is the right name, in the same form.
+	// Meant is the suggested correction.
 	Meant Name
 }
 
 func (e *NameError) Error() string {
-	return fmt.Sprintf("%s at %s is not known%s That one decides what the daemon runs on or what it protects, and it stands in no file: "+
-		"correct the name or remove it", e.Name.kind(), joinOrigins(e.Places), e.Name.didYouMean(e.Meant))
+	return fmt.Sprintf("%s at %s is not known%s The suggested setting is critical and is not set in any file: "+
+		"correct the name or remove it", e.Name.describe(), joinOrigins(e.Places), e.Name.didYouMean(e.Meant))
 }
 
-// CheckNames returns a *[NameError] for each misspelt name that no daemon may start with, joined; sections limits them
-// to those whose right name is in one of these.
+// CheckNames returns a joined *[NameError] for each misspelling that must prevent startup. If sections are given, it
+// includes only errors whose suggested name is in one of them.
 func (c *Config) CheckNames(sections ...string) error {
 	var problems []error
 	for _, e := range c.misspelt {
@@ -36,26 +36,27 @@ func (c *Config) CheckNames(sections ...string) error {
 	return errors.Join(problems...)
 }
 
-// plainName is how names of options look.
+// plainName matches well-formed option names.
 var plainName = regexp.MustCompile(`^[a-z][a-z0-9_-]*$`)
 
-// guarded is a name that nobody knows as it may be shown: the last line of a password in Base64 ends with "=", too.
-func (n Name) guarded() Name {
+// masked hides a name that does not look like an option. The last line of a wrapped Base64 password ends in "=" and so
+// parses as an option name.
+func (n Name) masked() Name {
 	if !plainName.MatchString(n.Option) {
 		n.Option = mask
 	}
 	return n
 }
 
-// kind is the name in a sentence.
-func (n Name) kind() string {
+// describe formats the name as "option ..." or "section ...".
+func (n Name) describe() string {
 	if n.Option == "" {
 		return "section [" + n.Group + "]"
 	}
 	return "option " + n.String()
 }
 
-// didYouMean asks for the right name at the end of a clause; it is empty where there is none.
+// didYouMean returns a "did you mean" suffix, or "" if there is no suggestion.
 func (n Name) didYouMean(right Name) string {
 	switch {
 	case right == Name{}:
@@ -76,13 +77,13 @@ func joinOrigins(origins []Origin) string {
 	return strings.Join(texts, ", ")
 }
 
-// stray is a name in the files that no option has, with every place where it stands.
-type stray struct {
-	name    Name // in normal form
+// unknownName is an undeclared name found in the files, with all its occurrences.
+type unknownName struct {
+	name    Name // normalized
 	entries []Entry
 }
 
-func (s stray) places() []Origin {
+func (s unknownName) places() []Origin {
 	out := make([]Origin, len(s.entries))
 	for i, e := range s.entries {
 		out[i] = e.Origin
@@ -90,30 +91,30 @@ func (s stray) places() []Origin {
 	return out
 }
 
-// strays returns the unknown names in the order of their first places.
-func (c *Config) strays() []stray {
+// unknownNames returns the undeclared names in order of first occurrence.
+func (c *Config) unknownNames() []unknownName {
 	known := map[Name]bool{}
 	for _, d := range c.schema.options {
 		for _, n := range d.names() {
 			known[n] = true
 		}
 	}
-	var out []stray
+	var out []unknownName
 	for _, l := range c.layers {
-		var found []stray
+		var found []unknownName
 		for n, settings := range l {
 			if known[n] {
 				continue
 			}
-			s := stray{name: n}
+			s := unknownName{name: n}
 			for _, one := range settings {
 				s.entries = append(s.entries, Entry{Value: one.text, Origin: one.origin})
 			}
 			found = append(found, s)
 		}
-		slices.SortFunc(found, func(a, b stray) int { return a.entries[0].Origin.Line - b.entries[0].Origin.Line })
+		slices.SortFunc(found, func(a, b unknownName) int { return a.entries[0].Origin.Line - b.entries[0].Origin.Line })
 		for _, s := range found {
-			if i := slices.IndexFunc(out, func(o stray) bool { return o.name == s.name }); i >= 0 {
+			if i := slices.IndexFunc(out, func(o unknownName) bool { return o.name == s.name }); i >= 0 {
 				out[i].entries = append(out[i].entries, s.entries...)
 				continue
 			}

@@ -7,11 +7,11 @@ import (
 	"testing"
 )
 
-// TestMisspeltNamesThatRefuseTheStart: one edit away from what decides, and the right form stands in no file.
-func TestMisspeltNamesThatRefuseTheStart(t *testing.T) {
+// TestMisspelledCriticalNameIsError covers names one edit away from a critical option that is not set.
+func TestMisspelledCriticalNameIsError(t *testing.T) {
 	t.Parallel()
 	for text, says := range map[string]string{
-		// the option
+		// misspelled option
 		"[pci]\ndevice_specs = {}\n":                  "option [pci] device_specs at a.conf:2 is not known; did you mean device_spec?",
 		"[pci]\ndevice_spce = {}\n":                   "did you mean device_spec?",
 		"[PCI]\ndevice-spc = {}\n":                    "option [PCI] device-spc at a.conf:2 is not known; did you mean device_spec?",
@@ -30,7 +30,7 @@ func TestMisspeltNamesThatRefuseTheStart(t *testing.T) {
 		"[keystone_authtoken]\nauth_ulr = http://k\n": "did you mean auth_url?",
 		"[upgrade_levels]\nconducter = 1.0\n":         "did you mean conductor?",
 		"[workarounds]\nallow_unsafe_device = true\n": "did you mean allow_unsafe_devices?",
-		// the section
+		// misspelled section
 		"[databse]\nconnection = mysql://h/d\n":                      "section [databse] at a.conf:2 is not known; did you mean [database]?",
 		"[databse]\nmax_pool_size = 5\n":                             "did you mean [database]?",
 		"[placment]\nauth_type = password\nauth_url = h\n":           "section [placment] at a.conf:2 is not known; did you mean [placement]?",
@@ -42,7 +42,7 @@ func TestMisspeltNamesThatRefuseTheStart(t *testing.T) {
 		"[default]\ntransport_url = rabbit://h\n":                    "section [default] at a.conf:2 is not known; did you mean [DEFAULT]?",
 		"[upgrade_level]\nagent = 1.0\n":                             "did you mean [upgrade_levels]?",
 		"[database]\nmax_pool_size = 1\n[databse]\nconnection = a\n": "did you mean [database]?",
-		// both
+		// both misspelled
 		"[databse]\nconection = mysql://h/d\n": "option [databse] conection at a.conf:2 is not known; did you mean [database] connection?",
 		"[pic]\ndevice_specs = {}\n":           "option [pic] device_specs at a.conf:2 is not known; did you mean [pci] device_spec?",
 		// the wrong section
@@ -69,24 +69,24 @@ func TestMisspeltNamesThatRefuseTheStart(t *testing.T) {
 	}
 }
 
-// TestMisspeltNamesThatAreNamedOnly: the right form stands in a file, or nothing of what the daemon runs on is meant.
-func TestMisspeltNamesThatAreNamedOnly(t *testing.T) {
+// TestHarmlessMisspellingIsWarning covers typos of options that are not critical or are also set correctly.
+func TestHarmlessMisspellingIsWarning(t *testing.T) {
 	t.Parallel()
 	for text, says := range map[string]string{
-		"[pci]\ndevice_spec = {}\ndevice_specs = {}\n":                                  "option [pci] device_specs at a.conf:3 is ignored: nobody knows this name; did you mean device_spec?",
+		"[pci]\ndevice_spec = {}\ndevice_specs = {}\n":                                  "option [pci] device_specs at a.conf:3 is ignored: unknown name; did you mean device_spec?",
 		"[pci]\npassthrough_whitelist = {}\ndevice_specs = {}\n":                        "did you mean device_spec?",
 		"[pci]\nexclude_list = A\nexclude_lst = B\n":                                    "did you mean exclude_list?",
-		"[database]\nconnection = a\n[databse]\nconnection = b\nmax_pool_size = 1\n":    "section [databse] at a.conf:4 is ignored: nobody knows this name; did you mean [database]?",
+		"[database]\nconnection = a\n[databse]\nconnection = b\nmax_pool_size = 1\n":    "section [databse] at a.conf:4 is ignored: unknown name; did you mean [database]?",
 		"[pci]\ndevice_spec = {}\n[agent]\ndevice_spec = {}\n":                          "did you mean [pci] device_spec?",
 		"[pci]\ndvice_specs = {}\n":                                                     "did you mean device_spec?",
 		"[DEFAULT]\ndebgu = true\n":                                                     "did you mean debug?",
 		"[api]\nprot = 6666\n":                                                          "did you mean port?",
-		"[api]\nhost = 0.0.0.0\n":                                                       "option [api] host at a.conf:2 is ignored: nobody knows this name; did you mean host_ip?",
+		"[api]\nhost = 0.0.0.0\n":                                                       "option [api] host at a.conf:2 is ignored: unknown name; did you mean host_ip?",
 		"[agent]\nhost = h\n":                                                           "did you mean [DEFAULT] host?",
 		"[agent]\nmax_pool_size = 5\n":                                                  "did you mean [database] max_pool_size?",
-		"[oslo_messaging_rabit]\nssl = true\n":                                          "section [oslo_messaging_rabit] at a.conf:2 is ignored: nobody knows this name; did you mean [oslo_messaging_rabbit]?",
-		"[agent]\nnonsense = 1\n":                                                       "option [agent] nonsense at a.conf:2 is ignored: nobody knows this name",
-		"[agent]\nauth_url = http://k\n":                                                "option [agent] auth_url at a.conf:2 is ignored: nobody knows this name",
+		"[oslo_messaging_rabit]\nssl = true\n":                                          "section [oslo_messaging_rabit] at a.conf:2 is ignored: unknown name; did you mean [oslo_messaging_rabbit]?",
+		"[agent]\nnonsense = 1\n":                                                       "option [agent] nonsense at a.conf:2 is ignored: unknown name",
+		"[agent]\nauth_url = http://k\n":                                                "option [agent] auth_url at a.conf:2 is ignored: unknown name",
 		"[placement]\nauth_type = none\nendpoint_override = http://p\nauth_tpye = none": "did you mean auth_type?",
 	} {
 		t.Run(text, func(t *testing.T) {
@@ -102,9 +102,9 @@ func TestMisspeltNamesThatAreNamedOnly(t *testing.T) {
 	}
 }
 
-// TestRightFormInAnyFile: another file, before or after, is as good as the same one; the environment is where it wins
-// over files, but not for rules that are joined.
-func TestRightFormInAnyFile(t *testing.T) {
+// TestCorrectNameElsewhereAllowsStart checks that a typo is tolerated if any file sets the option. The environment also
+// suffices, except for joined lists.
+func TestCorrectNameElsewhereAllowsStart(t *testing.T) {
 	t.Parallel()
 	wrong := "[databse]\nconnection = x\n"
 	for _, files := range []map[string]string{
@@ -134,7 +134,7 @@ func TestCheckNamesOfSections(t *testing.T) {
 	}
 }
 
-// TestSectionNamedByAuthSection: it stands there by intention, however like one of the daemons' its name is.
+// TestSectionNamedByAuthSection checks that such a section is never treated as a typo.
 func TestSectionNamedByAuthSection(t *testing.T) {
 	t.Parallel()
 	c := readFiles(t, map[string]string{"a.conf": "[nova]\nauth_section = nova2\n[nova2]\nauth_url = http://k\n"})
@@ -143,8 +143,8 @@ func TestSectionNamedByAuthSection(t *testing.T) {
 	}
 }
 
-// TestDecidingOptions pins what the table says of the options that the daemons run on and protect by.
-func TestDecidingOptions(t *testing.T) {
+// TestCriticalOptions pins the list of options marked with Decides.
+func TestCriticalOptions(t *testing.T) {
 	t.Parallel()
 	var got []string
 	for _, o := range realSchema(t).Options() {

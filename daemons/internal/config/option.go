@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// Kind is the type of an option's value, in oslo.config's words.
+// Kind is the type of an option's value, named as in oslo.config.
 type Kind string
 
-// The kinds of values. Str is the zero value's meaning as well.
+// The supported kinds. An empty Kind means Str.
 const (
 	Str      Kind = "str"
 	Int      Kind = "int"
@@ -25,12 +25,11 @@ const (
 	URI      Kind = "uri"
 )
 
-// Name is the address of an option: its group and its name.
+// Name identifies an option by group and name.
 type Name struct {
-	// Group is the section; empty means the group of the option at hand.
+	// Group is the section. In [Option.Deprecated], empty means the option's current group.
 	Group string
-	// Option is the name; '-' and '_' are the same. Empty means the name of
-	// the option at hand.
+	// Option is the name; '-' and '_' are equivalent. In [Option.Deprecated], empty means the option's current name.
 	Option string
 }
 
@@ -42,19 +41,18 @@ type Option struct {
 	Name string
 	// Kind is the type of the value, [Str] when empty.
 	Kind Kind
-	// Default is the value without any setting, as text; nil means unset. A
-	// []string serves lists and multi-valued options.
+	// Default is the default value, or nil for none. Use a []string for lists and multi-valued options.
 	Default any
-	// Deprecated are former names, still read, with a warning.
+	// Deprecated lists former names, which are accepted with a warning.
 	Deprecated []Name
-	// Removal says why the option will go; empty means it stays.
+	// Removal, if not empty, explains why the option will be removed.
 	Removal string
 	// Help is one line for documentation.
 	Help string
 	// Flag is the name on the command line without dashes; empty means that
 	// there is none.
 	Flag string
-	// Short is a second name on the command line, of one letter: -d.
+	// Short is a one-letter flag, such as "d" for -d.
 	Short string
 	// Secret values are masked wherever the configuration is shown.
 	Secret bool
@@ -64,23 +62,23 @@ type Option struct {
 	Required bool
 	// Ours marks options that the Python services do not have.
 	Ours bool
-	// Inert options are the peer's and have no effect here: their values are
-	// not checked, so that they cannot stop a daemon that ignores them.
+	// Inert options belong to Python Cyborg and have no effect here. Their values are not validated, so they cannot
+	// prevent startup.
 	Inert bool
-	// Instead tells whoever sets an Inert option what happens in its place; it makes a warning of the note.
+	// Instead describes the behavior that replaces an Inert option. If it is not empty, setting the option produces a
+	// warning.
 	Instead string
-	// Foreign options are read by nobody here and by no Cyborg either:
-	// deployment tools and shared files have them in our sections. They are
-	// declared so that nobody is warned of them, and not shown where unset.
+	// Foreign options are not Cyborg's, but deployment tools and shared files put them in its sections. Declaring them
+	// suppresses unknown-option warnings. They are hidden when unset.
 	Foreign bool
-	// Joined lists protect what they name: every occurrence in every file and
-	// the environment counts, and an empty one in a file clears those before it.
+	// Joined lists combine all occurrences from all files and the environment, so that one file cannot accidentally
+	// drop another's entries. An empty value in a file clears the earlier items.
 	Joined bool
-	// Decides marks what a daemon runs on and what it protects. A misspelt name
-	// of such an option, the right one being nowhere, is an error.
+	// Decides marks critical options, which select a daemon's backends or protect devices. Misspelling one is an error
+	// unless it is also set under its correct name.
 	Decides bool
 
-	// Min and Max bound numbers, both included; nil means no bound.
+	// Min and Max are inclusive limits for numbers; nil means no limit.
 	Min, Max *float64
 	// Choices are the values allowed; empty allows all.
 	Choices []string
@@ -90,12 +88,11 @@ type Option struct {
 	Pattern string
 	// MaxLength bounds the number of characters; 0 means no bound.
 	MaxLength int
-	// Bounds asks for a list between brackets or a dict between braces.
+	// Bounds requires brackets around a list, or braces around a dict.
 	Bounds bool
 	// Quotes removes one pair of quotes from a value or a list's item.
 	Quotes bool
-	// Validate refuses values by a rule of its own; its error completes the
-	// sentence "… is not valid: …".
+	// Validate is an optional extra check. Its error is printed after "is not valid: ".
 	Validate func(text string) error
 }
 
@@ -105,7 +102,7 @@ type Schema struct {
 	index   map[Name]int
 }
 
-// declared is an option with its names in normal form.
+// declared is an option with normalized names.
 type declared struct {
 	Option
 	name    Name
@@ -113,9 +110,8 @@ type declared struct {
 	pattern *regexp.Regexp
 }
 
-// NewSchema checks the declarations and returns them as one set. An option
-// declared twice, a pattern that is no regular expression or a default that its
-// own type refuses is an error; all of them are reported.
+// NewSchema validates the declarations and combines them. The error lists every duplicate option, invalid pattern and
+// joined option that is not a list.
 func NewSchema(tables ...[]Option) (*Schema, error) {
 	s := &Schema{index: map[Name]int{}}
 	var problems []error
@@ -135,7 +131,7 @@ func NewSchema(tables ...[]Option) (*Schema, error) {
 			s.options = append(s.options, d)
 		}
 	}
-	for i := range s.options { // a name that is an option's own is nobody's former name
+	for i := range s.options { // a current name takes priority over another option's deprecated name
 		d := &s.options[i]
 		d.former = slices.DeleteFunc(d.former, func(n Name) bool { _, own := s.index[n]; return own })
 	}
@@ -163,7 +159,7 @@ func declare(o Option) (declared, error) {
 	}
 	d := declared{Option: o, name: normalName(o.Group, o.Name)}
 	if o.Joined && o.Kind != List {
-		return d, fmt.Errorf("option %s is joined and no list", d.name)
+		return d, fmt.Errorf("option %s is joined but is not a list", d.name)
 	}
 	for _, n := range o.Deprecated {
 		group, option := n.Group, n.Option
@@ -190,7 +186,7 @@ func declare(o Option) (declared, error) {
 	return d, nil
 }
 
-// defaultGroup is the one group whose name is compared with case.
+// defaultGroup is the only case-sensitive group name.
 const defaultGroup = "DEFAULT"
 
 func normalName(group, option string) Name {
@@ -206,7 +202,7 @@ func normalGroup(group string) string {
 
 func normalOption(option string) string { return strings.ReplaceAll(option, "-", "_") }
 
-// orDefault lets an empty group stand for DEFAULT.
+// orDefault returns group, or DEFAULT if it is empty.
 func orDefault(group string) string {
 	if group == "" {
 		return defaultGroup

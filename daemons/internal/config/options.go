@@ -2,18 +2,16 @@ package config
 
 import "slices"
 
-// Facts are what the defaults of some options depend on.
+// Facts holds the host-specific values used in option defaults.
 type Facts struct {
-	// Hostname and FQDN are the host's names; the RPC server takes the first,
-	// the lookup of the compute provider the second.
+	// Hostname is the default RPC server name. FQDN is the default resource provider name.
 	Hostname, FQDN string
 	// Program is the daemon's name: cyborg-agent, cyborg-conductor, ….
 	Program string
 }
 
-// Options declares every option of the daemons: those of Cyborg 17.0.0 with its
-// libraries, and our own ([Option.Ours]). One table serves all daemons, since
-// they share one file.
+// Options returns all option declarations: those of Cyborg 17.0.0 and its libraries, plus the Go daemons' own
+// ([Option.Ours]). All daemons use the same table because they share one file.
 func Options(f Facts) []Option {
 	return slices.Concat(
 		defaultOptions(f),
@@ -40,15 +38,15 @@ func Options(f Facts) []Option {
 	)
 }
 
-// deciding marks options that decide what a daemon runs on ([Option.Decides]).
-func deciding(options []Option) []Option {
+// markCritical sets [Option.Decides] on all options.
+func markCritical(options []Option) []Option {
 	for i := range options {
 		options[i].Decides = true
 	}
 	return options
 }
 
-// inert marks options that nobody reads here ([Option.Inert]).
+// inert sets [Option.Inert] on all options.
 func inert(options []Option) []Option {
 	for i := range options {
 		options[i].Inert = true

@@ -1,43 +1,41 @@
 package config
 
-// pluginOptions are those of the keystoneauth plugins password, v3password,
-// v3applicationcredential, none, admin_token, token and v3token: auth_type says
-// which of them count. tenant_id and tenant_name are former names of the project.
+// pluginOptions declares the options of the keystoneauth plugins password, v3password, v3applicationcredential, none,
+// admin_token, token and v3token. auth_type selects the ones that apply.
 func pluginOptions() []Option {
 	return []Option{
 		{Name: "auth_url", Help: "URL of Keystone: https://HOST:5000/v3"},
-		{Name: "system_scope", Help: "all, for a token of the whole cloud"},
-		{Name: "domain_id", Help: "domain of a token for a domain"},
-		{Name: "domain_name", Help: "the same by name"},
-		{Name: "project_id", Deprecated: []Name{{Option: "tenant_id"}}, Help: "project of the token"},
-		{Name: "project_name", Deprecated: []Name{{Option: "tenant_name"}}, Help: "the same by name; with project_domain_name or project_domain_id"},
-		{Name: "project_domain_id", Help: "domain of project_name"},
-		{Name: "project_domain_name", Help: "the same by name"},
-		{Name: "trust_id", Help: "trust to use"},
-		{Name: "default_domain_id", Help: "domain of user and project where none is given"},
-		{Name: "default_domain_name", Help: "the same by name"},
-		{Name: "user_id", Help: "who logs in"},
-		{Name: "username", Deprecated: []Name{{Option: "user_name"}}, Help: "the same by name; with user_domain_name or user_domain_id"},
-		{Name: "user_domain_id", Help: "domain of username"},
-		{Name: "user_domain_name", Help: "the same by name"},
+		{Name: "system_scope", Help: "set to all to request a system-scoped token"},
+		{Name: "domain_id", Help: "domain ID for a domain-scoped token"},
+		{Name: "domain_name", Help: "domain name for a domain-scoped token"},
+		{Name: "project_id", Deprecated: []Name{{Option: "tenant_id"}}, Help: "project ID to scope the token to"},
+		{Name: "project_name", Deprecated: []Name{{Option: "tenant_name"}}, Help: "project name to scope the token to; requires project_domain_name or project_domain_id"},
+		{Name: "project_domain_id", Help: "ID of the project's domain"},
+		{Name: "project_domain_name", Help: "name of the project's domain"},
+		{Name: "trust_id", Help: "ID of the Keystone trust to use"},
+		{Name: "default_domain_id", Help: "default domain ID for the user and the project"},
+		{Name: "default_domain_name", Help: "default domain name for the user and the project"},
+		{Name: "user_id", Help: "ID of the user to log in as"},
+		{Name: "username", Deprecated: []Name{{Option: "user_name"}}, Help: "name of the user to log in as; requires user_domain_name or user_domain_id"},
+		{Name: "user_domain_id", Help: "ID of the user's domain"},
+		{Name: "user_domain_name", Help: "name of the user's domain"},
 		{Name: "password", Secret: true, Help: "password of the user; write $$ for each $"},
 		{Name: "application_credential_secret", Secret: true, Help: "secret of the application credential; write $$ for each $"},
 		{Name: "application_credential_id", Help: "application credential to log in with"},
-		{Name: "application_credential_name", Help: "the same by name, with its user"},
+		{Name: "application_credential_name", Help: "name of the application credential; requires username or user_id"},
 		{Name: "endpoint", Deprecated: []Name{{Option: "url"}}, Help: "URL of the service with auth_type none"},
 		{Name: "token", Secret: true, Help: "token to use with auth_type token"},
 	}
 }
 
-// credentialOptions are those of a section that only auth_section names.
+// credentialOptions declares the options of a section that is referenced only by auth_section.
 func credentialOptions() []Option {
 	return append(pluginOptions(), Option{Name: "auth_type", Deprecated: []Name{{Option: "auth_plugin"}}, Help: "keystoneauth plugin name"})
 }
 
-// adapterOptions are those of a client of another service: keystoneauth's session,
-// adapter and plugin choice.
+// adapterOptions declares the keystoneauth session, adapter and plugin options for a client of another service.
 func adapterOptions(name, serviceType string) []Option {
-	return group(name, append(deciding(pluginOptions()), []Option{
+	return group(name, append(markCritical(pluginOptions()), []Option{
 		{Name: "auth_section", Decides: true, Help: "use this other section for auth options"},
 		{Name: "auth_type", Decides: true, Deprecated: []Name{{Option: "auth_plugin"}}, Help: "keystoneauth plugin name; its options are then read from the same section"},
 		{Name: "cafile", Help: "CA bundle"},
@@ -50,25 +48,25 @@ func adapterOptions(name, serviceType string) []Option {
 		{Name: "keyfile", Help: "client key"},
 		{Name: "max_version", Inert: true, Help: "accepted and ignored"},
 		{Name: "min_version", Inert: true, Help: "accepted and ignored"},
-		{Name: "region_name", Help: "catalog region"},
+		{Name: "region_name", Help: "region to select in the service catalog"},
 		{Name: "retriable_status_codes", Kind: List, Inert: true},
-		{Name: "service_name", Help: "catalog name"},
+		{Name: "service_name", Help: "service name to select in the service catalog"},
 		{Name: "split_loggers", Kind: Bool, Default: false, Inert: true},
 		{Name: "status_code_retries", Kind: Int, Inert: true},
 		{Name: "status_code_retry_delay", Kind: Float, Inert: true},
-		{Name: "timeout", Kind: Float, Help: "request timeout s; 10 where unset"},
+		{Name: "timeout", Kind: Float, Help: "request timeout in seconds, 10 if unset"},
 		{Name: "tls_ciphers", Inert: true},
 		{Name: "tls_min_version", Choices: []string{"1.2", "1.3"}, Inert: true},
 		{Name: "valid_interfaces", Kind: List, Default: []string{"internal", "public"}, Help: "preferred interfaces in order"},
 		{Name: "version", Inert: true, Help: "accepted and ignored"},
-		{Name: "service_type", Default: serviceType, Help: "catalog type"},
+		{Name: "service_type", Default: serviceType, Help: "service type to select in the service catalog"},
 	}...))
 }
 
-// authTokenOptions are those of the token validation of the API. The agent and the conductor read none of them, except
-// where auth_section of another section names this one.
+// authTokenOptions declares the API's token validation options. The agent and conductor read them only if an
+// auth_section refers to this section.
 func authTokenOptions() []Option {
-	return group("keystone_authtoken", append(deciding(pluginOptions()), []Option{
+	return group("keystone_authtoken", append(markCritical(pluginOptions()), []Option{
 		{Name: "auth_section", Decides: true, Help: "take auth options from another section"},
 		{Name: "auth_type", Decides: true, Deprecated: []Name{{Option: "auth_plugin"}}, Help: "auth plugin"},
 		{Name: "auth_version", Inert: true, Help: "identity API version"},
@@ -80,9 +78,9 @@ func authTokenOptions() []Option {
 			Instead: "the API refuses every request without a valid token",
 		},
 		{Name: "enforce_token_bind", Default: "permissive", Inert: true, Help: "legacy"},
-		{Name: "http_connect_timeout", Kind: Int, Help: "request timeout s; 10 where unset"},
-		{Name: "http_request_max_retries", Kind: Int, Default: 3, Help: "how often a request without connection is repeated"},
-		{Name: "include_service_catalog", Kind: Bool, Default: true, Help: "pass the image service of the token on to the other services"},
+		{Name: "http_connect_timeout", Kind: Int, Help: "request timeout in seconds, 10 if unset"},
+		{Name: "http_request_max_retries", Kind: Int, Default: 3, Help: "number of retries after a connection error"},
+		{Name: "include_service_catalog", Kind: Bool, Default: true, Help: "forward the token's image service endpoints to the other Cyborg services"},
 		{Name: "insecure", Kind: Bool, Default: false, Help: "skip TLS verification"},
 		{Name: "interface", Default: "internal", Help: "interface of Keystone in the catalog"},
 		{Name: "keyfile", Help: "client key"},
@@ -93,7 +91,7 @@ func authTokenOptions() []Option {
 		{Name: "memcache_pool_socket_timeout", Kind: Int, Default: 3, Inert: true},
 		{Name: "memcache_pool_unused_timeout", Kind: Int, Default: 60, Inert: true},
 		{Name: "memcache_sasl_enabled", Kind: Bool, Default: false, Inert: true},
-		{Name: "memcache_secret_key", Secret: true, Inert: true, Help: "key for it"},
+		{Name: "memcache_secret_key", Secret: true, Inert: true, Help: "key that protects tokens in memcached"},
 		{Name: "memcache_security_strategy", Default: "None", Choices: []string{"None", "MAC", "ENCRYPT"}, Inert: true, Help: "None, MAC or ENCRYPT"},
 		{Name: "memcache_tls_allowed_ciphers", Inert: true},
 		{Name: "memcache_tls_cafile", Inert: true},
@@ -104,15 +102,15 @@ func authTokenOptions() []Option {
 		{Name: "memcache_username", Inert: true},
 		{Name: "memcached_servers", Kind: List, Deprecated: []Name{{Option: "memcache_servers"}}, Inert: true, Help: "host:port list; tokens are remembered in the process"},
 		{Name: "region_name", Help: "region of Keystone in the catalog"},
-		{Name: "service_token_roles", Kind: List, Default: []string{"service"}, Help: "roles of which a service token needs one"},
-		{Name: "service_token_roles_required", Kind: Bool, Default: true, Help: "refuse service tokens without such a role; false takes any valid token, which then counts for nothing"},
-		{Name: "service_type", Help: "name of this service in access rules of application credentials; accelerator where unset"},
-		{Name: "token_cache_time", Kind: Int, Default: 300, Help: "seconds for which a valid token is trusted; 0 or less asks Keystone each time"},
-		{Name: "www_authenticate_uri", Help: "URL of Keystone for clients, in 401 answers; auth_url where unset"},
+		{Name: "service_token_roles", Kind: List, Default: []string{"service"}, Help: "a service token must have at least one of these roles"},
+		{Name: "service_token_roles_required", Kind: Bool, Default: true, Help: "reject service tokens that have none of service_token_roles; if false, such tokens are ignored"},
+		{Name: "service_type", Help: "name of this service in access rules of application credentials; accelerator if unset"},
+		{Name: "token_cache_time", Kind: Int, Default: 300, Help: "seconds to cache a valid token; 0 or less disables the cache"},
+		{Name: "www_authenticate_uri", Help: "Keystone URL sent to clients in 401 responses; auth_url if unset"},
 	}...))
 }
 
-// serviceUserOptions are those of the service token sent along with a user's.
+// serviceUserOptions declares the options for sending a service token with a user's token.
 func serviceUserOptions() []Option {
 	return group("service_user", append(pluginOptions(), []Option{
 		{Name: "auth_section", Help: "use this other section for auth options"},
@@ -124,7 +122,7 @@ func serviceUserOptions() []Option {
 		{Name: "keyfile", Help: "client key"},
 		{Name: "send_service_user_token", Kind: Bool, Default: false, Help: "add the service token to user-token requests (Glance download)"},
 		{Name: "split_loggers", Kind: Bool, Default: false, Inert: true},
-		{Name: "timeout", Kind: Float, Help: "request timeout s"},
+		{Name: "timeout", Kind: Float, Help: "request timeout in seconds"},
 		{Name: "tls_ciphers", Inert: true},
 		{Name: "tls_min_version", Choices: []string{"1.2", "1.3"}, Inert: true},
 	}...))

@@ -2,9 +2,9 @@ package config
 
 import "slices"
 
-// foreignOptions are what others write into our sections ([Option.Foreign]): DevStack, kolla-ansible, openstack-helm,
-// the operator for Kubernetes and Cyborg's installation guide, a file that is shared with Nova, and whoever logs in
-// with a keystoneauth plugin that is not supported here.
+// foreignOptions declares options that other tools put in Cyborg's sections ([Option.Foreign]). They come from
+// DevStack, kolla-ansible, openstack-helm, the Kubernetes operator, Cyborg's installation guide, files shared with
+// Nova, and unsupported keystoneauth plugins.
 func foreignOptions() []Option {
 	out := slices.Concat(
 		foreign("DEFAULT", "auth_strategy", "max_age", "quota_driver", "quota_fpgas", "quota_gpus", "reservation_expire", "until_refresh"),
@@ -32,8 +32,8 @@ func foreign(section string, names ...string) []Option {
 	return out
 }
 
-// otherPluginOptions are those of keystoneauth's plugins that [pluginOptions] does not have: OpenID Connect, SAML,
-// OAuth, Kerberos, one-time passwords.
+// otherPluginOptions declares the options of unsupported keystoneauth plugins: OpenID Connect, SAML, OAuth, Kerberos
+// and one-time passwords.
 func otherPluginOptions(section string) []Option {
 	out := foreign(section,
 		"access_key", "access_secret", "access_token", "client_secret", "code", "consumer_secret", "oauth2_client_secret", "passcode")
@@ -46,8 +46,8 @@ func otherPluginOptions(section string) []Option {
 		"openid_scope", "protocol", "redirect_uri", "service_provider_endpoint", "service_provider_entity_id")...)
 }
 
-// glanceAuthOptions are the credentials that DevStack gives [glance]; the image service is asked with the caller's
-// token or with those of [placement].
+// glanceAuthOptions declares the credentials that DevStack puts in [glance]. They are unused: requests to Glance use
+// the caller's token or the [placement] credentials.
 func glanceAuthOptions() []Option {
 	out := append(pluginOptions(), Option{Name: "auth_section"}, Option{Name: "auth_type", Deprecated: []Name{{Option: "auth_plugin"}}})
 	for i := range out {

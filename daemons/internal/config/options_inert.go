@@ -2,8 +2,8 @@ package config
 
 import "slices"
 
-// inertOptions are the peer's groups that mean nothing to these daemons. They are
-// declared so that check-config can tell them from misspelt ones.
+// inertOptions declares Python Cyborg's groups that these daemons ignore, so that check-config can distinguish them
+// from typos.
 func inertOptions() []Option {
 	return slices.Concat(
 		cacheOptions(),
@@ -90,7 +90,7 @@ func glanceOptions() []Option {
 		{Name: "split_loggers", Kind: Bool, Default: false, Inert: true},
 		{Name: "status_code_retries", Kind: Int, Inert: true},
 		{Name: "status_code_retry_delay", Kind: Float, Inert: true},
-		{Name: "timeout", Kind: Float, Inert: true, Help: "request timeout s"},
+		{Name: "timeout", Kind: Float, Inert: true, Help: "request timeout in seconds"},
 		{Name: "tls_ciphers", Inert: true},
 		{Name: "tls_min_version", Choices: []string{"1.2", "1.3"}, Inert: true},
 		{Name: "valid_interfaces", Kind: List, Default: []string{"internal", "public"}, Inert: true, Help: "preferred interfaces in order"},

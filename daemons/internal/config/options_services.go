@@ -8,9 +8,9 @@ import (
 
 func agentOptions(f Facts) []Option {
 	return group("agent", []Option{
-		{Name: "enabled_drivers", Kind: List, Default: []string{"fake_driver"}, Decides: true, Help: "driver names loaded in order"},
+		{Name: "enabled_drivers", Kind: List, Default: []string{"fake_driver"}, Decides: true, Help: "drivers to load, in order"},
 		{Name: "resource_provider_name", Default: f.FQDN, Decides: true, Help: "Placement provider (hypervisor) name of this host; falls back to [DEFAULT] host"},
-		{Name: "resource_provider_startup_retries", Kind: Int, Default: 3, Min: new(0.0), Help: "provider lookups repeated at start (min 0), sleeps 1,2,4,... s"},
+		{Name: "resource_provider_startup_retries", Kind: Int, Default: 3, Min: new(0.0), Help: "retries of the resource provider lookup at startup, after 1, 2, 4, ... seconds"},
 	})
 }
 
@@ -22,18 +22,18 @@ func apiOptions() []Option {
 		{Name: "host_ip", Kind: HostAddr, Default: "127.0.0.1", Help: "listen address of cyborg-api"},
 		{Name: "port", Kind: Port, Default: 6666, Help: "listen port of cyborg-api"},
 		{Name: "unix_socket", Ours: true, Help: "path of a unix socket to listen on instead of host_ip and port"},
-		{Name: "max_connections", Kind: Int, Default: 10000, Min: new(0.0), Ours: true, Help: "connections at once; those beyond are closed; 0 sets no limit"},
-		{Name: "max_limit", Kind: Int, Default: 0, Min: new(0.0), Ours: true, Help: "most devices or deployables in one list; 0 sets no limit"},
+		{Name: "max_connections", Kind: Int, Default: 10000, Min: new(0.0), Ours: true, Help: "maximum concurrent connections, beyond which new ones are closed; 0 sets no limit"},
+		{Name: "max_limit", Kind: Int, Default: 0, Min: new(0.0), Ours: true, Help: "maximum number of devices or deployables in a list response; 0 sets no limit"},
 		{Name: "public_endpoint", Help: "base URL for links"},
 		{Name: "auth_strategy", Default: "keystone", Choices: []string{"keystone", "noauth"}, Ours: true, Help: "keystone: callers need a token; noauth: every caller is an administrator, on loopback addresses only"},
 	})
 }
 
-// conductorOptions are ours alone.
+// conductorOptions declares options that only the Go conductor has.
 func conductorOptions() []Option {
 	return group("conductor", []Option{
-		{Name: "report_reply_budget", Kind: Float, Default: 5.0, Min: new(0.0), Ours: true, Help: "seconds a report waits for Placement before it is answered; the run goes on"},
-		{Name: "placement_workers", Kind: Int, Default: 4, Min: new(1.0), Ours: true, Help: "devices of a report written to Placement at once"},
+		{Name: "report_reply_budget", Kind: Float, Default: 5.0, Min: new(0.0), Ours: true, Help: "seconds to wait for Placement before replying to a report; the update continues in the background"},
+		{Name: "placement_workers", Kind: Int, Default: 4, Min: new(1.0), Ours: true, Help: "number of devices per report that are written to Placement concurrently"},
 	})
 }
 
@@ -50,17 +50,17 @@ func nicOptions() []Option {
 	})
 }
 
-// nvmeOptions are those of nvme_driver.
+// nvmeOptions declares the options of nvme_driver.
 func nvmeOptions() []Option {
 	return group("nvme", []Option{
-		{Name: "adopt_nonempty", Kind: Bool, Default: false, Ours: true, Help: "erase drives that were never seen and hold data, without a question"},
-		{Name: "cleanup_timeout", Kind: Int, Default: 900, Min: new(60.0), Help: "seconds for the erase of a drive between two guests"},
+		{Name: "adopt_nonempty", Kind: Bool, Default: false, Ours: true, Help: "erase newly discovered drives that contain data, without operator confirmation"},
+		{Name: "cleanup_timeout", Kind: Int, Default: 900, Min: new(60.0), Help: "seconds allowed for erasing a drive between guests"},
 		{Name: "device_spec", Kind: MultiStr, Help: "JSON object selecting NVMe drives of nvme_driver (vendor_id, product_id, address) and saying how they are erased (clear_action auto, sanitize or zero; clear_strategy auto, crypto or block)"},
 	})
 }
 
-// pciOptions select the host's PCI devices; device_spec has its former name of
-// 17.0.0 beside it.
+// pciOptions declares the options that select PCI devices. passthrough_whitelist is the Cyborg 17.0.0 name of
+// device_spec.
 func pciOptions() []Option {
 	return group("pci", []Option{
 		{Name: "device_spec", Kind: MultiStr, Decides: true, Deprecated: []Name{{Option: "passthrough_whitelist"}}, Help: "JSON object or list of objects selecting devices of pci_driver"},
@@ -68,7 +68,7 @@ func pciOptions() []Option {
 	})
 }
 
-// upgradeLevelOptions are the caps of the RPC clients (specification "Versioned
+// upgradeLevelOptions declares the version caps of the RPC clients (specification "Versioned
 // Object Indirection Support").
 func upgradeLevelOptions() []Option {
 	conductor, agent := upgradelevels.Conductor(), upgradelevels.Agent()
@@ -78,22 +78,22 @@ func upgradeLevelOptions() []Option {
 	})
 }
 
-// operationsOptions are ours alone: what operators need around the daemons.
+// operationsOptions declares operational options that only the Go daemons have.
 func operationsOptions() []Option {
 	return slices.Concat(
 		group("workarounds", []Option{
-			{Name: "allow_unsafe_devices", Kind: Bool, Default: false, Decides: true, Ours: true, Help: "admit devices of classes that the class guard refuses"},
+			{Name: "allow_unsafe_devices", Kind: Bool, Default: false, Decides: true, Ours: true, Help: "allow devices that retain data between tenants, such as NVMe drives, without erasing them"},
 		}),
 		group("operations", []Option{
-			{Name: "listen", Ours: true, Validate: listenAddress, Help: "address:port or unix:/path of the operations listener (/healthz, /readyz, /metrics, /debug/report); unset: none"},
+			{Name: "listen", Ours: true, Validate: validateListenAddress, Help: "address:port or unix:/path of the operations listener (/healthz, /readyz, /metrics, /debug/report); unset: none"},
 		}),
 		group("oslo_reports", []Option{
 			{Name: "log_dir", Ours: true, Help: "directory for reports made on SIGUSR2; unset: standard error"},
 		}),
 		group("ssl", []Option{
-			{Name: "cert_file", Ours: true, Help: "certificate of the REST API, with those of intermediate authorities"},
-			{Name: "key_file", Ours: true, Help: "its key"},
-			{Name: "ca_file", Ours: true, Help: "authorities of which clients need a certificate; unset: none is asked for"},
+			{Name: "cert_file", Ours: true, Help: "TLS certificate of the REST API, followed by any intermediate certificates"},
+			{Name: "key_file", Ours: true, Help: "private key for cert_file"},
+			{Name: "ca_file", Ours: true, Help: "CA bundle for verifying client certificates; if unset, clients need no certificate"},
 		}),
 		group("healthcheck", []Option{
 			{Name: "disable_by_file_path", Ours: true, Help: "while this file exists /healthcheck answers 503"},

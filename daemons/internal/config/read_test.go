@@ -8,8 +8,7 @@ import (
 	"testing"
 )
 
-// TestOptionsWithAnEffectAreRead: whatever the table does not call without effect is named somewhere else in the
-// programs.
+// TestOptionsWithAnEffectAreRead checks that the source code refers to every option that is not marked Inert.
 func TestOptionsWithAnEffectAreRead(t *testing.T) {
 	t.Parallel()
 	var code strings.Builder
@@ -32,7 +31,7 @@ func TestOptionsWithAnEffectAreRead(t *testing.T) {
 		}
 	}
 	for _, o := range Options(Facts{}) {
-		if o.Inert || o.Name == "pybasedir" { // which others refer to: $pybasedir
+		if o.Inert || o.Name == "pybasedir" { // used only through $pybasedir
 			continue
 		}
 		if !strings.Contains(code.String(), `"`+o.Name+`"`) {

@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// Place is the kind of place a value came from.
+// Place is the kind of source that a value came from.
 type Place string
 
-// The places, from the highest to the lowest precedence.
+// The sources, from highest to lowest precedence.
 const (
 	FromEnvironment Place = "environment"
 	FromCommandLine Place = "command line"
@@ -18,17 +18,17 @@ const (
 	FromDefault     Place = "default"
 )
 
-// Origin tells where a value came from.
+// Origin identifies the source of a value.
 type Origin struct {
 	Place Place
 	// File and Line are set for FromFile; Line counts from 1.
 	File string
 	Line int
-	// As is the option as the operator wrote it, a deprecated name perhaps.
+	// As is the option name as the operator wrote it, which may be a deprecated one.
 	As Name
 }
 
-// String is the text used in messages: "cyborg.conf:12", "the environment".
+// String formats the origin for messages, such as "cyborg.conf:12" or "the command line".
 func (o Origin) String() string {
 	switch o.Place {
 	case FromFile:
@@ -41,13 +41,13 @@ func (o Origin) String() string {
 	return "the default"
 }
 
-// setting is one text found for an option.
+// setting is one raw value of an option and its origin.
 type setting struct {
 	text   string
 	origin Origin
 }
 
-// layer is the content of one file, by normal name, in file order.
+// layer maps normalized names to their settings in one file, in line order.
 type layer map[Name][]setting
 
 func newLayer(file string, parsed []assignment) layer {
@@ -71,7 +71,7 @@ func (c *Config) find(d declared) ([]setting, error) {
 	if text, ok := c.source.lookupEnv(variable); ok {
 		s := setting{text, Origin{Place: FromEnvironment, As: d.name}}
 		if d.Kind == MultiStr {
-			// oslo.config splits such a value into its characters: nobody means that.
+			// oslo.config would split the value into single characters, which is never intended.
 			return []setting{s}, errors.New("a multi-valued option cannot be set by an environment variable; use a file")
 		}
 		return []setting{s}, nil
@@ -89,8 +89,8 @@ func (c *Config) find(d declared) ([]setting, error) {
 	return c.findLast(d), nil
 }
 
-// findLast takes the last file that has the option under any name; within it the
-// current name wins over a deprecated one, and the last occurrence of it.
+// findLast returns the effective setting from the last file that has the option. Within a file, the current name wins
+// over a deprecated one, and a later line over an earlier one.
 func (c *Config) findLast(d declared) []setting {
 	for _, l := range slices.Backward(c.layers) {
 		for _, n := range d.names() {
@@ -114,7 +114,7 @@ func (c *Config) findAll(d declared) []setting {
 	return out
 }
 
-// names are the current name and the deprecated ones.
+// names returns the current name and the deprecated ones.
 func (d declared) names() []Name { return append([]Name{d.name}, d.former...) }
 
 func lastUnlessMulti(d declared, found []setting) []setting {
@@ -128,9 +128,8 @@ func environmentName(n Name) string {
 	return "OS_" + strings.ToUpper(n.Group) + "__" + strings.ToUpper(n.Option)
 }
 
-// deprecations are the warnings of oslo.config about the settings in use, each
-// once.
-func (d declared) deprecations(found []setting) []string {
+// deprecationWarnings returns oslo.config's deprecation warnings for found, without duplicates.
+func (d declared) deprecationWarnings(found []setting) []string {
 	var out []string
 	for _, s := range found {
 		used := normalName(s.origin.As.Group, s.origin.As.Option)

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// sampleFacts stand for what differs from host to host.
+// sampleFacts returns placeholders for host-specific defaults.
 func sampleFacts() Facts {
 	return Facts{Hostname: "<host name>", FQDN: "<full host name>", Program: "<program>"}
 }
@@ -17,12 +17,12 @@ func sampleFacts() Facts {
 const sampleHead = `# The options of the Cyborg daemons, each with its default. Remove the # before a name to change its value.
 # Options of the Python services that have no effect here are left out; they may stay in a file that is shared.
 #
-# This file is UTF-8. A value goes on over lines that start with a blank. In a password write $$ for each $.
+# This file is UTF-8. Indent a line to continue the previous value. In a password write $$ for each $.
 # Check a changed file with "cyborg-agent check-config" or "cyborg-conductor check-config".
 `
 
-// WriteSample writes a configuration file made from the table of options: every one that has an effect, as a comment
-// with its default and its meaning.
+// WriteSample writes a sample configuration file. Every option that has an effect appears commented out, with its help
+// text and default.
 func WriteSample(w io.Writer) error {
 	schema, err := NewSchema(Options(sampleFacts()))
 	if err != nil {
@@ -38,14 +38,14 @@ func WriteSample(w io.Writer) error {
 			group = d.name.Group
 			fmt.Fprintf(out, "\n[%s]\n", group)
 		}
-		d.sample(out)
+		d.writeSample(out)
 	}
 	return out.Flush()
 }
 
-// sample writes what is to be known of an option, and a line that sets it to its default.
-func (d declared) sample(w io.Writer) {
-	help := []string{d.Help, string(d.Kind) + d.bounds()}
+// writeSample writes an option's description and a commented-out default.
+func (d declared) writeSample(w io.Writer) {
+	help := []string{d.Help, string(d.Kind) + d.describeRange()}
 	if d.Help == "" {
 		help = help[1:]
 	}
@@ -55,8 +55,8 @@ func (d declared) sample(w io.Writer) {
 		text string
 	}{
 		{len(d.Choices) > 0, "One of: " + strings.Join(d.Choices, ", ")},
-		{d.Kind == MultiStr, "May be repeated; every line counts."},
-		{d.Joined, "Every line counts, in every file."},
+		{d.Kind == MultiStr, "May be repeated; all values are used."},
+		{d.Joined, "Values from all lines and files are combined."},
 		{d.Mutable, "Applied on reload."},
 		{len(d.former) > 0, "Former names: " + joinNames(d)},
 		{d.Removal != "", "Deprecated: " + d.Removal},
@@ -72,8 +72,8 @@ func (d declared) sample(w io.Writer) {
 	fmt.Fprintln(w, strings.TrimRight("#"+d.name.Option+" = "+defaultText(d), " "))
 }
 
-// bounds are those of a number.
-func (d declared) bounds() string {
+// describeRange formats the minimum and maximum of a numeric option.
+func (d declared) describeRange() string {
 	text := ""
 	if d.Min != nil {
 		text += " from " + strconv.FormatFloat(*d.Min, 'f', -1, 64)
@@ -84,7 +84,7 @@ func (d declared) bounds() string {
 	return text
 }
 
-// joinNames lists the former names, with the group where it is another one.
+// joinNames lists an option's deprecated names, including the group if it differs.
 func joinNames(d declared) string {
 	var out []string
 	for _, n := range d.former {

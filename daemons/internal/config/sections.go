@@ -8,13 +8,13 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
-// header is a section's name where it stands in a file.
+// header is a section header and its position.
 type header struct {
-	group string // in normal form
+	group string // normalized
 	at    Origin
 }
 
-// headersIn lists the section headers of a file that could be parsed, those of empty sections too.
+// headersIn lists the section headers of a valid file, including empty sections.
 func headersIn(file, text string) []header {
 	var out []header
 	for i, line := range splitLines(text) {
@@ -28,8 +28,8 @@ func headersIn(file, text string) []header {
 	return out
 }
 
-// Section tells where a section stands: its first header in the files, be it empty, or else the environment or the
-// command line that sets an option of it. ok is false when it stands nowhere.
+// Section returns the position of a section's first header, even if the section is empty. Without a header it returns
+// the origin of an option set by the environment or command line. ok is false if there is neither.
 func (c *Config) Section(name string) (at Origin, ok bool) {
 	group := normalGroup(name)
 	for _, h := range c.headers {
@@ -45,7 +45,7 @@ func (c *Config) Section(name string) (at Origin, ok bool) {
 	return Origin{Place: FromDefault}, false
 }
 
-// Sets reports whether any option of a section is set.
+// Sets reports whether any declared option of a section is set.
 func (c *Config) Sets(section string) bool {
 	for i, d := range c.schema.options {
 		if d.name.Group == normalGroup(section) && len(c.resolved[i].found) > 0 {
@@ -55,7 +55,7 @@ func (c *Config) Sets(section string) bool {
 	return false
 }
 
-// Filled reports whether anything is set in a section, be it an option that nobody declared.
+// Filled reports whether a section sets any option, declared or not.
 func (c *Config) Filled(section string) bool {
 	group := normalGroup(section)
 	for _, l := range c.layers {
@@ -68,8 +68,8 @@ func (c *Config) Filled(section string) bool {
 	return c.Sets(section)
 }
 
-// listed are the options whose items name sections with options of their own.
-func listed() map[Name]func(item string) []Option {
+// dynamicSections maps each list option whose items name sections to a function that declares such a section.
+func dynamicSections() map[Name]func(item string) []Option {
 	addresses := Option{Name: "device_addresses", Kind: List, Default: []string{}, Help: "PCI addresses of the cards"}
 	return map[Name]func(string) []Option{
 		normalName("gpu_devices", "enabled_vgpu_types"): func(item string) []Option { return group("vgpu_"+item, []Option{addresses}) },
@@ -83,11 +83,11 @@ func listed() map[Name]func(item string) []Option {
 	}
 }
 
-// declareSections declares the options in sections whose names are the operator's choice: credentials where an option
-// auth_section names them, and those of cards that a list names.
+// declareSections declares the options of operator-named sections: credentials referenced by auth_section, and the
+// sections of vGPU and NIC types.
 func (c *Config) declareSections() error {
 	own := &Schema{options: slices.Clone(c.schema.options), index: maps.Clone(c.schema.index)}
-	lists := listed()
+	lists := dynamicSections()
 	for _, d := range c.schema.options {
 		options, isList := lists[d.name]
 		if d.name.Option != "auth_section" && !isList {
@@ -95,7 +95,7 @@ func (c *Config) declareSections() error {
 		}
 		found, err := c.find(d)
 		if err != nil || len(found) == 0 || found[0].text == "" {
-			continue // Check reports what is wrong
+			continue // Check reports the error
 		}
 		named := group(found[0].text, credentialOptions())
 		if isList {

@@ -2,7 +2,7 @@ package config
 
 import "testing"
 
-// TestSection: an empty section stands too; its first header is its place.
+// TestSection checks that Section returns the first header, even for an empty section.
 func TestSection(t *testing.T) {
 	t.Parallel()
 	c, err := read1(t, "[DEFAULT]\nhost = a\n    [nova]\n#[nova]\n[Placement]\n\n[placement]\n[api]\nport = 1\n")
@@ -20,7 +20,7 @@ func TestSection(t *testing.T) {
 	}
 }
 
-// TestAuthSection: the section that auth_section names has credentials, whatever its name is.
+// TestAuthSection checks that credentials are read from any section that auth_section names.
 func TestAuthSection(t *testing.T) {
 	t.Parallel()
 	const creds = "[Creds]\nauth_type = password\nuser_name = u\npassword = hunter2\n"

@@ -7,24 +7,24 @@ import (
 	"strings"
 )
 
-// mask stands for every secret that is set.
+// mask replaces secret values in output.
 const mask = "****"
 
-// Setting is one effective value as it may be shown.
+// Setting is an effective value prepared for display.
 type Setting struct {
 	Name Name
 	// Text is the value, masked when secret; lists are joined with commas, each
 	// value of a multi-valued option is a Setting of its own.
 	Text string
-	// Unset tells apart no value from an empty one.
+	// Unset distinguishes a missing value from an empty one.
 	Unset bool
-	// Origin tells where the value comes from.
+	// Origin is the source of the value.
 	Origin Origin
-	// Others are the places before Origin that a joined list comes from as well.
+	// Others lists the earlier sources that also contribute to a joined list.
 	Others []Origin
-	// Inert tells that the daemons ignore the option.
+	// Inert is true if the daemons ignore the option.
 	Inert bool
-	// Invalid tells that there is no value to show because it is not valid.
+	// Invalid is true if the value failed validation.
 	Invalid bool
 }
 
@@ -34,14 +34,14 @@ func (c *Config) Effective() []Setting {
 	var out []Setting
 	for i, d := range c.schema.options {
 		if !d.Foreign || len(c.resolved[i].found) > 0 {
-			out = append(out, c.show(i, d)...)
+			out = append(out, c.settingsFor(i, d)...)
 		}
 	}
 	slices.SortStableFunc(out, func(a, b Setting) int { return compareNames(a.Name, b.Name) })
 	return out
 }
 
-func (c *Config) show(i int, d declared) []Setting {
+func (c *Config) settingsFor(i int, d declared) []Setting {
 	r := c.resolved[i]
 	one := Setting{Name: d.name, Origin: c.Origin(d.name.Group, d.name.Option), Inert: d.Inert}
 	for _, item := range r.items {
@@ -51,7 +51,7 @@ func (c *Config) show(i int, d declared) []Setting {
 	}
 	values, list := r.value.([]string)
 	switch {
-	case r.err != nil && d.Inert: // whatever it says, nobody reads it
+	case r.err != nil && d.Inert: // ignored options are never shown as invalid
 		one.Text = mask
 		if !d.Secret && len(r.found) > 0 {
 			one.Text = r.found[len(r.found)-1].text
@@ -80,7 +80,7 @@ func (c *Config) show(i int, d declared) []Setting {
 	return []Setting{one}
 }
 
-// From names every place that the value comes from.
+// From lists all sources of the value.
 func (s Setting) From() string { return joinOrigins(append(slices.Clip(s.Others), s.Origin)) }
 
 func compareNames(a, b Name) int {
@@ -124,21 +124,21 @@ func (c *Config) Write(w io.Writer) error {
 	return nil
 }
 
-// Change is an option whose value differs between two readings.
+// Change describes an option whose value differs between two configurations.
 type Change struct {
 	Name Name
-	// Old and New are the values as they may be shown.
+	// Old and New are the values, with secrets masked.
 	Old, New string
-	// Mutable tells that the change can be applied without a restart.
+	// Mutable is true if the change can be applied without a restart.
 	Mutable bool
 }
 
-// Changes compares two readings of the same schema.
+// Changes compares two configurations loaded with the same schema.
 func Changes(before, after *Config) []Change {
 	var out []Change
 	for i, d := range before.schema.options {
 		same, known := after.schema.index[d.name]
-		if !known { // of a section that auth_section named
+		if !known { // its operator-named section no longer exists
 			continue
 		}
 		old, now := pythonText(before.resolved[i].value), pythonText(after.resolved[same].value)

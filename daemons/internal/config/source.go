@@ -9,51 +9,49 @@ import (
 	"strings"
 )
 
-// Source says where a configuration is read from. The zero value reads the
-// default files of a program without a name.
+// Source specifies where to read a configuration. The zero value reads only the default files shared by all programs.
 type Source struct {
 	// Program names the program's own files: PROGRAM.conf, PROGRAM.conf.d.
 	Program string
 	// Args is the command line without the program's name.
 	Args []string
-	// Environ holds KEY=VALUE pairs, as os.Environ gives them.
+	// Environ holds KEY=VALUE pairs, as os.Environ returns them.
 	Environ []string
 	// Home replaces a leading ~ in paths and is searched for default files;
 	// empty means that there is none.
 	Home string
-	// Root is put before /etc in the search for default files; empty means
-	// the real one.
+	// Root, if set, is prepended to /etc when searching for default files.
 	Root string
-	// Assumed is the text of a file that counts where no file is found.
+	// Assumed is configuration text to use if no file is found.
 	Assumed string
 }
 
 // project names the files all daemons share: cyborg.conf, cyborg.conf.d.
 const project = "cyborg"
 
-// place is a file to read and the reason for reading it.
-type place struct {
+// configPath is a path to read and the flag, if any, that named it.
+type configPath struct {
 	path string
 	flag string
-	// listed tells that it stands in a directory of files.
+	// listed is true if the file was found in a configuration directory.
 	listed bool
 }
 
 // files lists the configuration files in the order of application.
-func (s Source) files(line commandLine) ([]place, []error) {
-	var places []place
+func (s Source) files(line commandLine) ([]configPath, []error) {
+	var places []configPath
 	var problems []error
 	if !line.hasFile {
 		for _, base := range s.basenames(".conf") {
 			if path, ok := s.search(base); ok {
-				places = append(places, place{path: path})
+				places = append(places, configPath{path: path})
 			}
 		}
 	}
 	if !line.hasDir {
 		for _, base := range s.basenames(".conf.d") {
 			if path, ok := s.search(base); ok {
-				found, err := directory(path)
+				found, err := listConfigDir(path)
 				if err != nil {
 					problems = append(problems, &FileError{Path: path, Err: err})
 				}
@@ -64,10 +62,10 @@ func (s Source) files(line commandLine) ([]place, []error) {
 	for _, a := range line.places {
 		path := s.expandHome(a.path)
 		if a.flag == flagConfigFile {
-			places = append(places, place{path: path, flag: a.flag})
+			places = append(places, configPath{path: path, flag: a.flag})
 			continue
 		}
-		found, err := directory(path)
+		found, err := listConfigDir(path)
 		if err != nil {
 			problems = append(problems, &FileError{Path: path, Flag: "--" + a.flag, Err: err})
 		}
@@ -86,8 +84,8 @@ func (s Source) basenames(extension string) []string {
 	return []string{project + extension, s.Program + extension}
 }
 
-// search returns the first place that has the file or directory, or that below /etc whose folder this user may not look
-// into: to go on without it could mean to go on without what it protects.
+// search returns the first existing path for base. It also returns a path under /etc that fails with a permission
+// error, so that loading fails instead of silently skipping settings that protect devices.
 func (s Source) search(base string) (string, bool) {
 	system := filepath.Join(s.Root, "/etc")
 	for _, dir := range s.searchPath() {
@@ -114,20 +112,19 @@ func (s Source) searchPath() []string {
 	return dirs
 }
 
-// directory lists the *.conf files of a directory in name order; like a shell's
-// pattern it leaves out hidden ones.
-func directory(path string) ([]place, error) {
+// listConfigDir returns a directory's *.conf files in name order. Like a shell glob, it skips hidden files.
+func listConfigDir(path string) ([]configPath, error) {
 	entries, err := os.ReadDir(path)
 	if err != nil {
 		return nil, err
 	}
-	var out []place
+	var out []configPath
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name(), ".conf") && !strings.HasPrefix(e.Name(), ".") {
-			out = append(out, place{path: filepath.Join(path, e.Name()), listed: true})
+			out = append(out, configPath{path: filepath.Join(path, e.Name()), listed: true})
 		}
 	}
-	slices.SortFunc(out, func(a, b place) int { return strings.Compare(a.path, b.path) })
+	slices.SortFunc(out, func(a, b configPath) int { return strings.Compare(a.path, b.path) })
 	return out, nil
 }
 
@@ -144,7 +141,7 @@ func (s Source) env(name string) string {
 }
 
 func (s Source) lookupEnv(name string) (string, bool) {
-	// The last of equal names wins, as in a shell's environment.
+	// If a variable occurs twice, the last value wins.
 	for _, pair := range slices.Backward(s.Environ) {
 		if key, value, ok := strings.Cut(pair, "="); ok && key == name {
 			return value, true

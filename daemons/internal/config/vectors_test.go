@@ -15,7 +15,7 @@ import (
 	"github.com/go-cyborg/cyborg/internal/recorded"
 )
 
-// iniCase is one recorded reading of oslo.config.
+// iniCase is one recorded oslo.config test case.
 type iniCase struct {
 	Name       string
 	Files      map[string]string
@@ -73,7 +73,7 @@ func readVectors[T any](t *testing.T, dir, name string) []T {
 	return out
 }
 
-// peerOption is one option as the peer declares it.
+// peerOption is an option as declared by Python Cyborg.
 type peerOption struct {
 	Group, Dest, Type string
 	Default           any
@@ -100,11 +100,10 @@ func readOptions(t *testing.T, dir string) []peerOption {
 	return file.Options
 }
 
-// notDeclared are the options that are read before any other or that describe
-// only the peer's command line.
+// notDeclared lists options that are handled before the schema or apply only to Python's command line.
 var notDeclared = []string{"config_file", "config_dir", "config_source", "shell_completion"}
 
-// The table must declare what the peer declares: type, default, former names.
+// check verifies that the Go table has the same type, default and deprecated names as Python Cyborg.
 func (o peerOption) check(t *testing.T) {
 	if slices.Contains(notDeclared, o.Dest) {
 		return
@@ -131,7 +130,7 @@ func (o peerOption) check(t *testing.T) {
 	if got.Kind != want || got.Secret != o.Secret || got.Mutable != o.Mutable || got.Flag != "" != o.CLI {
 		t.Errorf("kind %s, secret %v, mutable %v, flag %q; want %+v", got.Kind, got.Secret, got.Mutable, got.Flag, o)
 	}
-	// A choice of nothing is "unset" here.
+	// Python's None choice corresponds to an unset option.
 	choices := slices.DeleteFunc(o.Choices, func(c *string) bool { return c == nil })
 	if diff := cmp.Diff(len(choices), len(got.Choices)); diff != "" {
 		t.Errorf("choices (-oslo +ours):\n%s", diff)
@@ -143,7 +142,7 @@ func (o peerOption) check(t *testing.T) {
 		}
 	}
 	text := func(v any) string { return strings.TrimSuffix(strings.Trim(fmt.Sprint(v), "[]"), "<nil>") }
-	// A directory of Python's has no meaning here.
+	// Python's default pybasedir is its installation directory, which does not apply here.
 	if text(o.Default) != text(got.Default) && o.Dest != "pybasedir" {
 		t.Errorf("default %v, want %v", got.Default, o.Default)
 	}
@@ -162,7 +161,7 @@ func (c iniCase) check(t *testing.T) {
 		src.Environ = append(src.Environ, k+"="+v)
 	}
 	cfg, err := Read(schema, src)
-	if c.Name == "bom" { // a deviation: the peer takes the byte-order mark for the beginning of a name
+	if c.Name == "bom" { // intentional difference: oslo.config reads the byte-order mark as part of a name
 		if err != nil {
 			t.Error(err)
 		}
@@ -206,7 +205,7 @@ func (c iniCase) checkValue(t *testing.T, cfg *Config, o Option, key string) {
 	t.Helper()
 	got, err := cfg.Value(o.Group, o.Name)
 	if o.Kind == MultiStr && c.Env[environmentName(normalName(o.Group, o.Name))] != "" {
-		// The one deviation: the peer would split the text into characters.
+		// Intentional difference: oslo.config would split the value into characters.
 		if err == nil {
 			t.Errorf("%s: set from the environment to %v, want an error", key, got)
 		}
@@ -229,7 +228,7 @@ func (c iniCase) checkValue(t *testing.T, cfg *Config, o Option, key string) {
 	}
 }
 
-// decodeNumber keeps the digits of numbers.
+// decodeNumber decodes JSON without losing numeric precision.
 func decodeNumber(t *testing.T, raw json.RawMessage) any {
 	t.Helper()
 	d := json.NewDecoder(strings.NewReader(string(raw)))

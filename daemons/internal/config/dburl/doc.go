@@ -1,3 +1,3 @@
-// Package dburl reads the SQLAlchemy URL that [database] connection holds. It knows where a database is, also when a
-// MySQL option file says so, and nothing of how to talk to it: programs without a database import it too.
+// Package dburl parses the SQLAlchemy URL in [database] connection, including any MySQL option file that it names. It
+// imports no database driver, so programs without a database can use it.
 package dburl

@@ -12,8 +12,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// asked prints what PyMySQL would connect with, as SQLAlchemy calls it for a URL without a query but the option file.
-const asked = `
+// pymysqlScript prints the connection parameters that PyMySQL derives from a URL and an option file.
+const pymysqlScript = `
 import json, sys, pymysql
 sys.modules["pymysql.connections"].Connection._create_ssl_ctx = lambda self, options: options
 c = pymysql.connect(defer_connect=True, read_default_file=sys.argv[1], read_default_group=sys.argv[2] or None)
@@ -22,7 +22,7 @@ print(json.dumps({"user": text(c.user), "password": text(c.password), "host": c.
     "unix_socket": text(c.unix_socket), "bind_address": text(c.bind_address), **{"ssl_" + k: v for k, v in c.ctx.items()}}))
 `
 
-// TestInteropOptionFile compares what an option file adds with what PyMySQL reads from it.
+// TestInteropOptionFile compares option file handling with PyMySQL.
 func TestInteropOptionFile(t *testing.T) {
 	t.Parallel()
 	_, root, ok := strings.Cut(" "+os.Getenv("CYBORG_PEERS"), " forky=")
@@ -45,7 +45,7 @@ func TestInteropOptionFile(t *testing.T) {
 		if err := os.WriteFile(path, []byte(c.text), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		cmd := exec.Command("chroot", root, "python3", "-c", asked, strings.TrimPrefix(path, root), c.group)
+		cmd := exec.Command("chroot", root, "python3", "-c", pymysqlScript, strings.TrimPrefix(path, root), c.group)
 		var out, errs bytes.Buffer
 		cmd.Stdout, cmd.Stderr = &out, &errs
 		if err := cmd.Run(); err != nil {

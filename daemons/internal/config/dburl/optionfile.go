@@ -10,10 +10,9 @@ import (
 	"strings"
 )
 
-// WithOptionFile adds what the MySQL option file says that the URL names with read_default_file and read_default_group.
-// The rules are those of PyMySQL: what the URL says goes first; without a group it is [client]; without a file it is
-// /etc/my.cnf; only this group counts, and files that it includes do not. Where PyMySQL goes on without a file or a
-// group that it does not find, this is an [*Error]: what is missing may be the order to encrypt the line.
+// WithOptionFile merges in the MySQL option file named by the URL's read_default_file and read_default_group. As in
+// PyMySQL, the URL takes precedence, the defaults are /etc/my.cnf and [client], and other groups and included files are
+// ignored. Unlike in PyMySQL, a missing file or group is an [*Error], because it might have required TLS.
 func (u URL) WithOptionFile() (URL, error) {
 	path, group := u.option("read_default_file"), u.option("read_default_group")
 	if u.Backend != "mysql" || path == "" && group == "" {
@@ -47,18 +46,18 @@ func (u URL) WithOptionFile() (URL, error) {
 	return u, nil
 }
 
-// queryOptions are the options of a file under their names in a URL. PyMySQL does not know the orders to encrypt
-// without a certificate of an authority (ssl, ssl-mode, ssl-verify-server-cert); they count here all the same.
+// queryOptions maps option file settings to URL query parameters. It also honors ssl, ssl-mode and
+// ssl-verify-server-cert, which PyMySQL ignores.
 func queryOptions(file map[string]string) map[string]string {
 	out := map[string]string{
 		"unix_socket": file["socket"], "bind_address": file["bind-address"],
 		"ssl_ca": file["ssl-ca"], "ssl_capath": file["ssl-capath"], "ssl_cert": file["ssl-cert"], "ssl_key": file["ssl-key"],
 		"ssl_key_password": file["ssl-password"], "ssl_cipher": file["ssl-cipher"],
 	}
-	if on(file, "ssl") {
+	if isEnabled(file, "ssl") {
 		out["ssl"] = "true"
 	}
-	if on(file, "ssl-verify-server-cert") {
+	if isEnabled(file, "ssl-verify-server-cert") {
 		out["ssl_verify_identity"] = "true"
 	}
 	switch strings.ToUpper(file["ssl-mode"]) {
@@ -72,8 +71,8 @@ func queryOptions(file map[string]string) map[string]string {
 	return out
 }
 
-// on reports whether a switch is set; one without a value is.
-func on(file map[string]string, name string) bool {
+// isEnabled reports whether a boolean option is on. An option without a value is on.
+func isEnabled(file map[string]string, name string) bool {
 	value, ok := file[name]
 	switch strings.ToLower(value) {
 	case "0", "off", "false", "no":
@@ -92,7 +91,7 @@ func readOptionFile(path string) (map[string]map[string]string, error) {
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {
-		return nil, &Error{"read_default_file", err.Error() + "; the connection's options are looked for there"}
+		return nil, &Error{"read_default_file", err.Error() + "; the connection URL requires this option file"}
 	}
 	groups, err := parseOptionFile(string(text))
 	if err != nil {
@@ -101,9 +100,9 @@ func readOptionFile(path string) (map[string]map[string]string, error) {
 	return groups, nil
 }
 
-// parseOptionFile reads the groups of an option file as PyMySQL does: "name = value" or "name: value" or a name alone,
-// names without regard to case and with '-' for '_', one pair of quotes around a value taken off, and comments only on
-// lines of their own. A group that stands twice is one.
+// parseOptionFile parses an option file like PyMySQL. A line is "name = value", "name: value" or a bare name. Names
+// ignore case and treat '_' as '-'. One pair of quotes around a value is removed, comments must be on their own line,
+// and repeated groups are merged.
 func parseOptionFile(text string) (map[string]map[string]string, error) {
 	groups := map[string]map[string]string{}
 	var group map[string]string
@@ -123,7 +122,7 @@ func parseOptionFile(text string) (map[string]map[string]string, error) {
 			continue
 		}
 		if group == nil {
-			return nil, fmt.Errorf("line %d stands before the first [group]", n)
+			return nil, fmt.Errorf("line %d comes before the first [group]", n)
 		}
 		name, value := line, ""
 		if i := strings.IndexAny(line, "=:"); i >= 0 {

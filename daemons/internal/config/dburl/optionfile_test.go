@@ -58,8 +58,8 @@ func with(text string) (URL, error) {
 	return u.WithOptionFile()
 }
 
-// TestOrdersToEncrypt: the file's orders that PyMySQL does not know.
-func TestOrdersToEncrypt(t *testing.T) {
+// TestOptionFileEnablesTLS covers the TLS settings that PyMySQL ignores.
+func TestOptionFileEnablesTLS(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
 		"ssl": "ssl", "ssl=1": "ssl", "ssl = ON": "ssl", "ssl=0": "", "ssl-mode=DISABLED": "", "ssl-mode=PREFERRED": "", "ssl_mode=required": "ssl",

@@ -11,8 +11,8 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
-// URL is a SQLAlchemy URL taken apart the way SQLAlchemy 2.0 does it: only user and password are percent-decoded, and
-// the password may hold '/', '#' and '?' as they are.
+// URL is a database URL parsed as in SQLAlchemy 2.0: only the user and password are percent-decoded, and the password
+// may contain unescaped '/', '#' and '?'.
 type URL struct {
 	Backend  string // mysql, postgresql or sqlite
 	User     string
@@ -23,10 +23,10 @@ type URL struct {
 	Query    url.Values
 }
 
-// Error says why a URL cannot be read. It never shows the password.
+// Error describes an invalid URL. It never includes the password.
 type Error struct {
-	Part   string // what of the URL is wrong
-	Reason string // what is wrong with it and what to write instead
+	Part   string // the invalid part of the URL
+	Reason string // the problem and how to fix it
 }
 
 // Error implements error.
@@ -37,8 +37,7 @@ var urlPattern = regexp.MustCompile(`^([\w+]+)://` +
 	`(?:(?:\[([^/?]+)\]|([^/:?]+))?(?::([^/?]*))?)?` +
 	`(?:/([^?]*))?(?:\?(.*))?$`)
 
-// backends maps the dialect of a URL to the engine that serves it. The driver
-// behind the '+' is Python's business and may be anything.
+// backends maps URL dialects to database engines. The Python driver name after '+' is ignored.
 var backends = map[string]string{
 	"mysql":      "mysql",
 	"mariadb":    "mysql",
@@ -83,21 +82,21 @@ func Parse(text, parameters string) (URL, error) {
 	return u, nil
 }
 
-// Hosts returns the hosts that the database may be on; none means a file or a Unix socket of this machine. An option of
-// the query goes before the host of the URL, as it does when the database is opened.
+// Hosts returns the database's network hosts, or nil for a local file or Unix socket. Query options override the URL's
+// host, as they do when connecting.
 func (u URL) Hosts() []string {
 	switch {
 	case u.Backend == "sqlite", u.Backend == "mysql" && u.option("unix_socket") != "":
 		return nil
 	case u.Backend == "postgresql" && u.option("host") != "":
-		return tcp(u.option("host"))
+		return tcpHosts(u.option("host"))
 	case u.Host == "":
 		return []string{"localhost"}
 	}
-	return tcp(u.Host)
+	return tcpHosts(u.Host)
 }
 
-// option is the last value of an option of the query.
+// option returns the last value of a query parameter.
 func (u URL) option(name string) string {
 	if values := u.Query[name]; len(values) > 0 {
 		return values[len(values)-1]
@@ -105,8 +104,8 @@ func (u URL) option(name string) string {
 	return ""
 }
 
-// tcp returns the hosts of a list that are no directory of a Unix socket.
-func tcp(list string) []string {
+// tcpHosts returns the entries of a comma-separated host list that are not Unix sockets.
+func tcpHosts(list string) []string {
 	var out []string
 	for host := range strings.SplitSeq(list, ",") {
 		if !filepath.IsAbs(host) && !strings.HasPrefix(host, "@") {

@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/config/dburl"
 )
 
-// TestHosts: where a database is, with the options that go before the host of the URL.
+// TestHosts checks the host list, including query options that override the URL's host.
 func TestHosts(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string][]string{
@@ -50,7 +50,7 @@ func TestParseRefuses(t *testing.T) {
 	}
 }
 
-// TestPasswords: a percent sign that starts no code is one, as in SQLAlchemy.
+// TestPasswords checks that a percent sign outside a valid escape is literal, as in SQLAlchemy.
 func TestPasswords(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{"100%sure": "100%sure", "a%40b": "a@b", "%": "%", "a+b": "a+b", "a/b#c?d": "a/b#c?d"} {

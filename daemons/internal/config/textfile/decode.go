@@ -7,36 +7,36 @@ import (
 	"unicode/utf8"
 )
 
-// EncodingError says that a file is not UTF-8. It holds nothing of the file's text, which may be secret.
+// EncodingError means that a file is not UTF-8. It omits the file's content, which may be secret.
 type EncodingError struct {
-	// Encoding is what the file looks like.
+	// Encoding is the detected encoding.
 	Encoding string
-	// Line is the first one that is not UTF-8, counted from 1.
+	// Line is the 1-based number of the first invalid line.
 	Line int
 }
 
 func (e *EncodingError) Error() string { return fmt.Sprintf("line %d: %s", e.Line, e.Reason()) }
 
-// Reason is the message without the line, for whoever names the place in another way.
+// Reason returns the message without the line number.
 func (e *EncodingError) Reason() string {
 	return fmt.Sprintf("this is %s, not UTF-8: save the file as UTF-8", e.Encoding)
 }
 
-// The encodings as messages name them.
+// Encoding names used in messages.
 const (
 	utf16LE   = "UTF-16 (little-endian)"
 	utf16BE   = "UTF-16 (big-endian)"
 	utf32LE   = "UTF-32 (little-endian)"
 	utf32BE   = "UTF-32 (big-endian)"
 	noText    = "binary data with a NUL byte"
-	latin1    = "Latin-1 (ISO 8859-1) or another encoding of one byte a character"
-	windows   = "Windows-1252 or another encoding of one byte a character"
+	latin1    = "Latin-1 (ISO 8859-1) or another single-byte encoding"
+	windows   = "Windows-1252 or another single-byte encoding"
 	byteOrder = "\ufeff"
 )
 
 // Decode returns the text of a file, or an *[EncodingError].
 func Decode(content []byte) (string, error) {
-	if encoding := wide(content); encoding != "" {
+	if encoding := detectWideEncoding(content); encoding != "" {
 		return "", &EncodingError{Encoding: encoding, Line: 1}
 	}
 	for at := 0; at < len(content); {
@@ -45,7 +45,7 @@ func Decode(content []byte) (string, error) {
 		case r == 0:
 			return "", &EncodingError{Encoding: noText, Line: lineAt(content, at)}
 		case r == utf8.RuneError && size == 1:
-			return "", &EncodingError{Encoding: narrow(content[at]), Line: lineAt(content, at)}
+			return "", &EncodingError{Encoding: guessSingleByteEncoding(content[at]), Line: lineAt(content, at)}
 		}
 		at += size
 	}
@@ -53,9 +53,9 @@ func Decode(content []byte) (string, error) {
 	return strings.ReplaceAll(text, "\n"+byteOrder, "\n"), nil
 }
 
-// wide finds the encodings of two and four bytes a character, by their byte-order marks or, without one, by the zero
-// bytes around the first character, which is ASCII in every file that is read here.
-func wide(content []byte) string {
+// detectWideEncoding detects UTF-16 and UTF-32 from the byte-order mark or from the zero bytes around the first
+// character, which is assumed to be ASCII.
+func detectWideEncoding(content []byte) string {
 	for _, mark := range []struct{ bytes, encoding string }{
 		{"\xff\xfe\x00\x00", utf32LE}, {"\x00\x00\xfe\xff", utf32BE}, {"\xff\xfe", utf16LE}, {"\xfe\xff", utf16BE},
 	} {
@@ -79,15 +79,16 @@ func wide(content []byte) string {
 	return ""
 }
 
-// narrow tells apart the two common encodings of one byte a character: only Windows has letters and quotes from 80 to 9F.
-func narrow(b byte) string {
+// guessSingleByteEncoding chooses between Windows-1252 and Latin-1. Only the former has printable characters from 0x80
+// to 0x9F.
+func guessSingleByteEncoding(b byte) string {
 	if b < 0xa0 {
 		return windows
 	}
 	return latin1
 }
 
-// lineAt counts lines as readers of the text do: "\r\n", "\n" and "\r" end one.
+// lineAt returns the line number at a byte offset. Lines end in CRLF, LF or CR.
 func lineAt(content []byte, at int) int {
 	before := content[:at]
 	return 1 + bytes.Count(before, []byte("\n")) + bytes.Count(before, []byte("\r")) - bytes.Count(before, []byte("\r\n"))

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// wideBytes writes text with two bytes a character.
+// wideBytes encodes text as UTF-16.
 func wideBytes(text string, order binary.ByteOrder) []byte {
 	var out []byte
 	for _, unit := range utf16.Encode([]rune(text)) {
@@ -24,8 +24,8 @@ func TestDecode(t *testing.T) {
 	const text = "[nova]\nusername = cyborg\npassword = pässword\n"
 	for name, tc := range map[string]struct {
 		content []byte
-		want    string // the text, or the words of the error
-		line    int    // of the error, 0 for none
+		want    string // the decoded text, or part of the error
+		line    int    // line of the error; 0 on success
 	}{
 		"UTF-8":                        {[]byte(text), text, 0},
 		"byte-order mark":              {[]byte("\ufeff" + text), text, 0},
@@ -61,8 +61,7 @@ func TestDecode(t *testing.T) {
 	}
 }
 
-// FuzzDecode: what is accepted is UTF-8 with nothing lost but byte-order marks, and reading it again changes nothing more
-// than a mark that stood behind another one.
+// FuzzDecode checks that accepted input is valid UTF-8 and that decoding, once or twice, removes only byte-order marks.
 func FuzzDecode(f *testing.F) {
 	for _, s := range []string{"", "a", "\ufeff[a]\nb = ä\n", "\ufeff\ufeff", "\n\ufeff\n\ufeff", "\xff\xfe[\x00", "p\xe4", "a\x00b", "\xef\xbb"} {
 		f.Add([]byte(s))

@@ -1,3 +1,3 @@
-// Package upgradelevels is the one list of the RPC versions that clients may be limited to: what [upgrade_levels] takes
-// and what it means when it is unset. The table of options validates against it, and the clients are made from it.
+// Package upgradelevels defines the allowed values and defaults of the RPC version caps in [upgrade_levels]. The option
+// table and the RPC clients both use it.
 package upgradelevels

@@ -10,16 +10,16 @@ import (
 
 func TestLostValues(t *testing.T) {
 	t.Parallel()
-	const stands = "stands twice: the value "
+	const setTwice = "is set twice: the value "
 	for name, tc := range map[string]struct {
 		files   map[string]string
 		environ string
 		want    []string
-		later   []string // what a later file replaces
+		later   []string // expected result of Overridden
 	}{
 		"in one file": {
 			files: map[string]string{"a.conf": "[api]\nport = 6666\nport = 7777\n"},
-			want:  []string{`option [api] port ` + stands + `"6666" at a.conf:2 is lost, the one at a.conf:3 counts`},
+			want:  []string{`option [api] port ` + setTwice + `"6666" at a.conf:2 is ignored, the one at a.conf:3 is used`},
 		},
 		"in two files": {
 			files: map[string]string{"a.conf": "[agent]\nenabled_drivers = fake_driver\n", "b.conf": "[AGENT]\nenabled-drivers = pci_driver\n"},
@@ -28,13 +28,13 @@ func TestLostValues(t *testing.T) {
 		"three times": {
 			files: map[string]string{"a.conf": "[api]\nport = 1\nport = 2\nport = 3\n"},
 			want: []string{
-				`option [api] port ` + stands + `"1" at a.conf:2 is lost, the one at a.conf:4 counts`,
-				`option [api] port ` + stands + `"2" at a.conf:3 is lost, the one at a.conf:4 counts`,
+				`option [api] port ` + setTwice + `"1" at a.conf:2 is ignored, the one at a.conf:4 is used`,
+				`option [api] port ` + setTwice + `"2" at a.conf:3 is ignored, the one at a.conf:4 is used`,
 			},
 		},
 		"the former name loses to the new one, whatever the order": {
 			files: map[string]string{"a.conf": "[DEFAULT]\nlog_dir = /new\nlogdir = /old\n"},
-			want:  []string{`option [DEFAULT] log_dir ` + stands + `"/old" at a.conf:3 is lost, the one at a.conf:2 counts`},
+			want:  []string{`option [DEFAULT] log_dir ` + setTwice + `"/old" at a.conf:3 is ignored, the one at a.conf:2 is used`},
 		},
 		"secrets are masked": {
 			files: map[string]string{"a.conf": "[database]\nconnection = mysql://u:hunter2@h/d\n[nova]\npassword = hunter2\n", "b.conf": "[database]\nconnection = mysql://u:hunter3@h/d\n[nova]\npassword = hunter3\n"},
@@ -45,7 +45,7 @@ func TestLostValues(t *testing.T) {
 		},
 		"one line each": {
 			files: map[string]string{"a.conf": "[DEFAULT]\nlog_dir = a\n  b\nlog_dir = c\n"},
-			want:  []string{`option [DEFAULT] log_dir ` + stands + `"a\nb" at a.conf:2 is lost, the one at a.conf:4 counts`},
+			want:  []string{`option [DEFAULT] log_dir ` + setTwice + `"a\nb" at a.conf:2 is ignored, the one at a.conf:4 is used`},
 		},
 		"the same value": {
 			files: map[string]string{"a.conf": "[DEFAULT]\ndebug = true\nlog_dir = /l\n[nova]\npassword = x\n", "b.conf": "[DEFAULT]\ndebug = Yes\nlog_dir = /l\n[nova]\npassword = x\n"},
@@ -78,7 +78,7 @@ func TestLostValues(t *testing.T) {
 	}
 }
 
-// TestCommandLineReplacesFilesSilently: that is what the command line is for.
+// TestCommandLineReplacesFilesSilently checks that overriding a file with a flag causes no warning.
 func TestCommandLineReplacesFilesSilently(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -89,8 +89,8 @@ func TestCommandLineReplacesFilesSilently(t *testing.T) {
 	}
 }
 
-// TestDirectoryBesideNamedFile: as with the peer, cyborg.conf.d is read before the files of --config-file. Who has both
-// is told what to do; found together, or with the directory named as well, the directory comes last.
+// TestDirectoryBesideNamedFile checks that, as in oslo.config, a default cyborg.conf.d is read before --config-file,
+// with a warning. If both are defaults or both are named, the directory is read last.
 func TestDirectoryBesideNamedFile(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()

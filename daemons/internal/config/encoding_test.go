@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// savedFile is a file with a password, as an editor has left it.
+// savedFile writes content to a file byte for byte and loads it.
 func savedFile(t *testing.T, content string) (file string, c *Config, err error) {
 	t.Helper()
 	file = filepath.Join(t.TempDir(), "cyborg.conf")
@@ -18,7 +18,7 @@ func savedFile(t *testing.T, content string) (file string, c *Config, err error)
 	return file, c, err
 }
 
-// TestByteOrderMarkIsRead: the first section counts, and a file that was appended to another one.
+// TestByteOrderMarkIsRead covers a byte-order mark at the start of a file and in the middle of concatenated files.
 func TestByteOrderMarkIsRead(t *testing.T) {
 	t.Parallel()
 	_, c, err := savedFile(t, "\ufeff[nova]\r\npassword = pässword\r\n\ufeff[placement]\r\nusername = cyborg\r\n")
@@ -33,7 +33,7 @@ func TestByteOrderMarkIsRead(t *testing.T) {
 	}
 }
 
-// TestOtherEncodingsAreRefused by name and line, and without a word of the line.
+// TestOtherEncodingsAreRefused checks that the error gives the encoding and line number but not the line's content.
 func TestOtherEncodingsAreRefused(t *testing.T) {
 	t.Parallel()
 	for content, want := range map[string]string{
@@ -47,7 +47,7 @@ func TestOtherEncodingsAreRefused(t *testing.T) {
 	}
 }
 
-// TestUnreadableLinesStaySecret: no error prints a line that cannot be read, nor a part of it.
+// TestUnreadableLinesStaySecret checks that syntax errors never quote the offending line.
 func TestUnreadableLinesStaySecret(t *testing.T) {
 	t.Parallel()
 	for _, content := range []string{
@@ -70,7 +70,7 @@ func TestUnreadableLinesStaySecret(t *testing.T) {
 	}
 }
 
-// TestDollarInAPassword: the message says what to write, and nothing of the password.
+// TestDollarInAPassword checks that the error explains the fix without revealing the password.
 func TestDollarInAPassword(t *testing.T) {
 	t.Parallel()
 	for _, line := range []string{"password = hunter$two", "password = ${hunter}2"} {
@@ -88,14 +88,14 @@ func TestDollarInAPassword(t *testing.T) {
 	}
 }
 
-// TestCurlyQuotesAroundAValue: they would be a part of the password, as they are for the peer.
+// TestCurlyQuotesAroundAValue checks that curly quotes cause a warning but stay in the value, as in oslo.config.
 func TestCurlyQuotesAroundAValue(t *testing.T) {
 	t.Parallel()
 	file, c, err := savedFile(t, "[nova]\npassword = “hunter2”\nusername = cy“borg\n")
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := "option [nova] password at " + file + `:2: a curly quote (“) appears at the beginning: write ", or no quote; this one is a part of the value`
+	want := "option [nova] password at " + file + `:2: a curly quote (“) appears at the beginning: write ", or no quote; this character is part of the value`
 	if got := c.Ignored(); len(got) != 1 || got[0] != want {
 		t.Errorf("%q, want %q", got, want)
 	}
@@ -104,8 +104,8 @@ func TestCurlyQuotesAroundAValue(t *testing.T) {
 	}
 }
 
-// TestCommentBehindAValue is what many other formats allow; the message says why the value is not valid.
-func TestCommentBehindAValue(t *testing.T) {
+// TestInlineCommentGetsHint checks that the error explains that inline comments are unsupported.
+func TestInlineCommentGetsHint(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]bool{
 		"[DEFAULT]\ndebug = true  # for now\n":             true,
@@ -117,13 +117,13 @@ func TestCommentBehindAValue(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := c.Check(); err == nil || strings.Contains(err.Error(), "a comment behind a value is a part of it") != want {
+		if err := c.Check(); err == nil || strings.Contains(err.Error(), "inline comments are part of the value") != want {
 			t.Errorf("%q: %v", text, err)
 		}
 	}
 }
 
-// TestRestOfAPasswordStaysSecret: a long one in Base64 that was broken into lines ends like an option without a value.
+// TestRestOfAPasswordStaysSecret covers a wrapped Base64 password whose last line parses as an option name.
 func TestRestOfAPasswordStaysSecret(t *testing.T) {
 	t.Parallel()
 	for _, section := range []string{"nova", "elsewhere"} {
