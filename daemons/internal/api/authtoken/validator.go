@@ -12,6 +12,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
+	"github.com/go-cyborg/cyborg/internal/backoff"
 )
 
 // maxTokenSize is the longest token sent to Keystone, in bytes. Web servers limit headers to 8190 bytes.
@@ -65,7 +66,7 @@ func (v *validator) fetchToken(ctx context.Context, token string, expired bool) 
 		"X-Subject-Token":                 token,
 		"OpenStack-Identity-Access-Rules": "1", // declares that we enforce access rules; otherwise Keystone rejects such tokens
 	}
-	pause := firstPause
+	retry := backoff.Policy{Initial: firstPause}
 	for n := 0; ; n++ {
 		var answer struct {
 			Token tokenResponse `json:"token"`
@@ -77,12 +78,9 @@ func (v *validator) fetchToken(ctx context.Context, token string, expired bool) 
 		if broken, ok := errors.AsType[*net.OpError](err); !ok || broken.Timeout() || n >= v.options.Retries {
 			return &answer.Token, err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return nil, ctx.Err()
+		if err := retry.Wait(ctx, n); err != nil {
+			return nil, err
 		}
-		pause *= 2
 	}
 }
 
