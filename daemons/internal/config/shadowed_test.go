@@ -103,7 +103,7 @@ func TestDirectoryBesideNamedFile(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		warned := strings.Contains(strings.Join(c.Ignored(), "\n"), `the value "directory" at `+dir+"/a.conf:2 is lost")
+		warned := strings.Contains(strings.Join(c.Ignored(), "\n"), `the value "directory" at `+dir+"/a.conf:2 is ignored, the one at")
 		if got := c.String("DEFAULT", "host"); got != strings.TrimSpace(host) || warned != (host == "main") {
 			t.Errorf("%v: host = %s, warnings %q", args, got, c.Ignored())
 		}

@@ -12,7 +12,7 @@ func TestStartNamesWhatIsIgnored(t *testing.T) {
 	b := newBench(t, "[DEFAULT]\ndebgu = true\ntransport_url = rabbit://u:hunter2@a\ntransport_url = rabbit://u:hunter3@b\n"+
 		"[pci]\nexclude_list = 0000:01:00.0\nexclude_list =\n[elsewhere]\nx = 1\n")
 	text := b.logged()
-	for _, part := range []string{"did you mean debug?", "**** at " + b.file + ":3 is lost", "no longer protected: 0000:01:00.0"} {
+	for _, part := range []string{"did you mean debug?", "**** at " + b.file + ":3 is ignored, the one at", "no longer protected: 0000:01:00.0"} {
 		n := 0
 		for line := range strings.Lines(text) {
 			if strings.Contains(line, part) && strings.Contains(line, " WARNING ") {

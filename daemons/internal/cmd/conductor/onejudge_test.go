@@ -35,7 +35,7 @@ var mistakes = map[string][]struct{ name, text, says string }{
 		{"workaround", noDevices + "[workarounds]\nallow_unsafe_devices = true\n", "allow_unsafe_devices is deprecated"},
 		{"broker that nobody verifies", noDevices + "[oslo_messaging_rabbit]\nssl = true\n", "TLS to the broker without ssl_ca_file"},
 		{"level", "[DEFAULT]\ndefault_log_levels = amqp=LOUD\n", "amqp=LOUD"},
-		{"value that is lost", noDevices + "[DEFAULT]\nhost = a\nhost = b\n", "is lost"},
+		{"value that is lost", noDevices + "[DEFAULT]\nhost = a\nhost = b\n", "is ignored, the one at"},
 		{"rotation without a file", noDevices + "[DEFAULT]\nlog_rotation_type = size\n", "log_rotation_type has no effect"},
 		{"driver of the Python agent", "[agent]\nenabled_drivers = nvmf_spdk_driver\n", `no driver "nvmf_spdk_driver"`},
 	},

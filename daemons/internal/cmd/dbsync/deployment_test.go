@@ -29,7 +29,7 @@ func TestNoFileForADeployment(t *testing.T) {
 		t.Errorf("a file was made: %v", err)
 	}
 	conf("") // a trial
-	if code, _, stderr := run(t, nil, "--config-file", file, "upgrade"); code != 0 || !strings.Contains(stderr, "WARNING cyborg.dbsync [-] the database is a SQLite file") {
+	if code, _, stderr := run(t, nil, "--config-file", file, "upgrade"); code != 0 || !strings.Contains(stderr, "WARNING cyborg.dbsync [-] development mode: the database is a SQLite file") {
 		t.Errorf("code %d: %s", code, stderr)
 	}
 }
@@ -58,13 +58,13 @@ func TestDatabaseOfADirectory(t *testing.T) {
 		}
 		return problems.String()
 	}
-	if log := upgrade(); strings.Contains(log, "is lost") {
+	if log := upgrade(); strings.Contains(log, "is ignored, the one at") {
 		t.Errorf("a directory that comes last is warned of:\n%s", log)
 	}
 	if _, err := os.Stat(filepath.Join(home, "old.sqlite")); err == nil {
 		t.Error("the directory does not count")
 	}
-	if log := upgrade("--config-file", filepath.Join(home, "cyborg.conf")); !strings.Contains(log, "new.conf:2 is lost") {
+	if log := upgrade("--config-file", filepath.Join(home, "cyborg.conf")); !strings.Contains(log, "new.conf:2 is ignored, the one at") {
 		t.Errorf("no warning:\n%s", log)
 	}
 }

@@ -194,7 +194,7 @@ func TestOptions(t *testing.T) {
 
 	const ignored = "Options that do not count"
 	newWorld(t, "[pci]\ndevice_specs = {}\n").want(ignored, statuscmd.Failure, "did you mean device_spec?", "cyborg.conf:4")
-	newWorld(t, "[api]\nport = 1\nport = 2\n").want(ignored, statuscmd.Warning, "cyborg.conf:4 is lost")
+	newWorld(t, "[api]\nport = 1\nport = 2\n").want(ignored, statuscmd.Warning, "cyborg.conf:4 is ignored")
 	newWorld(t, "[service_catalog]\nauth_type = password\n").want(ignored, statuscmd.Success)
 
 	const drivers = "Agent drivers"
