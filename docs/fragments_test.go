@@ -42,7 +42,6 @@ var fragments = map[string]string{
 	"ovo/ovorpc/doc.go":                          "var endpoint *rpc.Endpoint; var dispatcher *ovo.Dispatcher; var conductor rpc.Remote; var registry *ovo.Registry",
 	"ovo/ovotest/doc.go":                         "var objects struct{ NewRegistry func() (*ovo.Registry, error) }",
 	"ovo/pyjson/doc.go":                          "var data []byte",
-	"pci/sysfs/sysfstest/doc.go":                 "var dir string",
 	"reconcile/doc.go":                           aContext + "var db reconcile.Store; var client *gophercloud.ServiceClient; var host string; var reported []reconcile.Device",
 	"reconcile/placement/doc.go":                 "var service *gophercloud.ServiceClient; var db reconcile.Store",
 	"rpc/amqp/doc.go":                            aContext,
