@@ -47,8 +47,15 @@ func (e *eraser) send(ctx context.Context, m Method, command func() Command) err
 		c := command()
 		err := e.t.Admin(ctx, c, nil)
 		answer, answered := errors.AsType[*StatusError](err)
+		_, unknown := errors.AsType[*UnknownOutcomeError](err)
 		switch {
-		case err == nil || !answered:
+		case err == nil || unknown || isFatal(err):
+			return err
+		case !answered && isBusy(err) && e.left() > 0:
+			if err := e.o.Clock.Sleep(ctx, pause); err != nil {
+				return err
+			}
+		case !answered:
 			return err
 		case answer.Status.Unknown():
 			return &UnknownOutcomeError{Opcode: c.Opcode, Err: answer}
@@ -60,8 +67,8 @@ func (e *eraser) send(ctx context.Context, m Method, command func() Command) err
 			}
 		case answer.Status.Code() == StatusReserved && !unreserved:
 			unreserved = true
-			if err := e.unreserve(ctx, m); err != nil {
-				return err
+			if err := e.unreserve(ctx); err != nil {
+				return &EraseError{Method: m, Reason: "a namespace is reserved", Err: err}
 			}
 		case answer.Status.Busy(), answer.Status.passing() && errs < maxRetries:
 			if answer.Status.passing() {
@@ -81,15 +88,27 @@ func (e *eraser) send(ctx context.Context, m Method, command func() Command) err
 	}
 }
 
+// write runs a write with retries, and once more after clearing a reservation that blocks it.
+func (e *eraser) write(ctx context.Context, limit time.Duration, operation func() error) error {
+	err := e.retryWrite(ctx, limit, operation)
+	if statusOf(err).Code() != StatusReserved {
+		return err
+	}
+	if err := e.unreserve(ctx); err != nil {
+		return err
+	}
+	return e.retryWrite(ctx, limit, operation)
+}
+
 // unreserve clears the reservations that a guest left.
-func (e *eraser) unreserve(ctx context.Context, m Method) error {
-	t, able := e.t.(Unreserver)
-	if !able {
-		return &EraseError{Method: m, Reason: "a namespace is reserved and the transport cannot clear reservations"}
+func (e *eraser) unreserve(ctx context.Context) error {
+	t, ok := e.t.(Unreserver)
+	if !ok {
+		return errors.New("the transport cannot clear reservations")
 	}
 	for _, s := range e.spaces {
 		if err := t.Unreserve(ctx, s.ID); err != nil {
-			return &EraseError{Method: m, Reason: fmt.Sprintf("cannot clear the reservation of namespace %d", s.ID), Err: err}
+			return fmt.Errorf("clear the reservation of namespace %d: %w", s.ID, err)
 		}
 	}
 	e.note("leftover reservations were cleared")
@@ -160,7 +179,7 @@ func (e *eraser) sanitize(ctx context.Context, m Method, action SanitizeAction) 
 
 // log reads the Sanitize Status log. The result known is false if the log is unavailable.
 func (e *eraser) log(ctx context.Context) (log SanitizeLog, known bool, err error) {
-	err = e.t.Admin(ctx, GetLog(logSanitize, 512), e.page[:512])
+	err = e.query(ctx, GetLog(logSanitize, 512), e.page[:512])
 	switch {
 	case isFatal(err):
 		return SanitizeLog{}, false, err
@@ -218,7 +237,7 @@ func (e *eraser) wait(ctx context.Context, m Method) error {
 
 // format formats each namespace separately, because drives differ in which namespaces a broadcast erases.
 func (e *eraser) format(ctx context.Context, m Method, erase SecureErase) error {
-	targets, err := e.reach(ctx, m)
+	targets, err := e.exposeAll(ctx, m)
 	if err != nil {
 		return err
 	}
@@ -257,21 +276,18 @@ func (e *eraser) formatOne(ctx context.Context, m Method, id uint32, n Namespace
 
 // zero writes zeroes over every namespace.
 func (e *eraser) zero(ctx context.Context, m Method) error {
-	targets, err := e.reach(ctx, m)
+	targets, err := e.exposeAll(ctx, m)
 	if err != nil {
 		return err
 	}
-	var total, done int64
-	for _, s := range targets {
-		total += int64(s.Size) * int64(s.BlockSize)
-	}
+	total, done := totalBytes(targets), int64(0)
 	e.attempt.Method, e.attempt.Command = m, 0
 	if err := e.save(); err != nil {
 		return err
 	}
 	began := e.o.Clock.Now()
 	for _, s := range targets {
-		size := int64(s.Size) * int64(s.BlockSize)
+		size := s.byteSize()
 		if size == 0 {
 			return &EraseError{Method: m, Reason: fmt.Sprintf("namespace %d has no format that can be written", s.ID)}
 		}
@@ -280,7 +296,7 @@ func (e *eraser) zero(ctx context.Context, m Method) error {
 				return err
 			}
 			length := min(zeroChunk, size-at)
-			if err := e.t.Zero(ctx, s.ID, at, length); err != nil {
+			if err := e.write(ctx, e.o.Timeout, func() error { return e.t.Zero(ctx, s.ID, at, length) }); err != nil {
 				return &EraseError{Method: m, Reason: fmt.Sprintf("namespace %d could not be written", s.ID), Err: err}
 			}
 			done += length

@@ -7,25 +7,6 @@ import (
 	"slices"
 )
 
-// firstData reads a namespace up to the first byte that is not zero, and gives its offset; -1 where there is none. It tells
-// of each part that it has read.
-func (e *eraser) firstData(ctx context.Context, s namespace, read func(bytes int64)) (int64, error) {
-	content, zeroes := make([]byte, readChunk), make([]byte, readChunk)
-	total := int64(s.Size) * int64(s.BlockSize)
-	for at := int64(0); at < total; {
-		part := content[:min(readChunk, total-at)]
-		if err := e.t.ReadAt(ctx, s.ID, part, at); err != nil {
-			return 0, fmt.Errorf("read at byte %d: %w", at, err)
-		}
-		if !bytes.Equal(part, zeroes[:len(part)]) {
-			return at + int64(slices.IndexFunc(part, func(b byte) bool { return b != 0 })), nil
-		}
-		at += int64(len(part))
-		read(int64(len(part)))
-	}
-	return -1, nil
-}
-
 // Blank reads a whole drive without changing it and returns "" if every byte is zero. Otherwise it describes the first
 // data found, or a part that cannot be read: a detached namespace or unallocated capacity. It reports to o.Progress and
 // stops when ctx ends. Call [Sample] first to recognize most non-empty drives quickly.

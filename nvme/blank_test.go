@@ -8,7 +8,7 @@ import (
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 )
 
-// TestBlank: one byte anywhere is found, and what nobody can read counts as data.
+// TestBlank checks that a single byte is found anywhere and that unreadable parts count as data.
 func TestBlank(t *testing.T) {
 	t.Parallel()
 	const size = 3 << 20

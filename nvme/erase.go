@@ -28,6 +28,9 @@ func Erase(ctx context.Context, t Transport, h Host, o Options) (Record, error) 
 	if strings.TrimSpace(o.Serial) == "" || h == nil {
 		return Record{}, errors.New("nvme.Erase needs the serial number of the drive, and a Host that knows who uses it")
 	}
+	if o.Verify != VerifyFull && o.Verify != VerifyNone {
+		o.Verify = VerifySample
+	}
 	if o.Timeout == 0 {
 		o.Timeout = defaultTimeout
 	}
@@ -53,7 +56,8 @@ type eraser struct {
 	started    time.Time
 	controller Controller
 	spaces     []namespace
-	unlisted   bool // the drive does not list its detached namespaces
+	unlisted   bool   // the drive does not list its detached namespaces
+	idlePorts  []Port // the controllers of Options.Idle that were seen in this host
 	attempt    Attempt
 	record     Record
 }
@@ -63,83 +67,116 @@ type namespace struct {
 	ID uint32
 	Namespace
 	Detached bool
-	formats  map[uint32]uint8 // that it could have, without metadata, by block size
+	formats  formatTable
 }
 
 func (e *eraser) run(ctx context.Context) error {
-	done, err := e.resume(ctx)
+	resumed, err := e.resume(ctx)
 	if err != nil {
 		return err
 	}
 	if err := e.survey(ctx); err != nil {
 		return err
 	}
-	before := slices.DeleteFunc(slices.Clone(e.spaces), e.temporary)
-	e.record.Namespaces = layout(before)
-	if done {
-		err := e.check(ctx)
-		if isFatal(err) {
+	e.record.Namespaces = layout(slices.DeleteFunc(slices.Clone(e.spaces), e.isTemporary))
+	if resumed {
+		if err = e.restoreAndVerify(ctx); isFatal(err) {
 			return err
 		}
-		if done = err == nil; !done {
+		if err != nil {
 			e.note("the erase of an earlier process was done again: %v", err)
-			e.record.Method, e.record.Adopted, e.record.Verification = "", false, Verified{}
 		}
 	}
-	if !done {
-		if err := e.erase(ctx); err != nil {
-			return err
-		}
-		if err := e.check(ctx); err != nil {
-			return err
-		}
+	if !resumed || err != nil {
+		err = e.eraseAndVerify(ctx)
+	}
+	if errors.Is(err, errUnproven) { // the first erase may have made the drive writable
+		e.note("the erase was repeated, because a part of the drive had no canaries the first time")
+		err = e.eraseAndVerify(ctx)
+	}
+	if err != nil {
+		return err
 	}
 	e.record.Assurance = e.record.Method.Assurance()
-	if err := e.restore(ctx); err != nil {
+	if err := e.restoreAttachments(ctx); err != nil {
 		return err
 	}
-	if err := e.compare(ctx, before); err != nil {
+	if err := e.firmware(ctx, e.o.Baseline); err != nil {
 		return err
 	}
-	return e.renew(ctx)
+	return e.health(ctx)
 }
 
-// check looks at the outcome of an erase. What a guest set goes first: it can keep erased blocks from being read.
-func (e *eraser) check(ctx context.Context) error {
+func (e *eraser) eraseAndVerify(ctx context.Context) error {
+	e.record.Method, e.record.Adopted, e.record.Verification = "", false, Verified{}
+	if err := e.erase(ctx); err != nil {
+		return err
+	}
+	return e.restoreAndVerify(ctx)
+}
+
+// restoreAndVerify checks the marks, restores the baseline layout and verifies that layout. Features are restored first,
+// because a guest's settings can make erased blocks unreadable.
+func (e *eraser) restoreAndVerify(ctx context.Context) error {
 	if r, ok := e.t.(Resetter); ok {
-		if err := r.Reset(ctx); err != nil {
+		if err := e.retryWrite(ctx, busyLimit, func() error { return r.Reset(ctx) }); err != nil {
 			return fmt.Errorf("reset the drive after its erase: %w", err)
 		}
 	}
-	if err := e.features(ctx); err != nil {
+	if err := e.refresh(ctx); err != nil { // a reset can activate firmware and reveal namespaces
 		return err
 	}
-	return e.verify(ctx)
+	if err := e.restoreFeatures(ctx); err != nil {
+		return err
+	}
+	erased, err := e.verifyMarks(ctx)
+	if err != nil {
+		return err
+	}
+	markedBytes := totalBytes(slices.DeleteFunc(slices.Clone(e.spaces), func(s namespace) bool { return !e.isMarked(s) }))
+	// New namespaces can lie anywhere, so the marks vouch for them only if they covered the whole capacity.
+	markedAll := markedBytes > 0 && isNear(uint64(markedBytes), uint64(totalBytes(e.spaces))+e.controller.FreeCapacity)
+	if err := e.deleteTemporary(ctx); err != nil {
+		return err
+	}
+	change, err := e.restoreLayout(ctx)
+	if err != nil {
+		return err
+	}
+	if change.reformatted || change.recreated && e.record.Method.isCrypto() {
+		erased.ones, erased.noise = true, true // the drive may have changed its key again
+	}
+	if change.recreated {
+		return e.verifyLayout(ctx, erased, func(namespace) bool { return markedAll })
+	}
+	return e.verifyLayout(ctx, erased, e.isMarked)
 }
 
 // erase plans the erase, writes the canaries and tries the methods.
 func (e *eraser) erase(ctx context.Context) error {
-	if err := e.unprotect(ctx); err != nil {
+	if err := e.refresh(ctx); err != nil {
 		return err
 	}
-	topology, err := e.topology(ctx)
-	if err != nil {
+	if err := e.clearWriteProtection(ctx); err != nil {
 		return err
 	}
-	plan, err := NewPlan(e.controller, topology, e.o.Policy)
+	plan, err := e.makePlan(ctx)
 	if err != nil {
 		return err
 	}
 	e.attempt = Attempt{Serial: e.o.Serial, Started: e.o.Clock.Now(), Known: e.attempt.Known, Detached: e.attempt.Detached}
-	if err := e.uncover(ctx, plan.Attempts[0]); err != nil {
+	if err := e.prepareNamespaces(ctx, plan.Attempts[0]); err != nil {
+		return err
+	}
+	if err := e.clearWriteProtection(ctx); err != nil { // of namespaces that were detached
 		return err
 	}
 	if err := e.mark(ctx); err != nil {
 		return err
 	}
-	var floor int
+	var minStrength int
 	for _, m := range plan.Attempts {
-		if strength(m) < floor {
+		if strength(m) < minStrength {
 			continue
 		}
 		err := e.try(ctx, m)
@@ -152,24 +189,9 @@ func (e *eraser) erase(ctx context.Context) error {
 			return err
 		}
 		e.record.Rejected = append(e.record.Rejected, Rejection{m, status.Status})
-		floor = max(floor, strength(m))
+		minStrength = max(minStrength, strength(m))
 	}
 	return &BlockedError{Model: e.controller.Model, Rejected: e.record.Rejected}
-}
-
-// uncover makes everything readable that the first method is to erase, so that it can be marked. A sanitize reaches what
-// nobody can read, and the drive's layout is left alone for it.
-func (e *eraser) uncover(ctx context.Context, first Method) error {
-	if first != MethodSanitizeCrypto && first != MethodSanitizeBlock {
-		_, err := e.reach(ctx, first)
-		return err
-	}
-	err := e.attachAll(ctx, first)
-	if err != nil && !isFatal(err) {
-		e.note("not all of the drive can be verified: %v", err)
-		return nil
-	}
-	return err
 }
 
 // strength ranks methods: a purge, then a vendor-defined format, then zeroing, which misses spare blocks.
@@ -211,7 +233,7 @@ func (e *eraser) inspect(ctx context.Context) error {
 
 // guard checks the drive's identity and that it is unused. It runs immediately before each destructive command.
 func (e *eraser) guard(ctx context.Context) error {
-	if err := e.t.Admin(ctx, Identify(cnsController, 0), e.page); err != nil {
+	if err := e.query(ctx, Identify(cnsController, 0), e.page); err != nil {
 		return fmt.Errorf("identify the drive: %w", err)
 	}
 	c, err := DecodeController(e.page)
@@ -231,7 +253,7 @@ func (e *eraser) guard(ctx context.Context) error {
 			return &IdentityError{Want: e.o.Serial, Have: there}
 		}
 	}
-	users, err := e.h.Users(ctx, e.o.Address)
+	users, err := e.listUsers(ctx, e.h)
 	if err != nil {
 		return fmt.Errorf("list the users of the drive: %w", err)
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 )
 
-// clock passes time as soon as somebody sleeps.
+// clock is a fake clock that advances instantly on Sleep.
 type clock struct{ now time.Time }
 
 func (c *clock) Now() time.Time { return c.now }
@@ -24,7 +24,7 @@ func (c *clock) Sleep(ctx context.Context, d time.Duration) error {
 	return ctx.Err()
 }
 
-// host names who uses the drive.
+// host is a Host with a fixed list of users.
 type host []string
 
 func (h host) Users(context.Context, string) ([]string, error) { return h, nil }
@@ -65,7 +65,7 @@ func destroys(d *nvmesim.Drive) (out []uint8) {
 	return out
 }
 
-// TestErase: each method leaves nothing behind, and the record says which it was.
+// TestErase checks that each method removes the data and is named in the record.
 func TestErase(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -75,22 +75,22 @@ func TestErase(t *testing.T) {
 		want   nvme.Method
 		notes  string
 	}{
-		"crypto":                        {drive: nvmesim.Config{SanitizeCrypto: true, SanitizeBlock: true, Steps: 5}, want: nvme.MethodSanitizeCrypto},
-		"block by policy":               {drive: nvmesim.Config{SanitizeCrypto: true, SanitizeBlock: true}, policy: nvme.Policy{Strategy: nvme.StrategyBlock}, want: nvme.MethodSanitizeBlock},
-		"format":                        {drive: nvmesim.Config{Format: true, FormatCrypto: true, Namespaces: 3}, want: nvme.MethodFormatCrypto},
-		"format reaches all at once":    {drive: nvmesim.Config{Format: true, FormatAll: true, Namespaces: 3}, want: nvme.MethodFormatUser},
-		"zeroes":                        {drive: nvmesim.Config{}, want: nvme.MethodZero},
-		"busy at first":                 {drive: nvmesim.Config{Format: true, Busy: 3}, want: nvme.MethodFormatUser},
-		"a format that is cut off":      {drive: nvmesim.Config{Format: true, Cut: 2}, want: nvme.MethodFormatUser, notes: "cut off"},
-		"siblings in use":               {drive: nvmesim.Config{SanitizeCrypto: true, Format: true, Siblings: []uint16{7}}, want: nvme.MethodFormatUser},
-		"a detached namespace":          {drive: nvmesim.Config{Format: true, Manage: true, Namespaces: 2}, before: func(d *nvmesim.Drive) { d.Detach(1) }, want: nvme.MethodFormatUser},
-		"all detached":                  {drive: nvmesim.Config{Format: true, Manage: true}, before: func(d *nvmesim.Drive) { d.Detach(1) }, want: nvme.MethodFormatUser},
-		"a reservation":                 {drive: nvmesim.Config{Format: true, Reserved: true}, want: nvme.MethodFormatUser, notes: "reservations"},
-		"a hidden namespace":            {drive: nvmesim.Config{Format: true, Namespaces: 2, Hidden: []uint32{1}}, want: nvme.MethodFormatUser},
-		"free capacity":                 {drive: nvmesim.Config{Format: true, Manage: true, Namespaces: 2}, before: func(d *nvmesim.Drive) { d.Delete(1) }, want: nvme.MethodFormatUser},
-		"free capacity, sanitized":      {drive: nvmesim.Config{SanitizeBlock: true, Manage: true, Namespaces: 2}, before: func(d *nvmesim.Drive) { d.Delete(1) }, want: nvme.MethodSanitizeBlock},
-		"one sanitize is refused":       {drive: nvmesim.Config{SanitizeCrypto: true, Format: true, FormatCrypto: true, Reject: map[uint8]nvme.Status{nvme.OpSanitize: 0x4002}}, want: nvme.MethodFormatCrypto},
-		"zeroes, though format is away": {drive: nvmesim.Config{Format: true}, policy: nvme.Policy{Action: nvme.ActionZero}, want: nvme.MethodZero},
+		"crypto":                     {drive: nvmesim.Config{SanitizeCrypto: true, SanitizeBlock: true, Steps: 5}, want: nvme.MethodSanitizeCrypto},
+		"block by policy":            {drive: nvmesim.Config{SanitizeCrypto: true, SanitizeBlock: true}, policy: nvme.Policy{Strategy: nvme.StrategyBlock}, want: nvme.MethodSanitizeBlock},
+		"format":                     {drive: nvmesim.Config{Format: true, FormatCrypto: true, Namespaces: 3}, want: nvme.MethodFormatCrypto},
+		"format reaches all at once": {drive: nvmesim.Config{Format: true, FormatAll: true, Namespaces: 3}, want: nvme.MethodFormatUser},
+		"zeroes":                     {drive: nvmesim.Config{}, want: nvme.MethodZero},
+		"busy at first":              {drive: nvmesim.Config{Format: true, Busy: 3}, want: nvme.MethodFormatUser},
+		"a format that is cut off":   {drive: nvmesim.Config{Format: true, Cut: 2}, want: nvme.MethodFormatUser, notes: "cut off"},
+		"siblings in use":            {drive: nvmesim.Config{SanitizeCrypto: true, Format: true, Siblings: []uint16{7}}, want: nvme.MethodFormatUser},
+		"a detached namespace":       {drive: nvmesim.Config{Format: true, Manage: true, Namespaces: 2}, before: func(d *nvmesim.Drive) { d.Detach(1) }, want: nvme.MethodFormatUser},
+		"all detached":               {drive: nvmesim.Config{Format: true, Manage: true}, before: func(d *nvmesim.Drive) { d.Detach(1) }, want: nvme.MethodFormatUser},
+		"a reservation":              {drive: nvmesim.Config{Format: true, Reserved: true}, want: nvme.MethodFormatUser, notes: "reservations"},
+		"a hidden namespace":         {drive: nvmesim.Config{Format: true, Namespaces: 2, Hidden: []uint32{1}}, want: nvme.MethodFormatUser},
+		"free capacity":              {drive: nvmesim.Config{Format: true, Manage: true, Namespaces: 2}, before: func(d *nvmesim.Drive) { d.Delete(1) }, want: nvme.MethodFormatUser},
+		"free capacity, sanitized":   {drive: nvmesim.Config{SanitizeBlock: true, Manage: true, Namespaces: 2}, before: func(d *nvmesim.Drive) { d.Delete(1) }, want: nvme.MethodSanitizeBlock},
+		"one sanitize is refused":    {drive: nvmesim.Config{SanitizeCrypto: true, Format: true, FormatCrypto: true, Reject: map[uint8]nvme.Status{nvme.OpSanitize: 0x4002}}, want: nvme.MethodFormatCrypto},
+		"zeroes by policy":           {drive: nvmesim.Config{Format: true}, policy: nvme.Policy{Action: nvme.ActionZero}, want: nvme.MethodZero},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -119,7 +119,7 @@ func TestErase(t *testing.T) {
 	}
 }
 
-// TestHiddenNamespaceWithoutFormat: what the host cannot write is never called clean.
+// A namespace that cannot be zeroed must fail the erase.
 func TestHiddenNamespaceWithoutFormat(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, Namespaces: 2, Hidden: []uint32{1}})
@@ -143,8 +143,8 @@ func TestNothingIsSentToADriveThatMustNotBeErased(t *testing.T) {
 		"mounted":           {able, host{"/dev/nvme0n1p1 is mounted on /srv"}, serial, nvme.Policy{}, "is mounted on /srv"},
 		"no crypto erase":   {able, host{}, serial, nvme.Policy{Strategy: nvme.StrategyCrypto}, "the drive has no such sanitize"},
 		"no serial number":  {able, host{}, "", nvme.Policy{}, "needs the serial number"},
-		"nobody to ask":     {able, nil, serial, nvme.Policy{}, "a Host that knows who uses it"},
-		"no sense":          {able, host{}, serial, nvme.Policy{Action: nvme.ActionZero, Strategy: nvme.StrategyBlock}, "has no meaning"},
+		"no host":           {able, nil, serial, nvme.Policy{}, "a Host that knows who uses it"},
+		"invalid policy":    {able, host{}, serial, nvme.Policy{Action: nvme.ActionZero, Strategy: nvme.StrategyBlock}, "has no meaning"},
 		"known not to work": {nvmesim.Config{Serial: serial, Model: "INTEL SSDPEKNW512G8", SanitizeBlock: true}, host{}, serial, nvme.Policy{Action: nvme.ActionSanitize}, "stands still for days"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -164,8 +164,7 @@ func TestNothingIsSentToADriveThatMustNotBeErased(t *testing.T) {
 	}
 }
 
-// TestFrozenDrive: a drive that has erase commands and rejects them is blocked; weaker methods do not follow, and the error
-// says what to do.
+// A drive that rejects its advertised commands gets no weaker method, and the error names the remedy.
 func TestFrozenDrive(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]nvmesim.Config{
@@ -193,7 +192,7 @@ func TestFrozenDrive(t *testing.T) {
 	}
 }
 
-// TestLyingDrive: an erase that says success and does nothing is found out.
+// Verification must catch an erase command that succeeds without erasing.
 func TestLyingDrive(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]nvmesim.Config{"sanitize": {SanitizeBlock: true}, "format": {Format: true}, "zeroes": {}} {
@@ -208,8 +207,7 @@ func TestLyingDrive(t *testing.T) {
 	}
 }
 
-// TestStandingSanitize: a sanitize that stands still across a restart ends in an error that says how far it was, and no
-// second one is sent.
+// A sanitize that stalls across a restart times out without a second Sanitize command.
 func TestStandingSanitize(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true, Steps: 100, Stall: true})
@@ -221,7 +219,7 @@ func TestStandingSanitize(t *testing.T) {
 		}
 	}
 	if !stalled {
-		t.Error("nobody was told that it stands still")
+		t.Error("the stall was not reported")
 	}
 	if sent := destroys(d); !slices.Equal(sent, []uint8{nvme.OpSanitize}) {
 		t.Errorf("sent %x", sent)
@@ -232,7 +230,7 @@ func erase2(t *testing.T, d *nvmesim.Drive, j nvme.Journal, progress func(nvme.P
 	return nvme.Erase(t.Context(), d, host{}, nvme.Options{Serial: serial, Journal: j, Progress: progress, Clock: &clock{}})
 }
 
-// TestFailedSanitize: it is tried twice, and the drive counts as not erased.
+// A failed sanitize is repeated once before the erase fails.
 func TestFailedSanitize(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true, Fail: true})
@@ -245,7 +243,7 @@ func TestFailedSanitize(t *testing.T) {
 	}
 }
 
-// TestPowerLossDuringFormat: the next process formats again, whatever the first one did.
+// The next process must format again, however far the first one got.
 func TestPowerLossDuringFormat(t *testing.T) {
 	t.Parallel()
 	crash := ""
@@ -261,7 +259,7 @@ func TestPowerLossDuringFormat(t *testing.T) {
 		t.Fatalf("%v", err)
 	}
 	crash = ""
-	if err := d.Write(1, secret, 4096); err != nil { // somebody wrote meanwhile
+	if err := d.Write(1, secret, 4096); err != nil { // a write between the two processes
 		t.Fatal(err)
 	}
 	r, err := erase2(t, d, j, nil)
@@ -319,13 +317,15 @@ func TestRecordsAreAChain(t *testing.T) {
 	}
 }
 
-// drives makes random drives, and leaves a tenant's data wherever a drive can have some.
+// drives returns a random drive with tenant data in its namespaces and unallocated capacity.
 func drives(r *rand.Rand, interrupt func(string) error) *nvmesim.Drive {
 	half := func() bool { return r.IntN(2) == 0 }
 	c := nvmesim.Config{
 		Serial: serial, Namespaces: 1 + r.IntN(3), NamespaceSize: 64 << 10, SanitizeCrypto: half(), SanitizeBlock: half(), Format: half(),
 		FormatCrypto: half(), FormatAll: half(), Manage: half(), Steps: 1 + r.IntN(6), Busy: r.IntN(3), Cut: r.IntN(4), Keep: r.IntN(10) == 0,
 		Fail: r.IntN(12) == 0, Stall: r.IntN(12) == 0, Interrupt: interrupt,
+		BlockSize: pick(r, 512, 4096), Metadata: pick(r, 0, 0, 8), Extended: half(), NoPassthrough: half(), Zoned: r.IntN(12) == 0,
+		BusyEvery: pick(r, 0, 0, 11), ErasedStatus: pick(r, 0, 0, 0, nvme.StatusUnwritten, nvme.StatusGuardCheck),
 	}
 	if r.IntN(4) == 0 {
 		c.Siblings = []uint16{9}
@@ -348,7 +348,7 @@ func drives(r *rand.Rand, interrupt func(string) error) *nvmesim.Drive {
 	return d
 }
 
-// play erases a random drive with crashes at random steps until a run comes to its end.
+// play erases a random drive, crashing at random commands, until a run completes.
 func play(ctx context.Context, seed uint64, change func(*nvme.Options) nvme.Host) (clean bool, d *nvmesim.Drive, err error) {
 	r := rand.New(rand.NewPCG(seed, 1))
 	crashes := r.IntN(4)
@@ -401,7 +401,7 @@ func TestCleanDrivesHoldNothing(t *testing.T) {
 	}
 }
 
-// TestWithoutVerification: the runs above find a drive that lies only because the outcome is looked at.
+// The seeded runs must find a violation when verification is off; otherwise they prove nothing.
 func TestWithoutVerification(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(1000) {
@@ -413,12 +413,12 @@ func TestWithoutVerification(t *testing.T) {
 	t.Error("no run shows what verification is for")
 }
 
-// guests come and go while the clock runs.
+// guests is a Host and Clock on which a guest may take the drive during any sleep.
 type guests struct {
 	clock
 	r      *rand.Rand
 	inside bool
-	blind  bool // nobody is seen
+	blind  bool // Users hides the guest
 }
 
 func (g *guests) Sleep(ctx context.Context, d time.Duration) error {
@@ -435,7 +435,7 @@ func (g *guests) Users(context.Context, string) ([]string, error) {
 func (*guests) Driver(context.Context, string) (string, error) { return "nvme", nil }
 func (*guests) Bind(context.Context, string, string) error     { return nil }
 
-// disturbed counts what was written or erased while a guest had the drive.
+// disturbed counts the destructive commands sent while a guest had the drive.
 func disturbed(ctx context.Context, seeds uint64, blind bool) (n int) {
 	for seed := range seeds {
 		g := &guests{r: rand.New(rand.NewPCG(seed, 2)), blind: blind}
@@ -445,13 +445,12 @@ func disturbed(ctx context.Context, seeds uint64, blind bool) (n int) {
 			}
 			return nil
 		})
-		_, _ = nvme.Erase(ctx, d, g, nvme.Options{Serial: serial, Clock: g, Random: rand.NewChaCha8([32]byte{byte(seed)})}) // what counts is what was sent
+		_, _ = nvme.Erase(ctx, d, g, nvme.Options{Serial: serial, Clock: g, Random: rand.NewChaCha8([32]byte{byte(seed)})}) // only the commands matter
 	}
 	return n
 }
 
-// TestGuestsKeepTheirData: nothing is erased while somebody uses the drive, also when they come in the middle. That the
-// host is asked each time is what keeps them safe.
+// No destructive command may reach a drive in use, even if the guest arrives during the erase.
 func TestGuestsKeepTheirData(t *testing.T) {
 	t.Parallel()
 	if n := disturbed(t.Context(), 300, false); n > 0 {
@@ -462,7 +461,7 @@ func TestGuestsKeepTheirData(t *testing.T) {
 	}
 }
 
-// TestWithoutAJournal: a second sanitize is sent to a drive that was still busy with the first one.
+// Without a journal, a running sanitize cannot be attributed to this erase.
 func TestWithoutAJournal(t *testing.T) {
 	t.Parallel()
 	d := leftSanitizing()

@@ -2,6 +2,7 @@ package nvme
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 )
@@ -26,35 +27,24 @@ type Step struct {
 // Explain describes what [Erase] would do with the same options. It does not change the drive, which may be in use. It
 // returns a [*RefusedError] if the drive cannot be erased under the policy.
 func Explain(ctx context.Context, t Transport, h Host, o Options) (Explanation, error) {
-	e := &eraser{t: t, h: idle{}, o: o, page: make([]byte, PageSize)}
-	if err := e.guard(ctx); err != nil {
-		return Explanation{}, err
-	}
-	if err := e.survey(ctx); err != nil {
-		return Explanation{}, err
-	}
-	topology, err := e.topology(ctx)
-	if err != nil {
-		return Explanation{}, err
-	}
-	plan, err := NewPlan(e.controller, topology, o.Policy)
+	e, err := inspectDrive(ctx, t, o)
 	if err != nil {
 		return Explanation{}, err
 	}
 	out := Explanation{Serial: e.controller.Serial, Model: e.controller.Model, Firmware: e.controller.FW, Namespaces: layout(e.spaces)}
-	if out.Users, err = h.Users(ctx, o.Address); err != nil {
+	if out.Users, err = e.listUsers(ctx, h); err != nil {
+		return Explanation{}, err
+	}
+	plan, err := e.makePlan(ctx)
+	if err != nil {
 		return Explanation{}, err
 	}
 	log, _, err := e.log(ctx)
 	if err != nil {
 		return Explanation{}, err
 	}
-	var bytes uint64
-	for _, s := range e.spaces {
-		bytes += s.Size * uint64(s.BlockSize)
-	}
 	for _, m := range plan.Attempts {
-		estimate, _ := Estimate(m, log, bytes)
+		estimate, _ := Estimate(m, log, uint64(totalBytes(e.spaces)))
 		out.Steps = append(out.Steps, Step{m, m.Assurance(), estimate})
 	}
 	return out, nil
@@ -79,19 +69,22 @@ type Sampled struct {
 // Sample reads a few hundred locations without changing the drive. Unlike [Blank], it cannot prove that a drive is
 // empty.
 func Sample(ctx context.Context, t Transport, o Options) (Sampled, error) {
-	e := &eraser{t: t, h: idle{}, o: o, page: make([]byte, PageSize)}
-	if err := e.guard(ctx); err != nil {
-		return Sampled{}, err
-	}
-	if err := e.survey(ctx); err != nil {
+	e, err := inspectDrive(ctx, t, o)
+	if err != nil {
 		return Sampled{}, err
 	}
 	var out Sampled
 	for _, s := range e.spaces {
 		patterns, hashes := places([]byte("places"), s.ID, s.Namespace, len(e.spaces))
+		var err error
+		if s.Detached {
+			err = ErrNoDevice
+		}
 		for _, m := range slices.Concat(patterns, hashes) {
 			content := make([]byte, m.Length)
-			err := t.ReadAt(ctx, m.Namespace, content, m.Offset)
+			if !errors.Is(err, ErrNoDevice) && !isTransient(err) { // these failures apply to the whole namespace
+				_, err = e.readErased(ctx, s, content, m.Offset, false)
+			}
 			out.Places++
 			switch {
 			case isFatal(err):

@@ -122,6 +122,9 @@ func (f Fingerprint) layoutChanges(now []Layout) []string {
 	if slices.Equal(f.layouts(), now) {
 		return nil
 	}
+	if describe(f.layouts()) == describe(now) {
+		return []string{"a namespace was attached or detached"}
+	}
 	return []string{fmt.Sprintf("the namespaces changed from %s to %s", describe(f.layouts()), describe(now))}
 }
 

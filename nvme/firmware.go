@@ -26,13 +26,17 @@ func NextFirmware(ctx context.Context, t Transport) (string, error) {
 // firmware checks that both the running and the staged firmware match the baseline.
 func (e *eraser) firmware(ctx context.Context, b *Baseline) error {
 	is := e.controller.FW
-	if b.Firmware == "" {
+	if b == nil || b.Firmware == "" {
 		return nil
 	}
 	if is != b.Firmware && is != b.Next {
 		return &ChangedError{fmt.Sprintf("the firmware is %s, and was %s", is, b.Firmware)}
 	}
-	next, err := NextFirmware(ctx, e.t)
+	var next string
+	err := e.retry(ctx, busyLimit, func() (err error) {
+		next, err = NextFirmware(ctx, e.t)
+		return err
+	})
 	if _, answered := errors.AsType[*StatusError](err); answered {
 		e.note("cannot read the staged firmware revision: %v", err)
 		return nil

@@ -34,8 +34,7 @@ func (s strange) Zero(ctx context.Context, _ uint32, _, _ int64) error {
 func (strange) ReadAt(context.Context, uint32, []byte, int64) error { return nil }
 func (strange) Close() error                                        { return nil }
 
-// FuzzErase: whatever a drive answers and a journal holds, an erase comes to its end, and a drive that keeps nothing at all is
-// not taken apart.
+// FuzzErase checks that an erase terminates without a panic for any drive response and journal.
 func FuzzErase(f *testing.F) {
 	f.Add([]byte{1, 0, 0, 0, 2, 0, 0, 0}, uint32(1), int64(4096), 4096)
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff}, uint32(0), int64(-1), -1)
@@ -45,6 +44,6 @@ func FuzzErase(f *testing.F) {
 		}
 		j := &journal{nvme.Attempt{Serial: serial, Marks: nvme.Marks{Patterns: []nvme.Mark{{Namespace: id, Offset: offset, Length: length}}}}}
 		now := &clock{}
-		_, _ = nvme.Erase(t.Context(), strange{page, now}, host{}, nvme.Options{Serial: serial, Journal: j, Clock: now}) // only its end counts
+		_, _ = nvme.Erase(t.Context(), strange{page, now}, host{}, nvme.Options{Serial: serial, Journal: j, Clock: now}) // only termination matters
 	})
 }

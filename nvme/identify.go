@@ -109,17 +109,56 @@ func DecodeNamespace(b []byte) (Namespace, error) {
 	}, nil
 }
 
-// formats are the LBA formats without metadata that Identify Namespace offers: the first one of each block size.
-func formats(b []byte) map[uint32]uint8 {
-	out := map[uint32]uint8{}
-	for i := range min(b[25]+1, 64) { // NLBAF
+// formatTable lists the usable LBA formats of an Identify Namespace structure.
+type formatTable struct {
+	entries         []Namespace // only FormatIndex, BlockSize and MetadataSize are set
+	onlyInterleaved bool        // MC: metadata cannot be transferred in a separate buffer
+}
+
+func decodeFormats(b []byte) formatTable {
+	table := formatTable{onlyInterleaved: b[27]&3 == 1}
+	for i := range min(b[25], 63) + 1 { // NLBAF
 		entry := b[128+4*int(i):]
-		shift := entry[2]
-		if _, known := out[1<<(shift&31)]; !known && shift > 0 && shift < 32 && entry[0]|entry[1] == 0 {
-			out[1<<shift] = i
+		if shift := entry[2]; shift > 0 && shift < 32 {
+			table.entries = append(table.entries, Namespace{FormatIndex: i, BlockSize: 1 << shift, MetadataSize: binary.LittleEndian.Uint16(entry)})
 		}
 	}
-	return out
+	return table
+}
+
+// find returns the parameters with which a namespace gets the layout want. Settings that want leaves open are taken from
+// current if that has the same block and metadata size.
+func (t formatTable) find(want Layout, current Namespace) (Namespace, bool) {
+	for _, n := range append([]Namespace{current}, t.entries...) {
+		if n.BlockSize == 0 || n.BlockSize != want.BlockSize || n.MetadataSize != want.Metadata {
+			continue
+		}
+		n.Size, n.Protection = want.Blocks, want.Protection
+		n.Extended = want.Metadata > 0 && (n.Extended || t.onlyInterleaved)
+		if want.MetadataMode != "" {
+			n.Extended = want.MetadataMode == MetadataInterleaved
+		}
+		return n, true
+	}
+	return Namespace{}, false
+}
+
+// I/O command set identifiers (CSI).
+const (
+	commandSetNVM   = 0
+	commandSetZoned = 2
+)
+
+// decodeCommandSet returns the command set in a namespace descriptor list (CNS 03h). The default is the NVM command set.
+func decodeCommandSet(b []byte) uint8 {
+	const header, typeCSI = 4, 4
+	for len(b) > header && b[1] != 0 {
+		if b[0] == typeCSI {
+			return b[header]
+		}
+		b = b[min(header+int(b[1]), len(b)):]
+	}
+	return commandSetNVM
 }
 
 // DecodeNamespaceList reads the active (CNS 02h) or allocated (CNS 10h) namespace identifiers, ascending, 0 ends the

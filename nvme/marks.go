@@ -15,6 +15,8 @@ type Marks struct {
 	Key      []byte `json:"key,omitempty"` // random per erase; seeds the canaries and salts the hashes
 	Patterns []Mark `json:"patterns,omitempty"`
 	Hashes   []Mark `json:"hashes,omitempty"`
+	// HashedOnly lists namespaces that were sampled but cannot take canaries, such as zoned ones.
+	HashedOnly []uint32 `json:"hashed_only,omitempty"`
 }
 
 // Mark is the location of a canary or hashed sample.
@@ -100,142 +102,86 @@ func (m Mark) hash(key, content []byte) []byte {
 // constant reports whether all bytes are equal.
 func constant(b []byte) bool { return len(b) == 0 || bytes.Count(b, b[:1]) == len(b) }
 
-// mark prepares the verification. A drive that takes no data any more, because its last sanitize failed or its firmware
-// gave up, is erased all the same, and the record says that little was there to look for.
+// isFillPattern reports whether b repeats one 32-bit value, as erased blocks may.
+func isFillPattern(b []byte) bool { return len(b) <= 4 || bytes.Equal(b[4:], b[:len(b)-4]) }
+
+// mark prepares the verification. A namespace that rejects I/O, for example after a failed sanitize, is noted and erased
+// without marks.
 func (e *eraser) mark(ctx context.Context) error {
 	if e.o.Verify == VerifyNone {
 		return nil
 	}
-	marks := Marks{Key: make([]byte, keySize)}
+	e.attempt.Marks = Marks{Key: make([]byte, keySize)}
+	marks := &e.attempt.Marks
 	if _, err := e.o.Random.Read(marks.Key); err != nil {
-		return fmt.Errorf("a key for the verification: %w", err)
+		return fmt.Errorf("generate the verification key: %w", err)
 	}
-	writer, writes := e.t.(Writer)
+	writer, canWrite := e.t.(Writer)
+	var planned []Mark
 	for _, s := range e.spaces {
 		if s.Detached {
 			continue
 		}
-		patterns, hashes := places(marks.Key, s.ID, s.Namespace, len(e.spaces))
-		for _, m := range hashes {
-			content := make([]byte, m.Length)
-			if err := e.t.ReadAt(ctx, m.Namespace, content, m.Offset); err != nil {
-				if isFatal(err) {
-					return err
-				}
-				e.note("namespace %d could not be read before the erase: %v", s.ID, err)
-				break
-			}
-			if !constant(content) {
-				m.Hash = m.hash(marks.Key, content)
-				marks.Hashes = append(marks.Hashes, m)
-			}
+		set, err := e.readCommandSet(ctx, s)
+		if err != nil {
+			return err
 		}
-		if writes && !s.WriteProtected {
-			marks.Patterns = append(marks.Patterns, patterns...)
+		canaries, samples := places(marks.Key, s.ID, s.Namespace, len(e.spaces))
+		takesCanaries := canWrite && !s.WriteProtected && set == commandSetNVM
+		if takesCanaries {
+			planned = append(planned, canaries...)
+		} else {
+			samples = append(samples, canaries...)
+		}
+		switch err := e.hashOldContent(ctx, s, samples); {
+		case isFatal(err):
+			return err
+		case err != nil:
+			e.note("namespace %d could not be read before the erase: %v", s.ID, err)
+		case !takesCanaries:
+			marks.HashedOnly = append(marks.HashedOnly, s.ID)
 		}
 	}
-	planned := marks.Patterns
-	marks.Patterns = nil
-	e.attempt.Marks = marks
 	if err := e.save(); err != nil || len(planned) == 0 {
 		return err
 	}
-	if err := e.guard(ctx); err != nil { // a pattern overwrites data
-		return err
-	}
-	refused := map[uint32]bool{}
-	for _, m := range planned {
-		if refused[m.Namespace] {
-			continue
-		}
-		if err := writer.WriteAt(ctx, m.Namespace, m.pattern(marks.Key), m.Offset); err != nil {
-			if isFatal(err) {
-				return err
-			}
-			e.note("patterns could not be written to namespace %d: %v", m.Namespace, err)
-			refused[m.Namespace] = true
-			continue
-		}
-		marks.Patterns = append(marks.Patterns, m)
-	}
-	e.attempt.Marks = marks
-	return e.save()
+	return e.writeCanaries(ctx, writer, planned)
 }
 
-// verify looks for what was there before.
-func (e *eraser) verify(ctx context.Context) error {
-	found := &e.record.Verification
-	found.Mode = map[Verification]string{VerifySample: "sample", VerifyFull: "full", VerifyNone: "none"}[e.o.Verify]
-	if e.o.Verify == VerifyNone {
-		return nil
-	}
-	marks := e.attempt.Marks
-	for i, m := range slices.Concat(marks.Patterns, marks.Hashes) {
+// hashOldContent adds salted hashes of the samples to the marks. A fill pattern is left out: an erase may not change it.
+func (e *eraser) hashOldContent(ctx context.Context, s namespace, samples []Mark) error {
+	marks := &e.attempt.Marks
+	for _, m := range samples {
 		content := make([]byte, m.Length)
-		if err := e.t.ReadAt(ctx, m.Namespace, content, m.Offset); err != nil {
-			if isFatal(err) {
-				return err
-			}
-			if e.record.Method == MethodZero { // after which everything can be read
-				return &EraseError{Method: MethodZero, Reason: fmt.Sprintf("namespace %d cannot be read at byte %d", m.Namespace, m.Offset), Err: err}
-			}
-			found.Unreadable++
-			continue
-		}
-		switch {
-		case i < len(marks.Patterns) && bytes.Equal(content, m.pattern(marks.Key)):
-			return &VerifyError{m.Namespace, m.Offset, "a pattern that was written before the erase"}
-		case i >= len(marks.Patterns) && bytes.Equal(m.hash(marks.Key, content), m.Hash):
-			return &VerifyError{m.Namespace, m.Offset, "what was there before the erase"}
-		case e.record.Method == MethodZero && (!constant(content) || content[0] != 0):
-			return &VerifyError{m.Namespace, m.Offset, "something else than zeroes"}
-		case i < len(marks.Patterns):
-			found.Patterns++
-		default:
-			found.Hashes++
-		}
-	}
-	places := len(marks.Patterns) + len(marks.Hashes)
-	mute := places > 0 && found.Unreadable == places
-	if places == 0 {
-		var err error
-		if mute, err = e.mute(ctx); err != nil {
+		if _, err := e.readErased(ctx, s, content, m.Offset, true); err != nil {
 			return err
 		}
-	}
-	if mute {
-		return &EraseError{Method: e.record.Method, Reason: "the drive gives no data any more, so nobody can say whether it was erased"}
-	}
-	if e.o.Verify == VerifyFull && e.record.Method == MethodZero {
-		return e.verifyZeroes(ctx)
+		if !isFillPattern(content) {
+			m.Hash = m.hash(marks.Key, content)
+			marks.Hashes = append(marks.Hashes, m)
+		}
 	}
 	return nil
 }
 
-// mute reports whether no attached namespace gives data, and why nobody could find out.
-func (e *eraser) mute(ctx context.Context) (mute bool, err error) {
-	for _, s := range e.spaces {
-		if s.Detached || s.Size == 0 {
+func (e *eraser) writeCanaries(ctx context.Context, w Writer, planned []Mark) error {
+	if err := e.guard(ctx); err != nil { // a canary overwrites data
+		return err
+	}
+	marks, failed := &e.attempt.Marks, map[uint32]bool{}
+	for _, m := range planned {
+		if failed[m.Namespace] {
 			continue
 		}
-		if err := e.t.ReadAt(ctx, s.ID, make([]byte, s.BlockSize), 0); err == nil || isFatal(err) {
-			return false, err
-		}
-		mute = true
-	}
-	return mute, nil
-}
-
-// verifyZeroes reads everything that was zeroed.
-func (e *eraser) verifyZeroes(ctx context.Context) error {
-	for _, s := range e.spaces {
-		at, err := e.firstData(ctx, s, func(int64) {})
-		if err != nil {
-			return fmt.Errorf("verify namespace %d: %w", s.ID, err)
-		}
-		if at >= 0 {
-			return &VerifyError{s.ID, at, "something else than zeroes"}
+		switch err := e.write(ctx, busyLimit, func() error { return w.WriteAt(ctx, m.Namespace, m.pattern(marks.Key), m.Offset) }); {
+		case isFatal(err):
+			return err
+		case err != nil:
+			e.note("canaries could not be written to namespace %d: %v", m.Namespace, err)
+			failed[m.Namespace] = true
+		default:
+			marks.Patterns = append(marks.Patterns, m)
 		}
 	}
-	return nil
+	return e.save()
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 )
 
-// mute takes commands, and nobody can read or write what it holds.
+// mute accepts admin commands but fails all I/O.
 type mute struct{ *nvmesim.Drive }
 
 var errMute = errors.New("the namespace was not opened")
@@ -17,7 +17,7 @@ var errMute = errors.New("the namespace was not opened")
 func (mute) ReadAt(context.Context, uint32, []byte, int64) error  { return errMute }
 func (mute) WriteAt(context.Context, uint32, []byte, int64) error { return errMute }
 
-// TestAnEraseThatNobodyCanVerify: a drive of which nothing was ever read is not clean.
+// A verification that read nothing has not passed.
 func TestAnEraseThatNobodyCanVerify(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, Format: true, Keep: true})

@@ -15,11 +15,11 @@ import (
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 )
 
-// odd is a drive that answers some commands in its own way.
+// odd wraps a drive with hooks that alter its responses.
 type odd struct {
 	*nvmesim.Drive
-	refuse func(c nvme.Command) error       // before a command; nil takes all
-	change func(c nvme.Command, buf []byte) // an answer; nil leaves all
+	refuse func(c nvme.Command) error       // runs before a command and may fail it
+	change func(c nvme.Command, buf []byte) // may modify the returned data
 	reset  func()
 }
 
@@ -61,7 +61,7 @@ func answer(c nvme.Command, s nvme.Status) error {
 
 func asks(c nvme.Command, cns uint32) bool { return c.Opcode == nvme.OpIdentify && c.CDW10&0xff == cns }
 
-// alwaysErased is a log that says at any time that nothing was written since the last sanitize.
+// alwaysErased makes the sanitize log always report Global Data Erased.
 func alwaysErased(c nvme.Command, buf []byte) {
 	if c.Opcode == nvme.OpGetLog && c.CDW10&0xff == 0x81 {
 		buf[3] |= 1
@@ -91,8 +91,7 @@ func TestUnknownDetachedNamespaces(t *testing.T) {
 	}
 }
 
-// TestFinishedSanitizeIsNotBelieved when the drive always says that nothing was written since: a tenant may have come
-// after it.
+// A drive that always reports Global Data Erased cannot prove that no tenant wrote after its sanitize.
 func TestFinishedSanitizeIsNotBelieved(t *testing.T) {
 	t.Parallel()
 	d, j := nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true, Steps: 50}), &disk{}
@@ -101,7 +100,7 @@ func TestFinishedSanitizeIsNotBelieved(t *testing.T) {
 	if _, err := nvme.Erase(t.Context(), drive, host{}, o); err == nil || len(j.text) == 0 {
 		t.Fatalf("%v; journal %s", err, j.text)
 	}
-	for range 50 { // the sanitize ends while nobody waits for it
+	for range 50 { // the sanitize finishes unobserved
 		if err := d.Admin(t.Context(), nvme.GetLog(0x81, 512), make([]byte, 512)); err != nil {
 			t.Fatal(err)
 		}
@@ -115,7 +114,7 @@ func TestFinishedSanitizeIsNotBelieved(t *testing.T) {
 	}
 }
 
-// TestCrashWhileNamespacesAreMadeAgain: the next process cannot see what the one before erased, and erases again.
+// The next process cannot check the canaries of deleted namespaces, so it erases again.
 func TestCrashWhileNamespacesAreMadeAgain(t *testing.T) {
 	t.Parallel()
 	d, managed := nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true, Manage: true, Namespaces: 2}), 0
@@ -142,7 +141,7 @@ func TestCrashWhileNamespacesAreMadeAgain(t *testing.T) {
 	}
 }
 
-// TestSanitizeThatIsAlwaysInProgress, while the log names none: the time is up at some point.
+// A drive that always answers "sanitize in progress" while its log shows none must time out.
 func TestSanitizeThatIsAlwaysInProgress(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
@@ -154,7 +153,7 @@ func TestSanitizeThatIsAlwaysInProgress(t *testing.T) {
 	}
 }
 
-// TestGuestDetachedTheNamespace: the next one finds it attached, as it was in the beginning.
+// The baseline has the namespace attached.
 func TestGuestDetachedTheNamespace(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, Format: true, Manage: true})
@@ -171,7 +170,7 @@ func TestGuestDetachedTheNamespace(t *testing.T) {
 	}
 }
 
-// TestOtherBlockSize: a namespace that was made again with other blocks than it had is not called as it was.
+// The drive does not support the baseline's block size.
 func TestOtherBlockSize(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true, Manage: true})
@@ -183,7 +182,7 @@ func TestOtherBlockSize(t *testing.T) {
 	}
 }
 
-// unwritten gives no data of erased blocks while the feature that a guest can set for good says so.
+// unwritten fails reads of erased blocks while the Error Recovery feature is set.
 type unwritten struct{ *nvmesim.Drive }
 
 func (d unwritten) ReadAt(ctx context.Context, id uint32, buf []byte, offset int64) error {
@@ -195,7 +194,7 @@ func (d unwritten) ReadAt(ctx context.Context, id uint32, buf []byte, offset int
 	return err
 }
 
-// TestErasedBlocksThatCannotBeRead: what a guest set does not keep the drive from being verified.
+// A guest's Error Recovery setting must not prevent verification.
 func TestErasedBlocksThatCannotBeRead(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true})
@@ -208,7 +207,7 @@ func TestErasedBlocksThatCannotBeRead(t *testing.T) {
 	}
 }
 
-// TestSubsystemThatNamesNobody: a drive with several controllers whose list is empty may have others in use.
+// An empty controller list of a multi-controller drive does not prove that the others are idle.
 func TestSubsystemThatNamesNobody(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true, Format: true, Siblings: []uint16{7}})
@@ -223,7 +222,7 @@ func TestSubsystemThatNamesNobody(t *testing.T) {
 	}
 }
 
-// TestNamespaceOfASibling is attached to another controller alone, and stays as it is.
+// The namespace is attached only to another controller.
 func TestNamespaceOfASibling(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, Format: true, Manage: true, Namespaces: 2, Siblings: []uint16{7}})
@@ -245,7 +244,7 @@ func (d attachedTo) Admin(ctx context.Context, c nvme.Command, buf []byte) error
 	return d.Drive.Admin(ctx, c, buf)
 }
 
-// TestFirmwareThatGaveUp: the drive shows no namespace and rejects a crypto erase; the other sanitize cures it.
+// A drive with failed firmware shows no namespace and rejects a crypto erase; a block erase repairs it.
 func TestFirmwareThatGaveUp(t *testing.T) {
 	t.Parallel()
 	for name, j := range map[string]nvme.Journal{"file": &disk{}, "memory": &journal{}} {
@@ -295,7 +294,7 @@ type moved struct{ host }
 
 func (moved) Serial(context.Context, string) (string, error) { return "S2", nil }
 
-// TestAddressOfAnotherDrive: who uses that one says nothing of the drive that would be erased.
+// The users of the drive at the address say nothing about the opened drive.
 func TestAddressOfAnotherDrive(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true})
@@ -323,7 +322,7 @@ func (d worn) ReadAt(ctx context.Context, id uint32, buf []byte, offset int64) e
 	return d.Drive.ReadAt(ctx, id, buf, offset)
 }
 
-// TestZeroesMustBeRead: what cannot be read was perhaps not written either.
+// A block that cannot be read may not have been zeroed either.
 func TestZeroesMustBeRead(t *testing.T) {
 	t.Parallel()
 	d := worn{nvmesim.New(nvmesim.Config{Serial: serial, Namespaces: 2}), new(bool)}
@@ -333,7 +332,7 @@ func TestZeroesMustBeRead(t *testing.T) {
 	}
 }
 
-// TestNamespacesOfALaterGuest: the journal of an erase that was given up does not delete what was made since.
+// The journal of an abandoned erase must not cause later namespaces to be deleted.
 func TestNamespacesOfALaterGuest(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true, Manage: true, Steps: 50})
@@ -372,7 +371,7 @@ func TestOnlyFreeCapacity(t *testing.T) {
 	}
 }
 
-// TestGuestChangedTheBlockSize: any guest can, and the next one finds it as it was.
+// Any guest can change the block size with Format.
 func TestGuestChangedTheBlockSize(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]nvmesim.Config{"format": {Format: true}, "sanitize": {Format: true, SanitizeBlock: true}} {

@@ -36,6 +36,10 @@ func (m Method) Assurance() Assurance {
 	return Clear
 }
 
+func (m Method) isSanitize() bool { return m == MethodSanitizeCrypto || m == MethodSanitizeBlock }
+
+func (m Method) isCrypto() bool { return m == MethodSanitizeCrypto || m == MethodFormatCrypto }
+
 // Topology describes the controllers and namespaces that an erase command would affect or miss.
 type Topology struct {
 	// Exclusive: every controller of the NVM subsystem is ours and idle or part of this cleanup.
@@ -46,6 +50,8 @@ type Topology struct {
 	Detached bool
 	// Unallocated: there is capacity outside of every namespace; only a sanitize reaches it.
 	Unallocated bool
+	// Zoned: a namespace is zoned; only a sanitize is relied on to erase it.
+	Zoned bool
 }
 
 // Plan is the erase of one drive. Attempts are in order; a later one may run only if the drive rejected the one
@@ -71,11 +77,11 @@ func NewPlan(c Controller, t Topology, p Policy) (Plan, error) {
 		return Plan{}, err
 	}
 	p = p.withDefaults()
-	flaw := flawOf(c)
+	quirk := flawOf(c)
 	var plan Plan
 	var obstacles []string
 	for _, m := range candidates(p) {
-		reason := flaw.against(m)
+		reason := quirk.against(m)
 		if reason == "" {
 			reason = obstacle(m, c, t)
 		}
@@ -137,6 +143,7 @@ func obstacle(m Method, c Controller, t Topology) string {
 const (
 	inUse    = "other controllers of the NVM subsystem are in use, or not known to be idle"
 	detached = "namespaces that are attached to no controller would keep their data"
+	zoned    = "the drive has a zoned namespace, which needs a sanitize"
 	outside  = "capacity outside of every namespace would keep its data"
 )
 
@@ -154,6 +161,8 @@ func formatObstacle(c Controller, t Topology) string {
 	switch {
 	case !c.Format:
 		return "the drive has no Format NVM command"
+	case t.Zoned:
+		return zoned
 	case t.Detached:
 		return detached
 	case t.Unallocated:
@@ -166,6 +175,8 @@ func formatObstacle(c Controller, t Topology) string {
 
 func zeroObstacle(t Topology) string {
 	switch {
+	case t.Zoned:
+		return zoned
 	case !t.Writable:
 		return "a namespace cannot be written, or is not known to be writable"
 	case t.Detached:

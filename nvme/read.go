@@ -16,6 +16,10 @@ const (
 // extent is a block-aligned byte range of a namespace.
 type extent struct{ offset, length int64 }
 
+func (x extent) overlaps(y extent) bool {
+	return x.offset < y.offset+y.length && y.offset < x.offset+x.length
+}
+
 // inspectDrive identifies a drive and lists its namespaces for a read-only operation. The drive may be in use.
 func inspectDrive(ctx context.Context, t Transport, o Options) (*eraser, error) {
 	if o.Clock == nil {

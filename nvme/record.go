@@ -37,23 +37,18 @@ const (
 	ResultError = "error"
 )
 
-// Layout is the size and format of a namespace.
-type Layout struct {
-	ID        uint32 `json:"nsid"`
-	Blocks    uint64 `json:"blocks"`
-	BlockSize uint32 `json:"block_size"`
-	// Metadata is the number of metadata bytes per block. Protection is the protection information setting (DPS).
-	Metadata   uint16 `json:"metadata,omitempty"`
-	Protection uint8  `json:"protection,omitempty"`
-	Attached   bool   `json:"attached"`
-}
-
 // Verified describes the reads that verified an erase.
 type Verified struct {
 	Mode       string `json:"mode"`
 	Patterns   int    `json:"patterns"`             // canaries written before the erase and gone after it
 	Hashes     int    `json:"hashes"`               // samples of old content that are gone
 	Unreadable int    `json:"unreadable,omitempty"` // reads that failed with a status that is normal for erased blocks
+	// Samples is the number of reads of the final namespaces. They returned BytesRead of BytesTotal.
+	Samples    int   `json:"samples,omitempty"`
+	BytesRead  int64 `json:"bytes_read,omitempty"`
+	BytesTotal int64 `json:"bytes_total,omitempty"`
+	// Skipped counts namespaces that the host hides. With a [Baseline] or [VerifyFull], such a namespace fails the erase.
+	Skipped int `json:"skipped_namespaces,omitempty"`
 }
 
 // Hash returns the SHA-256 of the record's JSON, which the drive's next record stores as Previous. Fields added to

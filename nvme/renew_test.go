@@ -15,7 +15,7 @@ import (
 
 const half = 512 << 10 // a namespace of the drives below
 
-// TestWhatAGuestChanged is made undone, or keeps the drive from the next guest.
+// A guest's change is either undone or fails the erase.
 func TestWhatAGuestChanged(t *testing.T) {
 	t.Parallel()
 	two := []nvme.Layout{{ID: 1, Blocks: half / 512, BlockSize: 512}, {ID: 2, Blocks: half / 512, BlockSize: 512}}
@@ -66,9 +66,8 @@ func TestWhatAGuestChanged(t *testing.T) {
 	}
 }
 
-// TestStrategyTable has the order of attempts for each policy, for a drive that can do all, alone and beside siblings in
-// use, on drives whose erase reaches one namespace and on those where it reaches all. The first method that a drive has
-// counts, so a drive without some has the rest of the row.
+// TestStrategyTable checks the order of methods for each policy and topology. A drive that lacks some methods gets the
+// rest of the row.
 func TestStrategyTable(t *testing.T) {
 	t.Parallel()
 	const sc, sb, fc, fu, zero = nvme.MethodSanitizeCrypto, nvme.MethodSanitizeBlock, nvme.MethodFormatCrypto, nvme.MethodFormatUser, nvme.MethodZero
@@ -107,7 +106,7 @@ func TestStrategyTable(t *testing.T) {
 	}
 }
 
-// standing is a drive whose sanitize never ends. It makes no garbage.
+// standing is a drive whose sanitize never ends. It does not allocate.
 type standing struct{ nvme.Transport }
 
 func (standing) Admin(_ context.Context, c nvme.Command, buf []byte) error {
@@ -138,7 +137,7 @@ func TestPollingAllocatesNothing(t *testing.T) {
 	few, little := follow(1)
 	many, much := follow(100)
 	if per := (float64(much) - float64(little)) / float64(many-few); per > 0.1 || many < 100*few/2 {
-		t.Errorf("%.1f allocations for each of %d looks at the drive", per, many)
+		t.Errorf("%.1f allocations for each of %d polls", per, many)
 	}
 }
 
@@ -160,14 +159,14 @@ func (d *otherFormat) Admin(ctx context.Context, c nvme.Command, buf []byte) err
 	return d.Drive.Admin(ctx, c, buf)
 }
 
-// TestNoNamespaceIsLeft: a guest has deleted all namespaces. They come back with the block size that they had.
+// Deleted namespaces are recreated with the baseline's block size.
 func TestNoNamespaceIsLeft(t *testing.T) {
 	t.Parallel()
 	d := &otherFormat{Drive: nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true, Manage: true, Namespaces: -1, Free: 1 << 20})}
 	_, err := nvme.Erase(t.Context(), d, host{}, nvme.Options{Serial: serial, Clock: &clock{}, Baseline: &nvme.Baseline{
 		Namespaces: []nvme.Layout{{ID: 1, Blocks: 256, BlockSize: 4096, Attached: true}},
 	}})
-	if len(d.made) == 0 || d.made[len(d.made)-1] != 1 { // the simulator takes blocks of 512 bytes for them all the same
+	if len(d.made) == 0 || d.made[len(d.made)-1] != 1 { // only the request matters: this simulated drive has one format
 		t.Errorf("made with the formats %v: %v", d.made, err)
 	}
 }

@@ -11,7 +11,7 @@ func (e *eraser) resume(ctx context.Context) (done bool, err error) {
 		return false, err
 	}
 	a := e.attempt
-	ours := (a.Method == MethodSanitizeCrypto || a.Method == MethodSanitizeBlock) && a.Command == log.Command
+	ours := a.Method.isSanitize() && a.Command == log.Command
 	running := log.Status == SanitizeInProgress
 	if running {
 		method := a.Method
@@ -23,7 +23,8 @@ func (e *eraser) resume(ctx context.Context) (done bool, err error) {
 			return false, err
 		}
 	}
-	if !ours || !log.Done(a.Command) || !running && !(log.GlobalDataErased && a.Honest) {
+	untouched := running || log.GlobalDataErased && a.Honest
+	if !ours || !log.Done(a.Command) || !untouched {
 		return false, nil
 	}
 	e.record.Method, e.record.Adopted = a.Method, true

@@ -67,10 +67,10 @@ type Port struct {
 	Address string // as passed to [Host.Users]
 }
 
-// PortLister is an optional interface of a [Host]. It lets a dual-port drive be erased while its other ports have no users
-// and no namespaces of their own.
+// PortLister is an optional interface of a [Host]. A caller can use it to fill [Options.Idle] for a dual-port drive. [Erase]
+// then checks that those ports have no users, before each destructive command, and no namespaces of their own.
 //
-// A stopped guest is not a user. A caller that assigns several ports of one drive to guests must not list those ports.
+// A stopped guest is not a user, so a port that is itself assigned to guests must never be declared idle.
 type PortLister interface {
 	// OtherPorts returns the other visible ports of the drive at address. Virtual functions are not ports.
 	OtherPorts(ctx context.Context, address string) ([]Port, error)

@@ -1,20 +1,18 @@
-// Package linux carries NVMe commands to drives of this host through the kernel's ioctl interface, and knows who uses them.
+// Package linux sends NVMe commands to the drives of this host through the kernel's ioctl interface, and reports their users.
 //
 //	host := linux.Host{}
-//	drive, err := host.Find("0000:5e:00.0")
+//	transport, err := host.Open("0000:5e:00.0", true)
 //	if err != nil {
-//		return err
+//		return err // for example, a namespace is in use
 //	}
-//	transport, err := linux.Open(drive.Control, drive.Namespaces)
-//	if err != nil {
-//		return err // a namespace that somebody uses is named
-//	}
+//	defer transport.Close()
 //	record, err := nvme.Erase(ctx, transport, host, nvme.Options{Address: "0000:5e:00.0", Serial: "S4CNNX0N800123"})
 //
-// [nvme.Erase] needs the PCI address in its options: without it a [Host] cannot say who uses the drive.
+// [nvme.Erase] needs the PCI address in its options, because a [Host] finds the users of a drive by its address.
 //
-// It is the only code that issues ioctls. On other systems [Open] returns an error that is [errors.ErrUnsupported].
-// It needs CAP_SYS_ADMIN and access to the character device of the controller and the block devices of its namespaces.
+// Names in /dev are never trusted. Each descriptor's device number is compared with sysfs, and each namespace is identified
+// through its descriptor, again after every reset, format or namespace change. A mismatch is a [*nvme.StaleNodeError].
 //
-// Numbers and layouts are those of linux/nvme_ioctl.h and linux/fs.h.
+// The package needs CAP_SYS_ADMIN, /sys and the host's /dev. On other systems [Open] returns an error that wraps
+// [errors.ErrUnsupported]. Constants and layouts follow linux/nvme_ioctl.h and linux/fs.h.
 package linux

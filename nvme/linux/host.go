@@ -17,10 +17,9 @@ import (
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
-// Host is this machine, as package nvme asks for it: who uses a drive, and which driver has it. The zero value is the
-// running system.
+// Host reports the users and the driver of the drives in this machine. The zero value is the running system.
 type Host struct {
-	Root string // of a copy of the file system, for tests; "" is "/"
+	Root string // root of a test file system; "" means "/"
 }
 
 var (
@@ -47,30 +46,27 @@ func (h Host) path(parts ...string) string {
 
 func (h Host) device(address string) string { return h.path("sys/bus/pci/devices", address) }
 
-// read gives the text of a file without the white space around it, "" for one that is not there.
+// read returns the trimmed content of a sysfs attribute, or "" if it cannot be read.
 func read(path string) string {
-	text, _ := os.ReadFile(path) // absent facts are empty
+	text, _ := os.ReadFile(path) // callers treat "" as unknown
 	return strings.TrimSpace(string(text))
 }
 
-// Names of the nodes of namespaces: nvme0n1, and nvme0c0n1 for a path to a shared one, which has no device file.
+// Namespace names in sysfs: nvme0n1 is a block device; nvme0c0n1 is a native multipath path, which has no device node.
 var (
 	plainNode = regexp.MustCompile(`^nvme\d+n\d+$`)
 	pathNode  = regexp.MustCompile(`^nvme\d+c\d+n\d+$`)
 )
 
-// Find looks the controller at a PCI address up. Names never follow from one another: nvme1n1 may belong to nvme0.
+// Find looks up the controller at a PCI address in sysfs. Names cannot be derived from each other: nvme1n1 may belong
+// to nvme0.
 func (h Host) Find(address string) (Drive, error) {
-	controllers, err := filepath.Glob(filepath.Join(h.device(address), "nvme", "nvme*"))
-	if err == nil && len(controllers) != 1 {
-		err = fmt.Errorf("%d controllers there: it must be bound to the driver nvme", len(controllers))
-	}
+	at, err := h.findController(address)
 	if err != nil {
-		return Drive{}, fmt.Errorf("nvme drive at %s: %w", address, err)
+		return Drive{}, err
 	}
-	at := controllers[0]
 	d := Drive{
-		Control: h.path("dev", filepath.Base(at)), Namespaces: map[uint32]string{},
+		Control: h.nodePath(at), Namespaces: map[uint32]string{},
 		Serial: read(filepath.Join(at, "serial")), Model: read(filepath.Join(at, "model")), Firmware: read(filepath.Join(at, "firmware_rev")),
 	}
 	for _, node := range h.nodes(at) {
@@ -78,14 +74,30 @@ func (h Host) Find(address string) (Drive, error) {
 		if err != nil {
 			return Drive{}, fmt.Errorf("nvme drive at %s: %s has no namespace identifier: %w", address, filepath.Base(node), err)
 		}
-		d.Namespaces[uint32(id)] = h.path("dev", filepath.Base(node))
+		d.Namespaces[uint32(id)] = h.nodePath(node)
 	}
 	return d, nil
 }
 
-// nodes are the directories of the block devices of a controller; those of shared namespaces stand below the subsystem.
+// findController returns the sysfs directory of the controller at a PCI address.
+func (h Host) findController(address string) (string, error) {
+	controllers, err := filepath.Glob(filepath.Join(h.device(address), "nvme", "nvme*"))
+	if err == nil && len(controllers) != 1 {
+		err = fmt.Errorf("found %d controllers: it must be bound to the driver nvme", len(controllers))
+	}
+	if err != nil {
+		return "", fmt.Errorf("nvme drive at %s: %w", address, err)
+	}
+	return controllers[0], nil
+}
+
+// nodePath returns the path in /dev for the device with sysfs directory dir.
+func (h Host) nodePath(dir string) string { return h.path("dev", filepath.Base(dir)) }
+
+// nodes returns the sysfs directories of a controller's block devices. With native multipath they are below the
+// subsystem.
 func (h Host) nodes(controller string) (out []string) {
-	entries, _ := os.ReadDir(controller) // none: no namespace
+	entries, _ := os.ReadDir(controller) // a removed controller has no namespaces
 	shared := map[string]bool{}
 	for _, e := range entries {
 		switch {
@@ -111,7 +123,7 @@ func (h Host) nodes(controller string) (out []string) {
 	return out
 }
 
-// Serial implements [nvme.Identifier]: "" for a device that the driver nvme does not have.
+// Serial implements [nvme.Identifier]. It returns "" for a device that is not bound to the nvme driver.
 func (h Host) Serial(_ context.Context, address string) (string, error) {
 	controllers, err := filepath.Glob(filepath.Join(h.device(address), "nvme", "nvme*"))
 	if err != nil || len(controllers) != 1 {
@@ -120,11 +132,11 @@ func (h Host) Serial(_ context.Context, address string) (string, error) {
 	return read(filepath.Join(controllers[0], "serial")), nil
 }
 
-// pciAddress has domain, bus, device and function: without one of them a folder of other devices would be looked at.
+// pciAddress matches a complete address. Any other string could name a different sysfs directory.
 var pciAddress = regexp.MustCompile(`^[0-9a-f]{4,8}:[0-9a-f]{2}:[0-9a-f]{2}\.[0-7]$`)
 
-// Users implements [nvme.Host]: mounts, swap, volumes and arrays built on the drive, a guest that has it, and a driver that
-// does not say who uses it.
+// Users implements [nvme.Host]. It reports mounts, swap, volumes and arrays on the drive, each with the command that
+// releases it; a guest that has the drive; and any driver whose users cannot be determined.
 func (h Host) Users(_ context.Context, address string) ([]string, error) {
 	if !pciAddress.MatchString(address) {
 		return nil, fmt.Errorf("%q is not the PCI address of a drive, such as 0000:5e:00.0", address)
@@ -139,70 +151,26 @@ func (h Host) Users(_ context.Context, address string) ([]string, error) {
 	var users []string
 	for _, controller := range controllers {
 		for _, node := range h.nodes(controller) {
-			parts, err := filepath.Glob(filepath.Join(node, filepath.Base(node)+"p*"))
+			found, err := h.blockUsers(node, 0)
 			if err != nil {
 				return nil, err
 			}
-			for _, block := range append([]string{node}, parts...) {
-				found, err := h.blockUsers(block)
-				if err != nil {
-					return nil, err
-				}
-				users = append(users, found...)
-			}
+			users = append(users, found...)
 		}
 	}
 	guest, err := h.guest(address)
 	return append(users, guest...), err
 }
 
-// blockUsers are those of a disk or partition.
-func (h Host) blockUsers(block string) (users []string, err error) {
-	name, number := filepath.Base(block), read(filepath.Join(block, "dev"))
-	holders, err := os.ReadDir(filepath.Join(block, "holders"))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-	for _, holder := range holders {
-		users = append(users, name+" is part of "+holder.Name())
-	}
-	pools, err := filepath.Glob(h.path("sys/fs/btrfs/*/devices", name)) // whose mounts have a number of their own
-	if err != nil {
-		return nil, err
-	}
-	for _, pool := range pools {
-		users = append(users, name+" is part of the btrfs file system "+filepath.Base(filepath.Dir(filepath.Dir(pool))))
-	}
-	mounts, err := os.ReadFile(h.path("proc/self/mountinfo"))
-	if err != nil {
-		return nil, fmt.Errorf("what is mounted: %w", err)
-	}
-	for line := range strings.Lines(string(mounts)) {
-		if fields := strings.Fields(line); len(fields) > 4 && fields[2] == number {
-			users = append(users, name+" is mounted on "+fields[4])
-		}
-	}
-	swaps, err := os.ReadFile(h.path("proc/swaps"))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("what is swap: %w", err)
-	}
-	for line := range strings.Lines(string(swaps)) {
-		if fields := strings.Fields(line); len(fields) > 0 && fields[0] == "/dev/"+name {
-			users = append(users, name+" is swap")
-		}
-	}
-	return users, nil
-}
-
-// guest finds out whether somebody has the device through VFIO: the file of its group opens once. Other drivers, such as
-// uio_pci_generic, do not tell.
+// guest reports whether the device is open through VFIO, whose group file can be opened only once. Other drivers, such
+// as uio_pci_generic, do not reveal their users and always count as one.
 func (h Host) guest(address string) ([]string, error) {
 	driver, err := h.Driver(context.Background(), address)
 	if err != nil || driver == "" || driver == "nvme" {
 		return nil, err
 	}
 	if !strings.Contains(driver, "vfio") {
-		return []string{"the driver " + driver + " has " + address + "; unbind it when nobody uses the drive"}, nil
+		return []string{"the driver " + driver + " has " + address + "; unbind it once the drive is unused"}, nil
 	}
 	group, err := os.Readlink(filepath.Join(h.device(address), "iommu_group"))
 	if err != nil {
@@ -213,7 +181,7 @@ func (h Host) guest(address string) ([]string, error) {
 	case errors.Is(err, syscall.EBUSY):
 		return []string{"a guest has " + address}, nil
 	case err != nil:
-		return nil, fmt.Errorf("whether a guest has %s: %w", address, err)
+		return nil, fmt.Errorf("check whether a guest has %s: %w", address, err)
 	}
 	return nil, f.Close()
 }
@@ -228,7 +196,7 @@ func (h Host) Driver(_ context.Context, address string) (string, error) {
 	return filepath.Base(target), err
 }
 
-// Bind implements [nvme.Host]. Taking a device from vfio-pci waits until its guest has closed it, so ask [Host.Users]
+// Bind implements [nvme.Host]. Unbinding from vfio-pci blocks until the guest closes the device, so call [Host.Users]
 // first.
 func (h Host) Bind(ctx context.Context, address, driver string) error {
 	at := h.device(address)
@@ -261,7 +229,7 @@ func (h Host) Bind(ctx context.Context, address, driver string) error {
 	return errors.Join(h.ready(ctx, address, driver), write(filepath.Join(at, "driver_override"), "\n"))
 }
 
-// ready waits until a driver has the device, and a controller answers.
+// ready waits until the device is bound to driver and, for the nvme driver, the controller is live.
 func (h Host) ready(ctx context.Context, address, driver string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()

@@ -20,7 +20,7 @@ const (
 	second = "0000:5f:00.0"
 )
 
-// machine writes files and links of a host; a text that begins with "->" is a link.
+// machine builds the file tree of a host. Content that begins with "->" makes a symbolic link.
 func machine(t *testing.T, files map[string]string) linux.Host {
 	t.Helper()
 	root := t.TempDir()
@@ -41,7 +41,7 @@ func machine(t *testing.T, files map[string]string) linux.Host {
 	return linux.Host{Root: root}
 }
 
-// drives are two whose names do not match: nvme1 has nvme4n1, and nvme4 has nvme1n1 and shares nvme4n2 with nobody else.
+// drives returns two drives with mismatched names: nvme1 has nvme4n1, and nvme4 has nvme1n1 through native multipath.
 func drives() map[string]string {
 	const a, b = "sys/bus/pci/devices/" + first, "sys/bus/pci/devices/" + second
 	return map[string]string{
@@ -91,15 +91,15 @@ func TestUsers(t *testing.T) {
 		want       []string
 	}{
 		"idle":            {address: first},
-		"mounted":         {"proc/self/mountinfo", "30 22 259:4 / /srv rw - ext4 /dev/nvme4n1p1 rw\n", first, []string{"nvme4n1p1 is mounted on /srv"}},
+		"mounted":         {"proc/self/mountinfo", "30 22 259:4 / /srv rw - ext4 /dev/nvme4n1p1 rw\n", first, []string{"nvme4n1p1 is mounted on /srv (release it with: umount /srv)"}},
 		"another's mount": {"proc/self/mountinfo", "30 22 259:4 / /srv rw - ext4 /dev/nvme4n1p1 rw\n", second, nil},
-		"shared node":     {"proc/self/mountinfo", "30 22 259:9 / /mnt rw - ext4 /dev/nvme1n1 rw\n", second, []string{"nvme1n1 is mounted on /mnt"}},
-		"swap":            {"proc/swaps", "/dev/nvme4n1p1 partition 100 0 -2\n", first, []string{"nvme4n1p1 is swap"}},
-		"volume":          {"sys/bus/pci/devices/" + first + "/nvme/nvme1/nvme4n1/holders/dm-0", "", first, []string{"nvme4n1 is part of dm-0"}},
-		"btrfs":           {"sys/fs/btrfs/b7f3/devices/nvme4n1p1/dev", "259:4\n", first, []string{"nvme4n1p1 is part of the btrfs file system b7f3"}},
+		"shared node":     {"proc/self/mountinfo", "30 22 259:9 / /mnt rw - ext4 /dev/nvme1n1 rw\n", second, []string{"nvme1n1 is mounted on /mnt (release it with: umount /mnt)"}},
+		"swap":            {"proc/swaps", "/dev/nvme4n1p1 partition 100 0 -2\n", first, []string{"nvme4n1p1 is swap (release it with: swapoff /dev/nvme4n1p1)"}},
+		"volume":          {"sys/bus/pci/devices/" + first + "/nvme/nvme1/nvme4n1/holders/dm-0", "", first, []string{"nvme4n1 is part of dm-0 (release it with: dmsetup remove /dev/dm-0)"}},
+		"btrfs":           {"sys/fs/btrfs/b7f3/devices/nvme4n1p1/dev", "259:4\n", first, []string{"nvme4n1p1 is part of the btrfs file system b7f3 (release it with: umount UUID=b7f3)"}},
 		"a driver that tells nothing": {
 			"sys/bus/pci/devices/0000:60:00.0/driver", "->../../drivers/uio_pci_generic", "0000:60:00.0",
-			[]string{"the driver uio_pci_generic has 0000:60:00.0; unbind it when nobody uses the drive"},
+			[]string{"the driver uio_pci_generic has 0000:60:00.0; unbind it once the drive is unused"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -132,7 +132,7 @@ func TestSerial(t *testing.T) {
 	}
 }
 
-// TestJournal keeps an attempt, and a damaged file is an error and no new beginning.
+// TestJournal checks that an attempt round-trips and that a damaged file is an error.
 func TestJournal(t *testing.T) {
 	t.Parallel()
 	j := linux.Journal{Path: filepath.Join(t.TempDir(), "drive.json")}

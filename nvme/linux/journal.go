@@ -12,7 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
-// Journal is a file that keeps an interrupted erase; each drive needs one of its own.
+// Journal stores the state of an erase in a file. Each drive needs its own file.
 type Journal struct{ Path string }
 
 var _ nvme.Journal = Journal{}
@@ -49,8 +49,8 @@ func (j Journal) Clear() error {
 	return syncDirectory(filepath.Dir(j.Path))
 }
 
-// WriteFile writes a file that only its owner reads, one writer at a time. It has the old content or the new one, also after a
-// loss of power; what that may leave beside it, with ".new" at the end of its name, is written over.
+// WriteFile atomically and durably replaces a file, with mode 0600. It uses path+".new" as a temporary file, so only
+// one writer may run at a time.
 func WriteFile(path string, text []byte) error {
 	f, err := os.OpenFile(path+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -68,7 +68,7 @@ func WriteFile(path string, text []byte) error {
 }
 
 func syncDirectory(path string) error {
-	if runtime.GOOS == "windows" { // which has no such call
+	if runtime.GOOS == "windows" { // Windows cannot sync a directory
 		return nil
 	}
 	dir, err := os.Open(path)

@@ -12,11 +12,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrLocked says that another process has a folder.
+// ErrLocked reports that another process holds the lock on a directory.
 var ErrLocked = errors.New("another process has it")
 
-// Lock takes a folder for this process, until the lock is closed or the process ends. While another one has it, the error is
-// an [ErrLocked].
+// Lock locks a directory until the result is closed or the process exits. The error wraps [ErrLocked] if another
+// process holds the lock.
 func Lock(folder string) (io.Closer, error) {
 	f, err := os.OpenFile(filepath.Join(folder, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {

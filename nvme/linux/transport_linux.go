@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -21,18 +22,40 @@ const (
 	// IOC_PR_REGISTER and IOC_PR_CLEAR, linux/pr.h.
 	ioctlRegister = 0x401870c8
 	ioctlClear    = 0x401070cd
-	resultAt      = 68   // of struct nvme_passthru_cmd
-	alignment     = 4096 // of buffers read with O_DIRECT
+	ioctlID       = 0x4e40     // NVME_IOCTL_ID; returns the namespace identifier
+	ioctlRescan   = 0x4e46     // NVME_IOCTL_RESCAN
+	ioctlIO       = 0xc0484e43 // NVME_IOCTL_IO_CMD
 )
+
+// Offsets in struct nvme_passthru_cmd.
+const (
+	metadataAddressAt = 16
+	metadataLengthAt  = 32
+	referenceTagAt    = 56 // cdw14
+	resultAt          = 68
+)
+
+// Identify data structures.
+const (
+	cnsNamespace  = 0
+	cnsController = 1
+	cnsActive     = 2
+)
+
+const alignment = 4096 // of buffers for direct I/O
 
 // Transport is one controller. It implements [nvme.Transport] and is not safe for concurrent use.
 type Transport struct {
+	host       Host
+	address    string // PCI address; "" if the controller was opened by name
+	claim      bool   // namespaces are opened exclusively and for writing
+	dir        string // sysfs directory of the controller
+	serial     string // of the drive that was first opened at address
 	control    *os.File
-	namespaces map[uint32]*os.File
-	memory     []byte // see [Transport.pages]
-	// find opens the drive, also after it was gone; nil where it was opened by its names.
-	find func() (*Transport, error)
-	gone bool
+	gone       bool // the kernel has removed the controller
+	namespaces map[uint32]*blockNode
+	hidden     map[uint32]bool // namespaces whose block device did not appear after a full wait
+	memory     []byte          // see [Transport.pages]
 }
 
 var (
@@ -44,72 +67,92 @@ var (
 	_ nvme.Unreserver = (*Transport)(nil)
 )
 
-// Open opens a controller by its character device ("/dev/nvme0") and claims its namespaces by their block devices,
-// keyed by namespace identifier. The claim is exclusive: a namespace that is mounted, in a volume group or claimed
-// otherwise is an error that names it. Names are read from sysfs by the caller; they never follow from one another.
+// Open opens a controller by its character device ("/dev/nvme0") and claims the given block devices, keyed by namespace
+// identifier. Other namespaces are claimed on first use. Open fails if a namespace is in use, and returns a
+// [*nvme.StaleNodeError] if a node does not belong to the controller. Prefer [Host.Open] for PCI drives.
 func Open(control string, namespaces map[uint32]string) (*Transport, error) {
-	return open(control, namespaces, true)
-}
-
-func open(control string, namespaces map[uint32]string, claim bool) (*Transport, error) {
 	f, err := os.OpenFile(control, os.O_RDWR, 0)
 	if err != nil {
 		return nil, fmt.Errorf("open nvme controller: %w", err)
 	}
-	t := &Transport{control: f, namespaces: make(map[uint32]*os.File, len(namespaces))}
-	flags := os.O_RDONLY | unix.O_DIRECT
-	if claim {
-		flags = os.O_RDWR | unix.O_DIRECT | unix.O_EXCL
+	t := &Transport{control: f, claim: true, namespaces: map[uint32]*blockNode{}, hidden: map[uint32]bool{}}
+	if t.dir, err = t.host.resolveController(f); err != nil {
+		return nil, errors.Join(err, t.Close())
 	}
 	for id, path := range namespaces {
-		n, err := os.OpenFile(path, flags, 0)
-		if err != nil && !claim {
-			continue // whoever reads it is told
+		if _, err := t.openNamespace(id, path); err != nil {
+			return nil, errors.Join(err, t.Close())
 		}
-		if err != nil {
-			return nil, errors.Join(fmt.Errorf("claim nvme namespace %d: %w", id, err), t.Close())
-		}
-		t.namespaces[id] = n
 	}
 	return t, nil
 }
 
-// Open opens the drive at a PCI address, as the function [Open] does. A drive that vanishes and comes back, as some do when a
-// format is cut off, is found again whatever its name is then. claim says whether its namespaces are claimed, which only an
-// idle drive allows. Without that they can be read, and whoever wants to use the drive meanwhile can.
+// resolveController returns the sysfs directory of an open controller. For a regular file, which rejects every command, it
+// returns "".
+func (h Host) resolveController(f *os.File) (string, error) {
+	info, err := f.Stat()
+	if err != nil || info.Mode().IsRegular() {
+		return "", err
+	}
+	dir, err := filepath.EvalSymlinks(h.path("sys/dev/char", deviceNumber(info)))
+	have, want := filepath.Base(dir), filepath.Base(f.Name())
+	switch {
+	case err != nil || info.Mode().Type() != charDevice || !controllerName.MatchString(have):
+		return "", &nvme.StaleNodeError{Path: f.Name(), Reason: "is not an NVMe controller"}
+	case controllerName.MatchString(want) && have != want:
+		return "", &nvme.StaleNodeError{Path: f.Name(), Reason: "leads to the controller " + have}
+	}
+	return dir, nil
+}
+
+// Open opens the drive at a PCI address. With claim, its namespaces are opened exclusively, which fails if one is in use.
+// Without it they are read-only and remain available to others. A node that is missing or leads to a different device is a
+// [*nvme.StaleNodeError]. If the controller disappears, as some do after an aborted format, it is reopened under its new name.
 func (h Host) Open(address string, claim bool) (*Transport, error) {
-	t := &Transport{find: func() (*Transport, error) {
-		d, err := h.scanned(address)
-		if err != nil {
-			return nil, err
-		}
-		return open(d.Control, d.Namespaces, claim)
-	}}
-	if err := t.again(); err != nil {
-		return nil, err
+	t := &Transport{host: h, address: address, claim: claim, gone: true, namespaces: map[uint32]*blockNode{}, hidden: map[uint32]bool{}}
+	if err := t.reopen(context.Background()); err != nil {
+		return nil, errors.Join(err, t.Close())
 	}
 	return t, nil
 }
 
-// again opens a drive, or one that was gone.
-func (t *Transport) again() error {
-	now, err := t.find()
+// reopen opens the controller at the transport's address and its namespaces.
+func (t *Transport) reopen(ctx context.Context) error {
+	dir, err := t.host.findController(t.address)
 	if err != nil {
 		return err
 	}
-	if t.control != nil {
-		_ = t.close() // of what was gone
+	control, err := openNode(t.host.nodePath(dir), dir, charDevice, os.O_RDWR)
+	if errors.Is(err, nvme.ErrNoDevice) {
+		err = unix.ENODEV
 	}
-	t.control, t.namespaces, t.gone = now.control, now.namespaces, false
+	if err != nil {
+		return fmt.Errorf("open nvme controller: %w", err)
+	}
+	serial := read(filepath.Join(dir, "serial"))
+	if t.control != nil && serial != t.serial {
+		return errors.Join(&nvme.IdentityError{Want: t.serial, Have: serial}, control.Close())
+	}
+	_ = t.closeNodes() // they belong to a removed controller
+	t.dir, t.serial, t.control = dir, serial, control.File
+	err = t.openActive(ctx)
+	t.gone = err != nil
+	return err
+}
+
+func (t *Transport) reopenIfGone(ctx context.Context) error {
+	if !t.gone || t.address == "" {
+		return nil
+	}
+	if err := t.reopen(ctx); err != nil {
+		return fmt.Errorf("the drive is gone: %w", err)
+	}
 	return nil
 }
 
-// Unreserve takes a reservation away: it registers with the namespace, whoever else has, and clears all.
+// Unreserve clears all reservations on a namespace by registering a key and issuing a Clear.
 func (t *Transport) Unreserve(ctx context.Context, namespace uint32) error {
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	f, err := t.namespace(namespace)
+	f, err := t.namespace(ctx, namespace)
 	if err != nil {
 		return err
 	}
@@ -148,11 +191,29 @@ func (t *Transport) AdminResult(ctx context.Context, c nvme.Command, buf []byte)
 	if err := c.Validate(); err != nil {
 		return 0, err
 	}
-	if t.gone && t.find != nil {
-		if err := t.again(); err != nil {
-			return 0, fmt.Errorf("nvme command 0x%02x: the drive is gone: %w", c.Opcode, err)
+	if err := t.reopenIfGone(ctx); err != nil {
+		return 0, fmt.Errorf("nvme command 0x%02x: %w", c.Opcode, err)
+	}
+	result, err := t.submit(t.control, ioctlAdmin, c, buf)
+	switch c.Opcode {
+	case nvme.OpNamespaceManagement, nvme.OpNamespaceAttachment:
+		if removes := c.CDW10&0xf == 1; removes && err == nil {
+			t.dropNamespace(c.Namespace)
+		}
+		t.invalidateNamespaces()
+		t.requestRescan()
+	case nvme.OpFormat, nvme.OpSanitize: // the kernel rescans by itself
+		t.invalidateNamespaces()
+	case nvme.OpSetFeatures:
+		if uint8(c.CDW10) == nvme.FeatureWriteProtect && err == nil {
+			t.awaitReadOnlyFlag(ctx, c.Namespace, c.CDW11 != 0)
 		}
 	}
+	return result, err
+}
+
+// submit sends a command through a descriptor. The data is copied through the transport's own memory.
+func (t *Transport) submit(f *os.File, ioctl uintptr, c nvme.Command, buf []byte) (uint32, error) {
 	if uint32(len(buf)) < c.DataLen {
 		return 0, fmt.Errorf("nvme command 0x%02x: buffer of %d bytes for %d bytes of data", c.Opcode, len(buf), c.DataLen)
 	}
@@ -165,126 +226,89 @@ func (t *Transport) AdminResult(ctx context.Context, c nvme.Command, buf []byte)
 		clear(memory)
 		copy(memory, buf[:c.DataLen])
 		defer copy(buf[:c.DataLen], memory)
-		addr = uint64(uintptr(unsafe.Pointer(unsafe.SliceData(memory))))
+		addr = addressOf(memory)
 	}
 	cmd := c.Passthru(addr)
-	status, _, errno := unix.Syscall(unix.SYS_IOCTL, t.control.Fd(), ioctlAdmin, uintptr(unsafe.Pointer(&cmd)))
-	t.gone = errno == unix.ENODEV || errno == unix.ENXIO
-	switch {
-	case errno == unix.EINTR || errno == unix.ENODEV || errno == unix.ENXIO || errno == unix.EIO:
-		return 0, &nvme.UnknownOutcomeError{Opcode: c.Opcode, Err: errno}
+	return t.execute(f, ioctl, &cmd)
+}
+
+// execute issues a passthrough ioctl and classifies its outcome.
+func (t *Transport) execute(f *os.File, ioctl uintptr, cmd *[nvme.PassthruSize]byte) (uint32, error) {
+	status, _, errno := unix.Syscall(unix.SYS_IOCTL, f.Fd(), ioctl, uintptr(unsafe.Pointer(cmd)))
+	removed := errno == unix.ENODEV || errno == unix.ENXIO
+	if f == t.control {
+		t.gone = removed
+	}
+	switch opcode := cmd[0]; {
+	case removed || errno == unix.EINTR || errno == unix.EIO:
+		t.invalidateNamespaces()
+		return 0, &nvme.UnknownOutcomeError{Opcode: opcode, Err: errno}
 	case errno != 0:
-		return 0, fmt.Errorf("nvme command 0x%02x: %w", c.Opcode, errno)
+		return 0, fmt.Errorf("nvme command 0x%02x: %w", opcode, errno)
 	case status != 0:
-		return 0, &nvme.StatusError{Opcode: c.Opcode, Status: nvme.Status(status)}
+		return 0, &nvme.StatusError{Opcode: opcode, Status: nvme.Status(status)}
 	}
 	return binary.LittleEndian.Uint32(cmd[resultAt:]), nil
 }
 
-// pages is memory of the transport's own for n bytes: whole pages outside of Go's heap, and one more. Some drives answer
-// with a page where fewer bytes were asked for, and the kernel lets them write what lies behind.
+// pages returns page-aligned memory outside the Go heap for n bytes, plus a spare page. Some drives return a whole page
+// when asked for less, and the kernel does not stop them.
 func (t *Transport) pages(n int) ([]byte, error) {
-	size := (n+alignment-1)/alignment*alignment + alignment
+	size := roundToPages(n) + alignment
 	if len(t.memory) < size {
 		memory, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
 		if err != nil {
-			return nil, fmt.Errorf("memory for the drive's answer: %w", err)
+			return nil, fmt.Errorf("allocate a transfer buffer: %w", err)
 		}
 		if t.memory != nil {
-			_ = unix.Munmap(t.memory) // of a smaller one that nobody uses any more
+			_ = unix.Munmap(t.memory) // the smaller mapping is no longer referenced
 		}
 		t.memory = memory
 	}
 	return t.memory[:size], nil
 }
 
-// Reset resets the controller and waits until it answers. The namespaces that were opened can be used again then.
+// Reset resets the controller and waits until it is live. Each namespace is verified again before its next use.
 func (t *Transport) Reset(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, t.control.Fd(), ioctlReset, 0); errno != 0 {
+	t.invalidateNamespaces()
+	_, _, errno := unix.Syscall(unix.SYS_IOCTL, t.control.Fd(), ioctlReset, 0)
+	if errno == unix.EBUSY { // another reset is running; EAGAIN tells the caller to retry
+		errno = unix.EAGAIN
+	}
+	if errno != 0 {
 		return fmt.Errorf("reset the nvme controller: %w", errno)
 	}
 	return nil
 }
 
-// Zero zeroes a range of a namespace with BLKZEROOUT and flushes it.
-func (t *Transport) Zero(ctx context.Context, namespace uint32, offset, length int64) error {
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	f, err := t.namespace(namespace)
-	if err != nil {
-		return err
-	}
-	arg := [2]uint64{uint64(offset), uint64(length)}
-	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, f.Fd(), ioctlZeroOut, uintptr(unsafe.Pointer(&arg))); errno != 0 {
-		return fmt.Errorf("zero namespace %d at %d: %w", namespace, offset, errno)
-	}
-	return f.Sync()
-}
-
-// ReadAt reads from a namespace past the page cache; offset and length are multiples of the block size.
-func (t *Transport) ReadAt(ctx context.Context, namespace uint32, buf []byte, offset int64) error {
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	f, err := t.namespace(namespace)
-	if err != nil {
-		return err
-	}
-	direct := aligned(len(buf))
-	if _, err := f.ReadAt(direct, offset); err != nil {
-		return fmt.Errorf("read namespace %d at %d: %w", namespace, offset, err)
-	}
-	copy(buf, direct)
-	return nil
-}
-
-// WriteAt writes to a namespace past the page cache and flushes; offset and length are multiples of the block size.
-func (t *Transport) WriteAt(ctx context.Context, namespace uint32, buf []byte, offset int64) error {
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	f, err := t.namespace(namespace)
-	if err != nil {
-		return err
-	}
-	direct := aligned(len(buf))
-	copy(direct, buf)
-	if _, err := f.WriteAt(direct, offset); err != nil {
-		return fmt.Errorf("write namespace %d at %d: %w", namespace, offset, err)
-	}
-	return f.Sync()
-}
-
 // Close releases the controller and its namespaces.
 func (t *Transport) Close() error {
+	err := t.closeNodes()
 	if t.memory != nil {
-		defer func() { _ = unix.Munmap(t.memory) }() // of our own, whole
+		err = errors.Join(err, unix.Munmap(t.memory))
 	}
-	return t.close()
+	t.memory, t.address, t.dir = nil, "", "" // prevents reopening
+	return err
 }
 
-func (t *Transport) close() error {
-	errs := []error{t.control.Close()}
-	for _, f := range t.namespaces {
-		errs = append(errs, f.Close())
+func (t *Transport) closeNodes() (err error) {
+	if t.control != nil {
+		err = t.control.Close()
 	}
-	return errors.Join(errs...)
+	for _, n := range t.namespaces {
+		err = errors.Join(err, n.release())
+	}
+	clear(t.namespaces)
+	clear(t.hidden)
+	return err
 }
 
-func (t *Transport) namespace(id uint32) (*os.File, error) {
-	if f, ok := t.namespaces[id]; ok {
-		return f, nil
-	}
-	return nil, fmt.Errorf("nvme namespace %d was not opened", id)
-}
+func roundToPages(n int) int { return (n + alignment - 1) / alignment * alignment }
 
-// aligned returns n bytes that start at a page boundary, as O_DIRECT wants.
-func aligned(n int) []byte {
-	b := make([]byte, n+alignment)
-	skip := (alignment - int(uintptr(unsafe.Pointer(unsafe.SliceData(b)))%alignment)) % alignment
-	return b[skip : skip+n : skip+n]
+// addressOf returns the address of memory from [Transport.pages], which the garbage collector does not manage.
+func addressOf(memory []byte) uint64 {
+	return uint64(uintptr(unsafe.Pointer(unsafe.SliceData(memory))))
 }

@@ -26,7 +26,7 @@ func (Host) Claimed(string) (bool, error) {
 // Instance is not available on this system.
 func (Host) Instance(string) string { return "" }
 
-// ErrLocked says that another process has a folder.
+// ErrLocked reports that another process holds the lock on a directory.
 var ErrLocked = errors.New("another process has it")
 
 // Lock is not available on this system.

@@ -6,7 +6,7 @@ import (
 )
 
 // quirk lists erase methods that a drive model advertises but that do not work.
-type flaw struct {
+type quirk struct {
 	model    string // prefix of a word in the model name
 	firmware string // prefix of the firmware revision; "" matches any
 	methods  []Method
@@ -14,7 +14,7 @@ type flaw struct {
 }
 
 // quirks holds all model-specific knowledge. Each entry needs a public report.
-var flaws = []flaw{
+var quirks = []quirk{
 	{
 		model: "SSDPEKNW", methods: []Method{MethodSanitizeCrypto, MethodSanitizeBlock},
 		reason: "on this model a sanitize stands still for days",
@@ -22,17 +22,17 @@ var flaws = []flaw{
 }
 
 // flawOf returns the quirk of a drive, or the zero quirk, which excludes no method.
-func flawOf(c Controller) flaw {
-	for _, f := range flaws {
+func flawOf(c Controller) quirk {
+	for _, f := range quirks {
 		words := strings.Fields(c.Model)
 		if slices.ContainsFunc(words, func(word string) bool { return strings.HasPrefix(word, f.model) }) && strings.HasPrefix(c.FW, f.firmware) {
 			return f
 		}
 	}
-	return flaw{}
+	return quirk{}
 }
 
-func (f flaw) against(m Method) string {
+func (f quirk) against(m Method) string {
 	if slices.Contains(f.methods, m) {
 		return f.reason
 	}

@@ -1,0 +1,85 @@
+package nvme
+
+import (
+	"context"
+	"fmt"
+)
+
+// protectedForever is the value of FeatureWriteProtect that no command or power cycle clears.
+const protectedForever = 3
+
+// restoreFeatures resets the features that a guest may have saved to their defaults.
+func (e *eraser) restoreFeatures(ctx context.Context) error {
+	t, ok := e.t.(Resulter)
+	if !ok {
+		return nil
+	}
+	for _, s := range append([]namespace{{}}, e.spaces...) {
+		id := FeatureErrorRecovery
+		if s.ID == 0 {
+			id = FeatureWriteCache
+		}
+		// A drive need not support a feature, so only a failure to deliver the command is an error.
+		if err := e.restoreFeature(ctx, t, id, s.ID); err != nil && statusOf(err) == StatusSuccess {
+			return fmt.Errorf("restore feature 0x%02x: %w", id, err)
+		}
+	}
+	return nil
+}
+
+// restoreFeature sets one feature to its default and records the value that it reads back.
+func (e *eraser) restoreFeature(ctx context.Context, t Resulter, id uint8, nsid uint32) error {
+	was, err := e.queryResult(ctx, t, GetFeature(id, nsid, false))
+	if err != nil {
+		return err
+	}
+	want, err := e.queryResult(ctx, t, GetFeature(id, nsid, true))
+	if err != nil || was == want {
+		return err
+	}
+	caveat := ""
+	if err = e.manage(ctx, SetFeature(id, nsid, want, true), nil); statusOf(err) != StatusSuccess {
+		caveat = "; the drive refused to save it"
+		err = e.manage(ctx, SetFeature(id, nsid, want, false), nil)
+	}
+	now := was
+	if err == nil {
+		now, err = e.queryResult(ctx, t, GetFeature(id, nsid, false))
+	}
+	switch name := fmt.Sprintf("feature 0x%02x of namespace %d", id, nsid); {
+	case err != nil:
+		e.note("%s was 0x%x and could not be reset to 0x%x: %v", name, was, want, err)
+	case now != want:
+		e.note("%s could not be reset to 0x%x: it reads back as 0x%x", name, want, now)
+	default:
+		e.note("%s was 0x%x, and is 0x%x again (read back%s)", name, was, now, caveat)
+	}
+	return err
+}
+
+// queryResult sends a read-only admin command, with retries, and returns its result.
+func (e *eraser) queryResult(ctx context.Context, t Resulter, c Command) (result uint32, err error) {
+	err = e.retry(ctx, busyLimit, func() (err error) {
+		result, err = t.AdminResult(ctx, c, nil)
+		return err
+	})
+	return result, err
+}
+
+// clearWriteProtection removes write protection where the drive allows it, and reads the result back.
+func (e *eraser) clearWriteProtection(ctx context.Context) error {
+	changed := false
+	for _, s := range e.spaces {
+		if !s.WriteProtected {
+			continue
+		}
+		changed = true
+		if err := e.manage(ctx, SetFeature(FeatureWriteProtect, s.ID, 0, false), nil); isFatal(err) {
+			return err
+		}
+	}
+	if !changed {
+		return nil
+	}
+	return e.survey(ctx)
+}

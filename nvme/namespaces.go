@@ -1,0 +1,237 @@
+package nvme
+
+import (
+	"context"
+	"fmt"
+	"slices"
+)
+
+// prepareNamespaces makes the drive accessible before the first method runs, so that canaries can be written everywhere.
+// A sanitize also erases inaccessible parts, so for it a failure is only noted.
+func (e *eraser) prepareNamespaces(ctx context.Context, first Method) error {
+	var err error
+	if !first.isSanitize() || e.controller.NamespaceMgmt && (len(e.spaces) == 0 || e.needsRebuild()) {
+		_, err = e.exposeAll(ctx, first)
+	} else {
+		err = e.attachAll(ctx, first)
+	}
+	if err != nil && (isFatal(err) || !first.isSanitize()) {
+		return err
+	}
+	if err != nil {
+		e.note("a part of the drive was inaccessible before the erase: %v", err)
+	}
+	if err = e.reformatUnreadable(ctx); isFatal(err) {
+		return err
+	}
+	if err != nil {
+		e.note("the baseline format could not be restored before the erase: %v", err)
+	}
+	return e.refresh(ctx)
+}
+
+// reformatUnreadable restores the baseline format of namespaces that the transport cannot read in a guest's format.
+func (e *eraser) reformatUnreadable(ctx context.Context) error {
+	var unreadable []namespace
+	for _, s := range e.spaces {
+		if want, ok := e.findWanted(s.ID); !ok || s.toLayout().hasFormat(want) {
+			continue
+		}
+		if err := e.probe(ctx, s); isFatal(err) {
+			return err
+		} else if err != nil {
+			unreadable = append(unreadable, s)
+		}
+	}
+	_, err := e.restoreFormats(ctx, unreadable)
+	return err
+}
+
+// exposeAll makes the whole drive accessible and returns its namespaces. It attaches detached namespaces and creates a
+// temporary one over unallocated capacity.
+func (e *eraser) exposeAll(ctx context.Context, m Method) ([]namespace, error) {
+	if err := e.attachAll(ctx, m); err != nil {
+		return nil, err
+	}
+	err := e.coverFreeCapacity(ctx)
+	if statusOf(err) != StatusSuccess && e.needsRebuild() {
+		// The guest may have used up the namespace identifiers, or left less capacity than the drive can allocate.
+		if err = e.recreateNamespaces(ctx); err == nil {
+			err = e.coverFreeCapacity(ctx)
+		}
+	}
+	if err != nil {
+		return nil, &EraseError{Method: m, Reason: outside, Err: err}
+	}
+	if len(e.spaces) == 0 {
+		return nil, &EraseError{Method: m, Reason: "the drive has no namespace to erase"}
+	}
+	return e.spaces, nil
+}
+
+// attachAll attaches the detached namespaces, after listing them in the journal.
+func (e *eraser) attachAll(ctx context.Context, m Method) error {
+	for i, s := range e.spaces {
+		if !s.Detached {
+			continue
+		}
+		if !slices.Contains(e.attempt.Detached, s.ID) {
+			e.attempt.Detached = append(e.attempt.Detached, s.ID)
+		}
+		if err := e.attach(ctx, s.ID); err != nil {
+			return &EraseError{Method: m, Reason: fmt.Sprintf("namespace %d cannot be attached", s.ID), Err: err}
+		}
+		e.spaces[i].Detached = false
+	}
+	return nil
+}
+
+func (e *eraser) attach(ctx context.Context, id uint32) error {
+	if err := e.save(); err != nil {
+		return err
+	}
+	return ignoreStatus(e.manage(ctx, Attach(id), ControllerList(e.controller.ID)), StatusAttached)
+}
+
+// manage sends a command that changes namespaces or features, checking identity and users before each try.
+func (e *eraser) manage(ctx context.Context, c Command, page []byte) error {
+	if err := e.guard(ctx); err != nil {
+		return err
+	}
+	return e.retryWrite(ctx, e.o.Timeout, func() error { return e.t.Admin(ctx, c, page) })
+}
+
+// ignoreStatus returns nil if the drive failed a command with one of the codes.
+func ignoreStatus(err error, codes ...Status) error {
+	if slices.Contains(codes, statusOf(err).Code()) {
+		return nil
+	}
+	return err
+}
+
+// coverFreeCapacity creates and attaches a namespace over the unallocated capacity, if there is any.
+func (e *eraser) coverFreeCapacity(ctx context.Context) error {
+	if e.controller.FreeCapacity == 0 {
+		return nil
+	}
+	target, err := e.chooseCoverFormat(ctx)
+	if err != nil {
+		return err
+	}
+	target.Size = e.controller.FreeCapacity / uint64(target.BlockSize+uint32(target.MetadataSize))
+	known := ids(e.spaces)
+	if len(e.attempt.Known) == 0 {
+		e.attempt.Known = known
+	}
+	if err := e.save(); err != nil { // lets the next process recognize the temporary namespace
+		return err
+	}
+	if err := e.createNamespace(ctx, target); err != nil {
+		return err
+	}
+	allocated, err := e.list(ctx, cnsAllocated)
+	if err != nil {
+		return err
+	}
+	for _, id := range allocated {
+		if slices.Contains(known, id) {
+			continue
+		}
+		if err := e.attach(ctx, id); err != nil {
+			return err
+		}
+	}
+	return e.refresh(ctx)
+}
+
+// chooseCoverFormat returns the format for a namespace over unallocated capacity. It prefers one without metadata, and
+// among those one that is in use, because some drives allow only one format at a time.
+func (e *eraser) chooseCoverFormat(ctx context.Context) (Namespace, error) {
+	for _, s := range e.spaces {
+		if s.BlockSize > 0 && s.MetadataSize == 0 {
+			return s.Namespace, nil
+		}
+	}
+	formats, err := e.readCommonFormats(ctx)
+	if err != nil {
+		return Namespace{}, err
+	}
+	for _, l := range e.wantedLayout() {
+		if target, ok := formats.find(Layout{BlockSize: l.BlockSize}, Namespace{}); ok {
+			return target, nil
+		}
+	}
+	return slices.MinFunc(formats.entries, func(a, b Namespace) int { return int(a.MetadataSize) - int(b.MetadataSize) }), nil
+}
+
+// createNamespace creates a namespace with the size and format of n. If the drive lacks the capacity, up to 1 % less is tried.
+func (e *eraser) createNamespace(ctx context.Context, n Namespace) error {
+	blocks := n.Size
+	for less := max(blocks>>17, 1); ; less *= 2 { // 64 MiB of 8 TiB at first
+		page := NewNamespace(blocks, n.FormatIndex)
+		page[26] |= byte(bit(n.Extended, 4))
+		page[29] = n.Protection
+		err := e.manage(ctx, CreateNamespace(), page)
+		if statusOf(err).Code() != StatusNoCapacity || less >= blocks || !isNear(blocks-less, n.Size) {
+			return err
+		}
+		blocks -= less
+	}
+}
+
+func (e *eraser) deleteNamespace(ctx context.Context, id uint32) error {
+	if err := ignoreStatus(e.manage(ctx, DeleteNamespace(id), nil), StatusInvalidNamespace); err != nil {
+		return fmt.Errorf("delete namespace %d: %w", id, err)
+	}
+	return nil
+}
+
+// isTemporary reports whether this erase or an interrupted one created the namespace. A namespace created on a drive that
+// had none is kept.
+func (e *eraser) isTemporary(s namespace) bool {
+	return len(e.attempt.Known) > 0 && !slices.Contains(e.attempt.Known, s.ID)
+}
+
+// deleteTemporary deletes the namespaces that coverFreeCapacity created.
+func (e *eraser) deleteTemporary(ctx context.Context) error {
+	if len(e.attempt.Known) == 0 {
+		return nil
+	}
+	for _, s := range e.spaces {
+		if !e.isTemporary(s) {
+			continue
+		}
+		if err := e.deleteNamespace(ctx, s.ID); err != nil {
+			return err
+		}
+	}
+	e.attempt.Known = nil // namespaces created from now on are not temporary
+	if err := e.save(); err != nil {
+		return err
+	}
+	return e.refresh(ctx)
+}
+
+// restoreAttachments detaches the namespaces that were attached for the erase, unless the baseline has them attached.
+func (e *eraser) restoreAttachments(ctx context.Context) error {
+	if len(e.attempt.Detached) == 0 {
+		return nil
+	}
+	for _, id := range e.attempt.Detached {
+		if s, exists := e.findNamespace(id); !exists || s.Detached {
+			continue
+		}
+		if want, _ := e.findWanted(id); want.Attached {
+			e.note("namespace %d was detached, and is attached again", id)
+			continue
+		}
+		err := ignoreStatus(e.manage(ctx, Detach(id), ControllerList(e.controller.ID)), StatusNotAttached)
+		if statusOf(err) != StatusSuccess {
+			e.note("namespace %d remains attached: %v", id, err)
+		} else if err != nil {
+			return fmt.Errorf("detach namespace %d again: %w", id, err)
+		}
+	}
+	e.attempt.Detached = nil
+	return e.save()
+}
