@@ -6,11 +6,12 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 )
 
-// Nova is a stub of the compute API that accepts and records every external event.
+// Nova is a stub of the compute API that accepts and records every external event. It knows no servers.
 type Nova struct {
 	URL string
 
@@ -32,6 +33,11 @@ func newNova(t *testing.T) *Nova {
 func (n *Nova) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	raw, _ := io.ReadAll(r.Body)
 	w.Header().Set("Content-Type", "application/json")
+	if strings.HasPrefix(r.URL.Path, "/v2.1/servers") {
+		w.WriteHeader(http.StatusNotFound)
+		fmt.Fprint(w, `{"itemNotFound": {"code": 404, "message": "Instance could not be found."}}`)
+		return
+	}
 	if r.Method != http.MethodPost {
 		fmt.Fprintf(w, `{"version": {"id": "v2.1", "status": "CURRENT", "version": "2.96", "min_version": "2.1", `+
 			`"links": [{"rel": "self", "href": "%s/v2.1/"}]}}`, n.URL)
