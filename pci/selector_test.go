@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/go-cyborg/cyborg/pci"
-	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
 // caseDevices scans the tree of a table in testdata/cases.
@@ -22,7 +22,7 @@ func caseDevices(t *testing.T, name string) []pci.Device {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tree, err := sysfstest.ParseDevices(string(data))
+	tree, err := recorded.ParseDevices(string(data))
 	if err != nil {
 		t.Fatal(err)
 	}

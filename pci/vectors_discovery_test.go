@@ -13,7 +13,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/pci/sysfs"
-	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
 // object is a reported object of discovery.json.
@@ -98,14 +98,14 @@ func TestVectorsDiscovery(t *testing.T) {
 }
 
 // lspciTree builds a sysfs tree from lspci output. It skips lines with upper-case digits, which no kernel produces.
-func lspciTree(t *testing.T, text string) sysfstest.Tree {
+func lspciTree(t *testing.T, text string) recorded.Tree {
 	t.Helper()
 	line := regexp.MustCompile(`(?m)^([0-9a-f]+:[0-9a-f]{2}:[0-9a-f]{2}\.[0-7]) .*\[([0-9a-f]{4})\]:.*\[([0-9a-f]{4}):([0-9a-f]{4})\]`)
 	var table strings.Builder
 	for _, m := range line.FindAllStringSubmatch(text, -1) {
 		fmt.Fprintf(&table, "%s  %s  %s  %s  -  -\n", m[1], m[3], m[4], m[2])
 	}
-	tree, err := sysfstest.ParseDevices(table.String())
+	tree, err := recorded.ParseDevices(table.String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,14 +136,14 @@ func scanFixture(t *testing.T, name string) []pci.Device {
 	if !loadVectors(t, "sysfs/"+name, &raw) {
 		t.Skip("the recorded tree is absent")
 	}
-	tree, err := sysfstest.ParseJSON(raw)
+	tree, err := recorded.ParseJSON(raw)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return scanTree(t, tree)
 }
 
-func scanTree(t *testing.T, tree sysfstest.Tree) []pci.Device {
+func scanTree(t *testing.T, tree recorded.Tree) []pci.Device {
 	t.Helper()
 	dir := t.TempDir()
 	if err := tree.Expand(dir); err != nil {

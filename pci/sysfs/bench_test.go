@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/go-cyborg/cyborg/pci/sysfs"
-	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
 // BenchmarkScan reads a host with 512 functions.
@@ -15,7 +15,7 @@ func BenchmarkScan(b *testing.B) {
 	for i := range 512 {
 		fmt.Fprintf(&table, "0000:%02x:%02x.%d  8086  10ca  0200  vfio-pci  0  totalvfs=0 vfio=vfio%d\n", i>>8, i>>3&0x1f, i&7, i)
 	}
-	tree, err := sysfstest.ParseDevices(table.String())
+	tree, err := recorded.ParseDevices(table.String())
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -5,12 +5,12 @@ import (
 	"os"
 
 	"github.com/go-cyborg/cyborg/pci/sysfs"
-	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
 // A tree in a temporary directory stands in for /sys.
 func ExampleNew() {
-	tree, err := sysfstest.ParseDevices(`
+	tree, err := recorded.ParseDevices(`
 # address     vendor  device  class  driver  numa  extra
 0000:25:00.0  10de  25b6  0302  nvidia  0  totalvfs=16 numvfs=1
 0000:25:00.4  10de  25b6  0302  nvidia  0  physfn=0000:25:00.0 vf=0

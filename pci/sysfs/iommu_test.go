@@ -9,7 +9,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/pci/sysfs"
-	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
 // groupsOf maps addresses to IOMMU groups by reading each group's member list.
@@ -80,7 +80,7 @@ func TestIOMMUGroupsOfThisHost(t *testing.T) {
 
 func TestIOMMUGroupOfTable(t *testing.T) {
 	t.Parallel()
-	tree, err := sysfstest.ParseDevices(`
+	tree, err := recorded.ParseDevices(`
 0000:25:00.0  10de  25b6  0300  nvidia         -  iommu=17
 0000:25:00.1  10de  2291  0403  snd_hda_intel  -  iommu=17
 0000:26:00.0  8086  1533  0200  igb            -

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/go-cyborg/cyborg/pci"
-	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
 // faulty is a directory that injects an error for one file of one device.
@@ -72,7 +72,7 @@ func (f faulty) sub(name string) (directory, error) {
 // TestScanRaces removes a device, or breaks a file of it, while it is read.
 func TestScanRaces(t *testing.T) {
 	t.Parallel()
-	tree, err := sysfstest.ParseDevices("0000:01:00.0  8086  10c9  0200  igb  0\n" +
+	tree, err := recorded.ParseDevices("0000:01:00.0  8086  10c9  0200  igb  0\n" +
 		"0000:02:00.0  8086  10c9  0200  igb  0  totalvfs=2 numvfs=0 net=eth0 vfio=vfio0\n")
 	if err != nil {
 		t.Fatal(err)
@@ -175,7 +175,7 @@ func (v vanishing) link(name string) (string, error) {
 // TestVanishingDeviceIsSkippedOrComplete checks that a scan never returns a partly read device.
 func TestVanishingDeviceIsSkippedOrComplete(t *testing.T) {
 	t.Parallel()
-	tree, err := sysfstest.ParseDevices("0000:02:00.0  8086  10c9  0200  igb  0  totalvfs=2 numvfs=0 net=eth0 vfio=vfio0 iommu=1\n")
+	tree, err := recorded.ParseDevices("0000:02:00.0  8086  10c9  0200  igb  0  totalvfs=2 numvfs=0 net=eth0 vfio=vfio0 iommu=1\n")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -223,7 +223,7 @@ func (u vanishingParent) sub(name string) (directory, error) {
 // TestFallbackMatchesFastPath checks that a scan through package os alone returns the same devices.
 func TestFallbackMatchesFastPath(t *testing.T) {
 	t.Parallel()
-	tree, err := sysfstest.ParseDevices("0000:01:00.0  8086  10c9  0200  igb  0  totalvfs=1 numvfs=1 net=eth0 iommu=1\n" +
+	tree, err := recorded.ParseDevices("0000:01:00.0  8086  10c9  0200  igb  0  totalvfs=1 numvfs=1 net=eth0 iommu=1\n" +
 		"0000:01:10.0  8086  10ca  0200  vfio-pci  0  physfn=0000:01:00.0 vf=0 vfio=vfio0 iommu=2\n")
 	if err != nil {
 		t.Fatal(err)

@@ -13,33 +13,33 @@ import (
 
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/pci/sysfs"
-	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
 // recordedTree returns a tree recorded from a real kernel.
-func recordedTree(t *testing.T, name string) sysfstest.Tree {
+func recordedTree(t *testing.T, name string) recorded.Tree {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join("..", "testdata", "vectors", "pci", "sysfs", name+".json"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	tree, err := sysfstest.ParseJSON(data)
+	tree, err := recorded.ParseJSON(data)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return tree
 }
 
-func table(t *testing.T, text string) sysfstest.Tree {
+func table(t *testing.T, text string) recorded.Tree {
 	t.Helper()
-	tree, err := sysfstest.ParseDevices(text)
+	tree, err := recorded.ParseDevices(text)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return tree
 }
 
-func expand(t *testing.T, tree sysfstest.Tree) string {
+func expand(t *testing.T, tree recorded.Tree) string {
 	t.Helper()
 	dir := t.TempDir()
 	if err := tree.Expand(dir); err != nil {
@@ -48,7 +48,7 @@ func expand(t *testing.T, tree sysfstest.Tree) string {
 	return dir
 }
 
-func scan(t *testing.T, tree sysfstest.Tree) (map[string]pci.Device, []pci.Warning) {
+func scan(t *testing.T, tree recorded.Tree) (map[string]pci.Device, []pci.Warning) {
 	t.Helper()
 	devices, warnings, err := sysfs.New(expand(t, tree)).Scan()
 	if err != nil {
@@ -148,7 +148,7 @@ func TestScanNUMANode(t *testing.T) {
 	}
 	tree := table(t, string(data))
 	for address, text := range map[string]string{"0000:05:00.0": "", "0000:06:00.0": "x\n"} {
-		tree["devices/pci"+address[:7]+"/"+address+"/numa_node"] = sysfstest.Node{Content: []byte(text)}
+		tree["devices/pci"+address[:7]+"/"+address+"/numa_node"] = recorded.Node{Content: []byte(text)}
 	}
 	got, _ := scan(t, tree)
 	want := map[string]*int{
@@ -168,7 +168,7 @@ func TestScanSkipsUnusableDevices(t *testing.T) {
 	t.Parallel()
 	const good = "0000:01:00.0  8086  10c9  0200  igb  0\n"
 	for name, tc := range map[string]struct {
-		tree    sysfstest.Tree
+		tree    recorded.Tree
 		code    pci.WarningCode
 		where   string
 		message string
@@ -182,13 +182,13 @@ func TestScanSkipsUnusableDevices(t *testing.T) {
 			pci.WarnGone, "0000:c4:00.0", "does not answer",
 		},
 		"dangling link": {
-			sysfstest.Merge(table(t, good), sysfstest.Tree{
+			recorded.Merge(table(t, good), recorded.Tree{
 				"bus/pci/devices/0000:02:00.0": {Link: "../../../devices/pci0000:02/0000:02:00.0"},
 			}),
 			pci.WarnGone, "0000:02:00.0", "left out",
 		},
 		"no vendor": {
-			sysfstest.Merge(table(t, good), sysfstest.Tree{
+			recorded.Merge(table(t, good), recorded.Tree{
 				"devices/pci0000:02/0000:02:00.0":       {Dir: true},
 				"devices/pci0000:02/0000:02:00.0/class": {Content: []byte("0x020000\n")},
 				"bus/pci/devices/0000:02:00.0":          {Link: "../../../devices/pci0000:02/0000:02:00.0"},
@@ -196,11 +196,11 @@ func TestScanSkipsUnusableDevices(t *testing.T) {
 			pci.WarnGone, "0000:02:00.0", "vendor",
 		},
 		"not an address": {
-			sysfstest.Merge(table(t, good), sysfstest.Tree{"bus/pci/devices/README": {Content: []byte("x")}}),
+			recorded.Merge(table(t, good), recorded.Tree{"bus/pci/devices/README": {Content: []byte("x")}}),
 			pci.WarnUnreadable, "README", "not a complete pci address",
 		},
 		"a name that moves the cursor": {
-			sysfstest.Merge(table(t, good), sysfstest.Tree{"bus/pci/devices/x\x1b[2J": {Content: []byte("x")}}),
+			recorded.Merge(table(t, good), recorded.Tree{"bus/pci/devices/x\x1b[2J": {Content: []byte("x")}}),
 			pci.WarnUnreadable, `x\x1b[2J`, "not a complete pci address",
 		},
 	} {
@@ -235,7 +235,7 @@ func TestUnresponsiveDeviceIsSkipped(t *testing.T) {
 			if _, answers := scan(t, tree); answers != nil {
 				t.Errorf("warnings %v while it answers", answers)
 			}
-			tree[config] = sysfstest.Node{Content: bytes.Repeat([]byte{0xff}, len(tree[config].Content))}
+			tree[config] = recorded.Node{Content: bytes.Repeat([]byte{0xff}, len(tree[config].Content))}
 			got, warnings := scan(t, tree)
 			if _, there := got[at]; there || len(got) != 21 {
 				t.Errorf("%d devices, it is among them: %t", len(got), there)
@@ -250,7 +250,7 @@ func TestUnresponsiveDeviceIsSkipped(t *testing.T) {
 func TestScanClassUnknown(t *testing.T) {
 	t.Parallel()
 	tree := table(t, "0000:01:00.0  8086  10c9  0200  igb  0\n")
-	tree["devices/pci0000:01/0000:01:00.0/class"] = sysfstest.Node{Content: []byte("garbage\n")}
+	tree["devices/pci0000:01/0000:01:00.0/class"] = recorded.Node{Content: []byte("garbage\n")}
 	got, warnings := scan(t, tree)
 	if got["0000:01:00.0"].Class.Known() || len(warnings) != 1 || warnings[0].Code != pci.WarnUnreadable {
 		t.Errorf("%+v %v", got, warnings)
@@ -259,9 +259,9 @@ func TestScanClassUnknown(t *testing.T) {
 
 func TestScanFails(t *testing.T) {
 	t.Parallel()
-	empty := expand(t, sysfstest.Tree{"bus/pci/devices": {Dir: true}})
+	empty := expand(t, recorded.Tree{"bus/pci/devices": {Dir: true}})
 	garbage := table(t, "0000:01:00.0  8086  10c9  0200  igb  0\n")
-	garbage["devices/pci0000:01/0000:01:00.0/vendor"] = sysfstest.Node{Content: []byte("garbage\n")}
+	garbage["devices/pci0000:01/0000:01:00.0/vendor"] = recorded.Node{Content: []byte("garbage\n")}
 	dangling := table(t, "0000:01:00.0  8086  10c9  0200  igb  0\n0000:02:00.0  8086  10c9  0200  igb  0\n10000:01:00.0  8086  0a54  010802  nvme  0\n")
 	for name := range dangling {
 		if strings.HasPrefix(name, "devices/") {

@@ -18,7 +18,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/pci/sysfs"
-	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
@@ -111,14 +111,14 @@ func recordedTree(t *testing.T, file string) pcidriver.Scanner {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tree, err := sysfstest.ParseJSON(raw)
+	tree, err := recorded.ParseJSON(raw)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return expand(t, tree)
 }
 
-func expand(t *testing.T, tree sysfstest.Tree) pcidriver.Scanner {
+func expand(t *testing.T, tree recorded.Tree) pcidriver.Scanner {
 	t.Helper()
 	dir := t.TempDir()
 	if err := tree.Expand(dir); err != nil {
@@ -154,7 +154,7 @@ const host = `0000:01:00.0  8086  1533  020000  igb   0
 
 func hostTree(t *testing.T) pcidriver.Scanner {
 	t.Helper()
-	tree, err := sysfstest.ParseDevices(host)
+	tree, err := recorded.ParseDevices(host)
 	if err != nil {
 		t.Fatal(err)
 	}

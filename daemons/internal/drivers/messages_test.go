@@ -14,7 +14,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/pciids"
 	"github.com/go-cyborg/cyborg/pci/sysfs"
-	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
 // mixedHost has a card for most drivers.
@@ -47,7 +47,7 @@ func collectMessages(t *testing.T, host, ids, text string) string {
 		}
 		return file
 	}
-	tree, err := sysfstest.ParseDevices(host)
+	tree, err := recorded.ParseDevices(host)
 	if err == nil {
 		err = tree.Expand(filepath.Join(dir, "sys"))
 	}

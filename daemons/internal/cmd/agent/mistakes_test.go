@@ -8,7 +8,7 @@ import (
 
 	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
-	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
 // TestMisspeltRules: rules under a name that nobody reads would have every device of the host removed.
@@ -57,7 +57,7 @@ func TestWrongAddressInAnyFile(t *testing.T) {
 func TestDevicesThatMayNotBeManaged(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	tree, err := sysfstest.ParseDevices("0000:02:00.0  1b36  0010  010802  nvme  -1\n")
+	tree, err := recorded.ParseDevices("0000:02:00.0  1b36  0010  010802  nvme  -1\n")
 	if err == nil {
 		err = tree.Expand(dir)
 	}

@@ -14,7 +14,7 @@ import (
 
 	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
-	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
 // TestCheckConfigWithoutRules: a warning that names the remedies, and no refusal; only where the driver is enabled and
@@ -48,7 +48,7 @@ func TestReadyzWithoutRules(t *testing.T) {
 		t.Run(rules, func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
-			tree, err := sysfstest.ParseDevices("0000:25:00.4  10de  25b6  030200  vfio-pci  0\n")
+			tree, err := recorded.ParseDevices("0000:25:00.4  10de  25b6  030200  vfio-pci  0\n")
 			if err != nil {
 				t.Fatal(err)
 			}

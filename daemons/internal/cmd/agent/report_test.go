@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
-	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
 // TestReportCommand prints a report as agents send it, and needs no service; a driver that cannot report is an error.
@@ -47,7 +47,7 @@ func TestReportCommand(t *testing.T) {
 func TestEmptyReport(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	tree, err := sysfstest.ParseDevices("0000:01:00.0  8086  1533  0200  igb  0\n")
+	tree, err := recorded.ParseDevices("0000:01:00.0  8086  1533  0200  igb  0\n")
 	if err == nil {
 		err = tree.Expand(dir)
 	}

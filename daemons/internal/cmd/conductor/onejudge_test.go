@@ -14,7 +14,7 @@ import (
 	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
 	conductorcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/conductor"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
-	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
 // credentials are complete; nobody logs in with them. SERVER is one that never answers.
@@ -58,7 +58,7 @@ func TestOneJudge(t *testing.T) {
 		t.Run(program, func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir() // also the root of the PCI tree
-			tree, err := sysfstest.ParseDevices("0000:02:00.0  8086  1533  020000  igb  -1\n")
+			tree, err := recorded.ParseDevices("0000:02:00.0  8086  1533  020000  igb  -1\n")
 			if err == nil {
 				err = tree.Expand(dir)
 			}

@@ -17,7 +17,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/standalone"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
-	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -51,7 +51,7 @@ func (b *buffer) String() string {
 func host(t *testing.T, pciSection string) (sysfs, file string) {
 	t.Helper()
 	dir := t.TempDir()
-	tree, err := sysfstest.ParseDevices("0000:25:00.4  10de  25b6  030200  vfio-pci  0\n0000:02:00.0  144d  a808  010802  nvme  0\n")
+	tree, err := recorded.ParseDevices("0000:25:00.4  10de  25b6  030200  vfio-pci  0\n0000:02:00.0  144d  a808  010802  nvme  0\n")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/standalone"
-	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
 const bothDrivers = "[agent]\nenabled_drivers = pci_driver,fake_driver\n"
@@ -22,7 +22,7 @@ const bothDrivers = "[agent]\nenabled_drivers = pci_driver,fake_driver\n"
 func TestRulesAreLost(t *testing.T) {
 	t.Parallel()
 	sysfs, _ := host(t, "")
-	tree, err := sysfstest.ParseDevices("0000:42:00.0  8086  37c9  0b4000  -  0\n")
+	tree, err := recorded.ParseDevices("0000:42:00.0  8086  37c9  0b4000  -  0\n")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/standalone"
-	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
 // TestTrialByName: the program says that its parts are embedded, also where the file names real ones, and demands none.
@@ -46,7 +46,7 @@ func TestHelp(t *testing.T) {
 func TestWithoutConfiguration(t *testing.T) {
 	t.Parallel()
 	accelerated, _ := host(t, goodPCI)
-	tree, err := sysfstest.ParseDevices("0000:00:02.0  8086  1533  0200  igb  0")
+	tree, err := recorded.ParseDevices("0000:00:02.0  8086  1533  0200  igb  0")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/cards"
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/pci/sysfs"
-	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
 // TestProgram checks that each card is programmed by the command that the Python driver runs.
@@ -75,14 +75,14 @@ func TestProgram(t *testing.T) {
 func TestMdev(t *testing.T) {
 	t.Parallel()
 
-	tree, err := sysfstest.ParseDevices("0000:0c:00.0  10de  1eb8  0302  nvidia  0")
+	tree, err := recorded.ParseDevices("0000:0c:00.0  10de  1eb8  0302  nvidia  0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	link := tree["bus/pci/devices/0000:0c:00.0"].Link
 	base := filepath.ToSlash(filepath.Join("bus/pci/devices", link, "mdev_supported_types/nvidia-35")) + "/"
-	tree[base+"create"] = sysfstest.Node{Content: []byte("")}
-	tree[base+"devices/there/remove"] = sysfstest.Node{Content: []byte("")}
+	tree[base+"create"] = recorded.Node{Content: []byte("")}
+	tree[base+"devices/there/remove"] = recorded.Node{Content: []byte("")}
 	root := t.TempDir()
 	if err := tree.Expand(root); err != nil {
 		t.Fatal(err)

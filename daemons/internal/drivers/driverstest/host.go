@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
 // Expand writes the host's sysfs tree under root and returns its parsed lspci output.
@@ -17,7 +17,7 @@ func (c *Case) Expand(root string) (Lines, error) {
 		return nil, err
 	}
 	names := parseLspci(lspci)
-	tree, err := sysfstest.ParseDevices(deviceTable(names, c.Case))
+	tree, err := recorded.ParseDevices(deviceTable(names, c.Case))
 	if err != nil {
 		return nil, err
 	}
@@ -50,7 +50,7 @@ func deviceTable(ls Lines, title string) string {
 }
 
 // addFiles adds recorded files of /sys: an object from path to text, or a list of path, kind and content.
-func addFiles(tree sysfstest.Tree, raw json.RawMessage) error {
+func addFiles(tree recorded.Tree, raw json.RawMessage) error {
 	below := func(path string) string { return strings.TrimPrefix(path, "/sys/") }
 	files := map[string]string{}
 	if json.Unmarshal(raw, &files) == nil {
@@ -59,7 +59,7 @@ func addFiles(tree sysfstest.Tree, raw json.RawMessage) error {
 			if address, name, _ := strings.Cut(rest, "/"); ok { // the entry is a link already
 				path = filepath.ToSlash(filepath.Join("bus/pci/devices", tree["bus/pci/devices/"+address].Link, name))
 			}
-			tree[below(path)] = sysfstest.Node{Content: []byte(text)}
+			tree[below(path)] = recorded.Node{Content: []byte(text)}
 		}
 		return nil
 	}
@@ -68,7 +68,7 @@ func addFiles(tree sysfstest.Tree, raw json.RawMessage) error {
 		return err
 	}
 	for _, e := range entries {
-		node := sysfstest.Node{Dir: *e[1] == "dir"}
+		node := recorded.Node{Dir: *e[1] == "dir"}
 		switch *e[1] {
 		case "file":
 			node.Content = []byte(*e[2])
@@ -78,7 +78,7 @@ func addFiles(tree sysfstest.Tree, raw json.RawMessage) error {
 		tree[below(*e[0])] = node
 		if _, class, ok := strings.Cut(string(node.Content), "PCI_CLASS="); ok { // the recordings omit the class file
 			class, _, _ = strings.Cut(class, "\n")
-			tree[filepath.ToSlash(filepath.Join(filepath.Dir(below(*e[0])), "class"))] = sysfstest.Node{Content: []byte(fmt.Sprintf("0x%06s\n", class))}
+			tree[filepath.ToSlash(filepath.Join(filepath.Dir(below(*e[0])), "class"))] = recorded.Node{Content: []byte(fmt.Sprintf("0x%06s\n", class))}
 		}
 	}
 	return nil

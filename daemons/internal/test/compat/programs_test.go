@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
 // build makes the programs of this tree once and says where they are.
@@ -51,7 +51,7 @@ func sysfs(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tree, err := sysfstest.ParseDevices(string(raw))
+	tree, err := recorded.ParseDevices(string(raw))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,12 +17,12 @@ import (
 const instance = "1f3d1ba6-cc83-4b8f-bd24-c5fbb9e238f4"
 
 // recorded keeps the story of recordState to one telling.
-var recorded sync.Once
+var recordOnce sync.Once
 
 // recordState writes the state folder that the programs of this tree leave, with its rows and what the API shows of them.
 func recordState(t *testing.T) string {
 	t.Helper()
-	recorded.Do(func() {
+	recordOnce.Do(func() {
 		state := t.TempDir()
 		serveProgram(t, state, func(t *testing.T, c client) {
 			tellStory(t, c)

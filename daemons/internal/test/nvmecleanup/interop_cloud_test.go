@@ -13,7 +13,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
-	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -53,7 +53,7 @@ func newCloud(t *testing.T) *cloud {
 func (c *cloud) startAgent() {
 	c.T.Helper()
 	dir := c.T.TempDir()
-	tree, err := sysfstest.ParseDevices(slotOne + "  144d  a824  010802  nvme  -  iommu=1")
+	tree, err := recorded.ParseDevices(slotOne + "  144d  a824  010802  nvme  -  iommu=1")
 	if err == nil {
 		err = tree.Expand(dir)
 	}

@@ -27,7 +27,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
-	"github.com/go-cyborg/cyborg/pci/sysfs/sysfstest"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )
@@ -127,7 +127,7 @@ func newProcesses(t testing.TB, plug func(func(address string, drive nvmesim.Con
 		}
 		fmt.Fprintln(&table, address+"  144d  a824  010802  nvme  -")
 	})
-	tree, err := sysfstest.ParseDevices(table.String())
+	tree, err := recorded.ParseDevices(table.String())
 	if err == nil {
 		err = tree.Expand(filepath.Join(c.folder, "sys"))
 	}
