@@ -32,6 +32,9 @@ func (t Tool) Main(ctx context.Context, v service.Invocation) int {
 		}},
 		{Use: "nvme", Short: "Manage NVMe drives and their erase records", Commands: []cli.Command{
 			t.nvmeListCommand(),
+			t.nvmeRecordsCommand(),
+			t.nvmeCertificateCommand(),
+			t.nvmeVerifyChainCommand(),
 			t.nvmeRetryCommand(),
 			t.nvmeAllowEraseCommand(),
 			t.nvmeForceCommand(),

@@ -1,0 +1,74 @@
+package manage
+
+import (
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/nvme/pool"
+)
+
+// The scope of the chain check, as printed with its result.
+const (
+	chainProves = "An intact chain shows that no record was changed, and none was removed from the start or the middle of a chain, " +
+		"unless all later hashes were recomputed."
+	chainDoesNotProve = "The chain is not signed. It does not reveal the removal of the newest records or of a whole chain, or a rewrite by " +
+		"a person with access to the host, the message bus or the database. It does not prove that the drive's firmware erased " +
+		"areas that the host cannot read."
+)
+
+// checkedRecord is a stored erase record with the result of the chain check.
+type checkedRecord struct {
+	pool.Record
+	SHA256       string    `json:"sha256"` // of the stored line
+	Stored       time.Time `json:"stored"`
+	ChainProblem string    `json:"chain_problem,omitempty"`
+}
+
+// checkRecords verifies each record and its link to its predecessor. Predecessors are found by hash, because records may
+// arrive in any order, and a drive starts a new chain when it moves or its host loses the state directory.
+func checkRecords(stored []store.EraseRecord) []checkedRecord {
+	records := make([]checkedRecord, len(stored))
+	lines := make(map[string][]byte, 2*len(stored))
+	for i, s := range stored {
+		parsed, _ := pool.ParseRecord(s.Line) // VerifyLink reports the error below
+		records[i] = checkedRecord{Record: parsed, SHA256: pool.HashLine(s.Line), Stored: s.Stored.UTC()}
+		lines[records[i].SHA256] = s.Line
+		if legacyHash, err := parsed.Hash(); err == nil {
+			lines[legacyHash] = s.Line
+		}
+	}
+	for i, r := range records {
+		previous := lines[r.PreviousLine]
+		if r.IsLegacy() {
+			previous = lines[r.Previous]
+		}
+		if !stored[i].IsIntact() {
+			records[i].ChainProblem = "the record was changed in the database"
+		} else if err := pool.VerifyLink(previous, stored[i].Line); err != nil {
+			records[i].ChainProblem = err.Error()
+		}
+	}
+	return records
+}
+
+// chainSummary is the result of the chain check for a set of records.
+type chainSummary struct {
+	Records      int      `json:"records"`
+	Chains       int      `json:"chains"`
+	Problems     []string `json:"problems"`
+	Proves       string   `json:"proves"`
+	DoesNotProve string   `json:"does_not_prove"`
+}
+
+func summarizeChains(records []checkedRecord) chainSummary {
+	summary := chainSummary{Records: len(records), Problems: []string{}, Proves: chainProves, DoesNotProve: chainDoesNotProve}
+	for _, r := range records {
+		if r.IsChainStart() {
+			summary.Chains++
+		}
+		if r.ChainProblem != "" {
+			summary.Problems = append(summary.Problems, "drive "+r.Serial+", attempt "+r.Attempt+": "+r.ChainProblem)
+		}
+	}
+	return summary
+}

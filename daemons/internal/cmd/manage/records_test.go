@@ -1,0 +1,121 @@
+package manage_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/manage"
+	"github.com/go-cyborg/cyborg/daemons/internal/service"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/nvme"
+	"github.com/go-cyborg/cyborg/nvme/pool"
+)
+
+// eraseHistory returns the chain of one drive: two legacy records, the erases after instances i2 and i3, and a failed
+// erase after i4.
+func eraseHistory(t *testing.T) []string {
+	t.Helper()
+	var lines []string
+	var line []byte
+	var legacyHash string
+	for i := range 5 {
+		r := pool.Record{Attempt: fmt.Sprint("a", i), Device: "d", Host: "cn1", Record: nvme.Record{
+			Version: 1, Serial: "S1", Model: "<b>\x1b[2J", Result: nvme.ResultClean, Finished: time.Unix(int64(i), 0).UTC(), Previous: legacyHash,
+		}}
+		if i == 4 {
+			r.Result, r.Reason = nvme.ResultError, "old data is still readable"
+		}
+		var err error
+		if i < 2 {
+			legacyHash, _ = r.Hash()
+			line, err = json.Marshal(r)
+		} else {
+			r.Owner = pool.Owner{Instance: fmt.Sprint("i", i), Project: "project-p", ARQ: fmt.Sprint("arq", i)}
+			line, err = r.Seal(line)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		lines = append(lines, string(line))
+	}
+	return lines
+}
+
+// toolWithRecords stores the lines and returns a function that runs cyborg-manage on them.
+func toolWithRecords(t *testing.T, lines ...string) func(args string) (int, string) {
+	t.Helper()
+	dir := t.TempDir()
+	url, file := "sqlite:///"+filepath.Join(dir, "cyborg.sqlite"), filepath.Join(dir, "cyborg.conf")
+	if err := os.WriteFile(file, []byte("[database]\nconnection = "+url+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	db, err := store.Connect(t.Context(), store.Config{URL: url})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	if err := db.Upgrade(t.Context(), ""); err != nil {
+		t.Fatal(err)
+	}
+	for _, line := range lines {
+		if err := db.AddEraseRecord(t.Context(), "d", line); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return func(args string) (int, string) {
+		var out strings.Builder
+		v := service.Invocation{Args: append(strings.Fields(args), "--config-file", file), Stdout: &out, Stderr: &out}
+		return manage.Tool{}.Main(t.Context(), v), out.String()
+	}
+}
+
+func TestRecordCommandsSelectAndFormatRecords(t *testing.T) {
+	t.Parallel()
+	h := eraseHistory(t)
+	run := toolWithRecords(t, h[4], h[1], h[3], h[0], h[2]) // delivered out of order
+	for _, c := range []struct {
+		args           string
+		code           int
+		want, unwanted string
+	}{
+		{"nvme records --instance I2", 0, "a2", "a3"},
+		{"nvme records --host cn1 --json", 0, `"instance_uuid": "i3"`, "chain_problem"},
+		{"nvme records --serial other -o json", 0, "[]", "S1"},
+		{"nvme records -o html", 0, "<td>a4</td>", "missing"},
+		{"nvme verify-chain", 0, "intact (records: 5, chains: 1)", "BROKEN"},
+		{"nvme verify-chain --serial other", 1, "no erase record", "intact"},
+		{"nvme certificate --instance i2", 0, "project-p", "\x1b"},
+		{"nvme certificate --instance i2 -o html", 0, "&lt;b&gt;", "<b>"},
+		{"nvme certificate a1 --json", 0, `"valid": true`, "instance_uuid"},
+		{"nvme certificate --serial S1", 1, "old data is still readable", "Certificate of"},
+		{"nvme certificate --instance other", 1, "no erase record", "Certificate of"},
+		{"nvme certificate", 2, "--instance", "Certificate of"},
+	} {
+		if code, out := run(c.args); code != c.code || !strings.Contains(out, c.want) || strings.Contains(out, c.unwanted) {
+			t.Errorf("%s: exit code %d, want %d with %q and without %q:\n%s", c.args, code, c.code, c.want, c.unwanted, out)
+		}
+	}
+}
+
+func TestBrokenChainYieldsNoCertificate(t *testing.T) {
+	t.Parallel()
+	h := eraseHistory(t)
+	for name, lines := range map[string][]string{
+		"first record removed":   {h[1], h[2], h[3]},
+		"middle record removed":  {h[0], h[1], h[3]},
+		"legacy record changed":  {strings.Replace(h[0], "clean", "error", 1), h[1], h[2], h[3]},
+		"newest project changed": {h[0], h[1], h[2], strings.Replace(h[3], "project-p", "project-q", 1)},
+	} {
+		run := toolWithRecords(t, lines...)
+		for _, args := range []string{"nvme verify-chain", "nvme certificate --instance i3"} {
+			if code, out := run(args); code != 1 || !strings.Contains(out, "BROKEN") || strings.Contains(out, "Certificate of") {
+				t.Errorf("%s: %s: exit code %d:\n%s", name, args, code, out)
+			}
+		}
+	}
+}
