@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/go-cyborg/cyborg/nvme"
+	"github.com/go-cyborg/cyborg/nvme/pool"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/pci"
 )
@@ -12,56 +12,66 @@ import (
 // Name is the driver's name in [agent] enabled_drivers, and the driver_name of its deployables.
 const Name = "nvme_driver"
 
-// ResourceClass is the class of its drives in Placement.
+// ResourceClass is the Placement resource class of the drives.
 const ResourceClass = "CUSTOM_NVME"
 
-// Config is what the driver is made of. The names in brackets are the options of cyborg-agent.
+// deviceSpecOption names the rules in messages.
+const deviceSpecOption = "[nvme] device_spec"
+
+// Config configures the driver. The names in brackets are options of cyborg-agent.
 type Config struct {
-	// Host is [DEFAULT] host: names of deployables, and of their resource providers, start with it. Required.
+	// Host is [DEFAULT] host, the prefix of deployable and resource provider names. Required.
 	Host string
-	// DeviceSpec is [nvme] device_spec, in configuration order: which drives, and how they are erased. None selects none.
+	// DeviceSpec is [nvme] device_spec, in configuration order. Without rules, no drive is selected.
 	DeviceSpec []pci.OptionValue
-	// Timeout is [nvme] cleanup_timeout: the time for one erase. 0 is 15 minutes.
+	// Timeout is [nvme] cleanup_timeout, the limit for one erase. Zero means 15 minutes.
 	Timeout time.Duration
-	// AdoptNonempty is [nvme] adopt_nonempty: drives with data that were never seen are erased, too.
+	// AdoptNonempty is [nvme] adopt_nonempty: new drives are erased even if they hold data.
 	AdoptNonempty bool
-	// Folder outlasts the agent and the host's next start. Only [Driver.Start] needs it.
+	// Folder is the state directory, which must survive restarts and reboots. [Driver.Start] requires it.
 	Folder string
-	// Cleanups record in the conductor what becomes of a drive. Only [Driver.Start] needs them.
+	// Cleanups changes device states in the conductor. [Driver.Start] and [Driver.Erase] require it.
 	Cleanups cyborg.DeviceCleanups
-	// Scanner reads the host's PCI functions; nil reads those of this machine.
+	// Records stores erase records and fingerprints in the conductor. Without it, records name no owner, and
+	// losing the state directory withdraws all free drives.
+	Records cyborg.DriveRecords
+	// Scanner lists the PCI functions. Nil reads /sys.
 	Scanner Scanner
-	// Machine reaches the drives; nil is this machine.
+	// Machine gives access to the drives. Nil means the running system.
 	Machine Machine
-	// Ended is told of every attempt that has ended, for metrics; nil for nobody.
+	// Ended, if set, is called after each finished erase attempt.
 	Ended func(Erasure)
-	// Logger gets one record for every change of a drive; nil discards.
+	// Logger receives one record per change of a drive. Nil discards them.
 	Logger *slog.Logger
 }
 
-// Scanner reads the PCI functions of the host. An unreadable host is an error, never an empty list.
-type Scanner interface {
-	Scan() ([]pci.Device, []pci.Warning, error)
-}
+type (
+	// Scanner lists the PCI functions of the host.
+	Scanner = pool.Scanner
+	// Machine gives access to the host's drives by PCI address.
+	Machine = pool.Machine
+	// Drive is the identity that a drive reports.
+	Drive = pool.Drive
+)
 
-// Machine is the host of the drives, by their PCI addresses.
-type Machine interface {
-	nvme.Host
-	// Find says which drive is at an address. It must be bound to the driver nvme.
-	Find(address string) (Drive, error)
-	// Open opens it; claim says whether its namespaces are claimed, so that nobody else can begin to use them. While somebody
-	// uses them that is a *[nvme.InUseError]. Without a claim they can be read.
-	Open(address string, claim bool) (nvme.Transport, error)
-	// Claimed reports whether somebody has claimed a namespace of a drive that the driver nvme has. It claims them for a moment.
-	Claimed(address string) (bool, error)
-	// Plugged names the time since something was plugged in at an address: another drive has another name, and each has another
-	// one after a start of the machine.
-	Plugged(address string) string
-}
-
-// Drive is what a drive says it is.
-type Drive struct {
-	Serial   string `json:"serial"`
-	Model    string `json:"model"`
-	Firmware string `json:"firmware"`
+func (c Config) poolConfig() pool.Config {
+	cfg := pool.Config{
+		DeviceSpec: c.DeviceSpec, Dir: c.Folder, Scanner: c.Scanner, Machine: c.Machine, Host: c.Host,
+		Timeout: c.Timeout, AdoptNonempty: c.AdoptNonempty, Logger: c.Logger,
+		Terms: pool.Terms{
+			DeviceSpec: deviceSpecOption,
+			Timeout:    "[nvme] cleanup_timeout",
+			Adopt: func(address, serial string) string {
+				return "run cyborg-agent nvme adopt " + address + " --serial " + serial
+			},
+			Retry:  func(device string) string { return "run cyborg-manage nvme retry " + device },
+			Forget: func(device string) string { return "run cyborg-manage nvme force-available " + device + " --force" },
+		},
+	}
+	if c.Ended != nil {
+		cfg.OnRecord = func(r pool.Record) {
+			c.Ended(Erasure{Attempt: r.Attempt, Device: r.Device, Host: r.Host, Cause: r.Cause, Owner: r.Owner, Record: r.Record})
+		}
+	}
+	return cfg
 }

@@ -1,49 +1,25 @@
 package nvmedriver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync"
-	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/agent"
+	"github.com/go-cyborg/cyborg/nvme/pool"
+	"github.com/go-cyborg/cyborg/nvme/pool/linuxhost"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
-	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/pci/sysfs"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
 // Driver implements [agent.Driver] and [agent.Custodian]. It belongs to one agent.
 type Driver struct {
-	cfg    Config
-	rules  rules
-	memory memory
-	log    *slog.Logger
-
-	mu        sync.Mutex
-	stored    map[pci.Address]reconcile.Device // nil before the first [Driver.Stored]
-	warned    map[pci.Warning]bool
-	standing  map[pci.Address]*Standing
-	jobs      map[string]*job      // by the serial number, which the controllers of a subsystem share
-	retries   map[string]int       // by stage, see [Driver.Retries]
-	announced map[pci.Address]bool // new drives for which another pass was asked
-
-	// met are the drives that have said who they are.
-	met map[pci.Address]identified
-	// uses are when the host was seen to use a drive in this run.
-	uses map[use]time.Time
-	// asked has the serial numbers of the clean drives that have said in this run how their last sanitize ended.
-	asked map[pci.Address]string
-	// again is until when [job.pause] leaves a drive alone, by the key of its job; an operator who adopts it ends that.
-	again map[string]time.Time
-
-	// staged is the firmware that the next reset of a free drive brings, as it said last.
-	staged map[pci.Address]string
-	claims map[string]*sync.Mutex // by the key of a drive's job, so that no claim is taken for that of a stranger
-
-	work *work // nil until [Driver.Start]
+	cfg     Config
+	manager *pool.Manager
+	archive archiveReader
 }
 
 var (
@@ -51,152 +27,77 @@ var (
 	_ agent.Custodian = (*Driver)(nil)
 )
 
-// New validates the options and makes the driver. What is wrong with them is an *[agent.ConfigError].
+// New creates the driver. An invalid configuration is an [*agent.ConfigError].
 func New(cfg Config) (*Driver, error) {
-	r, err := parseRules(cfg.DeviceSpec)
-	if cfg.Host == "" {
-		err = errors.Join(errors.New("the name of the host ([DEFAULT] host) is empty: names of resource providers start with it"), err)
-	}
-	if err != nil {
-		return nil, &agent.ConfigError{Err: err}
-	}
 	if cfg.Scanner == nil {
 		cfg.Scanner = sysfs.New("/sys")
 	}
 	if cfg.Machine == nil {
-		cfg.Machine = thisMachine{}
-	}
-	if cfg.Timeout <= 0 {
-		cfg.Timeout = 15 * time.Minute
+		cfg.Machine = linuxhost.Machine{}
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Driver{
-		cfg: cfg, rules: r, memory: memory{cfg.Folder}, log: cfg.Logger,
-		warned: map[pci.Warning]bool{}, standing: map[pci.Address]*Standing{}, jobs: map[string]*job{}, announced: map[pci.Address]bool{},
-		retries: map[string]int{"begin": 0, "drive": 0, "finish": 0}, met: map[pci.Address]identified{}, uses: map[use]time.Time{},
-		asked: map[pci.Address]string{}, again: map[string]time.Time{}, staged: map[pci.Address]string{}, claims: map[string]*sync.Mutex{},
-	}, nil
+	manager, err := pool.NewManager(cfg.poolConfig(), conductorLedger{cfg.Cleanups, cfg.Records})
+	if cfg.Host == "" {
+		err = errors.Join(errors.New("[DEFAULT] host is empty; resource provider names start with it"), err)
+	}
+	if err != nil {
+		return nil, &agent.ConfigError{Err: err}
+	}
+	return &Driver{cfg: cfg, manager: manager, archive: archiveReader{records: cfg.Records, log: cfg.Logger}}, nil
 }
 
 // Name implements [agent.Driver].
 func (d *Driver) Name() string { return Name }
 
-// feature is what the driver needs the conductor for.
-const feature = "the erase of NVMe drives (" + Name + ")"
-
-// InitHost implements [agent.Driver]: what becomes of a drive is recorded through object indirection.
+// InitHost implements [agent.Driver]. The driver needs object indirection to change device states.
 func (d *Driver) InitHost(_ context.Context, conductor agent.Caps) (agent.Needs, error) {
+	const feature = "the erase of NVMe drives (" + Name + ")"
 	return agent.Needs{Indirection: feature}, agent.RequireIndirection(conductor, feature)
 }
 
-// Discover implements [agent.Driver]: the drives that may be given to guests. A drive that was never seen is looked at beside
-// it, and is reported later.
-func (d *Driver) Discover(context.Context) ([]*cyborg.DriverDevice, error) {
-	views, err := d.look(true)
+// Start implements [agent.Custodian].
+func (d *Driver) Start(ctx context.Context, resync func()) (wait func(), err error) {
+	if d.cfg.Folder == "" || d.cfg.Cleanups.Begin == nil {
+		return nil, errors.New("nvmedriver: Folder and Cleanups are required")
+	}
+	wait, err = d.manager.Start(ctx, resync)
+	if errors.Is(err, pool.ErrLocked) {
+		err = fmt.Errorf("%w: is another agent running on this host?", err)
+	}
 	if err != nil {
-		return nil, err
+		return nil, &agent.ConfigError{Err: err}
 	}
-	var out []*cyborg.DriverDevice
-	for _, v := range views {
-		if v.replan(d.cfg.Timeout) {
-			k, err := d.plan(v)
-			if err != nil { // one that does not answer stays as it was
-				d.log.Info("nobody could find out whether an nvme drive can be erased", "address", v.kept.Address, "error", err)
-			}
-			v.kept = k
-		}
-		why := v.obstacle()
-		d.note(v, why)
-		if why == "" {
-			out = append(out, v.device(d.cfg.Host))
-			d.announce(v)
-			continue
-		}
-		if v.unknown() {
-			d.examine(v)
-		}
-	}
-	return out, nil
+	return wait, nil
 }
 
-// announce has the agent look again once a new drive is stored: it waits for its first erase then.
-func (d *Driver) announce(v view) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	address := v.decision.Device.Address
-	if v.row == nil && d.work != nil && !d.announced[address] {
-		d.announced[address] = true
-		d.work.look()
-	}
+// Stored implements [agent.Custodian]. It starts pending erases and checks that free drives are unchanged.
+func (d *Driver) Stored(ctx context.Context, have reconcile.Inventory) {
+	archived, status := d.archive.read(ctx, cmp.Or(have.Host, d.cfg.Host))
+	_ = d.manager.Reconcile(ctx, pool.Snapshot{Entries: ledgerEntries(have, archived), Archive: status}) // Discover returns the same error
 }
 
-// Addresses are the drives that the rules select, reported or not.
-func (d *Driver) Addresses() ([]pci.Address, error) {
-	found, _, err := d.cfg.Scanner.Scan()
+// Discover implements [agent.Driver]. A new drive is inspected in the background and reported in a later pass.
+func (d *Driver) Discover(ctx context.Context) ([]*cyborg.DriverDevice, error) {
+	candidates, err := d.manager.Discover(ctx)
 	if err != nil {
-		return nil, err
+		return nil, driverError(err)
 	}
-	var out []pci.Address
-	for _, decision := range d.rules.choose(found).Selected() {
-		out = append(out, decision.Device.Address)
+	var devices []*cyborg.DriverDevice
+	for _, c := range candidates {
+		devices = append(devices, reportedDevice(d.cfg.Host, c))
 	}
-	return out, nil
+	return devices, nil
 }
 
-// look reads the host and brings the drives that the rules select together with what is known of them. What is stored is fresh
-// when the conductor was asked just now.
-func (d *Driver) look(fresh bool) ([]view, error) {
-	found, warnings, err := d.cfg.Scanner.Scan()
-	if err != nil {
-		return nil, agent.Unreadable(fmt.Errorf("discover nvme drives: %w", err))
+// Clean implements [agent.Custodian]. It only requests a pass: the stored state decides whether the device is erased.
+func (d *Driver) Clean(_ context.Context, device string) string {
+	switch isBusy, err := d.manager.Wake(device); {
+	case err != nil:
+		return "refused: the agent stops"
+	case isBusy:
+		return "running"
 	}
-	d.mu.Lock()
-	stored := d.stored
-	d.mu.Unlock()
-	for _, f := range found {
-		if row, ok := stored[f.Address]; ok && ours(&row) && !f.Class.Known() { // it must not count as missing
-			return nil, fmt.Errorf("discover nvme drives: the pci class of %s cannot be read", f.Address)
-		}
-	}
-	chosen := d.rules.choose(found)
-	d.warn(append(append(warnings, chosen.Warnings...), d.rules.overlaps(chosen, found)...))
-	selected := chosen.Selected()
-	views := make([]view, len(selected))
-	now := make(map[pci.Address]bool, len(selected))
-	for i, decision := range selected {
-		now[decision.Device.Address] = true
-		views[i] = d.view(decision, stored, fresh)
-		if len(views[i].users) > 0 {
-			d.disown(&views[i])
-		}
-	}
-	d.leftOut(found, now)
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for address := range d.standing {
-		if !now[address] && stored != nil {
-			if _, row := stored[address]; !row {
-				delete(d.standing, address)
-			}
-		}
-	}
-	return views, nil
-}
-
-// warn logs the warnings that the pass before did not have. That a rule selects every drive is what some want.
-func (d *Driver) warn(warnings []pci.Warning) {
-	d.mu.Lock()
-	before := d.warned
-	d.warned = make(map[pci.Warning]bool, len(warnings))
-	for _, w := range warnings {
-		d.warned[w] = true
-	}
-	d.mu.Unlock()
-	for _, w := range warnings {
-		if !before[w] && w.Code != pci.WarnMatchesAll {
-			d.log.Warn(w.Message, "where", w.Where, "code", string(w.Code))
-		}
-	}
+	return "accepted"
 }

@@ -1,40 +1,32 @@
 package nvmedriver
 
 import (
+	"context"
 	"errors"
-	"os"
-	"strings"
-	"syscall"
+	"path/filepath"
 
 	"github.com/go-cyborg/cyborg/nvme"
-	"github.com/go-cyborg/cyborg/nvme/linux"
+	"github.com/go-cyborg/cyborg/nvme/pool/linuxhost"
 )
 
-// thisMachine is the machine that the agent runs on.
-type thisMachine struct{ linux.Host }
-
-var _ Machine = thisMachine{}
-
-// Find implements [Machine].
-func (m thisMachine) Find(address string) (Drive, error) {
-	d, err := m.Host.Find(address)
-	return Drive{Serial: d.Serial, Model: d.Model, Firmware: d.Firmware}, err
-}
-
-// Open implements [Machine].
-func (m thisMachine) Open(address string, claim bool) (nvme.Transport, error) {
-	t, err := m.Host.Open(address, claim)
-	if claim && errors.Is(err, syscall.EBUSY) { // Users does not know every claim
-		return nil, &nvme.InUseError{Users: []string{somebody}}
+// MachineOf returns the machine that a sysfs root describes. Any root but /sys is a copy from another host, so all
+// operations on its drives fail and this host's drives stay untouched.
+func MachineOf(root string) Machine {
+	if filepath.Clean(root) == "/sys" {
+		return linuxhost.Machine{}
 	}
-	if err != nil {
-		return nil, err // and no nil pointer in an interface
-	}
-	return t, nil
+	return remoteMachine{}
 }
 
-// Plugged implements [Machine].
-func (m thisMachine) Plugged(address string) string {
-	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // other systems have none
-	return strings.TrimSpace(string(boot)) + "/" + m.Instance(address)
-}
+// remoteMachine is the machine of a copied sysfs tree.
+type remoteMachine struct{}
+
+var errRemote = errors.New("the drives are on another machine")
+
+func (remoteMachine) Users(context.Context, string) ([]string, error) { return nil, errRemote }
+func (remoteMachine) Driver(context.Context, string) (string, error)  { return "", errRemote }
+func (remoteMachine) Bind(context.Context, string, string) error      { return errRemote }
+func (remoteMachine) Find(string) (Drive, error)                      { return Drive{}, errRemote }
+func (remoteMachine) Open(string, bool) (nvme.Transport, error)       { return nil, errRemote }
+func (remoteMachine) Claimed(string) (bool, error)                    { return false, errRemote }
+func (remoteMachine) Plugged(string) string                           { return "" }

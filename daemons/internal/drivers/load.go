@@ -53,6 +53,8 @@ type Host struct {
 	Drives  nvmedriver.Machine // defaults to the local machine
 	// Cleanups records erase state in the conductor. If it is unset, drivers can discover drives but never erase them.
 	Cleanups cyborg.DeviceCleanups
+	// Records stores erase records and drive fingerprints in the conductor. It may be unset.
+	Records cyborg.DriveRecords
 	// Erased, if not nil, is called after each erase ends.
 	Erased func(nvmedriver.Erasure)
 }
@@ -166,7 +168,8 @@ func newDriver(name string, o Options, host Host) (agent.Driver, error) {
 		return fake.New(o.Host), nil
 	case nvmedriver.Name:
 		c := o.NVMe
-		c.Host, c.Scanner, c.Machine, c.Cleanups, c.Ended, c.Logger = o.Host, host.PCI, host.Drives, host.Cleanups, host.Erased, host.Logger
+		c.Host, c.Scanner, c.Machine, c.Logger = o.Host, host.PCI, host.Drives, host.Logger
+		c.Cleanups, c.Records, c.Ended = host.Cleanups, host.Records, host.Erased
 		return nvmedriver.New(c)
 	}
 	if !slices.Contains(cards.Known(), name) {

@@ -198,7 +198,7 @@ func (d Daemon) agent(p *service.Process, conductor *agent.Remote, c agent.Confi
 		c.Logger.Warn(text)
 	}
 	host := d.host(sysfs.New(d.Sysfs), c.Logger)
-	host.Cleanups = conductor.Cleanups()
+	host.Cleanups, host.Records = conductor.Cleanups(), conductor.DriveRecords()
 	measured := newDriveMetrics(p.Registry)
 	host.Erased = measured.ended
 	made, err := drivers.Load(drivers.OptionsOf(p.Config), host)

@@ -11,39 +11,41 @@ import (
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
-// driveMetrics say where the NVMe drives of the host stand and how their erases ended.
+// driveMetrics exports the status of the host's NVMe drives and the results of their erases.
 type driveMetrics struct {
 	total   *prometheus.CounterVec
 	seconds *prometheus.HistogramVec
 	driver  atomic.Pointer[nvmedriver.Driver] // nil on a host without the driver
 
-	states, progress, age, stalled, waiting, retries, undelivered *prometheus.Desc
+	states, progress, readProgress, age, stalled, waiting, retries, undelivered *prometheus.Desc
 }
 
 func newDriveMetrics(registry prometheus.Registerer) *driveMetrics {
 	m := &driveMetrics{
 		total: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "cyborg_nvme_cleanup_total", Help: "Erases of NVMe drives that have ended, by result, method and what kept one from a good end.",
+			Name: "cyborg_nvme_cleanup_total", Help: "Finished NVMe erases by result, method and cause of failure.",
 		}, []string{"result", "method", "cause"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "cyborg_nvme_cleanup_seconds", Help: "Time that erases of NVMe drives took.", Buckets: []float64{1, 5, 15, 60, 300, 900, 3600},
+			Name: "cyborg_nvme_cleanup_seconds", Help: "Duration of NVMe erases.", Buckets: []float64{1, 5, 15, 60, 300, 900, 3600},
 		}, []string{"method"}),
 		states: prometheus.NewDesc("cyborg_nvme_devices", "NVMe drives of the host by device_state; new is a drive that is not stored.", []string{"state"}, nil),
-		progress: prometheus.NewDesc("cyborg_nvme_cleanup_progress_ratio", "How far the erase of a drive is, 0 to 1.",
+		progress: prometheus.NewDesc("cyborg_nvme_cleanup_progress_ratio", "Progress of an erase, from 0 to 1.",
+			[]string{"address"}, nil),
+		readProgress: prometheus.NewDesc("cyborg_nvme_read_progress_ratio", "Progress of the check that a new drive is empty, from 0 to 1.",
 			[]string{"address"}, nil),
 		age: prometheus.NewDesc("cyborg_nvme_cleanup_pending_age_seconds", "How long a drive has waited for its erase.", []string{"address"}, nil),
-		stalled: prometheus.NewDesc("cyborg_nvme_cleanup_stalled", "1 for a drive whose erase has not moved on for minutes.",
+		stalled: prometheus.NewDesc("cyborg_nvme_cleanup_stalled", "1 for a drive whose erase has made no progress for minutes.",
 			[]string{"address"}, nil),
-		waiting: prometheus.NewDesc("cyborg_nvme_drives_waiting", "Drives that the rules select and that are given to nobody until an operator acts.", nil, nil),
+		waiting: prometheus.NewDesc("cyborg_nvme_drives_waiting", "Selected drives that are unschedulable until an operator acts.", nil, nil),
 		retries: prometheus.NewDesc("cyborg_nvme_cleanup_retries_total",
-			"Attempts to erase a drive that began again: begin and finish wait for the conductor, drive for the drive or who uses it.", []string{"stage"}, nil),
-		undelivered: prometheus.NewDesc("cyborg_nvme_finish_undelivered", "Drives whose erase has ended and that the conductor still takes for unclean.", nil, nil),
+			"Retries by stage: begin, finish and record are calls to the conductor; drive is a busy or unresponsive drive.", []string{"stage"}, nil),
+		undelivered: prometheus.NewDesc("cyborg_nvme_finish_undelivered", "Finished erases whose result the conductor has not acknowledged.", nil, nil),
 	}
 	registry.MustRegister(m)
 	return m
 }
 
-// watch takes the numbers from the NVMe driver, if there is one.
+// watch makes the NVMe driver, if enabled, the source of the gauges.
 func (m *driveMetrics) watch(made []agent.Driver) {
 	for _, d := range made {
 		if drives, ok := d.(*nvmedriver.Driver); ok {
@@ -62,12 +64,12 @@ func (m *driveMetrics) ended(e nvmedriver.Erasure) {
 func (m *driveMetrics) Describe(to chan<- *prometheus.Desc) {
 	m.total.Describe(to)
 	m.seconds.Describe(to)
-	for _, d := range []*prometheus.Desc{m.states, m.progress, m.age, m.stalled, m.waiting, m.retries, m.undelivered} {
+	for _, d := range []*prometheus.Desc{m.states, m.progress, m.readProgress, m.age, m.stalled, m.waiting, m.retries, m.undelivered} {
 		to <- d
 	}
 }
 
-// Collect implements [prometheus.Collector]. A host without the driver has no numbers of drives.
+// Collect implements [prometheus.Collector]. A host without the driver exports no drive metrics.
 func (m *driveMetrics) Collect(to chan<- prometheus.Metric) {
 	driver := m.driver.Load()
 	if driver == nil {
@@ -95,10 +97,12 @@ func (m *driveMetrics) Collect(to chan<- prometheus.Metric) {
 				stalled = 1
 			}
 			gauge(m.stalled, stalled, s.Address)
-		case s.State == "" && s.Doing == "" && s.Reason != "", s.State == nvme.Failed:
+		case s.Doing == nvmedriver.DoingRead:
+			gauge(m.readProgress, s.Progress, s.Address)
+		case s.State == "" && s.Doing == "" && s.Reason != "", s.State == nvme.Failed, s.Withdrawn:
 			waiting++
 		}
-		if s.State == nvme.PendingCleaning {
+		if s.State == nvme.PendingCleaning && !s.Withdrawn {
 			gauge(m.age, time.Since(s.Since).Seconds(), s.Address)
 		}
 	}

@@ -21,7 +21,7 @@ import (
 // nvmeCommand returns the commands for the drives of nvme_driver on this host. They can run beside the agent.
 func (d Daemon) nvmeCommand() cli.Command {
 	return cli.Command{
-		Use: "nvme", Short: "Inspect and adopt the NVMe drives of this host", UsageCode: 2,
+		Use: "nvme", Short: "Inspect, adopt and erase the NVMe drives of this host", UsageCode: 2,
 		Flags: append(cli.OutputFlags(), cli.StringFlag("serial", "serial number of the drive, to confirm that its data may be destroyed")),
 		Commands: []cli.Command{{
 			Use: "status", Short: "Show the state of each drive and why it is unschedulable",
@@ -35,6 +35,9 @@ func (d Daemon) nvmeCommand() cli.Command {
 		}, {
 			Use: "adopt ADDRESS --serial SERIAL", Short: "Allow the agent to erase a drive that holds unknown data",
 			Example: Program + " nvme adopt 0000:5e:00.0 --serial S4CNNX0N800123", MinArgs: 1, MaxArgs: 1, Run: d.withDrives(nvmeTool.adopt),
+		}, {
+			Use: "erase ADDRESS --serial SERIAL", Short: "Erase an available drive again",
+			Example: Program + " nvme erase 0000:5e:00.0 --serial S4CNNX0N800123", MinArgs: 1, MaxArgs: 1, Run: d.withDrives(nvmeTool.erase),
 		}, {
 			Use: "udev-rules", Short: "Print udev rules that stop the host from activating volumes on managed drives",
 			Example: udevRemedy, Run: d.withDrives(nvmeTool.printUdevRules),
@@ -62,7 +65,13 @@ func (d Daemon) withDrives(body func(nvmeTool, context.Context) error) func(cont
 			return fmt.Errorf("[agent] enabled_drivers does not name %s, which erases NVMe drives", nvmedriver.Name)
 		}
 		options.Enabled = []string{nvmedriver.Name}
-		loaded, err := drivers.Load(options, d.host(sysfs.New(d.Sysfs), nil))
+		host := d.host(sysfs.New(d.Sysfs), nil)
+		host.Cleanups.Doubt = func(ctx context.Context, device, reason string) error {
+			return ask(ctx, cfg, func(ctx context.Context, conductor *agent.Remote) error {
+				return conductor.Cleanups().Doubt(ctx, device, reason)
+			})
+		}
+		loaded, err := drivers.Load(options, host)
 		if err != nil {
 			return err
 		}
@@ -78,14 +87,14 @@ func (t nvmeTool) sampleDrive(ctx context.Context) error {
 	return cli.WriteJSON(t.Stdout, samples)
 }
 
-// adopt lets a drive be erased. Without a conductor nobody knows whether a guest has it.
+// adopt allows a drive to be erased. It needs a conductor, which alone knows whether a guest has the drive.
 func (t nvmeTool) adopt(ctx context.Context) error {
 	address, serial := t.Args[0], t.String("serial")
 	if serial == "" {
 		return cli.Usagef("--serial is required")
 	}
 	if err := t.stored(ctx); err != nil {
-		return fmt.Errorf("nothing is adopted, a guest may have the drive: %w", err)
+		return fmt.Errorf("not adopted: cannot check whether a guest has the drive: %w", err)
 	}
 	if err := t.drives.Adopt(ctx, address, serial); err != nil {
 		return err
@@ -93,21 +102,37 @@ func (t nvmeTool) adopt(ctx context.Context) error {
 	state := ""
 	for _, s := range t.drives.Drives() {
 		if s.Address == address && s.State == nvme.Failed {
-			state = "; it is in error, so run cyborg-conductor nvme retry " + s.Device + " as well"
+			state = "; it is in error, so run cyborg-manage nvme retry " + s.Device + " as well"
 		}
 	}
-	_, err := fmt.Fprintf(t.Stdout, "%s is adopted: the agent takes it with its next pass, within a minute%s\n", address, state)
+	_, err := fmt.Fprintf(t.Stdout, "%s is adopted: the agent erases it in its next pass%s\n", address, state)
 	return err
 }
 
-// stored has a conductor say what is stored of the drives.
+// erase moves an available drive to pending_cleaning. The running agent performs the erase.
+func (t nvmeTool) erase(ctx context.Context) error {
+	address, serial := t.Args[0], t.String("serial")
+	if serial == "" {
+		return cli.Usagef("--serial is required")
+	}
+	if err := t.stored(ctx); err != nil {
+		return fmt.Errorf("not erased: cannot check whether a guest has the drive: %w", err)
+	}
+	if err := t.drives.Erase(ctx, address, serial); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintf(t.Stdout, "%s is pending_cleaning: the agent erases it in its next pass\n", address)
+	return err
+}
+
+// stored passes the conductor's inventory of this host to the driver.
 func (t nvmeTool) stored(ctx context.Context) error {
 	return ask(ctx, t.cfg, func(ctx context.Context, conductor *agent.Remote) error {
 		return tellStored(ctx, t.cfg, conductor, t.drives)
 	})
 }
 
-// status says where the drives stand. Without a conductor it says what this host knows.
+// status prints the status of each drive. Without a conductor, the states are missing.
 func (t nvmeTool) status(ctx context.Context) error {
 	unknown := t.stored(ctx)
 	if _, err := t.drives.Discover(ctx); err != nil {
@@ -125,15 +150,11 @@ func (t nvmeTool) status(ctx context.Context) error {
 	table := tabwriter.NewWriter(t.Stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "ADDRESS\tSERIAL\tMODEL\tSTATE\tDOING\tSINCE\tREASON")
 	for _, s := range drives {
-		doing := s.Doing
-		if s.Doing != "" && s.Progress > 0 {
-			doing = fmt.Sprintf("%s %s %.0f %%", s.Doing, s.Method, 100*s.Progress)
-		}
 		since := ""
 		if !s.Since.IsZero() {
 			since = s.Since.UTC().Format(time.RFC3339)
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", s.Address, dash(s.Serial), dash(s.Model), dash(string(s.State)), dash(strings.TrimSpace(doing)),
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", s.Address, dash(s.Serial), dash(s.Model), dash(string(s.State)), dash(describeActivity(s)),
 			dash(since), dash(s.Reason))
 	}
 	if err := table.Flush(); err != nil {
@@ -145,6 +166,18 @@ func (t nvmeTool) status(ctx context.Context) error {
 	return nil
 }
 
+// describeActivity returns a text such as "read 12.5 %, 2h10m0s left".
+func describeActivity(s nvmedriver.Standing) string {
+	text := strings.TrimSpace(s.Doing + " " + string(s.Method))
+	if s.Progress > 0 {
+		text += fmt.Sprintf(" %.1f %%", 100*s.Progress)
+	}
+	if s.Left > 0 {
+		text += fmt.Sprintf(", %s left", s.Left.Round(time.Second))
+	}
+	return text
+}
+
 func dash(text string) string {
 	if text == "" {
 		return "-"
@@ -152,14 +185,14 @@ func dash(text string) string {
 	return text
 }
 
-// plans are what an erase would do with a drive, or why there would be none.
-type plans struct {
+// drivePlan is the erase plan of a drive, or the reason why it has none.
+type drivePlan struct {
 	Address string `json:"address"`
 	*nvme.Explanation
 	Refused string `json:"refused,omitempty"`
 }
 
-// plan says how drives would be erased.
+// plan prints how drives would be erased.
 func (t nvmeTool) plan(ctx context.Context) error {
 	addresses := t.Args
 	if len(addresses) == 0 {
@@ -171,7 +204,7 @@ func (t nvmeTool) plan(ctx context.Context) error {
 			addresses = append(addresses, a.String())
 		}
 	}
-	out := make([]plans, len(addresses))
+	out := make([]drivePlan, len(addresses))
 	for i, address := range addresses {
 		out[i].Address = address
 		explained, err := t.drives.Explain(ctx, address)

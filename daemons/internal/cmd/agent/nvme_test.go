@@ -85,9 +85,11 @@ func TestNVMeTools(t *testing.T) {
 		says string
 	}{
 		{[]string{"nvme"}, 2, "nvme adopt ADDRESS --serial SERIAL"},
-		{[]string{"nvme", "erase"}, 2, "nvme status"},
+		{[]string{"nvme", "shred"}, 2, "nvme status"},
 		{[]string{"nvme", "adopt", "0000:5e:00.0"}, 2, "--serial SERIAL"},
-		{[]string{"nvme", "adopt", "0000:5e:00.0", "--serial", "S1"}, 1, "nothing is adopted, a guest may have the drive"}, // no conductor answers
+		{[]string{"nvme", "adopt", "0000:5e:00.0", "--serial", "S1"}, 1, "not adopted: cannot check whether a guest has the drive"}, // no conductor answers
+		{[]string{"nvme", "erase", "0000:5e:00.0", "--serial", "S1"}, 1, "not erased: cannot check"},
+		{[]string{"nvme", "erase", "0000:5e:00.0"}, 2, "--serial SERIAL"},
 		{[]string{"nvme", "plan", "0000:01:00.0"}, 1, "no rule of [nvme] device_spec selects an NVMe drive at 0000:01:00.0"},
 		{[]string{"nvme", "verify", "5e"}, 1, "5e"},
 	} {
@@ -105,7 +107,7 @@ func TestNVMeExplained(t *testing.T) {
 	t.Parallel()
 	h := newDriveHost(t)
 	code, stdout, _ := h.run(t, "explain")
-	if !strings.Contains(stdout, nvmedriver.Name+": it was never seen") {
+	if !strings.Contains(stdout, nvmedriver.Name+": it is new") {
 		t.Errorf("exit code %d: %s", code, stdout)
 	}
 }

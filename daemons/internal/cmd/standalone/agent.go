@@ -51,7 +51,7 @@ func (s *Services) RunAgent(ctx context.Context, a AgentConfig) (err error) {
 	}
 	defer func() { err = errors.Join(err, conductor.Close(context.WithoutCancel(ctx))) }()
 	machine := hostOf(a.Sysfs)
-	machine.Cleanups = conductor.Cleanups()
+	machine.Cleanups, machine.Records = conductor.Cleanups(), conductor.DriveRecords()
 	made, err := s.drivers(a.Config, through(a.Host, machine))
 	if err != nil {
 		return err

@@ -300,7 +300,7 @@ func TestAdoptRefuses(t *testing.T) {
 		w.want(reconcile.StateError, 1)
 		w.check(w.host.Plug(slotOne, nvmesim.Config{Serial: "S2", SanitizeBlock: true}))
 		pass(2 * time.Minute)
-		refused("S2", "cyborg-conductor nvme force-available")
+		refused("S2", "cyborg-manage nvme force-available")
 		w.check(w.store.ForceAvailable(w.t.Context(), w.device(slotOne).UUID))
 		pass(10 * time.Minute)
 		w.want(reconcile.StateAvailable, 0)

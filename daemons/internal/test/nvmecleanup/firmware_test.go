@@ -17,7 +17,6 @@ import (
 func TestUpdatedFirmware(t *testing.T) {
 	withDrive(t, nvmesim.Config{}, func(w *world) {
 		w.check(w.host.Plug(slotOne, nvmesim.Config{Serial: "S1", SanitizeBlock: true, Firmware: "2.0", Steps: 6}))
-		w.check(w.host.Write(slotOne, []byte("written by the update"), 0))
 		state := func() reconcile.DeviceState {
 			have, err := w.store.Inventory(w.t.Context(), hostname)
 			w.check(err)
@@ -32,8 +31,8 @@ func TestUpdatedFirmware(t *testing.T) {
 		w.want(reconcile.StateCleaning, 1)
 		pass(3 * time.Minute)
 		w.want(reconcile.StateAvailable, 0)
-		if w.host.Holds(slotOne, []byte("written by the update")) {
-			w.t.Error("it was not erased")
+		if records := w.records(); len(records) != 2 || records[1].Firmware != "2.0" {
+			w.t.Errorf("got %+v, want a second erase under the new firmware", records)
 		}
 	})
 }
@@ -103,6 +102,7 @@ func TestDoubtIsRepeated(t *testing.T) {
 		w.startConductor()
 		pass(30 * time.Minute)
 		w.want(reconcile.StateAvailable, 0)
+		w.agent.end()
 		if erases < 2 {
 			w.t.Errorf("%d erases", erases)
 		}

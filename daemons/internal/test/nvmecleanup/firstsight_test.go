@@ -28,12 +28,12 @@ func TestFirstSight(t *testing.T) {
 	}{
 		"zeroes":                  {drive: good},
 		"a partition table":       {drive: good, data: 512, reason: "cyborg-agent nvme adopt 0000:01:00.0 --serial S1"},
-		"a sparsely filled drive": {drive: good, data: 3<<20 + 123*4096, reason: "it was never seen and holds"},
+		"a sparsely filled drive": {drive: good, data: 3<<20 + 123*4096, reason: "it holds"},
 		"adopt_nonempty":          {drive: good, data: 512, adopt: true},
 		"mounted":                 {drive: good, mount: true, reason: "mounted on /srv"},
 		"mounted, adopt_nonempty": {drive: good, data: 512, adopt: true, mount: true, reason: "mounted on /srv"},
-		"cannot be erased so":     {drive: good, rules: `{"clear_strategy": "crypto"}`, reason: "could not be erased after a guest: clear_action auto with clear_strategy crypto"},
-		"kept for something else": {drive: good, bound: "vfio-pci", adopt: true, reason: `has the driver vfio-pci: bind it to the driver nvme`},
+		"cannot be erased so":     {drive: good, rules: `{"clear_strategy": "crypto"}`, reason: "it cannot be erased: clear_action auto with clear_strategy crypto"},
+		"kept for something else": {drive: good, bound: "vfio-pci", adopt: true, reason: `is bound to vfio-pci: bind it to the nvme driver`},
 		"in a pool of ZFS":        {drive: good, data: 512, adopt: true, mount: true, secretive: true, reason: "something that has claimed it"},
 		"no serial number":        {drive: nvmesim.Config{SanitizeBlock: true}, adopt: true, reason: "it has no serial number"},
 		"no rule selects it":      {drive: good, rules: `{"vendor_id": "1234"}`},
@@ -99,6 +99,9 @@ func TestAdopt(t *testing.T) {
 		w.wantNone("")
 		w.check(w.host.Plug("0000:02:00.0", nvmesim.Config{Serial: "S1", SanitizeBlock: true}))
 		w.check(w.host.Write("0000:02:00.0", []byte("data"), 8192))
+		pass(2 * time.Minute)
+		w.wantNone("holds") // the record of the first erase does not cover this data
+		w.check(w.drives.Adopt(w.t.Context(), "0000:02:00.0", "S1"))
 		pass(2 * time.Minute)
 		w.want(reconcile.StateAvailable, 0)
 

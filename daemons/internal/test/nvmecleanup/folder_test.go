@@ -27,13 +27,14 @@ func TestLostFolder(t *testing.T) {
 		}
 		w.agent.end()
 		w.check(os.RemoveAll(w.folder))
+		w.withoutRecords.Store(true) // only the device row remembers the firmware
 		w.startAgent()
 		pass(3 * time.Minute)
 		w.check(w.host.Plug(slotOne, nvmesim.Config{Serial: "S1", SanitizeBlock: true, Firmware: "6.66"}))
 		w.unbind(request)
 		pass(5 * time.Minute)
 		w.want(reconcile.StateError, 1)
-		w.says("its firmware is 6.66, and its guest got it with 1.0")
+		w.says("its firmware is 6.66, but was 1.0 when it was assigned")
 	})
 }
 
@@ -69,9 +70,9 @@ func TestFolderTakesNothing(t *testing.T) {
 	for name, blocked := range map[string]string{"of the drive": "S1@" + slotOne, "of its records": "S1@" + slotOne + "/records.jsonl/x"} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(w *world) {
-				count := map[string]int{}
+				var count counter
 				w.check(w.host.Plug(slotOne, nvmesim.Config{Serial: "S1", SanitizeBlock: true, NamespaceSize: 8 << 20, Interrupt: func(c string) error {
-					count[c]++
+					count.add(c)
 					return nil
 				}}))
 				path := filepath.Join(w.folder, blocked)
@@ -80,10 +81,10 @@ func TestFolderTakesNothing(t *testing.T) {
 				w.startConductor()
 				w.startAgent()
 				pass(30 * time.Second)
-				reads := count["before read"]
+				reads := count.get("before read")
 				pass(3 * time.Hour)
-				if more := count["before read"]; more > 4*max(reads, 600) || count["before admin 0x84"] > 4 {
-					w.t.Errorf("%d reads at first, and %d in three hours with %d erases", reads, more, count["before admin 0x84"])
+				if more := count.get("before read"); more > 4*max(reads, 600) || count.get("before admin 0x84") > 4 {
+					w.t.Errorf("%d reads at first, and %d in three hours with %d erases", reads, more, count.get("before admin 0x84"))
 				}
 				w.check(os.RemoveAll(filepath.Join(w.folder, "S1@"+slotOne)))
 				pass(2 * time.Hour)

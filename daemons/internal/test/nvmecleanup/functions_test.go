@@ -15,14 +15,14 @@ import (
 const card = "0000:01:00."
 
 // functions adds .1 to .3 of the card; erases counts by function.
-func (w *world) functions() (erases map[string]int) {
-	erases = map[string]int{}
+func (w *world) functions() (erases *counter) {
+	erases = &counter{}
 	w.host.Pull(slotOne)
 	for i := range 4 {
 		at := fmt.Sprint(card, i)
 		w.check(w.host.Plug(at, nvmesim.Config{Serial: "S9", SanitizeBlock: true, Steps: 3, Interrupt: func(c string) error {
 			if c == "before admin 0x84" {
-				erases[at]++
+				erases.add(at)
 			}
 			return nil
 		}}))
@@ -33,7 +33,7 @@ func (w *world) functions() (erases map[string]int) {
 			w.t.Fatalf("%d is %q", i, d.State)
 		}
 	}
-	clear(erases)
+	erases.reset()
 	return erases
 }
 
@@ -55,6 +55,7 @@ func TestOneSubsystem(t *testing.T) {
 		w.startConductor()
 		w.startAgent()
 		pass(5 * time.Minute)
+		w.agent.end()
 		if len(order) != 4 || order[0][6:] != order[1][4:] || order[2][6:] != order[3][4:] {
 			w.t.Errorf("not one after the other: %q", order)
 		}
@@ -111,8 +112,8 @@ func TestFunctionMounted(t *testing.T) {
 				}
 			}
 		}
-		if len(erases) > 0 {
-			w.t.Errorf("erased again: %v", erases)
+		if len(erases.all()) > 0 {
+			w.t.Errorf("erased again: %v", erases.all())
 		}
 	})
 }
@@ -150,8 +151,8 @@ func TestFunctionLeft(t *testing.T) {
 				w.t.Errorf("later: function %s is %q", i, d.State)
 			}
 		}
-		if erases[card+"0"]+erases[card+"3"] > 0 || erases[card+"1"] != 1 {
-			w.t.Errorf("erased: %v", erases)
+		if erases.get(card+"0")+erases.get(card+"3") > 0 || erases.get(card+"1") != 1 {
+			w.t.Errorf("erased: %v", erases.all())
 		}
 		if !w.host.Holds(card+"2", []byte("of the second guest")) {
 			w.t.Error("data is gone")
@@ -225,8 +226,8 @@ func TestFunctionsRestart(t *testing.T) {
 				if !w.host.Holds(card+"2", []byte("of the second guest")) {
 					w.t.Error("data is gone")
 				}
-				if erases[card+"0"]+erases[card+"2"]+erases[card+"3"] > 0 {
-					w.t.Errorf("erased: %v", erases)
+				if erases.get(card+"0")+erases.get(card+"2")+erases.get(card+"3") > 0 {
+					w.t.Errorf("erased: %v", erases.all())
 				}
 			})
 		})

@@ -195,7 +195,7 @@ func TestFilledMeanwhile(t *testing.T) {
 		w.check(err)
 		pass(10 * time.Minute)
 		w.want(reconcile.StateError, 1)
-		w.says("all of it was zeroes, and now it holds")
+		w.says("it was empty when it was admitted, but now holds")
 		if !w.host.Holds(slotOne, []byte("the only copy")) {
 			w.t.Error("its data is gone")
 		}

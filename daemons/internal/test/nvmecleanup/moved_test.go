@@ -53,9 +53,9 @@ func TestMoved(t *testing.T) {
 		gone   bool              // and its former provider is
 		reason string
 	}{
-		"another address":                {to: map[string]string{slotOne: slotTwo}, reason: "a guest got it at its former address, " + slotOne},
-		"another address, with vfio-pci": {to: map[string]string{slotOne: slotTwo}, bound: "vfio-pci", reason: "bind it to the driver nvme"},
-		"two changed places":             {second: true, to: map[string]string{slotOne: slotTwo, slotTwo: slotOne}, reason: "a guest got it at its former address, " + slotOne},
+		"another address":                {to: map[string]string{slotOne: slotTwo}, reason: "still allocated at its former address, " + slotOne},
+		"another address, with vfio-pci": {to: map[string]string{slotOne: slotTwo}, bound: "vfio-pci", reason: "bind it to the nvme driver"},
+		"two changed places":             {second: true, to: map[string]string{slotOne: slotTwo, slotTwo: slotOne}, reason: "still allocated at its former address, " + slotOne},
 		"another host name":              {named: "compute-1.example.org", reason: "of host " + hostname},
 		"another host name alone":        {named: "compute-1.example.org", gone: true},
 	} {
@@ -90,6 +90,10 @@ func TestMoved(t *testing.T) {
 					w.check(err)
 				}
 				w.startAgent()
+				if tt.named != "" { // even an adopted drive is not erased while it is allocated under the former name
+					pass(90 * time.Second)
+					w.check(w.drives.Adopt(w.t.Context(), is, "S1"))
+				}
 				pass(3 * time.Hour)
 				if !w.host.Holds(is, []byte("of the guest")) {
 					w.t.Error("its data is gone")
@@ -210,7 +214,7 @@ func TestRetryOfMoved(t *testing.T) {
 		if !w.host.Holds(slotOne, []byte("of the guest")) {
 			w.t.Error("its data is gone")
 		}
-		w.says("a guest got it at its former address, " + slotTwo)
+		w.says("still allocated at its former address, " + slotTwo)
 	})
 }
 

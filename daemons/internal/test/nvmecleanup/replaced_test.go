@@ -23,7 +23,7 @@ func TestExchangedBehindVFIO(t *testing.T) {
 		w.check(w.host.Bind(w.t.Context(), slotOne, "vfio-pci"))
 		w.startAgent()
 		pass(30 * time.Minute)
-		w.wantNone("bind it to the driver nvme")
+		w.wantNone("bind it to the nvme driver")
 		if !w.host.Holds(slotOne, []byte("of somebody else")) {
 			w.t.Error("its data is gone")
 		}
@@ -41,7 +41,7 @@ func TestStranger(t *testing.T) {
 		w.host.Stuck = true
 		w.startAgent()
 		pass(5 * time.Minute)
-		w.wantNone("bind it to the driver nvme")
+		w.wantNone("bind it to the nvme driver")
 	})
 }
 

@@ -70,6 +70,7 @@ func TestStarts(t *testing.T) {
 				erases = 0
 				w.startAgent()
 				pass(10 * time.Minute)
+				w.agent.end()
 				if erases != tt.erases && (tt.erases >= 0 || erases > 2) {
 					w.t.Errorf("%d sanitizes", erases)
 				}

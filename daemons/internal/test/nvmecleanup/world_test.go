@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"flag"
 	"log/slog"
 	"math/rand/v2"
 	"os"
@@ -38,13 +37,6 @@ const hostname = "compute-1"
 func TestMain(m *testing.M) {
 	beDaemon()
 	simclock.Use()
-	flag.Parse()
-	if run := flag.Lookup("test.run").Value; raced && testing.Short() && run.String() == "" {
-		// The database is some twenty times as slow then: these have the most going on side by side.
-		if err := run.Set("TestUndelivered|TestManyGuests|TestInvariants"); err != nil {
-			panic(err)
-		}
-	}
 	os.Exit(m.Run())
 }
 
@@ -62,14 +54,17 @@ type world struct {
 	profile   int64
 	log       *slog.Logger
 
-	named  string // the host; another one than hostname once it was renamed
-	rules  string // of the driver
-	adopt  bool   // drives with data, too
-	drives *nvmedriver.Driver
-	lives  int // effects of the next agent until it dies; below 0 for one that nobody kills
-	life   *life
-	down   atomic.Bool // the bus, for agents
-	away   atomic.Bool // Placement
+	named               string // the host; another one than hostname once it was renamed
+	rules               string // of the driver
+	adopt               bool   // drives with data, too
+	drives              *nvmedriver.Driver
+	withoutRecords      atomic.Bool // conductors answer as if they had no drive records
+	listFails, addFails atomic.Bool // these methods of DriveRecords fail
+	beforeWithdraw      func()      // runs before the agent asks the conductor to withdraw a drive
+	lives               int         // effects of the next agent until it dies; below 0 for one that nobody kills
+	life                *life
+	down                atomic.Bool // the bus, for agents
+	away                atomic.Bool // Placement
 
 	statements atomic.Int64 // of the conductor until it dies, with those after a commit; below 0 for one that nobody kills
 	unreserved bool         // Placement forgets reservations
@@ -304,7 +299,7 @@ func (w *world) startAgent() {
 		w.t.Fatal(err)
 	}
 	w.drives, err = nvmedriver.New(nvmedriver.Config{
-		Host: w.named, DeviceSpec: []pci.OptionValue{{Text: w.rules}}, AdoptNonempty: w.adopt, Folder: w.folder, Cleanups: remote.Cleanups(),
+		Host: w.named, DeviceSpec: []pci.OptionValue{{Text: w.rules}}, AdoptNonempty: w.adopt, Folder: w.folder, Cleanups: remote.Cleanups(), Records: w.driveRecords(remote),
 		Scanner: w.host, Machine: machine, Logger: w.log,
 	})
 	if err != nil {

@@ -1,0 +1,53 @@
+package nvmedriver
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/go-cyborg/cyborg/nvme/pool"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+)
+
+const (
+	// listTries is how often the agent asks before it concludes that no conductor keeps drive records. During a rolling
+	// upgrade, old and new conductors answer in turn.
+	listTries = 5
+	// maxFailedPasses is the number of passes for which a failing archive may delay erases and withdrawals.
+	maxFailedPasses = 5
+)
+
+// archiveReader reads the conductor's drive records once per pass.
+type archiveReader struct {
+	records cyborg.DriveRecords
+	log     *slog.Logger
+
+	isUnsupported bool // in the previous pass
+	failedPasses  int
+}
+
+func (r *archiveReader) read(ctx context.Context, host string) ([]cyborg.StoredDrive, pool.ArchiveStatus) {
+	if r.records.ListJSON == nil {
+		return nil, pool.ArchiveAbsent
+	}
+	drives, err := r.records.List(ctx, host)
+	for try := 1; try < listTries && !r.isUnsupported && cyborg.IsDriveRecordsUnsupported(err); try++ {
+		drives, err = r.records.List(ctx, host)
+	}
+	switch {
+	case err == nil:
+		r.isUnsupported, r.failedPasses = false, 0
+		return drives, pool.ArchiveIncluded
+	case cyborg.IsDriveRecordsUnsupported(err):
+		if !r.isUnsupported {
+			r.log.Warn("erase records and fingerprints are stored only on this host; upgrade the conductors and run cyborg-dbsync upgrade")
+		}
+		r.isUnsupported = true
+		return nil, pool.ArchiveAbsent
+	case ctx.Err() == nil:
+		r.log.Warn("reading drive records from the conductor failed; will retry", "error", err)
+	}
+	if r.failedPasses++; r.failedPasses > maxFailedPasses {
+		return nil, pool.ArchiveAbsent
+	}
+	return nil, pool.ArchiveUnreachable
+}

@@ -1,0 +1,101 @@
+package nvmedriver
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/nvme"
+	"github.com/go-cyborg/cyborg/nvme/pool"
+	"github.com/go-cyborg/cyborg/ovo"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// boardInfo is the vendor_board_info of a drive.
+type boardInfo struct {
+	Serial   string `json:"serial"`
+	Firmware string `json:"firmware"`
+	// Withdrawn preserves a withdrawal even with a conductor that keeps no drive records.
+	Withdrawn bool `json:"withdrawn,omitempty"`
+}
+
+// ledgerEntries converts the conductor's PCI devices into ledger entries.
+func ledgerEntries(have reconcile.Inventory, archived []cyborg.StoredDrive) map[pci.Address]pool.Entry {
+	entries := make(map[pci.Address]pool.Entry, len(have.Devices))
+	for _, device := range have.Devices {
+		info, err := arq.ParseHandleInfo(device.ControlPath.Info)
+		if err != nil {
+			continue
+		}
+		var stored cyborg.StoredDrive
+		if i := slices.IndexFunc(archived, func(d cyborg.StoredDrive) bool { return d.Device == device.UUID }); i >= 0 {
+			stored = archived[i]
+		}
+		if address, err := info.Address(); err == nil {
+			entries[address] = ledgerEntry(&device, stored)
+		}
+	}
+	return entries
+}
+
+func ledgerEntry(device *reconcile.Device, stored cyborg.StoredDrive) pool.Entry {
+	var board boardInfo
+	if device.VendorBoardInfo != nil {
+		_ = json.Unmarshal([]byte(*device.VendorBoardInfo), &board) // other drivers store other formats
+	}
+	entry := pool.Entry{
+		Device: device.UUID, State: nvme.State(device.State), Held: device.Held(), Withdrawn: board.Withdrawn, ManagedBy: otherDriver(device),
+		Drive:      Drive{Serial: board.Serial, Model: device.Model, Firmware: board.Firmware},
+		Owner:      pool.Owner{Instance: stored.Instance, Project: stored.Project, ARQ: stored.ARQ},
+		SavedState: stored.State, LastRecord: stored.LastRecord,
+	}
+	for _, deployable := range device.Deployables {
+		for _, handle := range deployable.Handles {
+			entry.HasOwner = entry.HasOwner || len(handle.ARQs) > 0
+		}
+	}
+	return entry
+}
+
+// otherDriver names the driver that reported a device, or returns "" if this driver did.
+func otherDriver(device *reconcile.Device) string {
+	isOwn := device.Type == arq.DeviceTypeNVMe
+	for _, deployable := range device.Deployables {
+		if deployable.DriverName == nil {
+			isOwn = false
+		} else if *deployable.DriverName != Name {
+			return "the driver " + *deployable.DriverName
+		}
+	}
+	if isOwn {
+		return ""
+	}
+	return "another driver"
+}
+
+// reportedDevice converts a drive into the object that the agent reports.
+func reportedDevice(host string, c pool.Candidate) *cyborg.DriverDevice {
+	board, _ := json.Marshal(boardInfo{c.Drive.Serial, c.Drive.Firmware, c.Withdrawn}) // cannot fail
+	function, report := c.Decision.Device, pci.NewReport(host, c.Decision)
+	attributes := []*cyborg.DriverAttribute{
+		{Key: ovo.Of("rc"), Value: ovo.Of(ResourceClass)},
+		{Key: ovo.Of("trait0"), Value: ovo.Of("CUSTOM_NVME_" + strings.ToUpper(function.VendorID))},
+		{Key: ovo.Of("trait1"), Value: ovo.Of("CUSTOM_NVME_PRODUCT_ID_" + strings.ToUpper(function.ProductID))},
+	}
+	return &cyborg.DriverDevice{
+		Vendor: ovo.Of(report.Vendor), Model: ovo.Of(cmp.Or(c.Drive.Model, report.Model)), Type: ovo.Of(cyborg.NVME),
+		StdBoardInfo: ovo.NullOf(report.StdBoardInfo), VendorBoardInfo: ovo.NullOf(string(board)),
+		ControlpathID: ovo.Of(&cyborg.DriverControlPathID{CpidType: ovo.Of(pci.HandleType), CpidInfo: ovo.Of(report.CPIDInfo)}),
+		DeployableList: ovo.Of([]*cyborg.DriverDeployable{{
+			Name: ovo.Of(report.DeployableName), NumAccelerators: ovo.Of[int64](1), DriverName: ovo.NullOf(Name),
+			AttributeList: ovo.NullOf(attributes),
+			AttachHandleList: ovo.NullOf([]*cyborg.DriverAttachHandle{{
+				AttachType: ovo.Of(pci.HandleType), AttachInfo: ovo.Of(arq.Describe(report.AttachInfo, true, function.NUMANode)),
+			}}),
+		}}),
+	}
+}

@@ -1,0 +1,66 @@
+package nvmedriver
+
+import (
+	"time"
+
+	"github.com/go-cyborg/cyborg/nvme"
+	"github.com/go-cyborg/cyborg/nvme/pool"
+)
+
+// Standing is the status of a drive.
+type Standing struct {
+	Address string     `json:"address"`
+	Serial  string     `json:"serial"`
+	Model   string     `json:"model"`
+	Device  string     `json:"device"` // UUID; "" if the conductor has no such device
+	State   nvme.State `json:"state"`  // in the conductor
+	// Doing is the agent's current work on the drive: [DoingErase], [DoingRead] or "".
+	Doing    string        `json:"doing"`
+	Method   nvme.Method   `json:"method,omitempty"`
+	Progress float64       `json:"progress"` // from 0 to 1
+	Left     time.Duration `json:"left_ns,omitempty"`
+	Stalled  bool          `json:"stalled,omitempty"`
+	// Undelivered is true if an erase has finished and the conductor has not acknowledged the result.
+	Undelivered bool `json:"undelivered,omitempty"`
+	// Withdrawn is true if the drive changed while it was free, or lost its fingerprint, and waits for [Driver.Adopt].
+	Withdrawn bool `json:"withdrawn,omitempty"`
+	// Reason says why the drive is unschedulable or why its erase waits.
+	Reason string `json:"reason"`
+	// Since is when the state or the reason last changed. It is zero if unknown.
+	Since time.Time `json:"since,omitzero"`
+}
+
+// The values of [Standing.Doing].
+const (
+	DoingErase = "erase"
+	DoingRead  = "read" // checking whether the drive holds data
+)
+
+// Erasure describes one finished erase attempt.
+type Erasure struct {
+	Attempt string `json:"attempt"`
+	Device  string `json:"device_uuid"`
+	Host    string `json:"host"`
+	// Cause classifies a failure in one word. It is "" after a successful erase.
+	Cause string `json:"cause,omitempty"`
+	pool.Owner
+	nvme.Record
+}
+
+// Drives returns the status of every drive that is selected or known to the conductor, ordered by address.
+func (d *Driver) Drives() []Standing {
+	list := d.manager.List()
+	drives := make([]Standing, len(list))
+	for i, s := range list {
+		drives[i] = Standing{
+			Address: s.Address, Serial: s.Serial, Model: s.Model, Device: s.Device, State: s.State,
+			Doing: string(s.Activity), Method: s.Method, Progress: s.Progress, Left: s.Left, Stalled: s.Stalled,
+			Undelivered: s.Undelivered, Withdrawn: s.Withdrawn, Reason: s.Reason, Since: s.Since,
+		}
+	}
+	return drives
+}
+
+// Retries counts retries by stage: "begin", "finish" and "record" for calls to the conductor, and "drive" for a drive that
+// was in use or did not respond.
+func (d *Driver) Retries() map[string]int { return d.manager.Retries() }

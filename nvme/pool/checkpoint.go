@@ -1,0 +1,160 @@
+package pool
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/go-cyborg/cyborg/nvme"
+)
+
+// checkpointVersion is the format of drive.json. Files without a version have no fingerprint.
+const checkpointVersion = 1
+
+// errNewerFormat marks a file that must be neither interpreted nor overwritten.
+var errNewerFormat = errors.New("written by a newer release")
+
+// checkpoint is the persistent state of one drive at one address, stored as drive.json.
+type checkpoint struct {
+	Version int    `json:"version,omitempty"`
+	Address string `json:"address"`
+	Drive
+	Driver string `json:"driver"` // the host driver to restore after an erase
+	// Baseline is the firmware and layout that each owner receives.
+	Baseline *nvme.Baseline `json:"baseline,omitempty"`
+	// Admission says why the drive may be erased. If it is empty, WaitReason says why not.
+	Admission  admission `json:"seen,omitempty"`
+	WaitReason string    `json:"waits,omitempty"`
+	// Refusal says why the drive cannot be erased under Policy within Timeout.
+	Refusal string        `json:"refused,omitempty"`
+	Policy  nvme.Policy   `json:"policy"`
+	Timeout time.Duration `json:"timeout_ns"`
+
+	AdmittedAt time.Time `json:"since,omitzero"`
+	CleanedAt  time.Time `json:"clean,omitzero"`
+	DirtiedAt  time.Time `json:"doubted,omitzero"` // when the drive was marked dirty without having had an owner
+	// NewFirmware was installed while the drive was free. The next erase makes it the baseline.
+	NewFirmware string   `json:"updated,omitempty"`
+	Failed      bool     `json:"failed,omitempty"`  // the last erase failed
+	Plugged     string   `json:"plugged,omitempty"` // see [Machine]
+	Attempt     *attempt `json:"attempt,omitempty"`
+
+	// Fingerprint describes the content after the last erase.
+	Fingerprint *nvme.Fingerprint `json:"fingerprint,omitempty"`
+	// AwaitsFingerprint marks a drive that counts as clean without a fingerprint. The next probe takes one.
+	AwaitsFingerprint bool `json:"awaits_fingerprint,omitempty"`
+	// Withdrawal says why a formerly clean drive waits for adoption.
+	Withdrawal string `json:"withdrawn,omitempty"`
+	// LegacyRefusal marks a drive that was refused before an upgrade. AdoptNonempty does not apply to it.
+	LegacyRefusal bool `json:"legacy_refusal,omitempty"`
+	// Owner is set if the drive was seen allocated since its last erase.
+	Owner *Owner `json:"owner,omitempty"`
+	// IsNew is true from admission until the first successful erase. StaleOwner is the ledger's last owner in that period,
+	// who may have had a different drive at this address and must not appear in this drive's records.
+	IsNew      bool  `json:"new,omitempty"`
+	StaleOwner Owner `json:"stale_owner,omitzero"`
+}
+
+// admission is the reason why a drive may be erased. The values are stored in drive.json and must never change.
+type admission string
+
+const (
+	admittedBlank    admission = "all of it read as zeroes"
+	admittedByRecord admission = "an earlier erase is on record"
+	admittedByAdopt  admission = "an operator adopted it"
+	admittedByOption admission = "[nvme] adopt_nonempty is set"
+	admittedByLedger admission = "the conductor knew it"
+)
+
+// attempt is one erase, from before Ledger.Begin until Ledger.Finish has been acknowledged.
+type attempt struct {
+	ID     string    `json:"attempt"`
+	Device string    `json:"device"`
+	Began  time.Time `json:"began"`
+	Result string    `json:"result,omitempty"` // [nvme.ResultClean] or [nvme.ResultError] once finished
+	Reason string    `json:"reason,omitempty"`
+	Owner  Owner     `json:"owner,omitzero"`
+}
+
+func newAttempt(device string) *attempt {
+	var b [16]byte
+	_, _ = rand.Read(b[:])                      // never fails
+	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80 // UUID version 4
+	return &attempt{ID: fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:]), Device: device, Began: time.Now().UTC()}
+}
+
+// parseCheckpoint decodes drive.json and migrates it to the current version.
+func parseCheckpoint(content []byte) (checkpoint, error) {
+	var c checkpoint
+	err := json.Unmarshal(content, &c)
+	switch {
+	case c.Version > checkpointVersion:
+		return checkpoint{}, fmt.Errorf("version %d: %w", c.Version, errNewerFormat)
+	case err != nil:
+		return checkpoint{}, err
+	case c.Serial == "":
+		return checkpoint{}, errors.New("the serial number is missing")
+	case c.Version == 0:
+		c.Version, c.AwaitsFingerprint, c.LegacyRefusal = checkpointVersion, c.Fingerprint == nil, c.Refusal != ""
+	}
+	return c, nil
+}
+
+// archivedForm encodes the part of the checkpoint that stays valid without the rest of the state directory.
+func (c *checkpoint) archivedForm() string {
+	archived := *c
+	archived.Version, archived.Attempt, archived.Plugged = checkpointVersion, nil, ""
+	content, _ := json.Marshal(archived) // all fields can be encoded
+	return string(content)
+}
+
+// isEraseAfterOwner reports whether a pending erase follows a release, as opposed to an admission or a change that was
+// detected while the drive was free.
+func (c *checkpoint) isEraseAfterOwner() bool {
+	if c.DirtiedAt.After(c.CleanedAt) {
+		return false
+	}
+	if c.CleanedAt.IsZero() {
+		return c.Admission == admittedByLedger
+	}
+	return !c.CleanedAt.Before(c.AdmittedAt)
+}
+
+// predates reports whether both the admission and the last erase happened before t.
+func (c *checkpoint) predates(t time.Time) bool { return t.After(c.AdmittedAt) && t.After(c.CleanedAt) }
+
+// canEnterLedger reports whether the admission still holds for a drive that has no ledger entry. If not, the drive may
+// have been filled elsewhere and is inspected again.
+func (c *checkpoint) canEnterLedger() bool {
+	if c.Failed || c.Withdrawal != "" {
+		return false
+	}
+	return c.IsNew || c.Owner != nil || c.Admission == admittedByAdopt
+}
+
+// timeAfter returns the current time, or a moment after all given times if the clock was set back.
+func timeAfter(times ...time.Time) time.Time {
+	return latest(time.Now().UTC(), latest(times...).Add(1))
+}
+
+func latest(times ...time.Time) (last time.Time) {
+	for _, t := range times {
+		if t.After(last) {
+			last = t
+		}
+	}
+	return last
+}
+
+// markClean resets the checkpoint to that of a clean drive. Without a fingerprint, the next probe takes one.
+func (c *checkpoint) markClean(at time.Time, firmware string, fingerprint *nvme.Fingerprint) {
+	c.Admission, c.CleanedAt = admittedByRecord, at
+	c.Fingerprint, c.AwaitsFingerprint = fingerprint, fingerprint == nil
+	c.Failed, c.IsNew, c.LegacyRefusal = false, false, false
+	c.Withdrawal, c.NewFirmware, c.Owner = "", "", nil
+	if c.Baseline != nil {
+		c.Baseline.Firmware, c.Baseline.Next = firmware, ""
+	}
+}

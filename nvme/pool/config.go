@@ -1,0 +1,102 @@
+package pool
+
+import (
+	"cmp"
+	"log/slog"
+	"time"
+
+	"github.com/go-cyborg/cyborg/nvme"
+	"github.com/go-cyborg/cyborg/pci"
+)
+
+// Config configures a [Pool] or a [Manager].
+type Config struct {
+	// DeviceSpec holds the rules that select drives, one JSON object each. The keys are address, vendor_id, product_id,
+	// serial, exclude_serial, clear_action, clear_strategy and unused_controllers. The first matching rule applies.
+	DeviceSpec []pci.OptionValue
+	// Dir is the state directory. It must survive restarts and reboots.
+	Dir string
+	// Scanner lists the PCI functions; see package pci/sysfs. Required.
+	Scanner Scanner
+	// Machine gives access to the drives; see package nvme/pool/linuxhost. Required.
+	Machine Machine
+	// Host is the host name in erase records.
+	Host string
+	// Timeout limits one erase. Zero means 15 minutes.
+	Timeout time.Duration
+	// AdoptNonempty lets new drives be erased even if they hold data. It does not apply to withdrawn drives, nor to drives
+	// that can be erased only because their other controllers are idle or declared unused.
+	AdoptNonempty bool
+	// Notify, if set, receives the status of all drives after a change. Calls come from one goroutine, and changes made
+	// during a call are combined into the next one. The first call may come before [Open] returns.
+	Notify func([]Status)
+	// OnRecord, if set, is called after each finished erase attempt, possibly from several goroutines.
+	OnRecord func(Record)
+	// Terms names the caller's options and commands in messages.
+	Terms Terms
+	// Logger receives one record per change of a drive. Nil discards them.
+	Logger *slog.Logger
+}
+
+// Terms are the names under which operators know the caller's options and commands. Empty fields get generic defaults.
+type Terms struct {
+	DeviceSpec string // the option behind [Config.DeviceSpec]
+	Timeout    string // the option behind [Config.Timeout]
+	// Adopt returns the instruction for adopting a drive, such as "run tool adopt 0000:5e:00.0".
+	Adopt func(address, serial string) string
+	// Retry and Forget return the instructions for erasing a failed device again and for removing it from the ledger.
+	Retry, Forget func(device string) string
+}
+
+// Scanner lists the PCI functions of the host. An unreadable host is an error, never an empty list.
+type Scanner interface {
+	Scan() ([]pci.Device, []pci.Warning, error)
+}
+
+// Machine gives access to a host's drives by PCI address. It may also implement [nvme.Identifier] and [nvme.PortLister].
+type Machine interface {
+	nvme.Host
+	// Find identifies the drive at an address. The drive must be bound to the nvme driver.
+	Find(address string) (Drive, error)
+	// Open opens a drive. With claim it opens the namespaces exclusively, or returns a [*nvme.InUseError] if they are in
+	// use. Reading needs no claim.
+	Open(address string, claim bool) (nvme.Transport, error)
+	// Claimed reports whether a namespace of the drive is open exclusively. The test itself claims it briefly.
+	Claimed(address string) (bool, error)
+	// Plugged returns a token that changes when a device is plugged in at the address and when the host reboots.
+	Plugged(address string) string
+}
+
+// Drive is the identity that a drive reports.
+type Drive struct {
+	Serial   string `json:"serial"`
+	Model    string `json:"model"`
+	Firmware string `json:"firmware"`
+}
+
+// UnnamedUser describes the holder of an exclusive claim that the kernel does not name.
+const UnnamedUser = "something that has claimed it, such as a container's file system, ZFS or Ceph"
+
+// hostDriver is the kernel driver through which drives are read and erased.
+const hostDriver = "nvme"
+
+func (c Config) withDefaults() Config {
+	if c.Timeout <= 0 {
+		c.Timeout = 15 * time.Minute
+	}
+	if c.Logger == nil {
+		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	t := &c.Terms
+	t.DeviceSpec, t.Timeout = cmp.Or(t.DeviceSpec, "device_spec"), cmp.Or(t.Timeout, "the erase timeout")
+	if t.Adopt == nil {
+		t.Adopt = func(address, serial string) string { return "adopt drive " + serial + " at " + address }
+	}
+	if t.Retry == nil {
+		t.Retry = func(string) string { return "retry the erase" }
+	}
+	if t.Forget == nil {
+		t.Forget = func(string) string { return "make the pool forget it" }
+	}
+	return c
+}

@@ -1,0 +1,147 @@
+package pool
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// silenceLimit is how long a free drive may fail to identify itself, as it does during a reset or a change of driver.
+const silenceLimit = 90 * time.Second
+
+// unreadableLimit is how long a free drive stays in the ledger while its fingerprint cannot be checked.
+const unreadableLimit = 5 * time.Minute
+
+const (
+	reasonNotInspected = "it is new and has not been inspected yet"
+	reasonSilent       = "its controller does not answer"
+)
+
+// Discover returns the drives that belong in the ledger. It inspects new drives in the background, and requests another
+// pass when one is admitted. [Manager.List] says why a selected drive is missing from the result.
+func (m *Manager) Discover(ctx context.Context) ([]Candidate, error) {
+	drives, err := m.scan(ctx, freshSnapshot)
+	if err != nil {
+		return nil, err
+	}
+	var candidates []Candidate
+	for _, o := range drives {
+		if m.needsPlan(o) {
+			if err := m.planErase(ctx, o); err != nil { // the previous plan stays in force
+				m.log.Info("cannot check whether an nvme drive can be erased", "address", o.address.String(), "error", err)
+			}
+		}
+		obstacle := m.obstacle(o)
+		m.showObstacle(o, obstacle)
+		switch {
+		case obstacle == "":
+			candidates = append(candidates, o.candidate())
+			m.announce(o)
+		case m.needsInspection(o):
+			m.startJob(o, "", Reading, (*job).inspect)
+		}
+	}
+	return candidates, nil
+}
+
+// candidate keeps the ledger's identity for a held drive, because that is the firmware that the owner received.
+func (o *observation) candidate() Candidate {
+	c := Candidate{Decision: o.decision, Drive: cmp.Or(o.current, o.saved.Drive), Withdrawn: o.saved.Withdrawal != ""}
+	if o.entry.Held {
+		c.Drive = o.entry.Drive
+	}
+	return c
+}
+
+// announce requests one extra pass for a new candidate, so that its first erase starts as soon as it is in the ledger.
+func (m *Manager) announce(o *observation) {
+	if !o.isInLedger() && !m.drive(o.address).isAnnounced {
+		m.updateDrive(o.address, func(d *driveState) { d.isAnnounced = true })
+		m.requestPass()
+	}
+}
+
+// canExamine reports whether the manager may read the drive and update its checkpoint now.
+func (m *Manager) canExamine(o *observation) bool {
+	return !o.isForeign() && !o.entry.Held && !o.isBusy && !m.awaitsArchive(o)
+}
+
+func (m *Manager) needsInspection(o *observation) bool {
+	if !m.canExamine(o) || o.movedFrom != "" {
+		return false
+	}
+	isUndecided := o.saved.Admission == "" || o.saved.Policy != o.rule.policy
+	return isUndecided && (!m.isPaused(o) || m.dir.isAdopted(o.location()))
+}
+
+// needsPlan reports whether to check again that an admitted drive can be erased: after a refusal, and once per process,
+// because the rules may have changed.
+func (m *Manager) needsPlan(o *observation) bool {
+	if !m.canExamine(o) || o.saved.Admission == "" || o.current.Serial == "" || !o.isOnHost() {
+		return false
+	}
+	return !m.drive(o.address).isPlanned || o.saved.Baseline == nil || o.saved.Refusal != ""
+}
+
+// obstacle says why a drive does not belong in the ledger, or returns "".
+func (m *Manager) obstacle(o *observation) string {
+	if reason := m.identityObstacle(o); reason != "" || o.entry.Held {
+		return reason
+	}
+	switch c, d := &o.saved, m.drive(o.address); {
+	case len(o.users) > 0:
+		return describeUsers(o.users)
+	case c.Refusal != "" && c.Policy == o.rule.policy:
+		return describeRefusal(c.Refusal)
+	case c.Withdrawal != "":
+		return m.withdrawalReason(c)
+	case c.Admission == "":
+		return cmp.Or(c.WaitReason, reasonNotInspected)
+	case o.isStale:
+		return "it was used after its last erase; it will be registered again and erased"
+	case o.silence > silenceLimit && o.isOnHost():
+		return reasonSilent
+	case o.silence > silenceLimit:
+		return "it cannot be identified: bind it to the nvme driver"
+	case c.Fingerprint != nil && d.probeError != "" && time.Since(d.unreadableSince) > unreadableLimit:
+		return "its fingerprint cannot be checked: " + d.probeError
+	}
+	return ""
+}
+
+// identityObstacle describes a conflict between the drive and the ledger's entries, or returns "".
+func (m *Manager) identityObstacle(o *observation) string {
+	switch {
+	case o.movedFrom != "":
+		return fmt.Sprintf("it is still allocated at its former address, %s, so its data is kept: move it back, or release it there and %s",
+			o.movedFrom, m.cfg.Terms.Adopt(o.address.String(), o.serial()))
+	case o.isForeign() && o.entry.Held:
+		return "it is allocated through " + o.entry.ManagedBy + " and is left alone"
+	case o.isForeign():
+		return "it is registered by " + o.entry.ManagedBy + " and will be inspected when that registration is gone"
+	case o.isReplaced():
+		return fmt.Sprintf("another drive is at the address: %s instead of %s", o.current.Serial, o.entry.Drive.Serial)
+	}
+	return ""
+}
+
+// showObstacle updates the status, but keeps a more specific reason from an inspection or a pending erase.
+func (m *Manager) showObstacle(o *observation, obstacle string) {
+	drive := cmp.Or(o.current, o.saved.Drive)
+	hasBetterReason := obstacle == "" && o.entry.Held
+	m.updateDrive(o.address, func(d *driveState) {
+		if !o.isInLedger() && drive.Serial != "" && drive.Serial != d.Serial { // the reason is about the previous drive
+			d.Reason = ""
+		}
+		d.Serial, d.Model, d.Withdrawn = cmp.Or(drive.Serial, d.Serial), cmp.Or(drive.Model, d.Model), o.saved.Withdrawal != ""
+		hasBetterReason = hasBetterReason || obstacle == reasonNotInspected && d.Reason != ""
+	})
+	if !hasBetterReason {
+		m.showReason(o.address, obstacle)
+	}
+}
+
+func describeUsers(users []string) string   { return "the host uses it: " + strings.Join(users, ", ") }
+func describeRefusal(refusal string) string { return "it cannot be erased: " + refusal }

@@ -1,0 +1,162 @@
+package pool
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/go-cyborg/cyborg/nvme"
+)
+
+// renewInterval is well below the time after which a ledger may give a device to another attempt.
+const renewInterval = 30 * time.Second
+
+// erase runs or resumes one attempt, from Ledger.Begin to Ledger.Finish.
+func (j *job) erase(ctx context.Context) {
+	if !j.prepareAttempt(ctx) || !j.beginAttempt(ctx) {
+		return
+	}
+	id := j.saved.Attempt.ID
+	leased, stopRenewing := watchdog(ctx, renewInterval, func(ctx context.Context) error { return j.renewLease(ctx, id) })
+	w := wipe{job: j}
+	record, err := w.run(leased)
+	isInterrupted := leased.Err() != nil
+	stopRenewing()
+	if isInterrupted { // the saved attempt is resumed later
+		return
+	}
+	if err != nil && canWait(record, err) {
+		blocked := j.setBlocked(j.address, err.Error())
+		j.countRetry(stageDrive)
+		if blocked <= blockedLimit {
+			j.postpone(ctx)
+			return
+		}
+		err = fmt.Errorf("blocked for %s: %w", blocked.Round(time.Minute), err)
+	}
+	if !j.recordResult(ctx, record, err) {
+		return
+	}
+	if w.isClaimed {
+		driver := j.saved.Driver
+		if err != nil && driver == hostDriver { // the host must not see the remaining data
+			driver = ""
+		}
+		j.restoreDriver(ctx, driver)
+	}
+	j.deliverResult(ctx)
+}
+
+// prepareAttempt creates an attempt or reopens the saved one. It reports whether to go ahead.
+func (j *job) prepareAttempt(ctx context.Context) bool {
+	c := &j.saved
+	if c.Attempt != nil {
+		c.Attempt.Result, c.Attempt.Reason = "", ""
+		return true
+	}
+	driver, err := j.cfg.Machine.Driver(ctx, c.Address)
+	if err != nil {
+		j.setBlocked(j.address, "cannot read its host driver: "+err.Error())
+		return false
+	}
+	if j.waitsForUsers(ctx) {
+		return false
+	}
+	c.Attempt, c.Driver = newAttempt(j.device), cmp.Or(driver, c.Driver)
+	return true
+}
+
+// waitsForUsers reports whether the drive is in use and the ledger need not be asked again. Until the ledger has granted
+// the erase once, its refusal is the more useful reason, and the wait has no limit.
+func (j *job) waitsForUsers(ctx context.Context) bool {
+	j.updateDrive(j.address, func(d *driveState) {
+		if time.Since(d.usersAskedAt) > 5*pollInterval { // the drive may have been idle in between
+			d.blockedSince = time.Time{}
+		}
+		d.usersAskedAt = time.Now()
+	})
+	if !j.drive(j.address).isEraseGranted {
+		return false
+	}
+	err := j.checkIdle(ctx, j.address)
+	return isError[*nvme.InUseError](err) && j.setBlocked(j.address, err.Error()) <= blockedLimit
+}
+
+// beginAttempt saves the attempt and reports whether the ledger leased the device to it.
+func (j *job) beginAttempt(ctx context.Context) bool {
+	c := &j.saved
+	c.attributeAttempt(j.entry.Owner)
+	if err := j.dir.save(*c); err != nil {
+		j.setReason(j.address, "cannot save the erase attempt: "+err.Error())
+		return false
+	}
+	err := j.ledger.Begin(ctx, j.device, c.Attempt.ID)
+	j.updateDrive(j.address, func(d *driveState) {
+		if d.isEraseGranted = err == nil; d.isEraseGranted && d.blockedSince.IsZero() {
+			d.Reason = ""
+		}
+	})
+	if refused, ok := errors.AsType[*RefusedError](err); ok {
+		if needsErase(refused.State) { // otherwise the snapshot was out of date
+			j.setReason(j.address, "on hold: "+refused.Reason)
+		}
+		c.Attempt = nil
+		j.saveOrLog(*c)
+	} else if err != nil && ctx.Err() == nil {
+		j.setReason(j.address, "cannot begin the erase: "+err.Error())
+		j.countRetry(stageBegin)
+	}
+	return err == nil
+}
+
+// attributeAttempt sets the owner that the attempt's record will name, given the ledger's last owner of the device.
+func (c *checkpoint) attributeAttempt(last Owner) {
+	if c.IsNew {
+		c.StaleOwner = cmp.Or(last, c.StaleOwner)
+	}
+	switch {
+	case last != Owner{} && last != c.StaleOwner:
+		c.Attempt.Owner = last
+	case c.Owner != nil:
+		c.Attempt.Owner = cmp.Or(c.Attempt.Owner, *c.Owner)
+	}
+}
+
+// renewLease returns an error only if the device no longer belongs to the attempt. An unreachable ledger stops no erase.
+func (j *job) renewLease(ctx context.Context, attempt string) error {
+	err := j.ledger.Begin(ctx, j.device, attempt)
+	if !isError[*RefusedError](err) {
+		return nil
+	}
+	j.log.Error("nvme erase aborted: the attempt lost its lease", "address", j.address.String(), "device", j.device, "error", err)
+	return err
+}
+
+// postpone returns an untouched drive to pending. An attempt that has written to the drive is resumed by the next pass.
+func (j *job) postpone(ctx context.Context) {
+	c := &j.saved
+	if journaled, err := j.dir.journal(c.location()).Load(); err != nil || hasWritten(journaled) {
+		return
+	}
+	if err := j.ledger.Postpone(ctx, j.device, c.Attempt.ID); err != nil {
+		j.log.Info("postponing an nvme erase failed; will resume it", "address", c.Address, "error", err)
+		return
+	}
+	c.Attempt = nil
+	j.saveOrLog(*c)
+}
+
+// canWait reports whether an attempt should be repeated later instead of failing.
+func canWait(record nvme.Record, err error) bool {
+	if record.Version != 0 { // attaching a namespace can make the host activate a volume or create a device node
+		return record.Method == "" && (isError[*nvme.InUseError](err) || isError[*nvme.StaleNodeError](err))
+	}
+	return !isError[*nvme.IdentityError](err) && !isError[*nvme.RefusedError](err) && !isError[*nvme.PolicyError](err) && !isError[*changedError](err)
+}
+
+func isError[E error](err error) bool {
+	_, ok := errors.AsType[E](err)
+	return ok
+}

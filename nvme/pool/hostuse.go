@@ -1,0 +1,127 @@
+package pool
+
+import (
+	"context"
+	"time"
+
+	"github.com/go-cyborg/cyborg/nvme"
+	"github.com/go-cyborg/cyborg/pci"
+)
+
+// A drive's admission ends when the host uses it. The drive may then hold the operator's data, and is inspected like a
+// new one.
+
+// watchHostUse scans until ctx ends, because the caller makes no passes while its ledger is unreachable.
+func (m *Manager) watchHostUse(ctx context.Context) {
+	ticker := time.NewTicker(pollInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+			_, _ = m.scan(ctx, agedSnapshot) // Discover returns the same error
+		}
+	}
+}
+
+// watchUnselected records the host's use of known drives that no rule selects, because later rules may select them again.
+func (m *Manager) watchUnselected(ctx context.Context, found []pci.Device) {
+	for _, device := range found {
+		if device.Driver != hostDriver || m.drive(device.Address).isSelected || !m.isRunning() {
+			continue
+		}
+		o := &observation{address: device.Address, observedAt: time.Now(), current: m.identify(device)}
+		o.decision.Device = device
+		if o.serial() != "" && len(m.dir.locationsOf(o.serial())) > 0 && len(m.findHostUsers(ctx, o, agedSnapshot)) > 0 {
+			o.saved, _ = m.dir.load(o.location()) // only its times matter
+			m.noteHostUse(ctx, o)
+		}
+	}
+}
+
+// findHostUsers returns the users of a drive, unless they may be its current or last owner.
+func (m *Manager) findHostUsers(ctx context.Context, o *observation, mode scanMode) []string {
+	mayBeOwner := !o.isOnHost() && (mode == agedSnapshot || o.entry.Held)
+	if mayBeOwner || o.isForeign() || o.entry.State == nvme.Allocated {
+		return nil
+	}
+	// Errors are ignored here, because inspection and erase ask again.
+	if !m.isRunning() { // an observer's claim would disturb the running process
+		users, _ := m.cfg.Machine.Users(ctx, o.address.String())
+		return users
+	}
+	users, _ := m.findUsers(ctx, o)
+	return users
+}
+
+// findUsers returns the users of a drive, including the holder of a claim that the kernel does not name.
+func (m *Manager) findUsers(ctx context.Context, o *observation) ([]string, error) {
+	users, err := m.cfg.Machine.Users(ctx, o.address.String())
+	if err != nil || len(users) > 0 || !o.isOnHost() {
+		return users, err
+	}
+	m.mu.Lock()
+	s := m.subsystemLocked(o.subsystemKey())
+	m.mu.Unlock()
+	s.claim.Lock()
+	defer s.claim.Unlock()
+	if j := m.runningJob(o.subsystemKey()); j != nil && j.device != "" { // the claim is this process's own
+		return nil, nil
+	}
+	if claimed, err := m.cfg.Machine.Claimed(o.address.String()); err != nil || !claimed {
+		return nil, err
+	}
+	return []string{UnnamedUser}, nil
+}
+
+// checkIdle returns a [*nvme.InUseError] if the kernel names a user of the drive.
+func (m *Manager) checkIdle(ctx context.Context, address pci.Address) error {
+	users, err := m.cfg.Machine.Users(ctx, address.String())
+	if err == nil && len(users) > 0 {
+		err = &nvme.InUseError{Users: users}
+	}
+	return err
+}
+
+// noteHostUse records that the host uses a drive, and revokes an earlier adoption. Use between a release and its erase does
+// not count: the host has merely activated the owner's volumes.
+func (m *Manager) noteHostUse(ctx context.Context, o *observation) {
+	if !m.isRunning() || needsErase(o.entry.State) && o.saved.isEraseAfterOwner() {
+		return
+	}
+	m.markUsed(ctx, o)
+	if o.entry.Held && o.saved.Withdrawal == "" {
+		return
+	}
+	if err := m.dir.removeAdoptionBefore(o.location(), o.observedAt); err != nil {
+		m.log.Warn("cannot remove adoption marker", "address", o.address.String(), "error", err)
+	}
+}
+
+// markUsed dates the host's last use after the drive's admission and last erase.
+func (m *Manager) markUsed(ctx context.Context, o *observation) {
+	l := o.location()
+	o.usedAt = timeAfter(time.Now(), o.saved.AdmittedAt, o.saved.CleanedAt, m.lastSeenElsewhere(ctx, &o.saved))
+	m.mu.Lock()
+	m.subsystemLocked(l.serial).hostUse[l.address] = o.usedAt
+	m.mu.Unlock()
+	if marked := m.dir.lastHostUse(l); o.saved.predates(marked) && marked.After(m.lastSeenElsewhere(ctx, &o.saved)) {
+		return
+	}
+	if err := m.dir.writeMarker(l, hostUseMarker, o.usedAt); err != nil {
+		m.log.Warn("cannot record that the host uses an nvme drive", "address", l.address, "error", err)
+	}
+}
+
+// lastHostUse returns when the host last used a drive at this or a former address. Use of its other controllers does not
+// count.
+func (m *Manager) lastHostUse(ctx context.Context, l location) time.Time {
+	m.mu.Lock()
+	last := m.subsystemLocked(l.serial).hostUse[l.address]
+	m.mu.Unlock()
+	for _, at := range append(m.formerLocations(ctx, l), l) {
+		last = latest(last, m.dir.lastHostUse(at))
+	}
+	return last
+}

@@ -1,0 +1,145 @@
+package pool
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/go-cyborg/cyborg/nvme"
+)
+
+// pauseDuration is the delay before an expensive job that cannot succeed yet is repeated.
+const pauseDuration = time.Hour
+
+// subsystem is the state shared by all controllers with one serial number.
+type subsystem struct {
+	// claim serializes this process's exclusive opens, so that none is mistaken for another user's.
+	claim sync.Mutex
+
+	// Manager.mu guards the remaining fields.
+	job         *job
+	pausedUntil time.Time
+	hostUse     map[string]time.Time // last use seen by this process, by address
+}
+
+// job is background work on one drive. While it runs, only the job writes the drive's checkpoint.
+type job struct {
+	*Manager
+	observation
+	subsystem   *subsystem
+	device      string      // "" for an inspection
+	needsResync atomic.Bool // request a pass when the job ends
+}
+
+func (m *Manager) subsystemLocked(key string) *subsystem {
+	if m.subsystems[key] == nil {
+		m.subsystems[key] = &subsystem{hostUse: map[string]time.Time{}}
+	}
+	return m.subsystems[key]
+}
+
+// startJob runs work in the background unless the drive's subsystem is busy. It hands o.saved over to the job.
+func (m *Manager) startJob(o *observation, device string, activity Activity, work func(*job, context.Context)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	r, s := m.run, m.subsystemLocked(o.subsystemKey())
+	if r == nil || r.ctx.Err() != nil || s.job != nil || o.isBusy {
+		return
+	}
+	j := &job{Manager: m, observation: *o, subsystem: s, device: device}
+	s.job, o.isBusy = j, true
+	m.driveLocked(o.address).setActivity(activity)
+	signal(m.statusSignal)
+	r.goroutines.Go(func() {
+		work(j, r.ctx)
+		m.updateDrive(j.address, func(d *driveState) {
+			d.setActivity("")
+			s.job = nil
+		})
+		if j.needsResync.Load() {
+			r.resync()
+		}
+	})
+}
+
+// runningJob returns the job of a subsystem, or nil.
+func (m *Manager) runningJob(key string) *job {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.subsystemLocked(key).job
+}
+
+func (m *Manager) isPaused(o *observation) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return time.Now().Before(m.subsystemLocked(o.subsystemKey()).pausedUntil)
+}
+
+func (j *job) pauseFor(d time.Duration) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.subsystem.pausedUntil = time.Now().Add(d)
+}
+
+func (j *job) reportProgress(p nvme.Progress) {
+	if p.Stalled && !j.drive(j.address).Stalled {
+		j.log.Warn("nvme erase has made no progress for minutes", "address", j.address.String(), "method", string(p.Method), "progress", p.Done)
+	}
+	j.updateDrive(j.address, func(d *driveState) {
+		d.Method, d.Progress, d.Left, d.Stalled, d.blockedSince = p.Method, p.Done, p.Left, p.Stalled, time.Time{}
+	})
+}
+
+// bindToHost binds an idle drive to the nvme driver and returns its former driver.
+func (j *job) bindToHost(ctx context.Context) (former string, err error) {
+	machine, address := j.cfg.Machine, j.address.String()
+	if former, err = machine.Driver(ctx, address); err != nil || former == hostDriver {
+		return former, err
+	}
+	if err = j.checkIdle(ctx, j.address); err != nil {
+		return former, err
+	}
+	if err = machine.Bind(ctx, address, hostDriver); err != nil { // the former driver may already be unbound
+		err = errors.Join(err, machine.Bind(context.WithoutCancel(ctx), address, former))
+	}
+	return former, err
+}
+
+// restoreDriver binds the drive to driver, or unbinds it if driver is "". It does nothing if the drive is in use.
+func (j *job) restoreDriver(ctx context.Context, driver string) {
+	ctx = context.WithoutCancel(ctx)
+	err := j.checkIdle(ctx, j.address)
+	if err == nil {
+		err = j.cfg.Machine.Bind(ctx, j.address.String(), driver)
+	}
+	if err != nil {
+		j.log.Warn("cannot restore the host driver of an nvme drive", "address", j.address.String(), "driver", driver, "error", err)
+	}
+}
+
+// watchdog calls check at each interval and cancels the returned context with the first error as its cause. The stop
+// function ends the checks and waits for a running one.
+func watchdog(ctx context.Context, interval time.Duration, check func(context.Context) error) (watched context.Context, stop func()) {
+	watched, cancel := context.WithCancelCause(ctx)
+	var running sync.WaitGroup
+	running.Go(func() {
+		ticker := time.NewTicker(interval)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-watched.Done():
+				return
+			case <-ticker.C:
+			}
+			if err := check(watched); err != nil {
+				cancel(err)
+			}
+		}
+	})
+	return watched, func() {
+		cancel(nil)
+		running.Wait()
+	}
+}

@@ -1,0 +1,92 @@
+package pool
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/go-cyborg/cyborg/nvme"
+	"github.com/go-cyborg/cyborg/pci"
+)
+
+// Ledger is the authority on the state of each device. Every method must be atomic with respect to assignments, safe to
+// repeat and safe for concurrent use. A definite refusal is a [*RefusedError]; after any other error the outcome is
+// unknown and the call is retried.
+type Ledger interface {
+	// Begin moves a pending device to cleaning and leases it to an attempt. It is repeated every 30 seconds to renew the
+	// lease. A ledger may refuse for any length of time: the drive stays untouched and does not fail.
+	Begin(ctx context.Context, device, attempt string) error
+	// Finish ends an attempt with the outcome [nvme.Available] or [nvme.Failed].
+	Finish(ctx context.Context, device, attempt string, outcome nvme.State, reason string) error
+	// Postpone returns a device that the attempt has not touched to [nvme.PendingCleaning].
+	Postpone(ctx context.Context, device, attempt string) error
+	// MarkDirty moves an available device to [nvme.PendingCleaning]. It refuses a device that has an owner.
+	MarkDirty(ctx context.Context, device, reason string) error
+}
+
+// Archive is an optional interface of a [Ledger] that keeps copies of drive state and erase records off the host. Its
+// methods must be safe to repeat, and return [errors.ErrUnsupported] while the archive does not exist.
+type Archive interface {
+	// SaveState stores an opaque string and returns it later as [Entry.SavedState].
+	SaveState(ctx context.Context, device, state string) error
+	// Withdraw performs MarkDirty and SaveState atomically.
+	Withdraw(ctx context.Context, device, reason, state string) error
+	// AddRecord stores one line of records.jsonl verbatim. The device may no longer exist.
+	AddRecord(ctx context.Context, device, line string) error
+}
+
+// Snapshot is the ledger's content for one host.
+type Snapshot struct {
+	Entries map[pci.Address]Entry
+	Archive ArchiveStatus
+}
+
+// ArchiveStatus says whether a [Snapshot] includes the data of an [Archive].
+type ArchiveStatus int
+
+// The values of [ArchiveStatus].
+const (
+	ArchiveAbsent      ArchiveStatus = iota // there is no archive
+	ArchiveIncluded                         // the entries carry the archive's data
+	ArchiveUnreachable                      // reading failed; new erases and drives without local state wait for a later pass
+)
+
+// Entry is the ledger's data on the device at one address.
+type Entry struct {
+	Device string // the ledger's identifier
+	State  nvme.State
+	Drive  Drive // from the last [Candidate]
+	// Owner is the current or last owner, if known.
+	Owner Owner
+	// HasOwner is true while an owner refers to the device. Such a device is never erased, whatever State says.
+	HasOwner bool
+	// Held is true if the device is in any state but available, or is reserved in another way.
+	Held bool
+	// Withdrawn repeats [Candidate.Withdrawn].
+	Withdrawn bool
+	// ManagedBy names the other component that registered the device, if any. The manager does not touch such a device.
+	ManagedBy string
+	// SavedState and LastRecord come from the [Archive].
+	SavedState, LastRecord string
+}
+
+// Candidate is a drive that belongs in the ledger. The caller adds a new candidate as [nvme.PendingCleaning], and removes
+// an entry that is neither a candidate nor held.
+type Candidate struct {
+	Decision pci.Decision
+	Drive    Drive
+	// Withdrawn is true for a drive that waits for adoption. A ledger that stores the flag protects the drive's data even
+	// if the state directory is lost.
+	Withdrawn bool
+}
+
+// RefusedError means that a request does not fit a device's state. Nothing was changed.
+type RefusedError struct {
+	Device string
+	State  nvme.State // "" if the device is not in the ledger
+	Reason string
+}
+
+func (e *RefusedError) Error() string { return fmt.Sprintf("drive %s: %s", e.Device, e.Reason) }
+
+// needsErase reports whether a drive in state s waits for an erase or is being erased.
+func needsErase(s nvme.State) bool { return s == nvme.PendingCleaning || s == nvme.Cleaning }

@@ -1,0 +1,205 @@
+package pool
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/go-cyborg/cyborg/internal/statedir"
+	"github.com/go-cyborg/cyborg/pci"
+)
+
+const (
+	// pollInterval is the time between two checks of the drives.
+	pollInterval = time.Minute
+	// maxFullReads is the number of drives that are read in full at the same time.
+	maxFullReads = 2
+	// shutdownGrace is how long shutdown waits for commands that cannot be interrupted.
+	shutdownGrace = 5 * time.Second
+)
+
+// ErrLocked means that another process is using the state directory.
+var ErrLocked = statedir.ErrLocked
+
+// ErrStopped means that the [Pool] is closed or the [Manager] is not running.
+var ErrStopped = errors.New("the drive pool is not running")
+
+// Manager runs the drive lifecycle against a [Ledger]. The caller drives it in passes, about one a minute and from one
+// goroutine: [Manager.Reconcile] with a fresh snapshot, then [Manager.Discover]. Other methods are safe for concurrent use.
+//
+// A Manager that was not started is an observer: its passes change nothing, so a command-line tool can use one beside the
+// running process.
+type Manager struct {
+	cfg     Config
+	rules   rules
+	dir     stateDir
+	ledger  Ledger
+	archive Archive // nil if the ledger has none
+	log     *slog.Logger
+
+	readSlots    chan struct{} // semaphore of full reads
+	statusSignal chan struct{} // wakes the status publisher
+	sendSignal   chan struct{} // wakes the record sender
+	recordsSent  atomic.Bool   // the archive has all records
+
+	mu         sync.Mutex
+	run        *run     // nil unless running
+	snapshot   Snapshot // Entries is nil before the first pass, and is replaced rather than modified
+	drives     map[pci.Address]*driveState
+	subsystems map[string]*subsystem
+	warnings   []pci.Warning // of the last scan
+	retries    map[string]int
+}
+
+// run is the background work between Start and shutdown.
+type run struct {
+	ctx        context.Context
+	resync     func()
+	goroutines sync.WaitGroup
+}
+
+// NewManager validates the configuration. Invalid rules are a [*pci.ConfigError].
+func NewManager(cfg Config, ledger Ledger) (*Manager, error) {
+	cfg = cfg.withDefaults()
+	parsed, err := parseRules(cfg.Terms.DeviceSpec, cfg.DeviceSpec)
+	if cfg.Scanner == nil || cfg.Machine == nil || ledger == nil {
+		err = errors.Join(err, errors.New("pool: a Scanner, a Machine and a Ledger are required"))
+	}
+	if err != nil {
+		return nil, err
+	}
+	archive, _ := ledger.(Archive)
+	return &Manager{
+		cfg: cfg, rules: parsed, dir: stateDir(cfg.Dir), ledger: ledger, archive: archive, log: cfg.Logger,
+		readSlots: make(chan struct{}, maxFullReads), statusSignal: make(chan struct{}, 1), sendSignal: make(chan struct{}, 1),
+		drives: map[pci.Address]*driveState{}, subsystems: map[string]*subsystem{},
+		retries: map[string]int{stageBegin: 0, stageDrive: 0, stageFinish: 0, stageRecord: 0},
+	}, nil
+}
+
+// Start locks the state directory and enables background work until ctx ends. The manager calls resync, which must not
+// block, when it needs another pass soon. The caller must call wait, which returns after ctx and the work have ended.
+func (m *Manager) Start(ctx context.Context, resync func()) (wait func(), err error) {
+	if err := os.MkdirAll(m.cfg.Dir, 0o700); err != nil {
+		return nil, fmt.Errorf("create the nvme state directory %q: %w", m.cfg.Dir, err)
+	}
+	if err := m.dir.checkFormat(); err != nil {
+		return nil, err
+	}
+	lock, err := statedir.Lock(m.cfg.Dir)
+	if err != nil {
+		return nil, err
+	}
+	r := &run{ctx: ctx, resync: resync}
+	m.mu.Lock()
+	m.run = r
+	m.mu.Unlock()
+	r.goroutines.Go(func() { m.watchHostUse(ctx) })
+	r.goroutines.Go(func() { m.runStatusPublisher(ctx) })
+	r.goroutines.Go(func() { m.runRecordSender(ctx) })
+	return func() { m.awaitShutdown(r, lock) }, nil
+}
+
+func (m *Manager) awaitShutdown(r *run, lock io.Closer) {
+	<-r.ctx.Done()
+	m.mu.Lock()
+	m.run = nil
+	m.mu.Unlock()
+	idle := make(chan struct{})
+	go func() {
+		r.goroutines.Wait()
+		_ = lock.Close() // nothing was written
+		close(idle)
+	}()
+	select {
+	case <-idle:
+	case <-time.After(shutdownGrace):
+		m.log.Warn("stopping while nvme commands are still running; the next start checks their outcome")
+	}
+}
+
+// Wake requests a pass because a device may be ready for its erase. It reports whether a job is already working on the
+// device, and returns [ErrStopped] if the manager is not running.
+func (m *Manager) Wake(device string) (isBusy bool, err error) {
+	m.mu.Lock()
+	r := m.run
+	for _, s := range m.subsystems {
+		if s.job != nil && s.job.device == device {
+			isBusy = true
+			s.job.needsResync.Store(true) // the ledger may have refused this job a moment ago
+		}
+	}
+	m.mu.Unlock()
+	if r == nil {
+		return false, ErrStopped
+	}
+	if !isBusy {
+		r.resync()
+	}
+	return isBusy, nil
+}
+
+// The keys of [Manager.Retries].
+const (
+	stageBegin  = "begin"
+	stageDrive  = "drive"
+	stageFinish = "finish"
+	stageRecord = "record"
+)
+
+// Retries counts retries by stage: "begin" and "finish" for calls to the ledger, "record" for sending records to the
+// archive, and "drive" for a drive that was in use or did not respond.
+func (m *Manager) Retries() map[string]int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return maps.Clone(m.retries)
+}
+
+func (m *Manager) countRetry(stage string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.retries[stage]++
+}
+
+func (m *Manager) isRunning() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.run != nil
+}
+
+func (m *Manager) requestPass() {
+	m.mu.Lock()
+	r := m.run
+	m.mu.Unlock()
+	if r != nil {
+		r.resync()
+	}
+}
+
+func (m *Manager) lastSnapshot() Snapshot {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.snapshot
+}
+
+// saveOrLog saves a change that a later pass can derive again.
+func (m *Manager) saveOrLog(c checkpoint) {
+	if err := m.dir.save(c); err != nil {
+		m.log.Warn("cannot save drive state", "address", c.Address, "error", err)
+	}
+}
+
+// signal wakes the receiver of a channel with capacity one, without blocking.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

@@ -1,0 +1,176 @@
+package pool
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/go-cyborg/cyborg/nvme"
+	"github.com/go-cyborg/cyborg/pci"
+)
+
+// observation combines the host's, the state directory's and the ledger's data on one drive at one moment.
+type observation struct {
+	match      // zero if no selected drive is at the address
+	address    pci.Address
+	observedAt time.Time
+	current    Drive      // zero if the drive cannot be identified now
+	saved      checkpoint // zero for an unknown drive
+	entry      Entry      // zero if the address is not in the ledger
+
+	isBusy      bool // a job owns the checkpoint, so saved may be out of date
+	isStateLost bool // the drive is in the ledger, but its checkpoint is missing
+	isRestored  bool // saved comes from the archive and has not been written yet
+	isStale     bool // the ledger says free, but the drive was used on the host or at another address since its erase
+
+	movedFrom string        // another address at which this drive is allocated
+	users     []string      // users on the host
+	usedAt    time.Time     // last known use by the host
+	silence   time.Duration // time for which the drive has not identified itself
+}
+
+func (o *observation) serial() string {
+	return cmp.Or(o.current.Serial, o.saved.Serial, o.entry.Drive.Serial)
+}
+func (o *observation) location() location { return location{o.serial(), o.address.String()} }
+func (o *observation) isSelected() bool   { return o.rule != nil }
+func (o *observation) isInLedger() bool   { return o.entry.Device != "" }
+func (o *observation) isForeign() bool    { return o.entry.ManagedBy != "" }
+func (o *observation) isFree() bool       { return o.entry.State == nvme.Available && !o.entry.Held }
+func (o *observation) isOnHost() bool     { return o.decision.Device.Driver == hostDriver }
+
+// isReplaced reports whether the drive at the address differs from the one in the ledger.
+func (o *observation) isReplaced() bool {
+	return o.entry.Drive.Serial != "" && o.current.Serial != "" && o.entry.Drive.Serial != o.current.Serial
+}
+
+// isPresent reports whether the ledger's drive is at its address, as far as the host can tell.
+func (o *observation) isPresent() bool { return o.isSelected() && !o.isReplaced() && o.movedFrom == "" }
+
+func (o *observation) subsystemKey() string {
+	return cmp.Or(o.saved.Serial, o.serial(), o.address.String())
+}
+
+// ScanError means that the host's PCI functions could not be listed.
+type ScanError struct{ Err error }
+
+func (e *ScanError) Error() string { return "discover nvme drives: " + e.Err.Error() }
+
+// Unwrap returns the error of the [Scanner].
+func (e *ScanError) Unwrap() error { return e.Err }
+
+// scanMode says how far a scan can rely on the last snapshot.
+type scanMode int
+
+const (
+	freshSnapshot scanMode = iota
+	agedSnapshot           // a drive may have been assigned since
+)
+
+// scan observes all selected drives and records any use by the host. It writes no checkpoint.
+func (m *Manager) scan(ctx context.Context, mode scanMode) ([]*observation, error) {
+	found, warnings, err := m.cfg.Scanner.Scan()
+	if err != nil {
+		return nil, &ScanError{err}
+	}
+	entries := m.lastSnapshot().Entries
+	for _, f := range found {
+		if e, ok := entries[f.Address]; ok && e.ManagedBy == "" && !f.Class.Known() { // it must not count as missing
+			return nil, fmt.Errorf("discover nvme drives: the pci class of %s cannot be read", f.Address)
+		}
+	}
+	matches, ruleWarnings := m.rules.selectDrives(found, m.serialAt)
+	m.markSelected(matches)
+	m.logNewWarnings(slices.Concat(warnings, ruleWarnings))
+	var drives []*observation
+	for _, selected := range matches {
+		if o := m.observe(ctx, selected, entries, mode); o.serial() == "" || m.rules.allowsSerial(o.rule, o.serial()) {
+			drives = append(drives, o) // the test excludes a drive that was swapped in during the scan
+		}
+	}
+	m.watchUnselected(ctx, found)
+	return drives, nil
+}
+
+func (m *Manager) markSelected(matches []match) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	selected := map[*driveState]bool{}
+	for _, s := range matches {
+		selected[m.driveLocked(s.decision.Device.Address)] = true
+	}
+	for _, d := range m.drives {
+		if d.isSelected != selected[d] {
+			d.isSelected = selected[d]
+			signal(m.statusSignal)
+		}
+	}
+}
+
+// logNewWarnings logs the warnings that the previous scan did not have. A rule that selects every drive is legitimate.
+func (m *Manager) logNewWarnings(warnings []pci.Warning) {
+	m.mu.Lock()
+	before := m.warnings
+	m.warnings = warnings
+	m.mu.Unlock()
+	for _, w := range warnings {
+		if !slices.Contains(before, w) && w.Code != pci.WarnMatchesAll {
+			m.log.Warn(w.Message, "where", w.Where, "code", string(w.Code))
+		}
+	}
+}
+
+func (m *Manager) observe(ctx context.Context, selected match, entries map[pci.Address]Entry, mode scanMode) *observation {
+	device := selected.decision.Device
+	o := &observation{match: selected, address: device.Address, observedAt: time.Now(), entry: entries[device.Address], current: m.identify(device)}
+	o.movedFrom = m.findFormerAllocation(ctx, o, entries)
+	o.silence = m.trackSilence(o)
+	o.users = m.findHostUsers(ctx, o, mode)
+	if o.serial() == "" {
+		return o
+	}
+	m.loadCheckpoint(o, o.serial())
+	o.usedAt = m.lastHostUse(ctx, o.location())
+	if len(o.users) > 0 {
+		m.noteHostUse(ctx, o)
+	}
+	disturbedAt := latest(o.usedAt, m.lastSeenElsewhere(ctx, &o.saved))
+	o.isStale = o.isFree() && disturbedAt.After(o.saved.CleanedAt)
+	hasLeftLedger := entries != nil && !o.isInLedger() && !o.saved.canEnterLedger()
+	if o.saved.Admission != "" && (hasLeftLedger || o.saved.predates(disturbedAt) && !o.entry.Held) {
+		o.saved.Admission, o.saved.WaitReason = "", ""
+	}
+	return o
+}
+
+// loadCheckpoint sets o.saved. For a drive in the ledger whose file is lost, it falls back to the archive's copy and then
+// to the ledger entry.
+func (m *Manager) loadCheckpoint(o *observation, serial string) {
+	l := location{serial, o.address.String()}
+	o.isBusy = m.runningJob(serial) != nil // before loading: a job that ends in between has changed the file
+	var err error
+	if o.saved, err = m.dir.load(l); err != nil {
+		m.log.Warn("cannot load drive state; treating it as lost", "address", l.address, "error", err)
+	}
+	if o.isForeign() || o.entry.Drive.Serial != serial {
+		return
+	}
+	if o.saved.Serial == "" {
+		o.saved, err = parseCheckpoint([]byte(o.entry.SavedState))
+		o.isRestored = err == nil && o.saved.location() == l
+		if o.isStateLost = !o.isRestored; o.isStateLost {
+			o.saved = checkpoint{Address: l.address, Drive: o.entry.Drive}
+		}
+		if o.entry.Withdrawn && o.saved.Withdrawal == "" {
+			o.saved.Withdrawal, o.saved.DirtiedAt = reasonEvidenceLost, timeAfter(o.saved.CleanedAt)
+		}
+	}
+	o.saved.Admission = cmp.Or(o.saved.Admission, admittedByLedger)
+}
+
+// awaitsArchive reports whether decisions on a drive must wait because the archive may hold its lost state.
+func (m *Manager) awaitsArchive(o *observation) bool {
+	return o.isStateLost && m.lastSnapshot().Archive == ArchiveUnreachable
+}

@@ -1,0 +1,152 @@
+package pool
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"github.com/go-cyborg/cyborg/nvme"
+	"github.com/go-cyborg/cyborg/pci"
+)
+
+// NotSelectedError means that no rule selects a drive at an address.
+type NotSelectedError struct{ Address string }
+
+func (e *NotSelectedError) Error() string { return "no rule selects an NVMe drive at " + e.Address }
+
+// Addresses returns the addresses of all selected drives, admitted or not.
+func (m *Manager) Addresses() ([]pci.Address, error) {
+	found, _, err := m.cfg.Scanner.Scan()
+	if err != nil {
+		return nil, err
+	}
+	matches, _ := m.rules.selectDrives(found, m.serialAt)
+	var addresses []pci.Address
+	for _, s := range matches {
+		addresses = append(addresses, s.decision.Device.Address)
+	}
+	return addresses, nil
+}
+
+// Explain returns the plan for erasing a selected drive. It changes nothing.
+func (m *Manager) Explain(ctx context.Context, address string) (nvme.Explanation, error) {
+	o, err := m.observeAddress(ctx, address)
+	if err != nil {
+		return nvme.Explanation{}, err
+	}
+	plan, err := m.explainErase(ctx, o)
+	return plan, m.preferInUse(ctx, o, err)
+}
+
+// Sample reads a few hundred blocks of a selected drive and classifies them. It changes nothing.
+func (m *Manager) Sample(ctx context.Context, address string) (nvme.Sampled, error) {
+	o, err := m.observeAddress(ctx, address)
+	if err != nil {
+		return nvme.Sampled{}, err
+	}
+	t, err := m.cfg.Machine.Open(o.address.String(), false)
+	if err != nil {
+		return nvme.Sampled{}, m.preferInUse(ctx, o, err)
+	}
+	defer t.Close()
+	return nvme.Sample(ctx, t, nvme.Options{Address: o.address.String(), Serial: o.serial()})
+}
+
+// Adopt allows a drive's content to be destroyed and accepts its present firmware. It applies to a new drive with data, a
+// withdrawn drive and a failed one, and it ends a running full read. An observer must call [Manager.Reconcile] first.
+//
+// Errors include [*NotSelectedError], [*nvme.IdentityError], [*nvme.InUseError] and [*RefusedError].
+func (m *Manager) Adopt(ctx context.Context, address, serial string) error {
+	o, err := m.observeUnowned(ctx, address, serial)
+	if err != nil {
+		return err
+	}
+	if o.entry.State == nvme.Available && m.obstacle(o) == "" {
+		return o.refuse("it is clean and available: there is nothing to adopt")
+	}
+	err = m.dir.writeMarker(o.location(), adoptionMarker, time.Now())
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("the state directory does not exist; start the service first: %w", err)
+	}
+	m.requestPass()
+	return err
+}
+
+// Erase schedules another erase of an available drive. The ledger decides atomically between this request and a concurrent
+// assignment. Its errors are those of [Manager.Adopt].
+func (m *Manager) Erase(ctx context.Context, address, serial string) error {
+	o, err := m.observeUnowned(ctx, address, serial)
+	switch {
+	case err != nil:
+		return err
+	case o.saved.Withdrawal != "":
+		return o.refuse(m.withdrawalReason(&o.saved))
+	case o.entry.State == nvme.Failed:
+		return o.refuse("its last erase failed: " + m.cfg.Terms.Retry(o.entry.Device))
+	case !o.isFree() || m.obstacle(o) != "":
+		return o.refuse("it is not available: " + cmp.Or(m.obstacle(o), "an erase is already scheduled"))
+	}
+	defer m.requestPass()
+	return m.ledger.MarkDirty(ctx, o.entry.Device, "an operator requested an erase")
+}
+
+func (m *Manager) observeAddress(ctx context.Context, address string) (*observation, error) {
+	parsed, err := pci.ParseAddress(address)
+	if err != nil {
+		return nil, err
+	}
+	drives, err := m.scan(ctx, agedSnapshot)
+	if err != nil {
+		return nil, err
+	}
+	for _, o := range drives {
+		if o.address == parsed {
+			return o, nil
+		}
+	}
+	return nil, &NotSelectedError{address}
+}
+
+// observeUnowned returns the drive at an address if it has the given serial number, no owner and no user.
+func (m *Manager) observeUnowned(ctx context.Context, address, serial string) (*observation, error) {
+	o, err := m.observeAddress(ctx, address)
+	switch {
+	case err != nil:
+		return nil, err
+	case o.serial() == "":
+		return nil, o.refuse("it cannot be identified: bind it to the nvme driver")
+	case o.serial() != serial:
+		return nil, &nvme.IdentityError{Want: serial, Have: o.serial()}
+	case o.movedFrom != "" || o.isForeign():
+		return nil, o.refuse(m.identityObstacle(o))
+	case o.isReplaced():
+		return nil, o.refuse(m.identityObstacle(o) + "; to remove the former drive, " + m.cfg.Terms.Forget(o.entry.Device))
+	case o.entry.State == nvme.Allocated:
+		return nil, o.refuse("it is allocated")
+	case o.entry.State == nvme.Cleaning: // the running process holds the claim
+		return o, m.checkIdle(ctx, o.address)
+	}
+	users, err := m.findUsers(ctx, o)
+	if err == nil && len(users) > 0 {
+		err = &nvme.InUseError{Users: users}
+	}
+	return o, err
+}
+
+// preferInUse replaces the error of opening a drive behind another driver with the names of its users, if it has any.
+func (m *Manager) preferInUse(ctx context.Context, o *observation, err error) error {
+	if err == nil || o.isOnHost() {
+		return err
+	}
+	if inUse := m.checkIdle(ctx, o.address); isError[*nvme.InUseError](inUse) {
+		return inUse
+	}
+	return err
+}
+
+func (o *observation) refuse(reason string) error {
+	return &RefusedError{Device: o.address.String(), State: o.entry.State, Reason: reason}
+}

@@ -1,0 +1,121 @@
+package pool
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-cyborg/cyborg/nvme"
+	"github.com/go-cyborg/cyborg/pci"
+)
+
+// planErase checks whether a drive can be erased under its rule, and saves the answer in the checkpoint.
+func (m *Manager) planErase(ctx context.Context, o *observation) error {
+	c := &o.saved
+	switch plan, err := m.explainErase(ctx, o); {
+	case isError[*nvme.RefusedError](err), isError[*nvme.InUseError](err): // the latter means a shared namespace
+		c.Refusal = err.Error()
+	case err != nil:
+		return err
+	default:
+		c.Refusal = m.checkDuration(plan)
+		if c.Baseline == nil {
+			c.Baseline = &nvme.Baseline{Firmware: plan.Firmware, Namespaces: plan.Namespaces}
+		}
+	}
+	if c.Policy != o.rule.policy || c.Timeout != m.cfg.Timeout { // the operator changed the outcome, not an upgrade
+		c.LegacyRefusal = false
+	}
+	c.Policy, c.Timeout, c.Drive, c.Address = o.rule.policy, m.cfg.Timeout, o.current, o.address.String()
+	c.Plugged = m.cfg.Machine.Plugged(c.Address)
+	if !m.isRunning() {
+		return nil
+	}
+	err := m.dir.save(*c)
+	m.updateDrive(o.address, func(d *driveState) { d.isPlanned = err == nil })
+	return err
+}
+
+// checkDuration returns a refusal if the erase is expected to exceed the timeout, or "".
+func (m *Manager) checkDuration(plan nvme.Explanation) string {
+	if first := plan.Steps[0]; first.Estimate > m.cfg.Timeout {
+		return fmt.Sprintf("%s takes about %s, and %s allows %s", first.Method, first.Estimate.Round(time.Minute), m.cfg.Terms.Timeout, m.cfg.Timeout)
+	}
+	return ""
+}
+
+func (m *Manager) explainErase(ctx context.Context, o *observation) (nvme.Explanation, error) {
+	t, err := m.cfg.Machine.Open(o.address.String(), false)
+	if err != nil {
+		return nvme.Explanation{}, err
+	}
+	defer t.Close()
+	options, err := m.eraseOptions(ctx, o)
+	if err != nil {
+		return nvme.Explanation{}, err
+	}
+	plan, err := nvme.Explain(ctx, t, m.cfg.Machine, options)
+	if isError[*nvme.RefusedError](err) || isError[*nvme.InUseError](err) {
+		err = fmt.Errorf("%w%s", err, m.portAdvice(ctx, o, err))
+	}
+	return plan, err
+}
+
+// portAdvice returns the remedy for a refusal that other controllers of the drive may have caused, or "".
+func (m *Manager) portAdvice(ctx context.Context, o *observation, refusal error) string {
+	ports, _ := m.listPorts(ctx, o.address.String()) // the advice is optional
+	if i := slices.IndexFunc(ports, m.isAssignablePort); i >= 0 {
+		return "; its other port, " + ports[i].Address + ", is selected too: select only one"
+	}
+	if len(ports) == 0 && strings.Contains(refusal.Error(), "controller") {
+		return "; if a controller that this host cannot see is unused, list its ID in the rule's " + keyUnusedControllers
+	}
+	return ""
+}
+
+// eraseOptions applies the drive's rule and lists its idle controllers. Package nvme checks the visible ones for users. A
+// declaration in the rule is ignored if it could refer to a controller that has an owner.
+func (m *Manager) eraseOptions(ctx context.Context, o *observation) (nvme.Options, error) {
+	options := nvme.Options{Address: o.address.String(), Serial: o.serial(), Policy: o.rule.policy, Timeout: m.cfg.Timeout}
+	ports, err := m.listPorts(ctx, options.Address)
+	if err != nil || slices.ContainsFunc(ports, m.isAssignablePort) {
+		return options, err
+	}
+	for _, port := range ports {
+		options.Idle = append(options.Idle, port.ID)
+	}
+	if !slices.ContainsFunc(m.otherControllers(o), m.isAssignable) {
+		options.Idle = append(options.Idle, o.rule.unusedControllers...)
+	}
+	return options, nil
+}
+
+// dependsOnIdlePorts reports whether a drive would be refused if its other controllers did not count as idle.
+func (m *Manager) dependsOnIdlePorts(ctx context.Context, o *observation, t nvme.Transport) (bool, error) {
+	plan, err := nvme.Explain(ctx, t, m.cfg.Machine, nvme.Options{Address: o.address.String(), Serial: o.serial(), Policy: o.rule.policy})
+	if isError[*nvme.RefusedError](err) || isError[*nvme.InUseError](err) {
+		return true, nil
+	}
+	return err == nil && m.checkDuration(plan) != "", err
+}
+
+func (m *Manager) listPorts(ctx context.Context, address string) ([]nvme.Port, error) {
+	if lister, ok := m.cfg.Machine.(nvme.PortLister); ok {
+		return lister.OtherPorts(ctx, address)
+	}
+	return nil, nil
+}
+
+// isAssignablePort reports whether a port can have an owner of its own. Such a port never counts as idle: its owner may
+// merely be shut off.
+func (m *Manager) isAssignablePort(p nvme.Port) bool {
+	address, err := pci.ParseAddress(p.Address)
+	return err != nil || m.isAssignable(address)
+}
+
+func (m *Manager) isAssignable(address pci.Address) bool {
+	_, isInLedger := m.lastSnapshot().Entries[address]
+	return isInLedger || m.drive(address).isSelected
+}

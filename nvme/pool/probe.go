@@ -1,0 +1,200 @@
+package pool
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/go-cyborg/cyborg/nvme"
+	"github.com/go-cyborg/cyborg/pci"
+)
+
+// probeWait is how long a pass waits for the probes of free drives. A later pass uses the result of a slower one.
+const probeWait = 10 * time.Second
+
+// errRebound voids a probe, because the drive may have a new owner.
+var errRebound = errors.New("the drive left the nvme driver during the check")
+
+// probeResult is the outcome of a read-only check of a free drive.
+type probeResult struct {
+	sanitize     nvme.SanitizeLog
+	fingerprint  nvme.Fingerprint
+	changes      []string // since the saved fingerprint
+	nextFirmware *string  // activated by the next reset; nil if unknown
+	err          error    // if set, the fingerprint could not be taken
+}
+
+// startProbe probes a drive in the background, so that a hung drive does not block the pass.
+func (m *Manager) startProbe(o *observation) {
+	l, expected := o.location(), m.expectedFingerprint(o)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	r, d := m.run, m.driveLocked(o.address)
+	if r == nil || d.probe != nil || o.current.Serial == "" {
+		return
+	}
+	result := make(chan probeResult, 1)
+	d.probe = result
+	r.goroutines.Go(func() { result <- m.probeDrive(r.ctx, l, expected) })
+}
+
+// collectProbes waits for the running probes and acts on their results.
+func (m *Manager) collectProbes(ctx context.Context, drives []*observation) {
+	waiting, cancel := context.WithTimeout(ctx, probeWait)
+	defer cancel()
+	for _, o := range drives {
+		probe := m.drive(o.address).probe
+		if probe == nil || o.isBusy {
+			continue
+		}
+		timeout := waiting.Done()
+		if len(probe) > 0 {
+			timeout = nil
+		}
+		select {
+		case <-timeout:
+		case result := <-probe:
+			m.updateDrive(o.address, func(d *driveState) { d.probe = nil })
+			if o.isFree() && !o.isStale && o.current.Serial == o.saved.Serial {
+				m.applyProbe(ctx, o, result)
+			}
+		}
+	}
+}
+
+func (m *Manager) probeDrive(ctx context.Context, l location, expected *nvme.Fingerprint) (r probeResult) {
+	defer func() {
+		if driver, err := m.cfg.Machine.Driver(ctx, l.address); err != nil || driver != hostDriver {
+			r = probeResult{err: errRebound}
+		}
+	}()
+	t, err := m.cfg.Machine.Open(l.address, false)
+	if err != nil {
+		return probeResult{err: err}
+	}
+	defer t.Close()
+	r.sanitize = readSanitizeLog(ctx, t)
+	r.fingerprint, r.err = nvme.TakeFingerprint(ctx, t, nvme.Options{Address: l.address, Serial: l.serial})
+	switch {
+	case expected == nil:
+	case r.err == nil:
+		r.changes = expected.Changes(r.fingerprint)
+	default: // a changed layout can be the reason why the drive is unreadable
+		r.changes, _ = nvme.CheckFingerprint(ctx, t, *expected)
+	}
+	if next, err := nvme.NextFirmware(ctx, t); err == nil {
+		r.nextFirmware = &next
+	}
+	return r
+}
+
+// applyProbe withdraws a free drive whose content changed, and has one erased again whose content is not at stake.
+func (m *Manager) applyProbe(ctx context.Context, o *observation, r probeResult) {
+	c := &o.saved
+	m.noteProbeError(ctx, o, r.err)
+	isSanitizeUnfinished := r.sanitize.Status == nvme.SanitizeInProgress || r.sanitize.Status == nvme.SanitizeFailed
+	switch b := c.Baseline; {
+	case len(r.changes) > 0:
+		m.withdraw(ctx, o, describeChanges(r.changes))
+	case isSanitizeUnfinished && !m.drive(o.address).isSanitizeChecked:
+		dirty := *c
+		dirty.Fingerprint = nil // the sanitize has destroyed the content
+		m.markDirty(ctx, o, dirty, "its last sanitize is "+r.sanitize.Status.String())
+	case r.err != nil:
+	case b != nil && b.Firmware != "" && b.Firmware != o.current.Firmware:
+		m.markDirty(ctx, o, *c, fmt.Sprintf("its firmware changed from %s to %s", b.Firmware, o.current.Firmware))
+	default:
+		m.confirmClean(o, r)
+	}
+}
+
+// confirmClean saves the fingerprint, whose counters a power loss may have lowered, and any firmware that the operator has staged.
+func (m *Manager) confirmClean(o *observation, r probeResult) {
+	c := &o.saved
+	before := c.archivedForm()
+	c.Fingerprint, c.AwaitsFingerprint, c.Owner = new(m.reliablePart(o, r.fingerprint)), false, nil
+	if b := c.Baseline; b != nil {
+		b.Firmware, b.Next = cmp.Or(b.Firmware, o.current.Firmware), *cmp.Or(r.nextFirmware, &b.Next)
+	}
+	if c.archivedForm() != before {
+		m.saveOrLog(*c)
+	}
+	m.updateDrive(o.address, func(d *driveState) { d.isVerified, d.isSanitizeChecked = true, true })
+}
+
+// noteProbeError logs an error once. An unreadable drive is not known to have changed, so it is not withdrawn, but
+// Discover withholds it after [unreadableLimit].
+func (m *Manager) noteProbeError(ctx context.Context, o *observation, err error) {
+	text := ""
+	if err != nil && ctx.Err() == nil && !errors.Is(err, errRebound) {
+		text = err.Error()
+	}
+	if text != "" && text != m.drive(o.address).probeError {
+		m.log.Warn("cannot check the fingerprint of a free nvme drive; will retry", "address", o.address.String(), "error", err)
+	}
+	m.updateDrive(o.address, func(d *driveState) {
+		if d.probeError == "" {
+			d.unreadableSince = time.Now()
+		}
+		d.probeError = text
+	})
+}
+
+// rebindAndProbe identifies and probes a free drive that has another driver or none, by binding it to nvme for a moment.
+func (j *job) rebindAndProbe(ctx context.Context) {
+	former, err := j.bindToHost(ctx)
+	if isError[*nvme.InUseError](err) {
+		return
+	}
+	result := probeResult{err: err}
+	if err == nil {
+		if j.current = j.identify(pci.Device{Address: j.address, Driver: hostDriver}); j.current.Serial == "" {
+			result.err = errors.New(reasonSilent)
+		} else if !j.isReplaced() {
+			result = j.probeDrive(ctx, j.location(), j.expectedFingerprint(&j.observation))
+		}
+		j.restoreDriver(ctx, cmp.Or(former, hostDriver)) // a failed erase leaves a drive without a driver
+	}
+	if !j.isReplaced() {
+		j.savePlugToken(&j.observation)
+		j.applyProbe(ctx, &j.observation, result)
+	}
+	if result.err != nil && j.isFree() {
+		j.updateDrive(j.address, func(d *driveState) { d.nextRebind = time.Now().Add(pauseDuration) })
+	}
+	j.needsResync.Store(j.isReplaced() || !j.isFree())
+}
+
+func (m *Manager) expectedFingerprint(o *observation) *nvme.Fingerprint {
+	if o.saved.Fingerprint == nil {
+		return nil
+	}
+	return new(m.reliablePart(o, *o.saved.Fingerprint))
+}
+
+// reliablePart drops the write counters if they may include legitimate writes through another function of the drive.
+func (m *Manager) reliablePart(o *observation, f nvme.Fingerprint) nvme.Fingerprint {
+	for _, address := range m.otherControllers(o) {
+		if isSameBus(address, o.address) && address.Slot == o.address.Slot || m.isAssignable(address) {
+			f.Writes = nil
+		}
+	}
+	return f
+}
+
+func describeChanges(changes []string) string {
+	return "it changed after its last erase (" + strings.Join(changes, "; ") + ")"
+}
+
+// readSanitizeLog returns the Sanitize Status log page, or the zero value if the drive has none.
+func readSanitizeLog(ctx context.Context, t nvme.Transport) nvme.SanitizeLog {
+	const logID, size = 0x81, 512
+	page := make([]byte, size)
+	if t.Admin(ctx, nvme.GetLog(logID, size), page) != nil {
+		return nvme.SanitizeLog{}
+	}
+	return nvme.DecodeSanitizeLog(page)
+}

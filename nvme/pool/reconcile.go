@@ -1,0 +1,249 @@
+package pool
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/go-cyborg/cyborg/nvme"
+	"github.com/go-cyborg/cyborg/pci"
+)
+
+// blockedLimit is how long a drive that needs an erase may be missing or in use before the erase fails.
+const blockedLimit = time.Hour
+
+// Reconcile acts on a fresh snapshot of the ledger: it starts and resumes erases in the background, checks the
+// fingerprints of free drives, and updates the archive. It returns an error only if the host cannot be scanned.
+func (m *Manager) Reconcile(ctx context.Context, snapshot Snapshot) error {
+	m.setSnapshot(snapshot)
+	drives, err := m.observeLedger(ctx)
+	if err != nil {
+		return err
+	}
+	if !m.isRunning() {
+		for _, o := range drives {
+			m.deriveStatus(ctx, o)
+		}
+		return nil
+	}
+	for _, o := range drives {
+		if !o.isBusy && !m.awaitsArchive(o) {
+			m.reconcileDrive(ctx, o)
+		}
+	}
+	m.collectProbes(ctx, drives)
+	m.syncArchive(ctx, drives)
+	return nil
+}
+
+func (m *Manager) setSnapshot(snapshot Snapshot) {
+	entries := map[pci.Address]Entry{}
+	maps.Copy(entries, snapshot.Entries)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.snapshot = Snapshot{Entries: entries, Archive: snapshot.Archive}
+	for address := range entries {
+		m.driveLocked(address)
+	}
+	for address, d := range m.drives {
+		before, e := d.Status, entries[address]
+		if e.ManagedBy != "" {
+			e = Entry{}
+		}
+		if d.applyEntry(e); d.Status != before {
+			signal(m.statusSignal)
+		}
+	}
+}
+
+// observeLedger returns an observation for each of the manager's ledger entries. If the ledger's drive is missing or was
+// replaced, the checkpoint is still that drive's.
+func (m *Manager) observeLedger(ctx context.Context) ([]*observation, error) {
+	selected, err := m.scan(ctx, freshSnapshot)
+	if err != nil {
+		return nil, err
+	}
+	var drives []*observation
+	for address, entry := range m.lastSnapshot().Entries {
+		if entry.ManagedBy != "" {
+			continue
+		}
+		o := &observation{address: address, entry: entry}
+		if i := slices.IndexFunc(selected, func(o *observation) bool { return o.address == address }); i >= 0 {
+			o = selected[i]
+		}
+		if !o.isSelected() || o.isReplaced() {
+			m.loadCheckpoint(o, entry.Drive.Serial)
+		}
+		o.saved.Address = address.String()
+		drives = append(drives, o)
+	}
+	return drives, nil
+}
+
+// reconcileDrive calls the handler for the drive's state. A drive in an unknown state is not touched.
+func (m *Manager) reconcileDrive(ctx context.Context, o *observation) {
+	if o.isRestored {
+		m.log.Info("restored lost nvme drive state from the archive", "address", o.saved.Address, "serial", o.saved.Serial)
+		m.saveOrLog(o.saved)
+	}
+	m.savePlugToken(o)
+	if o.entry.HasOwner && o.entry.State != nvme.Allocated {
+		m.handleInconsistent(o)
+		return
+	}
+	switch o.entry.State {
+	case nvme.Available:
+		m.handleAvailable(ctx, o)
+	case nvme.Allocated:
+		m.handleAllocated(ctx, o)
+	case nvme.PendingCleaning, nvme.Cleaning:
+		m.handleDirty(o)
+	case nvme.Failed:
+		m.handleFailed(o)
+	}
+}
+
+// handleAvailable checks that a free drive is still clean.
+func (m *Manager) handleAvailable(ctx context.Context, o *observation) {
+	m.dropAttempt(o)
+	if !o.isSelected() || o.isReplaced() || !o.isFree() {
+		return
+	}
+	m.acceptForced(ctx, o, o.current.Firmware)
+	switch d := m.drive(o.address); {
+	case o.saved.Withdrawal != "": // the ledger has not acknowledged it yet
+		m.withdraw(ctx, o, o.saved.Withdrawal)
+	case len(o.users) > 0 || o.isStale: // Discover removes it from the ledger
+	case o.saved.Fingerprint == nil && !o.saved.AwaitsFingerprint:
+		m.withdraw(ctx, o, reasonEvidenceLost)
+	case o.isOnHost():
+		m.startProbe(o)
+	case !d.isVerified && time.Now().After(d.nextRebind):
+		m.startJob(o, o.entry.Device, Reading, (*job).rebindAndProbe)
+	}
+}
+
+// handleAllocated records the owner. Earlier decisions about the drive's content do not apply to the owner's data.
+func (m *Manager) handleAllocated(ctx context.Context, o *observation) {
+	m.dropAttempt(o)
+	c := &o.saved
+	if o.isSelected() && !o.isReplaced() {
+		m.acceptForced(ctx, o, c.Firmware)
+	}
+	if err := m.dir.removeAdoption(c.location()); err != nil {
+		m.log.Warn("cannot remove adoption marker", "address", c.Address, "error", err)
+	}
+	owner := o.entry.Owner
+	if c.Owner != nil && owner == (Owner{}) {
+		owner = *c.Owner // an earlier snapshot knew more
+	}
+	if c.Owner == nil || *c.Owner != owner || !c.DirtiedAt.IsZero() {
+		c.Owner, c.StaleOwner, c.IsNew, c.Withdrawal, c.DirtiedAt = &owner, Owner{}, false, "", time.Time{}
+		m.saveOrLog(*c)
+	}
+}
+
+// handleDirty advances the erase of a drive that is pending or cleaning.
+func (m *Manager) handleDirty(o *observation) {
+	c, device := &o.saved, o.entry.Device
+	switch decideErase(eraseFacts{
+		isCleaning: o.entry.State == nvme.Cleaning, isPresent: o.isPresent(),
+		isWithdrawn: c.Withdrawal != "" && !m.dir.isAdopted(c.location()),
+		phase:       c.phase(device, m.cfg.Machine.Plugged(c.Address)),
+	}) {
+	case startErase:
+		if !m.isPaused(o) && m.lastSnapshot().Archive != ArchiveUnreachable { // the record needs the owner
+			c.Attempt = nil
+			m.startJob(o, device, Erasing, (*job).erase)
+		}
+	case resumeErase:
+		if !m.isPaused(o) {
+			m.startJob(o, device, Erasing, (*job).erase)
+		}
+	case deliverResult:
+		m.startJob(o, device, Erasing, (*job).deliverResult)
+	case awaitDrive:
+		m.handleMissing(o)
+	case awaitAdoption:
+		m.setReason(o.address, m.withdrawalReason(c))
+	}
+}
+
+// handleMissing fails the erase of a drive that was replaced or has been missing for [blockedLimit].
+func (m *Manager) handleMissing(o *observation) {
+	reason := "no drive is at its address, or no rule of " + m.cfg.Terms.DeviceSpec + " selects it"
+	if o.isSelected() {
+		reason = m.identityObstacle(o)
+	}
+	if m.setBlocked(o.address, reason) > blockedLimit || o.isReplaced() {
+		m.startJob(o, o.entry.Device, Erasing, func(j *job, ctx context.Context) {
+			j.saved.Attempt = newAttempt(j.device)
+			if j.beginAttempt(ctx) && j.recordResult(ctx, nvme.Record{}, errors.New(reason)) {
+				j.deliverResult(ctx)
+			}
+		})
+	}
+}
+
+// handleFailed leaves the drive to the operator.
+func (m *Manager) handleFailed(o *observation) {
+	m.dropAttempt(o)
+	if !o.saved.Failed { // lost with the state directory; acceptForced depends on it
+		o.saved.Failed = true
+		m.saveOrLog(o.saved)
+	}
+	m.showFailure(o)
+}
+
+// handleInconsistent reports an entry that has an owner but is not allocated. The first occurrence is ignored, because a
+// snapshot need not be atomic.
+func (m *Manager) handleInconsistent(o *observation) {
+	if m.drive(o.address).isInconsistent {
+		m.setReason(o.address, "it has an owner although its state is "+string(o.entry.State)+"; nothing is erased")
+	}
+	m.updateDrive(o.address, func(d *driveState) { d.isInconsistent = true })
+}
+
+// showFailure takes the reason for a failed drive from its last record, for example after a restart.
+func (m *Manager) showFailure(o *observation) {
+	if m.drive(o.address).Reason == "" {
+		m.setReason(o.address, m.dir.lastRecord(o.entry.Drive).Reason)
+	}
+}
+
+// dropAttempt removes an attempt that the ledger has moved past. A failed drive keeps its journal, because the next attempt
+// may find the sanitize still running.
+func (m *Manager) dropAttempt(o *observation) {
+	if a := o.saved.Attempt; a == nil || a.Device != o.entry.Device {
+		return
+	}
+	if o.entry.State != nvme.Failed && !m.clearJournal(o) {
+		return
+	}
+	o.saved.Attempt = nil
+	m.saveOrLog(o.saved)
+}
+
+func (m *Manager) clearJournal(o *observation) bool {
+	err := m.dir.journal(o.saved.location()).Clear()
+	if err != nil {
+		m.log.Warn("cannot remove erase journal", "address", o.saved.Address, "error", err)
+	}
+	return err == nil
+}
+
+// acceptForced treats a drive as clean, with the given firmware, if an operator returned it to service after a failed erase.
+func (m *Manager) acceptForced(ctx context.Context, o *observation, firmware string) {
+	c := &o.saved
+	if !c.Failed || m.lastSeenElsewhere(ctx, c).After(c.CleanedAt) || !m.clearJournal(o) {
+		return
+	}
+	c.AdmittedAt = latest(time.Now().UTC(), o.usedAt, c.DirtiedAt)
+	c.markClean(c.AdmittedAt, firmware, nil) // the next erase restores the namespaces
+	o.isStale = false
+	m.updateDrive(o.address, func(d *driveState) { d.isSanitizeChecked, d.isVerified = true, false })
+	m.saveOrLog(*c)
+}

@@ -1,0 +1,131 @@
+package pool
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/go-cyborg/cyborg/internal/backoff"
+	"github.com/go-cyborg/cyborg/nvme"
+)
+
+// recordResult appends the attempt's record and saves its outcome. It reports whether both are on disk; only then may the
+// ledger be told.
+func (j *job) recordResult(ctx context.Context, erased nvme.Record, eraseErr error) bool {
+	c, a := &j.saved, j.saved.Attempt
+	if eraseErr == nil {
+		a.Result = nvme.ResultClean
+		if c.Baseline == nil {
+			c.Baseline = &nvme.Baseline{Namespaces: erased.Namespaces}
+		}
+		c.markClean(latest(erased.Finished, c.AdmittedAt, c.DirtiedAt, j.lastHostUse(ctx, c.location())), erased.Firmware, c.Fingerprint)
+	} else {
+		c.Failed, a.Result, a.Reason = true, nvme.ResultError, eraseErr.Error()
+		if isError[*nvme.TimeoutError](eraseErr) {
+			a.Reason += "; raise " + j.cfg.Terms.Timeout + " to allow more time"
+		}
+	}
+	if erased.Version == 0 { // no command was sent
+		erased = nvme.Record{
+			Version: 1, Serial: c.Serial, Model: c.Model, Firmware: c.Firmware, Address: c.Address,
+			Started: a.Began, Finished: time.Now().UTC(), Result: a.Result, Reason: a.Reason,
+		}
+	}
+	record, err := j.saveResult(Record{Attempt: a.ID, Device: j.device, Host: j.cfg.Host, Cause: classify(eraseErr), Owner: a.Owner, Record: erased})
+	if err != nil {
+		j.setReason(j.address, "cannot save the result of its erase, which will be repeated in an hour: "+err.Error())
+		j.pauseFor(pauseDuration)
+		return false
+	}
+	j.updateDrive(j.address, func(d *driveState) { d.isVerified = eraseErr == nil && c.Fingerprint != nil })
+	j.publishRecord(ctx, record)
+	return true
+}
+
+func (j *job) saveResult(record Record) (Record, error) {
+	l := j.saved.location()
+	if record.Result == nvme.ResultClean {
+		if err := j.dir.removeAdoption(l); err != nil {
+			return record, err
+		}
+	}
+	if err := j.dir.continueChain(l, j.entry.LastRecord); err != nil {
+		return record, err
+	}
+	record, err := j.dir.appendRecord(l, record)
+	if err != nil {
+		return record, err
+	}
+	return record, j.dir.save(j.saved)
+}
+
+func (j *job) publishRecord(ctx context.Context, r Record) {
+	level, message := slog.LevelInfo, "nvme erase finished"
+	if r.Result != nvme.ResultClean {
+		level, message = slog.LevelError, "nvme erase failed"
+	}
+	j.log.Log(ctx, level, message, "address", r.Address, "serial", r.Serial, "device", r.Device, "instance", r.Instance, "result", r.Result,
+		"method", string(r.Method), "assurance", string(r.Assurance), "seconds", r.Finished.Sub(r.Started).Seconds(), "reason", r.Reason)
+	j.recordsSent.Store(false)
+	signal(j.sendSignal)
+	if j.cfg.OnRecord != nil {
+		j.cfg.OnRecord(r)
+	}
+}
+
+// deliverResult reports the saved outcome to the ledger, and retries with backoff until the ledger answers.
+func (j *job) deliverResult(ctx context.Context) {
+	c, a := &j.saved, j.saved.Attempt
+	outcome := nvme.Available
+	if a.Result != nvme.ResultClean {
+		outcome = nvme.Failed
+	}
+	if j.hasArchive() { // first, so that an available drive's fingerprint does not exist only on this host
+		j.archiveState(ctx, j.device, c)
+	}
+	delays := backoff.Policy{Initial: time.Second, Max: time.Minute, Jitter: 0.5}
+	for retry := 0; ; retry++ {
+		err := j.ledger.Finish(ctx, j.device, a.ID, outcome, a.Reason)
+		if isError[*RefusedError](err) {
+			j.log.Warn("nvme erase result was rejected as out of date", "address", c.Address, "device", j.device, "result", a.Result, "error", err)
+			break
+		}
+		if err == nil {
+			break
+		}
+		j.setReason(j.address, "cannot report the result of its erase: "+err.Error())
+		j.countRetry(stageFinish)
+		j.updateDrive(j.address, func(d *driveState) { d.Undelivered = true })
+		if delays.Wait(ctx, retry) != nil {
+			return
+		}
+	}
+	j.setReason(j.address, a.Reason)
+	j.updateDrive(j.address, func(d *driveState) { d.Undelivered, d.isEraseGranted = false, false })
+	c.Attempt = nil
+	j.saveOrLog(*c)
+	j.needsResync.Store(true)
+}
+
+// classify returns the [Record.Cause] of an error.
+func classify(err error) string {
+	switch {
+	case err == nil:
+		return ""
+	case isError[*nvme.InUseError](err):
+		return "in_use"
+	case isError[*nvme.IdentityError](err), isError[*nvme.StaleNodeError](err):
+		return "identity"
+	case isError[*nvme.BlockedError](err):
+		return "blocked"
+	case isError[*nvme.RefusedError](err):
+		return "refused"
+	case isError[*nvme.TimeoutError](err):
+		return "timeout"
+	case isError[*nvme.VerifyError](err):
+		return "verification"
+	case isError[*nvme.ChangedError](err), isError[*nvme.LayoutError](err), isError[*changedError](err):
+		return "changed"
+	}
+	return "failed"
+}

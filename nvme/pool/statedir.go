@@ -1,0 +1,191 @@
+package pool
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-cyborg/cyborg/internal/statedir"
+	"github.com/go-cyborg/cyborg/nvme"
+)
+
+// stateDir is the path of the state directory. It has one subdirectory, SERIAL@ADDRESS, per drive and address.
+type stateDir string
+
+// Suffixes of SERIAL@ADDRESS. The markers lie beside the subdirectory, so that another user can create them.
+const (
+	checkpointFile = "/drive.json"
+	journalFile    = "/erase.json"    // progress of a running erase
+	recordsFile    = "/records.jsonl" // one [Record] per line
+	cursorFile     = "/records.sent"  // hash of the last line that the [Archive] accepted
+	adoptionMarker = ".adopted"       // time of an adoption that has not been acted on
+	hostUseMarker  = ".used"          // time at which the host was seen to use the drive
+)
+
+// Files at the top of the state directory.
+const (
+	statusFile = "status.json" // status for other processes
+	ledgerFile = "ledger.json" // ledger of a [Pool]
+)
+
+// location is a drive at an address. A drive that was moved has several.
+type location struct{ serial, address string }
+
+func (c *checkpoint) location() location { return location{c.Serial, c.Address} }
+
+func (d stateDir) file(name string) string { return filepath.Join(string(d), name) }
+
+func (d stateDir) path(l location, suffix string) string {
+	return d.file(url.PathEscape(l.serial) + "@" + l.address + suffix)
+}
+
+// locations lists every location that has a subdirectory or a marker.
+func (d stateDir) locations() (out []location) {
+	entries, _ := os.ReadDir(string(d)) // a missing directory is empty
+	for _, e := range entries {
+		name := strings.TrimSuffix(strings.TrimSuffix(e.Name(), hostUseMarker), adoptionMarker)
+		at := strings.LastIndexByte(name, '@') // a serial number may contain one too
+		if at < 0 {
+			continue
+		}
+		serial, err := url.PathUnescape(name[:at])
+		if l := (location{serial, name[at+1:]}); err == nil && !slices.Contains(out, l) {
+			out = append(out, l)
+		}
+	}
+	return out
+}
+
+func (d stateDir) locationsOf(serial string) []location {
+	return slices.DeleteFunc(d.locations(), func(l location) bool { return l.serial != serial })
+}
+
+// load returns the zero checkpoint for an unknown drive, and with any error.
+func (d stateDir) load(l location) (checkpoint, error) {
+	path := d.path(l, checkpointFile)
+	content, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return checkpoint{}, nil
+	}
+	if err != nil {
+		return checkpoint{}, err
+	}
+	c, err := parseCheckpoint(content)
+	if err != nil {
+		return checkpoint{}, fmt.Errorf("read %s: %w", path, err)
+	}
+	return c, nil
+}
+
+func (d stateDir) save(c checkpoint) error {
+	c.Version = checkpointVersion
+	content, err := json.MarshalIndent(c, "", " ")
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(d.path(c.location(), ""), 0o700); err != nil {
+		return err
+	}
+	return statedir.WriteFile(d.path(c.location(), checkpointFile), append(content, '\n'))
+}
+
+// checkFormat fails if a newer release wrote a checkpoint, which may forbid an erase in a way that this one cannot see.
+func (d stateDir) checkFormat() error {
+	for _, l := range d.locations() {
+		if _, err := d.load(l); errors.Is(err, errNewerFormat) {
+			return err
+		}
+	}
+	return nil
+}
+
+// findPlugged returns the drive that was saved for an address with the given [Machine] token, or the zero Drive.
+func (d stateDir) findPlugged(address, plugged string) Drive {
+	for _, l := range d.locations() {
+		if l.address != address || plugged == "" {
+			continue
+		}
+		if c, err := d.load(l); err == nil && c.Plugged == plugged {
+			return c.Drive
+		}
+	}
+	return Drive{}
+}
+
+func (d stateDir) writeMarker(l location, marker string, at time.Time) error {
+	return statedir.WriteFile(d.path(l, marker), []byte(at.UTC().Format(time.RFC3339Nano)+"\n"))
+}
+
+func (d stateDir) readMarker(l location, marker string) (time.Time, error) {
+	content, err := os.ReadFile(d.path(l, marker))
+	if err != nil {
+		return time.Time{}, err
+	}
+	return time.Parse(time.RFC3339Nano, strings.TrimSpace(string(content)))
+}
+
+// lastHostUse returns the time in the host-use marker. An unreadable marker counts as a use right now.
+func (d stateDir) lastHostUse(l location) time.Time {
+	at, err := d.readMarker(l, hostUseMarker)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return time.Now()
+	}
+	return at
+}
+
+func (d stateDir) isAdopted(l location) bool {
+	_, err := os.Stat(d.path(l, adoptionMarker))
+	return err == nil
+}
+
+func (d stateDir) removeAdoption(l location) error { return statedir.Remove(d.path(l, adoptionMarker)) }
+
+// removeAdoptionBefore removes an adoption marker that is older than t or unreadable.
+func (d stateDir) removeAdoptionBefore(l location, t time.Time) error {
+	if at, err := d.readMarker(l, adoptionMarker); err == nil && !at.Before(t) {
+		return nil
+	}
+	return d.removeAdoption(l)
+}
+
+// journal is the path of an [nvme.Journal].
+type journal string
+
+func (d stateDir) journal(l location) journal { return journal(d.path(l, journalFile)) }
+
+func (j journal) Load() (nvme.Attempt, error) {
+	var a nvme.Attempt
+	if err := readJSON(string(j), &a); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nvme.Attempt{}, err
+	}
+	return a, nil
+}
+
+func (j journal) Save(a nvme.Attempt) error { return writeJSON(string(j), a) }
+func (j journal) Clear() error              { return statedir.Remove(string(j)) }
+
+func readJSON(path string, v any) error {
+	content, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(content, v); err != nil {
+		return fmt.Errorf("%s is damaged: %w", path, err)
+	}
+	return nil
+}
+
+func writeJSON(path string, v any) error {
+	content, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	return statedir.WriteFile(path, content)
+}

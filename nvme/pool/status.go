@@ -1,0 +1,163 @@
+package pool
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-cyborg/cyborg/nvme"
+)
+
+// Status describes one drive.
+type Status struct {
+	Address string     `json:"address"`
+	Serial  string     `json:"serial"`
+	Model   string     `json:"model"`
+	Device  string     `json:"device"`         // "" if the drive is not in the ledger
+	State   nvme.State `json:"state"`          // "" if the drive is not in the ledger
+	Owner   Owner      `json:"owner,omitzero"` // current or last owner
+
+	Activity Activity      `json:"activity,omitempty"`
+	Method   nvme.Method   `json:"method,omitempty"`
+	Progress float64       `json:"progress"`          // of the activity, from 0 to 1
+	Left     time.Duration `json:"left_ns,omitempty"` // estimated; 0 if unknown
+	Stalled  bool          `json:"stalled,omitempty"`
+
+	// Undelivered is true if an erase has finished and the ledger has not acknowledged the result.
+	Undelivered bool `json:"undelivered,omitempty"`
+	// Withdrawn is true if the drive changed while it was free, or lost its fingerprint, and waits for adoption.
+	Withdrawn bool `json:"withdrawn,omitempty"`
+	// Reason says why the drive cannot be assigned or why its erase waits.
+	Reason string `json:"reason"`
+	// Since is when the state or the reason last changed. It is zero if unknown.
+	Since time.Time `json:"since,omitzero"`
+}
+
+// IsAssignable reports whether the drive is clean and free.
+func (s Status) IsAssignable() bool {
+	return s.State == nvme.Available && s.Reason == "" && s.Activity == ""
+}
+
+// Activity is the background work on a drive; "" means none.
+type Activity string
+
+// The activities.
+const (
+	Erasing Activity = "erase"
+	Reading Activity = "read" // checking whether the drive holds data
+)
+
+// publishedStatus is the content of the status file.
+type publishedStatus struct {
+	Updated time.Time `json:"updated"`
+	Drives  []Status  `json:"drives"`
+}
+
+// List returns the status of every drive that is selected or in the ledger, ordered by address. An observer includes the
+// progress and reasons that the running process has published.
+func (m *Manager) List() []Status {
+	list := m.listOwnStatus()
+	if m.isRunning() {
+		return list
+	}
+	var published publishedStatus
+	if readJSON(m.dir.file(statusFile), &published) != nil || time.Since(published.Updated) > 3*pollInterval {
+		published.Drives = nil
+	}
+	hasLedger := m.lastSnapshot().Entries != nil
+	for i, own := range list {
+		if own.Activity == "" {
+			list[i].Since = time.Time{}
+		}
+		for _, s := range published.Drives {
+			if s.Address == own.Address && s.Serial == own.Serial && (s.State == own.State || !hasLedger) {
+				s.Device, s.State, s.Reason = own.Device, own.State, cmp.Or(s.Reason, own.Reason)
+				list[i] = s
+			}
+		}
+	}
+	return list
+}
+
+func (m *Manager) listOwnStatus() []Status {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	list := make([]Status, 0, len(m.drives))
+	for _, d := range m.drives {
+		if d.isSelected || d.Device != "" {
+			list = append(list, d.Status)
+		}
+	}
+	slices.SortFunc(list, func(a, b Status) int { return strings.Compare(a.Address, b.Address) })
+	return list
+}
+
+// runStatusPublisher calls Config.Notify and keeps the status file current until ctx ends.
+func (m *Manager) runStatusPublisher(ctx context.Context) {
+	heartbeat := time.NewTicker(pollInterval)
+	defer heartbeat.Stop()
+	var last []Status
+	for {
+		select {
+		case <-ctx.Done():
+			_ = os.Remove(m.dir.file(statusFile)) // a leftover file expires
+			return
+		case <-heartbeat.C:
+		case <-m.statusSignal:
+		}
+		list := m.listOwnStatus()
+		if err := m.writeStatus(list); err != nil {
+			m.log.Debug("cannot write the nvme status file", "error", err)
+		}
+		if m.cfg.Notify != nil && !slices.Equal(list, last) {
+			m.cfg.Notify(slices.Clone(list))
+		}
+		last = list
+	}
+}
+
+// writeStatus replaces the status file without syncing it: the content is worthless after a crash.
+func (m *Manager) writeStatus(list []Status) error {
+	path := m.dir.file(statusFile)
+	content, err := json.Marshal(publishedStatus{Updated: time.Now().UTC(), Drives: list})
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(path+".new", content, 0o600); err != nil {
+		return err
+	}
+	return os.Rename(path+".new", path)
+}
+
+// deriveStatus fills in an observer's status from the state directory and the drive, in case no process is running.
+func (m *Manager) deriveStatus(ctx context.Context, o *observation) {
+	switch {
+	case o.entry.State == nvme.Failed:
+		m.showFailure(o)
+	case o.entry.State != nvme.PendingCleaning:
+	case o.saved.Withdrawal != "":
+		m.setReason(o.address, m.withdrawalReason(&o.saved))
+	default:
+		if inUse, ok := errors.AsType[*nvme.InUseError](m.checkIdle(ctx, o.address)); ok {
+			m.setReason(o.address, inUse.Error())
+		}
+	}
+	a := o.saved.Attempt
+	if a == nil || a.Result != "" {
+		return
+	}
+	journaled, _ := m.dir.journal(o.saved.location()).Load() // a damaged journal names no method
+	progress := 0.0
+	if t, err := m.cfg.Machine.Open(o.address.String(), false); err == nil {
+		progress = readSanitizeLog(ctx, t).Progress
+		_ = t.Close() // nothing was written
+	}
+	m.updateDrive(o.address, func(d *driveState) {
+		d.Activity, d.Method, d.Progress, d.Since = Erasing, journaled.Method, progress, a.Began
+	})
+}

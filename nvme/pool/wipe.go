@@ -1,0 +1,137 @@
+package pool
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/go-cyborg/cyborg/nvme"
+	"github.com/go-cyborg/cyborg/pci"
+)
+
+// wipe is the part of an attempt that touches the drive.
+type wipe struct {
+	*job
+	isClaimed bool // the drive was opened exclusively
+}
+
+// changedError means that a drive changed after its erase was authorized. Nothing was destroyed.
+type changedError struct{ change, advice string }
+
+func (e *changedError) Error() string { return e.change + "; " + e.advice }
+
+// run claims and erases the drive. On success it leaves the new fingerprint in the checkpoint.
+func (w *wipe) run(ctx context.Context) (nvme.Record, error) {
+	t, err := w.claimDrive(ctx)
+	if err != nil {
+		return nvme.Record{}, err
+	}
+	defer t.Close()
+	c := &w.saved
+	options, err := w.eraseOptions(ctx, &w.observation)
+	if err == nil {
+		err = w.authorize(ctx, t)
+	}
+	if err != nil {
+		return nvme.Record{}, err
+	}
+	options.Baseline, options.Journal, options.Progress = c.Baseline, w.dir.journal(c.location()), w.reportProgress
+	record, err := nvme.Erase(ctx, t, w.cfg.Machine, options)
+	if err != nil {
+		return record, err
+	}
+	if fingerprint, err := nvme.TakeFingerprint(ctx, t, nvme.Options{Address: c.Address, Serial: c.Serial}); err == nil {
+		c.Fingerprint = new(w.reliablePart(&w.observation, fingerprint))
+	} else {
+		w.noteProbeError(ctx, &w.observation, err)
+	}
+	return record, nil
+}
+
+// claimDrive binds the drive to the host, checks its identity and opens it exclusively.
+func (w *wipe) claimDrive(ctx context.Context) (nvme.Transport, error) {
+	c := &w.saved
+	if _, err := w.bindToHost(ctx); err != nil {
+		return nil, err
+	}
+	if err := w.checkIdle(ctx, w.address); err != nil { // names the users, which a failed claim cannot
+		return nil, err
+	}
+	drive := w.identify(pci.Device{Address: w.address, Driver: hostDriver})
+	if drive.Serial == "" {
+		return nil, errors.New(reasonSilent)
+	}
+	if c.Serial != drive.Serial {
+		return nil, &nvme.IdentityError{Want: c.Serial, Have: drive.Serial}
+	}
+	w.subsystem.claim.Lock()
+	defer w.subsystem.claim.Unlock()
+	t, err := w.cfg.Machine.Open(c.Address, true)
+	if err == nil {
+		w.isClaimed, c.Drive, c.Plugged = true, drive, w.cfg.Machine.Plugged(c.Address)
+	}
+	return t, err
+}
+
+// authorize makes the last check, under the claim, that the drive's content may be destroyed. It then saves that the old
+// fingerprint is void.
+func (w *wipe) authorize(ctx context.Context, t nvme.Transport) error {
+	c := &w.saved
+	journal := w.dir.journal(c.location())
+	journaled, err := journal.Load()
+	if err != nil {
+		w.log.Warn("cannot read erase journal; restarting the erase", "address", c.Address, "error", err)
+		if err := journal.Clear(); err != nil {
+			return err
+		}
+	}
+	switch change, err := w.findChange(ctx, t, hasWritten(journaled)); {
+	case errors.Is(err, errAdopted): // the present firmware and layout become the baseline
+		c.Admission, c.AdmittedAt = admittedByAdopt, timeAfter(w.lastHostUse(ctx, c.location()))
+		c.Baseline, c.Withdrawal = nil, ""
+	case err != nil:
+		return err
+	case change != "":
+		return &changedError{change, w.adoptionAdvice(c) + ", then " + w.cfg.Terms.Retry(w.device)}
+	}
+	if c.Baseline != nil && c.NewFirmware != "" {
+		c.Baseline.Firmware, c.NewFirmware = c.NewFirmware, ""
+	}
+	c.Fingerprint, c.AwaitsFingerprint = nil, false
+	w.showReason(w.address, "")
+	return w.dir.save(*c)
+}
+
+// findChange describes a change that voids the drive's admission, or returns "". It returns errAdopted if an operator has
+// accepted the drive as it is.
+func (w *wipe) findChange(ctx context.Context, t nvme.Transport, isPartlyErased bool) (string, error) {
+	c, assigned := &w.saved, w.entry.Drive.Firmware
+	switch usedAt := w.lastHostUse(ctx, c.location()); {
+	case w.dir.isAdopted(c.location()):
+		return "", errAdopted
+	case c.Withdrawal != "":
+		return c.Withdrawal, nil
+	case c.Admission == admittedByAdopt && !c.predates(usedAt):
+	case c.Baseline == nil && assigned != "" && assigned != c.Firmware: // with a baseline, nvme.Erase compares it
+		return fmt.Sprintf("its firmware is %s, but was %s when it was assigned", c.Firmware, assigned), nil
+	case isPartlyErased || c.isEraseAfterOwner():
+	case c.predates(usedAt):
+		return "the host used it after it was admitted, last at " + usedAt.UTC().Format(time.RFC3339), nil
+	case c.Fingerprint != nil:
+		changes, err := nvme.CheckFingerprint(ctx, t, w.reliablePart(&w.observation, *c.Fingerprint))
+		if err != nil || len(changes) > 0 {
+			return describeChanges(changes), err
+		}
+	case c.Admission == admittedBlank:
+		w.updateDrive(w.address, func(d *driveState) { d.setActivity(Reading) })
+		defer w.updateDrive(w.address, func(d *driveState) { d.setActivity(Erasing) })
+		if content, err := w.readWholeDrive(ctx, t); err != nil || content != "" {
+			return "it was empty when it was admitted, but now holds " + content, err
+		}
+	}
+	return "", nil
+}
+
+// hasWritten reports whether a journaled attempt has written to its drive.
+func hasWritten(a nvme.Attempt) bool { return a.Method != "" || len(a.Marks.Patterns) > 0 }

@@ -1,0 +1,80 @@
+package pool
+
+import (
+	"context"
+	"errors"
+	"maps"
+
+	"github.com/go-cyborg/cyborg/nvme"
+)
+
+const reasonEvidenceLost = "the fingerprint from its last erase is lost, so it may hold data"
+
+// withdraw takes a free drive out of service until it is adopted. The ledger shows it as pending, and the checkpoint
+// forbids the erase.
+func (m *Manager) withdraw(ctx context.Context, o *observation, reason string) {
+	withdrawn := o.saved
+	if withdrawn.Withdrawal == "" { // an earlier adoption does not cover the new content
+		if err := m.dir.removeAdoption(withdrawn.location()); err != nil {
+			m.withhold(o, reason, err)
+			return
+		}
+	}
+	withdrawn.Withdrawal = reason
+	if m.markDirty(ctx, o, withdrawn, reason) {
+		m.markUsed(ctx, o) // after a rollback, this marker stops a release that knows no withdrawal from erasing the drive
+		m.setReason(o.address, m.withdrawalReason(&withdrawn))
+	}
+}
+
+// markDirty saves next as the drive's checkpoint and moves the drive from available to pending. It reports whether the
+// ledger agreed. If an assignment came first, the checkpoint is rolled back.
+func (m *Manager) markDirty(ctx context.Context, o *observation, next checkpoint, reason string) bool {
+	next.DirtiedAt, next.NewFirmware = timeAfter(next.CleanedAt), o.current.Firmware
+	if err := m.dir.save(next); err != nil { // first, because the ledger's reply may get lost
+		m.withhold(o, reason, err)
+		return false
+	}
+	err := errors.ErrUnsupported
+	if next.Withdrawal != "" && m.hasArchive() {
+		err = m.archive.Withdraw(ctx, o.entry.Device, reason, next.archivedForm())
+	}
+	if errors.Is(err, errors.ErrUnsupported) {
+		err = m.ledger.MarkDirty(ctx, o.entry.Device, reason)
+	}
+	if isError[*RefusedError](err) {
+		m.log.Warn("nvme drive was assigned before it could be taken out of service", "address", next.Address, "reason", reason, "error", err)
+		m.saveOrLog(o.saved)
+		return false
+	}
+	o.saved = next
+	if err != nil {
+		m.log.Warn("taking an nvme drive out of service failed; will retry", "address", next.Address, "reason", reason, "error", err)
+		return false
+	}
+	o.entry.State, o.entry.Held = nvme.PendingCleaning, true
+	m.updateDrive(o.address, func(d *driveState) { // for Discover in the same pass
+		d.applyEntry(o.entry)
+		m.snapshot.Entries = maps.Clone(m.snapshot.Entries)
+		m.snapshot.Entries[o.address] = o.entry
+	})
+	m.requestPass()
+	return true
+}
+
+// withhold is the fallback if the state directory cannot be written. Moving the drive to pending would then get it erased,
+// so it is treated as used by the host, and Discover removes it from the ledger.
+func (m *Manager) withhold(o *observation, reason string, err error) {
+	m.log.Error("cannot save drive state; withholding the drive", "address", o.saved.Address, "reason", reason, "error", err)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.subsystemLocked(o.saved.Serial).hostUse[o.saved.Address] = timeAfter(o.saved.AdmittedAt, o.saved.CleanedAt)
+}
+
+func (m *Manager) withdrawalReason(c *checkpoint) string {
+	return "withdrawn: " + c.Withdrawal + "; " + m.adoptionAdvice(c)
+}
+
+func (m *Manager) adoptionAdvice(c *checkpoint) string {
+	return "if its content may be destroyed, " + m.cfg.Terms.Adopt(c.Address, c.Serial)
+}
