@@ -15,13 +15,17 @@ func (u *run) drop(ctx context.Context, name string) error {
 	if _, ours := u.tree[id]; ours {
 		root = ""
 	}
-	return u.Placement.Drop(ctx, id, root)
+	err := u.Placement.Drop(ctx, id, root)
+	if _, inUse := errors.AsType[*InUseError](err); !inUse {
+		u.forget(id)
+	}
+	return err
 }
 
 // dropOne drops the provider of a deployable that goes while its device stays.
 // When Placement refuses, the deployable is retained instead.
 func (u *run) dropOne(ctx context.Context, t *task, s DropProvider) error {
-	err := u.drop(ctx, s.Name)
+	err := u.retireProvider(ctx, t, s)
 	if used := new(InUseError); errors.As(err, &used) {
 		u.failures.Store(0)
 		p := t.row(s.Deployable, s.Name)
@@ -32,7 +36,6 @@ func (u *run) dropOne(ctx context.Context, t *task, s DropProvider) error {
 		u.allocated(t, p, used)
 		return u.reserve(ctx, t, reserve(&t.have, p))
 	}
-	u.forget(ProviderUUID(s.Name))
 	return u.placement(err)
 }
 
@@ -85,7 +88,7 @@ func (u *run) remove(ctx context.Context, t *task) (kept bool, err error) {
 			return false, err
 		}
 		id := ProviderUUID(drop.Name)
-		err := u.drop(ctx, drop.Name)
+		err := u.retireProvider(ctx, t, drop)
 		if used := new(InUseError); errors.As(err, &used) {
 			u.failures.Store(0)
 			u.allocated(t, t.row(drop.Deployable, drop.Name), used)
@@ -95,7 +98,6 @@ func (u *run) remove(ctx context.Context, t *task) (kept bool, err error) {
 		if u.placement(err) != nil {
 			return false, err
 		}
-		u.forget(id)
 		t.dropped = append(t.dropped, id)
 	}
 	if refused != nil {
@@ -179,7 +181,7 @@ func (u *run) dropRowless(ctx context.Context, names []string) {
 			continue
 		}
 		u.forget(ProviderUUID(name))
-		if err := u.placement(u.drop(ctx, name)); err != nil {
+		if err := u.placement(u.retireRowlessProvider(ctx, name)); err != nil {
 			u.add(Problem{Reason: ReasonOrphan, Deployable: name, Detail: err.Error()})
 		}
 	}

@@ -51,7 +51,7 @@ func (s scenario) overlap(m seams, seed uint64) error {
 	for _, report := range [][]reconcile.Device{s.second, s.third} {
 		runs.Go(func() {
 			store, placement := m(w.store, w.placement)
-			r := &reconcile.Runner{Store: store, Placement: placement, Parallel: 2}
+			r := &reconcile.Runner{Store: store, Placement: placement, Parallel: 2, KeepProviders: w.keepProviders}
 			_, _ = r.Run(context.Background(), w.name(), report) // a plan that comes too late may fail
 		})
 	}

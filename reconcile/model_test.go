@@ -30,7 +30,7 @@ func honest(s *reconciletest.Store, p *reconciletest.Placement) (reconcile.Store
 
 // start makes a world and lives it up to the second report.
 func (s scenario) start() *world {
-	w := &world{store: &reconciletest.Store{}, placement: &reconciletest.Placement{}}
+	w := &world{store: &reconciletest.Store{}, placement: &reconciletest.Placement{}, keepProviders: s.keepProviders}
 	root, err := w.placement.CreateProvider("", host, "")
 	if err != nil {
 		panic(err) // an empty Placement takes it
@@ -57,7 +57,7 @@ func (s scenario) start() *world {
 // run is one report by a process that has just started.
 func (w *world) run(m seams, report []reconcile.Device) reconcile.Result {
 	store, placement := m(w.store, w.placement)
-	r := &reconcile.Runner{Store: store, Placement: placement, Parallel: 1}
+	r := &reconcile.Runner{Store: store, Placement: placement, Parallel: 1, KeepProviders: w.keepProviders}
 	res, err := r.Run(context.Background(), w.name(), report)
 	if err != nil {
 		panic(err) // the reads never fail here
@@ -273,7 +273,7 @@ func (w *world) invariants(report []reconcile.Device, res reconcile.Result) erro
 		}
 	}
 	for _, p := range w.placement.Providers("", "", w.root) {
-		if p.UUID != w.root && !rows[p.Name] {
+		if p.UUID != w.root && !rows[p.Name] && !w.isEmptied(p.UUID) {
 			return fmt.Errorf("provider %s has no row", p.Name)
 		}
 	}

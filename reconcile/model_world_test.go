@@ -17,6 +17,7 @@ type scenario struct {
 	first, second, third []reconcile.Device
 	guests               []guest
 	twins                []twinRow
+	keepProviders        bool
 	renamed              bool // the host gets another name before the second report
 }
 

@@ -30,6 +30,11 @@ type Runner struct {
 	// Forget is for a host that is given up: devices that an operator disabled
 	// are removed like others when they are not reported.
 	Forget bool
+	// KeepProviders makes a [DropProvider] step empty the provider instead of
+	// deleting it; a device that returns reuses it. Set it under Nova:
+	// nova-compute caches the providers of its host, and fails builds and
+	// deletes while a cached one is missing.
+	KeepProviders bool
 
 	mu       sync.Mutex
 	problems map[string]map[Problem]origin // by host, as last logged
@@ -83,6 +88,9 @@ func (r *Runner) Plan(ctx context.Context, host string, want []Device) (Plan, er
 	for round := 1; ; round++ {
 		p, err := r.plan(ctx, host, want)
 		if !errors.Is(err, ErrStale) || round == maxRounds {
+			if err == nil && r.KeepProviders {
+				r.omitEmptyOrphans(ctx, &p)
+			}
 			return p, err
 		}
 	}

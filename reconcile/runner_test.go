@@ -22,6 +22,8 @@ type world struct {
 	root      string
 	runner    *reconcile.Runner
 
+	keepProviders bool // see Runner.KeepProviders
+
 	renamed string // the host's name since its root provider was renamed
 	said    []word // what must hold to the end
 }

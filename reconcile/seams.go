@@ -71,7 +71,7 @@ type Placement interface {
 	// Sync creates the provider where needed, then writes traits and
 	// inventory, and returns the generation after the last write.
 	Sync(ctx context.Context, p ProviderState) (generation int, err error)
-	// Reserve writes the inventory only.
+	// Reserve writes the inventory. It leaves the traits alone unless p.ClearTraits is set.
 	Reserve(ctx context.Context, p ProviderState) (generation int, err error)
 	// Drop deletes a provider; nil when it is absent, *InUseError when
 	// something is allocated from it. A root, where one is given, asks for a
@@ -103,6 +103,9 @@ type ProviderState struct {
 	// SameTraits says that the traits need no write: only the inventory changed
 	// while the deployable was on offer.
 	SameTraits bool
+	// ClearTraits makes Reserve remove all traits after it has written the
+	// inventory. Only a runner with [Runner.KeepProviders] sets it.
+	ClearTraits bool
 	// Refresh is asked after every generation conflict: it returns the state
 	// to write now, from the row as it is now. ErrStale stops the write. Nil:
 	// write the same state again. A Refresh of what it returns is not used.

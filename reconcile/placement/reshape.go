@@ -8,21 +8,6 @@ import (
 	"net/http"
 )
 
-// fullInventory has every field of an inventory, so that it can be written back unchanged.
-type fullInventory struct {
-	Total           int     `json:"total"`
-	Reserved        int     `json:"reserved"`
-	MinUnit         int     `json:"min_unit"`
-	MaxUnit         int     `json:"max_unit"`
-	StepSize        int     `json:"step_size"`
-	AllocationRatio float64 `json:"allocation_ratio"`
-}
-
-type fullInventories struct {
-	Generation  *int                     `json:"resource_provider_generation"`
-	Inventories map[string]fullInventory `json:"inventories"`
-}
-
 // AllocateReserved is like [Client.SetAllocations], but may take reserved units
 // of the given providers. It lowers their reservations and writes the
 // allocations in one Placement transaction, so the units are never available to
@@ -84,27 +69,13 @@ func lowerReservations(have fullInventories, consumers map[string]Resources) ful
 
 // restoreInventories writes original back, unless another writer has replaced lowered.
 func (c *Client) restoreInventories(ctx context.Context, provider string, lowered, original fullInventories) error {
-	return c.updateInventories(ctx, provider, func(have map[string]fullInventory) map[string]fullInventory {
-		if maps.Equal(have, lowered.Inventories) {
-			return original.Inventories
-		}
-		return have
-	})
-}
-
-// updateInventories reads a provider's inventories and writes the result of
-// update if it differs. It starts again after a conflict.
-func (c *Client) updateInventories(ctx context.Context, provider string, update func(map[string]fullInventory) map[string]fullInventory) error {
 	for try := 1; ; try++ {
 		have, err := c.readInventories(ctx, provider)
-		if err != nil {
+		if err != nil || !maps.Equal(have.Inventories, lowered.Inventories) {
 			return err
 		}
-		want := update(maps.Clone(have.Inventories))
-		if maps.Equal(want, have.Inventories) {
-			return nil
-		}
-		err = c.writeInventories(ctx, provider, fullInventories{Generation: have.Generation, Inventories: want})
+		original.Generation = have.Generation
+		err = c.writeInventories(ctx, provider, original)
 		if !raced(err) || try == maxTries {
 			return err
 		}
@@ -112,21 +83,4 @@ func (c *Client) updateInventories(ctx context.Context, provider string, update 
 			return err
 		}
 	}
-}
-
-func (c *Client) readInventories(ctx context.Context, provider string) (fullInventories, error) {
-	var have fullInventories
-	err := c.do(ctx, request{
-		method: http.MethodGet, route: "/resource_providers/{uuid}/inventories", path: "resource_providers/" + provider + "/inventories",
-		answer: &have, ok: []int{http.StatusOK}, says: func() bool { return have.Generation != nil && have.Inventories != nil },
-	})
-	return have, err
-}
-
-func (c *Client) writeInventories(ctx context.Context, provider string, want fullInventories) error {
-	var got fullInventories
-	return c.do(ctx, request{
-		method: http.MethodPut, route: "/resource_providers/{uuid}/inventories", path: "resource_providers/" + provider + "/inventories",
-		body: want, answer: &got, ok: []int{http.StatusOK}, says: func() bool { return got.Generation != nil },
-	})
 }

@@ -50,7 +50,10 @@ func (c *Client) Reserve(ctx context.Context, s reconcile.ProviderState) (int, e
 		if !s.Known {
 			return &Error{Status: http.StatusNotFound}
 		}
-		return c.inventory(ctx, s)
+		if err := c.inventory(ctx, s); err != nil || !s.ClearTraits {
+			return err
+		}
+		return c.putTraits(ctx, s, []string{})
 	})
 	if hasStatus(err, http.StatusNotFound) {
 		return 0, nil
@@ -186,6 +189,11 @@ func (c *Client) traits(ctx context.Context, s *reconcile.ProviderState, fresh b
 			return nil
 		}
 	}
+	return c.putTraits(ctx, s, want)
+}
+
+// putTraits replaces the provider's traits and advances s.Generation.
+func (c *Client) putTraits(ctx context.Context, s *reconcile.ProviderState, want []string) error {
 	var answer providerTraits
 	err := c.ensuring(ctx, "traits", s.Traits, func() error {
 		return c.do(ctx, request{

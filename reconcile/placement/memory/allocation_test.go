@@ -89,6 +89,31 @@ func testAllocations(t *testing.T, endpoint string, transport http.RoundTripper)
 		t.Errorf("Allocations() after the removal = %+v, %v", got, err)
 	}
 	wantUnschedulable() // the reservation was restored
+	testInventories(t, c)
+}
+
+// testInventories lifts the reservation of the provider childUUID, then empties it.
+func testInventories(t *testing.T, c *placement.Client) {
+	ctx := t.Context()
+	for _, reserved := range []int{1, 0} { // the first write changes only the generation
+		r, err := c.Reservation(ctx, childUUID, "FPGA")
+		noError(t, err)
+		noError(t, c.SetReserved(ctx, r, reserved))
+		if err := c.SetReserved(ctx, r, reserved); !placement.IsConflict(err) {
+			t.Errorf("SetReserved with a stale snapshot: %v, want a conflict", err)
+		}
+		if free, err := c.ProvidersWithCapacity(ctx, "FPGA", 1); err != nil || len(free) != 1-reserved {
+			t.Errorf("ProvidersWithCapacity() = %v, %v with %d reserved", free, err, reserved)
+		}
+	}
+	noError(t, c.ReplaceTraits(ctx, childUUID, "CUSTOM_", "CUSTOM_T1"))
+	for _, want := range []bool{true, false} {
+		if has, err := c.HasInventory(ctx, childUUID); err != nil || has != want {
+			t.Errorf("HasInventory() = %t, %v, want %t", has, err, want)
+		}
+		_, err := c.Reserve(ctx, reconcile.ProviderState{UUID: childUUID, Known: true, ClearTraits: true})
+		noError(t, err)
+	}
 }
 
 func TestProxyResponseIsNotAnEmptyAllocation(t *testing.T) {

@@ -20,7 +20,7 @@
 //
 // # What it answers over HTTP
 //
-// Version document, resource providers (list by name, uuid and tree; show,
+// Version document, resource providers (list by name, uuid, tree and resources; show,
 // create, delete), inventories (all and one class), traits (of a provider,
 // show, create, delete), resource classes, usages, allocations, reshaper and allocation
 // candidates of a single provider, at microversions 1.0 to 1.39 with the

@@ -43,7 +43,7 @@ func nullable(s string) any {
 func (h *Handler) listProviders(c call) (answer, error) {
 	q := c.URL.Query()
 	for key := range q {
-		known := []string{"name", "uuid"}
+		known := []string{"name", "uuid", "resources"}
 		if c.minor >= treesSince {
 			known = append(known, "in_tree")
 		}
@@ -56,8 +56,17 @@ func (h *Handler) listProviders(c call) (answer, error) {
 			return answer{}, bad("Invalid query string parameters: '%s' is not a 'uuid'", v)
 		}
 	}
+	want, err := resources(q.Get("resources"))
+	if err != nil && q.Has("resources") {
+		return answer{}, err
+	}
 	list := []any{}
 	for _, p := range h.Placement.Providers(q.Get("name"), q.Get("uuid"), q.Get("in_tree")) {
+		if want != nil {
+			if _, ok := h.room(p.UUID, want); !ok {
+				continue
+			}
+		}
 		list = append(list, providerBody(p, c.minor))
 	}
 	return answer{status: http.StatusOK, body: map[string]any{"resource_providers": list}}, nil

@@ -51,11 +51,23 @@ func (p *Placement) Sync(ctx context.Context, s reconcile.ProviderState) (int, e
 
 // Reserve implements [reconcile.Placement].
 func (p *Placement) Reserve(ctx context.Context, s reconcile.ProviderState) (int, error) {
-	generation, err := p.retry(ctx, s, p.syncInventory)
+	generation, err := p.retry(ctx, s, func(s *reconcile.ProviderState) error {
+		err := p.syncInventory(s)
+		if err == nil && s.ClearTraits {
+			s.Generation, err = p.PutTraits(s.UUID, s.Generation, nil)
+		}
+		return err
+	})
 	if e := new(PlacementError); errors.As(err, &e) && e.Status == 404 {
 		return 0, nil
 	}
 	return generation, err
+}
+
+// HasInventory implements [reconcile.InventoryChecker].
+func (p *Placement) HasInventory(ctx context.Context, id string) (bool, error) {
+	inventories, _, _ := p.Inventories(id) // fails only for an absent provider
+	return len(inventories) > 0, ctx.Err()
 }
 
 // Drop implements [reconcile.Placement].
