@@ -126,7 +126,7 @@ func (p *Placement) fitsClass(q *provider, class string, amount int, all map[str
 		return &PlacementError{409, CodeUndefined, fmt.Sprintf("Unable to allocate inventory: Unable to create allocation for '%s' on resource provider '%s'. The requested amount would violate inventory constraints.", class, q.UUID)}
 	}
 	before, after := p.usages(q.UUID)[class], 0
-	for id, c := range p.consumers {
+	for id, c := range q.consumers {
 		if _, replaced := all[id]; !replaced {
 			after += c.Allocations[q.UUID][class]
 		}
@@ -147,6 +147,9 @@ func (p *Placement) replace(id string, c Consumer, touched map[string]bool) {
 	if existed {
 		for provider := range have.Allocations {
 			touched[provider] = true
+			if q, ok := p.providers[provider]; ok {
+				delete(q.consumers, id)
+			}
 		}
 		c.Generation = have.Generation
 	}
@@ -157,6 +160,7 @@ func (p *Placement) replace(id string, c Consumer, touched map[string]bool) {
 	c.Generation++
 	for provider := range c.Allocations {
 		touched[provider] = true
+		p.providers[provider].consumers[id] = &c
 	}
 	if p.consumers == nil {
 		p.consumers = map[string]*Consumer{}
@@ -175,7 +179,7 @@ func (p *Placement) DeleteAllocations(consumer string) error {
 	if err := p.fault("DeleteAllocations"); err != nil {
 		return err
 	}
-	delete(p.consumers, consumer)
+	p.replace(consumer, Consumer{}, map[string]bool{})
 	return nil
 }
 
@@ -207,7 +211,7 @@ func (p *Placement) ProviderAllocations(id string) (map[string]map[string]int, i
 		return nil, 0, notFound(id)
 	}
 	all := map[string]map[string]int{}
-	for consumer, c := range p.consumers {
+	for consumer, c := range q.consumers {
 		if r := c.Allocations[id]; len(r) > 0 {
 			all[consumer] = maps.Clone(r)
 		}
@@ -217,7 +221,7 @@ func (p *Placement) ProviderAllocations(id string) (map[string]map[string]int, i
 
 func (p *Placement) usages(id string) map[string]int {
 	used := map[string]int{}
-	for _, c := range p.consumers {
+	for _, c := range p.providers[id].consumers {
 		for class, amount := range c.Allocations[id] {
 			used[class] += amount
 		}

@@ -271,7 +271,7 @@ func (h *Handler) putProviderTraits(c call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return answer{status: http.StatusOK, body: traitsBody{slices.Compact(slices.Sorted(slices.Values(in.Traits))), &generation}}, nil
+	return answer{status: http.StatusOK, body: traitsBody{orEmpty(slices.Compact(slices.Sorted(slices.Values(in.Traits)))), &generation}}, nil
 }
 
 func (h *Handler) usages(c call) (answer, error) {

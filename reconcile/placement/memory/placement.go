@@ -80,6 +80,7 @@ type provider struct {
 	order       int // of creation
 	inventories map[string]ResourceInventory
 	traits      []string
+	consumers   map[string]*Consumer // those with an allocation here
 }
 
 func (p *Placement) before(op string) {
@@ -133,7 +134,7 @@ func (p *Placement) CreateProvider(id, name, parent string) (ResourceProvider, e
 	p.nextID++
 	q := &provider{
 		ResourceProvider: ResourceProvider{UUID: id, Name: name, Parent: parent, Root: root},
-		order:            p.nextID, inventories: map[string]ResourceInventory{},
+		order:            p.nextID, inventories: map[string]ResourceInventory{}, consumers: map[string]*Consumer{},
 	}
 	p.providers[id] = q
 	return q.ResourceProvider, nil
