@@ -109,7 +109,8 @@ type call struct {
 
 // ServeHTTP answers one request.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	r = inASCII(r)
+	r, done := detach(inASCII(r))
+	defer done()
 	if h.Answered == nil {
 		h.serve(w, r)
 		return

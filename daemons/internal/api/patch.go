@@ -72,7 +72,24 @@ func (c *call) patchRequests() (int, any, error) {
 			return 0, nil, err
 		}
 	}
+	if err := c.checkPatchedExist(patches); err != nil {
+		return 0, nil, err
+	}
 	return http.StatusAccepted, nil, c.Conductor.ApplyPatches(c.request.Context(), patches)
+}
+
+// checkPatchedExist fails if one of several patches names an ARQ that the caller cannot see. A Python or older
+// conductor would apply the patches before that one.
+func (c *call) checkPatchedExist(patches []Patch) error {
+	if len(patches) == 1 {
+		return nil
+	}
+	ids := make([]string, len(patches))
+	for i, p := range patches {
+		ids[i] = p.UUID
+	}
+	_, err := c.visible(ids)
+	return err
 }
 
 // checkIDs refuses ids that are no UUIDs. The peer stores them, and its reads of such a request fail from then on.
