@@ -87,6 +87,8 @@ type Bind struct {
 	Refused bool
 	// Uncleaned says that nobody could erase an NVMe device after its guest: a bind of one fails.
 	Uncleaned bool
+	// Pin, if set, keeps ProjectID from being corrected to the instance's project later.
+	Pin Pin
 }
 
 // Outcome is how the outside step of a bind ended.

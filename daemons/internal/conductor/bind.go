@@ -7,26 +7,17 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/arq"
-	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
-	"github.com/go-cyborg/cyborg/rpc"
 )
 
 // bind leads one request to Bound, or to BindStarted when programming is owed: that is a job for after the answer. A
 // bind that fails is recorded as such before its error is returned.
-func (m *Manager) bind(ctx context.Context, current arq.Request, f cyborgrpc.ARQFields) (arq.Request, error) {
+func (m *Manager) bind(ctx context.Context, current arq.Request, b arq.Bind) (arq.Request, error) {
 	if _, err := current.Group.Class(); err != nil {
 		return arq.Request{}, err // the peer looks for the class before it touches the row
 	}
 	program, refused := current.Group.Program()
-	project := rpc.RequestOf(ctx).ProjectID
-	if f.ProjectID != nil {
-		project = *f.ProjectID
-	}
-	begun, err := m.cfg.Store.Begin(ctx, arq.Bind{
-		UUID: current.UUID, Hostname: deref(f.Hostname), DeviceRPUUID: deref(f.DeviceRPUUID),
-		InstanceUUID: deref(f.InstanceUUID), ProjectID: project, Program: program, Refused: refused != nil,
-		Uncleaned: !m.cfg.Agents.SupportsCleaning(),
-	})
+	b.UUID, b.Program, b.Refused, b.Uncleaned = current.UUID, program, refused != nil, !m.cfg.Agents.SupportsCleaning()
+	begun, err := m.cfg.Store.Begin(ctx, b)
 	if _, ok := errors.AsType[*arq.UncleanedError](err); ok {
 		err = fmt.Errorf("%w: %s", err, agentCap)
 	}

@@ -269,66 +269,6 @@ func TestAgentIsToldAtOnce(t *testing.T) {
 	}
 }
 
-// allocations are the providers that something is allocated from.
-type allocations struct {
-	conductor.Providers
-	used  map[string]bool
-	asked []string
-	err   error
-}
-
-func (a *allocations) InUse(_ context.Context, provider string) (bool, error) {
-	a.asked = append(a.asked, provider)
-	return a.used[provider], a.err
-}
-
-// TestOrphans: a request whose instance has lost its allocation is named once after an hour, counted until it is deleted,
-// and left alone. Placement is asked about one of a few providers a minute.
-func TestOrphans(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		places := &allocations{used: map[string]bool{providerOf("4"): true, providerOf("5"): true}}
-		var count int
-		w := newDrives(t, func(c *conductor.Config) {
-			c.Providers, c.Orphaned = places, func(n int) { count = n }
-		})
-		w.report(t, hostname, "4", "5")
-		p := w.profile(t)
-		requests := []string{w.request(t, p, "mine"), w.request(t, p, "mine")}
-		if err := w.bindAll(t, requests, "4", "5"); err != nil {
-			t.Fatal(err)
-		}
-		places.used[providerOf("4")] = false
-		w.sweepFor(t, 59*time.Minute)
-		if len(places.asked) > 0 || count > 0 {
-			t.Errorf("asked about young requests: %v, %d orphans", places.asked, count)
-		}
-		w.sweepFor(t, 10*time.Minute+time.Second)
-		if n := len(places.asked); n < 9 || n > 10 {
-			t.Errorf("Placement was asked %d times in ten minutes", n)
-		}
-		if said := w.log.count("arq=" + requests[0]); said != 1 || count != 1 || w.log.count("arq="+requests[1]) > 0 {
-			t.Errorf("said %d times, %d orphans", said, count)
-		}
-		if got := w.states(t, requests); !slices.Equal(got, []arq.State{arq.Bound, arq.Bound}) {
-			t.Errorf("the requests are %v", got)
-		}
-		w.want(t, reconcile.StateAllocated, true, true)
-		places.err = errors.New("placement is away")
-		if err := w.manager.Sweep(t.Context()); !errors.Is(err, places.err) || count != 1 {
-			t.Errorf("Sweep() = %v, %d orphans", err, count)
-		}
-		places.err = nil
-		if err := w.conductor.ARQDeleteByUUID(as(t, true, ""), requests[:1]); err != nil {
-			t.Fatal(err)
-		}
-		w.sweepFor(t, time.Second)
-		if count != 0 {
-			t.Errorf("%d orphans after the deletion", count)
-		}
-	})
-}
-
 // TestOverdueErase: the host of a drive that owes its erase is away. That is said once, and counted until the drive is erased.
 func TestOverdueErase(t *testing.T) {
 	t.Parallel()
@@ -352,39 +292,6 @@ func TestOverdueErase(t *testing.T) {
 		w.sweepFor(t, time.Second)
 		if overdue != 0 {
 			t.Errorf("%d drives are counted after the erase", overdue)
-		}
-	})
-}
-
-// oneBroken is a Placement that fails for one provider.
-type oneBroken struct {
-	conductor.Providers
-	broken string
-}
-
-func (o oneBroken) InUse(_ context.Context, provider string) (bool, error) {
-	if provider == o.broken {
-		return false, errors.New("500 for this one")
-	}
-	return false, nil
-}
-
-// TestOrphansBesideABrokenProvider: Placement never answers for one provider. The orphans of the others are found.
-func TestOrphansBesideABrokenProvider(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		count := 0
-		w := newDrives(t, func(c *conductor.Config) {
-			c.Providers, c.Orphaned = oneBroken{broken: min(providerOf("4"), providerOf("5"))}, func(n int) { count = n }
-		})
-		w.report(t, hostname, "4", "5")
-		p := w.profile(t)
-		if err := w.bindAll(t, []string{w.request(t, p, "mine"), w.request(t, p, "mine")}, "4", "5"); err != nil {
-			t.Fatal(err)
-		}
-		w.sweepFor(t, 5*time.Hour)
-		if count != 1 {
-			t.Errorf("%d orphans are found, want 1", count)
 		}
 	})
 }

@@ -97,6 +97,10 @@ func (f Forgetter) Forget(ctx context.Context, host string, orphans bool) (Forgo
 	if failed != nil {
 		return out, failed
 	}
+	// Placement refuses to delete the host's root while it has children.
+	if out.Providers, err = f.PruneProviders(ctx, host, false); err != nil {
+		return out, err
+	}
 	return f.halfMade(ctx, host, out)
 }
 

@@ -129,8 +129,10 @@ type Config struct {
 	// Moved, if set, is told of every transition of a request: the state it led to, "Deleted" for a row that is gone,
 	// and how long it took from the call on. It must be safe for concurrent use.
 	Moved func(to string, took time.Duration)
-	// Orphaned, if set, is told by every sweep how many bound requests are known to have no allocation in Placement.
-	Orphaned func(n int)
+	// Instances, if set, ties ARQs to their instances. Without it a bound ARQ belongs to the caller's project.
+	Instances Instances
+	// SweepInterval is the time between sweeps; 0 means one minute ([conductor] sweep_interval).
+	SweepInterval time.Duration
 	// Overdue, if set, is told by every sweep how many NVMe devices have owed their erase for an hour.
 	Overdue func(n int)
 	// Restored, if set, is told of reservations in Placement that somebody else had taken out. It must be safe for
@@ -163,7 +165,6 @@ type Manager struct {
 	sweeping   sync.Mutex      // held by a sweep, which alone uses what follows
 	drivesTold bool            // the log says what keeps NVMe devices from all requests
 	overdue    map[string]bool // the NVMe devices, by uuid, whose late erase is in the log
-	orphans    orphans
 
 	programming chan struct{} // one element for each FPGA that is being programmed
 }
@@ -188,6 +189,9 @@ func New(cfg Config) (*Manager, error) {
 	if cfg.BindWorkers <= 0 {
 		cfg.BindWorkers = 10
 	}
+	if cfg.SweepInterval <= 0 {
+		cfg.SweepInterval = sweepEvery
+	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
@@ -206,7 +210,7 @@ func New(cfg Config) (*Manager, error) {
 		arq.StepProgram: {prepare: m.program},
 		arq.StepRemove:  {undo: m.leaver.RemoveMdev}, // begun by whoever deletes
 	}
-	runner := &reconcile.Runner{Store: cfg.Store, Placement: cfg.Placement, Log: cfg.Logger, Parallel: cfg.PlacementWorkers}
+	runner := &reconcile.Runner{Store: cfg.Store, Placement: cfg.Placement, Log: cfg.Logger, Parallel: cfg.PlacementWorkers, KeepProviders: true}
 	m.runs.carryOut = (&reportRun{runner: runner, log: cfg.Logger, busy: &m.busy, restored: cfg.Restored}).do
 	return m, nil
 }

@@ -95,10 +95,17 @@ func scope(ctx context.Context) *string {
 // told nothing, as in Cyborg 17, and what was begun before goes on. Where programming is owed the answer does not
 // wait for it: Nova is told of the whole patch when it is done.
 func (m *Manager) arqApplyPatch(ctx context.Context, a cyborgrpc.ARQApplyPatchArgs) error {
+	if err := m.checkPatchedExist(ctx, a.Patches); err != nil {
+		return err
+	}
+	binds, err := m.resolveBinds(ctx, a)
+	if err != nil {
+		return err
+	}
 	var bound []arq.Request
 	owed := false
 	for _, patch := range a.Patches {
-		r, err := m.patch(ctx, patch, a.ValidFields[patch.UUID])
+		r, err := m.patch(ctx, patch, binds[patch.UUID])
 		switch {
 		case err != nil:
 			if owed { // nobody waits for it but the rows
@@ -129,7 +136,20 @@ func (m *Manager) arqApplyPatch(ctx context.Context, a cyborgrpc.ARQApplyPatchAr
 	return m.cfg.Notifier.Notify(ctx, events)
 }
 
-func (m *Manager) patch(ctx context.Context, p cyborgrpc.ARQPatch, f cyborgrpc.ARQFields) (arq.Request, error) {
+// checkPatchedExist fails if one of several patches names an ARQ that the caller cannot see, so that none is applied.
+func (m *Manager) checkPatchedExist(ctx context.Context, patches cyborgrpc.ARQPatches) error {
+	if len(patches) == 1 {
+		return nil
+	}
+	for _, patch := range patches {
+		if _, err := m.request(ctx, patch.UUID); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *Manager) patch(ctx context.Context, p cyborgrpc.ARQPatch, b arq.Bind) (arq.Request, error) {
 	current, err := m.request(ctx, p.UUID)
 	if err != nil {
 		return arq.Request{}, err
@@ -139,7 +159,7 @@ func (m *Manager) patch(ctx context.Context, p cyborgrpc.ARQPatch, f cyborgrpc.A
 	}
 	defer m.busy.begin("bind of " + p.UUID)()
 	start := time.Now()
-	r, err := m.bind(ctx, current, f)
+	r, err := m.bind(ctx, current, b)
 	m.moved(r.State, start)
 	return r, err
 }

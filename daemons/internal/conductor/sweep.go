@@ -21,8 +21,6 @@ type Sweeps interface {
 	OweCleanup(ctx context.Context, device string) (owed bool, err error)
 	// Drives counts the NVMe devices.
 	Drives(ctx context.Context) (int, error)
-	// BoundRequests returns the requests that have been bound since before a time.
-	BoundRequests(ctx context.Context, before time.Time) ([]store.BoundRequest, error)
 	LeakedHandles(ctx context.Context, before time.Time) ([]store.LeakedHandle, error)
 	FreeLeakedHandle(ctx context.Context, handle string, before time.Time) (freed bool, err error)
 }
@@ -41,7 +39,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	var announcing sync.WaitGroup
 	defer announcing.Wait()
 	announcing.Go(func() { m.announce(ctx) })
-	ticker := time.NewTicker(sweepEvery)
+	ticker := time.NewTicker(m.cfg.SweepInterval)
 	defer ticker.Stop()
 	for {
 		if err := m.Sweep(ctx); err != nil && ctx.Err() == nil {
@@ -62,7 +60,7 @@ func (m *Manager) Run(ctx context.Context) error {
 func (m *Manager) Sweep(ctx context.Context) error {
 	m.sweeping.Lock()
 	defer m.sweeping.Unlock()
-	return errors.Join(m.sweepBinds(ctx), m.tellAgain(ctx), m.sweepSteps(ctx), m.sweepCleanups(ctx), m.sweepHandles(ctx), m.sweepOrphans(ctx))
+	return errors.Join(m.sweepBinds(ctx), m.tellAgain(ctx), m.sweepSteps(ctx), m.sweepCleanups(ctx), m.sweepHandles(ctx), m.sweepInstances(ctx))
 }
 
 // sweepBinds leaves it to tellAgain to tell Nova. The clock counts for the binds of Python conductors only.

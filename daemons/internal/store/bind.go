@@ -61,6 +61,9 @@ func (s *Store) Begin(ctx context.Context, b arq.Bind) (arq.Request, error) {
 			return badState(q, arq.EventBind)
 		}
 		q.Hostname, q.DeviceRPUUID, q.InstanceUUID, q.ProjectID = b.Hostname, b.DeviceRPUUID, b.InstanceUUID, b.ProjectID
+		if err := t.savePin(ctx, q, b.Pin); err != nil {
+			return err
+		}
 		refused, err = t.bind(ctx, &q, b)
 		return err
 	})

@@ -95,22 +95,3 @@ func latest(created, updated *time.Time) time.Time {
 	}
 	return utc(created)
 }
-
-// BoundRequest is a bound request and the resource provider that its device is allocated from.
-type BoundRequest struct {
-	UUID     string `db:"uuid"`
-	Instance string `db:"instance_uuid"`
-	Host     string `db:"hostname"`
-	Provider string `db:"device_rp_uuid"`
-}
-
-// BoundRequests returns the requests that have been bound since before a time, by provider.
-func (s *Store) BoundRequests(ctx context.Context, before time.Time) (out []BoundRequest, err error) {
-	err = s.look(ctx, "BoundRequests", func(t *tx) error {
-		out = nil
-		return t.all(ctx, &out, "SELECT e.uuid, e.instance_uuid, COALESCE(e.hostname, '') AS hostname, e.device_rp_uuid FROM extended_accelerator_requests e"+
-			" WHERE e.state = 'Bound' AND e.instance_uuid IS NOT NULL AND e.device_rp_uuid IS NOT NULL AND e.updated_at < ?"+
-			" ORDER BY e.device_rp_uuid, e.id", s.d.time(before))
-	})
-	return out, err
-}

@@ -40,6 +40,8 @@ func extensionTables() []extensionTable {
 		auditTable(),
 		driveStateTable(),
 		eraseRecordTable(),
+		projectPinTable(),
+		withholdingTable(),
 	}
 }
 

@@ -124,9 +124,9 @@ func newManager(cfg *config.Config, db gatedStore, place *placement.Client, regi
 		BindTimeout: cfg.Seconds("DEFAULT", "bind_timeout"), BindWorkers: int(cfg.Int("DEFAULT", "thread_pool_size")),
 		StepTimeout: cfg.Seconds("DEFAULT", "rpc_response_timeout"),
 		Moved:       func(to string, took time.Duration) { measured.moves.WithLabelValues(to).Observe(took.Seconds()) },
-		Orphaned:    func(n int) { measured.orphaned.Set(float64(n)) },
-		Overdue:     func(n int) { measured.overdue.Set(float64(n)) },
-		Restored:    func(n int) { measured.restored.Add(float64(n)) },
+		Instances:   newTracker(cfg, db.Store, place, notifier, measured, log), SweepInterval: cfg.Seconds("conductor", "sweep_interval"),
+		Overdue:  func(n int) { measured.overdue.Set(float64(n)) },
+		Restored: func(n int) { measured.restored.Add(float64(n)) },
 	})
 }
 

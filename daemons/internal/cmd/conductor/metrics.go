@@ -35,7 +35,7 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 			Buckets: append(slices.Clip(prometheus.DefBuckets), 30, 60),
 		}, []string{"to"}),
 		orphaned: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "cyborg_arq_orphaned", Help: "Accelerator requests that have been bound for an hour and whose device nothing is allocated from; every conductor counts all of them.",
+			Name: "cyborg_arq_orphaned", Help: "ARQs that hold a device which Placement does not allocate to their instance; each conductor counts all that it has found.",
 		}),
 		overdue: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "cyborg_nvme_cleanups_overdue", Help: "NVMe drives that have waited for their erase, or been erased, for an hour; every conductor counts all of them.",

@@ -94,7 +94,7 @@ func (s *stack) agent(config string) {
 	s.Until("the agent's report reaches Placement", func() bool {
 		reads := 0
 		for _, r := range s.Front.Seen()[from:] { // the first is the agent's own look-up of its provider
-			if strings.HasPrefix(r, "GET /resource_providers?") && !strings.Contains(r, "?uuid=") { // /readyz asks for a uuid
+			if strings.HasPrefix(r, "GET /resource_providers?name=") || strings.HasPrefix(r, "GET /resource_providers?in_tree=") {
 				reads++
 			}
 		}

@@ -23,6 +23,8 @@ func (t Tool) Main(ctx context.Context, v service.Invocation) int {
 	v.Program = Program
 	return v.Execute(ctx, cli.Command{Short: "Inspect and repair a Cyborg deployment", Commands: []cli.Command{
 		{Use: "arq", Short: "Inspect and repair accelerator requests (ARQs)", Commands: []cli.Command{
+			t.arqListCommand(),
+			t.arqReleaseCommand(),
 			t.arqRestoreCommand(),
 		}},
 		t.auditLogCommand(),
@@ -42,6 +44,9 @@ func (t Tool) Main(ctx context.Context, v service.Invocation) int {
 		{Use: "operation", Short: "Manage operations that run on hosts", Commands: []cli.Command{
 			t.operationListCommand(),
 			t.operationReleaseCommand(),
+		}},
+		{Use: "provider", Short: "Manage resource providers in Placement", Commands: []cli.Command{
+			t.providerPruneCommand(),
 		}},
 	}})
 }

@@ -35,7 +35,7 @@ func (s *session) planHost(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	p, err := conductor.PlanReport(ctx, &reconcile.Runner{Store: s.store, Placement: s.placement}, host, reported)
+	p, err := conductor.PlanReport(ctx, &reconcile.Runner{Store: s.store, Placement: s.placement, KeepProviders: true}, host, reported)
 	if err != nil {
 		return err
 	}

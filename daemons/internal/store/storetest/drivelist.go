@@ -83,25 +83,3 @@ func lostWord(t *testing.T, target Target) {
 	f.ok(f.ForceAvailable(f.ctx, d.UUID))
 	f.wantDevice(true, reconcile.StateAvailable, false, "")
 }
-
-// boundRequests: only those that were bound before the time, with the provider that they were bound to.
-func boundRequests(t *testing.T, target Target) {
-	f := newFixture(t, target, nil)
-	p := f.insert(f.device(1, 2))[0].Deployables[0]
-	q := f.bind(f.requests(1)[0], p)
-	f.release(f.bind(f.requests(1)[0], p), arq.LeaveUnbind)
-	bound, err := f.Request(f.ctx, q.UUID)
-	f.ok(err)
-	mine := func(before time.Time) []store.BoundRequest {
-		all, err := f.BoundRequests(f.ctx, before)
-		f.ok(err)
-		return slices.DeleteFunc(all, func(b store.BoundRequest) bool { return b.Host != f.host })
-	}
-	want := []store.BoundRequest{{UUID: q.UUID, Instance: bound.InstanceUUID, Host: f.host, Provider: p.Offer}}
-	if got := mine(time.Now().Add(time.Hour)); !slices.Equal(got, want) {
-		t.Errorf("%+v, want %+v", got, want)
-	}
-	if got := mine(time.Now().Add(-time.Hour)); len(got) > 0 {
-		t.Errorf("bound before it was: %+v", got)
-	}
-}

@@ -1,0 +1,64 @@
+package conductor
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
+	"github.com/go-cyborg/cyborg/rpc"
+)
+
+// Instances keeps ARQs consistent with the instances that they are bound to.
+type Instances interface {
+	// Project returns an instance's project, or "" if it is unknown.
+	Project(ctx context.Context, instance string) string
+	// Sweep corrects the projects of stored ARQs and handles those of deleted instances.
+	Sweep(ctx context.Context) error
+}
+
+// resolveBinds returns the target and owner of each bind in a call, by ARQ UUID. It asks once for the project of each
+// instance, and writes nothing.
+func (m *Manager) resolveBinds(ctx context.Context, a cyborgrpc.ARQApplyPatchArgs) (map[string]arq.Bind, error) {
+	caller := rpc.RequestOf(ctx)
+	binds, projects := map[string]arq.Bind{}, map[string]string{}
+	for _, patch := range a.Patches {
+		if !patch.Binds() {
+			continue
+		}
+		f := a.ValidFields[patch.UUID]
+		b := arq.Bind{Hostname: deref(f.Hostname), DeviceRPUUID: deref(f.DeviceRPUUID), InstanceUUID: deref(f.InstanceUUID)}
+		if _, asked := projects[b.InstanceUUID]; !asked && m.cfg.Instances != nil && b.InstanceUUID != "" {
+			projects[b.InstanceUUID] = m.cfg.Instances.Project(ctx, strings.ToLower(b.InstanceUUID))
+		}
+		facts := arq.OwnerFacts{
+			Instance: b.InstanceUUID, InstanceProject: projects[b.InstanceUUID],
+			Requested: caller.ProjectID, Explicit: namesProject(patch), Admin: caller.IsAdmin,
+		}
+		if f.ProjectID != nil {
+			facts.Requested = *f.ProjectID
+		}
+		var err error
+		if b.ProjectID, b.Pin, err = facts.Owner(); err != nil {
+			return nil, raise("Forbidden", 403, err.Error())
+		}
+		binds[patch.UUID] = b
+	}
+	return binds, nil
+}
+
+// namesProject reports whether the caller set project_id. The validated fields do not show it, because the API
+// defaults them to the caller's project.
+func namesProject(patch cyborgrpc.ARQPatch) bool {
+	return slices.ContainsFunc(patch.Ops, func(op cyborgrpc.PatchOp) bool {
+		return strings.TrimLeft(op.Path, "/") == "project_id" && deref(op.Value) != ""
+	})
+}
+
+func (m *Manager) sweepInstances(ctx context.Context) error {
+	if m.cfg.Instances == nil {
+		return nil
+	}
+	return m.cfg.Instances.Sweep(ctx)
+}

@@ -1,0 +1,15 @@
+// Package ownership keeps accelerator requests (ARQs) consistent with the instances that they are bound to.
+//
+// Nova does not tell Cyborg which project an instance belongs to, and does not always delete the ARQs of a deleted
+// instance. A [Tracker] therefore asks Placement and Nova, and
+//
+//   - moves an ARQ to its instance's project;
+//   - reserves the unit of an orphan, an ARQ that holds a device which Placement does not allocate to its instance;
+//   - deletes an ARQ if Nova lists its instance as DELETED and the instance has no allocation.
+//
+// Placement cannot list the allocations of many consumers at once. A sweep finds suspects with two batched queries
+// instead (Nova's recently deleted servers, and providers with more capacity than their ARQs leave), and checks a
+// fixed number of other instances in turn. Its cost does not grow with the number of healthy ARQs.
+//
+// All writes are conditional, so several conductors can sweep at the same time.
+package ownership

@@ -1,0 +1,84 @@
+package ownership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+)
+
+const (
+	// listOverlap covers clock skew, slow deletions and short cell outages between two listings of deleted servers.
+	listOverlap = 10 * time.Minute
+	// maxLookBack bounds the first listing after a start or an outage.
+	maxLookBack = 24 * time.Hour
+)
+
+// markDeleted marks the instances that Nova has deleted since the last sweep.
+func (s *sweep) markDeleted(ctx context.Context) {
+	if s.cfg.Servers == nil || len(s.instances) == 0 {
+		return
+	}
+	now := time.Now()
+	ids, err := s.cfg.Servers.DeletedSince(ctx, now.Add(-min(now.Sub(s.listedAt), maxLookBack)-listOverlap))
+	if s.noteNovaResult(err); err == nil {
+		s.listedAt = now
+	}
+	for _, id := range ids {
+		if i := s.instances[id]; i != nil {
+			i.deleted = true
+		}
+	}
+}
+
+// isDeleted reports whether Nova confirms the deletion of an instance.
+func (s *sweep) isDeleted(ctx context.Context, instance string) bool {
+	if s.cfg.Servers == nil || s.novaFailures >= maxFailures {
+		return false
+	}
+	deleted, err := s.cfg.Servers.IsDeleted(ctx, strings.ToLower(instance))
+	s.noteNovaResult(err)
+	return deleted && err == nil
+}
+
+func (s *sweep) noteNovaResult(err error) {
+	if err == nil {
+		s.novaFailures = 0
+		return
+	}
+	s.novaFailures++
+	s.novaErr = err
+}
+
+// logNovaStatus logs the first of a series of sweeps in which Nova failed.
+func (s *sweep) logNovaStatus() {
+	if s.novaErr != nil && !s.novaFailing {
+		s.log.Warn("cannot list deleted servers in Nova; their ARQs stay bound; check the [nova] credentials with cyborg-status upgrade check",
+			"error", s.novaErr)
+	}
+	s.novaFailing = s.novaErr != nil
+}
+
+// releaseInstance deletes the ARQs of a deleted instance. The store records the pending erase or mdev removal, and the
+// conductor's other sweeps send it to the host, so that an unreachable host does not delay further releases.
+func (s *sweep) releaseInstance(ctx context.Context, i *instance) error {
+	for _, b := range i.bindings {
+		out, err := s.cfg.Store.DeleteOfInstance(ctx, b.UUID, b.Instance, nil)
+		if _, deleted := errors.AsType[*arq.NotFoundError](err); deleted || errors.Is(err, store.ErrRebound) {
+			continue
+		}
+		if err != nil {
+			return fmt.Errorf("release ARQ %s of deleted instance %s: %w", b.UUID, b.Instance, err)
+		}
+		if out.Settlement == arq.SettleRemove {
+			s.exposed[b.Provider] = b.Device // the unit cannot be bound until its mdev is removed
+		}
+		s.log.Warn("released ARQ of an instance that Nova has deleted", "arq", b.UUID, "instance", b.Instance, "host", b.Host)
+	}
+	i.bindings = nil
+	return nil
+}

@@ -1,0 +1,76 @@
+package ownership
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/reconcile/placement"
+)
+
+// projectTimeout bounds the delay that an unresponsive Placement adds to a bind.
+const projectTimeout = 3 * time.Second
+
+// Servers finds deleted servers in Nova.
+type Servers interface {
+	// DeletedSince returns candidates, in lower case; the list may be incomplete.
+	DeletedSince(ctx context.Context, since time.Time) ([]string, error)
+	// IsDeleted returns true only on positive evidence.
+	IsDeleted(ctx context.Context, id string) (bool, error)
+}
+
+// Config configures a [Tracker].
+type Config struct {
+	Store     *store.Store      // required
+	Placement *placement.Client // required
+	Servers   Servers           // nil turns the release of ARQs off
+	Interval  time.Duration     // time between calls of Sweep; 0 means one minute
+	Orphaned  func(n int)       // if set, receives the number of known orphans after each sweep
+	Logger    *slog.Logger      // nil discards
+}
+
+// Tracker compares ARQs with their instances. Project is safe for concurrent use; calls of Sweep must not overlap.
+type Tracker struct {
+	cfg Config
+	log *slog.Logger
+
+	// The sweeps' state only decides the order of work, and is safe to lose.
+	instances   map[string]*instance // by UUID as stored
+	listedAt    time.Time            // start of the last successful DeletedSince
+	novaFailing bool                 // the failure has been logged
+	nextProbe   int
+}
+
+// instance is the sweeps' record of an instance that has ARQs.
+type instance struct {
+	uuid      string
+	bindings  []store.Binding
+	orphans   map[string]bool // by ARQ UUID, as of the last check
+	checkedAt time.Time       // zero before the first check
+	suspected bool            // a provider of its ARQs lacked its allocation since the last check
+	deleted   bool            // DeletedSince has returned the instance
+}
+
+// New returns a tracker. It starts nothing.
+func New(cfg Config) *Tracker {
+	cfg.Interval = cmp.Or(cfg.Interval, time.Minute)
+	return &Tracker{cfg: cfg, log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))}
+}
+
+// Project returns an instance's project with one request to Placement. It returns "" if the instance has no allocation
+// or Placement does not answer.
+func (t *Tracker) Project(ctx context.Context, instance string) string {
+	ctx, cancel := context.WithTimeout(ctx, projectTimeout)
+	defer cancel()
+	allocations, err := t.cfg.Placement.Allocations(ctx, instance)
+	if err != nil {
+		t.log.WarnContext(ctx, "cannot read the instance's project from Placement; binding with the caller's project", "instance", instance, "error", err)
+	}
+	return allocations.ProjectID
+}
+
+// settledBefore returns the time before which an ARQ must have been bound to count as an orphan. Call it before
+// reading allocations: a later bind may belong to an allocation that the response lacks.
+func (t *Tracker) settledBefore() time.Time { return time.Now().Add(-t.cfg.Interval / 4) }

@@ -1,0 +1,69 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/go-cyborg/cyborg/arq"
+)
+
+// Binding is an ARQ that names an instance and whose bind has ended, successfully or not.
+type Binding struct {
+	UUID      string     `db:"uuid"`
+	Instance  string     `db:"instance_uuid"`
+	Project   string     `db:"project_id"`
+	Host      string     `db:"hostname"`
+	Provider  string     `db:"provider"`
+	UpdatedAt *time.Time `db:"updated_at"`
+	// The remaining fields are zero unless the ARQ holds an attach handle.
+	Device string `db:"device_uuid"`
+	Class  string `db:"resource_class"`
+	Units  int    `db:"units"` // num_accelerators of the deployable
+}
+
+// IsOlderThan reports whether the ARQ last changed before t.
+func (b Binding) IsOlderThan(t time.Time) bool { return utc(b.UpdatedAt).Before(t) }
+
+// BindingFilter selects bindings. An empty field matches all.
+type BindingFilter struct{ Instance, Provider string }
+
+// Bindings returns the bindings that match f, oldest ARQ first, with one statement.
+func (s *Store) Bindings(ctx context.Context, f BindingFilter) (bindings []Binding, err error) {
+	query := "SELECT e.uuid, e.instance_uuid, COALESCE(e.project_id, '') AS project_id, COALESCE(e.hostname, '') AS hostname," +
+		" COALESCE(e.device_rp_uuid, '') AS provider, e.updated_at, COALESCE(d.uuid, '') AS device_uuid, COALESCE(p.num_accelerators, 0) AS units," +
+		" COALESCE((SELECT a.value FROM attributes a WHERE a.deployable_id = p.id AND a.`key` = 'rc' ORDER BY a.id LIMIT 1), '') AS resource_class" +
+		" FROM extended_accelerator_requests e LEFT JOIN attach_handles h ON h.id = e.attach_handle_id" +
+		" LEFT JOIN deployables p ON p.id = h.deployable_id LEFT JOIN devices d ON d.id = p.device_id" +
+		" WHERE e.instance_uuid <> '' AND e.state <> 'BindStarted'"
+	var args []any
+	if f.Instance != "" {
+		query, args = query+" AND e.instance_uuid = ?", append(args, f.Instance)
+	}
+	if f.Provider != "" {
+		query, args = query+" AND e.device_rp_uuid = ?", append(args, f.Provider)
+	}
+	err = s.look(ctx, "Bindings", func(t *tx) error {
+		bindings = nil
+		return t.all(ctx, &bindings, query+" ORDER BY e.id", args...)
+	})
+	return bindings, err
+}
+
+// ErrRebound means that an ARQ no longer belongs to the instance that the caller checked.
+var ErrRebound = errors.New("the ARQ was bound or unbound in the meantime")
+
+// DeleteOfInstance is [Store.Release] with [arq.LeaveDelete], but returns [ErrRebound] unless the ARQ still names the
+// instance. An audit entry, if given, is stored in the same transaction and needs the extension tables.
+func (s *Store) DeleteOfInstance(ctx context.Context, id, instance string, audit *AuditEntry) (arq.Released, error) {
+	out, _, err := s.release(ctx, "DeleteOfInstance", id, arq.LeaveDelete, func(t *tx, q arq.Request) (bool, error) {
+		if q.InstanceUUID != instance {
+			return false, ErrRebound
+		}
+		if audit == nil {
+			return true, nil
+		}
+		return true, t.appendAudit(ctx, *audit)
+	})
+	return out, err
+}
