@@ -21,27 +21,27 @@ const (
 // rejectedError reports that the drive rejected an advertised erase command before starting it.
 type rejectedError struct{ StatusError }
 
-// try runs one erase method. After a *rejectedError the next method may be tried.
-func (e *eraser) try(ctx context.Context, m Method) error {
+// runMethod runs one erase method. After a *rejectedError the next method may be tried.
+func (e *eraser) runMethod(ctx context.Context, m Method) error {
 	switch m {
 	case MethodSanitizeCrypto:
 		return e.sanitize(ctx, m, SanitizeCrypto)
 	case MethodSanitizeBlock:
 		return e.sanitize(ctx, m, SanitizeBlock)
 	case MethodFormatCrypto:
-		return e.format(ctx, m, EraseCrypto)
+		return e.formatAll(ctx, m, EraseCrypto)
 	case MethodFormatUser:
-		return e.format(ctx, m, EraseUserData)
+		return e.formatAll(ctx, m, EraseUserData)
 	}
-	return e.zero(ctx, m)
+	return e.zeroAll(ctx, m)
 }
 
-// send sends a destructive command, checking identity and users before each try. A busy drive is retried until the
+// sendErase sends a destructive command, checking identity and users before each try. A busy drive is retried until the
 // timeout.
-func (e *eraser) send(ctx context.Context, m Method, command func() Command) error {
+func (e *eraser) sendErase(ctx context.Context, m Method, command func() Command) error {
 	errs, unreserved := 0, false
-	for pause := firstPause; ; pause = min(2*pause, longestPause) {
-		if err := e.guard(ctx); err != nil {
+	for try := 0; ; try++ {
+		if err := e.checkTarget(ctx); err != nil {
 			return err
 		}
 		c := command()
@@ -51,8 +51,8 @@ func (e *eraser) send(ctx context.Context, m Method, command func() Command) err
 		switch {
 		case err == nil || unknown || isFatal(err):
 			return err
-		case !answered && isBusy(err) && e.left() > 0:
-			if err := e.o.Clock.Sleep(ctx, pause); err != nil {
+		case !answered && isBusy(err) && e.timeLeft() > 0:
+			if err := e.o.Clock.Sleep(ctx, pollDelay(try)); err != nil {
 				return err
 			}
 		case !answered:
@@ -60,9 +60,9 @@ func (e *eraser) send(ctx context.Context, m Method, command func() Command) err
 		case answer.Status.Unknown():
 			return &UnknownOutcomeError{Opcode: c.Opcode, Err: answer}
 		case answer.Status.Code() == StatusSanitizeInProgress:
-			if log, err := e.follow(ctx, m); err != nil {
+			if log, err := e.awaitSanitize(ctx, m); err != nil {
 				return err
-			} else if e.left() <= 0 {
+			} else if e.timeLeft() <= 0 {
 				return &TimeoutError{Method: m, Timeout: e.o.Timeout, Done: log.Progress}
 			}
 		case answer.Status.Code() == StatusReserved && !unreserved:
@@ -70,20 +70,20 @@ func (e *eraser) send(ctx context.Context, m Method, command func() Command) err
 			if err := e.unreserve(ctx); err != nil {
 				return &EraseError{Method: m, Reason: "a namespace is reserved", Err: err}
 			}
-		case answer.Status.Busy(), answer.Status.passing() && errs < maxRetries:
-			if answer.Status.passing() {
+		case answer.Status.Busy(), answer.Status.isTransient() && errs < maxRetries:
+			if answer.Status.isTransient() {
 				errs++
 			}
-			if e.left() <= 0 {
+			if e.timeLeft() <= 0 {
 				return &TimeoutError{Method: m, Timeout: e.o.Timeout}
 			}
-			if err := e.o.Clock.Sleep(ctx, pause); err != nil {
+			if err := e.o.Clock.Sleep(ctx, pollDelay(try)); err != nil {
 				return err
 			}
 		case answer.Status.Unsupported(), answer.Status.Code() == StatusInvalidFormat:
 			return &rejectedError{*answer}
 		default:
-			return &EraseError{Method: m, Reason: reason(answer.Status), Err: answer}
+			return &EraseError{Method: m, Reason: explainStatus(answer.Status), Err: answer}
 		}
 	}
 }
@@ -106,17 +106,17 @@ func (e *eraser) unreserve(ctx context.Context) error {
 	if !ok {
 		return errors.New("the transport cannot clear reservations")
 	}
-	for _, s := range e.spaces {
+	for _, s := range e.namespaces {
 		if err := t.Unreserve(ctx, s.ID); err != nil {
 			return fmt.Errorf("clear the reservation of namespace %d: %w", s.ID, err)
 		}
 	}
-	e.note("leftover reservations were cleared")
+	e.addNote("leftover reservations were cleared")
 	return nil
 }
 
-// reason explains a failure status to an operator.
-func reason(s Status) string {
+// explainStatus explains a failure status to an operator.
+func explainStatus(s Status) string {
 	switch s.Code() {
 	case StatusLocked, StatusDenied:
 		return "the drive is locked by an owner (TCG Opal or lockdown); unlock or revert it first"
@@ -134,7 +134,7 @@ func reason(s Status) string {
 func (e *eraser) sanitize(ctx context.Context, m Method, action SanitizeAction) error {
 	command := Sanitize(action)
 	if len(e.attempt.Marks.Patterns) > 0 {
-		log, known, err := e.log(ctx)
+		log, known, err := e.readSanitizeLog(ctx)
 		if err != nil {
 			return err
 		}
@@ -142,18 +142,18 @@ func (e *eraser) sanitize(ctx context.Context, m Method, action SanitizeAction) 
 	}
 	for failures, unknown := 0, 0; ; {
 		e.attempt.Method, e.attempt.Command = m, command.CDW10
-		if err := e.save(); err != nil {
+		if err := e.saveJournal(); err != nil {
 			return err
 		}
-		err := e.send(ctx, m, func() Command { return command })
+		err := e.sendErase(ctx, m, func() Command { return command })
 		if lost, ok := errors.AsType[*UnknownOutcomeError](err); ok {
 			if unknown++; unknown == maxRetries {
 				return &EraseError{Method: m, Reason: "the outcome of the command is unknown", Err: lost}
 			}
-			if err := e.wait(ctx, m); err != nil {
+			if err := e.awaitController(ctx, m); err != nil {
 				return err
 			}
-			log, known, err := e.log(ctx)
+			log, known, err := e.readSanitizeLog(ctx)
 			if err != nil {
 				return err
 			}
@@ -163,7 +163,7 @@ func (e *eraser) sanitize(ctx context.Context, m Method, action SanitizeAction) 
 		} else if err != nil {
 			return err
 		}
-		log, err := e.follow(ctx, m)
+		log, err := e.awaitSanitize(ctx, m)
 		if err != nil {
 			return err
 		}
@@ -173,12 +173,12 @@ func (e *eraser) sanitize(ctx context.Context, m Method, action SanitizeAction) 
 		if failures++; failures == 2 {
 			return &EraseError{Method: m, Reason: "it failed twice; the drive refuses all data until a sanitize succeeds"}
 		}
-		e.note("%s failed once and was started again", m)
+		e.addNote("%s failed once and was started again", m)
 	}
 }
 
-// log reads the Sanitize Status log. The result known is false if the log is unavailable.
-func (e *eraser) log(ctx context.Context) (log SanitizeLog, known bool, err error) {
+// readSanitizeLog reads the Sanitize Status log. The result known is false if the log is unavailable.
+func (e *eraser) readSanitizeLog(ctx context.Context) (log SanitizeLog, known bool, err error) {
 	err = e.query(ctx, GetLog(logSanitize, 512), e.page[:512])
 	switch {
 	case isFatal(err):
@@ -189,15 +189,15 @@ func (e *eraser) log(ctx context.Context) (log SanitizeLog, known bool, err erro
 	return DecodeSanitizeLog(e.page[:512]), true, nil
 }
 
-// follow waits until no sanitize is running and returns the last log.
-func (e *eraser) follow(ctx context.Context, m Method) (SanitizeLog, error) {
+// awaitSanitize waits until no sanitize is running and returns the last log.
+func (e *eraser) awaitSanitize(ctx context.Context, m Method) (SanitizeLog, error) {
 	var last SanitizeLog
 	moved := e.o.Clock.Now()
-	for pause := firstPause; ; pause = min(2*pause, longestPause) {
-		if err := e.o.Clock.Sleep(ctx, pause); err != nil {
+	for try := 0; ; try++ {
+		if err := e.o.Clock.Sleep(ctx, pollDelay(try)); err != nil {
 			return last, err
 		}
-		log, known, err := e.log(ctx)
+		log, known, err := e.readSanitizeLog(ctx)
 		if err != nil {
 			return last, err
 		}
@@ -212,37 +212,37 @@ func (e *eraser) follow(ctx context.Context, m Method) (SanitizeLog, error) {
 		if estimate, ok := Estimate(m, last, 0); ok {
 			p.Left = time.Duration((1 - p.Done) * float64(estimate))
 		}
-		e.progress(p)
-		if e.left() <= 0 {
+		e.reportProgress(p)
+		if e.timeLeft() <= 0 {
 			return last, &TimeoutError{Method: m, Timeout: e.o.Timeout, Done: last.Progress}
 		}
 	}
 }
 
-// wait waits until a drive that was reset answers again.
-func (e *eraser) wait(ctx context.Context, m Method) error {
-	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+// awaitController waits until a drive that was reset answers again.
+func (e *eraser) awaitController(ctx context.Context, m Method) error {
+	for try := 0; ; try++ {
 		err := e.t.Admin(ctx, Identify(cnsController, 0), e.page)
 		if err == nil || isFatal(err) {
 			return err
 		}
-		if e.left() <= 0 {
+		if e.timeLeft() <= 0 {
 			return &EraseError{Method: m, Reason: "the drive is gone", Err: err}
 		}
-		if err := e.o.Clock.Sleep(ctx, pause); err != nil {
+		if err := e.o.Clock.Sleep(ctx, pollDelay(try)); err != nil {
 			return err
 		}
 	}
 }
 
-// format formats each namespace separately, because drives differ in which namespaces a broadcast erases.
-func (e *eraser) format(ctx context.Context, m Method, erase SecureErase) error {
+// formatAll formats each namespace separately, because drives differ in which namespaces a broadcast erases.
+func (e *eraser) formatAll(ctx context.Context, m Method, erase SecureErase) error {
 	targets, err := e.exposeAll(ctx, m)
 	if err != nil {
 		return err
 	}
 	for i, s := range targets {
-		e.progress(Progress{Method: m, Done: float64(i) / float64(len(targets))})
+		e.reportProgress(Progress{Method: m, Done: float64(i) / float64(len(targets))})
 		if err := e.formatOne(ctx, m, s.ID, s.Namespace, erase); err != nil {
 			if rejected, ok := errors.AsType[*rejectedError](err); ok && i > 0 {
 				return &EraseError{Method: m, Reason: fmt.Sprintf("namespace %d was not erased", s.ID), Err: &rejected.StatusError}
@@ -255,34 +255,34 @@ func (e *eraser) format(ctx context.Context, m Method, erase SecureErase) error 
 
 func (e *eraser) formatOne(ctx context.Context, m Method, id uint32, n Namespace, erase SecureErase) error {
 	for range maxRetries {
-		if e.left() <= 0 {
+		if e.timeLeft() <= 0 {
 			return &TimeoutError{Method: m, Timeout: e.o.Timeout}
 		}
 		e.attempt.Method, e.attempt.Command = m, 0
-		if err := e.save(); err != nil {
+		if err := e.saveJournal(); err != nil {
 			return err
 		}
-		err := e.send(ctx, m, func() Command { return n.Reformat(id, erase, max(e.left(), time.Second)) })
+		err := e.sendErase(ctx, m, func() Command { return n.Reformat(id, erase, max(e.timeLeft(), time.Second)) })
 		if _, unknown := errors.AsType[*UnknownOutcomeError](err); !unknown {
 			return err
 		}
-		e.note("%s of namespace %d was cut off and started again", m, id)
-		if err := e.wait(ctx, m); err != nil {
+		e.addNote("%s of namespace %d was cut off and started again", m, id)
+		if err := e.awaitController(ctx, m); err != nil {
 			return err
 		}
 	}
 	return &EraseError{Method: m, Reason: "it was cut off each time; increase the timeout"}
 }
 
-// zero writes zeroes over every namespace.
-func (e *eraser) zero(ctx context.Context, m Method) error {
+// zeroAll writes zeroes over every namespace.
+func (e *eraser) zeroAll(ctx context.Context, m Method) error {
 	targets, err := e.exposeAll(ctx, m)
 	if err != nil {
 		return err
 	}
 	total, done := totalBytes(targets), int64(0)
 	e.attempt.Method, e.attempt.Command = m, 0
-	if err := e.save(); err != nil {
+	if err := e.saveJournal(); err != nil {
 		return err
 	}
 	began := e.o.Clock.Now()
@@ -292,7 +292,7 @@ func (e *eraser) zero(ctx context.Context, m Method) error {
 			return &EraseError{Method: m, Reason: fmt.Sprintf("namespace %d has no format that can be written", s.ID)}
 		}
 		for at := int64(0); at < size; at += zeroChunk {
-			if err := e.guard(ctx); err != nil {
+			if err := e.checkTarget(ctx); err != nil {
 				return err
 			}
 			length := min(zeroChunk, size-at)
@@ -302,8 +302,8 @@ func (e *eraser) zero(ctx context.Context, m Method) error {
 			done += length
 			p := Progress{Method: m, Done: float64(done) / float64(total)}
 			p.Left = time.Duration(float64(e.o.Clock.Now().Sub(began)) * (1 - p.Done) / p.Done)
-			e.progress(p)
-			if e.left() <= 0 && done < total {
+			e.reportProgress(p)
+			if e.timeLeft() <= 0 && done < total {
 				return &TimeoutError{Method: m, Timeout: e.o.Timeout, Done: p.Done}
 			}
 		}

@@ -18,13 +18,13 @@ func Blank(ctx context.Context, t Transport, o Options) (holds string, err error
 	if e.unlisted || e.controller.FreeCapacity > 0 {
 		return "capacity outside of every namespace, which cannot be read", nil
 	}
-	for _, s := range e.spaces {
+	for _, s := range e.namespaces {
 		if s.Detached || s.BlockSize == 0 {
 			return fmt.Sprintf("namespace %d, which cannot be read", s.ID), nil
 		}
 	}
 	buf, advance := make([]byte, readChunk), e.trackRead()
-	for _, s := range e.spaces {
+	for _, s := range e.namespaces {
 		for x := range allExtents(s.Namespace) {
 			part := buf[:x.length]
 			if _, err := e.readErased(ctx, s, part, x.offset, false); err != nil {

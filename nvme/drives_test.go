@@ -16,7 +16,7 @@ func fileExists(path string) bool {
 	return err == nil
 }
 
-// checkDrives plans the erase of real drives from what they say of themselves.
+// checkDrives plans the erase of real drives from their recorded Identify data.
 func checkDrives(t testing.TB, count *tally) {
 	t.Helper()
 	dir := filepath.Join("testdata", "cases")

@@ -26,7 +26,7 @@ func Erase(ctx context.Context, t Transport, h Host, o Options) (Record, error) 
 		return Record{}, err
 	}
 	if strings.TrimSpace(o.Serial) == "" || h == nil {
-		return Record{}, errors.New("nvme.Erase needs the serial number of the drive, and a Host that knows who uses it")
+		return Record{}, errors.New("nvme.Erase needs the serial number of the drive, and a Host that reports its users")
 	}
 	if o.Verify != VerifyFull && o.Verify != VerifyNone {
 		o.Verify = VerifySample
@@ -41,10 +41,10 @@ func Erase(ctx context.Context, t Transport, h Host, o Options) (Record, error) 
 		o.Random = rand.Reader
 	}
 	e := &eraser{t: t, h: h, o: o, page: make([]byte, PageSize), started: o.Clock.Now()}
-	if err := e.inspect(ctx); err != nil {
+	if err := e.beginErase(ctx); err != nil {
 		return Record{}, err
 	}
-	return e.close(e.run(ctx))
+	return e.finishRecord(e.run(ctx))
 }
 
 // eraser holds the state of one operation on a drive.
@@ -55,7 +55,7 @@ type eraser struct {
 	page       []byte // buffer for admin command data
 	started    time.Time
 	controller Controller
-	spaces     []namespace
+	namespaces []namespace
 	unlisted   bool   // the drive does not list its detached namespaces
 	idlePorts  []Port // the controllers of Options.Idle that were seen in this host
 	attempt    Attempt
@@ -71,27 +71,27 @@ type namespace struct {
 }
 
 func (e *eraser) run(ctx context.Context) error {
-	resumed, err := e.resume(ctx)
+	resumed, err := e.resumeSanitize(ctx)
 	if err != nil {
 		return err
 	}
-	if err := e.survey(ctx); err != nil {
+	if err := e.readNamespaces(ctx); err != nil {
 		return err
 	}
-	e.record.Namespaces = layout(slices.DeleteFunc(slices.Clone(e.spaces), e.isTemporary))
+	e.record.Namespaces = toLayouts(slices.DeleteFunc(slices.Clone(e.namespaces), e.isTemporary))
 	if resumed {
 		if err = e.restoreAndVerify(ctx); isFatal(err) {
 			return err
 		}
 		if err != nil {
-			e.note("the erase of an earlier process was done again: %v", err)
+			e.addNote("the erase of an earlier process was done again: %v", err)
 		}
 	}
 	if !resumed || err != nil {
 		err = e.eraseAndVerify(ctx)
 	}
 	if errors.Is(err, errUnproven) { // the first erase may have made the drive writable
-		e.note("the erase was repeated, because a part of the drive had no canaries the first time")
+		e.addNote("the erase was repeated, because a part of the drive had no canaries the first time")
 		err = e.eraseAndVerify(ctx)
 	}
 	if err != nil {
@@ -101,10 +101,10 @@ func (e *eraser) run(ctx context.Context) error {
 	if err := e.restoreAttachments(ctx); err != nil {
 		return err
 	}
-	if err := e.firmware(ctx, e.o.Baseline); err != nil {
+	if err := e.checkFirmware(ctx, e.o.Baseline); err != nil {
 		return err
 	}
-	return e.health(ctx)
+	return e.checkHealth(ctx)
 }
 
 func (e *eraser) eraseAndVerify(ctx context.Context) error {
@@ -123,7 +123,7 @@ func (e *eraser) restoreAndVerify(ctx context.Context) error {
 			return fmt.Errorf("reset the drive after its erase: %w", err)
 		}
 	}
-	if err := e.refresh(ctx); err != nil { // a reset can activate firmware and reveal namespaces
+	if err := e.refreshDrive(ctx); err != nil { // a reset can activate firmware and reveal namespaces
 		return err
 	}
 	if err := e.restoreFeatures(ctx); err != nil {
@@ -133,9 +133,9 @@ func (e *eraser) restoreAndVerify(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	markedBytes := totalBytes(slices.DeleteFunc(slices.Clone(e.spaces), func(s namespace) bool { return !e.isMarked(s) }))
+	markedBytes := totalBytes(slices.DeleteFunc(slices.Clone(e.namespaces), func(s namespace) bool { return !e.isMarked(s) }))
 	// New namespaces can lie anywhere, so the marks vouch for them only if they covered the whole capacity.
-	markedAll := markedBytes > 0 && isNear(uint64(markedBytes), uint64(totalBytes(e.spaces))+e.controller.FreeCapacity)
+	markedAll := markedBytes > 0 && isNear(uint64(markedBytes), uint64(totalBytes(e.namespaces))+e.controller.FreeCapacity)
 	if err := e.deleteTemporary(ctx); err != nil {
 		return err
 	}
@@ -154,7 +154,7 @@ func (e *eraser) restoreAndVerify(ctx context.Context) error {
 
 // erase plans the erase, writes the canaries and tries the methods.
 func (e *eraser) erase(ctx context.Context) error {
-	if err := e.refresh(ctx); err != nil {
+	if err := e.refreshDrive(ctx); err != nil {
 		return err
 	}
 	if err := e.clearWriteProtection(ctx); err != nil {
@@ -171,7 +171,7 @@ func (e *eraser) erase(ctx context.Context) error {
 	if err := e.clearWriteProtection(ctx); err != nil { // of namespaces that were detached
 		return err
 	}
-	if err := e.mark(ctx); err != nil {
+	if err := e.placeMarks(ctx); err != nil {
 		return err
 	}
 	var minStrength int
@@ -179,7 +179,7 @@ func (e *eraser) erase(ctx context.Context) error {
 		if strength(m) < minStrength {
 			continue
 		}
-		err := e.try(ctx, m)
+		err := e.runMethod(ctx, m)
 		if err == nil {
 			e.record.Method = m
 			return nil
@@ -205,9 +205,9 @@ func strength(m Method) int {
 	return 0
 }
 
-// inspect checks that the drive may be erased, loads the journal and starts the record.
-func (e *eraser) inspect(ctx context.Context) error {
-	if err := e.guard(ctx); err != nil {
+// beginErase checks that the drive may be erased, loads the journal and starts the record.
+func (e *eraser) beginErase(ctx context.Context) error {
+	if err := e.checkTarget(ctx); err != nil {
 		return err
 	}
 	attempt := Attempt{}
@@ -218,7 +218,7 @@ func (e *eraser) inspect(ctx context.Context) error {
 		}
 	}
 	if attempt.Serial == e.o.Serial {
-		if err := attempt.Marks.check(); err != nil {
+		if err := attempt.Marks.validate(); err != nil {
 			return fmt.Errorf("journal of the erase: %w", err)
 		}
 		e.attempt = attempt
@@ -231,8 +231,8 @@ func (e *eraser) inspect(ctx context.Context) error {
 	return nil
 }
 
-// guard checks the drive's identity and that it is unused. It runs immediately before each destructive command.
-func (e *eraser) guard(ctx context.Context) error {
+// checkTarget checks the drive's identity and that it is unused. It runs immediately before each destructive command.
+func (e *eraser) checkTarget(ctx context.Context) error {
 	if err := e.query(ctx, Identify(cnsController, 0), e.page); err != nil {
 		return fmt.Errorf("identify the drive: %w", err)
 	}
@@ -263,8 +263,8 @@ func (e *eraser) guard(ctx context.Context) error {
 	return nil
 }
 
-// close completes the record and clears the journal after a success.
-func (e *eraser) close(err error) (Record, error) {
+// finishRecord completes the record and clears the journal after a success.
+func (e *eraser) finishRecord(err error) (Record, error) {
 	r := &e.record
 	r.Finished, r.Result = e.o.Clock.Now().UTC(), ResultClean
 	if err == nil && e.o.Journal != nil {
@@ -278,7 +278,7 @@ func (e *eraser) close(err error) (Record, error) {
 	return *r, err
 }
 
-func (e *eraser) save() error {
+func (e *eraser) saveJournal() error {
 	if e.o.Journal == nil {
 		return nil
 	}
@@ -288,16 +288,16 @@ func (e *eraser) save() error {
 	return nil
 }
 
-func (e *eraser) note(format string, args ...any) {
+func (e *eraser) addNote(format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); !slices.Contains(e.record.Notes, text) {
 		e.record.Notes = append(e.record.Notes, text)
 	}
 }
 
-// left returns the time until the timeout, which is negative once it has passed.
-func (e *eraser) left() time.Duration { return e.o.Timeout - e.o.Clock.Now().Sub(e.started) }
+// timeLeft returns the time until the timeout, which is negative once it has passed.
+func (e *eraser) timeLeft() time.Duration { return e.o.Timeout - e.o.Clock.Now().Sub(e.started) }
 
-func (e *eraser) progress(p Progress) {
+func (e *eraser) reportProgress(p Progress) {
 	if e.o.Progress != nil {
 		e.o.Progress(p)
 	}

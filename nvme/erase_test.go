@@ -55,8 +55,8 @@ func erase(t *testing.T, d *nvmesim.Drive, change func(*nvme.Options)) (nvme.Rec
 	return nvme.Erase(t.Context(), d, host{}, o)
 }
 
-// destroys lists the commands that erase or change namespaces.
-func destroys(d *nvmesim.Drive) (out []uint8) {
+// destructiveOpcodes lists the commands that erase or change namespaces.
+func destructiveOpcodes(d *nvmesim.Drive) (out []uint8) {
 	for _, c := range d.Sent() {
 		if !slices.Contains([]uint8{nvme.OpIdentify, nvme.OpGetLog, nvme.OpGetFeatures}, c.Opcode) {
 			out = append(out, c.Opcode)
@@ -143,9 +143,9 @@ func TestNothingIsSentToADriveThatMustNotBeErased(t *testing.T) {
 		"mounted":           {able, host{"/dev/nvme0n1p1 is mounted on /srv"}, serial, nvme.Policy{}, "is mounted on /srv"},
 		"no crypto erase":   {able, host{}, serial, nvme.Policy{Strategy: nvme.StrategyCrypto}, "the drive has no such sanitize"},
 		"no serial number":  {able, host{}, "", nvme.Policy{}, "needs the serial number"},
-		"no host":           {able, nil, serial, nvme.Policy{}, "a Host that knows who uses it"},
+		"no host":           {able, nil, serial, nvme.Policy{}, "a Host that reports its users"},
 		"invalid policy":    {able, host{}, serial, nvme.Policy{Action: nvme.ActionZero, Strategy: nvme.StrategyBlock}, "has no meaning"},
-		"known not to work": {nvmesim.Config{Serial: serial, Model: "INTEL SSDPEKNW512G8", SanitizeBlock: true}, host{}, serial, nvme.Policy{Action: nvme.ActionSanitize}, "stands still for days"},
+		"known not to work": {nvmesim.Config{Serial: serial, Model: "INTEL SSDPEKNW512G8", SanitizeBlock: true}, host{}, serial, nvme.Policy{Action: nvme.ActionSanitize}, "stalls for days"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -157,7 +157,7 @@ func TestNothingIsSentToADriveThatMustNotBeErased(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), tt.says) {
 				t.Errorf("%v does not say %q", err, tt.says)
 			}
-			if sent := destroys(d); len(sent) > 0 || !d.Holds(secret) {
+			if sent := destructiveOpcodes(d); len(sent) > 0 || !d.Holds(secret) {
 				t.Errorf("sent %x", sent)
 			}
 		})
@@ -165,7 +165,7 @@ func TestNothingIsSentToADriveThatMustNotBeErased(t *testing.T) {
 }
 
 // A drive that rejects its advertised commands gets no weaker method, and the error names the remedy.
-func TestFrozenDrive(t *testing.T) {
+func TestFrozenDriveIsReportedAsBlocked(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]nvmesim.Config{
 		"format alone":     {Format: true},
@@ -185,7 +185,7 @@ func TestFrozenDrive(t *testing.T) {
 			for _, rejected := range blocked.Rejected {
 				counts[rejected.Method]++
 			}
-			if sent := destroys(d); len(sent) != len(counts) {
+			if sent := destructiveOpcodes(d); len(sent) != len(counts) {
 				t.Errorf("each method is tried once: %x sent, %v", sent, counts)
 			}
 		})
@@ -193,7 +193,7 @@ func TestFrozenDrive(t *testing.T) {
 }
 
 // Verification must catch an erase command that succeeds without erasing.
-func TestLyingDrive(t *testing.T) {
+func TestIneffectiveEraseFailsVerification(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]nvmesim.Config{"sanitize": {SanitizeBlock: true}, "format": {Format: true}, "zeroes": {}} {
 		t.Run(name, func(t *testing.T) {
@@ -208,12 +208,12 @@ func TestLyingDrive(t *testing.T) {
 }
 
 // A sanitize that stalls across a restart times out without a second Sanitize command.
-func TestStandingSanitize(t *testing.T) {
+func TestStalledSanitizeTimesOut(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true, Steps: 100, Stall: true})
 	j, stalled := &journal{}, false
 	for range 2 {
-		_, err := erase2(t, d, j, func(p nvme.Progress) { stalled = stalled || p.Stalled })
+		_, err := eraseWithJournal(t, d, j, func(p nvme.Progress) { stalled = stalled || p.Stalled })
 		if _, ok := errors.AsType[*nvme.TimeoutError](err); !ok {
 			t.Fatalf("%v", err)
 		}
@@ -221,12 +221,12 @@ func TestStandingSanitize(t *testing.T) {
 	if !stalled {
 		t.Error("the stall was not reported")
 	}
-	if sent := destroys(d); !slices.Equal(sent, []uint8{nvme.OpSanitize}) {
+	if sent := destructiveOpcodes(d); !slices.Equal(sent, []uint8{nvme.OpSanitize}) {
 		t.Errorf("sent %x", sent)
 	}
 }
 
-func erase2(t *testing.T, d *nvmesim.Drive, j nvme.Journal, progress func(nvme.Progress)) (nvme.Record, error) {
+func eraseWithJournal(t *testing.T, d *nvmesim.Drive, j nvme.Journal, progress func(nvme.Progress)) (nvme.Record, error) {
 	return nvme.Erase(t.Context(), d, host{}, nvme.Options{Serial: serial, Journal: j, Progress: progress, Clock: &clock{}})
 }
 
@@ -238,7 +238,7 @@ func TestFailedSanitize(t *testing.T) {
 	if failed, ok := errors.AsType[*nvme.EraseError](err); !ok || !strings.Contains(failed.Error(), "failed twice") {
 		t.Errorf("%v", err)
 	}
-	if sent := destroys(d); len(sent) != 2 {
+	if sent := destructiveOpcodes(d); len(sent) != 2 {
 		t.Errorf("sent %x", sent)
 	}
 }
@@ -262,7 +262,7 @@ func TestPowerLossDuringFormat(t *testing.T) {
 	if err := d.Write(1, secret, 4096); err != nil { // a write between the two processes
 		t.Fatal(err)
 	}
-	r, err := erase2(t, d, j, nil)
+	r, err := eraseWithJournal(t, d, j, nil)
 	if err != nil || d.Holds(secret) || r.Adopted || j.a.Serial != "" {
 		t.Errorf("%v; %+v; journal %+v", err, r, j.a)
 	}
@@ -288,11 +288,11 @@ func TestRunningSanitizeIsAdopted(t *testing.T) {
 	if _, err := erase(t, d, func(o *nvme.Options) { o.Journal = j }); !errors.Is(err, context.Canceled) {
 		t.Fatalf("%v", err)
 	}
-	r, err := erase2(t, d, j, nil)
+	r, err := eraseWithJournal(t, d, j, nil)
 	if err != nil || !r.Adopted || d.Holds(secret) || r.Verification.Patterns == 0 {
 		t.Errorf("%v; %+v", err, r)
 	}
-	if sent := destroys(d); !slices.Equal(sent, []uint8{nvme.OpSanitize}) {
+	if sent := destructiveOpcodes(d); !slices.Equal(sent, []uint8{nvme.OpSanitize}) {
 		t.Errorf("sent %x", sent)
 	}
 }
@@ -462,13 +462,13 @@ func TestGuestsKeepTheirData(t *testing.T) {
 }
 
 // Without a journal, a running sanitize cannot be attributed to this erase.
-func TestWithoutAJournal(t *testing.T) {
+func TestSanitizeIsRepeatedWithoutJournal(t *testing.T) {
 	t.Parallel()
 	d := leftSanitizing()
 	if _, err := erase(t, d, nil); !errors.Is(err, context.Canceled) {
 		t.Fatalf("%v", err)
 	}
-	if r, err := erase2(t, d, nil, nil); err != nil || r.Adopted || len(destroys(d)) != 2 {
-		t.Errorf("%v; %+v; sent %x", err, r, destroys(d))
+	if r, err := eraseWithJournal(t, d, nil, nil); err != nil || r.Adopted || len(destructiveOpcodes(d)) != 2 {
+		t.Errorf("%v; %+v; sent %x", err, r, destructiveOpcodes(d))
 	}
 }

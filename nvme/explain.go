@@ -31,7 +31,7 @@ func Explain(ctx context.Context, t Transport, h Host, o Options) (Explanation, 
 	if err != nil {
 		return Explanation{}, err
 	}
-	out := Explanation{Serial: e.controller.Serial, Model: e.controller.Model, Firmware: e.controller.FW, Namespaces: layout(e.spaces)}
+	out := Explanation{Serial: e.controller.Serial, Model: e.controller.Model, Firmware: e.controller.FW, Namespaces: toLayouts(e.namespaces)}
 	if out.Users, err = e.listUsers(ctx, h); err != nil {
 		return Explanation{}, err
 	}
@@ -39,23 +39,23 @@ func Explain(ctx context.Context, t Transport, h Host, o Options) (Explanation, 
 	if err != nil {
 		return Explanation{}, err
 	}
-	log, _, err := e.log(ctx)
+	log, _, err := e.readSanitizeLog(ctx)
 	if err != nil {
 		return Explanation{}, err
 	}
 	for _, m := range plan.Attempts {
-		estimate, _ := Estimate(m, log, uint64(totalBytes(e.spaces)))
+		estimate, _ := Estimate(m, log, uint64(totalBytes(e.namespaces)))
 		out.Steps = append(out.Steps, Step{m, m.Assurance(), estimate})
 	}
 	return out, nil
 }
 
-// idle is a Host without users, for read-only operations.
-type idle struct{}
+// idleHost is a Host without users, for read-only operations.
+type idleHost struct{}
 
-func (idle) Users(context.Context, string) ([]string, error) { return nil, nil }
-func (idle) Driver(context.Context, string) (string, error)  { return "", nil }
-func (idle) Bind(context.Context, string, string) error      { return nil }
+func (idleHost) Users(context.Context, string) ([]string, error) { return nil, nil }
+func (idleHost) Driver(context.Context, string) (string, error)  { return "", nil }
+func (idleHost) Bind(context.Context, string, string) error      { return nil }
 
 // Sampled counts the sampled locations of a drive by content.
 type Sampled struct {
@@ -74,8 +74,8 @@ func Sample(ctx context.Context, t Transport, o Options) (Sampled, error) {
 		return Sampled{}, err
 	}
 	var out Sampled
-	for _, s := range e.spaces {
-		patterns, hashes := places([]byte("places"), s.ID, s.Namespace, len(e.spaces))
+	for _, s := range e.namespaces {
+		patterns, hashes := chooseLocations([]byte("places"), s.ID, s.Namespace, len(e.namespaces))
 		var err error
 		if s.Detached {
 			err = ErrNoDevice
@@ -91,7 +91,7 @@ func Sample(ctx context.Context, t Transport, o Options) (Sampled, error) {
 				return out, err
 			case err != nil:
 				out.Unreadable++
-			case !constant(content):
+			case !isConstant(content):
 				out.Data++
 			case content[0] != 0:
 				out.Constant++

@@ -9,7 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 )
 
-// TestExplain says what an erase would do, and sends nothing that writes, also to a drive in use.
+// TestExplain checks the plan for a drive in use, and that no destructive command is sent.
 func TestExplain(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, Model: "M", Format: true})
@@ -19,8 +19,8 @@ func TestExplain(t *testing.T) {
 		Serial: serial, Model: "M", Firmware: "1.0", Namespaces: []nvme.Layout{{ID: 1, Blocks: 2048, BlockSize: 512, Attached: true}}, Users: []string{"a guest"},
 		Steps: []nvme.Step{{Method: nvme.MethodFormatUser, Assurance: nvme.Clear}, {Method: nvme.MethodZero, Assurance: nvme.Clear}},
 	}
-	if diff := cmp.Diff(want, got); err != nil || diff != "" || len(destroys(d)) > 0 {
-		t.Errorf("%v; sent %x (-want +got):\n%s", err, destroys(d), diff)
+	if diff := cmp.Diff(want, got); err != nil || diff != "" || len(destructiveOpcodes(d)) > 0 {
+		t.Errorf("%v; sent %x (-want +got):\n%s", err, destructiveOpcodes(d), diff)
 	}
 }
 
@@ -33,7 +33,7 @@ func TestSample(t *testing.T) {
 		if err != nil || got.Data != data || got.Zeroes != got.Places-data || got.Places < 100 {
 			t.Errorf("%+v, %v; want data at %d places", got, err, data)
 		}
-		if err := d.Write(1, secret, 0); err != nil { // the first block is always looked at
+		if err := d.Write(1, secret, 0); err != nil { // the first block is always sampled
 			t.Fatal(err)
 		}
 	}

@@ -14,7 +14,7 @@ func (e *eraser) restoreFeatures(ctx context.Context) error {
 	if !ok {
 		return nil
 	}
-	for _, s := range append([]namespace{{}}, e.spaces...) {
+	for _, s := range append([]namespace{{}}, e.namespaces...) {
 		id := FeatureErrorRecovery
 		if s.ID == 0 {
 			id = FeatureWriteCache
@@ -38,9 +38,9 @@ func (e *eraser) restoreFeature(ctx context.Context, t Resulter, id uint8, nsid 
 		return err
 	}
 	caveat := ""
-	if err = e.manage(ctx, SetFeature(id, nsid, want, true), nil); statusOf(err) != StatusSuccess {
+	if err = e.sendChange(ctx, SetFeature(id, nsid, want, true), nil); statusOf(err) != StatusSuccess {
 		caveat = "; the drive refused to save it"
-		err = e.manage(ctx, SetFeature(id, nsid, want, false), nil)
+		err = e.sendChange(ctx, SetFeature(id, nsid, want, false), nil)
 	}
 	now := was
 	if err == nil {
@@ -48,11 +48,11 @@ func (e *eraser) restoreFeature(ctx context.Context, t Resulter, id uint8, nsid 
 	}
 	switch name := fmt.Sprintf("feature 0x%02x of namespace %d", id, nsid); {
 	case err != nil:
-		e.note("%s was 0x%x and could not be reset to 0x%x: %v", name, was, want, err)
+		e.addNote("%s was 0x%x and could not be reset to 0x%x: %v", name, was, want, err)
 	case now != want:
-		e.note("%s could not be reset to 0x%x: it reads back as 0x%x", name, want, now)
+		e.addNote("%s could not be reset to 0x%x: it reads back as 0x%x", name, want, now)
 	default:
-		e.note("%s was 0x%x, and is 0x%x again (read back%s)", name, was, now, caveat)
+		e.addNote("%s was 0x%x, and is 0x%x again (read back%s)", name, was, now, caveat)
 	}
 	return err
 }
@@ -69,17 +69,17 @@ func (e *eraser) queryResult(ctx context.Context, t Resulter, c Command) (result
 // clearWriteProtection removes write protection where the drive allows it, and reads the result back.
 func (e *eraser) clearWriteProtection(ctx context.Context) error {
 	changed := false
-	for _, s := range e.spaces {
+	for _, s := range e.namespaces {
 		if !s.WriteProtected {
 			continue
 		}
 		changed = true
-		if err := e.manage(ctx, SetFeature(FeatureWriteProtect, s.ID, 0, false), nil); isFatal(err) {
+		if err := e.sendChange(ctx, SetFeature(FeatureWriteProtect, s.ID, 0, false), nil); isFatal(err) {
 			return err
 		}
 	}
 	if !changed {
 		return nil
 	}
-	return e.survey(ctx)
+	return e.readNamespaces(ctx)
 }

@@ -44,10 +44,10 @@ func TakeFingerprint(ctx context.Context, t Transport, o Options) (Fingerprint, 
 		return Fingerprint{}, err
 	}
 	f := Fingerprint{Version: fingerprintVersion, Serial: e.controller.Serial}
-	for i, l := range layout(e.spaces) {
+	for i, l := range toLayouts(e.namespaces) {
 		n := NamespaceFingerprint{Layout: l}
 		if l.Attached {
-			if n.SHA256, err = e.hashSamples(ctx, e.spaces[i]); err != nil {
+			if n.SHA256, err = e.hashSamples(ctx, e.namespaces[i]); err != nil {
 				return Fingerprint{}, err
 			}
 		}
@@ -75,7 +75,7 @@ func CheckFingerprint(ctx context.Context, t Transport, old Fingerprint) (change
 		return old.Changes(now), nil
 	}
 	if e, inspectErr := inspectDrive(ctx, t, o); inspectErr == nil {
-		if changes := old.layoutChanges(layout(e.spaces)); len(changes) > 0 {
+		if changes := old.layoutChanges(toLayouts(e.namespaces)); len(changes) > 0 {
 			return changes, nil
 		}
 	}
@@ -122,10 +122,10 @@ func (f Fingerprint) layoutChanges(now []Layout) []string {
 	if slices.Equal(f.layouts(), now) {
 		return nil
 	}
-	if describe(f.layouts()) == describe(now) {
+	if describeLayouts(f.layouts()) == describeLayouts(now) {
 		return []string{"a namespace was attached or detached"}
 	}
-	return []string{fmt.Sprintf("the namespaces changed from %s to %s", describe(f.layouts()), describe(now))}
+	return []string{fmt.Sprintf("the namespaces changed from %s to %s", describeLayouts(f.layouts()), describeLayouts(now))}
 }
 
 func (f Fingerprint) layouts() []Layout {

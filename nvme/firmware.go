@@ -23,8 +23,8 @@ func NextFirmware(ctx context.Context, t Transport) (string, error) {
 	return strings.Trim(string(page[8*next:8*next+8]), " \x00"), nil
 }
 
-// firmware checks that both the running and the staged firmware match the baseline.
-func (e *eraser) firmware(ctx context.Context, b *Baseline) error {
+// checkFirmware checks that both the running and the staged firmware match the baseline.
+func (e *eraser) checkFirmware(ctx context.Context, b *Baseline) error {
 	is := e.controller.FW
 	if b == nil || b.Firmware == "" {
 		return nil
@@ -38,7 +38,7 @@ func (e *eraser) firmware(ctx context.Context, b *Baseline) error {
 		return err
 	})
 	if _, answered := errors.AsType[*StatusError](err); answered {
-		e.note("cannot read the staged firmware revision: %v", err)
+		e.addNote("cannot read the staged firmware revision: %v", err)
 		return nil
 	}
 	if err != nil || next == "" || next == b.Next || next == b.Firmware {

@@ -8,8 +8,8 @@ import (
 
 const logHealth = 0x02
 
-// health fails if the drive reports a critical warning. A drive that is only too hot gets time to cool down.
-func (e *eraser) health(ctx context.Context) error {
+// checkHealth fails if the drive reports a critical warning. A drive that is only too hot gets time to cool down.
+func (e *eraser) checkHealth(ctx context.Context) error {
 	const (
 		hot      = 1 << 1
 		maxWaits = 10
@@ -21,7 +21,7 @@ func (e *eraser) health(ctx context.Context) error {
 		case isFatal(err):
 			return err
 		case err != nil:
-			e.note("cannot read the health log: %v", err)
+			e.addNote("cannot read the health log: %v", err)
 			return nil
 		case page[0] == 0:
 			return nil

@@ -38,18 +38,18 @@ type Controller struct {
 // DecodeController reads an Identify Controller structure. A buffer shorter than 4096 bytes or one that is all zero
 // is an error: an absent answer must not look like a drive without capabilities.
 func DecodeController(b []byte) (Controller, error) {
-	if err := wholePage("identify controller", b); err != nil {
+	if err := checkPage("identify controller", b); err != nil {
 		return Controller{}, err
 	}
 	oacs, oncs := binary.LittleEndian.Uint16(b[256:]), binary.LittleEndian.Uint16(b[520:])
 	sanicap, fna := binary.LittleEndian.Uint32(b[328:]), b[524]
 	return Controller{
-		VendorID: binary.LittleEndian.Uint16(b), Serial: padded(b[4:24]), Model: padded(b[24:64]), FW: padded(b[64:72]),
+		VendorID: binary.LittleEndian.Uint16(b), Serial: trimPadding(b[4:24]), Model: trimPadding(b[24:64]), FW: trimPadding(b[64:72]),
 		Shared: b[76]>>1&1 == 1, VirtualFunction: b[76]>>2&1 == 1, ID: binary.LittleEndian.Uint16(b[78:]),
 		Format: oacs>>1&1 == 1, NamespaceMgmt: oacs>>3&1 == 1, WriteZeroes: oncs>>3&1 == 1,
 		SanitizeCrypto: sanicap&1 == 1, SanitizeBlock: sanicap>>1&1 == 1, SanitizeOverwrite: sanicap>>2&1 == 1,
 		FormatAll: fna&1 == 1, EraseAll: fna>>1&1 == 1, FormatCrypto: fna>>2&1 == 1,
-		Namespaces: binary.LittleEndian.Uint32(b[516:]), SubsystemNQN: padded(b[768:1024]),
+		Namespaces: binary.LittleEndian.Uint32(b[516:]), SubsystemNQN: trimPadding(b[768:1024]),
 		FormatOneByOne: fna>>3&1 == 1, FreeCapacity: binary.LittleEndian.Uint64(b[296:]),
 		sanicap: sanicap, fna: fna,
 	}, nil
@@ -93,7 +93,7 @@ func (n Namespace) Reformat(id uint32, erase SecureErase, timeout time.Duration)
 
 // DecodeNamespace reads an Identify Namespace structure. A namespace that does not exist is all zero and an error.
 func DecodeNamespace(b []byte) (Namespace, error) {
-	if err := wholePage("identify namespace", b); err != nil {
+	if err := checkPage("identify namespace", b); err != nil {
 		return Namespace{}, err
 	}
 	index := b[26]&0xf | b[26]>>5&3<<4
@@ -192,7 +192,7 @@ func DecodeControllerList(b []byte) ([]uint16, error) {
 	return ids, nil
 }
 
-func wholePage(what string, b []byte) error {
+func checkPage(what string, b []byte) error {
 	if len(b) < PageSize {
 		return fmt.Errorf("%s has %d bytes, want %d", what, len(b), PageSize)
 	}
@@ -204,5 +204,5 @@ func wholePage(what string, b []byte) error {
 	return fmt.Errorf("%s is all zero", what)
 }
 
-// padded returns a string field without its padding, which some drives put in front.
-func padded(b []byte) string { return strings.Trim(string(b), " \x00") }
+// trimPadding returns a string field without its padding, which some drives put in front.
+func trimPadding(b []byte) string { return strings.Trim(string(b), " \x00") }

@@ -42,8 +42,8 @@ func (s namespace) toLayout() Layout {
 	return l
 }
 
-// layout converts namespaces to their exported form.
-func layout(spaces []namespace) []Layout {
+// toLayouts converts namespaces to their exported form.
+func toLayouts(spaces []namespace) []Layout {
 	out := make([]Layout, len(spaces))
 	for i, s := range spaces {
 		out[i] = s.toLayout()
@@ -79,8 +79,8 @@ func (l Layout) formatName() string {
 	return name
 }
 
-// describe formats sizes and formats for messages.
-func describe(list []Layout) string {
+// describeLayouts formats sizes and formats for messages.
+func describeLayouts(list []Layout) string {
 	parts := make([]string, len(list))
 	for i, l := range list {
 		parts[i] = fmt.Sprintf("%d with %d blocks of %s bytes", l.ID, l.Blocks, l.formatName())
@@ -109,7 +109,7 @@ func (e *eraser) findWanted(id uint32) (Layout, bool) {
 // namespace is accepted only if the drive cannot enlarge it.
 func (e *eraser) needsRebuild() bool {
 	want := e.wantedLayout()
-	return len(want) > 0 && !slices.EqualFunc(layout(e.spaces), want, func(l, want Layout) bool {
+	return len(want) > 0 && !slices.EqualFunc(toLayouts(e.namespaces), want, func(l, want Layout) bool {
 		canGrow := l.Blocks < want.Blocks && e.controller.NamespaceMgmt && e.controller.FreeCapacity > 0
 		return l.ID == want.ID && l.satisfies(want) && !canGrow
 	})
@@ -124,30 +124,30 @@ func (e *eraser) restoreLayout(ctx context.Context) (change layoutChange, err er
 	if len(e.wantedLayout()) == 0 {
 		return change, e.checkLayoutUnchanged()
 	}
-	change.reformatted, err = e.restoreFormats(ctx, e.spaces)
+	change.reformatted, err = e.restoreFormats(ctx, e.namespaces)
 	if err == nil && e.needsRebuild() {
 		change.recreated, err = true, e.recreateNamespaces(ctx)
 	}
 	if err == nil {
 		err = e.attachAll(ctx, e.record.Method)
 	}
-	now := describe(layout(e.spaces))
+	now := describeLayouts(toLayouts(e.namespaces))
 	if err != nil {
-		return change, errors.Join(&LayoutError{Before: describe(e.wantedLayout()), After: now}, err)
+		return change, errors.Join(&LayoutError{Before: describeLayouts(e.wantedLayout()), After: now}, err)
 	}
-	if was := describe(e.record.Namespaces); was != now {
-		e.note("the namespaces were %s, and are %s again", was, now)
+	if was := describeLayouts(e.record.Namespaces); was != now {
+		e.addNote("the namespaces were %s, and are %s again", was, now)
 	}
 	return change, nil
 }
 
 // checkLayoutUnchanged compares the namespaces with those before the erase. A drive that had none may gain some.
 func (e *eraser) checkLayoutUnchanged() error {
-	was, now := describe(e.record.Namespaces), describe(layout(e.spaces))
+	was, now := describeLayouts(e.record.Namespaces), describeLayouts(toLayouts(e.namespaces))
 	switch {
-	case len(e.record.Namespaces) == 0 && len(e.spaces) > 0:
-		e.note("the drive had no namespace, and has %s", now)
-	case was != now || len(e.spaces) == 0:
+	case len(e.record.Namespaces) == 0 && len(e.namespaces) > 0:
+		e.addNote("the drive had no namespace, and has %s", now)
+	case was != now || len(e.namespaces) == 0:
 		return &LayoutError{Before: was, After: now}
 	}
 	return nil
@@ -165,23 +165,23 @@ func (e *eraser) restoreFormats(ctx context.Context, spaces []namespace) (change
 		if !ok || !e.controller.Format {
 			continue
 		}
-		topology, err := e.topology(ctx)
+		topology, err := e.readTopology(ctx)
 		if err != nil || !topology.Exclusive && (e.controller.FormatAll || e.controller.EraseAll) {
 			return changed, err
 		}
 		err = e.formatOne(ctx, MethodFormatUser, s.ID, target, EraseUserData)
 		if rejected, ok := errors.AsType[*rejectedError](err); ok && e.controller.NamespaceMgmt {
-			e.note("namespace %d could not be reformatted: %v", s.ID, rejected)
+			e.addNote("namespace %d could not be reformatted: %v", s.ID, rejected)
 			continue
 		}
 		if err == nil {
-			changed, err = true, e.survey(ctx)
+			changed, err = true, e.readNamespaces(ctx)
 		}
 		if err != nil {
 			return changed, err
 		}
 		if now, _ := e.findNamespace(s.ID); now.toLayout().hasFormat(want) {
-			e.note("namespace %d had blocks of %s bytes, and has %s again", s.ID, s.toLayout().formatName(), want.formatName())
+			e.addNote("namespace %d had blocks of %s bytes, and has %s again", s.ID, s.toLayout().formatName(), want.formatName())
 		}
 	}
 	return changed, nil
@@ -192,7 +192,7 @@ func (e *eraser) recreateNamespaces(ctx context.Context) error {
 	if !e.controller.NamespaceMgmt {
 		return errors.New("the drive does not support namespace management")
 	}
-	if _, err := e.topology(ctx); err != nil { // fails if a namespace belongs to another controller
+	if _, err := e.readTopology(ctx); err != nil { // fails if a namespace belongs to another controller
 		return err
 	}
 	formats, err := e.readCommonFormats(ctx)
@@ -208,10 +208,10 @@ func (e *eraser) recreateNamespaces(ctx context.Context) error {
 		targets = append(targets, target)
 	}
 	e.attempt.Known, e.attempt.Detached = nil, nil
-	if err := e.save(); err != nil {
+	if err := e.saveJournal(); err != nil {
 		return err
 	}
-	for _, s := range e.spaces {
+	for _, s := range e.namespaces {
 		if err := e.deleteNamespace(ctx, s.ID); err != nil {
 			return err
 		}
@@ -221,17 +221,17 @@ func (e *eraser) recreateNamespaces(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := e.refresh(ctx); err != nil {
+	if err := e.refreshDrive(ctx); err != nil {
 		return err
 	}
-	if !slices.EqualFunc(layout(e.spaces), e.wantedLayout(), Layout.satisfies) {
+	if !slices.EqualFunc(toLayouts(e.namespaces), e.wantedLayout(), Layout.satisfies) {
 		return errors.New("the drive did not create the requested namespaces")
 	}
-	for i, s := range e.spaces {
+	for i, s := range e.namespaces {
 		if err := e.attach(ctx, s.ID); err != nil {
 			return err
 		}
-		e.spaces[i].Detached = false
+		e.namespaces[i].Detached = false
 	}
 	return nil
 }
@@ -246,8 +246,8 @@ func (e *eraser) readCommonFormats(ctx context.Context) (formatTable, error) {
 	if table := decodeFormats(e.page); err == nil && len(table.entries) > 0 {
 		return table, nil
 	}
-	if len(e.spaces) > 0 && len(e.spaces[0].formats.entries) > 0 {
-		return e.spaces[0].formats, nil
+	if len(e.namespaces) > 0 && len(e.namespaces[0].formats.entries) > 0 {
+		return e.namespaces[0].formats, nil
 	}
 	return formatTable{entries: []Namespace{{BlockSize: sectorSize}}}, nil
 }

@@ -28,19 +28,19 @@ type Mark struct {
 }
 
 const (
-	markSize    = 4096
-	regular     = 32  // evenly spaced canaries, including the first and last block
-	scattered   = 32  // canaries at random locations
-	hashedBlock = 256 // locations whose content is hashed
-	keySize     = 32
+	markSize       = 4096
+	spacedCanaries = 32  // evenly spaced canaries, including the first and last block
+	randomCanaries = 32  // canaries at random locations
+	hashedSamples  = 256 // locations whose content is hashed
+	keySize        = 32
 
 	largestBlock = 64 << 10 // bytes; drives have 512 or 4096
 )
 
-// places chooses the locations of canaries and hashed samples in one namespace. The totals are divided among many
+// chooseLocations chooses the locations of canaries and hashed samples in one namespace. The totals are divided among all
 // namespaces.
-func places(key []byte, id uint32, n Namespace, many int) (patterns, hashes []Mark) {
-	regular, scattered, hashed := max(regular/many, 2), max(scattered/many, 1), max(hashedBlock/many, 1)
+func chooseLocations(key []byte, id uint32, n Namespace, namespaces int) (patterns, hashes []Mark) {
+	regular, scattered, hashed := max(spacedCanaries/namespaces, 2), max(randomCanaries/namespaces, 1), max(hashedSamples/namespaces, 1)
 	length := int64(max(markSize, int(n.BlockSize)))
 	total := int64(n.Size) * int64(n.BlockSize)
 	if total < length {
@@ -71,8 +71,8 @@ func places(key []byte, id uint32, n Namespace, many int) (patterns, hashes []Ma
 	return patterns, hashes
 }
 
-// check rejects impossible locations, which indicate a damaged journal.
-func (m Marks) check() error {
+// validate rejects impossible locations, which indicate a damaged journal.
+func (m Marks) validate() error {
 	for _, place := range slices.Concat(m.Patterns, m.Hashes) {
 		if place.Length <= 0 || place.Length > largestBlock || place.Offset < 0 {
 			return fmt.Errorf("%d bytes at %d of namespace %d cannot have been marked", place.Length, place.Offset, place.Namespace)
@@ -99,15 +99,15 @@ func (m Mark) hash(key, content []byte) []byte {
 	return h.Sum(nil)[:16]
 }
 
-// constant reports whether all bytes are equal.
-func constant(b []byte) bool { return len(b) == 0 || bytes.Count(b, b[:1]) == len(b) }
+// isConstant reports whether all bytes are equal.
+func isConstant(b []byte) bool { return len(b) == 0 || bytes.Count(b, b[:1]) == len(b) }
 
 // isFillPattern reports whether b repeats one 32-bit value, as erased blocks may.
 func isFillPattern(b []byte) bool { return len(b) <= 4 || bytes.Equal(b[4:], b[:len(b)-4]) }
 
-// mark prepares the verification. A namespace that rejects I/O, for example after a failed sanitize, is noted and erased
+// placeMarks prepares the verification. A namespace that rejects I/O, for example after a failed sanitize, is noted and erased
 // without marks.
-func (e *eraser) mark(ctx context.Context) error {
+func (e *eraser) placeMarks(ctx context.Context) error {
 	if e.o.Verify == VerifyNone {
 		return nil
 	}
@@ -118,7 +118,7 @@ func (e *eraser) mark(ctx context.Context) error {
 	}
 	writer, canWrite := e.t.(Writer)
 	var planned []Mark
-	for _, s := range e.spaces {
+	for _, s := range e.namespaces {
 		if s.Detached {
 			continue
 		}
@@ -126,7 +126,7 @@ func (e *eraser) mark(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		canaries, samples := places(marks.Key, s.ID, s.Namespace, len(e.spaces))
+		canaries, samples := chooseLocations(marks.Key, s.ID, s.Namespace, len(e.namespaces))
 		takesCanaries := canWrite && !s.WriteProtected && set == commandSetNVM
 		if takesCanaries {
 			planned = append(planned, canaries...)
@@ -137,12 +137,12 @@ func (e *eraser) mark(ctx context.Context) error {
 		case isFatal(err):
 			return err
 		case err != nil:
-			e.note("namespace %d could not be read before the erase: %v", s.ID, err)
+			e.addNote("namespace %d could not be read before the erase: %v", s.ID, err)
 		case !takesCanaries:
 			marks.HashedOnly = append(marks.HashedOnly, s.ID)
 		}
 	}
-	if err := e.save(); err != nil || len(planned) == 0 {
+	if err := e.saveJournal(); err != nil || len(planned) == 0 {
 		return err
 	}
 	return e.writeCanaries(ctx, writer, planned)
@@ -165,7 +165,7 @@ func (e *eraser) hashOldContent(ctx context.Context, s namespace, samples []Mark
 }
 
 func (e *eraser) writeCanaries(ctx context.Context, w Writer, planned []Mark) error {
-	if err := e.guard(ctx); err != nil { // a canary overwrites data
+	if err := e.checkTarget(ctx); err != nil { // a canary overwrites data
 		return err
 	}
 	marks, failed := &e.attempt.Marks, map[uint32]bool{}
@@ -177,11 +177,11 @@ func (e *eraser) writeCanaries(ctx context.Context, w Writer, planned []Mark) er
 		case isFatal(err):
 			return err
 		case err != nil:
-			e.note("canaries could not be written to namespace %d: %v", m.Namespace, err)
+			e.addNote("canaries could not be written to namespace %d: %v", m.Namespace, err)
 			failed[m.Namespace] = true
 		default:
 			marks.Patterns = append(marks.Patterns, m)
 		}
 	}
-	return e.save()
+	return e.saveJournal()
 }

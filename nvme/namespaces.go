@@ -10,7 +10,7 @@ import (
 // A sanitize also erases inaccessible parts, so for it a failure is only noted.
 func (e *eraser) prepareNamespaces(ctx context.Context, first Method) error {
 	var err error
-	if !first.isSanitize() || e.controller.NamespaceMgmt && (len(e.spaces) == 0 || e.needsRebuild()) {
+	if !first.isSanitize() || e.controller.NamespaceMgmt && (len(e.namespaces) == 0 || e.needsRebuild()) {
 		_, err = e.exposeAll(ctx, first)
 	} else {
 		err = e.attachAll(ctx, first)
@@ -19,25 +19,25 @@ func (e *eraser) prepareNamespaces(ctx context.Context, first Method) error {
 		return err
 	}
 	if err != nil {
-		e.note("a part of the drive was inaccessible before the erase: %v", err)
+		e.addNote("a part of the drive was inaccessible before the erase: %v", err)
 	}
 	if err = e.reformatUnreadable(ctx); isFatal(err) {
 		return err
 	}
 	if err != nil {
-		e.note("the baseline format could not be restored before the erase: %v", err)
+		e.addNote("the baseline format could not be restored before the erase: %v", err)
 	}
-	return e.refresh(ctx)
+	return e.refreshDrive(ctx)
 }
 
 // reformatUnreadable restores the baseline format of namespaces that the transport cannot read in a guest's format.
 func (e *eraser) reformatUnreadable(ctx context.Context) error {
 	var unreadable []namespace
-	for _, s := range e.spaces {
+	for _, s := range e.namespaces {
 		if want, ok := e.findWanted(s.ID); !ok || s.toLayout().hasFormat(want) {
 			continue
 		}
-		if err := e.probe(ctx, s); isFatal(err) {
+		if err := e.probeNamespace(ctx, s); isFatal(err) {
 			return err
 		} else if err != nil {
 			unreadable = append(unreadable, s)
@@ -61,17 +61,17 @@ func (e *eraser) exposeAll(ctx context.Context, m Method) ([]namespace, error) {
 		}
 	}
 	if err != nil {
-		return nil, &EraseError{Method: m, Reason: outside, Err: err}
+		return nil, &EraseError{Method: m, Reason: reasonUnallocated, Err: err}
 	}
-	if len(e.spaces) == 0 {
+	if len(e.namespaces) == 0 {
 		return nil, &EraseError{Method: m, Reason: "the drive has no namespace to erase"}
 	}
-	return e.spaces, nil
+	return e.namespaces, nil
 }
 
 // attachAll attaches the detached namespaces, after listing them in the journal.
 func (e *eraser) attachAll(ctx context.Context, m Method) error {
-	for i, s := range e.spaces {
+	for i, s := range e.namespaces {
 		if !s.Detached {
 			continue
 		}
@@ -81,21 +81,21 @@ func (e *eraser) attachAll(ctx context.Context, m Method) error {
 		if err := e.attach(ctx, s.ID); err != nil {
 			return &EraseError{Method: m, Reason: fmt.Sprintf("namespace %d cannot be attached", s.ID), Err: err}
 		}
-		e.spaces[i].Detached = false
+		e.namespaces[i].Detached = false
 	}
 	return nil
 }
 
 func (e *eraser) attach(ctx context.Context, id uint32) error {
-	if err := e.save(); err != nil {
+	if err := e.saveJournal(); err != nil {
 		return err
 	}
-	return ignoreStatus(e.manage(ctx, Attach(id), ControllerList(e.controller.ID)), StatusAttached)
+	return ignoreStatus(e.sendChange(ctx, Attach(id), ControllerList(e.controller.ID)), StatusAttached)
 }
 
-// manage sends a command that changes namespaces or features, checking identity and users before each try.
-func (e *eraser) manage(ctx context.Context, c Command, page []byte) error {
-	if err := e.guard(ctx); err != nil {
+// sendChange sends a command that changes namespaces or features, checking identity and users before each try.
+func (e *eraser) sendChange(ctx context.Context, c Command, page []byte) error {
+	if err := e.checkTarget(ctx); err != nil {
 		return err
 	}
 	return e.retryWrite(ctx, e.o.Timeout, func() error { return e.t.Admin(ctx, c, page) })
@@ -119,17 +119,17 @@ func (e *eraser) coverFreeCapacity(ctx context.Context) error {
 		return err
 	}
 	target.Size = e.controller.FreeCapacity / uint64(target.BlockSize+uint32(target.MetadataSize))
-	known := ids(e.spaces)
+	known := namespaceIDs(e.namespaces)
 	if len(e.attempt.Known) == 0 {
 		e.attempt.Known = known
 	}
-	if err := e.save(); err != nil { // lets the next process recognize the temporary namespace
+	if err := e.saveJournal(); err != nil { // lets the next process recognize the temporary namespace
 		return err
 	}
 	if err := e.createNamespace(ctx, target); err != nil {
 		return err
 	}
-	allocated, err := e.list(ctx, cnsAllocated)
+	allocated, err := e.listNamespaces(ctx, cnsAllocated)
 	if err != nil {
 		return err
 	}
@@ -141,13 +141,13 @@ func (e *eraser) coverFreeCapacity(ctx context.Context) error {
 			return err
 		}
 	}
-	return e.refresh(ctx)
+	return e.refreshDrive(ctx)
 }
 
 // chooseCoverFormat returns the format for a namespace over unallocated capacity. It prefers one without metadata, and
 // among those one that is in use, because some drives allow only one format at a time.
 func (e *eraser) chooseCoverFormat(ctx context.Context) (Namespace, error) {
-	for _, s := range e.spaces {
+	for _, s := range e.namespaces {
 		if s.BlockSize > 0 && s.MetadataSize == 0 {
 			return s.Namespace, nil
 		}
@@ -171,7 +171,7 @@ func (e *eraser) createNamespace(ctx context.Context, n Namespace) error {
 		page := NewNamespace(blocks, n.FormatIndex)
 		page[26] |= byte(bit(n.Extended, 4))
 		page[29] = n.Protection
-		err := e.manage(ctx, CreateNamespace(), page)
+		err := e.sendChange(ctx, CreateNamespace(), page)
 		if statusOf(err).Code() != StatusNoCapacity || less >= blocks || !isNear(blocks-less, n.Size) {
 			return err
 		}
@@ -180,7 +180,7 @@ func (e *eraser) createNamespace(ctx context.Context, n Namespace) error {
 }
 
 func (e *eraser) deleteNamespace(ctx context.Context, id uint32) error {
-	if err := ignoreStatus(e.manage(ctx, DeleteNamespace(id), nil), StatusInvalidNamespace); err != nil {
+	if err := ignoreStatus(e.sendChange(ctx, DeleteNamespace(id), nil), StatusInvalidNamespace); err != nil {
 		return fmt.Errorf("delete namespace %d: %w", id, err)
 	}
 	return nil
@@ -197,7 +197,7 @@ func (e *eraser) deleteTemporary(ctx context.Context) error {
 	if len(e.attempt.Known) == 0 {
 		return nil
 	}
-	for _, s := range e.spaces {
+	for _, s := range e.namespaces {
 		if !e.isTemporary(s) {
 			continue
 		}
@@ -206,10 +206,10 @@ func (e *eraser) deleteTemporary(ctx context.Context) error {
 		}
 	}
 	e.attempt.Known = nil // namespaces created from now on are not temporary
-	if err := e.save(); err != nil {
+	if err := e.saveJournal(); err != nil {
 		return err
 	}
-	return e.refresh(ctx)
+	return e.refreshDrive(ctx)
 }
 
 // restoreAttachments detaches the namespaces that were attached for the erase, unless the baseline has them attached.
@@ -222,16 +222,16 @@ func (e *eraser) restoreAttachments(ctx context.Context) error {
 			continue
 		}
 		if want, _ := e.findWanted(id); want.Attached {
-			e.note("namespace %d was detached, and is attached again", id)
+			e.addNote("namespace %d was detached, and is attached again", id)
 			continue
 		}
-		err := ignoreStatus(e.manage(ctx, Detach(id), ControllerList(e.controller.ID)), StatusNotAttached)
+		err := ignoreStatus(e.sendChange(ctx, Detach(id), ControllerList(e.controller.ID)), StatusNotAttached)
 		if statusOf(err) != StatusSuccess {
-			e.note("namespace %d remains attached: %v", id, err)
+			e.addNote("namespace %d remains attached: %v", id, err)
 		} else if err != nil {
 			return fmt.Errorf("detach namespace %d again: %w", id, err)
 		}
 	}
 	e.attempt.Detached = nil
-	return e.save()
+	return e.saveJournal()
 }

@@ -77,13 +77,13 @@ func NewPlan(c Controller, t Topology, p Policy) (Plan, error) {
 		return Plan{}, err
 	}
 	p = p.withDefaults()
-	quirk := flawOf(c)
+	quirk := findQuirk(c)
 	var plan Plan
 	var obstacles []string
-	for _, m := range candidates(p) {
-		reason := quirk.against(m)
+	for _, m := range allowedMethods(p) {
+		reason := quirk.reasonAgainst(m)
 		if reason == "" {
-			reason = obstacle(m, c, t)
+			reason = findObstacle(m, c, t)
 		}
 		if reason != "" {
 			obstacles = append(obstacles, string(m)+": "+reason)
@@ -97,8 +97,8 @@ func NewPlan(c Controller, t Topology, p Policy) (Plan, error) {
 	return plan, nil
 }
 
-// candidates returns the methods that a policy allows, strongest first.
-func candidates(p Policy) []Method {
+// allowedMethods returns the methods that a policy allows, strongest first.
+func allowedMethods(p Policy) []Method {
 	switch {
 	case p.Action == ActionZero:
 		return []Method{MethodZero}
@@ -116,8 +116,8 @@ func candidates(p Policy) []Method {
 	return []Method{MethodSanitizeCrypto, MethodSanitizeBlock, MethodFormatCrypto, MethodFormatUser, MethodZero}
 }
 
-// obstacle returns the reason why a method is unusable, or "". Missing support takes precedence over topology.
-func obstacle(m Method, c Controller, t Topology) string {
+// findObstacle returns the reason why a method is unusable, or "". Missing support takes precedence over topology.
+func findObstacle(m Method, c Controller, t Topology) string {
 	switch m {
 	case MethodSanitizeCrypto:
 		if !c.SanitizeCrypto {
@@ -141,10 +141,10 @@ func obstacle(m Method, c Controller, t Topology) string {
 }
 
 const (
-	inUse    = "other controllers of the NVM subsystem are in use, or not known to be idle"
-	detached = "namespaces that are attached to no controller would keep their data"
-	zoned    = "the drive has a zoned namespace, which needs a sanitize"
-	outside  = "capacity outside of every namespace would keep its data"
+	reasonInUse       = "other controllers of the NVM subsystem are in use, or not known to be idle"
+	reasonDetached    = "namespaces that are attached to no controller would keep their data"
+	reasonZoned       = "the drive has a zoned namespace, which needs a sanitize"
+	reasonUnallocated = "capacity outside of every namespace would keep its data"
 )
 
 func sanitizeObstacle(c Controller, t Topology) string {
@@ -152,7 +152,7 @@ func sanitizeObstacle(c Controller, t Topology) string {
 	case c.VirtualFunction:
 		return "it erases the whole NVM subsystem, and this controller is a virtual function"
 	case !t.Exclusive:
-		return "it erases the whole NVM subsystem, and " + inUse
+		return "it erases the whole NVM subsystem, and " + reasonInUse
 	}
 	return ""
 }
@@ -162,13 +162,13 @@ func formatObstacle(c Controller, t Topology) string {
 	case !c.Format:
 		return "the drive has no Format NVM command"
 	case t.Zoned:
-		return zoned
+		return reasonZoned
 	case t.Detached:
-		return detached
+		return reasonDetached
 	case t.Unallocated:
-		return outside
+		return reasonUnallocated
 	case !t.Exclusive && (c.FormatAll || c.EraseAll):
-		return "on this drive it erases all namespaces, and " + inUse
+		return "on this drive it erases all namespaces, and " + reasonInUse
 	}
 	return ""
 }
@@ -176,13 +176,13 @@ func formatObstacle(c Controller, t Topology) string {
 func zeroObstacle(t Topology) string {
 	switch {
 	case t.Zoned:
-		return zoned
+		return reasonZoned
 	case !t.Writable:
 		return "a namespace cannot be written, or is not known to be writable"
 	case t.Detached:
-		return detached
+		return reasonDetached
 	case t.Unallocated:
-		return outside
+		return reasonUnallocated
 	}
 	return ""
 }

@@ -17,12 +17,12 @@ type quirk struct {
 var quirks = []quirk{
 	{
 		model: "SSDPEKNW", methods: []Method{MethodSanitizeCrypto, MethodSanitizeBlock},
-		reason: "on this model a sanitize stands still for days",
+		reason: "on this model a sanitize stalls for days",
 	},
 }
 
-// flawOf returns the quirk of a drive, or the zero quirk, which excludes no method.
-func flawOf(c Controller) quirk {
+// findQuirk returns the quirk of a drive, or the zero quirk, which excludes no method.
+func findQuirk(c Controller) quirk {
 	for _, f := range quirks {
 		words := strings.Fields(c.Model)
 		if slices.ContainsFunc(words, func(word string) bool { return strings.HasPrefix(word, f.model) }) && strings.HasPrefix(c.FW, f.firmware) {
@@ -32,7 +32,7 @@ func flawOf(c Controller) quirk {
 	return quirk{}
 }
 
-func (f quirk) against(m Method) string {
+func (f quirk) reasonAgainst(m Method) string {
 	if slices.Contains(f.methods, m) {
 		return f.reason
 	}

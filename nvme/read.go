@@ -26,11 +26,11 @@ func inspectDrive(ctx context.Context, t Transport, o Options) (*eraser, error) 
 		o.Clock = realClock{}
 	}
 	o.Timeout = 0 // retry only briefly
-	e := &eraser{t: t, h: idle{}, o: o, page: make([]byte, PageSize), started: o.Clock.Now()}
-	if err := e.guard(ctx); err != nil {
+	e := &eraser{t: t, h: idleHost{}, o: o, page: make([]byte, PageSize), started: o.Clock.Now()}
+	if err := e.checkTarget(ctx); err != nil {
 		return nil, err
 	}
-	return e, e.survey(ctx)
+	return e, e.readNamespaces(ctx)
 }
 
 // byteSize returns the size of the namespace without metadata.
@@ -112,7 +112,7 @@ func (e *eraser) readErased(ctx context.Context, s namespace, buf []byte, offset
 // trackRead returns a function that counts the bytes of a full read. It reports progress for the first and last chunk, and
 // at most once a second in between.
 func (e *eraser) trackRead() func(n int64) {
-	p := Progress{Method: e.record.Method, TotalBytes: totalBytes(e.spaces)}
+	p := Progress{Method: e.record.Method, TotalBytes: totalBytes(e.namespaces)}
 	began := e.o.Clock.Now()
 	next := began
 	return func(n int64) {
@@ -124,7 +124,7 @@ func (e *eraser) trackRead() func(n int64) {
 		next = now.Add(time.Second)
 		p.Done = float64(p.Bytes) / float64(p.TotalBytes)
 		p.Left = time.Duration(float64(now.Sub(began)) * (1 - p.Done) / p.Done)
-		e.progress(p)
+		e.reportProgress(p)
 	}
 }
 

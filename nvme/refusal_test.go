@@ -7,7 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
-// TestRefusalNamesTheCause: what the drive cannot do is never blamed on its surroundings, nor the other way round.
+// A refusal must distinguish missing capabilities from an unsafe topology.
 func TestRefusalNamesTheCause(t *testing.T) {
 	t.Parallel()
 	able := nvme.Controller{SanitizeCrypto: true, SanitizeBlock: true, Format: true, FormatCrypto: true}

@@ -2,11 +2,11 @@ package nvme
 
 import "context"
 
-// resume waits for a running sanitize and reports whether it completes the journaled attempt. A sanitize that had
+// resumeSanitize waits for a running sanitize and reports whether it completes the journaled attempt. A sanitize that had
 // already finished qualifies only if the drive proves that nothing was written since. In all other cases the erase must
 // start again.
-func (e *eraser) resume(ctx context.Context) (done bool, err error) {
-	log, known, err := e.log(ctx)
+func (e *eraser) resumeSanitize(ctx context.Context) (done bool, err error) {
+	log, known, err := e.readSanitizeLog(ctx)
 	if err != nil || !known {
 		return false, err
 	}
@@ -17,9 +17,9 @@ func (e *eraser) resume(ctx context.Context) (done bool, err error) {
 		method := a.Method
 		if !ours {
 			method = MethodSanitizeBlock
-			e.note("waited for a sanitize that another program had started")
+			e.addNote("waited for a sanitize that another program had started")
 		}
-		if log, err = e.follow(ctx, method); err != nil {
+		if log, err = e.awaitSanitize(ctx, method); err != nil {
 			return false, err
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/go-cyborg/cyborg/internal/backoff"
 )
 
 const (
@@ -12,19 +14,25 @@ const (
 	busyLimit = 2 * time.Minute
 )
 
+// pollDelay returns the pause before the next poll or repetition of an erase command.
+func pollDelay(try int) time.Duration {
+	return backoff.Policy{Initial: firstPause, Max: longestPause}.Delay(try)
+}
+
 // retry repeats an idempotent operation with exponential backoff. A transient failure is retried maxRetries times. A busy
 // drive is retried beyond that until limit or the timeout of the erase has passed.
 func (e *eraser) retry(ctx context.Context, limit time.Duration, operation func() error) error {
 	var waited time.Duration
-	for tries, pause := 0, firstRetryPause; ; tries, pause = tries+1, min(2*pause, longestPause) {
+	for tries := 0; ; tries++ {
 		err := operation()
 		if err == nil || isFatal(err) {
 			return err
 		}
-		canWait := isBusy(err) && waited < limit && e.left() > 0
+		canWait := isBusy(err) && waited < limit && e.timeLeft() > 0
 		if !canWait && (tries >= maxRetries || !isTransient(err)) {
 			return err
 		}
+		pause := backoff.Policy{Initial: firstRetryPause, Max: longestPause}.Delay(tries)
 		if err := e.o.Clock.Sleep(ctx, pause); err != nil {
 			return err
 		}
@@ -37,7 +45,7 @@ func (e *eraser) retryWrite(ctx context.Context, limit time.Duration, operation 
 	first := true
 	return e.retry(ctx, limit, func() error {
 		if !first {
-			if err := e.guard(ctx); err != nil {
+			if err := e.checkTarget(ctx); err != nil {
 				return err
 			}
 		}
@@ -79,7 +87,7 @@ func isBusy(err error) bool {
 // isTransient reports whether repeating a failed command may succeed.
 func isTransient(err error) bool {
 	_, unknown := errors.AsType[*UnknownOutcomeError](err)
-	return unknown || isBusy(err) || statusOf(err).Unknown() || statusOf(err).passing()
+	return unknown || isBusy(err) || statusOf(err).Unknown() || statusOf(err).isTransient()
 }
 
 // isFatal reports whether err forbids any further command, even where a failure is otherwise tolerated.

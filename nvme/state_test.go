@@ -8,7 +8,7 @@ import (
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
-// TestStates: every cell of the life cycle. What is not listed is refused and changes nothing.
+// TestStates checks every pair of state and event. Unlisted transitions fail and leave the state unchanged.
 func TestStates(t *testing.T) {
 	t.Parallel()
 	const (

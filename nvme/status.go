@@ -74,8 +74,8 @@ func (s Status) Busy() bool {
 	return false
 }
 
-// passing reports whether the failure may not recur on a retry.
-func (s Status) passing() bool {
+// isTransient reports whether the failure may not recur on a retry.
+func (s Status) isTransient() bool {
 	return !s.DoNotRetry() && (s.Code() == StatusTransfer || s.Code() == StatusInternal || s.Code() == StatusSequence)
 }
 

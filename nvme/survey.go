@@ -20,13 +20,13 @@ const (
 	cnsSubsystem      = 0x13
 )
 
-// survey reads the namespaces from the drive itself, because the kernel hides some that hold data.
-func (e *eraser) survey(ctx context.Context) error {
-	active, err := e.list(ctx, cnsActive)
+// readNamespaces reads the namespaces from the drive itself, because the kernel hides some that hold data.
+func (e *eraser) readNamespaces(ctx context.Context) error {
+	active, err := e.listNamespaces(ctx, cnsActive)
 	if err != nil {
 		return fmt.Errorf("namespaces of the drive: %w", err)
 	}
-	allocated, err := e.list(ctx, cnsAllocated)
+	allocated, err := e.listNamespaces(ctx, cnsAllocated)
 	if _, answered := errors.AsType[*StatusError](err); answered {
 		allocated = nil // a drive without namespace management has no such list and no detached namespaces
 	} else if err != nil {
@@ -34,7 +34,7 @@ func (e *eraser) survey(ctx context.Context) error {
 	}
 	e.unlisted = err != nil && e.controller.NamespaceMgmt
 	ids := slices.Compact(slices.Sorted(slices.Values(append(slices.Clone(active), allocated...))))
-	e.spaces = make([]namespace, 0, len(ids))
+	e.namespaces = make([]namespace, 0, len(ids))
 	for _, id := range ids {
 		s := namespace{ID: id, Detached: !slices.Contains(active, id)}
 		cns := uint8(cnsNamespace)
@@ -51,19 +51,19 @@ func (e *eraser) survey(ctx context.Context) error {
 		if s.BlockSize > largestBlock || s.Size > math.MaxInt64/uint64(max(s.BlockSize, 1)) {
 			return fmt.Errorf("namespace %d reports an impossible size: %d blocks of %d bytes", id, s.Size, s.BlockSize)
 		}
-		e.spaces = append(e.spaces, s)
+		e.namespaces = append(e.namespaces, s)
 	}
 	return nil
 }
 
-func (e *eraser) list(ctx context.Context, cns uint8) ([]uint32, error) {
+func (e *eraser) listNamespaces(ctx context.Context, cns uint8) ([]uint32, error) {
 	if err := e.query(ctx, Identify(cns, 0), e.page); err != nil {
 		return nil, err
 	}
 	return DecodeNamespaceList(e.page), nil
 }
 
-func ids(spaces []namespace) []uint32 {
+func namespaceIDs(spaces []namespace) []uint32 {
 	out := make([]uint32, len(spaces))
 	for i, s := range spaces {
 		out[i] = s.ID
@@ -71,17 +71,17 @@ func ids(spaces []namespace) []uint32 {
 	return out
 }
 
-// refresh reads the controller data and the namespaces again after a command that may have changed them.
-func (e *eraser) refresh(ctx context.Context) error {
-	if err := e.guard(ctx); err != nil {
+// refreshDrive reads the controller data and the namespaces again after a command that may have changed them.
+func (e *eraser) refreshDrive(ctx context.Context) error {
+	if err := e.checkTarget(ctx); err != nil {
 		return err
 	}
-	return e.survey(ctx)
+	return e.readNamespaces(ctx)
 }
 
 // findNamespace returns the namespace with an identifier. If there is none, the result has only its ID set.
 func (e *eraser) findNamespace(id uint32) (namespace, bool) {
-	for _, s := range e.spaces {
+	for _, s := range e.namespaces {
 		if s.ID == id {
 			return s, true
 		}

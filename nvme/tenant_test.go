@@ -138,7 +138,7 @@ func TestDeletedNamespaceIsVerifiedAfterRecreation(t *testing.T) {
 			o := nvme.Options{Serial: serial, Clock: &clock{}, Baseline: readBaseline(t, d)}
 			must(t, d.Write(1, secret, 3<<20+50000))
 			d.Delete(1)
-			r, err := nvme.Erase(t.Context(), odd{Drive: d, reset: func() { blocked = false }, refuse: func(c nvme.Command) error {
+			r, err := nvme.Erase(t.Context(), hookedDrive{Drive: d, reset: func() { blocked = false }, refuse: func(c nvme.Command) error {
 				if blocked && c.Opcode == nvme.OpNamespaceManagement {
 					return answer(c, nvme.StatusSanitizeFailed)
 				}
@@ -174,7 +174,7 @@ func TestVerifyFullReadsEveryBlockAfterEachMethod(t *testing.T) {
 		if r, err := nvme.Erase(t.Context(), d, host{}, o); err != nil || r.Verification.BytesRead != size || r.Verification.BytesTotal != size {
 			t.Errorf("%s: %v; %+v", name, err, r.Verification)
 		}
-		_, err := nvme.Erase(t.Context(), odd{Drive: d, reset: func() { must(t, d.Write(1, tt.survivor, 3<<20+512)) }}, host{}, o)
+		_, err := nvme.Erase(t.Context(), hookedDrive{Drive: d, reset: func() { must(t, d.Write(1, tt.survivor, 3<<20+512)) }}, host{}, o)
 		if _, caught := errors.AsType[*nvme.VerifyError](err); !caught {
 			t.Errorf("%s with one surviving block: %v", name, err)
 		}
@@ -199,7 +199,7 @@ func TestOnlyReadErrorsOfErasedBlocksAreAccepted(t *testing.T) {
 func TestDataBetweenUnwrittenBlocksIsFound(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true, ErasedStatus: nvme.StatusUnwritten})
-	_, err := nvme.Erase(t.Context(), odd{Drive: d, reset: func() { must(t, d.Write(1, secret, 1024)) }}, host{}, nvme.Options{Serial: serial, Clock: &clock{}})
+	_, err := nvme.Erase(t.Context(), hookedDrive{Drive: d, reset: func() { must(t, d.Write(1, secret, 1024)) }}, host{}, nvme.Options{Serial: serial, Clock: &clock{}})
 	if _, caught := errors.AsType[*nvme.VerifyError](err); !caught {
 		t.Errorf("error = %v", err)
 	}
@@ -222,7 +222,7 @@ func TestIgnoredSetFeaturesIsNotRecordedAsRestored(t *testing.T) {
 	revert := func(nvme.Command, []byte) {
 		must(t, d.Admin(t.Context(), nvme.SetFeature(nvme.FeatureWriteCache, 0, 1, true), nil))
 	}
-	r, err := nvme.Erase(t.Context(), odd{Drive: d, change: revert}, host{}, nvme.Options{Serial: serial, Clock: &clock{}})
+	r, err := nvme.Erase(t.Context(), hookedDrive{Drive: d, change: revert}, host{}, nvme.Options{Serial: serial, Clock: &clock{}})
 	if want := []string{"feature 0x06 of namespace 0 could not be reset to 0x0: it reads back as 0x1"}; err != nil || !slices.Equal(r.Notes, want) {
 		t.Errorf("%v; notes %q", err, r.Notes)
 	}
@@ -231,8 +231,8 @@ func TestIgnoredSetFeaturesIsNotRecordedAsRestored(t *testing.T) {
 func TestFirmwareActivatedByTheResetFailsTheErase(t *testing.T) {
 	t.Parallel()
 	d, revision := nvmesim.New(nvmesim.Config{Serial: serial, Format: true}), "1.0"
-	drive := odd{Drive: d, reset: func() { revision = "6.6" }, change: func(c nvme.Command, buf []byte) {
-		if asks(c, 1) {
+	drive := hookedDrive{Drive: d, reset: func() { revision = "6.6" }, change: func(c nvme.Command, buf []byte) {
+		if isIdentify(c, 1) {
 			copy(buf[64:], revision)
 		}
 	}}
@@ -249,8 +249,8 @@ func TestUnerasableDriveIsRefusedWithTheReason(t *testing.T) {
 	for want, d := range map[string]nvme.Transport{
 		"zoned namespace":             nvmesim.New(nvmesim.Config{Serial: serial, Format: true, Zoned: true}),
 		"permanently write protected": protected,
-		"not block storage": odd{Drive: nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true}), change: func(c nvme.Command, buf []byte) {
-			if asks(c, 3) {
+		"not block storage": hookedDrive{Drive: nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true}), change: func(c nvme.Command, buf []byte) {
+			if isIdentify(c, 3) {
 				copy(buf, []byte{1, 8, 0, 0, 4, 4, 4, 4, 4, 4, 4, 4, 4, 1, 0, 0, 1}) // an EUI-64, then the key-value command set
 			}
 		}},
@@ -278,8 +278,8 @@ func TestStaleNodeStopsTheEraseBeforeAnyWrite(t *testing.T) {
 	d := nvmesim.New(nvmesim.Config{Serial: serial, Format: true})
 	before := storeFingerprint(t, d)
 	_, err := nvme.Erase(t.Context(), staleNode{d}, host{}, nvme.Options{Serial: serial, Clock: &clock{}})
-	if _, ok := errors.AsType[*nvme.StaleNodeError](err); !ok || len(destroys(d)) > 0 {
-		t.Errorf("%v; sent %x", err, destroys(d))
+	if _, ok := errors.AsType[*nvme.StaleNodeError](err); !ok || len(destructiveOpcodes(d)) > 0 {
+		t.Errorf("%v; sent %x", err, destructiveOpcodes(d))
 	}
 	wantChange(t, d, before, "")
 }

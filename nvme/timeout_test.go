@@ -11,8 +11,8 @@ import (
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
-// TestTimeoutsStayWhatTheyMean: the kernel takes 32 bits of milliseconds, and 0 asks it for 60 seconds.
-func TestTimeoutsStayWhatTheyMean(t *testing.T) {
+// The kernel takes 32 bits of milliseconds, and 0 means 60 seconds.
+func TestTimeoutsAreRoundedUpAndClamped(t *testing.T) {
 	t.Parallel()
 	for given, want := range map[time.Duration]uint32{
 		0: 0, -1: 1, -time.Hour: 1, math.MinInt64: 1,

@@ -9,11 +9,11 @@ import (
 
 // makePlan chooses the erase methods for the drive in its current state.
 func (e *eraser) makePlan(ctx context.Context) (Plan, error) {
-	topology, err := e.topology(ctx)
+	topology, err := e.readTopology(ctx)
 	if err != nil {
 		return Plan{}, err
 	}
-	for _, s := range e.spaces {
+	for _, s := range e.namespaces {
 		set, err := e.readCommandSet(ctx, s)
 		if err != nil {
 			return Plan{}, err
@@ -53,9 +53,9 @@ func (e *eraser) readCommandSet(ctx context.Context, s namespace) (uint8, error)
 	return commandSetNVM, nil
 }
 
-// topology determines what an erase command would affect. It returns an *InUseError if a namespace belongs to another
+// readTopology determines what an erase command would affect. It returns an *InUseError if a namespace belongs to another
 // controller.
-func (e *eraser) topology(ctx context.Context) (Topology, error) {
+func (e *eraser) readTopology(ctx context.Context) (Topology, error) {
 	c := e.controller
 	t := Topology{Writable: true, Detached: e.unlisted, Unallocated: c.FreeCapacity > 0 && !c.NamespaceMgmt}
 	all, err := e.listControllers(ctx, cnsSubsystem, 0)
@@ -67,7 +67,7 @@ func (e *eraser) topology(ctx context.Context) (Topology, error) {
 	default:
 		return t, err
 	}
-	for _, s := range e.spaces {
+	for _, s := range e.namespaces {
 		t.Writable = t.Writable && !s.WriteProtected && s.BlockSize > 0
 		t.Detached = t.Detached || s.Detached && !c.NamespaceMgmt
 		if err := e.checkOwnership(ctx, s, t.Exclusive); err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
-// tally counts the values that were compared, and the cases that could not be played.
+// tally counts the values compared and the cases that could not run.
 type tally struct{ passed, failed, skipped int }
 
 func (c *tally) check(t testing.TB, name string, ok bool, got, want any) {
@@ -29,7 +29,7 @@ func (c *tally) check(t testing.TB, name string, ok bool, got, want any) {
 	t.Errorf("%s: got %v, want %v", name, got, want)
 }
 
-// play plays a case; one that cannot be played fails alone.
+// play runs one case. A malformed case fails without stopping the others.
 func (c *tally) play(t testing.TB, name string, run func() error) {
 	t.Helper()
 	problem := recorded.Play(func() string {
@@ -44,7 +44,7 @@ func (c *tally) play(t testing.TB, name string, run func() error) {
 	}
 }
 
-// TestVectors reads what drives, QEMU and the ioctl interface were recorded to say ($VECTORS_DIR/nvme when set).
+// TestVectors decodes recordings of drives, QEMU and the ioctl interface ($VECTORS_DIR/nvme when set).
 func TestVectors(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join("testdata", "vectors", "nvme")
@@ -84,7 +84,7 @@ func load(t testing.TB, path string, into any) bool {
 	return true
 }
 
-// unhex gives a recorded buffer with the zeroes that its text leaves out.
+// unhex decodes a recorded buffer and restores its trailing zeroes.
 func unhex(text string, length int) ([]byte, error) {
 	b, err := hex.DecodeString(text)
 	if len(b) < length {
@@ -255,7 +255,7 @@ func checkNamespace(t testing.TB, count *tally, name string, b buffer, want map[
 	return nil
 }
 
-// failures is a test that keeps what it is told.
+// failures records test failures instead of reporting them.
 type failures struct {
 	testing.TB
 	texts []string
@@ -265,7 +265,7 @@ func (f *failures) Errorf(format string, args ...any) {
 	f.texts = append(f.texts, fmt.Sprintf(format, args...))
 }
 
-// TestBadRecordings: a case whose buffer or values cannot be read is named, and the others still run.
+// A malformed recording is reported by name, and the other cases still run.
 func TestBadRecordings(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

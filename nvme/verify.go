@@ -100,7 +100,9 @@ func (e *eraser) verifyMarks(ctx context.Context) (erasedContent, error) {
 		default:
 			found.Hashes++
 		}
-		erased.learn(content)
+		if i < len(marks.Patterns) || len(marks.Patterns) == 0 { // a hashed sample may be only partly erased
+			erased.learn(content)
+		}
 		erased.noise = erased.noise || skipped.protection > 0
 	}
 	return erased, nil
@@ -126,10 +128,10 @@ func (e *eraser) readBack(ctx context.Context, s namespace, buf []byte, offset i
 		e.record.Verification.Unreadable++
 	}
 	if skipped.unwritten > 0 {
-		e.note("namespace %d reports erased blocks as unwritten", s.ID)
+		e.addNote("namespace %d reports erased blocks as unwritten", s.ID)
 	}
 	if skipped.protection > 0 {
-		e.note("erased blocks of namespace %d fail their protection check, as is normal after a crypto erase", s.ID)
+		e.addNote("erased blocks of namespace %d fail their protection check, as is normal after a crypto erase", s.ID)
 	}
 	return skipped, nil
 }
@@ -147,18 +149,18 @@ func (e *eraser) verifyLayout(ctx context.Context, erased erasedContent, isProve
 		return nil
 	}
 	found := &e.record.Verification
-	found.BytesTotal = totalBytes(e.spaces)
+	found.BytesTotal = totalBytes(e.namespaces)
 	advance := func(int64) {}
 	if e.o.Verify == VerifyFull {
 		advance = e.trackRead()
 	}
-	for _, s := range e.spaces {
-		err := e.probe(ctx, s)
+	for _, s := range e.namespaces {
+		err := e.probeNamespace(ctx, s)
 		switch {
 		case errors.Is(err, ErrNoDevice) && e.o.Baseline == nil && e.o.Verify != VerifyFull && found.Patterns > 0:
 			// Linux hides some namespaces. The canaries of the others show that the erase command works.
 			found.Skipped++
-			e.note("namespace %d was not verified: %v", s.ID, ErrNoDevice)
+			e.addNote("namespace %d was not verified: %v", s.ID, ErrNoDevice)
 			continue
 		case err != nil:
 			return &EraseError{Method: e.record.Method, Reason: fmt.Sprintf("namespace %d cannot be read for verification", s.ID), Err: err}
@@ -183,8 +185,8 @@ func (e *eraser) verifyLayout(ctx context.Context, erased erasedContent, isProve
 	return nil
 }
 
-// probe checks that the first block of a namespace is accessible.
-func (e *eraser) probe(ctx context.Context, s namespace) error {
+// probeNamespace checks that the first block of a namespace is accessible.
+func (e *eraser) probeNamespace(ctx context.Context, s namespace) error {
 	if s.Detached {
 		return ErrNoDevice
 	}
@@ -202,7 +204,7 @@ func (e *eraser) extentsToVerify(s namespace) iter.Seq[extent] {
 	}
 	fixed := fixedExtents(s.Namespace)
 	out := slices.Clone(fixed)
-	_, random := places(append([]byte("final"), e.attempt.Marks.Key...), s.ID, s.Namespace, len(e.spaces))
+	_, random := chooseLocations(append([]byte("final"), e.attempt.Marks.Key...), s.ID, s.Namespace, len(e.namespaces))
 	for _, m := range random {
 		x := extent{m.Offset, int64(m.Length)}
 		if !slices.ContainsFunc(fixed, x.overlaps) {

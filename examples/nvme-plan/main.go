@@ -1,5 +1,5 @@
-// Nvme-plan asks a drive what it can do, plans how to erase it, and carries the first attempt out. The drive is
-// simulated; package nvme/linux opens real ones.
+// Nvme-plan reads a drive's capabilities, plans its erase and runs the first method. The drive is simulated; package
+// nvme/linux opens real ones.
 package main
 
 import (
@@ -20,7 +20,7 @@ func main() {
 	check(drive.Admin(ctx, nvme.Identify(1, 0), page)) // 1 is the controller itself
 	controller, err := nvme.DecodeController(page)
 	check(err)
-	here := nvme.Topology{Exclusive: true, Writable: true} // nobody else uses the drive
+	here := nvme.Topology{Exclusive: true, Writable: true} // the drive is unused
 	_, err = nvme.NewPlan(controller, here, nvme.Policy{Strategy: nvme.StrategyCrypto})
 	fmt.Println("refused:", err)
 	plan, err := nvme.NewPlan(controller, here, nvme.Policy{})

@@ -1,9 +1,9 @@
 // Nvmectl erases NVMe drives of this host.
 //
-//	nvmectl plan ADDRESS                    what would be sent, and why; sends nothing that writes
+//	nvmectl plan ADDRESS                    show the erase methods without changing the drive
 //	nvmectl erase ADDRESS --serial SERIAL   erase the drive with this serial number, and print the record
-//	nvmectl verify ADDRESS                  read some hundred places and say what they hold
-//	nvmectl status ADDRESS                  what the drive says of its last sanitize
+//	nvmectl verify ADDRESS                  sample a few hundred locations and classify their content
+//	nvmectl status ADDRESS                  show the Sanitize Status log
 package main
 
 import (
@@ -24,7 +24,7 @@ import (
 	"github.com/go-cyborg/cyborg/nvme/linux"
 )
 
-// journals has a file for each drive whose erase did not end. It outlasts a reboot, and only root writes there.
+// journals holds one file per unfinished erase. The directory must survive reboots and be writable only by root.
 const journals = "/var/lib/nvmectl"
 
 func main() {
@@ -38,13 +38,13 @@ func main() {
 
 func run(ctx context.Context, args []string) error {
 	if len(args) < 2 {
-		return errors.New("write plan, erase, verify or status, and the PCI address of a drive, such as 0000:5e:00.0")
+		return errors.New("usage: nvmectl plan|erase|verify|status ADDRESS, with a PCI address such as 0000:5e:00.0")
 	}
 	flags := flag.NewFlagSet(args[0], flag.ContinueOnError)
 	serial := flags.String("serial", "", "serial number of the drive to erase")
 	action := flags.String("action", "auto", "auto, sanitize or zero")
 	strategy := flags.String("strategy", "auto", "auto, crypto or block")
-	timeout := flags.Duration("timeout", 15*time.Minute, "for the whole erase")
+	timeout := flags.Duration("timeout", 15*time.Minute, "time limit for the erase")
 	if err := flags.Parse(args[2:]); err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func run(ctx context.Context, args []string) error {
 		if *serial == "" {
 			return errors.New("repeat the serial number of the drive to erase: --serial SERIAL")
 		}
-		giveBack, err := take(ctx, host, address)
+		giveBack, err := bindToNVMe(ctx, host, address)
 		if err != nil {
 			return err
 		}
@@ -64,7 +64,7 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	policy := nvme.Policy{Action: nvme.ClearAction(*action), Strategy: nvme.ClearStrategy(*strategy)}
-	claimed := args[0] == "erase" || args[0] == "verify" // the others only look, also while somebody uses the drive
+	claimed := args[0] == "erase" || args[0] == "verify" // plan and status also work on a drive in use
 	transport, err := host.Open(address, claimed)
 	if err != nil {
 		return err
@@ -78,32 +78,32 @@ func run(ctx context.Context, args []string) error {
 		if err != nil {
 			return err
 		}
-		return show(plan)
+		return printJSON(plan)
 	case "verify":
 		options.Serial = drive.Serial
 		found, err := nvme.Sample(ctx, transport, options)
-		return errors.Join(show(found), err)
+		return errors.Join(printJSON(found), err)
 	case "status":
 		page := make([]byte, 512)
 		if err := transport.Admin(ctx, nvme.GetLog(0x81, 512), page); err != nil {
 			return fmt.Errorf("the drive has no sanitize status: %w", err)
 		}
-		return show(nvme.DecodeSanitizeLog(page))
+		return printJSON(nvme.DecodeSanitizeLog(page))
 	case "erase":
 		if err := os.MkdirAll(journals, 0o700); err != nil {
 			return err
 		}
 		options.Journal = linux.Journal{Path: filepath.Join(journals, url.PathEscape(drive.Serial)+".json")}
-		options.Progress = bar
+		options.Progress = drawProgress
 		record, err := nvme.Erase(ctx, transport, host, options)
 		fmt.Fprintln(os.Stderr)
-		return errors.Join(show(record), err)
+		return errors.Join(printJSON(record), err)
 	}
-	return fmt.Errorf("there is no command %q", args[0])
+	return fmt.Errorf("unknown command %q", args[0])
 }
 
-// take brings a drive that guests had to the kernel's own driver, and says how to give it back.
-func take(ctx context.Context, host linux.Host, address string) (giveBack func(), err error) {
+// bindToNVMe binds an unused drive to the nvme driver. The returned function restores the previous driver.
+func bindToNVMe(ctx context.Context, host linux.Host, address string) (giveBack func(), err error) {
 	driver, err := host.Driver(ctx, address)
 	if err != nil || driver == "nvme" {
 		return func() {}, err
@@ -127,20 +127,20 @@ func take(ctx context.Context, host linux.Host, address string) (giveBack func()
 	return giveBack, nil
 }
 
-// bar draws how far an erase is.
-func bar(p nvme.Progress) {
+// drawProgress draws a progress bar.
+func drawProgress(p nvme.Progress) {
 	const width = 40
 	text := fmt.Sprintf("\r%s [%-*s] %3.0f %%", p.Method, width, strings.Repeat("#", int(p.Done*width)), 100*p.Done)
 	if p.Left > 0 {
 		text += " " + p.Left.Round(time.Second).String() + " left"
 	}
 	if p.Stalled {
-		text += ", the drive has not moved on for minutes"
+		text += ", stalled"
 	}
 	fmt.Fprint(os.Stderr, text)
 }
 
-func show(v any) error {
+func printJSON(v any) error {
 	out := json.NewEncoder(os.Stdout)
 	out.SetIndent("", "  ")
 	return out.Encode(v)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestSerialIsAskedForFirst: a drive is not even taken from its driver without it.
+// The serial number is required before the drive is rebound.
 func TestSerialIsAskedForFirst(t *testing.T) {
 	t.Parallel()
 	if err := run(t.Context(), []string{"erase", "no address"}); err == nil || !strings.Contains(err.Error(), "--serial") {

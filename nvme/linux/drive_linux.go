@@ -13,8 +13,8 @@ import (
 // kernel is still adding has no identifier yet and is left out.
 func (h Host) namespaceDirs(controller string) map[uint32]string {
 	dirs := map[uint32]string{}
-	for _, dir := range h.nodes(controller) {
-		if id, err := strconv.ParseUint(read(filepath.Join(dir, "nsid")), 10, 32); err == nil {
+	for _, dir := range h.listBlockDirs(controller) {
+		if id, err := strconv.ParseUint(readAttribute(filepath.Join(dir, "nsid")), 10, 32); err == nil {
 			dirs[uint32(id)] = dir
 		}
 	}
@@ -44,7 +44,7 @@ func (h Host) Claimed(address string) (bool, error) {
 // Instance returns an identifier of the device at address that changes whenever a device is plugged in there.
 func (h Host) Instance(address string) string {
 	var s unix.Stat_t
-	if err := unix.Stat(h.device(address), &s); err != nil {
+	if err := unix.Stat(h.deviceDir(address), &s); err != nil {
 		return ""
 	}
 	return strconv.FormatUint(s.Ino, 10)

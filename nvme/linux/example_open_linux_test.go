@@ -8,7 +8,7 @@ import (
 	"github.com/go-cyborg/cyborg/nvme/linux"
 )
 
-// A controller is opened together with the namespaces that are to be erased; what is missing is named.
+// Open takes a controller and the namespaces to erase. It fails if a node is missing.
 func ExampleOpen() {
 	_, err := linux.Open("/dev/nvme-that-is-gone", map[uint32]string{1: "/dev/nvme-that-is-gone-n1"})
 	fmt.Println(errors.Is(err, fs.ErrNotExist))

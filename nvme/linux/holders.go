@@ -55,7 +55,7 @@ func (h Host) blockUsers(dir string, depth int) ([]string, error) {
 
 // fileSystemUsers describes the mounts, btrfs file systems and swap areas on one block device.
 func (h Host) fileSystemUsers(dir string) (users []string, err error) {
-	name, number := filepath.Base(dir), read(filepath.Join(dir, "dev"))
+	name, number := filepath.Base(dir), readAttribute(filepath.Join(dir, "dev"))
 	pools, err := filepath.Glob(h.path("sys/fs/btrfs/*/devices", name)) // btrfs mounts have anonymous device numbers
 	if err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ var lvmUUID = regexp.MustCompile(`^LVM-(.{6})(.{4})(.{4})(.{4})(.{4})(.{4})(.{6}
 
 // describeHolder returns the kind of the stacked device with sysfs directory dir and the command that removes it.
 func describeHolder(dir string) string {
-	node, name, uuid := filepath.Base(dir), read(filepath.Join(dir, "dm/name")), read(filepath.Join(dir, "dm/uuid"))
+	node, name, uuid := filepath.Base(dir), readAttribute(filepath.Join(dir, "dm/name")), readAttribute(filepath.Join(dir, "dm/uuid"))
 	switch group := lvmUUID.FindStringSubmatch(uuid); {
 	case strings.HasPrefix(node, "md"):
 		return ", an md array" + releaseHint("mdadm --stop", "/dev/"+node)

@@ -44,10 +44,10 @@ func (h Host) path(parts ...string) string {
 	return filepath.Join(append([]string{root}, parts...)...)
 }
 
-func (h Host) device(address string) string { return h.path("sys/bus/pci/devices", address) }
+func (h Host) deviceDir(address string) string { return h.path("sys/bus/pci/devices", address) }
 
-// read returns the trimmed content of a sysfs attribute, or "" if it cannot be read.
-func read(path string) string {
+// readAttribute returns the trimmed content of a sysfs attribute, or "" if it cannot be read.
+func readAttribute(path string) string {
 	text, _ := os.ReadFile(path) // callers treat "" as unknown
 	return strings.TrimSpace(string(text))
 }
@@ -67,10 +67,10 @@ func (h Host) Find(address string) (Drive, error) {
 	}
 	d := Drive{
 		Control: h.nodePath(at), Namespaces: map[uint32]string{},
-		Serial: read(filepath.Join(at, "serial")), Model: read(filepath.Join(at, "model")), Firmware: read(filepath.Join(at, "firmware_rev")),
+		Serial: readAttribute(filepath.Join(at, "serial")), Model: readAttribute(filepath.Join(at, "model")), Firmware: readAttribute(filepath.Join(at, "firmware_rev")),
 	}
-	for _, node := range h.nodes(at) {
-		id, err := strconv.ParseUint(read(filepath.Join(node, "nsid")), 10, 32)
+	for _, node := range h.listBlockDirs(at) {
+		id, err := strconv.ParseUint(readAttribute(filepath.Join(node, "nsid")), 10, 32)
 		if err != nil {
 			return Drive{}, fmt.Errorf("nvme drive at %s: %s has no namespace identifier: %w", address, filepath.Base(node), err)
 		}
@@ -81,7 +81,7 @@ func (h Host) Find(address string) (Drive, error) {
 
 // findController returns the sysfs directory of the controller at a PCI address.
 func (h Host) findController(address string) (string, error) {
-	controllers, err := filepath.Glob(filepath.Join(h.device(address), "nvme", "nvme*"))
+	controllers, err := filepath.Glob(filepath.Join(h.deviceDir(address), "nvme", "nvme*"))
 	if err == nil && len(controllers) != 1 {
 		err = fmt.Errorf("found %d controllers: it must be bound to the driver nvme", len(controllers))
 	}
@@ -94,9 +94,9 @@ func (h Host) findController(address string) (string, error) {
 // nodePath returns the path in /dev for the device with sysfs directory dir.
 func (h Host) nodePath(dir string) string { return h.path("dev", filepath.Base(dir)) }
 
-// nodes returns the sysfs directories of a controller's block devices. With native multipath they are below the
+// listBlockDirs returns the sysfs directories of a controller's block devices. With native multipath they are below the
 // subsystem.
-func (h Host) nodes(controller string) (out []string) {
+func (h Host) listBlockDirs(controller string) (out []string) {
 	entries, _ := os.ReadDir(controller) // a removed controller has no namespaces
 	shared := map[string]bool{}
 	for _, e := range entries {
@@ -104,7 +104,7 @@ func (h Host) nodes(controller string) (out []string) {
 		case plainNode.MatchString(e.Name()):
 			out = append(out, filepath.Join(controller, e.Name()))
 		case pathNode.MatchString(e.Name()):
-			shared[read(filepath.Join(controller, e.Name(), "nsid"))] = true
+			shared[readAttribute(filepath.Join(controller, e.Name(), "nsid"))] = true
 		}
 	}
 	if len(shared) == 0 {
@@ -115,7 +115,7 @@ func (h Host) nodes(controller string) (out []string) {
 		heads, _ := os.ReadDir(filepath.Dir(link))
 		for _, e := range heads {
 			node := filepath.Join(filepath.Dir(link), e.Name())
-			if plainNode.MatchString(e.Name()) && shared[read(filepath.Join(node, "nsid"))] {
+			if plainNode.MatchString(e.Name()) && shared[readAttribute(filepath.Join(node, "nsid"))] {
 				out = append(out, node)
 			}
 		}
@@ -125,11 +125,11 @@ func (h Host) nodes(controller string) (out []string) {
 
 // Serial implements [nvme.Identifier]. It returns "" for a device that is not bound to the nvme driver.
 func (h Host) Serial(_ context.Context, address string) (string, error) {
-	controllers, err := filepath.Glob(filepath.Join(h.device(address), "nvme", "nvme*"))
+	controllers, err := filepath.Glob(filepath.Join(h.deviceDir(address), "nvme", "nvme*"))
 	if err != nil || len(controllers) != 1 {
 		return "", err
 	}
-	return read(filepath.Join(controllers[0], "serial")), nil
+	return readAttribute(filepath.Join(controllers[0], "serial")), nil
 }
 
 // pciAddress matches a complete address. Any other string could name a different sysfs directory.
@@ -141,16 +141,16 @@ func (h Host) Users(_ context.Context, address string) ([]string, error) {
 	if !pciAddress.MatchString(address) {
 		return nil, fmt.Errorf("%q is not the PCI address of a drive, such as 0000:5e:00.0", address)
 	}
-	if _, err := os.Stat(h.device(address)); err != nil {
+	if _, err := os.Stat(h.deviceDir(address)); err != nil {
 		return nil, fmt.Errorf("nvme drive at %s: %w", address, err)
 	}
-	controllers, err := filepath.Glob(filepath.Join(h.device(address), "nvme", "nvme*"))
+	controllers, err := filepath.Glob(filepath.Join(h.deviceDir(address), "nvme", "nvme*"))
 	if err != nil {
 		return nil, err
 	}
 	var users []string
 	for _, controller := range controllers {
-		for _, node := range h.nodes(controller) {
+		for _, node := range h.listBlockDirs(controller) {
 			found, err := h.blockUsers(node, 0)
 			if err != nil {
 				return nil, err
@@ -158,13 +158,13 @@ func (h Host) Users(_ context.Context, address string) ([]string, error) {
 			users = append(users, found...)
 		}
 	}
-	guest, err := h.guest(address)
+	guest, err := h.driverUsers(address)
 	return append(users, guest...), err
 }
 
-// guest reports whether the device is open through VFIO, whose group file can be opened only once. Other drivers, such
+// driverUsers reports whether the device is open through VFIO, whose group file can be opened only once. Other drivers, such
 // as uio_pci_generic, do not reveal their users and always count as one.
-func (h Host) guest(address string) ([]string, error) {
+func (h Host) driverUsers(address string) ([]string, error) {
 	driver, err := h.Driver(context.Background(), address)
 	if err != nil || driver == "" || driver == "nvme" {
 		return nil, err
@@ -172,7 +172,7 @@ func (h Host) guest(address string) ([]string, error) {
 	if !strings.Contains(driver, "vfio") {
 		return []string{"the driver " + driver + " has " + address + "; unbind it once the drive is unused"}, nil
 	}
-	group, err := os.Readlink(filepath.Join(h.device(address), "iommu_group"))
+	group, err := os.Readlink(filepath.Join(h.deviceDir(address), "iommu_group"))
 	if err != nil {
 		return nil, fmt.Errorf("iommu group of %s: %w", address, err)
 	}
@@ -188,9 +188,9 @@ func (h Host) guest(address string) ([]string, error) {
 
 // Driver implements [nvme.Host].
 func (h Host) Driver(_ context.Context, address string) (string, error) {
-	target, err := os.Readlink(filepath.Join(h.device(address), "driver"))
+	target, err := os.Readlink(filepath.Join(h.deviceDir(address), "driver"))
 	if errors.Is(err, fs.ErrNotExist) {
-		_, err = os.Stat(h.device(address))
+		_, err = os.Stat(h.deviceDir(address))
 		return "", err
 	}
 	return filepath.Base(target), err
@@ -199,7 +199,7 @@ func (h Host) Driver(_ context.Context, address string) (string, error) {
 // Bind implements [nvme.Host]. Unbinding from vfio-pci blocks until the guest closes the device, so call [Host.Users]
 // first.
 func (h Host) Bind(ctx context.Context, address, driver string) error {
-	at := h.device(address)
+	at := h.deviceDir(address)
 	write := func(path, text string) error {
 		if err := os.WriteFile(path, []byte(text), 0o200); err != nil {
 			return fmt.Errorf("bind %s to %q: %w", address, driver, err)
@@ -226,11 +226,11 @@ func (h Host) Bind(ctx context.Context, address, driver string) error {
 	if err := write(h.path("sys/bus/pci/drivers_probe"), address); err != nil {
 		return err
 	}
-	return errors.Join(h.ready(ctx, address, driver), write(filepath.Join(at, "driver_override"), "\n"))
+	return errors.Join(h.awaitDriver(ctx, address, driver), write(filepath.Join(at, "driver_override"), "\n"))
 }
 
-// ready waits until the device is bound to driver and, for the nvme driver, the controller is live.
-func (h Host) ready(ctx context.Context, address, driver string) error {
+// awaitDriver waits until the device is bound to driver and, for the nvme driver, the controller is live.
+func (h Host) awaitDriver(ctx context.Context, address, driver string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	ticker := time.NewTicker(10 * time.Millisecond)
@@ -240,11 +240,11 @@ func (h Host) ready(ctx context.Context, address, driver string) error {
 		if err != nil {
 			return err
 		}
-		states, err := filepath.Glob(filepath.Join(h.device(address), "nvme", "nvme*", "state"))
+		states, err := filepath.Glob(filepath.Join(h.deviceDir(address), "nvme", "nvme*", "state"))
 		if err != nil {
 			return err
 		}
-		live := driver != "nvme" || slices.ContainsFunc(states, func(path string) bool { return read(path) == "live" })
+		live := driver != "nvme" || slices.ContainsFunc(states, func(path string) bool { return readAttribute(path) == "live" })
 		if has == driver && live {
 			return nil
 		}

@@ -151,7 +151,7 @@ func (t *Transport) openBlockNode(id uint32, path, dir string) (*blockNode, erro
 	}
 	for _, sibling := range t.host.siblingControllers(t.dir) {
 		other := t.host.namespaceDirs(sibling)[id]
-		if other == "" || other == dir || read(filepath.Join(other, "wwid")) != read(filepath.Join(dir, "wwid")) {
+		if other == "" || other == dir || readAttribute(filepath.Join(other, "wwid")) != readAttribute(filepath.Join(dir, "wwid")) {
 			continue
 		}
 		alias, err := openNode(t.host.nodePath(other), other, blockDevice, os.O_RDONLY|unix.O_EXCL)
@@ -231,7 +231,7 @@ func (t *Transport) awaitReadOnlyFlag(ctx context.Context, id uint32, want bool)
 	defer cancel()
 	ticker := time.NewTicker(10 * time.Millisecond)
 	defer ticker.Stop()
-	for n := t.namespaces[id]; n != nil && (read(filepath.Join(n.dir, "ro")) == "1") != want; {
+	for n := t.namespaces[id]; n != nil && (readAttribute(filepath.Join(n.dir, "ro")) == "1") != want; {
 		select {
 		case <-ctx.Done():
 			return

@@ -34,7 +34,7 @@ type node struct {
 // It returns a *nvme.StaleNodeError on a mismatch and nvme.ErrNoDevice if the kernel has no such device.
 func openNode(path, dir string, kind fs.FileMode, flags int) (*node, error) {
 	dirInfo, err := os.Stat(dir)
-	want := read(filepath.Join(dir, "dev"))
+	want := readAttribute(filepath.Join(dir, "dev"))
 	if err != nil || want == "" {
 		return nil, nvme.ErrNoDevice
 	}

@@ -26,11 +26,11 @@ func (h Host) OtherPorts(_ context.Context, address string) ([]nvme.Port, error)
 	}
 	var ports []nvme.Port
 	for _, dir := range h.siblingControllers(controller) {
-		other := read(filepath.Join(dir, "address"))
+		other := readAttribute(filepath.Join(dir, "address"))
 		if !pciAddress.MatchString(other) || h.isVirtualFunction(other) {
 			continue
 		}
-		id, err := strconv.ParseUint(read(filepath.Join(dir, "cntlid")), 10, 16)
+		id, err := strconv.ParseUint(readAttribute(filepath.Join(dir, "cntlid")), 10, 16)
 		if err != nil {
 			return nil, fmt.Errorf("read the controller identifier of %s: %w", other, err)
 		}
@@ -54,6 +54,6 @@ func (h Host) siblingControllers(controller string) (dirs []string) {
 }
 
 func (h Host) isVirtualFunction(address string) bool {
-	_, err := os.Lstat(filepath.Join(h.device(address), "physfn"))
+	_, err := os.Lstat(filepath.Join(h.deviceDir(address), "physfn"))
 	return err == nil
 }

@@ -129,7 +129,7 @@ func (t *Transport) reopen(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("open nvme controller: %w", err)
 	}
-	serial := read(filepath.Join(dir, "serial"))
+	serial := readAttribute(filepath.Join(dir, "serial"))
 	if t.control != nil && serial != t.serial {
 		return errors.Join(&nvme.IdentityError{Want: t.serial, Have: serial}, control.Close())
 	}

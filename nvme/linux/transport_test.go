@@ -12,7 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/nvme/linux"
 )
 
-func TestOpenNamesWhatCannotBeOpened(t *testing.T) {
+func TestOpenFailsForMissingNodes(t *testing.T) {
 	t.Parallel()
 	missing := filepath.Join(t.TempDir(), "nvme7")
 	if _, err := linux.Open(missing, nil); err == nil {
@@ -28,7 +28,7 @@ func TestOpenNamesWhatCannotBeOpened(t *testing.T) {
 }
 
 // A plain file takes no NVMe command, so that nothing is at risk if one is sent.
-func TestACommandWhoseTimeIsUpIsNotSent(t *testing.T) {
+func TestExpiredCommandIsNotSent(t *testing.T) {
 	t.Parallel()
 	control := filepath.Join(t.TempDir(), "nvme0")
 	if err := os.WriteFile(control, nil, 0o600); err != nil {

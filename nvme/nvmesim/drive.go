@@ -91,7 +91,7 @@ func roundUp(n, unit int) int { return (n + unit - 1) / unit * unit }
 
 // Write stores data at any byte offset of a namespace, as a guest would through its file system.
 func (d *Drive) Write(namespace uint32, data []byte, offset int64) error {
-	s := d.space(namespace)
+	s := d.findNamespace(namespace)
 	if s == nil {
 		return &nvme.StatusError{Status: nvme.StatusInvalidNamespace}
 	}
@@ -115,14 +115,14 @@ func (d *Drive) Sent() []nvme.Command { return append([]nvme.Command(nil), d.sen
 
 // Detach detaches a namespace, as a guest can. The data is kept.
 func (d *Drive) Detach(namespace uint32) {
-	if s := d.space(namespace); s != nil {
+	if s := d.findNamespace(namespace); s != nil {
 		s.attached = false
 	}
 }
 
 // Delete deletes a namespace, as a guest can. The data remains in the unallocated capacity.
 func (d *Drive) Delete(namespace uint32) {
-	if s := d.space(namespace); s != nil {
+	if s := d.findNamespace(namespace); s != nil {
 		d.free = append(d.free, s.data...)
 		d.spaces = slices.DeleteFunc(d.spaces, func(other *space) bool { return other == s })
 	}
@@ -130,7 +130,7 @@ func (d *Drive) Delete(namespace uint32) {
 
 // Protect makes a namespace read-only.
 func (d *Drive) Protect(namespace uint32) {
-	if s := d.space(namespace); s != nil {
+	if s := d.findNamespace(namespace); s != nil {
 		s.protected = true
 	}
 }
@@ -151,7 +151,7 @@ func (d *Drive) AddPort() uint16 {
 
 // BlockSize returns the current block size of a namespace, or 0 if it does not exist.
 func (d *Drive) BlockSize(namespace uint32) int {
-	if s := d.space(namespace); s != nil {
+	if s := d.findNamespace(namespace); s != nil {
 		return s.format.BlockSize
 	}
 	return 0
@@ -205,7 +205,7 @@ func (d *Drive) execute(c nvme.Command, buf []byte) (status nvme.Status, cut boo
 	case nvme.OpIdentify:
 		return d.identify(c, buf), false
 	case nvme.OpGetLog:
-		return d.log(c, buf), false
+		return d.readLog(c, buf), false
 	case nvme.OpSanitize:
 		return d.sanitize(c), false
 	case nvme.OpFormat:
@@ -213,9 +213,9 @@ func (d *Drive) execute(c nvme.Command, buf []byte) (status nvme.Status, cut boo
 	case nvme.OpGetFeatures:
 		return nvme.StatusSuccess, false
 	case nvme.OpSetFeatures:
-		return d.set(c), false
+		return d.setFeature(c), false
 	case nvme.OpNamespaceManagement:
-		return d.manage(c, buf), false
+		return d.manageNamespace(c, buf), false
 	case nvme.OpNamespaceAttachment:
 		return d.attach(c), false
 	}
@@ -224,7 +224,7 @@ func (d *Drive) execute(c nvme.Command, buf []byte) (status nvme.Status, cut boo
 
 // Zero zeroes one or more whole blocks of a namespace.
 func (d *Drive) Zero(ctx context.Context, namespace uint32, offset, length int64) error {
-	return d.io(ctx, "zero", namespace, offset, length, func(s *space, blocks []byte) error {
+	return d.runIO(ctx, "zero", namespace, offset, length, func(s *space, blocks []byte) error {
 		if status := d.writeStatus(s); status != nvme.StatusSuccess {
 			return &nvme.StatusError{Opcode: nvme.OpWriteZeroes, Status: status}
 		}
@@ -239,7 +239,7 @@ func (d *Drive) Zero(ctx context.Context, namespace uint32, offset, length int64
 
 // ReadAt reads from a namespace: whole blocks, at least one.
 func (d *Drive) ReadAt(ctx context.Context, namespace uint32, buf []byte, offset int64) error {
-	return d.io(ctx, "read", namespace, offset, int64(len(buf)), func(s *space, blocks []byte) error {
+	return d.runIO(ctx, "read", namespace, offset, int64(len(buf)), func(s *space, blocks []byte) error {
 		status := d.config.ErasedStatus
 		if d.features[[2]uint32{uint32(nvme.FeatureErrorRecovery), namespace}]&dulbe != 0 {
 			status = nvme.StatusUnwritten
@@ -254,7 +254,7 @@ func (d *Drive) ReadAt(ctx context.Context, namespace uint32, buf []byte, offset
 
 // WriteAt writes whole blocks, at least one.
 func (d *Drive) WriteAt(ctx context.Context, namespace uint32, buf []byte, offset int64) error {
-	return d.io(ctx, "write", namespace, offset, int64(len(buf)), func(s *space, blocks []byte) error {
+	return d.runIO(ctx, "write", namespace, offset, int64(len(buf)), func(s *space, blocks []byte) error {
 		if status := d.writeStatus(s); status != nvme.StatusSuccess {
 			return &nvme.StatusError{Status: status}
 		}
@@ -279,9 +279,9 @@ func (d *Drive) Unreserve(ctx context.Context, _ uint32) error {
 // Close does nothing.
 func (d *Drive) Close() error { return nil }
 
-// io validates the range of an I/O command and calls do with its blocks.
-func (d *Drive) io(ctx context.Context, name string, namespace uint32, offset, length int64, do func(*space, []byte) error) error {
-	blocks, s, err := d.blocks(ctx, namespace, offset, length)
+// runIO validates the range of an I/O command and calls do with its blocks.
+func (d *Drive) runIO(ctx context.Context, name string, namespace uint32, offset, length int64, do func(*space, []byte) error) error {
+	blocks, s, err := d.findBlocks(ctx, namespace, offset, length)
 	if err == nil {
 		err = d.interrupt("before " + name)
 	}
@@ -297,12 +297,12 @@ func (d *Drive) io(ctx context.Context, name string, namespace uint32, offset, l
 	return nil
 }
 
-// blocks returns the addressed range of a namespace, or the error with which the command fails.
-func (d *Drive) blocks(ctx context.Context, namespace uint32, offset, length int64) ([]byte, *space, error) {
+// findBlocks returns the addressed range of a namespace, or the error with which the command fails.
+func (d *Drive) findBlocks(ctx context.Context, namespace uint32, offset, length int64) ([]byte, *space, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, nil, err
 	}
-	s := d.space(namespace)
+	s := d.findNamespace(namespace)
 	switch {
 	case s == nil || !s.attached || slices.Contains(d.config.Hidden, namespace):
 		return nil, nil, fmt.Errorf("%w: %w", nvme.ErrNoDevice, &nvme.StatusError{Status: nvme.StatusInvalidNamespace})
@@ -329,7 +329,7 @@ func (d *Drive) interrupt(command string) error {
 	return d.config.Interrupt(command)
 }
 
-func (d *Drive) space(id uint32) *space {
+func (d *Drive) findNamespace(id uint32) *space {
 	for _, s := range d.spaces {
 		if s.id == id {
 			return s

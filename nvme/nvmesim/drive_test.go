@@ -72,7 +72,7 @@ func TestStalledAndFailedSanitize(t *testing.T) {
 	}
 }
 
-func TestACommandWhoseTimeIsUpIsNotSent(t *testing.T) {
+func TestExpiredCommandIsNotSent(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Format: true})
 	err := d.Admin(t.Context(), nvme.Format(1, 0, nvme.EraseUserData, -time.Second), nil)

@@ -48,7 +48,7 @@ const (
 	logSanitize = 0x81
 )
 
-func (d *Drive) log(c nvme.Command, buf []byte) nvme.Status {
+func (d *Drive) readLog(c nvme.Command, buf []byte) nvme.Status {
 	if len(buf) == 0 {
 		return nvme.StatusInvalidField
 	}
@@ -79,7 +79,7 @@ func (d *Drive) log(c nvme.Command, buf []byte) nvme.Status {
 	if d.running {
 		d.step++
 		progress = uint16(min(d.step*65535/d.config.Steps, 65534))
-		d.advance()
+		d.advanceSanitize()
 	}
 	binary.LittleEndian.PutUint16(page[0:], progress)
 	page[2] = byte(d.status)
@@ -91,7 +91,7 @@ func (d *Drive) log(c nvme.Command, buf []byte) nvme.Status {
 	return nvme.StatusSuccess
 }
 
-func (d *Drive) advance() {
+func (d *Drive) advanceSanitize() {
 	switch {
 	case d.config.Stall || d.step < d.config.Steps:
 	case d.config.Fail:
@@ -120,7 +120,7 @@ func (d *Drive) format(c nvme.Command) (status nvme.Status, cut bool) {
 		return nvme.StatusSanitizeFailed, false
 	case erase == nvme.EraseCrypto && !d.config.FormatCrypto:
 		return nvme.StatusInvalidField, false
-	case c.Namespace != nvme.AllNamespaces && d.space(c.Namespace) == nil:
+	case c.Namespace != nvme.AllNamespaces && d.findNamespace(c.Namespace) == nil:
 		return nvme.StatusInvalidNamespace, false
 	}
 	f, ok := d.selectFormat(int(c.CDW10&0xf), uint8(c.CDW10>>5&0xf), c.CDW10>>4&1 == 1)

@@ -35,7 +35,7 @@ func formatTable(initial Format, canFormat bool) []Format {
 // Reformat changes the format of a namespace without erasing its data, as a guest can. A drive with [Config.Format]
 // supports blocks of 512 and 4096 bytes with 0 or 8 bytes of metadata.
 func (d *Drive) Reformat(namespace uint32, f Format) error {
-	s := d.space(namespace)
+	s := d.findNamespace(namespace)
 	if s == nil {
 		return &nvme.StatusError{Opcode: nvme.OpFormat, Status: nvme.StatusInvalidNamespace}
 	}
@@ -49,7 +49,7 @@ func (d *Drive) Reformat(namespace uint32, f Format) error {
 
 // WriteMetadata stores data in the metadata of a namespace, which is addressed as one contiguous area.
 func (d *Drive) WriteMetadata(namespace uint32, data []byte, offset int) error {
-	s := d.space(namespace)
+	s := d.findNamespace(namespace)
 	if s == nil || offset < 0 || offset > len(s.metadata)-len(data) {
 		return fmt.Errorf("write of %d bytes at %d is outside the metadata of namespace %d", len(data), offset, namespace)
 	}
@@ -61,7 +61,7 @@ func (d *Drive) WriteMetadata(namespace uint32, data []byte, offset int) error {
 // Shrink reduces a namespace to size bytes, as a guest can by recreating it. The rest of its data remains in the
 // unallocated capacity.
 func (d *Drive) Shrink(namespace uint32, size int) {
-	s := d.space(namespace)
+	s := d.findNamespace(namespace)
 	if s == nil || size <= 0 {
 		return
 	}

@@ -24,13 +24,13 @@ func (d *Drive) identify(c nvme.Command, buf []byte) nvme.Status {
 	var page [nvme.PageSize]byte
 	switch cns := c.CDW10 & 0xff; cns {
 	case cnsController:
-		d.controller(page[:])
+		d.describeController(page[:])
 	case cnsNamespace, cnsAllocatedNS:
 		if c.Namespace == nvme.AllNamespaces && d.config.Manage {
 			d.describeFormats(page[:])
 			break
 		}
-		s := d.space(c.Namespace)
+		s := d.findNamespace(c.Namespace)
 		if s == nil {
 			return nvme.StatusInvalidNamespace
 		}
@@ -44,7 +44,7 @@ func (d *Drive) identify(c nvme.Command, buf []byte) nvme.Status {
 			page[4] = 2
 		}
 	case cnsAttachedTo:
-		s := d.space(c.Namespace)
+		s := d.findNamespace(c.Namespace)
 		if s == nil {
 			return nvme.StatusInvalidNamespace
 		}
@@ -75,7 +75,7 @@ func (d *Drive) identify(c nvme.Command, buf []byte) nvme.Status {
 
 func (d *Drive) firmware() string { return cmp.Or(d.config.Firmware, "1.0") }
 
-func (d *Drive) controller(page []byte) {
+func (d *Drive) describeController(page []byte) {
 	binary.LittleEndian.PutUint16(page, 0x1b36)
 	copy(page[4:24], fmt.Sprintf("%-20s", d.config.Serial))
 	copy(page[24:64], fmt.Sprintf("%-40s", d.config.Model))
@@ -108,25 +108,25 @@ func (d *Drive) controller(page []byte) {
 	}
 }
 
-// set executes Set Features. Write protection takes effect immediately.
-func (d *Drive) set(c nvme.Command) nvme.Status {
+// setFeature executes Set Features. Write protection takes effect immediately.
+func (d *Drive) setFeature(c nvme.Command) nvme.Status {
 	if d.config.NoSavedFeatures && c.CDW10>>31 == 1 {
 		return nvme.StatusNotSaveable
 	}
 	d.features[[2]uint32{c.CDW10 & 0xff, c.Namespace}] = c.CDW11
-	if s := d.space(c.Namespace); s != nil && uint8(c.CDW10) == nvme.FeatureWriteProtect {
+	if s := d.findNamespace(c.Namespace); s != nil && uint8(c.CDW10) == nvme.FeatureWriteProtect {
 		s.protected = c.CDW11 != 0
 	}
 	return nvme.StatusSuccess
 }
 
-// manage creates or deletes a namespace without erasing its data.
-func (d *Drive) manage(c nvme.Command, buf []byte) nvme.Status {
+// manageNamespace creates or deletes a namespace without erasing its data.
+func (d *Drive) manageNamespace(c nvme.Command, buf []byte) nvme.Status {
 	if !d.config.Manage {
 		return nvme.StatusInvalidOpcode
 	}
 	if c.CDW10&0xf == 1 {
-		if d.space(c.Namespace) == nil {
+		if d.findNamespace(c.Namespace) == nil {
 			return nvme.StatusInvalidNamespace
 		}
 		d.Delete(c.Namespace)
@@ -147,7 +147,7 @@ func (d *Drive) manage(c nvme.Command, buf []byte) nvme.Status {
 		return nvme.StatusNoCapacity
 	}
 	id := uint32(1)
-	for d.space(id) != nil {
+	for d.findNamespace(id) != nil {
 		id++
 	}
 	size := int(blocks) * f.BlockSize
@@ -162,7 +162,7 @@ func (d *Drive) manage(c nvme.Command, buf []byte) nvme.Status {
 }
 
 func (d *Drive) attach(c nvme.Command) nvme.Status {
-	s := d.space(c.Namespace)
+	s := d.findNamespace(c.Namespace)
 	switch detach := c.CDW10&0xf == 1; {
 	case !d.config.Manage:
 		return nvme.StatusInvalidOpcode

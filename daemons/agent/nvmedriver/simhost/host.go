@@ -22,11 +22,11 @@ type Host struct {
 	// Stuck makes every bind to the nvme driver fail.
 	Stuck bool
 
-	mu    sync.Mutex
-	slots map[string]*slot
-	boots int
-	plugs int
-	wrong []string
+	mu         sync.Mutex
+	slots      map[string]*slot
+	boots      int
+	plugs      int
+	violations []string
 
 	staleDev bool
 }
@@ -125,7 +125,7 @@ func (h *Host) use(address, user, driver string) error {
 		return err
 	}
 	if s.eraser != nil {
-		h.wrong = append(h.wrong, fmt.Sprintf("%s got %s while it was erased", user, address))
+		h.violations = append(h.violations, fmt.Sprintf("%s got %s while it was erased", user, address))
 	}
 	s.user, s.driver = user, driver
 	return nil
@@ -184,7 +184,7 @@ func (h *Host) Holds(address string, data []byte) bool {
 func (h *Host) Wrong() []string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return slices.Clone(h.wrong)
+	return slices.Clone(h.violations)
 }
 
 // Scan implements [nvmedriver.Scanner].
@@ -235,7 +235,7 @@ func (h *Host) Bind(_ context.Context, address, driver string) error {
 		return fmt.Errorf("%s did not come up with the driver nvme", address)
 	}
 	if s.user != "" {
-		h.wrong = append(h.wrong, fmt.Sprintf("%s was taken from %s", address, s.user))
+		h.violations = append(h.violations, fmt.Sprintf("%s was taken from %s", address, s.user))
 	}
 	s.driver = driver
 	return nil

@@ -22,19 +22,19 @@ var (
 	_ nvme.Unreserver = (*transport)(nil)
 )
 
-// destroys records a violation if a destructive command reaches a drive that is in use or already being erased.
-func (t *transport) destroys(what string) {
+// recordDestructive records a violation if a destructive command reaches a drive that is in use or already being erased.
+func (t *transport) recordDestructive(what string) {
 	s := t.slot
 	if s.user != "" {
-		t.host.wrong = append(t.host.wrong, fmt.Sprintf("%s of %s, which is in use: %s", what, s.address, s.user))
+		t.host.violations = append(t.host.violations, fmt.Sprintf("%s of %s, which is in use: %s", what, s.address, s.user))
 	}
 	for _, port := range t.host.slots {
 		if port != s && port.drive == s.drive && port.user != "" {
-			t.host.wrong = append(t.host.wrong, fmt.Sprintf("%s of %s, whose port %s is in use: %s", what, s.address, port.address, port.user))
+			t.host.violations = append(t.host.violations, fmt.Sprintf("%s of %s, whose port %s is in use: %s", what, s.address, port.address, port.user))
 		}
 	}
 	if s.eraser != nil && s.eraser != t {
-		t.host.wrong = append(t.host.wrong, fmt.Sprintf("%s of %s, which another transport is erasing", what, s.address))
+		t.host.violations = append(t.host.violations, fmt.Sprintf("%s of %s, which another transport is erasing", what, s.address))
 	}
 	s.eraser = t
 }
@@ -50,7 +50,7 @@ func (t *transport) AdminResult(ctx context.Context, c nvme.Command, buf []byte)
 	t.host.mu.Lock()
 	defer t.host.mu.Unlock()
 	if c.Opcode == nvme.OpSanitize || c.Opcode == nvme.OpFormat || c.Opcode == nvme.OpNamespaceManagement {
-		t.destroys(fmt.Sprintf("command 0x%02x", c.Opcode))
+		t.recordDestructive(fmt.Sprintf("command 0x%02x", c.Opcode))
 	}
 	result, err := t.slot.drive.AdminResult(ctx, c, buf)
 	if err == nil && c == nvme.Identify(1, 0) && len(buf) >= nvme.PageSize {
@@ -63,7 +63,7 @@ func (t *transport) AdminResult(ctx context.Context, c nvme.Command, buf []byte)
 func (t *transport) Zero(ctx context.Context, namespace uint32, offset, length int64) error {
 	t.host.mu.Lock()
 	defer t.host.mu.Unlock()
-	t.destroys("zeroing")
+	t.recordDestructive("zeroing")
 	return t.slot.drive.Zero(ctx, namespace, offset, length)
 }
 
@@ -78,7 +78,7 @@ func (t *transport) ReadAt(ctx context.Context, namespace uint32, buf []byte, of
 func (t *transport) WriteAt(ctx context.Context, namespace uint32, buf []byte, offset int64) error {
 	t.host.mu.Lock()
 	defer t.host.mu.Unlock()
-	t.destroys("a write")
+	t.recordDestructive("a write")
 	return t.slot.drive.WriteAt(ctx, namespace, buf, offset)
 }
 

@@ -15,15 +15,15 @@ import (
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 )
 
-// odd wraps a drive with hooks that alter its responses.
-type odd struct {
+// hookedDrive wraps a drive with hooks that alter its responses.
+type hookedDrive struct {
 	*nvmesim.Drive
 	refuse func(c nvme.Command) error       // runs before a command and may fail it
 	change func(c nvme.Command, buf []byte) // may modify the returned data
 	reset  func()
 }
 
-func (d odd) Admin(ctx context.Context, c nvme.Command, buf []byte) error {
+func (d hookedDrive) Admin(ctx context.Context, c nvme.Command, buf []byte) error {
 	if d.refuse != nil {
 		if err := d.refuse(c); err != nil {
 			return err
@@ -36,7 +36,7 @@ func (d odd) Admin(ctx context.Context, c nvme.Command, buf []byte) error {
 	return err
 }
 
-func (d odd) Reset(ctx context.Context) error {
+func (d hookedDrive) Reset(ctx context.Context) error {
 	if d.reset != nil {
 		d.reset()
 	}
@@ -59,7 +59,9 @@ func answer(c nvme.Command, s nvme.Status) error {
 	return &nvme.StatusError{Opcode: c.Opcode, Status: s}
 }
 
-func asks(c nvme.Command, cns uint32) bool { return c.Opcode == nvme.OpIdentify && c.CDW10&0xff == cns }
+func isIdentify(c nvme.Command, cns uint32) bool {
+	return c.Opcode == nvme.OpIdentify && c.CDW10&0xff == cns
+}
 
 // alwaysErased makes the sanitize log always report Global Data Erased.
 func alwaysErased(c nvme.Command, buf []byte) {
@@ -78,8 +80,8 @@ func TestUnknownDetachedNamespaces(t *testing.T) {
 			t.Fatal(err)
 		}
 		d.Detach(1)
-		silent := odd{Drive: d, refuse: func(c nvme.Command) error {
-			if asks(c, 0x10) {
+		silent := hookedDrive{Drive: d, refuse: func(c nvme.Command) error {
+			if isIdentify(c, 0x10) {
 				return answer(c, status)
 			}
 			return nil
@@ -96,7 +98,7 @@ func TestFinishedSanitizeIsNotBelieved(t *testing.T) {
 	t.Parallel()
 	d, j := nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true, Steps: 50}), &disk{}
 	o := nvme.Options{Serial: serial, Journal: j, Clock: &clock{}, Timeout: 5 * time.Second}
-	drive := odd{Drive: d, change: alwaysErased}
+	drive := hookedDrive{Drive: d, change: alwaysErased}
 	if _, err := nvme.Erase(t.Context(), drive, host{}, o); err == nil || len(j.text) == 0 {
 		t.Fatalf("%v; journal %s", err, j.text)
 	}
@@ -115,10 +117,10 @@ func TestFinishedSanitizeIsNotBelieved(t *testing.T) {
 }
 
 // The next process cannot check the canaries of deleted namespaces, so it erases again.
-func TestCrashWhileNamespacesAreMadeAgain(t *testing.T) {
+func TestCrashDuringRecreationRepeatsErase(t *testing.T) {
 	t.Parallel()
 	d, managed := nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true, Manage: true, Namespaces: 2}), 0
-	drive := odd{Drive: d, refuse: func(c nvme.Command) error {
+	drive := hookedDrive{Drive: d, refuse: func(c nvme.Command) error {
 		if c.Opcode == nvme.OpNamespaceManagement {
 			if managed++; managed == 3 {
 				return context.Canceled
@@ -126,7 +128,7 @@ func TestCrashWhileNamespacesAreMadeAgain(t *testing.T) {
 		}
 		return nil
 	}}
-	if _, err := erase2(t, d, nil, nil); err != nil { // then the drive's log can tell what came after a sanitize
+	if _, err := eraseWithJournal(t, d, nil, nil); err != nil { // then the drive's log can tell what came after a sanitize
 		t.Fatal(err)
 	}
 	o := nvme.Options{
@@ -154,7 +156,7 @@ func TestSanitizeThatIsAlwaysInProgress(t *testing.T) {
 }
 
 // The baseline has the namespace attached.
-func TestGuestDetachedTheNamespace(t *testing.T) {
+func TestDetachedNamespaceIsReattached(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, Format: true, Manage: true})
 	d.Detach(1)
@@ -171,7 +173,7 @@ func TestGuestDetachedTheNamespace(t *testing.T) {
 }
 
 // The drive does not support the baseline's block size.
-func TestOtherBlockSize(t *testing.T) {
+func TestUnsupportedBaselineFormatIsLayoutError(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true, Manage: true})
 	_, err := erase(t, d, func(o *nvme.Options) {
@@ -208,27 +210,27 @@ func TestErasedBlocksThatCannotBeRead(t *testing.T) {
 }
 
 // An empty controller list of a multi-controller drive does not prove that the others are idle.
-func TestSubsystemThatNamesNobody(t *testing.T) {
+func TestEmptyControllerListPreventsSanitize(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true, Format: true, Siblings: []uint16{7}})
-	drive := odd{Drive: d, change: func(c nvme.Command, buf []byte) {
-		if asks(c, 0x13) {
+	drive := hookedDrive{Drive: d, change: func(c nvme.Command, buf []byte) {
+		if isIdentify(c, 0x13) {
 			clear(buf)
 		}
 	}}
 	_, err := nvme.Erase(t.Context(), drive, host{}, nvme.Options{Serial: serial, Clock: &clock{}})
-	if sent := destroys(d); err != nil || slices.Contains(sent, nvme.OpSanitize) {
+	if sent := destructiveOpcodes(d); err != nil || slices.Contains(sent, nvme.OpSanitize) {
 		t.Errorf("%v; sent %x", err, sent)
 	}
 }
 
 // The namespace is attached only to another controller.
-func TestNamespaceOfASibling(t *testing.T) {
+func TestNamespaceOfAnotherControllerPreventsErase(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, Format: true, Manage: true, Namespaces: 2, Siblings: []uint16{7}})
 	d.Detach(2)
 	_, err := nvme.Erase(t.Context(), attachedTo{d}, host{}, nvme.Options{Serial: serial, Clock: &clock{}})
-	if sent := destroys(d); err == nil || !strings.Contains(err.Error(), "namespace 2 belongs to other controllers") || len(sent) > 0 {
+	if sent := destructiveOpcodes(d); err == nil || !strings.Contains(err.Error(), "namespace 2 belongs to other controllers") || len(sent) > 0 {
 		t.Errorf("%v; sent %x", err, sent)
 	}
 }
@@ -237,7 +239,7 @@ func TestNamespaceOfASibling(t *testing.T) {
 type attachedTo struct{ *nvmesim.Drive }
 
 func (d attachedTo) Admin(ctx context.Context, c nvme.Command, buf []byte) error {
-	if asks(c, 0x12) {
+	if isIdentify(c, 0x12) {
 		copy(buf, nvme.ControllerList(7))
 		return nil
 	}
@@ -245,11 +247,11 @@ func (d attachedTo) Admin(ctx context.Context, c nvme.Command, buf []byte) error
 }
 
 // A drive with failed firmware shows no namespace and rejects a crypto erase; a block erase repairs it.
-func TestFirmwareThatGaveUp(t *testing.T) {
+func TestBlockEraseRepairsDriveWithoutNamespaces(t *testing.T) {
 	t.Parallel()
 	for name, j := range map[string]nvme.Journal{"file": &disk{}, "memory": &journal{}} {
 		d, dead := nvmesim.New(nvmesim.Config{Serial: serial, SanitizeCrypto: true, SanitizeBlock: true, Manage: true}), true
-		drive := odd{
+		drive := hookedDrive{
 			Drive: d, reset: func() { dead = false },
 			refuse: func(c nvme.Command) error {
 				if c.Opcode == nvme.OpSanitize && c.CDW10 == uint32(nvme.SanitizeCrypto) {
@@ -258,7 +260,7 @@ func TestFirmwareThatGaveUp(t *testing.T) {
 				return nil
 			},
 			change: func(c nvme.Command, buf []byte) {
-				if dead && (asks(c, 2) || asks(c, 0x10)) {
+				if dead && (isIdentify(c, 2) || isIdentify(c, 0x10)) {
 					clear(buf)
 				}
 			},
@@ -269,7 +271,7 @@ func TestFirmwareThatGaveUp(t *testing.T) {
 				t.Errorf("%s: %v; %+v", name, err, r)
 			}
 		}
-		if sent := destroys(d); !slices.Equal(sent, []uint8{nvme.OpSanitize, nvme.OpSanitize}) {
+		if sent := destructiveOpcodes(d); !slices.Equal(sent, []uint8{nvme.OpSanitize, nvme.OpSanitize}) {
 			t.Errorf("%s: sent %x", name, sent)
 		}
 	}
@@ -279,8 +281,8 @@ func TestFirmwareThatGaveUp(t *testing.T) {
 func TestEraseOfOneNamespaceAtATime(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, Format: true, Namespaces: 2})
-	drive := odd{Drive: d, change: func(c nvme.Command, buf []byte) {
-		if asks(c, 1) {
+	drive := hookedDrive{Drive: d, change: func(c nvme.Command, buf []byte) {
+		if isIdentify(c, 1) {
 			buf[524] = 1 | 1<<3 // FNA
 		}
 	}}
@@ -299,8 +301,8 @@ func TestAddressOfAnotherDrive(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true})
 	_, err := nvme.Erase(t.Context(), d, moved{}, nvme.Options{Serial: serial, Clock: &clock{}})
-	if _, ok := errors.AsType[*nvme.IdentityError](err); !ok || len(destroys(d)) > 0 {
-		t.Errorf("%v; sent %x", err, destroys(d))
+	if _, ok := errors.AsType[*nvme.IdentityError](err); !ok || len(destructiveOpcodes(d)) > 0 {
+		t.Errorf("%v; sent %x", err, destructiveOpcodes(d))
 	}
 }
 
@@ -333,7 +335,7 @@ func TestZeroesMustBeRead(t *testing.T) {
 }
 
 // The journal of an abandoned erase must not cause later namespaces to be deleted.
-func TestNamespacesOfALaterGuest(t *testing.T) {
+func TestOldJournalKeepsNewNamespaces(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true, Manage: true, Steps: 50})
 	o := nvme.Options{Serial: serial, Journal: &disk{}, Clock: &clock{}, Timeout: 5 * time.Second}
@@ -353,8 +355,8 @@ func TestNamespacesOfALaterGuest(t *testing.T) {
 		}
 	}
 	o.Timeout = 0
-	if r, err := nvme.Erase(t.Context(), d, host{}, o); err != nil || len(r.Namespaces) != 2 || slices.Contains(destroys(d)[5:], nvme.OpNamespaceManagement) {
-		t.Errorf("%v; %+v; sent %x", err, r.Namespaces, destroys(d))
+	if r, err := nvme.Erase(t.Context(), d, host{}, o); err != nil || len(r.Namespaces) != 2 || slices.Contains(destructiveOpcodes(d)[5:], nvme.OpNamespaceManagement) {
+		t.Errorf("%v; %+v; sent %x", err, r.Namespaces, destructiveOpcodes(d))
 	}
 }
 
@@ -372,16 +374,16 @@ func TestOnlyFreeCapacity(t *testing.T) {
 }
 
 // Any guest can change the block size with Format.
-func TestGuestChangedTheBlockSize(t *testing.T) {
+func TestChangedBlockSizeIsRestored(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]nvmesim.Config{"format": {Format: true}, "sanitize": {Format: true, SanitizeBlock: true}} {
 		c.Serial = serial
 		d, index := nvmesim.New(c), uint32(1)
-		drive := odd{Drive: d, change: func(c nvme.Command, buf []byte) {
+		drive := hookedDrive{Drive: d, change: func(c nvme.Command, buf []byte) {
 			switch {
 			case c.Opcode == nvme.OpFormat:
 				index = c.CDW10 & 0xf
-			case asks(c, 0):
+			case isIdentify(c, 0):
 				buf[25], buf[26], buf[134] = 1, byte(index), 12 // two formats, the one in use, and 4096 bytes for the second
 				binary.LittleEndian.PutUint64(buf, 1<<20>>(9+3*index))
 			}

@@ -16,7 +16,7 @@ import (
 const half = 512 << 10 // a namespace of the drives below
 
 // A guest's change is either undone or fails the erase.
-func TestWhatAGuestChanged(t *testing.T) {
+func TestGuestChangesAreUndoneOrReported(t *testing.T) {
 	t.Parallel()
 	two := []nvme.Layout{{ID: 1, Blocks: half / 512, BlockSize: 512}, {ID: 2, Blocks: half / 512, BlockSize: 512}}
 	one := []nvme.Layout{{ID: 1, Blocks: 2 * half / 512, BlockSize: 512}}
@@ -160,7 +160,7 @@ func (d *otherFormat) Admin(ctx context.Context, c nvme.Command, buf []byte) err
 }
 
 // Deleted namespaces are recreated with the baseline's block size.
-func TestNoNamespaceIsLeft(t *testing.T) {
+func TestRecreatedNamespaceUsesBaselineFormat(t *testing.T) {
 	t.Parallel()
 	d := &otherFormat{Drive: nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true, Manage: true, Namespaces: -1, Free: 1 << 20})}
 	_, err := nvme.Erase(t.Context(), d, host{}, nvme.Options{Serial: serial, Clock: &clock{}, Baseline: &nvme.Baseline{

@@ -18,7 +18,7 @@ func (mute) ReadAt(context.Context, uint32, []byte, int64) error  { return errMu
 func (mute) WriteAt(context.Context, uint32, []byte, int64) error { return errMute }
 
 // A verification that read nothing has not passed.
-func TestAnEraseThatNobodyCanVerify(t *testing.T) {
+func TestUnreadableDriveIsNotClean(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, Format: true, Keep: true})
 	if r, err := nvme.Erase(t.Context(), mute{d}, host{}, nvme.Options{Serial: serial, Clock: &clock{}}); err == nil {
