@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/reconcile/reconciletest"
@@ -24,24 +26,27 @@ var (
 	first = flag.Uint64("seed", 1, "seed of the first run")
 )
 
-// TestInvariants plays guests that come and go while agent and conductor are killed at any point, the host starts again,
-// Placement and the bus go away, a Python API deletes requests, and drives fail and lie. Whatever happens:
+// TestInvariants simulates guests that come, change their drives and go. Meanwhile the agent and the conductor are killed at
+// random points, the host reboots and activates guests' volumes, /dev goes stale, free drives are written, Placement and
+// the bus fail, a Python API deletes ARQs, and drives fail or only pretend to erase. These invariants must hold:
 //
-//  1. no guest gets a drive that holds what another one wrote, and while one does, state, handle and reservation each keep it
-//     from everybody;
-//  2. every drive ends available or in error;
-//  3. Placement has reserved what it shall;
-//  4. nothing is destroyed of a drive that somebody uses;
-//  5. one erase at a time runs on a drive.
+//  1. A guest gets a drive with its baseline layout and no earlier data. State, handle and reservation each block a dirty drive.
+//  2. Every drive ends available, or in error if it is faulty or its erase found a stale /dev.
+//  3. Placement has the desired reservations.
+//  4. No destructive command reaches a drive that is in use, or one that was written while free and not adopted.
+//  5. At most one erase runs on a drive.
 func TestInvariants(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		*runs = min(*runs, 20)
 	}
+	if testing.Short() && raced {
+		*runs = min(*runs, 3)
+	}
 	var all tally
 	for i := range uint64(*runs) {
 		synctest.Test(t, func(t *testing.T) {
-			p := newPlay(t, *first+i)
+			p := newSimulation(t, *first+i)
 			p.run()
 			all.add(p.tally)
 		})
@@ -50,20 +55,22 @@ func TestInvariants(t *testing.T) {
 		}
 	}
 	t.Logf("%d runs: %+v", *runs, all)
-	if *runs >= 100 && (all.Guests < *runs || all.AgentsKilled < *runs/4 || all.ConductorsKilled < *runs/4 || all.Reboots == 0 || all.Python == 0 || all.Errors == 0 || all.Refused == 0) {
-		t.Error("the runs do not cover what they shall")
+	frequent := min(all.Guests, 4*all.AgentsKilled, 4*all.ConductorsKilled)
+	rare := min(all.Reboots, all.Python, all.Errors, all.Refused, all.SecondPorts, all.LayoutChanges, all.Activations, all.StaleDevs, all.OfflineWrites)
+	if *runs >= 100 && (frequent < *runs || rare == 0) {
+		t.Error("the runs do not cover every kind of event")
 	}
 }
 
-// TestLocks takes each of the three locks out: the runs notice.
+// TestLocks disables each of the three locks in turn and checks that the runs detect it.
 func TestLocks(t *testing.T) {
 	t.Parallel()
-	for name, open := range map[string]func(*play){
-		"reservation": func(p *play) { p.unreserved = true },
-		"state": func(p *play) {
+	for name, open := range map[string]func(*simulation){
+		"reservation": func(p *simulation) { p.unreserved = true },
+		"state": func(p *simulation) {
 			p.sql("CREATE TRIGGER unstated AFTER UPDATE ON devices WHEN NEW.device_state = 'pending_cleaning' BEGIN UPDATE devices SET device_state = 'available' WHERE id = NEW.id; END")
 		},
-		"handle": func(p *play) {
+		"handle": func(p *simulation) {
 			p.sql("CREATE TRIGGER unheld AFTER UPDATE ON attach_handles WHEN NEW.in_use = 1 AND NOT EXISTS" +
 				" (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = NEW.id) BEGIN UPDATE attach_handles SET in_use = 0 WHERE id = NEW.id; END")
 		},
@@ -73,7 +80,7 @@ func TestLocks(t *testing.T) {
 			broken := ""
 			for seed := uint64(1); seed <= 20 && broken == ""; seed++ {
 				synctest.Test(t, func(t *testing.T) {
-					p := newPlay(t, seed)
+					p := newSimulation(t, seed)
 					p.calm = true
 					p.without = open
 					p.complain = func(text string) {
@@ -85,16 +92,17 @@ func TestLocks(t *testing.T) {
 				})
 			}
 			if broken == "" {
-				t.Error("nobody noticed")
+				t.Error("no run detected the missing lock")
 			}
 			t.Log(broken)
 		})
 	}
 }
 
-// tally is what happened in the runs.
+// tally counts the events of the runs.
 type tally struct {
 	Guests, Refused, AgentsKilled, ConductorsKilled, Reboots, Outages, Python, Available, Errors int
+	SecondPorts, LayoutChanges, Activations, StaleDevs, OfflineWrites                            int
 }
 
 func (a *tally) add(b tally) {
@@ -107,24 +115,32 @@ func (a *tally) add(b tally) {
 	a.Python += b.Python
 	a.Available += b.Available
 	a.Errors += b.Errors
+	a.SecondPorts += b.SecondPorts
+	a.LayoutChanges += b.LayoutChanges
+	a.Activations += b.Activations
+	a.StaleDevs += b.StaleDevs
+	a.OfflineWrites += b.OfflineWrites
 }
 
-// play is one run.
-type play struct {
+// simulation is one seeded run.
+type simulation struct {
 	*world
 	tally
 	drives   map[string]*disk // by address
 	guests   []*guest
 	complain func(string)
-	without  func(*play) // takes a lock out
-	calm     bool        // nothing fails
+	without  func(*simulation) // disables a lock
+	calm     bool              // nothing fails
 }
 
-// disk is a drive with what its guests wrote.
+// disk is the expected state of a drive.
 type disk struct {
-	secrets [][]byte
-	freed   bool // by a Python service, since its last erase
-	good    bool // it does what it says
+	secrets  [][]byte
+	freed    bool // by a Python service, since its last erase
+	good     bool // the drive is not faulty
+	held     bool // the host has activated a volume on it
+	config   nvmesim.Config
+	baseline nvme.Namespace
 }
 
 // guest is an instance with a drive.
@@ -133,22 +149,24 @@ type guest struct {
 	running, allocated   bool
 }
 
-// kinds are drives that erase in different ways, and some that do not.
-func kinds() []nvmesim.Config {
+// driveKinds returns a drive for each erase method, and some faulty ones.
+func driveKinds() []nvmesim.Config {
 	return []nvmesim.Config{
 		{SanitizeCrypto: true, Steps: 4},
 		{SanitizeBlock: true, Steps: 9},
 		{Format: true, FormatCrypto: true, Busy: 1},
 		{Format: true, Cut: 1},
 		{},
+		{SanitizeBlock: true, Format: true},
+		{SanitizeBlock: true, Zoned: true},
 		{SanitizeBlock: true, Fail: true},
 		{SanitizeBlock: true, Stall: true},
 		{SanitizeCrypto: true, Keep: true},
 	}
 }
 
-func newPlay(t *testing.T, seed uint64) *play {
-	p := &play{world: newWorld(t, seed), drives: map[string]*disk{}}
+func newSimulation(t *testing.T, seed uint64) *simulation {
+	p := &simulation{world: newWorld(t, seed), drives: map[string]*disk{}}
 	p.complain = func(text string) {
 		t.Errorf("%s after %s", text, time.Since(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)))
 	}
@@ -158,16 +176,11 @@ func newPlay(t *testing.T, seed uint64) *play {
 // pass lets simulated time pass.
 func pass(d time.Duration) { <-time.After(d) }
 
-func (p *play) run() {
+func (p *simulation) run() {
 	defer p.close()
+	p.rules = `{"address": "0000:*:*.*"}`
 	for i := range 2 {
-		address, kind := fmt.Sprintf("0000:%02x:00.0", i+1), kinds()[p.random.IntN(len(kinds()))]
-		if p.calm {
-			kind = kinds()[0]
-		}
-		kind.Serial, kind.NamespaceSize = fmt.Sprint("S", i), 256<<10
-		p.check(p.host.Plug(address, kind))
-		p.drives[address] = &disk{good: !kind.Fail && !kind.Stall && !kind.Keep}
+		p.plugDrive(i)
 	}
 	p.startConductor()
 	p.startAgent()
@@ -175,36 +188,43 @@ func (p *play) run() {
 	if p.without != nil {
 		p.without(p)
 	}
-	for range 14 {
-		p.act()
+	for range 16 {
+		p.runRandomEvent()
 		pass(time.Duration(p.random.IntN(100)) * time.Second)
-		p.look(false)
+		p.checkInvariants(false)
+		if p.oneIn(2) {
+			p.releaseVolumes()
+		}
 	}
-	p.heal()
-	p.look(true)
+	p.recoverAll()
+	p.checkInvariants(true)
 	if p.t.Failed() {
 		p.dump()
 	}
 }
 
-// act lets one thing happen.
-func (p *play) act() {
-	n := p.random.IntN(16)
+// runRandomEvent simulates one event.
+func (p *simulation) runRandomEvent() {
+	n := p.random.IntN(18)
 	if p.calm {
 		n = min(n, 6)
 	}
 	switch {
 	case n < 4:
-		p.arrive()
+		p.createGuest()
 	case n < 8 && len(p.guests) > 0:
-		p.leave(p.guests[p.random.IntN(len(p.guests))], p.random.IntN(4))
+		p.deleteGuest(p.guests[p.random.IntN(len(p.guests))], p.random.IntN(4))
 	case n < 8:
 	case n < 11:
 		p.killAgent(p.random.IntN(60))
 	case n < 13:
 		p.killConductor(p.random.IntN(40))
 	case n == 13:
-		p.reboot()
+		p.reboot(func() {})
+	case n == 16:
+		p.useStaleDev()
+	case n == 17:
+		p.writeWhileAgentIsDown()
 	case n == 14:
 		p.down.Store(!p.down.Load())
 		p.Outages++
@@ -214,18 +234,18 @@ func (p *play) act() {
 	}
 }
 
-// admin is a caller of the conductor who waits for a while.
-func (p *play) admin() (context.Context, context.CancelFunc) {
+// admin returns an admin request context with a timeout.
+func (p *simulation) admin() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(rpc.WithRequest(context.Background(), rpc.AdminContext()), 20*time.Second)
 }
 
-// arrive is Nova: it allocates a drive in Placement, binds a request, and starts the guest.
-func (p *play) arrive() {
+// createGuest acts as Nova: it allocates a drive in Placement, binds an ARQ and starts the guest.
+func (p *simulation) createGuest() {
 	ctx, cancel := p.admin()
 	defer cancel()
 	g := &guest{id: uuid.NewString()}
 	provider := ""
-	for address := range p.drives {
+	for _, address := range p.addresses() {
 		id := reconcile.ProviderUUID(hostname + "_" + address)
 		if p.placement.PutAllocations(g.id, nil, reconciletest.Consumer{Project: "p", User: "u", Allocations: map[string]map[string]int{id: {"CUSTOM_NVME": 1}}}) == nil {
 			g.address, provider = address, id
@@ -242,15 +262,18 @@ func (p *play) arrive() {
 	p.guests = append(p.guests, g)
 	if state != arq.Bound { // Nova gives up
 		p.Refused++
-		p.leave(g, 0)
+		p.deleteGuest(g, 0)
 		return
 	}
 	p.Guests++
 	d := p.drives[g.address]
 	for _, secret := range d.secrets {
 		if p.host.Holds(g.address, secret) {
-			p.complain(fmt.Sprintf("a guest got %s with what another one wrote", g.address))
+			p.complain(fmt.Sprintf("a guest got %s with earlier data", g.address))
 		}
+	}
+	if got := p.readNamespace(g.address); got != d.baseline {
+		p.complain(fmt.Sprintf("a guest got %s with the layout %+v, want %+v", g.address, got, d.baseline))
 	}
 	if err := p.host.Assign(g.address, g.id); err != nil {
 		p.complain(fmt.Sprintf("a guest does not get its drive: %v", err))
@@ -260,13 +283,16 @@ func (p *play) arrive() {
 	secret := []byte("written by " + g.id)
 	p.check(p.host.Write(g.address, secret, int64(p.random.IntN(60))*4096))
 	d.secrets = append(d.secrets, secret)
+	p.changeLayout(g.address)
 }
 
-// leave ends a guest in one of the ways that Nova has: the guest first, or its request; through our conductor, or through a
-// Python API, which frees the handle.
-func (p *play) leave(g *guest, way int) {
+// deleteGuest stops a guest and deletes its ARQ. Way 1 deletes the ARQ while the guest still runs; way 2 deletes it as a
+// Python API does, which frees the handle.
+func (p *simulation) deleteGuest(g *guest, way int) {
 	if way != 1 && g.running {
-		p.host.Leave(g.address)
+		if p.host.Leave(g.address); p.oneIn(4) {
+			p.activateVolume(g.address)
+		}
 		g.running = false
 	}
 	ctx, cancel := p.admin()
@@ -282,12 +308,12 @@ func (p *play) leave(g *guest, way int) {
 		}
 	}
 	if g.allocated {
-		if p.placement.DeleteAllocations(g.id) != nil { // Placement is away
+		if p.placement.DeleteAllocations(g.id) != nil { // Placement is down
 			return
 		}
 		g.allocated = false
 	}
-	if g.running { // it has not noticed yet
+	if g.running { // the guest outlives its ARQ
 		return
 	}
 	for i := range p.guests {
@@ -298,36 +324,36 @@ func (p *play) leave(g *guest, way int) {
 	}
 }
 
-func (p *play) sql(statement string) {
+func (p *simulation) sql(statement string) {
 	if _, err := p.db.Exec(statement); err != nil {
 		p.t.Fatal(err)
 	}
 }
 
 // killAgent kills the agent after some more effects, or at once, and starts the next one.
-func (p *play) killAgent(effects int) {
+func (p *simulation) killAgent(effects int) {
 	p.life.mu.Lock()
 	p.life.left = effects
 	p.life.mu.Unlock()
 	pass(time.Duration(p.random.IntN(90)) * time.Second)
-	p.burial()
+	p.stopAgent()
 	p.startAgent()
 	p.AgentsKilled++
 }
 
-// burial ends the agent.
-func (p *play) burial() {
+// stopAgent kills the agent immediately.
+func (p *simulation) stopAgent() {
 	p.life.mu.Lock()
 	p.life.left = 0
 	p.life.mu.Unlock()
-	_ = p.life.step() // if it lives
+	_ = p.life.step() // kills the agent if it is still running
 	p.agent.end()
 	p.check(p.life.bury())
 	p.host.Die()
 }
 
 // killConductor kills the conductor at some statement or commit, and starts the next one.
-func (p *play) killConductor(points int) {
+func (p *simulation) killConductor(points int) {
 	p.statements.Store(int64(points))
 	pass(time.Duration(p.random.IntN(90)) * time.Second)
 	p.statements.Store(0)
@@ -337,9 +363,11 @@ func (p *play) killConductor(points int) {
 	p.ConductorsKilled++
 }
 
-// reboot starts the host again: its guests are gone, their requests are not.
-func (p *play) reboot() {
-	p.burial()
+// reboot restarts the host, calling whileDown in between. Guests stop but keep their ARQs.
+func (p *simulation) reboot(whileDown func()) {
+	p.stopAgent()
+	p.releaseVolumes()
+	whileDown()
 	p.host.Reboot()
 	for _, g := range p.guests {
 		g.running = false
@@ -349,15 +377,17 @@ func (p *play) reboot() {
 	p.Reboots++
 }
 
-// heal brings everything back, ends the guests, and waits until all has settled.
-func (p *play) heal() {
+// recoverAll ends all outages, deletes the guests and waits until every drive has reached a final state.
+func (p *simulation) recoverAll() {
+	p.releaseVolumes()
 	p.down.Store(false)
 	p.away.Store(false)
 	pass(3 * time.Minute)
 	for len(p.guests) > 0 {
-		p.leave(p.guests[0], 0)
+		p.deleteGuest(p.guests[0], 0)
 		pass(time.Second)
 	}
+	p.releaseVolumes()
 	settled := func() bool {
 		have, err := p.store.Inventory(context.Background(), hostname)
 		p.check(err)
@@ -374,8 +404,8 @@ func (p *play) heal() {
 	pass(2 * time.Minute)
 }
 
-// look checks the invariants. While something is down Placement may be behind, but never with a drive that holds data.
-func (p *play) look(settled bool) {
+// checkInvariants reports violations. During an outage Placement may lag, but must never offer a dirty drive.
+func (p *simulation) checkInvariants(settled bool) {
 	for _, text := range p.host.Wrong() {
 		p.complain(text)
 	}
@@ -411,7 +441,7 @@ func (p *play) look(settled bool) {
 			p.Available++
 		case reconcile.StateError:
 			p.Errors++
-			if disk.good {
+			if disk.good && !p.failedOnStaleDev(address) {
 				p.complain(fmt.Sprintf("%s is a good drive, and ends in error: %+v", address, p.world.drives.Drives()))
 			}
 		default:
@@ -423,8 +453,8 @@ func (p *play) look(settled bool) {
 	}
 }
 
-// dump shows for each handle its request, the device's state, and who erases it.
-func (p *play) dump() {
+// dump logs the ARQ, device state and lease of each attach handle.
+func (p *simulation) dump() {
 	rows, err := p.db.Query("SELECT e.uuid, e.state, e.attach_handle_id, d.device_state, h.in_use, IFNULL((SELECT u.resource||u.user_id FROM quota_usages u WHERE u.reserved=h.id),'') FROM attach_handles h JOIN deployables p ON p.id=h.deployable_id JOIN devices d ON d.id=p.device_id LEFT JOIN extended_accelerator_requests e ON e.attach_handle_id=h.id")
 	if err != nil {
 		p.t.Fatal(err)
@@ -435,4 +465,14 @@ func (p *play) dump() {
 		_ = rows.Scan(&v[0], &v[1], &v[2], &v[3], &v[4], &v[5])
 		p.t.Log(v[:]...)
 	}
+}
+
+// failedOnStaleDev reports whether the agent gives a stale /dev as the reason for a drive's state.
+func (p *simulation) failedOnStaleDev(address string) bool {
+	for _, d := range p.world.drives.Drives() {
+		if d.Address == address && strings.Contains(d.Reason, "/dev is stale") {
+			return true
+		}
+	}
+	return false
 }

@@ -1,0 +1,120 @@
+package nvmecleanup_test
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/go-cyborg/cyborg/nvme"
+	"github.com/go-cyborg/cyborg/nvme/nvmesim"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// This file adds the behavior of tenants and of a Linux host to the seeded runs.
+
+func (p *simulation) oneIn(n int) bool { return !p.calm && p.random.IntN(n) == 0 }
+
+func (p *simulation) addresses() []string { return slices.Sorted(maps.Keys(p.drives)) }
+
+// plugDrive adds a drive of a random kind and format. Some get a second port, which the rules do not select.
+func (p *simulation) plugDrive(index int) {
+	address, c := fmt.Sprintf("0000:%02x:00.0", index+1), driveKinds()[p.random.IntN(len(driveKinds()))]
+	if p.calm {
+		c = driveKinds()[0]
+	}
+	c.Serial, c.NamespaceSize = fmt.Sprint("S", index), 256<<10
+	c.Manage, c.NoPassthrough, c.VolatileCounters = !c.Zoned && p.oneIn(2), p.oneIn(2), p.oneIn(2)
+	if p.oneIn(2) {
+		c.BlockSize = 4096
+	}
+	if p.oneIn(3) {
+		c.Metadata, c.Protection = 8, 1
+	}
+	if p.oneIn(5) {
+		c.BusyEvery = 37
+	}
+	if c.BlockSize > 0 && p.oneIn(4) {
+		c.ErasedStatus = nvme.StatusUnwritten
+	}
+	p.check(p.host.Plug(address, c))
+	p.drives[address] = &disk{config: c, good: !c.Fail && !c.Stall && !c.Keep, baseline: p.readNamespace(address)}
+	if p.oneIn(4) {
+		p.check(p.host.PlugPort(fmt.Sprintf("0001:%02x:00.0", index+1), address))
+		p.SecondPorts++
+	}
+}
+
+// readNamespace returns the size and format of namespace 1, or the zero value if it is not attached.
+func (p *simulation) readNamespace(address string) (n nvme.Namespace) {
+	p.check(p.host.Tamper(address, func(d *nvmesim.Drive) {
+		page := make([]byte, nvme.PageSize)
+		for range 2 { // a busy drive refuses one command
+			if d.Admin(p.t.Context(), nvme.Identify(0, 1), page) == nil {
+				n, _ = nvme.DecodeNamespace(page) // fails for a detached namespace
+			}
+		}
+	}))
+	n.Shared = false
+	return n
+}
+
+// changeLayout reformats, detaches, deletes or shrinks the namespace, as far as the drive lets a tenant.
+func (p *simulation) changeLayout(address string) {
+	c := p.drives[address].config
+	p.check(p.host.Tamper(address, func(d *nvmesim.Drive) {
+		if c.Format && p.oneIn(2) {
+			formats := []nvmesim.Format{{BlockSize: 512, Metadata: 8, Extended: true}, {BlockSize: 4096}, {BlockSize: 4096, Metadata: 8}}
+			p.check(d.Reformat(1, formats[p.random.IntN(len(formats))]))
+			p.LayoutChanges++
+		}
+		if c.Manage && !p.oneIn(4) {
+			[]func(uint32){d.Detach, d.Delete, func(id uint32) { d.Shrink(id, 64<<10) }}[p.random.IntN(3)](1)
+			p.LayoutChanges++
+		}
+	}))
+}
+
+// activateVolume simulates udev activating the volumes of a guest that has just stopped.
+func (p *simulation) activateVolume(address string) {
+	p.check(p.host.Activate(address, "nvme0n1 is part of md127"))
+	p.drives[address].held = true
+	p.Activations++
+}
+
+// releaseVolumes simulates the operator stopping all activated volumes.
+func (p *simulation) releaseVolumes() {
+	for address, d := range p.drives {
+		if d.held {
+			p.host.Leave(address)
+			d.held = false
+		}
+	}
+}
+
+// useStaleDev makes /dev stale for two minutes.
+func (p *simulation) useStaleDev() {
+	p.host.SetStaleDev(true)
+	pass(2 * time.Minute)
+	p.host.SetStaleDev(false)
+	p.StaleDevs++
+}
+
+// writeWhileAgentIsDown writes to a free drive from a rescue system. The drive must be withdrawn and keep the data until the
+// operator adopts it.
+func (p *simulation) writeWhileAgentIsDown() {
+	address := p.addresses()[p.random.IntN(len(p.drives))]
+	if p.down.Load() || p.away.Load() || p.device(address).State != reconcile.StateAvailable {
+		return
+	}
+	data := fmt.Append(nil, "written by rescue system ", p.OfflineWrites)
+	p.reboot(func() { p.check(p.host.Write(address, data, 1024)) })
+	pass(4 * time.Minute)
+	if state, kept := p.device(address).State, p.host.Holds(address, data); state == reconcile.StateAvailable || !kept {
+		p.complain(fmt.Sprintf("%s was written while free: state %s, data kept: %t", address, state, kept))
+	}
+	d := p.drives[address]
+	d.secrets = append(d.secrets, data)
+	p.check(p.world.drives.Adopt(p.t.Context(), address, d.config.Serial))
+	p.OfflineWrites++
+}
