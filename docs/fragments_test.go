@@ -32,6 +32,7 @@ var fragments = map[string]string{
 	"docs/indirection.md":                        "type DeviceList struct{ ovo.Base }",
 	"docs/ovo.md":                                "const NVME = `NVME`; var undo func(*ovo.Data) error",
 	"docs/nvme.md":                               aDrive,
+	"docs/nvme-library.md":                       aContext,
 	"nvme/doc.go":                                aDrive + "var controller nvme.Controller",
 	"nvme/linux/doc.go":                          aContext,
 	"nvme/nvmesim/tcp/doc.go":                    aContext + "var listener net.Listener; var drive *nvmesim.Drive",

@@ -6,9 +6,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
-	"runtime"
 
+	"github.com/go-cyborg/cyborg/internal/statedir"
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
@@ -42,38 +41,8 @@ func (j Journal) Save(a nvme.Attempt) error {
 }
 
 // Clear implements [nvme.Journal].
-func (j Journal) Clear() error {
-	if err := os.Remove(j.Path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return syncDirectory(filepath.Dir(j.Path))
-}
+func (j Journal) Clear() error { return statedir.Remove(j.Path) }
 
 // WriteFile atomically and durably replaces a file, with mode 0600. It uses path+".new" as a temporary file, so only
 // one writer may run at a time.
-func WriteFile(path string, text []byte) error {
-	f, err := os.OpenFile(path+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(text)
-	err = errors.Join(err, f.Sync(), f.Close())
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return syncDirectory(filepath.Dir(path))
-}
-
-func syncDirectory(path string) error {
-	if runtime.GOOS == "windows" { // Windows cannot sync a directory
-		return nil
-	}
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
-}
+func WriteFile(path string, text []byte) error { return statedir.WriteFile(path, text) }

@@ -5,7 +5,6 @@ package linux
 import (
 	"errors"
 	"fmt"
-	"io"
 
 	"github.com/go-cyborg/cyborg/nvme"
 )
@@ -25,9 +24,3 @@ func (Host) Claimed(string) (bool, error) {
 
 // Instance is not available on this system.
 func (Host) Instance(string) string { return "" }
-
-// ErrLocked reports that another process holds the lock on a directory.
-var ErrLocked = errors.New("another process has it")
-
-// Lock is not available on this system.
-func Lock(string) (io.Closer, error) { return nil, fmt.Errorf("lock: %w", errors.ErrUnsupported) }

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver"
 	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
+	"github.com/go-cyborg/cyborg/nvme/pool"
 	"github.com/go-cyborg/cyborg/pci"
 )
 
@@ -46,9 +46,9 @@ type slot struct {
 }
 
 var (
-	_ nvmedriver.Machine = (*Host)(nil)
-	_ nvmedriver.Scanner = (*Host)(nil)
-	_ nvme.Identifier    = (*Host)(nil)
+	_ pool.Machine    = (*Host)(nil)
+	_ pool.Scanner    = (*Host)(nil)
+	_ nvme.Identifier = (*Host)(nil)
 )
 
 // Plug inserts a new drive at address, replacing any drive there.
@@ -187,7 +187,7 @@ func (h *Host) Wrong() []string {
 	return slices.Clone(h.violations)
 }
 
-// Scan implements [nvmedriver.Scanner].
+// Scan implements [pool.Scanner].
 func (h *Host) Scan() ([]pci.Device, []pci.Warning, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -247,8 +247,8 @@ func (h *Host) Serial(_ context.Context, address string) (string, error) {
 	return d.Serial, err
 }
 
-// Find implements [nvmedriver.Machine].
-func (h *Host) Find(address string) (nvmedriver.Drive, error) {
+// Find implements [pool.Machine].
+func (h *Host) Find(address string) (pool.Drive, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	s, err := h.slot(address)
@@ -256,16 +256,16 @@ func (h *Host) Find(address string) (nvmedriver.Drive, error) {
 		err = fmt.Errorf("drive %s is not bound to the driver nvme", address)
 	}
 	if err != nil {
-		return nvmedriver.Drive{}, err
+		return pool.Drive{}, err
 	}
 	firmware := s.config.Firmware
 	if firmware == "" {
 		firmware = "1.0"
 	}
-	return nvmedriver.Drive{Serial: strings.TrimSpace(s.config.Serial), Model: s.config.Model, Firmware: firmware}, nil
+	return pool.Drive{Serial: strings.TrimSpace(s.config.Serial), Model: s.config.Model, Firmware: firmware}, nil
 }
 
-// Open implements [nvmedriver.Machine].
+// Open implements [pool.Machine].
 func (h *Host) Open(address string, claim bool) (nvme.Transport, error) {
 	if _, err := h.Find(address); err != nil {
 		return nil, err
@@ -289,7 +289,7 @@ func (h *Host) Open(address string, claim bool) (nvme.Transport, error) {
 	return t, nil
 }
 
-// Claimed implements [nvmedriver.Machine].
+// Claimed implements [pool.Machine].
 func (h *Host) Claimed(address string) (bool, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -297,7 +297,7 @@ func (h *Host) Claimed(address string) (bool, error) {
 	return err == nil && (s.user != "" || s.claimer != nil), err
 }
 
-// Plugged implements [nvmedriver.Machine].
+// Plugged implements [pool.Machine].
 func (h *Host) Plugged(address string) string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
