@@ -7,19 +7,16 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// StuckBinds returns the requests in BindStarted whose outside step nobody
-// carries out any more: its mark has expired. Where there is none, because a
-// Python conductor began the bind, it has been BindStarted since before a time.
+// StuckBinds returns the requests in BindStarted whose lease has expired. Binds by a Python conductor have no lease;
+// they are returned if they started before the given time.
 func (s *Store) StuckBinds(ctx context.Context, before time.Time) ([]arq.Request, error) {
 	return s.requestsWhere(ctx, "StuckBinds", "e.state = 'BindStarted' AND (e.updated_at < ? AND NOT "+hasBindLease+" OR "+s.d.hasExpiredBindLease()+")", s.d.time(before))
 }
 
-// Abandon ends a bind that [Store.StuckBinds] returned, as BindFailed. If its
-// host was never asked the step has ended with it and the handle is free. If it
-// was, the mark stays, since nobody knows how the step ended, and the handle
-// stays with the request until that is unbound. Of a bind of a Python conductor
-// only a mediated device may exist. One that somebody works on again, or that
-// has ended, is an [*arq.BadStateError].
+// Abandon moves a request returned by [Store.StuckBinds] to BindFailed. If the host was never called, the handle is
+// freed. Otherwise the outcome is unknown, so the lease remains and the request keeps the handle until it is unbound. A
+// bind by a Python conductor keeps only an MDEV handle, because the mediated device may exist. Abandon returns an
+// [*arq.BadStateError] if the bind has resumed or ended.
 func (s *Store) Abandon(ctx context.Context, stuck arq.Request) (arq.Request, error) {
 	var q arq.Request
 	err := s.write(ctx, "Abandon", func(t *tx) error {
@@ -48,8 +45,8 @@ func (s *Store) Abandon(ctx context.Context, stuck arq.Request) (arq.Request, er
 	return q, nil
 }
 
-// abandoned says how the bind of a locked request ends that nobody works on,
-// and takes the mark off unless a host was asked.
+// abandoned returns the event that ends the abandoned bind of a locked request. It deletes the lease unless the host
+// was called.
 func (t *tx) abandoned(ctx context.Context, q arq.Request) (arq.Event, error) {
 	if q.Handle == nil {
 		return arq.EventStepFailed, nil

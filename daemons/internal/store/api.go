@@ -14,13 +14,13 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// RequestFilter chooses ARQs; its zero value chooses all.
+// RequestFilter selects ARQs. The zero value selects all.
 type RequestFilter struct {
-	// UUIDs, unless nil, are those wanted.
+	// UUIDs, if not nil, selects these ARQs.
 	UUIDs []string
-	// Instance, unless empty, is the instance_uuid.
+	// Instance, if not empty, selects the ARQs of this instance.
 	Instance string
-	// Project, unless nil, is the only project whose requests are seen.
+	// Project, if not nil, selects the ARQs of this project.
 	Project *string
 }
 
@@ -53,29 +53,27 @@ func (s *Store) Request(ctx context.Context, id string) (q arq.Request, err erro
 	return q, err
 }
 
-// Order is how a list is sorted and cut. The zero value is id order, the
-// whole list.
+// Order sorts and limits a list. The zero value returns all rows in id order.
 type Order struct {
-	// Newest is the order of the peer's lists with a filter: by SortKey and
-	// then by id, both descending.
+	// Newest sorts by SortKey and then by id, both descending, as Python Cyborg does for filtered lists.
 	Newest bool
 	// SortKey is a column; empty means created_at.
 	SortKey string
-	// Ascending turns the order of SortKey and id round.
+	// Ascending reverses the order of Newest.
 	Ascending bool
-	// Limit, unless nil, is the greatest number of rows.
+	// Limit, if not nil, is the maximum number of rows.
 	Limit *int
 }
 
-// SortKeyError says that a sort key is no column of the list.
+// SortKeyError reports a sort key that is not a column of the list.
 type SortKeyError struct{ Key string }
 
-// Error implements error with the peer's text.
+// Error returns the same message as Python Cyborg.
 func (e *SortKeyError) Error() string {
 	return fmt.Sprintf("The sort_key value %q is an invalid field for sorting", e.Key)
 }
 
-// clause writes ORDER BY and LIMIT. columns is the list the key must be in.
+// clause returns the ORDER BY and LIMIT clauses. The sort key must be in columns.
 func (o Order) clause(alias, columns string) (string, error) {
 	out := " ORDER BY " + alias + ".id"
 	if o.Newest {
@@ -94,8 +92,7 @@ func (o Order) clause(alias, columns string) (string, error) {
 	return out, nil
 }
 
-// DeviceFilter chooses devices; empty fields choose all. An unknown type
-// chooses none.
+// DeviceFilter selects devices. Empty fields match every device; an unknown type matches none.
 type DeviceFilter struct {
 	Type, Vendor, Hostname string
 	Order
@@ -120,7 +117,7 @@ func (s *Store) Devices(ctx context.Context, f DeviceFilter) (rows []cyborg.Devi
 
 var deviceTypeNames = []string{"GPU", "FPGA", "AICHIP", "QAT", "NIC", "SSD", "MDEV", "PCI", arq.DeviceTypeNVMe}
 
-// conditions joins the pairs of column and value whose value is not empty.
+// conditions builds a WHERE clause from column and value pairs, skipping empty values.
 func conditions(pairs ...string) (where string, args []any) {
 	for i := 0; i < len(pairs); i += 2 {
 		if pairs[i+1] == "" {
@@ -140,7 +137,7 @@ func (s *Store) DeviceByUUID(ctx context.Context, id string) (row cyborg.DeviceR
 	return row, err
 }
 
-// found turns the answer of [tx.one] into an error.
+// found returns a function that converts a missing row from [tx.one] into an error.
 func found(resource, id string) func(bool, error) error {
 	return func(ok bool, err error) error {
 		if err == nil && !ok {
@@ -153,10 +150,9 @@ func found(resource, id string) func(bool, error) error {
 // SetDeviceStatus enables a device or puts it into maintenance. A missing
 // device is an [*arq.NotFoundError].
 //
-// One that becomes enabled is taken off offer in the same transaction, since
-// Placement still shows all of it reserved: whoever writes that anew then puts it
-// back with the claims, or the next report does both. In maintenance it stays on
-// offer, since every report reserves it.
+// Enabling also withdraws the device's deployables, because Placement still has them fully reserved. The caller updates
+// Placement and publishes them with the returned claims; otherwise the next report does. A device in maintenance stays
+// published, because every report reserves it.
 func (s *Store) SetDeviceStatus(ctx context.Context, id, status string) (withdrawn []reconcile.Claim, err error) {
 	err = s.write(ctx, "SetDeviceStatus", func(t *tx) error {
 		withdrawn = nil
@@ -179,7 +175,7 @@ func (s *Store) SetDeviceStatus(ctx context.Context, id, status string) (withdra
 	return withdrawn, err
 }
 
-// DeployableFilter chooses deployables; an empty name chooses all.
+// DeployableFilter selects deployables. An empty name matches all.
 type DeployableFilter struct {
 	Name string
 	Order
@@ -247,7 +243,7 @@ type Attribute struct {
 
 const selectAttributes = "SELECT " + attributeColumns + " FROM attributes a"
 
-// AttributeFilter chooses attributes; its zero value chooses all.
+// AttributeFilter selects attributes. The zero value selects all.
 type AttributeFilter struct {
 	DeployableID *int64
 	Key          string
@@ -284,7 +280,7 @@ func (s *Store) CreateAttribute(ctx context.Context, a Attribute) (row Attribute
 	a.UUID = orDefault(a.UUID, uuid.NewString())
 	err = s.write(ctx, "CreateAttribute", func(t *tx) error {
 		row = Attribute{}
-		if t.again { // an attempt whose COMMIT was not answered may have stored it
+		if t.again { // an unacknowledged commit may have stored it
 			_, err := t.one(ctx, &row, selectAttributes+" WHERE a.uuid = ?", a.UUID)
 			if err != nil || row.DeployableID == a.DeployableID && row.Key == a.Key && row.Value == a.Value {
 				return err

@@ -7,22 +7,19 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// MetadataHandle is an attach handle whose text has keys that Cyborg 17.0.0
-// does not know.
+// MetadataHandle is an attach handle whose attach_info has keys that Cyborg 17.0.0 does not know.
 type MetadataHandle struct {
 	UUID string `db:"uuid"`
 	Host string `db:"hostname"`
 	Info string `db:"attach_info"`
-	// Keys are those of managed, stateful and numa_node that it has.
+	// Keys lists which of managed, stateful and numa_node are present.
 	Keys []string `db:"-"`
 }
 
-// hasMetadata narrows attach handles h down to those that may have a key of 2027.1:
-// what a key is, the parser says.
+// hasMetadata preselects the attach handles h that may have a metadata key. Only parsing attach_info can confirm it.
 const hasMetadata = "(h.attach_info LIKE '%managed%' OR h.attach_info LIKE '%stateful%' OR h.attach_info LIKE '%numa_node%')"
 
-// MetadataHandles returns the attach handles whose text carries managed,
-// stateful or numa_node, in id order.
+// MetadataHandles returns the attach handles whose attach_info has managed, stateful or numa_node, in id order.
 func (s *Store) MetadataHandles(ctx context.Context) (out []MetadataHandle, err error) {
 	var rows []MetadataHandle
 	err = s.read(ctx, "MetadataHandles", func(t *tx) error {
@@ -47,16 +44,15 @@ func (s *Store) MetadataHandles(ctx context.Context) (out []MetadataHandle, err 
 	return out, err
 }
 
-// WithdrawnDeployable is a deployable that is not on offer.
+// WithdrawnDeployable is a deployable that is not published to Placement.
 type WithdrawnDeployable struct {
 	UUID string `db:"uuid"`
 	Name string `db:"name"`
 	Host string `db:"hostname"`
 }
 
-// WithdrawnDeployables returns the deployables that are not on offer, in id
-// order: new ones, ones that are being changed, missing ones that a guest
-// holds, NVMe devices that are not clean.
+// WithdrawnDeployables returns the unpublished deployables in id order. They are new, being changed, missing but held
+// by a guest, or NVMe drives that are not clean.
 func (s *Store) WithdrawnDeployables(ctx context.Context) (out []WithdrawnDeployable, err error) {
 	err = s.read(ctx, "WithdrawnDeployables", func(t *tx) error {
 		out = nil

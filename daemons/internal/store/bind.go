@@ -26,21 +26,19 @@ type target struct {
 	Hostname    string     `db:"hostname"`
 }
 
-// candidates bounds how many free handles one look returns.
+// candidates limits the free handles that one query returns.
 const candidates = 32
 
-// Begin binds a request: one transaction looks the deployable up by its offer,
-// takes a free handle of it and writes the request, which is then Bound, or
-// BindStarted when a step outside the database is owed (mdev, programming,
-// NVMe reservation): the handle is then the step's until [Store.Finish] or
-// [Store.EndStep]. When there is no such deployable or no free handle, the
-// request is stored and returned as BindFailed together with the
-// [*arq.NotFoundError]. A request that the caller refuses is stored as
-// BindFailed without an error. One that may not be bound is an
-// [*arq.BadStateError] and stays as it is.
+// Begin binds a request to a free handle of the deployable that is published under the given provider. The request
+// becomes Bound, or BindStarted if a host operation is needed (mdev, programming, NVMe reservation). The operation
+// holds a lease on the handle until [Store.Finish] or [Store.EndStep].
 //
-// An NVMe device must be enabled and available; it becomes allocated, and its
-// deployable is off offer until [Store.Finish].
+// Without such a deployable or a free handle, Begin stores the request as BindFailed and returns it with an
+// [*arq.NotFoundError]. If b.Refused is set, it stores BindFailed without an error. A request in the wrong state is
+// left unchanged, with an [*arq.BadStateError].
+//
+// An NVMe device must be enabled and available. It becomes allocated, and its deployable is withdrawn until
+// [Store.Finish].
 func (s *Store) Begin(ctx context.Context, b arq.Bind) (arq.Request, error) {
 	var q arq.Request
 	var refused error
@@ -55,7 +53,7 @@ func (s *Store) Begin(ctx context.Context, b arq.Bind) (arq.Request, error) {
 			return err
 		}
 		if t.again && q.State == arq.BindFailed && sameBind(q, b) {
-			q.State = arq.Initial // the refusal was not answered either: look again
+			q.State = arq.Initial // the unacknowledged commit stored a failure: try again
 		}
 		if _, err := q.State.Next(arq.EventBind); err != nil {
 			return badState(q, arq.EventBind)
@@ -73,8 +71,7 @@ func (s *Store) Begin(ctx context.Context, b arq.Bind) (arq.Request, error) {
 	return q, refused
 }
 
-// boundAs reports whether an attempt whose COMMIT was not answered had bound
-// the request.
+// boundAs reports whether the request is already bound as b asks, as it is after an unacknowledged commit.
 func boundAs(q arq.Request, b arq.Bind) bool {
 	return (q.State == arq.Bound || q.State == arq.BindStarted) && sameBind(q, b)
 }
@@ -87,8 +84,7 @@ func badState(q arq.Request, e arq.Event) error {
 	return &arq.BadStateError{UUID: q.UUID, Have: q.State, Want: e.From()}
 }
 
-// bind does the work of Begin on a request that is locked. refused says why
-// the request became BindFailed.
+// bind implements Begin for a locked request. refused is the reason why the request became BindFailed.
 func (t *tx) bind(ctx context.Context, q *arq.Request, b arq.Bind) (refused, err error) {
 	p, err := t.target(ctx, b)
 	if err != nil {
@@ -105,7 +101,7 @@ func (t *tx) bind(ctx context.Context, q *arq.Request, b arq.Bind) (refused, err
 	if q.UpdatedAt.After(before) {
 		before = q.UpdatedAt
 	}
-	at := t.s.later(before) // it tells this bind from an earlier one of the request, too
+	at := t.s.later(before) // also distinguishes this bind from earlier binds of the request
 	drive := p.DeviceType == arq.DeviceTypeNVMe
 	if drive && b.Uncleaned {
 		return &arq.UncleanedError{Device: p.DeviceUUID}, t.failBind(ctx, q)
@@ -148,10 +144,9 @@ func (t *tx) bind(ctx context.Context, q *arq.Request, b arq.Bind) (refused, err
 	return nil, t.beginStep(ctx, q)
 }
 
-// reserve allocates an NVMe device for a request and takes its deployable off
-// offer. The request is saved with the same time as the deployable: it is the
-// claim that [Store.Finish] offers the deployable under. ok is false when the
-// device is not available or a report has withdrawn the deployable meanwhile.
+// reserve allocates an NVMe device and withdraws its deployable. The request and the deployable get the same timestamp,
+// which [Store.Finish] uses as its claim to publish the deployable. ok is false if the device is not available or a
+// report has withdrawn the deployable.
 func (t *tx) reserve(ctx context.Context, p *target, provider string, at time.Time) (ok bool, err error) {
 	taken, err := t.move(ctx, p.DeviceID, nvme.EventBind, t.s.d.time(at), " AND status = 'enabled'")
 	if err != nil || !taken {
@@ -167,15 +162,15 @@ func (t *tx) reserve(ctx context.Context, p *target, provider string, at time.Ti
 	return true, t.oweTwins(ctx, p.DeviceID)
 }
 
-// unreserve makes an NVMe device available again whose handle was not to be
-// had. Its deployable comes back on offer with the next report.
+// unreserve makes an NVMe device available again after its handle could not be allocated. The next report publishes the
+// deployable.
 func (t *tx) unreserve(ctx context.Context, p *target) error {
 	_, err := t.move(ctx, p.DeviceID, nvme.EventBindUndone, t.now(), "")
 	return err
 }
 
-// target finds the deployable on offer under a provider. Should two rows share
-// a provider, the one on the request's host is meant, else the newest.
+// target returns the deployable that is published under the provider. If several rows share the provider, it prefers
+// the request's host, then the newest row.
 func (t *tx) target(ctx context.Context, b arq.Bind) (*target, error) {
 	var ps []target
 	err := t.all(ctx, &ps, "SELECT p.id, p.uuid, p.bitstream_id, p.updated_at, d.id AS d_id, d.uuid AS d_uuid, d.`type` AS d_type, d.device_state AS d_state, d.hostname"+
@@ -196,7 +191,7 @@ func (t *tx) failBind(ctx context.Context, q *arq.Request) error {
 	return t.saveRequest(ctx, q, t.s.later(q.UpdatedAt))
 }
 
-// saveRequest writes what a transition may change of a locked request.
+// saveRequest writes the mutable columns of a locked request.
 func (t *tx) saveRequest(ctx context.Context, q *arq.Request, at time.Time) error {
 	var handle *int64
 	if q.Handle != nil {
@@ -210,11 +205,9 @@ func (t *tx) saveRequest(ctx context.Context, q *arq.Request, at time.Time) erro
 	return err
 }
 
-// allocate takes a free handle of a deployable; nil when there is none. A
-// handle that a request still names is not free, even when it is not in use: a
-// Python peer frees the handle before it clears the name. Nor is one that a
-// step has. The handle is read when it has been taken: until then its text may
-// change, and a step that began and lost its request meanwhile is not seen.
+// allocate takes a free handle of a deployable, or returns nil if there is none. It skips leased handles and handles
+// that a request references, because Python Cyborg clears in_use before it clears the reference. The handle is read
+// only after it is locked: an earlier read could miss a changed attach_info or a new lease.
 func (t *tx) allocate(ctx context.Context, deployable int64) (*arq.Handle, error) {
 	for {
 		var free []int64
@@ -224,8 +217,8 @@ func (t *tx) allocate(ctx context.Context, deployable int64) (*arq.Handle, error
 		if err != nil || len(free) == 0 {
 			return nil, err
 		}
-		// From a random one upwards: losers do not all meet at the next row, and on MySQL, where a loser keeps the lock
-		// of a row that it did not get, they wait for each other in one direction only.
+		// A random start spreads concurrent binds over the rows. Ascending order prevents deadlocks on MySQL, where an
+		// update keeps the lock of a row that it did not match.
 		for i := rand.IntN(len(free)); i < len(free); i++ {
 			n, err := t.exec(ctx, "UPDATE attach_handles SET in_use = TRUE, updated_at = ? WHERE id = ? AND in_use = FALSE", t.now(), free[i])
 			if err != nil {
@@ -241,8 +234,7 @@ func (t *tx) allocate(ctx context.Context, deployable int64) (*arq.Handle, error
 	}
 }
 
-// taken reads a handle that was taken; one that a step has is given back, and
-// nil is returned.
+// taken reads a handle that was just marked in use. If the handle is leased, it clears in_use again and returns nil.
 func (t *tx) taken(ctx context.Context, id int64) (*arq.Handle, error) {
 	var row struct {
 		cyborg.AttachHandleRow

@@ -55,8 +55,7 @@ func allIn[R, T any](ctx context.Context, t *tx, dest *[]R, query string, ids []
 	})
 }
 
-// insert writes rows in as few statements as their parameters allow. columns
-// is the list as in the statement.
+// insert writes rows in as few statements as the parameter limit allows. columns is a comma-separated list.
 func (t *tx) insert(ctx context.Context, table, columns string, rows [][]any) error {
 	width := strings.Count(columns, ",") + 1
 	row := "(?" + strings.Repeat(", ?", width-1) + ")"
@@ -77,7 +76,7 @@ func (t *tx) insert(ctx context.Context, table, columns string, rows [][]any) er
 func (t *tx) insertOne(ctx context.Context, table, columns string, values ...any) (id int64, err error) {
 	query := "INSERT INTO " + table + " (" + columns + ") VALUES (?" + strings.Repeat(", ?", len(values)-1) + ")"
 	t.wrote = true
-	if t.s.d.numbered { // PostgreSQL tells it only when it is asked
+	if t.s.d.numbered { // PostgreSQL has no LastInsertId
 		_, err = t.one(ctx, &id, query+" RETURNING id", values...)
 	} else if err = t.point(StageWrite, query); err == nil {
 		var result sql.Result

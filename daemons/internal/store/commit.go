@@ -10,11 +10,9 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Commit writes the row steps of one device and returns the device as it is
-// then. The device's row is locked first and its handles with it, everything
-// below is read again, and [reconcile.DevicePlan.Check] decides on what was
-// read: [reconcile.ErrStale] or [reconcile.ErrHeld]. A refused value is a
-// [*reconcile.FieldError].
+// Commit applies the row changes of one device and returns the updated device. It locks the device and its handles,
+// rereads them, and calls [reconcile.DevicePlan.Check], which may return [reconcile.ErrStale] or [reconcile.ErrHeld]. A
+// value that the database rejects gives a [*reconcile.FieldError].
 func (s *Store) Commit(ctx context.Context, p reconcile.DevicePlan) (reconcile.Device, error) {
 	if p.Have == nil {
 		return reconcile.Device{}, fmt.Errorf("commit: the plan has no stored device")
@@ -50,8 +48,8 @@ func (s *Store) Commit(ctx context.Context, p reconcile.DevicePlan) (reconcile.D
 	return after, refusal(err)
 }
 
-// Remove deletes a whole device. [reconcile.ErrHeld]: a guest holds it, or an
-// ARQ row refers to it; [reconcile.ErrStale]: it is not what d says.
+// Remove deletes a device and its child rows. It returns [reconcile.ErrHeld] if a guest or an ARQ holds the device, and
+// [reconcile.ErrStale] if the stored device differs from d.
 func (s *Store) Remove(ctx context.Context, d *reconcile.Device) error {
 	plan := reconcile.DevicePlan{Have: d, Steps: []reconcile.Step{reconcile.DeleteDevice{}}}
 	err := s.write(ctx, "Remove", func(t *tx) error {
@@ -67,7 +65,7 @@ func (s *Store) Remove(ctx context.Context, d *reconcile.Device) error {
 	return refusal(err)
 }
 
-// deleteDevice deletes a locked device with everything below it.
+// deleteDevice deletes a locked device and its child rows.
 func (t *tx) deleteDevice(ctx context.Context, d *reconcile.Device) error {
 	for i := range d.Deployables {
 		if err := t.deleteDeployable(ctx, d.Deployables[i].ID); err != nil {
@@ -81,7 +79,7 @@ func (t *tx) deleteDevice(ctx context.Context, d *reconcile.Device) error {
 	return err
 }
 
-// refusal gives the engine's errors the meaning the report needs.
+// refusal converts database errors into the errors of package reconcile.
 func refusal(err error) error {
 	var named *reconcile.FieldError
 	switch {
@@ -128,7 +126,7 @@ func (t *tx) device(ctx context.Context, id int64, lock string) (*reconcile.Devi
 	return &ds[0], nil
 }
 
-// step writes one row step. Steps of offers and providers are not the store's.
+// step applies one row change. Changes to Placement are not valid here.
 func (t *tx) step(ctx context.Context, d *reconcile.Device, step reconcile.Step) error {
 	switch s := step.(type) {
 	case reconcile.SetBoard:
@@ -161,7 +159,7 @@ func (t *tx) step(ctx context.Context, d *reconcile.Device, step reconcile.Step)
 	case reconcile.DeleteHandle:
 		return t.changed(t.exec(ctx, "DELETE FROM attach_handles WHERE id = ?", s.Handle))
 	}
-	return fmt.Errorf("commit: no row step: %T", step)
+	return fmt.Errorf("commit: not a row change: %T", step)
 }
 
 // changed turns "no row matched" into [reconcile.ErrStale].
@@ -180,8 +178,7 @@ func (t *tx) setDeployable(ctx context.Context, d *reconcile.Device, id int64, c
 	return t.changed(t.exec(ctx, "UPDATE deployables SET "+column+" = ? WHERE id = ?", v, id))
 }
 
-// touch gives changed deployables a new version, so that no plan which was
-// made before can claim them.
+// touch gives changed deployables a new version, so that older plans cannot claim them.
 func (t *tx) touch(ctx context.Context, d *reconcile.Device, ids []int64) error {
 	for _, id := range ids {
 		p := findDeployable(d, id)
@@ -204,8 +201,8 @@ func findDeployable(d *reconcile.Device, id int64) *reconcile.Deployable {
 	return nil
 }
 
-// deleteDeployable deletes a deployable that nobody holds. The engines differ
-// in what they do to rows that name it as parent or root, so none may be left.
+// deleteDeployable deletes an unused deployable. It first clears parent and root references to it, because the engines
+// handle these differently.
 func (t *tx) deleteDeployable(ctx context.Context, id int64) error {
 	for _, query := range []string{
 		"DELETE FROM attach_handles WHERE deployable_id = ?",

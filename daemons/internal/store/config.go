@@ -5,9 +5,8 @@ import (
 	"time"
 )
 
-// Config is what the [database] section of cyborg.conf says, and the
-// collaborators of a Store. The zero value of every field but URL is the
-// default of oslo.db.
+// Config holds the [database] options and the dependencies of a Store. For every field except URL, the zero value means
+// oslo.db's default.
 type Config struct {
 	// URL is the SQLAlchemy URL ([database] connection):
 	// mysql+pymysql://user:password@host:port/name?charset=utf8mb4,
@@ -21,29 +20,26 @@ type Config struct {
 	// SQLMode is set on every MySQL session ([database] mysql_sql_mode).
 	// Empty means TRADITIONAL. Other engines ignore it.
 	SQLMode string
-	// ServerSQLMode leaves the server's own sql_mode in force (mysql_sql_mode
-	// set to nothing). Without a strict mode the server cuts over-long texts.
+	// ServerSQLMode keeps the server's sql_mode (mysql_sql_mode is empty). Without a strict mode, the server truncates
+	// long strings.
 	ServerSQLMode bool
 	// WsrepSyncWait is Galera's wsrep_sync_wait for every session ([database]
 	// mysql_wsrep_sync_wait). Zero sets nothing.
 	WsrepSyncWait int
-	// Unsynced makes SQLite answer before its file is on the disk ([database]
-	// sqlite_synchronous = false): a power loss may undo or damage it.
+	// Unsynced makes SQLite commit without syncing ([database] sqlite_synchronous = false). A power loss can then lose
+	// commits or corrupt the file.
 	Unsynced bool
-	// Existing is for a tool that must not make a database: a SQLite file that is not there is an error, and one that
-	// is keeps its journal mode.
+	// Existing prevents the creation of a database: a missing SQLite file is an error, and an existing file keeps its
+	// journal mode.
 	Existing bool
 
 	// PoolSize is the number of idle connections kept ([database]
 	// max_pool_size). Zero means 5.
 	PoolSize int
-	// Overflow is the number of connections above PoolSize that may be open
-	// at once ([database] max_overflow). Zero means 50, negative none. A Store
-	// opens no more than 10, or PoolSize if that is more: each carries one
-	// transaction, the others wait for their turn.
+	// Overflow is the number of connections allowed above PoolSize ([database] max_overflow). Zero means 50, negative
+	// none. The total is also capped at 10 or PoolSize, whichever is larger; further transactions wait.
 	Overflow int
-	// Unlimited opens a connection for every transaction at once ([database]
-	// max_overflow = -1 or max_pool_size = 0).
+	// Unlimited removes the connection limit ([database] max_overflow = -1 or max_pool_size = 0).
 	Unlimited bool
 	// Recycle is the age at which a pooled connection is replaced ([database]
 	// connection_recycle_time). Zero means one hour, negative never.
@@ -56,13 +52,12 @@ type Config struct {
 	// retry_interval). Zero means 10 seconds.
 	RetryInterval time.Duration
 
-	// Log receives retries and schema steps; nil discards them.
+	// Log receives retries and schema changes; nil discards them.
 	Log *slog.Logger
 	// Now is the clock of created_at and updated_at; nil means time.Now.
 	Now func() time.Time
-	// Fault is called before every statement and around every commit. It is
-	// for tests: it may end the process, or return an error that then stands
-	// for the engine's. Nil means nothing is injected.
+	// Fault, if set, is called before every statement and around every commit. Tests use it to end the process or to
+	// inject a database error.
 	Fault func(Point) error
 }
 
@@ -70,8 +65,7 @@ type Config struct {
 type Point struct {
 	// Op is the name of the transaction: the Store method that runs it.
 	Op string
-	// Stage says what comes next, or for StageCommitted what has just
-	// happened.
+	// Stage is the next action or, for StageCommitted, the completed one.
 	Stage Stage
 	// N counts the points of one attempt of the transaction from zero.
 	N int

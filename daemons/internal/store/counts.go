@@ -7,17 +7,17 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Counts is how many accelerator requests and devices the database holds.
+// Counts holds the numbers of stored accelerator requests and devices.
 type Counts struct {
 	Requests map[arq.State]int
 	Devices  map[DeviceKind]int
-	// Retained are the devices that are off offer although a guest holds them or an operator disabled them: their
-	// hosts do not report them any more, or another card is at their address. Of an NVMe drive that is not clean
-	// nobody can tell.
+	// Retained counts the withdrawn devices that are kept because a guest holds them or an operator disabled them.
+	// Their host no longer reports them, or another card has their address. NVMe drives that are not clean are
+	// excluded, because they are always withdrawn.
 	Retained int
 }
 
-// DeviceKind is what devices are counted by.
+// DeviceKind is the key by which devices are counted.
 type DeviceKind struct {
 	Type  string
 	State reconcile.DeviceState // StateUnset is NULL
@@ -55,7 +55,8 @@ func (s *Store) Counts(ctx context.Context) (Counts, error) {
 	return out, err
 }
 
-// A device is off offer, too, while a step on its host has a handle that no request has any more.
+// countRetained returns the query for [Counts.Retained]. It excludes devices that are withdrawn only because a host
+// operation still has a lease.
 func countRetained() string {
 	return "SELECT COUNT(*) FROM devices d WHERE (d.`type` <> 'NVME' OR d.device_state IN " + inService() + ")" +
 		" AND EXISTS (SELECT 1 FROM deployables p WHERE p.device_id = d.id)" +

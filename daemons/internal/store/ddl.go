@@ -5,9 +5,8 @@ import (
 	"strings"
 )
 
-// ddl is one change of a MySQL schema. MySQL commits each by itself, so every
-// change first looks whether it has been made: an upgrade that was
-// interrupted goes on where it stopped.
+// ddl is one change of a MySQL schema. MySQL commits each change separately, so a change first checks whether it has
+// been applied. This lets an interrupted upgrade resume.
 type ddl struct {
 	sql string
 	// pending is a query that yields 1 while the change is still to be made;
@@ -23,11 +22,10 @@ const (
 	noIndex   = "SELECT COUNT(*) = 0 FROM information_schema.statistics WHERE table_schema = DATABASE() AND table_name = ? AND index_name = ?"
 )
 
-// innoDB is how the peer's revisions end the tables they name an engine for.
+// innoDB holds the table options of Python Cyborg's migrations.
 const innoDB = " ENGINE=InnoDB DEFAULT CHARSET=utf8"
 
-// table creates a table from its columns and constraints, preceded by the two
-// times and the id that all of Cyborg's tables have.
+// table returns the change that creates a table. It adds the created_at, updated_at and id columns.
 func table(name, options string, parts ...string) ddl {
 	all := append([]string{"created_at DATETIME", "updated_at DATETIME", "id INTEGER NOT NULL AUTO_INCREMENT"}, parts...)
 	all = append(all, "PRIMARY KEY (id)")

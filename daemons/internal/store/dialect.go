@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// dialect is what differs between the engines. Every statement is written
-// once, with '?' for parameters and backquotes around reserved names.
+// dialect holds the differences between the engines. Every statement is written once, with '?' for parameters and
+// backquotes around reserved names.
 type dialect struct {
 	name      string // mysql, postgresql or sqlite
-	driver    string // the name sqlx knows it by
+	driver    string // driver name for sqlx
 	numbered  bool   // parameters are $1, $2, … and names are in double quotes
 	forUpdate string // appended to a SELECT that locks the rows it finds
-	oneWriter bool   // writers of one process take turns before they begin
+	oneWriter bool   // write transactions of one process are serialized
 }
 
 var dialects = map[string]dialect{
@@ -23,8 +23,7 @@ var dialects = map[string]dialect{
 	"sqlite":     {name: "sqlite", driver: "sqlite3", oneWriter: true},
 }
 
-// rebind turns the common text into the engine's. No statement of this
-// package has a '?' or a backquote inside a literal.
+// rebind converts a query to the engine's syntax. Queries must not have a '?' or a backquote inside a literal.
 func (d dialect) rebind(query string) string {
 	if !d.numbered {
 		return query
@@ -47,7 +46,8 @@ func (d dialect) rebind(query string) string {
 	return b.String()
 }
 
-// start is the beginning of a text column in an index; only MySQL can index less than the whole.
+// start returns the index expression for a prefix of a text column. Only MySQL supports prefixes; other engines index
+// the whole column.
 func (d dialect) start(column string, characters int) string {
 	if d.name == "mysql" {
 		return column + "(" + strconv.Itoa(characters) + ")"
@@ -67,7 +67,7 @@ func (d dialect) time(t time.Time) any {
 	return t
 }
 
-// truncate cuts t to what the column keeps. MySQL would round.
+// truncate truncates t to the column's precision. MySQL would round it.
 func (d dialect) truncate(t time.Time) time.Time {
 	if d.name == "mysql" {
 		return t.UTC().Truncate(time.Second)
@@ -75,15 +75,14 @@ func (d dialect) truncate(t time.Time) time.Time {
 	return t.UTC().Truncate(time.Microsecond)
 }
 
-// clock is the SQL text of the time that the database's own clock showed a
-// while ago, as a datetime column keeps it. Conductors may disagree about the
-// time, their database does not.
+// clock returns the SQL expression for the database's current time minus ago. Using that clock makes skew between
+// conductors harmless.
 func (d dialect) clock(ago time.Duration) string {
 	seconds := int(ago / time.Second)
 	switch d.name {
 	case "mysql":
 		return fmt.Sprintf("UTC_TIMESTAMP() - INTERVAL %d SECOND", seconds)
-	case "postgresql": // now() stands still while a transaction waits for a lock
+	case "postgresql": // now() is fixed at the start of the transaction
 		return fmt.Sprintf("timezone('utc', clock_timestamp()) - INTERVAL '%d seconds'", seconds)
 	}
 	return fmt.Sprintf("strftime('%%Y-%%m-%%d %%H:%%M:%%f000', 'now', '-%d seconds')", seconds)

@@ -1,14 +1,14 @@
-// Package store keeps Cyborg's database: devices and what they offer, attach
-// handles, device profiles and accelerator requests (ARQs), in the schema of
-// Cyborg 17.0.0 (alembic revision [Head]) on MySQL/MariaDB, PostgreSQL and
+// Package store accesses Cyborg's database: devices, deployables, attach handles, device profiles and accelerator
+// requests (ARQs). It uses the schema of Cyborg 17.0.0 (alembic revision [Head]) on MySQL/MariaDB, PostgreSQL and
 // SQLite.
+//
+// A deployable is published while its rp_uuid is set, and withdrawn otherwise. A [Step] is an operation on a host, such
+// as programming an FPGA; it holds a lease on an attach handle.
 //
 // # Opening
 //
-// [Open] takes the SQLAlchemy URL that stands in [database] connection and
-// refuses a database whose revision is not [Head]; [Connect] leaves the
-// revision alone and is for cyborg-dbsync and for a daemon that creates its
-// own embedded database:
+// [Open] takes the SQLAlchemy URL of [database] connection and rejects a database whose revision is not [Head].
+// [Connect] does not check the revision; it serves cyborg-dbsync and daemons that create an embedded database:
 //
 //	s, err := store.Connect(ctx, store.Config{URL: "sqlite:////var/lib/cyborg/cyborg.sqlite"})
 //	if err != nil { … }
@@ -22,30 +22,23 @@
 //
 // # Transactions
 //
-// A method is one transaction. Writers run at READ COMMITTED and lock first,
-// in the order ARQ row, device row, handle rows; what they change they change
-// by compare-and-set. Readers of more than one table see one snapshot. No
-// transaction ever waits for anything but the database, and none is visible
-// outside this package.
+// Each method is one transaction, except for migrations and backfills. Writers run at READ COMMITTED, lock rows in the
+// order ARQ, device, handle, and update by compare-and-set. Readers of several tables see one snapshot. Transactions
+// wait only for the database and are not exposed to callers.
 //
-// A deadlock, a serialisation failure, a lock wait that timed out and a
-// connection that was lost run the whole transaction again, also when it is
-// the COMMIT that reports them (Galera): at most 8 attempts with growing
-// random pauses. Conditions are recognised by the number the server sends,
-// never by its text.
+// A transaction is retried after a deadlock, a serialization failure, a lock timeout or a lost connection, even if
+// COMMIT reports it (Galera). There are at most 8 attempts, with randomized backoff. Errors are classified by their
+// code, never by their message.
 //
 // # Errors
 //
-// An absent row is an [*arq.NotFoundError] with the peer's text, an existing
-// unique name a [*DuplicateError], an ARQ in the wrong state an
-// [*arq.BadStateError]. The report's writers answer with the errors of package
-// reconcile, the remotable methods with those of package ovo/cyborg. Whatever
-// the engine refuses is an [*Error] whose Kind says what to do about it.
+// A missing row gives an [*arq.NotFoundError] with Python Cyborg's message, a duplicate name a [*DuplicateError], and
+// an ARQ in the wrong state an [*arq.BadStateError]. Methods that apply reports return the errors of package reconcile;
+// remotable methods return those of package ovo/cyborg. Engine failures are an [*Error] with a [Kind].
 //
-// # Times and texts
+// # Times and strings
 //
-// Times are UTC without zone; MySQL columns have no fraction, so the fraction
-// is cut off before it is sent there. JSON texts (attach_info, cpid_info,
-// profile_json, board infos) are kept byte for byte. They are never compared
-// in SQL, because MySQL's collation takes "0A" for "0a".
+// Times are stored in UTC without a zone, truncated to seconds on MySQL. JSON strings (attach_info, cpid_info,
+// profile_json, board infos) are kept byte for byte. They are never compared in SQL, because MySQL's collation ignores
+// case.
 package store

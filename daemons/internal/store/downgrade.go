@@ -8,12 +8,12 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// DowngradeError says what stands in the way back to Cyborg 17.0.0.
+// DowngradeError lists the devices that make a rollback to Cyborg 17.0.0 unsafe.
 type DowngradeError struct {
-	// Unmanaged are attach handles with managed false, as "uuid on host": Nova
-	// would have the host's driver rebound, under a guest or for the next one.
+	// Unmanaged lists the attach handles with managed = false, as "uuid on host". After a rollback, Nova would rebind
+	// their host drivers.
 	Unmanaged []string
-	// Drives are NVMe devices, likewise: they would be handed out uncleaned.
+	// Drives lists the NVMe devices. After a rollback, they would be reused without an erase.
 	Drives []string
 }
 
@@ -30,10 +30,8 @@ func (e *DowngradeError) Error() string {
 	return strings.Join(parts, "; ")
 }
 
-// PrepareDowngrade takes the keys out of every attach handle that Cyborg 17.0.0
-// does not know, in place, so that its conductor finds the texts of its own
-// drivers. All of it is one transaction, which a [*DowngradeError] leaves without
-// a change. It returns how many handles were changed.
+// PrepareDowngrade removes the keys that Cyborg 17.0.0 does not know from every attach_info, so that the values match
+// the reports of its drivers. It returns the number of changed handles. After a [*DowngradeError], nothing has changed.
 func (s *Store) PrepareDowngrade(ctx context.Context) (changed int, err error) {
 	err = s.write(ctx, "PrepareDowngrade", func(t *tx) error {
 		changed = 0

@@ -7,24 +7,24 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Drive is an NVMe device and what has it.
+// Drive is an NVMe device with its current holder.
 type Drive struct {
 	UUID, Host string
-	// Path is the text of its control path: the PCI address as JSON. "" where there is none.
+	// Path is the control path, a PCI address as JSON; empty if there is none.
 	Path  string
 	State reconcile.DeviceState
-	// Since is when what has it got it. Of one that nothing has it is the last change of its row.
+	// Since is the time when the holder got the drive or, without a holder, when the row last changed.
 	Since time.Time
-	// Request is the uuid of an accelerator request that has it, and Instance that request's instance.
+	// Request and Instance are the UUIDs of the ARQ that holds the drive and of its instance.
 	Request, Instance string
-	// Attempt is the attempt of an agent that erases it; Running says that the agent was heard of in time.
+	// Attempt identifies the erase in progress. Running is true while its lease has not expired.
 	Attempt string
 	Running bool
 	// WaitReason explains why the erase gate delays the erase. Instance is then the instance that it waits for.
 	WaitReason string
 }
 
-// driveHolder is a request or an attempt that has a handle of a device.
+// driveHolder is an ARQ or an erase attempt that holds a handle of a device.
 type driveHolder struct {
 	Device   int64      `db:"device_id"`
 	Name     string     `db:"name"`
@@ -88,7 +88,7 @@ func (t *tx) driveHolders(ctx context.Context, at map[int64]*Drive) error {
 	return nil
 }
 
-// latest is when a row was changed last.
+// latest returns the time of a row's last change.
 func latest(created, updated *time.Time) time.Time {
 	if updated != nil {
 		return utc(updated)

@@ -14,7 +14,7 @@ import (
 	"modernc.org/sqlite"
 )
 
-// connector builds the driver's side of a URL.
+// connector creates the driver's connector for a URL.
 func (c Config) connector(u dbURL) (driver.Connector, error) {
 	switch u.backend {
 	case "mysql":
@@ -51,8 +51,7 @@ func (c Config) connector(u dbURL) (driver.Connector, error) {
 	}
 }
 
-// withoutEffect takes options that say how a connection is made, and that our drivers do not have. The operator is
-// told.
+// withoutEffect removes connection options that the Go drivers do not support, and logs a warning for each.
 func (c Config) withoutEffect(u dbURL, names ...string) {
 	for _, name := range names {
 		if u.take(name) != "" {
@@ -61,8 +60,7 @@ func (c Config) withoutEffect(u dbURL, names ...string) {
 	}
 }
 
-// postgresDSN writes libpq's keyword form. sslmode is set even when the URL
-// has none, to libpq's own default.
+// postgresDSN returns a DSN in libpq's keyword form. sslmode defaults to prefer, as in libpq.
 func (c Config) postgresDSN(u dbURL) (string, error) {
 	kv := map[string]string{
 		"host": orDefault(u.host, "localhost"), "port": strconv.Itoa(orDefault(u.port, 5432)),
@@ -93,8 +91,8 @@ func (c Config) postgresDSN(u dbURL) (string, error) {
 	return b.String(), nil
 }
 
-// sqliteDSN names the file and the pragmas of each connection. A write locks
-// the file at BEGIN, so that no transaction that has read must be upgraded.
+// sqliteDSN returns a DSN with the file and the pragmas. Write transactions lock the file at BEGIN, so that no read
+// lock has to be upgraded.
 func (c Config) sqliteDSN(u dbURL) (string, error) {
 	if u.host != "" {
 		return "", &URLError{"host", "sqlite has none; an absolute path takes four slashes: sqlite:////var/lib/cyborg/cyborg.sqlite"}

@@ -17,26 +17,26 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// Kind says what an engine's error means for the caller.
+// Kind classifies a database error.
 type Kind string
 
 // The kinds of an [Error].
 const (
 	// Unavailable: the server cannot be reached or is not ready. Try again later.
 	Unavailable Kind = "database not available"
-	// Contention: other transactions were in the way at every attempt.
+	// Contention: every attempt conflicted with other transactions.
 	Contention Kind = "too many conflicting transactions"
 	// Denied: user, password or privileges are wrong.
 	Denied Kind = "access to the database denied"
 	// ReadOnly: the server or the file accepts no writes.
 	ReadOnly Kind = "database is read-only"
-	// Full: no room left on the database's disk.
+	// Full: the database's disk is full.
 	Full Kind = "database disk is full"
-	// Schema: a table or column is missing, or the revision is not ours.
+	// Schema: a table or column is missing, or the revision is wrong.
 	Schema Kind = "database schema does not fit"
 	// Duplicate: a value of a unique column exists already.
 	Duplicate Kind = "value exists already"
-	// Referenced: a foreign key holds the row, or its target is missing.
+	// Referenced: a foreign key constraint is violated.
 	Referenced Kind = "row is referred to, or refers to a missing row"
 	// Invalid: a value does not fit its column.
 	Invalid Kind = "value does not fit its column"
@@ -48,9 +48,9 @@ const (
 type Error struct {
 	// Op is the operation that failed: the name of the Store method.
 	Op string
-	// Kind is its meaning.
+	// Kind classifies the error.
 	Kind Kind
-	// Err is what the driver said.
+	// Err is the driver's error.
 	Err error
 }
 
@@ -60,7 +60,7 @@ func (e *Error) Error() string { return fmt.Sprintf("%s: %s: %v", e.Op, e.Kind, 
 // Unwrap returns the driver's error.
 func (e *Error) Unwrap() error { return e.Err }
 
-// DuplicateError says that a value which must be unique exists already.
+// DuplicateError reports that a unique value already exists.
 type DuplicateError struct {
 	// Resource is the kind of row: "Device Profile" or Device.
 	Resource string
@@ -79,8 +79,7 @@ func notFound(resource, key, value string) error {
 	return &arq.NotFoundError{Resource: resource, Msg: "with " + key + "=" + value}
 }
 
-// kindOf reads the number of an engine's error; ok is false for errors that
-// are not an engine's. Lost connections count as Unavailable.
+// kindOf classifies an error by its code. ok is false if it is not a database error. Lost connections are Unavailable.
 func kindOf(err error) (k Kind, ok bool) {
 	var my *mysql.MySQLError
 	var pg *pq.Error
@@ -98,14 +97,14 @@ func kindOf(err error) (k Kind, ok bool) {
 	return "", false
 }
 
-// lostConnection recognises what the drivers return when the line broke.
+// lostConnection reports whether a driver error means a broken connection.
 func lostConnection(err error) bool {
 	var n net.Error
 	return errors.Is(err, driver.ErrBadConn) || errors.Is(err, mysql.ErrInvalidConn) || errors.Is(err, sql.ErrConnDone) ||
 		errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, &n)
 }
 
-// rolledBackByPlugin is how MySQL's group replication refuses a COMMIT.
+// rolledBackByPlugin is the error with which MySQL's group replication rejects a COMMIT.
 const rolledBackByPlugin = 3101
 
 // mysqlKinds: server error numbers of MySQL, MariaDB and Galera.
@@ -190,8 +189,8 @@ func retryable(err error) bool {
 	return isKind(err, Contention) || isKind(err, Unavailable) || endsSession(err)
 }
 
-// endsSession reports whether the connection that an error came over is of no more use: it broke, or its server is
-// leaving, has left its cluster or takes no writes any more. A new connection may lead to another server.
+// endsSession reports whether an error makes its connection unusable: the connection broke, or its server is shutting
+// down, has left its cluster or is read-only. A new connection may reach another server.
 func endsSession(err error) bool {
 	if _, file := errors.AsType[*sqlite.Error](err); file {
 		return false
@@ -202,8 +201,8 @@ func endsSession(err error) bool {
 	return isKind(err, Unavailable) || isKind(err, ReadOnly)
 }
 
-// wrap gives an engine's error its meaning. An ended context is reported as
-// such: PostgreSQL's driver answers with a query_canceled of the server.
+// wrap converts a database error into an [*Error]. If ctx has ended it returns the context's error, which PostgreSQL's
+// driver would report as query_canceled.
 func wrap(ctx context.Context, op string, err error) error {
 	if err == nil {
 		return nil

@@ -10,8 +10,7 @@ import (
 	"syscall"
 )
 
-// fileError explains a SQLite file that could not be opened: the engine says
-// neither which file nor why, so the system is asked.
+// fileError adds the path and the operating system's reason to a failure to open a SQLite file. SQLite reports neither.
 func (u dbURL) fileError(err error) error {
 	if u.backend != "sqlite" || u.inMemory() || !isKind(err, Unavailable) {
 		return err
@@ -26,7 +25,7 @@ func (u dbURL) fileError(err error) error {
 	return &Error{"connect", Unavailable, fmt.Errorf("%s: %w", path, err)}
 }
 
-// cannotOpen is what [openable] says as the error of a connection.
+// cannotOpen converts an error of [checkWritable] into a connection error.
 func cannotOpen(reason error) error {
 	kind := Unavailable
 	switch {
@@ -38,8 +37,8 @@ func cannotOpen(reason error) error {
 	return &Error{"connect", kind, reason}
 }
 
-// checkFile reports why there is no SQLite file to open, nor one to make, in the words of a connection that fails for
-// it. One that is there is for the engine to judge: it may be meant for reading.
+// checkFile returns a connection error if a SQLite file does not exist and cannot be created. An existing file is not
+// checked, because it may be read-only on purpose.
 func (u dbURL) checkFile() error {
 	if u.backend != "sqlite" || u.inMemory() {
 		return nil
@@ -57,8 +56,7 @@ func (u dbURL) checkFile() error {
 	return nil
 }
 
-// ConnectAsFound is [Connect] for a command that must not make a database ([Config.Existing]): a SQLite file that is
-// not there yet reads as an empty database.
+// ConnectAsFound is like [Connect] but never creates a database. A missing SQLite file is treated as an empty database.
 func ConnectAsFound(ctx context.Context, cfg Config) (*Store, error) {
 	cfg.Existing = true
 	s, err := Connect(ctx, cfg)
@@ -68,12 +66,12 @@ func ConnectAsFound(ctx context.Context, cfg Config) (*Store, error) {
 	return s, err
 }
 
-// unmadeError says that a SQLite file is not there, and its directory is.
+// unmadeError reports a missing SQLite file in an existing directory.
 type unmadeError struct{ error }
 
 func (e unmadeError) Unwrap() error { return e.error }
 
-// mustExist refuses a SQLite file that is not there: the engine would make it.
+// mustExist returns an error for a missing SQLite file, which the engine would otherwise create.
 func (u dbURL) mustExist() error {
 	if u.backend != "sqlite" || u.inMemory() {
 		return nil
@@ -93,8 +91,7 @@ func (u dbURL) mustExist() error {
 	return nil
 }
 
-// openable reports why a file, or the log that SQLite keeps beside it, cannot
-// be written.
+// openable returns an error if the file or its write-ahead log cannot be written.
 func openable(path string) error {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err == nil {

@@ -4,10 +4,9 @@ import (
 	"context"
 )
 
-// RemoveHalfMade deletes the devices of a host that have no control path, and
-// returns their uuids: a Python conductor that dies while it creates a device
-// leaves one, which no report can find. [reconcile.ErrHeld]: something refers
-// to one of them.
+// RemoveHalfMade deletes the devices of a host that have no control path and returns their UUIDs. A Python conductor
+// that crashes while creating a device leaves such a row, which no report can match. It returns [reconcile.ErrHeld] if
+// another row references one.
 func (s *Store) RemoveHalfMade(ctx context.Context, host string) (removed []string, err error) {
 	err = s.write(ctx, "RemoveHalfMade", func(t *tx) error {
 		removed = nil
@@ -35,7 +34,7 @@ func (t *tx) removeHalfMade(ctx context.Context, device int64) error {
 	if err := t.all(ctx, &deployables, "SELECT id FROM deployables WHERE device_id = ? ORDER BY id", device); err != nil {
 		return err
 	}
-	for _, id := range deployables { // without handles: each of those names a control path
+	for _, id := range deployables { // they have no handles, because a handle needs a control path
 		if err := t.deleteDeployable(ctx, id); err != nil {
 			return err
 		}

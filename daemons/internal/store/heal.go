@@ -6,17 +6,15 @@ import (
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
-// UnownedRequest is an ARQ that a guest uses and no project owns: it was made
-// before ARQs had owners.
+// UnownedRequest is an ARQ with an instance but no project. It was created before ARQs had owners.
 type UnownedRequest struct {
 	ID       int64  `db:"id"`
 	UUID     string `db:"uuid"`
 	Instance string `db:"instance_uuid"`
 }
 
-// UnownedRequests returns up to limit of them with an id above after, in id
-// order. One whose bind is under way is left for the next time: whoever ends the
-// bind takes another writer's mark for that of another bind.
+// UnownedRequests returns up to limit unowned requests with an id above after, in id order. It skips requests in
+// BindStarted, because changing their updated_at would make the running bind look superseded.
 func (s *Store) UnownedRequests(ctx context.Context, after int64, limit int) (rows []UnownedRequest, err error) {
 	err = s.read(ctx, "UnownedRequests", func(t *tx) error {
 		rows = nil
@@ -26,8 +24,7 @@ func (s *Store) UnownedRequests(ctx context.Context, after int64, limit int) (ro
 	return rows, err
 }
 
-// SetRequestProject gives a request that has no owner its project, and reports
-// whether it did: not if it has one, nor while its bind is under way.
+// SetRequestProject sets the project of an unowned request that is not in BindStarted, and reports whether it did.
 func (s *Store) SetRequestProject(ctx context.Context, id int64, project string) (set bool, err error) {
 	err = s.write(ctx, "SetRequestProject", func(t *tx) error {
 		n, err := t.exec(ctx, "UPDATE extended_accelerator_requests SET project_id = ?, updated_at = ? WHERE id = ? AND project_id IS NULL AND state <> 'BindStarted'",
@@ -41,9 +38,8 @@ func (s *Store) SetRequestProject(ctx context.Context, id int64, project string)
 // backfillBatch is how many devices one transaction of the backfill writes.
 const backfillBatch = 50
 
-// BackfillDeviceStates gives the devices whose device_state is NULL (they are
-// older than the column) allocated or available, by whether a handle of them
-// is in use. found counts them, done those that were written.
+// BackfillDeviceStates sets a NULL device_state to allocated if a handle of the device is in use, and to available
+// otherwise. It returns the numbers of devices found and updated.
 func (s *Store) BackfillDeviceStates(ctx context.Context) (found, done int, err error) {
 	err = s.read(ctx, "BackfillDeviceStates", func(t *tx) error {
 		_, err := t.one(ctx, &found, "SELECT COUNT(*) FROM devices WHERE device_state IS NULL")

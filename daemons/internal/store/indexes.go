@@ -6,22 +6,22 @@ import (
 	"slices"
 )
 
-// ownIndex is an index that the schema of the peer lacks. Its name is one that no revision of the peer will choose.
+// ownIndex is an index that Python Cyborg's schema lacks. Its name cannot collide with a future migration.
 type ownIndex struct {
 	name, table, column string
-	// prefix is how many characters MySQL indexes: with the whole column, a later revision that makes it longer or
-	// gives it another charset or an index of its own could meet a limit of the server.
+	// prefix is the number of characters that MySQL indexes. Indexing the whole column could make a future migration of
+	// that column exceed a server limit.
 	prefix int
 }
 
-// ownIndexes keep the cost of a report and of a bind apart from the number of hosts. Everything works without them.
+// ownIndexes make the cost of reports and binds independent of the number of hosts. They are optional.
 var ownIndexes = []ownIndex{
 	{"go_cyborg_devices_hostname", "devices", "hostname", 64},
 	{"go_cyborg_deployables_rp_uuid", "deployables", "rp_uuid", 32},
 }
 
-// MissingIndexes returns the columns, as table.column, that no index begins with although every report or bind looks
-// rows up by them. [Store.Upgrade] makes these indexes.
+// MissingIndexes returns the unindexed columns, as table.column, that every report or bind searches. [Store.Upgrade]
+// creates the indexes.
 func (s *Store) MissingIndexes(ctx context.Context) (columns []string, err error) {
 	err = s.read(ctx, "MissingIndexes", func(t *tx) error {
 		missing, err := t.missingIndexes(ctx)
@@ -50,8 +50,7 @@ func (t *tx) missingIndexes(ctx context.Context) ([]ownIndex, error) {
 	return slices.DeleteFunc(slices.Clone(ownIndexes), func(i ownIndex) bool { return slices.Contains(have, i.table+"."+i.column) }), nil
 }
 
-// makeIndexes creates the indexes that are missing. A user who may not do that, or a file that cannot be written, is
-// left without them.
+// makeIndexes creates the missing indexes. Missing privileges or a read-only database only cause a warning.
 func (s *Store) makeIndexes(ctx context.Context) error {
 	if missing, err := s.MissingIndexes(ctx); err != nil || len(missing) == 0 {
 		return err

@@ -19,11 +19,9 @@ const (
 	insertHandle     = "uuid, deployable_id, cpid_id, in_use, attach_type, attach_info, created_at"
 )
 
-// Insert creates devices of a host with everything below them, every offer
-// NULL, in one transaction of ten statements, and returns them with their
-// ids. A device gets the uuid that [reconcile.DeviceUUID] derives, so that a
-// second conductor with the same report fails on the unique column:
-// [reconcile.ErrStale]. A refused value is a [*reconcile.FieldError].
+// Insert creates devices and their child rows, unpublished, in ten statements, and returns them with their ids. UUIDs
+// come from [reconcile.DeviceUUID], so a second conductor with the same report violates the unique constraint and gets
+// [reconcile.ErrStale]. A value that the database rejects gives a [*reconcile.FieldError].
 func (s *Store) Insert(ctx context.Context, host string, ds []reconcile.Device) ([]reconcile.Device, error) {
 	if len(ds) == 0 {
 		return nil, nil

@@ -28,7 +28,7 @@ const (
 		" FROM devices d JOIN controlpath_ids c ON c.device_id = d.id"
 )
 
-// reference is an ARQ row that names a handle, or a step that has it.
+// reference is an ARQ or a lease that references a handle.
 type reference struct {
 	ID     int64  `db:"id"`
 	UUID   string `db:"uuid"`
@@ -36,10 +36,9 @@ type reference struct {
 	Step   string `db:"step"`
 }
 
-// Inventory reads what a host has, in one snapshot and five queries. Devices
-// are in id order. A device without a control path is left out, as a Python
-// conductor leaves it out: it is still being created, or never was. Host is
-// the spelling of the rows, because MySQL finds "HOST" for "host".
+// Inventory reads the devices of a host in id order, in one snapshot and five queries. Like a Python conductor, it
+// skips incomplete devices that have no control path. Host has the stored spelling, because MySQL matches names
+// case-insensitively.
 func (s *Store) Inventory(ctx context.Context, host string) (inv reconcile.Inventory, err error) {
 	err = s.read(ctx, "Inventory", func(t *tx) error {
 		inv, err = t.inventory(ctx, host)
@@ -62,8 +61,7 @@ func (t *tx) inventory(ctx context.Context, host string) (reconcile.Inventory, e
 	return inv, err
 }
 
-// Device reads one device with everything below it, and its host. A missing
-// one is an [*arq.NotFoundError].
+// Device returns a device with its child rows and its host, or an [*arq.NotFoundError].
 func (s *Store) Device(ctx context.Context, id string) (d reconcile.Device, host string, err error) {
 	err = s.read(ctx, "Device", func(t *tx) error {
 		var rows []deviceJoin
@@ -82,8 +80,7 @@ func (s *Store) Device(ctx context.Context, id string) (d reconcile.Device, host
 	return d, host, err
 }
 
-// fill reads everything below the devices; lock is added to the read of the
-// handles.
+// fill reads the child rows of the devices. lock is appended to the query for the handles.
 func (t *tx) fill(ctx context.Context, rows []deviceJoin, lock string) ([]reconcile.Device, error) {
 	if len(rows) == 0 {
 		return nil, nil
@@ -91,7 +88,7 @@ func (t *tx) fill(ctx context.Context, rows []deviceJoin, lock string) ([]reconc
 	devices := make([]reconcile.Device, 0, len(rows))
 	deviceAt := make(map[int64]int, len(rows))
 	for _, r := range rows {
-		if i, ok := deviceAt[r.ID]; ok { // the peer looks at the newest of several control paths
+		if i, ok := deviceAt[r.ID]; ok { // Python Cyborg uses the newest of several control paths
 			devices[i].ControlPath = r.path()
 			continue
 		}
@@ -109,7 +106,7 @@ func (t *tx) fill(ctx context.Context, rows []deviceJoin, lock string) ([]reconc
 	return devices, t.fillHandles(ctx, at, ids, lock)
 }
 
-// fillDeployables appends the deployables and returns where each one is.
+// fillDeployables appends the deployables to their devices and returns them by id.
 func (t *tx) fillDeployables(ctx context.Context, devices []reconcile.Device, deviceAt map[int64]int) (map[int64]*reconcile.Deployable, error) {
 	ids := make([]int64, len(devices))
 	for i := range devices {
@@ -171,10 +168,10 @@ func (t *tx) fillHandles(ctx context.Context, at map[int64]*reconcile.Deployable
 	}
 	owners, steps := make(map[int64][]string, len(refs)), map[int64]string{}
 	for _, r := range refs {
-		switch kind := stepKind(r.Step); kind { // there are few, so those of other hosts are read, too
+		switch kind := stepKind(r.Step); kind { // leases are few, so the query reads those of all hosts
 		case "":
 			owners[r.Handle] = append(owners[r.Handle], r.UUID)
-		case arq.StepReserve: // which leaves nothing on a host
+		case arq.StepReserve: // a reservation changes nothing on the host
 		default:
 			steps[r.Handle] = string(kind)
 		}
@@ -210,7 +207,7 @@ func deployable(r cyborg.DeployableRow) reconcile.Deployable {
 	}
 }
 
-// value is the zero value for NULL.
+// value returns *p, or the zero value for NULL.
 func value[T any](p *T) T {
 	if p == nil {
 		var zero T
@@ -219,7 +216,7 @@ func value[T any](p *T) T {
 	return *p
 }
 
-// utc is the zero time for NULL.
+// utc returns t in UTC, or the zero time for NULL.
 func utc(t *time.Time) time.Time {
 	if t == nil {
 		return time.Time{}
@@ -227,7 +224,7 @@ func utc(t *time.Time) time.Time {
 	return t.UTC()
 }
 
-// null is NULL for the zero value.
+// null returns a pointer to v, or NULL for the zero value.
 func null[T comparable](v T) *T {
 	var zero T
 	if v == zero {

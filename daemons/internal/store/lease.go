@@ -101,8 +101,7 @@ func (t *tx) renewLease(ctx context.Context, attempt string) error {
 	return err
 }
 
-// RenewSteps keeps the marks of running steps from expiring, in one statement,
-// and returns the attempts whose step is not theirs any more.
+// RenewSteps renews the leases of the attempts in one statement and returns the attempts that have lost theirs.
 func (s *Store) RenewSteps(ctx context.Context, attempts []string) (lost []string, err error) {
 	if len(attempts) == 0 {
 		return nil, nil
@@ -124,8 +123,8 @@ func (s *Store) RenewSteps(ctx context.Context, attempts []string) (lost []strin
 	return lost, err
 }
 
-// TakeStep gives an expired step to another attempt, which settles it, and
-// reports whether it did: of several that try one succeeds.
+// TakeStep transfers an expired lease to another attempt and reports whether it did. Only one concurrent caller
+// succeeds.
 func (s *Store) TakeStep(ctx context.Context, attempt, by string) (taken bool, err error) {
 	err = s.write(ctx, "TakeStep", func(t *tx) error {
 		n, err := t.exec(ctx, "UPDATE quota_usages SET user_id = ?, updated_at = "+s.d.clock(0)+
@@ -136,7 +135,7 @@ func (s *Store) TakeStep(ctx context.Context, attempt, by string) (taken bool, e
 	return taken, err
 }
 
-// stepRow is a step with what its handle belongs to.
+// stepRow is a lease joined with its handle and device.
 type stepRow struct {
 	Attempt  string     `db:"user_id"`
 	Handle   string     `db:"project_id"`

@@ -10,13 +10,12 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Finish ends the outside step of a bind, which the request describes as it was
-// begun. It must still be BindStarted by that bind, and a step that is done must
-// still be the bind's: anything else is an [*arq.BadStateError]. A step that
-// failed gives the handle back. One that timed out leaves it with the request
-// until that is unbound, and keeps its mark: [Store.EndStep] takes it off. An
-// NVMe device goes on offer again when the request is Bound and nobody has
-// claimed its deployable since [Store.Begin]; the next report does it otherwise.
+// Finish records the outcome of a bind's host operation; started is the result of [Store.Begin]. It returns an
+// [*arq.BadStateError] if that bind is no longer in progress, or if a successful operation has lost its lease.
+//
+// A failure frees the handle. After a timeout, the request keeps the handle until it is unbound, and the lease remains
+// until [Store.EndStep]. A bound NVMe device is published again, unless another writer has claimed its deployable; the
+// next report publishes it then.
 func (s *Store) Finish(ctx context.Context, started arq.Request, o arq.Outcome) (arq.Request, error) {
 	var q arq.Request
 	err := s.write(ctx, "Finish", func(t *tx) error {
@@ -50,7 +49,7 @@ func (s *Store) Finish(ctx context.Context, started arq.Request, o arq.Outcome) 
 	return q, nil
 }
 
-// finish writes how the bind of a locked request ended.
+// finish stores the outcome of the bind of a locked request.
 func (t *tx) finish(ctx context.Context, q *arq.Request, o arq.Outcome) error {
 	claimed := q.UpdatedAt
 	q.State, _ = q.State.Next(o.Event)
@@ -77,9 +76,8 @@ func (t *tx) finish(ctx context.Context, q *arq.Request, o arq.Outcome) error {
 	return t.recordAssignment(ctx, *q)
 }
 
-// sameStart is an error when the started bind of a request is another one than
-// that which somebody works on: meanwhile that was undone. The time of its last
-// change tells them apart, see later.
+// sameStart returns an error if the started bind has been rolled back and replaced. Each bind has a distinct
+// updated_at; see nextVersion.
 func sameStart(q, started arq.Request) error {
 	if q.UpdatedAt.Equal(started.UpdatedAt) {
 		return nil
@@ -91,7 +89,7 @@ func superseded(q arq.Request) error {
 	return &supersededError{arq.BadStateError{UUID: q.UUID, Have: q.State, Want: arq.EventStepDone.From()}}
 }
 
-// supersededError is a bad state although the state has the right name.
+// supersededError reports that a request is in BindStarted, but for a different bind.
 type supersededError struct{ arq.BadStateError }
 
 func (e *supersededError) Error() string {
@@ -100,18 +98,15 @@ func (e *supersededError) Error() string {
 
 func (e *supersededError) Unwrap() error { return &e.BadStateError }
 
-// Release takes the handle from a request and unbinds or deletes it, in one
-// transaction. What becomes of the handle is [arq.Settle]'s decision: free, or
-// kept in use without an owner until its NVMe device has been erased or, after a
-// deletion, its mediated device removed. The latter is a step of the attempt
-// [Attempt] of the request as it was; whoever deletes carries it out and calls
-// [Store.EndStep]. A step that has the handle already keeps it.
+// Release unbinds or deletes a request. Its handle is freed, or stays in use until the NVMe device is erased
+// ([arq.Settle]) or, after a deletion, until the mediated device is removed. The removal gets a lease under the
+// [Attempt] of the old request; the caller performs it and calls [Store.EndStep]. An existing lease is kept.
 func (s *Store) Release(ctx context.Context, id string, how arq.Leave) (arq.Released, error) {
 	out, _, err := s.release(ctx, "Release", id, how, nil)
 	return out, err
 }
 
-// BoundError says that a request belongs to an instance.
+// BoundError reports that a request belongs to an instance.
 type BoundError struct{ UUID, Instance string }
 
 // Error implements error.
@@ -119,8 +114,7 @@ func (e *BoundError) Error() string {
 	return "request " + e.UUID + " is bound to instance " + e.Instance
 }
 
-// DeleteUnbound is [Store.Release] with [arq.LeaveDelete] for who may not touch a request of an instance. One that has
-// been bound meanwhile stays, and the error is a *[BoundError].
+// DeleteUnbound deletes a request unless it belongs to an instance, in which case it returns a *[BoundError].
 func (s *Store) DeleteUnbound(ctx context.Context, id string) (arq.Released, error) {
 	out, _, err := s.release(ctx, "DeleteUnbound", id, arq.LeaveDelete, func(_ *tx, q arq.Request) (bool, error) {
 		if q.InstanceUUID != "" {
@@ -131,22 +125,21 @@ func (s *Store) DeleteUnbound(ctx context.Context, id string) (arq.Released, err
 	return out, err
 }
 
-// ReleaseToStep is [Store.Release] for a request whose handle a step has: who
-// ends the step also takes back what it made. Otherwise it does nothing and
-// says so.
+// ReleaseToStep is like [Store.Release] but acts only if the request's handle is leased, and reports whether it did.
+// The lease holder then rolls back its host operation.
 func (s *Store) ReleaseToStep(ctx context.Context, id string, how arq.Leave) (released bool, err error) {
 	_, released, err = s.release(ctx, "ReleaseToStep", id, how, func(t *tx, q arq.Request) (bool, error) { return t.stepHas(ctx, q.Handle) })
 	return released, err
 }
 
-// release does nothing where may, if there is one, says so of the locked request.
+// release locks and releases a request. If may is not nil and returns false, it changes nothing.
 func (s *Store) release(ctx context.Context, op, id string, how arq.Leave, may func(*tx, arq.Request) (bool, error)) (out arq.Released, released bool, err error) {
 	err = s.write(ctx, op, func(t *tx) error {
 		released = true
 		q, err := t.lockOwner(ctx, id)
 		if err != nil {
 			if missing := new(arq.NotFoundError); how == arq.LeaveDelete && t.again && errors.As(err, &missing) {
-				return nil // an attempt whose COMMIT was not answered deleted it
+				return nil // an unacknowledged commit deleted it
 			}
 			return err
 		}
@@ -164,7 +157,7 @@ func (s *Store) release(ctx context.Context, op, id string, how arq.Leave, may f
 	return out, released, nil
 }
 
-// stepHas reports whether a step has a handle.
+// stepHas reports whether a handle has a lease.
 func (t *tx) stepHas(ctx context.Context, h *arq.Handle) (has bool, err error) {
 	if h == nil {
 		return false, nil
@@ -173,7 +166,7 @@ func (t *tx) stepHas(ctx context.Context, h *arq.Handle) (has bool, err error) {
 	return t.one(ctx, &n, "SELECT 1 FROM attach_handles h WHERE h.id = ? AND "+hasStep, h.ID)
 }
 
-// release does the work of Release on a request that is locked.
+// release implements Release for a locked request.
 func (t *tx) release(ctx context.Context, q arq.Request, how arq.Leave) (arq.Released, error) {
 	out := arq.Released{Before: q, Settlement: arq.SettleNothing}
 	var err error
@@ -198,7 +191,7 @@ func (t *tx) release(ctx context.Context, q arq.Request, how arq.Leave) (arq.Rel
 	return out, err
 }
 
-// settle frees the handle of a request that leaves, or keeps it for what is owed.
+// settle frees the handle of a released request, or keeps it for a pending erase or removal.
 func (t *tx) settle(ctx context.Context, q *arq.Request, leave arq.Leave) (arq.Settlement, error) {
 	if q.Device.Type == arq.DeviceTypeNVMe {
 		// device_state decides, so it is read again under the row's lock.
@@ -226,11 +219,9 @@ func (t *tx) settle(ctx context.Context, q *arq.Request, leave arq.Leave) (arq.S
 	return how, t.free(ctx, q)
 }
 
-// free gives a request's handle back, unless another request names it too: the
-// peer can make such rows, and the other guest may be running. An NVMe device
-// that was allocated for the request is available again, and off offer until
-// the next report: a report meanwhile may have offered it with all of its
-// inventory reserved, and would take that for done.
+// free frees a request's handle unless another request references it: Python Cyborg can create such rows, and the other
+// guest may be running. An allocated NVMe device becomes available and is withdrawn, so that the next report lifts its
+// reservation in Placement.
 func (t *tx) free(ctx context.Context, q *arq.Request) error {
 	if q.Handle == nil {
 		return nil
@@ -250,9 +241,8 @@ func (t *tx) free(ctx context.Context, q *arq.Request) error {
 	return err
 }
 
-// oweCleanup marks a device as owing its erasure: three locks at once, state,
-// handles in use, and nothing on offer. A row need not have known of the guest.
-// A device that is on its way already keeps its state.
+// oweCleanup blocks a device until it is erased: it sets pending_cleaning, marks the handles in use and withdraws the
+// deployables. The previous state need not be allocated. A device that is already in cleanup keeps its state.
 func (t *tx) oweCleanup(ctx context.Context, device int64) error {
 	if _, err := t.exec(ctx, "UPDATE devices SET device_state = ?, updated_at = ? WHERE id = ?"+
 		" AND (device_state IS NULL OR device_state IN "+inService()+")", string(nvme.PendingCleaning), t.now(), device); err != nil {
@@ -266,9 +256,8 @@ func (t *tx) oweCleanup(ctx context.Context, device int64) error {
 	return err
 }
 
-// withdrawDevice takes every deployable of a device off offer and moves their
-// versions, so that no claim on them survives. It returns the claims of those
-// that were on offer.
+// withdrawDevice withdraws all deployables of a device and advances their versions, which invalidates existing claims.
+// It returns new claims for those that were published.
 func (t *tx) withdrawDevice(ctx context.Context, device int64) (offered []reconcile.Claim, err error) {
 	var versions []struct {
 		ID        int64      `db:"id"`

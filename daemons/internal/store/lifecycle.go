@@ -9,10 +9,11 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// BeginCleanup gives an NVMe device that waits for its erase to an attempt of its host's agent, and moves it to cleaning.
-// The attempt has the mark of a step until it ends the cleanup; calling again renews the mark. One that was not renewed for
-// [StepExpiry] may be taken over by another attempt. A device that a request has, that is in no state for it, or whose drive a
-// guest got on another host is a *[cyborg.CleanupError], and nothing is written; a missing one is an [*arq.NotFoundError].
+// BeginCleanup moves an NVMe device from pending_cleaning to cleaning and gives the attempt a lease. Calling it again
+// renews the lease; after [StepExpiry], another attempt may take it over.
+//
+// It returns a *[cyborg.CleanupError] and changes nothing if an ARQ holds the device, the state is wrong, or the same
+// drive is allocated on another host. A missing device gives an [*arq.NotFoundError].
 func (s *Store) BeginCleanup(ctx context.Context, device, attempt string) error {
 	return s.cleanup(ctx, "BeginCleanup", device, attempt, func(t *tx, d cleaned) error {
 		if d.State == nvme.Cleaning && d.Attempt == attempt {
@@ -49,11 +50,11 @@ func (s *Store) BeginCleanup(ctx context.Context, device, attempt string) error 
 	})
 }
 
-// ReleaseCleanup gives a device back that its attempt has not touched: it waits for its erase again. Errors: as
-// [Store.BeginCleanup]; an attempt that does not clean the device is refused.
+// ReleaseCleanup returns a device that the attempt has not touched to pending_cleaning. It fails like
+// [Store.BeginCleanup], and also if the attempt does not hold the lease.
 func (s *Store) ReleaseCleanup(ctx context.Context, device, attempt string) error {
 	return s.cleanup(ctx, "ReleaseCleanup", device, attempt, func(t *tx, d cleaned) error {
-		if d.State == nvme.PendingCleaning && d.Attempt == "" { // its answer was lost
+		if d.State == nvme.PendingCleaning && d.Attempt == "" { // a repeated call
 			return nil
 		}
 		if err := t.end(ctx, d, attempt, nvme.EventPostpone); err != nil {
@@ -63,17 +64,16 @@ func (s *Store) ReleaseCleanup(ctx context.Context, device, attempt string) erro
 	})
 }
 
-// FinishCleanup records how an attempt ended: with a device that is available, whose handles are free then, or in error,
-// from where only an operator takes it out. The deployables of one that is available are off offer until the next report:
-// Placement still has them reserved. Errors: as [Store.ReleaseCleanup]. An attempt that has ended already may say the same
-// again until the device has another guest.
+// FinishCleanup records the outcome of an erase: available, which frees the handles, or error, which only an operator
+// can clear. An available device stays withdrawn until the next report lifts its reservation in Placement. The call is
+// idempotent until the device is bound again. It fails like [Store.ReleaseCleanup].
 func (s *Store) FinishCleanup(ctx context.Context, device, attempt string, outcome cyborg.DeviceState, reason string) error {
 	event := nvme.EventFail
 	if outcome == cyborg.Available {
 		event = nvme.EventCleaned
 	}
 	err := s.cleanup(ctx, "FinishCleanup", device, attempt, func(t *tx, d cleaned) error {
-		if d.State == nvme.State(outcome) && d.Attempt == "" { // its answer was lost
+		if d.State == nvme.State(outcome) && d.Attempt == "" { // a repeated call
 			return nil
 		}
 		if err := t.end(ctx, d, attempt, event); err != nil || event != nvme.EventCleaned {
@@ -82,13 +82,13 @@ func (s *Store) FinishCleanup(ctx context.Context, device, attempt string, outco
 		return t.freeDevice(ctx, d)
 	})
 	if err == nil && event == nvme.EventFail {
-		s.log.WarnContext(ctx, "an nvme drive was not erased and is given to nobody", "device", device, "attempt", attempt, "reason", reason)
+		s.log.ErrorContext(ctx, "an nvme drive was not erased and is given to nobody", "device", device, "attempt", attempt, "reason", reason)
 	}
 	return err
 }
 
-// DoubtDevice has a device erased that is available and shows signs of use; one that waits for its erase already needs no
-// doubt. One in another state, or that a request has, is a *[cyborg.CleanupError].
+// DoubtDevice marks an available device dirty, so that it is erased again. It does nothing in state pending_cleaning.
+// In any other state, or if an ARQ holds the device, it returns a *[cyborg.CleanupError].
 func (s *Store) DoubtDevice(ctx context.Context, device, reason string) error {
 	return s.cleanup(ctx, "DoubtDevice", device, "", func(t *tx, d cleaned) error { return t.markDirty(ctx, d, reason) })
 }
@@ -108,7 +108,7 @@ func (t *tx) markDirty(ctx context.Context, d cleaned, reason string) error {
 	return t.oweCleanup(ctx, d.ID)
 }
 
-// RetryCleanup has a device erased whose last erase failed. Errors: as [Store.BeginCleanup].
+// RetryCleanup moves a device from error to pending_cleaning. It fails like [Store.BeginCleanup].
 func (s *Store) RetryCleanup(ctx context.Context, device string) error {
 	return s.cleanup(ctx, "RetryCleanup", device, "", func(t *tx, d cleaned) error {
 		_, err := t.obey(ctx, d, nvme.EventRetry, nvme.PendingCleaning)
@@ -116,7 +116,7 @@ func (s *Store) RetryCleanup(ctx context.Context, device string) error {
 	})
 }
 
-// ForceAvailable declares a device clean whose erase failed, on the word of an operator. Errors: as [Store.BeginCleanup].
+// ForceAvailable moves a device from error to available without an erase. It fails like [Store.BeginCleanup].
 func (s *Store) ForceAvailable(ctx context.Context, device string) error {
 	return s.cleanup(ctx, "ForceAvailable", device, "", func(t *tx, d cleaned) error {
 		if err := t.untwin(ctx, d); err != nil {
@@ -129,8 +129,8 @@ func (s *Store) ForceAvailable(ctx context.Context, device string) error {
 	})
 }
 
-// RemoveUncleaned deletes a device that owes its erase and that no request has: its host is given up. Should the host come back,
-// the drive is a new one, which is erased first. One that an attempt cleans, or in another state, is a *[cyborg.CleanupError].
+// RemoveUncleaned deletes an unerased device of a decommissioned host. If the host returns, the drive is treated as new
+// and erased first. It returns a *[cyborg.CleanupError] if the device is bound, being erased or needs no erase.
 func (s *Store) RemoveUncleaned(ctx context.Context, device string) error {
 	err := s.cleanup(ctx, "RemoveUncleaned", device, "", func(t *tx, d cleaned) error {
 		switch {
@@ -158,7 +158,8 @@ func (s *Store) RemoveUncleaned(ctx context.Context, device string) error {
 	return refusal(err)
 }
 
-// obey moves a device that no request has as an operator wants it, unless an attempt whose COMMIT was not answered did.
+// obey applies an operator's event to an unbound device. It returns false if an unacknowledged commit has already
+// applied it.
 func (t *tx) obey(ctx context.Context, d cleaned, e nvme.Event, to nvme.State) (led bool, err error) {
 	switch {
 	case t.again && d.State == to:
@@ -169,22 +170,22 @@ func (t *tx) obey(ctx context.Context, d cleaned, e nvme.Event, to nvme.State) (
 	return true, t.lead(ctx, d, e)
 }
 
-// cleaned is an NVMe device as its life cycle sees it.
+// cleaned is the cleanup state of a locked NVMe device.
 type cleaned struct {
 	ID      int64
 	UUID    string
 	State   nvme.State
-	Handle  arq.Handle // its first
-	Request bool       // an accelerator request has a handle of it
-	Attempt string     // that has the mark of its cleanup; "" for none
-	Running bool       // the mark was renewed in time
+	Handle  arq.Handle // the device's first handle
+	Request bool       // an ARQ references one of its handles
+	Attempt string     // holder of the erase lease; empty if there is none
+	Running bool       // the lease has not expired
 }
 
 func (d cleaned) refuse(reason string) error {
 	return &cyborg.CleanupError{UUID: d.UUID, State: string(d.State), Reason: reason}
 }
 
-// cleanup changes a device whose row is locked.
+// cleanup locks an NVMe device and calls change in the same transaction.
 func (s *Store) cleanup(ctx context.Context, op, device, attempt string, change func(*tx, cleaned) error) error {
 	err := s.write(ctx, op, func(t *tx) error {
 		d, err := t.lockCleaned(ctx, device)
@@ -199,7 +200,7 @@ func (s *Store) cleanup(ctx context.Context, op, device, attempt string, change 
 	return err
 }
 
-// lockCleaned locks an NVMe device's row, and reads what has the device.
+// lockCleaned locks an NVMe device's row and reads its state and holders.
 func (t *tx) lockCleaned(ctx context.Context, device string) (cleaned, error) {
 	var row struct {
 		ID    int64   `db:"id"`
@@ -232,7 +233,7 @@ func (t *tx) lockCleaned(ctx context.Context, device string) (cleaned, error) {
 	return d, nil
 }
 
-// lead moves a device as the life cycle has it.
+// lead applies a life cycle event to a locked device.
 func (t *tx) lead(ctx context.Context, d cleaned, e nvme.Event) error {
 	next, err := d.State.Next(e)
 	if err != nil {
@@ -242,7 +243,7 @@ func (t *tx) lead(ctx context.Context, d cleaned, e nvme.Event) error {
 	return err
 }
 
-// end ends the attempt that cleans a device.
+// end applies the final event of an erase attempt and deletes its lease.
 func (t *tx) end(ctx context.Context, d cleaned, attempt string, e nvme.Event) error {
 	if d.Attempt != attempt {
 		return d.refuse("another attempt cleans it, or none")
@@ -254,7 +255,7 @@ func (t *tx) end(ctx context.Context, d cleaned, attempt string, e nvme.Event) e
 	return err
 }
 
-// freeDevice gives back the handles of a device that has become available. It comes on offer with the next report.
+// freeDevice frees the handles of a device that has become available. The next report publishes it.
 func (t *tx) freeDevice(ctx context.Context, d cleaned) error {
 	if err := t.clearEraseWait(ctx, d.UUID); err != nil {
 		return err
@@ -268,8 +269,8 @@ func (t *tx) freeDevice(ctx context.Context, d cleaned) error {
 	return err
 }
 
-// move leads a device through an event if its state takes it, and says whether it did. and is a further condition, such as
-// " AND status = 'enabled'", or "".
+// move applies an event if the device's state allows it, and reports whether it did. and is an optional extra
+// condition, such as " AND status = 'enabled'".
 func (t *tx) move(ctx context.Context, device int64, e nvme.Event, at any, and string) (bool, error) {
 	for _, from := range e.From() {
 		to, err := from.Next(e)
@@ -284,7 +285,7 @@ func (t *tx) move(ctx context.Context, device int64, e nvme.Event, at any, and s
 	return false, nil
 }
 
-// inService is the SQL list of the states in which an NVMe device is free or with a guest.
+// inService returns the SQL list of the states in which an NVMe device is free or allocated.
 func inService() string {
 	var list []string
 	for _, s := range nvme.States() {

@@ -38,11 +38,10 @@ func (s *Store) CheckSchema(ctx context.Context) error {
 	return older(id)
 }
 
-// Upgrade brings the database to a revision ([RevisionNamed]), or creates it there when it is empty; at [Head] it also
-// creates the indexes of [Store.MissingIndexes] and the extension tables ([ExtensionVersion]).
-// A database that has all that is left alone; one of a newer Cyborg or
-// of another service is refused untouched with a [*SchemaError]. An upgrade that was interrupted is completed by the
-// next one. On PostgreSQL and SQLite only Head can be created.
+// Upgrade creates or migrates the schema up to a revision ([RevisionNamed]). At [Head] it also creates the indexes of
+// [Store.MissingIndexes] and the extension tables ([ExtensionVersion]). It is idempotent and completes an interrupted
+// upgrade. For a database of a newer Cyborg or another service, it changes nothing and returns a [*SchemaError].
+// PostgreSQL and SQLite support only Head.
 func (s *Store) Upgrade(ctx context.Context, target string) error {
 	target, err := RevisionNamed(target)
 	if err != nil {
@@ -128,14 +127,13 @@ func (s *Store) Stamp(ctx context.Context, target string) error {
 
 const versionTable = "CREATE TABLE IF NOT EXISTS alembic_version (version_num VARCHAR(32) NOT NULL, CONSTRAINT alembic_version_pkc PRIMARY KEY (version_num))"
 
-// schemaState is what a database holds before a change.
+// schemaState describes a database before a migration.
 type schemaState struct {
 	tables   []string
 	revision string
 }
 
-// foreign reports whether a database without a revision holds anything but
-// the beginnings of the first one.
+// foreign reports whether a database without a revision has tables other than those of an interrupted first migration.
 func (st schemaState) foreign() bool {
 	started := slices.Contains(st.tables, "alembic_version")
 	for _, name := range st.tables {
@@ -147,8 +145,7 @@ func (st schemaState) foreign() bool {
 	return false
 }
 
-// strange reports whether a database has tables, and none that every revision
-// of Cyborg has.
+// strange reports whether a database has tables but lacks those that every revision of Cyborg has.
 func (st schemaState) strange() bool {
 	return st.revision == "" && len(st.tables) > 0 && !slices.Contains(st.tables, "deployables") && !slices.Equal(st.tables, []string{"alembic_version"})
 }
@@ -188,7 +185,7 @@ func (s *Store) create(ctx context.Context) error {
 	}
 	s.log.LogAttrs(ctx, slog.LevelInfo, "creating the schema", slog.String("revision", Head))
 	return s.write(ctx, "upgrade", func(t *tx) error {
-		// A second process may have been faster, or an attempt whose COMMIT was not answered.
+		// Another process or an unacknowledged commit may have created the schema.
 		query := "SELECT COUNT(*) FROM sqlite_master WHERE name = 'devices'"
 		if s.d.name == "postgresql" {
 			query = "SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = current_schema() AND table_name = 'devices'"
@@ -231,7 +228,7 @@ func (s *Store) upgradeMySQL(ctx context.Context, st schemaState, to int) error 
 
 func (s *Store) moveVersion(ctx context.Context, from, to string) error {
 	return s.write(ctx, "upgrade", func(t *tx) error {
-		if t.again { // an attempt whose COMMIT was not answered may have moved it
+		if t.again { // an unacknowledged commit may have moved it
 			var now string
 			if _, err := t.one(ctx, &now, "SELECT version_num FROM alembic_version"); err != nil || now == to {
 				return err

@@ -69,7 +69,7 @@ func (c Config) mysqlConfig(u dbURL) (*mysql.Config, error) {
 		return nil, err
 	}
 	c.withoutEffect(u, "client_flag")
-	for _, name := range []string{ // which say what Python makes of the answers, or what LOAD DATA may do
+	for _, name := range []string{ // these affect only Python's result handling or LOAD DATA
 		"charset", "use_unicode", "binary_prefix", "local_infile", "max_allowed_packet", "autocommit", "defer_connect", "plugin",
 	} {
 		u.take(name)
@@ -77,7 +77,7 @@ func (c Config) mysqlConfig(u dbURL) (*mysql.Config, error) {
 	return cfg, nil
 }
 
-// dialFrom dials from an address of this machine, or from the one that a name stands for.
+// dialFrom returns a dialer that binds to a local address or host name.
 func dialFrom(local string) func(ctx context.Context, network, address string) (net.Conn, error) {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		var d net.Dialer
@@ -110,9 +110,8 @@ func (c initConnector) Connect(ctx context.Context) (driver.Conn, error) {
 	return conn, nil
 }
 
-// mysqlTLS follows PyMySQL: a CA means that the chain and the host name are
-// checked, ssl_check_hostname=false leaves the name out, and without a CA the
-// line is encrypted but nothing is verified.
+// mysqlTLS follows PyMySQL: with a CA, the chain and the host name are verified, unless ssl_check_hostname=false skips
+// the name. Without a CA, the connection is encrypted but not verified.
 func mysqlTLS(u dbURL) (*tls.Config, error) {
 	ca, cert, key := u.take("ssl_ca"), u.take("ssl_cert"), u.take("ssl_key")
 	capath, cipher := u.take("ssl_capath"), u.take("ssl_cipher")

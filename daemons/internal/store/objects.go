@@ -7,9 +7,8 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// byHostname reads the rows of one table that belong to a host: the ids of
-// its devices first, because hostname has no index and a join would scan the
-// table once more.
+// byHostname reads a host's rows of one table. It reads the device ids first, because hostname may have no index and a
+// join would scan the table again.
 func byHostname[R any](ctx context.Context, s *Store, op, query, host string) (rows []R, err error) {
 	err = s.read(ctx, op, func(t *tx) error {
 		rows = nil
@@ -54,19 +53,19 @@ func (s *Store) AttachHandlesByHostname(ctx context.Context, host string) ([]cyb
 			" WHERE p.device_id IN ? ORDER BY h.id", host)
 }
 
-// named is the condition that an ARQ names attach handle h, or that a step has it which somebody waits for. Nobody waits for
-// the erase of a drive: its agent must see that no ARQ has it.
+// named is the SQL condition that an ARQ or a lease references attach handle h. Erase leases are excluded, because the
+// erasing agent must see the drive as unreferenced.
 const named = "(EXISTS (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = h.id) OR " + hasNonEraseLease + ")"
 
-// ReferencedAttachHandlesByHostname returns those of a host's attach handles
-// that an ARQ names, whatever its state, or that a step has for one.
+// ReferencedAttachHandlesByHostname returns a host's attach handles that are referenced by an ARQ in any state, or
+// leased for an operation other than an erase.
 func (s *Store) ReferencedAttachHandlesByHostname(ctx context.Context, host string) ([]cyborg.AttachHandleRow, error) {
 	return byHostname[cyborg.AttachHandleRow](ctx, s, "ReferencedAttachHandlesByHostname",
 		"SELECT "+handleColumns+" FROM attach_handles h JOIN deployables p ON p.id = h.deployable_id"+
 			" WHERE p.device_id IN ? AND "+named+" ORDER BY h.id", host)
 }
 
-// handleTopology is where a handle sits.
+// handleTopology identifies the deployable, device and host of a handle.
 type handleTopology struct {
 	Deployable string `db:"deployable_name"`
 	Device     int64  `db:"device_id"`
@@ -74,11 +73,9 @@ type handleTopology struct {
 	Host       string `db:"hostname"`
 }
 
-// UpdateAttachInfo replaces the text of one handle if everything the caller
-// read is still true. The handle's row is locked before anything else is
-// read: it is the row that every allocation and release locks. Errors:
-// [*cyborg.StaleHandleError], [*cyborg.HandleNotFoundError]; nothing is
-// written then.
+// UpdateAttachInfo replaces the attach_info of a handle if the handle still matches the caller's expectation. It first
+// locks the handle's row, as every allocation and release does. After a [*cyborg.StaleHandleError] or
+// [*cyborg.HandleNotFoundError], nothing has changed.
 func (s *Store) UpdateAttachInfo(ctx context.Context, u cyborg.AttachInfoUpdate) (*cyborg.AttachHandleRow, error) {
 	var row cyborg.AttachHandleRow
 	err := s.write(ctx, "UpdateAttachInfo", func(t *tx) error {
@@ -115,15 +112,15 @@ func (s *Store) UpdateAttachInfo(ctx context.Context, u cyborg.AttachInfoUpdate)
 	return &row, nil
 }
 
-// onlyTextIs reports whether the handle is as expected but already carries
-// the new text: an attempt whose COMMIT was not answered had succeeded.
+// onlyTextIs reports whether the handle is as expected but already has the new attach_info, as it does after an
+// unacknowledged commit.
 func onlyTextIs(u cyborg.AttachInfoUpdate, now cyborg.HandleExpectation) bool {
 	u.Expected.AttachInfo = u.AttachInfo
 	return u.Expected == now
 }
 
-// expectation reads what surrounds a handle whose row is locked. Plain reads
-// are enough: the peer deletes handles before their parents.
+// expectation reads the parents and references of a locked handle. They need no lock, because Python Cyborg deletes
+// handles before their parents.
 func (t *tx) expectation(ctx context.Context, row cyborg.AttachHandleRow) (cyborg.HandleExpectation, error) {
 	x := cyborg.HandleExpectation{
 		DeployableID: row.DeployableID, ControlpathID: row.CpidID,
@@ -141,9 +138,8 @@ func (t *tx) expectation(ctx context.Context, row cyborg.AttachHandleRow) (cybor
 	return x, err
 }
 
-// later is the time to write into updated_at when it also serves as a
-// version: always after the one that was read, whatever the column's
-// resolution.
+// later returns the next value of an updated_at column that serves as a version. It is later than read at any column
+// precision.
 func (s *Store) later(read time.Time) time.Time {
 	now := s.d.truncate(s.now())
 	if next := read.Add(time.Second); !read.IsZero() && now.Before(next) {

@@ -9,10 +9,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Withdraw takes deployables off offer and claims their rows: updated_at, by
-// which a claim is known, becomes a time after every one that was seen. All
-// of the rows must be as seen, or [reconcile.ErrStale] is returned and none
-// is changed.
+// Withdraw unpublishes deployables and claims their rows by advancing updated_at. If any row differs from the version
+// in seen, it changes nothing and returns [reconcile.ErrStale].
 func (s *Store) Withdraw(ctx context.Context, seen []reconcile.Version) ([]reconcile.Claim, error) {
 	if len(seen) == 0 {
 		return nil, nil
@@ -49,8 +47,7 @@ func (s *Store) Withdraw(ctx context.Context, seen []reconcile.Version) ([]recon
 	return claims, nil
 }
 
-// withdrawn reports whether an earlier attempt, whose COMMIT was not
-// answered, has claimed the rows.
+// withdrawn reports whether an unacknowledged commit has already claimed the rows.
 func (t *tx) withdrawn(ctx context.Context, part []reconcile.Version, at time.Time) bool {
 	mine := make([]reconcile.Version, len(part))
 	for i, v := range part {
@@ -62,8 +59,8 @@ func (t *tx) withdrawn(ctx context.Context, part []reconcile.Version, at time.Ti
 	return err == nil && n == len(part)
 }
 
-// versions writes the condition that each row is as it was seen. Rows that
-// share a version share an IN list.
+// versions returns the SQL condition that each row has its expected version. Rows with the same version share an IN
+// list.
 func (s *Store) versions(vs []reconcile.Version) (where string, args []any) {
 	groups := map[time.Time][]int64{}
 	var order []time.Time
@@ -95,8 +92,8 @@ func (s *Store) versions(vs []reconcile.Version) (where string, args []any) {
 	return b.String(), args
 }
 
-// Offer puts deployables on offer where the claim still holds and returns the
-// claims that do not. It leaves updated_at alone, which stays the version.
+// Offer publishes the deployables whose claims are still valid and returns the other claims. It does not change their
+// versions.
 func (s *Store) Offer(ctx context.Context, claims []reconcile.Claim) (lost []reconcile.Claim, err error) {
 	if len(claims) == 0 {
 		return nil, nil
@@ -131,7 +128,7 @@ func (t *tx) offer(ctx context.Context, claims []reconcile.Claim) (int64, error)
 	return t.exec(ctx, "UPDATE deployables SET rp_uuid = CASE id"+set.String()+" END WHERE rp_uuid IS NULL AND ("+where+")", append(args, more...)...)
 }
 
-// notOffered finds the claims whose row does not carry their offer.
+// notOffered returns the claims whose rows do not have the claimed provider and version.
 func (t *tx) notOffered(ctx context.Context, claims []reconcile.Claim) (lost []reconcile.Claim, err error) {
 	var rows []struct {
 		ID        int64      `db:"id"`

@@ -21,24 +21,23 @@ var (
 	_ cyborg.Store    = (*Store)(nil)
 )
 
-// Store is a database in use. Make one with [Open] or [Connect]; it is safe
-// for concurrent use and holds connections until [Store.Close].
+// Store is an open database, created by [Open] or [Connect]. It is safe for concurrent use and holds connections until
+// [Store.Close].
 type Store struct {
 	db     *sqlx.DB
 	d      dialect
 	now    func() time.Time
 	log    *slog.Logger
 	fault  func(Point) error
-	writer chan struct{} // one token: the writer of an engine that has only one
-	idle   int           // connections kept while nobody needs them
+	writer chan struct{} // semaphore for engines that allow only one writer
+	idle   int           // maximum number of idle connections
 	// asFound: see Config.Existing.
 	asFound bool
 	// extended caches a positive answer of [Store.HasExtensions].
 	extended atomic.Bool
 }
 
-// Open connects to the database and refuses it when its schema is not the one
-// of revision [Head]. Errors are those of [Connect] and [*SchemaError].
+// Open connects to a database whose schema is at revision [Head]. It returns a [*SchemaError] or an error of [Connect].
 func Open(ctx context.Context, cfg Config) (*Store, error) {
 	s, err := Connect(ctx, cfg)
 	if err != nil {
@@ -57,23 +56,21 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// keepLog lets readers of a SQLite file go on beside its writer. The mode is
-// written into the file, so it waits until the file is known to be Cyborg's.
+// keepLog switches a SQLite file to WAL mode, so that a writer does not block readers. The mode is persistent, so call
+// it only for a file known to be Cyborg's.
 func (s *Store) keepLog(ctx context.Context) error {
 	if s.d.name != "sqlite" || s.asFound {
 		return nil
 	}
 	_, err := s.db.ExecContext(ctx, "PRAGMA journal_mode = WAL")
 	if isKind(err, ReadOnly) {
-		return nil // a reader takes the file as it is
+		return nil // a read-only file keeps its mode
 	}
 	return wrap(ctx, "open", err)
 }
 
-// Connect connects to the database without looking at its schema. While the
-// server cannot be reached it tries again as [Config.Attempts] says; a
-// password or a name that is refused ends it at once. Errors are [*URLError]
-// and [*Error].
+// Connect connects to the database without checking its schema. It retries an unreachable server up to
+// [Config.Attempts] times, but fails at once on wrong credentials or a wrong name. Errors are [*URLError] and [*Error].
 func Connect(ctx context.Context, cfg Config) (*Store, error) {
 	cfg = cfg.withDefaults()
 	u, err := parseURL(cfg.URL, cfg.Parameters)
@@ -125,8 +122,8 @@ func (s *Store) firstConnection(ctx context.Context, cfg Config) error {
 	}
 }
 
-// Close ends every connection. Transactions that are running fail.
-// One that the server has ended already is closed, too.
+// Close closes all connections; running transactions fail. A connection that the server has already closed is not an
+// error.
 func (s *Store) Close() error {
 	if err := s.db.Close(); err != nil && !lostConnection(err) {
 		return err

@@ -14,8 +14,8 @@ type Options interface {
 	IsSet(group, option string) bool
 }
 
-// OptionsOf is what the [database] section says. Without a connection it is the file cyborg.sqlite in [DEFAULT]
-// state_path, as the peer's default.
+// OptionsOf converts the [database] section. As in Python Cyborg, the default connection is the file cyborg.sqlite in
+// [DEFAULT] state_path.
 func OptionsOf(o Options) Config {
 	const group = "database"
 	seconds := func(option string) time.Duration { return time.Duration(o.Int(group, option)) * time.Second }
@@ -36,7 +36,7 @@ func OptionsOf(o Options) Config {
 		c.PoolSize, c.Unlimited = math.MaxInt32, true
 	case c.Overflow < 0:
 		c.Unlimited = true
-	case c.Overflow == 0: // none; zero is the default here
+	case c.Overflow == 0: // in Config, zero would select the default
 		c.Overflow = -1
 	}
 	if c.Attempts == 0 { // likewise
@@ -45,8 +45,8 @@ func OptionsOf(o Options) Config {
 	return c
 }
 
-// CheckURL reports what is wrong with the URL, its options and the files that they name, without connecting: a
-// *[URLError]; or an *[Error] for a SQLite file that can neither be opened nor made. Log gets what [Connect] warns of.
+// CheckURL validates the URL, its options and the files that they name, without connecting. It returns a *[URLError],
+// or an *[Error] for a SQLite file that cannot be opened or created. It logs the same warnings as [Connect].
 func (c Config) CheckURL() error {
 	u, err := parseURL(c.URL, c.Parameters)
 	if err != nil {
@@ -58,7 +58,7 @@ func (c Config) CheckURL() error {
 	return u.checkFile()
 }
 
-// Embedded says whether the database is a file of this process's own, which it creates when there is none.
+// Embedded reports whether the database is SQLite, which the process creates on demand.
 func (c Config) Embedded() bool {
 	u, err := parseURL(c.URL, c.Parameters)
 	return err == nil && u.backend == "sqlite"

@@ -7,8 +7,8 @@ import (
 	"github.com/jmoiron/sqlx"
 )
 
-// busyConnections is how many transactions one Store runs at once unless its pool is larger. More of them make a server
-// no faster, and a default MariaDB takes 151 connections from everybody together.
+// busyConnections limits the concurrent transactions of a Store, unless its pool is larger. More do not increase
+// throughput, and MariaDB allows only 151 connections in total by default.
 const busyConnections = 10
 
 // transactions is the number of connections that may be open at once, each with one transaction; 0 means no limit.
@@ -19,15 +19,15 @@ func (c Config) transactions() int {
 	return min(max(busyConnections, c.PoolSize), c.PoolSize+c.Overflow)
 }
 
-// session lends fn a connection. When its error says that the connection is of no more use, it is thrown away, and the
-// idle ones with it: they may lead to the same server. A SQLite file is the same for every connection, and a database
-// in memory ends with its only one.
+// session calls fn with a connection. If fn's error makes the connection unusable, it is discarded together with the
+// idle ones, which may lead to the same server. SQLite connections are never discarded, because that would destroy an
+// in-memory database.
 func (s *Store) session(ctx context.Context, fn func(*sqlx.Conn) error) error {
 	conn, err := s.db.Connx(ctx)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = conn.Close() }() // returns it, unless it has been thrown away
+	defer func() { _ = conn.Close() }() // returns the connection to the pool unless it was discarded
 	err = fn(conn)
 	if s.d.name != "sqlite" && endsSession(err) {
 		_ = conn.Raw(func(any) error { return driver.ErrBadConn })

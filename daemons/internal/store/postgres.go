@@ -11,9 +11,8 @@ import (
 	"github.com/lib/pq"
 )
 
-// postgresConnector makes connections that a caller's deadline ends even when
-// the server does not answer any more. lib/pq then only asks the server, over
-// a second connection, to cancel the query, and goes on reading.
+// postgresConnector creates connections that honor a deadline even if the server hangs. On its own, lib/pq only sends a
+// cancel request over a second connection and keeps reading.
 type postgresConnector struct{ dsn string }
 
 // Connect implements driver.Connector.
@@ -36,7 +35,7 @@ func (c postgresConnector) Connect(ctx context.Context) (driver.Conn, error) {
 	return postgresConn{all, d}, nil
 }
 
-// postgresDriverConn is what lib/pq's connections can do.
+// postgresDriverConn lists the interfaces that lib/pq's connections implement.
 type postgresDriverConn interface {
 	driver.Conn
 	driver.ConnBeginTx
@@ -66,14 +65,13 @@ func (c postgresConn) BeginTx(ctx context.Context, opts driver.TxOptions) (drive
 // Driver implements driver.Connector.
 func (c postgresConnector) Driver() driver.Driver { return &pq.Driver{} }
 
-// cancelPatience is how long a query may go on that has been cancelled.
+// cancelPatience is the time that a cancelled query gets to finish.
 const cancelPatience = 2 * time.Second
 
-// cancelDialer dials for one connection. Whatever is dialled after it has been
-// established is a request to cancel its query.
+// cancelDialer is the dialer of one connection. Once that is established, any further dial is a cancel request.
 type cancelDialer struct {
 	mu          sync.Mutex
-	conn        net.Conn // the last one dialled, until established the attempt
+	conn        net.Conn // the main connection, or the latest attempt to establish it
 	cancellable bool
 }
 
@@ -83,8 +81,8 @@ func (d *cancelDialer) established() {
 	d.cancellable = true
 }
 
-// interrupt ends what the connection is doing. The connection is not used
-// again, so the deadline may stay.
+// interrupt sets a read deadline that ends the current query. The connection is not reused, so the deadline is never
+// reset.
 func (d *cancelDialer) interrupt() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -15,8 +15,7 @@ type Profile struct {
 	ID   int64
 	UUID string
 	Name string
-	// Groups as the column holds them, key order included; nil when the
-	// column cannot be read, and then GroupsErr says why.
+	// Groups keeps the stored key order. It is nil if the column cannot be parsed; GroupsErr then has the reason.
 	Groups      []arq.Group
 	GroupsErr   error
 	Description *string
@@ -45,9 +44,8 @@ func (r profileRow) decode() *Profile {
 	return p
 }
 
-// CreateProfile stores a profile and returns it with what was filled in: id,
-// created_at and, when p has none, uuid and created_at. An existing name or
-// uuid is a [*DuplicateError].
+// CreateProfile stores a profile and returns it with its id. It generates the UUID and creation time if they are unset.
+// An existing name or UUID gives a [*DuplicateError].
 func (s *Store) CreateProfile(ctx context.Context, p Profile) (Profile, error) {
 	p.UUID = orDefault(p.UUID, uuid.NewString())
 	created := p.CreatedAt
@@ -57,7 +55,7 @@ func (s *Store) CreateProfile(ctx context.Context, p Profile) (Profile, error) {
 	var row profileRow
 	err := s.write(ctx, "CreateProfile", func(t *tx) error {
 		row = profileRow{}
-		if t.again { // an attempt whose COMMIT was not answered may have stored it
+		if t.again { // an unacknowledged commit may have stored it
 			if done, err := t.one(ctx, &row, selectProfiles+" WHERE uuid = ?", p.UUID); done || err != nil {
 				return err
 			}
@@ -74,7 +72,7 @@ func (s *Store) CreateProfile(ctx context.Context, p Profile) (Profile, error) {
 		return err
 	})
 	if isKind(err, Duplicate) {
-		// Another transaction was faster; its row says which value it was.
+		// A concurrent transaction inserted first; find out which value collides.
 		err = s.read(ctx, "CreateProfile", func(t *tx) error { return t.checkProfile(ctx, p) })
 		if err == nil {
 			err = &DuplicateError{Resource: "Device Profile", Key: "name", Value: p.Name}
@@ -86,8 +84,8 @@ func (s *Store) CreateProfile(ctx context.Context, p Profile) (Profile, error) {
 	return *row.decode(), nil
 }
 
-// checkProfile looks for the values that must be unique. Schemas made by the
-// peer's create_schema have no unique index on the uuid alone.
+// checkProfile rejects a duplicate name or UUID. Schemas from Python Cyborg's create_schema have no unique index on the
+// UUID alone.
 func (t *tx) checkProfile(ctx context.Context, p Profile) error {
 	var rows []profileRow
 	if err := t.all(ctx, &rows, selectProfiles+" WHERE uuid = ? OR name = ?", p.UUID, p.Name); err != nil {
@@ -147,9 +145,8 @@ func (s *Store) Profiles(ctx context.Context) ([]Profile, error) {
 	return out, err
 }
 
-// DeleteProfile deletes a profile by uuid. A missing one is an
-// [*arq.NotFoundError]; one that an ARQ names is an [*Error] of kind
-// [Referenced].
+// DeleteProfile deletes a profile by UUID. It returns an [*arq.NotFoundError] if there is none, and an [*Error] of kind
+// [Referenced] if an ARQ uses it.
 func (s *Store) DeleteProfile(ctx context.Context, id string) error {
 	return s.write(ctx, "DeleteProfile", func(t *tx) error {
 		n, err := t.exec(ctx, "DELETE FROM device_profiles WHERE uuid = ?", id)

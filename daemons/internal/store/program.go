@@ -9,8 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// DeployableInUseError says that a deployable cannot be programmed because
-// somebody has an attach handle of it.
+// DeployableInUseError reports that a deployable cannot be programmed because one of its attach handles is in use.
 type DeployableInUseError struct {
 	Deployable string // uuid
 	Handle     string // uuid
@@ -21,12 +20,10 @@ func (e *DeployableInUseError) Error() string {
 	return fmt.Sprintf("deployable %s is in use: attach handle %s is not free", e.Deployable, e.Handle)
 }
 
-// ProgramDeployable claims every attach handle of a deployable, as binds would,
-// for a step that programs it without a request. It returns the uuid of its device
-// and the name of the attempt, which [Store.RenewSteps] and [Store.EndStep] know. Until the latter
-// names the image nobody knows what the deployable carries. When a handle is not
-// free the answer is a [*DeployableInUseError], and while another deployable of
-// the device is being programmed a [*DeviceBusyError].
+// ProgramDeployable leases all attach handles of a deployable for programming without an ARQ. It returns the device's
+// UUID and the attempt to pass to [Store.RenewSteps] and [Store.EndStep]. The deployable's image is unknown until
+// EndStep records it. It returns a [*DeployableInUseError] if a handle is not free, and a [*DeviceBusyError] while
+// another deployable of the device is being programmed.
 func (s *Store) ProgramDeployable(ctx context.Context, deployable string) (device, attempt string, err error) {
 	attempt = "program " + uuid.NewString()
 	err = s.write(ctx, "ProgramDeployable", func(t *tx) error {

@@ -12,8 +12,8 @@ import (
 
 var _ reconcile.Renamer = (*Store)(nil)
 
-// Owners reads, in one snapshot, what the hosts have that have deployables of
-// these names, sorted by their names.
+// Owners returns the inventories of the hosts that have deployables with these names, sorted by host and read in one
+// snapshot.
 func (s *Store) Owners(ctx context.Context, deployables []string) (owners []reconcile.Inventory, err error) {
 	err = s.read(ctx, "Owners", func(t *tx) error {
 		owners = nil
@@ -44,8 +44,8 @@ func (s *Store) Owners(ctx context.Context, deployables []string) (owners []reco
 	return owners, err
 }
 
-// RenameHost gives the devices of a host, and the requests bound there, another
-// host's name: the agent that a request's steps are sent to has that name, too.
+// RenameHost changes the hostname of a host's devices and ARQs. ARQs are included because their hostname addresses the
+// agent.
 func (s *Store) RenameHost(ctx context.Context, from, to string) error {
 	return s.write(ctx, "RenameHost", func(t *tx) error {
 		if _, err := t.exec(ctx, "UPDATE devices SET hostname = ? WHERE hostname = ?", to, from); err != nil {
@@ -56,9 +56,8 @@ func (s *Store) RenameHost(ctx context.Context, from, to string) error {
 	})
 }
 
-// elsewhere lists those of the uuids that rows of other hosts have: a device
-// keeps its uuid when its host is renamed, and another machine may get the
-// host's former name.
+// elsewhere returns the given UUIDs that devices of other hosts use. This happens when a host is renamed and another
+// machine gets its former name.
 func (t *tx) elsewhere(ctx context.Context, host string, uuids []string) (map[string]bool, error) {
 	var rows []struct {
 		UUID     string `db:"uuid"`
@@ -69,15 +68,15 @@ func (t *tx) elsewhere(ctx context.Context, host string, uuids []string) (map[st
 	}
 	taken := map[string]bool{}
 	for _, r := range rows {
-		if !strings.EqualFold(r.Hostname, host) { // MySQL knows a host in any spelling
+		if !strings.EqualFold(r.Hostname, host) { // MySQL matches host names case-insensitively
 			taken[r.UUID] = true
 		}
 	}
 	return taken, nil
 }
 
-// uuidAfter is the uuid of a device whose own one is taken by another host's.
-// Two conductors that add the device meet there as well.
+// uuidAfter derives a replacement for a device UUID that another host uses. It is deterministic, so that concurrent
+// inserts still collide.
 func uuidAfter(taken string) string {
 	return uuid.NewSHA1(uuid.NameSpaceOID, []byte(taken)).String()
 }

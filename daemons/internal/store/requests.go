@@ -12,8 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// requestRow is an ARQ with the handle it owns, its deployable and the device
-// behind them.
+// requestRow is an ARQ joined with its handle, deployable and device.
 type requestRow struct {
 	ID             int64      `db:"id"`
 	UUID           string     `db:"uuid"`
@@ -64,7 +63,7 @@ func (t *tx) requests(ctx context.Context, where string, args ...any) ([]arq.Req
 	for _, r := range found {
 		profiles[r.ID] = r.decode()
 	}
-	if t.bare && len(found) < len(profiles) { // deleted after the requests were read, and they with it
+	if t.bare && len(found) < len(profiles) { // a profile and its requests were deleted between the statements
 		return nil, errChanged
 	}
 	out := make([]arq.Request, len(rows))
@@ -97,8 +96,7 @@ func (r requestRow) request(p *Profile) arq.Request {
 	return q
 }
 
-// handleInfo keeps a text that is no JSON object as an empty one: it must not
-// stop the lists it is in.
+// handleInfo parses attach_info. An invalid value becomes an empty object, so that one bad row cannot fail a listing.
 func handleInfo(text string) arq.HandleInfo {
 	info, err := arq.ParseHandleInfo(text)
 	if err != nil {
@@ -119,8 +117,8 @@ func (t *tx) request(ctx context.Context, id string) (arq.Request, error) {
 	return rs[0], nil
 }
 
-// lockRequest locks an ARQ's row and reads the ARQ without its handle. The row
-// is read by the locking statement itself: what is read later cannot be older.
+// lockRequest locks an ARQ's row and reads the ARQ without its handle. The locking statement reads the row, so later
+// reads are at least as recent.
 func (t *tx) lockRequest(ctx context.Context, id string) (arq.Request, error) {
 	var row requestRow
 	found, err := t.one(ctx, &row, "SELECT "+requestColumns+" FROM extended_accelerator_requests e WHERE e.uuid = ?"+t.s.d.forUpdate, id)
@@ -171,7 +169,7 @@ func (s *Store) CreateARQs(ctx context.Context, news []arq.New) (out []arq.Reque
 		return []arq.Request{q}, nil
 	}
 	err = s.write(ctx, "CreateARQs", func(t *tx) error {
-		if t.again { // an attempt whose COMMIT was not answered may have created them
+		if t.again { // an unacknowledged commit may have created them
 			if out, err = t.requestsInOrder(ctx, ids); err != nil || len(out) > 0 {
 				return err
 			}
@@ -201,11 +199,11 @@ func duplicateRequest(err error, ids []string) error {
 	return err
 }
 
-// createOne creates a request of a profile whose id is known. It needs no transaction: only the last statement writes, and
-// what it stores is known without a look. Clients make requests one by one, so this is what they wait for.
+// createOne is the fast path for a single request with a known profile id, which is how clients create them. It needs
+// no transaction, because only the last statement writes and the row need not be read back.
 func (s *Store) createOne(ctx context.Context, id string, n arq.New) (q arq.Request, err error) {
 	err = s.writeOne(ctx, "CreateARQs", func(t *tx) error {
-		if t.again { // an attempt that was not answered may have created it
+		if t.again { // an unacknowledged insert may have created it
 			if found, err := t.requests(ctx, "e.uuid = ?", id); err != nil || len(found) > 0 {
 				q = first(found)
 				return err

@@ -14,14 +14,14 @@ const Head = "b47c8f2d1e3a"
 type revision struct {
 	id    string
 	title string
-	// mysql brings a MySQL database from the revision before to this one.
-	// The other engines are created at Head: the peer cannot migrate them.
+	// mysql migrates a MySQL database from the previous revision. The other engines are created at Head, because Python
+	// Cyborg cannot migrate them.
 	mysql []ddl
 }
 
-// SchemaError says that the database is not one this program may use.
+// SchemaError reports a database schema that this program cannot use.
 type SchemaError struct {
-	// Revision is what alembic_version holds; empty for nothing.
+	// Revision is the content of alembic_version; empty if there is none.
 	Revision string
 	// Reason says what is wrong and what to do.
 	Reason string
@@ -48,8 +48,8 @@ func position(id string) int {
 	return i + 1
 }
 
-// RevisionNamed returns the revision that alembic means by a name: its id, the beginning of it that no other has, "head"
-// or "heads"; empty means [Head] too. Relative names ("+1") and "base" are not known.
+// RevisionNamed resolves a revision name as alembic does: an id, a unique prefix, "head" or "heads". The empty name
+// means [Head]. Relative names ("+1") and "base" are not supported.
 func RevisionNamed(name string) (string, error) {
 	if name == "" || name == "head" || name == "heads" {
 		return Head, nil
@@ -69,12 +69,12 @@ func RevisionNamed(name string) (string, error) {
 	return "", fmt.Errorf("revision %s could be %s; write more of it", name, strings.Join(found, " or "))
 }
 
-// older explains a revision before Head.
+// older returns the error for a revision before Head.
 func older(id string) *SchemaError {
 	return &SchemaError{id, "older than " + Head + " of this release; back up the database and run cyborg-dbsync upgrade"}
 }
 
-// unknown explains a revision that is not in the chain.
+// unknown returns the error for a revision that is not in the chain.
 func unknown(id string) *SchemaError {
 	return &SchemaError{id, "not known to this release: the database belongs to a newer Cyborg or to another service; nothing was changed"}
 }

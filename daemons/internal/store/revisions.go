@@ -31,7 +31,7 @@ func deviceTypes(values ...string) []ddl {
 	return []ddl{modifyColumn("devices", "type", enum(values...)+" NOT NULL")}
 }
 
-// initialTables had one table of accelerators; the third revision drops them.
+// initialTables are the tables of the first revision. The third revision drops them.
 var initialTables = []ddl{
 	table("accelerators", innoDB, "uuid VARCHAR(36) NOT NULL", "name VARCHAR(255) NOT NULL", "description TEXT",
 		"project_id VARCHAR(36)", "user_id VARCHAR(36)", "device_type TEXT NOT NULL", "acc_type TEXT", "acc_capability TEXT",
@@ -52,7 +52,7 @@ var initialTables = []ddl{
 	addIndex("attributes", "attributes_deployable_id_idx", "deployable_id"),
 }
 
-// quotaTables are created and never used.
+// quotaTables are unused in Python Cyborg. See lease.go for this package's use of them.
 var quotaTables = []ddl{
 	table("quota_usages", "", "project_id VARCHAR(255)", "user_id VARCHAR(255)", "resource VARCHAR(255) NOT NULL",
 		"in_use INTEGER NOT NULL", "reserved INTEGER NOT NULL", "until_refresh INTEGER"),
@@ -66,8 +66,7 @@ var quotaTables = []ddl{
 	addIndex("reservations", "reservations_uuid_idx", "uuid"),
 }
 
-// newSchema drops the tables of the first revision with what they hold and
-// creates today's.
+// newSchema drops the tables of the first revision, including their data, and creates the current ones.
 var newSchema = []ddl{
 	dropOldTable("attributes"),
 	dropOldTable("deployables"),

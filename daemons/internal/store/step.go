@@ -10,54 +10,50 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// StepExpiry is how long the mark of a step counts as that of a running one
-// after it was renewed last, by the database's clock. An expired mark frees
-// nothing: it says that nobody knows how the step ended.
+// StepExpiry is the lifetime of a lease after its last renewal, by the database's clock. Expiry frees nothing: it means
+// that the outcome of the host operation is unknown.
 const StepExpiry = 90 * time.Second
 
-// ErrStepLost says that a step is not the caller's any more: an operator has
-// released it, or somebody else has taken it over after it had expired.
+// ErrStepLost reports that the caller has lost its lease: an operator released it, or another process took it over
+// after it expired.
 var ErrStepLost = errors.New("the step is not this conductor's any more")
 
-// ErrLoaded says that a device carries the image already that a request wants.
+// ErrLoaded reports that the device already has the requested image.
 var ErrLoaded = errors.New("the device carries the image already")
 
-// DeviceBusyError says that a device cannot be programmed now, because it is
-// being programmed already, or because nobody knows whether it still is.
+// DeviceBusyError reports that a device cannot be programmed because another programming is running or has an unknown
+// outcome.
 type DeviceBusyError struct {
 	Device string // uuid
-	Handle string // uuid of the attach handle that the programming has
+	Handle string // UUID of the attach handle that the other programming has leased
 }
 
 // Error implements error.
 func (e *DeviceBusyError) Error() string {
-	return fmt.Sprintf("device %s is being programmed for attach handle %s (cyborg-conductor steps)", e.Device, e.Handle)
+	return fmt.Sprintf("device %s is being programmed for attach handle %s (see cyborg-manage operation list)", e.Device, e.Handle)
 }
 
-// Attempt names the bind that a request was begun with, and with it the run of
-// its step: the time of the last change differs from bind to bind, see later.
+// Attempt returns the identifier of a request's current bind and of its lease. Each bind has a distinct updated_at; see
+// nextVersion.
 func Attempt(started arq.Request) string {
 	return started.UUID + " " + started.UpdatedAt.UTC().Format(time.RFC3339Nano)
 }
 
-// beginStep marks the handle of a request that became BindStarted. The
-// handle's row is locked.
+// beginStep leases the locked handle of a request that became BindStarted.
 func (t *tx) beginStep(ctx context.Context, q *arq.Request) error {
 	return t.mark(ctx, stepMark{handle: *q.Handle, attempt: Attempt(*q), kind: q.Step(), request: q.ID})
 }
 
-// AskHost notes that the host is about to be asked for something: from then on
-// only its answer says how the step ended. [ErrStepLost]: it must not be asked.
+// AskHost records that the host is about to be called. From then on, only the host's reply determines the outcome.
+// After [ErrStepLost], the host must not be called.
 func (s *Store) AskHost(ctx context.Context, attempt string) error {
 	return s.write(ctx, "AskHost", func(t *tx) error { return t.askHost(ctx, attempt) })
 }
 
-// StartProgramming notes that the FPGA of a started bind is about to be
-// programmed. Until [Store.Finish] or [Store.EndStep] names the image nobody
-// knows what the deployable carries, so its bitstream_id goes and a later bind
-// programs it again. A request that is not BindStarted by that bind any more is
-// an [*arq.BadStateError]; while any handle of the device is being programmed
-// for, the answer is a [*DeviceBusyError]. [ErrLoaded]: nothing needs doing.
+// StartProgramming records that the FPGA of a started bind is about to be programmed. It clears bitstream_id until
+// [Store.Finish] or [Store.EndStep] records the image, so that a later bind repeats an interrupted programming. It
+// returns an [*arq.BadStateError] if the bind is no longer in progress, a [*DeviceBusyError] while the device is being
+// programmed, and [ErrLoaded] if no programming is needed.
 func (s *Store) StartProgramming(ctx context.Context, started arq.Request) error {
 	return s.write(ctx, "StartProgramming", func(t *tx) error {
 		q, err := t.lockOwner(ctx, started.UUID)
@@ -85,8 +81,7 @@ func (s *Store) StartProgramming(ctx context.Context, started arq.Request) error
 	})
 }
 
-// loaded reports whether the deployable of a request carries the image that it
-// wants: whoever had the device before may have loaded it.
+// loaded reports whether the request's deployable already has the requested image.
 func (t *tx) loaded(ctx context.Context, q arq.Request) (bool, error) {
 	want, err := q.Group.Program()
 	if err != nil || want.BitstreamID == "" {
@@ -97,7 +92,7 @@ func (t *tx) loaded(ctx context.Context, q arq.Request) (bool, error) {
 	return value(carries) == want.BitstreamID, err
 }
 
-// alone locks a device and refuses it while another attempt programs it.
+// alone locks a device and fails if another attempt is programming it.
 func (t *tx) alone(ctx context.Context, d arq.Device, attempt string) error {
 	var id int64
 	if _, err := t.one(ctx, &id, "SELECT id FROM devices WHERE id = ?"+t.s.d.forUpdate, d.ID); err != nil {
@@ -110,10 +105,9 @@ func (t *tx) alone(ctx context.Context, d arq.Device, attempt string) error {
 	return err
 }
 
-// EndStep takes the mark off: the step has ended, and its bind without it. An
-// image that it has loaded becomes the deployable's bitstream_id. A handle that
-// no request names is free. A step that is not this attempt's any more is left
-// alone.
+// EndStep deletes the leases of a host operation that has no bind to finish. It records a loaded image as the
+// deployable's bitstream_id and frees handles that no request references. It does nothing if the attempt has lost its
+// lease.
 func (s *Store) EndStep(ctx context.Context, attempt, bitstream string) error {
 	return s.write(ctx, "EndStep", func(t *tx) error {
 		handles, err := t.lockLeasedHandles(ctx, attempt) // all of one deployable
@@ -136,8 +130,7 @@ func (s *Store) EndStep(ctx context.Context, attempt, bitstream string) error {
 	})
 }
 
-// freeOwnerless gives back a handle whose step ends and that no request names.
-// Those of NVMe devices are in use until the device is erased.
+// freeOwnerless frees a handle that no request references. Handles of NVMe devices stay in use until the erase.
 func (t *tx) freeOwnerless(ctx context.Context, handle int64) error {
 	_, err := t.exec(ctx, "UPDATE attach_handles SET in_use = FALSE, updated_at = ? WHERE id = ? AND in_use = TRUE AND NOT EXISTS"+
 		" (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = attach_handles.id) AND NOT EXISTS"+

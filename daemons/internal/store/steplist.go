@@ -9,27 +9,25 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// Step is a step that has an attach handle.
+// Step is a host operation that has a lease on an attach handle.
 type Step struct {
-	// Attempt names the run of the step that has the mark.
+	// Attempt identifies the lease holder.
 	Attempt string
 	Kind    arq.Step
-	// Asked says that the host was asked for something.
+	// Asked is true if the host may have been called.
 	Asked bool
-	// Running says that the mark has not expired. How a step ended that is not
-	// running nobody knows.
+	// Running is true until the lease expires. After that, the operation's outcome is unknown.
 	Running bool
-	// Since is when the step began or, when it is not running, when it was last
-	// known to run.
+	// Since is the start of a running operation, or the last renewal of an expired lease.
 	Since time.Time
-	// Host, Device (its uuid) and Handle are empty when a Python conductor has
-	// deleted them, but for the handle's uuid.
+	// Host, Device (a UUID) and Handle are empty, except for the handle's UUID, if a Python conductor has deleted the
+	// rows.
 	Host, Device string
 	Handle       arq.Handle
-	Request      string // uuid of a request that has the handle, too; may be empty
+	Request      string // UUID of a request that references the handle; may be empty
 }
 
-// Steps lists every step that has an attach handle, the oldest first.
+// Steps lists all host operations that have a lease, oldest first.
 func (s *Store) Steps(ctx context.Context) (out []Step, err error) {
 	err = s.read(ctx, "Steps", func(t *tx) error {
 		rows, err := t.listLeases(ctx)
@@ -56,8 +54,7 @@ func (r stepRow) step() Step {
 
 func stepKind(resource string) arq.Step { return arq.Step(strings.TrimPrefix(resource, stepPrefix)) }
 
-// StepRunningError says that a step is not released because somebody works on
-// it.
+// StepRunningError reports that a lease was not released because its operation is still running.
 type StepRunningError struct {
 	Handle string
 	Kind   arq.Step
@@ -68,10 +65,9 @@ func (e *StepRunningError) Error() string {
 	return fmt.Sprintf("the %s step that has attach handle %s is running", e.Kind, e.Handle)
 }
 
-// ReleaseStep takes the mark off an attach handle because an operator says that
-// its step has ended. The handle is free then, or stays with the request that
-// has it. One that is running is refused unless force is set:
-// [*StepRunningError]. None at all is an [*arq.NotFoundError].
+// ReleaseStep deletes the lease on an attach handle at an operator's request. The handle is freed unless a request
+// references it. An unexpired lease gives a [*StepRunningError] unless force is set; a missing lease gives an
+// [*arq.NotFoundError].
 func (s *Store) ReleaseStep(ctx context.Context, handle string, force bool) (kind arq.Step, err error) {
 	err = s.write(ctx, "ReleaseStep", func(t *tx) error {
 		row, found, err := t.lockHandleLease(ctx, handle)
@@ -79,7 +75,7 @@ func (s *Store) ReleaseStep(ctx context.Context, handle string, force bool) (kin
 		switch {
 		case err != nil:
 			return err
-		case !found && t.again: // an attempt whose COMMIT was not answered released it
+		case !found && t.again: // an unacknowledged commit released it
 			return nil
 		case !found:
 			return &arq.NotFoundError{Resource: "Step", Msg: "with attach handle uuid=" + handle}

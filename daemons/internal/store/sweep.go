@@ -9,8 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Unnotified returns the requests that were resolved since a time: Nova may
-// not have been told.
+// Unnotified returns the requests resolved since the given time, whose events may not have reached Nova.
 func (s *Store) Unnotified(ctx context.Context, since time.Time) ([]arq.Request, error) {
 	return s.requestsWhere(ctx, "Unnotified",
 		"e.state IN ('Bound', 'BindFailed') AND e.instance_uuid IS NOT NULL AND e.updated_at >= ?", s.d.time(since))
@@ -24,22 +23,20 @@ func (s *Store) requestsWhere(ctx context.Context, op, where string, args ...any
 	return out, err
 }
 
-// OwedCleanup is an NVMe device that waits for its erasure, or is being erased.
+// OwedCleanup is an NVMe device whose erase is pending or running.
 type OwedCleanup struct {
 	UUID  string                `db:"uuid"`
 	Host  string                `db:"hostname"`
 	State reconcile.DeviceState `db:"device_state"`
-	Since *time.Time            `db:"updated_at"` // nil when a Python service wrote the row and nobody since
+	Since *time.Time            `db:"updated_at"` // nil if the row has never been updated
 }
 
-// ownerless is the condition that no request names a handle of device d.
+// ownerless is the SQL condition that no request references a handle of device d.
 const ownerless = "NOT EXISTS (SELECT 1 FROM deployables p JOIN attach_handles h ON h.deployable_id = p.id" +
 	" JOIN extended_accelerator_requests e ON e.attach_handle_id = h.id WHERE p.device_id = d.id)"
 
-// OwedCleanups returns the NVMe devices that wait for their erase or are being erased, and those that
-// have been allocated since before a time although no request names a handle
-// of them: a Python service deleted the request. The latter are to be given
-// to [Store.OweCleanup].
+// OwedCleanups returns the NVMe devices whose erase is pending or running. It also returns devices allocated before the
+// given time whose request a Python service has deleted; pass those to [Store.OweCleanup].
 func (s *Store) OwedCleanups(ctx context.Context, before time.Time) (out []OwedCleanup, err error) {
 	err = s.read(ctx, "OwedCleanups", func(t *tx) error {
 		out = nil
@@ -59,9 +56,8 @@ func (s *Store) Drives(ctx context.Context) (n int, err error) {
 	return n, err
 }
 
-// OweCleanup marks an allocated NVMe device that no request names as owing its
-// erasure: pending_cleaning, handles in use, off offer. It reports whether it
-// was one.
+// OweCleanup moves an allocated NVMe device without a request to pending_cleaning and withdraws it. It reports whether
+// it did.
 func (s *Store) OweCleanup(ctx context.Context, device string) (owed bool, err error) {
 	err = s.cleanup(ctx, "OweCleanup", device, "", func(t *tx, d cleaned) error {
 		owed = d.State == nvme.Allocated && !d.Request
@@ -73,16 +69,15 @@ func (s *Store) OweCleanup(ctx context.Context, device string) (owed bool, err e
 	return owed, err
 }
 
-// LeakedHandle is a handle that is in use although no request names it.
+// LeakedHandle is a handle that is in use although no request references it.
 type LeakedHandle struct {
 	UUID       string `db:"uuid"`
 	Host       string `db:"hostname"`
 	Deployable string `db:"name"` // its provider's name
 }
 
-// LeakedHandles returns the handles of other than NVMe devices that have been
-// in use since before a time without a request that names them. A Python
-// service leaves them behind when it dies between its two writes.
+// LeakedHandles returns the non-NVMe handles that have been in use since before the given time without a request. A
+// Python service leaves them behind when it crashes between its two writes.
 func (s *Store) LeakedHandles(ctx context.Context, before time.Time) (out []LeakedHandle, err error) {
 	err = s.read(ctx, "LeakedHandles", func(t *tx) error {
 		out = nil
@@ -95,8 +90,7 @@ func (s *Store) LeakedHandles(ctx context.Context, before time.Time) (out []Leak
 const leaked = "h.in_use = TRUE AND COALESCE(h.updated_at, h.created_at) < ? AND NOT EXISTS" +
 	" (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = h.id) AND NOT " + hasStep
 
-// FreeLeakedHandle frees a handle that [Store.LeakedHandles] returned, if it
-// still is one, and reports whether it was.
+// FreeLeakedHandle frees a handle returned by [Store.LeakedHandles] if it is still leaked, and reports whether it did.
 func (s *Store) FreeLeakedHandle(ctx context.Context, handle string, before time.Time) (freed bool, err error) {
 	err = s.write(ctx, "FreeLeakedHandle", func(t *tx) error {
 		freed = false

@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
-// twin is a device that another host has stored of the same drive, or of one that says the same of itself.
+// twin is another host's device row for a drive with the same vendor, model and serial number.
 type twin struct {
 	ID    int64   `db:"id"`
 	UUID  string  `db:"uuid"`
@@ -19,8 +19,8 @@ type twin struct {
 	Board *string `db:"vendor_board_info"`
 }
 
-// twins are the devices of other hosts in a state that are the drive of a device: it was moved, or its host has another name. A
-// drive is known by its vendor, model and serial number.
+// twins returns the twins of a device that are in the given state. Twins appear when a drive is moved or its host is
+// renamed.
 func (t *tx) twins(ctx context.Context, device int64, state nvme.State) ([]twin, error) {
 	var d struct {
 		Host   string  `db:"hostname"`
@@ -43,8 +43,8 @@ func (t *tx) twins(ctx context.Context, device int64, state nvme.State) ([]twin,
 	return slices.DeleteFunc(all, func(other twin) bool { return SerialOf(other.Board) != serial }), nil
 }
 
-// like is a pattern for texts that have a serial number somewhere. All but letters and digits become wildcards, because JSON may
-// write them in another way and LIKE may take them for wildcards itself; so it also fits some other texts.
+// like returns a LIKE pattern for strings that contain the serial number. Characters other than letters and digits
+// become wildcards, because JSON may escape them and LIKE may interpret them. The pattern can therefore match too much.
 func like(serial string) string {
 	return "%" + strings.Map(func(r rune) rune {
 		if r < '0' || r > '9' && r < 'A' || r > 'Z' && r < 'a' || r > 'z' {
@@ -54,7 +54,7 @@ func like(serial string) string {
 	}, serial) + "%"
 }
 
-// untwin makes sure that no guest has the drive of a device on another host.
+// untwin refuses a drive that is allocated on another host.
 func (t *tx) untwin(ctx context.Context, d cleaned) error {
 	with, err := t.twins(ctx, d.ID, nvme.Allocated)
 	if err != nil || len(with) == 0 {
@@ -64,7 +64,7 @@ func (t *tx) untwin(ctx context.Context, d cleaned) error {
 		with[0].UUID, with[0].Host))
 }
 
-// oweTwins has the drive of a device, which gets a guest now, erased before anybody gets it on another host.
+// oweTwins marks the available twins of a newly bound device dirty, so that they are erased before reuse.
 func (t *tx) oweTwins(ctx context.Context, device int64) error {
 	free, err := t.twins(ctx, device, nvme.Available)
 	if err != nil {
@@ -93,11 +93,11 @@ func (t *tx) countTwinErases(ctx context.Context, d cleaned) error {
 	return nil
 }
 
-// SerialOf is the serial number in the vendor_board_info of an NVMe device, "" for none.
+// SerialOf returns the serial number in the vendor_board_info of an NVMe device, or "" if there is none.
 func SerialOf(board *string) string {
 	var b struct {
 		Serial string `json:"serial"`
 	}
-	_ = json.Unmarshal([]byte(value(board)), &b) // another text has none
+	_ = json.Unmarshal([]byte(value(board)), &b) // invalid JSON has no serial number
 	return b.Serial
 }

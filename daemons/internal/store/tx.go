@@ -12,11 +12,10 @@ import (
 	"github.com/go-cyborg/cyborg/internal/backoff"
 )
 
-// Bounds of running a transaction again.
+// Limits for retrying a transaction.
 const (
-	// maxAttempts ends a series of conflicts, or of lost connections: a server
-	// that comes back meets all its clients at once, and what was lost before
-	// must not count against the conflicts of then.
+	// maxAttempts applies separately to conflicts and to lost connections. After a server restart all clients return at
+	// once, and the connections lost before must not use up the retries for those conflicts.
 	maxAttempts = 8
 	firstPause  = 5 * time.Millisecond
 	maxPause    = 250 * time.Millisecond
@@ -36,10 +35,9 @@ type tx struct {
 	q  querier
 	op string
 	n  int
-	// again is set when an earlier attempt ended in COMMIT without an answer:
-	// its writes may be there.
+	// again is set if an earlier attempt's COMMIT was not acknowledged, so its writes may have been applied.
 	again bool
-	// bare is set where each statement is a transaction of its own.
+	// bare is set if each statement commits by itself.
 	bare bool
 	// wrote is set when a statement that writes was sent.
 	wrote bool
@@ -52,13 +50,11 @@ type querier interface {
 	GetContext(ctx context.Context, dest any, query string, args ...any) error
 }
 
-// errChanged says that two statements saw different times.
+// errChanged reports that two statements saw inconsistent snapshots.
 var errChanged = errors.New("the rows changed between two statements")
 
-// write runs fn in a transaction at READ COMMITTED and again, from its
-// beginning, as long as the engine reports a conflict or a connection that is
-// of no more use.
-// fn must therefore touch nothing but the transaction and its own results.
+// write runs fn in a READ COMMITTED transaction and retries it after a conflict or a lost connection. fn must therefore
+// modify only the transaction and its own results.
 func (s *Store) write(ctx context.Context, op string, fn func(*tx) error) error {
 	if s.d.oneWriter {
 		select {
@@ -71,8 +67,8 @@ func (s *Store) write(ctx context.Context, op string, fn func(*tx) error) error 
 	return s.run(ctx, op, &writeOptions, fn)
 }
 
-// writeOne is [Store.write] for an fn with one statement that writes, which needs no transaction around it. Where an
-// attempt was not answered the next one sees again.
+// writeOne is like [Store.write] for an fn with a single write, which needs no explicit transaction. After an
+// unacknowledged write, the retry has maybeCommitted set.
 func (s *Store) writeOne(ctx context.Context, op string, fn func(*tx) error) error {
 	if s.d.oneWriter {
 		return s.write(ctx, op, fn)
@@ -85,9 +81,8 @@ func (s *Store) read(ctx context.Context, op string, fn func(*tx) error) error {
 	return s.run(ctx, op, &readOptions, fn)
 }
 
-// look runs fn, which reads, without a transaction around it. That saves the server three of four statements; one
-// statement sees one snapshot all the same. Where fn finds that two do not fit together it returns errChanged, and is run
-// in a transaction.
+// look runs a read-only fn without a transaction, which saves three of four statements. If fn finds that its statements
+// saw inconsistent rows, it returns errChanged and is rerun in a transaction.
 func (s *Store) look(ctx context.Context, op string, fn func(*tx) error) error {
 	err := s.run(ctx, op, nil, fn)
 	if errors.Is(err, errChanged) {

@@ -12,7 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/config/dburl"
 )
 
-// dbURL is a [dburl.URL] whose query is used up option by option.
+// dbURL is a [dburl.URL] whose query options are removed as they are read.
 type dbURL struct {
 	backend  string // mysql, postgresql or sqlite
 	user     string
@@ -37,9 +37,8 @@ func (e *URLError) Error() string {
 	return fmt.Sprintf("[database] connection: %s: %s", e.Option, e.Reason)
 }
 
-// parseURL reads a SQLAlchemy URL, appends parameters to its query and adds
-// what the option file says that it names.
-// Errors are [*URLError].
+// parseURL parses a SQLAlchemy URL, appends parameters to its query and merges the option file that it names. Errors
+// are [*URLError].
 func parseURL(text, parameters string) (dbURL, error) {
 	u, err := dburl.Parse(text, parameters)
 	if err == nil {
@@ -76,8 +75,7 @@ func (u dbURL) takeSeconds(name string) (int, error) {
 	return n, nil
 }
 
-// done refuses the options that are left, except those that only matter to
-// the Python driver.
+// done rejects the remaining options, except the ignored ones, which matter only to the Python driver.
 func (u dbURL) done(ignored ...string) error {
 	for _, name := range ignored {
 		delete(u.query, name)

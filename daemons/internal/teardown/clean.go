@@ -8,9 +8,9 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// TellOfCleanup tells the agent of a host that an NVMe device waits for its erase, and returns what it says to that:
-// accepted, running, or refused with a reason. It has 10 s to answer. Nothing depends on it: the device stays reserved, and
-// the agent looks every minute by itself.
+// TellOfCleanup notifies a host's agent that an NVMe device needs an erase. It waits up to 10 s and returns the reply:
+// accepted, running, or refused with a reason. A lost notification is harmless: the device stays reserved and the agent
+// polls every minute.
 func TellOfCleanup(ctx context.Context, agents Agents, host string, d arq.Device) (answer string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()
@@ -19,7 +19,7 @@ func TellOfCleanup(ctx context.Context, agents Agents, host string, d arq.Device
 	})
 }
 
-// Clean is [TellOfCleanup] where [upgrade_levels] agent admits it, also after the end of ctx.
+// Clean calls [TellOfCleanup] if [upgrade_levels] agent allows it, even after ctx has ended. It logs failures.
 func (l *Leaver) Clean(ctx context.Context, host string, d arq.Device) {
 	if !l.Agents.SupportsCleaning() {
 		return

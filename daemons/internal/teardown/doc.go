@@ -1,9 +1,7 @@
-// Package teardown ends accelerator requests: the one way for the REST API, which deletes in its own process, and for
-// the conductor.
+// Package teardown deletes accelerator requests for the REST API and the conductor.
 //
-// A deletion that owes something on a compute host is stored before the host is asked, and then the request is gone:
-// Nova ignores a deletion that fails, so nothing but the database may remember what is owed. The attach handle stays
-// in use until the host has done it. [Leaver.Delete] asks at once; what it does not get done [Leaver.Run] repeats, in
-// every process that has one, and so do the sweeps of the conductors. Of a drive that has to be erased the agent is only
-// told: it also looks by itself, every minute.
+// A deletion can need an operation on the compute host. Nova ignores failed deletions, so the pending operation is
+// stored and the request deleted before the host is called. The attach handle stays in use until the operation is done.
+// [Leaver.Delete] calls the host at once; [Leaver.Run] and the conductor's sweeps retry failures. For an erase the
+// agent is only notified, because it also polls every minute.
 package teardown

@@ -13,19 +13,19 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// Store is the part of the database that lets requests go and keeps what they owe.
+// Store is the part of the database that releases requests and tracks their pending operations.
 type Store interface {
 	Release(ctx context.Context, uuid string, how arq.Leave) (arq.Released, error)
-	// DeleteUnbound refuses a request that an instance has by now.
+	// DeleteUnbound refuses a request that belongs to an instance.
 	DeleteUnbound(ctx context.Context, uuid string) (arq.Released, error)
-	// Steps lists every step that has an attach handle.
+	// Steps lists all host operations that have a lease.
 	Steps(ctx context.Context) ([]store.Step, error)
-	// TakeStep gives an expired step to another attempt; of several that try one succeeds.
+	// TakeStep transfers an expired lease to another attempt. Only one concurrent caller succeeds.
 	TakeStep(ctx context.Context, attempt, by string) (taken bool, err error)
 	EndStep(ctx context.Context, attempt, bitstream string) error
 }
 
-// Leaver ends requests. It is safe for concurrent use.
+// Leaver deletes requests and tears down their devices. It is safe for concurrent use.
 type Leaver struct {
 	Store  Store
 	Agents Agents
@@ -39,17 +39,16 @@ func (l *Leaver) log() *slog.Logger {
 	return l.Log
 }
 
-// askWithin is how long a host may take to answer when something is taken back.
+// askWithin is the timeout of a call to an agent.
 const askWithin = 10 * time.Second
 
-// Delete deletes requests in their order and asks their hosts for what is owed, all at once. The first error of the
-// database ends it. One that is gone already, and what a host does not do at once, is no error.
+// Delete deletes requests in order and runs their host operations concurrently. It stops at the first database error. A
+// request that is already gone and a failed host operation are not errors.
 func (l *Leaver) Delete(ctx context.Context, requests ...arq.Request) error {
 	return l.delete(ctx, requests, func(id string) (arq.Released, error) { return l.Store.Release(ctx, id, arq.LeaveDelete) })
 }
 
-// DeleteUnbound is Delete for a caller who may not touch the requests of instances: one that was bound since it was
-// read ends it with an error.
+// DeleteUnbound is like Delete but stops with an error at a request that belongs to an instance.
 func (l *Leaver) DeleteUnbound(ctx context.Context, requests ...arq.Request) error {
 	return l.delete(ctx, requests, func(id string) (arq.Released, error) { return l.Store.DeleteUnbound(ctx, id) })
 }
@@ -84,7 +83,7 @@ func (l *Leaver) NotifyHosts(ctx context.Context, deleted ...arq.Released) {
 	}
 }
 
-// remove removes the mediated device of a request that is gone.
+// remove removes the mediated device of a deleted request.
 func (l *Leaver) remove(ctx context.Context, gone arq.Request) {
 	err := Ask(ctx, l.RemoveMdev, gone.Hostname, *gone.Handle)
 	if err == nil {
@@ -96,17 +95,17 @@ func (l *Leaver) remove(ctx context.Context, gone arq.Request) {
 	}
 }
 
-// Undo takes back what a host has made for an attach handle.
+// Undo rolls back a host operation for an attach handle.
 type Undo func(ctx context.Context, host string, h arq.Handle) error
 
-// Ask has a host take something back; it has 10 s to answer.
+// Ask calls undo with a timeout of 10 s.
 func Ask(ctx context.Context, undo Undo, host string, h arq.Handle) error {
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()
 	return undo(ctx, host, h)
 }
 
-// TakeBack settles a step that nobody carries out any more, unless another process does.
+// TakeBack takes over an expired lease and rolls its operation back, unless another process has taken it over.
 func (l *Leaver) TakeBack(ctx context.Context, s store.Step, undo Undo) error {
 	by := uuid.NewString()
 	taken, err := l.Store.TakeStep(ctx, s.Attempt, by)
@@ -121,10 +120,10 @@ func (l *Leaver) TakeBack(ctx context.Context, s store.Step, undo Undo) error {
 	return l.Store.EndStep(ctx, by, "")
 }
 
-// every is how often Run looks for what is owed.
+// every is the interval between two sweeps.
 const every = time.Minute
 
-// Run repeats until ctx ends what deleted requests owe and no host has done yet.
+// Run retries the pending operations of deleted requests until ctx ends.
 func (l *Leaver) Run(ctx context.Context) error {
 	ticker := time.NewTicker(every)
 	defer ticker.Stop()
@@ -140,14 +139,14 @@ func (l *Leaver) Run(ctx context.Context) error {
 	}
 }
 
-// Sweep asks the hosts once more for what deleted requests owe.
+// Sweep retries the pending operations of deleted requests once.
 func (l *Leaver) Sweep(ctx context.Context) error {
 	steps, err := l.Store.Steps(ctx)
 	if err != nil {
 		return err
 	}
 	var (
-		hosts    sync.WaitGroup // one that is gone does not hold up the others
+		hosts    sync.WaitGroup // an unreachable host must not delay the others
 		mu       sync.Mutex
 		problems []error
 	)

@@ -12,14 +12,14 @@ import (
 // Agents reaches the agents of the compute hosts.
 type Agents interface {
 	RemoveVGPUMdev(ctx context.Context, host string, args cyborgrpc.MdevArgs) error
-	// SupportsCleaning says whether [upgrade_levels] agent lets CleanupDevice be sent.
+	// SupportsCleaning reports whether [upgrade_levels] agent allows CleanupDevice.
 	SupportsCleaning() bool
-	// CleanupDevice has an agent look which devices of its host have to be erased.
+	// CleanupDevice makes an agent check which devices of its host need an erase.
 	CleanupDevice(ctx context.Context, host string, device *cyborg.Device) (answer string, err error)
 }
 
-// RemoveMdev removes the mediated device of a handle. There may be none: its bind was cut short, or the host started
-// again.
+// RemoveMdev removes the mediated device of a handle. A missing device is not an error: the bind may have been
+// interrupted, or the host rebooted.
 func (l *Leaver) RemoveMdev(ctx context.Context, host string, h arq.Handle) error {
 	args, err := MdevArgs(h)
 	if err != nil {
@@ -31,7 +31,7 @@ func (l *Leaver) RemoveMdev(ctx context.Context, host string, h arq.Handle) erro
 	return nil
 }
 
-// MdevArgs is what an agent must know of the mediated device of a handle.
+// MdevArgs returns the RPC arguments that identify the mediated device of a handle.
 func MdevArgs(h arq.Handle) (cyborgrpc.MdevArgs, error) {
 	address, err := h.Info.Address()
 	if err != nil {

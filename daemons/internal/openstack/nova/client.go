@@ -16,34 +16,34 @@ import (
 	"github.com/go-cyborg/cyborg/internal/backoff"
 )
 
-// Microversion is that of the compute API which every request asks for, as Cyborg 17 does.
+// Microversion is the compute API version of every request, the same as in Cyborg 17.
 const Microversion = "2.82"
 
 const (
-	serviceType = "compute" // gophercloud's name, which decides the header of the microversion
+	serviceType = "compute" // selects the microversion header in gophercloud
 	eventsPath  = "os-server-external-events"
-	// A Nova that cannot be reached, or says that it is not there (503), is tried again within patience.
+	// Limits for retrying while Nova is unreachable or returns 503.
 	maxTries = 3
 	patience = 5 * time.Second
 )
 
-// Client tells Nova over its compute API. It is safe for concurrent use.
+// Client is a client of Nova's compute API. It is safe for concurrent use.
 type Client struct {
 	service *gophercloud.ServiceClient
 }
 
-// New makes a client from an authenticated service client of type compute, which is not changed.
+// New creates a client from an authenticated compute service client, which it does not modify.
 func New(service *gophercloud.ServiceClient) *Client {
 	own := *service
 	own.Type, own.Microversion = serviceType, Microversion
 	return &Client{service: &own}
 }
 
-// ResponseError says that Nova did not take the events. It maps to Cyborg's InvalidAPIResponse and has its text.
+// ResponseError reports that Nova rejected the events. It maps to Cyborg's InvalidAPIResponse and has the same message.
 type ResponseError struct {
-	Status int    // of the answer
-	Detail string // what was wrong with it
-	URL    string // where the events went; "" when nobody knows
+	Status int    // HTTP status
+	Detail string // description of the failure
+	URL    string // request URL; empty if unknown
 }
 
 func (e *ResponseError) Error() string {
@@ -54,10 +54,10 @@ func (e *ResponseError) Error() string {
 	return text
 }
 
-// Notify sends one notification. Nova answers 207 with code 422 for every event while an instance has no host yet:
-// that is no error, because Nova then asks for resolved requests itself before it waits. Any other answer than that
-// and 200 is a *[ResponseError]. An unreachable Nova, a failed log-in and status 503 are tried three times within 5 s.
-// How long one request waits for its answer is up to the service client.
+// Notify sends one notification. While an instance has no host, Nova responds with 207 and code 422 for every event.
+// This is not an error, because Nova lists the resolved ARQs before it waits for events. Any other response except 200
+// is a *[ResponseError]. If Nova is [Unavailable], Notify tries three times within 5 s. The service client sets the
+// timeout of each request.
 func (c *Client) Notify(ctx context.Context, events []Event) error {
 	start := time.Now()
 	for try := 1; ; try++ {
@@ -75,8 +75,8 @@ func (c *Client) Notify(ctx context.Context, events []Event) error {
 	}
 }
 
-// Unavailable reports whether an error of [Client.Notify] means that Nova is not there, for whichever instance: no answer,
-// no log-in, or 503.
+// Unavailable reports whether an error of [Client.Notify] affects all instances: no response, a failed login, or status
+// 503.
 func Unavailable(err error) bool {
 	if answered, ok := errors.AsType[*ResponseError](err); ok {
 		return answered.Status == http.StatusServiceUnavailable
@@ -84,8 +84,8 @@ func Unavailable(err error) bool {
 	return true
 }
 
-// Refused reports whether an error of [Client.Notify] means that Nova does not want the events. It would not want them later
-// either: there is no such instance. Other statuses, a proxy's 429 or a refused token, are trouble that passes.
+// Refused reports whether an error of [Client.Notify] is permanent, for example because the instance does not exist.
+// Other statuses, such as 429 or a rejected token, are temporary.
 func Refused(err error) bool {
 	answered, ok := errors.AsType[*ResponseError](err)
 	return ok && slices.Contains([]int{http.StatusMultiStatus, http.StatusBadRequest, http.StatusNotFound}, answered.Status)
@@ -120,7 +120,7 @@ func (c *Client) send(ctx context.Context, events []Event) error {
 	return nil
 }
 
-// multiStatus says what is wrong with the body of a 207; "" is nothing.
+// multiStatus returns the failure in the body of a 207 response, or "" if there is none.
 func multiStatus(text []byte) string {
 	var body struct {
 		Events []struct {
@@ -143,7 +143,7 @@ func multiStatus(text []byte) string {
 	return fmt.Sprintf("Unexpected event code %d for instance %s", first.Code, first.ServerUUID)
 }
 
-// pythonList writes events as the peer's message has them.
+// pythonList formats events as in Python Cyborg's error message.
 func pythonList(events []Event) string {
 	parts := make([]string, len(events))
 	for i, e := range events {

@@ -1,6 +1,7 @@
-// Package nova tells Nova how binds ended.
+// Package nova sends bind results to Nova and looks up servers.
 //
-// [Events] turns requests into the events of one notification, a pure function; a notifier delivers them. [Client]
-// posts them to os-server-external-events (compute API microversion 2.82) and judges the answer as Cyborg 17 does.
-// [Recorder] is the notifier of the embedded default and of tests: it keeps what Nova would have been told.
+// [Events] converts ARQs into the events of one notification. [Client] posts them to os-server-external-events and
+// interprets the response as Cyborg 17 does. [Recorder] stores the events instead, for development mode and tests.
+//
+// The lookups, such as [Client.Server] and [Client.IsDeleted], need the admin role.
 package nova

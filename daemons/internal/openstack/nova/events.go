@@ -8,7 +8,7 @@ const EventName = "accelerator-request-bound"
 // The statuses of an event.
 const (
 	StatusCompleted = "completed" // the request is bound
-	StatusFailed    = "failed"    // it will not be
+	StatusFailed    = "failed"    // the bind failed or the request is being deleted
 )
 
 // Event is one element of the body of POST /os-server-external-events.
@@ -24,9 +24,8 @@ type Body struct {
 	Events []Event `json:"events"`
 }
 
-// Events is what Nova is told of requests as they are committed, one event for each in their order. As in
-// Cyborg 17 all carry the instance of the first. A request without an answer for Nova is *[arq.BadStateError],
-// and then there is no event at all.
+// Events returns one event per request, in order. As in Cyborg 17, all events carry the instance of the first request.
+// If any request is unresolved, it returns no events and an *[arq.BadStateError].
 func Events(requests []arq.Request) ([]Event, error) {
 	events := make([]Event, 0, len(requests))
 	for _, r := range requests {

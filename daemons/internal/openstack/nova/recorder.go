@@ -13,7 +13,7 @@ const kept = 10000
 // Recorder keeps the last notifications instead of sending them. The zero value is ready; it is safe for concurrent
 // use.
 type Recorder struct {
-	Log *slog.Logger // told of every event; nil for nobody
+	Log *slog.Logger // logs every event; nil discards
 
 	mu     sync.Mutex
 	bodies []Body
@@ -35,7 +35,7 @@ func (r *Recorder) Notify(ctx context.Context, events []Event) error {
 	return nil
 }
 
-// Bodies returns what Nova would have been sent so far, one body for each notification.
+// Bodies returns the recorded notifications, oldest first.
 func (r *Recorder) Bodies() []Body {
 	r.mu.Lock()
 	defer r.mu.Unlock()

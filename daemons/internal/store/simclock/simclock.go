@@ -1,4 +1,4 @@
-// Package simclock lets a SQLite database of package store go with the simulated time of testing/synctest.
+// Package simclock makes the store's SQLite databases follow the simulated time of testing/synctest.
 package simclock
 
 import (
@@ -10,8 +10,8 @@ import (
 	"modernc.org/sqlite"
 )
 
-// Use makes SQLite's clock that of the goroutine that asks, in every database that this process opens from then on. The
-// store asks for it by strftime(format, 'now', modifier).
+// Use makes every SQLite database opened afterwards use the calling goroutine's clock. It replaces strftime(format,
+// 'now', modifier), with which the store reads the time.
 func Use() {
 	sqlite.MustRegisterScalarFunction("strftime", 3, func(_ *sqlite.FunctionContext, args []driver.Value) (driver.Value, error) {
 		const format = "2006-01-02 15:04:05.000000"

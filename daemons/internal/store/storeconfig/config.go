@@ -8,9 +8,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// Config returns what the section says. The error joins the
-// *[config.ValueError] of every value that cannot be used; the rest of the
-// configuration is not looked at.
+// Config converts the [database] section. The error joins a *[config.ValueError] for every invalid value. Other
+// sections are not checked.
 func Config(c *config.Config, log *slog.Logger) (store.Config, error) {
 	var errs []error
 	for _, option := range []string{

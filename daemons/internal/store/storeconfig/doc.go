@@ -1,7 +1,7 @@
-// Package storeconfig opens the store that the [database] section of cyborg.conf
-// names ([Open]), or says how ([Config]).
+// Package storeconfig converts the [database] section of cyborg.conf ([Config]) and opens the store that it names
+// ([Open]).
 //
-// Read are connection (default: cyborg.sqlite in state_path),
+// It reads connection (default: cyborg.sqlite in state_path),
 // connection_parameters, max_pool_size, max_overflow,
 // connection_recycle_time, max_retries, retry_interval, mysql_sql_mode,
 // mysql_wsrep_sync_wait and sqlite_synchronous. The others have no effect:

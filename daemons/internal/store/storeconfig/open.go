@@ -11,8 +11,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// Open connects to the database of the configuration. One that is embedded is created or upgraded; a server's is left
-// as it is.
+// Open connects to the configured database. It creates or upgrades a SQLite database, but never changes a server's
+// schema.
 func Open(ctx context.Context, cfg *config.Config, log *slog.Logger) (*store.Store, error) {
 	db, err := connect(ctx, cfg, log)
 	if err != nil {
@@ -42,23 +42,23 @@ func connect(ctx context.Context, cfg *config.Config, log *slog.Logger) (*store.
 	return db, nil
 }
 
-// Check reports what is wrong with the option, without connecting.
+// Check validates [database] connection without connecting.
 func Check(cfg *config.Config) error { return Named(cfg, store.OptionsOf(cfg).CheckURL()) }
 
-// Advise logs what [Open] warns of before it connects.
+// Advise logs the warnings that [Open] would log before connecting.
 func Advise(cfg *config.Config, log *slog.Logger) {
 	c := store.OptionsOf(cfg)
 	c.Log = log
-	_ = c.CheckURL() // an error is for Check
+	_ = c.CheckURL() // Check reports the error
 }
 
-// Named says which line of which file an error is about.
+// Named adds the file and line of [database] connection to an error.
 func Named(cfg *config.Config, err error) error {
 	if err == nil {
 		return nil
 	}
 	place := cfg.Origin("database", "connection")
-	if _, names := errors.AsType[*store.URLError](err); names { // the option
+	if _, names := errors.AsType[*store.URLError](err); names { // the error already names the option
 		return fmt.Errorf("%s: %w", place, err)
 	}
 	return fmt.Errorf("[database] connection at %s: %w", place, err)
