@@ -15,8 +15,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// badNode is a proxy in front of a MySQL server. Sessions that were open when it went bad lead to a node that has left
-// its cluster: it answers every statement with the same error. Later ones lead to a healthy node.
+// badNode is a MySQL proxy that simulates a node leaving its cluster. Sessions opened before goBad get the same error
+// for every statement; later sessions reach a healthy node.
 type badNode struct {
 	addr     string
 	code     atomic.Uint32
@@ -62,7 +62,7 @@ func newBadNode(t *testing.T, dial func() (net.Conn, error)) *badNode {
 	return n
 }
 
-// goBad lets the sessions of now answer with an error.
+// goBad makes all open sessions return an error.
 func (n *badNode) goBad(code uint16) {
 	n.code.Store(uint32(code))
 	n.last.Store(n.sessions.Load())
@@ -122,11 +122,11 @@ func agreeable() (net.Conn, error) {
 	return near, nil
 }
 
-// departures are the errors with which a server says that a session is of no more use to a writer: not ready (Galera),
-// read-only, shutting down, killed; and with which a node that leaves its group rolls everything back.
+// departures are the error codes that make a session unusable for writing: not ready (Galera), read-only, shutting
+// down, killed, and rolled back by group replication.
 var departures = []uint16{1047, 1290, 1053, 1927, 3101}
 
-// TestNodeThatDroppedOut: every pooled session leads to a node that has left, and no caller hears of it.
+// Callers see no error when all pooled sessions lead to a node that has left.
 func TestNodeThatDroppedOut(t *testing.T) {
 	t.Parallel()
 	for _, code := range departures {
@@ -152,7 +152,7 @@ func TestNodeThatDroppedOut(t *testing.T) {
 	}
 }
 
-// wantNoEngineError leaves out "not found": the agreeable server matches no row.
+// wantNoEngineError ignores "not found", because the fake server matches no row.
 func wantNoEngineError(err error) error {
 	if engine := new(store.Error); errors.As(err, &engine) {
 		return err

@@ -14,10 +14,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/reconciletest"
 )
 
-// BenchmarkReport is a report of 512 devices (one handle, three attributes
-// each) through reconcile.Runner, with a Placement in the process: the
-// database's and our own part of it. Run with the URLs of the servers, or it
-// is SQLite alone.
+// BenchmarkReport measures a report of 512 devices (one handle and three attributes each) through reconcile.Runner with
+// an in-process Placement. Without the servers' URLs it runs only on SQLite.
 func BenchmarkReport(b *testing.B) {
 	for engine, url := range engines(b) {
 		var statements atomic.Int64

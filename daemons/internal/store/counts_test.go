@@ -57,8 +57,8 @@ func TestCountsIntegration(t *testing.T) {
 			if diff := cmp.Diff(want, counts()); diff != "" {
 				t.Error(diff)
 			}
-			// Of devices that are off offer those count which somebody holds or has disabled, but not a drive that
-			// waits for cleaning.
+			// Withdrawn devices count as retained if they are held or disabled. A drive that waits for its erase does
+			// not.
 			for _, step := range []struct {
 				statement string
 				retained  int

@@ -22,7 +22,7 @@ func smallDisk(t *testing.T, size string) string {
 		t.Skipf("no file system of this test's own: %v", err)
 	}
 	t.Cleanup(func() {
-		if err := syscall.Unmount(dir, syscall.MNT_DETACH); err != nil { // a server may still be ending on it
+		if err := syscall.Unmount(dir, syscall.MNT_DETACH); err != nil { // a server may still be shutting down
 			t.Error(err)
 		}
 	})
@@ -43,8 +43,7 @@ func bigProfile(name string) store.Profile {
 	return store.Profile{Name: name, Groups: []arq.Group{{{Key: "accel:x", Value: strings.Repeat("x", 20_000)}}}}
 }
 
-// TestFullDiskIntegration fills the disk of a SQLite file: the error says so, what was committed stays, and the same
-// store goes on as soon as there is room.
+// A full disk gives a clear error, committed rows survive, and the store recovers when space is freed.
 func TestFullDiskIntegration(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
@@ -68,11 +67,11 @@ func TestFullDiskIntegration(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := s.CreateProfile(ctx, bigProfile("after")); err != nil {
-		t.Errorf("with room again: %v", err)
+		t.Errorf("after freeing space: %v", err)
 	}
 }
 
-// TestNoRoomForTheSchemaIntegration: what an upgrade on a full disk leaves is completed by the next one.
+// The next upgrade completes an upgrade that failed on a full disk.
 func TestNoRoomForTheSchemaIntegration(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()

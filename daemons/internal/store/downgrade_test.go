@@ -21,8 +21,8 @@ func TestPrepareDowngradeIntegration(t *testing.T) {
 	}
 }
 
-// prepareDowngrade: the texts become those of a Python driver in place, also of a handle in use; nothing changes while a
-// handle is not managed or a drive would be handed out.
+// prepareDowngrade checks that attach_info is rewritten to the Python drivers' form, even for handles in use, and that
+// an unmanaged handle or a drive prevents all changes.
 func prepareDowngrade(t *testing.T, url string) {
 	t.Helper()
 	s := connect(t, url)

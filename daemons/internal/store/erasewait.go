@@ -64,7 +64,7 @@ func (s *Store) EraseCandidate(ctx context.Context, device string) (c EraseCandi
 // checkPending refuses a device that is not waiting for its erase.
 func (d cleaned) checkPending() error {
 	if d.Request {
-		return d.refuse("an accelerator request has it")
+		return d.refuse("it is bound to an accelerator request")
 	}
 	if _, err := d.State.Next(nvme.EventBegin); err != nil {
 		return d.refuse(err.Error())

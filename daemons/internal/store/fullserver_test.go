@@ -14,8 +14,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// TestServerDiskFullIntegration fills the disk of a server of the test's own. PostgreSQL says so and goes on when there
-// is room; MariaDB ends and has to be started. Nothing that was answered is lost, and the same store goes on.
+// TestServerDiskFullIntegration fills the disk of a private server. PostgreSQL reports the error and recovers; MariaDB
+// exits and must be restarted. No acknowledged write is lost, and the store keeps working.
 func TestServerDiskFullIntegration(t *testing.T) {
 	for engine, start := range map[string]func(*testing.T) *ownServer{"mysql": ownMariaDB, "postgres": ownPostgreSQL} {
 		t.Run(engine, func(t *testing.T) {
@@ -51,7 +51,7 @@ func TestServerDiskFullIntegration(t *testing.T) {
 				server.up()
 			}
 			if _, err := s.CreateProfile(ctx, noise("after")); err != nil {
-				t.Errorf("with room again: %v", err)
+				t.Errorf("after freeing space: %v", err)
 			}
 			found := map[string]bool{}
 			ps, err := s.Profiles(ctx)

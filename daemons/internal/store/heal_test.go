@@ -42,7 +42,7 @@ func (n *recordedNova) ProjectOf(_ context.Context, instance string) (string, er
 	return "proj-of-" + instance[:8], nil
 }
 
-// TestHealVectors repeats the peer's recorded data migrations.
+// TestHealVectors repeats Python Cyborg's recorded data migrations.
 func TestHealVectors(t *testing.T) {
 	t.Parallel()
 	var steps []healStep
@@ -62,8 +62,7 @@ func healLike(t *testing.T, steps []healStep, i int) {
 	s := connect(t, "sqlite://")
 	upgrade(t, s)
 	ctx := context.Background()
-	// What the steps before left; an owner or a state that the step itself
-	// fills in is missing.
+	// Start from the previous step's rows, without the owner or state that this step fills in.
 	before := steps[max(i-1, 0)]
 	if step.Step != "heal_again_nothing_to_do" {
 		before = step

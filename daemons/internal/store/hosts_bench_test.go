@@ -32,7 +32,7 @@ type cloud struct {
 	*store.Store
 	reporters []reporting
 	times     []time.Duration // of one report, by round
-	cpu       []time.Duration // of the server for it
+	cpu       []time.Duration // server CPU per report, by round
 }
 
 type reporting struct {
@@ -74,11 +74,11 @@ func TestHostsBench(t *testing.T) {
 	spent, cpu := ratio(clouds, func(c *cloud) []time.Duration { return c.times }), ratio(clouds, func(c *cloud) []time.Duration { return c.cpu })
 	fmt.Printf("\nTen times the hosts cost %.2f times the time and %.2f times the CPU. Promised: at most %.1f of both.\n", spent, cpu, benchRatio)
 	if spent > benchRatio || cpu > benchRatio {
-		t.Error("the promise is broken")
+		t.Error("the cost ratio exceeds the limit")
 	}
 }
 
-// newCloud stores the devices of so many hosts. Those that report have a Placement of their own.
+// newCloud stores the devices of the given number of hosts. Each reporting host has its own Placement.
 func newCloud(t *testing.T, url string, hosts int) *cloud {
 	t.Helper()
 	upgrade(t, connect(t, url))
@@ -129,7 +129,7 @@ func benchReport(host string) []reconcile.Device {
 	return ds
 }
 
-// report is what an agent reads before it reports, and the report.
+// report makes an agent's reads and then its report.
 func (r reporting) report(t *testing.T) {
 	t.Helper()
 	ctx := context.Background()
@@ -145,7 +145,7 @@ func (r reporting) report(t *testing.T) {
 	}
 }
 
-// serverCPU is what the server's process has used, in ticks of 10 ms.
+// serverCPU returns the CPU time of the server process, with a resolution of 10 ms.
 func serverCPU(t *testing.T, s *ownServer) time.Duration {
 	t.Helper()
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", s.process.Process.Pid))

@@ -69,7 +69,7 @@ func (s *Store) makeIndexes(ctx context.Context) error {
 		return nil
 	})
 	if isKind(err, Denied) || isKind(err, ReadOnly) {
-		s.log.LogAttrs(ctx, slog.LevelWarn, "the database stays without some indexes, which only makes it slower", slog.Any("error", err))
+		s.log.LogAttrs(ctx, slog.LevelWarn, "cannot create the optional indexes; queries will be slower", slog.Any("error", err))
 		return nil
 	}
 	return err

@@ -13,7 +13,7 @@ import (
 
 var indexedColumns = []string{"devices.hostname", "deployables.rp_uuid"}
 
-// dropIndexes takes away what the schema of the peer has not.
+// dropIndexes reduces the schema to that of Python Cyborg.
 func dropIndexes(t testing.TB, s *store.Store) {
 	t.Helper()
 	for _, column := range indexedColumns {
@@ -28,7 +28,7 @@ func dropIndexes(t testing.TB, s *store.Store) {
 	}
 }
 
-// TestIndexesIntegration: an upgrade makes them on a database that is at the newest revision already, once.
+// An upgrade adds the indexes to a database that is already at the newest revision, and is idempotent.
 func TestIndexesIntegration(t *testing.T) {
 	t.Parallel()
 	for engine, url := range engines(t) {
@@ -50,7 +50,7 @@ func TestIndexesIntegration(t *testing.T) {
 	}
 }
 
-// TestIndexesRefused: a user who may not create them is left without.
+// An upgrade succeeds without the privilege to create indexes.
 func TestIndexesRefused(t *testing.T) {
 	t.Parallel()
 	url := "sqlite:///" + filepath.Join(t.TempDir(), "c.sqlite")
@@ -73,8 +73,7 @@ func TestIndexesRefused(t *testing.T) {
 	}
 }
 
-// TestLaterRevisionsIntegration: what a later release of the peer may do to the indexed columns works, also on the row
-// format of old servers.
+// The indexes do not obstruct future migrations of their columns, even with the row format of old servers.
 func TestLaterRevisionsIntegration(t *testing.T) {
 	t.Parallel()
 	for engine, statements := range map[string][]string{

@@ -52,7 +52,7 @@ func newPeer(t *testing.T) *peer {
 	return nil
 }
 
-// use points the peer's configuration at a database.
+// use points Python Cyborg's configuration at a database.
 func (p *peer) use(url string) {
 	p.Helper()
 	text := "[DEFAULT]\ntransport_url = fake://\n[database]\nconnection = " + url + "\n[oslo_concurrency]\nlock_path = " + p.dir + "\n"
@@ -61,7 +61,7 @@ func (p *peer) use(url string) {
 	}
 }
 
-// run runs a program of the peer and returns the last line of its output.
+// run runs a program of Python Cyborg and returns the last line of its output.
 func (p *peer) run(name string, args ...string) string {
 	p.Helper()
 	cmd := exec.Command("chroot", append([]string{p.root, name}, args...)...)
@@ -95,11 +95,11 @@ func TestInteropDatabase(t *testing.T) {
 		engine, name string
 		create       func(*testing.T, *peer, string)
 	}{
-		{"mysql", "the peer's upgrade", byPeer("upgrade")},
-		{"mysql", "the peer's create_schema", byPeer("create_schema")},
+		{"mysql", "Python Cyborg's upgrade", byPeer("upgrade")},
+		{"mysql", "Python Cyborg's create_schema", byPeer("create_schema")},
 		{"mysql", "our upgrade", byUs},
 		{"postgres", "our upgrade", byUs},
-		{"sqlite", "the peer's create_schema", byPeer("create_schema")},
+		{"sqlite", "Python Cyborg's create_schema", byPeer("create_schema")},
 		{"sqlite", "our upgrade", byUs},
 	} {
 		t.Run(c.engine+" by "+c.name, func(t *testing.T) {
@@ -115,7 +115,7 @@ func TestInteropDatabase(t *testing.T) {
 			}
 			c.create(t, p, url)
 			s := opener(url)(t, nil)
-			if c.engine == "mysql" && c.name != "the peer's create_schema" {
+			if c.engine == "mysql" && c.name != "Python Cyborg's create_schema" {
 				charset(t, s, "utf8")
 				if c.name == "our upgrade" {
 					dropIndexes(t, s)
@@ -123,7 +123,7 @@ func TestInteropDatabase(t *testing.T) {
 				}
 				live := mysqlListing(t, s.Raw())
 				if c.name == "our upgrade" {
-					upgrade(t, s) // the peer works beside them
+					upgrade(t, s) // Python Cyborg must work with our additions
 				}
 				for _, table := range []string{"devices", "deployables", "attach_handles", "extended_accelerator_requests", "device_profiles"} {
 					if diff := cmp.Diff(mysqlVector(t, "schema_mariadb_upgrade.json")["tables"].(object)[table], live["tables"].(object)[table]); diff != "" {
@@ -132,7 +132,7 @@ func TestInteropDatabase(t *testing.T) {
 				}
 			}
 			if id := p.tool("cyborg-dbsync", "version"); id != store.Head {
-				t.Errorf("the peer reads revision %s", id)
+				t.Errorf("Python Cyborg reads revision %s", id)
 			}
 			if c.engine == "mysql" {
 				p.tool("cyborg-dbsync", "upgrade")
@@ -144,7 +144,7 @@ func TestInteropDatabase(t *testing.T) {
 	}
 }
 
-// theirs takes over what the peer wrote.
+// theirs reads and modifies rows written by Python Cyborg.
 func theirs(t *testing.T, p *peer, s *store.Store) {
 	t.Helper()
 	ctx := context.Background()
@@ -158,12 +158,12 @@ func theirs(t *testing.T, p *peer, s *store.Store) {
 	dep := d.Deployables[0]
 	if d.Type != "FPGA" || d.State != reconcile.StateAvailable || *d.StdBoardInfo != `{"a": "1"}` || dep.Offer == "" || len(dep.Attributes) != 2 ||
 		len(dep.Handles) != 2 || !dep.Handles[0].Held() || dep.Handles[1].Held() {
-		t.Errorf("device of the peer: %+v", d)
+		t.Errorf("device of Python Cyborg: %+v", d)
 	}
 	bound := dep.Handles[0].ARQs[0]
 	q, err := s.Request(ctx, bound)
 	if err != nil || q.State != arq.Bound || q.Handle.Info.String() != dep.Handles[0].Info || q.Group.Get("trait:CUSTOM_A") != "required" {
-		t.Errorf("request of the peer: %+v, %v", q, err)
+		t.Errorf("request of Python Cyborg: %+v, %v", q, err)
 	}
 	if _, err := s.Release(ctx, bound, arq.LeaveUnbind); err != nil {
 		t.Fatal(err)
@@ -180,7 +180,7 @@ func theirs(t *testing.T, p *peer, s *store.Store) {
 	}
 	function, _ := q.Handle.Info.Text("function")
 	if len(seen.ARQs) != 1 || seen.ARQs[0][0] != "Bound" || seen.ARQs[0][2].(map[string]any)["function"] != function {
-		t.Errorf("the peer sees %v", seen.ARQs)
+		t.Errorf("Python Cyborg sees %v", seen.ARQs)
 	}
 	if _, err := s.Release(ctx, bound, arq.LeaveDelete); err != nil {
 		t.Fatal(err)
@@ -194,7 +194,7 @@ func theirs(t *testing.T, p *peer, s *store.Store) {
 	}
 }
 
-// ours lets the peer read and delete what we wrote.
+// ours has Python Cyborg read and delete rows written by the store.
 func ours(t *testing.T, p *peer, s *store.Store) {
 	t.Helper()
 	ctx := context.Background()
@@ -248,11 +248,11 @@ func ours(t *testing.T, p *peer, s *store.Store) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("the peer reads (-want +got):\n%s", diff)
+		t.Errorf("Python Cyborg reads (-want +got):\n%s", diff)
 	}
 	p.rows("free", host)
 	inv, err := s.Inventory(ctx, host)
 	if err != nil || len(inv.Devices) != 0 {
-		t.Errorf("left after the peer deleted: %+v, %v", inv, err)
+		t.Errorf("left after Python Cyborg deleted: %+v, %v", inv, err)
 	}
 }

@@ -93,7 +93,7 @@ func superseded(q arq.Request) error {
 type supersededError struct{ arq.BadStateError }
 
 func (e *supersededError) Error() string {
-	return "request " + e.UUID + " was changed since the bind that ends began: it is not of this bind any more"
+	return "request " + e.UUID + " has changed since this bind began; the bind is superseded"
 }
 
 func (e *supersededError) Unwrap() error { return &e.BadStateError }

@@ -21,11 +21,11 @@ func (s *Store) BeginCleanup(ctx context.Context, device, attempt string) error 
 		}
 		switch {
 		case d.Request:
-			return d.refuse("an accelerator request has it")
+			return d.refuse("it is bound to an accelerator request")
 		case d.Handle.ID == 0:
 			return d.refuse("it has no attach handle")
 		case d.State == nvme.Cleaning && d.Running:
-			return d.refuse("another attempt cleans it")
+			return d.refuse("another attempt is erasing it")
 		}
 		if err := t.untwin(ctx, d); err != nil {
 			return err
@@ -82,7 +82,7 @@ func (s *Store) FinishCleanup(ctx context.Context, device, attempt string, outco
 		return t.freeDevice(ctx, d)
 	})
 	if err == nil && event == nvme.EventFail {
-		s.log.ErrorContext(ctx, "an nvme drive was not erased and is given to nobody", "device", device, "attempt", attempt, "reason", reason)
+		s.log.ErrorContext(ctx, "nvme erase failed; drive quarantined", "device", device, "attempt", attempt, "reason", reason)
 	}
 	return err
 }
@@ -96,7 +96,7 @@ func (s *Store) DoubtDevice(ctx context.Context, device, reason string) error {
 // markDirty moves an available drive to pending_cleaning.
 func (t *tx) markDirty(ctx context.Context, d cleaned, reason string) error {
 	if d.Request {
-		return d.refuse("an accelerator request has it")
+		return d.refuse("it is bound to an accelerator request")
 	}
 	if d.State == nvme.PendingCleaning { // a repeated call
 		return nil
@@ -135,11 +135,11 @@ func (s *Store) RemoveUncleaned(ctx context.Context, device string) error {
 	err := s.cleanup(ctx, "RemoveUncleaned", device, "", func(t *tx, d cleaned) error {
 		switch {
 		case d.Request:
-			return d.refuse("an accelerator request has it")
+			return d.refuse("it is bound to an accelerator request")
 		case d.Running:
-			return d.refuse("its host's agent erases it")
+			return d.refuse("its agent is erasing it")
 		case d.State.InService():
-			return d.refuse("it owes no erase")
+			return d.refuse("it needs no erase")
 		}
 		if d.Attempt != "" {
 			if _, err := t.dropStep(ctx, d.Attempt); err != nil {
@@ -165,7 +165,7 @@ func (t *tx) obey(ctx context.Context, d cleaned, e nvme.Event, to nvme.State) (
 	case t.again && d.State == to:
 		return false, nil
 	case d.Request:
-		return false, d.refuse("an accelerator request has it")
+		return false, d.refuse("it is bound to an accelerator request")
 	}
 	return true, t.lead(ctx, d, e)
 }
@@ -195,7 +195,7 @@ func (s *Store) cleanup(ctx context.Context, op, device, attempt string, change 
 		return change(t, d)
 	})
 	if err == nil {
-		s.log.DebugContext(ctx, "life cycle of an nvme drive", "op", op, "device", device, "attempt", attempt)
+		s.log.DebugContext(ctx, "nvme cleanup operation succeeded", "op", op, "device", device, "attempt", attempt)
 	}
 	return err
 }
@@ -246,7 +246,7 @@ func (t *tx) lead(ctx context.Context, d cleaned, e nvme.Event) error {
 // end applies the final event of an erase attempt and deletes its lease.
 func (t *tx) end(ctx context.Context, d cleaned, attempt string, e nvme.Event) error {
 	if d.Attempt != attempt {
-		return d.refuse("another attempt cleans it, or none")
+		return d.refuse("this attempt does not hold its erase lease")
 	}
 	if err := t.lead(ctx, d, e); err != nil {
 		return err

@@ -51,7 +51,7 @@ func write(t *testing.T, path, text string) {
 	}
 }
 
-// TestOptionFileIntegration: what the URL's option file says about the connection counts on a server with TLS.
+// The settings in the URL's option file take effect on a server with TLS.
 func TestOptionFileIntegration(t *testing.T) {
 	t.Parallel()
 	needs(t, "mysql")

@@ -12,7 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// options answers with what a test sets and the defaults of oslo.db.
+// options returns the values set by a test, or oslo.db's defaults.
 type options map[string]any
 
 func (o options) value(option string) any {
@@ -61,7 +61,7 @@ func TestOptionsOf(t *testing.T) {
 	}
 }
 
-// TestCheckURL: an option that cannot be had is told before the first connection.
+// Unusable options are reported before the first connection.
 func TestCheckURL(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{

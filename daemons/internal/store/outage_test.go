@@ -38,7 +38,7 @@ func newGate(t *testing.T, target string) *gate {
 	return g
 }
 
-// open lets connections through, on the address of the first time.
+// open accepts connections, always on the same address.
 func (g *gate) open(t *testing.T) {
 	t.Helper()
 	l, err := net.Listen("tcp", g.addr)
@@ -132,7 +132,7 @@ func TestServerGoesAwayIntegration(t *testing.T) {
 			ctx := context.Background()
 			binds := raceBinds(t, s)
 
-			// A connection that breaks in the middle of a transaction costs nothing.
+			// A transaction whose connection breaks is retried.
 			for i, stage := range []store.Stage{store.StageBegin, store.StageRead, store.StageWrite, store.StageCommit} {
 				once := true
 				cut = func(p store.Point) {
@@ -153,10 +153,10 @@ func TestServerGoesAwayIntegration(t *testing.T) {
 			g.shut()
 			var down *store.Error
 			if _, err := s.Begin(ctx, binds[10]); !errors.As(err, &down) || down.Kind != store.Unavailable {
-				t.Errorf("bind while the server is away: %v", err)
+				t.Errorf("bind while the server is unreachable: %v", err)
 			}
 			if err := s.Ping(ctx); !errors.As(err, &down) || down.Kind != store.Unavailable {
-				t.Errorf("ping while the server is away: %v", err)
+				t.Errorf("ping while the server is unreachable: %v", err)
 			}
 			g.open(t)
 			if q, err := s.Begin(ctx, binds[10]); err != nil || q.State != arq.Bound {
@@ -183,8 +183,7 @@ func held(t *testing.T, s *store.Store, host string) (n int) {
 	return n
 }
 
-// TestFirstConnectionIntegration waits for a server that comes late, and for nothing
-// else.
+// Connect retries an unreachable server, but no other failure.
 func TestFirstConnectionIntegration(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
@@ -216,8 +215,7 @@ func TestFirstConnectionIntegration(t *testing.T) {
 	}
 }
 
-// TestSQLiteTroubles: a file that cannot be written, or opened, or is full, or
-// is held by somebody else.
+// The SQLite file is read-only, cannot be opened, is full, or is locked by another process.
 func TestSQLiteTroubles(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
@@ -251,8 +249,7 @@ func TestSQLiteTroubles(t *testing.T) {
 		t.Errorf("no database: %v", err)
 	}
 
-	// Another process holds the file: a clear error when its patience ends,
-	// and no harm afterwards.
+	// A locked file gives a clear error after the timeout, and the store works afterwards.
 	impatient := opener(url+"?timeout=1")(t, nil)
 	conn, err := s.Raw().Conn(ctx)
 	if err != nil {

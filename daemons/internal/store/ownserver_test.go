@@ -85,7 +85,7 @@ func mariaDBWith(t *testing.T, options ...string) *ownServer {
 		t.Fatal(err)
 	}
 	dir := serverDirectory(t, nil)
-	// A server that starts deletes what another one keeps in the same folder for temporary tables.
+	// A starting server deletes the temporary tables of any other server in the same directory.
 	own := func(cmd *exec.Cmd) *exec.Cmd {
 		cmd.Env = append(os.Environ(), "TMPDIR="+dir)
 		return cmd
@@ -142,7 +142,7 @@ func ownPostgreSQL(t *testing.T) *ownServer {
 	return s
 }
 
-// ordinaryUser is whom a PostgreSQL server may run as: it refuses root.
+// ordinaryUser returns a user for PostgreSQL, which refuses to run as root.
 func ordinaryUser(t *testing.T) *syscall.Credential {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -174,8 +174,8 @@ func (s *ownServer) create() {
 	}
 }
 
-// up starts the server and waits until it answers. A PostgreSQL server does not start while processes of its
-// predecessor are still ending, so it is started until it stays.
+// up starts the server and waits until it responds. It retries, because PostgreSQL does not start while processes of
+// the previous server are still exiting.
 func (s *ownServer) up() {
 	s.Helper()
 	db, err := sql.Open(s.driver, s.dsn)
@@ -210,7 +210,7 @@ func (s *ownServer) begin() {
 	}()
 }
 
-// kill ends the server as a power failure of its process does, and waits for its end.
+// kill kills the server without a shutdown and waits for it to exit.
 func (s *ownServer) kill() {
 	_ = s.process.Process.Kill()
 	<-s.ended

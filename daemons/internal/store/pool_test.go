@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// TestPoolOptions: how many transactions run at once with what [database] says.
+// The [database] options determine the number of concurrent transactions.
 func TestPoolOptions(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {

@@ -25,7 +25,7 @@ import (
 // childVariable makes the test binary a child that does one [childJob].
 const childVariable = "STORE_TEST_CHILD"
 
-// childJob is what a second process does.
+// childJob is the task of a child process.
 type childJob struct {
 	URL string
 	// Writer runs on Scene, and the process is killed at Point.
@@ -71,7 +71,7 @@ func runChild(text []byte) error {
 	return childBinds(ctx, s, job.Binds)
 }
 
-// bindResult is what a child answers for each bind.
+// bindResult is a child's result of one bind.
 type bindResult struct {
 	Handle int64 // 0: no free handle
 	Error  string

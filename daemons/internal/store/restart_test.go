@@ -14,12 +14,12 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// absence is how long the server stays away in the last round.
+// absence is the duration of the outage in the last round.
 const absence = 30 * time.Second
 
-// TestServerKilledIntegration kills a server of the test's own in the middle of binds that race, at each stage of a
-// transaction, and starts it again. What a caller was told is what the rows say, no handle is given out twice, and the
-// same store goes on.
+// TestServerKilledIntegration kills and restarts a private server during concurrent binds, at each stage of a
+// transaction. The callers' results must match the rows, no handle may be allocated twice, and the store must keep
+// working.
 func TestServerKilledIntegration(t *testing.T) {
 	t.Parallel()
 	for engine, start := range map[string]func(*testing.T) *ownServer{"mysql": ownMariaDB, "postgres": ownPostgreSQL} {
@@ -50,8 +50,7 @@ func TestServerKilledIntegration(t *testing.T) {
 	}
 }
 
-// allReturned waits until no connection is in use. Those that the pool has begun to open for callers that have gone
-// count too, until they are open.
+// allReturned waits until no connection is in use, including those still being opened for cancelled callers.
 func allReturned(t *testing.T, s *store.Store) {
 	t.Helper()
 	deadline := time.After(30 * time.Second)
@@ -91,14 +90,14 @@ func killAmongBinds(t *testing.T, server *ownServer, s *store.Store, fault *atom
 	wg.Wait()
 	fault.Store(nil)
 	<-back
-	t.Logf("%d calls were told that the server is away", refused.Load())
+	t.Logf("%d calls were told that the server is unreachable", refused.Load())
 	if away > 0 && refused.Load() == 0 {
 		t.Error("nobody noticed")
 	}
 	wantAnswers(t, s, binds[0].Hostname, answers)
 }
 
-// bindUntilAnswered repeats a bind, as a caller does, while the server is away.
+// bindUntilAnswered retries a bind while the server is unreachable.
 func bindUntilAnswered(t *testing.T, s *store.Store, b arq.Bind, back <-chan struct{}, refused *atomic.Int32) arq.Request {
 	for again := false; ; again = true {
 		q, err := s.Begin(context.Background(), b)
@@ -123,7 +122,7 @@ func bindUntilAnswered(t *testing.T, s *store.Store, b arq.Bind, back <-chan str
 	}
 }
 
-// wantAnswers compares what callers were told with the rows.
+// wantAnswers compares the callers' results with the rows.
 func wantAnswers(t *testing.T, s *store.Store, host string, answers []arq.Request) {
 	t.Helper()
 	ctx := context.Background()
@@ -157,7 +156,7 @@ func wantAnswers(t *testing.T, s *store.Store, host string, answers []arq.Reques
 	}
 }
 
-// frozen: a server that neither answers nor closes. The caller's deadline ends the call.
+// frozen checks that the caller's deadline ends a call to a hanging server.
 func frozen(t *testing.T, server *ownServer, s *store.Store) {
 	binds := raceBinds(t, s)
 	server.signal(syscall.SIGSTOP)
@@ -187,7 +186,7 @@ func frozen(t *testing.T, server *ownServer, s *store.Store) {
 	}
 }
 
-// wrongPassword is refused at once, and told without the password.
+// wrongPassword checks that a wrong password fails at once and does not appear in the error.
 func wrongPassword(t *testing.T, server *ownServer) {
 	var denied *store.Error
 	_, err := store.Connect(context.Background(), store.Config{URL: strings.Replace(server.url, "p%40ss/word", "guessed", 1), Attempts: -1})

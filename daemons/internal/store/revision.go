@@ -66,7 +66,7 @@ func RevisionNamed(name string) (string, error) {
 	case 1:
 		return found[0], nil
 	}
-	return "", fmt.Errorf("revision %s could be %s; write more of it", name, strings.Join(found, " or "))
+	return "", fmt.Errorf("revision %s could be %s; give a longer prefix", name, strings.Join(found, " or "))
 }
 
 // older returns the error for a revision before Head.

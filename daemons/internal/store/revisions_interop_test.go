@@ -8,7 +8,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// TestInteropEveryRevision takes over databases that the peer's own tool has brought to each of its revisions.
+// TestInteropEveryRevision takes over databases that Python Cyborg's own tool has brought to each of its revisions.
 func TestInteropEveryRevision(t *testing.T) {
 	server := needs(t, "mysql")
 	var steps []step
@@ -31,12 +31,12 @@ func TestInteropEveryRevision(t *testing.T) {
 			dropExtensions(t, s)
 			wantListing(t, want, mysqlListing(t, s.Raw()))
 			if id := p.tool("cyborg-dbsync", "version"); id != store.Head {
-				t.Errorf("the peer reads revision %s", id)
+				t.Errorf("Python Cyborg reads revision %s", id)
 			}
 			taken++
 		})
 	}
 	if taken > 0 {
-		fmt.Fprintf(os.Stdout, "interop: %d of %d revisions of the peer's cyborg-dbsync taken over\n", taken, len(steps))
+		fmt.Fprintf(os.Stdout, "interop: %d of %d revisions of Python Cyborg's cyborg-dbsync taken over\n", taken, len(steps))
 	}
 }

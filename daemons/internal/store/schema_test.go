@@ -80,7 +80,7 @@ func wantListing(t *testing.T, want, got object) {
 	}
 }
 
-// mysqlVector reads a recorded MySQL listing without what the server decides.
+// mysqlVector reads a recorded MySQL listing without its server-specific values.
 func mysqlVector(t testing.TB, name string) object {
 	t.Helper()
 	var want object
@@ -118,7 +118,7 @@ func (c *tally) print(area string) {
 }
 
 // TestSchemaVectorsIntegration compares our schema without its two indexes with
-// the peer's, field by field. Without a server its engine is skipped.
+// Python Cyborg's, field by field. Without a server its engine is skipped.
 func TestSchemaVectorsIntegration(t *testing.T) {
 	t.Parallel()
 	var count tally
@@ -174,13 +174,13 @@ func sqliteSchema(t *testing.T) {
 	wantListing(t, want, sqliteListing(t, s.Raw()))
 }
 
-// step is one recorded revision of the peer's upgrade.
+// step is one recorded revision of Python Cyborg's upgrade.
 type step struct {
 	Revision   string
 	Statements []struct{ SQL string }
 }
 
-// replay sends what the peer's upgrade sent, up to and including a revision.
+// replay runs the recorded statements of Python Cyborg's upgrade, up to and including a revision.
 func replay(t testing.TB, db *sql.DB, steps []step, last string) {
 	t.Helper()
 	for _, s := range steps {
@@ -195,7 +195,7 @@ func replay(t testing.TB, db *sql.DB, steps []step, last string) {
 	}
 }
 
-// TestUpgradeFromEveryRevisionIntegration takes over a database that the peer left at
+// TestUpgradeFromEveryRevisionIntegration takes over a database that Python Cyborg left at
 // each of its revisions.
 func TestUpgradeFromEveryRevisionIntegration(t *testing.T) {
 	t.Parallel()
@@ -256,8 +256,8 @@ func TestUpgradeKeepsRowsIntegration(t *testing.T) {
 	}
 }
 
-// TestCreateSchemaOfThePeerIntegration takes over what the peer's create_schema makes on
-// MySQL: other unique keys, other enum order, columns in another place.
+// The store works with the MySQL schema of Python Cyborg's create_schema, which differs in unique keys, enum order and
+// column order.
 func TestCreateSchemaOfThePeerIntegration(t *testing.T) {
 	t.Parallel()
 	url := freshDatabase(t, needs(t, "mysql"))

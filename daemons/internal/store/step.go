@@ -16,10 +16,10 @@ const StepExpiry = 90 * time.Second
 
 // ErrStepLost reports that the caller has lost its lease: an operator released it, or another process took it over
 // after it expired.
-var ErrStepLost = errors.New("the step is not this conductor's any more")
+var ErrStepLost = errors.New("the lease of the host operation was lost")
 
 // ErrLoaded reports that the device already has the requested image.
-var ErrLoaded = errors.New("the device carries the image already")
+var ErrLoaded = errors.New("the device already has the image")
 
 // DeviceBusyError reports that a device cannot be programmed because another programming is running or has an unknown
 // outcome.

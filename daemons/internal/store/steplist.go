@@ -62,7 +62,7 @@ type StepRunningError struct {
 
 // Error implements error.
 func (e *StepRunningError) Error() string {
-	return fmt.Sprintf("the %s step that has attach handle %s is running", e.Kind, e.Handle)
+	return fmt.Sprintf("the %s operation on attach handle %s is running", e.Kind, e.Handle)
 }
 
 // ReleaseStep deletes the lease on an attach handle at an operator's request. The handle is freed unless a request

@@ -101,8 +101,8 @@ func opener(url string) func(testing.TB, func(*store.Config)) *store.Store {
 	}
 }
 
-// TestMemoryStore holds the in-memory store of reconciletest to the same
-// cases: what is proven with it holds for the databases.
+// TestMemoryStore runs the same cases on the in-memory store of reconciletest, so that tests based on it also hold for
+// the databases.
 func TestMemoryStore(t *testing.T) {
 	t.Parallel()
 	storetest.RunReconcile(t, func(testing.TB) reconcile.Store { return new(reconciletest.Store) })

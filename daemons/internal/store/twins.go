@@ -60,7 +60,7 @@ func (t *tx) untwin(ctx context.Context, d cleaned) error {
 	if err != nil || len(with) == 0 {
 		return err
 	}
-	return d.refuse(fmt.Sprintf("a guest has device %s of host %s, which is this drive or says the same of itself: wait until that request is deleted",
+	return d.refuse(fmt.Sprintf("a guest has device %s of host %s, which has the same vendor, model and serial number; wait until that request is deleted",
 		with[0].UUID, with[0].Host))
 }
 
@@ -71,7 +71,7 @@ func (t *tx) oweTwins(ctx context.Context, device int64) error {
 		return err
 	}
 	for _, other := range free {
-		t.s.log.WarnContext(ctx, "an nvme drive gets a guest and is stored as free on another host, where it is erased first", "device", other.UUID, "host", other.Host)
+		t.s.log.WarnContext(ctx, "bound nvme drive is also listed as available on another host; marked dirty there", "device", other.UUID, "host", other.Host)
 		if err := t.oweCleanup(ctx, other.ID); err != nil {
 			return err
 		}

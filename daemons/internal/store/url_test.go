@@ -132,7 +132,7 @@ func TestMySQLOptions(t *testing.T) {
 	}
 }
 
-// TestOptionsWithoutEffect: what our drivers do not have is not dropped in silence.
+// Options that the Go drivers do not support cause a warning.
 func TestOptionsWithoutEffect(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"mysql://h/db?client_flag=1024", "postgresql://h/db?keepalives_idle=3", "postgresql://h/db?tcp_user_timeout=3"} {

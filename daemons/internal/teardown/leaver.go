@@ -90,7 +90,7 @@ func (l *Leaver) remove(ctx context.Context, gone arq.Request) {
 		err = l.Store.EndStep(ctx, store.Attempt(gone), "")
 	}
 	if err != nil {
-		l.log().WarnContext(ctx, "the mediated device of a deleted request is not removed yet; its attach handle stays in use until it is",
+		l.log().WarnContext(ctx, "cannot remove the mediated device of a deleted ARQ; its attach handle stays in use until a retry succeeds",
 			"arq", gone.UUID, "host", gone.Hostname, "handle", gone.Handle.UUID, "error", err)
 	}
 }
@@ -129,7 +129,7 @@ func (l *Leaver) Run(ctx context.Context) error {
 	defer ticker.Stop()
 	for {
 		if err := l.Sweep(ctx); err != nil && ctx.Err() == nil {
-			l.log().Warn("what deleted requests owe on their hosts is not done yet", "error", err)
+			l.log().Warn("teardown of deleted ARQs failed; will retry", "error", err)
 		}
 		select {
 		case <-ctx.Done():

@@ -100,7 +100,7 @@ func (c *Client) send(ctx context.Context, events []Event) error {
 	case errors.As(err, &code):
 		return &ResponseError{code.Actual, fmt.Sprintf("Failed to send events %s: HTTP %d: %s", pythonList(events), code.Actual, code.Body), code.URL}
 	case err != nil:
-		return fmt.Errorf("tell nova: %w", err)
+		return fmt.Errorf("send events to nova: %w", err)
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if resp.StatusCode == http.StatusOK {
@@ -108,7 +108,7 @@ func (c *Client) send(ctx context.Context, events []Event) error {
 	}
 	text, err := io.ReadAll(resp.Body)
 	if err != nil {
-		return fmt.Errorf("tell nova: %w", err)
+		return fmt.Errorf("send events to nova: %w", err)
 	}
 	if why := multiStatus(text); why != "" {
 		refused := &ResponseError{Status: http.StatusMultiStatus, Detail: why}

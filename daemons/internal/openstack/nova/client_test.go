@@ -34,7 +34,7 @@ type exchange struct {
 	}
 }
 
-// answers is a Nova that answers what it is told to; nil is no answer.
+// answers is a fake Nova with scripted responses; nil is a connection failure.
 type answers struct {
 	queue []*exchange
 	got   []*http.Request
@@ -63,7 +63,7 @@ func (a *answers) client() *nova.Client {
 	})
 }
 
-// TestRecordedAnswers sends what the peer sent, with the same headers, and judges each answer as the peer did.
+// The client sends the same requests and headers as Python Cyborg and interprets each recorded response the same way.
 func TestRecordedAnswers(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join("testdata", "vectors")
@@ -126,7 +126,7 @@ func replay(t *testing.T, e *exchange, want string) {
 	}
 }
 
-// TestUnreachable: no answer and 503 are tried three times within 5 s, other answers once.
+// A connection failure and 503 are tried three times within 5 s, other responses once.
 func TestUnreachable(t *testing.T) {
 	t.Parallel()
 	status := func(s int) *exchange {
@@ -167,8 +167,7 @@ func (s *silent) RoundTrip(r *http.Request) (*http.Response, error) {
 	return nil, r.Context().Err()
 }
 
-// TestSilent: a Nova that takes events and never answers is given up after the time of one request, and asked again
-// where that leaves some of the 5 s.
+// A request to a hanging Nova times out and is retried only within the 5 s limit.
 func TestSilent(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -194,7 +193,7 @@ func TestSilent(t *testing.T) {
 	}
 }
 
-// TestCallerGone: the end of the caller's time is no reason to try again.
+// An expired context ends the retries.
 func TestCallerGone(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

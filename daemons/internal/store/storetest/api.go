@@ -142,7 +142,7 @@ func (f *fixture) attributes(p reconcile.Deployable) {
 	f.ok(f.DeleteAttribute(f.ctx, a.UUID))
 }
 
-// missing asks every reader of one row for one that does not exist.
+// missing calls every single-row reader with an unknown id.
 func (f *fixture) missing() {
 	f.Helper()
 	id := uuid.NewString()
@@ -215,8 +215,7 @@ func inventoryStatements(t *testing.T, target Target) {
 	}
 }
 
-// statements is the budget of each transaction, transaction control not
-// counted.
+// statements checks the statement budget of each transaction, excluding BEGIN and COMMIT.
 func statements(t *testing.T, target Target) {
 	var c counter
 	f := newFixture(t, target, func(cfg *store.Config) { cfg.Fault = c.count })
@@ -257,8 +256,8 @@ func statements(t *testing.T, target Target) {
 	spent("withdrawal of 256", 1)
 }
 
-// status puts a device into maintenance, where it stays on offer, and enables it again: its deployables are off offer
-// then until they are offered anew. Those that were not on offer are nobody's to offer.
+// status checks that maintenance keeps a device published and that enabling withdraws it. Claims are returned only for
+// deployables that were published.
 func (f *fixture) status(d reconcile.Device) {
 	f.Helper()
 	on := d.Deployables[0]

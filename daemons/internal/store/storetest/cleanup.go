@@ -14,11 +14,11 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// lifeCycle asks for everything that the life cycle of an NVMe device knows, in each of its states: the rows follow the
-// table of package nvme, and what that forbids writes nothing.
+// lifeCycle applies every operation in every NVMe state. The rows must follow the state table of package nvme, and a
+// forbidden operation must write nothing.
 func lifeCycle(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
-	var mine string // of each device another one
+	var mine string // a different attempt for each device
 	operations := map[string]struct {
 		do    func(device string) error
 		event nvme.Event
@@ -50,7 +50,7 @@ func lifeCycle(t *testing.T, target Target) {
 				f.mark(handle, mine)
 			}
 			want, refused := state.Next(op.event)
-			if op.event == nvme.EventFail && state == nvme.PendingCleaning { // an attempt fails what it has begun
+			if op.event == nvme.EventFail && state == nvme.PendingCleaning { // only a started erase can fail
 				want, refused = state, errors.ErrUnsupported
 			}
 			same := name == "doubt" && state == nvme.PendingCleaning || name == "begin" && state == nvme.Cleaning || name == "finish clean" && state == nvme.Available ||
@@ -74,7 +74,7 @@ func lifeCycle(t *testing.T, target Target) {
 	}
 }
 
-// mark gives a handle to an attempt that cleans its device.
+// mark inserts an erase lease.
 func (f *fixture) mark(h reconcile.Handle, attempt string) {
 	f.Helper()
 	now := time.Now().UTC().Format("2006-01-02 15:04:05")
@@ -82,8 +82,8 @@ func (f *fixture) mark(h reconcile.Handle, attempt string) {
 		" VALUES ('%s', '%s', 'cyborg-step:clean', 1, %d, 0, '%s', '%s')", h.UUID, attempt, h.ID, now, now)
 }
 
-// attempts: one attempt cleans a device. Another one gets it when that is not heard of any more, and from then on the first
-// one ends nothing.
+// attempts checks that only one attempt erases a device. After its lease expires, another can take over, and the first
+// can no longer finish.
 func attempts(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	device := f.nvmeDevice(1)
@@ -100,7 +100,7 @@ func attempts(t *testing.T, target Target) {
 	f.ok(f.BeginCleanup(f.ctx, d.UUID, f.host+"a"))
 	refused("a second attempt while the first one runs", f.BeginCleanup(f.ctx, d.UUID, f.host+"b"))
 	f.expire(handle)
-	f.ok(f.BeginCleanup(f.ctx, d.UUID, f.host+"a")) // it is heard of again
+	f.ok(f.BeginCleanup(f.ctx, d.UUID, f.host+"a")) // renews the lease
 	refused("a second attempt after a renewal", f.BeginCleanup(f.ctx, d.UUID, f.host+"b"))
 	f.expire(handle)
 	f.ok(f.BeginCleanup(f.ctx, d.UUID, f.host+"b"))
@@ -112,7 +112,7 @@ func attempts(t *testing.T, target Target) {
 	f.ok(f.BeginCleanup(f.ctx, d.UUID, f.host+"c"))
 	f.ok(f.FinishCleanup(f.ctx, d.UUID, f.host+"c", cyborg.Available, ""))
 	f.wantDevice(true, reconcile.StateAvailable, false, "")
-	f.ok(f.FinishCleanup(f.ctx, d.UUID, f.host+"c", cyborg.Available, "")) // its answer was lost
+	f.ok(f.FinishCleanup(f.ctx, d.UUID, f.host+"c", cyborg.Available, "")) // a repeated call
 
 	f.offer(f.inventory()[:1])
 	q, err := f.Begin(f.ctx, f.bindTo(f.requests(1)[0], f.inventory()[0].Deployables[0]))
@@ -133,7 +133,8 @@ func attempts(t *testing.T, target Target) {
 	refused("a device that is no drive", f.BeginCleanup(f.ctx, gpu.UUID, f.host+"e"))
 }
 
-// renamedHost: a guest got a drive while its host had another name. It is not erased under the new one before its request is gone.
+// renamedHost checks that a drive bound under a host's old name is not erased under the new name until its request is
+// deleted.
 func renamedHost(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	serial := uuid.NewString()
@@ -164,7 +165,7 @@ func renamedHost(t *testing.T, target Target) {
 	f.ok(f.BeginCleanup(f.ctx, now, f.host+"a"))
 }
 
-// uncleaned: no request gets a drive that nobody could erase afterwards.
+// uncleaned checks that a drive is not bound if it could not be erased afterwards.
 func uncleaned(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	p := f.insert(f.nvmeDevice(1))[0].Deployables[0]
@@ -178,8 +179,7 @@ func uncleaned(t *testing.T, target Target) {
 	f.wantDevice(true, reconcile.StateAvailable, false, reconcile.ProviderUUID(p.Name))
 }
 
-// lentDrive: a drive is stored as free on two hosts, because it was moved. It gets a guest on one of them: the other one erases it
-// before anybody gets it there.
+// lentDrive checks a moved drive that is available on two hosts: binding it on one marks it dirty on the other.
 func lentDrive(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	serial := uuid.NewString()
@@ -199,7 +199,7 @@ func lentDrive(t *testing.T, target Target) {
 	}
 }
 
-// givenUp: the host of drives that owe their erase is gone. They can be removed, and those that somebody has cannot.
+// givenUp checks that the unerased drives of a decommissioned host can be removed unless they are in use.
 func givenUp(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	for number, state := range nvme.States() {

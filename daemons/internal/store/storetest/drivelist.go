@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// drives is what DriveList says of this fixture's host.
+// drives returns the DriveList entries of the fixture's host.
 func (f *fixture) drives() []store.Drive {
 	f.Helper()
 	all, err := f.DriveList(f.ctx)
@@ -19,7 +19,7 @@ func (f *fixture) drives() []store.Drive {
 	return slices.DeleteFunc(all, func(d store.Drive) bool { return d.Host != f.host })
 }
 
-// driveList: an NVMe device is listed with the request that has it, and later with the attempt that erases it.
+// driveList checks that a drive is listed with its request, and later with its erase attempt.
 func driveList(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	ds := f.insert(f.nvmeDevice(1), f.device(2, 1))
@@ -67,7 +67,7 @@ func driveList(t *testing.T, target Target) {
 	f.ok(f.BeginCleanup(f.ctx, ds[0].UUID, "next "+f.host))
 }
 
-// lostWord: what an operator decides of a device whose erase failed is done once, although the first COMMIT is not answered.
+// lostWord checks that an operator's command succeeds once even if its first COMMIT is not acknowledged.
 func lostWord(t *testing.T, target Target) {
 	var in injector
 	f := newFixture(t, target, func(cfg *store.Config) { cfg.Fault = in.fault })

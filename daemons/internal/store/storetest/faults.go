@@ -93,7 +93,7 @@ func retries(t *testing.T, target Target) {
 	}
 	var n atomic.Int32
 	q = f.requests(1)[0]
-	in.set(func(p store.Point) error { // a server that was away, and the rush when it is back
+	in.set(func(p store.Point) error { // an outage, followed by contention
 		if p.Stage != store.StageCommit || n.Add(1) > 9 {
 			return nil
 		}
@@ -112,8 +112,7 @@ func retries(t *testing.T, target Target) {
 	}
 }
 
-// lostCommit loses the answer of a COMMIT that took effect: the caller gets
-// one success, once.
+// lostCommit checks that a successful but unacknowledged COMMIT is applied once and reported as success.
 func lostCommit(t *testing.T, target Target) {
 	var in injector
 	f := newFixture(t, target, func(cfg *store.Config) { cfg.Fault = in.fault })
@@ -161,7 +160,7 @@ func lostCommit(t *testing.T, target Target) {
 	createdOnce(f, p, lose)
 }
 
-// createdOnce creates rows whose COMMIT is not answered; lose loses the next one.
+// createdOnce creates rows with unacknowledged commits. lose drops the next acknowledgement.
 func createdOnce(f *fixture, p reconcile.Deployable, lose func()) {
 	f.Helper()
 	lose()

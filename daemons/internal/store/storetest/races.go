@@ -69,8 +69,8 @@ const (
 	raceRefusals = raceBidders - raceHandles
 )
 
-// raceOneDeployable also counts how often binds had to be run again: on MySQL they lock handles that they lose, and
-// nearly half of them ended in a deadlock when they tried the handles in any order.
+// raceOneDeployable also counts deadlocks. On MySQL, binds keep locks on handles that they do not get, so trying
+// handles in random order would deadlock nearly half of them.
 func raceOneDeployable(t *testing.T, target Target) {
 	var again conflicts
 	f := newFixture(t, target, func(c *store.Config) { c.Log = slog.New(&again) })
@@ -84,7 +84,7 @@ func raceOneDeployable(t *testing.T, target Target) {
 	}
 }
 
-// conflicts counts the deadlocks that a store's log tells of: it has a record for every transaction that is run again.
+// conflicts is a log handler that counts the transactions retried after a deadlock.
 type conflicts struct{ n atomic.Int64 }
 
 func (c *conflicts) Enabled(context.Context, slog.Level) bool { return true }
@@ -202,9 +202,7 @@ func raceRemoval(t *testing.T, target Target) {
 	}
 }
 
-// raceUpdate lets the change of a handle's text and its allocation run against
-// each other: a handle that was allocated first refuses, and never changes
-// under the guest.
+// raceUpdate races an update of attach_info against a bind. If the bind wins, the update must fail.
 func raceUpdate(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	const pairs = 30

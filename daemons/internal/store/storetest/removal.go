@@ -23,8 +23,8 @@ func (f *fixture) mdev(n int) arq.Request {
 	return q
 }
 
-// removalKeepsHandle: the handle of a deleted request is in use until its host has removed the mediated device,
-// whoever settles that. A request that is unbound gives it back.
+// removalKeepsHandle checks that the handle of a deleted request stays in use until the mediated device is removed.
+// Unbinding frees it at once.
 func removalKeepsHandle(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	for n, settle := range []func(arq.Request){

@@ -107,7 +107,7 @@ func offerClaims(f *rows) {
 	if now[0].Deployables[0].Offer != provider(fresh.Name) || now[1].Deployables[0].Offer == "" {
 		t.Errorf("offers %q, %q", now[0].Deployables[0].Offer, now[1].Deployables[0].Offer)
 	}
-	// Withdrawing what was seen earlier is stale, and takes nothing along.
+	// A withdrawal with an old version is stale and changes no row.
 	seen := func(d reconcile.Device) reconcile.Version {
 		return reconcile.Version{ID: d.Deployables[0].ID, UpdatedAt: d.Deployables[0].UpdatedAt}
 	}
@@ -211,7 +211,7 @@ func commitStale(f *rows) {
 			t.Errorf("remove, %s: %v", name, err)
 		}
 	}
-	// The version counts where another run may hold the claim, and only there.
+	// The version is checked only where another run may hold the claim.
 	claims, err := f.Withdraw(f.ctx, []reconcile.Version{{ID: have.Deployables[0].ID, UpdatedAt: have.Deployables[0].UpdatedAt}})
 	f.ok(err)
 	d := clone(have)
@@ -224,7 +224,7 @@ func commitStale(f *rows) {
 		reconcile.SetNumAccelerators{Deployable: d.Deployables[0].ID, To: 3},
 	}})
 	f.ok(err)
-	// What was planned before the commit must not claim or offer what it changed.
+	// A plan made before the commit must not claim or publish the changed rows.
 	claims[0].Offer = provider(d.Deployables[0].Name)
 	if lost, err := f.Offer(f.ctx, claims); err != nil || len(lost) != 1 {
 		t.Errorf("a claim from before the commit: lost %v, %v", lost, err)
@@ -308,7 +308,7 @@ func removeHeld(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	ds := f.insert(f.device(1, 1), f.device(2, 1), f.device(3, 1))
 	q := f.bind(f.requests(1)[0], ds[0].Deployables[0])
-	// The two windows of a Python peer: in use without a name, named without in use.
+	// Python Cyborg has two intermediate states: in use but unreferenced, and referenced but not in use.
 	f.raw("UPDATE attach_handles SET in_use = TRUE WHERE id = %d", ds[1].Deployables[0].Handles[0].ID)
 	f.raw("UPDATE extended_accelerator_requests SET deployable_id = %d WHERE uuid = '%s'", ds[2].Deployables[0].ID, f.requests(1)[0].UUID)
 	for i := range ds {

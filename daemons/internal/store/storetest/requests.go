@@ -175,7 +175,8 @@ func bindSteps(t *testing.T, target Target) {
 	}
 }
 
-// rebound: the outcome of a step says nothing of a later bind of the same request, even with the same handle.
+// rebound checks that the outcome of a host operation does not affect a later bind of the same request, even with the
+// same handle.
 func rebound(t *testing.T, target Target) {
 	at := time.Now()
 	f := newFixture(t, target, func(c *store.Config) { c.Now = func() time.Time { return at } })
@@ -191,7 +192,7 @@ func rebound(t *testing.T, target Target) {
 		if len(started) < 3 {
 			_, err = f.Release(f.ctx, b.UUID, arq.LeaveUnbind)
 			f.ok(err)
-			f.ok(f.EndStep(f.ctx, store.Attempt(q), "")) // as an operator who is wrong may do
+			f.ok(f.EndStep(f.ctx, store.Attempt(q), "")) // an operator releases the lease by mistake
 		}
 	}
 	for _, q := range started[:2] {
@@ -285,7 +286,7 @@ func nvmeLife(t *testing.T, target Target) {
 	f.offer(f.inventory()[:1])
 	q, err = f.Begin(f.ctx, f.bindTo(f.requests(1)[0], p))
 	f.ok(err)
-	f.offer(f.inventory()[:1]) // as a report meanwhile does, with everything reserved in Placement
+	f.offer(f.inventory()[:1]) // a concurrent report publishes it, fully reserved
 	_, err = f.Finish(f.ctx, q, arq.Outcome{Event: arq.EventStepFailed})
 	f.ok(err)
 	f.wantDevice(true, reconcile.StateAvailable, false, "")
@@ -297,7 +298,7 @@ func nvmeLife(t *testing.T, target Target) {
 	}
 }
 
-// wantDevice compares the first device with what it should be.
+// wantDevice checks the state of the first device.
 func (f *fixture) wantDevice(also bool, state reconcile.DeviceState, inUse bool, offer string) {
 	f.Helper()
 	d := f.inventory()[0]
@@ -319,7 +320,7 @@ func sharedHandle(t *testing.T, target Target) {
 	if h := handleOf(f.inventory(), q.Handle.ID); !h.InUse || len(h.ARQs) != 1 {
 		t.Errorf("handle: %+v", h)
 	}
-	// A Python peer frees the handle before it clears the name.
+	// Python Cyborg clears in_use before it clears the reference.
 	f.raw("UPDATE attach_handles SET in_use = FALSE WHERE id = %d", q.Handle.ID)
 	if got, err := f.Begin(f.ctx, f.bindTo(q, p)); err == nil {
 		t.Errorf("bound to a handle that another request names: %+v", got)
@@ -336,7 +337,7 @@ var sameInfo = cmp.Comparer(func(a, b arq.HandleInfo) bool { return a.String() =
 // bind: the bind is refused and the report's claim still holds.
 func withdrawnMeanwhile(t *testing.T, target Target) {
 	if target.Engine == "sqlite" {
-		return // one writer at a time: there is no middle
+		return // SQLite cannot interleave writers
 	}
 	var middle func()
 	f := newFixture(t, target, func(cfg *store.Config) {
@@ -367,8 +368,8 @@ func withdrawnMeanwhile(t *testing.T, target Target) {
 	f.ok2(report.Offer(f.ctx, claims))
 }
 
-// claimedMeanwhile lets a report claim the deployable of an NVMe device while a guest is being bound to it: the bind
-// ends and leaves the offer to the report.
+// claimedMeanwhile lets a report claim an NVMe deployable during a bind. The bind finishes and leaves publishing to the
+// report.
 func claimedMeanwhile(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	p := f.insert(f.nvmeDevice(1))[0].Deployables[0]

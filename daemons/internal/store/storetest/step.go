@@ -13,7 +13,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// expire lets the time pass in which the mark of a handle has to be renewed.
+// expire makes the lease of a handle expire.
 func (f *fixture) expire(handle string) {
 	f.Helper()
 	f.raw("UPDATE quota_usages SET updated_at = '2000-01-01 00:00:00' WHERE project_id = '%s'", handle)
@@ -39,7 +39,7 @@ func (f *fixture) program(p reconcile.Deployable) arq.Request {
 	return q
 }
 
-// step is the step that has a handle.
+// step returns the host operation that has leased a handle.
 func (f *fixture) step(handle string) (store.Step, bool) {
 	f.Helper()
 	steps, err := f.Steps(f.ctx)
@@ -51,8 +51,8 @@ func (f *fixture) step(handle string) (store.Step, bool) {
 	return steps[i], true
 }
 
-// stepKeepsHandle: whichever way a request leaves, its handle is nobody's until the step has ended. What the step has
-// loaded is known then.
+// stepKeepsHandle checks that a leased handle is not reused, however its request is released, until the operation ends
+// and records its image.
 func stepKeepsHandle(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	p, q := f.fpga(1)
@@ -95,11 +95,11 @@ func stepKeepsHandle(t *testing.T, target Target) {
 	}
 }
 
-// stepMeanwhile lets somebody bind, program and delete between the moment that a bind looks for free handles and the
-// one that it takes one: the handle looks free to it and is not.
+// stepMeanwhile lets another caller bind, program and delete after a bind has listed the free handles. The bind must
+// notice the lease.
 func stepMeanwhile(t *testing.T, target Target) {
 	if target.Engine == "sqlite" {
-		return // one writer at a time: there is no middle
+		return // SQLite cannot interleave writers
 	}
 	var middle func()
 	f := newFixture(t, target, func(cfg *store.Config) {
@@ -128,8 +128,8 @@ func stepMeanwhile(t *testing.T, target Target) {
 	}
 }
 
-// onePerDevice: a second programming waits, whatever handle of the device it is for and however the first one's mark
-// looks. Another device, and what was not begun yet, are no reason to wait.
+// onePerDevice checks that a second programming of a device is refused, for any handle and even after the first lease
+// expires. Other devices and programmings that have not started do not block it.
 func onePerDevice(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	p, first := f.fpga(2)
@@ -150,7 +150,7 @@ func onePerDevice(t *testing.T, target Target) {
 	f.ok(f.StartProgramming(f.ctx, second))
 }
 
-// abandonedStep: expiry ends the bind. The handle is free only if the host was never asked.
+// abandonedStep checks that an expired lease fails the bind. The handle is freed only if the host was never called.
 func abandonedStep(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	for _, asked := range []bool{false, true} {
@@ -160,7 +160,7 @@ func abandonedStep(t *testing.T, target Target) {
 		}
 		var bad *arq.BadStateError
 		if _, err := f.Abandon(f.ctx, q); !errors.As(err, &bad) {
-			t.Errorf("a bind that somebody works on: %v", err)
+			t.Errorf("abandoning a running bind: %v", err)
 		}
 		f.expire(q.Handle.UUID)
 		now, err := f.Abandon(f.ctx, q)
@@ -177,13 +177,13 @@ func abandonedStep(t *testing.T, target Target) {
 			return
 		}
 		if err := f.AskHost(f.ctx, store.Attempt(q)); !errors.Is(err, store.ErrStepLost) {
-			t.Errorf("who comes back asks the host: %v", err)
+			t.Errorf("AskHost after the bind was abandoned: %v", err)
 		}
 		f.ok(f.Remove(f.ctx, &f.inventory()[0]))
 	}
 }
 
-// takeOver: of two that want to settle a step one does, and whoever carried it out before has nothing to say any more.
+// takeOver checks that only one of two callers takes over a lease, and that the former holder can no longer end it.
 func (f *fixture) takeOver(q arq.Request) {
 	f.Helper()
 	was := store.Attempt(q)
@@ -198,7 +198,7 @@ func (f *fixture) takeOver(q arq.Request) {
 	}
 }
 
-// releaseStep: a running step is released by force only.
+// releaseStep checks that releasing an unexpired lease needs force.
 func releaseStep(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	p, q := f.fpga(1)
@@ -235,7 +235,7 @@ func releaseStep(t *testing.T, target Target) {
 	}
 }
 
-// stepHolds: neither a report nor an agent touches a handle that a step has.
+// stepHolds checks that neither a report nor an agent can change a leased handle.
 func stepHolds(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	_, q := f.fpga(2)
@@ -257,7 +257,7 @@ func stepHolds(t *testing.T, target Target) {
 	}
 }
 
-// renewed: the clock of a conductor that is wrong by an hour does not count.
+// renewed checks that lease expiry ignores a conductor clock that is off by an hour.
 func renewed(t *testing.T, target Target) {
 	for _, wrong := range []time.Duration{-time.Hour, time.Hour} {
 		f := newFixture(t, target, func(c *store.Config) { c.Now = func() time.Time { return time.Now().Add(wrong) } })
@@ -269,7 +269,7 @@ func renewed(t *testing.T, target Target) {
 			}
 			f.expire(q.Handle.UUID)
 			if s, _ := f.step(q.Handle.UUID); s.Running {
-				t.Errorf("clock wrong by %s: a step runs whose mark has expired", wrong)
+				t.Errorf("clock wrong by %s: a step runs whose lease has expired", wrong)
 			}
 			lost, err := f.RenewSteps(f.ctx, []string{attempt, "nobody's"})
 			if f.ok(err); !slices.Equal(lost, []string{"nobody's"}) {

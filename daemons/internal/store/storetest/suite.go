@@ -20,7 +20,7 @@ type Target struct {
 	Engine string
 	// Open opens a store on it, closed when the test ends. change may be nil.
 	Open func(t testing.TB, change func(*store.Config)) *store.Store
-	// Raw gives a store's own connections, to write what only a peer writes.
+	// Raw returns a store's connections, for simulating writes by Python Cyborg.
 	Raw func(*store.Store) *sql.DB
 }
 
@@ -50,26 +50,26 @@ type testCase struct {
 
 var cases = []testCase{
 	{"NULL in_use is free", nullInUse},
-	{"insert refuses what the engine refuses", insertRefused},
-	{"commit refuses to touch what is held", commitHeld},
+	{"insert reports rejected values", insertRefused},
+	{"commit refuses to change held rows", commitHeld},
 	{"remove a tree of deployables", removeTree},
-	{"remove keeps what is held", removeHeld},
-	{"remove what was half made", halfMade},
+	{"remove keeps held devices", removeHeld},
+	{"remove incomplete devices", halfMade},
 	{"create requests", createRequests},
 	{"bind and unbind", bindAndUnbind},
 	{"bind refusals", bindRefusals},
-	{"bind with an outside step", bindSteps},
+	{"bind with a host operation", bindSteps},
 	{"programming", programming},
-	{"bound again while the step of an undone bind runs", rebound},
+	{"a superseded bind cannot finish", rebound},
 	{"nvme life", nvmeLife},
 	{"nvme life cycle, state by state", lifeCycle},
 	{"one attempt cleans an nvme device", attempts},
 	{"an nvme device of a renamed host", renamedHost},
 	{"an nvme drive that another host had", lentDrive},
 	{"nvme drives of a host that is gone", givenUp},
-	{"an nvme device that nobody could erase", uncleaned},
-	{"what has an nvme device", driveList},
-	{"an operator's word that is not answered", lostWord},
+	{"a drive that cannot be erased is not bound", uncleaned},
+	{"drives are listed with their holder", driveList},
+	{"operator commands survive an unacknowledged commit", lostWord},
 	{"bindings are listed and deleted per instance", testBindings},
 	{"a pinned project is not corrected", testProjectPins},
 	{"a stale withholding is not saved", testWithholdings},
@@ -90,14 +90,14 @@ var cases = []testCase{
 	{"inventory takes five queries", inventoryStatements},
 	{"statement budgets", statements},
 	{"sweeps", sweeps},
-	{"a step keeps its handle", stepKeepsHandle},
+	{"a lease keeps its handle", stepKeepsHandle},
 	{"a removal keeps its handle", removalKeepsHandle},
-	{"a step that began and lost its request in the middle of a bind", stepMeanwhile},
+	{"a bind notices a concurrent lease", stepMeanwhile},
 	{"a device is programmed by one at a time", onePerDevice},
-	{"an abandoned step", abandonedStep},
-	{"an operator releases a step", releaseStep},
-	{"what a step has stays", stepHolds},
-	{"renewed by the database's clock", renewed},
+	{"an expired lease fails its bind", abandonedStep},
+	{"an operator releases a lease", releaseStep},
+	{"leased handles are not removed", stepHolds},
+	{"leases expire by the database's clock", renewed},
 	{"healing", healing},
 	{"text is kept byte for byte", texts},
 	{"a transaction runs again after conflicts", retries},
@@ -109,17 +109,16 @@ var cases = []testCase{
 	}},
 }
 
-// RunReconcile runs the cases of a [reconcile.Store] alone, on whatever keeps
-// the rows.
+// RunReconcile runs the cases that apply to any [reconcile.Store].
 func RunReconcile(t *testing.T, open func(testing.TB) reconcile.Store) {
 	for name, run := range map[string]func(*rows){
-		"insert and read an inventory":              insertAndRead,
-		"insert is all or nothing and meets itself": insertTwice,
-		"an offer follows its claim":                offerClaims,
-		"commit writes row steps":                   commitSteps,
-		"commit refuses a stale plan":               commitStale,
-		"remove":                                    removeDevice,
-		"a host gets another name":                  renameHost,
+		"insert and read an inventory":          insertAndRead,
+		"insert is atomic and detects a repeat": insertTwice,
+		"publishing needs a valid claim":        offerClaims,
+		"commit writes row steps":               commitSteps,
+		"commit refuses a stale plan":           commitStale,
+		"remove":                                removeDevice,
+		"a host gets another name":              renameHost,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -128,7 +127,7 @@ func RunReconcile(t *testing.T, open func(testing.TB) reconcile.Store) {
 	}
 }
 
-// rows is the report's side of a store, on a host of its own.
+// rows is a fixture for a [reconcile.Store], with a unique host.
 type rows struct {
 	testing.TB
 	reconcile.Store
@@ -136,7 +135,7 @@ type rows struct {
 	ctx  context.Context
 }
 
-// fixture is one store with names of its own.
+// fixture is a store with a unique host.
 type fixture struct {
 	*testing.T
 	*store.Store
@@ -151,7 +150,7 @@ func newFixture(t *testing.T, target Target, change func(*store.Config)) *fixtur
 	return &fixture{T: t, Store: s, target: target, host: "host-" + uuid.NewString(), ctx: context.Background(), db: target.Raw(s)}
 }
 
-// report is the fixture's side of a report.
+// report returns the fixture's view as a [reconcile.Store].
 func (f *fixture) report() *rows {
 	return &rows{TB: f.T, Store: f.Store, host: f.host, ctx: f.ctx}
 }
@@ -178,7 +177,7 @@ func (f *fixture) inventory() []reconcile.Device {
 
 func (f *fixture) device(n, handles int) reconcile.Device { return newDevice(f.host, n, handles) }
 
-// raw runs statements as a peer would.
+// raw runs SQL directly, bypassing the store.
 func (f *fixture) raw(format string, args ...any) {
 	f.Helper()
 	query := fmt.Sprintf(format, args...)
@@ -238,7 +237,7 @@ func newDevice(host string, n, handles int) reconcile.Device {
 	return d
 }
 
-// insert stores devices and puts every deployable on offer.
+// insert stores devices and publishes their deployables.
 func (f *rows) insert(ds ...reconcile.Device) []reconcile.Device {
 	f.Helper()
 	out, err := f.Insert(f.ctx, f.host, ds)
@@ -294,7 +293,7 @@ func (f *fixture) requests(n int) []arq.Request {
 	return qs
 }
 
-// bindTo describes a bind of a request to a deployable on offer.
+// bindTo describes a bind of a request to a published deployable.
 func (f *fixture) bindTo(q arq.Request, p reconcile.Deployable) arq.Bind {
 	return arq.Bind{UUID: q.UUID, Hostname: f.host, DeviceRPUUID: p.Offer, InstanceUUID: uuid.NewString(), ProjectID: "project-1"}
 }

@@ -65,8 +65,8 @@ func sweeps(t *testing.T, target Target) {
 	f.leaks(bound, past, future)
 }
 
-// stuck looks at a started bind through a clock that is wrong by an hour, while its step has a mark. In the end there
-// is none, as in a bind of a Python conductor.
+// stuck checks that only the lease decides whether a bind is stuck, even with a wrong clock. It then deletes the lease,
+// to simulate a bind by a Python conductor.
 func (f *fixture) stuck(started arq.Request, past, future time.Time) {
 	f.Helper()
 	for _, expired := range []bool{false, true} {
@@ -77,7 +77,7 @@ func (f *fixture) stuck(started arq.Request, past, future time.Time) {
 			found, err := f.StuckBinds(f.ctx, clock)
 			f.ok(err)
 			if holds(found, started) != expired {
-				f.Errorf("stuck: %t, the mark has expired: %t, clock %s", !expired, expired, clock)
+				f.Errorf("stuck: %t, the lease has expired: %t, clock %s", !expired, expired, clock)
 			}
 		}
 	}

@@ -12,12 +12,12 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Scene is a host with something for every writer to do.
+// Scene is a host with rows for every writer to change.
 type Scene struct {
 	Store *store.Store `json:"-"`
 	Host  string
-	// Devices: one of several handles, one of mdev handles, one NVMe that is
-	// allocated, one that is pending_cleaning, and one that nobody holds.
+	// Devices are, in order: one with several handles, one with mdev handles, an allocated drive, a drive in
+	// pending_cleaning, and a free device.
 	Devices []reconcile.Device
 	Profile store.Profile
 	// Initial may be bound, Bound is bound to the first device, Started to the
@@ -70,7 +70,7 @@ func (s *Scene) bindTo(q arq.Request, device int) arq.Bind {
 	}
 }
 
-// rows is everything that a scene's writers may touch.
+// mustRows is like [Scene.Rows] but fails the test on an error.
 func (s *Scene) mustRows(t testing.TB) []any {
 	t.Helper()
 	rows, err := s.Rows(context.Background())
@@ -178,7 +178,7 @@ func Writers() []Writer {
 	}
 }
 
-// freeHandle describes the change of the text of a handle that nobody holds.
+// freeHandle describes an update of the attach_info of a free handle.
 func (s *Scene) freeHandle() cyborg.AttachInfoUpdate {
 	d := clone(s.Devices[0])
 	for _, h := range d.Deployables[0].Handles {
