@@ -21,23 +21,23 @@ func (s *Store) Abandon(ctx context.Context, stuck arq.Request) (arq.Request, er
 	var q arq.Request
 	err := s.write(ctx, "Abandon", func(t *tx) error {
 		var err error
-		if q, err = t.lockOwner(ctx, stuck.UUID); err != nil {
+		if q, err = t.lockRequestWithHandle(ctx, stuck.UUID); err != nil {
 			return err
 		}
 		if q.State != arq.BindStarted {
-			if t.again && q.State == arq.BindFailed {
+			if t.maybeCommitted && q.State == arq.BindFailed {
 				return nil
 			}
 			return badState(q, arq.EventStepFailed)
 		}
-		if err := sameStart(q, stuck); err != nil {
+		if err := checkSameBind(q, stuck); err != nil {
 			return err
 		}
-		event, err := t.abandoned(ctx, q)
+		event, err := t.resolveAbandonedBind(ctx, q)
 		if err != nil {
 			return err
 		}
-		return t.finish(ctx, &q, arq.Outcome{Event: event})
+		return t.finishBind(ctx, &q, arq.Outcome{Event: event})
 	})
 	if err != nil {
 		return arq.Request{}, err
@@ -45,9 +45,9 @@ func (s *Store) Abandon(ctx context.Context, stuck arq.Request) (arq.Request, er
 	return q, nil
 }
 
-// abandoned returns the event that ends the abandoned bind of a locked request. It deletes the lease unless the host
+// resolveAbandonedBind returns the event that ends the abandoned bind of a locked request. It deletes the lease unless the host
 // was called.
-func (t *tx) abandoned(ctx context.Context, q arq.Request) (arq.Event, error) {
+func (t *tx) resolveAbandonedBind(ctx context.Context, q arq.Request) (arq.Event, error) {
 	if q.Handle == nil {
 		return arq.EventStepFailed, nil
 	}
@@ -56,9 +56,9 @@ func (t *tx) abandoned(ctx context.Context, q arq.Request) (arq.Event, error) {
 	case err != nil:
 		return "", err
 	case leased && !lease.Expired:
-		return "", superseded(q)
+		return "", newSupersededError(q)
 	case leased && lease.Asked == 0:
-		_, err := t.dropStep(ctx, lease.Attempt)
+		_, err := t.deleteLeases(ctx, lease.Attempt)
 		return arq.EventStepFailed, err
 	case leased, q.Handle.Type == arq.HandleMDEV:
 		return arq.EventStepTimedOut, nil

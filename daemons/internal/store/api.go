@@ -32,7 +32,7 @@ func (s *Store) Requests(ctx context.Context, f RequestFilter) ([]arq.Request, e
 	}
 	where, args := []string{"1 = 1"}, []any{}
 	if f.UUIDs != nil {
-		list, ids := in(f.UUIDs)
+		list, ids := buildInList(f.UUIDs)
 		where, args = append(where, "e.uuid IN "+list), append(args, ids...)
 	}
 	if f.Instance != "" {
@@ -46,8 +46,8 @@ func (s *Store) Requests(ctx context.Context, f RequestFilter) ([]arq.Request, e
 
 // Request returns one ARQ, or an [*arq.NotFoundError].
 func (s *Store) Request(ctx context.Context, id string) (q arq.Request, err error) {
-	err = s.look(ctx, "Request", func(t *tx) error {
-		q, err = t.request(ctx, id)
+	err = s.readWithoutTx(ctx, "Request", func(t *tx) error {
+		q, err = t.readRequest(ctx, id)
 		return err
 	})
 	return q, err
@@ -73,8 +73,8 @@ func (e *SortKeyError) Error() string {
 	return fmt.Sprintf("The sort_key value %q is an invalid field for sorting", e.Key)
 }
 
-// clause returns the ORDER BY and LIMIT clauses. The sort key must be in columns.
-func (o Order) clause(alias, columns string) (string, error) {
+// buildClause returns the ORDER BY and LIMIT clauses. The sort key must be in columns.
+func (o Order) buildClause(alias, columns string) (string, error) {
 	out := " ORDER BY " + alias + ".id"
 	if o.Newest {
 		key, dir := orDefault(o.SortKey, "created_at"), " DESC"
@@ -100,25 +100,25 @@ type DeviceFilter struct {
 
 // Devices returns devices.
 func (s *Store) Devices(ctx context.Context, f DeviceFilter) (rows []cyborg.DeviceRow, err error) {
-	order, err := f.clause("d", deviceColumns)
+	order, err := f.buildClause("d", deviceColumns)
 	if err != nil {
 		return nil, err
 	}
 	if f.Type != "" && !slices.Contains(deviceTypeNames, f.Type) {
 		return nil, nil // PostgreSQL refuses a value that is not in the enum
 	}
-	where, args := conditions("d.`type`", f.Type, "d.vendor", f.Vendor, "d.hostname", f.Hostname)
+	where, args := buildWhere("d.`type`", f.Type, "d.vendor", f.Vendor, "d.hostname", f.Hostname)
 	err = s.read(ctx, "Devices", func(t *tx) error {
 		rows = nil
-		return t.all(ctx, &rows, "SELECT "+deviceColumns+" FROM devices d"+where+order, args...)
+		return t.selectAll(ctx, &rows, "SELECT "+deviceColumns+" FROM devices d"+where+order, args...)
 	})
 	return rows, err
 }
 
 var deviceTypeNames = []string{"GPU", "FPGA", "AICHIP", "QAT", "NIC", "SSD", "MDEV", "PCI", arq.DeviceTypeNVMe}
 
-// conditions builds a WHERE clause from column and value pairs, skipping empty values.
-func conditions(pairs ...string) (where string, args []any) {
+// buildWhere builds a WHERE clause from column and value pairs, skipping empty values.
+func buildWhere(pairs ...string) (where string, args []any) {
 	for i := 0; i < len(pairs); i += 2 {
 		if pairs[i+1] == "" {
 			continue
@@ -132,13 +132,13 @@ func conditions(pairs ...string) (where string, args []any) {
 // DeviceByUUID returns one device, or an [*arq.NotFoundError].
 func (s *Store) DeviceByUUID(ctx context.Context, id string) (row cyborg.DeviceRow, err error) {
 	err = s.read(ctx, "DeviceByUUID", func(t *tx) error {
-		return found("Device", id)(t.one(ctx, &row, "SELECT "+deviceColumns+" FROM devices d WHERE d.uuid = ?", id))
+		return requireFound("Device", id)(t.selectOne(ctx, &row, "SELECT "+deviceColumns+" FROM devices d WHERE d.uuid = ?", id))
 	})
 	return row, err
 }
 
-// found returns a function that converts a missing row from [tx.one] into an error.
-func found(resource, id string) func(bool, error) error {
+// requireFound returns a function that converts a missing row from [tx.selectOne] into an error.
+func requireFound(resource, id string) func(bool, error) error {
 	return func(ok bool, err error) error {
 		if err == nil && !ok {
 			err = notFound(resource, "uuid", id)
@@ -160,7 +160,7 @@ func (s *Store) SetDeviceStatus(ctx context.Context, id, status string) (withdra
 			ID     int64  `db:"id"`
 			Status string `db:"status"`
 		}
-		if err := found("Device", id)(t.one(ctx, &was, "SELECT id, status FROM devices WHERE uuid = ?"+s.d.forUpdate, id)); err != nil {
+		if err := requireFound("Device", id)(t.selectOne(ctx, &was, "SELECT id, status FROM devices WHERE uuid = ?"+s.d.forUpdate, id)); err != nil {
 			return err
 		}
 		if _, err := t.exec(ctx, "UPDATE devices SET status = ?, updated_at = ? WHERE id = ?", status, t.now(), was.ID); err != nil {
@@ -189,27 +189,27 @@ type Deployable struct {
 
 // Deployables returns deployables with their attributes.
 func (s *Store) Deployables(ctx context.Context, f DeployableFilter) (out []Deployable, err error) {
-	order, err := f.clause("p", deployableColumns)
+	order, err := f.buildClause("p", deployableColumns)
 	if err != nil {
 		return nil, err
 	}
-	where, args := conditions("p.name", f.Name)
-	return s.deployables(ctx, "Deployables", where+order, args...)
+	where, args := buildWhere("p.name", f.Name)
+	return s.readDeployables(ctx, "Deployables", where+order, args...)
 }
 
 // DeployableByUUID returns one deployable, or an [*arq.NotFoundError].
 func (s *Store) DeployableByUUID(ctx context.Context, id string) (Deployable, error) {
-	out, err := s.deployables(ctx, "DeployableByUUID", " WHERE p.uuid = ?", id)
-	if err = found("Deployable", id)(len(out) > 0, err); err != nil {
+	out, err := s.readDeployables(ctx, "DeployableByUUID", " WHERE p.uuid = ?", id)
+	if err = requireFound("Deployable", id)(len(out) > 0, err); err != nil {
 		return Deployable{}, err
 	}
 	return out[0], nil
 }
 
-func (s *Store) deployables(ctx context.Context, op, tail string, args ...any) (out []Deployable, err error) {
+func (s *Store) readDeployables(ctx context.Context, op, tail string, args ...any) (out []Deployable, err error) {
 	err = s.read(ctx, op, func(t *tx) error {
 		var rows []cyborg.DeployableRow
-		if err := t.all(ctx, &rows, "SELECT "+deployableColumns+" FROM deployables p"+tail, args...); err != nil {
+		if err := t.selectAll(ctx, &rows, "SELECT "+deployableColumns+" FROM deployables p"+tail, args...); err != nil {
 			return err
 		}
 		out = make([]Deployable, len(rows))
@@ -218,7 +218,7 @@ func (s *Store) deployables(ctx context.Context, op, tail string, args ...any) (
 			out[i], at[r.ID] = Deployable{DeployableRow: r}, i
 		}
 		var attributes []Attribute
-		if err := allIn(ctx, t, &attributes, selectAttributes+" WHERE a.deployable_id IN ? ORDER BY a.id", keys(at)); err != nil {
+		if err := selectAllIn(ctx, t, &attributes, selectAttributes+" WHERE a.deployable_id IN ? ORDER BY a.id", keys(at)); err != nil {
 			return err
 		}
 		for _, a := range attributes {
@@ -257,7 +257,7 @@ func (s *Store) Attributes(ctx context.Context, f AttributeFilter) (rows []Attri
 	}
 	err = s.read(ctx, "Attributes", func(t *tx) error {
 		rows = nil
-		return t.all(ctx, &rows, selectAttributes+where+" ORDER BY a.id", args...)
+		return t.selectAll(ctx, &rows, selectAttributes+where+" ORDER BY a.id", args...)
 	})
 	if f.Key != "" {
 		rows = slices.DeleteFunc(rows, func(a Attribute) bool { return a.Key != f.Key })
@@ -268,7 +268,7 @@ func (s *Store) Attributes(ctx context.Context, f AttributeFilter) (rows []Attri
 // AttributeByUUID returns one attribute, or an [*arq.NotFoundError].
 func (s *Store) AttributeByUUID(ctx context.Context, id string) (row Attribute, err error) {
 	err = s.read(ctx, "AttributeByUUID", func(t *tx) error {
-		return found("Attribute", id)(t.one(ctx, &row, selectAttributes+" WHERE a.uuid = ?", id))
+		return requireFound("Attribute", id)(t.selectOne(ctx, &row, selectAttributes+" WHERE a.uuid = ?", id))
 	})
 	return row, err
 }
@@ -280,8 +280,8 @@ func (s *Store) CreateAttribute(ctx context.Context, a Attribute) (row Attribute
 	a.UUID = orDefault(a.UUID, uuid.NewString())
 	err = s.write(ctx, "CreateAttribute", func(t *tx) error {
 		row = Attribute{}
-		if t.again { // an unacknowledged commit may have stored it
-			_, err := t.one(ctx, &row, selectAttributes+" WHERE a.uuid = ?", a.UUID)
+		if t.maybeCommitted { // an unacknowledged commit may have stored it
+			_, err := t.selectOne(ctx, &row, selectAttributes+" WHERE a.uuid = ?", a.UUID)
 			if err != nil || row.DeployableID == a.DeployableID && row.Key == a.Key && row.Value == a.Value {
 				return err
 			}
@@ -290,7 +290,7 @@ func (s *Store) CreateAttribute(ctx context.Context, a Attribute) (row Attribute
 		if err := t.insert(ctx, "attributes", insertAttribute, rows); err != nil {
 			return err
 		}
-		return found("Attribute", a.UUID)(t.one(ctx, &row, selectAttributes+" WHERE a.uuid = ?", a.UUID))
+		return requireFound("Attribute", a.UUID)(t.selectOne(ctx, &row, selectAttributes+" WHERE a.uuid = ?", a.UUID))
 	})
 	if isKind(err, Duplicate) {
 		err = &DuplicateError{Resource: "Attribute", Key: "uuid", Value: a.UUID}
@@ -303,6 +303,6 @@ func (s *Store) CreateAttribute(ctx context.Context, a Attribute) (row Attribute
 func (s *Store) DeleteAttribute(ctx context.Context, id string) error {
 	return s.write(ctx, "DeleteAttribute", func(t *tx) error {
 		n, err := t.exec(ctx, "DELETE FROM attributes WHERE uuid = ?", id)
-		return found("Attribute", id)(n > 0 || t.again, err)
+		return requireFound("Attribute", id)(n > 0 || t.maybeCommitted, err)
 	})
 }

@@ -28,7 +28,7 @@ func (s *Store) BackfillAssignments(ctx context.Context) error {
 	}
 	for _, q := range missing {
 		err := s.write(ctx, "BackfillAssignments", func(t *tx) error {
-			current, err := t.lockOwner(ctx, q.UUID)
+			current, err := t.lockRequestWithHandle(ctx, q.UUID)
 			if err != nil {
 				return err
 			}
@@ -43,7 +43,7 @@ func (s *Store) BackfillAssignments(ctx context.Context) error {
 
 // findUnrecorded returns the bound ARQs that should have an assignment and have none.
 func (t *tx) findUnrecorded(ctx context.Context, extended bool) ([]arq.Request, error) {
-	bound, err := t.requests(ctx, "e.state = 'Bound' AND e.instance_uuid IS NOT NULL AND e.attach_handle_id IS NOT NULL")
+	bound, err := t.readRequests(ctx, "e.state = 'Bound' AND e.instance_uuid IS NOT NULL AND e.attach_handle_id IS NOT NULL")
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func (t *tx) importHolders(ctx context.Context) error {
 	}
 	for _, holder := range holders {
 		var id int64 // the lock keeps binds and erases of the drive out
-		if _, err := t.one(ctx, &id, "SELECT id FROM devices WHERE uuid = ?"+t.s.d.forUpdate, holder.DeviceUUID); err != nil {
+		if _, err := t.selectOne(ctx, &id, "SELECT id FROM devices WHERE uuid = ?"+t.s.d.forUpdate, holder.DeviceUUID); err != nil {
 			return err
 		}
 		last, found, err := t.lastAssignment(ctx, holder.DeviceUUID)
@@ -86,7 +86,7 @@ func (t *tx) importHolders(ctx context.Context) error {
 
 // importHolder inserts a drive holder. If its ARQ still exists, that supplies the project and Nova's name of the host.
 func (t *tx) importHolder(ctx context.Context, a Assignment) error {
-	if _, err := t.one(ctx, &a, "SELECT COALESCE(project_id, '') AS project_id, COALESCE(hostname, '') AS hostname"+
+	if _, err := t.selectOne(ctx, &a, "SELECT COALESCE(project_id, '') AS project_id, COALESCE(hostname, '') AS hostname"+
 		" FROM extended_accelerator_requests WHERE uuid = ? AND instance_uuid = ?", a.ARQUUID, a.InstanceUUID); err != nil {
 		return err
 	}

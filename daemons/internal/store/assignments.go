@@ -75,7 +75,7 @@ func LastSet(history []Assignment, host string) []Assignment {
 
 // Assignments returns the current and former assignments of an instance, oldest first.
 func (s *Store) Assignments(ctx context.Context, instance string) (history []Assignment, err error) {
-	err = s.look(ctx, "Assignments", func(t *tx) error {
+	err = s.readWithoutTx(ctx, "Assignments", func(t *tx) error {
 		history, err = t.readAssignments(ctx, instance)
 		return err
 	})
@@ -90,7 +90,7 @@ func (t *tx) readAssignments(ctx context.Context, instances ...string) (history 
 	if !extended {
 		return t.readInstanceHolders(ctx, instances)
 	}
-	err = allIn(ctx, t, &history, selectAssignments+" WHERE instance_uuid IN ? ORDER BY id", instances)
+	err = selectAllIn(ctx, t, &history, selectAssignments+" WHERE instance_uuid IN ? ORDER BY id", instances)
 	return history, err
 }
 
@@ -98,7 +98,7 @@ func (t *tx) readAssignments(ctx context.Context, instances ...string) (history 
 func (t *tx) lastAssignment(ctx context.Context, deviceUUID string) (a Assignment, found bool, err error) {
 	extended, err := t.hasExtensions(ctx)
 	if extended {
-		found, err = t.one(ctx, &a, selectAssignments+" WHERE device_uuid = ? ORDER BY id DESC LIMIT 1", deviceUUID)
+		found, err = t.selectOne(ctx, &a, selectAssignments+" WHERE device_uuid = ? ORDER BY id DESC LIMIT 1", deviceUUID)
 	}
 	if err != nil || found {
 		return a, found, err
@@ -119,7 +119,7 @@ func (t *tx) recordAssignment(ctx context.Context, q arq.Request) error {
 		InstanceUUID: q.InstanceUUID, ProjectID: q.ProjectID, ARQUUID: q.UUID, Hostname: q.Hostname, DeviceUUID: q.Device.UUID,
 		HandleUUID: q.Handle.UUID, ProviderUUID: q.DeviceRPUUID, ProfileID: q.ProfileID, GroupID: q.GroupID,
 	}
-	if _, err := t.one(ctx, &a, "SELECT COALESCE((SELECT bitstream_id FROM deployables WHERE id = ?), '') AS bitstream_id, COUNT(*) AS set_size"+
+	if _, err := t.selectOne(ctx, &a, "SELECT COALESCE((SELECT bitstream_id FROM deployables WHERE id = ?), '') AS bitstream_id, COUNT(*) AS set_size"+
 		" FROM extended_accelerator_requests WHERE instance_uuid = ? AND hostname = ? AND state IN ('Bound', 'BindStarted')",
 		q.DeployableID, q.InstanceUUID, q.Hostname); err != nil {
 		return err
@@ -147,7 +147,7 @@ func (t *tx) ensureAssignments(ctx context.Context, q arq.Request) error {
 	if err != nil || isRecorded(history, q) {
 		return err
 	}
-	siblings, err := t.requests(ctx, "e.instance_uuid = ?", q.InstanceUUID)
+	siblings, err := t.readRequests(ctx, "e.instance_uuid = ?", q.InstanceUUID)
 	if err != nil {
 		return err
 	}
@@ -197,13 +197,13 @@ func (s *Store) PruneAssignments(ctx context.Context, before time.Time) error {
 			return err
 		}
 		var old []Assignment
-		if err := t.all(ctx, &old, "SELECT a.id, a.instance_uuid FROM go_cyborg_assignments a JOIN (SELECT handle_uuid, MAX(id) AS id"+
+		if err := t.selectAll(ctx, &old, "SELECT a.id, a.instance_uuid FROM go_cyborg_assignments a JOIN (SELECT handle_uuid, MAX(id) AS id"+
 			" FROM go_cyborg_assignments WHERE created_at < ? GROUP BY handle_uuid) b ON b.handle_uuid = a.handle_uuid AND b.id > a.id",
 			s.d.time(before)); err != nil {
 			return err
 		}
 		var live []string
-		if err := t.all(ctx, &live, "SELECT DISTINCT instance_uuid FROM extended_accelerator_requests WHERE instance_uuid IS NOT NULL"); err != nil {
+		if err := t.selectAll(ctx, &live, "SELECT DISTINCT instance_uuid FROM extended_accelerator_requests WHERE instance_uuid IS NOT NULL"); err != nil {
 			return err
 		}
 		slices.Sort(live)
@@ -213,8 +213,8 @@ func (s *Store) PruneAssignments(ctx context.Context, before time.Time) error {
 				ids = append(ids, a.ID)
 			}
 		}
-		return chunks(ids, maxIn, func(part []int64) error {
-			list, args := in(part)
+		return forEachChunk(ids, maxIn, func(part []int64) error {
+			list, args := buildInList(part)
 			_, err := t.exec(ctx, "DELETE FROM go_cyborg_assignments WHERE id IN "+list, args...)
 			return err
 		})

@@ -48,7 +48,7 @@ func (s *Store) AuditLog(ctx context.Context) (entries []AuditEntry, err error) 
 			return err
 		}
 		entries = []AuditEntry{}
-		return t.all(ctx, &entries,
+		return t.selectAll(ctx, &entries,
 			"SELECT uuid, created_at, actor, `action`, subject, COALESCE(detail, '') AS detail FROM go_cyborg_audit_log ORDER BY id")
 	})
 	return entries, err

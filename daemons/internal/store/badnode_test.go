@@ -127,7 +127,7 @@ func agreeable() (net.Conn, error) {
 var departures = []uint16{1047, 1290, 1053, 1927, 3101}
 
 // Callers see no error when all pooled sessions lead to a node that has left.
-func TestNodeThatDroppedOut(t *testing.T) {
+func TestSessionsOfDepartedNodeAreReplaced(t *testing.T) {
 	t.Parallel()
 	for _, code := range departures {
 		n := newBadNode(t, agreeable)
@@ -172,8 +172,8 @@ func fillPool(t *testing.T, s *store.Store, n int) {
 	}
 }
 
-// TestNodeThatDroppedOutIntegration is the same with the rows of a real server.
-func TestNodeThatDroppedOutIntegration(t *testing.T) {
+// TestSessionsOfDepartedNodeAreReplacedIntegration is the same with the rows of a real server.
+func TestSessionsOfDepartedNodeAreReplacedIntegration(t *testing.T) {
 	t.Parallel()
 	direct := freshDatabase(t, needs(t, "mysql"))
 	upgrade(t, connect(t, direct))

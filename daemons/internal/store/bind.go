@@ -13,8 +13,8 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// target is the deployable that a bind asks for, with its device.
-type target struct {
+// bindTarget is the deployable that a bind asks for, with its device.
+type bindTarget struct {
 	ID          int64      `db:"id"`
 	UUID        string     `db:"uuid"`
 	BitstreamID *string    `db:"bitstream_id"`
@@ -26,8 +26,8 @@ type target struct {
 	Hostname    string     `db:"hostname"`
 }
 
-// candidates limits the free handles that one query returns.
-const candidates = 32
+// maxCandidates limits the free handles that one query returns.
+const maxCandidates = 32
 
 // Begin binds a request to a free handle of the deployable that is published under the given provider. The request
 // becomes Bound, or BindStarted if a host operation is needed (mdev, programming, NVMe reservation). The operation
@@ -48,11 +48,11 @@ func (s *Store) Begin(ctx context.Context, b arq.Bind) (arq.Request, error) {
 		if q, err = t.lockRequest(ctx, b.UUID); err != nil {
 			return err
 		}
-		if t.again && boundAs(q, b) {
-			q, err = t.request(ctx, b.UUID)
+		if t.maybeCommitted && isBoundAs(q, b) {
+			q, err = t.readRequest(ctx, b.UUID)
 			return err
 		}
-		if t.again && q.State == arq.BindFailed && sameBind(q, b) {
+		if t.maybeCommitted && q.State == arq.BindFailed && isSameBind(q, b) {
 			q.State = arq.Initial // the unacknowledged commit stored a failure: try again
 		}
 		if _, err := q.State.Next(arq.EventBind); err != nil {
@@ -71,12 +71,12 @@ func (s *Store) Begin(ctx context.Context, b arq.Bind) (arq.Request, error) {
 	return q, refused
 }
 
-// boundAs reports whether the request is already bound as b asks, as it is after an unacknowledged commit.
-func boundAs(q arq.Request, b arq.Bind) bool {
-	return (q.State == arq.Bound || q.State == arq.BindStarted) && sameBind(q, b)
+// isBoundAs reports whether the request is already bound as b asks, as it is after an unacknowledged commit.
+func isBoundAs(q arq.Request, b arq.Bind) bool {
+	return (q.State == arq.Bound || q.State == arq.BindStarted) && isSameBind(q, b)
 }
 
-func sameBind(q arq.Request, b arq.Bind) bool {
+func isSameBind(q arq.Request, b arq.Bind) bool {
 	return q.Hostname == b.Hostname && q.DeviceRPUUID == b.DeviceRPUUID && q.InstanceUUID == b.InstanceUUID
 }
 
@@ -86,7 +86,7 @@ func badState(q arq.Request, e arq.Event) error {
 
 // bind implements Begin for a locked request. refused is the reason why the request became BindFailed.
 func (t *tx) bind(ctx context.Context, q *arq.Request, b arq.Bind) (refused, err error) {
-	p, err := t.target(ctx, b)
+	p, err := t.findBindTarget(ctx, b)
 	if err != nil {
 		return nil, err
 	}
@@ -101,25 +101,25 @@ func (t *tx) bind(ctx context.Context, q *arq.Request, b arq.Bind) (refused, err
 	if q.UpdatedAt.After(before) {
 		before = q.UpdatedAt
 	}
-	at := t.s.later(before) // also distinguishes this bind from earlier binds of the request
+	at := t.s.nextVersion(before) // also distinguishes this bind from earlier binds of the request
 	drive := p.DeviceType == arq.DeviceTypeNVMe
 	if drive && b.Uncleaned {
 		return &arq.UncleanedError{Device: p.DeviceUUID}, t.failBind(ctx, q)
 	}
 	if drive {
-		if ok, err := t.reserve(ctx, p, b.DeviceRPUUID, at); err != nil {
+		if ok, err := t.reserveDrive(ctx, p, b.DeviceRPUUID, at); err != nil {
 			return nil, err
 		} else if !ok {
 			return none, t.failBind(ctx, q)
 		}
 	}
-	h, err := t.allocate(ctx, p.ID)
+	h, err := t.allocateHandle(ctx, p.ID)
 	if err != nil {
 		return nil, err
 	}
 	if h == nil {
 		if drive {
-			if err := t.unreserve(ctx, p); err != nil {
+			if err := t.unreserveDrive(ctx, p); err != nil {
 				return nil, err
 			}
 		}
@@ -141,14 +141,14 @@ func (t *tx) bind(ctx context.Context, q *arq.Request, b arq.Bind) (refused, err
 	if event == arq.EventBind {
 		return nil, t.recordAssignment(ctx, *q)
 	}
-	return nil, t.beginStep(ctx, q)
+	return nil, t.leaseBindHandle(ctx, q)
 }
 
-// reserve allocates an NVMe device and withdraws its deployable. The request and the deployable get the same timestamp,
+// reserveDrive allocates an NVMe device and withdraws its deployable. The request and the deployable get the same timestamp,
 // which [Store.Finish] uses as its claim to publish the deployable. ok is false if the device is not available or a
 // report has withdrawn the deployable.
-func (t *tx) reserve(ctx context.Context, p *target, provider string, at time.Time) (ok bool, err error) {
-	taken, err := t.move(ctx, p.DeviceID, nvme.EventBind, t.s.d.time(at), " AND status = 'enabled'")
+func (t *tx) reserveDrive(ctx context.Context, p *bindTarget, provider string, at time.Time) (ok bool, err error) {
+	taken, err := t.tryEvent(ctx, p.DeviceID, nvme.EventBind, t.s.d.time(at), " AND status = 'enabled'")
 	if err != nil || !taken {
 		return false, err
 	}
@@ -157,28 +157,28 @@ func (t *tx) reserve(ctx context.Context, p *target, provider string, at time.Ti
 	case err != nil:
 		return false, err
 	case n == 0:
-		return false, t.unreserve(ctx, p)
+		return false, t.unreserveDrive(ctx, p)
 	}
-	return true, t.oweTwins(ctx, p.DeviceID)
+	return true, t.markTwinsDirty(ctx, p.DeviceID)
 }
 
-// unreserve makes an NVMe device available again after its handle could not be allocated. The next report publishes the
+// unreserveDrive makes an NVMe device available again after its handle could not be allocated. The next report publishes the
 // deployable.
-func (t *tx) unreserve(ctx context.Context, p *target) error {
-	_, err := t.move(ctx, p.DeviceID, nvme.EventBindUndone, t.now(), "")
+func (t *tx) unreserveDrive(ctx context.Context, p *bindTarget) error {
+	_, err := t.tryEvent(ctx, p.DeviceID, nvme.EventBindUndone, t.now(), "")
 	return err
 }
 
-// target returns the deployable that is published under the provider. If several rows share the provider, it prefers
+// findBindTarget returns the deployable that is published under the provider. If several rows share the provider, it prefers
 // the request's host, then the newest row.
-func (t *tx) target(ctx context.Context, b arq.Bind) (*target, error) {
-	var ps []target
-	err := t.all(ctx, &ps, "SELECT p.id, p.uuid, p.bitstream_id, p.updated_at, d.id AS d_id, d.uuid AS d_uuid, d.`type` AS d_type, d.device_state AS d_state, d.hostname"+
+func (t *tx) findBindTarget(ctx context.Context, b arq.Bind) (*bindTarget, error) {
+	var ps []bindTarget
+	err := t.selectAll(ctx, &ps, "SELECT p.id, p.uuid, p.bitstream_id, p.updated_at, d.id AS d_id, d.uuid AS d_uuid, d.`type` AS d_type, d.device_state AS d_state, d.hostname"+
 		" FROM deployables p JOIN devices d ON d.id = p.device_id WHERE p.rp_uuid = ? ORDER BY p.id DESC", b.DeviceRPUUID)
 	if err != nil || len(ps) == 0 {
 		return nil, err
 	}
-	if i := slices.IndexFunc(ps, func(p target) bool { return p.Hostname == b.Hostname }); i > 0 {
+	if i := slices.IndexFunc(ps, func(p bindTarget) bool { return p.Hostname == b.Hostname }); i > 0 {
 		return &ps[i], nil
 	}
 	return &ps[0], nil
@@ -188,7 +188,7 @@ func (t *tx) target(ctx context.Context, b arq.Bind) (*target, error) {
 func (t *tx) failBind(ctx context.Context, q *arq.Request) error {
 	q.State, _ = q.State.Next(arq.EventBindRefused)
 	q.Handle, q.DeployableID, q.DeployableUUID, q.Device = nil, 0, "", arq.Device{}
-	return t.saveRequest(ctx, q, t.s.later(q.UpdatedAt))
+	return t.saveRequest(ctx, q, t.s.nextVersion(q.UpdatedAt))
 }
 
 // saveRequest writes the mutable columns of a locked request.
@@ -205,15 +205,15 @@ func (t *tx) saveRequest(ctx context.Context, q *arq.Request, at time.Time) erro
 	return err
 }
 
-// allocate takes a free handle of a deployable, or returns nil if there is none. It skips leased handles and handles
+// allocateHandle takes a free handle of a deployable, or returns nil if there is none. It skips leased handles and handles
 // that a request references, because Python Cyborg clears in_use before it clears the reference. The handle is read
 // only after it is locked: an earlier read could miss a changed attach_info or a new lease.
-func (t *tx) allocate(ctx context.Context, deployable int64) (*arq.Handle, error) {
+func (t *tx) allocateHandle(ctx context.Context, deployable int64) (*arq.Handle, error) {
 	for {
 		var free []int64
-		err := t.all(ctx, &free, "SELECT h.id FROM attach_handles h WHERE h.deployable_id = ? AND h.in_use = FALSE"+
+		err := t.selectAll(ctx, &free, "SELECT h.id FROM attach_handles h WHERE h.deployable_id = ? AND h.in_use = FALSE"+
 			" AND NOT EXISTS (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = h.id)"+
-			" AND NOT "+hasStep+" ORDER BY h.id LIMIT "+strconv.Itoa(candidates), deployable)
+			" AND NOT "+hasLease+" ORDER BY h.id LIMIT "+strconv.Itoa(maxCandidates), deployable)
 		if err != nil || len(free) == 0 {
 			return nil, err
 		}
@@ -227,20 +227,20 @@ func (t *tx) allocate(ctx context.Context, deployable int64) (*arq.Handle, error
 			if n == 0 {
 				continue
 			}
-			if h, err := t.taken(ctx, free[i]); h != nil || err != nil {
+			if h, err := t.readTakenHandle(ctx, free[i]); h != nil || err != nil {
 				return h, err
 			}
 		}
 	}
 }
 
-// taken reads a handle that was just marked in use. If the handle is leased, it clears in_use again and returns nil.
-func (t *tx) taken(ctx context.Context, id int64) (*arq.Handle, error) {
+// readTakenHandle reads a handle that was just marked in use. If the handle is leased, it clears in_use again and returns nil.
+func (t *tx) readTakenHandle(ctx context.Context, id int64) (*arq.Handle, error) {
 	var row struct {
 		cyborg.AttachHandleRow
 		Step bool `db:"step"`
 	}
-	if _, err := t.one(ctx, &row, "SELECT "+handleColumns+", "+hasStep+" AS step FROM attach_handles h WHERE h.id = ?", id); err != nil {
+	if _, err := t.selectOne(ctx, &row, "SELECT "+handleColumns+", "+hasLease+" AS step FROM attach_handles h WHERE h.id = ?", id); err != nil {
 		return nil, err
 	}
 	if row.Step {

@@ -43,9 +43,9 @@ func (s *Store) Bindings(ctx context.Context, f BindingFilter) (bindings []Bindi
 	if f.Provider != "" {
 		query, args = query+" AND e.device_rp_uuid = ?", append(args, f.Provider)
 	}
-	err = s.look(ctx, "Bindings", func(t *tx) error {
+	err = s.readWithoutTx(ctx, "Bindings", func(t *tx) error {
 		bindings = nil
-		return t.all(ctx, &bindings, query+" ORDER BY e.id", args...)
+		return t.selectAll(ctx, &bindings, query+" ORDER BY e.id", args...)
 	})
 	return bindings, err
 }

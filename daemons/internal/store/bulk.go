@@ -15,9 +15,9 @@ const (
 	maxParameters = 30000
 )
 
-// in writes an IN list of ids. It is padded to the next power of two by
+// buildInList writes an IN list of ids. It is padded to the next power of two by
 // repeating the last id, so that a server sees few different statements.
-func in[T any](ids []T) (text string, args []any) {
+func buildInList[T any](ids []T) (text string, args []any) {
 	n := 1
 	for n < len(ids) {
 		n *= 2
@@ -29,8 +29,8 @@ func in[T any](ids []T) (text string, args []any) {
 	return "(?" + strings.Repeat(", ?", n-1) + ")", args
 }
 
-// chunks calls fn with at most size elements of all at a time.
-func chunks[T any](all []T, size int, fn func([]T) error) error {
+// forEachChunk calls fn with at most size elements of all at a time.
+func forEachChunk[T any](all []T, size int, fn func([]T) error) error {
 	for len(all) > 0 {
 		n := min(size, len(all))
 		if err := fn(all[:n]); err != nil {
@@ -41,13 +41,13 @@ func chunks[T any](all []T, size int, fn func([]T) error) error {
 	return nil
 }
 
-// allIn appends to dest the rows that query finds for ids; query holds one
+// selectAllIn appends to dest the rows that query finds for ids; query holds one
 // "IN ?" that becomes the list.
-func allIn[R, T any](ctx context.Context, t *tx, dest *[]R, query string, ids []T) error {
-	return chunks(ids, maxIn, func(part []T) error {
-		list, args := in(part)
+func selectAllIn[R, T any](ctx context.Context, t *tx, dest *[]R, query string, ids []T) error {
+	return forEachChunk(ids, maxIn, func(part []T) error {
+		list, args := buildInList(part)
 		var rows []R
-		if err := t.all(ctx, &rows, strings.Replace(query, "IN ?", "IN "+list, 1), args...); err != nil {
+		if err := t.selectAll(ctx, &rows, strings.Replace(query, "IN ?", "IN "+list, 1), args...); err != nil {
 			return err
 		}
 		*dest = append(*dest, rows...)
@@ -59,7 +59,7 @@ func allIn[R, T any](ctx context.Context, t *tx, dest *[]R, query string, ids []
 func (t *tx) insert(ctx context.Context, table, columns string, rows [][]any) error {
 	width := strings.Count(columns, ",") + 1
 	row := "(?" + strings.Repeat(", ?", width-1) + ")"
-	return chunks(rows, maxParameters/width, func(part [][]any) error {
+	return forEachChunk(rows, maxParameters/width, func(part [][]any) error {
 		args := make([]any, 0, len(part)*width)
 		for _, r := range part {
 			args = append(args, r...)
@@ -77,8 +77,8 @@ func (t *tx) insertOne(ctx context.Context, table, columns string, values ...any
 	query := "INSERT INTO " + table + " (" + columns + ") VALUES (?" + strings.Repeat(", ?", len(values)-1) + ")"
 	t.wrote = true
 	if t.s.d.numbered { // PostgreSQL has no LastInsertId
-		_, err = t.one(ctx, &id, query+" RETURNING id", values...)
-	} else if err = t.point(StageWrite, query); err == nil {
+		_, err = t.selectOne(ctx, &id, query+" RETURNING id", values...)
+	} else if err = t.injectFault(StageWrite, query); err == nil {
 		var result sql.Result
 		if result, err = t.q.ExecContext(ctx, query, values...); err == nil {
 			id, err = result.LastInsertId()
@@ -96,7 +96,7 @@ func (t *tx) idsOf(ctx context.Context, table string, uuids []string) (map[strin
 		ID   int64  `db:"id"`
 		UUID string `db:"uuid"`
 	}
-	if err := allIn(ctx, t, &rows, "SELECT id, uuid FROM "+table+" WHERE uuid IN ?", uuids); err != nil {
+	if err := selectAllIn(ctx, t, &rows, "SELECT id, uuid FROM "+table+" WHERE uuid IN ?", uuids); err != nil {
 		return nil, err
 	}
 	ids := make(map[string]int64, len(rows))

@@ -32,20 +32,20 @@ func (s *Store) Commit(ctx context.Context, p reconcile.DevicePlan) (reconcile.D
 			return err
 		}
 		for _, step := range p.Steps {
-			if err := t.step(ctx, now, step); err != nil {
+			if err := t.applyChange(ctx, now, step); err != nil {
 				return err
 			}
 		}
-		if err := t.touch(ctx, now, p.Touched()); err != nil {
+		if err := t.advanceVersions(ctx, now, p.Touched()); err != nil {
 			return err
 		}
-		read, err := t.device(ctx, now.ID, "")
+		read, err := t.readDevice(ctx, now.ID, "")
 		if err == nil {
 			after = *read
 		}
 		return err
 	})
-	return after, refusal(err)
+	return after, toReconcileError(err)
 }
 
 // Remove deletes a device and its child rows. It returns [reconcile.ErrHeld] if a guest or an ARQ holds the device, and
@@ -62,7 +62,7 @@ func (s *Store) Remove(ctx context.Context, d *reconcile.Device) error {
 		}
 		return t.deleteDevice(ctx, now)
 	})
-	return refusal(err)
+	return toReconcileError(err)
 }
 
 // deleteDevice deletes a locked device and its child rows.
@@ -79,8 +79,8 @@ func (t *tx) deleteDevice(ctx context.Context, d *reconcile.Device) error {
 	return err
 }
 
-// refusal converts database errors into the errors of package reconcile.
-func refusal(err error) error {
+// toReconcileError converts database errors into the errors of package reconcile.
+func toReconcileError(err error) error {
 	var named *reconcile.FieldError
 	switch {
 	case errors.As(err, &named):
@@ -100,7 +100,7 @@ func refusal(err error) error {
 func (t *tx) lockDevice(ctx context.Context, id int64) (*reconcile.Device, error) {
 	if t.s.d.forUpdate != "" {
 		var locked int64
-		found, err := t.one(ctx, &locked, "SELECT id FROM devices WHERE id = ?"+t.s.d.forUpdate, id)
+		found, err := t.selectOne(ctx, &locked, "SELECT id FROM devices WHERE id = ?"+t.s.d.forUpdate, id)
 		if err != nil {
 			return nil, err
 		}
@@ -108,15 +108,15 @@ func (t *tx) lockDevice(ctx context.Context, id int64) (*reconcile.Device, error
 			return nil, reconcile.ErrStale
 		}
 	}
-	return t.device(ctx, id, t.s.d.forUpdate)
+	return t.readDevice(ctx, id, t.s.d.forUpdate)
 }
 
-func (t *tx) device(ctx context.Context, id int64, lock string) (*reconcile.Device, error) {
+func (t *tx) readDevice(ctx context.Context, id int64, lock string) (*reconcile.Device, error) {
 	var rows []deviceJoin
-	if err := t.all(ctx, &rows, inventoryDevices+" WHERE d.id = ? ORDER BY c.id", id); err != nil {
+	if err := t.selectAll(ctx, &rows, inventoryDevices+" WHERE d.id = ? ORDER BY c.id", id); err != nil {
 		return nil, err
 	}
-	ds, err := t.fill(ctx, rows, lock)
+	ds, err := t.readChildren(ctx, rows, lock)
 	if err != nil {
 		return nil, err
 	}
@@ -126,8 +126,8 @@ func (t *tx) device(ctx context.Context, id int64, lock string) (*reconcile.Devi
 	return &ds[0], nil
 }
 
-// step applies one row change. Changes to Placement are not valid here.
-func (t *tx) step(ctx context.Context, d *reconcile.Device, step reconcile.Step) error {
+// applyChange applies one row change. Changes to Placement are not valid here.
+func (t *tx) applyChange(ctx context.Context, d *reconcile.Device, step reconcile.Step) error {
 	switch s := step.(type) {
 	case reconcile.SetBoard:
 		_, err := t.exec(ctx, "UPDATE devices SET `type` = ?, vendor = ?, model = ?, std_board_info = ?, vendor_board_info = ? WHERE id = ?",
@@ -136,7 +136,7 @@ func (t *tx) step(ctx context.Context, d *reconcile.Device, step reconcile.Step)
 	case reconcile.InsertDeployable:
 		p := *s.Deployable
 		prepareDeployable(&p, false)
-		return t.insertDeployables(ctx, []placed{{&p, d.ID, d.ControlPath.ID}})
+		return t.insertDeployables(ctx, []placedDeployable{{&p, d.ID, d.ControlPath.ID}})
 	case reconcile.SetNumAccelerators:
 		return t.setDeployable(ctx, d, s.Deployable, "num_accelerators", s.To)
 	case reconcile.SetDriverName:
@@ -146,24 +146,24 @@ func (t *tx) step(ctx context.Context, d *reconcile.Device, step reconcile.Step)
 	case reconcile.InsertAttribute:
 		return t.insert(ctx, "attributes", insertAttribute, [][]any{{uuid.NewString(), s.Deployable, s.Key, s.Value, t.now()}})
 	case reconcile.SetAttribute:
-		return t.changed(t.exec(ctx, "UPDATE attributes SET value = ?, updated_at = ? WHERE id = ?", s.To, t.now(), s.Attribute))
+		return t.requireMatch(t.exec(ctx, "UPDATE attributes SET value = ?, updated_at = ? WHERE id = ?", s.To, t.now(), s.Attribute))
 	case reconcile.DeleteAttribute:
-		return t.changed(t.exec(ctx, "DELETE FROM attributes WHERE id = ?", s.Attribute))
+		return t.requireMatch(t.exec(ctx, "DELETE FROM attributes WHERE id = ?", s.Attribute))
 	case reconcile.InsertHandle:
 		return t.insert(ctx, "attach_handles", insertHandle,
 			[][]any{{uuid.NewString(), s.Deployable, d.ControlPath.ID, s.InUse, string(s.Type), s.Info, t.now()}})
 	case reconcile.SetHandleInfo:
-		return t.changed(t.exec(ctx, "UPDATE attach_handles SET attach_info = ?, updated_at = ? WHERE id = ?", s.To, t.now(), s.Handle))
+		return t.requireMatch(t.exec(ctx, "UPDATE attach_handles SET attach_info = ?, updated_at = ? WHERE id = ?", s.To, t.now(), s.Handle))
 	case reconcile.SetHandleType:
-		return t.changed(t.exec(ctx, "UPDATE attach_handles SET attach_type = ?, updated_at = ? WHERE id = ?", string(s.To), t.now(), s.Handle))
+		return t.requireMatch(t.exec(ctx, "UPDATE attach_handles SET attach_type = ?, updated_at = ? WHERE id = ?", string(s.To), t.now(), s.Handle))
 	case reconcile.DeleteHandle:
-		return t.changed(t.exec(ctx, "DELETE FROM attach_handles WHERE id = ?", s.Handle))
+		return t.requireMatch(t.exec(ctx, "DELETE FROM attach_handles WHERE id = ?", s.Handle))
 	}
 	return fmt.Errorf("commit: not a row change: %T", step)
 }
 
-// changed turns "no row matched" into [reconcile.ErrStale].
-func (t *tx) changed(n int64, err error) error {
+// requireMatch turns "no row matched" into [reconcile.ErrStale].
+func (t *tx) requireMatch(n int64, err error) error {
 	if err == nil && n == 0 {
 		return reconcile.ErrStale
 	}
@@ -175,17 +175,17 @@ func (t *tx) setDeployable(ctx context.Context, d *reconcile.Device, id int64, c
 	if findDeployable(d, id) == nil {
 		return reconcile.ErrStale
 	}
-	return t.changed(t.exec(ctx, "UPDATE deployables SET "+column+" = ? WHERE id = ?", v, id))
+	return t.requireMatch(t.exec(ctx, "UPDATE deployables SET "+column+" = ? WHERE id = ?", v, id))
 }
 
-// touch gives changed deployables a new version, so that older plans cannot claim them.
-func (t *tx) touch(ctx context.Context, d *reconcile.Device, ids []int64) error {
+// advanceVersions gives changed deployables a new version, so that older plans cannot claim them.
+func (t *tx) advanceVersions(ctx context.Context, d *reconcile.Device, ids []int64) error {
 	for _, id := range ids {
 		p := findDeployable(d, id)
 		if p == nil {
 			return reconcile.ErrStale
 		}
-		if _, err := t.exec(ctx, "UPDATE deployables SET updated_at = ? WHERE id = ?", t.s.d.time(t.s.later(p.UpdatedAt)), id); err != nil {
+		if _, err := t.exec(ctx, "UPDATE deployables SET updated_at = ? WHERE id = ?", t.s.d.time(t.s.nextVersion(p.UpdatedAt)), id); err != nil {
 			return err
 		}
 	}

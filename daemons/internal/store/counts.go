@@ -32,7 +32,7 @@ func (s *Store) Counts(ctx context.Context) (Counts, error) {
 			State arq.State `db:"state"`
 			N     int       `db:"n"`
 		}
-		if err := t.all(ctx, &requests, "SELECT state, COUNT(*) AS n FROM extended_accelerator_requests GROUP BY state"); err != nil {
+		if err := t.selectAll(ctx, &requests, "SELECT state, COUNT(*) AS n FROM extended_accelerator_requests GROUP BY state"); err != nil {
 			return err
 		}
 		for _, r := range requests {
@@ -43,13 +43,13 @@ func (s *Store) Counts(ctx context.Context) (Counts, error) {
 			State *string `db:"device_state"`
 			N     int     `db:"n"`
 		}
-		if err := t.all(ctx, &devices, "SELECT d.`type`, d.device_state, COUNT(*) AS n FROM devices d GROUP BY d.`type`, d.device_state"); err != nil {
+		if err := t.selectAll(ctx, &devices, "SELECT d.`type`, d.device_state, COUNT(*) AS n FROM devices d GROUP BY d.`type`, d.device_state"); err != nil {
 			return err
 		}
 		for _, r := range devices {
 			out.Devices[DeviceKind{r.Type, reconcile.DeviceState(value(r.State))}] = r.N
 		}
-		_, err := t.one(ctx, &out.Retained, countRetained())
+		_, err := t.selectOne(ctx, &out.Retained, countRetained())
 		return err
 	})
 	return out, err
@@ -58,10 +58,10 @@ func (s *Store) Counts(ctx context.Context) (Counts, error) {
 // countRetained returns the query for [Counts.Retained]. It excludes devices that are withdrawn only because a host
 // operation still has a lease.
 func countRetained() string {
-	return "SELECT COUNT(*) FROM devices d WHERE (d.`type` <> 'NVME' OR d.device_state IN " + inService() + ")" +
+	return "SELECT COUNT(*) FROM devices d WHERE (d.`type` <> 'NVME' OR d.device_state IN " + inServiceStates() + ")" +
 		" AND EXISTS (SELECT 1 FROM deployables p WHERE p.device_id = d.id)" +
 		" AND NOT EXISTS (SELECT 1 FROM deployables p WHERE p.device_id = d.id AND p.rp_uuid IS NOT NULL)" +
 		" AND (d.status = 'maintaining' OR EXISTS (SELECT 1 FROM deployables p JOIN attach_handles h ON h.deployable_id = p.id" +
 		" WHERE p.device_id = d.id AND (EXISTS (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = h.id)" +
-		" OR h.in_use = TRUE AND NOT " + hasStep + ")))"
+		" OR h.in_use = TRUE AND NOT " + hasLease + ")))"
 }

@@ -68,7 +68,7 @@ func (d ddl) apply(ctx context.Context, s *Store) error {
 	return s.write(ctx, "upgrade", func(t *tx) error {
 		if d.pending != "" {
 			var pending bool
-			if _, err := t.one(ctx, &pending, d.pending, d.args...); err != nil || !pending {
+			if _, err := t.selectOne(ctx, &pending, d.pending, d.args...); err != nil || !pending {
 				return err
 			}
 		}

@@ -46,9 +46,9 @@ func (d dialect) rebind(query string) string {
 	return b.String()
 }
 
-// start returns the index expression for a prefix of a text column. Only MySQL supports prefixes; other engines index
+// indexPrefix returns the index expression for a prefix of a text column. Only MySQL supports prefixes; other engines index
 // the whole column.
-func (d dialect) start(column string, characters int) string {
+func (d dialect) indexPrefix(column string, characters int) string {
 	if d.name == "mysql" {
 		return column + "(" + strconv.Itoa(characters) + ")"
 	}

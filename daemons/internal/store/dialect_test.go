@@ -36,7 +36,7 @@ func TestInIsPadded(t *testing.T) {
 	for n, want := range map[int]int{1: 1, 2: 2, 3: 4, 5: 8, 8192: 8192} {
 		ids := make([]int64, n)
 		ids[n-1] = 7
-		text, args := in(ids)
+		text, args := buildInList(ids)
 		if len(args) != want || args[want-1] != int64(7) || len(text) != 3*want {
 			t.Errorf("%d ids: %d parameters, %s", n, len(args), text)
 		}

@@ -72,7 +72,7 @@ func TestFullDiskIntegration(t *testing.T) {
 }
 
 // The next upgrade completes an upgrade that failed on a full disk.
-func TestNoRoomForTheSchemaIntegration(t *testing.T) {
+func TestUpgradeResumesAfterFullDiskIntegration(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
 	dir := smallDisk(t, "1m")

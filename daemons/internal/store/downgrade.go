@@ -36,7 +36,7 @@ func (s *Store) PrepareDowngrade(ctx context.Context) (changed int, err error) {
 	err = s.write(ctx, "PrepareDowngrade", func(t *tx) error {
 		changed = 0
 		refused := &DowngradeError{}
-		if err := t.all(ctx, &refused.Drives, "SELECT d.uuid FROM devices d WHERE d.`type` = 'NVME' ORDER BY d.id"); err != nil {
+		if err := t.selectAll(ctx, &refused.Drives, "SELECT d.uuid FROM devices d WHERE d.`type` = 'NVME' ORDER BY d.id"); err != nil {
 			return err
 		}
 		var rows []struct {
@@ -45,7 +45,7 @@ func (s *Store) PrepareDowngrade(ctx context.Context) (changed int, err error) {
 			Host string `db:"hostname"`
 			Info string `db:"attach_info"`
 		}
-		if err := t.all(ctx, &rows, "SELECT h.id, h.uuid, d.hostname, h.attach_info FROM attach_handles h JOIN deployables p ON p.id = h.deployable_id"+
+		if err := t.selectAll(ctx, &rows, "SELECT h.id, h.uuid, d.hostname, h.attach_info FROM attach_handles h JOIN deployables p ON p.id = h.deployable_id"+
 			" JOIN devices d ON d.id = p.device_id WHERE "+hasMetadata+" ORDER BY h.id"+t.s.d.forUpdate); err != nil {
 			return err
 		}

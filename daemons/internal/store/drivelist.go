@@ -46,7 +46,7 @@ func (s *Store) DriveList(ctx context.Context) (out []Drive, err error) {
 			Created *time.Time `db:"created_at"`
 			Updated *time.Time `db:"updated_at"`
 		}
-		if err := t.all(ctx, &rows, "SELECT d.id, d.uuid, d.hostname, d.device_state, d.created_at, d.updated_at,"+
+		if err := t.selectAll(ctx, &rows, "SELECT d.id, d.uuid, d.hostname, d.device_state, d.created_at, d.updated_at,"+
 			" (SELECT MIN(c.cpid_info) FROM controlpath_ids c WHERE c.device_id = d.id) AS path"+
 			" FROM devices d WHERE d.`type` = 'NVME' ORDER BY d.hostname, path, d.id"); err != nil {
 			return err
@@ -54,42 +54,42 @@ func (s *Store) DriveList(ctx context.Context) (out []Drive, err error) {
 		out = make([]Drive, len(rows))
 		at := make(map[int64]*Drive, len(rows))
 		for i, r := range rows {
-			out[i] = Drive{UUID: r.UUID, Host: r.Host, Path: value(r.Path), State: reconcile.DeviceState(value(r.State)), Since: latest(r.Created, r.Updated)}
+			out[i] = Drive{UUID: r.UUID, Host: r.Host, Path: value(r.Path), State: reconcile.DeviceState(value(r.State)), Since: lastChange(r.Created, r.Updated)}
 			at[r.ID] = &out[i]
 		}
 		if err := t.addWaitReasons(ctx, out); err != nil {
 			return err
 		}
-		return t.driveHolders(ctx, at)
+		return t.addDriveHolders(ctx, at)
 	})
 	return out, err
 }
 
-func (t *tx) driveHolders(ctx context.Context, at map[int64]*Drive) error {
+func (t *tx) addDriveHolders(ctx context.Context, at map[int64]*Drive) error {
 	const ofDrives = " JOIN deployables p ON p.id = h.deployable_id JOIN devices d ON d.id = p.device_id WHERE d.`type` = 'NVME'"
 	var attempts, requests []driveHolder
-	if err := t.all(ctx, &attempts, t.s.d.selectEraseLeases(ofDrives)); err != nil {
+	if err := t.selectAll(ctx, &attempts, t.s.d.selectEraseLeases(ofDrives)); err != nil {
 		return err
 	}
-	if err := t.all(ctx, &requests, "SELECT p.device_id, e.uuid AS name, e.instance_uuid, e.created_at, e.updated_at"+
+	if err := t.selectAll(ctx, &requests, "SELECT p.device_id, e.uuid AS name, e.instance_uuid, e.created_at, e.updated_at"+
 		" FROM extended_accelerator_requests e JOIN attach_handles h ON h.id = e.attach_handle_id"+ofDrives+" ORDER BY e.id"); err != nil {
 		return err
 	}
 	for _, a := range attempts {
 		if d := at[a.Device]; d != nil {
-			d.Attempt, d.Running, d.Since = a.Name, !a.Expired, latest(a.Created, nil)
+			d.Attempt, d.Running, d.Since = a.Name, !a.Expired, lastChange(a.Created, nil)
 		}
 	}
 	for _, r := range requests {
 		if d := at[r.Device]; d != nil {
-			d.Request, d.Instance, d.Since = r.Name, value(r.Instance), latest(r.Created, r.Updated)
+			d.Request, d.Instance, d.Since = r.Name, value(r.Instance), lastChange(r.Created, r.Updated)
 		}
 	}
 	return nil
 }
 
-// latest returns the time of a row's last change.
-func latest(created, updated *time.Time) time.Time {
+// lastChange returns the time of a row's last change.
+func lastChange(created, updated *time.Time) time.Time {
 	if updated != nil {
 		return utc(updated)
 	}

@@ -25,7 +25,7 @@ func (s *Store) StoredDrives(ctx context.Context, host string) (drives []cyborg.
 			return err
 		}
 		var devices []string
-		if err := t.all(ctx, &devices, "SELECT uuid FROM devices WHERE hostname = ? AND `type` = ? ORDER BY id", host, arq.DeviceTypeNVMe); err != nil {
+		if err := t.selectAll(ctx, &devices, "SELECT uuid FROM devices WHERE hostname = ? AND `type` = ? ORDER BY id", host, arq.DeviceTypeNVMe); err != nil {
 			return err
 		}
 		drives = make([]cyborg.StoredDrive, len(devices))
@@ -45,7 +45,7 @@ func (t *tx) readStoredDrive(ctx context.Context, device string) (cyborg.StoredD
 		State  []byte `db:"state"`
 		Record []byte `db:"record"`
 	}
-	_, err := t.one(ctx, &row, "SELECT (SELECT state FROM go_cyborg_drive_states WHERE device_uuid = ?) AS state,"+
+	_, err := t.selectOne(ctx, &row, "SELECT (SELECT state FROM go_cyborg_drive_states WHERE device_uuid = ?) AS state,"+
 		" (SELECT record FROM go_cyborg_erase_records WHERE device_uuid = ? ORDER BY id DESC LIMIT 1) AS record", device, device)
 	if err != nil {
 		return cyborg.StoredDrive{}, err
@@ -59,12 +59,12 @@ func (t *tx) readStoredDrive(ctx context.Context, device string) (cyborg.StoredD
 
 // SaveDriveState replaces the agent's saved state of an NVMe device.
 func (s *Store) SaveDriveState(ctx context.Context, device, state string) error {
-	return s.cleanup(ctx, "SaveDriveState", device, "", func(t *tx, _ cleaned) error { return t.saveDriveState(ctx, device, state) })
+	return s.withLockedDrive(ctx, "SaveDriveState", device, "", func(t *tx, _ lockedDrive) error { return t.saveDriveState(ctx, device, state) })
 }
 
 // WithdrawDrive runs [Store.DoubtDevice] and [Store.SaveDriveState] in one transaction.
 func (s *Store) WithdrawDrive(ctx context.Context, device, reason, state string) error {
-	return s.cleanup(ctx, "WithdrawDrive", device, "", func(t *tx, d cleaned) error {
+	return s.withLockedDrive(ctx, "WithdrawDrive", device, "", func(t *tx, d lockedDrive) error {
 		if err := t.saveDriveState(ctx, device, state); err != nil {
 			return err
 		}

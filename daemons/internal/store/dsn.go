@@ -14,8 +14,8 @@ import (
 	"modernc.org/sqlite"
 )
 
-// connector creates the driver's connector for a URL.
-func (c Config) connector(u dbURL) (driver.Connector, error) {
+// newConnector creates the driver's connector for a URL.
+func (c Config) newConnector(u dbURL) (driver.Connector, error) {
 	switch u.backend {
 	case "mysql":
 		cfg, err := c.mysqlConfig(u)
@@ -26,7 +26,7 @@ func (c Config) connector(u dbURL) (driver.Connector, error) {
 		if command := u.take("init_command"); command != "" && err == nil {
 			connector = initConnector{connector, command}
 		}
-		return connector, errors.Join(err, u.done())
+		return connector, errors.Join(err, u.rejectRemaining())
 	case "postgresql":
 		dsn, err := c.postgresDSN(u)
 		if err != nil {
@@ -37,7 +37,7 @@ func (c Config) connector(u dbURL) (driver.Connector, error) {
 			return nil, err
 		}
 		if ca := cfg.SSLRootCert; strings.HasPrefix(string(cfg.SSLMode), "verify-") && ca != "" && ca != "system" {
-			if _, err := authorities("sslrootcert", ca); err != nil {
+			if _, err := loadCertPool("sslrootcert", ca); err != nil {
 				return nil, err
 			}
 		}
@@ -51,8 +51,8 @@ func (c Config) connector(u dbURL) (driver.Connector, error) {
 	}
 }
 
-// withoutEffect removes connection options that the Go drivers do not support, and logs a warning for each.
-func (c Config) withoutEffect(u dbURL, names ...string) {
+// dropUnsupported removes connection options that the Go drivers do not support, and logs a warning for each.
+func (c Config) dropUnsupported(u dbURL, names ...string) {
 	for _, name := range names {
 		if u.take(name) != "" {
 			c.Log.Warn("an option of [database] connection has no effect here", "option", name)
@@ -78,8 +78,8 @@ func (c Config) postgresDSN(u dbURL) (string, error) {
 	if u.take("gssencmode") == "require" {
 		return "", &URLError{"gssencmode", "encryption by GSSAPI is not supported; encrypt with sslmode"}
 	}
-	c.withoutEffect(u, "keepalives", "keepalives_idle", "keepalives_interval", "keepalives_count", "tcp_user_timeout")
-	if err := u.done("client_encoding"); err != nil {
+	c.dropUnsupported(u, "keepalives", "keepalives_idle", "keepalives_interval", "keepalives_count", "tcp_user_timeout")
+	if err := u.rejectRemaining("client_encoding"); err != nil {
 		return "", err
 	}
 	var b strings.Builder
@@ -104,7 +104,7 @@ func (c Config) sqliteDSN(u dbURL) (string, error) {
 		timeout = n * 1000
 	}
 	mode := u.take("mode")
-	if err := u.done("check_same_thread", "isolation_level", "cached_statements", "uri", "detect_types"); err != nil {
+	if err := u.rejectRemaining("check_same_thread", "isolation_level", "cached_statements", "uri", "detect_types"); err != nil {
 		return "", err
 	}
 	q := url.Values{"_txlock": {"immediate"}, "_pragma": {

@@ -87,7 +87,7 @@ func (s *Store) EraseRecords(ctx context.Context, f EraseFilter) (records []Eras
 			return err
 		}
 		records = nil
-		return t.all(ctx, &records, "SELECT record, created_at, digest FROM go_cyborg_erase_records WHERE "+strings.Join(conditions, " AND ")+" ORDER BY id", args...)
+		return t.selectAll(ctx, &records, "SELECT record, created_at, digest FROM go_cyborg_erase_records WHERE "+strings.Join(conditions, " AND ")+" ORDER BY id", args...)
 	})
 	return records, err
 }

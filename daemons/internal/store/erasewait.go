@@ -35,7 +35,7 @@ type EraseCandidate struct {
 // EraseCandidate reads the stored facts that the erase gate needs. It returns a *[cyborg.CleanupError] for a device
 // that is neither waiting for an erase nor being erased.
 func (s *Store) EraseCandidate(ctx context.Context, device string) (c EraseCandidate, err error) {
-	err = s.cleanup(ctx, "EraseCandidate", device, "", func(t *tx, d cleaned) error {
+	err = s.withLockedDrive(ctx, "EraseCandidate", device, "", func(t *tx, d lockedDrive) error {
 		c = EraseCandidate{State: d.State}
 		if d.State == nvme.Cleaning {
 			return nil
@@ -43,10 +43,10 @@ func (s *Store) EraseCandidate(ctx context.Context, device string) (c EraseCandi
 		if err := d.checkPending(); err != nil {
 			return err
 		}
-		if _, err := t.one(ctx, &c.Host, "SELECT hostname FROM devices WHERE id = ?", d.ID); err != nil {
+		if _, err := t.selectOne(ctx, &c.Host, "SELECT hostname FROM devices WHERE id = ?", d.ID); err != nil {
 			return err
 		}
-		twins, err := t.twins(ctx, d.ID, nvme.PendingCleaning)
+		twins, err := t.findTwins(ctx, d.ID, nvme.PendingCleaning)
 		if err != nil {
 			return err
 		}
@@ -62,7 +62,7 @@ func (s *Store) EraseCandidate(ctx context.Context, device string) (c EraseCandi
 }
 
 // checkPending refuses a device that is not waiting for its erase.
-func (d cleaned) checkPending() error {
+func (d lockedDrive) checkPending() error {
 	if d.Request {
 		return d.refuse("it is bound to an accelerator request")
 	}
@@ -74,7 +74,7 @@ func (d cleaned) checkPending() error {
 
 func (t *tx) addHolder(ctx context.Context, c *EraseCandidate, device twin) error {
 	var names []string
-	if err := t.all(ctx, &names, "SELECT name FROM deployables WHERE device_id = ? ORDER BY id", device.ID); err != nil {
+	if err := t.selectAll(ctx, &names, "SELECT name FROM deployables WHERE device_id = ? ORDER BY id", device.ID); err != nil {
 		return err
 	}
 	for _, name := range names {
@@ -96,13 +96,13 @@ func (t *tx) isEraseAllowed(ctx context.Context, device string) (bool, error) {
 		return false, err
 	}
 	var one int
-	return t.one(ctx, &one, "SELECT 1 FROM go_cyborg_erase_waits WHERE device_uuid = ? AND assignment_id = ? AND allowed = 1", device, a.ID)
+	return t.selectOne(ctx, &one, "SELECT 1 FROM go_cyborg_erase_waits WHERE device_uuid = ? AND assignment_id = ? AND allowed = 1", device, a.ID)
 }
 
 // SetEraseWait stores the reason why the erase of a drive is waiting, for [Store.DriveList]. An empty reason clears it.
 // It does nothing without the extension tables.
 func (s *Store) SetEraseWait(ctx context.Context, device, instance, reason string) error {
-	return s.cleanup(ctx, "SetEraseWait", device, "", func(t *tx, d cleaned) error {
+	return s.withLockedDrive(ctx, "SetEraseWait", device, "", func(t *tx, d lockedDrive) error {
 		if extended, err := t.hasExtensions(ctx); !extended || d.State != nvme.PendingCleaning {
 			return err
 		}
@@ -116,7 +116,7 @@ func (s *Store) SetEraseWait(ctx context.Context, device, instance, reason strin
 // AllowErase overrides the erase gate for a drive in state pending_cleaning, until the drive is clean or bound again.
 // It stores the audit entry in the same transaction.
 func (s *Store) AllowErase(ctx context.Context, device string, audit AuditEntry) error {
-	return s.cleanup(ctx, "AllowErase", device, "", func(t *tx, d cleaned) error {
+	return s.withLockedDrive(ctx, "AllowErase", device, "", func(t *tx, d lockedDrive) error {
 		if d.checkPending() != nil {
 			return d.refuse("it is not waiting for an erase")
 		}
@@ -159,7 +159,7 @@ func (t *tx) addWaitReasons(ctx context.Context, drives []Drive) error {
 		Reason   string `db:"reason"`
 	}
 	var rows []wait
-	err := t.all(ctx, &rows, "SELECT device_uuid, instance_uuid, reason FROM go_cyborg_erase_waits WHERE reason <> ''")
+	err := t.selectAll(ctx, &rows, "SELECT device_uuid, instance_uuid, reason FROM go_cyborg_erase_waits WHERE reason <> ''")
 	waits := map[string]wait{}
 	for _, w := range rows {
 		waits[w.Device] = w

@@ -91,14 +91,14 @@ func kindOf(err error) (k Kind, ok bool) {
 		return postgresKind(string(pg.Code)), true
 	case errors.As(err, &lite):
 		return sqliteKind(lite.Code()), true
-	case lostConnection(err):
+	case isConnectionLost(err):
 		return Unavailable, true
 	}
 	return "", false
 }
 
-// lostConnection reports whether a driver error means a broken connection.
-func lostConnection(err error) bool {
+// isConnectionLost reports whether a driver error means a broken connection.
+func isConnectionLost(err error) bool {
 	var n net.Error
 	return errors.Is(err, driver.ErrBadConn) || errors.Is(err, mysql.ErrInvalidConn) || errors.Is(err, sql.ErrConnDone) ||
 		errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, &n)
@@ -184,8 +184,8 @@ func isKind(err error, k Kind) bool {
 	return ok && got == k
 }
 
-// retryable reports whether running the transaction again may help.
-func retryable(err error) bool {
+// isRetryable reports whether running the transaction again may help.
+func isRetryable(err error) bool {
 	return isKind(err, Contention) || isKind(err, Unavailable) || endsSession(err)
 }
 
@@ -201,9 +201,9 @@ func endsSession(err error) bool {
 	return isKind(err, Unavailable) || isKind(err, ReadOnly)
 }
 
-// wrap converts a database error into an [*Error]. If ctx has ended it returns the context's error, which PostgreSQL's
+// wrapError converts a database error into an [*Error]. If ctx has ended it returns the context's error, which PostgreSQL's
 // driver would report as query_canceled.
-func wrap(ctx context.Context, op string, err error) error {
+func wrapError(ctx context.Context, op string, err error) error {
 	if err == nil {
 		return nil
 	}

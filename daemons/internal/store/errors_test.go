@@ -48,15 +48,15 @@ func TestKindOf(t *testing.T) {
 	}
 }
 
-func TestWrapSaysWhenTheCallerGaveUp(t *testing.T) {
+func TestCancelledQueryReturnsContextError(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	if err := wrap(ctx, "Begin", &pq.Error{Code: "57014"}); !errors.Is(err, context.Canceled) {
+	if err := wrapError(ctx, "Begin", &pq.Error{Code: "57014"}); !errors.Is(err, context.Canceled) {
 		t.Errorf("cancelled statement: %v", err)
 	}
 	own := errors.New("refused")
-	if err := wrap(ctx, "Begin", own); !errors.Is(err, own) {
+	if err := wrapError(ctx, "Begin", own); !errors.Is(err, own) {
 		t.Errorf("a decision of ours: %v", err)
 	}
 }

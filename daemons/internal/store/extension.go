@@ -86,7 +86,7 @@ func (s *Store) HasExtensions(ctx context.Context) (present bool, err error) {
 	if s.extended.Load() {
 		return true, nil
 	}
-	err = s.look(ctx, "HasExtensions", func(t *tx) error {
+	err = s.readWithoutTx(ctx, "HasExtensions", func(t *tx) error {
 		present, err = t.hasExtensions(ctx)
 		return err
 	})
@@ -105,10 +105,10 @@ func (t *tx) hasExtensions(ctx context.Context) (bool, error) {
 		"sqlite":     "SELECT COUNT(*) FROM sqlite_master WHERE name = ?",
 	}[t.s.d.name]
 	var tables, version int
-	if _, err := t.one(ctx, &tables, query, extensionVersionTable); err != nil || tables == 0 {
+	if _, err := t.selectOne(ctx, &tables, query, extensionVersionTable); err != nil || tables == 0 {
 		return false, err
 	}
-	if _, err := t.one(ctx, &version, "SELECT COALESCE(MAX(version), 0) FROM "+extensionVersionTable); err != nil || version < ExtensionVersion {
+	if _, err := t.selectOne(ctx, &version, "SELECT COALESCE(MAX(version), 0) FROM "+extensionVersionTable); err != nil || version < ExtensionVersion {
 		return false, err
 	}
 	t.s.extended.Store(true)

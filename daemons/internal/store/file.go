@@ -19,14 +19,14 @@ func (u dbURL) fileError(err error) error {
 	if absErr != nil {
 		return err
 	}
-	if reason := openable(path); reason != nil {
-		return cannotOpen(reason)
+	if reason := checkWritable(path); reason != nil {
+		return newOpenError(reason)
 	}
 	return &Error{"connect", Unavailable, fmt.Errorf("%s: %w", path, err)}
 }
 
-// cannotOpen converts an error of [checkWritable] into a connection error.
-func cannotOpen(reason error) error {
+// newOpenError converts an error of [checkWritable] into a connection error.
+func newOpenError(reason error) error {
 	kind := Unavailable
 	switch {
 	case errors.Is(reason, syscall.EROFS):
@@ -50,8 +50,8 @@ func (u dbURL) checkFile() error {
 	if found, err := os.Stat(path); err == nil && !found.IsDir() {
 		return nil
 	}
-	if reason := openable(path); reason != nil {
-		return cannotOpen(reason)
+	if reason := checkWritable(path); reason != nil {
+		return newOpenError(reason)
 	}
 	return nil
 }
@@ -60,19 +60,19 @@ func (u dbURL) checkFile() error {
 func ConnectAsFound(ctx context.Context, cfg Config) (*Store, error) {
 	cfg.Existing = true
 	s, err := Connect(ctx, cfg)
-	if _, unmade := errors.AsType[unmadeError](err); unmade {
+	if _, unmade := errors.AsType[missingFileError](err); unmade {
 		return Connect(ctx, Config{URL: "sqlite://", Log: cfg.Log, Now: cfg.Now, Fault: cfg.Fault})
 	}
 	return s, err
 }
 
-// unmadeError reports a missing SQLite file in an existing directory.
-type unmadeError struct{ error }
+// missingFileError reports a missing SQLite file in an existing directory.
+type missingFileError struct{ error }
 
-func (e unmadeError) Unwrap() error { return e.error }
+func (e missingFileError) Unwrap() error { return e.error }
 
-// mustExist returns an error for a missing SQLite file, which the engine would otherwise create.
-func (u dbURL) mustExist() error {
+// requireFile returns an error for a missing SQLite file, which the engine would otherwise create.
+func (u dbURL) requireFile() error {
 	if u.backend != "sqlite" || u.inMemory() {
 		return nil
 	}
@@ -82,7 +82,7 @@ func (u dbURL) mustExist() error {
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		if _, noDir := os.Stat(filepath.Dir(path)); noDir == nil {
-			err = unmadeError{err}
+			err = missingFileError{err}
 		}
 	}
 	if err != nil {
@@ -91,8 +91,8 @@ func (u dbURL) mustExist() error {
 	return nil
 }
 
-// openable returns an error if the file or its write-ahead log cannot be written.
-func openable(path string) error {
+// checkWritable returns an error if the file or its write-ahead log cannot be written.
+func checkWritable(path string) error {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err == nil {
 		err = f.Close()

@@ -14,7 +14,7 @@ func (s *Store) RemoveHalfMade(ctx context.Context, host string) (removed []stri
 			ID   int64  `db:"id"`
 			UUID string `db:"uuid"`
 		}
-		if err := t.all(ctx, &rows, "SELECT d.id, d.uuid FROM devices d WHERE d.hostname = ? AND NOT EXISTS"+
+		if err := t.selectAll(ctx, &rows, "SELECT d.id, d.uuid FROM devices d WHERE d.hostname = ? AND NOT EXISTS"+
 			" (SELECT 1 FROM controlpath_ids c WHERE c.device_id = d.id) ORDER BY d.id", host); err != nil {
 			return err
 		}
@@ -26,12 +26,12 @@ func (s *Store) RemoveHalfMade(ctx context.Context, host string) (removed []stri
 		}
 		return nil
 	})
-	return removed, refusal(err)
+	return removed, toReconcileError(err)
 }
 
 func (t *tx) removeHalfMade(ctx context.Context, device int64) error {
 	var deployables []int64
-	if err := t.all(ctx, &deployables, "SELECT id FROM deployables WHERE device_id = ? ORDER BY id", device); err != nil {
+	if err := t.selectAll(ctx, &deployables, "SELECT id FROM deployables WHERE device_id = ? ORDER BY id", device); err != nil {
 		return err
 	}
 	for _, id := range deployables { // they have no handles, because a handle needs a control path

@@ -18,7 +18,7 @@ type UnownedRequest struct {
 func (s *Store) UnownedRequests(ctx context.Context, after int64, limit int) (rows []UnownedRequest, err error) {
 	err = s.read(ctx, "UnownedRequests", func(t *tx) error {
 		rows = nil
-		return t.all(ctx, &rows, "SELECT id, uuid, instance_uuid FROM extended_accelerator_requests"+
+		return t.selectAll(ctx, &rows, "SELECT id, uuid, instance_uuid FROM extended_accelerator_requests"+
 			" WHERE project_id IS NULL AND instance_uuid IS NOT NULL AND state <> 'BindStarted' AND id > ? ORDER BY id LIMIT ?", after, limit)
 	})
 	return rows, err
@@ -42,13 +42,13 @@ const backfillBatch = 50
 // otherwise. It returns the numbers of devices found and updated.
 func (s *Store) BackfillDeviceStates(ctx context.Context) (found, done int, err error) {
 	err = s.read(ctx, "BackfillDeviceStates", func(t *tx) error {
-		_, err := t.one(ctx, &found, "SELECT COUNT(*) FROM devices WHERE device_state IS NULL")
+		_, err := t.selectOne(ctx, &found, "SELECT COUNT(*) FROM devices WHERE device_state IS NULL")
 		return err
 	})
 	for err == nil {
 		var n int
 		err = s.write(ctx, "BackfillDeviceStates", func(t *tx) error {
-			n, err = t.backfill(ctx)
+			n, err = t.backfillStates(ctx)
 			return err
 		})
 		done += n
@@ -59,12 +59,12 @@ func (s *Store) BackfillDeviceStates(ctx context.Context) (found, done int, err 
 	return max(found, done), done, err
 }
 
-func (t *tx) backfill(ctx context.Context) (n int, err error) {
+func (t *tx) backfillStates(ctx context.Context) (n int, err error) {
 	var ids []int64
-	if err := t.all(ctx, &ids, "SELECT id FROM devices WHERE device_state IS NULL ORDER BY id LIMIT ?", backfillBatch); err != nil || len(ids) == 0 {
+	if err := t.selectAll(ctx, &ids, "SELECT id FROM devices WHERE device_state IS NULL ORDER BY id LIMIT ?", backfillBatch); err != nil || len(ids) == 0 {
 		return 0, err
 	}
-	list, args := in(ids)
+	list, args := buildInList(ids)
 	used := "EXISTS (SELECT 1 FROM deployables p JOIN attach_handles h ON h.deployable_id = p.id WHERE p.device_id = devices.id AND h.in_use = TRUE)"
 	for _, state := range []struct {
 		is    nvme.State
@@ -83,7 +83,7 @@ func (t *tx) backfill(ctx context.Context) (n int, err error) {
 // UnstatedDevices counts the devices whose device_state is NULL.
 func (s *Store) UnstatedDevices(ctx context.Context) (n int, err error) {
 	err = s.read(ctx, "UnstatedDevices", func(t *tx) error {
-		_, err := t.one(ctx, &n, "SELECT COUNT(*) FROM devices WHERE device_state IS NULL")
+		_, err := t.selectOne(ctx, &n, "SELECT COUNT(*) FROM devices WHERE device_state IS NULL")
 		return err
 	})
 	return n, err

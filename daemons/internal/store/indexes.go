@@ -44,7 +44,7 @@ func (t *tx) missingIndexes(ctx context.Context) ([]ownIndex, error) {
 			" WHERE m.type = 'table' AND c.seqno = 0 AND i.partial = 0",
 	}[t.s.d.name]
 	var have []string
-	if err := t.all(ctx, &have, query); err != nil {
+	if err := t.selectAll(ctx, &have, query); err != nil {
 		return nil, err
 	}
 	return slices.DeleteFunc(slices.Clone(ownIndexes), func(i ownIndex) bool { return slices.Contains(have, i.table+"."+i.column) }), nil
@@ -62,7 +62,7 @@ func (s *Store) makeIndexes(ctx context.Context) error {
 		}
 		for _, i := range missing {
 			s.log.LogAttrs(ctx, slog.LevelInfo, "creating an index", slog.String("table", i.table), slog.String("column", i.column))
-			if _, err := t.exec(ctx, "CREATE INDEX "+i.name+" ON "+i.table+" ("+s.d.start(i.column, i.prefix)+")"); err != nil {
+			if _, err := t.exec(ctx, "CREATE INDEX "+i.name+" ON "+i.table+" ("+s.d.indexPrefix(i.column, i.prefix)+")"); err != nil {
 				return err
 			}
 		}

@@ -51,7 +51,7 @@ func TestIndexesIntegration(t *testing.T) {
 }
 
 // An upgrade succeeds without the privilege to create indexes.
-func TestIndexesRefused(t *testing.T) {
+func TestUpgradeSucceedsWithoutIndexPrivilege(t *testing.T) {
 	t.Parallel()
 	url := "sqlite:///" + filepath.Join(t.TempDir(), "c.sqlite")
 	s := connect(t, url)

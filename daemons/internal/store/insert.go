@@ -29,10 +29,10 @@ func (s *Store) Insert(ctx context.Context, host string, ds []reconcile.Device) 
 	var out []reconcile.Device
 	var taken map[string]bool
 	insert := func(t *tx) error {
-		out = prepare(host, ds)
+		out = prepareDevices(host, ds)
 		for i := range out {
 			if taken[out[i].UUID] {
-				out[i].UUID = uuidAfter(out[i].UUID)
+				out[i].UUID = deriveUUID(out[i].UUID)
 			}
 		}
 		return t.insertDevices(ctx, host, out)
@@ -44,7 +44,7 @@ func (s *Store) Insert(ctx context.Context, host string, ds []reconcile.Device) 
 			uuids[i] = out[i].UUID
 		}
 		readErr := s.read(ctx, "Insert", func(t *tx) (err error) {
-			taken, err = t.elsewhere(ctx, host, uuids)
+			taken, err = t.findForeignUUIDs(ctx, host, uuids)
 			return err
 		})
 		if readErr == nil && len(taken) > 0 {
@@ -55,14 +55,14 @@ func (s *Store) Insert(ctx context.Context, host string, ds []reconcile.Device) 
 	case isKind(err, Duplicate):
 		return nil, reconcile.ErrStale
 	case err != nil:
-		return nil, refusal(err)
+		return nil, toReconcileError(err)
 	}
 	return out, nil
 }
 
-// prepare copies the devices and fills in uuids and the states of new rows.
+// prepareDevices copies the devices and fills in uuids and the states of new rows.
 // A new NVMe device is not handed out until it is known to be clean.
-func prepare(host string, ds []reconcile.Device) []reconcile.Device {
+func prepareDevices(host string, ds []reconcile.Device) []reconcile.Device {
 	out := slices.Clone(ds)
 	for i := range out {
 		d := &out[i]
@@ -125,25 +125,25 @@ func (t *tx) insertDevices(ctx context.Context, host string, ds []reconcile.Devi
 	if ids, err = t.idsOf(ctx, "controlpath_ids", uuids); err != nil {
 		return err
 	}
-	var below []placed
+	var below []placedDeployable
 	for i := range ds {
 		ds[i].ControlPath.ID = ids[ds[i].ControlPath.UUID]
 		for j := range ds[i].Deployables {
-			below = append(below, placed{&ds[i].Deployables[j], ds[i].ID, ds[i].ControlPath.ID})
+			below = append(below, placedDeployable{&ds[i].Deployables[j], ds[i].ID, ds[i].ControlPath.ID})
 		}
 	}
 	return t.insertDeployables(ctx, below)
 }
 
-// placed is a deployable with the ids of its device and control path.
-type placed struct {
+// placedDeployable is a deployable with the ids of its device and control path.
+type placedDeployable struct {
 	*reconcile.Deployable
 	device, path int64
 }
 
 // insertDeployables writes deployables with their attributes and handles, and
 // reads the ids of all of them.
-func (t *tx) insertDeployables(ctx context.Context, ps []placed) error {
+func (t *tx) insertDeployables(ctx context.Context, ps []placedDeployable) error {
 	if len(ps) == 0 {
 		return nil
 	}

@@ -41,23 +41,23 @@ type reference struct {
 // case-insensitively.
 func (s *Store) Inventory(ctx context.Context, host string) (inv reconcile.Inventory, err error) {
 	err = s.read(ctx, "Inventory", func(t *tx) error {
-		inv, err = t.inventory(ctx, host)
+		inv, err = t.readInventory(ctx, host)
 		return err
 	})
 	return inv, err
 }
 
-func (t *tx) inventory(ctx context.Context, host string) (reconcile.Inventory, error) {
+func (t *tx) readInventory(ctx context.Context, host string) (reconcile.Inventory, error) {
 	inv := reconcile.Inventory{Host: host}
 	var rows []deviceJoin
-	if err := t.all(ctx, &rows, inventoryDevices+" WHERE d.hostname = ? ORDER BY d.id, c.id", host); err != nil {
+	if err := t.selectAll(ctx, &rows, inventoryDevices+" WHERE d.hostname = ? ORDER BY d.id, c.id", host); err != nil {
 		return inv, err
 	}
 	if len(rows) > 0 {
 		inv.Host = rows[0].Hostname
 	}
 	var err error
-	inv.Devices, err = t.fill(ctx, rows, "")
+	inv.Devices, err = t.readChildren(ctx, rows, "")
 	return inv, err
 }
 
@@ -65,13 +65,13 @@ func (t *tx) inventory(ctx context.Context, host string) (reconcile.Inventory, e
 func (s *Store) Device(ctx context.Context, id string) (d reconcile.Device, host string, err error) {
 	err = s.read(ctx, "Device", func(t *tx) error {
 		var rows []deviceJoin
-		if err := t.all(ctx, &rows, inventoryDevices+" WHERE d.uuid = ? ORDER BY c.id", id); err != nil {
+		if err := t.selectAll(ctx, &rows, inventoryDevices+" WHERE d.uuid = ? ORDER BY c.id", id); err != nil {
 			return err
 		}
 		if len(rows) == 0 {
 			return notFound("Device", "uuid", id)
 		}
-		ds, err := t.fill(ctx, rows, "")
+		ds, err := t.readChildren(ctx, rows, "")
 		if err == nil {
 			d, host = ds[0], rows[0].Hostname
 		}
@@ -80,8 +80,8 @@ func (s *Store) Device(ctx context.Context, id string) (d reconcile.Device, host
 	return d, host, err
 }
 
-// fill reads the child rows of the devices. lock is appended to the query for the handles.
-func (t *tx) fill(ctx context.Context, rows []deviceJoin, lock string) ([]reconcile.Device, error) {
+// readChildren reads the child rows of the devices. lock is appended to the query for the handles.
+func (t *tx) readChildren(ctx context.Context, rows []deviceJoin, lock string) ([]reconcile.Device, error) {
 	if len(rows) == 0 {
 		return nil, nil
 	}
@@ -114,7 +114,7 @@ func (t *tx) fillDeployables(ctx context.Context, devices []reconcile.Device, de
 	}
 	var rows []cyborg.DeployableRow
 	query := "SELECT " + deployableColumns + " FROM deployables p WHERE p.device_id IN ? ORDER BY p.id"
-	if err := allIn(ctx, t, &rows, query, ids); err != nil {
+	if err := selectAllIn(ctx, t, &rows, query, ids); err != nil {
 		return nil, err
 	}
 	for _, r := range rows {
@@ -140,7 +140,7 @@ func (t *tx) fillAttributes(ctx context.Context, at map[int64]*reconcile.Deploya
 		Value      string `db:"value"`
 	}
 	query := "SELECT a.deployable_id, a.id, a.uuid, a.`key`, a.value FROM attributes a WHERE a.deployable_id IN ? ORDER BY a.id"
-	if err := allIn(ctx, t, &rows, query, ids); err != nil {
+	if err := selectAllIn(ctx, t, &rows, query, ids); err != nil {
 		return err
 	}
 	for _, r := range rows {
@@ -153,7 +153,7 @@ func (t *tx) fillAttributes(ctx context.Context, at map[int64]*reconcile.Deploya
 func (t *tx) fillHandles(ctx context.Context, at map[int64]*reconcile.Deployable, ids []int64, lock string) error {
 	var rows []cyborg.AttachHandleRow
 	query := "SELECT " + handleColumns + " FROM attach_handles h WHERE h.deployable_id IN ? ORDER BY h.id" + lock
-	if err := allIn(ctx, t, &rows, query, ids); err != nil || len(rows) == 0 {
+	if err := selectAllIn(ctx, t, &rows, query, ids); err != nil || len(rows) == 0 {
 		return err
 	}
 	handles := make([]int64, len(rows))
@@ -163,12 +163,12 @@ func (t *tx) fillHandles(ctx context.Context, at map[int64]*reconcile.Deployable
 	var refs []reference
 	query = "SELECT e.id, e.uuid, e.attach_handle_id, '' AS step FROM extended_accelerator_requests e WHERE e.attach_handle_id IN ?" +
 		" UNION ALL " + selectLeaseReferences + " ORDER BY id"
-	if err := allIn(ctx, t, &refs, query, handles); err != nil {
+	if err := selectAllIn(ctx, t, &refs, query, handles); err != nil {
 		return err
 	}
 	owners, steps := make(map[int64][]string, len(refs)), map[int64]string{}
 	for _, r := range refs {
-		switch kind := stepKind(r.Step); kind { // leases are few, so the query reads those of all hosts
+		switch kind := leaseKind(r.Step); kind { // leases are few, so the query reads those of all hosts
 		case "":
 			owners[r.Handle] = append(owners[r.Handle], r.UUID)
 		case arq.StepReserve: // a reservation changes nothing on the host

@@ -26,30 +26,30 @@ import (
 // Joins use ids, because MySQL refuses to compare strings of tables with different collations. In the SQL fragments,
 // u is the lease, h an attach handle and e an ARQ.
 const (
-	stepPrefix   = "cyborg-step:"
-	isStep       = "u.resource LIKE '" + stepPrefix + "%'"
-	isEraseLease = "u.resource = '" + stepPrefix + string(arq.StepClean) + "'"
+	leasePrefix  = "cyborg-step:"
+	isLease      = "u.resource LIKE '" + leasePrefix + "%'"
+	isEraseLease = "u.resource = '" + leasePrefix + string(arq.StepClean) + "'"
 
-	selectHandleLease = "SELECT 1 FROM quota_usages u WHERE u.reserved = h.id AND " + isStep
-	hasStep           = "EXISTS (" + selectHandleLease + ")"
+	selectHandleLease = "SELECT 1 FROM quota_usages u WHERE u.reserved = h.id AND " + isLease
+	hasLease          = "EXISTS (" + selectHandleLease + ")"
 	hasNonEraseLease  = "EXISTS (" + selectHandleLease + " AND NOT (" + isEraseLease + "))"
 
-	selectBindLease = "SELECT 1 FROM quota_usages u WHERE u.reserved = e.attach_handle_id AND u.until_refresh = e.id AND " + isStep
+	selectBindLease = "SELECT 1 FROM quota_usages u WHERE u.reserved = e.attach_handle_id AND u.until_refresh = e.id AND " + isLease
 	hasBindLease    = "EXISTS (" + selectBindLease + ")"
 
 	// selectLeaseReferences has the columns of type reference.
-	selectLeaseReferences = "SELECT 0, '', u.reserved, u.resource FROM quota_usages u WHERE " + isStep
+	selectLeaseReferences = "SELECT 0, '', u.reserved, u.resource FROM quota_usages u WHERE " + isLease
 )
 
-// expired returns the SQL condition that lease u was not renewed in time.
-func (d dialect) expired() string { return "u.updated_at < " + d.clock(StepExpiry) }
+// isExpired returns the SQL condition that lease u was not renewed in time.
+func (d dialect) isExpired() string { return "u.updated_at < " + d.clock(StepExpiry) }
 
 func (d dialect) expiredColumn() string {
-	return "CASE WHEN " + d.expired() + " THEN TRUE ELSE FALSE END AS expired"
+	return "CASE WHEN " + d.isExpired() + " THEN TRUE ELSE FALSE END AS expired"
 }
 
 func (d dialect) hasExpiredBindLease() string {
-	return "EXISTS (" + selectBindLease + " AND " + d.expired() + ")"
+	return "EXISTS (" + selectBindLease + " AND " + d.isExpired() + ")"
 }
 
 // selectEraseLeases returns a query for type driveHolder. joins must join deployable p and end in a WHERE clause.
@@ -58,8 +58,8 @@ func (d dialect) selectEraseLeases(joins string) string {
 		" FROM quota_usages u JOIN attach_handles h ON h.id = u.reserved" + joins + " AND " + isEraseLease + " ORDER BY u.id"
 }
 
-// stepMark describes a lease to create.
-type stepMark struct {
+// newLease describes a lease to create.
+type newLease struct {
 	handle  arq.Handle
 	attempt string
 	kind    arq.Step
@@ -67,19 +67,19 @@ type stepMark struct {
 	request int64 // id of the ARQ, or 0
 }
 
-// mark creates a lease. The caller has locked the handle's row.
-func (t *tx) mark(ctx context.Context, l stepMark) error {
+// insertLease creates a lease. The caller has locked the handle's row.
+func (t *tx) insertLease(ctx context.Context, l newLease) error {
 	now := t.s.d.clock(0)
 	inUse := 0
 	if l.asked {
 		inUse = 1
 	}
 	_, err := t.exec(ctx, "INSERT INTO quota_usages (project_id, user_id, resource, in_use, reserved, until_refresh, created_at, updated_at)"+
-		" VALUES (?, ?, ?, ?, ?, ?, "+now+", "+now+")", l.handle.UUID, l.attempt, stepPrefix+string(l.kind), inUse, l.handle.ID, l.request)
+		" VALUES (?, ?, ?, ?, ?, ?, "+now+", "+now+")", l.handle.UUID, l.attempt, leasePrefix+string(l.kind), inUse, l.handle.ID, l.request)
 	return err
 }
 
-func (t *tx) askHost(ctx context.Context, attempt string) error {
+func (t *tx) markHostCalled(ctx context.Context, attempt string) error {
 	n, err := t.exec(ctx, "UPDATE quota_usages SET in_use = 1, updated_at = "+t.s.d.clock(0)+" WHERE user_id = ?", attempt)
 	if err == nil && n == 0 {
 		return ErrStepLost
@@ -87,12 +87,12 @@ func (t *tx) askHost(ctx context.Context, attempt string) error {
 	return err
 }
 
-func (t *tx) dropStep(ctx context.Context, attempt string) (int64, error) {
+func (t *tx) deleteLeases(ctx context.Context, attempt string) (int64, error) {
 	return t.exec(ctx, "DELETE FROM quota_usages WHERE user_id = ?", attempt)
 }
 
 func (t *tx) deleteHandleLease(ctx context.Context, handle string, kind arq.Step) error {
-	_, err := t.exec(ctx, "DELETE FROM quota_usages WHERE project_id = ? AND resource = ?", handle, stepPrefix+string(kind))
+	_, err := t.exec(ctx, "DELETE FROM quota_usages WHERE project_id = ? AND resource = ?", handle, leasePrefix+string(kind))
 	return err
 }
 
@@ -108,13 +108,13 @@ func (s *Store) RenewSteps(ctx context.Context, attempts []string) (lost []strin
 	}
 	err = s.write(ctx, "RenewSteps", func(t *tx) error {
 		lost = nil
-		list, args := in(attempts)
+		list, args := buildInList(attempts)
 		n, err := t.exec(ctx, "UPDATE quota_usages SET updated_at = "+s.d.clock(0)+" WHERE user_id IN "+list, args...)
 		if err != nil || n == int64(len(attempts)) {
 			return err
 		}
 		var left []string
-		if err := t.all(ctx, &left, "SELECT user_id FROM quota_usages WHERE user_id IN "+list, args...); err != nil {
+		if err := t.selectAll(ctx, &left, "SELECT user_id FROM quota_usages WHERE user_id IN "+list, args...); err != nil {
 			return err
 		}
 		lost = slices.DeleteFunc(slices.Clone(attempts), func(a string) bool { return slices.Contains(left, a) })
@@ -135,8 +135,8 @@ func (s *Store) TakeStep(ctx context.Context, attempt, by string) (taken bool, e
 	return taken, err
 }
 
-// stepRow is a lease joined with its handle and device.
-type stepRow struct {
+// leaseRow is a lease joined with its handle and device.
+type leaseRow struct {
 	Attempt  string     `db:"user_id"`
 	Handle   string     `db:"project_id"`
 	Resource string     `db:"resource"`
@@ -152,39 +152,39 @@ type stepRow struct {
 	Request  *string    `db:"request"`
 }
 
-func (t *tx) listLeases(ctx context.Context) ([]stepRow, error) {
-	var rows []stepRow
-	err := t.all(ctx, &rows, "SELECT u.user_id, u.project_id, u.resource, u.in_use, "+t.s.d.expiredColumn()+","+
+func (t *tx) listLeases(ctx context.Context) ([]leaseRow, error) {
+	var rows []leaseRow
+	err := t.selectAll(ctx, &rows, "SELECT u.user_id, u.project_id, u.resource, u.in_use, "+t.s.d.expiredColumn()+","+
 		" u.created_at, u.updated_at, h.id AS h_id, h.attach_type AS h_type, h.attach_info AS h_info, d.hostname, d.uuid AS d_uuid,"+
 		" (SELECT MIN(e.uuid) FROM extended_accelerator_requests e WHERE e.attach_handle_id = h.id) AS request"+
 		" FROM quota_usages u LEFT JOIN attach_handles h ON h.id = u.reserved LEFT JOIN deployables p ON p.id = h.deployable_id"+
-		" LEFT JOIN devices d ON d.id = p.device_id WHERE "+isStep+" ORDER BY u.id")
+		" LEFT JOIN devices d ON d.id = p.device_id WHERE "+isLease+" ORDER BY u.id")
 	return rows, err
 }
 
-func (t *tx) lockHandleLease(ctx context.Context, handle string) (row stepRow, found bool, err error) {
-	found, err = t.one(ctx, &row, "SELECT u.resource, u.reserved AS h_id, "+t.s.d.expiredColumn()+
-		" FROM quota_usages u WHERE u.project_id = ? AND "+isStep+t.s.d.forUpdate, handle)
+func (t *tx) lockHandleLease(ctx context.Context, handle string) (row leaseRow, found bool, err error) {
+	found, err = t.selectOne(ctx, &row, "SELECT u.resource, u.reserved AS h_id, "+t.s.d.expiredColumn()+
+		" FROM quota_usages u WHERE u.project_id = ? AND "+isLease+t.s.d.forUpdate, handle)
 	return row, found, err
 }
 
-func (t *tx) lockBindLease(ctx context.Context, q arq.Request) (row stepRow, found bool, err error) {
-	found, err = t.one(ctx, &row, "SELECT u.user_id, u.in_use, "+t.s.d.expiredColumn()+
-		" FROM quota_usages u WHERE u.project_id = ? AND u.until_refresh = ? AND "+isStep+t.s.d.forUpdate, q.Handle.UUID, q.ID)
+func (t *tx) lockBindLease(ctx context.Context, q arq.Request) (row leaseRow, found bool, err error) {
+	found, err = t.selectOne(ctx, &row, "SELECT u.user_id, u.in_use, "+t.s.d.expiredColumn()+
+		" FROM quota_usages u WHERE u.project_id = ? AND u.until_refresh = ? AND "+isLease+t.s.d.forUpdate, q.Handle.UUID, q.ID)
 	return row, found, err
 }
 
 // lockLeasedHandles locks the leases of an attempt and returns the ids of their handles.
 func (t *tx) lockLeasedHandles(ctx context.Context, attempt string) (ids []int64, err error) {
-	err = t.all(ctx, &ids, "SELECT reserved FROM quota_usages WHERE user_id = ? ORDER BY id"+t.s.d.forUpdate, attempt)
+	err = t.selectAll(ctx, &ids, "SELECT reserved FROM quota_usages WHERE user_id = ? ORDER BY id"+t.s.d.forUpdate, attempt)
 	return ids, err
 }
 
 // findProgrammingLease returns the UUID of a handle for which another attempt is programming the device.
 func (t *tx) findProgrammingLease(ctx context.Context, device int64, ownAttempt string) (handle string, found bool, err error) {
-	found, err = t.one(ctx, &handle, "SELECT h.uuid FROM quota_usages u JOIN attach_handles h ON h.id = u.reserved"+
+	found, err = t.selectOne(ctx, &handle, "SELECT h.uuid FROM quota_usages u JOIN attach_handles h ON h.id = u.reserved"+
 		" JOIN deployables p ON p.id = h.deployable_id WHERE p.device_id = ? AND u.in_use = 1 AND u.resource = ? AND u.user_id <> ? ORDER BY u.id LIMIT 1",
-		device, stepPrefix+string(arq.StepProgram), ownAttempt)
+		device, leasePrefix+string(arq.StepProgram), ownAttempt)
 	return handle, found, err
 }
 
@@ -198,10 +198,10 @@ type driveHandle struct {
 }
 
 func (t *tx) readDriveHandles(ctx context.Context, device int64) (handles []driveHandle, err error) {
-	err = t.all(ctx, &handles, "SELECT h.id, h.uuid, u.user_id AS attempt, "+t.s.d.expiredColumn()+","+
+	err = t.selectAll(ctx, &handles, "SELECT h.id, h.uuid, u.user_id AS attempt, "+t.s.d.expiredColumn()+","+
 		" CASE WHEN EXISTS (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = h.id) THEN TRUE ELSE FALSE END AS request"+
 		" FROM attach_handles h JOIN deployables p ON p.id = h.deployable_id LEFT JOIN quota_usages u ON u.reserved = h.id AND u.resource = ?"+
-		" WHERE p.device_id = ? ORDER BY h.id", stepPrefix+string(arq.StepClean), device)
+		" WHERE p.device_id = ? ORDER BY h.id", leasePrefix+string(arq.StepClean), device)
 	return handles, err
 }
 
@@ -266,7 +266,7 @@ func (t *tx) readHolders(ctx context.Context, condition string, args ...any) ([]
 		Assignment
 		Fields string `db:"user_id"`
 	}
-	if err := t.all(ctx, &rows, "SELECT u.project_id AS device_uuid, u.user_id, u.in_use AS erases, COALESCE(d.hostname, '') AS hostname"+
+	if err := t.selectAll(ctx, &rows, "SELECT u.project_id AS device_uuid, u.user_id, u.in_use AS erases, COALESCE(d.hostname, '') AS hostname"+
 		" FROM quota_usages u LEFT JOIN devices d ON d.id = u.until_refresh WHERE u.resource = '"+holderResource+"'"+condition+" ORDER BY u.id",
 		args...); err != nil {
 		return nil, err

@@ -15,7 +15,7 @@ import (
 // It returns a *[cyborg.CleanupError] and changes nothing if an ARQ holds the device, the state is wrong, or the same
 // drive is allocated on another host. A missing device gives an [*arq.NotFoundError].
 func (s *Store) BeginCleanup(ctx context.Context, device, attempt string) error {
-	return s.cleanup(ctx, "BeginCleanup", device, attempt, func(t *tx, d cleaned) error {
+	return s.withLockedDrive(ctx, "BeginCleanup", device, attempt, func(t *tx, d lockedDrive) error {
 		if d.State == nvme.Cleaning && d.Attempt == attempt {
 			return t.renewLease(ctx, attempt)
 		}
@@ -27,16 +27,16 @@ func (s *Store) BeginCleanup(ctx context.Context, device, attempt string) error 
 		case d.State == nvme.Cleaning && d.Running:
 			return d.refuse("another attempt is erasing it")
 		}
-		if err := t.untwin(ctx, d); err != nil {
+		if err := t.checkNoAllocatedTwin(ctx, d); err != nil {
 			return err
 		}
 		if d.State != nvme.Cleaning {
-			if err := t.lead(ctx, d, nvme.EventBegin); err != nil {
+			if err := t.applyEvent(ctx, d, nvme.EventBegin); err != nil {
 				return err
 			}
 		}
 		if d.Attempt != "" {
-			if _, err := t.dropStep(ctx, d.Attempt); err != nil {
+			if _, err := t.deleteLeases(ctx, d.Attempt); err != nil {
 				return err
 			}
 		}
@@ -46,18 +46,18 @@ func (s *Store) BeginCleanup(ctx context.Context, device, attempt string) error 
 		if err := t.countTwinErases(ctx, d); err != nil {
 			return err
 		}
-		return t.mark(ctx, stepMark{handle: d.Handle, attempt: attempt, kind: arq.StepClean, asked: true})
+		return t.insertLease(ctx, newLease{handle: d.Handle, attempt: attempt, kind: arq.StepClean, asked: true})
 	})
 }
 
 // ReleaseCleanup returns a device that the attempt has not touched to pending_cleaning. It fails like
 // [Store.BeginCleanup], and also if the attempt does not hold the lease.
 func (s *Store) ReleaseCleanup(ctx context.Context, device, attempt string) error {
-	return s.cleanup(ctx, "ReleaseCleanup", device, attempt, func(t *tx, d cleaned) error {
+	return s.withLockedDrive(ctx, "ReleaseCleanup", device, attempt, func(t *tx, d lockedDrive) error {
 		if d.State == nvme.PendingCleaning && d.Attempt == "" { // a repeated call
 			return nil
 		}
-		if err := t.end(ctx, d, attempt, nvme.EventPostpone); err != nil {
+		if err := t.endAttempt(ctx, d, attempt, nvme.EventPostpone); err != nil {
 			return err
 		}
 		return t.countErase(ctx, device, -1)
@@ -72,11 +72,11 @@ func (s *Store) FinishCleanup(ctx context.Context, device, attempt string, outco
 	if outcome == cyborg.Available {
 		event = nvme.EventCleaned
 	}
-	err := s.cleanup(ctx, "FinishCleanup", device, attempt, func(t *tx, d cleaned) error {
+	err := s.withLockedDrive(ctx, "FinishCleanup", device, attempt, func(t *tx, d lockedDrive) error {
 		if d.State == nvme.State(outcome) && d.Attempt == "" { // a repeated call
 			return nil
 		}
-		if err := t.end(ctx, d, attempt, event); err != nil || event != nvme.EventCleaned {
+		if err := t.endAttempt(ctx, d, attempt, event); err != nil || event != nvme.EventCleaned {
 			return err
 		}
 		return t.freeDevice(ctx, d)
@@ -90,11 +90,11 @@ func (s *Store) FinishCleanup(ctx context.Context, device, attempt string, outco
 // DoubtDevice marks an available device dirty, so that it is erased again. It does nothing in state pending_cleaning.
 // In any other state, or if an ARQ holds the device, it returns a *[cyborg.CleanupError].
 func (s *Store) DoubtDevice(ctx context.Context, device, reason string) error {
-	return s.cleanup(ctx, "DoubtDevice", device, "", func(t *tx, d cleaned) error { return t.markDirty(ctx, d, reason) })
+	return s.withLockedDrive(ctx, "DoubtDevice", device, "", func(t *tx, d lockedDrive) error { return t.markDirty(ctx, d, reason) })
 }
 
 // markDirty moves an available drive to pending_cleaning.
-func (t *tx) markDirty(ctx context.Context, d cleaned, reason string) error {
+func (t *tx) markDirty(ctx context.Context, d lockedDrive, reason string) error {
 	if d.Request {
 		return d.refuse("it is bound to an accelerator request")
 	}
@@ -105,24 +105,24 @@ func (t *tx) markDirty(ctx context.Context, d cleaned, reason string) error {
 		return d.refuse(err.Error())
 	}
 	t.s.log.WarnContext(ctx, "withdrawing an available nvme drive until it is erased again", "device", d.UUID, "reason", reason)
-	return t.oweCleanup(ctx, d.ID)
+	return t.markPendingCleanup(ctx, d.ID)
 }
 
 // RetryCleanup moves a device from error to pending_cleaning. It fails like [Store.BeginCleanup].
 func (s *Store) RetryCleanup(ctx context.Context, device string) error {
-	return s.cleanup(ctx, "RetryCleanup", device, "", func(t *tx, d cleaned) error {
-		_, err := t.obey(ctx, d, nvme.EventRetry, nvme.PendingCleaning)
+	return s.withLockedDrive(ctx, "RetryCleanup", device, "", func(t *tx, d lockedDrive) error {
+		_, err := t.applyOperatorEvent(ctx, d, nvme.EventRetry, nvme.PendingCleaning)
 		return err
 	})
 }
 
 // ForceAvailable moves a device from error to available without an erase. It fails like [Store.BeginCleanup].
 func (s *Store) ForceAvailable(ctx context.Context, device string) error {
-	return s.cleanup(ctx, "ForceAvailable", device, "", func(t *tx, d cleaned) error {
-		if err := t.untwin(ctx, d); err != nil {
+	return s.withLockedDrive(ctx, "ForceAvailable", device, "", func(t *tx, d lockedDrive) error {
+		if err := t.checkNoAllocatedTwin(ctx, d); err != nil {
 			return err
 		}
-		if led, err := t.obey(ctx, d, nvme.EventForce, nvme.Available); err != nil || !led {
+		if led, err := t.applyOperatorEvent(ctx, d, nvme.EventForce, nvme.Available); err != nil || !led {
 			return err
 		}
 		return t.freeDevice(ctx, d)
@@ -132,7 +132,7 @@ func (s *Store) ForceAvailable(ctx context.Context, device string) error {
 // RemoveUncleaned deletes an unerased device of a decommissioned host. If the host returns, the drive is treated as new
 // and erased first. It returns a *[cyborg.CleanupError] if the device is bound, being erased or needs no erase.
 func (s *Store) RemoveUncleaned(ctx context.Context, device string) error {
-	err := s.cleanup(ctx, "RemoveUncleaned", device, "", func(t *tx, d cleaned) error {
+	err := s.withLockedDrive(ctx, "RemoveUncleaned", device, "", func(t *tx, d lockedDrive) error {
 		switch {
 		case d.Request:
 			return d.refuse("it is bound to an accelerator request")
@@ -142,7 +142,7 @@ func (s *Store) RemoveUncleaned(ctx context.Context, device string) error {
 			return d.refuse("it needs no erase")
 		}
 		if d.Attempt != "" {
-			if _, err := t.dropStep(ctx, d.Attempt); err != nil {
+			if _, err := t.deleteLeases(ctx, d.Attempt); err != nil {
 				return err
 			}
 		}
@@ -155,23 +155,23 @@ func (s *Store) RemoveUncleaned(ctx context.Context, device string) error {
 		}
 		return t.deleteDevice(ctx, now)
 	})
-	return refusal(err)
+	return toReconcileError(err)
 }
 
-// obey applies an operator's event to an unbound device. It returns false if an unacknowledged commit has already
+// applyOperatorEvent applies an operator's event to an unbound device. It returns false if an unacknowledged commit has already
 // applied it.
-func (t *tx) obey(ctx context.Context, d cleaned, e nvme.Event, to nvme.State) (led bool, err error) {
+func (t *tx) applyOperatorEvent(ctx context.Context, d lockedDrive, e nvme.Event, to nvme.State) (led bool, err error) {
 	switch {
-	case t.again && d.State == to:
+	case t.maybeCommitted && d.State == to:
 		return false, nil
 	case d.Request:
 		return false, d.refuse("it is bound to an accelerator request")
 	}
-	return true, t.lead(ctx, d, e)
+	return true, t.applyEvent(ctx, d, e)
 }
 
-// cleaned is the cleanup state of a locked NVMe device.
-type cleaned struct {
+// lockedDrive is the cleanup state of a locked NVMe device.
+type lockedDrive struct {
 	ID      int64
 	UUID    string
 	State   nvme.State
@@ -181,14 +181,14 @@ type cleaned struct {
 	Running bool       // the lease has not expired
 }
 
-func (d cleaned) refuse(reason string) error {
+func (d lockedDrive) refuse(reason string) error {
 	return &cyborg.CleanupError{UUID: d.UUID, State: string(d.State), Reason: reason}
 }
 
-// cleanup locks an NVMe device and calls change in the same transaction.
-func (s *Store) cleanup(ctx context.Context, op, device, attempt string, change func(*tx, cleaned) error) error {
+// withLockedDrive locks an NVMe device and calls change in the same transaction.
+func (s *Store) withLockedDrive(ctx context.Context, op, device, attempt string, change func(*tx, lockedDrive) error) error {
 	err := s.write(ctx, op, func(t *tx) error {
-		d, err := t.lockCleaned(ctx, device)
+		d, err := t.lockDrive(ctx, device)
 		if err != nil {
 			return err
 		}
@@ -200,26 +200,26 @@ func (s *Store) cleanup(ctx context.Context, op, device, attempt string, change 
 	return err
 }
 
-// lockCleaned locks an NVMe device's row and reads its state and holders.
-func (t *tx) lockCleaned(ctx context.Context, device string) (cleaned, error) {
+// lockDrive locks an NVMe device's row and reads its state and holders.
+func (t *tx) lockDrive(ctx context.Context, device string) (lockedDrive, error) {
 	var row struct {
 		ID    int64   `db:"id"`
 		Type  string  `db:"type"`
 		State *string `db:"device_state"`
 	}
-	found, err := t.one(ctx, &row, "SELECT id, `type`, device_state FROM devices WHERE uuid = ?"+t.s.d.forUpdate, device)
-	d := cleaned{ID: row.ID, UUID: device, State: nvme.State(value(row.State))}
+	found, err := t.selectOne(ctx, &row, "SELECT id, `type`, device_state FROM devices WHERE uuid = ?"+t.s.d.forUpdate, device)
+	d := lockedDrive{ID: row.ID, UUID: device, State: nvme.State(value(row.State))}
 	switch {
 	case err != nil:
-		return cleaned{}, err
+		return lockedDrive{}, err
 	case !found:
-		return cleaned{}, notFound("Device", "uuid", device)
+		return lockedDrive{}, notFound("Device", "uuid", device)
 	case row.Type != arq.DeviceTypeNVMe:
-		return cleaned{}, d.refuse("devices of type " + row.Type + " are never cleaned")
+		return lockedDrive{}, d.refuse("devices of type " + row.Type + " are never cleaned")
 	}
 	handles, err := t.readDriveHandles(ctx, d.ID)
 	if err != nil {
-		return cleaned{}, err
+		return lockedDrive{}, err
 	}
 	for i, h := range handles {
 		if i == 0 {
@@ -233,8 +233,8 @@ func (t *tx) lockCleaned(ctx context.Context, device string) (cleaned, error) {
 	return d, nil
 }
 
-// lead applies a life cycle event to a locked device.
-func (t *tx) lead(ctx context.Context, d cleaned, e nvme.Event) error {
+// applyEvent applies a life cycle event to a locked device.
+func (t *tx) applyEvent(ctx context.Context, d lockedDrive, e nvme.Event) error {
 	next, err := d.State.Next(e)
 	if err != nil {
 		return d.refuse(err.Error())
@@ -243,20 +243,20 @@ func (t *tx) lead(ctx context.Context, d cleaned, e nvme.Event) error {
 	return err
 }
 
-// end applies the final event of an erase attempt and deletes its lease.
-func (t *tx) end(ctx context.Context, d cleaned, attempt string, e nvme.Event) error {
+// endAttempt applies the final event of an erase attempt and deletes its lease.
+func (t *tx) endAttempt(ctx context.Context, d lockedDrive, attempt string, e nvme.Event) error {
 	if d.Attempt != attempt {
 		return d.refuse("this attempt does not hold its erase lease")
 	}
-	if err := t.lead(ctx, d, e); err != nil {
+	if err := t.applyEvent(ctx, d, e); err != nil {
 		return err
 	}
-	_, err := t.dropStep(ctx, attempt)
+	_, err := t.deleteLeases(ctx, attempt)
 	return err
 }
 
 // freeDevice frees the handles of a device that has become available. The next report publishes it.
-func (t *tx) freeDevice(ctx context.Context, d cleaned) error {
+func (t *tx) freeDevice(ctx context.Context, d lockedDrive) error {
 	if err := t.clearEraseWait(ctx, d.UUID); err != nil {
 		return err
 	}
@@ -269,9 +269,9 @@ func (t *tx) freeDevice(ctx context.Context, d cleaned) error {
 	return err
 }
 
-// move applies an event if the device's state allows it, and reports whether it did. and is an optional extra
+// tryEvent applies an event if the device's state allows it, and reports whether it did. and is an optional extra
 // condition, such as " AND status = 'enabled'".
-func (t *tx) move(ctx context.Context, device int64, e nvme.Event, at any, and string) (bool, error) {
+func (t *tx) tryEvent(ctx context.Context, device int64, e nvme.Event, at any, and string) (bool, error) {
 	for _, from := range e.From() {
 		to, err := from.Next(e)
 		if err != nil {
@@ -285,8 +285,8 @@ func (t *tx) move(ctx context.Context, device int64, e nvme.Event, at any, and s
 	return false, nil
 }
 
-// inService returns the SQL list of the states in which an NVMe device is free or allocated.
-func inService() string {
+// inServiceStates returns the SQL list of the states in which an NVMe device is free or allocated.
+func inServiceStates() string {
 	var list []string
 	for _, s := range nvme.States() {
 		if s.InService() {

@@ -15,7 +15,7 @@ var schemaFiles embed.FS
 // Version returns the alembic revision of the database; empty when it has
 // none.
 func (s *Store) Version(ctx context.Context) (string, error) {
-	st, err := s.inspect(ctx)
+	st, err := s.inspectSchema(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -32,10 +32,10 @@ func (s *Store) CheckSchema(ctx context.Context) error {
 		return nil
 	case id == "":
 		return &SchemaError{"", "no tables of Cyborg here; run cyborg-dbsync upgrade"}
-	case position(id) < 0:
-		return unknown(id)
+	case revisionIndex(id) < 0:
+		return newUnknownSchemaError(id)
 	}
-	return older(id)
+	return newOldSchemaError(id)
 }
 
 // Upgrade creates or migrates the schema up to a revision ([RevisionNamed]). At [Head] it also creates the indexes of
@@ -57,17 +57,17 @@ func (s *Store) Upgrade(ctx context.Context, target string) error {
 }
 
 func (s *Store) upgradeTables(ctx context.Context, target string) error {
-	st, err := s.inspect(ctx)
+	st, err := s.inspectSchema(ctx)
 	if err != nil {
 		return err
 	}
-	from, to := position(st.revision), position(target)
+	from, to := revisionIndex(st.revision), revisionIndex(target)
 	switch {
 	case from < 0:
-		return unknown(st.revision)
+		return newUnknownSchemaError(st.revision)
 	case from >= to:
-		return s.keepLog(ctx)
-	case from == 0 && st.foreign():
+		return s.enableWAL(ctx)
+	case from == 0 && st.hasUnversionedTables():
 		return &SchemaError{"", "the database holds tables (" + strings.Join(st.tables, ", ") +
 			") but no revision; if they are Cyborg's, run cyborg-dbsync stamp with their revision; nothing was changed"}
 	case s.d.name == "mysql":
@@ -77,10 +77,10 @@ func (s *Store) upgradeTables(ctx context.Context, target string) error {
 	case target != Head:
 		return fmt.Errorf("upgrade: on %s only %s can be created", s.d.name, Head)
 	}
-	if err := s.create(ctx); err != nil {
+	if err := s.createTables(ctx); err != nil {
 		return err
 	}
-	return s.keepLog(ctx)
+	return s.enableWAL(ctx)
 }
 
 // CreateSchema creates the tables of [Head] in an empty database and refuses
@@ -104,13 +104,13 @@ func (s *Store) Stamp(ctx context.Context, target string) error {
 	if err != nil {
 		return fmt.Errorf("stamp: %w", err)
 	}
-	st, err := s.inspect(ctx)
+	st, err := s.inspectSchema(ctx)
 	switch {
 	case err != nil:
 		return err
-	case position(st.revision) < 0:
-		return unknown(st.revision)
-	case st.strange():
+	case revisionIndex(st.revision) < 0:
+		return newUnknownSchemaError(st.revision)
+	case st.isForeign():
 		return &SchemaError{"", "the database holds tables (" + strings.Join(st.tables, ", ") + ") but none of Cyborg; nothing was changed"}
 	}
 	return s.write(ctx, "stamp", func(t *tx) error {
@@ -133,8 +133,8 @@ type schemaState struct {
 	revision string
 }
 
-// foreign reports whether a database without a revision has tables other than those of an interrupted first migration.
-func (st schemaState) foreign() bool {
+// hasUnversionedTables reports whether a database without a revision has tables other than those of an interrupted first migration.
+func (st schemaState) hasUnversionedTables() bool {
 	started := slices.Contains(st.tables, "alembic_version")
 	for _, name := range st.tables {
 		first := name == "alembic_version" || name == "accelerators" || name == "deployables" || name == "attributes"
@@ -145,12 +145,12 @@ func (st schemaState) foreign() bool {
 	return false
 }
 
-// strange reports whether a database has tables but lacks those that every revision of Cyborg has.
-func (st schemaState) strange() bool {
+// isForeign reports whether a database has tables but lacks those that every revision of Cyborg has.
+func (st schemaState) isForeign() bool {
 	return st.revision == "" && len(st.tables) > 0 && !slices.Contains(st.tables, "deployables") && !slices.Equal(st.tables, []string{"alembic_version"})
 }
 
-func (s *Store) inspect(ctx context.Context) (st schemaState, err error) {
+func (s *Store) inspectSchema(ctx context.Context) (st schemaState, err error) {
 	query := map[string]string{
 		"mysql":      "SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() ORDER BY table_name",
 		"postgresql": "SELECT table_name FROM information_schema.tables WHERE table_schema = current_schema() ORDER BY table_name",
@@ -158,14 +158,14 @@ func (s *Store) inspect(ctx context.Context) (st schemaState, err error) {
 	}[s.d.name]
 	err = s.read(ctx, "read schema", func(t *tx) error {
 		st = schemaState{}
-		if err := t.all(ctx, &st.tables, query); err != nil {
+		if err := t.selectAll(ctx, &st.tables, query); err != nil {
 			return err
 		}
 		if !slices.Contains(st.tables, "alembic_version") {
 			return nil
 		}
 		var ids []string
-		if err := t.all(ctx, &ids, "SELECT version_num FROM alembic_version"); err != nil {
+		if err := t.selectAll(ctx, &ids, "SELECT version_num FROM alembic_version"); err != nil {
 			return err
 		}
 		if len(ids) > 1 {
@@ -177,8 +177,8 @@ func (s *Store) inspect(ctx context.Context) (st schemaState, err error) {
 	return st, err
 }
 
-// create makes the whole schema in one transaction.
-func (s *Store) create(ctx context.Context) error {
+// createTables makes the whole schema in one transaction.
+func (s *Store) createTables(ctx context.Context) error {
 	text, err := schemaFiles.ReadFile("schema/" + s.d.name + ".sql")
 	if err != nil {
 		return err
@@ -191,7 +191,7 @@ func (s *Store) create(ctx context.Context) error {
 			query = "SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = current_schema() AND table_name = 'devices'"
 		}
 		var n int
-		if _, err := t.one(ctx, &n, query); err != nil || n > 0 {
+		if _, err := t.selectOne(ctx, &n, query); err != nil || n > 0 {
 			return err
 		}
 		if _, err := t.exec(ctx, string(text)); err != nil {
@@ -211,7 +211,7 @@ func (s *Store) upgradeMySQL(ctx context.Context, st schemaState, to int) error 
 		}
 	}
 	before := st.revision
-	for _, r := range revisions[position(before):to] {
+	for _, r := range revisions[revisionIndex(before):to] {
 		s.log.LogAttrs(ctx, slog.LevelInfo, "Running upgrade "+before+" -> "+r.id+", "+r.title)
 		for _, change := range r.mysql {
 			if err := change.apply(ctx, s); err != nil {
@@ -228,9 +228,9 @@ func (s *Store) upgradeMySQL(ctx context.Context, st schemaState, to int) error 
 
 func (s *Store) moveVersion(ctx context.Context, from, to string) error {
 	return s.write(ctx, "upgrade", func(t *tx) error {
-		if t.again { // an unacknowledged commit may have moved it
+		if t.maybeCommitted { // an unacknowledged commit may have moved it
 			var now string
-			if _, err := t.one(ctx, &now, "SELECT version_num FROM alembic_version"); err != nil || now == to {
+			if _, err := t.selectOne(ctx, &now, "SELECT version_num FROM alembic_version"); err != nil || now == to {
 				return err
 			}
 		}

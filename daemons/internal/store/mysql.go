@@ -68,7 +68,7 @@ func (c Config) mysqlConfig(u dbURL) (*mysql.Config, error) {
 	if err := cfg.Apply(mysql.Charset("utf8mb4", ""), mysql.EnableCompression(isTrue(u.take("compress")))); err != nil {
 		return nil, err
 	}
-	c.withoutEffect(u, "client_flag")
+	c.dropUnsupported(u, "client_flag")
 	for _, name := range []string{ // these affect only Python's result handling or LOAD DATA
 		"charset", "use_unicode", "binary_prefix", "local_infile", "max_allowed_packet", "autocommit", "defer_connect", "plugin",
 	} {
@@ -145,7 +145,7 @@ func mysqlTLS(u dbURL) (*tls.Config, error) {
 		return cfg, nil
 	}
 	var err error
-	if cfg.RootCAs, err = authorities("ssl_ca", ca); err != nil {
+	if cfg.RootCAs, err = loadCertPool("ssl_ca", ca); err != nil {
 		return nil, err
 	}
 	if checkName != "" && !isTrue(checkName) {
@@ -154,8 +154,8 @@ func mysqlTLS(u dbURL) (*tls.Config, error) {
 	return cfg, nil
 }
 
-// authorities reads the file of certificates that an option of the URL names.
-func authorities(option, path string) (*x509.CertPool, error) {
+// loadCertPool reads the file of certificates that an option of the URL names.
+func loadCertPool(option, path string) (*x509.CertPool, error) {
 	pem, err := os.ReadFile(path)
 	if err != nil {
 		return nil, &URLError{option, err.Error()}

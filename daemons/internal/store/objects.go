@@ -13,10 +13,10 @@ func byHostname[R any](ctx context.Context, s *Store, op, query, host string) (r
 	err = s.read(ctx, op, func(t *tx) error {
 		rows = nil
 		var devices []int64
-		if err := t.all(ctx, &devices, "SELECT id FROM devices WHERE hostname = ? ORDER BY id", host); err != nil {
+		if err := t.selectAll(ctx, &devices, "SELECT id FROM devices WHERE hostname = ? ORDER BY id", host); err != nil {
 			return err
 		}
-		return allIn(ctx, t, &rows, query, devices)
+		return selectAllIn(ctx, t, &rows, query, devices)
 	})
 	return rows, err
 }
@@ -25,7 +25,7 @@ func byHostname[R any](ctx context.Context, s *Store, op, query, host string) (r
 func (s *Store) DevicesByHostname(ctx context.Context, host string) (rows []cyborg.DeviceRow, err error) {
 	err = s.read(ctx, "DevicesByHostname", func(t *tx) error {
 		rows = nil
-		return t.all(ctx, &rows, "SELECT "+deviceColumns+" FROM devices d WHERE d.hostname = ? ORDER BY d.id", host)
+		return t.selectAll(ctx, &rows, "SELECT "+deviceColumns+" FROM devices d WHERE d.hostname = ? ORDER BY d.id", host)
 	})
 	return rows, err
 }
@@ -53,16 +53,16 @@ func (s *Store) AttachHandlesByHostname(ctx context.Context, host string) ([]cyb
 			" WHERE p.device_id IN ? ORDER BY h.id", host)
 }
 
-// named is the SQL condition that an ARQ or a lease references attach handle h. Erase leases are excluded, because the
+// isReferenced is the SQL condition that an ARQ or a lease references attach handle h. Erase leases are excluded, because the
 // erasing agent must see the drive as unreferenced.
-const named = "(EXISTS (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = h.id) OR " + hasNonEraseLease + ")"
+const isReferenced = "(EXISTS (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = h.id) OR " + hasNonEraseLease + ")"
 
 // ReferencedAttachHandlesByHostname returns a host's attach handles that are referenced by an ARQ in any state, or
 // leased for an operation other than an erase.
 func (s *Store) ReferencedAttachHandlesByHostname(ctx context.Context, host string) ([]cyborg.AttachHandleRow, error) {
 	return byHostname[cyborg.AttachHandleRow](ctx, s, "ReferencedAttachHandlesByHostname",
 		"SELECT "+handleColumns+" FROM attach_handles h JOIN deployables p ON p.id = h.deployable_id"+
-			" WHERE p.device_id IN ? AND "+named+" ORDER BY h.id", host)
+			" WHERE p.device_id IN ? AND "+isReferenced+" ORDER BY h.id", host)
 }
 
 // handleTopology identifies the deployable, device and host of a handle.
@@ -80,19 +80,19 @@ func (s *Store) UpdateAttachInfo(ctx context.Context, u cyborg.AttachInfoUpdate)
 	var row cyborg.AttachHandleRow
 	err := s.write(ctx, "UpdateAttachInfo", func(t *tx) error {
 		row = cyborg.AttachHandleRow{}
-		found, err := t.one(ctx, &row, "SELECT "+handleColumns+" FROM attach_handles h WHERE h.uuid = ?"+s.d.forUpdate, u.UUID)
+		found, err := t.selectOne(ctx, &row, "SELECT "+handleColumns+" FROM attach_handles h WHERE h.uuid = ?"+s.d.forUpdate, u.UUID)
 		if err != nil {
 			return err
 		}
 		if !found {
 			return &cyborg.HandleNotFoundError{UUID: u.UUID}
 		}
-		now, err := t.expectation(ctx, row)
+		now, err := t.readExpectation(ctx, row)
 		if err != nil {
 			return err
 		}
 		if field := u.Expected.Differs(now); field != "" {
-			if !t.again || !onlyTextIs(u, now) {
+			if !t.maybeCommitted || !isAlreadyUpdated(u, now) {
 				return &cyborg.StaleHandleError{UUID: u.UUID, Field: field}
 			}
 		} else if u.RequireUnallocated && (now.InUse || now.Referenced) {
@@ -112,35 +112,35 @@ func (s *Store) UpdateAttachInfo(ctx context.Context, u cyborg.AttachInfoUpdate)
 	return &row, nil
 }
 
-// onlyTextIs reports whether the handle is as expected but already has the new attach_info, as it does after an
+// isAlreadyUpdated reports whether the handle is as expected but already has the new attach_info, as it does after an
 // unacknowledged commit.
-func onlyTextIs(u cyborg.AttachInfoUpdate, now cyborg.HandleExpectation) bool {
+func isAlreadyUpdated(u cyborg.AttachInfoUpdate, now cyborg.HandleExpectation) bool {
 	u.Expected.AttachInfo = u.AttachInfo
 	return u.Expected == now
 }
 
-// expectation reads the parents and references of a locked handle. They need no lock, because Python Cyborg deletes
+// readExpectation reads the parents and references of a locked handle. They need no lock, because Python Cyborg deletes
 // handles before their parents.
-func (t *tx) expectation(ctx context.Context, row cyborg.AttachHandleRow) (cyborg.HandleExpectation, error) {
+func (t *tx) readExpectation(ctx context.Context, row cyborg.AttachHandleRow) (cyborg.HandleExpectation, error) {
 	x := cyborg.HandleExpectation{
 		DeployableID: row.DeployableID, ControlpathID: row.CpidID,
 		AttachType: row.AttachType, AttachInfo: row.AttachInfo, InUse: row.InUse,
 	}
 	var top handleTopology
-	_, err := t.one(ctx, &top, "SELECT p.name AS deployable_name, p.device_id, c.cpid_info, d.hostname FROM deployables p"+
+	_, err := t.selectOne(ctx, &top, "SELECT p.name AS deployable_name, p.device_id, c.cpid_info, d.hostname FROM deployables p"+
 		" JOIN devices d ON d.id = p.device_id JOIN controlpath_ids c ON c.id = ? WHERE p.id = ?", row.CpidID, row.DeployableID)
 	if err != nil {
 		return x, err
 	}
 	x.DeployableName, x.DeviceID, x.CpidInfo, x.Hostname = top.Deployable, top.Device, top.Path, top.Host
 	var refs int
-	x.Referenced, err = t.one(ctx, &refs, "SELECT 1 FROM attach_handles h WHERE h.id = ? AND "+named, row.ID)
+	x.Referenced, err = t.selectOne(ctx, &refs, "SELECT 1 FROM attach_handles h WHERE h.id = ? AND "+isReferenced, row.ID)
 	return x, err
 }
 
-// later returns the next value of an updated_at column that serves as a version. It is later than read at any column
+// nextVersion returns the next value of an updated_at column that serves as a version. It is later than read at any column
 // precision.
-func (s *Store) later(read time.Time) time.Time {
+func (s *Store) nextVersion(read time.Time) time.Time {
 	now := s.d.truncate(s.now())
 	if next := read.Add(time.Second); !read.IsZero() && now.Before(next) {
 		return next

@@ -45,7 +45,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	}
 	err = s.CheckSchema(ctx)
 	if err == nil {
-		err = s.keepLog(ctx)
+		err = s.enableWAL(ctx)
 	}
 	if err == nil {
 		_, err = s.HasExtensions(ctx)
@@ -56,9 +56,9 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// keepLog switches a SQLite file to WAL mode, so that a writer does not block readers. The mode is persistent, so call
+// enableWAL switches a SQLite file to WAL mode, so that a writer does not block readers. The mode is persistent, so call
 // it only for a file known to be Cyborg's.
-func (s *Store) keepLog(ctx context.Context) error {
+func (s *Store) enableWAL(ctx context.Context) error {
 	if s.d.name != "sqlite" || s.asFound {
 		return nil
 	}
@@ -66,7 +66,7 @@ func (s *Store) keepLog(ctx context.Context) error {
 	if isKind(err, ReadOnly) {
 		return nil // a read-only file keeps its mode
 	}
-	return wrap(ctx, "open", err)
+	return wrapError(ctx, "open", err)
 }
 
 // Connect connects to the database without checking its schema. It retries an unreachable server up to
@@ -77,12 +77,12 @@ func Connect(ctx context.Context, cfg Config) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	connector, err := cfg.connector(u)
+	connector, err := cfg.newConnector(u)
 	if err != nil {
 		return nil, err
 	}
 	if cfg.Existing {
-		if err := u.mustExist(); err != nil {
+		if err := u.requireFile(); err != nil {
 			return nil, err
 		}
 	}
@@ -91,7 +91,7 @@ func Connect(ctx context.Context, cfg Config) (*Store, error) {
 	if u.inMemory() { // a second connection would be a second database
 		db.SetMaxOpenConns(1)
 	} else {
-		db.SetMaxOpenConns(cfg.transactions())
+		db.SetMaxOpenConns(cfg.maxConnections())
 		db.SetMaxIdleConns(cfg.PoolSize)
 		db.SetConnMaxLifetime(cfg.Recycle)
 	}
@@ -107,7 +107,7 @@ func Connect(ctx context.Context, cfg Config) (*Store, error) {
 
 func (s *Store) firstConnection(ctx context.Context, cfg Config) error {
 	for attempt := 1; ; attempt++ {
-		err := wrap(ctx, "connect", s.db.PingContext(ctx))
+		err := wrapError(ctx, "connect", s.db.PingContext(ctx))
 		if err == nil {
 			return nil
 		}
@@ -125,7 +125,7 @@ func (s *Store) firstConnection(ctx context.Context, cfg Config) error {
 // Close closes all connections; running transactions fail. A connection that the server has already closed is not an
 // error.
 func (s *Store) Close() error {
-	if err := s.db.Close(); err != nil && !lostConnection(err) {
+	if err := s.db.Close(); err != nil && !isConnectionLost(err) {
 		return err
 	}
 	return nil
@@ -133,7 +133,7 @@ func (s *Store) Close() error {
 
 // Ping reports whether the database answers.
 func (s *Store) Ping(ctx context.Context) error {
-	return wrap(ctx, "ping", s.session(ctx, func(conn *sqlx.Conn) error { return conn.PingContext(ctx) }))
+	return wrapError(ctx, "ping", s.withConnection(ctx, func(conn *sqlx.Conn) error { return conn.PingContext(ctx) }))
 }
 
 // Engine is the database engine: mysql, postgresql or sqlite.

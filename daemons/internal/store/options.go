@@ -52,7 +52,7 @@ func (c Config) CheckURL() error {
 	if err != nil {
 		return err
 	}
-	if _, err := c.withDefaults().connector(u); err != nil {
+	if _, err := c.withDefaults().newConnector(u); err != nil {
 		return err
 	}
 	return u.checkFile()

@@ -216,7 +216,7 @@ func TestFirstConnectionIntegration(t *testing.T) {
 }
 
 // The SQLite file is read-only, cannot be opened, is full, or is locked by another process.
-func TestSQLiteTroubles(t *testing.T) {
+func TestSQLiteFileErrorsAreClassified(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
 	dir := t.TempDir()

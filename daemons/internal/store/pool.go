@@ -11,18 +11,18 @@ import (
 // throughput, and MariaDB allows only 151 connections in total by default.
 const busyConnections = 10
 
-// transactions is the number of connections that may be open at once, each with one transaction; 0 means no limit.
-func (c Config) transactions() int {
+// maxConnections is the number of connections that may be open at once, each with one transaction; 0 means no limit.
+func (c Config) maxConnections() int {
 	if c.Unlimited {
 		return 0
 	}
 	return min(max(busyConnections, c.PoolSize), c.PoolSize+c.Overflow)
 }
 
-// session calls fn with a connection. If fn's error makes the connection unusable, it is discarded together with the
+// withConnection calls fn with a connection. If fn's error makes the connection unusable, it is discarded together with the
 // idle ones, which may lead to the same server. SQLite connections are never discarded, because that would destroy an
 // in-memory database.
-func (s *Store) session(ctx context.Context, fn func(*sqlx.Conn) error) error {
+func (s *Store) withConnection(ctx context.Context, fn func(*sqlx.Conn) error) error {
 	conn, err := s.db.Connx(ctx)
 	if err != nil {
 		return err

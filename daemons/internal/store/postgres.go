@@ -27,7 +27,7 @@ func (c postgresConnector) Connect(ctx context.Context) (driver.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	d.established()
+	d.markEstablished()
 	all, ok := conn.(postgresDriverConn)
 	if !ok {
 		return nil, errors.Join(errors.New("lib/pq: the connection lacks a method"), conn.Close())
@@ -65,8 +65,8 @@ func (c postgresConn) BeginTx(ctx context.Context, opts driver.TxOptions) (drive
 // Driver implements driver.Connector.
 func (c postgresConnector) Driver() driver.Driver { return &pq.Driver{} }
 
-// cancelPatience is the time that a cancelled query gets to finish.
-const cancelPatience = 2 * time.Second
+// cancelGrace is the time that a cancelled query gets to finish.
+const cancelGrace = 2 * time.Second
 
 // cancelDialer is the dialer of one connection. Once that is established, any further dial is a cancel request.
 type cancelDialer struct {
@@ -75,7 +75,7 @@ type cancelDialer struct {
 	cancellable bool
 }
 
-func (d *cancelDialer) established() {
+func (d *cancelDialer) markEstablished() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.cancellable = true
@@ -86,7 +86,7 @@ func (d *cancelDialer) established() {
 func (d *cancelDialer) interrupt() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	_ = d.conn.SetReadDeadline(time.Now().Add(cancelPatience))
+	_ = d.conn.SetReadDeadline(time.Now().Add(cancelGrace))
 }
 
 // DialContext implements pq.DialerContext.

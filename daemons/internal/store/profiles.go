@@ -55,8 +55,8 @@ func (s *Store) CreateProfile(ctx context.Context, p Profile) (Profile, error) {
 	var row profileRow
 	err := s.write(ctx, "CreateProfile", func(t *tx) error {
 		row = profileRow{}
-		if t.again { // an unacknowledged commit may have stored it
-			if done, err := t.one(ctx, &row, selectProfiles+" WHERE uuid = ?", p.UUID); done || err != nil {
+		if t.maybeCommitted { // an unacknowledged commit may have stored it
+			if done, err := t.selectOne(ctx, &row, selectProfiles+" WHERE uuid = ?", p.UUID); done || err != nil {
 				return err
 			}
 		}
@@ -68,7 +68,7 @@ func (s *Store) CreateProfile(ctx context.Context, p Profile) (Profile, error) {
 		if err != nil {
 			return err
 		}
-		_, err = t.one(ctx, &row, selectProfiles+" WHERE uuid = ?", p.UUID)
+		_, err = t.selectOne(ctx, &row, selectProfiles+" WHERE uuid = ?", p.UUID)
 		return err
 	})
 	if isKind(err, Duplicate) {
@@ -88,7 +88,7 @@ func (s *Store) CreateProfile(ctx context.Context, p Profile) (Profile, error) {
 // UUID alone.
 func (t *tx) checkProfile(ctx context.Context, p Profile) error {
 	var rows []profileRow
-	if err := t.all(ctx, &rows, selectProfiles+" WHERE uuid = ? OR name = ?", p.UUID, p.Name); err != nil {
+	if err := t.selectAll(ctx, &rows, selectProfiles+" WHERE uuid = ? OR name = ?", p.UUID, p.Name); err != nil {
 		return err
 	}
 	if len(rows) == 0 {
@@ -102,20 +102,20 @@ func (t *tx) checkProfile(ctx context.Context, p Profile) error {
 
 // ProfileByUUID returns one profile, or an [*arq.NotFoundError].
 func (s *Store) ProfileByUUID(ctx context.Context, id string) (Profile, error) {
-	return s.profile(ctx, "uuid", id)
+	return s.readProfile(ctx, "uuid", id)
 }
 
 // ProfileByName returns one profile, or an [*arq.NotFoundError]. MySQL finds
 // it whatever the case of the letters.
 func (s *Store) ProfileByName(ctx context.Context, name string) (Profile, error) {
-	return s.profile(ctx, "name", name)
+	return s.readProfile(ctx, "name", name)
 }
 
-func (s *Store) profile(ctx context.Context, key, v string) (Profile, error) {
+func (s *Store) readProfile(ctx context.Context, key, v string) (Profile, error) {
 	var p *Profile
-	err := s.look(ctx, "Profile", func(t *tx) error {
+	err := s.readWithoutTx(ctx, "Profile", func(t *tx) error {
 		var row profileRow
-		found, err := t.one(ctx, &row, selectProfiles+" WHERE "+key+" = ?", v)
+		found, err := t.selectOne(ctx, &row, selectProfiles+" WHERE "+key+" = ?", v)
 		if err == nil && !found {
 			err = notFound("Device Profile", key, v)
 		}
@@ -131,9 +131,9 @@ func (s *Store) profile(ctx context.Context, key, v string) (Profile, error) {
 // Profiles returns every profile in id order.
 func (s *Store) Profiles(ctx context.Context) ([]Profile, error) {
 	var out []Profile
-	err := s.look(ctx, "Profiles", func(t *tx) error {
+	err := s.readWithoutTx(ctx, "Profiles", func(t *tx) error {
 		var rows []profileRow
-		if err := t.all(ctx, &rows, selectProfiles+" ORDER BY id"); err != nil {
+		if err := t.selectAll(ctx, &rows, selectProfiles+" ORDER BY id"); err != nil {
 			return err
 		}
 		out = make([]Profile, len(rows))
@@ -150,7 +150,7 @@ func (s *Store) Profiles(ctx context.Context) ([]Profile, error) {
 func (s *Store) DeleteProfile(ctx context.Context, id string) error {
 	return s.write(ctx, "DeleteProfile", func(t *tx) error {
 		n, err := t.exec(ctx, "DELETE FROM device_profiles WHERE uuid = ?", id)
-		if err == nil && n == 0 && !t.again {
+		if err == nil && n == 0 && !t.maybeCommitted {
 			err = notFound("Device Profile", "uuid", id)
 		}
 		return err

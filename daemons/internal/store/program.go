@@ -32,12 +32,12 @@ func (s *Store) ProgramDeployable(ctx context.Context, deployable string) (devic
 			Device     int64  `db:"device_id"`
 			DeviceUUID string `db:"uuid"`
 		}
-		if err := found("Deployable", deployable)(t.one(ctx, &p, "SELECT p.id, p.device_id, d.uuid FROM deployables p JOIN devices d ON d.id = p.device_id"+
+		if err := requireFound("Deployable", deployable)(t.selectOne(ctx, &p, "SELECT p.id, p.device_id, d.uuid FROM deployables p JOIN devices d ON d.id = p.device_id"+
 			" WHERE p.uuid = ?", deployable)); err != nil {
 			return err
 		}
 		device = p.DeviceUUID
-		if err := t.alone(ctx, arq.Device{ID: p.Device, UUID: p.DeviceUUID}, attempt); err != nil {
+		if err := t.lockForProgramming(ctx, arq.Device{ID: p.Device, UUID: p.DeviceUUID}, attempt); err != nil {
 			return err
 		}
 		var handles []struct {
@@ -45,7 +45,7 @@ func (s *Store) ProgramDeployable(ctx context.Context, deployable string) (devic
 			UUID  string `db:"uuid"`
 			InUse bool   `db:"held"`
 		}
-		if err := t.all(ctx, &handles, "SELECT h.id, h.uuid, CASE WHEN h.in_use = TRUE OR "+hasStep+
+		if err := t.selectAll(ctx, &handles, "SELECT h.id, h.uuid, CASE WHEN h.in_use = TRUE OR "+hasLease+
 			" OR EXISTS (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = h.id) THEN TRUE ELSE FALSE END AS held"+
 			" FROM attach_handles h WHERE h.deployable_id = ? ORDER BY h.id"+t.s.d.forUpdate, p.ID); err != nil {
 			return err
@@ -59,7 +59,7 @@ func (s *Store) ProgramDeployable(ctx context.Context, deployable string) (devic
 				err = &DeployableInUseError{Deployable: deployable, Handle: h.UUID}
 			}
 			if err == nil {
-				err = t.mark(ctx, stepMark{handle: arq.Handle{ID: h.ID, UUID: h.UUID}, attempt: attempt, kind: arq.StepProgram, asked: true})
+				err = t.insertLease(ctx, newLease{handle: arq.Handle{ID: h.ID, UUID: h.UUID}, attempt: attempt, kind: arq.StepProgram, asked: true})
 			}
 			if err != nil {
 				return err

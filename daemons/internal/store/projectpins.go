@@ -48,11 +48,11 @@ func (s *Store) CorrectProject(ctx context.Context, b Binding, project string) (
 		}
 		q, err := t.lockRequest(ctx, b.UUID)
 		if err != nil || q.InstanceUUID != b.Instance || q.ProjectID != b.Project {
-			corrected = t.again && q.ProjectID == project
+			corrected = t.maybeCommitted && q.ProjectID == project
 			return err
 		}
 		var reason string
-		pinned, err := t.one(ctx, &reason, "SELECT reason FROM go_cyborg_project_pins WHERE arq_uuid = ? AND instance_uuid = ? AND project_id = ?",
+		pinned, err := t.selectOne(ctx, &reason, "SELECT reason FROM go_cyborg_project_pins WHERE arq_uuid = ? AND instance_uuid = ? AND project_id = ?",
 			q.UUID, q.InstanceUUID, q.ProjectID)
 		if err != nil || pinned {
 			return err
@@ -77,12 +77,12 @@ func (s *Store) PruneProjectPins(ctx context.Context) error {
 			return err
 		}
 		var stale []string
-		if err := t.all(ctx, &stale, "SELECT p.arq_uuid FROM go_cyborg_project_pins p"+
+		if err := t.selectAll(ctx, &stale, "SELECT p.arq_uuid FROM go_cyborg_project_pins p"+
 			" WHERE NOT EXISTS (SELECT 1 FROM extended_accelerator_requests e WHERE e.id = p.arq_id)"); err != nil {
 			return err
 		}
-		return chunks(stale, maxIn, func(part []string) error {
-			list, args := in(part)
+		return forEachChunk(stale, maxIn, func(part []string) error {
+			list, args := buildInList(part)
 			_, err := t.exec(ctx, "DELETE FROM go_cyborg_project_pins WHERE arq_uuid IN "+list, args...)
 			return err
 		})

@@ -22,7 +22,7 @@ func (s *Store) Owners(ctx context.Context, deployables []string) (owners []reco
 			Hostname string `db:"hostname"`
 		}
 		query := "SELECT p.name, d.hostname FROM deployables p JOIN devices d ON d.id = p.device_id WHERE p.name IN ?"
-		if err := allIn(ctx, t, &rows, query, deployables); err != nil {
+		if err := selectAllIn(ctx, t, &rows, query, deployables); err != nil {
 			return err
 		}
 		var hosts []string
@@ -33,7 +33,7 @@ func (s *Store) Owners(ctx context.Context, deployables []string) (owners []reco
 		}
 		slices.Sort(hosts)
 		for _, host := range slices.Compact(hosts) {
-			inv, err := t.inventory(ctx, host)
+			inv, err := t.readInventory(ctx, host)
 			if err != nil {
 				return err
 			}
@@ -56,14 +56,14 @@ func (s *Store) RenameHost(ctx context.Context, from, to string) error {
 	})
 }
 
-// elsewhere returns the given UUIDs that devices of other hosts use. This happens when a host is renamed and another
+// findForeignUUIDs returns the given UUIDs that devices of other hosts use. This happens when a host is renamed and another
 // machine gets its former name.
-func (t *tx) elsewhere(ctx context.Context, host string, uuids []string) (map[string]bool, error) {
+func (t *tx) findForeignUUIDs(ctx context.Context, host string, uuids []string) (map[string]bool, error) {
 	var rows []struct {
 		UUID     string `db:"uuid"`
 		Hostname string `db:"hostname"`
 	}
-	if err := allIn(ctx, t, &rows, "SELECT d.uuid, d.hostname FROM devices d WHERE d.uuid IN ?", uuids); err != nil {
+	if err := selectAllIn(ctx, t, &rows, "SELECT d.uuid, d.hostname FROM devices d WHERE d.uuid IN ?", uuids); err != nil {
 		return nil, err
 	}
 	taken := map[string]bool{}
@@ -75,8 +75,8 @@ func (t *tx) elsewhere(ctx context.Context, host string, uuids []string) (map[st
 	return taken, nil
 }
 
-// uuidAfter derives a replacement for a device UUID that another host uses. It is deterministic, so that concurrent
+// deriveUUID derives a replacement for a device UUID that another host uses. It is deterministic, so that concurrent
 // inserts still collide.
-func uuidAfter(taken string) string {
+func deriveUUID(taken string) string {
 	return uuid.NewSHA1(uuid.NameSpaceOID, []byte(taken)).String()
 }

@@ -46,10 +46,10 @@ const (
 		" LEFT JOIN deployables p ON p.id = COALESCE(e.deployable_id, h.deployable_id) LEFT JOIN devices d ON d.id = p.device_id"
 )
 
-// requests reads ARQs and, in a second statement, the profiles they name.
-func (t *tx) requests(ctx context.Context, where string, args ...any) ([]arq.Request, error) {
+// readRequests reads ARQs and, in a second statement, the profiles they name.
+func (t *tx) readRequests(ctx context.Context, where string, args ...any) ([]arq.Request, error) {
 	var rows []requestRow
-	if err := t.all(ctx, &rows, selectRequests+" WHERE "+where+" ORDER BY e.id", args...); err != nil || len(rows) == 0 {
+	if err := t.selectAll(ctx, &rows, selectRequests+" WHERE "+where+" ORDER BY e.id", args...); err != nil || len(rows) == 0 {
 		return nil, err
 	}
 	profiles := map[int64]*Profile{}
@@ -57,13 +57,13 @@ func (t *tx) requests(ctx context.Context, where string, args ...any) ([]arq.Req
 		profiles[r.ProfileID] = nil
 	}
 	var found []profileRow
-	if err := allIn(ctx, t, &found, selectProfiles+" WHERE id IN ?", keys(profiles)); err != nil {
+	if err := selectAllIn(ctx, t, &found, selectProfiles+" WHERE id IN ?", keys(profiles)); err != nil {
 		return nil, err
 	}
 	for _, r := range found {
 		profiles[r.ID] = r.decode()
 	}
-	if t.bare && len(found) < len(profiles) { // a profile and its requests were deleted between the statements
+	if t.autocommit && len(found) < len(profiles) { // a profile and its requests were deleted between the statements
 		return nil, errChanged
 	}
 	out := make([]arq.Request, len(rows))
@@ -105,9 +105,9 @@ func handleInfo(text string) arq.HandleInfo {
 	return info
 }
 
-// request reads one ARQ.
-func (t *tx) request(ctx context.Context, id string) (arq.Request, error) {
-	rs, err := t.requests(ctx, "e.uuid = ?", id)
+// readRequest reads one ARQ.
+func (t *tx) readRequest(ctx context.Context, id string) (arq.Request, error) {
+	rs, err := t.readRequests(ctx, "e.uuid = ?", id)
 	if err != nil {
 		return arq.Request{}, err
 	}
@@ -121,7 +121,7 @@ func (t *tx) request(ctx context.Context, id string) (arq.Request, error) {
 // reads are at least as recent.
 func (t *tx) lockRequest(ctx context.Context, id string) (arq.Request, error) {
 	var row requestRow
-	found, err := t.one(ctx, &row, "SELECT "+requestColumns+" FROM extended_accelerator_requests e WHERE e.uuid = ?"+t.s.d.forUpdate, id)
+	found, err := t.selectOne(ctx, &row, "SELECT "+requestColumns+" FROM extended_accelerator_requests e WHERE e.uuid = ?"+t.s.d.forUpdate, id)
 	if err != nil {
 		return arq.Request{}, err
 	}
@@ -129,18 +129,18 @@ func (t *tx) lockRequest(ctx context.Context, id string) (arq.Request, error) {
 		return arq.Request{}, notFound("ExtArq", "uuid", id)
 	}
 	var p profileRow
-	if _, err := t.one(ctx, &p, selectProfiles+" WHERE id = ?", row.ProfileID); err != nil {
+	if _, err := t.selectOne(ctx, &p, selectProfiles+" WHERE id = ?", row.ProfileID); err != nil {
 		return arq.Request{}, err
 	}
 	row.HandleID = nil
 	return row.request(p.decode()), nil
 }
 
-// lockOwner locks an ARQ's row and reads the ARQ with the handle it owns.
-func (t *tx) lockOwner(ctx context.Context, id string) (arq.Request, error) {
+// lockRequestWithHandle locks an ARQ's row and reads the ARQ with the handle it owns.
+func (t *tx) lockRequestWithHandle(ctx context.Context, id string) (arq.Request, error) {
 	if t.s.d.forUpdate != "" {
 		var locked int64
-		found, err := t.one(ctx, &locked, "SELECT id FROM extended_accelerator_requests WHERE uuid = ?"+t.s.d.forUpdate, id)
+		found, err := t.selectOne(ctx, &locked, "SELECT id FROM extended_accelerator_requests WHERE uuid = ?"+t.s.d.forUpdate, id)
 		if err != nil {
 			return arq.Request{}, err
 		}
@@ -148,7 +148,7 @@ func (t *tx) lockOwner(ctx context.Context, id string) (arq.Request, error) {
 			return arq.Request{}, notFound("ExtArq", "uuid", id)
 		}
 	}
-	return t.request(ctx, id)
+	return t.readRequest(ctx, id)
 }
 
 // CreateARQs creates requests in state Initial, all or none, and returns them
@@ -169,7 +169,7 @@ func (s *Store) CreateARQs(ctx context.Context, news []arq.New) (out []arq.Reque
 		return []arq.Request{q}, nil
 	}
 	err = s.write(ctx, "CreateARQs", func(t *tx) error {
-		if t.again { // an unacknowledged commit may have created them
+		if t.maybeCommitted { // an unacknowledged commit may have created them
 			if out, err = t.requestsInOrder(ctx, ids); err != nil || len(out) > 0 {
 				return err
 			}
@@ -203,14 +203,14 @@ func duplicateRequest(err error, ids []string) error {
 // no transaction, because only the last statement writes and the row need not be read back.
 func (s *Store) createOne(ctx context.Context, id string, n arq.New) (q arq.Request, err error) {
 	err = s.writeOne(ctx, "CreateARQs", func(t *tx) error {
-		if t.again { // an unacknowledged insert may have created it
-			if found, err := t.requests(ctx, "e.uuid = ?", id); err != nil || len(found) > 0 {
+		if t.maybeCommitted { // an unacknowledged insert may have created it
+			if found, err := t.readRequests(ctx, "e.uuid = ?", id); err != nil || len(found) > 0 {
 				q = first(found)
 				return err
 			}
 		}
 		var p profileRow
-		if _, err := t.one(ctx, &p, selectProfiles+" WHERE id = ?", n.ProfileID); err != nil {
+		if _, err := t.selectOne(ctx, &p, selectProfiles+" WHERE id = ?", n.ProfileID); err != nil {
 			return err
 		}
 		at := t.s.d.truncate(t.s.now())
@@ -236,8 +236,8 @@ func first(found []arq.Request) arq.Request {
 
 // requestsInOrder reads requests in the order of their uuids.
 func (t *tx) requestsInOrder(ctx context.Context, uuids []string) ([]arq.Request, error) {
-	list, args := in(uuids)
-	found, err := t.requests(ctx, "e.uuid IN "+list, args...)
+	list, args := buildInList(uuids)
+	found, err := t.readRequests(ctx, "e.uuid IN "+list, args...)
 	slices.SortFunc(found, func(a, b arq.Request) int {
 		return cmp.Compare(slices.Index(uuids, a.UUID), slices.Index(uuids, b.UUID))
 	})
@@ -255,7 +255,7 @@ func (t *tx) profilesOf(ctx context.Context, news []arq.New) ([]int64, error) {
 		}
 		if byName[n.ProfileName] == 0 {
 			var id int64
-			found, err := t.one(ctx, &id, "SELECT id FROM device_profiles WHERE name = ?", n.ProfileName)
+			found, err := t.selectOne(ctx, &id, "SELECT id FROM device_profiles WHERE name = ?", n.ProfileName)
 			if err != nil {
 				return nil, err
 			}

@@ -65,7 +65,7 @@ func (t *tx) restore(ctx context.Context, r Restoration) (out Restored, err erro
 	if err := t.appendAudit(ctx, r.Audit); err != nil {
 		return out, err
 	}
-	current, err := t.requests(ctx, "e.instance_uuid = ?", r.InstanceUUID)
+	current, err := t.readRequests(ctx, "e.instance_uuid = ?", r.InstanceUUID)
 	if err != nil {
 		return out, err
 	}
@@ -76,7 +76,7 @@ func (t *tx) restore(ctx context.Context, r Restoration) (out Restored, err erro
 		if isRecorded(r.Devices, q) {
 			continue
 		}
-		if q, err = t.lockOwner(ctx, q.UUID); err != nil {
+		if q, err = t.lockRequestWithHandle(ctx, q.UUID); err != nil {
 			return out, err
 		}
 		released, err := t.release(ctx, q, arq.LeaveDelete)
@@ -93,7 +93,7 @@ func (t *tx) restore(ctx context.Context, r Restoration) (out Restored, err erro
 			return out, err
 		}
 	}
-	out.Bound, err = t.requests(ctx, "e.instance_uuid = ?", r.InstanceUUID)
+	out.Bound, err = t.readRequests(ctx, "e.instance_uuid = ?", r.InstanceUUID)
 	return out, err
 }
 
@@ -109,7 +109,7 @@ type formerHandle struct {
 // rebind creates a bound ARQ for a former assignment.
 func (t *tx) rebind(ctx context.Context, r Restoration, a Assignment) error {
 	var h formerHandle
-	found, err := t.one(ctx, &h, "SELECT h.id, h.deployable_id, COALESCE(p.bitstream_id, '') AS bitstream_id, d.`type` AS d_type,"+
+	found, err := t.selectOne(ctx, &h, "SELECT h.id, h.deployable_id, COALESCE(p.bitstream_id, '') AS bitstream_id, d.`type` AS d_type,"+
 		" (SELECT COUNT(*) FROM device_profiles WHERE id = ?) AS profiles FROM attach_handles h"+
 		" JOIN deployables p ON p.id = h.deployable_id JOIN devices d ON d.id = p.device_id WHERE h.uuid = ?", a.ProfileID, a.HandleUUID)
 	switch {
@@ -137,7 +137,7 @@ func (t *tx) rebind(ctx context.Context, r Restoration, a Assignment) error {
 	}}); err != nil {
 		return err
 	}
-	q, err := t.request(ctx, id)
+	q, err := t.readRequest(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (t *tx) rebind(ctx context.Context, r Restoration, a Assignment) error {
 // reclaimDrive moves an untouched drive back to allocated. This is the only transition that skips a pending erase; it
 // is safe because the drive returns to the instance whose data it holds.
 func (t *tx) reclaimDrive(ctx context.Context, a Assignment, h formerHandle) error {
-	d, err := t.lockCleaned(ctx, a.DeviceUUID)
+	d, err := t.lockDrive(ctx, a.DeviceUUID)
 	if err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func (t *tx) reclaimDrive(ctx context.Context, a Assignment, h formerHandle) err
 	case last.Erases > 0 || d.State != nvme.PendingCleaning && d.State != nvme.Allocated:
 		return refuseRestore(a, "no longer holds the instance's data: its erase has started")
 	}
-	if err := t.untwin(ctx, d); err != nil {
+	if err := t.checkNoAllocatedTwin(ctx, d); err != nil {
 		return err
 	}
 	if _, err := t.exec(ctx, "UPDATE devices SET device_state = ?, updated_at = ? WHERE id = ?", string(nvme.Allocated), t.now(), d.ID); err != nil {
@@ -181,10 +181,10 @@ func (t *tx) reclaimHandle(ctx context.Context, a Assignment, former formerHandl
 		" (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = attach_handles.id)", t.now(), former.ID)
 	var h *arq.Handle
 	if err == nil && n > 0 {
-		h, err = t.taken(ctx, former.ID)
+		h, err = t.readTakenHandle(ctx, former.ID)
 	}
 	if err == nil && h == nil {
-		h, err = t.allocate(ctx, former.DeployableID)
+		h, err = t.allocateHandle(ctx, former.DeployableID)
 	}
 	if err != nil {
 		return 0, err

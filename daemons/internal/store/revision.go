@@ -35,9 +35,9 @@ func (e *SchemaError) Error() string {
 	return fmt.Sprintf("database schema at revision %s: %s", e.Revision, e.Reason)
 }
 
-// position returns the place of a revision in the chain, counted from one: 0
+// revisionIndex returns the place of a revision in the chain, counted from one: 0
 // for no revision, -1 for an unknown one.
-func position(id string) int {
+func revisionIndex(id string) int {
 	if id == "" {
 		return 0
 	}
@@ -69,12 +69,12 @@ func RevisionNamed(name string) (string, error) {
 	return "", fmt.Errorf("revision %s could be %s; give a longer prefix", name, strings.Join(found, " or "))
 }
 
-// older returns the error for a revision before Head.
-func older(id string) *SchemaError {
+// newOldSchemaError returns the error for a revision before Head.
+func newOldSchemaError(id string) *SchemaError {
 	return &SchemaError{id, "older than " + Head + " of this release; back up the database and run cyborg-dbsync upgrade"}
 }
 
-// unknown returns the error for a revision that is not in the chain.
-func unknown(id string) *SchemaError {
+// newUnknownSchemaError returns the error for a revision that is not in the chain.
+func newUnknownSchemaError(id string) *SchemaError {
 	return &SchemaError{id, "not known to this release: the database belongs to a newer Cyborg or to another service; nothing was changed"}
 }

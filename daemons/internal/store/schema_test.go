@@ -258,7 +258,7 @@ func TestUpgradeKeepsRowsIntegration(t *testing.T) {
 
 // The store works with the MySQL schema of Python Cyborg's create_schema, which differs in unique keys, enum order and
 // column order.
-func TestCreateSchemaOfThePeerIntegration(t *testing.T) {
+func TestPythonCreateSchemaIsUsableIntegration(t *testing.T) {
 	t.Parallel()
 	url := freshDatabase(t, needs(t, "mysql"))
 	s := connect(t, url)

@@ -16,8 +16,8 @@ func (s *Store) Unnotified(ctx context.Context, since time.Time) ([]arq.Request,
 }
 
 func (s *Store) requestsWhere(ctx context.Context, op, where string, args ...any) (out []arq.Request, err error) {
-	err = s.look(ctx, op, func(t *tx) error {
-		out, err = t.requests(ctx, where, args...)
+	err = s.readWithoutTx(ctx, op, func(t *tx) error {
+		out, err = t.readRequests(ctx, where, args...)
 		return err
 	})
 	return out, err
@@ -31,8 +31,8 @@ type OwedCleanup struct {
 	Since *time.Time            `db:"updated_at"` // nil if the row has never been updated
 }
 
-// ownerless is the SQL condition that no request references a handle of device d.
-const ownerless = "NOT EXISTS (SELECT 1 FROM deployables p JOIN attach_handles h ON h.deployable_id = p.id" +
+// hasNoRequest is the SQL condition that no request references a handle of device d.
+const hasNoRequest = "NOT EXISTS (SELECT 1 FROM deployables p JOIN attach_handles h ON h.deployable_id = p.id" +
 	" JOIN extended_accelerator_requests e ON e.attach_handle_id = h.id WHERE p.device_id = d.id)"
 
 // OwedCleanups returns the NVMe devices whose erase is pending or running. It also returns devices allocated before the
@@ -40,9 +40,9 @@ const ownerless = "NOT EXISTS (SELECT 1 FROM deployables p JOIN attach_handles h
 func (s *Store) OwedCleanups(ctx context.Context, before time.Time) (out []OwedCleanup, err error) {
 	err = s.read(ctx, "OwedCleanups", func(t *tx) error {
 		out = nil
-		return t.all(ctx, &out, "SELECT d.uuid, d.hostname, d.device_state, d.updated_at FROM devices d WHERE d.`type` = 'NVME'"+
+		return t.selectAll(ctx, &out, "SELECT d.uuid, d.hostname, d.device_state, d.updated_at FROM devices d WHERE d.`type` = 'NVME'"+
 			" AND (d.device_state IN (?, ?) OR d.device_state = ? AND (d.updated_at IS NULL OR d.updated_at < ?)"+
-			" AND "+ownerless+") ORDER BY d.id", string(nvme.PendingCleaning), string(nvme.Cleaning), string(nvme.Allocated), s.d.time(before))
+			" AND "+hasNoRequest+") ORDER BY d.id", string(nvme.PendingCleaning), string(nvme.Cleaning), string(nvme.Allocated), s.d.time(before))
 	})
 	return out, err
 }
@@ -50,7 +50,7 @@ func (s *Store) OwedCleanups(ctx context.Context, before time.Time) (out []OwedC
 // Drives counts the NVMe devices, whatever their state.
 func (s *Store) Drives(ctx context.Context) (n int, err error) {
 	err = s.read(ctx, "Drives", func(t *tx) error {
-		_, err := t.one(ctx, &n, "SELECT COUNT(*) FROM devices WHERE `type` = 'NVME'")
+		_, err := t.selectOne(ctx, &n, "SELECT COUNT(*) FROM devices WHERE `type` = 'NVME'")
 		return err
 	})
 	return n, err
@@ -59,12 +59,12 @@ func (s *Store) Drives(ctx context.Context) (n int, err error) {
 // OweCleanup moves an allocated NVMe device without a request to pending_cleaning and withdraws it. It reports whether
 // it did.
 func (s *Store) OweCleanup(ctx context.Context, device string) (owed bool, err error) {
-	err = s.cleanup(ctx, "OweCleanup", device, "", func(t *tx, d cleaned) error {
+	err = s.withLockedDrive(ctx, "OweCleanup", device, "", func(t *tx, d lockedDrive) error {
 		owed = d.State == nvme.Allocated && !d.Request
 		if !owed {
 			return nil
 		}
-		return t.oweCleanup(ctx, d.ID)
+		return t.markPendingCleanup(ctx, d.ID)
 	})
 	return owed, err
 }
@@ -81,25 +81,25 @@ type LeakedHandle struct {
 func (s *Store) LeakedHandles(ctx context.Context, before time.Time) (out []LeakedHandle, err error) {
 	err = s.read(ctx, "LeakedHandles", func(t *tx) error {
 		out = nil
-		return t.all(ctx, &out, "SELECT h.uuid, d.hostname, p.name FROM attach_handles h JOIN deployables p ON p.id = h.deployable_id"+
-			" JOIN devices d ON d.id = p.device_id WHERE d.`type` <> 'NVME' AND "+leaked+" ORDER BY h.id", s.d.time(before))
+		return t.selectAll(ctx, &out, "SELECT h.uuid, d.hostname, p.name FROM attach_handles h JOIN deployables p ON p.id = h.deployable_id"+
+			" JOIN devices d ON d.id = p.device_id WHERE d.`type` <> 'NVME' AND "+isLeaked+" ORDER BY h.id", s.d.time(before))
 	})
 	return out, err
 }
 
-const leaked = "h.in_use = TRUE AND COALESCE(h.updated_at, h.created_at) < ? AND NOT EXISTS" +
-	" (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = h.id) AND NOT " + hasStep
+const isLeaked = "h.in_use = TRUE AND COALESCE(h.updated_at, h.created_at) < ? AND NOT EXISTS" +
+	" (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = h.id) AND NOT " + hasLease
 
 // FreeLeakedHandle frees a handle returned by [Store.LeakedHandles] if it is still leaked, and reports whether it did.
 func (s *Store) FreeLeakedHandle(ctx context.Context, handle string, before time.Time) (freed bool, err error) {
 	err = s.write(ctx, "FreeLeakedHandle", func(t *tx) error {
 		freed = false
 		var id int64
-		found, err := t.one(ctx, &id, "SELECT h.id FROM attach_handles h WHERE h.uuid = ?"+s.d.forUpdate, handle)
+		found, err := t.selectOne(ctx, &id, "SELECT h.id FROM attach_handles h WHERE h.uuid = ?"+s.d.forUpdate, handle)
 		if err != nil || !found {
 			return err
 		}
-		found, err = t.one(ctx, &id, "SELECT h.id FROM attach_handles h WHERE h.id = ? AND "+leaked, id, s.d.time(before))
+		found, err = t.selectOne(ctx, &id, "SELECT h.id FROM attach_handles h WHERE h.id = ? AND "+isLeaked, id, s.d.time(before))
 		if err != nil || !found {
 			return err
 		}

@@ -19,16 +19,16 @@ type twin struct {
 	Board *string `db:"vendor_board_info"`
 }
 
-// twins returns the twins of a device that are in the given state. Twins appear when a drive is moved or its host is
+// findTwins returns the twins of a device that are in the given state. Twins appear when a drive is moved or its host is
 // renamed.
-func (t *tx) twins(ctx context.Context, device int64, state nvme.State) ([]twin, error) {
+func (t *tx) findTwins(ctx context.Context, device int64, state nvme.State) ([]twin, error) {
 	var d struct {
 		Host   string  `db:"hostname"`
 		Vendor string  `db:"vendor"`
 		Model  string  `db:"model"`
 		Board  *string `db:"vendor_board_info"`
 	}
-	if _, err := t.one(ctx, &d, "SELECT hostname, vendor, model, vendor_board_info FROM devices WHERE id = ?", device); err != nil {
+	if _, err := t.selectOne(ctx, &d, "SELECT hostname, vendor, model, vendor_board_info FROM devices WHERE id = ?", device); err != nil {
 		return nil, err
 	}
 	serial := SerialOf(d.Board)
@@ -36,16 +36,16 @@ func (t *tx) twins(ctx context.Context, device int64, state nvme.State) ([]twin,
 		return nil, nil
 	}
 	var all []twin
-	if err := t.all(ctx, &all, "SELECT id, uuid, hostname, vendor_board_info FROM devices WHERE hostname <> ? AND `type` = ? AND vendor = ? AND model = ?"+
-		" AND device_state = ? AND vendor_board_info LIKE ? ORDER BY id", d.Host, arq.DeviceTypeNVMe, d.Vendor, d.Model, string(state), like(serial)); err != nil {
+	if err := t.selectAll(ctx, &all, "SELECT id, uuid, hostname, vendor_board_info FROM devices WHERE hostname <> ? AND `type` = ? AND vendor = ? AND model = ?"+
+		" AND device_state = ? AND vendor_board_info LIKE ? ORDER BY id", d.Host, arq.DeviceTypeNVMe, d.Vendor, d.Model, string(state), serialPattern(serial)); err != nil {
 		return nil, err
 	}
 	return slices.DeleteFunc(all, func(other twin) bool { return SerialOf(other.Board) != serial }), nil
 }
 
-// like returns a LIKE pattern for strings that contain the serial number. Characters other than letters and digits
+// serialPattern returns a LIKE pattern for strings that contain the serial number. Characters other than letters and digits
 // become wildcards, because JSON may escape them and LIKE may interpret them. The pattern can therefore match too much.
-func like(serial string) string {
+func serialPattern(serial string) string {
 	return "%" + strings.Map(func(r rune) rune {
 		if r < '0' || r > '9' && r < 'A' || r > 'Z' && r < 'a' || r > 'z' {
 			return '%'
@@ -54,9 +54,9 @@ func like(serial string) string {
 	}, serial) + "%"
 }
 
-// untwin refuses a drive that is allocated on another host.
-func (t *tx) untwin(ctx context.Context, d cleaned) error {
-	with, err := t.twins(ctx, d.ID, nvme.Allocated)
+// checkNoAllocatedTwin refuses a drive that is allocated on another host.
+func (t *tx) checkNoAllocatedTwin(ctx context.Context, d lockedDrive) error {
+	with, err := t.findTwins(ctx, d.ID, nvme.Allocated)
 	if err != nil || len(with) == 0 {
 		return err
 	}
@@ -64,15 +64,15 @@ func (t *tx) untwin(ctx context.Context, d cleaned) error {
 		with[0].UUID, with[0].Host))
 }
 
-// oweTwins marks the available twins of a newly bound device dirty, so that they are erased before reuse.
-func (t *tx) oweTwins(ctx context.Context, device int64) error {
-	free, err := t.twins(ctx, device, nvme.Available)
+// markTwinsDirty marks the available twins of a newly bound device dirty, so that they are erased before reuse.
+func (t *tx) markTwinsDirty(ctx context.Context, device int64) error {
+	free, err := t.findTwins(ctx, device, nvme.Available)
 	if err != nil {
 		return err
 	}
 	for _, other := range free {
 		t.s.log.WarnContext(ctx, "bound nvme drive is also listed as available on another host; marked dirty there", "device", other.UUID, "host", other.Host)
-		if err := t.oweCleanup(ctx, other.ID); err != nil {
+		if err := t.markPendingCleanup(ctx, other.ID); err != nil {
 			return err
 		}
 	}
@@ -80,8 +80,8 @@ func (t *tx) oweTwins(ctx context.Context, device int64) error {
 }
 
 // countTwinErases records that an erase of d also destroys the data of its twins, so that they cannot be restored.
-func (t *tx) countTwinErases(ctx context.Context, d cleaned) error {
-	pending, err := t.twins(ctx, d.ID, nvme.PendingCleaning)
+func (t *tx) countTwinErases(ctx context.Context, d lockedDrive) error {
+	pending, err := t.findTwins(ctx, d.ID, nvme.PendingCleaning)
 	if err != nil {
 		return err
 	}

@@ -35,10 +35,10 @@ type tx struct {
 	q  querier
 	op string
 	n  int
-	// again is set if an earlier attempt's COMMIT was not acknowledged, so its writes may have been applied.
-	again bool
-	// bare is set if each statement commits by itself.
-	bare bool
+	// maybeCommitted is set if an earlier attempt's COMMIT was not acknowledged, so its writes may have been applied.
+	maybeCommitted bool
+	// autocommit is set if each statement commits by itself.
+	autocommit bool
 	// wrote is set when a statement that writes was sent.
 	wrote bool
 }
@@ -61,10 +61,10 @@ func (s *Store) write(ctx context.Context, op string, fn func(*tx) error) error 
 		case s.writer <- struct{}{}:
 			defer func() { <-s.writer }()
 		case <-ctx.Done():
-			return wrap(ctx, op, sql.ErrTxDone)
+			return wrapError(ctx, op, sql.ErrTxDone)
 		}
 	}
-	return s.run(ctx, op, &writeOptions, fn)
+	return s.runWithRetry(ctx, op, &writeOptions, fn)
 }
 
 // writeOne is like [Store.write] for an fn with a single write, which needs no explicit transaction. After an
@@ -73,32 +73,32 @@ func (s *Store) writeOne(ctx context.Context, op string, fn func(*tx) error) err
 	if s.d.oneWriter {
 		return s.write(ctx, op, fn)
 	}
-	return s.run(ctx, op, nil, fn)
+	return s.runWithRetry(ctx, op, nil, fn)
 }
 
 // read runs fn in a read-only transaction that sees one snapshot.
 func (s *Store) read(ctx context.Context, op string, fn func(*tx) error) error {
-	return s.run(ctx, op, &readOptions, fn)
+	return s.runWithRetry(ctx, op, &readOptions, fn)
 }
 
-// look runs a read-only fn without a transaction, which saves three of four statements. If fn finds that its statements
+// readWithoutTx runs a read-only fn without a transaction, which saves three of four statements. If fn finds that its statements
 // saw inconsistent rows, it returns errChanged and is rerun in a transaction.
-func (s *Store) look(ctx context.Context, op string, fn func(*tx) error) error {
-	err := s.run(ctx, op, nil, fn)
+func (s *Store) readWithoutTx(ctx context.Context, op string, fn func(*tx) error) error {
+	err := s.runWithRetry(ctx, op, nil, fn)
 	if errors.Is(err, errChanged) {
 		return s.read(ctx, op, fn)
 	}
 	return err
 }
 
-func (s *Store) run(ctx context.Context, op string, opts *sql.TxOptions, fn func(*tx) error) error {
+func (s *Store) runWithRetry(ctx context.Context, op string, opts *sql.TxOptions, fn func(*tx) error) error {
 	start := time.Now()
 	var unknown bool
 	var conflicts, losses int
 	for {
 		var committing bool
-		err := s.session(ctx, func(conn *sqlx.Conn) (err error) {
-			committing, err = s.attempt(ctx, conn, op, opts, unknown, fn)
+		err := s.withConnection(ctx, func(conn *sqlx.Conn) (err error) {
+			committing, err = s.runOnce(ctx, conn, op, opts, unknown, fn)
 			return err
 		})
 		if err == nil {
@@ -109,28 +109,28 @@ func (s *Store) run(ctx context.Context, op string, opts *sql.TxOptions, fn func
 			failures = &conflicts
 		}
 		*failures++
-		if !retryable(err) || ctx.Err() != nil || *failures == maxAttempts || time.Since(start) > retryFor {
-			return wrap(ctx, op, err)
+		if !isRetryable(err) || ctx.Err() != nil || *failures == maxAttempts || time.Since(start) > retryFor {
+			return wrapError(ctx, op, err)
 		}
 		unknown = unknown || committing && !isKind(err, Contention)
 		s.log.LogAttrs(ctx, slog.LevelDebug, "running a transaction again",
 			slog.String("op", op), slog.Int("failures", *failures), slog.Any("error", err))
 		if (backoff.Policy{Initial: firstPause, Max: maxPause, Jitter: 1}).Wait(ctx, *failures) != nil {
-			return wrap(ctx, op, err)
+			return wrapError(ctx, op, err)
 		}
 	}
 }
 
-// attempt runs fn once; committing reports whether COMMIT had been sent.
-func (s *Store) attempt(
+// runOnce runs fn once; committing reports whether COMMIT had been sent.
+func (s *Store) runOnce(
 	ctx context.Context, conn *sqlx.Conn, op string, opts *sql.TxOptions, unknown bool, fn func(*tx) error,
 ) (committing bool, err error) {
-	t := &tx{s: s, op: op, again: unknown}
-	if err := t.point(StageBegin, ""); err != nil {
+	t := &tx{s: s, op: op, maybeCommitted: unknown}
+	if err := t.injectFault(StageBegin, ""); err != nil {
 		return false, err
 	}
 	if opts == nil {
-		t.q, t.bare = conn, true
+		t.q, t.autocommit = conn, true
 		err := fn(t)
 		return t.wrote, err
 	}
@@ -143,16 +143,16 @@ func (s *Store) attempt(
 	if err := fn(t); err != nil {
 		return false, err
 	}
-	if err := t.point(StageCommit, ""); err != nil {
+	if err := t.injectFault(StageCommit, ""); err != nil {
 		return false, err
 	}
 	if err := q.Commit(); err != nil {
 		return true, err
 	}
-	return true, t.point(StageCommitted, "")
+	return true, t.injectFault(StageCommitted, "")
 }
 
-func (t *tx) point(stage Stage, query string) error {
+func (t *tx) injectFault(stage Stage, query string) error {
 	if t.s.fault == nil {
 		return nil
 	}
@@ -164,7 +164,7 @@ func (t *tx) point(stage Stage, query string) error {
 // exec runs a statement and returns how many rows it matched.
 func (t *tx) exec(ctx context.Context, query string, args ...any) (int64, error) {
 	query = t.s.d.rebind(query)
-	if err := t.point(StageWrite, query); err != nil {
+	if err := t.injectFault(StageWrite, query); err != nil {
 		return 0, err
 	}
 	t.wrote = true
@@ -175,19 +175,19 @@ func (t *tx) exec(ctx context.Context, query string, args ...any) (int64, error)
 	return res.RowsAffected()
 }
 
-// all reads every row into dest, a pointer to a slice of structs or scalars.
-func (t *tx) all(ctx context.Context, dest any, query string, args ...any) error {
+// selectAll reads every row into dest, a pointer to a slice of structs or scalars.
+func (t *tx) selectAll(ctx context.Context, dest any, query string, args ...any) error {
 	query = t.s.d.rebind(query)
-	if err := t.point(StageRead, query); err != nil {
+	if err := t.injectFault(StageRead, query); err != nil {
 		return err
 	}
 	return t.q.SelectContext(ctx, dest, query, args...)
 }
 
-// one reads at most one row into dest and reports whether there was one.
-func (t *tx) one(ctx context.Context, dest any, query string, args ...any) (bool, error) {
+// selectOne reads at most one row into dest and reports whether there was one.
+func (t *tx) selectOne(ctx context.Context, dest any, query string, args ...any) (bool, error) {
 	query = t.s.d.rebind(query)
-	if err := t.point(StageRead, query); err != nil {
+	if err := t.injectFault(StageRead, query); err != nil {
 		return false, err
 	}
 	err := t.q.GetContext(ctx, dest, query, args...)

@@ -75,8 +75,8 @@ func (u dbURL) takeSeconds(name string) (int, error) {
 	return n, nil
 }
 
-// done rejects the remaining options, except the ignored ones, which matter only to the Python driver.
-func (u dbURL) done(ignored ...string) error {
+// rejectRemaining rejects the remaining options, except the ignored ones, which matter only to the Python driver.
+func (u dbURL) rejectRemaining(ignored ...string) error {
 	for _, name := range ignored {
 		delete(u.query, name)
 	}

@@ -94,7 +94,7 @@ func connectorOf(text string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return Config{}.withDefaults().connector(u)
+	return Config{}.withDefaults().newConnector(u)
 }
 
 func mysqlOf(t *testing.T, c Config) *mysql.Config {
@@ -141,7 +141,7 @@ func TestOptionsWithoutEffect(t *testing.T) {
 			t.Fatal(err)
 		}
 		var log strings.Builder
-		if _, err := (Config{Log: slog.New(slog.NewTextHandler(&log, nil))}).withDefaults().connector(u); err != nil {
+		if _, err := (Config{Log: slog.New(slog.NewTextHandler(&log, nil))}).withDefaults().newConnector(u); err != nil {
 			t.Errorf("%s: %v", text, err)
 		}
 		name, _, _ := strings.Cut(text[strings.Index(text, "?")+1:], "=")

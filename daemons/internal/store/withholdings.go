@@ -31,12 +31,12 @@ func withholdingTable() extensionTable {
 // Withholdings returns all withholdings by provider. It returns [ErrNoExtensions] without the extension tables.
 func (s *Store) Withholdings(ctx context.Context) (map[string]Withholding, error) {
 	var rows []Withholding
-	err := s.look(ctx, "Withholdings", func(t *tx) error {
+	err := s.readWithoutTx(ctx, "Withholdings", func(t *tx) error {
 		rows = nil
 		if err := t.requireExtensions(ctx); err != nil {
 			return err
 		}
-		return t.all(ctx, &rows, "SELECT provider_uuid, device_uuid, units, manual_units, version FROM go_cyborg_withholdings")
+		return t.selectAll(ctx, &rows, "SELECT provider_uuid, device_uuid, units, manual_units, version FROM go_cyborg_withholdings")
 	})
 	byProvider := make(map[string]Withholding, len(rows))
 	for _, w := range rows {

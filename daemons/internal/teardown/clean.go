@@ -12,7 +12,7 @@ import (
 // accepted, running, or refused with a reason. A lost notification is harmless: the device stays reserved and the agent
 // polls every minute.
 func TellOfCleanup(ctx context.Context, agents Agents, host string, d arq.Device) (answer string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
 	defer cancel()
 	return agents.CleanupDevice(ctx, host, &cyborg.Device{
 		ID: ovo.Stored(d.ID), UUID: ovo.Stored(d.UUID), Type: ovo.Stored(cyborg.DeviceType(d.Type)), Hostname: ovo.Stored(host),

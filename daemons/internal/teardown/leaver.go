@@ -39,8 +39,8 @@ func (l *Leaver) log() *slog.Logger {
 	return l.Log
 }
 
-// askWithin is the timeout of a call to an agent.
-const askWithin = 10 * time.Second
+// agentTimeout is the timeout of a call to an agent.
+const agentTimeout = 10 * time.Second
 
 // Delete deletes requests in order and runs their host operations concurrently. It stops at the first database error. A
 // request that is already gone and a failed host operation are not errors.
@@ -75,7 +75,7 @@ func (l *Leaver) NotifyHosts(ctx context.Context, deleted ...arq.Released) {
 	for _, out := range deleted {
 		switch out.Settlement {
 		case arq.SettleRemove:
-			l.remove(context.WithoutCancel(ctx), out.Before)
+			l.removeDeletedMdev(context.WithoutCancel(ctx), out.Before)
 		case arq.SettleClean:
 			l.Clean(ctx, out.Before.Hostname, out.Before.Device)
 		case arq.SettleFree, arq.SettleNothing:
@@ -83,8 +83,8 @@ func (l *Leaver) NotifyHosts(ctx context.Context, deleted ...arq.Released) {
 	}
 }
 
-// remove removes the mediated device of a deleted request.
-func (l *Leaver) remove(ctx context.Context, gone arq.Request) {
+// removeDeletedMdev removes the mediated device of a deleted request.
+func (l *Leaver) removeDeletedMdev(ctx context.Context, gone arq.Request) {
 	err := Ask(ctx, l.RemoveMdev, gone.Hostname, *gone.Handle)
 	if err == nil {
 		err = l.Store.EndStep(ctx, store.Attempt(gone), "")
@@ -100,7 +100,7 @@ type Undo func(ctx context.Context, host string, h arq.Handle) error
 
 // Ask calls undo with a timeout of 10 s.
 func Ask(ctx context.Context, undo Undo, host string, h arq.Handle) error {
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
 	defer cancel()
 	return undo(ctx, host, h)
 }
@@ -120,12 +120,12 @@ func (l *Leaver) TakeBack(ctx context.Context, s store.Step, undo Undo) error {
 	return l.Store.EndStep(ctx, by, "")
 }
 
-// every is the interval between two sweeps.
-const every = time.Minute
+// sweepInterval is the interval between two sweeps.
+const sweepInterval = time.Minute
 
 // Run retries the pending operations of deleted requests until ctx ends.
 func (l *Leaver) Run(ctx context.Context) error {
-	ticker := time.NewTicker(every)
+	ticker := time.NewTicker(sweepInterval)
 	defer ticker.Stop()
 	for {
 		if err := l.Sweep(ctx); err != nil && ctx.Err() == nil {

@@ -23,8 +23,8 @@ const (
 	serviceType = "compute" // selects the microversion header in gophercloud
 	eventsPath  = "os-server-external-events"
 	// Limits for retrying while Nova is unreachable or returns 503.
-	maxTries = 3
-	patience = 5 * time.Second
+	maxTries    = 3
+	retryWindow = 5 * time.Second
 )
 
 // Client is a client of Nova's compute API. It is safe for concurrent use.
@@ -61,12 +61,12 @@ func (e *ResponseError) Error() string {
 func (c *Client) Notify(ctx context.Context, events []Event) error {
 	start := time.Now()
 	for try := 1; ; try++ {
-		err := c.send(ctx, events)
+		err := c.sendEvents(ctx, events)
 		if err == nil || try == maxTries || ctx.Err() != nil || !Unavailable(err) {
 			return err
 		}
-		wait := backoff.Policy{Initial: patience / 4}.Delay(try - 1)
-		if time.Since(start)+wait > patience {
+		wait := backoff.Policy{Initial: retryWindow / 4}.Delay(try - 1)
+		if time.Since(start)+wait > retryWindow {
 			return err
 		}
 		if backoff.Sleep(ctx, wait) != nil {
@@ -91,14 +91,14 @@ func Refused(err error) bool {
 	return ok && slices.Contains([]int{http.StatusMultiStatus, http.StatusBadRequest, http.StatusNotFound}, answered.Status)
 }
 
-func (c *Client) send(ctx context.Context, events []Event) error {
+func (c *Client) sendEvents(ctx context.Context, events []Event) error {
 	var code gophercloud.ErrUnexpectedResponseCode
 	resp, err := c.service.Request(ctx, http.MethodPost, c.service.ServiceURL(eventsPath), &gophercloud.RequestOpts{
 		JSONBody: Body{Events: events}, OkCodes: []int{http.StatusOK, http.StatusMultiStatus}, KeepResponseBody: true,
 	})
 	switch {
 	case errors.As(err, &code):
-		return &ResponseError{code.Actual, fmt.Sprintf("Failed to send events %s: HTTP %d: %s", pythonList(events), code.Actual, code.Body), code.URL}
+		return &ResponseError{code.Actual, fmt.Sprintf("Failed to send events %s: HTTP %d: %s", formatPythonList(events), code.Actual, code.Body), code.URL}
 	case err != nil:
 		return fmt.Errorf("send events to nova: %w", err)
 	}
@@ -110,7 +110,7 @@ func (c *Client) send(ctx context.Context, events []Event) error {
 	if err != nil {
 		return fmt.Errorf("send events to nova: %w", err)
 	}
-	if why := multiStatus(text); why != "" {
+	if why := parseMultiStatus(text); why != "" {
 		refused := &ResponseError{Status: http.StatusMultiStatus, Detail: why}
 		if resp.Request != nil {
 			refused.URL = resp.Request.URL.Redacted()
@@ -120,8 +120,8 @@ func (c *Client) send(ctx context.Context, events []Event) error {
 	return nil
 }
 
-// multiStatus returns the failure in the body of a 207 response, or "" if there is none.
-func multiStatus(text []byte) string {
+// parseMultiStatus returns the failure in the body of a 207 response, or "" if there is none.
+func parseMultiStatus(text []byte) string {
 	var body struct {
 		Events []struct {
 			Code       int    `json:"code"`
@@ -143,8 +143,8 @@ func multiStatus(text []byte) string {
 	return fmt.Sprintf("Unexpected event code %d for instance %s", first.Code, first.ServerUUID)
 }
 
-// pythonList formats events as in Python Cyborg's error message.
-func pythonList(events []Event) string {
+// formatPythonList formats events as in Python Cyborg's error message.
+func formatPythonList(events []Event) string {
 	parts := make([]string, len(events))
 	for i, e := range events {
 		parts[i] = fmt.Sprintf("{'name': '%s', 'server_uuid': '%s', 'tag': '%s', 'status': '%s'}", e.Name, e.ServerUUID, e.Tag, e.Status)

@@ -127,7 +127,7 @@ func replay(t *testing.T, e *exchange, want string) {
 }
 
 // A connection failure and 503 are tried three times within 5 s, other responses once.
-func TestUnreachable(t *testing.T) {
+func TestUnavailableNovaIsRetried(t *testing.T) {
 	t.Parallel()
 	status := func(s int) *exchange {
 		e := &exchange{}
@@ -168,7 +168,7 @@ func (s *silent) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // A request to a hanging Nova times out and is retried only within the 5 s limit.
-func TestSilent(t *testing.T) {
+func TestHangingNovaTimesOut(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		timeout, took time.Duration
@@ -194,7 +194,7 @@ func TestSilent(t *testing.T) {
 }
 
 // An expired context ends the retries.
-func TestCallerGone(t *testing.T) {
+func TestExpiredContextStopsRetries(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)

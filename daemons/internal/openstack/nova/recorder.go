@@ -7,8 +7,8 @@ import (
 	"sync"
 )
 
-// kept is how many notifications a Recorder remembers.
-const kept = 10000
+// maxRecorded is how many notifications a Recorder remembers.
+const maxRecorded = 10000
 
 // Recorder keeps the last notifications instead of sending them. The zero value is ready; it is safe for concurrent
 // use.
@@ -28,8 +28,8 @@ func (r *Recorder) Notify(ctx context.Context, events []Event) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.bodies) == kept {
-		r.bodies = slices.Delete(r.bodies, 0, kept/2)
+	if len(r.bodies) == maxRecorded {
+		r.bodies = slices.Delete(r.bodies, 0, maxRecorded/2)
 	}
 	r.bodies = append(r.bodies, Body{Events: slices.Clone(events)})
 	return nil

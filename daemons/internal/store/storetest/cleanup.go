@@ -47,7 +47,7 @@ func lifeCycle(t *testing.T, target Target) {
 			}
 			f.raw("UPDATE attach_handles SET in_use = %t WHERE id = %d", state != nvme.Available, handle.ID)
 			if state == nvme.Cleaning {
-				f.mark(handle, mine)
+				f.insertEraseLease(handle, mine)
 			}
 			want, refused := state.Next(op.event)
 			if op.event == nvme.EventFail && state == nvme.PendingCleaning { // only a started erase can fail
@@ -74,17 +74,17 @@ func lifeCycle(t *testing.T, target Target) {
 	}
 }
 
-// mark inserts an erase lease.
-func (f *fixture) mark(h reconcile.Handle, attempt string) {
+// insertEraseLease inserts an erase lease.
+func (f *fixture) insertEraseLease(h reconcile.Handle, attempt string) {
 	f.Helper()
 	now := time.Now().UTC().Format("2006-01-02 15:04:05")
 	f.raw("INSERT INTO quota_usages (project_id, user_id, resource, in_use, reserved, until_refresh, created_at, updated_at)"+
 		" VALUES ('%s', '%s', 'cyborg-step:clean', 1, %d, 0, '%s', '%s')", h.UUID, attempt, h.ID, now, now)
 }
 
-// attempts checks that only one attempt erases a device. After its lease expires, another can take over, and the first
+// exclusiveErase checks that only one attempt erases a device. After its lease expires, another can take over, and the first
 // can no longer finish.
-func attempts(t *testing.T, target Target) {
+func exclusiveErase(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	device := f.nvmeDevice(1)
 	device.State = reconcile.StatePendingCleaning
@@ -165,8 +165,8 @@ func renamedHost(t *testing.T, target Target) {
 	f.ok(f.BeginCleanup(f.ctx, now, f.host+"a"))
 }
 
-// uncleaned checks that a drive is not bound if it could not be erased afterwards.
-func uncleaned(t *testing.T, target Target) {
+// unerasableDrive checks that a drive is not bound if it could not be erased afterwards.
+func unerasableDrive(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	p := f.insert(f.nvmeDevice(1))[0].Deployables[0]
 	f.offer(f.inventory()[:1])
@@ -179,8 +179,8 @@ func uncleaned(t *testing.T, target Target) {
 	f.wantDevice(true, reconcile.StateAvailable, false, reconcile.ProviderUUID(p.Name))
 }
 
-// lentDrive checks a moved drive that is available on two hosts: binding it on one marks it dirty on the other.
-func lentDrive(t *testing.T, target Target) {
+// movedDrive checks a moved drive that is available on two hosts: binding it on one marks it dirty on the other.
+func movedDrive(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	serial := uuid.NewString()
 	board, others := `{"serial": "`+serial+`"}`, `{"serial": "another `+serial+`"}`
@@ -199,8 +199,8 @@ func lentDrive(t *testing.T, target Target) {
 	}
 }
 
-// givenUp checks that the unerased drives of a decommissioned host can be removed unless they are in use.
-func givenUp(t *testing.T, target Target) {
+// removeUnerasedDrives checks that the unerased drives of a decommissioned host can be removed unless they are in use.
+func removeUnerasedDrives(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	for number, state := range nvme.States() {
 		d := f.nvmeDevice(number)

@@ -67,8 +67,8 @@ func driveList(t *testing.T, target Target) {
 	f.ok(f.BeginCleanup(f.ctx, ds[0].UUID, "next "+f.host))
 }
 
-// lostWord checks that an operator's command succeeds once even if its first COMMIT is not acknowledged.
-func lostWord(t *testing.T, target Target) {
+// operatorCommandRetried checks that an operator's command succeeds once even if its first COMMIT is not acknowledged.
+func operatorCommandRetried(t *testing.T, target Target) {
 	var in injector
 	f := newFixture(t, target, func(cfg *store.Config) { cfg.Fault = in.fault })
 	failed := f.nvmeDevice(1)

@@ -175,9 +175,9 @@ func bindSteps(t *testing.T, target Target) {
 	}
 }
 
-// rebound checks that the outcome of a host operation does not affect a later bind of the same request, even with the
+// supersededBind checks that the outcome of a host operation does not affect a later bind of the same request, even with the
 // same handle.
-func rebound(t *testing.T, target Target) {
+func supersededBind(t *testing.T, target Target) {
 	at := time.Now()
 	f := newFixture(t, target, func(c *store.Config) { c.Now = func() time.Time { return at } })
 	d := f.device(1, 1)

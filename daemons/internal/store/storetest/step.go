@@ -257,8 +257,8 @@ func stepHolds(t *testing.T, target Target) {
 	}
 }
 
-// renewed checks that lease expiry ignores a conductor clock that is off by an hour.
-func renewed(t *testing.T, target Target) {
+// leaseUsesDatabaseClock checks that lease expiry ignores a conductor clock that is off by an hour.
+func leaseUsesDatabaseClock(t *testing.T, target Target) {
 	for _, wrong := range []time.Duration{-time.Hour, time.Hour} {
 		f := newFixture(t, target, func(c *store.Config) { c.Now = func() time.Time { return time.Now().Add(wrong) } })
 		_, q := f.fpga(1)

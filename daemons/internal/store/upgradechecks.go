@@ -24,7 +24,7 @@ func (s *Store) MetadataHandles(ctx context.Context) (out []MetadataHandle, err 
 	var rows []MetadataHandle
 	err = s.read(ctx, "MetadataHandles", func(t *tx) error {
 		rows = nil
-		return t.all(ctx, &rows, "SELECT h.uuid, d.hostname, h.attach_info FROM attach_handles h JOIN deployables p ON p.id = h.deployable_id"+
+		return t.selectAll(ctx, &rows, "SELECT h.uuid, d.hostname, h.attach_info FROM attach_handles h JOIN deployables p ON p.id = h.deployable_id"+
 			" JOIN devices d ON d.id = p.device_id WHERE "+hasMetadata+" ORDER BY h.id")
 	})
 	for _, r := range rows {
@@ -56,7 +56,7 @@ type WithdrawnDeployable struct {
 func (s *Store) WithdrawnDeployables(ctx context.Context) (out []WithdrawnDeployable, err error) {
 	err = s.read(ctx, "WithdrawnDeployables", func(t *tx) error {
 		out = nil
-		return t.all(ctx, &out, "SELECT p.uuid, p.name, d.hostname FROM deployables p JOIN devices d ON d.id = p.device_id"+
+		return t.selectAll(ctx, &out, "SELECT p.uuid, p.name, d.hostname FROM deployables p JOIN devices d ON d.id = p.device_id"+
 			" WHERE p.rp_uuid IS NULL ORDER BY p.id")
 	})
 	return out, err

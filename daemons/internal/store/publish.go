@@ -23,13 +23,13 @@ func (s *Store) Withdraw(ctx context.Context, seen []reconcile.Version) ([]recon
 			newest = v.UpdatedAt
 		}
 	}
-	at := s.later(newest)
+	at := s.nextVersion(newest)
 	err := s.write(ctx, "Withdraw", func(t *tx) error {
-		return chunks(seen, maxIn, func(part []reconcile.Version) error {
-			where, args := s.versions(part)
+		return forEachChunk(seen, maxIn, func(part []reconcile.Version) error {
+			where, args := s.buildVersionCondition(part)
 			n, err := t.exec(ctx, "UPDATE deployables SET rp_uuid = NULL, updated_at = ? WHERE "+where, append([]any{s.d.time(at)}, args...)...)
 			if err == nil && n != int64(len(part)) {
-				if t.again && t.withdrawn(ctx, part, at) {
+				if t.maybeCommitted && t.isWithdrawn(ctx, part, at) {
 					return nil
 				}
 				err = reconcile.ErrStale
@@ -47,21 +47,21 @@ func (s *Store) Withdraw(ctx context.Context, seen []reconcile.Version) ([]recon
 	return claims, nil
 }
 
-// withdrawn reports whether an unacknowledged commit has already claimed the rows.
-func (t *tx) withdrawn(ctx context.Context, part []reconcile.Version, at time.Time) bool {
+// isWithdrawn reports whether an unacknowledged commit has already claimed the rows.
+func (t *tx) isWithdrawn(ctx context.Context, part []reconcile.Version, at time.Time) bool {
 	mine := make([]reconcile.Version, len(part))
 	for i, v := range part {
 		mine[i] = reconcile.Version{ID: v.ID, UpdatedAt: at}
 	}
-	where, args := t.s.versions(mine)
+	where, args := t.s.buildVersionCondition(mine)
 	var n int
-	_, err := t.one(ctx, &n, "SELECT COUNT(*) FROM deployables WHERE rp_uuid IS NULL AND ("+where+")", args...)
+	_, err := t.selectOne(ctx, &n, "SELECT COUNT(*) FROM deployables WHERE rp_uuid IS NULL AND ("+where+")", args...)
 	return err == nil && n == len(part)
 }
 
-// versions returns the SQL condition that each row has its expected version. Rows with the same version share an IN
+// buildVersionCondition returns the SQL condition that each row has its expected version. Rows with the same version share an IN
 // list.
-func (s *Store) versions(vs []reconcile.Version) (where string, args []any) {
+func (s *Store) buildVersionCondition(vs []reconcile.Version) (where string, args []any) {
 	groups := map[time.Time][]int64{}
 	var order []time.Time
 	for _, v := range vs {
@@ -79,7 +79,7 @@ func (s *Store) versions(vs []reconcile.Version) (where string, args []any) {
 		if i > 0 {
 			b.WriteString(" OR ")
 		}
-		list, ids := in(groups[at])
+		list, ids := buildInList(groups[at])
 		b.WriteString("(id IN " + list)
 		args = append(args, ids...)
 		if at.IsZero() {
@@ -102,12 +102,12 @@ func (s *Store) Offer(ctx context.Context, claims []reconcile.Claim) (lost []rec
 	slices.SortFunc(claims, func(a, b reconcile.Claim) int { return int(a.ID - b.ID) })
 	err = s.write(ctx, "Offer", func(t *tx) error {
 		lost = nil
-		return chunks(claims, maxIn, func(part []reconcile.Claim) error {
-			n, err := t.offer(ctx, part)
+		return forEachChunk(claims, maxIn, func(part []reconcile.Claim) error {
+			n, err := t.publishClaims(ctx, part)
 			if err != nil || n == int64(len(part)) {
 				return err
 			}
-			gone, err := t.notOffered(ctx, part)
+			gone, err := t.findLostClaims(ctx, part)
 			lost = append(lost, gone...)
 			return err
 		})
@@ -115,7 +115,7 @@ func (s *Store) Offer(ctx context.Context, claims []reconcile.Claim) (lost []rec
 	return lost, err
 }
 
-func (t *tx) offer(ctx context.Context, claims []reconcile.Claim) (int64, error) {
+func (t *tx) publishClaims(ctx context.Context, claims []reconcile.Claim) (int64, error) {
 	var set strings.Builder
 	var args []any
 	versions := make([]reconcile.Version, len(claims))
@@ -124,12 +124,12 @@ func (t *tx) offer(ctx context.Context, claims []reconcile.Claim) (int64, error)
 		args = append(args, c.ID, c.Offer)
 		versions[i] = reconcile.Version{ID: c.ID, UpdatedAt: c.UpdatedAt}
 	}
-	where, more := t.s.versions(versions)
+	where, more := t.s.buildVersionCondition(versions)
 	return t.exec(ctx, "UPDATE deployables SET rp_uuid = CASE id"+set.String()+" END WHERE rp_uuid IS NULL AND ("+where+")", append(args, more...)...)
 }
 
-// notOffered returns the claims whose rows do not have the claimed provider and version.
-func (t *tx) notOffered(ctx context.Context, claims []reconcile.Claim) (lost []reconcile.Claim, err error) {
+// findLostClaims returns the claims whose rows do not have the claimed provider and version.
+func (t *tx) findLostClaims(ctx context.Context, claims []reconcile.Claim) (lost []reconcile.Claim, err error) {
 	var rows []struct {
 		ID        int64      `db:"id"`
 		Offer     *string    `db:"rp_uuid"`
@@ -139,7 +139,7 @@ func (t *tx) notOffered(ctx context.Context, claims []reconcile.Claim) (lost []r
 	for i, c := range claims {
 		ids[i] = c.ID
 	}
-	if err := allIn(ctx, t, &rows, "SELECT id, rp_uuid, updated_at FROM deployables WHERE id IN ?", ids); err != nil {
+	if err := selectAllIn(ctx, t, &rows, "SELECT id, rp_uuid, updated_at FROM deployables WHERE id IN ?", ids); err != nil {
 		return nil, err
 	}
 	now := make(map[int64]reconcile.Claim, len(rows))

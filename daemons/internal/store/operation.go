@@ -39,15 +39,15 @@ func Attempt(started arq.Request) string {
 	return started.UUID + " " + started.UpdatedAt.UTC().Format(time.RFC3339Nano)
 }
 
-// beginStep leases the locked handle of a request that became BindStarted.
-func (t *tx) beginStep(ctx context.Context, q *arq.Request) error {
-	return t.mark(ctx, stepMark{handle: *q.Handle, attempt: Attempt(*q), kind: q.Step(), request: q.ID})
+// leaseBindHandle leases the locked handle of a request that became BindStarted.
+func (t *tx) leaseBindHandle(ctx context.Context, q *arq.Request) error {
+	return t.insertLease(ctx, newLease{handle: *q.Handle, attempt: Attempt(*q), kind: q.Step(), request: q.ID})
 }
 
 // AskHost records that the host is about to be called. From then on, only the host's reply determines the outcome.
 // After [ErrStepLost], the host must not be called.
 func (s *Store) AskHost(ctx context.Context, attempt string) error {
-	return s.write(ctx, "AskHost", func(t *tx) error { return t.askHost(ctx, attempt) })
+	return s.write(ctx, "AskHost", func(t *tx) error { return t.markHostCalled(ctx, attempt) })
 }
 
 // StartProgramming records that the FPGA of a started bind is about to be programmed. It clears bitstream_id until
@@ -56,24 +56,24 @@ func (s *Store) AskHost(ctx context.Context, attempt string) error {
 // programmed, and [ErrLoaded] if no programming is needed.
 func (s *Store) StartProgramming(ctx context.Context, started arq.Request) error {
 	return s.write(ctx, "StartProgramming", func(t *tx) error {
-		q, err := t.lockOwner(ctx, started.UUID)
+		q, err := t.lockRequestWithHandle(ctx, started.UUID)
 		if err != nil {
 			return err
 		}
 		if q.State != arq.BindStarted {
 			return badState(q, arq.EventStepDone)
 		}
-		if err := sameStart(q, started); err != nil {
+		if err := checkSameBind(q, started); err != nil {
 			return err
 		}
 		attempt := Attempt(started)
-		if err := t.alone(ctx, q.Device, attempt); err != nil {
+		if err := t.lockForProgramming(ctx, q.Device, attempt); err != nil {
 			return err
 		}
-		if loaded, err := t.loaded(ctx, q); err != nil || loaded {
+		if loaded, err := t.isImageLoaded(ctx, q); err != nil || loaded {
 			return cmp.Or(err, ErrLoaded)
 		}
-		if err := t.askHost(ctx, attempt); err != nil {
+		if err := t.markHostCalled(ctx, attempt); err != nil {
 			return err
 		}
 		_, err = t.exec(ctx, "UPDATE deployables SET bitstream_id = NULL WHERE id = ?", q.DeployableID)
@@ -81,21 +81,21 @@ func (s *Store) StartProgramming(ctx context.Context, started arq.Request) error
 	})
 }
 
-// loaded reports whether the request's deployable already has the requested image.
-func (t *tx) loaded(ctx context.Context, q arq.Request) (bool, error) {
+// isImageLoaded reports whether the request's deployable already has the requested image.
+func (t *tx) isImageLoaded(ctx context.Context, q arq.Request) (bool, error) {
 	want, err := q.Group.Program()
 	if err != nil || want.BitstreamID == "" {
 		return false, err
 	}
 	var carries *string
-	_, err = t.one(ctx, &carries, "SELECT bitstream_id FROM deployables WHERE id = ?", q.DeployableID)
+	_, err = t.selectOne(ctx, &carries, "SELECT bitstream_id FROM deployables WHERE id = ?", q.DeployableID)
 	return value(carries) == want.BitstreamID, err
 }
 
-// alone locks a device and fails if another attempt is programming it.
-func (t *tx) alone(ctx context.Context, d arq.Device, attempt string) error {
+// lockForProgramming locks a device and fails if another attempt is programming it.
+func (t *tx) lockForProgramming(ctx context.Context, d arq.Device, attempt string) error {
 	var id int64
-	if _, err := t.one(ctx, &id, "SELECT id FROM devices WHERE id = ?"+t.s.d.forUpdate, d.ID); err != nil {
+	if _, err := t.selectOne(ctx, &id, "SELECT id FROM devices WHERE id = ?"+t.s.d.forUpdate, d.ID); err != nil {
 		return err
 	}
 	handle, busy, err := t.findProgrammingLease(ctx, d.ID, attempt)
@@ -121,17 +121,17 @@ func (s *Store) EndStep(ctx context.Context, attempt, bitstream string) error {
 			}
 		}
 		for _, h := range handles {
-			if err := t.freeOwnerless(ctx, h); err != nil {
+			if err := t.freeUnreferenced(ctx, h); err != nil {
 				return err
 			}
 		}
-		_, err = t.dropStep(ctx, attempt)
+		_, err = t.deleteLeases(ctx, attempt)
 		return err
 	})
 }
 
-// freeOwnerless frees a handle that no request references. Handles of NVMe devices stay in use until the erase.
-func (t *tx) freeOwnerless(ctx context.Context, handle int64) error {
+// freeUnreferenced frees a handle that no request references. Handles of NVMe devices stay in use until the erase.
+func (t *tx) freeUnreferenced(ctx context.Context, handle int64) error {
 	_, err := t.exec(ctx, "UPDATE attach_handles SET in_use = FALSE, updated_at = ? WHERE id = ? AND in_use = TRUE AND NOT EXISTS"+
 		" (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = attach_handles.id) AND NOT EXISTS"+
 		" (SELECT 1 FROM deployables p JOIN devices d ON d.id = p.device_id WHERE p.id = attach_handles.deployable_id AND d.`type` = 'NVME')", t.now(), handle)

@@ -40,19 +40,19 @@ func (s *Store) Steps(ctx context.Context) (out []Step, err error) {
 	return out, err
 }
 
-func (r stepRow) step() Step {
+func (r leaseRow) step() Step {
 	since := r.Began
 	if r.Expired {
 		since = r.Renewed
 	}
 	return Step{
-		Attempt: r.Attempt, Kind: stepKind(r.Resource), Asked: r.Asked != 0, Running: !r.Expired, Since: utc(since),
+		Attempt: r.Attempt, Kind: leaseKind(r.Resource), Asked: r.Asked != 0, Running: !r.Expired, Since: utc(since),
 		Host: value(r.Host), Device: value(r.Device), Request: value(r.Request),
 		Handle: arq.Handle{ID: value(r.HandleID), UUID: r.Handle, Type: arq.HandleType(value(r.Type)), Info: handleInfo(value(r.Info))},
 	}
 }
 
-func stepKind(resource string) arq.Step { return arq.Step(strings.TrimPrefix(resource, stepPrefix)) }
+func leaseKind(resource string) arq.Step { return arq.Step(strings.TrimPrefix(resource, leasePrefix)) }
 
 // StepRunningError reports that a lease was not released because its operation is still running.
 type StepRunningError struct {
@@ -71,18 +71,18 @@ func (e *StepRunningError) Error() string {
 func (s *Store) ReleaseStep(ctx context.Context, handle string, force bool) (kind arq.Step, err error) {
 	err = s.write(ctx, "ReleaseStep", func(t *tx) error {
 		row, found, err := t.lockHandleLease(ctx, handle)
-		kind = stepKind(row.Resource)
+		kind = leaseKind(row.Resource)
 		switch {
 		case err != nil:
 			return err
-		case !found && t.again: // an unacknowledged commit released it
+		case !found && t.maybeCommitted: // an unacknowledged commit released it
 			return nil
 		case !found:
 			return &arq.NotFoundError{Resource: "Step", Msg: "with attach handle uuid=" + handle}
 		case !row.Expired && !force:
 			return &StepRunningError{Handle: handle, Kind: kind}
 		}
-		if err := t.freeOwnerless(ctx, value(row.HandleID)); err != nil {
+		if err := t.freeUnreferenced(ctx, value(row.HandleID)); err != nil {
 			return err
 		}
 		return t.deleteHandleLease(ctx, handle, kind)

@@ -20,28 +20,28 @@ func (s *Store) Finish(ctx context.Context, started arq.Request, o arq.Outcome) 
 	var q arq.Request
 	err := s.write(ctx, "Finish", func(t *tx) error {
 		var err error
-		if q, err = t.lockOwner(ctx, started.UUID); err != nil {
+		if q, err = t.lockRequestWithHandle(ctx, started.UUID); err != nil {
 			return err
 		}
 		if _, err := q.State.Next(o.Event); err != nil {
-			if after, _ := arq.BindStarted.Next(o.Event); t.again && q.State == after {
+			if after, _ := arq.BindStarted.Next(o.Event); t.maybeCommitted && q.State == after {
 				return nil
 			}
 			return badState(q, o.Event)
 		}
-		if err := sameStart(q, started); err != nil {
+		if err := checkSameBind(q, started); err != nil {
 			return err
 		}
 		if o.Event != arq.EventStepTimedOut {
-			n, err := t.dropStep(ctx, Attempt(started))
+			n, err := t.deleteLeases(ctx, Attempt(started))
 			if err == nil && n == 0 && o.Event == arq.EventStepDone {
-				err = superseded(q)
+				err = newSupersededError(q)
 			}
 			if err != nil {
 				return err
 			}
 		}
-		return t.finish(ctx, &q, o)
+		return t.finishBind(ctx, &q, o)
 	})
 	if err != nil {
 		return arq.Request{}, err
@@ -49,8 +49,8 @@ func (s *Store) Finish(ctx context.Context, started arq.Request, o arq.Outcome) 
 	return q, nil
 }
 
-// finish stores the outcome of the bind of a locked request.
-func (t *tx) finish(ctx context.Context, q *arq.Request, o arq.Outcome) error {
+// finishBind stores the outcome of the bind of a locked request.
+func (t *tx) finishBind(ctx context.Context, q *arq.Request, o arq.Outcome) error {
 	claimed := q.UpdatedAt
 	q.State, _ = q.State.Next(o.Event)
 	if o.BitstreamID != "" && q.DeployableID != 0 {
@@ -65,27 +65,27 @@ func (t *tx) finish(ctx context.Context, q *arq.Request, o arq.Outcome) error {
 		}
 	}
 	if !o.KeepsHandle() {
-		if err := t.free(ctx, q); err != nil {
+		if err := t.freeHandle(ctx, q); err != nil {
 			return err
 		}
 		q.Handle, q.DeployableID, q.DeployableUUID, q.Device = nil, 0, "", arq.Device{}
 	}
-	if err := t.saveRequest(ctx, q, t.s.later(claimed)); err != nil {
+	if err := t.saveRequest(ctx, q, t.s.nextVersion(claimed)); err != nil {
 		return err
 	}
 	return t.recordAssignment(ctx, *q)
 }
 
-// sameStart returns an error if the started bind has been rolled back and replaced. Each bind has a distinct
+// checkSameBind returns an error if the started bind has been rolled back and replaced. Each bind has a distinct
 // updated_at; see nextVersion.
-func sameStart(q, started arq.Request) error {
+func checkSameBind(q, started arq.Request) error {
 	if q.UpdatedAt.Equal(started.UpdatedAt) {
 		return nil
 	}
-	return superseded(q)
+	return newSupersededError(q)
 }
 
-func superseded(q arq.Request) error {
+func newSupersededError(q arq.Request) error {
 	return &supersededError{arq.BadStateError{UUID: q.UUID, Have: q.State, Want: arq.EventStepDone.From()}}
 }
 
@@ -128,7 +128,7 @@ func (s *Store) DeleteUnbound(ctx context.Context, id string) (arq.Released, err
 // ReleaseToStep is like [Store.Release] but acts only if the request's handle is leased, and reports whether it did.
 // The lease holder then rolls back its host operation.
 func (s *Store) ReleaseToStep(ctx context.Context, id string, how arq.Leave) (released bool, err error) {
-	_, released, err = s.release(ctx, "ReleaseToStep", id, how, func(t *tx, q arq.Request) (bool, error) { return t.stepHas(ctx, q.Handle) })
+	_, released, err = s.release(ctx, "ReleaseToStep", id, how, func(t *tx, q arq.Request) (bool, error) { return t.isLeased(ctx, q.Handle) })
 	return released, err
 }
 
@@ -136,9 +136,9 @@ func (s *Store) ReleaseToStep(ctx context.Context, id string, how arq.Leave) (re
 func (s *Store) release(ctx context.Context, op, id string, how arq.Leave, may func(*tx, arq.Request) (bool, error)) (out arq.Released, released bool, err error) {
 	err = s.write(ctx, op, func(t *tx) error {
 		released = true
-		q, err := t.lockOwner(ctx, id)
+		q, err := t.lockRequestWithHandle(ctx, id)
 		if err != nil {
-			if missing := new(arq.NotFoundError); how == arq.LeaveDelete && t.again && errors.As(err, &missing) {
+			if missing := new(arq.NotFoundError); how == arq.LeaveDelete && t.maybeCommitted && errors.As(err, &missing) {
 				return nil // an unacknowledged commit deleted it
 			}
 			return err
@@ -157,13 +157,13 @@ func (s *Store) release(ctx context.Context, op, id string, how arq.Leave, may f
 	return out, released, nil
 }
 
-// stepHas reports whether a handle has a lease.
-func (t *tx) stepHas(ctx context.Context, h *arq.Handle) (has bool, err error) {
+// isLeased reports whether a handle has a lease.
+func (t *tx) isLeased(ctx context.Context, h *arq.Handle) (has bool, err error) {
 	if h == nil {
 		return false, nil
 	}
 	var n int
-	return t.one(ctx, &n, "SELECT 1 FROM attach_handles h WHERE h.id = ? AND "+hasStep, h.ID)
+	return t.selectOne(ctx, &n, "SELECT 1 FROM attach_handles h WHERE h.id = ? AND "+hasLease, h.ID)
 }
 
 // release implements Release for a locked request.
@@ -174,7 +174,7 @@ func (t *tx) release(ctx context.Context, q arq.Request, how arq.Leave) (arq.Rel
 		if err := t.ensureAssignments(ctx, q); err != nil {
 			return out, err
 		}
-		if out.Settlement, err = t.settle(ctx, &q, how); err != nil {
+		if out.Settlement, err = t.releaseHandle(ctx, &q, how); err != nil {
 			return out, err
 		}
 	}
@@ -186,17 +186,17 @@ func (t *tx) release(ctx context.Context, q arq.Request, how arq.Leave) (arq.Rel
 		_, err = t.exec(ctx, "DELETE FROM extended_accelerator_requests WHERE id = ?", q.ID)
 		return out, err
 	}
-	err = t.saveRequest(ctx, &q, t.s.later(q.UpdatedAt))
+	err = t.saveRequest(ctx, &q, t.s.nextVersion(q.UpdatedAt))
 	out.After = q
 	return out, err
 }
 
-// settle frees the handle of a released request, or keeps it for a pending erase or removal.
-func (t *tx) settle(ctx context.Context, q *arq.Request, leave arq.Leave) (arq.Settlement, error) {
+// releaseHandle frees the handle of a released request, or keeps it for a pending erase or removal.
+func (t *tx) releaseHandle(ctx context.Context, q *arq.Request, leave arq.Leave) (arq.Settlement, error) {
 	if q.Device.Type == arq.DeviceTypeNVMe {
 		// device_state decides, so it is read again under the row's lock.
 		var state *string
-		if _, err := t.one(ctx, &state, "SELECT device_state FROM devices WHERE id = ?"+t.s.d.forUpdate, q.Device.ID); err != nil {
+		if _, err := t.selectOne(ctx, &state, "SELECT device_state FROM devices WHERE id = ?"+t.s.d.forUpdate, q.Device.ID); err != nil {
 			return "", err
 		}
 		q.Device.State = value(state)
@@ -204,30 +204,30 @@ func (t *tx) settle(ctx context.Context, q *arq.Request, leave arq.Leave) (arq.S
 	how := arq.Settle(q.Device.Type, q.State, q.Device.State)
 	switch {
 	case how != arq.SettleFree:
-		return how, t.oweCleanup(ctx, q.Device.ID)
+		return how, t.markPendingCleanup(ctx, q.Device.ID)
 	case leave == arq.LeaveDelete && q.Handle.Type == arq.HandleMDEV && q.Hostname != "":
-		has, err := t.stepHas(ctx, q.Handle)
+		has, err := t.isLeased(ctx, q.Handle)
 		if err != nil {
 			return "", err
 		}
 		if !has {
-			return arq.SettleRemove, t.mark(ctx, stepMark{
+			return arq.SettleRemove, t.insertLease(ctx, newLease{
 				handle: *q.Handle, attempt: Attempt(*q), kind: arq.StepRemove, asked: true, request: q.ID,
 			})
 		}
 	}
-	return how, t.free(ctx, q)
+	return how, t.freeHandle(ctx, q)
 }
 
-// free frees a request's handle unless another request references it: Python Cyborg can create such rows, and the other
+// freeHandle frees a request's handle unless another request references it: Python Cyborg can create such rows, and the other
 // guest may be running. An allocated NVMe device becomes available and is withdrawn, so that the next report lifts its
 // reservation in Placement.
-func (t *tx) free(ctx context.Context, q *arq.Request) error {
+func (t *tx) freeHandle(ctx context.Context, q *arq.Request) error {
 	if q.Handle == nil {
 		return nil
 	}
 	if q.Device.Type == arq.DeviceTypeNVMe {
-		undone, err := t.move(ctx, q.Device.ID, nvme.EventBindUndone, t.now(), "")
+		undone, err := t.tryEvent(ctx, q.Device.ID, nvme.EventBindUndone, t.now(), "")
 		if undone {
 			_, err = t.withdrawDevice(ctx, q.Device.ID)
 		}
@@ -241,11 +241,11 @@ func (t *tx) free(ctx context.Context, q *arq.Request) error {
 	return err
 }
 
-// oweCleanup blocks a device until it is erased: it sets pending_cleaning, marks the handles in use and withdraws the
+// markPendingCleanup blocks a device until it is erased: it sets pending_cleaning, marks the handles in use and withdraws the
 // deployables. The previous state need not be allocated. A device that is already in cleanup keeps its state.
-func (t *tx) oweCleanup(ctx context.Context, device int64) error {
+func (t *tx) markPendingCleanup(ctx context.Context, device int64) error {
 	if _, err := t.exec(ctx, "UPDATE devices SET device_state = ?, updated_at = ? WHERE id = ?"+
-		" AND (device_state IS NULL OR device_state IN "+inService()+")", string(nvme.PendingCleaning), t.now(), device); err != nil {
+		" AND (device_state IS NULL OR device_state IN "+inServiceStates()+")", string(nvme.PendingCleaning), t.now(), device); err != nil {
 		return err
 	}
 	if _, err := t.exec(ctx, "UPDATE attach_handles SET in_use = TRUE, updated_at = ? WHERE deployable_id IN"+
@@ -264,11 +264,11 @@ func (t *tx) withdrawDevice(ctx context.Context, device int64) (offered []reconc
 		Offer     *string    `db:"rp_uuid"`
 		UpdatedAt *time.Time `db:"updated_at"`
 	}
-	if err := t.all(ctx, &versions, "SELECT id, rp_uuid, updated_at FROM deployables WHERE device_id = ? ORDER BY id"+t.s.d.forUpdate, device); err != nil {
+	if err := t.selectAll(ctx, &versions, "SELECT id, rp_uuid, updated_at FROM deployables WHERE device_id = ? ORDER BY id"+t.s.d.forUpdate, device); err != nil {
 		return nil, err
 	}
 	for _, v := range versions {
-		at := t.s.later(utc(v.UpdatedAt))
+		at := t.s.nextVersion(utc(v.UpdatedAt))
 		if _, err := t.exec(ctx, "UPDATE deployables SET rp_uuid = NULL, updated_at = ? WHERE id = ?", t.s.d.time(at), v.ID); err != nil {
 			return nil, err
 		}
