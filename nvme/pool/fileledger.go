@@ -156,6 +156,12 @@ func (l *fileLedger) forget(device string) error {
 	})
 }
 
+func (l *fileLedger) State(_ context.Context, device string) (nvme.State, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.rows[device].State, nil
+}
+
 func (l *fileLedger) Begin(_ context.Context, device, _ string) error {
 	return l.moveTo(device, nvme.Cleaning, nvme.EventBegin)
 }

@@ -52,6 +52,9 @@ func (m *Manager) findHostUsers(ctx context.Context, o *observation, mode scanMo
 		return users
 	}
 	users, _ := m.findUsers(ctx, o)
+	if len(users) > 0 && !o.isOnHost() && o.isFree() && m.hasLeftAvailable(ctx, o) {
+		return nil
+	}
 	return users
 }
 

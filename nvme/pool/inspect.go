@@ -103,7 +103,7 @@ func (j *job) findAdmission(ctx context.Context) (granted admission, content str
 		j.saved.Fingerprint = fingerprint
 		return admittedByRecord, "", nil
 	}
-	if j.cfg.AdoptNonempty && !j.saved.LegacyRefusal {
+	if j.cfg.AdoptNonempty && !j.saved.LegacyRefusal && !j.wasWithdrawnElsewhere(ctx, &j.observation) {
 		isMultiPort, err := j.dependsOnIdlePorts(ctx, &j.observation, t)
 		if err != nil {
 			return "", "", err

@@ -2,7 +2,6 @@ package pool_test
 
 import (
 	"context"
-	"slices"
 	"testing"
 	"time"
 
@@ -189,7 +188,7 @@ func TestOwnedForeignAndUnknownEntriesAreNeverTouched(t *testing.T) {
 		address, err := pci.ParseAddress(slot1)
 		must(r, err)
 		entries := []pool.Entry{{State: ""}, {State: "unknown"}, {State: nvme.Allocated}, {State: nvme.Failed}}
-		for state := range slices.Values(nvme.States()) {
+		for _, state := range nvme.States() {
 			entries = append(entries, pool.Entry{State: state, HasOwner: true}, pool.Entry{State: state, ManagedBy: "another driver"})
 		}
 		for _, e := range entries {

@@ -12,6 +12,8 @@ import (
 // repeat and safe for concurrent use. A definite refusal is a [*RefusedError]; after any other error the outcome is
 // unknown and the call is retried.
 type Ledger interface {
+	// State returns the current state of a device.
+	State(ctx context.Context, device string) (nvme.State, error)
 	// Begin moves a pending device to cleaning and leases it to an attempt. It is repeated every 30 seconds to renew the
 	// lease. A ledger may refuse for any length of time: the drive stays untouched and does not fail.
 	Begin(ctx context.Context, device, attempt string) error

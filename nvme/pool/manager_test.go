@@ -36,7 +36,9 @@ func (l *gatedLedger) Begin(context.Context, string, string) error {
 	return l.set(nvme.Cleaning)
 }
 
-func (l *gatedLedger) Postpone(context.Context, string, string) error { return l.set(nvme.PendingCleaning) }
+func (l *gatedLedger) Postpone(context.Context, string, string) error {
+	return l.set(nvme.PendingCleaning)
+}
 
 func (l *gatedLedger) Finish(_ context.Context, _, _ string, outcome nvme.State, _ string) error {
 	return l.set(outcome)

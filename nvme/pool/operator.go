@@ -75,6 +75,12 @@ func (m *Manager) Adopt(ctx context.Context, address, serial string) error {
 	return err
 }
 
+// AdoptionMarker returns the path of the file that [Manager.Adopt] creates in a state directory. A program without operator
+// commands can tell the operator to create it; the file may be empty.
+func AdoptionMarker(dir, address, serial string) string {
+	return stateDir(dir).path(location{serial, address}, adoptionMarker)
+}
+
 // Erase schedules another erase of an available drive. The ledger decides atomically between this request and a concurrent
 // assignment. Its errors are those of [Manager.Adopt].
 func (m *Manager) Erase(ctx context.Context, address, serial string) error {

@@ -100,7 +100,7 @@ func (m *Manager) reconcileDrive(ctx context.Context, o *observation) {
 	case nvme.Allocated:
 		m.handleAllocated(ctx, o)
 	case nvme.PendingCleaning, nvme.Cleaning:
-		m.handleDirty(o)
+		m.handleDirty(ctx, o)
 	case nvme.Failed:
 		m.handleFailed(o)
 	}
@@ -147,7 +147,7 @@ func (m *Manager) handleAllocated(ctx context.Context, o *observation) {
 }
 
 // handleDirty advances the erase of a drive that is pending or cleaning.
-func (m *Manager) handleDirty(o *observation) {
+func (m *Manager) handleDirty(ctx context.Context, o *observation) {
 	c, device := &o.saved, o.entry.Device
 	switch decideErase(eraseFacts{
 		isCleaning: o.entry.State == nvme.Cleaning, isPresent: o.isPresent(),
@@ -168,7 +168,7 @@ func (m *Manager) handleDirty(o *observation) {
 	case awaitDrive:
 		m.handleMissing(o)
 	case awaitAdoption:
-		m.setReason(o.address, m.withdrawalReason(c))
+		m.handleWithdrawn(ctx, o)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 
 	"github.com/go-cyborg/cyborg/nvme"
 )
@@ -22,14 +23,35 @@ func (m *Manager) withdraw(ctx context.Context, o *observation, reason string) {
 	}
 	withdrawn.Withdrawal = reason
 	if m.markDirty(ctx, o, withdrawn, reason) {
-		m.markUsed(ctx, o) // after a rollback, this marker stops a release that knows no withdrawal from erasing the drive
-		m.setReason(o.address, m.withdrawalReason(&withdrawn))
+		m.handleWithdrawn(ctx, o)
 	}
+}
+
+// handleWithdrawn shows why a drive waits. It also stores the drive as used by the host and not released by an owner, which
+// is the form in which an older release refuses to erase it after a rollback.
+func (m *Manager) handleWithdrawn(ctx context.Context, o *observation) {
+	if o.saved.Admission == admittedByLedger {
+		o.saved.Admission = admittedByRecord
+		m.saveOrLog(o.saved)
+	}
+	m.markUsed(ctx, o)
+	m.setReason(o.address, m.withdrawalReason(&o.saved))
+}
+
+// wasWithdrawnElsewhere reports whether a drive was withdrawn at a former address and has not been erased here since.
+func (m *Manager) wasWithdrawnElsewhere(ctx context.Context, o *observation) bool {
+	return slices.ContainsFunc(m.formerLocations(ctx, o.location()), func(l location) bool {
+		former, err := m.dir.load(l)
+		return err == nil && former.Withdrawal != "" && former.DirtiedAt.After(o.saved.CleanedAt)
+	})
 }
 
 // markDirty saves next as the drive's checkpoint and moves the drive from available to pending. It reports whether the
 // ledger agreed. If an assignment came first, the checkpoint is rolled back.
 func (m *Manager) markDirty(ctx context.Context, o *observation, next checkpoint, reason string) bool {
+	if m.hasLeftAvailable(ctx, o) {
+		return false
+	}
 	next.DirtiedAt, next.NewFirmware = timeAfter(next.CleanedAt), o.current.Firmware
 	if err := m.dir.save(next); err != nil { // first, because the ledger's reply may get lost
 		m.withhold(o, reason, err)
@@ -60,6 +82,13 @@ func (m *Manager) markDirty(ctx context.Context, o *observation, next checkpoint
 	})
 	m.requestPass()
 	return true
+}
+
+// hasLeftAvailable reports whether the snapshot of a free drive is out of date. An owner may have come, and even gone,
+// since it was taken; signs of use are then that owner's.
+func (m *Manager) hasLeftAvailable(ctx context.Context, o *observation) bool {
+	state, err := m.ledger.State(ctx, o.entry.Device)
+	return err == nil && state != nvme.Available
 }
 
 // withhold is the fallback if the state directory cannot be written. Moving the drive to pending would then get it erased,

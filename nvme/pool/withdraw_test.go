@@ -7,6 +7,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
+	"github.com/go-cyborg/cyborg/nvme/pool"
 )
 
 func TestChangedFreeDriveWaitsForAdoption(t *testing.T) {
@@ -91,6 +92,9 @@ func TestHostUseRevokesTheAdoptionOfAWithdrawnDrive(t *testing.T) {
 		advance(time.Hour)
 		r.want(nvme.PendingCleaning, "withdrawn:")
 		r.wantSecret(true)
+		must(r, os.WriteFile(pool.AdoptionMarker(r.cfg.Dir, slot1, "S1"), nil, 0o600))
+		advance(3 * time.Minute)
+		r.want(nvme.Available, "")
 	})
 }
 
@@ -118,5 +122,19 @@ func TestUnreadableFreeDriveIsWithheldUntilItCanBeChecked(t *testing.T) {
 		r.host.SetStaleDev(false)
 		advance(3 * time.Minute)
 		r.want(nvme.Available, "")
+	})
+}
+
+func TestWithdrawnDriveKeepsItsDataInAnotherSlot(t *testing.T) {
+	withRig(t, nvmesim.Config{}, func(r *rig) {
+		r.cfg.AdoptNonempty = true
+		r.restart()
+		r.writeSecret()
+		r.restart()
+		must(r, r.host.Move(map[string]string{slot1: slot2}))
+		advance(2 * time.Hour)
+		if !r.host.Holds(slot2, []byte(secret)) {
+			r.Errorf("the drive was erased: %+v", r.List())
+		}
 	})
 }

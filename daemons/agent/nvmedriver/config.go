@@ -41,6 +41,8 @@ type Config struct {
 	Machine Machine
 	// Ended, if set, is called after each finished erase attempt.
 	Ended func(Erasure)
+	// AdoptionAdvice returns the instruction for adopting a drive that appears in messages. Nil advises cyborg-agent nvme adopt.
+	AdoptionAdvice func(address, serial string) string
 	// Logger receives one record per change of a drive. Nil discards them.
 	Logger *slog.Logger
 }
@@ -67,6 +69,9 @@ func (c Config) poolConfig() pool.Config {
 			Retry:  func(device string) string { return "run cyborg-manage nvme retry " + device },
 			Forget: func(device string) string { return "run cyborg-manage nvme force-available " + device + " --force" },
 		},
+	}
+	if c.AdoptionAdvice != nil {
+		cfg.Terms.Adopt = c.AdoptionAdvice
 	}
 	if c.Ended != nil {
 		cfg.OnRecord = func(r pool.Record) {

@@ -18,6 +18,16 @@ type conductorLedger struct {
 
 var _ pool.Archive = conductorLedger{}
 
+// State releases an attempt that does not exist, which changes nothing and works with every conductor: the call succeeds
+// for a pending device, and otherwise the refusal names the state.
+func (l conductorLedger) State(ctx context.Context, device string) (nvme.State, error) {
+	err := l.Postpone(ctx, device, "state-query")
+	if refused, ok := errors.AsType[*pool.RefusedError](err); ok {
+		return refused.State, nil
+	}
+	return nvme.PendingCleaning, err
+}
+
 func (l conductorLedger) Begin(ctx context.Context, device, attempt string) error {
 	return ledgerError(l.cleanups.Begin(ctx, device, attempt))
 }

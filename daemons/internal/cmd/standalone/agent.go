@@ -15,6 +15,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
+	"github.com/go-cyborg/cyborg/nvme/pool"
 	"github.com/go-cyborg/cyborg/pci/sysfs"
 	"github.com/go-cyborg/cyborg/rpc"
 )
@@ -130,6 +131,9 @@ func (s *Services) drivers(cfg *config.Config, machine drivers.Host) ([]agent.Dr
 func optionsOf(cfg *config.Config, stateDir string) drivers.Options {
 	o := drivers.OptionsOf(cfg)
 	o.NVMe.Folder = filepath.Join(stateDir, "nvme")
+	o.NVMe.AdoptionAdvice = func(address, serial string) string { // cyborg-agent cannot reach this process
+		return "create the empty file " + pool.AdoptionMarker(o.NVMe.Folder, address, serial)
+	}
 	return o
 }
 
