@@ -13,7 +13,7 @@ import (
 
 var stamp = regexp.MustCompile(`20\d\d-\d\d-\d\dT[0-9:.]+Z`)
 
-// ahead makes what the folder knows as if the clock had been ahead until now.
+// ahead shifts all times in the state directory forward, as if the clock had been fast.
 func (w *world) ahead(by time.Duration) {
 	w.check(filepath.WalkDir(w.folder, func(path string, e os.DirEntry, err error) error {
 		if err != nil || e.IsDir() {
@@ -33,9 +33,7 @@ func (w *world) ahead(by time.Duration) {
 	}))
 }
 
-// TestClockBackHostUse: the clock was ahead when the drive was erased; it is set right; the operator uses the drive on the
-// host.
-func TestClockBackHostUse(t *testing.T) {
+func TestHostDataSurvivesAClockSetBack(t *testing.T) {
 	for _, by := range []time.Duration{0, time.Hour} {
 		t.Run(by.String(), func(t *testing.T) {
 			withDrive(t, nvmesim.Config{}, func(w *world) {
@@ -46,10 +44,10 @@ func TestClockBackHostUse(t *testing.T) {
 				w.want(reconcile.StateAvailable, 0)
 				w.check(w.host.Mount(slotOne, "/srv"))
 				w.check(w.host.Write(slotOne, []byte("of the operator"), 8192))
-				pass(5 * time.Minute)
+				settle(5 * time.Minute)
 				w.wantNone("mounted on /srv")
 				w.host.Leave(slotOne)
-				pass(20 * time.Minute)
+				settle(20 * time.Minute)
 				if !w.host.Holds(slotOne, []byte("of the operator")) {
 					w.t.Error("the operator's data is gone")
 				}
@@ -58,30 +56,28 @@ func TestClockBackHostUse(t *testing.T) {
 	}
 }
 
-// TestClockBackAdopt: the clock was ahead when the host used the drive; it is set right; the operator adopts the drive.
-func TestClockBackAdopt(t *testing.T) {
+func TestAdoptionWorksAfterAClockSetBack(t *testing.T) {
 	for _, by := range []time.Duration{0, 8 * time.Hour} {
 		t.Run(by.String(), func(t *testing.T) {
 			withDrive(t, nvmesim.Config{}, func(w *world) {
 				w.check(w.host.Mount(slotOne, "/srv"))
 				w.check(w.host.Write(slotOne, []byte("of the operator"), 8192))
-				pass(5 * time.Minute)
+				settle(5 * time.Minute)
 				w.host.Leave(slotOne)
 				w.agent.end()
 				w.ahead(by)
 				w.startAgent()
-				pass(5 * time.Minute)
+				settle(5 * time.Minute)
 				w.wantNone("cyborg-agent nvme adopt")
 				w.check(w.drives.Adopt(w.t.Context(), slotOne, "S1"))
-				pass(10 * time.Minute)
+				settle(10 * time.Minute)
 				w.want(reconcile.StateAvailable, 0)
 			})
 		})
 	}
 }
 
-// TestClockBackGuests: the clock goes back while a guest has the drive; the host looks at what it has left.
-func TestClockBackGuests(t *testing.T) {
+func TestGuestDataIsErasedAfterAClockSetBack(t *testing.T) {
 	withDrive(t, nvmesim.Config{}, func(w *world) {
 		w.agent.end()
 		w.ahead(time.Hour)
@@ -95,7 +91,7 @@ func TestClockBackGuests(t *testing.T) {
 			w.unbind(request)
 			pass(3 * time.Minute)
 			w.host.Leave(slotOne)
-			pass(5 * time.Minute)
+			settle(5 * time.Minute)
 			w.want(reconcile.StateAvailable, 0)
 			if w.host.Holds(slotOne, []byte("of the guest")) {
 				w.t.Error("not erased")

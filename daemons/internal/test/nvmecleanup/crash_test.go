@@ -15,19 +15,19 @@ import (
 
 var errDead = errors.New("this process is dead")
 
-// life is that of one agent: it ends at its n-th effect on the world, before or after it, and from then on nothing of it
-// reaches anybody. What it had written to its folder until then is there for the next one.
+// life kills an agent just before or after its n-th side effect. Later side effects fail, and the state directory is
+// captured at that moment.
 type life struct {
 	mu     sync.Mutex
-	left   int // effects; below 0 for a process that nobody kills
+	left   int // steps until the kill; negative for never
 	dead   bool
 	folder string
-	files  map[string][]byte // at its death
+	files  map[string][]byte // state directory at the kill
 	kill   func()
 	count  int
 }
 
-// step is one effect, or the moment after it.
+// step is one point at which the agent can be killed.
 func (l *life) step() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -43,7 +43,7 @@ func (l *life) step() error {
 	return nil
 }
 
-// do is an effect that may be the last one.
+// do runs a side effect between two kill points.
 func (l *life) do(effect func() error) error {
 	if err := l.step(); err != nil {
 		return err
@@ -54,7 +54,7 @@ func (l *life) do(effect func() error) error {
 	return l.step()
 }
 
-// bury leaves the folder as it was at the death of the process, which has ended.
+// bury restores the state directory captured at the kill. The agent must have stopped.
 func (l *life) bury() error {
 	if !l.dead {
 		return nil
@@ -86,12 +86,12 @@ func readAll(folder string) map[string][]byte {
 	return files
 }
 
-// calls are those of the agent to the conductor.
+// calls adds kill points around each RPC.
 func (l *life) calls(ctx context.Context, _ rpc.CallInfo, next func(context.Context) error) error {
 	return l.do(func() error { return next(ctx) })
 }
 
-// mortal is the machine as a process that can die has it.
+// mortal adds kill points to a machine.
 type mortal struct {
 	*simhost.Host
 	life *life
@@ -114,7 +114,7 @@ func (m mortal) Find(address string) (d nvmedriver.Drive, err error) {
 }
 
 func (m mortal) Claimed(address string) (bool, error) {
-	if err := m.life.alive(); err != nil { // which changes nothing
+	if err := m.life.alive(); err != nil { // read-only, so no kill point
 		return false, err
 	}
 	return m.Host.Claimed(address)
@@ -131,7 +131,7 @@ func (m mortal) Open(address string, claim bool) (nvme.Transport, error) {
 	return mortalDrive{t.(drive), m.life}, nil
 }
 
-// drive is everything that a simulated drive can.
+// drive lists the interfaces of a simulated drive.
 type drive interface {
 	nvme.Transport
 	nvme.Writer
@@ -140,7 +140,7 @@ type drive interface {
 	nvme.Unreserver
 }
 
-// mortalDrive is a drive that a process has open.
+// mortalDrive adds kill points to an open drive.
 type mortalDrive struct {
 	drive
 	life *life
@@ -160,14 +160,14 @@ func (d mortalDrive) Zero(ctx context.Context, namespace uint32, offset, length 
 }
 
 func (d mortalDrive) ReadAt(ctx context.Context, namespace uint32, buf []byte, offset int64) error {
-	if err := d.life.alive(); err != nil { // which changes nothing, so it is no point of its own
+	if err := d.life.alive(); err != nil { // read-only, so no kill point
 		return err
 	}
 	return d.drive.ReadAt(ctx, namespace, buf, offset)
 }
 
 func (d mortalDrive) WriteAt(ctx context.Context, namespace uint32, buf []byte, offset int64) error {
-	if err := d.life.alive(); err != nil { // one of many patterns
+	if err := d.life.alive(); err != nil { // there are too many canaries for a kill point each
 		return err
 	}
 	return d.drive.WriteAt(ctx, namespace, buf, offset)

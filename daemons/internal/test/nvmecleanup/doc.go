@@ -1,3 +1,3 @@
-// Package nvmecleanup is the way of an NVMe drive from one guest to the next, played by tests: conductor, store, agent and its
-// driver as they are in a deployment, over simulated drives that keep what a guest wrote. Everything that can fail does.
+// Package nvmecleanup tests the cleanup of NVMe drives between guests. It runs the real conductor, store, agent and
+// driver over simulated drives, and injects failures into each.
 package nvmecleanup

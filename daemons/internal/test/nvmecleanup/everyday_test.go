@@ -19,8 +19,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// TestFromGuestToGuest: a drive is erased at first sight, given to a guest, erased after it, and given to the next one.
-func TestFromGuestToGuest(t *testing.T) {
+func TestDriveIsErasedBetweenGuests(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.check(w.host.Plug(slotOne, nvmesim.Config{Serial: "S1", Model: "simulated", SanitizeCrypto: true, Steps: 3}))
 		w.startConductor()
@@ -47,13 +46,14 @@ func TestFromGuestToGuest(t *testing.T) {
 	})
 }
 
-// TestManyGuests: good drives have one guest after the other, all at about the same time. Each is erased once in between, and
-// comes back on offer.
-func TestManyGuests(t *testing.T) {
+func TestConcurrentReleasesEraseEachDriveOnce(t *testing.T) {
 	t.Parallel()
 	const drives, guests = 8, 4
 	for seed := range uint64(5) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			if seed > 0 {
+				skipIfSlow(t)
+			}
 			inSeededWorld(t, seed, func(w *world) {
 				erases := make([]atomic.Int64, drives)
 				address := func(i int) string { return fmt.Sprintf("0000:%02x:00.0", i+1) }
@@ -67,7 +67,7 @@ func TestManyGuests(t *testing.T) {
 				}
 				w.startConductor()
 				w.startAgent()
-				pass(10 * time.Minute)
+				settle(10 * time.Minute)
 				for range guests {
 					requests := make([]string, drives)
 					for i := range requests {
@@ -83,7 +83,7 @@ func TestManyGuests(t *testing.T) {
 						w.unbind(request)
 						pass(time.Duration(w.random.IntN(3000)) * time.Millisecond)
 					}
-					pass(5 * time.Minute)
+					settle(5 * time.Minute)
 				}
 				for i := range erases {
 					if n := erases[i].Load(); n != guests+1 {
@@ -95,8 +95,7 @@ func TestManyGuests(t *testing.T) {
 	}
 }
 
-// TestEveryday: what an operator does with a drive that is free, or failed, does not take it out of service.
-func TestEveryday(t *testing.T) {
+func TestRoutineOperationsKeepADriveInService(t *testing.T) {
 	t.Parallel()
 	for name, play := range map[string]func(*world){
 		"a guest after the folder was lost": func(w *world) {
@@ -106,7 +105,7 @@ func TestEveryday(t *testing.T) {
 			pass(3*time.Minute + 20*time.Second)
 			request := w.bind()
 			w.check(w.host.Assign(slotOne, uuid.NewString())) // before the agent hears of its bind
-			pass(10 * time.Minute)
+			settle(10 * time.Minute)
 			w.host.Leave(slotOne)
 			w.unbind(request)
 		},
@@ -114,11 +113,11 @@ func TestEveryday(t *testing.T) {
 			request := w.bind()
 			pass(20 * time.Second)
 			w.check(w.host.Assign(slotOne, uuid.NewString()))
-			pass(10 * time.Minute)
+			settle(10 * time.Minute)
 			w.check(w.host.Change(slotOne, func(c *nvmesim.Config) { c.Firmware = "2.0" }))
 			w.host.Leave(slotOne)
 			w.unbind(request)
-			pass(10 * time.Minute)
+			settle(10 * time.Minute)
 			w.want(reconcile.StateError, 1)
 			w.check(w.store.ForceAvailable(w.t.Context(), w.device(slotOne).UUID))
 		},
@@ -127,7 +126,7 @@ func TestEveryday(t *testing.T) {
 			pass(2 * time.Minute)
 			w.check(w.host.Mount(slotOne, "a volume of the guest"))
 			w.unbind(request)
-			pass(2 * time.Hour)
+			pass(65 * time.Minute)
 			w.want(reconcile.StateError, 1)
 			w.host.Leave(slotOne)
 			w.check(w.store.ForceAvailable(w.t.Context(), w.device(slotOne).UUID))
@@ -156,9 +155,9 @@ func TestEveryday(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withDrive(t, nvmesim.Config{}, func(w *world) {
 				play(w)
-				pass(10 * time.Minute)
+				settle(10 * time.Minute)
 				w.want(reconcile.StateAvailable, 0)
-				pass(2 * time.Hour)
+				settle(2 * time.Hour)
 				w.want(reconcile.StateAvailable, 0)
 				if w.t.Failed() {
 					w.t.Logf("%+v", w.drives.Drives())
@@ -168,8 +167,7 @@ func TestEveryday(t *testing.T) {
 	}
 }
 
-// TestDriverIsGivenBack: a drive that vfio-pci had has it again after its erase, also when the agent was started meanwhile.
-func TestDriverIsGivenBack(t *testing.T) {
+func TestHostDriverIsRestoredAfterAnErase(t *testing.T) {
 	t.Parallel()
 	for _, restart := range []bool{false, true} {
 		t.Run(fmt.Sprint("restart: ", restart), func(t *testing.T) {
@@ -177,7 +175,7 @@ func TestDriverIsGivenBack(t *testing.T) {
 				w.check(w.host.Plug(slotOne, nvmesim.Config{Serial: "S1", SanitizeBlock: true, Steps: 6}))
 				w.startConductor()
 				w.startAgent()
-				pass(5 * time.Minute)
+				settle(5 * time.Minute)
 				w.check(w.host.Bind(w.t.Context(), slotOne, "vfio-pci"))
 				pass(2 * time.Minute)
 				w.unbind(w.bind())
@@ -187,7 +185,7 @@ func TestDriverIsGivenBack(t *testing.T) {
 					w.agent.end()
 					w.startAgent()
 				}
-				pass(5 * time.Minute)
+				settle(5 * time.Minute)
 				w.want(reconcile.StateAvailable, 0)
 				if driver, err := w.host.Driver(w.t.Context(), slotOne); err != nil || driver != "vfio-pci" {
 					w.t.Errorf("%q has it, %v", driver, err)
@@ -197,8 +195,7 @@ func TestDriverIsGivenBack(t *testing.T) {
 	}
 }
 
-// TestUndelivered: an erase ends while the bus is away. Whoever looks sees that, and the conductor knows once it is back.
-func TestUndelivered(t *testing.T) {
+func TestEraseResultIsDeliveredAfterABusOutage(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.check(w.host.Plug(slotOne, nvmesim.Config{Serial: "S1", SanitizeBlock: true, Steps: 6}))
 		w.startConductor()
@@ -206,7 +203,7 @@ func TestUndelivered(t *testing.T) {
 		pass(5 * time.Second)
 		w.want(reconcile.StateCleaning, 1)
 		w.down.Store(true)
-		pass(5 * time.Minute)
+		settle(5 * time.Minute)
 		w.want(reconcile.StateCleaning, 1)
 		if d := w.drives.Drives()[0]; !d.Undelivered || w.drives.Retries()["finish"] == 0 {
 			w.t.Errorf("%+v, %v", d, w.drives.Retries())
@@ -233,8 +230,7 @@ func (d dead) Find(address string) (nvmedriver.Drive, error) {
 	return d.Host.Find(address)
 }
 
-// TestDeadAndFree: a free drive that does not answer for minutes is offered to nobody.
-func TestDeadAndFree(t *testing.T) {
+func TestUnresponsiveFreeDriveIsNotReported(t *testing.T) {
 	withDrive(t, nvmesim.Config{}, func(w *world) {
 		have, err := w.store.Inventory(w.t.Context(), hostname)
 		w.check(err)
@@ -256,21 +252,20 @@ func TestDeadAndFree(t *testing.T) {
 		offered()
 		pass(2 * time.Minute)
 		if n := offered(); n != 0 || !strings.Contains(fmt.Sprint(d.Drives()), "its controller does not answer") {
-			w.t.Errorf("%d drives are offered, and the driver says %+v", n, d.Drives())
+			w.t.Errorf("%d drives are offered, status: %+v", n, d.Drives())
 		}
 	})
 }
 
-// TestRetry: a drive in error is erased again when an operator says so, and is available on his word alone only by force.
-func TestRetry(t *testing.T) {
+func TestFailedDriveIsErasedOnlyAfterARetry(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.check(w.host.Plug(slotOne, nvmesim.Config{Serial: "S1", SanitizeBlock: true, Fail: true}))
 		w.startConductor()
 		w.startAgent()
-		pass(5 * time.Minute)
+		settle(5 * time.Minute)
 		w.want(reconcile.StateError, 1)
 		w.check(w.host.Plug(slotOne, nvmesim.Config{Serial: "S1", SanitizeBlock: true})) // it works again
-		pass(5 * time.Minute)
+		settle(5 * time.Minute)
 		w.want(reconcile.StateError, 1)
 		w.check(w.store.RetryCleanup(w.t.Context(), w.device(slotOne).UUID))
 		pass(3 * time.Minute)
@@ -278,8 +273,7 @@ func TestRetry(t *testing.T) {
 	})
 }
 
-// TestAdoptRefuses what cannot help: a drive on offer, one in the place of another one, and one that somebody uses.
-func TestAdoptRefuses(t *testing.T) {
+func TestAdoptRefusesUsedReplacedAndCleanDrives(t *testing.T) {
 	inWorld(t, func(w *world) {
 		refused := func(serial, says string) {
 			w.t.Helper()
@@ -296,13 +290,13 @@ func TestAdoptRefuses(t *testing.T) {
 		refused("S1", "mounted on /srv")
 		w.host.Leave(slotOne)
 		w.check(w.drives.Adopt(w.t.Context(), slotOne, "S1"))
-		pass(5 * time.Minute)
+		settle(5 * time.Minute)
 		w.want(reconcile.StateError, 1)
 		w.check(w.host.Plug(slotOne, nvmesim.Config{Serial: "S2", SanitizeBlock: true}))
 		pass(2 * time.Minute)
 		refused("S2", "cyborg-manage nvme force-available")
 		w.check(w.store.ForceAvailable(w.t.Context(), w.device(slotOne).UUID))
-		pass(10 * time.Minute)
+		settle(10 * time.Minute)
 		w.want(reconcile.StateAvailable, 0)
 		refused("S2", "there is nothing to adopt")
 	})

@@ -13,8 +13,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// TestUpdatedFirmware: a free drive that the host's operator has updated is erased once more, and is as it shall be then.
-func TestUpdatedFirmware(t *testing.T) {
+func TestFreeDriveIsErasedAfterAFirmwareUpdate(t *testing.T) {
 	withDrive(t, nvmesim.Config{}, func(w *world) {
 		w.check(w.host.Plug(slotOne, nvmesim.Config{Serial: "S1", SanitizeBlock: true, Firmware: "2.0", Steps: 6}))
 		state := func() reconcile.DeviceState {
@@ -37,8 +36,7 @@ func TestUpdatedFirmware(t *testing.T) {
 	})
 }
 
-// TestUnansweredDoubt: as [TestUpdatedFirmware], and the answer to the doubt about the drive is lost.
-func TestUnansweredDoubt(t *testing.T) {
+func TestFirmwareUpdateSurvivesALostReply(t *testing.T) {
 	t.Parallel()
 	for name, fault := range map[string]error{"the connection is lost": driver.ErrBadConn, "the conductor dies": errors.New("dead")} {
 		t.Run(name, func(t *testing.T) {
@@ -65,18 +63,17 @@ func TestUnansweredDoubt(t *testing.T) {
 				pass(3 * time.Minute)
 				w.want(reconcile.StateAvailable, 0)
 				w.check(w.host.Plug(slotOne, nvmesim.Config{Serial: "S1", SanitizeBlock: true, Firmware: "2.0"}))
-				pass(10 * time.Minute)
+				settle(10 * time.Minute)
 				w.want(reconcile.StateAvailable, 0)
 				if !lost {
-					w.t.Error("nobody doubted the drive")
+					w.t.Error("the drive was never marked dirty")
 				}
 			})
 		})
 	}
 }
 
-// TestDoubtIsRepeated: a conductor does not take a doubt about a free drive at first. The drive is erased all the same.
-func TestDoubtIsRepeated(t *testing.T) {
+func TestUnfinishedSanitizeIsRepeatedAfterAConductorOutage(t *testing.T) {
 	inWorld(t, func(w *world) {
 		erases := 0
 		w.check(w.host.Plug(slotOne, nvmesim.Config{Serial: "S1", SanitizeBlock: true, Steps: 8, Interrupt: func(c string) error {
@@ -87,7 +84,7 @@ func TestDoubtIsRepeated(t *testing.T) {
 		}}))
 		w.startConductor()
 		w.startAgent()
-		pass(30 * time.Minute)
+		settle(30 * time.Minute)
 		w.want(reconcile.StateAvailable, 0)
 		w.agent.end()
 		d, err := w.host.Open(slotOne, false)
@@ -100,7 +97,7 @@ func TestDoubtIsRepeated(t *testing.T) {
 		w.startAgent()
 		pass(3 * time.Minute)
 		w.startConductor()
-		pass(30 * time.Minute)
+		settle(30 * time.Minute)
 		w.want(reconcile.StateAvailable, 0)
 		w.agent.end()
 		if erases < 2 {
@@ -109,8 +106,7 @@ func TestDoubtIsRepeated(t *testing.T) {
 	})
 }
 
-// TestAcceptChange: a drive whose firmware a guest changed is taken as it is once an operator adopts it.
-func TestAcceptChange(t *testing.T) {
+func TestAdoptionAcceptsFirmwareChangedByAGuest(t *testing.T) {
 	withDrive(t, nvmesim.Config{}, func(w *world) {
 		request := w.bind()
 		w.check(w.host.Plug(slotOne, nvmesim.Config{Serial: "S1", SanitizeBlock: true, Firmware: "2.0"}))

@@ -10,21 +10,19 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// TestFirstSight: a drive that was never seen is erased without a question only when all of it reads as zeroes, its erase is
-// on record, or somebody has said that its data may go. Any other is not stored, keeps its data, and is named with what to do.
-func TestFirstSight(t *testing.T) {
+func TestNewDriveIsAdmittedOnlyIfEmptyUnusedAndErasable(t *testing.T) {
 	t.Parallel()
 	const secret = "the only copy"
 	good := nvmesim.Config{Serial: "S1", SanitizeBlock: true, NamespaceSize: 4 << 20}
 	for name, tt := range map[string]struct {
 		drive     nvmesim.Config
 		rules     string
-		data      int64 // where it is; 0 for none
+		data      int64 // offset of the data; 0 for none
 		adopt     bool
 		mount     bool
 		secretive bool   // the host does not say who uses it
 		bound     string // to this driver instead of nvme
-		reason    string // why it waits; "" for a drive that is taken
+		reason    string // expected reason; "" if the drive is admitted
 	}{
 		"zeroes":                  {drive: good},
 		"a partition table":       {drive: good, data: 512, reason: "cyborg-agent nvme adopt 0000:01:00.0 --serial S1"},
@@ -56,7 +54,7 @@ func TestFirstSight(t *testing.T) {
 				}
 				w.startConductor()
 				w.startAgent()
-				pass(5 * time.Minute)
+				settle(5 * time.Minute)
 				if name == "no rule selects it" {
 					w.wantNone("")
 					return
@@ -77,9 +75,7 @@ func TestFirstSight(t *testing.T) {
 	}
 }
 
-// TestAdopt: a drive with data is taken once an operator repeats its serial number. Later its record speaks for it, on any
-// address and without the driver's memory of it.
-func TestAdopt(t *testing.T) {
+func TestAdoptionCoversOneDriveAndItsPresentData(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.check(w.host.Plug(slotOne, nvmesim.Config{Serial: "S1", SanitizeBlock: true}))
 		w.check(w.host.Write(slotOne, []byte("data"), 8192))

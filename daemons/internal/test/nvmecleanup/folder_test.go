@@ -14,8 +14,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// TestLostFolder: a guest changes the firmware of its drive, and the folder that says what it was is lost meanwhile.
-func TestLostFolder(t *testing.T) {
+func TestFirmwareChangeIsDetectedWithoutTheStateDirectory(t *testing.T) {
 	withDrive(t, nvmesim.Config{}, func(w *world) {
 		request := w.bind()
 		if err := w.drives.Adopt(w.t.Context(), slotOne, "S1"); err == nil {
@@ -32,14 +31,13 @@ func TestLostFolder(t *testing.T) {
 		pass(3 * time.Minute)
 		w.check(w.host.Plug(slotOne, nvmesim.Config{Serial: "S1", SanitizeBlock: true, Firmware: "6.66"}))
 		w.unbind(request)
-		pass(5 * time.Minute)
+		settle(5 * time.Minute)
 		w.want(reconcile.StateError, 1)
 		w.says("its firmware is 6.66, but was 1.0 when it was assigned")
 	})
 }
 
-// TestLostFolderGuestHost: the folder is lost while a guest has the drive; then the host looks at what the guest has left.
-func TestLostFolderGuestHost(t *testing.T) {
+func TestGuestVolumeIsErasedWithoutTheStateDirectory(t *testing.T) {
 	for _, mounted := range []bool{false, true} {
 		t.Run(fmt.Sprint(mounted), func(t *testing.T) {
 			withDrive(t, nvmesim.Config{}, func(w *world) {
@@ -49,7 +47,7 @@ func TestLostFolderGuestHost(t *testing.T) {
 				w.agent.end()
 				w.check(os.RemoveAll(w.folder))
 				w.startAgent()
-				pass(5 * time.Minute)
+				settle(5 * time.Minute)
 				w.host.Leave(slotOne)
 				if mounted {
 					w.check(w.host.Mount(slotOne, "a volume of the guest"))
@@ -57,15 +55,14 @@ func TestLostFolderGuestHost(t *testing.T) {
 				w.unbind(request)
 				pass(3 * time.Minute)
 				w.host.Leave(slotOne)
-				pass(10 * time.Minute)
+				settle(10 * time.Minute)
 				w.want(reconcile.StateAvailable, 0)
 			})
 		})
 	}
 }
 
-// TestFolderTakesNothing: nothing can be kept of a drive. It is neither read nor erased again and again.
-func TestFolderTakesNothing(t *testing.T) {
+func TestUnwritableStateDirectoryCausesNoEraseLoop(t *testing.T) {
 	t.Parallel()
 	for name, blocked := range map[string]string{"of the drive": "S1@" + slotOne, "of its records": "S1@" + slotOne + "/records.jsonl/x"} {
 		t.Run(name, func(t *testing.T) {
@@ -82,12 +79,12 @@ func TestFolderTakesNothing(t *testing.T) {
 				w.startAgent()
 				pass(30 * time.Second)
 				reads := count.get("before read")
-				pass(3 * time.Hour)
+				settle(3 * time.Hour)
 				if more := count.get("before read"); more > 4*max(reads, 600) || count.get("before admin 0x84") > 4 {
 					w.t.Errorf("%d reads at first, and %d in three hours with %d erases", reads, more, count.get("before admin 0x84"))
 				}
 				w.check(os.RemoveAll(filepath.Join(w.folder, "S1@"+slotOne)))
-				pass(2 * time.Hour)
+				pass(65 * time.Minute) // the pause after a failed save
 				w.want(reconcile.StateAvailable, 0)
 			})
 		})

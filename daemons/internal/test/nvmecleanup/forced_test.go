@@ -14,23 +14,22 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// forced has a guest change the firmware, so that the erase fails, and an operator declare the drive clean.
+// forced fails an erase by changing the firmware, then forces the drive available.
 func (w *world) forced() {
 	request := w.bind()
 	pass(3 * time.Minute)
 	w.check(w.host.Change(slotOne, func(c *nvmesim.Config) { c.Firmware = "2.0" }))
 	w.unbind(request)
-	pass(10 * time.Minute)
+	settle(10 * time.Minute)
 	w.want(reconcile.StateError, 1)
 	w.check(w.store.ForceAvailable(w.t.Context(), w.device(slotOne).UUID))
 	pass(3 * time.Minute)
-	w.check(w.host.Bind(w.t.Context(), slotOne, "nvme")) // the operator: it had none since its erase failed
-	pass(10 * time.Minute)
+	w.check(w.host.Bind(w.t.Context(), slotOne, "nvme")) // a failed erase leaves the drive unbound
+	settle(10 * time.Minute)
 	w.want(reconcile.StateAvailable, 0)
 }
 
-// TestForcedThen: forced, then other everyday events.
-func TestForcedThen(t *testing.T) {
+func TestForcedDriveStaysInService(t *testing.T) {
 	for name, play := range map[string]func(*world){
 		"reboot":         func(w *world) { w.agent.end(); w.host.Reboot(); w.startAgent() },
 		"lost folder":    func(w *world) { w.agent.end(); w.check(os.RemoveAll(w.folder)); w.startAgent() },
@@ -65,33 +64,30 @@ func TestForcedThen(t *testing.T) {
 			withDrive(t, nvmesim.Config{}, func(w *world) {
 				w.forced()
 				play(w)
-				pass(15 * time.Minute)
+				settle(15 * time.Minute)
 				w.want(reconcile.StateAvailable, 0)
-				pass(2 * time.Hour)
+				settle(2 * time.Hour)
 				w.want(reconcile.StateAvailable, 0)
 			})
 		})
 	}
 }
 
-// TestForcedThenStaged: a drive that was declared clean gets an update from its operator, which the next guest's start brings.
-func TestForcedThenStaged(t *testing.T) {
+func TestForcedDriveAcceptsFirmwareStagedByTheOperator(t *testing.T) {
 	withDrive(t, nvmesim.Config{}, func(w *world) {
 		w.forced()
 		w.check(w.host.Change(slotOne, func(c *nvmesim.Config) { c.NextFirmware = "3.0" }))
-		pass(10 * time.Minute)
+		settle(10 * time.Minute)
 		request := w.bind()
 		w.check(w.host.Change(slotOne, func(c *nvmesim.Config) { c.NextFirmware, c.Firmware = "", "3.0" }))
 		pass(3 * time.Minute)
 		w.unbind(request)
-		pass(10 * time.Minute)
+		settle(10 * time.Minute)
 		w.want(reconcile.StateAvailable, 0)
 	})
 }
 
-// TestForcedThenNamespaces: a guest changes the namespaces of a drive, also of one that was declared clean. The next one gets
-// it as it was.
-func TestForcedThenNamespaces(t *testing.T) {
+func TestNamespacesAreRestoredAlsoOnAForcedDrive(t *testing.T) {
 	for _, forced := range []bool{false, true} {
 		t.Run(fmt.Sprint(forced), func(t *testing.T) {
 			withDrive(t, nvmesim.Config{Manage: true}, func(w *world) {
@@ -113,7 +109,7 @@ func TestForcedThenNamespaces(t *testing.T) {
 				pass(3 * time.Minute)
 				w.check(w.host.Change(slotOne, func(c *nvmesim.Config) { c.Namespaces, c.NamespaceSize, c.Free = 1, 256<<10, 768<<10 }))
 				w.unbind(request)
-				pass(10 * time.Minute)
+				settle(10 * time.Minute)
 				w.want(reconcile.StateAvailable, 0)
 				if after := layout(); after != before {
 					w.t.Errorf("the next guest gets %s, was %s", after, before)
@@ -123,9 +119,7 @@ func TestForcedThenNamespaces(t *testing.T) {
 	}
 }
 
-// TestForcedThenGuestStages: forced; then a guest stages firmware for the drive's next reset, which the guest after it would
-// run with.
-func TestForcedThenGuestStages(t *testing.T) {
+func TestFirmwareStagedByAGuestFailsTheErase(t *testing.T) {
 	for _, forced := range []bool{false, true} {
 		t.Run(fmt.Sprint(forced), func(t *testing.T) {
 			withDrive(t, nvmesim.Config{}, func(w *world) {
@@ -136,23 +130,21 @@ func TestForcedThenGuestStages(t *testing.T) {
 				pass(3 * time.Minute)
 				w.check(w.host.Change(slotOne, func(c *nvmesim.Config) { c.NextFirmware = "evil" }))
 				w.unbind(request)
-				pass(10 * time.Minute)
+				settle(10 * time.Minute)
 				w.want(reconcile.StateError, 1)
 			})
 		})
 	}
 }
 
-// TestForcedWhileAway: a drive goes missing with an erase owed, appears in another slot, and its old row is disabled and
-// declared clean. It has a guest in the new slot, and comes back.
-func TestForcedWhileAway(t *testing.T) {
+func TestDriveForcedWhileInAnotherSlotLeaksNoData(t *testing.T) {
 	withDrive(t, nvmesim.Config{}, func(w *world) {
 		first := w.bind()
 		pass(2 * time.Minute)
 		w.agent.end()
 		w.unbind(first)
 		w.move(slotOne, slotTwo)
-		pass(2 * time.Hour)
+		pass(65 * time.Minute)
 		old := w.device(slotOne)
 		if old.State != reconcile.StateError {
 			w.t.Fatalf("old row %q", old.State)
@@ -160,7 +152,7 @@ func TestForcedWhileAway(t *testing.T) {
 		_, err := w.store.SetDeviceStatus(w.t.Context(), old.UUID, reconcile.StatusMaintaining)
 		w.check(err)
 		w.check(w.store.ForceAvailable(w.t.Context(), old.UUID))
-		pass(10 * time.Minute)
+		settle(10 * time.Minute)
 		w.t.Logf("old row after force: %q", w.device(slotOne).State)
 		request, state := w.bindOn(hostname, slotTwo)
 		if state != arq.Bound {
@@ -175,70 +167,66 @@ func TestForcedWhileAway(t *testing.T) {
 		w.move(slotTwo, slotOne)
 		_, err = w.store.SetDeviceStatus(w.t.Context(), old.UUID, reconcile.StatusEnabled)
 		w.check(err)
-		pass(time.Hour)
+		settle(time.Hour)
 		if _, state := w.bindOn(hostname, slotOne); state == arq.Bound && w.host.Holds(slotOne, secret) {
 			w.t.Error("the next guest can read what the last one wrote")
 		}
 	})
 }
 
-// TestForcedForAnother: S1 failed in slot one and is a data disk of the host in slot two since. S2, which took its place,
-// dies; the operator puts S1 there and declares S2 done with, as docs/nvme.md says: "the old device goes, and the new drive is
-// looked at".
-func TestForcedForAnother(t *testing.T) {
+func TestForcingAReplacedDriveKeepsTheNewDrivesData(t *testing.T) {
 	withDrive(t, nvmesim.Config{}, func(w *world) {
 		request := w.bind()
 		pass(2 * time.Minute)
 		w.check(w.host.Change(slotOne, func(c *nvmesim.Config) { c.Firmware = "2.0" }))
 		w.unbind(request)
-		pass(5 * time.Minute)
+		settle(5 * time.Minute)
 		w.want(reconcile.StateError, 1)
 		w.check(w.host.Plug(slotOne, nvmesim.Config{Serial: "S2", SanitizeBlock: true, Steps: 3}))
 		pass(3 * time.Minute)
 		w.check(w.store.ForceAvailable(w.t.Context(), w.device(slotOne).UUID))
-		pass(10 * time.Minute)
+		settle(10 * time.Minute)
 		w.want(reconcile.StateAvailable, 0)
 		w.check(w.host.Plug(slotTwo, nvmesim.Config{Serial: "S1", Firmware: "2.0", SanitizeBlock: true, Steps: 3}))
 		w.check(w.host.Mount(slotTwo, "/srv"))
-		pass(10 * time.Minute)
+		settle(10 * time.Minute)
 		w.check(w.host.Change(slotOne, func(c *nvmesim.Config) { c.Fail = true }))
 		request = w.bind()
 		pass(2 * time.Minute)
 		w.unbind(request)
-		pass(10 * time.Minute)
+		settle(10 * time.Minute)
 		w.want(reconcile.StateError, 1)
 		w.host.Pull(slotTwo)
 		w.check(w.host.Plug(slotOne, nvmesim.Config{Serial: "S1", Firmware: "2.0", SanitizeBlock: true, Steps: 3}))
 		w.check(w.host.Write(slotOne, []byte("of the operator"), 8192))
-		pass(10 * time.Minute)
+		settle(10 * time.Minute)
 		w.says("another drive is at the address")
 		w.check(w.store.ForceAvailable(w.t.Context(), w.device(slotOne).UUID))
-		pass(time.Hour)
+		settle(time.Hour)
 		if !w.host.Holds(slotOne, []byte("of the operator")) {
 			w.t.Error("the operator's data is gone")
 		}
 	})
 }
 
-// TestForcedSoon: a drive is declared clean while a report of its host is on the way, which puts it on offer, and has a guest
-// before the agent looks again. That one is not blamed for what the guest before it changed.
-func TestForcedSoon(t *testing.T) {
+func TestForcedDriveBoundBeforeTheNextPassStaysInService(t *testing.T) {
 	withDrive(t, nvmesim.Config{}, func(w *world) {
 		request := w.bind()
 		pass(3 * time.Minute)
 		w.check(w.host.Change(slotOne, func(c *nvmesim.Config) { c.Firmware = "2.0" }))
 		w.unbind(request)
-		pass(time.Hour + 20*time.Second)
+		settle(time.Hour)
+		pass(20 * time.Second)
 		w.want(reconcile.StateError, 1)
 		w.check(w.store.ForceAvailable(w.t.Context(), w.device(slotOne).UUID))
 		_, err := w.db.Exec("UPDATE deployables SET rp_uuid = ?", reconcile.ProviderUUID(hostname+"_"+slotOne))
 		w.check(err)
 		request = w.bind()
 		w.check(w.host.Assign(slotOne, uuid.NewString()))
-		pass(10 * time.Minute)
+		settle(10 * time.Minute)
 		w.host.Leave(slotOne)
 		w.unbind(request)
-		pass(10 * time.Minute)
+		settle(10 * time.Minute)
 		w.want(reconcile.StateAvailable, 0)
 	})
 }

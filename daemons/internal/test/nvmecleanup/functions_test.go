@@ -14,7 +14,7 @@ import (
 
 const card = "0000:01:00."
 
-// functions adds .1 to .3 of the card; erases counts by function.
+// functions replaces the drive with one that has four functions, and counts later erases by address.
 func (w *world) functions() (erases *counter) {
 	erases = &counter{}
 	w.host.Pull(slotOne)
@@ -27,7 +27,7 @@ func (w *world) functions() (erases *counter) {
 			return nil
 		}}))
 	}
-	pass(20 * time.Minute)
+	settle(20 * time.Minute)
 	for i := range 4 {
 		if d := w.device(fmt.Sprint(card, i)); d.State != reconcile.StateAvailable {
 			w.t.Fatalf("%d is %q", i, d.State)
@@ -37,8 +37,7 @@ func (w *world) functions() (erases *counter) {
 	return erases
 }
 
-// TestOneSubsystem: two controllers of one drive have its serial number. It is erased through one of them at a time.
-func TestOneSubsystem(t *testing.T) {
+func TestControllersOfOneDriveAreErasedInTurn(t *testing.T) {
 	inWorld(t, func(w *world) {
 		var order []string
 		for _, address := range []string{slotOne, "0000:01:00.1"} {
@@ -54,7 +53,7 @@ func TestOneSubsystem(t *testing.T) {
 		}
 		w.startConductor()
 		w.startAgent()
-		pass(5 * time.Minute)
+		settle(5 * time.Minute)
 		w.agent.end()
 		if len(order) != 4 || order[0][6:] != order[1][4:] || order[2][6:] != order[3][4:] {
 			w.t.Errorf("not one after the other: %q", order)
@@ -62,18 +61,16 @@ func TestOneSubsystem(t *testing.T) {
 	})
 }
 
-// TestTwoPorts: the machine starts again, a port of a drive gets a guest, and the agent starts again. The other port stays in
-// service.
-func TestTwoPorts(t *testing.T) {
+func TestAllocatingOneControllerKeepsTheOtherInService(t *testing.T) {
 	for _, pending := range []bool{false, true} {
 		t.Run(fmt.Sprint(pending), func(t *testing.T) {
 			withDrive(t, nvmesim.Config{}, func(w *world) {
 				w.check(w.host.Plug(slotTwo, nvmesim.Config{Serial: "S1", SanitizeBlock: true}))
-				pass(20 * time.Minute)
+				settle(20 * time.Minute)
 				w.agent.end()
 				w.host.Reboot()
 				w.startAgent()
-				pass(10 * time.Minute)
+				settle(10 * time.Minute)
 				_, state := w.bindOn(hostname, slotOne)
 				if state != arq.Bound {
 					w.t.Fatal(state)
@@ -90,7 +87,7 @@ func TestTwoPorts(t *testing.T) {
 				if pending {
 					w.unbind(two)
 				}
-				pass(2 * time.Hour)
+				settle(2 * time.Hour)
 				if d := w.device(slotTwo); d.State != reconcile.StateAvailable || d.Deployables[0].Offer == "" {
 					w.t.Errorf("the other port is %q", d.State)
 				}
@@ -99,13 +96,12 @@ func TestTwoPorts(t *testing.T) {
 	}
 }
 
-// TestFunctionMounted: the host uses one function; the others stay on offer.
-func TestFunctionMounted(t *testing.T) {
+func TestMountingOneFunctionKeepsTheOthersSchedulable(t *testing.T) {
 	withDrive(t, nvmesim.Config{}, func(w *world) {
 		erases := w.functions()
 		w.check(w.host.Mount(card+"0", "/srv"))
 		for range 12 {
-			pass(5 * time.Minute)
+			settle(5 * time.Minute)
 			for i := 1; i < 4; i++ {
 				if d := w.device(fmt.Sprint(card, i)); d.State != reconcile.StateAvailable || d.Deployables[0].Offer == "" {
 					w.t.Errorf("function %d is %q", i, d.State)
@@ -118,9 +114,7 @@ func TestFunctionMounted(t *testing.T) {
 	})
 }
 
-// TestFunctionLeft: a guest leaves a function, and the host looks at its volume for minutes; the others stay on offer and are
-// not erased.
-func TestFunctionLeft(t *testing.T) {
+func TestReleasingOneFunctionErasesOnlyThatFunction(t *testing.T) {
 	withDrive(t, nvmesim.Config{}, func(w *world) {
 		erases := w.functions()
 		request, state := w.bindOn(hostname, card+"1")
@@ -145,7 +139,7 @@ func TestFunctionLeft(t *testing.T) {
 			}
 		}
 		w.host.Leave(card + "1")
-		pass(20 * time.Minute)
+		settle(20 * time.Minute)
 		for _, i := range []string{"0", "1", "3"} {
 			if d := w.device(card + i); d.State != reconcile.StateAvailable {
 				w.t.Errorf("later: function %s is %q", i, d.State)
@@ -159,16 +153,14 @@ func TestFunctionLeft(t *testing.T) {
 		}
 		w.host.Leave(card + "2")
 		w.unbind(other)
-		pass(10 * time.Minute)
+		settle(10 * time.Minute)
 		if d := w.device(card + "2"); d.State != reconcile.StateAvailable {
 			w.t.Errorf("at the end: %q", d.State)
 		}
 	})
 }
 
-// TestLateFunctions: the machine starts, and the virtual functions of a card are made a minute later. One has a guest that is
-// shut off; the physical one waits for its erase.
-func TestLateFunctions(t *testing.T) {
+func TestFunctionsThatAppearLateKeepTheirState(t *testing.T) {
 	withDrive(t, nvmesim.Config{}, func(w *world) {
 		w.functions()
 		zero, state := w.bindOn(hostname, card+"0")
@@ -186,7 +178,7 @@ func TestLateFunctions(t *testing.T) {
 		w.startAgent()
 		pass(time.Minute)
 		w.check(w.host.Plug(card+"1", nvmesim.Config{Serial: "S9", SanitizeBlock: true}))
-		pass(20 * time.Minute)
+		settle(20 * time.Minute)
 		for i, want := range []reconcile.DeviceState{reconcile.StateAvailable, reconcile.StateAllocated, reconcile.StateAvailable, reconcile.StateAvailable} {
 			if d := w.device(fmt.Sprint(card, i)); d.State != want {
 				w.t.Errorf("function %d is %q, want %q", i, d.State, want)
@@ -195,8 +187,7 @@ func TestLateFunctions(t *testing.T) {
 	})
 }
 
-// TestFunctionsRestart: one function has a guest, one is being erased, one is free, and the agent and the machine start again.
-func TestFunctionsRestart(t *testing.T) {
+func TestRestartErasesOnlyTheReleasedFunction(t *testing.T) {
 	for _, reboot := range []bool{false, true} {
 		t.Run(fmt.Sprint(reboot), func(t *testing.T) {
 			withDrive(t, nvmesim.Config{}, func(w *world) {
@@ -217,7 +208,7 @@ func TestFunctionsRestart(t *testing.T) {
 					w.host.Reboot()
 				}
 				w.startAgent()
-				pass(20 * time.Minute)
+				settle(20 * time.Minute)
 				for i, want := range []reconcile.DeviceState{reconcile.StateAvailable, reconcile.StateAvailable, reconcile.StateAllocated, reconcile.StateAvailable} {
 					if d := w.device(fmt.Sprint(card, i)); d.State != want {
 						w.t.Errorf("function %d is %q, want %q", i, d.State, want)

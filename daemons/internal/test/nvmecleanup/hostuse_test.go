@@ -10,9 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/reconciletest"
 )
 
-// TestDataOfOthersStays: somebody else than a guest of this cloud writes to a drive, in every way that gets past the rules for
-// drives that were never seen. The data stays on the drive, and no guest is offered it.
-func TestDataOfOthersStays(t *testing.T) {
+func TestHostDataIsNeitherErasedNorScheduled(t *testing.T) {
 	t.Parallel()
 	const data = "the only copy"
 	s1 := nvmesim.Config{Serial: "S1", SanitizeBlock: true}
@@ -21,9 +19,9 @@ func TestDataOfOthersStays(t *testing.T) {
 		w.check(w.host.Write(address, []byte(data), 8192))
 	}
 	for name, tt := range map[string]struct {
-		play func(*world) // begins with a free drive at slotOne, and ends when nobody uses the drive any more
-		new  bool         // it begins with nothing
-		at   string       // where the data is then; "" for slotOne
+		play func(*world) // starts with a free drive at slotOne and ends with the drive unused
+		new  bool         // start without a drive
+		at   string       // final address of the data; "" for slotOne
 	}{
 		"mounted, and the card moved": {at: slotTwo, play: func(w *world) {
 			mount(w, slotOne)
@@ -38,21 +36,21 @@ func TestDataOfOthersStays(t *testing.T) {
 			w.check(w.host.Move(map[string]string{slotOne: slotTwo}))
 			mount(w, slotTwo)
 			w.startAgent()
-			pass(2 * time.Hour)
+			settle(2 * time.Hour)
 			w.host.Leave(slotTwo)
 		}},
 		"mounted while no conductor answers": {play: func(w *world) {
 			w.conductor.end()
 			mount(w, slotOne)
-			pass(10 * time.Minute)
+			settle(10 * time.Minute)
 			w.host.Leave(slotOne)
 			pass(2 * time.Minute)
 			w.startConductor()
 		}},
-		"mounted while Placement is away": {play: func(w *world) {
+		"mounted while Placement is unreachable": {play: func(w *world) {
 			w.away.Store(true)
 			mount(w, slotOne)
-			pass(10 * time.Minute)
+			settle(10 * time.Minute)
 			w.host.Leave(slotOne)
 			pass(2 * time.Minute)
 			w.away.Store(false)
@@ -61,9 +59,9 @@ func TestDataOfOthersStays(t *testing.T) {
 			w.unbind(w.bind())
 			pass(3 * time.Second)
 			w.down.Store(true)
-			pass(10 * time.Minute)
+			settle(10 * time.Minute)
 			mount(w, slotOne)
-			pass(10 * time.Minute)
+			settle(10 * time.Minute)
 			w.host.Leave(slotOne)
 			w.down.Store(false)
 		}},
@@ -74,19 +72,19 @@ func TestDataOfOthersStays(t *testing.T) {
 			w.check(w.host.Plug(slotOne, updated))
 			mount(w, slotOne)
 			w.startAgent()
-			pass(10 * time.Minute)
+			settle(10 * time.Minute)
 			w.host.Leave(slotOne)
 		}},
 		"in a pool that Linux does not name": {play: func(w *world) {
 			w.host.Secretive = true
 			mount(w, slotOne)
-			pass(10 * time.Minute)
+			settle(10 * time.Minute)
 			w.host.Leave(slotOne)
 		}},
 		"with a guest that was started by hand": {play: func(w *world) {
 			w.check(w.host.Assign(slotOne, "a guest of virsh"))
 			w.check(w.host.Write(slotOne, []byte(data), 8192))
-			pass(time.Hour)
+			settle(time.Hour)
 			w.host.Leave(slotOne)
 		}},
 		"exchanged behind vfio-pci between two passes": {play: func(w *world) {
@@ -101,7 +99,7 @@ func TestDataOfOthersStays(t *testing.T) {
 			w.rules = `{"vendor_id": "1234"}`
 			w.startAgent()
 			mount(w, slotOne)
-			pass(time.Hour)
+			settle(time.Hour)
 			w.agent.end()
 			w.host.Reboot()
 			w.rules = "{}"
@@ -121,7 +119,7 @@ func TestDataOfOthersStays(t *testing.T) {
 				if reads++; reads == 350 {
 					go func() {
 						mount(w, slotOne)
-						_, _ = w.drives.Discover(w.t.Context()) // a pass, of which a real reading takes dozens
+						_, _ = w.drives.Discover(w.t.Context()) // a real full read spans dozens of passes
 						w.host.Leave(slotOne)
 					}()
 				}
@@ -142,19 +140,19 @@ func TestDataOfOthersStays(t *testing.T) {
 					w.want(reconcile.StateAvailable, 0)
 				}
 				tt.play(w)
-				pass(30 * time.Minute)
+				settle(30 * time.Minute)
 				at := slotOne
 				if tt.at != "" {
 					at = tt.at
 				}
 				if !w.host.Holds(at, []byte(data)) {
-					w.t.Errorf("it is gone; the driver says %+v", w.drives.Drives())
+					w.t.Errorf("it is gone; status: %+v", w.drives.Drives())
 				}
 				have, err := w.store.Inventory(w.t.Context(), hostname)
 				w.check(err)
 				for _, d := range have.Devices {
 					if d.State == reconcile.StateAvailable && strings.Contains(d.Deployables[0].Name, at) {
-						w.t.Errorf("a guest can have it; the driver says %+v", w.drives.Drives())
+						w.t.Errorf("a guest can have it; status: %+v", w.drives.Drives())
 					}
 				}
 			})
@@ -162,9 +160,7 @@ func TestDataOfOthersStays(t *testing.T) {
 	}
 }
 
-// TestHostTakesDrive: somebody mounts a free drive on the host. It is not offered any more, and is not erased without a question
-// after that.
-func TestHostTakesDrive(t *testing.T) {
+func TestMountedFreeDriveWaitsForAdoption(t *testing.T) {
 	withDrive(t, nvmesim.Config{}, func(w *world) {
 		w.check(w.host.Mount(slotOne, "/srv"))
 		w.check(w.host.Write(slotOne, []byte("of the operator"), 8192))
@@ -173,7 +169,7 @@ func TestHostTakesDrive(t *testing.T) {
 		w.host.Leave(slotOne)
 		w.agent.end()
 		w.startAgent()
-		pass(time.Hour)
+		settle(time.Hour)
 		w.wantNone("cyborg-agent nvme adopt")
 		if !w.host.Holds(slotOne, []byte("of the operator")) {
 			w.t.Error("its data is gone")
@@ -181,19 +177,17 @@ func TestHostTakesDrive(t *testing.T) {
 	})
 }
 
-// TestFilledMeanwhile: a drive was empty when it was seen, nova-compute has no provider for an hour, and somebody uses the drive
-// until then.
-func TestFilledMeanwhile(t *testing.T) {
+func TestDriveFilledBeforeItsFirstEraseKeepsItsData(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.placement = &reconciletest.Placement{}
 		w.check(w.host.Plug(slotOne, nvmesim.Config{Serial: "S1", SanitizeBlock: true}))
 		w.startConductor()
 		w.startAgent()
-		pass(time.Hour)
+		settle(time.Hour)
 		w.check(w.host.Write(slotOne, []byte("the only copy"), 8192))
 		_, err := w.placement.CreateProvider("", hostname, "")
 		w.check(err)
-		pass(10 * time.Minute)
+		settle(10 * time.Minute)
 		w.want(reconcile.StateError, 1)
 		w.says("it was empty when it was admitted, but now holds")
 		if !w.host.Holds(slotOne, []byte("the only copy")) {
@@ -202,24 +196,23 @@ func TestFilledMeanwhile(t *testing.T) {
 	})
 }
 
-// TestOddSerial: the host uses a free drive until the agent has ended. Its serial number is like the names in the agent's folder.
-func TestOddSerial(t *testing.T) {
+func TestHostUseIsRememberedForASerialWithAnAtSign(t *testing.T) {
 	for _, serial := range []string{"S2", "S@2"} {
 		t.Run(serial, func(t *testing.T) {
 			withDrive(t, nvmesim.Config{}, func(w *world) {
 				w.host.Pull(slotOne)
 				w.check(w.host.Plug(slotTwo, nvmesim.Config{Serial: serial, SanitizeBlock: true}))
-				pass(20 * time.Minute)
+				settle(20 * time.Minute)
 				if d := w.device(slotTwo); d.State != reconcile.StateAvailable {
 					w.t.Fatal(d.State)
 				}
 				w.check(w.host.Mount(slotTwo, "/srv"))
 				w.check(w.host.Write(slotTwo, []byte("of the operator"), 8192))
-				pass(20 * time.Minute)
+				settle(20 * time.Minute)
 				w.agent.end()
 				w.host.Leave(slotTwo)
 				w.startAgent()
-				pass(time.Hour)
+				settle(time.Hour)
 				if !w.host.Holds(slotTwo, []byte("of the operator")) {
 					w.t.Error("the operator's data is gone")
 				}
@@ -228,9 +221,7 @@ func TestOddSerial(t *testing.T) {
 	}
 }
 
-// TestDisabled: a disabled free drive: the operator uses it on the host, or it is in another slot for a while, and enables it
-// again.
-func TestDisabled(t *testing.T) {
+func TestDisabledDriveIsRecheckedWhenEnabled(t *testing.T) {
 	for name, moved := range map[string]bool{"mounted": false, "moved": true} {
 		t.Run(name, func(t *testing.T) {
 			withDrive(t, nvmesim.Config{}, func(w *world) {
@@ -244,15 +235,15 @@ func TestDisabled(t *testing.T) {
 				} else {
 					w.check(w.host.Mount(slotOne, "/srv"))
 					w.check(w.host.Write(slotOne, []byte("of the operator"), 8192))
-					pass(5 * time.Minute)
+					settle(5 * time.Minute)
 					w.host.Leave(slotOne)
-					pass(5 * time.Minute)
+					settle(5 * time.Minute)
 				}
 				if w.device(slotOne).UUID != "" {
 					_, err = w.store.SetDeviceStatus(w.t.Context(), w.device(slotOne).UUID, reconcile.StatusEnabled)
 					w.check(err)
 				}
-				pass(2 * time.Hour)
+				settle(2 * time.Hour)
 				if moved {
 					w.want(reconcile.StateAvailable, 0)
 					return
@@ -261,7 +252,7 @@ func TestDisabled(t *testing.T) {
 					w.t.Error("the operator's data is gone")
 				}
 				if d := w.device(slotOne); d.UUID != "" && d.Deployables[0].Offer != "" {
-					w.t.Error("on offer with the operator's data")
+					w.t.Error("schedulable with the operator's data")
 				}
 			})
 		})

@@ -10,12 +10,10 @@ import (
 	"github.com/google/uuid"
 )
 
-// eraseCalls are the calls of one erase: the agent looks, by itself or because it is told to, and the drive comes on offer
-// with the report after its end.
+// eraseCalls matches the RPCs of one erase, from the agent's pass to the report that makes the drive schedulable.
 var eraseCalls = regexp.MustCompile(`(cleanup_device|DeviceList\.get_by_hostname) (.* )?DeviceCleanup\.begin (.* )?DeviceCleanup\.finish (.* )?report_data`)
 
-// TestInteropPythonAPIDeletes: the API of Cyborg 17 deletes the request of a drive. It frees the attach handle and knows of
-// no erase. Our conductor and agent erase the drive all the same, and nobody gets it before.
+// The Cyborg 17 API frees the attach handle without an erase. The drive must still be erased before its next bind.
 func TestInteropPythonAPIDeletes(t *testing.T) {
 	c := newCloud(t)
 	c.offered()

@@ -68,7 +68,7 @@ func (c *cloud) startAgent() {
 	c.Run("agent", agentcmd.Daemon{Sysfs: dir, Drives: c.host}.Main, "agent.conf")
 }
 
-// logs help to see why something did not come.
+// logs returns the logs to print after a timeout.
 func (c *cloud) logs() []string {
 	return []string{c.GoLog("conductor"), c.GoLog("agent"), c.File("api.log")}
 }
@@ -100,7 +100,7 @@ func (c *cloud) use(guest string, secret []byte) {
 	}
 }
 
-// reserved is how many drives of the host Placement gives to nobody; -1 where it knows none.
+// reserved returns the number of reserved drives in Placement, or -1 if there is no inventory.
 func (c *cloud) reserved() int {
 	c.T.Helper()
 	status, answer := c.Placement(http.MethodGet, "/resource_providers/"+c.provider+"/inventories/CUSTOM_NVME", nil)
@@ -111,7 +111,7 @@ func (c *cloud) reserved() int {
 	return int(n)
 }
 
-// offered waits until Placement gives the drive to whoever asks.
+// offered waits until the drive is schedulable.
 func (c *cloud) offered() {
 	c.T.Helper()
 	c.Until("the drive is on offer", func() bool { return c.reserved() == 0 }, c.logs()...)

@@ -15,8 +15,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
-// trail is what becomes of the only drive: its state, its attach handle, and what Placement has reserved of it. MariaDB
-// itself writes it down with every change, so nothing is too short to be seen.
+// trail records every change of the drive's state, attach handle and reservation. MariaDB writes it, so no brief state
+// is missed.
 type trail struct {
 	t  *testing.T
 	db *sql.DB
@@ -78,7 +78,7 @@ type calls struct {
 	seen []string
 }
 
-// listen has a queue of its own beside those of the services.
+// listen records RPCs through an additional queue.
 func listen(s *peerstack.Stack) *calls {
 	s.T.Helper()
 	bus := os.Getenv("CYBORG_TEST_AMQP_URL")
@@ -141,7 +141,7 @@ func (c *calls) add(t *testing.T, body []byte) {
 	c.seen = append(c.seen, name)
 }
 
-// String are the calls so far, with blanks between them.
+// String returns the calls so far, separated by spaces.
 func (c *calls) String() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()

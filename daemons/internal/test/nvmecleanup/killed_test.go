@@ -32,15 +32,15 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )
 
-// These make the test binary a daemon that can be killed: its name, the socket of the machine with the drives, and the root
-// of that one's PCI tree.
+// These variables turn the test binary into a daemon. They give the program name, the socket of the simulated machine
+// and the sysfs root.
 const (
 	daemonVariable  = "CYBORG_CUSTODY_DAEMON"
 	machineVariable = "CYBORG_CUSTODY_MACHINE"
 	treeVariable    = "CYBORG_CUSTODY_TREE"
 )
 
-// beDaemon runs a daemon where this process was started as one.
+// beDaemon runs a daemon and exits if daemonVariable is set.
 func beDaemon() {
 	name := os.Getenv(daemonVariable)
 	if name == "" {
@@ -94,7 +94,7 @@ func TestIntegrationKilled(t *testing.T) {
 			t.Fatal(err)
 		}
 		victims := [][]string{{agentcmd.Program}, {conductorcmd.Program}, {agentcmd.Program, conductorcmd.Program}}[random.IntN(3)]
-		c.kill(agentcmd.Program) // its next start looks at once, so that the erase is under way when it is killed
+		c.kill(agentcmd.Program) // the restart begins the erase at once
 		c.start(agentcmd.Program)
 		<-time.After(time.Duration(random.IntN(2500)) * time.Millisecond)
 		for _, name := range victims {
@@ -145,7 +145,8 @@ func newProcesses(t testing.TB, plug func(func(address string, drive nvmesim.Con
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/placement/", http.StripPrefix("/placement", memory.New(c.placement)))
-	mux.HandleFunc("/nova/", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(`{"events": []}`)) })
+	mux.HandleFunc("GET /nova/", http.NotFound) // Nova knows no server
+	mux.HandleFunc("POST /nova/", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(`{"events": []}`)) })
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
 	text := fmt.Sprintf("[DEFAULT]\nhost = %[1]s\ntransport_url = %[2]s\nrpc_response_timeout = 5\nstate_path = %[3]s\n"+
@@ -206,7 +207,7 @@ func (c *processes) kill(name string) {
 	_ = c.daemons[name].Wait() // killed
 }
 
-// device is the only one, as stored; its State is unset while there is none.
+// device returns the only stored device, or the zero value.
 func (c *processes) device() reconcile.Device {
 	c.Helper()
 	have, err := c.store.Inventory(context.Background(), hostname)
@@ -236,7 +237,7 @@ func (c *processes) available() {
 	}
 }
 
-// bind gives the drive to a request, as a conductor does that nobody kills.
+// bind binds the drive directly in the database.
 func (c *processes) bind() (request string) {
 	c.Helper()
 	made, err := c.store.CreateARQs(c.Context(), []arq.New{{ProfileID: c.profile, ProjectID: "p"}})

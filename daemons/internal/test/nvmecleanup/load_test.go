@@ -13,7 +13,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// BenchmarkAgentErases64Drives measures what the process of an agent takes of a core while 64 drives are erased.
+// BenchmarkAgentErases64Drives measures the agent's CPU use while it erases 64 drives.
 func BenchmarkAgentErases64Drives(b *testing.B) {
 	const drives, time64 = 64, 60 * time.Second
 	p := newProcesses(b, func(add func(string, nvmesim.Config)) {
@@ -39,7 +39,7 @@ func BenchmarkAgentErases64Drives(b *testing.B) {
 			b.Fatalf("%d drives are being erased: %s", cleaning, p.logs[agentcmd.Program])
 		}
 	}
-	<-time.After(20 * time.Second) // first looks are over
+	<-time.After(20 * time.Second) // skip the inspections
 	for b.Loop() {
 		before := p.cpu(b, agentcmd.Program)
 		<-time.After(time64)

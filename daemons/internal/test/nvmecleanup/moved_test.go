@@ -18,19 +18,19 @@ import (
 
 const slotTwo = "0000:02:00.0"
 
-// move starts the machine again, with a drive in another slot.
+// move reboots the host with a drive in another slot.
 func (w *world) move(from, to string) {
 	w.agent.end()
 	w.host.Reboot()
 	w.check(w.host.Move(map[string]string{from: to}))
 	w.startAgent()
-	pass(10 * time.Minute)
+	settle(10 * time.Minute)
 }
 
 // second is another host.
 const second = "compute-2"
 
-// on has the next agent be that of another machine; the function goes back.
+// on makes the next agent run on another machine, until back is called.
 func (w *world) on(named string) (back func()) {
 	host, folder, before := w.host, w.folder, w.named
 	w.host, w.folder, w.named = &simhost.Host{}, filepath.Join(filepath.Dir(folder), named), named
@@ -41,16 +41,14 @@ func (w *world) on(named string) (back func()) {
 	return func() { w.host, w.folder, w.named = host, folder, before }
 }
 
-// TestMoved: a drive has a guest that is shut off, and the machine starts with the drive somewhere else, or under another name.
-// Its data is kept, whatever is stored at the new place.
-func TestMoved(t *testing.T) {
+func TestMovedAllocatedDriveKeepsItsData(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		second bool              // another drive is there as well
 		to     map[string]string // where the drives are afterwards
 		bound  string            // the driver that has them; "" for nvme
-		named  string            // the host from then on; "" for no other name
-		gone   bool              // and its former provider is
+		named  string            // new host name; "" keeps it
+		gone   bool              // the former provider is deleted
 		reason string
 	}{
 		"another address":                {to: map[string]string{slotOne: slotTwo}, reason: "still allocated at its former address, " + slotOne},
@@ -94,7 +92,7 @@ func TestMoved(t *testing.T) {
 					pass(90 * time.Second)
 					w.check(w.drives.Adopt(w.t.Context(), is, "S1"))
 				}
-				pass(3 * time.Hour)
+				settle(3 * time.Hour)
 				if !w.host.Holds(is, []byte("of the guest")) {
 					w.t.Error("its data is gone")
 				}
@@ -104,10 +102,10 @@ func TestMoved(t *testing.T) {
 	}
 }
 
-// TestMovedOften: a drive changes its slot again and again, with a guest each time.
-func TestMovedOften(t *testing.T) {
+func TestRepeatedlyMovedDriveIsErasedAfterEachGuest(t *testing.T) {
 	for _, late := range []bool{false, true} { // the request is deleted once the drive is back
 		t.Run(fmt.Sprint(late), func(t *testing.T) {
+			skipIfSlow(t)
 			withDrive(t, nvmesim.Config{}, func(w *world) {
 				at, to := slotOne, slotTwo
 				for i := range 6 {
@@ -128,7 +126,7 @@ func TestMovedOften(t *testing.T) {
 						w.move(to, at)
 					}
 					w.unbind(request)
-					pass(5 * time.Minute)
+					settle(5 * time.Minute)
 					if w.host.Holds(at, secret) {
 						w.t.Errorf("%d: not erased", i)
 					}
@@ -141,8 +139,7 @@ func TestMovedOften(t *testing.T) {
 	}
 }
 
-// TestMovedWhileDisabled: a disabled drive has a guest in another slot of its machine, and comes back with that one's data.
-func TestMovedWhileDisabled(t *testing.T) {
+func TestDisabledDriveUsedInAnotherSlotLeaksNoData(t *testing.T) {
 	withDrive(t, nvmesim.Config{}, func(w *world) {
 		have, err := w.store.Inventory(w.t.Context(), hostname)
 		w.check(err)
@@ -154,7 +151,7 @@ func TestMovedWhileDisabled(t *testing.T) {
 			w.host.Reboot()
 			w.check(w.host.Move(map[string]string{from: to}))
 			w.startAgent()
-			pass(10 * time.Minute)
+			settle(10 * time.Minute)
 		}
 		move(slotOne, slotTwo)
 		request, state := w.bindOn(hostname, slotTwo)
@@ -170,27 +167,25 @@ func TestMovedWhileDisabled(t *testing.T) {
 		move(slotTwo, slotOne)
 		_, err = w.store.SetDeviceStatus(w.t.Context(), id, reconcile.StatusEnabled)
 		w.check(err)
-		pass(time.Hour)
+		settle(time.Hour)
 		have, err = w.store.Inventory(w.t.Context(), hostname)
 		w.check(err)
 		for _, d := range have.Devices {
 			if d.UUID == id && d.State == reconcile.StateAvailable && d.Deployables[0].Offer != "" && w.host.Holds(slotOne, secret) {
-				w.t.Error("it is on offer with the data of its last guest")
+				w.t.Error("it is schedulable with the data of its last guest")
 			}
 		}
 	})
 }
 
-// TestRetryOfMoved: a drive went from one slot to another and back, and was erased for a guest there. An operator says that the
-// erase at the first slot is tried again: the drive has a guest.
-func TestRetryOfMoved(t *testing.T) {
+func TestRetrySparesADriveAllocatedInAnotherSlot(t *testing.T) {
 	withDrive(t, nvmesim.Config{}, func(w *world) {
 		request := w.bind()
 		w.agent.end()
 		w.check(w.host.Move(map[string]string{slotOne: slotTwo}))
 		w.unbind(request)
 		w.startAgent()
-		pass(2 * time.Hour)
+		pass(65 * time.Minute)
 		if _, state := w.bindOn(hostname, slotTwo); state != arq.Bound {
 			w.t.Fatalf("in the other slot: %s", state)
 		}
@@ -210,7 +205,7 @@ func TestRetryOfMoved(t *testing.T) {
 				w.check(w.store.RetryCleanup(w.t.Context(), d.UUID))
 			}
 		}
-		pass(10 * time.Minute)
+		settle(10 * time.Minute)
 		if !w.host.Holds(slotOne, []byte("of the guest")) {
 			w.t.Error("its data is gone")
 		}
@@ -218,9 +213,7 @@ func TestRetryOfMoved(t *testing.T) {
 	})
 }
 
-// TestTwoRowsOfOneDrive: a drive is stored as free twice, because its host had another name for a while, or it was in another
-// machine. It had a guest there, and comes back with that one's data.
-func TestTwoRowsOfOneDrive(t *testing.T) {
+func TestDriveRegisteredOnTwoHostsLeaksNoData(t *testing.T) {
 	t.Parallel()
 	const other = "compute-1.example.org"
 	for _, deleted := range []bool{false, true} { // the request, before the drive comes back
@@ -235,7 +228,7 @@ func TestTwoRowsOfOneDrive(t *testing.T) {
 							w.folder = filepath.Join(filepath.Dir(first), "other")
 						}
 						w.startAgent()
-						pass(10 * time.Minute)
+						settle(10 * time.Minute)
 					}
 					_, err := w.placement.CreateProvider("", other, "")
 					w.check(err)
@@ -249,11 +242,11 @@ func TestTwoRowsOfOneDrive(t *testing.T) {
 					w.check(w.host.Write(slotOne, secret, 4096))
 					w.host.Leave(slotOne)
 					if deleted {
-						w.agent.end() // first, so that nobody erases it
+						w.agent.end() // first, so that the drive is not erased
 						w.unbind(request)
 					}
 					rename(hostname)
-					pass(time.Hour)
+					settle(time.Hour)
 					if _, state = w.bindOn(hostname, slotOne); state == arq.Bound && w.host.Holds(slotOne, secret) {
 						w.t.Error("the second guest can read what the first one wrote")
 					}
@@ -263,9 +256,7 @@ func TestTwoRowsOfOneDrive(t *testing.T) {
 	}
 }
 
-// TestHotSwapUndelivered: an erase ends while the bus is away, and the agent is stopped. The drive is hot-plugged into another
-// machine, has a guest there, and comes back. The first machine never started again.
-func TestHotSwapUndelivered(t *testing.T) {
+func TestUndeliveredResultIsVoidAfterAHotSwap(t *testing.T) {
 	withDrive(t, nvmesim.Config{}, func(w *world) {
 		request := w.bind()
 		pass(2 * time.Minute)
@@ -274,7 +265,7 @@ func TestHotSwapUndelivered(t *testing.T) {
 			pass(50 * time.Millisecond)
 		}
 		w.down.Store(true)
-		pass(5 * time.Minute)
+		settle(5 * time.Minute)
 		w.agent.end()
 		w.down.Store(false)
 		w.want(reconcile.StateCleaning, 1)
@@ -282,12 +273,12 @@ func TestHotSwapUndelivered(t *testing.T) {
 		back := w.on(second)
 		w.check(w.host.Plug(slotOne, nvmesim.Config{Serial: "S1", SanitizeBlock: true}))
 		w.startAgent()
-		pass(10 * time.Minute)
+		settle(10 * time.Minute)
 		request, state := w.bindOn(second, slotOne)
 		if state != arq.Bound {
 			w.t.Fatalf("%s: %+v", state, w.drives.Drives())
 		}
-		pass(5 * time.Minute)
+		settle(5 * time.Minute)
 		w.agent.end()
 		w.unbind(request)
 		back()
@@ -295,15 +286,14 @@ func TestHotSwapUndelivered(t *testing.T) {
 		w.check(w.host.Plug(slotOne, nvmesim.Config{Serial: "S1", SanitizeBlock: true}))
 		w.check(w.host.Write(slotOne, secret, 4096))
 		w.startAgent()
-		pass(time.Hour)
+		settle(time.Hour)
 		if _, state := w.bindOn(hostname, slotOne); state == arq.Bound && w.host.Holds(slotOne, secret) {
 			w.t.Error("the next guest can read what the last one wrote")
 		}
 	})
 }
 
-// TestForgotten: the host is forgotten while its drive waits for its erase, and comes back: it is erased first.
-func TestForgotten(t *testing.T) {
+func TestDriveOfAForgottenHostIsErasedOnReturn(t *testing.T) {
 	for _, mounted := range []bool{false, true} {
 		for _, running := range []bool{false, true} {
 			t.Run(fmt.Sprint("mounted ", mounted, " running ", running), func(t *testing.T) {
@@ -330,7 +320,7 @@ func TestForgotten(t *testing.T) {
 						w.host.Reboot()
 						w.startAgent()
 					}
-					pass(10 * time.Minute)
+					settle(10 * time.Minute)
 					if w.device(slotOne).State != reconcile.StateAvailable {
 						w.t.Errorf("state %q", w.device(slotOne).State)
 					}

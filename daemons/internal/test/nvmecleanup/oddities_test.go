@@ -11,8 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// TestOddities: what happens to a drive between and after its guests, and where it ends.
-func TestOddities(t *testing.T) {
+func TestChangedMissingOrBusyDriveEndsInError(t *testing.T) {
 	t.Parallel()
 	good := nvmesim.Config{Serial: "S1", SanitizeBlock: true}
 	updated := good
@@ -39,7 +38,7 @@ func TestOddities(t *testing.T) {
 				w.check(w.host.Plug(slotOne, good))
 				w.startConductor()
 				w.startAgent()
-				pass(2*time.Minute + 20*time.Second) // a guest does nothing in the moment of a pass
+				pass(2*time.Minute + 20*time.Second) // between two passes
 				w.want(reconcile.StateAvailable, 0)
 				request := w.bind()
 				w.check(w.host.Assign(slotOne, uuid.NewString()))
@@ -47,7 +46,7 @@ func TestOddities(t *testing.T) {
 				if tt.during != nil {
 					tt.during(w)
 				}
-				if tt.after != nil { // nobody looks in between
+				if tt.after != nil { // the agent misses the change
 					w.agent.end()
 				}
 				w.unbind(request)
@@ -59,7 +58,11 @@ func TestOddities(t *testing.T) {
 				if tt.early != "" {
 					w.want(tt.early, 1)
 				}
-				pass(90 * time.Minute)
+				if tt.early == reconcile.StatePendingCleaning {
+					pass(90 * time.Minute)
+				} else {
+					settle(90 * time.Minute)
+				}
 				reserved := 1
 				if tt.late == reconcile.StateAvailable {
 					reserved = 0
@@ -71,9 +74,7 @@ func TestOddities(t *testing.T) {
 	}
 }
 
-// TestOtherDriversRows: a drive that another driver has stored is left alone while a guest has it, and is looked at like a new
-// one once that driver has given it up.
-func TestOtherDriversRows(t *testing.T) {
+func TestDriveOfAnotherDriverKeepsItsData(t *testing.T) {
 	t.Parallel()
 	for _, held := range []bool{true, false} {
 		t.Run(fmt.Sprint("held: ", held), func(t *testing.T) {
@@ -91,7 +92,7 @@ func TestOtherDriversRows(t *testing.T) {
 				w.check(err)
 				w.startConductor()
 				w.startAgent()
-				pass(5 * time.Minute)
+				settle(5 * time.Minute)
 				have, err := w.store.Inventory(w.t.Context(), hostname)
 				w.check(err)
 				if held && (len(have.Devices) != 1 || have.Devices[0].Type != "GPU") || !held && len(have.Devices) > 0 {

@@ -22,6 +22,9 @@ import (
 func (w *world) driveRecords(remote *agent.Remote) cyborg.DriveRecords {
 	actual, records := remote.DriveRecords(), remote.DriveRecords()
 	records.ListJSON = func(ctx context.Context, host string) (string, error) {
+		if w.beforeList != nil {
+			w.beforeList()
+		}
 		switch {
 		case w.withoutRecords.Load():
 			return "", &ovo.UnsupportedObjectError{Object: cyborg.NameDriveRecord}
@@ -95,7 +98,7 @@ func TestRecordNamesAnOwnerThatTheAgentNeverSaw(t *testing.T) {
 		}
 
 		w.check(w.host.Plug(slotOne, nvmesim.Config{Serial: "S2", SanitizeBlock: true}))
-		pass(5 * time.Minute)
+		settle(5 * time.Minute)
 		w.check(w.drives.Erase(rpc.WithRequest(w.t.Context(), rpc.AdminContext()), slotOne, "S2"))
 		pass(2 * time.Minute)
 		for _, r := range w.wantRecords(4)[2:] {

@@ -12,18 +12,18 @@ import (
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
-// Question is what a process asks of the machine whose drives are in another one: they outlive it when it is killed.
+// Question is a request to the simulated machine. The machine lives in the test process, so it survives a killed agent.
 type Question struct {
 	Op, Address, Driver string
 	Claim               bool
-	Open                int // the drive that it has open
+	Open                int // handle of an open drive
 	Command             nvme.Command
 	Namespace           uint32
 	Offset, Length      int64
 	Data                []byte
 }
 
-// Answer is the answer.
+// Answer is the reply to a Question.
 type Answer struct {
 	Users   []string
 	Text    string
@@ -32,12 +32,12 @@ type Answer struct {
 	Open    int
 	Data    []byte
 	Result  uint32
-	// Problem is the text of an error; Refused is one of the drive itself.
+	// Problem is the text of an error. Refused is set if the error is an NVMe status.
 	Problem string
 	Refused *nvme.StatusError
 }
 
-// Machine answers one process. What that has open is closed when it ends.
+// Machine serves one process and closes its drives when it disconnects.
 type Machine struct {
 	host *simhost.Host
 	mu   sync.Mutex
@@ -118,7 +118,7 @@ func (m *Machine) Ask(q Question, a *Answer) error {
 	return nil
 }
 
-// remoteMachine is the machine as the other process has it.
+// remoteMachine is the client of a Machine.
 type remoteMachine struct{ client *rpc.Client }
 
 func (r remoteMachine) ask(q Question) (a Answer, err error) {
@@ -171,7 +171,7 @@ func (r remoteMachine) Open(address string, claim bool) (nvme.Transport, error) 
 	return remoteDrive{r, a.Open}, nil
 }
 
-// remoteDrive is a drive that it has open.
+// remoteDrive is a drive opened through a remoteMachine.
 type remoteDrive struct {
 	machine remoteMachine
 	open    int

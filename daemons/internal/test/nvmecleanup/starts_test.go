@@ -9,14 +9,13 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// TestStarts: an agent starts and finds a drive as an earlier one, a Python service or a crash has left it.
-func TestStarts(t *testing.T) {
+func TestAgentRecoversFromEveryStoredState(t *testing.T) {
 	t.Parallel()
 	const forget = "DELETE FROM extended_accelerator_requests"
 	for name, tt := range map[string]struct {
 		drive   nvmesim.Config
 		bound   bool
-		rows    []string      // what is changed while there is no agent
+		rows    []string      // SQL to run while the agent is down
 		killed  time.Duration // how long an agent erases before it is killed; 0 for none
 		away    time.Duration
 		erases  int // sanitizes from then on; -1 for one or two
@@ -69,7 +68,7 @@ func TestStarts(t *testing.T) {
 				pass(tt.away)
 				erases = 0
 				w.startAgent()
-				pass(10 * time.Minute)
+				settle(10 * time.Minute)
 				w.agent.end()
 				if erases != tt.erases && (tt.erases >= 0 || erases > 2) {
 					w.t.Errorf("%d sanitizes", erases)
@@ -80,15 +79,14 @@ func TestStarts(t *testing.T) {
 					w.t.Errorf("%s, want %s", got, tt.state)
 				}
 				if tt.unclean && !strings.Contains(w.drives.Drives()[0].Reason, "nothing is erased") {
-					w.t.Errorf("nobody is told: %+v", w.drives.Drives())
+					w.t.Errorf("no reason is shown: %+v", w.drives.Drives())
 				}
 			})
 		})
 	}
 }
 
-// TestLateEnd: while a drive is erased its row becomes another one's. The end of the erase changes nothing then.
-func TestLateEnd(t *testing.T) {
+func TestLateEraseResultDoesNotFreeAnAllocatedDrive(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.check(w.host.Plug(slotOne, nvmesim.Config{Serial: "S1", SanitizeCrypto: true, Steps: 6}))
 		w.startConductor()

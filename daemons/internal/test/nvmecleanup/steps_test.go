@@ -15,7 +15,7 @@ import (
 
 const slotOne = "0000:01:00.0"
 
-// want compares the only device with what it should be.
+// want checks the state and reservation of the only device.
 func (w *world) want(state reconcile.DeviceState, reserved int) {
 	w.t.Helper()
 	have, err := w.store.Inventory(w.t.Context(), hostname)
@@ -49,7 +49,7 @@ func (w *world) bindOn(host, address string) (request string, state arq.State) {
 	return w.ask(rpc.WithRequest(w.t.Context(), rpc.AdminContext()), reconcile.ProviderUUID(host+"_"+address), host, uuid.NewString())
 }
 
-// ask has the conductor bind a new request, and says how that ended.
+// ask binds a new request through the conductor and returns its state.
 func (w *world) ask(ctx context.Context, provider, host, guest string) (request string, state arq.State) {
 	w.t.Helper()
 	made, err := w.store.CreateARQs(ctx, []arq.New{{ProfileID: w.profile, ProjectID: "p"}})
@@ -72,15 +72,15 @@ func (w *world) unbind(request string) {
 	w.check(w.api.ARQDeleteByUUID(rpc.WithRequest(w.t.Context(), rpc.AdminContext()), []string{request}))
 }
 
-// says makes sure that the driver gives a reason.
+// says checks that the driver's status contains reason.
 func (w *world) says(reason string) {
 	w.t.Helper()
 	if said := fmt.Sprint(w.drives.Drives()); !strings.Contains(said, reason) {
-		w.t.Errorf("the driver says %s, want %q", said, reason)
+		w.t.Errorf("status: %s, want %q", said, reason)
 	}
 }
 
-// wantNone makes sure that no device is stored, and that the driver says why.
+// wantNone checks that no device is stored and that the driver's status contains reason.
 func (w *world) wantNone(reason string) {
 	w.t.Helper()
 	have, err := w.store.Inventory(w.t.Context(), hostname)
@@ -93,11 +93,11 @@ func (w *world) wantNone(reason string) {
 		said += d.Reason
 	}
 	if !strings.Contains(said, reason) || reason == "" && said != "" {
-		w.t.Errorf("the driver says %q, want %q", said, reason)
+		w.t.Errorf("status: %q, want %q", said, reason)
 	}
 }
 
-// device is the one that is stored for an address, the zero value for none.
+// device returns the stored device at an address, or the zero value.
 func (w *world) device(address string) (out reconcile.Device) {
 	w.t.Helper()
 	have, err := w.store.Inventory(w.t.Context(), hostname)

@@ -2,6 +2,7 @@ package nvmecleanup_test
 
 import (
 	"fmt"
+	"sync"
 	"testing"
 	"time"
 
@@ -89,6 +90,36 @@ func TestBindThatBeatsAWithdrawalKeepsTheDrive(t *testing.T) {
 		w.unbind(<-requests)
 		pass(3 * time.Minute)
 		w.want(reconcile.StateAvailable, 0)
+	})
+}
+
+func TestGuestThatComesAndGoesWithinOnePassCausesNoWithdrawal(t *testing.T) {
+	withDrive(t, nvmesim.Config{}, func(w *world) {
+		w.agent.end()
+		w.beforeList = sync.OnceFunc(func() {
+			request := w.bind()
+			w.check(w.host.Write(slotOne, []byte(unknownData), 0))
+			w.unbind(request)
+		})
+		w.startAgent()
+		pass(3 * time.Minute)
+		w.want(reconcile.StateAvailable, 0)
+		w.wantRecords(2)
+	})
+}
+
+func TestGuestThatStartsDuringAPassIsNotHostUse(t *testing.T) {
+	withDrive(t, nvmesim.Config{}, func(w *world) {
+		w.agent.end()
+		w.beforeList = sync.OnceFunc(func() {
+			w.bind()
+			w.check(w.host.Assign(slotOne, "a guest"))
+		})
+		w.startAgent()
+		pass(time.Second)
+		if reason := w.drives.Drives()[0].Reason; reason != "" {
+			w.t.Errorf("got reason %q, want none", reason)
+		}
 	})
 }
 

@@ -45,7 +45,7 @@ type world struct {
 	t         *testing.T
 	random    *rand.Rand
 	host      *simhost.Host
-	folder    string // of the agent
+	folder    string // the agent's state directory
 	placement *reconciletest.Placement
 	bus       *memory.Bus
 	store     *store.Store
@@ -54,19 +54,20 @@ type world struct {
 	profile   int64
 	log       *slog.Logger
 
-	named               string // the host; another one than hostname once it was renamed
-	rules               string // of the driver
-	adopt               bool   // drives with data, too
+	named               string // current host name
+	rules               string // [nvme] device_spec
+	adopt               bool   // [nvme] adopt_nonempty
 	drives              *nvmedriver.Driver
 	withoutRecords      atomic.Bool // conductors answer as if they had no drive records
 	listFails, addFails atomic.Bool // these methods of DriveRecords fail
+	beforeList          func()      // runs after the agent has read the inventory and before it checks the drives
 	beforeWithdraw      func()      // runs before the agent asks the conductor to withdraw a drive
-	lives               int         // effects of the next agent until it dies; below 0 for one that nobody kills
+	lives               int         // steps until the next agent is killed; negative for never
 	life                *life
-	down                atomic.Bool // the bus, for agents
-	away                atomic.Bool // Placement
+	down                atomic.Bool // agents cannot reach the bus
+	away                atomic.Bool // Placement is unreachable
 
-	statements atomic.Int64 // of the conductor until it dies, with those after a commit; below 0 for one that nobody kills
+	statements atomic.Int64 // SQL fault points until the conductor is killed; negative for never
 	unreserved bool         // Placement forgets reservations
 
 	client    *rpc.Client
@@ -88,7 +89,7 @@ func (p *process) end() {
 	}
 }
 
-// inWorld plays in a world of its own, and says at the end what must never happen and did.
+// inWorld runs a test in a new world and then reports the host's safety violations.
 func inWorld(t *testing.T, play func(*world)) {
 	t.Helper()
 	inSeededWorld(t, 1, play)
@@ -110,7 +111,7 @@ func inSeededWorld(t *testing.T, seed uint64, play func(*world)) {
 	})
 }
 
-// withDrive plays with a free drive at slotOne.
+// withDrive runs a test that starts with an available drive at slotOne.
 func withDrive(t *testing.T, c nvmesim.Config, play func(*world)) {
 	t.Helper()
 	inWorld(t, func(w *world) {
@@ -118,7 +119,7 @@ func withDrive(t *testing.T, c nvmesim.Config, play func(*world)) {
 		w.check(w.host.Plug(slotOne, c))
 		w.startConductor()
 		w.startAgent()
-		pass(10 * time.Minute)
+		pass(time.Minute)
 		w.want(reconcile.StateAvailable, 0)
 		play(w)
 	})
@@ -144,7 +145,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	}
 	w.placement.Fault = func(string) error {
 		if w.away.Load() {
-			return errors.New("Placement is away")
+			return errors.New("Placement is unreachable")
 		}
 		return nil
 	}
@@ -176,7 +177,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	return w
 }
 
-// folder is one in memory where the system has such: a run asks for thousands of writes to be safe on a disk.
+// folder returns a temporary directory, in memory if possible, because a test syncs thousands of writes.
 func folder(t testing.TB) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("/dev/shm", "custody-")
@@ -258,15 +259,15 @@ func (w *world) startConductor() {
 	w.conductor = p
 }
 
-// outage is the bus as an agent has it.
+// outage fails an agent's calls while w.down is set.
 func (w *world) outage(ctx context.Context, _ rpc.CallInfo, next func(context.Context) error) error {
 	if w.down.Load() {
-		return errors.New("the message bus is away")
+		return errors.New("the message bus is unreachable")
 	}
 	return next(ctx)
 }
 
-// forgetful is Placement, without reservations where one of the locks is taken out.
+// forgetful is a Placement that drops reservations while w.unreserved is set.
 type forgetful struct {
 	reconcile.Placement
 	w *world
