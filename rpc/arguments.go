@@ -14,7 +14,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// argumentPlan is how the arguments of a method map to a Go type: a struct, or a map for arbitrary names.
+// argumentPlan maps the arguments of a method to a Go type: a struct, or a map if the names are arbitrary.
 type argumentPlan struct {
 	fields []argument // nil for a map
 	byName map[string]int
@@ -27,7 +27,7 @@ type argument struct {
 	optional func(reflect.Value) bool
 }
 
-// maxArguments is the width of the bookkeeping of missing arguments.
+// maxArguments is the number of bits in the mask that tracks which arguments are present.
 const maxArguments = 64
 
 func planArguments(t reflect.Type) (*argumentPlan, error) {
@@ -55,13 +55,13 @@ func planArguments(t reflect.Type) (*argumentPlan, error) {
 			return nil, fmt.Errorf("argument %q: %w", name, err)
 		}
 		p.byName[name] = i
-		p.fields[i] = argument{name: name, key: append(key, pyjson.KeySeparator...), optional: absence(options)}
+		p.fields[i] = argument{name: name, key: append(key, pyjson.KeySeparator...), optional: omitFunc(options)}
 	}
 	return p, nil
 }
 
-// absence gives the test that the options of a json tag ask for, nil if the argument is always sent.
-func absence(options string) func(reflect.Value) bool {
+// omitFunc returns the predicate for the omitempty or omitzero option of a json tag, or nil if it has neither.
+func omitFunc(options string) func(reflect.Value) bool {
 	for option := range strings.SplitSeq(options, ",") {
 		switch option {
 		case "omitempty":
@@ -73,7 +73,7 @@ func absence(options string) func(reflect.Value) bool {
 	return nil
 }
 
-// isEmpty is encoding/json's meaning of omitempty.
+// isEmpty reports whether encoding/json would omit v under omitempty.
 func isEmpty(v reflect.Value) bool {
 	switch v.Kind() {
 	case reflect.Array, reflect.Map, reflect.Slice, reflect.String:
@@ -85,7 +85,7 @@ func isEmpty(v reflect.Value) bool {
 	}
 }
 
-// isZero is encoding/json's meaning of omitzero.
+// isZero reports whether encoding/json would omit v under omitzero.
 func isZero(v reflect.Value) bool {
 	if z, ok := reflect.TypeAssert[interface{ IsZero() bool }](v); ok && (v.Kind() != reflect.Pointer || !v.IsNil()) {
 		return z.IsZero()
@@ -93,7 +93,7 @@ func isZero(v reflect.Value) bool {
 	return v.IsZero()
 }
 
-// encode gives the arguments as a JSON object.
+// encode returns the arguments as a JSON object.
 func (p *argumentPlan) encode(ctx context.Context, s Serializer, args reflect.Value) ([]byte, error) {
 	b := make([]byte, 1, 256)
 	b[0] = '{'
@@ -142,7 +142,7 @@ func encodeMap(ctx context.Context, s Serializer, args reflect.Value, b []byte) 
 func appendSerialized(ctx context.Context, s Serializer, name string, v reflect.Value, b []byte) ([]byte, error) {
 	raw, err := s.Serialize(ctx, v.Interface())
 	if err == nil && len(raw) == 0 {
-		err = errors.New("the serializer gave nothing")
+		err = errors.New("the serializer returned no data")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("argument %s: %w", name, err)
@@ -150,15 +150,15 @@ func appendSerialized(ctx context.Context, s Serializer, name string, v reflect.
 	return append(b, raw...), nil
 }
 
-// decode reads the arguments of a request. Python's order of complaints: values that cannot be decoded, unknown names,
-// missing names.
+// decode decodes the arguments of a request. It reports errors in the same order as Python: invalid values, then
+// unknown names, then missing names.
 func (p *argumentPlan) decode(ctx context.Context, s Serializer, method string, raw json.RawMessage, args reflect.Value) error {
 	if p.isMap {
 		return decodeMap(ctx, s, method, raw, args)
 	}
 	var (
 		present uint64
-		unknown *string // the first one
+		unknown *string // first unknown argument name
 		failed  error
 		r       pyjson.Reader
 		buf     [64]byte
@@ -194,11 +194,11 @@ func (p *argumentPlan) decode(ctx context.Context, s Serializer, method string, 
 	case unknown != nil:
 		return badArguments("%s() got an unexpected keyword argument %s", method, pytext.Repr(*unknown))
 	}
-	return p.complain(method, present)
+	return p.checkMissing(method, present)
 }
 
-// complain reports the arguments that are missing, as Python does.
-func (p *argumentPlan) complain(method string, present uint64) error {
+// checkMissing returns Python's error for missing required arguments, or nil if all are present.
+func (p *argumentPlan) checkMissing(method string, present uint64) error {
 	var missing []string
 	for i := range p.fields {
 		if present&(1<<i) == 0 && p.fields[i].optional == nil {
@@ -236,11 +236,11 @@ func decodeMap(ctx context.Context, s Serializer, method string, raw json.RawMes
 }
 
 func badArguments(format string, values ...any) error {
-	return &refusal{&RemoteError{Class: ErrBadArguments, Message: fmt.Sprintf(format, values...)}}
+	return &refusedError{&RemoteError{Class: ErrBadArguments, Message: fmt.Sprintf(format, values...)}}
 }
 
-// argumentError says that the value of an argument cannot be decoded. Unless the cause has a row in the exception
-// table, the caller sees a ValueError.
+// argumentError reports an argument value that cannot be decoded. The caller receives a ValueError unless the exception
+// table maps the cause.
 type argumentError struct {
 	method, argument string
 	cause            error
@@ -248,7 +248,7 @@ type argumentError struct {
 
 func (e *argumentError) Error() string {
 	text := strings.TrimPrefix(e.cause.Error(), "json: ")
-	if wrongType, ok := errors.AsType[*json.UnmarshalTypeError](e.cause); ok { // whose text names a Go type
+	if wrongType, ok := errors.AsType[*json.UnmarshalTypeError](e.cause); ok { // keep Go type names out of the message
 		article := "a "
 		if strings.HasPrefix(wrongType.Value, "array") || strings.HasPrefix(wrongType.Value, "object") {
 			article = "an "

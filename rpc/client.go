@@ -8,37 +8,36 @@ import (
 
 const (
 	defaultTimeout = 60 * time.Second
-	// defaultRepeat is longer than a read takes, and short enough for several copies within defaultTimeout.
+	// defaultRepeat is longer than a read-only call takes, but allows several resends within defaultTimeout.
 	defaultRepeat = 8 * time.Second
-	// routeRetry is the time between two attempts to send what no queue takes.
+	// routeRetry is the delay before an undeliverable request is sent again.
 	routeRetry = 250 * time.Millisecond
-	// asideSize is the size of a reply above which it is decoded in a goroutine of its own, so that others are not
-	// held up.
-	asideSize = 1 << 20
+	// largeReplySize is the size above which a reply is decoded in its own goroutine, to avoid delaying others.
+	largeReplySize = 1 << 20
 )
 
 // ClientConfig configures a [Client]; the zero value is usable.
 type ClientConfig struct {
 	// Serializer encodes arguments and decodes results; nil means [JSON].
 	Serializer Serializer
-	// Exceptions makes the program's own errors from remote ones; nil leaves them as [*RemoteError].
+	// Exceptions converts remote exceptions to the program's error types; nil leaves them as [*RemoteError].
 	Exceptions Exceptions
 	// Timeout bounds calls whose context has no deadline and whose remote has no timeout; 0 means 60 s
 	// (rpc_response_timeout).
 	Timeout time.Duration
-	// RouteWait is how long a call or cast that no queue takes is tried again; 0 fails it at once. It suits calls to
-	// a topic whose servers may be restarting; requests to a named server always fail at once.
+	// RouteWait is how long to retry a call or cast that the broker cannot route to a queue; 0 means no retries. Use it
+	// for topics whose servers may be restarting. Requests to a named server always fail immediately.
 	RouteWait time.Duration
-	// Repeat is how long nothing may be heard of a call before it is sent again, if its method is [Method.Idempotent]:
-	// a server that is killed takes the requests that it had accepted with it. Each further copy waits twice as long,
-	// and all end with the call. 0 means 8 s, a negative value that silence repeats nothing. [Method.RepeatAfter] and
-	// [Method.Watched] say otherwise.
+	// Repeat is how long a call to a [Method.Idempotent] method waits for a reply or heartbeat before the request is
+	// resent. This recovers requests that a server accepted just before it was killed. The delay doubles after each
+	// resend, and all copies expire with the call. 0 means 8 s; a negative value disables these resends.
+	// [Method.RepeatAfter] and [Method.Watched] override it per method.
 	Repeat time.Duration
 	// Interceptors run around every call, the first outermost.
 	Interceptors []Interceptor
-	// Logger gets replies that cannot be used; nil discards.
+	// Logger logs invalid and unexpected replies; nil disables logging.
 	Logger *slog.Logger
-	// Observe is told of events; nil means nobody.
+	// Observe, if not nil, is called for each event.
 	Observe func(Event)
 }
 
@@ -55,7 +54,7 @@ type Client struct {
 	replies replyListener
 }
 
-// NewClient makes a client. It starts nothing until the first call.
+// NewClient returns a client. It starts nothing until the first call.
 func NewClient(t Transport, cfg ClientConfig) *Client {
 	c := &Client{transport: t, cfg: cfg, serializer: cfg.Serializer, timeout: cfg.Timeout, log: cfg.Logger, closed: make(chan struct{})}
 	if c.serializer == nil {
@@ -71,8 +70,8 @@ func NewClient(t Transport, cfg ClientConfig) *Client {
 	return c
 }
 
-// Close fails the calls that still wait with [ErrClosed] and deletes the reply queue. It returns when that is done,
-// or with the cause of ctx's end. It does not close the transport.
+// Close fails pending calls with [ErrClosed] and deletes the reply queue. If ctx is done first, Close returns the
+// context's cause. It does not close the transport.
 func (c *Client) Close(ctx context.Context) error {
 	done := c.replies.close()
 	select {

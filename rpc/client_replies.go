@@ -10,20 +10,20 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// replyListener consumes the reply queue and hands the replies to those who wait.
+// replyListener consumes the reply queue and passes each reply to the call that waits for it.
 type replyListener struct {
 	client *Client
 	queue  string
 
 	up      atomic.Bool
-	running sync.WaitGroup // the listener, and replies being decoded aside
-	large   chan struct{}  // closed when the last large reply was handed over; only used by the listener's goroutine
+	running sync.WaitGroup // the listener and the goroutines that decode large replies
+	large   chan struct{}  // closed once the latest large reply is dispatched; used only by the listener goroutine
 
 	mu      sync.Mutex
 	stop    context.CancelFunc // nil until the first call
-	isUp    chan struct{}      // closed while up
-	renewed chan struct{}      // closed, and replaced, when listening begins again after a loss
-	failed  error              // why listening ended for good
+	isUp    chan struct{}      // closed while the queue is being consumed
+	renewed chan struct{}      // closed and replaced on each reconnect
+	failed  error              // the error that stopped the listener permanently
 	closing bool
 	waiters map[string]*waiter
 }
@@ -35,8 +35,8 @@ func (l *replyListener) init(c *Client) {
 	l.waiters = map[string]*waiter{}
 }
 
-// open starts the listener if need be and waits until it consumes.
-func (l *replyListener) open(ctx context.Context) error {
+// waitReady starts the listener if necessary and waits until it is consuming.
+func (l *replyListener) waitReady(ctx context.Context) error {
 	if l.up.Load() {
 		return nil
 	}
@@ -54,7 +54,7 @@ func (l *replyListener) open(ctx context.Context) error {
 	case <-isUp:
 		return nil
 	case <-l.client.closed:
-		return l.reason()
+		return l.closeReason()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -72,7 +72,7 @@ func (l *replyListener) start() {
 	})
 }
 
-// fail ends the client because there will be no replies any more.
+// fail closes the client because no more replies can arrive.
 func (l *replyListener) fail(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -87,13 +87,13 @@ func (l *replyListener) fail(err error) {
 	close(l.client.closed)
 }
 
-func (l *replyListener) reason() error {
+func (l *replyListener) closeReason() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.failed
 }
 
-// close ends the listener and returns a channel that is closed when it has ended.
+// close stops the listener and returns a channel that is closed when the listener has exited.
 func (l *replyListener) close() <-chan struct{} {
 	l.fail(nil)
 	l.mu.Lock()
@@ -102,7 +102,7 @@ func (l *replyListener) close() <-chan struct{} {
 	}
 	l.mu.Unlock()
 	done := make(chan struct{})
-	go func() { // ends with the listener
+	go func() { // exits when the listener does
 		l.running.Wait()
 		close(done)
 	}()
@@ -126,49 +126,49 @@ func (l *replyListener) Listening(up bool) {
 	l.renewed = make(chan struct{})
 }
 
-// renewal is closed when listening begins again after it was lost. A broker that restarted has lost what stood in its
-// queues, confirmed or not.
-func (l *replyListener) renewal() <-chan struct{} {
+// nextReconnect returns a channel that is closed when the listener next reconnects. If the broker restarted, it has
+// lost its queued messages, even confirmed ones.
+func (l *replyListener) nextReconnect() <-chan struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.renewed
 }
 
-// Deliver implements [Receiver]. A reply is settled before it is looked at: if that fails it comes again, and then
-// finds nobody waiting.
+// Deliver implements [Receiver]. It acknowledges a reply before decoding it. If the acknowledgement fails, the
+// redelivered reply is ignored because its call is no longer waiting.
 func (l *replyListener) Deliver(_ context.Context, d Delivery) {
 	if d.Invalid != nil {
 		_ = d.Settle(false)
 		var reply wire.Reply
 		reply.Salvage(d.Body)
-		l.reject(reply.MsgID, d.Invalid)
+		l.reportInvalid(reply.MsgID, d.Invalid)
 		if tooLarge, ok := errors.AsType[*TooLargeError](d.Invalid); ok {
-			l.giveUp(reply.MsgID, fmt.Errorf("the answer cannot be read: %w", tooLarge))
+			l.failCall(reply.MsgID, fmt.Errorf("cannot read reply: %w", tooLarge))
 		}
 		return
 	}
 	_ = d.Settle(true)
-	if len(d.Body) > asideSize {
-		l.takeAside(d.Body)
+	if len(d.Body) > largeReplySize {
+		l.dispatchLarge(d.Body)
 		return
 	}
 	reply, ok := l.decode(d.Body)
 	switch {
 	case !ok:
-	case reply.Ending && reply.Result == nil && reply.Failure == nil && l.busy():
-		// The end of an answer in pieces, one of which may still be aside.
+	case reply.Ending && reply.Result == nil && reply.Failure == nil && l.isDecodingLarge():
+		// This ends a multi-part reply. An earlier part may still be decoding in the background.
 		large := l.large
 		l.running.Go(func() {
 			<-large
-			l.take(reply)
+			l.dispatchReply(reply)
 		})
 	default:
-		l.take(reply)
+		l.dispatchReply(reply)
 	}
 }
 
-// takeAside decodes a large reply in a goroutine of its own. Large ones stay in order.
-func (l *replyListener) takeAside(body []byte) {
+// dispatchLarge decodes and dispatches a large reply in its own goroutine. Large replies stay in order.
+func (l *replyListener) dispatchLarge(body []byte) {
 	before, done := l.large, make(chan struct{})
 	l.large = done
 	l.running.Go(func() {
@@ -178,13 +178,13 @@ func (l *replyListener) takeAside(body []byte) {
 			<-before
 		}
 		if ok {
-			l.take(reply)
+			l.dispatchReply(reply)
 		}
 	})
 }
 
-// busy reports whether a large reply is still aside.
-func (l *replyListener) busy() bool {
+// isDecodingLarge reports whether a large reply is still being decoded.
+func (l *replyListener) isDecodingLarge() bool {
 	select {
 	case <-l.large:
 		l.large = nil
@@ -195,49 +195,49 @@ func (l *replyListener) busy() bool {
 
 func (l *replyListener) decode(body []byte) (reply wire.Reply, ok bool) {
 	if err := reply.Decode(body); err != nil {
-		l.reject(reply.MsgID, err)
+		l.reportInvalid(reply.MsgID, err)
 		return reply, false
 	}
 	return reply, true
 }
 
-func (l *replyListener) take(reply wire.Reply) {
+func (l *replyListener) dispatchReply(reply wire.Reply) {
 	l.mu.Lock()
 	w := l.waiters[reply.MsgID]
 	if w != nil && w.merge(reply) {
 		delete(l.waiters, reply.MsgID)
 	}
 	l.mu.Unlock()
-	signOfLife := !reply.Ending && reply.Result == nil && reply.Failure == nil // the server is not told that its caller gave up
-	if w == nil && !signOfLife {
-		l.client.log.Info("reply to nobody", "message_id", reply.MsgID)
+	isHeartbeat := !reply.Ending && reply.Result == nil && reply.Failure == nil // heartbeats continue after the caller gives up
+	if w == nil && !isHeartbeat {
+		l.client.log.Info("ignoring rpc reply; no call is waiting for it", "message_id", reply.MsgID)
 		l.client.observe(Event{Kind: EventStray, Link: "replies", Queue: l.queue, MessageID: reply.MsgID})
 	}
 }
 
-func (l *replyListener) reject(id string, err error) {
-	l.client.log.Warn("reply that cannot be used", "message_id", id, "queue", l.queue, "error", err)
+func (l *replyListener) reportInvalid(id string, err error) {
+	l.client.log.Warn("cannot decode rpc reply", "message_id", id, "queue", l.queue, "error", err)
 	l.client.observe(Event{Kind: EventRejected, Link: "replies", Queue: l.queue, MessageID: id, Err: err})
 }
 
-// giveUp ends the wait for a reply that was there and could not be read.
-func (l *replyListener) giveUp(id string, err error) {
+// failCall fails the call whose reply arrived but could not be read.
+func (l *replyListener) failCall(id string, err error) {
 	l.mu.Lock()
 	w := l.waiters[id]
 	delete(l.waiters, id)
 	l.mu.Unlock()
 	if w != nil {
-		w.settle(err)
+		w.setSendResult(err)
 	}
 }
 
-func (l *replyListener) add(id string, w *waiter) {
+func (l *replyListener) addWaiter(id string, w *waiter) {
 	l.mu.Lock()
 	l.waiters[id] = w
 	l.mu.Unlock()
 }
 
-func (l *replyListener) remove(id string) {
+func (l *replyListener) removeWaiter(id string) {
 	l.mu.Lock()
 	delete(l.waiters, id)
 	l.mu.Unlock()

@@ -13,15 +13,15 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// outgoing is one request on its way.
+// outgoing is a request in flight.
 type outgoing struct {
-	method  *description
+	method  *methodInfo
 	kind    Kind
 	to      Remote
 	args    json.RawMessage
-	request *carried
+	request *lazyRequest
 	started time.Time
-	id      string // of a call
+	id      string // message id; set for calls only
 	message Message
 	result  json.RawMessage
 	waiter
@@ -29,7 +29,7 @@ type outgoing struct {
 
 var nullJSON = json.RawMessage("null")
 
-func (o *outgoing) do(ctx context.Context) (json.RawMessage, error) {
+func (o *outgoing) runIntercepted(ctx context.Context) (json.RawMessage, error) {
 	c := o.to.Client
 	if o.kind == KindCall {
 		o.id = wire.NewID()
@@ -44,16 +44,16 @@ func (o *outgoing) do(ctx context.Context) (json.RawMessage, error) {
 	}
 	var used atomic.Bool
 	var running atomic.Int32
-	var last atomic.Pointer[json.RawMessage] // an interceptor may not have waited for the answer
-	err := chain(ctx, c.cfg.Interceptors, CallInfo{
+	var last atomic.Pointer[json.RawMessage] // atomic because an interceptor may return before next does
+	err := runInterceptors(ctx, c.cfg.Interceptors, CallInfo{
 		Side: SideClient, Kind: o.kind, Target: target, Method: o.method.name, Version: o.method.version,
 		MessageID: o.id, RequestID: o.request.request().RequestID,
 	}, func(ctx context.Context) error {
 		attempt := o
-		if used.Swap(true) { // the transport may still have the message of the attempt before
-			attempt = o.fresh()
+		if used.Swap(true) { // the transport may still hold the previous attempt's message
+			attempt = o.clone()
 		}
-		if running.Add(1) > 1 { // two attempts at once are two calls
+		if running.Add(1) > 1 { // concurrent attempts need distinct message ids
 			attempt.id = wire.NewID()
 		}
 		defer running.Add(-1)
@@ -69,8 +69,8 @@ func (o *outgoing) do(ctx context.Context) (json.RawMessage, error) {
 	return nullJSON, err
 }
 
-// fresh is the same request with nobody waiting for it yet.
-func (o *outgoing) fresh() *outgoing {
+// clone returns a copy of the request without its message or wait state.
+func (o *outgoing) clone() *outgoing {
 	return &outgoing{method: o.method, kind: o.kind, to: o.to, args: o.args, request: o.request, started: time.Now(), id: o.id}
 }
 
@@ -78,22 +78,22 @@ func (o *outgoing) invoke(ctx context.Context) error {
 	c := o.to.Client
 	select {
 	case <-c.closed:
-		return c.replies.reason()
+		return c.replies.closeReason()
 	default:
 	}
 	w := &o.waiter
 	w.wake = make(chan struct{}, 1)
 	w.progress.began = o.started
 	if o.kind == KindCall {
-		if err := c.replies.open(ctx); err != nil {
-			return o.giveUp(ctx, err, reachedNoReplies, o.deaf())
+		if err := c.replies.waitReady(ctx); err != nil {
+			return o.waitError(ctx, err, reachedNoReplies, o.replyImpediment())
 		}
-		if w.period = o.silence(); w.period > 0 {
+		if w.period = o.idleTimeout(); w.period > 0 {
 			w.monitor = time.NewTimer(w.period)
 			defer w.monitor.Stop()
 		}
-		c.replies.add(o.id, w)
-		defer c.replies.remove(o.id)
+		c.replies.addWaiter(o.id, w)
+		defer c.replies.removeWaiter(o.id)
 	}
 	if err := o.encode(); err != nil {
 		return err
@@ -101,10 +101,10 @@ func (o *outgoing) invoke(ctx context.Context) error {
 	for {
 		var renewed <-chan struct{}
 		if o.kind == KindCall && o.method.idempotent {
-			renewed = c.replies.renewal() // from before the request is out, which may be lost at once
+			renewed = c.replies.nextReconnect() // subscribe before sending, so that no reconnect is missed
 		}
-		if !o.hand(ctx) {
-			return o.giveUp(ctx, context.DeadlineExceeded, "not sent (no time left)", nil)
+		if !o.send(ctx) {
+			return o.waitError(ctx, context.DeadlineExceeded, "not sent (no time left)", nil)
 		}
 		err := o.wait(ctx, renewed)
 		if !errors.Is(err, ErrUndeliverable) || !o.mayRetry() {
@@ -115,7 +115,7 @@ func (o *outgoing) invoke(ctx context.Context) error {
 		case <-ctx.Done():
 			return err
 		case <-c.closed:
-			return c.replies.reason()
+			return c.replies.closeReason()
 		}
 	}
 }
@@ -125,8 +125,8 @@ func (o *outgoing) mayRetry() bool {
 	return o.to.Target.Server == "" && time.Since(o.started) < o.to.Client.cfg.RouteWait
 }
 
-// encode makes the message. Every copy that is sent of it has the same ids, so a server that runs the request already
-// drops it, and one that has answered gives the answer again.
+// encode builds the message. Resent copies carry the same ids, so a server that is already running the request drops
+// them, and a server that has replied can repeat its reply.
 func (o *outgoing) encode() error {
 	t := o.to.Target
 	encoded, err := o.request.encoded()
@@ -148,7 +148,7 @@ func (o *outgoing) encode() error {
 		m.To.Server, m.To.Fanout = "", true
 	}
 	if o.kind == KindCall {
-		r.MsgID, r.ReplyQueue, r.Timeout = o.id, o.to.Client.replies.queue, o.monitorText()
+		r.MsgID, r.ReplyQueue, r.Timeout = o.id, o.to.Client.replies.queue, o.monitorTimeoutJSON()
 	}
 	if m.Body, err = r.Encode(encoded); err != nil {
 		return fmt.Errorf("request %s: %w", o.method.name, err)
@@ -157,8 +157,8 @@ func (o *outgoing) encode() error {
 	return nil
 }
 
-// hand gives the message to the transport, unless no time is left to answer it.
-func (o *outgoing) hand(ctx context.Context) bool {
+// send passes the message to the transport. It returns false without sending if the call's deadline has passed.
+func (o *outgoing) send(ctx context.Context) bool {
 	if o.kind == KindCall {
 		deadline, _ := ctx.Deadline()
 		if o.message.TTL = time.Until(deadline); o.message.TTL <= 0 {
@@ -166,24 +166,24 @@ func (o *outgoing) hand(ctx context.Context) bool {
 		}
 	}
 	o.pending.Store(true)
-	o.to.Client.transport.Send(ctx, o.message, o.completed)
+	o.to.Client.transport.Send(ctx, o.message, o.onSendDone)
 	return true
 }
 
-// completed receives the outcome of sending. It wakes a call only if sending certainly failed.
-func (o *outgoing) completed(err error) {
+// onSendDone receives the result of Transport.Send. It wakes a call only if sending definitely failed.
+func (o *outgoing) onSendDone(err error) {
 	o.pending.Store(false)
 	switch {
 	case o.kind == KindCall && err == nil:
 		o.confirmed.Store(true)
 	case o.kind == KindCall && (errors.Is(err, ErrUnconfirmed) || errors.Is(err, context.DeadlineExceeded)):
 	default:
-		o.settle(err)
+		o.setSendResult(err)
 	}
 }
 
-// repeats is how long nothing may be heard of the call before it is sent again; 0 = silence repeats nothing.
-func (o *outgoing) repeats() time.Duration {
+// resendDelay returns how long to wait for a reply or heartbeat before resending the call; 0 means never resend.
+func (o *outgoing) resendDelay() time.Duration {
 	after := cmp.Or(o.method.repeat, o.to.Client.cfg.Repeat, defaultRepeat)
 	if !o.method.idempotent || o.to.Monitor > 0 || after < 0 {
 		return 0
@@ -191,19 +191,19 @@ func (o *outgoing) repeats() time.Duration {
 	return after
 }
 
-// silence is how long nothing may be heard of the call before something is done about it; 0 = for ever.
-func (o *outgoing) silence() time.Duration {
+// idleTimeout returns how long to wait for a reply or heartbeat before resending or failing the call; 0 means no limit.
+func (o *outgoing) idleTimeout() time.Duration {
 	if o.to.Monitor > 0 {
 		return o.to.Monitor
 	}
-	return o.repeats()
+	return o.resendDelay()
 }
 
-// monitorText is the number of seconds for the call monitor, null for none.
-func (o *outgoing) monitorText() json.RawMessage {
+// monitorTimeoutJSON returns the call monitor timeout in seconds, or JSON null if the call is not monitored.
+func (o *outgoing) monitorTimeoutJSON() json.RawMessage {
 	period := o.to.Monitor
 	if period <= 0 && o.method.watched {
-		period = o.repeats()
+		period = o.resendDelay()
 	}
 	if period <= 0 {
 		return nullJSON
@@ -211,8 +211,8 @@ func (o *outgoing) monitorText() json.RawMessage {
 	return strconv.AppendFloat(nil, period.Seconds(), 'f', -1, 64)
 }
 
-// wait returns when the outcome is known. When renewed is closed, a broker that restarted may have lost the request,
-// confirmed or not: it is sent once more. So it is after a silence, if it may be: see [ClientConfig.Repeat].
+// wait blocks until the request succeeds or fails. It resends the request when renewed is closed, because a restarted
+// broker may have lost it even after confirming it. It also resends as described at [ClientConfig.Repeat].
 func (o *outgoing) wait(ctx context.Context, renewed <-chan struct{}) error {
 	c := o.to.Client
 	var missed <-chan time.Time
@@ -224,55 +224,55 @@ func (o *outgoing) wait(ctx context.Context, renewed <-chan struct{}) error {
 	for {
 		select {
 		case <-o.wake:
-			reply, sent, err := o.take()
+			reply, sent, err := o.takeResult()
 			switch {
 			case reply != nil:
-				return o.finish(reply)
+				return o.applyReply(reply)
 			case !sent:
 			case err == nil:
 				return nil
 			case copies > 0 && errors.Is(err, ErrUndeliverable):
-				repeat = time.After(routeRetry) // the server is not back yet
+				repeat = time.After(routeRetry) // the server has not reconnected yet
 			case ctx.Err() == nil:
 				return fmt.Errorf("%s: %w", o.method.name, err)
 			}
 		case <-renewed:
-			renewed, repeat = c.replies.renewal(), nil
-			if !o.pending.Load() { // otherwise the transport still has it, and sends it
+			renewed, repeat = c.replies.nextReconnect(), nil
+			if !o.pending.Load() { // a pending message is still sent by the transport
 				copies++
-				o.hand(ctx)
+				o.send(ctx)
 			}
 		case <-repeat:
 			repeat = nil
-			o.hand(ctx)
+			o.send(ctx)
 		case <-missed:
-			left := silence // no server can have given a sign of life
+			left := silence // the timeout starts only once the request is sent
 			if o.progress.Sent() {
-				left -= o.progress.ago()
+				left -= o.progress.sinceSent()
 			}
 			switch {
 			case left > 0:
-			case o.repeats() == 0:
+			case o.resendDelay() == 0:
 				return &TimeoutError{Method: o.method.name, MessageID: o.id, Reached: "no heartbeat"}
-			case o.pending.Load(): // the transport still has it, and sends it
+			case o.pending.Load(): // the transport still holds the message and will send it
 				left = silence
-			default: // whoever took it may have been killed
+			default: // the server that accepted the request may have been killed
 				copies++
-				silence *= 2 // a service that is merely busy is not helped by more requests
+				silence *= 2 // back off in case the service is only busy
 				left = silence
-				o.hand(ctx)
+				o.send(ctx)
 			}
 			o.monitor.Reset(left)
 		case <-c.closed:
-			return c.replies.reason()
+			return c.replies.closeReason()
 		case <-ctx.Done():
-			reached, cause := o.reached()
-			return o.giveUp(ctx, ctx.Err(), reached, cause)
+			reached, cause := o.sendStatus()
+			return o.waitError(ctx, ctx.Err(), reached, cause)
 		}
 	}
 }
 
-func (o *outgoing) finish(reply *wire.Reply) error {
+func (o *outgoing) applyReply(reply *wire.Reply) error {
 	if reply.Failure != nil {
 		return o.to.Client.cfg.Exceptions.fromWire(reply.Failure)
 	}
@@ -283,8 +283,8 @@ func (o *outgoing) finish(reply *wire.Reply) error {
 	return nil
 }
 
-// reached tells how far the request got, and why no further where the transport knows.
-func (o *outgoing) reached() (string, error) {
+// sendStatus describes how far the request got and returns the transport's reason for not sending it, if any.
+func (o *outgoing) sendStatus() (string, error) {
 	switch {
 	case o.confirmed.Load():
 		return reachedBroker, nil
@@ -299,16 +299,16 @@ func (o *outgoing) reached() (string, error) {
 	return "not sent", nil
 }
 
-// deaf is why no replies can be received, where the transport knows.
-func (o *outgoing) deaf() error {
+// replyImpediment returns the transport's reason why replies cannot be received, if any.
+func (o *outgoing) replyImpediment() error {
 	if t, ok := o.to.Client.transport.(interface{ ReplyImpediment() error }); ok {
 		return t.ReplyImpediment()
 	}
 	return nil
 }
 
-// giveUp gives the error for a wait that ctx ended, or err if something else did.
-func (o *outgoing) giveUp(ctx context.Context, err error, reached string, cause error) error {
+// waitError returns the timeout or cancellation error if ctx ended the wait, and err otherwise.
+func (o *outgoing) waitError(ctx context.Context, err error, reached string, cause error) error {
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		return &TimeoutError{Method: o.method.name, MessageID: o.id, Reached: reached, Cause: cause}

@@ -10,21 +10,21 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// forgetful is a broker that confirms every request and loses it when it restarts.
-type forgetful struct {
+// lossyBroker confirms every request but loses it on restart.
+type lossyBroker struct {
 	bodies   chan []byte
 	receiver chan rpc.Receiver
-	answer   func(n int) error // what the sender of the n-th message is told
+	answer   func(n int) error // send result for the n-th message
 	n        int
 }
 
-func (f *forgetful) Send(_ context.Context, m rpc.Message, done func(error)) {
+func (f *lossyBroker) Send(_ context.Context, m rpc.Message, done func(error)) {
 	f.n++
 	f.bodies <- m.Body
 	done(f.answer(f.n))
 }
 
-func (f *forgetful) Listen(ctx context.Context, _ rpc.Source, r rpc.Receiver) error {
+func (f *lossyBroker) Listen(ctx context.Context, _ rpc.Source, r rpc.Receiver) error {
 	r.Listening(true)
 	f.receiver <- r
 	<-ctx.Done()
@@ -32,7 +32,7 @@ func (f *forgetful) Listen(ctx context.Context, _ rpc.Source, r rpc.Receiver) er
 	return nil
 }
 
-func (f *forgetful) NewReplyQueue() string { return "reply_1" }
+func (f *lossyBroker) NewReplyQueue() string { return "reply_1" }
 
 func TestIdempotentCallIsSentAgainAfterALoss(t *testing.T) {
 	t.Parallel()
@@ -47,7 +47,7 @@ func TestIdempotentCallIsSentAgainAfterALoss(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				// The first copy after the restart finds no queue: the server is not back yet.
-				f := &forgetful{bodies: make(chan []byte, 10), receiver: make(chan rpc.Receiver, 1), answer: func(n int) error {
+				f := &lossyBroker{bodies: make(chan []byte, 10), receiver: make(chan rpc.Receiver, 1), answer: func(n int) error {
 					if n == 2 {
 						return &rpc.UndeliverableError{RoutingKey: "t"}
 					}
@@ -81,11 +81,12 @@ func TestIdempotentCallIsSentAgainAfterALoss(t *testing.T) {
 	}
 }
 
-// TestLossRightAfterSending: the loss is noticed even if listening was renewed before the caller began to wait.
-func TestLossRightAfterSending(t *testing.T) {
+// TestReconnectRightAfterSendTriggersResend checks that a reconnect is noticed even if it happens before the caller
+// starts to wait.
+func TestReconnectRightAfterSendTriggersResend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := &forgetful{bodies: make(chan []byte, 10), receiver: make(chan rpc.Receiver, 1)}
+		f := &lossyBroker{bodies: make(chan []byte, 10), receiver: make(chan rpc.Receiver, 1)}
 		f.answer = func(n int) error {
 			if n == 1 {
 				r := <-f.receiver

@@ -13,19 +13,19 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// sendings makes a call of a minute that nobody answers and gives the times at which it was sent.
-func sendings(t *testing.T, m *rpc.Method[struct{}, string], ofClient time.Duration) (at []time.Duration) {
+// sendTimes makes an unanswered one-minute call and returns the times at which its request was sent.
+func sendTimes(t *testing.T, m *rpc.Method[struct{}, string], ofClient time.Duration) (at []time.Duration) {
 	t.Helper()
 	var first []byte
 	start := time.Now()
-	bus := &stuck{sends: func(m rpc.Message, done func(error)) {
+	bus := &stalledTransport{sends: func(m rpc.Message, done func(error)) {
 		if at = append(at, time.Since(start).Truncate(time.Millisecond)); len(at) == 1 {
 			first = m.Body
 		}
 		if !bytes.Equal(first, m.Body) {
 			t.Errorf("a copy differs, so a server could not recognise it:\n%s\n%s", first, m.Body)
 		}
-		same(t, "time to live", time.Minute-time.Since(start), m.TTL)
+		checkEqual(t, "time to live", time.Minute-time.Since(start), m.TTL)
 		m.Progress.MarkSent()
 		done(nil)
 	}}
@@ -34,13 +34,13 @@ func sendings(t *testing.T, m *rpc.Method[struct{}, string], ofClient time.Durat
 	if _, err := m.Call(t.Context(), to, struct{}{}); err == nil {
 		t.Error("a call without an answer succeeded")
 	}
-	same(t, "time", time.Minute, time.Since(start))
+	checkEqual(t, "time", time.Minute, time.Since(start))
 	return at
 }
 
-// TestSilenceRepeatsReads: what may be run twice is sent again after some seconds without an answer, ever more rarely;
-// what may not is sent once.
-func TestSilenceRepeatsReads(t *testing.T) {
+// TestOnlyIdempotentCallsAreResent checks that an unanswered idempotent call is resent with growing delays, and that
+// any other call is sent once.
+func TestOnlyIdempotentCallsAreResent(t *testing.T) {
 	t.Parallel()
 	const s = time.Second
 	for name, c := range map[string]struct {
@@ -48,32 +48,32 @@ func TestSilenceRepeatsReads(t *testing.T) {
 		ofClient time.Duration
 		want     []time.Duration
 	}{
-		"a read":                {ping.Idempotent(), 0, []time.Duration{0, 8 * s, 24 * s, 56 * s}},
-		"a write":               {ping, 0, []time.Duration{0}},
-		"a write, sooner":       {ping.RepeatAfter(2 * s), 2 * s, []time.Duration{0}},
-		"a write, watched":      {ping.Watched(2 * s), 2 * s, []time.Duration{0}},
-		"the client's choice":   {ping.Idempotent(), 20 * s, []time.Duration{0, 20 * s}},
-		"the method's choice":   {ping.Idempotent().RepeatAfter(25 * s), 5 * s, []time.Duration{0, 25 * s}},
-		"not at all":            {ping.Idempotent(), -1, []time.Duration{0}},
-		"not this method":       {ping.Idempotent().RepeatAfter(-1), 0, []time.Duration{0}},
-		"only this one, though": {ping.Idempotent().RepeatAfter(30 * s), -1, []time.Duration{0, 30 * s}},
+		"a read":                     {ping.Idempotent(), 0, []time.Duration{0, 8 * s, 24 * s, 56 * s}},
+		"a write":                    {ping, 0, []time.Duration{0}},
+		"a write, sooner":            {ping.RepeatAfter(2 * s), 2 * s, []time.Duration{0}},
+		"a write, watched":           {ping.Watched(2 * s), 2 * s, []time.Duration{0}},
+		"client delay":               {ping.Idempotent(), 20 * s, []time.Duration{0, 20 * s}},
+		"method delay":               {ping.Idempotent().RepeatAfter(25 * s), 5 * s, []time.Duration{0, 25 * s}},
+		"disabled on the client":     {ping.Idempotent(), -1, []time.Duration{0}},
+		"disabled on the method":     {ping.Idempotent().RepeatAfter(-1), 0, []time.Duration{0}},
+		"enabled only on the method": {ping.Idempotent().RepeatAfter(30 * s), -1, []time.Duration{0, 30 * s}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				same(t, "sent at", c.want, sendings(t, c.method, c.ofClient))
+				checkEqual(t, "sent at", c.want, sendTimes(t, c.method, c.ofClient))
 			})
 		})
 	}
 }
 
-// TestSilenceBeginsWhenTheRequestIsSent: while the broker is away there is one copy, which waits for it.
-func TestSilenceBeginsWhenTheRequestIsSent(t *testing.T) {
+// TestResendDelayStartsWhenRequestIsSent checks that no further copies are queued while the broker is unreachable.
+func TestResendDelayStartsWhenRequestIsSent(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var at []time.Duration
 		start := time.Now()
-		to := remoteOf(&stuck{sends: func(m rpc.Message, done func(error)) {
+		to := remoteOf(&stalledTransport{sends: func(m rpc.Message, done func(error)) {
 			at = append(at, time.Since(start).Truncate(time.Millisecond))
 			if len(at) == 1 {
 				pause := 30 * time.Second
@@ -84,13 +84,12 @@ func TestSilenceBeginsWhenTheRequestIsSent(t *testing.T) {
 		if _, err := ping.Idempotent().Call(t.Context(), to, struct{}{}); err == nil {
 			t.Error("a call without an answer succeeded")
 		}
-		same(t, "sent at", []time.Duration{0, 38 * time.Second}, at)
+		checkEqual(t, "sent at", []time.Duration{0, 38 * time.Second}, at)
 	})
 }
 
-// TestSignsOfLifeEndTheSilence: a slow call that is watched is not repeated while its server lives, and is once that
-// has died.
-func TestSignsOfLifeEndTheSilence(t *testing.T) {
+// TestHeartbeatsPreventResend checks that a slow watched call is resent only after its server stops sending heartbeats.
+func TestHeartbeatsPreventResend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		bus := newTap()
@@ -105,24 +104,24 @@ func TestSignsOfLifeEndTheSilence(t *testing.T) {
 			answer <- got
 		}()
 		r := decodeRequest(t, (<-bus.sent).Body)
-		same(t, "_timeout", "6", string(r.Timeout))
+		checkEqual(t, "_timeout", "6", string(r.Timeout))
 		for range 10 {
 			pause(3 * time.Second)
 			bus.deliver(reply(r.MsgID, `"result": null, "failure": null, "ending": false`))
 		}
-		same(t, "copies while the server lives", 0, len(bus.sent))
+		checkEqual(t, "copies while the server lives", 0, len(bus.sent))
 		died := time.Now()
 		again := decodeRequest(t, (<-bus.sent).Body)
-		same(t, "noticed after", 6*time.Second, time.Since(died))
-		same(t, "id of the copy", r.UniqueID, again.UniqueID)
-		for range 2 { // both servers answer after all
+		checkEqual(t, "noticed after", 6*time.Second, time.Since(died))
+		checkEqual(t, "id of the copy", r.UniqueID, again.UniqueID)
+		for range 2 { // both servers eventually reply
 			bus.deliver(reply(r.MsgID, `"result": "pong", "failure": null, "ending": true`))
 		}
-		same(t, "answer", "pong", <-answer)
+		checkEqual(t, "answer", "pong", <-answer)
 	})
 }
 
-// TestMonitorFailsTheCall, whatever its method may do: who sets it wants to know.
+// TestMonitorFailsTheCall checks that a missed heartbeat fails a monitored call, even if the method is idempotent.
 func TestMonitorFailsTheCall(t *testing.T) {
 	t.Parallel()
 	for name, m := range map[string]*rpc.Method[struct{}, string]{"a write": ping, "a read": ping.Idempotent(), "watched": ping.Idempotent().Watched(3 * time.Second)} {
@@ -138,16 +137,16 @@ func TestMonitorFailsTheCall(t *testing.T) {
 				if late, ok := errors.AsType[*rpc.TimeoutError](err); !ok || late.Reached != "no heartbeat" {
 					t.Errorf("%v", err)
 				}
-				same(t, "failed after", 6*time.Second, time.Since(start).Truncate(time.Millisecond))
-				same(t, "_timeout", "6", string(decodeRequest(t, (<-bus.sent).Body).Timeout))
-				same(t, "copies", 0, len(bus.sent))
+				checkEqual(t, "failed after", 6*time.Second, time.Since(start).Truncate(time.Millisecond))
+				checkEqual(t, "_timeout", "6", string(decodeRequest(t, (<-bus.sent).Body).Timeout))
+				checkEqual(t, "copies", 0, len(bus.sent))
 			})
 		})
 	}
 }
 
-// TestSignsOfLifeToNobody: they go on after the caller has given up, and are no replies that went astray.
-func TestSignsOfLifeToNobody(t *testing.T) {
+// TestLateHeartbeatsAreNotStrayReplies checks that heartbeats that arrive after the caller gave up produce no events.
+func TestLateHeartbeatsAreNotStrayReplies(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var events []rpc.Event
@@ -156,26 +155,26 @@ func TestSignsOfLifeToNobody(t *testing.T) {
 		to.Client = rpc.NewClient(bus, rpc.ClientConfig{Observe: func(e rpc.Event) { events = append(events, e) }})
 		to.Monitor, to.Timeout = 4*time.Second, 5*time.Second
 		defer closeClient(t, to)
-		r, wait := call(t, t.Context(), bus, to)
+		r, wait := startCall(t, t.Context(), bus, to)
 		if _, err := wait(); err == nil {
 			t.Error("a call without an answer succeeded")
 		}
 		for range 10 {
 			bus.deliver(reply(r.MsgID, `"result": null, "failure": null, "ending": false`)).all()
 		}
-		same(t, "events", 0, len(events))
+		checkEqual(t, "events", 0, len(events))
 		bus.deliver(reply(r.MsgID, `"result": null, "failure": null, "ending": true`)).all()
-		same(t, "events", 1, len(events))
+		checkEqual(t, "events", 1, len(events))
 	})
 }
 
-// silenced is a bus for one server that is killed: what it sends from then on does not arrive.
-type silenced struct {
+// killableBus simulates a killed server by dropping its messages once dead is set.
+type killableBus struct {
 	*memory.Bus
 	dead atomic.Bool
 }
 
-func (s *silenced) Send(ctx context.Context, m rpc.Message, done func(error)) {
+func (s *killableBus) Send(ctx context.Context, m rpc.Message, done func(error)) {
 	if s.dead.Load() {
 		done(nil)
 		return
@@ -183,23 +182,23 @@ func (s *silenced) Send(ctx context.Context, m rpc.Message, done func(error)) {
 	s.Bus.Send(ctx, m, done)
 }
 
-// TestKilledServer: a read that a killed server had accepted is answered by another within seconds. A slow read is run
-// once by each server at the most, however often it is sent.
-func TestKilledServer(t *testing.T) {
+// TestCallSurvivesKilledServer checks that another server answers an idempotent call that a killed server had accepted,
+// and that each server runs it at most once.
+func TestCallSurvivesKilledServer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		bus := memory.New()
 		var runs atomic.Int32
 		serve := func(tr rpc.Transport, takes time.Duration) (accepted chan struct{}, stop func() error) {
 			accepted = make(chan struct{}, 10)
-			return accepted, serveOn(t, tr, rpc.ServerConfig{Endpoints: []*rpc.Endpoint{handling("ping", func(context.Context) (string, error) {
+			return accepted, serveOn(t, tr, rpc.ServerConfig{Endpoints: []*rpc.Endpoint{endpointWith("ping", func(context.Context) (string, error) {
 				runs.Add(1)
 				accepted <- struct{}{}
 				pause(takes)
 				return "pong", nil
 			})}})
 		}
-		victim := &silenced{Bus: bus}
+		victim := &killableBus{Bus: bus}
 		accepted, kill := serve(victim, time.Second)
 		to := remoteOf(bus)
 		defer closeClient(t, to)
@@ -214,7 +213,7 @@ func TestKilledServer(t *testing.T) {
 		if err := <-answer; err != nil {
 			t.Error(err)
 		}
-		same(t, "answered after", 48*time.Second, time.Since(start).Truncate(time.Millisecond))
-		same(t, "runs", int32(2), runs.Load())
+		checkEqual(t, "answered after", 48*time.Second, time.Since(start).Truncate(time.Millisecond))
+		checkEqual(t, "runs", int32(2), runs.Load())
 	})
 }

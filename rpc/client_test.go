@@ -44,7 +44,7 @@ func serveMemory(t *testing.T, s rpc.ServerConfig, c rpc.ClientConfig) rpc.Remot
 	return rpc.Remote{Client: client, Target: rpc.Target{Topic: "t"}}
 }
 
-// serveOn runs a server until the test ends, or until the returned function is called, which gives what Run returned.
+// serveOn runs a server until the test ends or stop is called. stop returns the result of Run.
 func serveOn(t *testing.T, tr rpc.Transport, cfg rpc.ServerConfig) (stop func() error) {
 	t.Helper()
 	cfg.Target = rpc.Target{Topic: "t", Server: "h"}
@@ -73,8 +73,8 @@ func reply(id, rest string) rpc.Delivery {
 	return rpc.Delivery{Body: fmt.Appendf(nil, `{%s, "_msg_id": "%s"}`, rest, id)}
 }
 
-// call starts a call over a tap and gives its request and a function that waits for its end.
-func call(t *testing.T, ctx context.Context, bus *tap, to rpc.Remote) (*wire.Request, func() (string, error)) {
+// startCall starts a call over a tap. It returns the request and a function that waits for the result.
+func startCall(t *testing.T, ctx context.Context, bus *tap, to rpc.Remote) (*wire.Request, func() (string, error)) {
 	t.Helper()
 	var (
 		result string
@@ -99,13 +99,13 @@ func closeClient(t *testing.T, to rpc.Remote) {
 	}
 }
 
-func TestReplyInPieces(t *testing.T) {
+func TestMultiPartReplyIsMerged(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		bus := newTap()
 		to := remoteOf(bus)
 		defer closeClient(t, to)
-		r, wait := call(t, t.Context(), bus, to)
+		r, wait := startCall(t, t.Context(), bus, to)
 		bus.deliver(reply("someone else", `"result": "no", "failure": null, "ending": true`))
 		bus.deliver(rpc.Delivery{Body: []byte("garbage")})
 		bus.deliver(rpc.Delivery{Body: reply(r.MsgID, `"result": "no", "failure": null, "ending": true`).Body, Invalid: errors.New("odd content")})
@@ -125,14 +125,14 @@ func TestLargeReply(t *testing.T) {
 		bus := newTap()
 		to := remoteOf(bus)
 		defer closeClient(t, to)
-		r, wait := call(t, t.Context(), bus, to)
+		r, wait := startCall(t, t.Context(), bus, to)
 		want := strings.Repeat("x", 2<<20)
 		bus.deliver(reply(r.MsgID, `"result": "`+want+`", "failure": null, "ending": true`))
 		if got, err := wait(); got != want || err != nil {
 			t.Errorf("%d bytes, %v", len(got), err)
 		}
-		for range 3 { // the piece that ends an answer does not overtake the large one before it
-			r, wait = call(t, t.Context(), bus, to)
+		for range 3 { // the final part must not overtake the large part before it
+			r, wait = startCall(t, t.Context(), bus, to)
 			bus.deliver(reply(r.MsgID, `"result": "small", "failure": null, "ending": false`))
 			bus.deliver(reply(r.MsgID, `"result": "`+want+`", "failure": null, "ending": false`))
 			bus.deliver(reply(r.MsgID, `"result": null, "failure": null, "ending": true`))
@@ -143,8 +143,9 @@ func TestLargeReply(t *testing.T) {
 	})
 }
 
-// TestMonitor: a sign of life restarts the monitor's clock and nothing else.
-func TestMonitor(t *testing.T) {
+// TestHeartbeatResetsMonitorButNotDeadline checks that a heartbeat restarts the monitor timeout without extending the
+// call's deadline.
+func TestHeartbeatResetsMonitorButNotDeadline(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		bus := newTap()
@@ -152,8 +153,8 @@ func TestMonitor(t *testing.T) {
 		to.Monitor, to.Timeout = 4*time.Second, 11*time.Second
 		defer closeClient(t, to)
 		start := time.Now()
-		r, wait := call(t, t.Context(), bus, to)
-		same(t, "_timeout", "4", string(r.Timeout))
+		r, wait := startCall(t, t.Context(), bus, to)
+		checkEqual(t, "_timeout", "4", string(r.Timeout))
 		for range 2 {
 			pause(3 * time.Second)
 			bus.deliver(reply(r.MsgID, `"result": null, "failure": null, "ending": false`))
@@ -163,10 +164,10 @@ func TestMonitor(t *testing.T) {
 		if !errors.As(err, &timeout) || timeout.Reached != "no heartbeat" {
 			t.Errorf("got %v", err)
 		}
-		same(t, "time", 10*time.Second, time.Since(start))
+		checkEqual(t, "time", 10*time.Second, time.Since(start))
 
 		start = time.Now()
-		r, wait = call(t, t.Context(), bus, to)
+		r, wait = startCall(t, t.Context(), bus, to)
 		for range 3 {
 			pause(3 * time.Second)
 			bus.deliver(reply(r.MsgID, `"result": null, "failure": null, "ending": false`))
@@ -174,18 +175,18 @@ func TestMonitor(t *testing.T) {
 		if _, err = wait(); !errors.As(err, &timeout) || timeout.Reached != "confirmed" {
 			t.Errorf("got %v", err)
 		}
-		same(t, "time", 11*time.Second, time.Since(start))
+		checkEqual(t, "time", 11*time.Second, time.Since(start))
 	})
 }
 
-// TestMonitorWaitsForTheRequest: no sign of life can be missed while the broker is away and the request is still
-// here. The wait for it begins when the request is sent, or sent again.
+// TestMonitorWaitsForTheRequest checks that the monitor timeout starts when the request is sent or resent, not while
+// the broker is unreachable.
 func TestMonitorWaitsForTheRequest(t *testing.T) {
 	t.Parallel()
 	const monitor = 4 * time.Second
 	for _, sent := range [][]time.Duration{{time.Millisecond}, {3 * time.Second}, {4 * time.Second}, {10*time.Second + time.Millisecond}, {time.Second, 3 * time.Second}} {
 		synctest.Test(t, func(t *testing.T) {
-			to := remoteOf(&stuck{sends: func(m rpc.Message, _ func(error)) {
+			to := remoteOf(&stalledTransport{sends: func(m rpc.Message, _ func(error)) {
 				for _, d := range sent {
 					time.AfterFunc(d, m.Progress.MarkSent)
 				}
@@ -197,21 +198,21 @@ func TestMonitorWaitsForTheRequest(t *testing.T) {
 			if timeout, ok := errors.AsType[*rpc.TimeoutError](err); !ok || timeout.Reached != "no heartbeat" {
 				t.Error(err)
 			}
-			same(t, "time", sent[len(sent)-1]+monitor, time.Since(start))
+			checkEqual(t, "time", sent[len(sent)-1]+monitor, time.Since(start))
 		})
 	}
 }
 
-// TestTimeoutTellsHowFar: the one field that an operator needs.
-func TestTimeoutTellsHowFar(t *testing.T) {
+// TestTimeoutErrorReportsProgress checks each value of TimeoutError.Reached.
+func TestTimeoutErrorReportsProgress(t *testing.T) {
 	t.Parallel()
-	for reached, bus := range map[string]*stuck{
+	for reached, bus := range map[string]*stalledTransport{
 		"confirmed":           {sends: func(m rpc.Message, done func(error)) { m.Progress.MarkSent(); done(nil) }},
 		"sent, unconfirmed":   {sends: func(m rpc.Message, _ func(error)) { m.Progress.MarkSent() }},
 		"not sent (no route)": {sends: func(rpc.Message, func(error)) {}, impediment: errors.New("no route")},
 		"not sent":            {sends: func(rpc.Message, func(error)) {}},
 		"not sent (late)":     {sends: func(_ rpc.Message, done func(error)) { done(context.DeadlineExceeded) }, impediment: errors.New("late")},
-		"reply queue down":    {deaf: true},
+		"reply queue down":    {neverListens: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			to := remoteOf(bus)
@@ -223,23 +224,23 @@ func TestTimeoutTellsHowFar(t *testing.T) {
 			if !errors.As(err, &timeout) || !errors.Is(err, context.DeadlineExceeded) || !timeout.Timeout() {
 				t.Fatal(err)
 			}
-			same(t, "reached", reached, timeout.Reached)
-			same(t, "time", 3*time.Second, time.Since(start))
+			checkEqual(t, "reached", reached, timeout.Reached)
+			checkEqual(t, "time", 3*time.Second, time.Since(start))
 		})
 	}
 }
 
-// stuck is a transport on which things get stuck.
-type stuck struct {
-	sends      func(rpc.Message, func(error))
-	impediment error
-	deaf       bool
+// stalledTransport is a transport whose sending or listening can be made to hang.
+type stalledTransport struct {
+	sends        func(rpc.Message, func(error))
+	impediment   error
+	neverListens bool
 }
 
-func (s *stuck) Send(_ context.Context, m rpc.Message, done func(error)) { s.sends(m, done) }
+func (s *stalledTransport) Send(_ context.Context, m rpc.Message, done func(error)) { s.sends(m, done) }
 
-func (s *stuck) Listen(ctx context.Context, _ rpc.Source, r rpc.Receiver) error {
-	if !s.deaf {
+func (s *stalledTransport) Listen(ctx context.Context, _ rpc.Source, r rpc.Receiver) error {
+	if !s.neverListens {
 		r.Listening(true)
 		defer r.Listening(false)
 	}
@@ -247,13 +248,13 @@ func (s *stuck) Listen(ctx context.Context, _ rpc.Source, r rpc.Receiver) error 
 	return nil
 }
 
-func (s *stuck) NewReplyQueue() string { return "q" }
+func (s *stalledTransport) NewReplyQueue() string { return "q" }
 
-func (s *stuck) Impediment() error { return s.impediment }
+func (s *stalledTransport) Impediment() error { return s.impediment }
 
-// TestOutcomesOfSending: what the broker says decides, except that a call goes on waiting when its confirmation was
-// lost.
-func TestOutcomesOfSending(t *testing.T) {
+// TestSendErrorsFailTheRequest checks that send errors are returned to the caller, except that a call keeps waiting
+// after a lost confirmation.
+func TestSendErrorsFailTheRequest(t *testing.T) {
 	t.Parallel()
 	for _, outcome := range []error{&rpc.UndeliverableError{Exchange: "x", RoutingKey: "t"}, rpc.ErrNacked, rpc.ErrClosed, rpc.ErrUnconfirmed} {
 		synctest.Test(t, func(t *testing.T) {
@@ -277,7 +278,7 @@ func TestOutcomesOfSending(t *testing.T) {
 	}
 }
 
-func TestWhatIsAskedOfTheTransport(t *testing.T) {
+func TestMessageAddressTTLAndResendFlag(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		bus := newTap()
@@ -288,16 +289,16 @@ func TestWhatIsAskedOfTheTransport(t *testing.T) {
 			t.Error("no timeout")
 		}
 		m := <-bus.sent
-		same(t, "address", rpc.Address{Topic: "t", Server: "h"}, m.To)
-		same(t, "time to live", 7*time.Second, m.TTL)
-		same(t, "resend", true, m.Resend)
+		checkEqual(t, "address", rpc.Address{Topic: "t", Server: "h"}, m.To)
+		checkEqual(t, "time to live", 7*time.Second, m.TTL)
+		checkEqual(t, "resend", true, m.Resend)
 		if err := ping.CastAll(t.Context(), to, struct{}{}); err != nil {
 			t.Error(err)
 		}
 		m = <-bus.sent
-		same(t, "address", rpc.Address{Topic: "t", Fanout: true}, m.To)
-		same(t, "time to live", time.Duration(0), m.TTL)
-		same(t, "resend", false, m.Resend)
+		checkEqual(t, "address", rpc.Address{Topic: "t", Fanout: true}, m.To)
+		checkEqual(t, "time to live", time.Duration(0), m.TTL)
+		checkEqual(t, "resend", false, m.Resend)
 		r := decodeRequest(t, m.Body)
 		if r.MsgID != "" || r.ReplyQueue != "" || r.Timeout != nil || r.UniqueID == "" {
 			t.Errorf("a cast has the members of a call: %s", m.Body)
@@ -318,19 +319,19 @@ func TestDeadlineOfTheCallerWins(t *testing.T) {
 		if _, err := ping.Call(ctx, to, struct{}{}); !errors.Is(err, context.DeadlineExceeded) {
 			t.Error(err)
 		}
-		same(t, "time", 90*time.Second, time.Since(start))
+		checkEqual(t, "time", 90*time.Second, time.Since(start))
 		to.Timeout = 0
 		start = time.Now()
 		if _, err := ping.Call(t.Context(), to, struct{}{}); !errors.Is(err, context.DeadlineExceeded) {
 			t.Error(err)
 		}
-		same(t, "default", time.Minute, time.Since(start))
+		checkEqual(t, "default", time.Minute, time.Since(start))
 
 		cause := errors.New("changed my mind")
 		stoppable, stop := context.WithCancelCause(t.Context())
 		<-bus.sent
 		<-bus.sent
-		_, wait := call(t, stoppable, bus, to)
+		_, wait := startCall(t, stoppable, bus, to)
 		stop(cause)
 		_, err := wait()
 		var timeout *rpc.TimeoutError
@@ -340,8 +341,8 @@ func TestDeadlineOfTheCallerWins(t *testing.T) {
 	})
 }
 
-// TestRouteWait: every try is the same message, so that a server which got one of them after all runs it once.
-func TestRouteWait(t *testing.T) {
+// TestRouteWaitRetriesSameMessage checks that every retry has the same body, so that a server can detect duplicates.
+func TestRouteWaitRetriesSameMessage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		bus := newTap()
@@ -369,16 +370,16 @@ func TestRouteWait(t *testing.T) {
 		if err := ping.Cast(t.Context(), to, struct{}{}); !errors.Is(err, rpc.ErrUndeliverable) {
 			t.Error(err)
 		}
-		same(t, "time", 5*time.Second, time.Since(start))
+		checkEqual(t, "time", 5*time.Second, time.Since(start))
 	})
 }
 
-func TestClose(t *testing.T) {
+func TestCloseFailsPendingAndLaterCalls(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		bus := newTap()
 		to := remoteOf(bus)
-		_, wait := call(t, t.Context(), bus, to)
+		_, wait := startCall(t, t.Context(), bus, to)
 		closeClient(t, to)
 		if _, err := wait(); !errors.Is(err, rpc.ErrClosed) {
 			t.Errorf("a waiting call ended with %v", err)

@@ -8,23 +8,23 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// waiter is a call that waits, or a cast.
+// waiter holds the state of a pending call or cast.
 type waiter struct {
-	wake      chan struct{} // of capacity one: there is something to take
+	wake      chan struct{} // capacity one; signals a new reply or send result
 	progress  Progress
 	pending   atomic.Bool // the transport has the message
-	confirmed atomic.Bool // the broker has it
+	confirmed atomic.Bool // the broker confirmed the message
 	partial   wire.Reply  // guarded by the listener's mutex
-	monitor   *time.Timer // runs out when nothing was heard for a period; nil if that means nothing
+	monitor   *time.Timer // fires after period without a reply or heartbeat; nil if disabled
 	period    time.Duration
 
 	mu      sync.Mutex
-	outcome error // of sending; meaningful when sent is set
+	outcome error // the send result; valid if sent is true
 	sent    bool
-	reply   *wire.Reply // the complete answer
+	reply   *wire.Reply // the complete reply
 }
 
-// merge adds an answer and reports whether it was the last. The last result or failure that is not null wins.
+// merge adds one part of a reply and reports whether it was the final part. The last non-null result or failure wins.
 func (w *waiter) merge(r wire.Reply) bool {
 	if w.monitor != nil {
 		w.monitor.Reset(w.period)
@@ -44,8 +44,9 @@ func (w *waiter) merge(r wire.Reply) bool {
 	return r.Ending
 }
 
-// settle stores an outcome of sending that decides. If the one of an earlier copy is still unread, that says enough.
-func (w *waiter) settle(err error) {
+// setSendResult stores the final result of a send and wakes the caller. It keeps an earlier result that is still
+// unread.
+func (w *waiter) setSendResult(err error) {
 	w.mu.Lock()
 	if !w.sent {
 		w.outcome, w.sent = err, true
@@ -61,8 +62,8 @@ func (w *waiter) signal() {
 	}
 }
 
-// take gives what was stored since the last call.
-func (w *waiter) take() (reply *wire.Reply, sent bool, outcome error) {
+// takeResult returns the complete reply, if any, and consumes the stored send result.
+func (w *waiter) takeResult() (reply *wire.Reply, sent bool, outcome error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	sent, w.sent = w.sent, false

@@ -1,6 +1,5 @@
-// Package rpc calls methods of other processes, and serves such calls, the way OpenStack's oslo.messaging does: by
-// topic, with versions, over a message broker. Programs written with it and services written in Python call each
-// other in both directions.
+// Package rpc implements the RPC protocol of OpenStack's oslo.messaging: versioned calls, addressed by topic and
+// carried by a message broker. Programs that use it can call Python services and be called by them.
 //
 // # Model
 //
@@ -12,39 +11,38 @@
 //	answer, err := Ping.Call(ctx, remote, PingArgs{Who: "you"})
 //	Ping.Handle(endpoint, func(ctx context.Context, a PingArgs) (string, error) { … })
 //
-// A [Target] says where: an exchange, a topic, one server of the topic or all of them. A [Remote] is a target
-// together with the [Client] that reaches it and the version cap that applies; it is a plain value, derived by
-// copying. A [Server] consumes a topic and hands requests to its [Endpoint] values, each with a namespace and a
-// version; [Start] runs one.
+// A [Target] is an address: an exchange, a topic and optionally one server of the topic. A [Remote] combines a target
+// with a [Client] and a version cap; it is a plain value that can be copied and modified. A [Server] consumes a topic
+// and dispatches requests to its [Endpoint] values, each of which has a namespace and a version. [Start] runs a server.
 //
-// Call waits for the answer. Cast returns when the broker has taken the request and put it into a queue; whether it
-// is run is never known. CastAll casts to every server of the topic.
+// Call waits for the reply. Cast returns once the broker has queued the request; the caller never learns whether it
+// ran. CastAll casts to every server of the topic.
 //
 // # Versions
 //
-// Versions are major.minor and follow one rule, [Version.Supports]: equal major, minor not above. A server refuses
-// what its endpoint does not support; a client refuses, before anything is sent, what its remote's cap does not
-// allow. A cap is a ceiling: it never changes the version of what is sent.
+// Versions have the form major.minor. A version supports requests with the same major and an equal or lower minor; see
+// [Version.Supports]. A server rejects requests that its endpoints do not support. A client rejects requests above the
+// remote's cap before sending them. A cap never changes the version of a request.
 //
 // # Errors
 //
-// A failure of the remote method is a [RemoteError] with the Python class, or, if the [Exceptions] table of the
-// client knows the class, an error that also unwraps to the program's own type. See the table's comment for the
-// rules. A call that got no answer in time is a [TimeoutError], which says how far the message got; a request no
-// queue takes is [ErrUndeliverable].
+// A failure of the remote method is returned as a [RemoteError] that names the Python class. If the client's
+// [Exceptions] table maps that class, the error also unwraps to the program's own type. A call without a timely reply
+// returns a [TimeoutError], which reports how far the message got. A request that the broker cannot route to a queue
+// returns [ErrUndeliverable].
 //
 // # Delivery
 //
-// A request is acknowledged before it is run, so a crash while it runs loses it: at most once. A client sends a
-// request a second time only if the method is declared [Method.Idempotent] and the connection was lost before the
-// broker confirmed it, or before the reply came, or nothing was heard of it for [ClientConfig.Repeat]. A slow method
-// that is [Method.Watched] is not repeated while its server lives. Servers drop repetitions they can recognise.
+// Delivery is at most once: a server acknowledges a request before running it, so a crash loses the request. A client
+// resends only requests for [Method.Idempotent] methods. It does so if the connection is lost before the broker's
+// confirmation or the reply arrives, or if there is no response within [ClientConfig.Repeat]. A slow [Method.Watched]
+// method is not resent while its server sends heartbeats. Servers drop duplicates of recent requests.
 //
 // # Transports
 //
-// Package rpc knows no broker. It speaks through the [Transport] interface, which carries encoded bodies; package
-// rpc/amqp implements it for RabbitMQ and package rpc/memory within the process. Everything else, from correlation to
-// heartbeats, is here and so the same over both.
+// Package rpc does not depend on a particular broker. It uses the [Transport] interface, which carries encoded bodies.
+// Package rpc/amqp implements it for RabbitMQ, and package rpc/memory implements it in process. Reply correlation,
+// heartbeats and all other logic live in this package and work the same over both.
 //
 // All types are safe for concurrent use unless their comment says otherwise. The wire format is envelope 2.0 of
 // oslo.messaging, as written by versions 14 to 18.

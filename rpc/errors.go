@@ -7,58 +7,58 @@ import (
 	"fmt"
 )
 
-// Conditions without data. Test with errors.Is.
+// Sentinel errors. Test for them with errors.Is.
 var (
-	// ErrUndeliverable says that no queue took the message. Nothing was run, except perhaps an earlier copy of the
-	// request of an idempotent method. See [UndeliverableError].
+	// ErrUndeliverable means that the broker could not route the message to a queue. The method did not run, unless it
+	// is idempotent and an earlier copy of the request was delivered. See [UndeliverableError].
 	ErrUndeliverable = errors.New("no queue for the message")
-	// ErrUnconfirmed says that the connection was lost before the broker confirmed a cast: it may have been delivered.
+	// ErrUnconfirmed means that the connection was lost before the broker confirmed a cast: it may have been delivered.
 	ErrUnconfirmed = errors.New("connection lost before the broker confirmed the message: it may have been delivered")
-	// ErrNacked says that the broker refused the message, for instance because a queue is full.
+	// ErrNacked means that the broker refused the message, for instance because a queue is full.
 	ErrNacked = errors.New("the broker refused the message")
-	// ErrClosed says that the transport or the client has been closed.
+	// ErrClosed means that the transport or the client has been closed.
 	ErrClosed = errors.New("rpc client or transport closed")
-	// ErrNoTopic says that a target has no topic.
+	// ErrNoTopic means that a target has no topic.
 	ErrNoTopic = errors.New("a topic is required to send")
 )
 
-// Class names a Python exception class. It is an error so that errors.Is can ask a [RemoteError] for its class:
+// Class names a Python exception class. It implements error so that errors.Is can test the class of a [RemoteError]:
 //
 //	errors.Is(err, rpc.Class{Module: "builtins", Name: "ValueError"})
 type Class struct{ Module, Name string }
 
-// Error gives the class with its module.
+// Error returns the class with its module.
 func (c Class) Error() string { return c.Module + "." + c.Name }
 
-// Classes of failures that every server may answer with.
+// Exception classes that any server may return.
 var (
-	// ErrNoSuchMethod says that no endpoint of the server has the method.
+	// ErrNoSuchMethod means that no endpoint of the server has the method.
 	ErrNoSuchMethod = Class{"oslo_messaging.rpc.dispatcher", "NoSuchMethod"}
-	// ErrUnsupportedVersion says that no endpoint of the server supports the version, or has the namespace.
+	// ErrUnsupportedVersion means that no endpoint of the server supports the version, or has the namespace.
 	ErrUnsupportedVersion = Class{"oslo_messaging.rpc.dispatcher", "UnsupportedVersion"}
-	// ErrBadArguments says that arguments are missing or unknown. Python's own TypeErrors have the same class.
+	// ErrBadArguments means that arguments are missing or unknown. Python's own TypeErrors have the same class.
 	ErrBadArguments = Class{"builtins", "TypeError"}
 )
 
-// RemoteError is a failure that names a Python exception class. A client returns one whenever a server answered with
-// a failure; if the exception table has the class, it also unwraps to the program's own error. A handler may return
-// one to choose the class that its caller sees.
+// RemoteError is an error with a Python exception class. A client returns it whenever a server replies with a failure.
+// If the exception table maps the class, it also unwraps to the program's own error. A handler can return a RemoteError
+// to choose the class that its caller receives.
 type RemoteError struct {
-	// Class has any "_Remote" suffixes of a relayed error cut off, and the module "exceptions" of Python 2 made
-	// "builtins".
+	// Class is the exception class. The "_Remote" suffixes of a relayed error are removed, and Python 2's module
+	// "exceptions" is renamed to "builtins".
 	Class   Class
 	Message string
-	// Args and Kwargs are what the class is constructed from. A handler that leaves Args nil gets the message as the
-	// only one.
+	// Args and Kwargs are the arguments of the exception's constructor. If a handler leaves Args nil, Message is sent
+	// as the only argument.
 	Args   []json.RawMessage
 	Kwargs map[string]json.RawMessage
-	// Traceback is what a Python server printed; it is never sent on.
+	// Traceback is the traceback from a Python server. It is never forwarded.
 	Traceback []string
 
 	mapped error
 }
 
-// Error gives the class and the message.
+// Error returns the class and the message.
 func (e *RemoteError) Error() string {
 	return "remote error " + e.Class.Error() + ": " + e.Message
 }
@@ -69,10 +69,10 @@ func (e *RemoteError) Is(target error) bool {
 	return ok && c == e.Class
 }
 
-// Unwrap gives the error that the exception table made of e, or nil.
+// Unwrap returns the error that the exception table mapped e to, or nil.
 func (e *RemoteError) Unwrap() error { return e.mapped }
 
-// Code is the HTTP status that Cyborg's exceptions carry, or 0.
+// Code returns the HTTP status of a Cyborg exception, or 0 if there is none.
 func (e *RemoteError) Code() int {
 	var code int
 	if !e.Kwarg("code", &code) {
@@ -81,20 +81,20 @@ func (e *RemoteError) Code() int {
 	return code
 }
 
-// Kwarg decodes a keyword argument into v, a pointer, and reports whether there was one that fits.
+// Kwarg decodes a keyword argument into the pointer v and reports whether the argument exists and could be decoded.
 func (e *RemoteError) Kwarg(name string, v any) bool {
 	raw, ok := e.Kwargs[name]
 	return ok && json.Unmarshal(raw, v) == nil
 }
 
-// TimeoutError says that no answer came in time, or that a cast could not be sent. It unwraps to
-// [context.DeadlineExceeded]; errors.Is and errors.As also find Cause and what that wraps.
+// TimeoutError reports that no reply arrived in time or that a cast could not be sent in time. It unwraps to
+// [context.DeadlineExceeded]; errors.Is and errors.As also search Cause.
 type TimeoutError struct {
 	Method, MessageID string // MessageID is "" for a cast
 	// Reached tells how far the call got: "reply queue down", "not sent (<reason>)", "sent, unconfirmed", "confirmed"
 	// or "no heartbeat".
 	Reached string
-	// Cause is why it got no further, where the transport knows; else nil.
+	// Cause is the transport's reason why the call got no further, or nil if unknown.
 	Cause error
 }
 
@@ -103,7 +103,7 @@ func (e *TimeoutError) Error() string {
 	reached := e.Reached
 	switch {
 	case reached == reachedBroker:
-		reached = "the broker took it, no server answered"
+		reached = "the broker accepted the request but no server answered"
 	case reached == reachedNoReplies && e.Cause != nil:
 		reached += " (" + e.Cause.Error() + ")"
 	}
@@ -113,16 +113,16 @@ func (e *TimeoutError) Error() string {
 	return fmt.Sprintf("timed out waiting for a reply of %s to message %s: %s", e.Method, e.MessageID, reached)
 }
 
-// Is asks the cause.
+// Is reports whether Cause matches target.
 func (e *TimeoutError) Is(target error) bool { return e.Cause != nil && errors.Is(e.Cause, target) }
 
-// As asks the cause.
+// As calls errors.As on Cause.
 func (e *TimeoutError) As(target any) bool { return e.Cause != nil && errors.As(e.Cause, target) }
 
-// Timeout is true.
+// Timeout always returns true.
 func (e *TimeoutError) Timeout() bool { return true }
 
-// Unwrap gives [context.DeadlineExceeded].
+// Unwrap returns [context.DeadlineExceeded].
 func (e *TimeoutError) Unwrap() error { return context.DeadlineExceeded }
 
 // Values of [TimeoutError.Reached].
@@ -131,7 +131,7 @@ const (
 	reachedNoReplies = "reply queue down"
 )
 
-// UndeliverableError is [ErrUndeliverable] with the place.
+// UndeliverableError is an [ErrUndeliverable] that names the exchange and routing key.
 type UndeliverableError struct{ Exchange, RoutingKey string }
 
 // Error names the exchange and the routing key.
@@ -142,8 +142,8 @@ func (e *UndeliverableError) Error() string {
 // Is reports whether target is [ErrUndeliverable].
 func (e *UndeliverableError) Is(target error) bool { return target == ErrUndeliverable }
 
-// TooLargeError reports a message above a size limit: the broker's, or ours for replies. The broker's refusal is also
-// [ErrNacked].
+// TooLargeError reports a message that exceeds the broker's size limit or this package's limit for replies. If the
+// broker rejected the message, the returned error also matches [ErrNacked].
 type TooLargeError struct{ Size, Limit int } // bytes
 
 // Error names both sizes.
@@ -151,7 +151,7 @@ func (e *TooLargeError) Error() string {
 	return fmt.Sprintf("message of %d bytes, no more than %d are admitted", e.Size, e.Limit)
 }
 
-// VersionCapError says that a remote's cap does not admit a method. Nothing was sent.
+// VersionCapError reports that a remote's version cap does not allow a method. Nothing was sent.
 type VersionCapError struct {
 	Method       string
 	Version, Cap Version
@@ -163,6 +163,6 @@ func (e *VersionCapError) Error() string {
 	if version == "" {
 		version = "none"
 	}
-	return fmt.Sprintf("method %s needs version %s, which the version cap %s does not admit: it must have the same major and no higher minor",
+	return fmt.Sprintf("method %s needs version %s, which the version cap %s does not allow: the cap needs the same major and at least that minor version",
 		e.Method, version, e.Cap)
 }

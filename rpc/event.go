@@ -1,6 +1,6 @@
 package rpc
 
-// Event is something that happened outside of any call, for counters and gauges. Observers must not block.
+// Event describes a connection or delivery event, for use in metrics. Observers must not block.
 type Event struct {
 	Kind EventKind
 	// Link names the connection: "publish", "replies", or the topic of a server.
@@ -20,14 +20,14 @@ type EventKind string
 const (
 	EventConnected    EventKind = "connected"
 	EventLost         EventKind = "lost"
-	EventBlocked      EventKind = "blocked"       // the broker takes no messages: it is short of memory or disk
-	EventUnblocked    EventKind = "unblocked"     // the broker takes messages again
-	EventReturned     EventKind = "returned"      // no queue for a message
+	EventBlocked      EventKind = "blocked"       // the broker blocked publishing because it is low on memory or disk
+	EventUnblocked    EventKind = "unblocked"     // the broker accepts messages again
+	EventReturned     EventKind = "returned"      // a message could not be routed to a queue
 	EventRejected     EventKind = "rejected"      // a message that could not be read
-	EventRefused      EventKind = "refused"       // a request for a method, version or arguments that the server does not have
-	EventStray        EventKind = "stray"         // a reply that nobody waits for: late, repeated or misdirected
+	EventRefused      EventKind = "refused"       // a request had an unsupported method, version or arguments
+	EventStray        EventKind = "stray"         // a reply had no waiting call: late, duplicate or misdirected
 	EventDuplicate    EventKind = "duplicate"     // a request that was run already
 	EventExpired      EventKind = "expired"       // a request that waited for a worker longer than its Delivery.TTL
 	EventReplyDropped EventKind = "reply_dropped" // a reply that cannot be delivered: no queue, or too large
-	EventMismatch     EventKind = "mismatch"      // an object of the broker differs from what was declared
+	EventMismatch     EventKind = "mismatch"      // a queue or exchange on the broker differs from its declaration
 )

@@ -13,15 +13,15 @@ type greetArgs struct {
 	Name string `json:"name"`
 }
 
-// UnknownPersonError is an error of the program.
+// UnknownPersonError is an application error.
 type UnknownPersonError struct{ Name string }
 
 func (e *UnknownPersonError) Error() string { return e.Name + " is unknown" }
 
-// The interface of the greeter. 1.0: greet.
+// Greet is the greeter's only method, introduced in version 1.0.
 var Greet = rpc.NewMethod[greetArgs, string]("greet", "1.0").Idempotent()
 
-// Exceptions is shared by clients and servers.
+// exceptions returns the exception table that clients and servers share.
 func exceptions() rpc.Exceptions {
 	return rpc.Exceptions{rpc.MapException("greeter.exception", "UnknownPerson",
 		func(e *UnknownPersonError) map[string]any { return map[string]any{"name": e.Name} },
@@ -32,7 +32,8 @@ func exceptions() rpc.Exceptions {
 		})}
 }
 
-// A server and a client in one process. With rpc/amqp in place of rpc/memory they are two, and either may be in Python.
+// This example runs a server and a client in one process. With rpc/amqp instead of rpc/memory they can be separate
+// processes, and either can be written in Python.
 func Example() {
 	bus := memory.New()
 
@@ -91,7 +92,7 @@ func ExampleMethod_Allowed() {
 	fmt.Println(method.Allowed(old))
 	fmt.Println(old.CanSendVersion(rpc.Version{Major: 1}))
 	// Output:
-	// method reboot needs version 1.2, which the version cap 1.1 does not admit: it must have the same major and no higher minor
+	// method reboot needs version 1.2, which the version cap 1.1 does not allow: the cap needs the same major and at least that minor version
 	// true
 }
 
@@ -164,7 +165,7 @@ func ExampleNewServer() {
 	ended := make(chan error)
 	go func() { ended <- server.Run(ctx) }()
 	fmt.Println("consuming:", <-up)
-	stop() // finishes what it began
+	stop() // running requests still complete
 	fmt.Println(<-ended)
 	// Output:
 	// consuming: true

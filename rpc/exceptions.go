@@ -6,13 +6,13 @@ import (
 	"fmt"
 )
 
-// Exceptions says which Go error is which Python exception, in both directions; the first row that matches wins.
+// Exceptions maps Go errors to Python exceptions and back. The first matching row wins.
 //
-// A server sends an error that has a row as that class, with the text of the error the row matched. What is mapped is
-// expected and logged at Debug. An error without a row goes out under its own class if it is a [*RemoteError], and
-// otherwise as a RuntimeError that tells only the request id: texts of databases and Go types do not belong on the bus.
+// A server sends a mapped error as the row's class, with the message of the matched error. Mapped errors are considered
+// expected and are logged at debug level. An unmapped [*RemoteError] keeps its own class. Any other error is sent as a
+// RuntimeError with only the request id, so that database messages and Go type names do not reach the bus.
 //
-// A client makes the program's error from a class that has a row; every other class stays a [*RemoteError].
+// A client converts a mapped class to the program's error. Any other class remains a plain [*RemoteError].
 type Exceptions []Exception
 
 // Exception is one row of [Exceptions]; [MapException] makes it.
@@ -22,9 +22,9 @@ type Exception struct {
 	toGo   func(*RemoteError) error
 }
 
-// MapException makes the row for the error type E and one Python class. toWire gives the keyword arguments that the
-// class is constructed with, nil for none; they must be encodable by encoding/json. toGo makes the error back; what
-// it returns is what the RemoteError unwraps to. Either may be nil if the class travels in one direction only.
+// MapException returns a row that maps the error type E to a Python class. toWire returns the keyword arguments for the
+// class's constructor, or nil; encoding/json must be able to encode them. toGo returns the error that a received
+// RemoteError unwraps to. Either function may be nil if the mapping is needed in one direction only.
 func MapException[E error](module, class string, toWire func(E) map[string]any, toGo func(*RemoteError) E) Exception {
 	x := Exception{class: Class{module, class}}
 	if toWire != nil {
@@ -50,7 +50,7 @@ func MapException[E error](module, class string, toWire func(E) map[string]any, 
 	return x
 }
 
-// Classes are the classes of the table, in its order; one may occur several times.
+// Classes returns the class of each row, in order. A class may appear more than once.
 func (t Exceptions) Classes() []Class {
 	classes := make([]Class, len(t))
 	for i, x := range t {
@@ -59,9 +59,10 @@ func (t Exceptions) Classes() []Class {
 	return classes
 }
 
-// ClassOf is the class as which a server sends err, and which err had if it came from one.
+// ClassOf returns the exception class that a server would send for err. For an error received from a server, this is
+// its original class.
 func (t Exceptions) ClassOf(err error) Class {
-	if r, _, _ := t.wire(err); r != nil {
+	if r, _, _ := t.toRemoteError(err); r != nil {
 		return r.Class
 	}
 	if _, unfit := errors.AsType[*argumentError](err); unfit {
@@ -70,8 +71,8 @@ func (t Exceptions) ClassOf(err error) Class {
 	return Class{"builtins", "RuntimeError"}
 }
 
-// wire gives the failure to send for err, and whether it is an expected one.
-func (t Exceptions) wire(err error) (failure *RemoteError, expected bool, _ error) {
+// toRemoteError returns the failure to send for err and reports whether err is an expected error.
+func (t Exceptions) toRemoteError(err error) (failure *RemoteError, expected bool, _ error) {
 	for _, x := range t {
 		if x.toWire == nil {
 			continue
@@ -90,8 +91,8 @@ func (t Exceptions) wire(err error) (failure *RemoteError, expected bool, _ erro
 	return nil, false, nil
 }
 
-// resolve sets what r unwraps to.
-func (t Exceptions) resolve(r *RemoteError) {
+// attachGoError sets the error that r unwraps to, if the table maps its class.
+func (t Exceptions) attachGoError(r *RemoteError) {
 	for _, x := range t {
 		if x.class == r.Class && x.toGo != nil {
 			r.mapped = x.toGo(r)

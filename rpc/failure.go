@@ -10,11 +10,11 @@ import (
 
 const remoteSuffix = "_Remote"
 
-// fromWire makes the client's error from the raw member "failure" of a reply.
+// fromWire converts the raw "failure" member of a reply to an error.
 func (t Exceptions) fromWire(raw []byte) error {
 	var f wire.Failure
 	if err := f.Decode(raw); err != nil {
-		return &RemoteError{Message: "failure that cannot be read: " + string(raw)}
+		return &RemoteError{Message: "cannot decode remote failure: " + string(raw)}
 	}
 	e := &RemoteError{
 		Class:     originalClass(Class{f.Module, f.Class}),
@@ -28,12 +28,12 @@ func (t Exceptions) fromWire(raw []byte) error {
 	for _, m := range f.Kwargs {
 		e.Kwargs[m.Key] = m.Value
 	}
-	t.resolve(e)
+	t.attachGoError(e)
 	return e
 }
 
-// originalClass undoes what peers do to the names of classes: a relayed error carries a suffix, and Python 2 called the
-// module of built-ins "exceptions".
+// originalClass normalizes a class name. It removes the suffix of a relayed error and renames Python 2's "exceptions"
+// module to "builtins".
 func originalClass(c Class) Class {
 	c.Name = strings.TrimSuffix(c.Name, remoteSuffix)
 	c.Module = strings.TrimSuffix(c.Module, remoteSuffix)
@@ -43,7 +43,7 @@ func originalClass(c Class) Class {
 	return c
 }
 
-// encodeFailure gives the raw member "failure" for e.
+// encodeFailure encodes e as the "failure" member of a reply.
 func encodeFailure(e *RemoteError) ([]byte, error) {
 	class := originalClass(e.Class)
 	f := wire.Failure{Class: class.Name, Module: class.Module, Message: e.Message}

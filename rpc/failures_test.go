@@ -25,8 +25,8 @@ func notFoundTable() rpc.Exceptions {
 		})}
 }
 
-// TestRemoteExceptions: known classes become the program's errors, built-ins keep their class under both spellings,
-// others keep class, module and message, and what cannot be read is an error.
+// TestRemoteExceptions checks that mapped classes become application errors, built-in classes are recognized under both
+// module names, other classes are preserved, and an undecodable failure is still an error.
 func TestRemoteExceptions(t *testing.T) {
 	t.Parallel()
 	const kwargs = `"kwargs": {"resource": "ARQ", "code": 404}`
@@ -49,14 +49,14 @@ func TestRemoteExceptions(t *testing.T) {
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			err := failed(t, fmt.Sprintf("%q", c.failure))
+			err := errorForFailure(t, fmt.Sprintf("%q", c.failure))
 			var remote *rpc.RemoteError
 			var mapped *notFoundError
 			if !errors.As(err, &remote) {
 				t.Fatalf("%s: %v", name, err)
 			}
-			same(t, name+": class", c.class, remote.Class)
-			same(t, name+": message", c.message, remote.Message)
+			checkEqual(t, name+": class", c.class, remote.Class)
+			checkEqual(t, name+": message", c.message, remote.Message)
 			if !errors.Is(err, c.class) || errors.Is(err, rpc.ErrNoSuchMethod) {
 				t.Errorf("%s: errors.Is does not find the class", name)
 			}
@@ -68,19 +68,19 @@ func TestRemoteExceptions(t *testing.T) {
 	for _, raw := range []string{`"not json"`, `{"class": "X"}`, `5`} {
 		synctest.Test(t, func(t *testing.T) {
 			var remote *rpc.RemoteError
-			if err := failed(t, raw); !errors.As(err, &remote) || !strings.Contains(remote.Message, strings.Trim(raw, `"`)) {
+			if err := errorForFailure(t, raw); !errors.As(err, &remote) || !strings.Contains(remote.Message, strings.Trim(raw, `"`)) {
 				t.Errorf("%s: %v", raw, err)
 			}
 		})
 	}
 }
 
-// failed is the error of a call that is answered with the given raw failure.
-func failed(t *testing.T, raw string) error {
+// errorForFailure returns the error of a call that is answered with the given raw failure.
+func errorForFailure(t *testing.T, raw string) error {
 	bus := newTap()
 	to := rpc.Remote{Client: rpc.NewClient(bus, rpc.ClientConfig{Exceptions: notFoundTable()}), Target: rpc.Target{Topic: "t"}}
 	defer closeClient(t, to)
-	r, wait := call(t, t.Context(), bus, to)
+	r, wait := startCall(t, t.Context(), bus, to)
 	bus.deliver(reply(r.MsgID, `"result": null, "failure": `+raw+`, "ending": true`))
 	_, err := wait()
 	return err
@@ -89,24 +89,24 @@ func failed(t *testing.T, raw string) error {
 func TestErrorTexts(t *testing.T) {
 	t.Parallel()
 	for want, err := range map[string]error{
-		`remote error builtins.ValueError: bad`:                                                   &rpc.RemoteError{Class: rpc.Class{Module: "builtins", Name: "ValueError"}, Message: "bad"},
-		`timed out waiting for a reply of m to message 1: the broker took it, no server answered`: &rpc.TimeoutError{Method: "m", MessageID: "1", Reached: "confirmed"},
-		`timed out waiting for a reply of m to message 1: reply queue down (why)`:                 &rpc.TimeoutError{Method: "m", MessageID: "1", Reached: "reply queue down", Cause: errors.New("why")},
-		`timed out sending m: not sent`:                                                           &rpc.TimeoutError{Method: "m", Reached: "not sent"},
-		`no queue for messages to "t.h" of exchange "x": is the service running there?`:           &rpc.UndeliverableError{Exchange: "x", RoutingKey: "t.h"},
-		`method m needs version none, which the version cap 1.0 does not admit: it must have the same major and no higher minor`: &rpc.VersionCapError{
+		`remote error builtins.ValueError: bad`: &rpc.RemoteError{Class: rpc.Class{Module: "builtins", Name: "ValueError"}, Message: "bad"},
+		`timed out waiting for a reply of m to message 1: the broker accepted the request but no server answered`: &rpc.TimeoutError{Method: "m", MessageID: "1", Reached: "confirmed"},
+		`timed out waiting for a reply of m to message 1: reply queue down (why)`:                                 &rpc.TimeoutError{Method: "m", MessageID: "1", Reached: "reply queue down", Cause: errors.New("why")},
+		`timed out sending m: not sent`: &rpc.TimeoutError{Method: "m", Reached: "not sent"},
+		`no queue for messages to "t.h" of exchange "x": is the service running there?`: &rpc.UndeliverableError{Exchange: "x", RoutingKey: "t.h"},
+		`method m needs version none, which the version cap 1.0 does not allow: the cap needs the same major and at least that minor version`: &rpc.VersionCapError{
 			Method: "m", Cap: rpc.Version{Major: 1},
 		},
 	} {
-		same(t, "text", want, err.Error())
+		checkEqual(t, "text", want, err.Error())
 	}
 }
 
-// TestClassOf: what a server sends for an error, and whether a request would be run, as interceptors may ask.
+// TestClassOf checks the class reported for mapped, relayed and unmapped errors.
 func TestClassOf(t *testing.T) {
 	t.Parallel()
 	table := rpc.Exceptions{rpc.MapException("m", "Gone", func(*rpc.UndeliverableError) map[string]any { return nil }, func(*rpc.RemoteError) *rpc.UndeliverableError { return nil })}
-	same(t, "classes", []rpc.Class{{Module: "m", Name: "Gone"}}, table.Classes())
+	checkEqual(t, "classes", []rpc.Class{{Module: "m", Name: "Gone"}}, table.Classes())
 	for name, tt := range map[string]struct {
 		err  error
 		want rpc.Class
@@ -115,11 +115,11 @@ func TestClassOf(t *testing.T) {
 		"relayed":  {&rpc.RemoteError{Class: rpc.ErrNoSuchMethod}, rpc.ErrNoSuchMethod},
 		"unmapped": {errors.New("secret"), rpc.Class{Module: "builtins", Name: "RuntimeError"}},
 	} {
-		same(t, name, tt.want, table.ClassOf(tt.err))
+		checkEqual(t, name, tt.want, table.ClassOf(tt.err))
 	}
 }
 
-// TestClassOfIllTypedArgument: the class that an interceptor sees is the one that is sent.
+// TestClassOfIllTypedArgument checks that an interceptor sees the same class that is sent to the caller.
 func TestClassOfIllTypedArgument(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -138,14 +138,14 @@ func TestClassOfIllTypedArgument(t *testing.T) {
 		}})
 		bus.deliver(rpc.Delivery{Body: []byte(`{"method": "count", "args": {"n": "x"}, "_msg_id": "1", "_reply_q": "q"}`)})
 		r := decodeReply(t, <-bus.sent)
-		same(t, "class", rpc.Class{Module: "builtins", Name: "ValueError"}, seen)
+		checkEqual(t, "class", rpc.Class{Module: "builtins", Name: "ValueError"}, seen)
 		if !strings.Contains(string(r.Failure), "ValueError") {
 			t.Errorf("sent %s", r.Failure)
 		}
 	})
 }
 
-// TestServes: method, version and namespace.
+// TestServes checks that Serves considers the method, version and namespace.
 func TestServes(t *testing.T) {
 	t.Parallel()
 	ep := rpc.NewEndpoint("space", "1.1")
@@ -159,6 +159,6 @@ func TestServes(t *testing.T) {
 		"too high": {"space", "ping", rpc.Version{Major: 1, Minor: 2}, false}, "unknown": {"space", "pong", rpc.Version{Major: 1}, false},
 		"elsewhere": {"", "ping", rpc.Version{Major: 1}, false},
 	} {
-		same(t, name, tt.want, ep.Serves(tt.namespace, tt.method, tt.version))
+		checkEqual(t, name, tt.want, ep.Serves(tt.namespace, tt.method, tt.version))
 	}
 }

@@ -2,13 +2,13 @@ package rpc
 
 import "context"
 
-// Interceptor runs around every call, on both sides, for metrics, access logs and tracing. It calls next, usually once,
-// possibly with a context derived from ctx, and returns its error or another one. It sees no payload. On a client, next
-// returns when the answer is there; on a server, when the handler has returned.
+// Interceptor wraps every call on a client or server, for metrics, access logs and tracing. It calls next, usually
+// once, with ctx or a derived context, and may replace the returned error. It has no access to the payload. On a
+// client, next returns when the reply arrives; on a server, when the handler returns.
 //
-// Calls run at the same time, and so do their interceptors. next runs in the goroutine that calls it, with the inner
-// interceptors and the handler: an interceptor may start another goroutine for it and need not wait. One that does not
-// wait must return an error: with nil the caller gets an empty result.
+// Interceptors of different calls run concurrently. next runs the inner interceptors and the handler in the calling
+// goroutine. An interceptor may call next in a new goroutine and return without waiting. It must then return an error;
+// otherwise the caller receives an empty result.
 type Interceptor func(ctx context.Context, c CallInfo, next func(context.Context) error) error
 
 // CallInfo describes a call to an [Interceptor].
@@ -22,29 +22,29 @@ type CallInfo struct {
 	RequestID string
 }
 
-// Side is the end at which an [Interceptor] runs.
+// Side indicates whether an [Interceptor] runs on the client or the server.
 type Side string
 
-// The sides.
+// Values of [Side].
 const (
 	SideClient Side = "client"
 	SideServer Side = "server"
 )
 
-// Kind is the kind of a request. A server cannot tell a cast to all servers from one to itself.
+// Kind is the kind of a request. On a server, a fanout cast appears as [KindCast].
 type Kind string
 
-// The kinds.
+// Values of [Kind].
 const (
 	KindCall    Kind = "call"
 	KindCast    Kind = "cast"
 	KindCastAll Kind = "cast_all"
 )
 
-// chain calls the interceptors from the first to the last, then f.
-func chain(ctx context.Context, in []Interceptor, c CallInfo, f func(context.Context) error) error {
+// runInterceptors calls the interceptors from the first to the last, then f.
+func runInterceptors(ctx context.Context, in []Interceptor, c CallInfo, f func(context.Context) error) error {
 	if len(in) == 0 {
 		return f(ctx)
 	}
-	return in[0](ctx, c, func(ctx context.Context) error { return chain(ctx, in[1:], c, f) })
+	return in[0](ctx, c, func(ctx context.Context) error { return runInterceptors(ctx, in[1:], c, f) })
 }

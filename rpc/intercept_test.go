@@ -32,7 +32,7 @@ func TestClientInterceptors(t *testing.T) {
 			t.Fatalf("seen: %+v", seen)
 		}
 		seen[0].MessageID = ""
-		same(t, "info", rpc.CallInfo{
+		checkEqual(t, "info", rpc.CallInfo{
 			Side: rpc.SideClient, Kind: rpc.KindCall, Target: rpc.Target{Topic: "t", Namespace: "n"}, Method: "ping",
 			Version: rpc.Version{Major: 1}, RequestID: "req-1",
 		}, seen[0])
@@ -42,8 +42,8 @@ func TestClientInterceptors(t *testing.T) {
 	})
 }
 
-// TestInterceptorTriesAgain: what is left of an attempt does not show in the next one.
-func TestInterceptorTriesAgain(t *testing.T) {
+// TestInterceptorRetryStartsFresh checks that no state from a failed attempt carries over to the next.
+func TestInterceptorRetryStartsFresh(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		twice := func(ctx context.Context, _ rpc.CallInfo, next func(context.Context) error) error {
@@ -55,7 +55,7 @@ func TestInterceptorTriesAgain(t *testing.T) {
 		bus := newTap()
 		to := rpc.Remote{Client: rpc.NewClient(bus, rpc.ClientConfig{Interceptors: []rpc.Interceptor{twice}}), Target: rpc.Target{Topic: "t"}}
 		defer closeClient(t, to)
-		r, wait := call(t, t.Context(), bus, to)
+		r, wait := startCall(t, t.Context(), bus, to)
 		bus.deliver(reply(r.MsgID, `"result": null, "failure": "{\"class\": \"ValueError\", \"module\": \"builtins\"}", "ending": true`))
 		again := decodeRequest(t, (<-bus.sent).Body)
 		if again.UniqueID == r.UniqueID {

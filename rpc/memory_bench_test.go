@@ -8,7 +8,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// BenchmarkMemoryCall is a round trip with the codec and a full request context, which the server reads.
+// BenchmarkMemoryCall measures a round trip, including the codec and a full request context that the server reads.
 func BenchmarkMemoryCall(b *testing.B) {
 	bus := memory.New()
 	ep := rpc.NewEndpoint("", "1.0")
@@ -32,7 +32,7 @@ func BenchmarkMemoryCall(b *testing.B) {
 	})
 	to := rpc.Remote{Client: c, Target: rpc.Target{Topic: "t"}}
 	a := args{"compute-1", []string{"a", "b", "c"}}
-	for { // until the server consumes
+	for { // wait for the server to start
 		if _, err := m.Call(ctx, to, a); err == nil {
 			break
 		}

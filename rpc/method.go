@@ -14,19 +14,19 @@ import (
 // Method is a remote method: its name, the version of the interface that introduced it, the type A of its arguments
 // and the type R of its result. It is immutable and may be shared.
 type Method[A, R any] struct {
-	description
+	methodInfo
 	arguments *argumentPlan
 }
 
-// description is what a method looks like without its types.
-type description struct {
+// methodInfo is the part of a Method that does not depend on its type parameters.
+type methodInfo struct {
 	name       string
 	version    Version
 	idempotent bool
-	repeat     time.Duration // 0 = as the client has it
+	repeat     time.Duration // 0 means ClientConfig.Repeat
 	watched    bool
 
-	rawName, rawVersion []byte // as sent; no version is nil
+	rawName, rawVersion []byte // JSON-encoded; rawVersion is nil if there is no version
 }
 
 // NewMethod describes a method. version is "major.minor", or "" to send no version (servers read that as 1.0).
@@ -35,10 +35,10 @@ type description struct {
 // that has a default and may be absent. A map with string keys stands for arbitrary keyword arguments. R is anything
 // the serializer can decode, [Null] for a method that returns nothing, any for a result of dynamic class.
 //
-// NewMethod panics if the name or version is malformed, if A is neither, or has an embedded, unexported or untagged
-// field, or if a versioned object is in A or R by value and not as a pointer: these are mistakes of the program.
+// NewMethod panics on programming errors: the name or version is malformed; A is not a struct or a map; A has an
+// embedded, unexported or untagged field; or A or R holds a versioned object by value instead of by pointer.
 func NewMethod[A, R any](name, version string) *Method[A, R] {
-	m := &Method[A, R]{description: description{name: name}}
+	m := &Method[A, R]{methodInfo: methodInfo{name: name}}
 	raw, err := pyjson.AppendString(nil, name)
 	if err != nil || name == "" || strings.HasPrefix(name, "_") {
 		panic(fmt.Sprintf("rpc: %q cannot be the name of a method", name))
@@ -68,28 +68,26 @@ func (m *Method[A, R]) Name() string { return m.name }
 // Version is the version of the interface that introduced the method.
 func (m *Method[A, R]) Version() Version { return m.version }
 
-// Idempotent returns a copy of m whose requests may be sent, and run, more than once: when the connection is lost
-// before their outcome is known, and when nothing is heard of a call for [ClientConfig.Repeat], because the server
-// that took it may have been killed. A server runs a request once, however often it comes; another server may run a
-// copy of it at the same time.
+// Idempotent returns a copy of m whose requests may be sent and run more than once. A request is resent if the
+// connection is lost before its outcome is known, or if there is no response within [ClientConfig.Repeat], since the
+// server may have been killed. Each server drops duplicates, but two servers may run copies at the same time.
 func (m *Method[A, R]) Idempotent() *Method[A, R] {
 	c := *m
 	c.idempotent = true
 	return &c
 }
 
-// RepeatAfter returns a copy of m with a rule of its own instead of [ClientConfig.Repeat]; a negative silence repeats
-// nothing. That suits an idempotent method whose second run answers otherwise, such as a deletion: a copy that
-// overtakes the first finds nothing.
+// RepeatAfter returns a copy of m that uses silence instead of [ClientConfig.Repeat]. A negative value disables these
+// resends. Use that for an idempotent method whose second run returns a different result, such as a deletion: the
+// second run's "not found" could reach the caller first.
 func (m *Method[A, R]) RepeatAfter(silence time.Duration) *Method[A, R] {
 	c := *m
 	c.repeat, c.watched = silence, false
 	return &c
 }
 
-// Watched is RepeatAfter for an idempotent method that may be slow: its server gives signs of life every half of
-// silence while it runs, so that it is not run a second time merely because it takes long. silence is at least two
-// seconds.
+// Watched is like RepeatAfter, for an idempotent method that may be slow. The server sends a heartbeat every silence/2
+// while the method runs, so a slow call is not resent. silence must be at least two seconds.
 func (m *Method[A, R]) Watched(silence time.Duration) *Method[A, R] {
 	c := *m
 	c.repeat, c.watched = silence, true
@@ -104,10 +102,10 @@ func (m *Method[A, R]) Allowed(to Remote) error {
 	return &VersionCapError{Method: m.name, Version: m.version, Cap: to.Cap}
 }
 
-// Call runs the method on one server and waits for its result. The deadline is ctx's; only if it has none do the
-// remote's and then the client's timeout apply. Errors: [*VersionCapError], [ErrNoTopic], [*RemoteError],
-// [*TimeoutError], [*UndeliverableError], [ErrNacked], [ErrClosed], or the cause of ctx's end. After a TimeoutError,
-// ErrClosed or the end of ctx the method may still be running or run later.
+// Call runs the method on one server and waits for its result. If ctx has no deadline, the remote's timeout applies, or
+// else the client's. Call may return [*VersionCapError], [ErrNoTopic], [*RemoteError], [*TimeoutError],
+// [*UndeliverableError], [ErrNacked], [ErrClosed] or the context's cause. After a timeout, ErrClosed or cancellation,
+// the method may still be running or may run later.
 func (m *Method[A, R]) Call(ctx context.Context, to Remote, args A) (R, error) {
 	var result R
 	raw, err := m.send(ctx, KindCall, to, args)
@@ -123,15 +121,16 @@ func (m *Method[A, R]) Call(ctx context.Context, to Remote, args A) (R, error) {
 	return result, nil
 }
 
-// Cast asks one server to run the method and returns when the broker has put the request into a queue. Errors as of
-// Call, and [ErrUnconfirmed].
+// Cast asks one server to run the method and returns once the broker has queued the request. It may return the same
+// errors as Call, or [ErrUnconfirmed].
 func (m *Method[A, R]) Cast(ctx context.Context, to Remote, args A) error {
 	_, err := m.send(ctx, KindCast, to, args)
 	return err
 }
 
-// CastAll asks every server of the topic to run the method; the target's server is ignored. It is no error if there is
-// none. A broker that has the topic's fanout exchange with other properties fails it, and nothing else.
+// CastAll asks every server of the topic to run the method; the target's server is ignored. It succeeds even if there
+// are no servers. If the topic's fanout exchange exists with different properties, CastAll fails but other requests are
+// unaffected.
 func (m *Method[A, R]) CastAll(ctx context.Context, to Remote, args A) error {
 	_, err := m.send(ctx, KindCastAll, to, args)
 	return err
@@ -154,19 +153,20 @@ func (m *Method[A, R]) send(ctx context.Context, kind Kind, to Remote, args A) (
 		ctx, cancel = context.WithTimeout(ctx, timeout)
 		defer cancel()
 	}
-	ctx, rc := carry(ctx)
+	ctx, rc := ensureRequest(ctx)
 	encoded, err := m.arguments.encode(ctx, c.serializer, reflect.ValueOf(&args).Elem())
 	if err != nil {
 		return nil, fmt.Errorf("arguments of %s: %w", m.name, err)
 	}
-	call := &outgoing{method: &m.description, kind: kind, to: to, args: encoded, request: rc, started: time.Now()}
-	return call.do(ctx)
+	call := &outgoing{method: &m.methodInfo, kind: kind, to: to, args: encoded, request: rc, started: time.Now()}
+	return call.runIntercepted(ctx)
 }
 
-// Handle makes f serve the method at e. f's context carries the request context and is not cancelled when the caller
-// gives up. Handle panics if e's version does not support the method's or the name is taken at e.
+// Handle registers f as the method's handler on e. The context passed to f carries the request context and is not
+// cancelled when the caller gives up. Handle panics if e does not support the method's version or already has a method
+// with that name.
 func (m *Method[A, R]) Handle(e *Endpoint, f func(context.Context, A) (R, error)) {
-	e.add(&m.description, func(ctx context.Context, s Serializer, raw json.RawMessage) (any, error) {
+	e.addHandler(&m.methodInfo, func(ctx context.Context, s Serializer, raw json.RawMessage) (any, error) {
 		var args A
 		if err := m.arguments.decode(ctx, s, m.name, raw, reflect.ValueOf(&args).Elem()); err != nil {
 			return nil, err

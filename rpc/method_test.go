@@ -11,7 +11,7 @@ import (
 
 type embedded struct{}
 
-func TestNewMethodRefuses(t *testing.T) {
+func TestInvalidMethodDefinitionPanics(t *testing.T) {
 	t.Parallel()
 	for name, f := range map[string]func(){
 		"no name":        func() { rpc.NewMethod[struct{}, string]("", "1.0") },
@@ -67,7 +67,7 @@ type optionalArgs struct {
 	When  *int     `json:"when"`
 }
 
-// TestArgumentsOnTheWire shows what is sent: values that have a default in Python may be absent.
+// TestArgumentsOnTheWire checks the encoding of arguments, including omitted optional ones.
 func TestArgumentsOnTheWire(t *testing.T) {
 	t.Parallel()
 	m := rpc.NewMethod[optionalArgs, rpc.Null]("m", "1.0")
@@ -79,21 +79,22 @@ func TestArgumentsOnTheWire(t *testing.T) {
 		if err := m.Cast(t.Context(), remoteOf(bus), args); err != nil {
 			t.Fatal(err)
 		}
-		same(t, "arguments", want, string(decodeRequest(t, (<-bus.sent).Body).Args))
+		checkEqual(t, "arguments", want, string(decodeRequest(t, (<-bus.sent).Body).Args))
 	}
 	bus := newTap()
 	loose := rpc.NewMethod[map[string]any, rpc.Null]("m", "1.0")
 	if err := loose.Cast(t.Context(), remoteOf(bus), map[string]any{"b": 1, "a": "x"}); err != nil {
 		t.Fatal(err)
 	}
-	same(t, "arguments", `{"a": "x", "b": 1}`, string(decodeRequest(t, (<-bus.sent).Body).Args))
+	checkEqual(t, "arguments", `{"a": "x", "b": 1}`, string(decodeRequest(t, (<-bus.sent).Body).Args))
 	if err := loose.Cast(t.Context(), remoteOf(bus), map[string]any{"b": func() {}}); err == nil {
 		t.Error("an argument that cannot be encoded was sent")
 	}
 }
 
-// TestArgumentTexts compares the complaints with those of a Python server, less the class in front of the method.
-func TestArgumentTexts(t *testing.T) {
+// TestArgumentErrorsMatchPython checks argument errors against Python's, without the class name that Python puts before
+// the method.
+func TestArgumentErrorsMatchPython(t *testing.T) {
 	t.Parallel()
 	type three struct {
 		A int    `json:"a"`
@@ -129,12 +130,12 @@ func TestArgumentTexts(t *testing.T) {
 			} else if err != nil {
 				t.Fatal(err)
 			}
-			same(t, "failure", c.want, got)
+			checkEqual(t, "failure", c.want, got)
 		})
 	}
 }
 
-func TestRefusedLocally(t *testing.T) {
+func TestInvalidRequestIsNotSent(t *testing.T) {
 	t.Parallel()
 	bus := newTap()
 	m := rpc.NewMethod[struct{}, rpc.Null]("m", "1.1")
@@ -164,5 +165,5 @@ func TestRefusedLocally(t *testing.T) {
 	if err := m.Cast(t.Context(), capped, struct{}{}); err != nil {
 		t.Error(err)
 	}
-	same(t, "version", `"1.1"`, string(decodeRequest(t, (<-bus.sent).Body).Version)) // a cap never relabels
+	checkEqual(t, "version", `"1.1"`, string(decodeRequest(t, (<-bus.sent).Body).Version)) // a cap never changes the version
 }

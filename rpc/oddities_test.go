@@ -13,9 +13,9 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// TestPythonOddities: what Python really puts into messages is answered or refused, and never kills the consumer. The
-// bodies are what oslo.messaging 18.3 writes.
-func TestPythonOddities(t *testing.T) {
+// TestUnusualPythonValuesDoNotStopServer checks that unusual values written by oslo.messaging 18.3 are answered or
+// rejected, and that the server keeps running.
+func TestUnusualPythonValuesDoNotStopServer(t *testing.T) {
 	t.Parallel()
 	for x, want := range map[string]string{
 		`NaN`: "refused", `-Infinity`: "refused", `{"null": 1}`: `{"null":1}`,
@@ -45,14 +45,14 @@ func TestPythonOddities(t *testing.T) {
 			if (want == "refused") != (r.Failure != nil) || want != "refused" && string(r.Result) != want {
 				t.Errorf("%.60s: result %.60s, failure %s", x, r.Result, r.Failure)
 			}
-			same(t, "settled", 1, len(settled.all()))
+			checkEqual(t, "settled", 1, len(settled.all()))
 			bus.deliver(rpc.Delivery{Body: []byte(`{"method": "echo", "args": {"x": "alive"}, "_msg_id": "2", "_reply_q": "q"}`)})
-			same(t, "next", `"alive"`, string(decodeReply(t, <-bus.sent).Result))
+			checkEqual(t, "next", `"alive"`, string(decodeReply(t, <-bus.sent).Result))
 		})
 	}
 }
 
-// TestJSONKeepsNumbers: a number that goes into an any is not rounded.
+// TestJSONKeepsNumbers checks that a number decoded into an any is not rounded.
 func TestJSONKeepsNumbers(t *testing.T) {
 	t.Parallel()
 	var v any
@@ -74,10 +74,10 @@ func TestJSONKeepsNumbers(t *testing.T) {
 	}
 }
 
-// upper is a serializer that is not JSON's, to see that every value passes through it once.
-type upper struct{ rpc.JSON }
+// upperSerializer converts its output to upper case, to show which values pass through it.
+type upperSerializer struct{ rpc.JSON }
 
-func (u upper) Serialize(ctx context.Context, v any) (json.RawMessage, error) {
+func (u upperSerializer) Serialize(ctx context.Context, v any) (json.RawMessage, error) {
 	if v == "refuse" {
 		return nil, errors.New("refused")
 	}
@@ -95,7 +95,7 @@ func TestSerializer(t *testing.T) {
 		m := rpc.NewMethod[args, string]("join", "1.0")
 		e := rpc.NewEndpoint("", "1.0")
 		m.Handle(e, func(_ context.Context, a args) (string, error) { return a.A + "-" + a.B + "-res", nil })
-		remote := serveMemory(t, rpc.ServerConfig{Endpoints: []*rpc.Endpoint{e}, Serializer: upper{}}, rpc.ClientConfig{Serializer: upper{}})
+		remote := serveMemory(t, rpc.ServerConfig{Endpoints: []*rpc.Endpoint{e}, Serializer: upperSerializer{}}, rpc.ClientConfig{Serializer: upperSerializer{}})
 		got, err := m.Call(t.Context(), remote, args{"x", "y"})
 		if err != nil || got != "X-Y-RES" {
 			t.Errorf("%q, %v", got, err)
@@ -106,8 +106,8 @@ func TestSerializer(t *testing.T) {
 	})
 }
 
-// TestVersionOfPython compares Version with Python's rule wherever both can hold the versions.
-func TestVersionOfPython(t *testing.T) {
+// TestVersionSupportsMatchesPython checks Version.Supports against Python's rule for well-formed versions.
+func TestVersionSupportsMatchesPython(t *testing.T) {
 	t.Parallel()
 	texts := []string{"1.0", "1.1", "1.5", "1.5.1", "1.10", "2.0", "0.1", "1.5.0", "10.1"}
 	for _, have := range texts {

@@ -6,17 +6,17 @@ import (
 	"reflect"
 )
 
-// pointerOnly is implemented by pointers that travel while what they point to, copied, does not: versioned objects.
+// pointerOnly marks types that can be serialized only through a pointer, such as versioned objects.
 type pointerOnly interface{ PointerOnly() }
 
-// checkPointers finds a struct in t that is held by value and travels as a pointer only. No serializer can write it, so
-// that each call would fail.
-func checkPointers(t reflect.Type) error { return pointerCheck{}.look(t) }
+// checkPointers returns an error if t holds a pointerOnly struct by value. No serializer can encode such a value, so
+// every call would fail.
+func checkPointers(t reflect.Type) error { return pointerCheck{}.checkType(t) }
 
-// pointerCheck holds the types that were looked at: a type may contain itself.
+// pointerCheck is the set of visited types, which stops the walk on recursive types.
 type pointerCheck map[reflect.Type]bool
 
-func (seen pointerCheck) look(t reflect.Type) error {
+func (seen pointerCheck) checkType(t reflect.Type) error {
 	if seen[t] {
 		return nil
 	}
@@ -26,19 +26,19 @@ func (seen pointerCheck) look(t reflect.Type) error {
 	case t.Implements(wanted) && t.Kind() == reflect.Pointer:
 		return nil
 	case p.Implements(wanted):
-		return fmt.Errorf("%s travels as a pointer only: use *%s", t, t)
+		return fmt.Errorf("%s must be passed by pointer: use *%s", t, t)
 	case p.Implements(reflect.TypeFor[json.Marshaler]()):
-		return nil // it writes by itself what it holds
+		return nil // the type encodes its own contents
 	}
 	switch t.Kind() {
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
-		return seen.look(t.Elem())
+		return seen.checkType(t.Elem())
 	case reflect.Struct:
 		for f := range t.Fields() {
 			if !f.IsExported() && !f.Anonymous || f.Tag.Get("json") == "-" {
 				continue
 			}
-			if err := seen.look(f.Type); err != nil {
+			if err := seen.checkType(f.Type); err != nil {
 				return fmt.Errorf("field %s of %s: %w", f.Name, t, err)
 			}
 		}

@@ -18,8 +18,8 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// blocked is a broker that hands requests out and takes nothing until it is told to.
-type blocked struct {
+// blockedBroker delivers requests but confirms no messages until unblock is called.
+type blockedBroker struct {
 	*tap
 	mu    sync.Mutex
 	open  bool
@@ -27,7 +27,7 @@ type blocked struct {
 	bytes int
 }
 
-func (b *blocked) Send(_ context.Context, m rpc.Message, done func(error)) {
+func (b *blockedBroker) Send(_ context.Context, m rpc.Message, done func(error)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.open {
@@ -38,7 +38,7 @@ func (b *blocked) Send(_ context.Context, m rpc.Message, done func(error)) {
 	b.held = append(b.held, done)
 }
 
-func (b *blocked) unblock() {
+func (b *blockedBroker) unblock() {
 	b.mu.Lock()
 	b.open = true
 	held := b.held
@@ -49,18 +49,18 @@ func (b *blocked) unblock() {
 	}
 }
 
-// TestRepliesWaitForTheBroker: replies that the broker does not take are bounded in bytes. The server stops accepting
-// requests then, and goes on when the broker does; it also ends in time.
+// TestRepliesWaitForTheBroker checks that unsent replies are limited in size. At the limit the server stops accepting
+// requests until the broker recovers, and it can still shut down promptly.
 func TestRepliesWaitForTheBroker(t *testing.T) {
 	t.Parallel()
 	for _, unblock := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			bus := &blocked{tap: newTap()}
+			bus := &blockedBroker{tap: newTap()}
 			var served atomic.Int32
 			large := strings.Repeat("x", 1<<20)
 			s, err := rpc.NewServer(bus, rpc.ServerConfig{
 				Target: rpc.Target{Topic: "t", Server: "s"}, Workers: 4,
-				Endpoints: []*rpc.Endpoint{handling("large", func(context.Context) (string, error) { served.Add(1); return large, nil })},
+				Endpoints: []*rpc.Endpoint{endpointWith("large", func(context.Context) (string, error) { served.Add(1); return large, nil })},
 			})
 			if err != nil {
 				t.Fatal(err)
@@ -85,7 +85,7 @@ func TestRepliesWaitForTheBroker(t *testing.T) {
 			if unblock {
 				bus.unblock()
 				synctest.Wait()
-				same(t, "served", int32(200), served.Load())
+				checkEqual(t, "served", int32(200), served.Load())
 			}
 			start := time.Now()
 			stop()
@@ -93,17 +93,17 @@ func TestRepliesWaitForTheBroker(t *testing.T) {
 				t.Errorf("Run() = %v", err)
 			}
 			if took := time.Since(start); took > 5*time.Second {
-				t.Errorf("the end took %v", took)
+				t.Errorf("shutdown took %v", took)
 			}
 			bus.unblock()
 		})
 	}
 }
 
-// patient is a transport that, as a real one, sends nothing for a context that has ended.
-type patient struct{ *tap }
+// contextAwareTransport, like a real transport, sends nothing once the context is done.
+type contextAwareTransport struct{ *tap }
 
-func (p patient) Send(ctx context.Context, m rpc.Message, done func(error)) {
+func (p contextAwareTransport) Send(ctx context.Context, m rpc.Message, done func(error)) {
 	if ctx.Err() != nil {
 		done(ctx.Err())
 		return
@@ -111,24 +111,25 @@ func (p patient) Send(ctx context.Context, m rpc.Message, done func(error)) {
 	p.tap.Send(ctx, m, done)
 }
 
-// careful is a serializer that obeys its context.
-type careful struct{ rpc.JSON }
+// contextAwareSerializer fails once its context is done.
+type contextAwareSerializer struct{ rpc.JSON }
 
-func (s careful) Serialize(ctx context.Context, v any) (json.RawMessage, error) {
+func (s contextAwareSerializer) Serialize(ctx context.Context, v any) (json.RawMessage, error) {
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
 	return s.JSON.Serialize(ctx, v)
 }
 
-// TestCancelledHandlersAnswer: a handler that obeys the end of the time to drain still gets its answer out.
+// TestCancelledHandlersAnswer checks that a handler that returns when the drain timeout cancels it still gets its reply
+// sent.
 func TestCancelledHandlersAnswer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		bus := newTap()
 		obey := func(ctx context.Context) (string, error) { <-ctx.Done(); return "so far", nil }
-		s, err := rpc.NewServer(patient{bus}, rpc.ServerConfig{
-			Target: rpc.Target{Topic: "t", Server: "s"}, Endpoints: []*rpc.Endpoint{handling("obey", obey)}, Drain: 5 * time.Second, Serializer: careful{},
+		s, err := rpc.NewServer(contextAwareTransport{bus}, rpc.ServerConfig{
+			Target: rpc.Target{Topic: "t", Server: "s"}, Endpoints: []*rpc.Endpoint{endpointWith("obey", obey)}, Drain: 5 * time.Second, Serializer: contextAwareSerializer{},
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -140,19 +141,19 @@ func TestCancelledHandlersAnswer(t *testing.T) {
 		synctest.Wait()
 		stop()
 		if err := <-ended; err == nil {
-			t.Error("Run() does not tell that a request was cut short")
+			t.Error("Run() did not report the cancelled request")
 		}
 		select {
 		case m := <-bus.sent:
-			same(t, "answer", `"so far"`, string(decodeReply(t, m).Result))
+			checkEqual(t, "answer", `"so far"`, string(decodeReply(t, m).Result))
 		default:
-			t.Error("the caller waits in vain")
+			t.Error("no reply was sent")
 		}
 	})
 }
 
-// hasty is an interceptor that gives up on a call after a second.
-func hasty(ctx context.Context, _ rpc.CallInfo, next func(context.Context) error) error {
+// timeoutInterceptor abandons a call after one second.
+func timeoutInterceptor(ctx context.Context, _ rpc.CallInfo, next func(context.Context) error) error {
 	done := make(chan error, 1)
 	go func() { done <- next(ctx) }()
 	select {
@@ -163,17 +164,18 @@ func hasty(ctx context.Context, _ rpc.CallInfo, next func(context.Context) error
 	}
 }
 
-// TestInterceptorsMayNotWait: next may run in a goroutine that nobody waits for, on both sides.
-func TestInterceptorsMayNotWait(t *testing.T) {
+// TestInterceptorMayReturnBeforeNext checks that client and server interceptors can run next in a goroutine without
+// waiting for it.
+func TestInterceptorMayReturnBeforeNext(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		bus := newTap()
 		release := make(chan struct{})
 		serveOn(t, bus, rpc.ServerConfig{
-			Interceptors: []rpc.Interceptor{hasty}, Workers: 1,
+			Interceptors: []rpc.Interceptor{timeoutInterceptor}, Workers: 1,
 			Endpoints: []*rpc.Endpoint{
-				handling("slow", func(ctx context.Context) (string, error) { <-release; return rpc.RequestOf(ctx).RequestID, nil }),
-				handling("ping", func(context.Context) (string, error) { return "pong", nil }),
+				endpointWith("slow", func(ctx context.Context) (string, error) { <-release; return rpc.RequestOf(ctx).RequestID, nil }),
+				endpointWith("ping", func(context.Context) (string, error) { return "pong", nil }),
 			},
 		})
 		padding := fmt.Sprintf(`, "x": %q`, strings.Repeat("x", 1<<17))
@@ -183,10 +185,10 @@ func TestInterceptorsMayNotWait(t *testing.T) {
 		}
 		close(release) // the only worker is free when the handler has ended
 		bus.deliver(rpc.Delivery{Body: request("ping", "2", "")})
-		same(t, "answer", `"pong"`, string(decodeReply(t, <-bus.sent).Result))
+		checkEqual(t, "answer", `"pong"`, string(decodeReply(t, <-bus.sent).Result))
 
 		to := remoteOf(newTap())
-		to.Client = rpc.NewClient(newTap(), rpc.ClientConfig{Interceptors: []rpc.Interceptor{hasty}})
+		to.Client = rpc.NewClient(newTap(), rpc.ClientConfig{Interceptors: []rpc.Interceptor{timeoutInterceptor}})
 		if got, err := ping.Call(t.Context(), to, struct{}{}); err == nil || got != "" {
 			t.Errorf("%q, %v", got, err)
 		}
@@ -199,8 +201,8 @@ type oddError struct{ text *string }
 
 func (e *oddError) Error() string { return *e.text }
 
-// FuzzDispatch sends any request to a server whose exception table is generated: each gets one answer, and the server
-// serves on.
+// FuzzDispatch sends arbitrary requests to a server with a generated exception table. Each must get a reply, and the
+// server must keep running.
 func FuzzDispatch(f *testing.F) {
 	f.Add(uint8(0), "ping", `"1.0"`, `{}`, "null")
 	f.Add(uint8(1), "nothing_here", `"1.0"`, `{}`, "null")
@@ -235,7 +237,7 @@ func FuzzDispatch(f *testing.F) {
 			}
 			bus := newTap()
 			serveOn(t, bus, rpc.ServerConfig{Exceptions: exceptions, Endpoints: []*rpc.Endpoint{
-				pinging()[0], handling("odd", fail(&oddError{})), handling("fail", fail(errors.New("no"))), handling("nil", fail((*oddError)(nil))),
+				pingEndpoints()[0], endpointWith("odd", fail(&oddError{})), endpointWith("fail", fail(errors.New("no"))), endpointWith("nil", fail((*oddError)(nil))),
 			}})
 			body := fmt.Appendf(nil, `{"method": %s, "args": %s, "version": %s, "namespace": %s, "_msg_id": "1", "_reply_q": "q", "_timeout": null, "_unique_id": "u"}`, name, args, version, namespace)
 			for _, b := range [][]byte{body, request("ping", "2", "")} {

@@ -8,8 +8,8 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// RequestContext says on whose behalf a call is made. Every request carries one, with the 21 keys that Cyborg's has; an
-// empty string is null on the wire.
+// RequestContext identifies the user on whose behalf a call is made. Every request carries one, with the same 21 keys
+// as Python Cyborg's context. An empty string is sent as null.
 type RequestContext struct {
 	User, UserName                    string
 	ProjectID, ProjectName            string
@@ -25,12 +25,12 @@ type RequestContext struct {
 	// ServiceCatalog holds objects. Entries without a string "type" are not sent: they make a Python server fail the
 	// call.
 	ServiceCatalog []json.RawMessage
-	// Extra holds other keys, and those of the 21 that were received with another type. It is sent as it is, instead
-	// of the field of the same key.
+	// Extra holds unknown keys, and known keys that were received with an unexpected type. Its values are sent
+	// unchanged and override the corresponding fields.
 	Extra map[string]json.RawMessage
 }
 
-// AdminContext returns the context of a service's own work, with a fresh request id: an administrator without a user.
+// AdminContext returns a context for a service's own work. It has admin rights, no user and a new request id.
 func AdminContext() *RequestContext {
 	return &RequestContext{IsAdmin: true, IsAdminProject: true, RequestID: newRequestID()}
 }
@@ -45,34 +45,34 @@ func WithRequest(ctx context.Context, rc *RequestContext) context.Context {
 		c.RequestID = newRequestID()
 		rc = &c
 	}
-	return context.WithValue(ctx, requestKey{}, &carried{rc: rc})
+	return context.WithValue(ctx, requestKey{}, &lazyRequest{rc: rc})
 }
 
-// RequestOf returns the request context that ctx carries; it must not be changed. If there is none it returns one
-// without user or rights and with a fresh request id, so ask once and pass it on with [WithRequest].
+// RequestOf returns the request context in ctx, which must not be modified. If there is none, it returns an anonymous,
+// unprivileged context with a new request id. Pass that to [WithRequest] to keep the id stable.
 func RequestOf(ctx context.Context) *RequestContext {
-	if c, ok := ctx.Value(requestKey{}).(*carried); ok {
+	if c, ok := ctx.Value(requestKey{}).(*lazyRequest); ok {
 		return c.request()
 	}
-	return anonymous()
+	return anonymousContext()
 }
 
-// HasRequest reports whether ctx carries a request context, so that a log line can name the request without making
-// one up.
+// HasRequest reports whether ctx carries a request context. Loggers can use it to avoid the generated request id that
+// [RequestOf] would return.
 func HasRequest(ctx context.Context) bool {
-	_, ok := ctx.Value(requestKey{}).(*carried)
+	_, ok := ctx.Value(requestKey{}).(*lazyRequest)
 	return ok
 }
 
-func anonymous() *RequestContext {
+func anonymousContext() *RequestContext {
 	return &RequestContext{IsAdminProject: true, RequestID: newRequestID()}
 }
 
 type requestKey struct{}
 
-// carried is a request context inside a context.Context. It is decoded when somebody first asks for it, and encoded
-// once for all calls that are made with it.
-type carried struct {
+// lazyRequest is the request context stored in a context.Context. It is decoded on first use and encoded once for all
+// calls that use it.
+type lazyRequest struct {
 	received *wire.Request // nil when rc is set
 	decode   sync.Once
 	rc       *RequestContext
@@ -82,7 +82,7 @@ type carried struct {
 	err    error
 }
 
-func (c *carried) request() *RequestContext {
+func (c *lazyRequest) request() *RequestContext {
 	c.decode.Do(func() {
 		if c.rc == nil {
 			c.rc = decodeContext(c.received.Context)
@@ -91,7 +91,7 @@ func (c *carried) request() *RequestContext {
 	return c.rc
 }
 
-func (c *carried) encoded() ([]byte, error) {
+func (c *lazyRequest) encoded() ([]byte, error) {
 	c.encode.Do(func() {
 		var members []byte
 		if members, c.err = c.request().appendWire(make([]byte, 0, 1024)); c.err == nil {
@@ -101,11 +101,11 @@ func (c *carried) encoded() ([]byte, error) {
 	return c.text, c.err
 }
 
-// carry gives ctx with the request context it carries, adding an anonymous one if there is none.
-func carry(ctx context.Context) (context.Context, *carried) {
-	if c, ok := ctx.Value(requestKey{}).(*carried); ok {
+// ensureRequest returns ctx and its request context, adding an anonymous one if there is none.
+func ensureRequest(ctx context.Context) (context.Context, *lazyRequest) {
+	if c, ok := ctx.Value(requestKey{}).(*lazyRequest); ok {
 		return ctx, c
 	}
-	c := &carried{rc: anonymous()}
+	c := &lazyRequest{rc: anonymousContext()}
 	return context.WithValue(ctx, requestKey{}, c), c
 }

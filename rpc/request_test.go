@@ -21,48 +21,49 @@ func TestAllKeysAreSent(t *testing.T) {
 		ServiceCatalog: []json.RawMessage{json.RawMessage(`{"type": "image", "n": 1}`), json.RawMessage(`{"type": null}`), json.RawMessage(`5`)},
 		Extra:          map[string]json.RawMessage{"traceparent": json.RawMessage(`"00"`), "client_timeout": json.RawMessage("1"), "read_only": json.RawMessage(`"no"`)},
 	}
-	same(t, "context", map[string]string{
+	checkEqual(t, "context", map[string]string{
 		"user": `"U"`, "user_id": `"U"`, "user_name": `"un"`, "project_id": `"P"`, "project": `"P"`, "project_name": `"pn"`, "domain": `"D"`,
 		"user_domain": `"UD"`, "project_domain": `"PD"`, "system_scope": `"all"`, "auth_token": `"tok"`, "request_id": `"req-1"`,
 		"global_request_id": `"req-2"`, "resource_uuid": `"r"`, "is_admin": "true", "is_admin_project": "false", "read_only": `"no"`, "show_deleted": "false",
 		"roles": `["\u00e9", "admin"]`, "service_catalog": `[{"type": "image", "n": 1}]`, "user_identity": `"U P D UD PD"`, "traceparent": `"00"`,
-	}, sent(rc))
+	}, sentContext(rc))
 
-	admin := sent(rpc.AdminContext())
-	same(t, "keys", 21, len(admin))
+	admin := sentContext(rpc.AdminContext())
+	checkEqual(t, "keys", 21, len(admin))
 	for key, want := range map[string]string{"user": "null", "is_admin": "true", "is_admin_project": "true", "roles": "[]", "service_catalog": "[]", "user_identity": `"- - - - -"`} {
-		same(t, key, want, admin[key])
+		checkEqual(t, key, want, admin[key])
 	}
 	if !strings.HasPrefix(text([]byte(admin["request_id"])), "req-") {
 		t.Errorf("request id %s", admin["request_id"])
 	}
 }
 
-// TestContextSurvivesARelay: what a server received goes on unchanged, odd values and unknown keys included.
+// TestContextSurvivesARelay checks that a received context is forwarded unchanged, including unexpected values and
+// unknown keys.
 func TestContextSurvivesARelay(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		rc := received(t, `{"user": "U", "project_id": "P", "is_admin": "false", "roles": null, "read_deleted": "no", "timestamp": "now", "request_id": "req-9",
+		rc := receivedContext(t, `{"user": "U", "project_id": "P", "is_admin": "false", "roles": null, "read_deleted": "no", "timestamp": "now", "request_id": "req-9",
 			"auth_token": 5, "service_catalog": "none", "client_timeout": 3, "msg_id": "x", "big": 18446744073709551616}`)
-		same(t, "user", "U", rc.User)
-		same(t, "project", "P", rc.ProjectID)
-		same(t, "is_admin", true, rc.IsAdmin) // Python counts every text but the empty one as true
-		again := sent(rc)
+		checkEqual(t, "user", "U", rc.User)
+		checkEqual(t, "project", "P", rc.ProjectID)
+		checkEqual(t, "is_admin", true, rc.IsAdmin) // any non-empty string is true in Python
+		again := sentContext(rc)
 		for key, want := range map[string]string{
 			"is_admin": `"false"`, "read_deleted": `"no"`, "timestamp": `"now"`, "request_id": `"req-9"`, "auth_token": "5", "service_catalog": `"none"`,
 			"big": "18446744073709551616", "roles": "[]", "user_id": `"U"`,
 		} {
-			same(t, key, want, again[key])
+			checkEqual(t, key, want, again[key])
 		}
 		for _, key := range []string{"client_timeout", "msg_id"} {
 			if _, ok := again[key]; ok {
-				t.Errorf("%s went on", key)
+				t.Errorf("%s was forwarded", key)
 			}
 		}
 	})
 }
 
-// TestExtraMustBeJSON: a context that cannot be written fails here and not at a server that cannot tell.
+// TestExtraMustBeJSON checks that invalid JSON in Extra fails in the client instead of reaching a server.
 func TestExtraMustBeJSON(t *testing.T) {
 	t.Parallel()
 	for raw, want := range map[string]string{"": "null", "NaN": "NaN", `"\ud800"`: `"\ud800"`, "x": "refused", `1, "_context_is_admin": true`: "refused", " ": "refused"} {
@@ -93,21 +94,23 @@ func TestExtraMustBeJSON(t *testing.T) {
 	}
 }
 
-// TestTheLastOfTwoMembersCounts: also when an earlier one had another type.
-func TestTheLastOfTwoMembersCounts(t *testing.T) {
+// TestLastDuplicateContextKeyWins checks that the last value of a key is used, even if an earlier one has a different
+// type.
+func TestLastDuplicateContextKeyWins(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		rc := receivedIn(t, []byte(`{"method": "m", "_context_user": 5, "_context_user": "U", "_context_roles": "x", "_context_roles": ["r"],
 			"_context_is_admin": "false", "_context_is_admin": false, "_context_project_id": "P", "_context_project_id": 7, "_context_odd": 1, "_context_odd": 2}`))
-		again := sent(rc)
+		again := sentContext(rc)
 		for key, want := range map[string]string{"user": `"U"`, "roles": `["r"]`, "is_admin": "false", "project_id": "7", "odd": "2"} {
-			same(t, key, want, again[key])
+			checkEqual(t, key, want, again[key])
 		}
 	})
 }
 
-// TestKeptContextsKeepNoMessages: a handler's context that lives on, and a request context, do not keep the message.
-func TestKeptContextsKeepNoMessages(t *testing.T) {
+// TestRetainedContextDoesNotRetainMessage checks that a message can be garbage collected while a handler retains its
+// context or request context.
+func TestRetainedContextDoesNotRetainMessage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var kept []any
@@ -133,7 +136,7 @@ func TestKeptContextsKeepNoMessages(t *testing.T) {
 			messages = append(messages, weak.Make(&body[0]))
 			bus.deliver(rpc.Delivery{Body: body})
 			synctest.Wait()
-			bus.deliver(rpc.Delivery{Body: []byte(`{"method": "none"}`)}) // the listener and the worker have other things in hand
+			bus.deliver(rpc.Delivery{Body: []byte(`{"method": "none"}`)}) // displace the listener's and worker's references
 			synctest.Wait()
 		}
 		runtime.GC()

@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// contextKey ties a key of the wire to a field of [RequestContext]: exactly one of text, flag, list and derived is set.
+// contextKey maps a wire key to a field of [RequestContext]. Exactly one of text, flag, list and derived is set.
 type contextKey struct {
 	name    string
 	text    func(*RequestContext) *string
@@ -20,7 +20,7 @@ type contextKey struct {
 	derived func(*RequestContext) string         // written, but never read
 }
 
-// contextKeys are the 21 keys in the order in which Cyborg writes them; the table is never written.
+// contextKeys lists the 21 keys in the order in which Python Cyborg writes them. It is read-only.
 var contextKeys = [...]contextKey{
 	{name: "user", text: func(c *RequestContext) *string { return &c.User }},
 	{name: "project_id", text: func(c *RequestContext) *string { return &c.ProjectID }},
@@ -45,7 +45,7 @@ var contextKeys = [...]contextKey{
 	{name: "project_name", text: func(c *RequestContext) *string { return &c.ProjectName }},
 }
 
-// reservedKeys are swallowed by every server, so they never travel on.
+// reservedKeys are consumed by the receiving server and never forwarded.
 var reservedKeys = [...]string{"client_timeout", "msg_id", "reply_q"}
 
 // appendWire appends the members of the context to a request.
@@ -109,7 +109,7 @@ func (k *contextKey) appendValue(dst []byte, c *RequestContext) []byte {
 	}
 }
 
-// appendText appends a string, null for the empty one.
+// appendText appends s as a JSON string, or null if s is empty.
 func appendText(dst []byte, s string) []byte {
 	if s == "" {
 		return append(dst, "null"...)
@@ -162,7 +162,7 @@ func hasType(entry []byte) bool {
 	return false
 }
 
-// userIdentity is what oslo.context prints into log lines.
+// userIdentity returns the user_identity string that oslo.context prints in log lines.
 func (c *RequestContext) userIdentity() string {
 	parts := []string{c.User, c.ProjectID, c.Domain, c.UserDomain, c.ProjectDomain}
 	for i, p := range parts {
@@ -182,8 +182,8 @@ func findKey(name string) *contextKey {
 	return nil
 }
 
-// decodeContext reads what a server received, as tolerantly as Cyborg's from_dict. It copies what it keeps: a context
-// may live longer than a message, and need much less memory.
+// decodeContext decodes a received request context as leniently as Cyborg's from_dict. It copies the values so that the
+// context does not keep the much larger message in memory.
 func decodeContext(members []wire.Member) *RequestContext {
 	c := &RequestContext{IsAdminProject: true}
 	var texts texts
@@ -196,7 +196,7 @@ func decodeContext(members []wire.Member) *RequestContext {
 				c.Extra = map[string]json.RawMessage{}
 			}
 			c.Extra[m.Key] = bytes.Clone(m.Value)
-		case c.Extra != nil: // the last of two members with this key counts
+		case c.Extra != nil: // the last duplicate key wins
 			delete(c.Extra, m.Key)
 		}
 	}
@@ -207,8 +207,8 @@ func decodeContext(members []wire.Member) *RequestContext {
 	return c
 }
 
-// read sets the field and reports whether the value had the right type. A flag of another type counts as Python
-// counts it.
+// read sets the field and reports whether the value had the expected type. A non-boolean value for a flag is converted
+// by Python's truthiness rules.
 func (k *contextKey) read(c *RequestContext, raw []byte, texts *texts) bool {
 	isNull := raw[0] == 'n'
 	switch {
@@ -252,13 +252,13 @@ type texts struct {
 	parts []textPart
 }
 
-// textPart is a string that ends at end, and where it goes.
+// textPart holds the destination of one string and its end offset in the shared buffer.
 type textPart struct {
 	to  *string
 	end int
 }
 
-// add decodes raw, if it is a string; it stands in *to once store is called. If it is none, *to becomes "".
+// add decodes raw and reports whether it is a string. A later call to store sets *to to that string, or else to "".
 func (t *texts) add(to *string, raw []byte) (ok bool) {
 	if t.parts == nil {
 		t.all, t.parts = make([]byte, 0, 512), make([]textPart, 0, len(contextKeys))

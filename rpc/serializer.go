@@ -12,9 +12,9 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// Serializer turns one argument or one result into JSON and back. The context carries the request context (see
-// [RequestOf]). Implementations must be safe for concurrent use. Serialize may reuse the bytes that it returned in
-// its next call; Deserialize must not keep those that it gets.
+// Serializer converts one argument or result to JSON and back. The context carries the request context (see
+// [RequestOf]). Implementations must be safe for concurrent use. Serialize may reuse the returned buffer in its next
+// call; Deserialize must not retain raw.
 type Serializer interface {
 	Serialize(ctx context.Context, v any) (json.RawMessage, error)
 	// Deserialize stores the value in *v, which has the type of the argument or the result.
@@ -52,16 +52,16 @@ func (JSON) Deserialize(_ context.Context, raw json.RawMessage, v any) error {
 		return err
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return errors.New("data after the JSON value")
+		return errors.New("unexpected data after the JSON value")
 	}
 	return nil
 }
 
-// maxNesting is how deep isScalar looks into a type. One that contains itself, as type T []T, has no end.
+// maxNesting limits how deep isScalar descends, so that it terminates on recursive types such as type T []T.
 const maxNesting = 8
 
-// isScalar reports whether t certainly holds no any, in which a number would lose digits; for those the cheaper decoder
-// does.
+// isScalar reports whether t is known to contain no interface value, where a number would lose precision. Such types
+// can use the cheaper json.Unmarshal.
 func isScalar(t reflect.Type) bool {
 	for range maxNesting {
 		switch t.Kind() {
@@ -76,6 +76,6 @@ func isScalar(t reflect.Type) bool {
 	return false
 }
 
-// Null is the result of a method that returns nothing: JSON null. It never passes through a [Serializer], and a
-// client that expects Null ignores what it gets.
+// Null is the result type of a method that returns nothing; it is sent as JSON null. It bypasses the [Serializer], and
+// a client that expects Null ignores the received result.
 type Null struct{}

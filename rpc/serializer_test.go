@@ -13,8 +13,8 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// plainly decodes with encoding/json alone, as JSON does for every type that has no shorter way.
-func plainly(raw []byte, v any) error {
+// decodeWithStdlib decodes with encoding/json only, as rpc.JSON does for types without a fast path.
+func decodeWithStdlib(raw []byte, v any) error {
 	d := json.NewDecoder(bytes.NewReader(raw))
 	d.UseNumber()
 	if err := d.Decode(v); err != nil {
@@ -26,12 +26,12 @@ func plainly(raw []byte, v any) error {
 	return nil
 }
 
-// compareDecoders decodes raw both ways and demands the same value, or two refusals.
+// compareDecoders checks that rpc.JSON and encoding/json decode raw to the same value or both fail.
 func compareDecoders[T comparable](t *testing.T, raw []byte) {
 	t.Helper()
 	var ours, plain T
 	err := rpc.JSON{}.Deserialize(t.Context(), raw, &ours)
-	plainErr := plainly(raw, &plain)
+	plainErr := decodeWithStdlib(raw, &plain)
 	if (err == nil) != (plainErr == nil) {
 		t.Errorf("%T %q: %v, encoding/json says %v", ours, raw, err, plainErr)
 	}
@@ -40,7 +40,7 @@ func compareDecoders[T comparable](t *testing.T, raw []byte) {
 	}
 }
 
-// FuzzJSON: the shorter ways of JSON accept what encoding/json accepts and give the same values.
+// FuzzJSON checks that the fast paths of rpc.JSON agree with encoding/json.
 func FuzzJSON(f *testing.F) {
 	for _, text := range []string{
 		`"abc"`, `"abc" x`, `"abc""d"`, `"abc" `, "\t\"abc\"\n", `"\u2028\u2029"`, "\"\u2028\"", `"\ud800"`, `"\ud800\udc00"`, `"\udc00\ud800"`,
@@ -59,7 +59,7 @@ func FuzzJSON(f *testing.F) {
 		encoded, err := rpc.JSON{}.Serialize(t.Context(), text)
 		plain, plainErr := json.Marshal(text)
 		var ours, theirs string
-		if err := errors.Join(err, plainErr, plainly(encoded, &ours), plainly(plain, &theirs)); err != nil {
+		if err := errors.Join(err, plainErr, decodeWithStdlib(encoded, &ours), decodeWithStdlib(plain, &theirs)); err != nil {
 			t.Fatal(err)
 		}
 		if ours != theirs || utf8.ValidString(text) && ours != text {
@@ -69,8 +69,8 @@ func FuzzJSON(f *testing.F) {
 	})
 }
 
-// TestJSONOddTargets: what cannot be decoded into is an error, and a type without end is no trouble.
-func TestJSONOddTargets(t *testing.T) {
+// TestJSONInvalidAndRecursiveTargets checks that invalid decode targets are errors and recursive types work.
+func TestJSONInvalidAndRecursiveTargets(t *testing.T) {
 	t.Parallel()
 	var s string
 	for _, v := range []any{nil, s, (*string)(nil), (*int)(nil)} {
@@ -90,9 +90,9 @@ func TestJSONOddTargets(t *testing.T) {
 	}
 }
 
-// TestHandlersKeepTheirArguments: arguments and request contexts share no memory with a message that others may get
-// too.
-func TestHandlersKeepTheirArguments(t *testing.T) {
+// TestArgumentsDoNotAliasMessage checks that decoded arguments share no memory with the message, which other receivers
+// may also hold.
+func TestArgumentsDoNotAliasMessage(t *testing.T) {
 	t.Parallel()
 	type args struct {
 		Text string          `json:"text"`
@@ -115,6 +115,6 @@ func TestHandlersKeepTheirArguments(t *testing.T) {
 		for i := range body {
 			body[i] = '#'
 		}
-		same(t, "kept", args{"one", json.RawMessage(`{"k": "v"}`), "two"}, a)
+		checkEqual(t, "kept", args{"one", json.RawMessage(`{"k": "v"}`), "two"}, a)
 	})
 }

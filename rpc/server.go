@@ -15,42 +15,41 @@ const (
 	defaultReplyRetry = 60 * time.Second
 	// drainGrace is how long handlers have to return after their contexts were cancelled.
 	drainGrace = time.Second
-	// replyDrain is how long replies may take once all handlers have returned. A broker that does not take them must
-	// not hold up the end of a service for long: it confirms within milliseconds, or not at all.
+	// replyDrain is how long to wait for replies to be sent after all handlers have returned. It is short so that an
+	// unresponsive broker does not delay shutdown; a working broker confirms within milliseconds.
 	replyDrain = 2 * time.Second
 )
 
 // ServerConfig configures a [Server].
 type ServerConfig struct {
-	// Target is what to serve: Topic and Server are required, Namespace is ignored.
+	// Target is the address to serve. Topic and Server are required; Namespace is ignored.
 	Target Target
 	// Endpoints are searched in this order.
 	Endpoints []*Endpoint
 	// Serializer decodes arguments and encodes results; nil means [JSON].
 	Serializer Serializer
-	// Exceptions gives errors of handlers their Python class; nil sends unmapped errors as RuntimeError.
+	// Exceptions maps handler errors to Python classes. Unmapped errors are sent as RuntimeError.
 	Exceptions Exceptions
 	// Interceptors run around every handler, the first outermost.
 	Interceptors []Interceptor
-	// Logger gets failures of handlers and messages that cannot be used; nil discards.
+	// Logger logs handler failures and invalid messages; nil disables logging.
 	Logger *slog.Logger
-	// Observe is told of events; nil means nobody.
+	// Observe, if not nil, is called for each event.
 	Observe func(Event)
 	// Workers is the number of requests that run at once; 0 means 64 (executor_thread_pool_size). While all are busy no
 	// further request is accepted.
 	Workers int
-	// Prefetch is the number of requests the broker may hand over, from each of the server's queues, before they are
-	// accepted; 0 means Workers.
+	// Prefetch limits the unacknowledged requests that the broker delivers from each queue; 0 means Workers.
 	Prefetch int
-	// ReplyRetry is how long a reply is tried again whose queue does not exist, because its client reconnects or is
-	// gone (kombu_missing_consumer_retry_timeout); 0 means 60 s, a negative value not at all. It should not exceed
-	// the time that callers wait.
+	// ReplyRetry is how long to retry a reply whose queue is missing because the client is reconnecting or has exited
+	// (kombu_missing_consumer_retry_timeout). 0 means 60 s; a negative value disables retries. It should not exceed the
+	// callers' timeout.
 	ReplyRetry time.Duration
-	// Drain is how long Run waits for running requests when it stops; 0 means 60 s (graceful_shutdown_timeout). Then
-	// the contexts of the handlers are cancelled; those that return within 1 s still answer. What the broker has not
-	// taken of the replies 2 s later is given up.
+	// Drain is how long Run waits for running requests at shutdown; 0 means 60 s (graceful_shutdown_timeout). Run then
+	// cancels the handlers' contexts. Handlers that return within 1 s still reply. Replies that the broker has not
+	// accepted 2 s later are dropped.
 	Drain time.Duration
-	// Ready is told whenever the server begins or ceases to consume.
+	// Ready, if not nil, is called whenever the server starts or stops consuming.
 	Ready func(up bool)
 }
 
@@ -62,7 +61,7 @@ type Server struct {
 	ran       atomic.Bool
 }
 
-// NewServer makes a server; it reports everything that is wrong with cfg.
+// NewServer returns a server, or an error that lists every problem in cfg.
 func NewServer(t Transport, cfg ServerConfig) (*Server, error) {
 	var problems []error
 	if cfg.Target.Topic == "" || cfg.Target.Server == "" {
@@ -100,17 +99,16 @@ func NewServer(t Transport, cfg ServerConfig) (*Server, error) {
 	return s, nil
 }
 
-// Run serves until ctx ends. Then it stops consuming, which gives requests not yet accepted back to the broker, waits
-// for running requests and the delivery of their replies, and returns nil. It returns an error if the transport
-// cannot serve the target, or if requests were still running, or replies still to be sent, when Drain was over. Run
-// may be called once.
+// Run serves requests until ctx is done. It then stops consuming, which returns unaccepted requests to the broker,
+// waits for running requests and their replies, and returns nil. It returns an error if the transport cannot serve the
+// target or if requests or replies are still pending when Drain expires. Run may be called only once.
 func (s *Server) Run(ctx context.Context) error {
 	if s.ran.Swap(true) {
 		return errors.New("rpc server: Run called twice")
 	}
 	base, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
-	sending, giveUp := context.WithCancel(context.WithoutCancel(ctx)) // replies go out after the handlers were cancelled
+	sending, giveUp := context.WithCancel(context.WithoutCancel(ctx)) // replies are still sent after handlers are cancelled
 	defer giveUp()
 	a := newAcceptor(base, sending, s)
 	t := s.cfg.Target
@@ -121,17 +119,17 @@ func (s *Server) Run(ctx context.Context) error {
 	return errors.Join(err, s.drain(a, stop))
 }
 
-// drain waits for what is running and then for the replies.
+// drain waits for running handlers and then for their replies to be sent.
 func (s *Server) drain(a *acceptor, stop context.CancelFunc) error {
 	deadline := time.NewTimer(s.cfg.Drain)
 	defer deadline.Stop()
-	a.replies.drain()
+	a.replies.startDrain()
 	idle := a.workers.close()
 	var late error
 	select {
 	case <-idle:
 	case <-deadline.C:
-		late = errors.New("rpc server: requests were still running when the time to drain was over")
+		late = errors.New("rpc server: requests were still running when the shutdown timeout expired")
 		stop()
 		select {
 		case <-idle:
@@ -145,7 +143,7 @@ func (s *Server) drain(a *acceptor, stop context.CancelFunc) error {
 	case <-time.After(replyDrain):
 	}
 	return errors.Join(late,
-		errors.New("rpc server: replies were still to be sent when the time to drain was over: the broker does not take them"))
+		errors.New("rpc server: replies were still to be sent when the shutdown timeout expired: the broker is not accepting them"))
 }
 
 func (s *Server) observe(e Event) {

@@ -20,8 +20,8 @@ type Endpoint struct {
 // handler decodes the arguments and calls the function.
 type handler func(ctx context.Context, s Serializer, args json.RawMessage) (any, error)
 
-// NewEndpoint makes an endpoint without methods. namespace is usually ""; version is what the endpoint implements,
-// "major.minor", "" for 1.0. It panics on a malformed version.
+// NewEndpoint returns an endpoint with no methods. namespace is usually "". version is the "major.minor" version that
+// the endpoint implements; "" means 1.0. NewEndpoint panics if version is malformed.
 func NewEndpoint(namespace, version string) *Endpoint {
 	e := &Endpoint{namespace: namespace, version: Version{Major: 1}, methods: map[string]handler{}}
 	if version != "" {
@@ -34,7 +34,7 @@ func NewEndpoint(namespace, version string) *Endpoint {
 	return e
 }
 
-func (e *Endpoint) add(d *description, h handler) {
+func (e *Endpoint) addHandler(d *methodInfo, h handler) {
 	if !d.version.IsZero() && !e.version.Supports(d.version) {
 		panic(fmt.Sprintf("rpc: method %s needs version %s, the endpoint is %s", d.name, d.version, e.version))
 	}
@@ -44,22 +44,22 @@ func (e *Endpoint) add(d *description, h handler) {
 	e.methods[d.name] = h
 }
 
-// Serves reports whether a request for a method at a version would be run by e. An [Interceptor] of a server sees what
-// callers ask for, whether that exists or not; metrics should not have a series for each thing that does not.
+// Serves reports whether e would handle a request for the given namespace, method and version. A server's [Interceptor]
+// also sees requests for unknown methods; it can use Serves to avoid creating a metric series for each.
 func (e *Endpoint) Serves(namespace, method string, v Version) bool {
 	return namespace == e.namespace && e.version.Supports(v) && e.methods[method] != nil
 }
 
-// dispatch is what a request asks for, in the form the search needs.
+// dispatch holds the decoded request fields that select a handler.
 type dispatch struct {
-	request   *wire.Request
-	method    string
-	hasMethod bool
-	namespace string
-	noSpace   bool // the request has no namespace; an empty one is another thing and matches no endpoint
-	version   Version
-	text      string // of the version, as Python prints it
-	malformed bool   // text does not parse
+	request     *wire.Request
+	method      string
+	hasMethod   bool
+	namespace   string
+	noNamespace bool // the namespace is absent; an empty namespace differs and matches no endpoint
+	version     Version
+	versionText string // the version as Python prints it
+	malformed   bool   // text does not parse
 }
 
 var (
@@ -68,10 +68,10 @@ var (
 )
 
 func newDispatch(r *wire.Request) dispatch {
-	d := dispatch{request: r, noSpace: true, version: initialVersion, text: "1.0"}
+	d := dispatch{request: r, noNamespace: true, version: initialVersion, versionText: "1.0"}
 	if len(r.Namespace) > 0 && r.Namespace[0] != 'n' {
 		d.namespace, _ = wire.Text(r.Namespace)
-		d.noSpace = false
+		d.noNamespace = false
 	}
 	if d.method, d.hasMethod = wire.Text(r.Method); !d.hasMethod {
 		d.method = "None"
@@ -79,20 +79,20 @@ func newDispatch(r *wire.Request) dispatch {
 	switch {
 	case r.Version == nil:
 	case r.Version[0] == 'n':
-		d.version, d.text = Version{}, "None"
+		d.version, d.versionText = Version{}, "None"
 	default:
-		d.text, _ = wire.Text(r.Version)
-		v, err := ParseVersion(d.text)
+		d.versionText, _ = wire.Text(r.Version)
+		v, err := ParseVersion(d.versionText)
 		d.version, d.malformed = v, err != nil
 	}
 	return d
 }
 
-// find picks the handler and its arguments as oslo.messaging's dispatcher does, defaults and complaints included.
-func (d *dispatch) find(endpoints []*Endpoint) (handler, json.RawMessage, error) {
+// findHandler returns the handler and its arguments, with the same defaults and errors as oslo.messaging's dispatcher.
+func (d *dispatch) findHandler(endpoints []*Endpoint) (handler, json.RawMessage, error) {
 	compatible := false
 	for _, e := range endpoints {
-		if d.noSpace != (e.namespace == "") || d.namespace != e.namespace {
+		if d.noNamespace != (e.namespace == "") || d.namespace != e.namespace {
 			continue
 		}
 		ok, err := d.supportedBy(e.version)
@@ -103,7 +103,7 @@ func (d *dispatch) find(endpoints []*Endpoint) (handler, json.RawMessage, error)
 			continue
 		}
 		if !d.hasMethod {
-			return nil, nil, builtin("TypeError", "attribute name must be string, not '%s'", pythonType(d.request.Method))
+			return nil, nil, builtinError("TypeError", "attribute name must be string, not '%s'", pythonType(d.request.Method))
 		}
 		if h := e.methods[d.method]; h != nil {
 			args, err := d.args()
@@ -116,7 +116,7 @@ func (d *dispatch) find(endpoints []*Endpoint) (handler, json.RawMessage, error)
 	}
 	return nil, nil, &RemoteError{
 		Class:   ErrUnsupportedVersion,
-		Message: fmt.Sprintf("Endpoint does not support RPC version %s. Attempted method: %s", d.text, d.method),
+		Message: fmt.Sprintf("Endpoint does not support RPC version %s. Attempted method: %s", d.versionText, d.method),
 	}
 }
 
@@ -125,11 +125,11 @@ func (d *dispatch) supportedBy(v Version) (bool, error) {
 		return v.Supports(d.version), nil
 	}
 	if d.request.Version[0] != '"' {
-		return false, builtin("AttributeError", "'%s' object has no attribute 'split'", pythonType(d.request.Version))
+		return false, builtinError("AttributeError", "'%s' object has no attribute 'split'", pythonType(d.request.Version))
 	}
-	ok, err := wire.Compatible(v.String(), d.text)
+	ok, err := wire.Compatible(v.String(), d.versionText)
 	if p, ok := errors.AsType[*wire.PythonError](err); ok {
-		return false, builtin(p.Class, "%s", p.Text)
+		return false, builtinError(p.Class, "%s", p.Text)
 	}
 	return ok, err
 }
@@ -139,17 +139,17 @@ func (d *dispatch) args() (json.RawMessage, error) {
 	case args == nil:
 		return emptyObject, nil
 	case args[0] != '{':
-		return nil, builtin("AttributeError", "'%s' object has no attribute 'items'", pythonType(args))
+		return nil, builtinError("AttributeError", "'%s' object has no attribute 'items'", pythonType(args))
 	default:
 		return args, nil
 	}
 }
 
-func builtin(class, format string, values ...any) error {
+func builtinError(class, format string, values ...any) error {
 	return &RemoteError{Class: Class{"builtins", class}, Message: fmt.Sprintf(format, values...)}
 }
 
-// pythonType names the class that Python's JSON reader makes of a raw value; nil is a missing one.
+// pythonType returns the name of the Python type that a raw JSON value decodes to. A nil value is treated as None.
 func pythonType(raw []byte) string {
 	if len(raw) == 0 {
 		return "NoneType"

@@ -9,11 +9,11 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// maxHeartbeat is the longest interval between signs of life.
+// maxHeartbeat is the longest interval between heartbeats.
 const maxHeartbeat = 24 * time.Hour
 
-// startHeartbeat sends signs of life to a caller that asked for them, until the returned function is called, which
-// returns when the last one has been handed over. It must be called before the final reply is sent.
+// startHeartbeat starts sending heartbeats if the caller requested them. The returned function stops them and waits
+// until the last one is passed to the transport. Call it before sending the final reply.
 func (a *acceptor) startHeartbeat(q *incoming) (stop func()) {
 	interval := heartbeatInterval(q.wire.Timeout)
 	if interval == 0 {
@@ -25,7 +25,7 @@ func (a *acceptor) startHeartbeat(q *incoming) (stop func()) {
 	halt, ended := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
-		a.heartbeat(q, interval, halt)
+		a.sendHeartbeats(q, interval, halt)
 	}()
 	return func() {
 		close(halt)
@@ -33,8 +33,8 @@ func (a *acceptor) startHeartbeat(q *incoming) (stop func()) {
 	}
 }
 
-// heartbeat also ends when the caller's queue does not exist.
-func (a *acceptor) heartbeat(q *incoming, interval time.Duration, halt <-chan struct{}) {
+// sendHeartbeats sends heartbeats until halt is closed or the caller's reply queue no longer exists.
+func (a *acceptor) sendHeartbeats(q *incoming, interval time.Duration, halt <-chan struct{}) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 	gone := make(chan struct{}, 1)
@@ -63,8 +63,8 @@ func (a *acceptor) heartbeat(q *incoming, interval time.Duration, halt <-chan st
 	}
 }
 
-// heartbeatInterval is half the call monitor timeout, cut to whole seconds first; 0 if that is less than a second or no
-// number.
+// heartbeatInterval truncates the call monitor timeout to whole seconds and halves it. It returns 0 if the result is
+// under a second or the timeout is not a number.
 func heartbeatInterval(timeout json.RawMessage) time.Duration {
 	if len(timeout) == 0 || timeout[0] == 'n' {
 		return 0

@@ -10,7 +10,8 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// TestHeartbeats: every half of the timeout, cut to whole seconds first, and none after the answer, whatever that is.
+// TestHeartbeats checks that heartbeats are sent every half timeout (truncated to whole seconds first) and stop after
+// any reply.
 func TestHeartbeats(t *testing.T) {
 	t.Parallel()
 	for timeout, want := range map[string]int{
@@ -19,7 +20,7 @@ func TestHeartbeats(t *testing.T) {
 		for _, method := range []string{"slow", "nope"} {
 			synctest.Test(t, func(t *testing.T) {
 				bus := newTap()
-				serveOn(t, bus, rpc.ServerConfig{Endpoints: []*rpc.Endpoint{handling("slow", func(context.Context) (string, error) {
+				serveOn(t, bus, rpc.ServerConfig{Endpoints: []*rpc.Endpoint{endpointWith("slow", func(context.Context) (string, error) {
 					pause(4900 * time.Millisecond)
 					return "slept", nil
 				})}})
@@ -28,14 +29,14 @@ func TestHeartbeats(t *testing.T) {
 				beats := 0
 				for len(bus.sent) > 1 {
 					r := decodeReply(t, <-bus.sent)
-					same(t, "heartbeat", &wire.Reply{MsgID: "1"}, r)
+					checkEqual(t, "heartbeat", &wire.Reply{MsgID: "1"}, r)
 					beats++
 				}
 				if method == "nope" {
 					want = 0
 				}
-				same(t, "heartbeats for timeout "+timeout, want, beats)
-				same(t, "ending", true, decodeReply(t, <-bus.sent).Ending)
+				checkEqual(t, "heartbeats for timeout "+timeout, want, beats)
+				checkEqual(t, "ending", true, decodeReply(t, <-bus.sent).Ending)
 			})
 		}
 	}
@@ -46,12 +47,12 @@ func TestHeartbeatsEndWithTheirQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		bus := newTap()
 		bus.outcome = func(rpc.Message) error { return rpc.ErrUndeliverable }
-		serveOn(t, bus, rpc.ServerConfig{Endpoints: []*rpc.Endpoint{handling("slow", func(context.Context) (string, error) {
+		serveOn(t, bus, rpc.ServerConfig{Endpoints: []*rpc.Endpoint{endpointWith("slow", func(context.Context) (string, error) {
 			pause(time.Minute)
 			return "", nil
 		})}})
 		bus.deliver(rpc.Delivery{Body: request("slow", "1", `, "_timeout": 2`)})
 		pause(59 * time.Second)
-		same(t, "heartbeats", 1, len(bus.sent))
+		checkEqual(t, "heartbeats", 1, len(bus.sent))
 	})
 }

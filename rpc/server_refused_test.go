@@ -13,17 +13,18 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// TestRefusedRequestsAreCounted: what a request asks for in vain is logged once with its message id, and counted.
+// TestRefusedRequestsAreCounted checks that an unsupported request is logged once with its message id and produces one
+// event.
 func TestRefusedRequestsAreCounted(t *testing.T) {
 	t.Parallel()
 	for name, body := range map[string]string{
-		"no method":       `{"args": {}, "version": "1.0"`,
-		"unknown method":  `{"method": "nope", "args": {}, "version": "1.0"`,
-		"unknown version": `{"method": "ping", "args": {}, "version": "1.1"`,
-		"broken version":  `{"method": "ping", "args": {}, "version": "x"`,
-		"no such space":   `{"method": "ping", "args": {}, "version": "1.0", "namespace": "other"`,
-		"arguments":       `{"method": "ping", "args": {"x": 1}, "version": "1.0"`,
-		"list of them":    `{"method": "ping", "args": [1], "version": "1.0"`,
+		"no method":         `{"args": {}, "version": "1.0"`,
+		"unknown method":    `{"method": "nope", "args": {}, "version": "1.0"`,
+		"unknown version":   `{"method": "ping", "args": {}, "version": "1.1"`,
+		"broken version":    `{"method": "ping", "args": {}, "version": "x"`,
+		"unknown namespace": `{"method": "ping", "args": {}, "version": "1.0", "namespace": "other"`,
+		"arguments":         `{"method": "ping", "args": {"x": 1}, "version": "1.0"`,
+		"argument list":     `{"method": "ping", "args": [1], "version": "1.0"`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -32,13 +33,13 @@ func TestRefusedRequestsAreCounted(t *testing.T) {
 				var events []rpc.Event
 				var log bytes.Buffer
 				serveOn(t, bus, rpc.ServerConfig{
-					Endpoints: pinging(), Observe: func(e rpc.Event) { events = append(events, e) }, Logger: slog.New(slog.NewTextHandler(&log, nil)),
+					Endpoints: pingEndpoints(), Observe: func(e rpc.Event) { events = append(events, e) }, Logger: slog.New(slog.NewTextHandler(&log, nil)),
 				})
 				settled := bus.deliver(rpc.Delivery{Body: []byte(body + `, "_msg_id": "m1", "_reply_q": "reply_of_1"}`)})
 				if r := decodeReply(t, <-bus.sent); r.Failure == nil {
 					t.Error("answered without a failure")
 				}
-				same(t, "settled", []bool{true}, settled.all())
+				checkEqual(t, "settled", []bool{true}, settled.all())
 				if len(events) != 1 || events[0].Kind != rpc.EventRefused || events[0].MessageID != "m1" || events[0].Err == nil {
 					t.Errorf("events: %+v", events)
 				}
@@ -50,9 +51,8 @@ func TestRefusedRequestsAreCounted(t *testing.T) {
 	}
 }
 
-// TestHostileNames: what a request says of itself is given back and logged in part, so that it cannot be made to fill
-// the log or the caller's queue.
-func TestHostileNames(t *testing.T) {
+// TestOversizedNamesAreTruncated checks that huge names in a request cannot flood the log or the reply queue.
+func TestOversizedNamesAreTruncated(t *testing.T) {
 	t.Parallel()
 	quotes := strings.Repeat(`\"`, 1<<20)
 	for name, body := range map[string]string{
@@ -66,7 +66,7 @@ func TestHostileNames(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				bus := newTap()
 				var log bytes.Buffer
-				endpoints := pinging()
+				endpoints := pingEndpoints()
 				rpc.NewMethod[struct{}, rpc.Null]("fail", "1.0").Handle(endpoints[0], func(context.Context, struct{}) (rpc.Null, error) {
 					return rpc.Null{}, errors.New("no")
 				})
@@ -84,8 +84,8 @@ func TestHostileNames(t *testing.T) {
 	}
 }
 
-// TestUselessRepliesAreCounted: replies to nobody and replies that cannot be read, with their ids.
-func TestUselessRepliesAreCounted(t *testing.T) {
+// TestStrayAndMalformedRepliesAreCounted checks that such replies are logged and observed with their message ids.
+func TestStrayAndMalformedRepliesAreCounted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		bus := newTap()
@@ -94,7 +94,7 @@ func TestUselessRepliesAreCounted(t *testing.T) {
 		to := remoteOf(bus)
 		to.Client = rpc.NewClient(bus, rpc.ClientConfig{Observe: func(e rpc.Event) { events = append(events, e) }, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		defer closeClient(t, to)
-		r, wait := call(t, t.Context(), bus, to)
+		r, wait := startCall(t, t.Context(), bus, to)
 		bus.deliver(reply("stray", `"result": 1, "failure": null, "ending": true`))
 		bus.deliver(reply("deep", `"result": `+strings.Repeat("[", 10000)+strings.Repeat("]", 10000)+`, "ending": true`))
 		bus.deliver(reply(r.MsgID, `"result": "x", "failure": null, "ending": true`))
@@ -114,15 +114,16 @@ func TestUselessRepliesAreCounted(t *testing.T) {
 	})
 }
 
-// TestReplyTooLarge: a reply that is larger than this process reads ends its call at once, and no other.
-func TestReplyTooLarge(t *testing.T) {
+// TestOversizedReplyFailsOnlyItsCall checks that a reply above the client's limit fails its call immediately and
+// affects no other call.
+func TestOversizedReplyFailsOnlyItsCall(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		bus := newTap()
 		to := remoteOf(bus)
 		defer closeClient(t, to)
-		large, waitLarge := call(t, t.Context(), bus, to)
-		small, waitSmall := call(t, t.Context(), bus, to)
+		large, waitLarge := startCall(t, t.Context(), bus, to)
+		small, waitSmall := startCall(t, t.Context(), bus, to)
 		start := time.Now()
 		d := reply(large.MsgID, `"result": "x", "failure": null, "ending": true`)
 		d.Invalid = &rpc.TooLargeError{Size: 5, Limit: 4}
@@ -131,11 +132,11 @@ func TestReplyTooLarge(t *testing.T) {
 		if _, ok := errors.AsType[*rpc.TooLargeError](err); !ok || errors.Is(err, rpc.ErrNacked) || !strings.Contains(err.Error(), "ping") {
 			t.Errorf("the call ended with %v", err)
 		}
-		same(t, "settled", []bool{false}, settled.all())
+		checkEqual(t, "settled", []bool{false}, settled.all())
 		bus.deliver(reply(small.MsgID, `"result": "y", "failure": null, "ending": true`))
 		if got, err := waitSmall(); err != nil || got != "y" {
 			t.Errorf("the other call: %q, %v", got, err)
 		}
-		same(t, "time", time.Duration(0), time.Since(start))
+		checkEqual(t, "time", time.Duration(0), time.Since(start))
 	})
 }

@@ -12,24 +12,24 @@ import (
 const (
 	// replyRetry is the time between two attempts to deliver a reply whose queue does not exist.
 	replyRetry = 250 * time.Millisecond
-	// deadTime is how long further replies to a queue that did not come back are dropped at once.
+	// deadTime is how long replies to a queue are dropped without retries once the queue is considered gone.
 	deadTime = 60 * time.Second
-	// maxRetrying, maxRetryingBytes and maxDead bound what is kept for clients that are gone. One reply may always
-	// wait.
+	// maxRetrying, maxRetryingBytes and maxDead limit the memory held for clients that have gone away. A single reply
+	// may exceed the byte limit.
 	maxRetrying      = 1024
 	maxRetryingBytes = 64 << 20
 	maxDead          = 200
-	// maxUnsent bounds the replies, in bytes, that the broker has not taken. One reply may always wait.
+	// maxUnsent limits the bytes of replies that the broker has not yet accepted. A single reply may exceed it.
 	maxUnsent = 32 << 20
 )
 
-// encodeReply gives the answer to q as it is sent, and the unique id of its request.
+// encodeReply returns the unique id of q and the encoded reply to it.
 func (a *acceptor) encodeReply(q *incoming, r wire.Reply) (unique string, x answer, ok bool) {
 	r.MsgID = q.wire.MsgID
 	body, err := r.Encode(wire.NewID())
 	if err != nil {
-		a.log.Error("reply cannot be encoded", "message_id", r.MsgID, "error", err)
-		failure := a.failure(q, err)
+		a.log.Error("cannot encode rpc reply", "message_id", r.MsgID, "error", err)
+		failure := a.reportFailure(q, err)
 		if body, err = (&wire.Reply{Failure: failure, Ending: true, MsgID: r.MsgID}).Encode(wire.NewID()); err != nil {
 			return "", answer{}, false
 		}
@@ -37,23 +37,23 @@ func (a *acceptor) encodeReply(q *incoming, r wire.Reply) (unique string, x answ
 	return q.wire.UniqueID, answer{queue: q.wire.ReplyQueue, id: r.MsgID, body: body}, true
 }
 
-// replySender delivers replies. If the queue of a reply does not exist, because its client reconnects or is gone, a
-// timer tries it again for a while. No worker waits for that.
+// replySender delivers replies. If a reply queue is missing because its client is reconnecting or has exited, a timer
+// retries the reply for a while without blocking a worker.
 type replySender struct {
 	*Server
 	ctx context.Context
 
-	mu       sync.Mutex
-	open     int // replies not yet delivered or given up
-	retrying map[*pendingReply]*time.Timer
-	bytes    int                  // of the bodies of retrying
-	dead     map[string]time.Time // queues that did not exist for a whole window, and until when they are ignored
-	answers  answers
-	unsent   int  // bytes of replies that the transport has for the first time
-	draining bool // nothing new is accepted, so nobody has to wait for room
-	closing  bool
-	done     chan struct{}
-	room     sync.Cond // of mu: unsent fell, or draining began
+	mu         sync.Mutex
+	open       int // number of replies not yet delivered or dropped
+	retrying   map[*pendingReply]*time.Timer
+	bytes      int                  // total body size of the replies in retrying
+	dead       map[string]time.Time // queues missing for a whole retry period, with the entry's expiry time
+	cache      replyCache
+	unsent     int  // bytes of replies whose first send has not completed
+	draining   bool // shutting down; maxUnsent no longer applies
+	closing    bool
+	done       chan struct{}
+	spaceFreed sync.Cond // uses mu; signalled when unsent decreases or draining starts
 }
 
 func newReplySender(ctx context.Context, s *Server) *replySender {
@@ -61,39 +61,39 @@ func newReplySender(ctx context.Context, s *Server) *replySender {
 		Server: s, ctx: ctx, done: make(chan struct{}),
 		retrying: map[*pendingReply]*time.Timer{}, dead: map[string]time.Time{},
 	}
-	r.room.L = &r.mu
+	r.spaceFreed.L = &r.mu
 	return r
 }
 
-// admit waits until there is room for a reply.
-func (s *replySender) admit(x answer) {
+// reserveSpace waits until the reply fits within maxUnsent and adds its size to unsent.
+func (s *replySender) reserveSpace(x answer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for !s.draining && s.unsent > 0 && s.unsent+len(x.body) > maxUnsent {
-		s.room.Wait()
+		s.spaceFreed.Wait()
 	}
 	s.unsent += len(x.body)
 }
 
-// count is admit for whoever must not wait.
-func (s *replySender) count(x answer) {
+// reserveSpaceNow is like reserveSpace but does not wait.
+func (s *replySender) reserveSpaceNow(x answer) {
 	s.mu.Lock()
 	s.unsent += len(x.body)
 	s.mu.Unlock()
 }
 
-// taken is called with the mutex held when the transport has given its first word on a reply.
-func (s *replySender) taken(p *pendingReply) {
+// releaseSpace frees the space reserved for a reply after its first send completes. The caller must hold s.mu.
+func (s *replySender) releaseSpace(p *pendingReply) {
 	s.unsent -= p.counted
 	p.counted = 0
-	s.room.Broadcast()
+	s.spaceFreed.Broadcast()
 }
 
-// drain lets go of the workers that wait for room.
-func (s *replySender) drain() {
+// startDrain unblocks the workers that wait in reserveSpace.
+func (s *replySender) startDrain() {
 	s.mu.Lock()
 	s.draining = true
-	s.room.Broadcast()
+	s.spaceFreed.Broadcast()
 	s.mu.Unlock()
 }
 
@@ -101,40 +101,40 @@ type pendingReply struct {
 	sender    *replySender
 	queue, id string
 	body      []byte
-	counted   int       // bytes in unsent
-	since     time.Time // of the first failure
-	replaced  bool      // by a failure: the answer itself was too large
+	counted   int       // bytes included in replySender.unsent
+	since     time.Time // time of the first failure
+	replaced  bool      // the reply was too large and was replaced by an error
 }
 
-// repeat sends the reply to a request that comes again, if that may be lost. If the request still runs, its reply is
-// to come.
-func (s *replySender) repeat(unique string) {
+// resendCached resends the reply to a duplicate request if the original reply may be lost. It does nothing if the
+// request is still running.
+func (s *replySender) resendCached(unique string) {
 	s.mu.Lock()
-	x, lost := s.answers.lost(unique)
+	x, lost := s.cache.possiblyLost(unique)
 	s.mu.Unlock()
 	if lost {
-		s.count(x)
+		s.reserveSpaceNow(x)
 		s.send("", x)
 	}
 }
 
-// renewed is told when listening begins.
-func (s *replySender) renewed() {
+// noteReconnect records that the listener has connected or reconnected.
+func (s *replySender) noteReconnect() {
 	s.mu.Lock()
-	s.answers.age++
+	s.cache.generation++
 	s.mu.Unlock()
 }
 
-// send sends a reply that was admitted or counted, and keeps it for a while under the unique id of its request.
+// send sends a reply for which space is reserved and caches it under the unique id of its request.
 func (s *replySender) send(unique string, x answer) {
 	p := &pendingReply{sender: s, queue: x.queue, id: x.id, body: x.body, counted: len(x.body)}
 	s.mu.Lock()
-	s.answers.add(unique, x)
+	s.cache.add(unique, x)
 	if until, ok := s.dead[p.queue]; ok {
 		if time.Now().Before(until) {
-			s.taken(p)
+			s.releaseSpace(p)
 			s.mu.Unlock()
-			s.dropped(p, ErrUndeliverable)
+			s.reportDropped(p, ErrUndeliverable)
 			return
 		}
 		delete(s.dead, p.queue)
@@ -145,32 +145,33 @@ func (s *replySender) send(unique string, x answer) {
 }
 
 func (p *pendingReply) send() {
-	p.sender.transport.Send(p.sender.ctx, Message{To: Address{Queue: p.queue}, Body: p.body, Resend: true}, p.finished)
+	p.sender.transport.Send(p.sender.ctx, Message{To: Address{Queue: p.queue}, Body: p.body, Resend: true}, p.onSendDone)
 }
 
-// finished is told the outcome of an attempt.
-func (p *pendingReply) finished(err error) {
+// onSendDone receives the result of one send attempt.
+func (p *pendingReply) onSendDone(err error) {
 	s := p.sender
 	s.mu.Lock()
-	s.taken(p)
+	s.releaseSpace(p)
 	s.mu.Unlock()
-	if errors.Is(err, ErrUndeliverable) && s.retry(p) {
+	if errors.Is(err, ErrUndeliverable) && s.scheduleRetry(p) {
 		return
 	}
-	if tooLarge, ok := errors.AsType[*TooLargeError](err); ok && s.replace(p, tooLarge) {
+	if tooLarge, ok := errors.AsType[*TooLargeError](err); ok && s.replaceWithFailure(p, tooLarge) {
 		return
 	}
 	if err != nil {
-		s.dropped(p, err)
+		s.reportDropped(p, err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.open--
-	s.finish()
+	s.signalIfDone()
 }
 
-// replace sends a failure instead of an answer that the broker does not take: the caller would wait for it in vain.
-func (s *replySender) replace(p *pendingReply, cause *TooLargeError) bool {
+// replaceWithFailure sends an error in place of a reply that is too large for the broker, so that the caller does not
+// wait until its timeout.
+func (s *replySender) replaceWithFailure(p *pendingReply, cause *TooLargeError) bool {
 	if p.replaced {
 		return false
 	}
@@ -184,15 +185,15 @@ func (s *replySender) replace(p *pendingReply, cause *TooLargeError) bool {
 	if err != nil {
 		return false
 	}
-	s.log.Error("answer too large for the broker, its caller gets a failure instead", "message_id", p.id, "queue", p.queue, "error", cause)
+	s.log.Error("rpc reply is too large for the broker; sending an error instead", "message_id", p.id, "queue", p.queue, "error", cause)
 	s.observe(Event{Kind: EventReplyDropped, Link: s.cfg.Target.Topic, Queue: p.queue, MessageID: p.id, Err: cause})
 	p.body, p.replaced = body, true
 	p.send()
 	return true
 }
 
-// retry arranges another attempt and reports whether there will be one.
-func (s *replySender) retry(p *pendingReply) bool {
+// scheduleRetry schedules another send attempt and reports whether it did.
+func (s *replySender) scheduleRetry(p *pendingReply) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
@@ -200,7 +201,7 @@ func (s *replySender) retry(p *pendingReply) bool {
 		p.since = now
 	}
 	if now.Sub(p.since) >= s.cfg.ReplyRetry {
-		s.bury(p.queue, now)
+		s.markQueueDead(p.queue, now)
 		return false
 	}
 	if s.closing || len(s.retrying) >= maxRetrying || s.bytes > 0 && s.bytes+len(p.body) > maxRetryingBytes {
@@ -222,8 +223,8 @@ func (s *replySender) retry(p *pendingReply) bool {
 	return true
 }
 
-// bury remembers a queue that did not come back.
-func (s *replySender) bury(queue string, now time.Time) {
+// markQueueDead records that a reply queue stayed missing for the whole retry period.
+func (s *replySender) markQueueDead(queue string, now time.Time) {
 	for q, until := range s.dead {
 		if now.After(until) {
 			delete(s.dead, q)
@@ -234,13 +235,12 @@ func (s *replySender) bury(queue string, now time.Time) {
 	}
 }
 
-func (s *replySender) dropped(p *pendingReply, err error) {
-	s.log.Warn("reply dropped: it cannot be delivered", "message_id", p.id, "queue", p.queue, "error", err)
+func (s *replySender) reportDropped(p *pendingReply, err error) {
+	s.log.Warn("cannot deliver rpc reply; reply dropped", "message_id", p.id, "queue", p.queue, "error", err)
 	s.observe(Event{Kind: EventReplyDropped, Link: s.cfg.Target.Topic, Queue: p.queue, MessageID: p.id, Err: err})
 }
 
-// close gives up the replies that wait for another attempt and returns a channel that is closed when the others are
-// out.
+// close drops the replies that await a retry. It returns a channel that is closed once all other replies are sent.
 func (s *replySender) close() <-chan struct{} {
 	s.mu.Lock()
 	s.closing = true
@@ -252,16 +252,16 @@ func (s *replySender) close() <-chan struct{} {
 	clear(s.retrying)
 	s.bytes = 0
 	s.open -= len(abandoned)
-	s.finish()
+	s.signalIfDone()
 	s.mu.Unlock()
 	for _, p := range abandoned {
-		s.dropped(p, ErrUndeliverable)
+		s.reportDropped(p, ErrUndeliverable)
 	}
 	return s.done
 }
 
-// finish is called with the mutex held.
-func (s *replySender) finish() {
+// signalIfDone closes s.done if the sender is closing and no replies remain. The caller must hold s.mu.
+func (s *replySender) signalIfDone() {
 	if s.closing && s.open == 0 {
 		select {
 		case <-s.done:

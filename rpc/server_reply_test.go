@@ -15,8 +15,8 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// absent makes the tap return messages to some queues.
-func absent(gone func(queue string) bool) func(rpc.Message) error {
+// undeliverableIf returns a tap outcome that fails messages to the queues selected by gone.
+func undeliverableIf(gone func(queue string) bool) func(rpc.Message) error {
 	return func(m rpc.Message) error {
 		if gone(m.To.Queue) {
 			return &rpc.UndeliverableError{RoutingKey: m.To.Queue}
@@ -25,18 +25,18 @@ func absent(gone func(queue string) bool) func(rpc.Message) error {
 	}
 }
 
-// TestReplyToAMissingQueue: tried every quarter of a second for a minute, then the queue is forgotten for a minute;
-// nobody else waits meanwhile, not even with a single worker.
+// TestReplyToAMissingQueue checks that a reply is retried every 250 ms for a minute and the queue is then ignored for a
+// minute. Other requests are not delayed, even with a single worker.
 func TestReplyToAMissingQueue(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		bus := newTap()
 		bus.sent = make(chan rpc.Message, 1<<14)
-		bus.outcome = absent(func(queue string) bool { return strings.HasPrefix(queue, "reply_of_dead") })
+		bus.outcome = undeliverableIf(func(queue string) bool { return strings.HasPrefix(queue, "reply_of_dead") })
 		var log bytes.Buffer
 		var dropped atomic.Int32
 		serveOn(t, bus, rpc.ServerConfig{
-			Endpoints: pinging(), Workers: 1, Logger: slog.New(slog.NewTextHandler(&log, nil)),
+			Endpoints: pingEndpoints(), Workers: 1, Logger: slog.New(slog.NewTextHandler(&log, nil)),
 			Observe: func(e rpc.Event) {
 				if e.Kind == rpc.EventReplyDropped {
 					dropped.Add(1)
@@ -50,51 +50,51 @@ func TestReplyToAMissingQueue(t *testing.T) {
 		bus.deliver(rpc.Delivery{Body: request("ping", "alive", "")})
 		for (<-bus.sent).To.Queue != "reply_of_alive" {
 		}
-		same(t, "waited", time.Duration(0), time.Since(start))
+		checkEqual(t, "waited", time.Duration(0), time.Since(start))
 		pause(70 * time.Second)
 		synctest.Wait()
-		same(t, "dropped", int32(50), dropped.Load())
-		same(t, "log lines", 50, strings.Count(log.String(), "reply dropped"))
-		same(t, "attempts for one", 240, attempts(bus, "reply_of_dead7")) // after the first, which was taken above
+		checkEqual(t, "dropped", int32(50), dropped.Load())
+		checkEqual(t, "log lines", 50, strings.Count(log.String(), "reply dropped"))
+		checkEqual(t, "attempts for one", 240, countAttempts(bus, "reply_of_dead7")) // excludes the first attempt, consumed above
 
 		bus.deliver(rpc.Delivery{Body: request("ping", "dead7", `, "_unique_id": "again"`)}) // the same queue within the minute
 		pause(10 * time.Second)
-		same(t, "attempts within the minute", 0, attempts(bus, "reply_of_dead7"))
-		same(t, "dropped", int32(51), dropped.Load())
+		checkEqual(t, "attempts within the minute", 0, countAttempts(bus, "reply_of_dead7"))
+		checkEqual(t, "dropped", int32(51), dropped.Load())
 		pause(time.Minute)
 		bus.deliver(rpc.Delivery{Body: request("ping", "dead7", `, "_unique_id": "later"`)})
 		pause(time.Second)
-		if attempts(bus, "reply_of_dead7") == 0 {
+		if countAttempts(bus, "reply_of_dead7") == 0 {
 			t.Error("the queue was not tried again after a minute")
 		}
 	})
 }
 
-// TestReplyRetry: the configured time counts for the attempts, and the queue is forgotten for a minute in any case.
+// TestReplyRetry checks that ReplyRetry limits the retries, while a dead queue is always ignored for one minute.
 func TestReplyRetry(t *testing.T) {
 	t.Parallel()
 	for retry, want := range map[time.Duration]int{5 * time.Second: 21, -1: 1, 2 * time.Minute: 481} {
 		synctest.Test(t, func(t *testing.T) {
 			bus := newTap()
-			bus.outcome = absent(func(string) bool { return true })
-			serveOn(t, bus, rpc.ServerConfig{Endpoints: pinging(), ReplyRetry: retry})
+			bus.outcome = undeliverableIf(func(string) bool { return true })
+			serveOn(t, bus, rpc.ServerConfig{Endpoints: pingEndpoints(), ReplyRetry: retry})
 			bus.deliver(rpc.Delivery{Body: request("ping", "1", "")})
 			pause(max(retry, 0) + time.Second)
-			same(t, "attempts", want, attempts(bus, "reply_of_1"))
+			checkEqual(t, "attempts", want, countAttempts(bus, "reply_of_1"))
 			pause(58 * time.Second)
 			bus.deliver(rpc.Delivery{Body: request("ping", "1", `, "_unique_id": "again"`)})
 			synctest.Wait()
-			same(t, "attempts within the minute", 0, attempts(bus, "reply_of_1"))
+			checkEqual(t, "attempts within the minute", 0, countAttempts(bus, "reply_of_1"))
 			pause(2 * time.Second)
 			bus.deliver(rpc.Delivery{Body: request("ping", "1", `, "_unique_id": "later"`)})
 			synctest.Wait()
-			same(t, "attempts after the minute", 1, attempts(bus, "reply_of_1"))
+			checkEqual(t, "attempts after the minute", 1, countAttempts(bus, "reply_of_1"))
 		})
 	}
 }
 
-// attempts empties the tap and counts what went to a queue.
-func attempts(bus *tap, queue string) int {
+// countAttempts drains the tap and counts the messages sent to queue.
+func countAttempts(bus *tap, queue string) int {
 	n := 0
 	for {
 		select {
@@ -108,49 +108,49 @@ func attempts(bus *tap, queue string) int {
 	}
 }
 
-// TestReplyQueueComesBack: the client reconnects, and gets its answer.
+// TestReplyQueueComesBack checks that a client that reconnects receives its reply.
 func TestReplyQueueComesBack(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		bus := newTap()
 		back := time.Now().Add(5 * time.Second)
-		bus.outcome = absent(func(string) bool { return time.Now().Before(back) })
-		serveOn(t, bus, rpc.ServerConfig{Endpoints: pinging(), Observe: func(e rpc.Event) { t.Errorf("event %v", e) }})
+		bus.outcome = undeliverableIf(func(string) bool { return time.Now().Before(back) })
+		serveOn(t, bus, rpc.ServerConfig{Endpoints: pingEndpoints(), Observe: func(e rpc.Event) { t.Errorf("event %v", e) }})
 		bus.deliver(rpc.Delivery{Body: request("ping", "1", "")})
 		pause(time.Minute)
-		same(t, "attempts", 21, len(bus.sent))
+		checkEqual(t, "attempts", 21, len(bus.sent))
 	})
 }
 
-// TestLargeRepliesDoNotPileUp: what waits for clients that are gone is bounded in bytes too.
+// TestLargeRepliesDoNotPileUp checks that the total size of replies awaiting a retry is limited.
 func TestLargeRepliesDoNotPileUp(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		bus := newTap()
-		bus.outcome = absent(func(string) bool { return true })
+		bus.outcome = undeliverableIf(func(string) bool { return true })
 		var dropped []string
 		serveOn(t, bus, rpc.ServerConfig{
 			Workers:   1, // so that the events come from one goroutine
-			Endpoints: []*rpc.Endpoint{handling("fill", func(context.Context) (string, error) { return strings.Repeat("x", 24<<20), nil })},
+			Endpoints: []*rpc.Endpoint{endpointWith("fill", func(context.Context) (string, error) { return strings.Repeat("x", 24<<20), nil })},
 			Observe:   func(e rpc.Event) { dropped = append(dropped, e.MessageID) },
 		})
 		for _, id := range []string{"1", "2", "3"} {
 			bus.deliver(rpc.Delivery{Body: request("fill", id, "")})
 			synctest.Wait()
 		}
-		same(t, "dropped", []string{"3"}, dropped)
+		checkEqual(t, "dropped", []string{"3"}, dropped)
 		pause(59 * time.Second)
-		same(t, "dropped within the minute", 1, len(dropped))
+		checkEqual(t, "dropped within the minute", 1, len(dropped))
 	})
 }
 
-// TestStopDropsHopelessReplies: a stopping server does not wait a minute for clients that are gone.
-func TestStopDropsHopelessReplies(t *testing.T) {
+// TestStopDropsUndeliverableReplies checks that shutdown does not wait for the reply queues of departed clients.
+func TestStopDropsUndeliverableReplies(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		bus := newTap()
-		bus.outcome = absent(func(string) bool { return true })
-		stop := serveOn(t, bus, rpc.ServerConfig{Endpoints: []*rpc.Endpoint{handling("ping", func(context.Context) (string, error) {
+		bus.outcome = undeliverableIf(func(string) bool { return true })
+		stop := serveOn(t, bus, rpc.ServerConfig{Endpoints: []*rpc.Endpoint{endpointWith("ping", func(context.Context) (string, error) {
 			pause(2 * time.Second)
 			return "", nil
 		})}})
@@ -162,12 +162,13 @@ func TestStopDropsHopelessReplies(t *testing.T) {
 		if err := stop(); err != nil {
 			t.Error(err)
 		}
-		same(t, "time", 2*time.Second, time.Since(start))
+		checkEqual(t, "time", 2*time.Second, time.Since(start))
 	})
 }
 
-// TestAnswerTooLarge: an answer that the broker does not take becomes a failure, once.
-func TestAnswerTooLarge(t *testing.T) {
+// TestOversizedReplyIsReplacedByFailure checks that a reply above the broker's limit is replaced by an error, and only
+// once.
+func TestOversizedReplyIsReplacedByFailure(t *testing.T) {
 	t.Parallel()
 	for limit, want := range map[int]struct {
 		sent    int
@@ -183,12 +184,12 @@ func TestAnswerTooLarge(t *testing.T) {
 			}
 			var events []rpc.Event
 			serveOn(t, bus, rpc.ServerConfig{
-				Endpoints: []*rpc.Endpoint{handling("fill", func(context.Context) (string, error) { return strings.Repeat("x", 1<<13), nil })},
+				Endpoints: []*rpc.Endpoint{endpointWith("fill", func(context.Context) (string, error) { return strings.Repeat("x", 1<<13), nil })},
 				Observe:   func(e rpc.Event) { events = append(events, e) },
 			})
 			bus.deliver(rpc.Delivery{Body: request("fill", "1", "")})
 			synctest.Wait()
-			same(t, "sent", want.sent, len(bus.sent))
+			checkEqual(t, "sent", want.sent, len(bus.sent))
 			<-bus.sent
 			m := <-bus.sent
 			r := decodeReply(t, m)
@@ -200,7 +201,7 @@ func TestAnswerTooLarge(t *testing.T) {
 					t.Errorf("failure %s lacks %s", r.Failure, word)
 				}
 			}
-			same(t, "events", want.dropped, len(events))
+			checkEqual(t, "events", want.dropped, len(events))
 			for _, e := range events {
 				if _, ok := errors.AsType[*rpc.TooLargeError](e.Err); !ok || e.Kind != rpc.EventReplyDropped || e.MessageID != "1" {
 					t.Errorf("event %+v", e)

@@ -16,79 +16,79 @@ import (
 type incoming struct {
 	wire    wire.Request
 	release func() // frees the worker
-	context carried
-	users   atomic.Int32 // who still looks at it: whoever serves it, and handlers that an interceptor did not wait for
+	context lazyRequest
+	refs    atomic.Int32 // references held by the worker and by handlers that outlive their interceptor
 }
 
-// serve runs one request and answers it. The worker is free when the reply has been taken, so that a broker that
-// takes none stops the server before its memory is full.
+// serve runs one request and replies. The worker stays busy until the reply fits in the send buffer, so a blocked
+// broker stalls the server instead of exhausting its memory.
 func (a *acceptor) serve(q *incoming) {
-	q.users.Store(1)
+	q.refs.Store(1)
 	ctx := context.WithValue(a.base, requestKey{}, &q.context)
 	wanted := q.wire.MsgID != "" && q.wire.ReplyQueue != ""
 	stopHeartbeat := func() {}
 	if wanted {
 		stopHeartbeat = a.startHeartbeat(q)
 	}
-	raw, err := a.answer(ctx, q)
+	raw, err := a.runRequest(ctx, q)
 	stopHeartbeat()
 	r := wire.Reply{Result: raw, Ending: true}
 	if err != nil {
-		r = wire.Reply{Failure: a.failure(q, err), Ending: true}
+		r = wire.Reply{Failure: a.reportFailure(q, err), Ending: true}
 	}
 	if !wanted {
-		q.leave()
+		q.releaseRef()
 		return
 	}
 	unique, x, ok := a.encodeReply(q, r)
 	if ok {
-		a.replies.admit(x)
+		a.replies.reserveSpace(x)
 	}
-	q.leave()
+	q.releaseRef()
 	if ok {
 		a.replies.send(unique, x)
 	}
 }
 
-// enter is called by whoever begins to look at a request; false: it is over.
-func (q *incoming) enter() bool {
+// acquireRef takes a reference to the request. It returns false if the last one was already released.
+func (q *incoming) acquireRef() bool {
 	for {
-		n := q.users.Load()
+		n := q.refs.Load()
 		if n == 0 {
 			return false
 		}
-		if q.users.CompareAndSwap(n, n+1) {
+		if q.refs.CompareAndSwap(n, n+1) {
 			return true
 		}
 	}
 }
 
-// leave frees the worker when nobody looks at the request any more.
-func (q *incoming) leave() {
-	if q.users.Add(-1) == 0 {
-		q.forget()
+// releaseRef releases a reference to the request. Releasing the last one frees the worker.
+func (q *incoming) releaseRef() {
+	if q.refs.Add(-1) == 0 {
+		q.freeLargeMessage()
 		q.release()
 	}
 }
 
-// errAnswered is for a handler that an interceptor calls after it has returned.
+// errAnswered is returned when an interceptor calls next after the request has been answered.
 var errAnswered = errors.New("rpc: the request has been answered already")
 
-// largeMessage is the size of arguments, in bytes, from which a context is decoded to be rid of them.
+// largeMessage is the argument size, in bytes, from which freeLargeMessage drops a message.
 const largeMessage = 64 << 10
 
-// forget lets go of a large message, which a context that the handler passed on would keep in memory.
-func (q *incoming) forget() {
+// freeLargeMessage drops a large message so that a context retained by the handler does not keep it in memory.
+func (q *incoming) freeLargeMessage() {
 	if len(q.wire.Args) < largeMessage {
 		return
 	}
-	q.context.request() // for whoever asks from now on
+	q.context.request() // decode the context while the message still exists
 	q.wire = wire.Request{}
 }
 
-// answer runs a request and encodes its result. Interceptors and serializers are other people's code as handlers are.
-func (a *acceptor) answer(ctx context.Context, q *incoming) (raw json.RawMessage, err error) {
-	defer recovered(&err)
+// runRequest runs a request and encodes its result. It also recovers from panics in interceptors and serializers.
+func (a *acceptor) runRequest(ctx context.Context, q *incoming) (raw json.RawMessage, err error) {
+	defer recoverPanic(&err)
 	result, err := a.invoke(ctx, q)
 	if err != nil || result == nil {
 		return nil, err
@@ -96,8 +96,8 @@ func (a *acceptor) answer(ctx context.Context, q *incoming) (raw json.RawMessage
 	return a.encodeResult(ctx, result)
 }
 
-// recovered, deferred, makes an error of a panic.
-func recovered(err *error) {
+// recoverPanic converts a panic to an error. It must be deferred.
+func recoverPanic(err *error) {
 	if p := recover(); p != nil {
 		*err = &panicError{value: p, stack: debug.Stack()}
 	}
@@ -107,7 +107,7 @@ func recovered(err *error) {
 func (a *acceptor) invoke(ctx context.Context, q *incoming) (any, error) {
 	d := newDispatch(&q.wire)
 	if len(a.cfg.Interceptors) == 0 {
-		return a.handle(ctx, &d)
+		return a.callHandler(ctx, &d)
 	}
 	kind := KindCast
 	if q.wire.MsgID != "" {
@@ -115,16 +115,16 @@ func (a *acceptor) invoke(ctx context.Context, q *incoming) (any, error) {
 	}
 	target := a.cfg.Target
 	target.Namespace = d.namespace
-	var last atomic.Pointer[any] // an interceptor may not have waited for the handler
-	err := chain(ctx, a.cfg.Interceptors, CallInfo{
+	var last atomic.Pointer[any] // atomic because an interceptor may return before the handler does
+	err := runInterceptors(ctx, a.cfg.Interceptors, CallInfo{
 		Side: SideServer, Kind: kind, Target: target, Method: d.method, Version: d.version,
 		MessageID: q.wire.MsgID, RequestID: q.context.request().RequestID,
 	}, func(ctx context.Context) error {
-		if !q.enter() {
+		if !q.acquireRef() {
 			return errAnswered
 		}
-		defer q.leave()
-		result, err := a.handle(ctx, &d)
+		defer q.releaseRef()
+		result, err := a.callHandler(ctx, &d)
 		last.Store(&result)
 		return err
 	})
@@ -134,12 +134,12 @@ func (a *acceptor) invoke(ctx context.Context, q *incoming) (any, error) {
 	return nil, err
 }
 
-// handle calls the handler that d asks for.
-func (a *acceptor) handle(ctx context.Context, d *dispatch) (result any, err error) {
-	defer recovered(&err)
-	h, args, err := d.find(a.cfg.Endpoints)
+// callHandler calls the handler that d selects.
+func (a *acceptor) callHandler(ctx context.Context, d *dispatch) (result any, err error) {
+	defer recoverPanic(&err)
+	h, args, err := d.findHandler(a.cfg.Endpoints)
 	if err != nil {
-		return nil, &refusal{err}
+		return nil, &refusedError{err}
 	}
 	return h(ctx, a.cfg.Serializer, args)
 }
@@ -148,14 +148,14 @@ func (a *acceptor) encodeResult(ctx context.Context, result any) (json.RawMessag
 	if _, nothing := result.(Null); nothing {
 		return nil, nil
 	}
-	if ctx.Err() != nil { // the server stops; what the handler has done is told to its caller all the same
+	if ctx.Err() != nil { // the server is stopping, but the caller should still get the result
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), drainGrace)
 		defer cancel()
 	}
 	raw, err := a.cfg.Serializer.Serialize(ctx, result)
 	if err == nil && len(raw) == 0 {
-		err = errors.New("the serializer gave nothing")
+		err = errors.New("the serializer returned no data")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("encode the result: %w", err)
@@ -163,12 +163,12 @@ func (a *acceptor) encodeResult(ctx context.Context, result any) (json.RawMessag
 	return raw, nil
 }
 
-// refusal is the error of a request for a method, version or arguments that no endpoint has.
-type refusal struct{ error }
+// refusedError wraps the error for a request whose method, version or arguments no endpoint supports.
+type refusedError struct{ error }
 
-func (e *refusal) Unwrap() error { return e.error }
+func (e *refusedError) Unwrap() error { return e.error }
 
-// panicError is what a panic while a request is served becomes.
+// panicError is a panic recovered while serving a request.
 type panicError struct {
 	value any
 	stack []byte
@@ -176,26 +176,26 @@ type panicError struct {
 
 func (e *panicError) Error() string { return fmt.Sprintf("panic: %v", e.value) }
 
-// failure logs an error of a handler and gives what is sent for it. What the exception table does not know is told to
-// the log only. The error's own methods may panic.
-func (a *acceptor) failure(q *incoming, err error) (raw []byte) {
+// reportFailure logs a handler error and returns the encoded failure for the reply. Details of unmapped errors go only
+// to the log. It recovers from panics in the error's own methods.
+func (a *acceptor) reportFailure(q *incoming, err error) (raw []byte) {
 	id := shorten(q.requestID())
 	defer func() {
 		if p := recover(); p != nil {
-			a.log.Error("rpc error that cannot be told", "type", fmt.Sprintf("%T", err), "panic", fmt.Sprint(p), "request_id", id)
+			a.log.Error("panic while formatting an rpc handler error", "type", fmt.Sprintf("%T", err), "panic", fmt.Sprint(p), "request_id", id)
 			raw = internalError(id)
 		}
 	}()
 	method, _ := wire.Text(q.wire.Method)
 	log := a.log.With("method", shorten(method), "message_id", q.wire.MsgID, "request_id", id)
-	r, expected, tableErr := a.lookUp(err)
+	r, expected, tableErr := a.lookUpException(err)
 	if tableErr != nil {
 		expected = false
 		err = errors.Join(err, tableErr)
 	}
 	var p *panicError
 	var bad *argumentError
-	var unfit *refusal
+	var unfit *refusedError
 	switch {
 	case errors.As(err, &p):
 		log.Error("rpc handler panicked", "panic", fmt.Sprint(p.value), "stack", string(p.stack))
@@ -204,7 +204,7 @@ func (a *acceptor) failure(q *incoming, err error) (raw []byte) {
 		log.Info("rpc request refused", "error", shorten(err.Error()))
 		a.observe(Event{Kind: EventRefused, Link: a.cfg.Target.Topic, MessageID: q.wire.MsgID, Err: err})
 		if r == nil {
-			r = refused(err)
+			r = refusalFailure(err)
 		}
 		short := *r
 		short.Message = shorten(r.Message)
@@ -219,14 +219,14 @@ func (a *acceptor) failure(q *incoming, err error) (raw []byte) {
 	}
 	raw, err = encodeFailure(r)
 	if err != nil {
-		log.Error("failure cannot be encoded", "error", err)
+		log.Error("cannot encode rpc failure", "error", err)
 		return internalError(id)
 	}
 	return raw
 }
 
-// refused gives the failure for a refusal that the exception table has no row for, or cannot tell.
-func refused(err error) *RemoteError {
+// refusalFailure returns the failure to send for a refused request when the exception table does not provide one.
+func refusalFailure(err error) *RemoteError {
 	if r, ok := errors.AsType[*RemoteError](err); ok {
 		return r
 	}
@@ -237,14 +237,14 @@ func refused(err error) *RemoteError {
 	return r
 }
 
-// internalError is what a caller is told of an error that is nobody's business but ours.
+// internalError returns the failure for an unexpected error. It reveals only the request id.
 func internalError(id string) []byte {
 	raw, _ := encodeFailure(&RemoteError{Class: Class{"builtins", "RuntimeError"}, Message: "internal error (" + id + ")"})
 	return raw
 }
 
-// maxQuoted is how much of a request's own words is given back or logged, in bytes: names of its method, version and
-// arguments may have any size.
+// maxQuoted limits how many bytes of caller-supplied text are logged or echoed. Method names, versions and argument
+// names can have any length.
 const maxQuoted = 1 << 10
 
 func shorten(text string) string {
@@ -254,10 +254,10 @@ func shorten(text string) string {
 	return strings.ToValidUTF8(text[:maxQuoted], "") + "…"
 }
 
-// lookUp asks the exception table, whose functions may panic.
-func (a *acceptor) lookUp(err error) (r *RemoteError, expected bool, tableErr error) {
-	defer recovered(&tableErr)
-	return a.cfg.Exceptions.wire(err)
+// lookUpException looks err up in the exception table and recovers from panics in the table's functions.
+func (a *acceptor) lookUpException(err error) (r *RemoteError, expected bool, tableErr error) {
+	defer recoverPanic(&tableErr)
+	return a.cfg.Exceptions.toRemoteError(err)
 }
 
 func (q *incoming) requestID() string { return q.context.request().RequestID }

@@ -15,8 +15,9 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// TestUnmappedErrorsStayHere: neither texts nor types of unknown errors, nor panics, go out; the log has them.
-func TestUnmappedErrorsStayHere(t *testing.T) {
+// TestUnmappedErrorsAreLoggedButNotSent checks that details of unmapped errors and panics appear in the log and not in
+// the reply.
+func TestUnmappedErrorsAreLoggedButNotSent(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		bus := newTap()
@@ -24,9 +25,9 @@ func TestUnmappedErrorsStayHere(t *testing.T) {
 		serveOn(t, bus, rpc.ServerConfig{
 			Logger: slog.New(slog.NewTextHandler(&log, nil)), Exceptions: notFoundTable(),
 			Endpoints: []*rpc.Endpoint{
-				handling("sql", func(context.Context) (string, error) { return "", errors.New("INSERT INTO secrets") }),
-				handling("panic", func(context.Context) (string, error) { panic("at the secrets") }),
-				handling("mapped", func(context.Context) (string, error) { return "", fmt.Errorf("load: %w", &notFoundError{"ARQ"}) }),
+				endpointWith("sql", func(context.Context) (string, error) { return "", errors.New("INSERT INTO secrets") }),
+				endpointWith("panic", func(context.Context) (string, error) { panic("at the secrets") }),
+				endpointWith("mapped", func(context.Context) (string, error) { return "", fmt.Errorf("load: %w", &notFoundError{"ARQ"}) }),
 			},
 		})
 		for _, method := range []string{"sql", "panic"} {
@@ -37,7 +38,7 @@ func TestUnmappedErrorsStayHere(t *testing.T) {
 			if err := f.Decode(decodeReply(t, m).Failure); err != nil {
 				t.Fatal(err)
 			}
-			same(t, "failure", wire.Failure{Class: "RuntimeError", Module: "builtins", Message: "internal error (req-7)", Args: [][]byte{[]byte(`"internal error (req-7)"`)}}, f)
+			checkEqual(t, "failure", wire.Failure{Class: "RuntimeError", Module: "builtins", Message: "internal error (req-7)", Args: [][]byte{[]byte(`"internal error (req-7)"`)}}, f)
 			if bytes.Contains(m.Body, []byte("secrets")) || !bytes.Contains(m.Body, []byte(`\\\"tb\\\": []`)) {
 				t.Errorf("sent %s", m.Body)
 			}
@@ -54,7 +55,7 @@ func TestUnmappedErrorsStayHere(t *testing.T) {
 		if err := f.Decode(decodeReply(t, <-bus.sent).Failure); err != nil {
 			t.Fatal(err)
 		}
-		same(t, "failure", wire.Failure{
+		checkEqual(t, "failure", wire.Failure{
 			Class: "ResourceNotFound", Module: "cyborg.common.exception", Message: "ARQ not found", Args: [][]byte{[]byte(`"ARQ not found"`)},
 			Kwargs: []wire.Member{{Key: "code", Value: []byte("404")}, {Key: "resource", Value: []byte(`"ARQ"`)}},
 		}, f)
@@ -65,18 +66,18 @@ func TestUnmappedErrorsStayHere(t *testing.T) {
 	})
 }
 
-// brokenText is a serializer whose output cannot stand in a message.
-type brokenText struct{ rpc.JSON }
+// invalidUTF8Serializer produces output that cannot be put in a message.
+type invalidUTF8Serializer struct{ rpc.JSON }
 
-func (brokenText) Serialize(context.Context, any) (json.RawMessage, error) {
+func (invalidUTF8Serializer) Serialize(context.Context, any) (json.RawMessage, error) {
 	return json.RawMessage("\"\xff\""), nil
 }
 
-func TestSerializerThatGivesNoText(t *testing.T) {
+func TestInvalidUTF8ResultBecomesFailure(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		bus := newTap()
-		serveOn(t, bus, rpc.ServerConfig{Endpoints: pinging(), Serializer: brokenText{}})
+		serveOn(t, bus, rpc.ServerConfig{Endpoints: pingEndpoints(), Serializer: invalidUTF8Serializer{}})
 		bus.deliver(rpc.Delivery{Body: request("ping", "1", "")})
 		if r := decodeReply(t, <-bus.sent); r.Failure == nil || !r.Ending || r.MsgID != "1" {
 			t.Errorf("%+v", r)
@@ -84,24 +85,24 @@ func TestSerializerThatGivesNoText(t *testing.T) {
 	})
 }
 
-// explosive is a result that cannot be encoded without a panic.
-type explosive struct{}
+// panickingResult panics when it is encoded.
+type panickingResult struct{}
 
-func (explosive) MarshalJSON() ([]byte, error) { panic("in the serializer") }
+func (panickingResult) MarshalJSON() ([]byte, error) { panic("in the serializer") }
 
-// TestPanicsAroundAHandler: a panic in whatever belongs to a request is the failure of that request, not the end of
-// the process.
-func TestPanicsAroundAHandler(t *testing.T) {
+// TestPanicOutsideHandlerFailsOnlyTheRequest checks that the server survives panics in serializers, exception tables
+// and interceptors.
+func TestPanicOutsideHandlerFailsOnlyTheRequest(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		bus := newTap()
 		result := rpc.NewEndpoint("", "1.0")
-		rpc.NewMethod[struct{}, explosive]("result", "1.0").Handle(result, func(context.Context, struct{}) (explosive, error) { return explosive{}, nil })
+		rpc.NewMethod[struct{}, panickingResult]("result", "1.0").Handle(result, func(context.Context, struct{}) (panickingResult, error) { return panickingResult{}, nil })
 		serveOn(t, bus, rpc.ServerConfig{
 			Workers: 1,
 			Endpoints: []*rpc.Endpoint{
-				result, handling("ping", func(context.Context) (string, error) { return "pong", nil }),
-				handling("table", func(context.Context) (string, error) { return "", &notFoundError{"ARQ"} }),
+				result, endpointWith("ping", func(context.Context) (string, error) { return "pong", nil }),
+				endpointWith("table", func(context.Context) (string, error) { return "", &notFoundError{"ARQ"} }),
 			},
 			Exceptions: rpc.Exceptions{rpc.MapException("m", "C", func(*notFoundError) map[string]any { panic("in the table") }, nil)},
 			Interceptors: []rpc.Interceptor{func(ctx context.Context, c rpc.CallInfo, next func(context.Context) error) error {
@@ -118,7 +119,7 @@ func TestPanicsAroundAHandler(t *testing.T) {
 			}
 		}
 		bus.deliver(rpc.Delivery{Body: request("ping", "1", "")})
-		same(t, "afterwards", `"pong"`, string(decodeReply(t, <-bus.sent).Result))
+		checkEqual(t, "afterwards", `"pong"`, string(decodeReply(t, <-bus.sent).Result))
 	})
 }
 
@@ -136,22 +137,22 @@ func TestResultThatCannotBeEncoded(t *testing.T) {
 	})
 }
 
-// TestPrivateMethods cannot be registered, so they cannot be called.
-func TestPrivateMethods(t *testing.T) {
+// TestPrivateMethodIsNotFound checks that a method whose name starts with an underscore cannot be called.
+func TestPrivateMethodIsNotFound(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		bus := newTap()
-		serveOn(t, bus, rpc.ServerConfig{Endpoints: pinging()})
+		serveOn(t, bus, rpc.ServerConfig{Endpoints: pingEndpoints()})
 		bus.deliver(rpc.Delivery{Body: request("_ping", "1", "")})
 		var f wire.Failure
 		if err := f.Decode(decodeReply(t, <-bus.sent).Failure); err != nil {
 			t.Fatal(err)
 		}
-		same(t, "failure", "oslo_messaging.rpc.dispatcher.NoSuchMethod: Endpoint does not support RPC method _ping", f.Module+"."+f.Class+": "+f.Message)
+		checkEqual(t, "failure", "oslo_messaging.rpc.dispatcher.NoSuchMethod: Endpoint does not support RPC method _ping", f.Module+"."+f.Class+": "+f.Message)
 	})
 }
 
-// TestRelayedErrorKeepsItsClass: a failure from another server goes on under the same name.
+// TestRelayedErrorKeepsItsClass checks that a failure from another server is forwarded with its original class.
 func TestRelayedErrorKeepsItsClass(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -159,7 +160,7 @@ func TestRelayedErrorKeepsItsClass(t *testing.T) {
 		relayed := &rpc.RemoteError{
 			Class: rpc.Class{Module: "nova.exception_Remote", Name: "Quota_Remote"}, Message: "too many", Args: nil, Traceback: []string{"secret"},
 		}
-		serveOn(t, bus, rpc.ServerConfig{Endpoints: []*rpc.Endpoint{handling("ping", func(context.Context) (string, error) {
+		serveOn(t, bus, rpc.ServerConfig{Endpoints: []*rpc.Endpoint{endpointWith("ping", func(context.Context) (string, error) {
 			return "", fmt.Errorf("nested call: %w", relayed)
 		})}})
 		bus.deliver(rpc.Delivery{Body: request("ping", "1", "")})
@@ -167,6 +168,6 @@ func TestRelayedErrorKeepsItsClass(t *testing.T) {
 		if err := f.Decode(decodeReply(t, <-bus.sent).Failure); err != nil {
 			t.Fatal(err)
 		}
-		same(t, "failure", wire.Failure{Class: "Quota", Module: "nova.exception", Message: "too many", Args: [][]byte{[]byte(`"too many"`)}}, f)
+		checkEqual(t, "failure", wire.Failure{Class: "Quota", Module: "nova.exception", Message: "too many", Args: [][]byte{[]byte(`"too many"`)}}, f)
 	})
 }

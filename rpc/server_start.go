@@ -11,14 +11,13 @@ import (
 type Running struct {
 	cancel context.CancelFunc
 	ended  chan struct{}
-	err    error // of Run; set before ended is closed
+	err    error // the result of Run; set before ended is closed
 }
 
-// Start makes a server, runs it in a goroutine and returns when it can be called. An error says what is wrong with cfg,
-// why the transport cannot serve the target, or that ctx ended first, with what stood in the way where the transport
-// knows: an unreachable broker is tried again until then.
-// The server runs until ctx ends or [Running.Stop] is called; a program that does neither ends it in the middle of its
-// work.
+// Start creates a server, runs it in a goroutine and returns once it accepts requests. It retries an unreachable broker
+// until ctx is done. It returns an error if cfg is invalid, the transport cannot serve the target, or ctx is done
+// first; the error includes the transport's reason, if known. The server runs until ctx is done or [Running.Stop] is
+// called. A program that exits without either interrupts running requests.
 func Start(ctx context.Context, t Transport, cfg ServerConfig) (*Running, error) {
 	up := make(chan struct{})
 	first := sync.OnceFunc(func() { close(up) })
@@ -38,7 +37,7 @@ func Start(ctx context.Context, t Transport, cfg ServerConfig) (*Running, error)
 	r := &Running{ended: make(chan struct{})}
 	running, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	r.cancel = cancel
-	asked := make(chan struct{}) // only a transport that still tries knows what stands in its way
+	asked := make(chan struct{}) // delays cancellation until the transport has been asked why it is not ready
 	go func() {
 		defer close(r.ended)
 		defer context.AfterFunc(ctx, func() {
@@ -58,20 +57,20 @@ func Start(ctx context.Context, t Transport, cfg ServerConfig) (*Running, error)
 		if err == nil {
 			err = errors.New("the transport has stopped listening")
 		}
-		return nil, fmt.Errorf("rpc server: it never could be called: %w", err)
+		return nil, fmt.Errorf("rpc server: cannot start: %w", err)
 	case <-ctx.Done():
-		why := impediment(t, Source{Exchange: cfg.Target.Exchange, Topic: cfg.Target.Topic, Server: cfg.Target.Server})
+		why := listenImpediment(t, Source{Exchange: cfg.Target.Exchange, Topic: cfg.Target.Topic, Server: cfg.Target.Server})
 		close(asked)
 		err := errors.Join(context.Cause(ctx), r.Stop())
 		if why != nil {
 			err = fmt.Errorf("%w: %w", err, why)
 		}
-		return nil, fmt.Errorf("rpc server: it never could be called: %w", err)
+		return nil, fmt.Errorf("rpc server: cannot start: %w", err)
 	}
 }
 
-// impediment is why s cannot be consumed, nil if the transport does not know.
-func impediment(t Transport, s Source) error {
+// listenImpediment returns the transport's reason why s cannot be consumed, or nil if it reports none.
+func listenImpediment(t Transport, s Source) error {
 	if t, ok := t.(interface{ ListenImpediment(Source) error }); ok {
 		if err := t.ListenImpediment(s); err != nil {
 			return err
@@ -83,14 +82,13 @@ func impediment(t Transport, s Source) error {
 	return nil
 }
 
-// Stop ends the server as the end of its context does, waits and returns what [Server.Run] returned. It may be called
-// several times.
+// Stop shuts the server down gracefully and returns the result of [Server.Run]. It may be called more than once.
 func (r *Running) Stop() error {
 	r.cancel()
 	return r.Wait()
 }
 
-// Wait waits until the server has ended and returns what [Server.Run] returned.
+// Wait waits for the server to stop and returns the result of [Server.Run].
 func (r *Running) Wait() error {
 	<-r.ended
 	return r.err

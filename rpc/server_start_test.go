@@ -14,13 +14,13 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// TestStart: after the one call the server can be called at once, and Stop ends it.
+// TestStart checks that the server accepts calls as soon as Start returns, and that Stop shuts it down.
 func TestStart(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		bus := memory.New()
 		ready := 0
-		cfg := rpc.ServerConfig{Target: rpc.Target{Topic: "t", Server: "s"}, Endpoints: pinging(), Ready: func(bool) { ready++ }}
+		cfg := rpc.ServerConfig{Target: rpc.Target{Topic: "t", Server: "s"}, Endpoints: pingEndpoints(), Ready: func(bool) { ready++ }}
 		server, err := rpc.Start(t.Context(), bus, cfg)
 		if err != nil {
 			t.Fatal(err)
@@ -32,59 +32,59 @@ func TestStart(t *testing.T) {
 			t.Errorf("%q, %v", got, err)
 		}
 		if err := errors.Join(server.Stop(), server.Stop(), server.Wait()); err != nil || ready != 2 {
-			t.Errorf("%v, told %d times", err, ready)
+			t.Errorf("%v, Ready called %d times", err, ready)
 		}
 	})
 }
 
-// unreachable is a transport whose broker is away.
-type unreachable struct{ *tap }
+// unreachableTransport never connects.
+type unreachableTransport struct{ *tap }
 
-func (unreachable) Listen(ctx context.Context, _ rpc.Source, _ rpc.Receiver) error {
+func (unreachableTransport) Listen(ctx context.Context, _ rpc.Source, _ rpc.Receiver) error {
 	<-ctx.Done()
 	return nil
 }
 
-// telling is a transport whose broker is away, and which knows why as long as it tries.
-type telling struct {
+// explainingTransport never connects, and reports the reason while Listen is running.
+type explainingTransport struct {
 	*tap
 	trying atomic.Bool
 }
 
-func (u *telling) Listen(ctx context.Context, _ rpc.Source, _ rpc.Receiver) error {
+func (u *explainingTransport) Listen(ctx context.Context, _ rpc.Source, _ rpc.Receiver) error {
 	u.trying.Store(true)
 	defer u.trying.Store(false)
 	<-ctx.Done()
 	return nil
 }
 
-func (u *telling) ListenImpediment(s rpc.Source) error {
+func (u *explainingTransport) ListenImpediment(s rpc.Source) error {
 	if !u.trying.Load() {
 		return nil
 	}
 	return fmt.Errorf("no broker for %s.%s", s.Topic, s.Server)
 }
 
-// refusing is a transport that cannot serve anything.
-type refusing struct{ *tap }
+// failingTransport fails every Listen call.
+type failingTransport struct{ *tap }
 
-func (refusing) Listen(context.Context, rpc.Source, rpc.Receiver) error {
+func (failingTransport) Listen(context.Context, rpc.Source, rpc.Receiver) error {
 	return errors.New("no such exchange")
 }
 
 func TestStartFails(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		good := rpc.ServerConfig{Target: rpc.Target{Topic: "t", Server: "s"}, Endpoints: pinging()}
+		good := rpc.ServerConfig{Target: rpc.Target{Topic: "t", Server: "s"}, Endpoints: pingEndpoints()}
 		for want, c := range map[string]struct {
 			bus rpc.Transport
 			cfg rpc.ServerConfig
 		}{
 			"no endpoints":              {newTap(), rpc.ServerConfig{Target: good.Target}},
-			"no such exchange":          {refusing{newTap()}, good},
-			"context deadline exceeded": {unreachable{newTap()}, good},
-			"never could be called: context deadline exceeded: no broker for t.s": {&telling{tap: newTap()}, good},
-			"never could be called: context deadline exceeded: no route":          {&stuck{deaf: true, impediment: errors.New("no route")}, good},
+			"no such exchange":          {failingTransport{newTap()}, good},
+			"context deadline exceeded": {unreachableTransport{newTap()}, good},
+			"cannot start: context deadline exceeded: no broker for t.s": {&explainingTransport{tap: newTap()}, good},
+			"cannot start: context deadline exceeded: no route":          {&stalledTransport{neverListens: true, impediment: errors.New("no route")}, good},
 		} {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			if _, err := rpc.Start(ctx, c.bus, c.cfg); err == nil || !strings.Contains(err.Error(), want) {
@@ -95,13 +95,13 @@ func TestStartFails(t *testing.T) {
 	})
 }
 
-// TestStartedServerEndsWithItsContext: also when that context had a deadline, and values reach the handlers.
+// TestStartedServerEndsWithItsContext checks that the server stops cleanly when its context's deadline passes.
 func TestStartedServerEndsWithItsContext(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		server, err := rpc.Start(ctx, memory.New(), rpc.ServerConfig{Target: rpc.Target{Topic: "t", Server: "s"}, Endpoints: pinging()})
+		server, err := rpc.Start(ctx, memory.New(), rpc.ServerConfig{Target: rpc.Target{Topic: "t", Server: "s"}, Endpoints: pingEndpoints()})
 		if err != nil {
 			t.Fatal(err)
 		}

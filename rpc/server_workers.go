@@ -6,25 +6,25 @@ import (
 	"time"
 )
 
-// workerIdle is how long a worker waits for its next request before it ends. New goroutines for every request would
-// cost a fifth of the throughput.
+// workerIdle is how long an idle worker waits for a request before it exits. Starting a goroutine per request would
+// reduce throughput by a fifth.
 const workerIdle = 10 * time.Second
 
-// workers runs requests, a bounded number at once.
-type workers struct {
+// workerPool runs a bounded number of requests concurrently.
+type workerPool struct {
 	serve   func(*incoming)
 	slots   chan struct{}  // one element per request that runs or is about to
-	work    chan *incoming // unbuffered: taken only by a worker without work
+	work    chan *incoming // unbuffered, so only an idle worker receives
 	closing chan struct{}
 	all     sync.WaitGroup
 }
 
-func newWorkers(n int, serve func(*incoming)) *workers {
-	return &workers{serve: serve, slots: make(chan struct{}, n), work: make(chan *incoming), closing: make(chan struct{})}
+func newWorkerPool(n int, serve func(*incoming)) *workerPool {
+	return &workerPool{serve: serve, slots: make(chan struct{}, n), work: make(chan *incoming), closing: make(chan struct{})}
 }
 
-// acquire waits for a free worker and reports whether there is one before ctx ends.
-func (w *workers) acquire(ctx context.Context) bool {
+// acquire waits for a free worker slot. It returns false if ctx is done first.
+func (w *workerPool) acquire(ctx context.Context) bool {
 	select {
 	case w.slots <- struct{}{}:
 		return true
@@ -38,20 +38,20 @@ func (w *workers) acquire(ctx context.Context) bool {
 	}
 }
 
-// release gives back what acquire took.
-func (w *workers) release() { <-w.slots }
+// release frees the slot taken by acquire.
+func (w *workerPool) release() { <-w.slots }
 
 // run hands a request to a worker; acquire must have been called. The worker calls q.release when the request is done.
-func (w *workers) run(q *incoming) {
+func (w *workerPool) run(q *incoming) {
 	q.release = w.release
 	select {
 	case w.work <- q:
 	default:
-		w.all.Go(func() { w.worker(q) })
+		w.all.Go(func() { w.runWorker(q) })
 	}
 }
 
-func (w *workers) worker(q *incoming) {
+func (w *workerPool) runWorker(q *incoming) {
 	idle := time.NewTimer(workerIdle)
 	defer idle.Stop()
 	for {
@@ -67,11 +67,11 @@ func (w *workers) worker(q *incoming) {
 	}
 }
 
-// close lets the workers end and returns a channel that is closed when they have. No request may be run any more.
-func (w *workers) close() <-chan struct{} {
+// close stops the workers and returns a channel that is closed once they have exited. Do not call run afterwards.
+func (w *workerPool) close() <-chan struct{} {
 	close(w.closing)
 	done := make(chan struct{})
-	go func() { // ends with the last worker
+	go func() { // exits when the last worker does
 		w.all.Wait()
 		close(done)
 	}()

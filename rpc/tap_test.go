@@ -10,11 +10,11 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// tap is a transport whose other end is the test: what is sent comes out of sent, and the test delivers what it likes.
+// tap is a transport controlled by the test, which reads outgoing messages from sent and injects deliveries.
 type tap struct {
 	sent  chan rpc.Message
 	inbox chan rpc.Delivery
-	// outcome is what a sent message is completed with.
+	// outcome returns the send result for a message.
 	outcome func(rpc.Message) error
 }
 
@@ -43,7 +43,7 @@ func (t *tap) Listen(ctx context.Context, _ rpc.Source, r rpc.Receiver) error {
 
 func (t *tap) NewReplyQueue() string { return "reply_0123456789abcdef0123456789abcdef" }
 
-// settlement is what became of a delivery.
+// settlement records how a delivery was settled.
 type settlement struct {
 	mu       sync.Mutex
 	outcomes []bool
@@ -56,7 +56,7 @@ func (s *settlement) settle(ok bool) error {
 	return nil
 }
 
-// all waits until nothing moves any more and gives the outcomes.
+// all waits until every goroutine is blocked and returns the recorded outcomes.
 func (s *settlement) all() []bool {
 	synctest.Wait()
 	s.mu.Lock()
@@ -64,7 +64,7 @@ func (s *settlement) all() []bool {
 	return slices.Clone(s.outcomes)
 }
 
-// deliver hands a body over and returns what became of it, to be looked at when it has been settled.
+// deliver passes d to the listener and returns the record of how it is settled.
 func (t *tap) deliver(d rpc.Delivery) *settlement {
 	s := &settlement{}
 	d.Settle = s.settle
@@ -72,5 +72,5 @@ func (t *tap) deliver(d rpc.Delivery) *settlement {
 	return s
 }
 
-// pause lets the time of a bubble pass.
+// pause advances the synctest clock by d.
 func pause(d time.Duration) { <-time.After(d) }

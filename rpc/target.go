@@ -4,28 +4,28 @@ import "time"
 
 // Target addresses requests. Topic is always required; a [Server] needs Server too.
 type Target struct {
-	// Exchange is the control exchange; "" is the transport's own.
+	// Exchange is the control exchange; "" means the transport's default.
 	Exchange string
 	// Topic is the name that all servers of a service share.
 	Topic string
 	// Server picks one server of the topic; "" leaves the choice to the broker.
 	Server string
-	// Namespace picks the endpoints with that namespace; "" those without one.
+	// Namespace selects the endpoints with that namespace; "" selects endpoints that have no namespace.
 	Namespace string
 }
 
-// Remote is something to call: a target and how to reach it. It is a plain value; change a copy to get another one.
+// Remote is a target together with the client and settings used to call it. Copy and modify it to derive another.
 type Remote struct {
 	Client *Client
 	Target Target
-	// Cap is the highest version that may be sent; the zero value is no limit. It never changes what is sent: a
-	// method above it fails.
+	// Cap is the highest version that may be sent; the zero value means no limit. Calls to newer methods fail; they are
+	// not downgraded.
 	Cap Version
 	// Timeout bounds a call whose context has no deadline; 0 means the client's default.
 	Timeout time.Duration
-	// Monitor asks the server for signs of life while a call runs. The call fails when none came for this long, at
-	// the latest at its deadline, and silence never sends it again. 0 means no monitoring; servers ignore less than
-	// two seconds.
+	// Monitor asks the server for heartbeats while a call runs. If none arrives for this long, the call fails instead
+	// of being resent. The call's deadline still applies. 0 disables monitoring; servers ignore values under two
+	// seconds.
 	Monitor time.Duration
 }
 
@@ -35,6 +35,5 @@ func (r Remote) On(server string) Remote {
 	return r
 }
 
-// CanSendVersion reports whether the cap admits requests of version v. It is a local decision: nothing is sent and
-// nothing is learned about the server.
+// CanSendVersion reports whether the cap allows requests of version v. It does not contact the server.
 func (r Remote) CanSendVersion(v Version) bool { return r.Cap.Supports(v) }

@@ -6,24 +6,27 @@ import (
 	"time"
 )
 
-// Transport is the seam between this package and a message broker. It moves encoded bodies and knows nothing about
-// calls, replies or versions. Two verbs are enough because everything else can be built on them once, for every
-// broker.
+// Transport is the interface between this package and a message broker. It only sends and receives encoded bodies.
+// Calls, replies and versions are implemented on top of it, once for all brokers.
 //
-// A Transport may also implement interface{ Impediment() error }: nil while messages can be sent, otherwise the
-// reason why they cannot. interface{ ReplyImpediment() error } is the same for the reply queue. Both serve a
-// [TimeoutError]. interface{ ListenImpediment(Source) error } is the same for a running Listen, and serves [Start].
+// A Transport may also implement the following methods. Each returns nil if the operation is possible and the reason
+// otherwise. The first two supply the cause of a [TimeoutError]; [Start] uses the third.
+//
+//	Impediment() error             // sending
+//	ReplyImpediment() error        // consuming the reply queue
+//	ListenImpediment(Source) error // consuming in a running Listen
 type Transport interface {
-	// Send hands a message over and returns at once. It calls done exactly once, from any goroutine, possibly before
-	// Send returns, and never while it holds a lock; done must not block. The argument of done is nil when the broker
-	// has put the message into at least one queue; a fanout message needs none. Otherwise it is an
-	// [*UndeliverableError], [ErrNacked], [ErrUnconfirmed], [ErrClosed], or the reason why the broker refuses the
-	// exchange. If ctx ended before the message was sent, it is the cause of that. Two messages sent to one queue one
-	// after the other arrive in that order while nothing breaks.
+	// Send queues a message and returns immediately. It calls done exactly once, from any goroutine, possibly before
+	// Send returns, and never while holding a lock. done must not block.
+	//
+	// done receives nil once the broker has routed the message to at least one queue; a fanout message succeeds without
+	// one. Otherwise it receives an [*UndeliverableError], [ErrNacked], [ErrUnconfirmed], [ErrClosed], the broker's
+	// reason for refusing the exchange, or the context's cause if ctx was done before the message was sent. Messages to
+	// the same queue arrive in order unless a failure occurs.
 	Send(ctx context.Context, m Message, done func(error))
-	// Listen creates the queues of s on the broker and hands their messages to r, one after the other. It connects
-	// again when the connection is lost. When ctx ends it deletes the queues that only this listener uses and returns
-	// nil. It returns an error if s cannot be served at all or the transport is closed.
+	// Listen declares the queues of s and passes their messages to r, one at a time. It reconnects if the connection is
+	// lost. When ctx is done, it deletes the queues that only this listener uses and returns nil. It returns an error
+	// if s cannot be served at all or the transport is closed.
 	Listen(ctx context.Context, s Source, r Receiver) error
 	// NewReplyQueue returns a name for a reply queue, unique on the broker.
 	NewReplyQueue() string
@@ -38,14 +41,14 @@ type Message struct {
 	// Resend allows sending the message again when its confirmation was lost. Without it a message that may have
 	// reached a queue is never sent again.
 	Resend bool
-	// Progress, if not nil, is told when the message is written.
+	// Progress, if not nil, is updated when the message is written.
 	Progress *Progress
 }
 
-// Progress tells how far a message got; the zero value is ready.
+// Progress records whether a message has been sent. The zero value is ready to use.
 type Progress struct {
-	began time.Time    // what sent counts from
-	sent  atomic.Int64 // nanoseconds until the message was last given to the broker; 0 = not yet
+	began time.Time    // reference time for sent
+	sent  atomic.Int64 // nanoseconds from began to the latest send; 0 if not sent yet
 }
 
 // MarkSent is called by the transport when the message has been given to the broker.
@@ -58,10 +61,12 @@ func (p *Progress) MarkSent() {
 // Sent reports whether the message has been given to the broker.
 func (p *Progress) Sent() bool { return p.sent.Load() != 0 }
 
-// ago is how long ago the message was last given to the broker, which it was.
-func (p *Progress) ago() time.Duration { return time.Since(p.began) - time.Duration(p.sent.Load()) }
+// sinceSent returns the time since the message was last sent. It is valid only if Sent returns true.
+func (p *Progress) sinceSent() time.Duration {
+	return time.Since(p.began) - time.Duration(p.sent.Load())
+}
 
-// Address says where a message goes: to a reply queue, or to a topic, one server of it, or all.
+// Address is the destination of a message: a reply queue, a topic, one server of a topic, or all its servers.
 type Address struct {
 	Exchange, Topic, Server string
 	Fanout                  bool
@@ -69,8 +74,7 @@ type Address struct {
 	Queue string
 }
 
-// Source says what to consume: either a reply queue, or the queues of one server of a topic: the topic's, the
-// server's and one for fanout messages.
+// Source selects the queues to consume: either a reply queue, or a server's topic, server and fanout queues.
 type Source struct {
 	Exchange, Topic, Server string
 	ReplyQueue              string
@@ -78,24 +82,24 @@ type Source struct {
 	Prefetch int
 }
 
-// Receiver takes what a listener consumes. Both methods are called from one goroutine.
+// Receiver handles the messages that a listener consumes. Both methods are called from the same goroutine.
 type Receiver interface {
-	// Listening tells that consumption has begun (true) or was interrupted or ended (false).
+	// Listening is called with true when consuming starts and with false when it is interrupted or stops.
 	Listening(up bool)
-	// Deliver takes a delivery. While it blocks, no further message comes. ctx ends when the listener stops or loses
-	// the connection or a queue; Deliver must return then. A message that it did not settle goes back into its queue.
+	// Deliver handles one message; no other message is delivered until it returns. It must return once ctx is done,
+	// which happens when the listener stops or loses its connection or a queue. An unsettled message is requeued.
 	Deliver(ctx context.Context, d Delivery)
 }
 
 // Delivery is a message from a queue.
 type Delivery struct {
-	// Body is the receiver's to keep, and not to change.
+	// Body may be retained by the receiver but must not be modified.
 	Body []byte
 	// TTL is the longest time the sender will wait; 0 means no limit. It counts from the call of Deliver. Over AMQP
 	// it does not shrink while the message waits in the broker's queue or in the client library's buffer.
 	TTL time.Duration
-	// Invalid, if not nil, says why the body must not be acted upon, such as a wrong content type. The receiver may
-	// still look into it to answer the sender, and then rejects it.
+	// Invalid, if not nil, is the reason why the message must not be processed, such as a wrong content type. The
+	// receiver may still read the body to reply to the sender, and should then reject the message.
 	Invalid error
 	// Settle acknowledges the message (true) or throws it away (false). Call it at most once, before Deliver returns.
 	// An error means that the message goes back into its queue and another receiver gets it.

@@ -14,22 +14,22 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// odd is a request that a case describes in words. The zero values are those of a good request.
-type odd struct {
+// requestVariant describes how the request of a recorded case differs from a valid request.
+type requestVariant struct {
 	contentType, encoding string
-	body                  string                     // instead of everything below
+	body                  string                     // if set, overrides the fields below
 	envelope              string                     // "" for 2.0, "none" for a bare message
-	extraKey, notString   bool                       // in the envelope
-	members               map[string]json.RawMessage // replaced; nil removes
+	extraKey, notString   bool                       // envelope variations
+	members               map[string]json.RawMessage // member overrides; nil removes the member
 	before                []string                   // unique ids of requests sent before
-	sameClass             bool                       // the text of the failure names Python's own parameters
+	sameClass             bool                       // compare only the class; Python's message names its own parameters
 }
 
 var quoted = regexp.MustCompile(`^(version|namespace|content_type|method|args|_timeout|_unique_id|content_encoding) (.*)$`)
 
-// describeRequest turns the name of a case into a request, false if the name is not understood.
-func describeRequest(name string) (odd, bool) {
-	o := odd{contentType: "application/json", encoding: "utf-8", members: map[string]json.RawMessage{}}
+// describeRequest builds a request from the name of a case. It returns false for an unknown name.
+func describeRequest(name string) (requestVariant, bool) {
+	o := requestVariant{contentType: "application/json", encoding: "utf-8", members: map[string]json.RawMessage{}}
 	set := func(key, raw string) { o.members[key] = json.RawMessage(raw) }
 	switch name {
 	case "baseline", "after all", "delivery_mode 1, no priority":
@@ -108,8 +108,8 @@ func describeRequest(name string) (odd, bool) {
 	return o, true
 }
 
-// describeValue understands the names that carry a value.
-func describeValue(o odd, name string) (odd, bool) {
+// describeValue handles case names that include a value.
+func describeValue(o requestVariant, name string) (requestVariant, bool) {
 	if v, ok := strings.CutPrefix(name, "envelope version "); ok {
 		o.envelope = v
 		return o, true
@@ -128,7 +128,7 @@ func describeValue(o odd, name string) (odd, bool) {
 	return o, true
 }
 
-func (o odd) bytes(t *testing.T, uniqueID string) []byte {
+func (o requestVariant) bytes(t *testing.T, uniqueID string) []byte {
 	t.Helper()
 	if o.body != "" {
 		return []byte(o.body)
@@ -211,7 +211,7 @@ func (v *vectors) requestAcceptance(t *testing.T) {
 }
 
 // check sends the request to a server and compares the first answer.
-func (o odd) check(t *testing.T, want []answer) {
+func (o requestVariant) check(t *testing.T, want []answer) {
 	bus := newTap()
 	srv, err := rpc.NewServer(bus, rpc.ServerConfig{Target: rpc.Target{Topic: "t", Server: "h"}, Endpoints: []*rpc.Endpoint{labEndpoint()}})
 	if err != nil {
@@ -221,7 +221,7 @@ func (o odd) check(t *testing.T, want []answer) {
 	stopped := make(chan error, 1)
 	go func() { stopped <- srv.Run(ctx) }()
 	for _, id := range o.before {
-		first := odd{members: map[string]json.RawMessage{}}
+		first := requestVariant{members: map[string]json.RawMessage{}}
 		if id == "" {
 			first.members["_unique_id"] = json.RawMessage("null")
 		}
@@ -233,10 +233,10 @@ func (o odd) check(t *testing.T, want []answer) {
 	pause(1600 * time.Millisecond)
 	if len(want) > 0 {
 		got := <-bus.sent
-		same(t, "settled", []bool{true}, settled.all())
+		checkEqual(t, "settled", []bool{true}, settled.all())
 		o.compare(t, want[0], got.Body)
 	} else {
-		o.refused(t, bus, settled)
+		o.checkRejected(t, bus, settled)
 	}
 	cancel()
 	if err := <-stopped; err != nil {
@@ -244,7 +244,7 @@ func (o odd) check(t *testing.T, want []answer) {
 	}
 }
 
-func (o odd) compare(t *testing.T, want answer, body []byte) {
+func (o requestVariant) compare(t *testing.T, want answer, body []byte) {
 	t.Helper()
 	var r wire.Reply
 	if err := r.Decode(body); err != nil {
@@ -258,7 +258,7 @@ func (o odd) compare(t *testing.T, want answer, body []byte) {
 		if string(o.members["method"]) == `"ctx"` {
 			result = withoutTimeout(t, want.Result)
 		}
-		same(t, "result", result, string(pythonText(t, []byte(orNull(r.Result)))))
+		checkEqual(t, "result", result, string(pythonText(t, []byte(orNull(r.Result)))))
 		return
 	}
 	var f wire.Failure
@@ -267,14 +267,13 @@ func (o odd) compare(t *testing.T, want answer, body []byte) {
 	}
 	got := f.Module + "." + f.Class + ": " + f.Message
 	if o.sameClass {
-		same(t, "class", strings.SplitN(*want.Failure, ":", 2)[0], f.Module+"."+f.Class)
+		checkEqual(t, "class", strings.SplitN(*want.Failure, ":", 2)[0], f.Module+"."+f.Class)
 		return
 	}
-	same(t, "failure", *want.Failure, got)
+	checkEqual(t, "failure", *want.Failure, got)
 }
 
-// withoutTimeout is a context without the key that a Python server adds on its own, in the order in which Go writes
-// maps.
+// withoutTimeout returns a context with sorted keys and without client_timeout, which Python servers add.
 func withoutTimeout(t *testing.T, raw json.RawMessage) string {
 	t.Helper()
 	var m map[string]json.RawMessage
@@ -296,11 +295,11 @@ func orNullJSON(raw json.RawMessage) json.RawMessage {
 	return raw
 }
 
-// refused checks that nothing was run: Python stays silent, this package answers when it can.
-func (o odd) refused(t *testing.T, bus *tap, settled *settlement) {
+// checkRejected checks that the request did not run. Python sends no reply; this package may send an error.
+func (o requestVariant) checkRejected(t *testing.T, bus *tap, settled *settlement) {
 	t.Helper()
 	duplicate := len(o.before) > 0
-	same(t, "settled", []bool{duplicate}, settled.all())
+	checkEqual(t, "settled", []bool{duplicate}, settled.all())
 	select {
 	case m := <-bus.sent:
 		var r wire.Reply

@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// capture is one published message. What it means is in Message and Failure; Body is what was seen on the wire.
+// capture is one recorded message. Body holds the bytes on the wire; Message and Failure hold the decoded content.
 type capture struct {
 	N       int             `json:"n"`
 	Kind    string          `json:"kind"`
@@ -52,12 +52,12 @@ func (c *capture) check(t *testing.T) {
 	if len(c.Failure) > 0 && c.Failure[0] == '{' {
 		replace(meaning, "failure", encodeFailure(t, members(t, c.Failure)))
 	}
-	same(t, "encoded body", c.Body, encode(t, meaning))
+	checkEqual(t, "encoded body", c.Body, encode(t, meaning))
 
 	mutant := slices.Clone(meaning)
 	old := find(meaning, "_unique_id")
 	replace(mutant, "_unique_id", []byte(`"ffffffffffff4fffbfffffffffffffff"`))
-	same(t, "encoded body with another id", strings.ReplaceAll(c.Body, text(old), "ffffffffffff4fffbfffffffffffffff"), encode(t, mutant))
+	checkEqual(t, "encoded body with another id", strings.ReplaceAll(c.Body, text(old), "ffffffffffff4fffbfffffffffffffff"), encode(t, mutant))
 }
 
 func (c *capture) decodeRequest(t *testing.T, meaning []wire.Member) {
@@ -81,7 +81,7 @@ func (c *capture) decodeRequest(t *testing.T, meaning []wire.Member) {
 	for _, m := range r.Context {
 		got["_context_"+m.Key] = string(m.Value)
 	}
-	same(t, "decoded request", texts(meaning), got)
+	checkEqual(t, "decoded request", texts(meaning), got)
 }
 
 func (c *capture) decodeReply(t *testing.T, meaning []wire.Member) {
@@ -95,7 +95,7 @@ func (c *capture) decodeReply(t *testing.T, meaning []wire.Member) {
 	if r.Ending {
 		got["ending"] = "true"
 	}
-	same(t, "decoded reply", want, got)
+	checkEqual(t, "decoded reply", want, got)
 	if r.Failure == nil {
 		return
 	}
@@ -107,7 +107,7 @@ func (c *capture) decodeReply(t *testing.T, meaning []wire.Member) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	same(t, "decoded failure", string(pythonText(t, c.Failure)), text(raw))
+	checkEqual(t, "decoded failure", string(pythonText(t, c.Failure)), text(raw))
 }
 
 func encodeRequest(t *testing.T, meaning []wire.Member) string {
@@ -167,7 +167,7 @@ func encodeFailure(t *testing.T, meaning []wire.Member) []byte {
 	return raw
 }
 
-// members lists the members of a JSON object, their values as Python writes them.
+// members returns the members of a JSON object, with values in Python's formatting.
 func members(t *testing.T, raw []byte) []wire.Member {
 	t.Helper()
 	list, err := wire.Members(pythonText(t, raw))

@@ -11,8 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// contextCases are what the cases of context-from-dict stand for, and what is compared: a field of ours with the
-// outcome.
+// contextCases maps each context-from-dict case to its input and to a function that formats the field to compare.
 var contextCases = map[string]struct {
 	members string
 	show    func(*rpc.RequestContext) string
@@ -24,9 +23,9 @@ var contextCases = map[string]struct {
 	"project only":           {`{"project": "P"}`, project},
 	"tenant only":            {`{"tenant": "P"}`, project},
 	"roles null":             {`{"roles": null}`, func(c *rpc.RequestContext) string { return "[" + strings.Join(c.Roles, ", ") + "]" }},
-	"unknown key":            {`{"nonsense": 1}`, func(c *rpc.RequestContext) string { return python(c.IsAdmin) }},
-	"is_admin null":          {`{"is_admin": null}`, odderAdmin},
-	"is_admin string":        {`{"is_admin": "false"}`, odderAdmin},
+	"unknown key":            {`{"nonsense": 1}`, func(c *rpc.RequestContext) string { return pythonBool(c.IsAdmin) }},
+	"is_admin null":          {`{"is_admin": null}`, nonBoolAdmin},
+	"is_admin string":        {`{"is_admin": "false"}`, nonBoolAdmin},
 	"service_roles sent":     {`{"service_roles": ["r"]}`, func(c *rpc.RequestContext) string { return "[]" + strings.Repeat("!", len(c.Roles)) }},
 	"domain_name sent":       {`{"user_domain_name": "UD"}`, func(c *rpc.RequestContext) string { return text(c.Extra["user_domain_name"]) }},
 	"catalog image":          {`{"service_catalog": [{"type": "image"}, {"type": "age"}, {"type": "compute"}]}`, catalog},
@@ -34,7 +33,7 @@ var contextCases = map[string]struct {
 	"catalog type null":      {`{"service_catalog": [{"type": null}]}`, sentCatalog},
 	"empty":                  {`{}`, defaults},
 	"roundtrip keys":         {`{"user": "U"}`, nil},
-	"is_admin_project false": {`{"is_admin_project": false}`, func(c *rpc.RequestContext) string { return python(c.IsAdminProject) }},
+	"is_admin_project false": {`{"is_admin_project": false}`, func(c *rpc.RequestContext) string { return pythonBool(c.IsAdminProject) }},
 }
 
 func user(c *rpc.RequestContext) string { return orNone(c.User) }
@@ -48,16 +47,16 @@ func orNone(s string) string {
 	return s
 }
 
-// odderAdmin is what stays of an is_admin that is no bool, and that it counts as Python counts it.
-func odderAdmin(c *rpc.RequestContext) string {
+// nonBoolAdmin returns the preserved value of a non-boolean is_admin and checks its truthiness against Python's.
+func nonBoolAdmin(c *rpc.RequestContext) string {
 	raw := c.Extra["is_admin"]
 	if c.IsAdmin != (len(text(raw)) > 0) {
-		return "counted the other way"
+		return "wrong truth value"
 	}
 	return orNone(text(raw))
 }
 
-// catalog is what a Python reader would keep of ours.
+// catalog returns the service catalog entries that Python would keep.
 func catalog(c *rpc.RequestContext) string {
 	var kept []string
 	for _, raw := range c.ServiceCatalog {
@@ -71,7 +70,7 @@ func catalog(c *rpc.RequestContext) string {
 
 // sentCatalog shows that an entry which makes Python fail is not passed on.
 func sentCatalog(c *rpc.RequestContext) string {
-	if sent(c)["service_catalog"] != "[]" {
+	if sentContext(c)["service_catalog"] != "[]" {
 		return "passed on"
 	}
 	return "EXC TypeError 'in <string>' requires string as left operand, not NoneType"
@@ -106,23 +105,23 @@ func (v *vectors) contexts(t *testing.T) {
 		}
 		v.check(t, c.Case, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				rc := received(t, known.members)
+				rc := receivedContext(t, known.members)
 				if known.show == nil {
-					same(t, "keys", c.Outcome, "['"+strings.Join(sortedKeys(sent(rc)), "', '")+"']")
+					checkEqual(t, "keys", c.Outcome, "['"+strings.Join(sortedKeys(sentContext(rc)), "', '")+"']")
 					return
 				}
 				got := known.show(rc)
 				if c.Case == "empty" { // the request id is a fresh one
 					got = strings.Replace(got, rc.RequestID, c.Outcome[strings.Index(c.Outcome, "req-"):][:len(rc.RequestID)], 1)
 				}
-				same(t, "outcome", c.Outcome, got)
+				checkEqual(t, "outcome", c.Outcome, got)
 			})
 		})
 	}
 }
 
-// received is the context that a handler gets for the given members.
-func received(t *testing.T, members string) *rpc.RequestContext {
+// receivedContext returns the context that a handler receives for the given members.
+func receivedContext(t *testing.T, members string) *rpc.RequestContext {
 	t.Helper()
 	list, err := wire.Members([]byte(members))
 	if err != nil {
@@ -141,7 +140,7 @@ func received(t *testing.T, members string) *rpc.RequestContext {
 	return receivedIn(t, body)
 }
 
-// receivedIn gives the request context of a request for method m.
+// receivedIn returns the request context of a request for method m.
 func receivedIn(t *testing.T, body []byte) *rpc.RequestContext {
 	t.Helper()
 	var rc *rpc.RequestContext
@@ -166,8 +165,8 @@ func receivedIn(t *testing.T, body []byte) *rpc.RequestContext {
 	return rc
 }
 
-// sent is the context that a client sends, by key.
-func sent(rc *rpc.RequestContext) map[string]string {
+// sentContext returns the context members that a client sends for rc, by key.
+func sentContext(rc *rpc.RequestContext) map[string]string {
 	bus := newTap()
 	client := rpc.NewClient(bus, rpc.ClientConfig{})
 	err := rpc.NewMethod[struct{}, rpc.Null]("m", "1.0").Cast(rpc.WithRequest(context.Background(), rc), rpc.Remote{Client: client, Target: rpc.Target{Topic: "t"}}, struct{}{})

@@ -15,7 +15,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// scripts are the raw replies that the cases of reply-acceptance stand for; ID is the id of the call.
+// scripts holds the raw replies for each reply-acceptance case. ID is replaced by the call's message id.
 var scripts = map[string][]string{
 	"minimal":                {`{"result": 1, "failure": null, "ending": true, "_msg_id": "ID", "_unique_id": "u"}`},
 	"no_failure_key":         {`{"result": 1, "ending": true, "_msg_id": "ID"}`},
@@ -29,28 +29,28 @@ var scripts = map[string][]string{
 	"no_ct":                  {`NOCT{"result": 3, "failure": null, "ending": true, "_msg_id": "ID"}`},
 	"wrong_then_right":       {`{"result": 9, "failure": null, "ending": true, "_msg_id": "other"}`, `{"result": 4, "failure": null, "ending": true, "_msg_id": "ID"}`},
 	"garbage_then_right":     {`BAREgarbage`, `{"result": 4, "failure": null, "ending": true, "_msg_id": "ID"}`},
-	"fail_go_unknown":        {failing(`{"class": "GoError", "module": "go", "message": "boom", "tb": ["tb line\n"], "args": [], "kwargs": {}}`)},
-	"fail_cyborg_badkw":      {failing(`{"class": "ResourceNotFound", "module": "cyborg.common.exception", "message": "msg", "tb": [], "args": ["a", "b"], "kwargs": {}}`)},
-	"fail_builtin":           {failing(`{"class": "ValueError", "module": "builtins", "message": "bad", "tb": ["t\n"], "args": ["bad"], "kwargs": {}}`)},
-	"fail_exceptions_mod":    {failing(`{"class": "ValueError", "module": "exceptions", "message": "bad", "tb": ["t\n"], "args": ["bad"], "kwargs": {}}`)},
-	"fail_builtin_notexc":    {failing(`{"class": "print", "module": "builtins", "message": "bad", "tb": [], "args": ["bad"], "kwargs": {}}`)},
-	"fail_keyboardinterrupt": {failing(`{"class": "KeyboardInterrupt", "module": "builtins", "message": "bad", "tb": [], "args": ["bad"], "kwargs": {}}`)},
-	"fail_null_class":        {failing(`{"class": null, "module": null, "message": "bad", "tb": [], "args": [], "kwargs": {}}`)},
+	"fail_go_unknown":        {failureReply(`{"class": "GoError", "module": "go", "message": "boom", "tb": ["tb line\n"], "args": [], "kwargs": {}}`)},
+	"fail_cyborg_badkw":      {failureReply(`{"class": "ResourceNotFound", "module": "cyborg.common.exception", "message": "msg", "tb": [], "args": ["a", "b"], "kwargs": {}}`)},
+	"fail_builtin":           {failureReply(`{"class": "ValueError", "module": "builtins", "message": "bad", "tb": ["t\n"], "args": ["bad"], "kwargs": {}}`)},
+	"fail_exceptions_mod":    {failureReply(`{"class": "ValueError", "module": "exceptions", "message": "bad", "tb": ["t\n"], "args": ["bad"], "kwargs": {}}`)},
+	"fail_builtin_notexc":    {failureReply(`{"class": "print", "module": "builtins", "message": "bad", "tb": [], "args": ["bad"], "kwargs": {}}`)},
+	"fail_keyboardinterrupt": {failureReply(`{"class": "KeyboardInterrupt", "module": "builtins", "message": "bad", "tb": [], "args": ["bad"], "kwargs": {}}`)},
+	"fail_null_class":        {failureReply(`{"class": null, "module": null, "message": "bad", "tb": [], "args": [], "kwargs": {}}`)},
 	"fail_not_json":          {`{"result": null, "failure": "not json", "ending": true, "_msg_id": "ID"}`},
 	"fail_dict":              {`{"result": null, "failure": {"class": "X"}, "ending": true, "_msg_id": "ID"}`},
-	"fail_and_result":        {strings.Replace(failing(`{"class": "ValueError", "module": "builtins", "message": "bad", "tb": [], "args": ["bad"], "kwargs": {}}`), `"result": null`, `"result": 5`, 1)},
+	"fail_and_result":        {strings.Replace(failureReply(`{"class": "ValueError", "module": "builtins", "message": "bad", "tb": [], "args": ["bad"], "kwargs": {}}`), `"result": null`, `"result": 5`, 1)},
 	"fail_not_ending_then_ending": {
-		strings.Replace(failing(`{"class": "ValueError", "module": "builtins", "message": "bad", "tb": [], "args": ["bad"], "kwargs": {}}`), `"ending": true`, `"ending": false`, 1),
+		strings.Replace(failureReply(`{"class": "ValueError", "module": "builtins", "message": "bad", "tb": [], "args": ["bad"], "kwargs": {}}`), `"ending": true`, `"ending": false`, 1),
 		`{"result": null, "failure": null, "ending": true, "_msg_id": "ID"}`,
 	},
 	"no_unique_id":   {`{"result": 1, "failure": null, "ending": true, "_msg_id": "ID"}`},
-	"fail_cyborg_ok": {failing(`{"class": "ResourceNotFound", "module": "cyborg.common.exception", "message": "msg", "tb": [], "args": ["msg"], "kwargs": {"code": 404}}`)},
-	"fail_empty_tb":  {failing(`{"class": "ValueError", "module": "builtins", "message": "bad", "tb": [], "args": ["bad"], "kwargs": {}}`)},
-	"fail_tb_string": {failing(`{"class": "GoError", "module": "go", "message": "boom", "tb": "tb as string", "args": [], "kwargs": {}}`)},
-	"fail_tb_null":   {failing(`{"class": "ValueError", "module": "builtins", "message": "bad", "tb": null, "args": ["bad"], "kwargs": {}}`)},
+	"fail_cyborg_ok": {failureReply(`{"class": "ResourceNotFound", "module": "cyborg.common.exception", "message": "msg", "tb": [], "args": ["msg"], "kwargs": {"code": 404}}`)},
+	"fail_empty_tb":  {failureReply(`{"class": "ValueError", "module": "builtins", "message": "bad", "tb": [], "args": ["bad"], "kwargs": {}}`)},
+	"fail_tb_string": {failureReply(`{"class": "GoError", "module": "go", "message": "boom", "tb": "tb as string", "args": [], "kwargs": {}}`)},
+	"fail_tb_null":   {failureReply(`{"class": "ValueError", "module": "builtins", "message": "bad", "tb": null, "args": ["bad"], "kwargs": {}}`)},
 }
 
-func failing(failure string) string {
+func failureReply(failure string) string {
 	return `{"result": null, "failure": ` + strconv.Quote(failure) + `, "ending": true, "_msg_id": "ID"}`
 }
 
@@ -82,7 +82,7 @@ func (v *vectors) replyAcceptance(t *testing.T) {
 func (c replyCase) check(t *testing.T, script []string) {
 	bus := newTap()
 	client := rpc.NewClient(bus, rpc.ClientConfig{Timeout: 2 * time.Second})
-	var peer sync.WaitGroup // which goes on after the reply that counts
+	var peer sync.WaitGroup // the peer may keep sending after the call returns
 	peer.Go(func() {
 		var r wire.Request
 		if err := r.Decode((<-bus.sent).Body); err != nil {
@@ -116,8 +116,8 @@ func scripted(t *testing.T, line string) rpc.Delivery {
 	return d
 }
 
-// compare maps what a Python caller saw to what a Go caller sees. Where Python trips over its own feet, a Go caller
-// gets the result, an error or at worst its timeout.
+// compare checks the Go outcome against the recorded Python outcome. Where Python fails with an internal error, Go may
+// return the result, an error or a timeout.
 func (c replyCase) compare(t *testing.T, result json.RawMessage, err error) {
 	t.Helper()
 	var remote *rpc.RemoteError
@@ -127,7 +127,7 @@ func (c replyCase) compare(t *testing.T, result json.RawMessage, err error) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		same(t, "result", string(orNullJSON(c.Result)), string(result))
+		checkEqual(t, "result", string(orNullJSON(c.Result)), string(result))
 	case c.Exc == "oslo_messaging.exceptions.MessagingTimeout", c.Case == "unsolicited_heartbeat":
 		if !timedOut {
 			t.Errorf("%v, want a timeout", err)
@@ -139,11 +139,11 @@ func (c replyCase) compare(t *testing.T, result json.RawMessage, err error) {
 	case !errors.As(err, &remote):
 		t.Errorf("%s, %v, want a remote error", result, err)
 	case c.Exc == "oslo_messaging.rpc.client.RemoteError":
-		same(t, "class", orElse(c.ExcType, ""), remote.Class.Name)
+		checkEqual(t, "class", orElse(c.ExcType, ""), remote.Class.Name)
 		if !strings.Contains(c.Str, " "+remote.Message+"\n") {
 			t.Errorf("message %q, want that of %q", remote.Message, c.Str)
 		}
-	case strings.Contains(c.Exc, "JSONDecodeError"), c.Case == "fail_tb_null": // what remains is the raw text, or the failure
+	case strings.Contains(c.Exc, "JSONDecodeError"), c.Case == "fail_tb_null": // any RemoteError is acceptable
 	default:
 		dot := strings.LastIndexByte(c.Exc, '.')
 		want := rpc.Class{Module: strings.TrimSuffix(c.Exc[:dot], "_Remote"), Name: strings.TrimSuffix(c.Exc[dot+1:], "_Remote")}

@@ -16,7 +16,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pyjson"
 )
 
-// vectors are the captures from real peers, and the count of those that we agree with.
+// vectors locates the recordings from Python services and counts the results.
 type vectors struct {
 	dir string
 
@@ -24,8 +24,8 @@ type vectors struct {
 	passed, failed, skipped int
 }
 
-// TestVectors checks the codec and the rules against what oslo.messaging 18.3 and Cyborg 17.0.0 did. VECTORS_DIR
-// replaces the recordings kept here.
+// TestVectors checks the codec and protocol rules against recordings of oslo.messaging 18.3 and Cyborg 17.0.0.
+// VECTORS_DIR overrides the directory of recordings.
 func TestVectors(t *testing.T) {
 	v := &vectors{dir: filepath.Join("testdata", "vectors", "rpc")}
 	if dir := os.Getenv("VECTORS_DIR"); dir != "" {
@@ -50,7 +50,7 @@ func TestVectors(t *testing.T) {
 	}
 }
 
-// load reads a file of cases and reports whether there is one.
+// load reads a file of cases and reports whether the file exists.
 func (v *vectors) load(t *testing.T, path string, into any) bool {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(v.dir, path))
@@ -66,7 +66,7 @@ func (v *vectors) load(t *testing.T, path string, into any) bool {
 	return true
 }
 
-// check counts one case; f reports problems to its t.
+// check runs f as a subtest and counts the result.
 func (v *vectors) check(t *testing.T, name string, f func(t *testing.T)) {
 	t.Helper()
 	ok := t.Run(name, func(t *testing.T) { defer recorded.Guard(t); f(t) })
@@ -97,7 +97,7 @@ func (v *vectors) fakeDriver(t *testing.T) {
 	}
 }
 
-// pythonText is raw JSON as json.dumps would write it.
+// pythonText reformats raw JSON as json.dumps would write it.
 func pythonText(t *testing.T, raw []byte) []byte {
 	t.Helper()
 	out, err := appendPython(nil, pyjson.NewReader(raw))
@@ -165,8 +165,8 @@ func appendElements(dst []byte, r *pyjson.Reader) ([]byte, error) {
 	return append(dst, ']'), err
 }
 
-// same reports a difference.
-func same(t *testing.T, what string, want, got any) {
+// checkEqual fails the test if want and got differ.
+func checkEqual(t *testing.T, what string, want, got any) {
 	t.Helper()
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("%s (-want +got):\n%s", what, diff)

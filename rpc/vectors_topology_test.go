@@ -28,19 +28,20 @@ func (v *vectors) versionCompat(t *testing.T) {
 	}
 	for i, c := range file.Cases {
 		v.check(t, fmt.Sprint(i), func(t *testing.T) {
-			same(t, "outcome", c.Outcome, compatible(t, c.Have, c.Want))
+			checkEqual(t, "outcome", c.Outcome, compatible(t, c.Have, c.Want))
 		})
 	}
 }
 
-// compatible is the outcome of the rule on texts, and checks that Version agrees wherever it can hold both.
+// compatible returns the result of wire.Compatible as Python prints it. For well-formed versions it also checks that
+// Version.Supports agrees.
 func compatible(t *testing.T, have, want *string) string {
 	switch {
 	case have == nil:
-		return python(rpc.Version{}.Supports(rpc.Version{}))
+		return pythonBool(rpc.Version{}.Supports(rpc.Version{}))
 	case want == nil:
 		v, err := rpc.ParseVersion(*have)
-		return python(err == nil && v.Supports(rpc.Version{}))
+		return pythonBool(err == nil && v.Supports(rpc.Version{}))
 	}
 	ok, err := wire.Compatible(*have, *want)
 	if p, ok := errors.AsType[*wire.PythonError](err); ok {
@@ -49,12 +50,12 @@ func compatible(t *testing.T, have, want *string) string {
 	h, err1 := rpc.ParseVersion(*have)
 	w, err2 := rpc.ParseVersion(*want)
 	if err1 == nil && err2 == nil {
-		same(t, "Version.Supports", ok, h.Supports(w))
+		checkEqual(t, "Version.Supports", ok, h.Supports(w))
 	}
-	return python(ok)
+	return pythonBool(ok)
 }
 
-func python(b bool) string {
+func pythonBool(b bool) string {
 	if b {
 		return "True"
 	}
@@ -103,7 +104,7 @@ func (v *vectors) transportURLs(t *testing.T) {
 					Name: h.Hostname, Port: orElse(h.Port, 0), User: orElse(h.Username, ""), Password: orElse(h.Password, ""),
 				})
 			}
-			same(t, "URL", want, u)
+			checkEqual(t, "URL", want, u)
 			_, err = amqp.Open(amqp.Config{URL: c.URL})
 			var bad *amqp.URLError
 			if errors.As(err, &bad) != (u.Scheme != "rabbit") {
@@ -167,8 +168,8 @@ func (v *vectors) optionMatrix(t *testing.T) {
 				}
 				gotQ = append(gotQ, fmt.Sprint(q.Name, " ", q.Durable, " ", q.AutoDelete, " ", arguments(q)))
 			}
-			same(t, "exchanges", sorted(wantX), slices.Sorted(maps.Keys(gotX)))
-			same(t, "queues", sorted(wantQ), sorted(gotQ))
+			checkEqual(t, "exchanges", sorted(wantX), slices.Sorted(maps.Keys(gotX)))
+			checkEqual(t, "queues", sorted(wantQ), sorted(gotQ))
 		})
 	}
 }
@@ -180,7 +181,7 @@ func sorted(s []string) []string {
 
 var tuple = regexp.MustCompile(`\{[^{}]*\}`)
 
-// sortedArguments is a broker's list of arguments in a fixed order: an argument table has none.
+// sortedArguments parses and sorts a broker's argument list, whose order is undefined.
 func sortedArguments(text string) []string { return sorted(tuple.FindAllString(text, -1)) }
 
 func arguments(q amqp.Queue) []string {
@@ -194,8 +195,8 @@ func arguments(q amqp.Queue) []string {
 	return sorted(list)
 }
 
-// declared is a listing with typed arguments: name, type, value.
-type declared struct {
+// brokerListing is a recorded list of exchanges, queues and bindings. Each argument is a name, type and value.
+type brokerListing struct {
 	Exchanges []struct {
 		Name       string `json:"name"`
 		Type       string `json:"type"`
@@ -216,9 +217,8 @@ type declared struct {
 	}
 }
 
-// expected is what the servers and clients behind the listing declare: topic and server are read off the names of the
-// queues.
-func (d *declared) expected() []amqp.Queue {
+// expected returns the queues that this package would declare for the topics and servers named in the listing.
+func (d *brokerListing) expected() []amqp.Queue {
 	var (
 		list []amqp.Queue
 		o    amqp.Options
@@ -238,7 +238,7 @@ func (v *vectors) declaredDefaults(t *testing.T) { v.listing(t, "topology/declar
 func (v *vectors) queuesLeft(t *testing.T) { v.listing(t, "topology/queues-after-clients-exit.json") }
 
 func (v *vectors) listing(t *testing.T, path string) {
-	var file declared
+	var file brokerListing
 	if !v.load(t, path, &file) {
 		return
 	}
@@ -252,10 +252,10 @@ func (v *vectors) listing(t *testing.T, path string) {
 	}
 	for _, x := range file.Exchanges {
 		if x.Name == "" {
-			continue // the broker's own
+			continue // the default exchange
 		}
 		v.check(t, "exchange "+x.Name, func(t *testing.T) {
-			same(t, "exchange", amqp.Exchange{Name: x.Name, Kind: x.Type, Durable: x.Durable, AutoDelete: x.AutoDelete}, exchanges[x.Name])
+			checkEqual(t, "exchange", amqp.Exchange{Name: x.Name, Kind: x.Type, Durable: x.Durable, AutoDelete: x.AutoDelete}, exchanges[x.Name])
 		})
 	}
 	for _, q := range file.Queues {
@@ -264,7 +264,7 @@ func (v *vectors) listing(t *testing.T, path string) {
 			if !ok {
 				t.Fatal("not declared")
 			}
-			same(t, "flags", []bool{q.Durable, q.AutoDelete, q.Exclusive}, []bool{got.Durable, got.AutoDelete, false})
+			checkEqual(t, "flags", []bool{q.Durable, q.AutoDelete, q.Exclusive}, []bool{got.Durable, got.AutoDelete, false})
 			var want []string
 			for _, a := range q.Arguments {
 				want = append(want, fmt.Sprintf("%s %s %s", text(a[0]), text(a[1]), strings.Trim(string(a[2]), `"`)))
@@ -273,7 +273,7 @@ func (v *vectors) listing(t *testing.T, path string) {
 			for name, value := range got.Arguments {
 				args = append(args, fmt.Sprintf("%v %v %v", name, brokerType(value), value))
 			}
-			same(t, "arguments", sorted(want), sorted(args))
+			checkEqual(t, "arguments", sorted(want), sorted(args))
 		})
 	}
 	for _, b := range file.Bindings {

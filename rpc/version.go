@@ -35,7 +35,7 @@ func ParseVersion(s string) (Version, error) {
 // IsZero reports whether v is "no version".
 func (v Version) IsZero() bool { return v == Version{} }
 
-// String gives "major.minor", with the revision only if it is not zero, and "" for no version.
+// String returns "major.minor", with the revision only if it is not zero, and "" for no version.
 func (v Version) String() string {
 	switch {
 	case v.IsZero():
@@ -47,9 +47,9 @@ func (v Version) String() string {
 	}
 }
 
-// Supports reports whether an interface of version v, or a cap v, admits a request of the given version: the majors are
-// equal and the request's minor, and its revision if the minors are equal, are not above v's. No cap admits everything;
-// otherwise a request without version is refused.
+// Supports reports whether an interface or cap of version v accepts a request of the given version. The major versions
+// must be equal and requested must not be newer than v. A zero v (no cap) accepts every request; any other v rejects a
+// request without a version.
 func (v Version) Supports(requested Version) bool {
 	switch {
 	case v.IsZero():

@@ -13,9 +13,9 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// BenchmarkCall is a round trip through a real broker with both ends in this process.
+// BenchmarkCall measures a round trip through a real broker, with client and server in this process.
 func BenchmarkCall(b *testing.B) {
-	url := broker(b)
+	url := brokerURL(b)
 	open := func() *amqp.Transport {
 		tr, err := amqp.Open(amqp.Config{URL: url, ControlExchange: "bench"})
 		if err != nil {

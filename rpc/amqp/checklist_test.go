@@ -16,10 +16,10 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// raw is a channel of the AMQP library on the test's broker, to look from outside.
-func raw(t *testing.T) *amqp091.Channel {
+// rawChannel opens a plain AMQP channel for inspecting the test broker.
+func rawChannel(t *testing.T) *amqp091.Channel {
 	t.Helper()
-	c, err := amqp091.Dial(strings.Replace(broker(t), "rabbit://", "amqp://", 1))
+	c, err := amqp091.Dial(strings.Replace(brokerURL(t), "rabbit://", "amqp://", 1))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,17 +38,17 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// transport opens a transport whose exchange nobody else uses, and deletes that at the end.
-func transport(t *testing.T, o amqp.Options) (*amqp.Transport, string) {
+// newTransport opens a transport with a unique exchange, which is deleted when the test ends.
+func newTransport(t *testing.T, o amqp.Options) (*amqp.Transport, string) {
 	t.Helper()
-	return transportTicking(t, o, 0)
+	return newTransportWithTick(t, o, 0)
 }
 
-// transportTicking is transport with another time between declarations, 0 for the usual one.
-func transportTicking(t *testing.T, o amqp.Options, tick time.Duration) (*amqp.Transport, string) {
+// newTransportWithTick is like newTransport but sets Config.Tick.
+func newTransportWithTick(t *testing.T, o amqp.Options, tick time.Duration) (*amqp.Transport, string) {
 	t.Helper()
 	exchange := "check-" + wire.NewID()[:12]
-	tr, err := amqp.Open(amqp.Config{URL: broker(t), ControlExchange: exchange, Options: o, OpTimeout: 5 * time.Second, Tick: tick})
+	tr, err := amqp.Open(amqp.Config{URL: brokerURL(t), ControlExchange: exchange, Options: o, OpTimeout: 5 * time.Second, Tick: tick})
 	must(t, err)
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
@@ -56,15 +56,15 @@ func transportTicking(t *testing.T, o amqp.Options, tick time.Duration) (*amqp.T
 		if err := tr.Close(ctx); err != nil {
 			t.Error(err)
 		}
-		if err := raw(t).ExchangeDelete(exchange, false, false); err != nil {
+		if err := rawChannel(t).ExchangeDelete(exchange, false, false); err != nil {
 			t.Error(err)
 		}
 	})
 	return tr, exchange
 }
 
-// listening runs a listener until the test ends or stop is called.
-func listening(t *testing.T, tr *amqp.Transport, s rpc.Source) (r *recorder, stop func()) {
+// startListener runs a listener until the test ends or stop is called.
+func startListener(t *testing.T, tr *amqp.Transport, s rpc.Source) (r *recorder, stop func()) {
 	t.Helper()
 	r = &recorder{up: make(chan bool, 100), bodies: make(chan string, 1000)}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -83,8 +83,8 @@ func listening(t *testing.T, tr *amqp.Transport, s rpc.Source) (r *recorder, sto
 	return r, stop
 }
 
-// serving runs a server of the topic until stop is called.
-func serving(t *testing.T, tr rpc.Transport, topic string, ep *rpc.Endpoint) (stop func()) {
+// startServer runs a server of the topic until stop is called.
+func startServer(t *testing.T, tr rpc.Transport, topic string, ep *rpc.Endpoint) (stop func()) {
 	t.Helper()
 	up := make(chan bool, 10)
 	srv, err := rpc.NewServer(tr, rpc.ServerConfig{
@@ -117,40 +117,41 @@ func cleanTopic(t *testing.T, topic string) {
 	t.Helper()
 	t.Cleanup(func() {
 		for _, q := range []string{topic, topic + ".h"} {
-			if _, err := raw(t).QueueDelete(q, false, false, false); err != nil {
+			if _, err := rawChannel(t).QueueDelete(q, false, false, false); err != nil {
 				t.Error(err)
 			}
 		}
 	})
 }
 
-// TestIntegrationWhatAStopLeaves: the queues of the topic and the server, nothing else.
-func TestIntegrationWhatAStopLeaves(t *testing.T) {
-	tr, _ := transport(t, amqp.Options{})
+// TestIntegrationStopKeepsOnlySharedQueues checks that only the topic and server queues remain after listeners stop.
+func TestIntegrationStopKeepsOnlySharedQueues(t *testing.T) {
+	tr, _ := newTransport(t, amqp.Options{})
 	topic := "check-" + wire.NewID()[:12]
-	r, stop := listening(t, tr, rpc.Source{Topic: topic, Server: "h"})
+	r, stop := startListener(t, tr, rpc.Source{Topic: topic, Server: "h"})
 	queue := tr.NewReplyQueue()
-	replies, stopReplies := listening(t, tr, rpc.Source{ReplyQueue: queue})
+	replies, stopReplies := startListener(t, tr, rpc.Source{ReplyQueue: queue})
 	if !<-r.up || !<-replies.up {
 		t.Fatal("not listening")
 	}
 	stop()
 	stopReplies()
 	for name, left := range map[string]bool{topic: true, topic + ".h": true, queue: false} {
-		if _, err := raw(t).QueueDeclarePassive(name, false, false, false, false, nil); (err == nil) != left {
+		if _, err := rawChannel(t).QueueDeclarePassive(name, false, false, false, false, nil); (err == nil) != left {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	// The fanout exchange goes with its last queue.
-	if err := raw(t).ExchangeDeclarePassive(topic+"_fanout", "fanout", false, true, false, false, nil); err == nil {
+	// The broker deletes the fanout exchange with its last queue.
+	if err := rawChannel(t).ExchangeDeclarePassive(topic+"_fanout", "fanout", false, true, false, false, nil); err == nil {
 		t.Error("the fanout queue was left")
 	}
 	cleanTopic(t, topic)
 }
 
-// TestIntegrationWrongCredentials: retried, said once at Error, visible in health, and senders are not kept waiting.
+// TestIntegrationWrongCredentials checks that a failed login is retried, logged once as an error and reported by
+// Impediment, and that senders still time out.
 func TestIntegrationWrongCredentials(t *testing.T) {
-	u, err := amqp.ParseURL(broker(t))
+	u, err := amqp.ParseURL(brokerURL(t))
 	must(t, err)
 	for name, url := range map[string]string{
 		"password": fmt.Sprintf("rabbit://%s:wrong@%s/%s", u.Hosts[0].User, u.Hosts[0].Address(), strings.Replace(u.VHost, "/", "%2F", 1)),
@@ -178,15 +179,15 @@ func TestIntegrationWrongCredentials(t *testing.T) {
 	}
 }
 
-// TestIntegrationDeadReplyQueues: fifty callers that are gone disturb nobody.
+// TestIntegrationDeadReplyQueues checks that replies to fifty departed callers do not delay another call.
 func TestIntegrationDeadReplyQueues(t *testing.T) {
-	server, _ := transport(t, amqp.Options{})
+	server, _ := newTransport(t, amqp.Options{})
 	topic := "check-" + wire.NewID()[:12]
 	ep := rpc.NewEndpoint("", "1.0")
 	ping := rpc.NewMethod[struct{}, string]("ping", "1.0")
 	ping.Handle(ep, func(context.Context, struct{}) (string, error) { return "pong", nil })
 	ctx := t.Context()
-	stop := serving(t, server, topic, ep)
+	stop := startServer(t, server, topic, ep)
 	for i := range 50 {
 		body := fmt.Appendf(nil, `{"method": "ping", "args": {}, "version": "1.0", "_msg_id": "%d", "_reply_q": "reply_0000dead0000beef"}`, i)
 		must(t, sendTo(t, server, rpc.Message{To: rpc.Address{Topic: topic}, Body: body}))
@@ -201,21 +202,21 @@ func TestIntegrationDeadReplyQueues(t *testing.T) {
 	}
 	must(t, client.Close(ctx))
 	stop()
-	q, err := raw(t).QueueDeclarePassive(topic, false, false, false, false, nil)
+	q, err := rawChannel(t).QueueDeclarePassive(topic, false, false, false, false, nil)
 	if err != nil || q.Messages != 0 {
 		t.Errorf("%d messages are left, %v", q.Messages, err)
 	}
 	cleanTopic(t, topic)
 }
 
-// TestIntegrationCallSurvivesALongCut: the connections of both ends are gone for 8 s while a handler runs for 5 s; the
-// queues come back under their names, and the caller gets its answer.
+// TestIntegrationCallSurvivesALongCut checks that a 5 s call gets its reply although client and server are disconnected
+// for 8 s. The queues are redeclared under the same names.
 func TestIntegrationCallSurvivesALongCut(t *testing.T) {
-	u, err := amqp.ParseURL(broker(t))
+	u, err := amqp.ParseURL(brokerURL(t))
 	must(t, err)
 	r := newRelay(t, u.Hosts[0].Address())
-	url := strings.Replace(broker(t), u.Hosts[0].Address(), r.address(), 1)
-	server, client := open(t, url), open(t, url)
+	url := strings.Replace(brokerURL(t), u.Hosts[0].Address(), r.address(), 1)
+	server, client := openTransport(t, url), openTransport(t, url)
 	topic := "check-" + wire.NewID()[:12]
 	started := make(chan struct{})
 	ep := rpc.NewEndpoint("", "1.0")
@@ -226,7 +227,7 @@ func TestIntegrationCallSurvivesALongCut(t *testing.T) {
 		return "slept", nil
 	})
 	ctx := t.Context()
-	stop := serving(t, server, topic, ep)
+	stop := startServer(t, server, topic, ep)
 	go func() {
 		<-started
 		r.freeze()
@@ -246,40 +247,40 @@ func TestIntegrationCallSurvivesALongCut(t *testing.T) {
 	cleanTopic(t, topic)
 }
 
-// named remembers the reply queue of a client.
-type named struct {
+// replyQueueSpy records the name of a client's reply queue.
+type replyQueueSpy struct {
 	*amqp.Transport
 	queue string
 }
 
-func (n *named) NewReplyQueue() string {
+func (n *replyQueueSpy) NewReplyQueue() string {
 	n.queue = n.Transport.NewReplyQueue()
 	return n.queue
 }
 
-// TestIntegrationReplyQueueDeleted: a long-lived client does not stay deaf when its reply queue is gone.
+// TestIntegrationReplyQueueDeleted checks that a client keeps receiving replies after its reply queue is deleted.
 func TestIntegrationReplyQueueDeleted(t *testing.T) {
-	tr, _ := transport(t, amqp.Options{})
-	client := &named{Transport: tr}
+	tr, _ := newTransport(t, amqp.Options{})
+	client := &replyQueueSpy{Transport: tr}
 	topic := "check-" + wire.NewID()[:12]
 	ep := rpc.NewEndpoint("", "1.0")
 	ping := rpc.NewMethod[struct{}, string]("ping", "1.0")
 	ping.Handle(ep, func(context.Context, struct{}) (string, error) { return "pong", nil })
 	ctx := t.Context()
-	stop := serving(t, tr, topic, ep)
+	stop := startServer(t, tr, topic, ep)
 	c := rpc.NewClient(client, rpc.ClientConfig{Timeout: 10 * time.Second})
 	to := rpc.Remote{Client: c, Target: rpc.Target{Topic: topic}}
 	for range 3 {
 		if got, err := ping.Call(ctx, to, struct{}{}); err != nil || got != "pong" {
 			t.Fatalf("%q, %v", got, err)
 		}
-		_, err := raw(t).QueueDelete(client.queue, false, false, false)
+		_, err := rawChannel(t).QueueDelete(client.queue, false, false, false)
 		must(t, err)
 	}
 	if got, err := ping.Call(ctx, to, struct{}{}); err != nil || got != "pong" {
 		t.Errorf("%q, %v", got, err)
 	}
-	q, err := raw(t).QueueDeclarePassive(client.queue, false, false, false, false, nil)
+	q, err := rawChannel(t).QueueDeclarePassive(client.queue, false, false, false, false, nil)
 	if err != nil || q.Consumers != 1 {
 		t.Errorf("%d consumers, %v", q.Consumers, err)
 	}

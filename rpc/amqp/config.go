@@ -14,23 +14,22 @@ import (
 type Config struct {
 	// URL is the transport_url; "" is rabbit://. Its query overrides Options.
 	URL string
-	// ControlExchange is the exchange of requests whose address names none; "" is "openstack", oslo.messaging's
-	// default.
+	// ControlExchange is the default exchange for requests; "" means "openstack", as in oslo.messaging.
 	ControlExchange string
-	// Options are those of [oslo_messaging_rabbit].
+	// Options holds the [oslo_messaging_rabbit] options.
 	Options Options
-	// Name is what operators see as the connection's name on the broker; "" is the program's.
+	// Name is the connection name shown by the broker; "" means the program name.
 	Name string
 	// OpTimeout bounds every operation on the broker: connecting, declaring, writing, closing. 0 = 10 s.
 	OpTimeout time.Duration
-	// Tick is how often a listener declares its exchanges, bindings and own queues again, since the broker tells
-	// nobody when one of the former is deleted or the latter are given up. 0 = 10 s.
+	// Tick is how often a listener redeclares its exchanges, bindings and private queues. The broker does not notify
+	// consumers when an exchange or binding is deleted or a queue crashes. 0 means 10 s.
 	Tick time.Duration
-	// Remind is how often an error that only an operator can mend is logged again while it lasts. 0 = 1 min.
+	// Remind is how often a persistent error that needs an operator is logged again. 0 means 1 min.
 	Remind time.Duration
-	// Logger gets changes of state; nil discards.
+	// Logger logs connection state changes; nil disables logging.
 	Logger *slog.Logger
-	// Observe is told of events; it must not block. Nil means nobody.
+	// Observe, if not nil, is called for each event. It must not block.
 	Observe func(rpc.Event)
 }
 
@@ -42,16 +41,16 @@ const (
 	defaultHeartbeat = 60 * time.Second
 )
 
-// resolved is a Config with its defaults and its URL read.
-type resolved struct {
+// resolvedConfig is a Config with defaults applied and the URL parsed.
+type resolvedConfig struct {
 	Config
 	url       URL
 	heartbeat time.Duration
 }
 
-// resolve fills defaults and reports everything that is wrong.
-func (c Config) resolve() (resolved, error) {
-	r := resolved{Config: c}
+// resolve applies the defaults and returns all validation errors.
+func (c Config) resolve() (resolvedConfig, error) {
+	r := resolvedConfig{Config: c}
 	if r.URL == "" {
 		r.URL = "rabbit://"
 	}

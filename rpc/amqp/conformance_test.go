@@ -12,9 +12,10 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/transporttest"
 )
 
-// TestIntegrationConformance runs the suite that rpc/memory passes over a real broker, behind a relay that can be cut.
+// TestIntegrationConformance runs the transporttest suite against a real broker, through a relay that can drop
+// connections.
 func TestIntegrationConformance(t *testing.T) {
-	text := broker(t)
+	text := brokerURL(t)
 	u, err := amqp.ParseURL(text)
 	if err != nil || len(u.Hosts) == 0 {
 		t.Fatalf("CYBORG_TEST_AMQP_URL: %d hosts, %v", len(u.Hosts), err)
@@ -23,11 +24,11 @@ func TestIntegrationConformance(t *testing.T) {
 	transporttest.Run(t, func(t *testing.T) transporttest.Pair {
 		r := newRelay(t, address)
 		relayed := strings.Replace(text, address, r.address(), 1)
-		return transporttest.Pair{Client: open(t, relayed), Server: open(t, relayed), Breaker: &breaker{relay: r, url: text}}
+		return transporttest.Pair{Client: openTransport(t, relayed), Server: openTransport(t, relayed), Breaker: &breaker{relay: r, url: text}}
 	})
 }
 
-func open(t *testing.T, url string) *amqp.Transport {
+func openTransport(t *testing.T, url string) *amqp.Transport {
 	t.Helper()
 	tr, err := amqp.Open(amqp.Config{URL: url, ControlExchange: "suite", OpTimeout: 3 * time.Second})
 	if err != nil {

@@ -19,30 +19,30 @@ import (
 type conn struct {
 	broker  string
 	timeout time.Duration
-	socket  *plug
+	socket  *batchConn
 	amqp    *amqp091.Connection
 	channel *amqp091.Channel
-	// aside is for declarations that the broker may refuse, because it closes the channel then; nil until the first
-	// one.
-	aside *amqp091.Channel
-	// lost is closed by the library when the connection ended; the channel's own end arrives on refused.
-	lost    chan *amqp091.Error
-	refused chan *amqp091.Error
-	blocked chan amqp091.Blocking // nil unless the session publishes
+	// declareChannel is used for declarations that may fail, since a failure closes the channel. It is opened on first
+	// use.
+	declareChannel *amqp091.Channel
+	// lost is closed by the library when the connection ends. channelClosed receives the error that closed the channel.
+	lost          chan *amqp091.Error
+	channelClosed chan *amqp091.Error
+	blocked       chan amqp091.Blocking // nil unless the session publishes
 }
 
-// errLost is the end of a connection for which the library gave no reason.
+// errLost is returned when a connection closes and the library reports no reason.
 var errLost = errors.New("connection to the broker lost")
 
 // dial connects to one host and opens the channel, within the operation timeout.
-func dial(ctx context.Context, c *resolved, host Host, link string) (*conn, error) {
+func dial(ctx context.Context, c *resolvedConfig, host Host, link string) (*conn, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, c.OpTimeout, fmt.Errorf("the log-in took longer than %s: %w", c.OpTimeout, context.DeadlineExceeded))
 	defer cancel()
 	raw, err := (&net.Dialer{}).DialContext(ctx, "tcp", host.Address())
 	if err != nil {
 		return nil, err
 	}
-	s := &conn{broker: host.Address(), timeout: c.OpTimeout, socket: &plug{Conn: raw, timeout: c.OpTimeout}}
+	s := &conn{broker: host.Address(), timeout: c.OpTimeout, socket: &batchConn{Conn: raw, timeout: c.OpTimeout}}
 	var stream net.Conn = s.socket
 	if c.Options.TLS {
 		config, err := c.Options.tlsConfig(host.Name)
@@ -54,7 +54,7 @@ func dial(ctx context.Context, c *resolved, host Host, link string) (*conn, erro
 	stop := context.AfterFunc(ctx, func() { s.socket.Close() })
 	defer stop()
 	err = s.open(stream, c, host, link)
-	if !stop() { // the socket was closed in the middle of it, for which the library has its own reasons
+	if !stop() { // the socket was closed during login; report the cause instead of the library's error
 		err = context.Cause(ctx)
 	}
 	if err != nil {
@@ -64,10 +64,10 @@ func dial(ctx context.Context, c *resolved, host Host, link string) (*conn, erro
 	return s, nil
 }
 
-func (s *conn) open(stream net.Conn, c *resolved, host Host, link string) error {
+func (s *conn) open(stream net.Conn, c *resolvedConfig, host Host, link string) error {
 	connection, err := amqp091.Open(stream, amqp091.Config{
-		SASL: authentication(c.Options.Login, host), Vhost: c.url.VHost, Heartbeat: c.heartbeat, Locale: "en_US",
-		FrameSize: 131072, ChannelMax: 2047, Properties: properties(c.Name, link),
+		SASL: saslMechanisms(c.Options.Login, host), Vhost: c.url.VHost, Heartbeat: c.heartbeat, Locale: "en_US",
+		FrameSize: 131072, ChannelMax: 2047, Properties: clientProperties(c.Name, link),
 	})
 	if err != nil {
 		return explainLogin(err, c, host)
@@ -77,29 +77,29 @@ func (s *conn) open(stream net.Conn, c *resolved, host Host, link string) error 
 	if s.channel, err = s.amqp.Channel(); err != nil {
 		return fmt.Errorf("open channel: %w", err)
 	}
-	s.refused = s.channel.NotifyClose(make(chan *amqp091.Error, 1))
+	s.channelClosed = s.channel.NotifyClose(make(chan *amqp091.Error, 1))
 	return nil
 }
 
-// watch gives a context that ends with ctx and as soon as the channel or one of its consumers has ended.
-func (s *conn) watch(ctx context.Context) (context.Context, context.CancelFunc) {
+// watchChannel returns a child of ctx that is cancelled when the channel closes or one of its consumers is cancelled.
+func (s *conn) watchChannel(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, stop := context.WithCancel(ctx)
 	closed := s.channel.NotifyClose(make(chan *amqp091.Error, 1))
 	cancelled := s.channel.NotifyCancel(make(chan string, maxQueues))
-	go func() { // ends with the connection
+	go func() { // exits when the connection closes
 		defer stop()
 		select {
-		case <-closed: //nolint:errcheck // any end will do; the loop reads the reason
+		case <-closed: //nolint:errcheck // the consume loop reads the error
 		case <-cancelled:
 		}
 	}()
 	return ctx, stop
 }
 
-// do runs synchronous operations on the broker under a watchdog that closes the socket.
-func (s *conn) do(what string, f func() error) error {
+// runWithTimeout runs synchronous broker operations and closes the socket if they exceed the timeout.
+func (s *conn) runWithTimeout(what string, f func() error) error {
 	watchdog := time.AfterFunc(s.timeout, func() { s.socket.Close() })
-	err := s.socket.release()
+	err := s.socket.endBatch()
 	if err == nil {
 		err = f()
 	}
@@ -112,17 +112,17 @@ func (s *conn) do(what string, f func() error) error {
 	return nil
 }
 
-// declareAside declares an exchange without putting the connection's own channel at risk.
-func (s *conn) declareAside(x exchange) error {
-	return s.do("declare exchange "+x.Name, func() error {
-		if s.aside == nil || s.aside.IsClosed() {
+// declareOnSideChannel declares an exchange on a separate channel, so that a failure leaves the main channel open.
+func (s *conn) declareOnSideChannel(x exchange) error {
+	return s.runWithTimeout("declare exchange "+x.Name, func() error {
+		if s.declareChannel == nil || s.declareChannel.IsClosed() {
 			channel, err := s.amqp.Channel()
 			if err != nil {
 				return err
 			}
-			s.aside = channel
+			s.declareChannel = channel
 		}
-		return s.aside.ExchangeDeclare(x.Name, x.Kind, x.Durable, x.AutoDelete, false, false, nil)
+		return s.declareChannel.ExchangeDeclare(x.Name, x.Kind, x.Durable, x.AutoDelete, false, false, nil)
 	})
 }
 
@@ -137,28 +137,28 @@ func (s *conn) kill() {
 	}
 }
 
-// hangUp closes the connection politely and then for good.
-func (s *conn) hangUp() {
-	// The error is of no use: the socket is closed next in any case.
-	_ = s.do("close connection", func() error { return s.amqp.CloseDeadline(time.Now().Add(s.timeout)) })
+// closeGracefully performs the AMQP close handshake and then closes the socket.
+func (s *conn) closeGracefully() {
+	// Ignore the error: the socket is closed next anyway.
+	_ = s.runWithTimeout("close connection", func() error { return s.amqp.CloseDeadline(time.Now().Add(s.timeout)) })
 	s.kill()
 }
 
-// reason is why the connection or channel ended, after lost or refused fired with e.
-func reason(e *amqp091.Error) error {
+// closeReason converts a close notification to an error.
+func closeReason(e *amqp091.Error) error {
 	if e == nil {
 		return errLost
 	}
 	return e
 }
 
-// cause is why the connection ended, if err only says that something was done on it afterwards: what the broker said
-// first. The connection must have been killed.
-func (s *conn) cause(err error) error {
+// rootCause replaces a generic "closed" error with the broker's reason for closing the channel, if there is one. Call
+// it only after kill.
+func (s *conn) rootCause(err error) error {
 	if !errors.Is(err, amqp091.ErrClosed) {
 		return err
 	}
-	for e := range s.refused {
+	for e := range s.channelClosed {
 		if e != nil {
 			return e
 		}
@@ -169,7 +169,7 @@ func (s *conn) cause(err error) error {
 // loginExternal is the rabbit_login_method that takes the user from the client's certificate.
 const loginExternal = "EXTERNAL"
 
-func authentication(login string, host Host) []amqp091.Authentication {
+func saslMechanisms(login string, host Host) []amqp091.Authentication {
 	switch login {
 	case "PLAIN":
 		return []amqp091.Authentication{&amqp091.PlainAuth{Username: host.User, Password: host.Password}}
@@ -179,7 +179,7 @@ func authentication(login string, host Host) []amqp091.Authentication {
 	return []amqp091.Authentication{&amqp091.AMQPlainAuth{Username: host.User, Password: host.Password}}
 }
 
-// loginError is a broker that refuses the credentials or the virtual host: an operator must act.
+// loginError reports that the broker rejected the credentials or the virtual host. An operator must fix it.
 type loginError struct {
 	text string
 	err  error
@@ -188,28 +188,28 @@ type loginError struct {
 func (e *loginError) Error() string { return e.text + ": " + e.err.Error() }
 func (e *loginError) Unwrap() error { return e.err }
 
-func explainLogin(err error, c *resolved, host Host) error {
+func explainLogin(err error, c *resolvedConfig, host Host) error {
 	refused, ok := errors.AsType[*amqp091.Error](err)
 	if !ok {
 		return err
 	}
-	if errors.Is(err, amqp091.ErrVhost) { // the library's guess when the socket closes, before which the broker always says why
+	if errors.Is(err, amqp091.ErrVhost) { // only the library's guess after a closed socket; a real refusal has a reason
 		return fmt.Errorf("open virtual host %q: %w", c.url.VHost, errLost)
 	}
 	user, option := fmt.Sprintf("user %q", host.User), "transport_url"
 	if c.Options.Login == loginExternal {
-		user, option = "the user that the client certificate stands for", "ssl_cert_file"
+		user, option = "the user named in the client certificate", "ssl_cert_file"
 	}
 	switch refused.Code {
 	case amqp091.AccessRefused:
 		return &loginError{fmt.Sprintf("the broker refuses %s for virtual host %q: correct %s or the user's permissions", user, c.url.VHost, option), err}
 	case amqp091.NotAllowed, amqp091.InvalidPath:
-		return &loginError{fmt.Sprintf("the broker does not let %s into virtual host %q: correct transport_url or create it", user, c.url.VHost), err}
+		return &loginError{fmt.Sprintf("the broker denies %s access to virtual host %q: correct transport_url or create the virtual host", user, c.url.VHost), err}
 	}
 	return err
 }
 
-func properties(name, link string) amqp091.Table {
+func clientProperties(name, link string) amqp091.Table {
 	if name == "" {
 		name = filepath.Base(os.Args[0])
 	}

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// method is a frame of channel 0.
-func method(class, id uint16, arguments string) []byte {
+// methodFrame returns an AMQP method frame for channel 0.
+func methodFrame(class, id uint16, arguments string) []byte {
 	frame := []byte{1, 0, 0}
 	frame = binary.BigEndian.AppendUint32(frame, uint32(4+len(arguments)))
 	frame = binary.BigEndian.AppendUint16(frame, class)
@@ -20,12 +20,11 @@ func method(class, id uint16, arguments string) []byte {
 	return append(append(frame, arguments...), 0xCE)
 }
 
-// TestBrokenLogInIsNoRefusal: a broker that is slow or goes away in the middle of the log-in is not one that refuses
-// the user.
-func TestBrokenLogInIsNoRefusal(t *testing.T) {
+// TestInterruptedLoginIsNotLoginError checks that a slow or dropped login is not reported as rejected credentials.
+func TestInterruptedLoginIsNotLoginError(t *testing.T) {
 	t.Parallel()
-	start := method(10, 10, "\x00\x09"+"\x00\x00\x00\x00"+"\x00\x00\x00\x0eAMQPLAIN PLAIN"+"\x00\x00\x00\x05en_US")
-	tune := method(10, 30, "\x00\x00"+"\x00\x02\x00\x00"+"\x00\x3c")
+	start := methodFrame(10, 10, "\x00\x09"+"\x00\x00\x00\x00"+"\x00\x00\x00\x0eAMQPLAIN PLAIN"+"\x00\x00\x00\x05en_US")
+	tune := methodFrame(10, 30, "\x00\x00"+"\x00\x02\x00\x00"+"\x00\x3c")
 	for name, broker := range map[string]func(net.Conn){
 		"slow": func(c net.Conn) {
 			c.Write(start)
@@ -35,7 +34,7 @@ func TestBrokenLogInIsNoRefusal(t *testing.T) {
 			c.Write(start)
 			c.Write(tune)
 			var read []byte
-			for open := method(10, 40, "")[7:11]; !bytes.Contains(read, open); {
+			for open := methodFrame(10, 40, "")[7:11]; !bytes.Contains(read, open); {
 				buffer := make([]byte, 4096)
 				n, err := c.Read(buffer)
 				if err != nil {
@@ -72,7 +71,7 @@ func TestBrokenLogInIsNoRefusal(t *testing.T) {
 			<-ended
 			l.Close()
 			if _, refused := errors.AsType[*loginError](err); err == nil || refused {
-				t.Errorf("told as %v", err)
+				t.Errorf("got %v, want a connection error", err)
 			} else {
 				t.Log(err)
 			}

@@ -22,8 +22,8 @@ import (
 
 var argument = regexp.MustCompile(`\{"([^"]+)",(?:"([^"]*)"|(\d+))\}`)
 
-// arguments reads a broker's list of queue arguments.
-func arguments(text string) amqp091.Table {
+// parseArguments reads a broker's list of queue arguments.
+func parseArguments(text string) amqp091.Table {
 	args := amqp091.Table{}
 	for _, m := range argument.FindAllStringSubmatch(text, -1) {
 		if n, err := strconv.Atoi(m[3]); err == nil {
@@ -35,8 +35,8 @@ func arguments(text string) amqp091.Table {
 	return args
 }
 
-// TestIntegrationDeclarations: what we declare under any options is what Python declared under the same, for the
-// broker too: declaring it once more with Python's flags is no mismatch.
+// TestIntegrationDeclarations checks that for each recorded option set, redeclaring this transport's queues and
+// exchanges with Python's flags causes no mismatch.
 func TestIntegrationDeclarations(t *testing.T) {
 	var file struct {
 		Cases []struct {
@@ -61,29 +61,29 @@ func TestIntegrationDeclarations(t *testing.T) {
 					must(t, o.Set(name, value))
 				}
 			}
-			o.Hostname, o.ProcessName = "check"+wire.NewID()[:8], "test" // keeps queue manager's names apart
+			o.Hostname, o.ProcessName = "check"+wire.NewID()[:8], "test" // makes managed queue names unique
 			t.Cleanup(func() { os.Remove("/dev/shm/" + o.Hostname + "_test_qmanager_go") })
-			tr, exchange := transport(t, o)
+			tr, exchange := newTransport(t, o)
 			topic := "check-" + wire.NewID()[:12]
-			r, stop := listening(t, tr, rpc.Source{Topic: topic, Server: "h"})
-			replies, stopReplies := listening(t, tr, rpc.Source{ReplyQueue: "reply_" + topic})
+			r, stop := startListener(t, tr, rpc.Source{Topic: topic, Server: "h"})
+			replies, stopReplies := startListener(t, tr, rpc.Source{ReplyQueue: "reply_" + topic})
 			if !<-r.up || !<-replies.up {
 				t.Fatal("not listening")
 			}
-			ch := raw(t)
+			ch := rawChannel(t)
 			for _, x := range c.Exchanges {
 				name := strings.Replace(strings.Replace(x.Name, "t_fanout", topic+"_fanout", 1), "cyborg", exchange, 1)
 				must(t, ch.ExchangeDeclare(name, x.Type, x.Durable == "true", x.AutoDelete == "true", false, false, nil))
 			}
 			for _, q := range c.Queues {
-				name, own := pythonsName(q.Name, topic)
+				name, own := testQueueName(q.Name, topic)
 				if !own {
 					continue // a name with a random part
 				}
-				_, err := ch.QueueDeclare(name, q.Durable == "true", q.AutoDelete == "true", false, false, arguments(q.Arguments))
+				_, err := ch.QueueDeclare(name, q.Durable == "true", q.AutoDelete == "true", false, false, parseArguments(q.Arguments))
 				must(t, err)
-				t.Cleanup(func() { // those of the topic stay, as Python's do
-					if _, err := raw(t).QueueDelete(name, false, false, false); err != nil {
+				t.Cleanup(func() { // topic queues outlive the listener, as in Python
+					if _, err := rawChannel(t).QueueDelete(name, false, false, false); err != nil {
 						t.Error(err)
 					}
 				})
@@ -94,8 +94,8 @@ func TestIntegrationDeclarations(t *testing.T) {
 	}
 }
 
-// pythonsName maps the name of a queue in the recording to ours, false if it has no counterpart of a known name.
-func pythonsName(name, topic string) (string, bool) {
+// testQueueName maps a recorded queue name to this test's queue. It returns false if that name is unpredictable.
+func testQueueName(name, topic string) (string, bool) {
 	switch {
 	case strings.HasPrefix(name, "reply_"):
 		return "reply_" + topic, true
@@ -107,14 +107,14 @@ func pythonsName(name, topic string) (string, bool) {
 	return "", false
 }
 
-// TestIntegrationExchangeOfOtherDurability: the control exchange is used as it is. When it is gone, which a restart
-// of the broker does to one that is not durable, it is declared as the options say.
+// TestIntegrationExchangeOfOtherDurability checks that an existing control exchange is used unchanged. Once it is
+// deleted, as a broker restart does to a non-durable exchange, it is redeclared from the options.
 func TestIntegrationExchangeOfOtherDurability(t *testing.T) {
-	tr, exchange := transportTicking(t, amqp.Options{Durable: true}, time.Second)
-	ch := raw(t)
+	tr, exchange := newTransportWithTick(t, amqp.Options{Durable: true}, time.Second)
+	ch := rawChannel(t)
 	must(t, ch.ExchangeDeclare(exchange, "topic", false, false, false, false, nil))
 	topic := "check-" + wire.NewID()[:12]
-	r, _ := listening(t, tr, rpc.Source{Topic: topic, Server: "h"})
+	r, _ := startListener(t, tr, rpc.Source{Topic: topic, Server: "h"})
 	if !<-r.up {
 		t.Fatal("not listening")
 	}
@@ -134,16 +134,17 @@ func TestIntegrationExchangeOfOtherDurability(t *testing.T) {
 	cleanTopic(t, topic)
 }
 
-// TestIntegrationQueueMismatch: reported with object, values and option, tried again in peace, never up.
+// TestIntegrationQueueMismatch checks that a mismatch is reported with the object, values and option, and that the
+// listener does not start.
 func TestIntegrationQueueMismatch(t *testing.T) {
-	tr, exchange := transport(t, amqp.Options{Quorum: true})
+	tr, exchange := newTransport(t, amqp.Options{Quorum: true})
 	topic := "check-" + wire.NewID()[:12]
-	ch := raw(t)
+	ch := rawChannel(t)
 	must(t, ch.ExchangeDeclare(exchange, "topic", true, false, false, false, nil))
 	_, err := ch.QueueDeclare(topic, true, false, false, false, nil)
 	must(t, err)
 	defer ch.QueueDelete(topic, false, false, false)
-	r, stop := listening(t, tr, rpc.Source{Topic: topic, Server: "h"})
+	r, stop := startListener(t, tr, rpc.Source{Topic: topic, Server: "h"})
 	var mismatch *amqp.MismatchError
 	deadline := time.Now().Add(20 * time.Second)
 	for !errors.As(linkError(tr, topic), &mismatch) {
@@ -157,27 +158,27 @@ func TestIntegrationQueueMismatch(t *testing.T) {
 	}
 	stop()
 	if len(r.up) > 0 && <-r.up {
-		t.Error("it listened all the same")
+		t.Error("the listener started despite the mismatch")
 	}
 }
 
-// answeredAt is a transport with a reply queue of a known name.
-type answeredAt struct {
+// fixedReplyQueue is a transport with a reply queue of a known name.
+type fixedReplyQueue struct {
 	*amqp.Transport
 	queue string
 }
 
-func (n answeredAt) NewReplyQueue() string { return n.queue }
+func (n fixedReplyQueue) NewReplyQueue() string { return n.queue }
 
-// TestIntegrationReplyQueueMismatch: a call that can get no reply says why.
+// TestIntegrationReplyQueueMismatch checks that a call's timeout error names a mismatched reply queue.
 func TestIntegrationReplyQueueMismatch(t *testing.T) {
-	tr, _ := transport(t, amqp.Options{})
+	tr, _ := newTransport(t, amqp.Options{})
 	queue := "reply_" + wire.NewID()
-	ch := raw(t)
+	ch := rawChannel(t)
 	_, err := ch.QueueDeclare(queue, true, false, false, false, amqp091.Table{"x-max-length": 1})
 	must(t, err)
 	defer ch.QueueDelete(queue, false, false, false)
-	client := rpc.NewClient(answeredAt{tr, queue}, rpc.ClientConfig{Timeout: 3 * time.Second})
+	client := rpc.NewClient(fixedReplyQueue{tr, queue}, rpc.ClientConfig{Timeout: 3 * time.Second})
 	defer client.Close(t.Context())
 	_, err = rpc.NewMethod[struct{}, string]("ping", "1.0").Call(t.Context(), rpc.Remote{Client: client, Target: rpc.Target{Topic: "t"}}, struct{}{})
 	var mismatch *amqp.MismatchError
@@ -195,14 +196,13 @@ func linkError(tr *amqp.Transport, name string) error {
 	return nil
 }
 
-// TestIntegrationFanoutMismatch: a topic's fanout exchange that is there with other properties fails the casts to it,
-// with object, values and option, and holds up no other message, not even for a reconnect; once it is deleted the
-// casts work.
+// TestIntegrationFanoutMismatch checks that a mismatched fanout exchange fails casts to it with a descriptive error,
+// without delaying other messages or causing a reconnect. Casts work once the exchange is deleted.
 func TestIntegrationFanoutMismatch(t *testing.T) {
 	var mismatches, lost atomic.Int32
-	topic, ch := "check-"+wire.NewID()[:12], raw(t)
+	topic, ch := "check-"+wire.NewID()[:12], rawChannel(t)
 	tr, err := amqp.Open(amqp.Config{
-		URL: broker(t), ControlExchange: topic, OpTimeout: 5 * time.Second,
+		URL: brokerURL(t), ControlExchange: topic, OpTimeout: 5 * time.Second,
 		Observe: func(e rpc.Event) {
 			switch e.Kind {
 			case rpc.EventMismatch:

@@ -2,15 +2,15 @@ package amqp
 
 import "fmt"
 
-// stuckAfter is how often a queue must fail to be declared to count as stuck.
+// stuckAfter is the number of consecutive failed declarations after which a queue is considered stuck.
 const stuckAfter = 2
 
-// declare makes sure that everything is there, again while the listener consumes: nobody is told that an exchange or
-// a binding was deleted, nor that the broker has given up a queue. Shared queues are left alone then, because another
-// service may want them with other properties by now.
-func (k *consumer) declare(again bool) error {
+// declareAll declares the listener's exchanges, queues and bindings. It is repeated periodically with again set,
+// because the broker does not announce a deleted exchange or binding or a crashed queue. Repeats skip shared queues,
+// which another service may now declare with different properties.
+func (k *consumer) declareAll(again bool) error {
 	for _, q := range k.queues {
-		if err := k.unstick(q); err != nil {
+		if err := k.deleteIfStuck(q); err != nil {
 			return err
 		}
 		if err := k.declareExchange(q); err != nil {
@@ -21,7 +21,7 @@ func (k *consumer) declare(again bool) error {
 				return err
 			}
 		}
-		if err := k.bind(q); err != nil {
+		if err := k.bindQueue(q); err != nil {
 			return err
 		}
 	}
@@ -39,24 +39,24 @@ func (k *consumer) declareExchange(q queue) error {
 }
 
 func (k *consumer) declareQueue(q queue) error {
-	_, err := k.conn.channel.QueueDeclare(q.Name, k.durable(q), q.AutoDelete, false, false, q.Arguments)
+	_, err := k.conn.channel.QueueDeclare(q.Name, k.isDurable(q), q.AutoDelete, false, false, q.Arguments)
 	if err == nil {
 		delete(k.failed, q.Name)
 		return nil
 	}
-	if other := k.redeclare(q, err); other != nil {
+	if other := k.flipDurability(q, err); other != nil {
 		return other
 	}
 	switch {
-	case refusesTransient(err):
-		return &TransientQueueError{Queue: q.Name, Options: k.link.config.Options.againstTransience(), Err: err}
+	case isTransientQueueRefusal(err):
+		return &TransientQueueError{Queue: q.Name, Options: k.link.config.Options.missingDurabilityOptions(), Err: err}
 	case asMismatch(err) == nil:
 		k.failed[q.Name]++
 	}
 	return fmt.Errorf("declare queue %s: %w", q.Name, err)
 }
 
-func (k *consumer) bind(q queue) error {
+func (k *consumer) bindQueue(q queue) error {
 	if q.Exchange == nil {
 		return nil
 	}
@@ -66,11 +66,10 @@ func (k *consumer) bind(q queue) error {
 	return nil
 }
 
-// unstick deletes a queue of this listener alone that could not be declared. One on a node that does not answer, or
-// whose process the broker has given up, can only be made anew after that, and the listener would be deaf until
-// somebody does it. A quorum queue has other nodes and comes back. See
-// https://bugs.launchpad.net/oslo.messaging/+bug/2068630.
-func (k *consumer) unstick(q queue) error {
+// deleteIfStuck deletes a private queue that repeatedly could not be declared. A queue that has crashed or is on an
+// unresponsive node must be deleted before it can be recreated; until then the listener receives nothing. Quorum queues
+// are replicated and recover by themselves. See https://bugs.launchpad.net/oslo.messaging/+bug/2068630.
+func (k *consumer) deleteIfStuck(q queue) error {
 	if !q.Owned || q.Durable || k.failed[q.Name] < stuckAfter {
 		return nil
 	}

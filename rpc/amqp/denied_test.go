@@ -16,19 +16,19 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/amqp"
 )
 
-// TestIntegrationNoPermissionToWrite: messages to an exchange that the user may not write to fail with the reason,
-// those that may be sent again too, and do not hold up the others.
+// TestIntegrationNoPermissionToWrite checks that messages to a forbidden exchange fail with an AccessError, even if
+// they allow resending, and do not block other messages.
 func TestIntegrationNoPermissionToWrite(t *testing.T) {
 	n := startNode(t)
 	n.ctl("add_user", "mute", "mute")
 	n.ctl("set_permissions", "mute", ".*", "^open$", ".*")
-	var log bytes.Buffer // written by the publisher's goroutine, which has ended when it is read
+	var log bytes.Buffer // read only after the publisher has stopped
 	tr, err := amqp.Open(amqp.Config{
-		URL: strings.Replace(n.oslo(n.address()), "guest:guest", "mute:mute", 1), ControlExchange: "shut", OpTimeout: 5 * time.Second,
+		URL: strings.Replace(n.transportURL(n.address()), "guest:guest", "mute:mute", 1), ControlExchange: "shut", OpTimeout: 5 * time.Second,
 		Logger: slog.New(slog.NewTextHandler(&log, nil)),
 	})
 	must(t, err)
-	n.channel(func(ch *amqp091.Channel) error {
+	n.withChannel(func(ch *amqp091.Channel) error {
 		_, err := ch.QueueDeclare("reply_x", false, false, false, false, nil)
 		return err
 	})
@@ -52,16 +52,16 @@ func TestIntegrationNoPermissionToWrite(t *testing.T) {
 	}
 }
 
-// TestIntegrationExchangeVanished: a message that meets a missing exchange was certainly not delivered. It is sent
-// again, once the exchange is declared, and then has no queue to go to.
+// TestIntegrationExchangeVanished checks that a message to a deleted exchange is resent after the exchange is
+// redeclared. It then fails as undeliverable, because no queue is bound.
 func TestIntegrationExchangeVanished(t *testing.T) {
-	tr, control := transport(t, amqp.Options{})
-	ch := raw(t)
+	tr, control := newTransport(t, amqp.Options{})
+	ch := rawChannel(t)
 	other := control + "-other"
-	t.Cleanup(func() { must(t, raw(t).ExchangeDelete(other, false, false)) })
+	t.Cleanup(func() { must(t, rawChannel(t).ExchangeDelete(other, false, false)) })
 	for range 2 {
 		for _, exchange := range []string{control, other} {
-			for range 2 { // the first declares it
+			for range 2 { // the first send declares the exchange
 				m := rpc.Message{To: rpc.Address{Exchange: exchange, Topic: "t"}, Body: []byte("{}")}
 				start := time.Now()
 				if err := sendTo(t, tr, m); !errors.Is(err, rpc.ErrUndeliverable) {

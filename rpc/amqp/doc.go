@@ -1,5 +1,6 @@
-// Package amqp carries rpc over RabbitMQ, byte for byte as oslo.messaging's rabbit driver does, so that Go and Python
-// services share one bus in any mix. Contract: oslo.messaging 18.3; 14.0 and 16.1 interoperate.
+// Package amqp is the RabbitMQ transport for package rpc. It matches oslo.messaging's rabbit driver byte for byte, so
+// Go and Python services can share a broker in any mix. It follows oslo.messaging 18.3 and also works with 14.0 and
+// 16.1.
 //
 // # Use
 //
@@ -7,24 +8,24 @@
 //	defer t.Close(ctx)
 //	client := rpc.NewClient(t, rpc.ClientConfig{})
 //
-// [Open] validates and starts nothing; the first Send or Listen connects. [Config] and [Options] say what can be
-// chosen; options have the names and defaults of [oslo_messaging_rabbit] and may also stand in the query of the URL.
+// [Open] only validates the configuration; the first Send or Listen connects. See [Config] and [Options] for the
+// settings. Options have the names and defaults of [oslo_messaging_rabbit] and can also be set in the URL's query.
 //
 // # Connections
 //
-// A link is one connection with one channel and one job: one for publishing, one for the replies, one for each
-// server. A connection is the unit of failure: any error, cancelled consumer or refused declaration ends the session,
-// and the link opens another, declares everything again under the same names and goes on. It never gives up.
-// [Transport.Health] tells the state of each link; what an operator must change (credentials, a mismatching queue) is
-// logged once per change.
+// A link is a connection with one channel and one purpose. There is one link for publishing, one for replies and one
+// for each server. Any error, cancelled consumer or refused declaration closes the connection. The link then reconnects
+// and redeclares everything under the same names, retrying indefinitely. [Transport.Health] returns the state of each
+// link. Errors that need an operator, such as bad credentials or a mismatched queue, are logged when they change and at
+// the interval [Config.Remind].
 //
-// # What a lost connection means
+// # Lost connections
 //
-// A message whose publish did not complete is sent first on the next connection. One that was written but not
-// confirmed is sent again only if [rpc.Message] says that it may, or if the broker lost the exchange before;
-// otherwise its sender is told [rpc.ErrUnconfirmed]. Messages to an exchange that the user may not write to fail with
-// [AccessError]. While the broker is short of memory or disk nothing is taken from the outbox. Messages that wait
-// together are written together; a message held back for the others counts as written.
+// A message whose publish did not complete is sent first on the next connection. A message that was written but not
+// confirmed is resent only if [rpc.Message] allows it or the exchange was missing; otherwise it fails with
+// [rpc.ErrUnconfirmed]. Messages to an exchange that the user may not write to fail with [AccessError]. Publishing
+// pauses while the broker is low on memory or disk. Queued messages are written in batches, and a message buffered for
+// a batch is treated as written.
 //
 // # Concurrency
 //

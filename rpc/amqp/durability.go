@@ -2,42 +2,43 @@ package amqp
 
 import "fmt"
 
-// durable is how to declare a queue: as the options say, but without durability where the control exchange has none
-// on the broker, as oslo.messaging does, or else the two could not share the queue; and the other way round after
-// [consumer.redeclare].
-func (k *consumer) durable(q queue) bool {
+// isDurable reports whether to declare q as durable. It follows the options unless the existing control exchange is not
+// durable. oslo.messaging then declares non-durable queues, and this transport must match to share them.
+// [consumer.flipDurability] inverts the result.
+func (k *consumer) isDurable(q queue) bool {
 	wanted := q.Durable && (hasType(q) || !k.link.volatile)
-	return wanted != k.other[q.Name]
+	return wanted != k.flipped[q.Name]
 }
 
-// hasType reports a quorum queue or a stream. These are always durable.
+// hasType reports whether q is a quorum queue or a stream. These are always durable.
 func hasType(q queue) bool {
 	_, typed := q.Arguments["x-queue-type"]
 	return typed
 }
 
-// redeclare gives the error that ends this session so that the next one declares a refused queue with the other
-// durability: if it is on the broker so, or if only the exchange made it a transient one, which the broker does not
-// admit. Otherwise, and after that, it gives nil.
-func (k *consumer) redeclare(q queue, err error) error {
+// flipDurability handles a refused queue declaration that may succeed with the opposite durability: either the queue
+// already exists that way, or it was non-durable only to match the exchange and the broker forbids that. It returns an
+// error that ends the session, so that the next session retries. It returns nil if flipping cannot help or was already
+// tried.
+func (k *consumer) flipDurability(q queue, err error) error {
 	mismatch := asMismatch(err)
-	helps := mismatch != nil && mismatch.Field == "durable" || refusesTransient(err) && q.Durable
-	if k.other[q.Name] || q.Owned || hasType(q) || !helps {
-		delete(k.other, q.Name)
+	helps := mismatch != nil && mismatch.Field == "durable" || isTransientQueueRefusal(err) && q.Durable
+	if k.flipped[q.Name] || q.Owned || hasType(q) || !helps {
+		delete(k.flipped, q.Name)
 		return nil
 	}
-	durable := !k.durable(q)
-	k.other[q.Name] = true
+	durable := !k.isDurable(q)
+	k.flipped[q.Name] = true
 	return &durabilityError{queue: q.Name, durable: durable, err: err}
 }
 
-// durabilityError ends a session whose successor declares a queue with the other durability.
+// durabilityError ends a session so that the next one declares a queue with the opposite durability.
 type durabilityError struct {
 	queue   string
-	durable bool // how it is declared next
+	durable bool // durability for the next declaration
 	err     error
 }
 
 func (e *durabilityError) Error() string {
-	return fmt.Sprintf("queue '%s' is used with durable %t: %v", e.queue, e.durable, e.err)
+	return fmt.Sprintf("queue '%s' will be declared with durable %t: %v", e.queue, e.durable, e.err)
 }

@@ -14,20 +14,20 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// TestIntegrationDurabilityAsFound: a control exchange without durability is used with queues without it, as
-// oslo.messaging does, whatever the options say. A queue that is there already is used as it is, and where the broker
-// admits no transient ones they are durable.
-func TestIntegrationDurabilityAsFound(t *testing.T) {
+// TestIntegrationDurabilityFollowsBroker checks how queue durability adapts to the broker. As in oslo.messaging, a
+// non-durable control exchange implies non-durable queues. An existing queue is used unchanged, and queues are durable
+// if the broker forbids transient ones.
+func TestIntegrationDurabilityFollowsBroker(t *testing.T) {
 	durable := amqp.Options{Durable: true}
 	quorum := amqp091.Table{"x-queue-type": "quorum"}
 	for name, c := range map[string]struct {
 		options   amqp.Options
-		exchange  bool          // durable, on the broker
-		queue     string        // on the broker before the service starts: "", "durable" or "transient"
-		modern    bool          // the broker is as RabbitMQ 4.3
-		want      bool          // durability of the queues of topic and server
-		wantTopic bool          // of the topic's own
-		arguments amqp091.Table // of both
+		exchange  bool          // the existing exchange is durable
+		queue     string        // the existing topic queue: "", "durable" or "transient"
+		modern    bool          // the broker behaves like RabbitMQ 4.3
+		want      bool          // expected durability of the server queue
+		wantTopic bool          // expected durability of the topic queue
+		arguments amqp091.Table // expected arguments of both queues
 	}{
 		"volatile exchange":                     {durable, false, "", false, false, false, nil},
 		"volatile exchange, quorum queues":      {amqp.Options{Quorum: true}, false, "", false, true, true, quorum},
@@ -40,19 +40,19 @@ func TestIntegrationDurabilityAsFound(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			topic, ch, log := "check-"+wire.NewID()[:12], raw(t), &lines{}
+			topic, ch, log := "check-"+wire.NewID()[:12], rawChannel(t), &logBuffer{}
 			must(t, ch.ExchangeDeclare(topic, "topic", c.exchange, false, false, false, nil))
 			if c.queue != "" {
 				_, err := ch.QueueDeclare(topic, c.queue == "durable", false, false, false, nil)
 				must(t, err)
 			}
-			url := broker(t)
+			url := brokerURL(t)
 			if c.modern {
-				url = newModern(t)
+				url = startRabbit43Proxy(t)
 			}
 			tr, err := amqp.Open(amqp.Config{URL: url, ControlExchange: topic, Options: c.options, Logger: slog.New(slog.NewTextHandler(log, nil))})
 			must(t, err)
-			r, stop := listening(t, tr, rpc.Source{Topic: topic, Server: "h"})
+			r, stop := startListener(t, tr, rpc.Source{Topic: topic, Server: "h"})
 			start := time.Now()
 			if !<-r.up {
 				t.Fatal("not listening")
@@ -70,7 +70,7 @@ func TestIntegrationDurabilityAsFound(t *testing.T) {
 			must(t, err)
 			stop()
 			must(t, tr.Close(context.WithoutCancel(t.Context())))
-			if wrong := log.with("level=ERROR"); len(wrong) > 0 {
+			if wrong := log.linesWith("level=ERROR"); len(wrong) > 0 {
 				t.Errorf("the log says\n%s", strings.Join(wrong, ""))
 			}
 			for _, queue := range []string{topic, topic + ".h"} {

@@ -24,7 +24,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/amqp"
 )
 
-// authority issues certificates, each with its key in files of one directory.
+// authority is a test CA that writes certificates and keys to a directory.
 type authority struct {
 	t    *testing.T
 	dir  string
@@ -73,7 +73,7 @@ func (a *authority) leaf(name string, serial int64) {
 
 func (a *authority) file(name string) string { return filepath.Join(a.dir, name) }
 
-// secureNode is a node that takes TLS connections with certificates of the authority, and log-ins with them.
+// secureNode starts a node that accepts TLS connections and logins with the authority's certificates.
 func secureNode(t *testing.T, a *authority) (n *node, address string) {
 	t.Helper()
 	address = fmt.Sprintf("127.0.0.1:%d", freePort(t))
@@ -89,8 +89,8 @@ func secureNode(t *testing.T, a *authority) (n *node, address string) {
 	return n, address
 }
 
-// TestIntegrationExternalLogin: with rabbit_login_method = EXTERNAL the user is who the certificate says, and needs no
-// password; who has no certificate, or one that is nobody's, is told what to mend.
+// TestIntegrationExternalLogin checks that rabbit_login_method = EXTERNAL logs in as the certificate's user without a
+// password, and that a missing or unknown certificate produces a helpful error.
 func TestIntegrationExternalLogin(t *testing.T) {
 	a := newAuthority(t)
 	for i, name := range []string{"broker", "cyborg", "stranger"} {
@@ -106,11 +106,11 @@ func TestIntegrationExternalLogin(t *testing.T) {
 	}
 	t.Run("call", func(t *testing.T) {
 		n.t = t
-		tr := open(t, url("cyborg"))
+		tr := openTransport(t, url("cyborg"))
 		ep := rpc.NewEndpoint("", "1.0")
 		ping := rpc.NewMethod[struct{}, string]("ping", "1.0")
 		ping.Handle(ep, func(context.Context, struct{}) (string, error) { return "pong", nil })
-		stop := serving(t, tr, "external", ep)
+		stop := startServer(t, tr, "external", ep)
 		client := rpc.NewClient(tr, rpc.ClientConfig{Timeout: 10 * time.Second})
 		if got, err := ping.Call(t.Context(), rpc.Remote{Client: client, Target: rpc.Target{Topic: "external"}}, struct{}{}); err != nil || got != "pong" {
 			t.Errorf("%q, %v", got, err)
@@ -127,13 +127,13 @@ func TestIntegrationExternalLogin(t *testing.T) {
 		must(t, client.Close(t.Context()))
 		stop()
 	})
-	for name, certificate := range map[string]string{"a certificate of nobody": "stranger", "no certificate": ""} {
+	for name, certificate := range map[string]string{"unknown user": "stranger", "no certificate": ""} {
 		t.Run(name, func(t *testing.T) {
 			tr, err := amqp.Open(amqp.Config{URL: url(certificate), ControlExchange: "external", OpTimeout: 6 * time.Second})
 			must(t, err)
 			done := make(chan error, 1)
 			tr.Send(t.Context(), rpc.Message{To: rpc.Address{Topic: "external", Fanout: true}, Body: []byte("{}")}, func(err error) { done <- err })
-			until(t, 15*time.Second, "the refusal", func() bool { return strings.Contains(fmt.Sprint(tr.Impediment()), "refuses") })
+			waitUntil(t, 15*time.Second, "the refusal", func() bool { return strings.Contains(fmt.Sprint(tr.Impediment()), "refuses") })
 			impediment := fmt.Sprint(tr.Impediment())
 			must(t, tr.Close(t.Context()))
 			if err := <-done; !errors.Is(err, rpc.ErrClosed) {

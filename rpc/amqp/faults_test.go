@@ -56,7 +56,7 @@ func newRig(t *testing.T, n *node, routeWait time.Duration, hosts ...string) *ri
 	}
 	open := func() *amqp.Transport {
 		tr, err := amqp.Open(amqp.Config{
-			URL: n.oslo(append([]string(nil), hosts...)...), ControlExchange: faultExchange, OpTimeout: 3 * time.Second, Tick: 2 * time.Second,
+			URL: n.transportURL(append([]string(nil), hosts...)...), ControlExchange: faultExchange, OpTimeout: 3 * time.Second, Tick: 2 * time.Second,
 			Options: amqp.Options{Heartbeat: heartbeat, RetryInterval: time.Second},
 		})
 		if err != nil {
@@ -109,7 +109,7 @@ func newRig(t *testing.T, n *node, routeWait time.Duration, hosts ...string) *ri
 		r.relay.close()
 	})
 	t.Cleanup(r.stop)
-	until(t, 20*time.Second, "the server to listen", func() bool { return r.ready.Load() > 0 })
+	waitUntil(t, 20*time.Second, "the server to listen", func() bool { return r.ready.Load() > 0 })
 	r.mustCall()
 	return r
 }
@@ -124,10 +124,10 @@ func (r *rig) mustCall() {
 	}
 }
 
-// outcome counts what 1,000 calls came to.
+// outcome counts the results of the calls in one load run.
 type outcome struct {
 	calls                                                int64
-	ok, timeout, undeliverable, other, wrong, late, slow atomic.Int64 // slow: undeliverable, but not at once
+	ok, timeout, undeliverable, other, wrong, late, slow atomic.Int64 // slow counts undeliverable calls that took over a second
 	first                                                sync.Map
 }
 
@@ -138,8 +138,8 @@ func (o *outcome) String() string {
 		o.ok.Load(), o.timeout.Load(), o.undeliverable.Load(), o.slow.Load(), o.other.Load(), o.wrong.Load(), o.late.Load(), strings.Join(others, "; "))
 }
 
-// load keeps 1,000 calls in flight over 1.5 s while fault happens and waits for all.
-func (r *rig) load(m *rpc.Method[echoArgs, string], fault func()) *outcome {
+// runLoad starts 1,000 calls (100 with -short) over 1.5 s, injects the fault meanwhile and waits for all calls.
+func (r *rig) runLoad(m *rpc.Method[echoArgs, string], fault func()) *outcome {
 	calls := 1000
 	if testing.Short() {
 		calls = 100
@@ -154,7 +154,7 @@ func (r *rig) load(m *rpc.Method[echoArgs, string], fault func()) *outcome {
 			if i == calls/3 {
 				close(started)
 			}
-			r.one(m, o, i)
+			r.callAndCount(m, o, i)
 		})
 	}
 	<-started
@@ -163,7 +163,7 @@ func (r *rig) load(m *rpc.Method[echoArgs, string], fault func()) *outcome {
 	return o
 }
 
-func (r *rig) one(m *rpc.Method[echoArgs, string], o *outcome, i int) {
+func (r *rig) callAndCount(m *rpc.Method[echoArgs, string], o *outcome, i int) {
 	nonce, begin := fmt.Sprintf("nonce-%d", i), time.Now()
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
@@ -191,18 +191,17 @@ func (r *rig) one(m *rpc.Method[echoArgs, string], o *outcome, i int) {
 	}
 }
 
-// fault is one row of the table: what is broken and whether every idempotent call has to survive it.
+// fault describes one injected fault and the call failures that it may cause.
 type fault struct {
 	name    string
 	breakIt func(t *testing.T, r *rig)
-	// losesQueues: queues or exchanges were deleted, so calls may fail, but only at once and as undeliverable, save
-	// the few that were in a queue, or of which the broker does not say that they were not.
+	// losesQueues means that the fault deletes queues or exchanges. Calls may then fail immediately as undeliverable. A
+	// few may time out because they were already queued or unconfirmed.
 	losesQueues bool
-	// unsure is how many calls in a hundred may fail whose method must not run twice, because the broker had not
-	// confirmed them or lost them afterwards.
-	unsure int64
-	// routeWait is what the client waits for a topic's queue. A broker that stops loses the queues, and the server is
-	// back with its second or third try to reconnect.
+	// maxFailedPercent is the percentage of non-idempotent calls that may fail because they were unconfirmed or lost.
+	maxFailedPercent int64
+	// routeWait is the client's RouteWait. A stopped broker loses its queues, and the server needs two or three
+	// attempts to reconnect.
 	routeWait time.Duration
 }
 
@@ -210,13 +209,13 @@ func pause(d time.Duration) { <-time.NewTimer(d).C }
 
 func faults() []fault {
 	return []fault{
-		{name: "all connections closed three times", unsure: 10, breakIt: func(_ *testing.T, r *rig) {
+		{name: "all connections closed three times", maxFailedPercent: 10, breakIt: func(_ *testing.T, r *rig) {
 			for range 3 {
 				r.node.ctl("close_all_connections", "test")
 				pause(300 * time.Millisecond)
 			}
 		}},
-		{name: "broker application stopped and started", unsure: 20, routeWait: 15 * time.Second, breakIt: func(_ *testing.T, r *rig) {
+		{name: "broker application stopped and started", maxFailedPercent: 20, routeWait: 15 * time.Second, breakIt: func(_ *testing.T, r *rig) {
 			r.node.ctl("stop_app")
 			pause(time.Second)
 			r.node.ctl("start_app")
@@ -232,15 +231,15 @@ func faults() []fault {
 			}
 		}},
 		{name: "exchange deleted", losesQueues: true, breakIt: func(_ *testing.T, r *rig) {
-			r.node.channel(func(ch *amqp091.Channel) error { return ch.ExchangeDelete(faultExchange, false, false) })
+			r.node.withChannel(func(ch *amqp091.Channel) error { return ch.ExchangeDelete(faultExchange, false, false) })
 		}},
-		{name: "TCP cut five times", unsure: 20, breakIt: func(_ *testing.T, r *rig) {
+		{name: "TCP cut five times", maxFailedPercent: 20, breakIt: func(_ *testing.T, r *rig) {
 			for range 5 {
 				r.relay.cut()
 				pause(250 * time.Millisecond)
 			}
 		}},
-		{name: "network frozen for 12 s", unsure: 75, breakIt: func(_ *testing.T, r *rig) {
+		{name: "network frozen for 12 s", maxFailedPercent: 75, breakIt: func(_ *testing.T, r *rig) {
 			r.relay.freeze()
 			pause(12 * time.Second)
 			r.relay.thaw()
@@ -264,35 +263,35 @@ func TestIntegrationFaults(t *testing.T) {
 				methods = methods[:1]
 			}
 			for _, m := range methods {
-				n.settle(t, &before, &goroutines)
+				n.checkNoLeaks(t, &before, &goroutines)
 				r := newRig(t, n, f.routeWait)
-				o := r.load(m, func() { f.breakIt(t, r) })
+				o := r.runLoad(m, func() { f.breakIt(t, r) })
 				fmt.Printf("faults: %s, %s: %s\n", f.name, m.Name(), o)
-				f.judge(t, m, o)
-				r.recovers(f.losesQueues)
+				f.checkOutcome(t, m, o)
+				r.checkRecovery(f.losesQueues)
 				r.stop()
-				n.settle(t, &before, &goroutines)
+				n.checkNoLeaks(t, &before, &goroutines)
 			}
 		})
 	}
 }
 
-func (f fault) judge(t *testing.T, m *rpc.Method[echoArgs, string], o *outcome) {
+func (f fault) checkOutcome(t *testing.T, m *rpc.Method[echoArgs, string], o *outcome) {
 	t.Helper()
 	if o.late.Load() > 0 || o.wrong.Load() > 0 || o.other.Load() > 0 {
 		t.Errorf("%s: %s", m.Name(), o)
 	}
 	allowed := int64(0)
 	if m == echoOnce {
-		allowed = o.calls * f.unsure / 100
+		allowed = o.calls * f.maxFailedPercent / 100
 	}
 	if !f.losesQueues && o.timeout.Load()+o.undeliverable.Load() > allowed {
 		t.Errorf("more than %d calls failed: %s", allowed, o)
 	}
 	share := int64(100)
 	if m != echo {
-		// Of what was written and not confirmed when the broker closed the channel nobody knows whether it runs:
-		// those calls wait for their answers. A busy machine writes more before it reads of the closing.
+		// Calls that were unconfirmed when the broker closed the channel have an unknown outcome, so they wait until
+		// their timeout. A busy machine writes more of them before it notices the close.
 		share = 10
 	}
 	if f.losesQueues && (o.slow.Load() > 0 || o.timeout.Load() > max(2, o.calls/share)) {
@@ -300,8 +299,8 @@ func (f fault) judge(t *testing.T, m *rpc.Method[echoArgs, string], o *outcome) 
 	}
 }
 
-// recovers makes the next call work; bindings that were deleted come back with the next tick.
-func (r *rig) recovers(patient bool) {
+// checkRecovery checks that calls work again. If patient is set, it first waits for deleted bindings to be redeclared.
+func (r *rig) checkRecovery(patient bool) {
 	r.t.Helper()
 	if patient {
 		r.answersWithin(10 * time.Second)
@@ -312,7 +311,7 @@ func (r *rig) recovers(patient bool) {
 // answersWithin waits for the first call that succeeds.
 func (r *rig) answersWithin(limit time.Duration) {
 	r.t.Helper()
-	until(r.t, limit, "calls to work again", func() bool {
+	waitUntil(r.t, limit, "calls to work again", func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		defer cancel()
 		_, err := echo.Call(ctx, r.remote, echoArgs{Nonce: "again"})
@@ -320,8 +319,8 @@ func (r *rig) answersWithin(limit time.Duration) {
 	})
 }
 
-// settle compares broker lists and goroutines with those before the rig; the first call records them.
-func (n *node) settle(t *testing.T, before *string, goroutines *int) {
+// checkNoLeaks compares broker resources and the goroutine count with a baseline, which the first call records.
+func (n *node) checkNoLeaks(t *testing.T, before *string, goroutines *int) {
 	t.Helper()
 	forget := func(lists string) string { // the shared queues stay, without a consumer, as oslo.messaging's do
 		var kept []string
@@ -333,14 +332,14 @@ func (n *node) settle(t *testing.T, before *string, goroutines *int) {
 		return strings.Join(kept, "\n")
 	}
 	if *goroutines == 0 {
-		*before, *goroutines = forget(n.lists()), runtime.NumGoroutine()
+		*before, *goroutines = forget(n.listResources()), runtime.NumGoroutine()
 		return
 	}
 	var now string
 	count := 0
 	deadline := time.Now().Add(15 * time.Second)
 	for {
-		now, count = forget(n.lists()), runtime.NumGoroutine()
+		now, count = forget(n.listResources()), runtime.NumGoroutine()
 		if now == *before && count <= *goroutines+2 || time.Now().After(deadline) {
 			break
 		}
@@ -354,19 +353,19 @@ func (n *node) settle(t *testing.T, before *string, goroutines *int) {
 	}
 }
 
-// alone runs a test on a node that nobody else uses, and checks that it leaves nothing there or here.
-func alone(t *testing.T, test func(n *node)) {
+// withPrivateNode runs test on its own broker node and checks for leaked broker resources and goroutines.
+func withPrivateNode(t *testing.T, test func(n *node)) {
 	n := startNode(t)
 	before, goroutines := "", 0
-	n.settle(t, &before, &goroutines)
+	n.checkNoLeaks(t, &before, &goroutines)
 	test(n)
-	n.settle(t, &before, &goroutines)
+	n.checkNoLeaks(t, &before, &goroutines)
 }
 
 func TestIntegrationTwoHostsFirstDown(t *testing.T) {
-	alone(t, func(n *node) {
+	withPrivateNode(t, func(n *node) {
 		dead := fmt.Sprintf("127.0.0.1:%d", freePort(t))
-		for range 3 { // each of the four connections begins with either host
+		for range 3 { // each of the four connections picks its first host at random
 			r := newRig(t, n, 0, dead, n.address())
 			r.mustCall()
 			r.stop()
@@ -375,7 +374,7 @@ func TestIntegrationTwoHostsFirstDown(t *testing.T) {
 }
 
 func TestIntegrationLargeMessage(t *testing.T) {
-	alone(t, func(n *node) {
+	withPrivateNode(t, func(n *node) {
 		r := newRig(t, n, 0)
 		ctx, cancel := context.WithTimeout(t.Context(), callTimeout)
 		defer cancel()
@@ -389,7 +388,7 @@ func TestIntegrationLargeMessage(t *testing.T) {
 }
 
 func TestIntegrationHandlerOutlastsHeartbeats(t *testing.T) {
-	alone(t, func(n *node) {
+	withPrivateNode(t, func(n *node) {
 		r := newRig(t, n, 0)
 		got, err := echo.Call(t.Context(), r.remote, echoArgs{Nonce: "slow", Delay: int(3 * heartbeat / time.Millisecond)})
 		if err != nil || got != "slow" {

@@ -10,7 +10,7 @@ import (
 
 // LinkState is the state of one connection, for readiness and metrics.
 type LinkState struct {
-	// Link names the job: "publish", "replies" or "topic.server".
+	// Link is the name of the connection: "publish", "replies" or "topic.server".
 	Link string
 	// State is [StateDialing], [StateUp], [StateBlocked], [StateWaiting] or [StateStopped].
 	State string
@@ -31,7 +31,7 @@ const (
 	StateStopped = "stopped"
 )
 
-// Health tells the state of every link that was started, in the order of their start.
+// Health returns the state of every started link, oldest first.
 func (t *Transport) Health() []LinkState {
 	t.mu.Lock()
 	links := append([]*link(nil), t.links...)
@@ -43,12 +43,12 @@ func (t *Transport) Health() []LinkState {
 	return states
 }
 
-// ReplyImpediment is nil while replies can be received, otherwise the reason why they cannot, such as a
-// [*MismatchError]. It serves [rpc.TimeoutError].
+// ReplyImpediment returns the reason why replies cannot be received, such as a [*MismatchError], or nil if they can. It
+// supplies the cause of an [rpc.TimeoutError].
 func (t *Transport) ReplyImpediment() error { return t.listenImpediment("replies") }
 
-// ListenImpediment is nil while the queues of a source are consumed, otherwise the reason why they are not. It serves
-// [rpc.Start].
+// ListenImpediment returns the reason why the queues of s are not being consumed, or nil if they are. [rpc.Start]
+// includes it in its error.
 func (t *Transport) ListenImpediment(s rpc.Source) error { return t.listenImpediment(linkName(s)) }
 
 func (t *Transport) listenImpediment(link string) error {
@@ -60,7 +60,8 @@ func (t *Transport) listenImpediment(link string) error {
 	return nil
 }
 
-// Impediment is nil while messages can be sent, otherwise the reason why they cannot. It serves [rpc.TimeoutError].
+// Impediment returns the reason why messages cannot be sent, or nil if they can. It supplies the cause of an
+// [rpc.TimeoutError].
 func (t *Transport) Impediment() error {
 	t.mu.Lock()
 	p := t.publisher

@@ -17,7 +17,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// declarationRows are the options that show in declarations. Those of 14.0 are fewer.
+// declarationRows returns the option sets that affect declarations. oslo.messaging 14.0 supports fewer.
 func declarationRows(suite string) []string {
 	rows := []string{"", "amqp_durable_queues=true", "amqp_auto_delete=true", "rabbit_quorum_queue=true", "rabbit_ha_queues=true", "rabbit_quorum_queue=true&rabbit_quorum_delivery_limit=5"}
 	if suite != "bookworm" {
@@ -27,11 +27,11 @@ func declarationRows(suite string) []string {
 	return rows
 }
 
-// TestInteropDeclarationsInEitherOrder: with the same options neither side stands in the other's way, whoever comes
-// first.
+// TestInteropDeclarationsInEitherOrder checks that Go and Python services with the same options can start in either
+// order.
 func TestInteropDeclarationsInEitherOrder(t *testing.T) {
-	url := broker(t)
-	for suite, dir := range generations(t) {
+	url := brokerURL(t)
+	for suite, dir := range pythonPeers(t) {
 		rows := declarationRows(suite)
 		if testing.Short() {
 			rows = rows[:2]
@@ -40,8 +40,8 @@ func TestInteropDeclarationsInEitherOrder(t *testing.T) {
 			for _, first := range []string{"go", "python"} {
 				t.Run(suite+" "+first+" first "+row, func(t *testing.T) {
 					topic := "interop-declare-" + wire.NewID()[:12]
-					t.Cleanup(func() { forget(t, topic) })
-					both := [](func(*testing.T, string, string, string, string)){goListens, pythonListens}
+					t.Cleanup(func() { deleteTopic(t, topic) })
+					both := [](func(*testing.T, string, string, string, string)){startGoListeners, startPythonServer}
 					if first == "python" {
 						slices.Reverse(both)
 					}
@@ -58,9 +58,9 @@ func TestInteropDeclarationsInEitherOrder(t *testing.T) {
 	}
 }
 
-// forget deletes what neither side deletes.
-func forget(t *testing.T, topic string) {
-	ch := raw(t)
+// deleteTopic deletes the queues and the exchange that the servers leave behind.
+func deleteTopic(t *testing.T, topic string) {
+	ch := rawChannel(t)
 	for _, queue := range []string{topic, topic + ".h", topic + "_fanout"} {
 		if _, err := ch.QueueDelete(queue, false, false, false); err != nil {
 			t.Error(err)
@@ -69,13 +69,13 @@ func forget(t *testing.T, topic string) {
 	must(t, ch.ExchangeDelete(topic+"-x", false, false))
 }
 
-// goListens runs a listener and a client of ours until the test ends.
-func goListens(t *testing.T, url, _, topic, exchange string) {
+// startGoListeners runs a server listener and a reply listener until the test ends.
+func startGoListeners(t *testing.T, url, _, topic, exchange string) {
 	tr, err := amqp.Open(amqp.Config{URL: url, ControlExchange: exchange})
 	must(t, err)
 	t.Cleanup(func() { must(t, tr.Close(context.Background())) })
 	for _, s := range []rpc.Source{{Topic: topic, Server: "h"}, {ReplyQueue: tr.NewReplyQueue()}} {
-		r, _ := listening(t, tr, s)
+		r, _ := startListener(t, tr, s)
 		select {
 		case <-r.up:
 		case <-time.After(20 * time.Second):
@@ -85,10 +85,10 @@ func goListens(t *testing.T, url, _, topic, exchange string) {
 	must(t, sendTo(t, tr, rpc.Message{To: rpc.Address{Topic: topic, Fanout: true}, Body: []byte("{}")}))
 }
 
-// pythonListens runs a Python server of the same name until the test ends.
-func pythonListens(t *testing.T, url, dir, topic, exchange string) {
+// startPythonServer runs a Python server with the same server name until the test ends.
+func startPythonServer(t *testing.T, url, dir, topic, exchange string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
-	server := python(ctx, dir, "server", url, exchange, topic, "h")
+	server := pythonCommand(ctx, dir, "server", url, exchange, topic, "h")
 	var stderr bytes.Buffer
 	server.Stderr = &stderr
 	in, err := server.StdinPipe()
@@ -103,7 +103,7 @@ func pythonListens(t *testing.T, url, dir, topic, exchange string) {
 }
 
 func stopPython(closeInput func() error, server *exec.Cmd, cancel func()) {
-	// It ends with its input; how is of no interest any more.
+	// The server exits when its input is closed. Its exit status does not matter.
 	_ = closeInput()
 	_ = server.Wait()
 	cancel()

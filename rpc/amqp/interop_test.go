@@ -27,7 +27,7 @@ import (
 //go:embed testdata/interop/peer.py
 var peerScript string
 
-// notFound is an error of this program that travels as a Python exception and back.
+// notFound is an application error that maps to a Python exception.
 type notFound struct{ Resource, Msg string }
 
 func (e *notFound) Error() string { return e.Resource + " not found" }
@@ -75,8 +75,8 @@ var (
 	labWrong   = rpc.NewMethod[textArgs, any]("echo", "1.0")
 )
 
-// generations are the Python peers by suite of Debian, as .ci/interop names them.
-func generations(t *testing.T) map[string]string {
+// pythonPeers returns the chroots of the Python peers by Debian suite, as set up by .ci/interop.
+func pythonPeers(t *testing.T) map[string]string {
 	t.Helper()
 	found := map[string]string{}
 	for pair := range strings.FieldsSeq(os.Getenv("CYBORG_PEERS")) {
@@ -89,15 +89,15 @@ func generations(t *testing.T) map[string]string {
 	return found
 }
 
-func python(ctx context.Context, dir string, args ...string) *exec.Cmd {
+func pythonCommand(ctx context.Context, dir string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "chroot", append([]string{dir, "python3", "-W", "ignore", "-c", peerScript}, args...)...)
 	cmd.Env = append(os.Environ(), "LC_ALL=C.UTF-8", "OSLO_LOCK_PATH=/tmp") // use_queue_manager wants a lock
 	return cmd
 }
 
 func TestInteropOsloMessaging(t *testing.T) {
-	url := broker(t)
-	for suite, dir := range generations(t) {
+	url := brokerURL(t)
+	for suite, dir := range pythonPeers(t) {
 		version, err := exec.CommandContext(t.Context(), "chroot", dir, "dpkg-query", "-W", "-f", "${Version}", "python3-oslo.messaging").Output()
 		if err != nil {
 			t.Fatalf("%s: %v", suite, err)
@@ -113,7 +113,7 @@ func goClient(t *testing.T, url, dir, suite string) {
 	topic := "interop-py-" + suite
 	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 	defer cancel()
-	server := python(ctx, dir, "server", url, "interop", topic, "py-host")
+	server := pythonCommand(ctx, dir, "server", url, "interop", topic, "py-host")
 	in, err := server.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -232,13 +232,13 @@ func (c goCaller) casts(ctx context.Context) {
 			c.t.Error(err)
 		}
 	}
-	until(c.t, 10*time.Second, "three casts to arrive", func() bool {
+	waitUntil(c.t, 10*time.Second, "three casts to arrive", func() bool {
 		got, err := labNoted.Call(ctx, c.to, noArgs{})
 		return err == nil && slices.Equal(got, []string{"cast", "fanout", "server cast"})
 	})
 }
 
-// labServer serves what peer.py's client calls.
+// labServer returns a server with the methods that peer.py's client calls.
 func labServer(t *testing.T, tr *amqp.Transport, topic string) *rpc.Server {
 	t.Helper()
 	var mu sync.Mutex
@@ -307,10 +307,10 @@ func goServer(t *testing.T, url, dir, suite string) {
 			t.Error(err)
 		}
 	}()
-	until(t, 20*time.Second, "the server to listen", func() bool {
+	waitUntil(t, 20*time.Second, "the server to listen", func() bool {
 		return slices.ContainsFunc(tr.Health(), func(s amqp.LinkState) bool { return s.State == "up" })
 	})
-	cmd := python(ctx, dir, "client", url, "interop", topic, "go-host")
+	cmd := pythonCommand(ctx, dir, "client", url, "interop", topic, "go-host")
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
@@ -321,10 +321,10 @@ func goServer(t *testing.T, url, dir, suite string) {
 	if err := json.Unmarshal(out, &got); err != nil {
 		t.Fatalf("python client said %q: %v", out, err)
 	}
-	judgePython(t, got)
+	checkPythonOutcomes(t, got)
 }
 
-// pyOutcome is what a call came to in Python.
+// pyOutcome is the result or exception of a call made from Python.
 type pyOutcome struct {
 	Result  any
 	Class   string
@@ -336,7 +336,7 @@ type pyOutcome struct {
 	Value   string
 }
 
-func judgePython(t *testing.T, got map[string]pyOutcome) {
+func checkPythonOutcomes(t *testing.T, got map[string]pyOutcome) {
 	t.Helper()
 	for scenario, want := range map[string]any{
 		"echo": true, "nothing": nil, "server": "direct", "namespace": "pong", "minor": 1.0, "monitor": "slept",

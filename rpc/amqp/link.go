@@ -16,87 +16,86 @@ var (
 	errConnecting = errors.New("connecting to the broker")
 )
 
-// healthy is how long a connection must have been up for its loss to be an accident: the link then reconnects at
-// once, to the same host.
-const healthy = 2 * time.Second
+// stableUptime is the uptime after which a lost connection is reopened immediately, to the same host.
+const stableUptime = 2 * time.Second
 
-// farewell is how long a link may take to wind up. What it does then is only polite: a broker that does not answer
-// must not hold up the end of a service.
-const farewell = 2 * time.Second
+// shutdownTimeout is how long a link may take to shut down. Its cleanup is optional, and an unresponsive broker must
+// not delay the service's exit.
+const shutdownTimeout = 2 * time.Second
 
-// session does a link's job on a connection. It calls ready when everything is declared and returns when the
-// connection is lost, with the reason, or when ctx ended and the job is wound up, with nil.
+// session publishes or consumes on a connection. It calls ready once everything is declared. It returns the error if
+// the connection is lost, or nil after a clean shutdown when ctx is done.
 type session func(ctx context.Context, c *conn, ready func()) error
 
-// link keeps one connection for one job, for ever. Only its goroutine calls the AMQP library.
+// link maintains one connection and reconnects indefinitely. Only its goroutine calls the AMQP library.
 type link struct {
 	name    string
-	config  *resolved
+	config  *resolvedConfig
 	session session
 
-	// adopt is set when the control exchange exists with another durability: it is then used as it is, as
-	// oslo.messaging does.
+	// adopt is set if the control exchange exists with a different durability. As in oslo.messaging, the existing
+	// exchange is then used unchanged.
 	adopt bool
-	// volatile is set when the exchange that is adopted is not durable though the options want it so.
+	// volatile is set if the adopted exchange is not durable although the options ask for durability.
 	volatile bool
 
-	mu    sync.Mutex
-	state LinkState
-	said  map[string]saying // by broker: the last logged error
+	mu         sync.Mutex
+	state      LinkState
+	lastLogged map[string]loggedError // last logged error, by broker address
 }
 
-// saying is an error that was logged.
-type saying struct {
+// loggedError is an error that was logged.
+type loggedError struct {
 	text string
 	at   time.Time
 }
 
-func newLink(name string, config *resolved, s session) *link {
-	return &link{name: name, config: config, session: s, said: map[string]saying{}, state: LinkState{Link: name, State: StateDialing, Since: time.Now()}}
+func newLink(name string, config *resolvedConfig, s session) *link {
+	return &link{name: name, config: config, session: s, lastLogged: map[string]loggedError{}, state: LinkState{Link: name, State: StateDialing, Since: time.Now()}}
 }
 
-// run connects, runs the session and starts over until ctx ends or the session has nothing left to do.
+// run connects and runs the session repeatedly until ctx is done or the session finishes cleanly.
 func (l *link) run(ctx context.Context) {
-	defer l.enter(StateStopped, "", nil)
+	defer l.setState(StateStopped, "", nil)
 	hosts := l.config.url.brokers()
 	shuffle := func() { rand.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] }) }
 	shuffle() // as oslo.messaging does for each connection, so that the nodes of a cluster share the load
-	next, schedule := 0, newSchedule(l.config.Options)
+	next, schedule := 0, newReconnectBackoff(l.config.Options)
 	for ctx.Err() == nil {
 		host := hosts[next%len(hosts)]
-		l.enter(StateDialing, host.Address(), nil)
-		up, err := l.once(ctx, host, schedule.reset)
+		l.setState(StateDialing, host.Address(), nil)
+		up, err := l.runConnection(ctx, host, schedule.reset)
 		if ctx.Err() != nil || err == nil {
 			return
 		}
-		if up >= healthy {
+		if up >= stableUptime {
 			continue
 		}
-		l.enter(StateWaiting, host.Address(), err)
+		l.setState(StateWaiting, host.Address(), err)
 		next++
 		if l.config.Options.Shuffle {
 			shuffle()
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(schedule.wait()):
+		case <-time.After(schedule.nextDelay()):
 		}
 	}
 }
 
-// once is one connection: dial, session, teardown. It reports how long the connection was up.
-func (l *link) once(ctx context.Context, host Host, reset func()) (up time.Duration, err error) {
+// runConnection dials, runs the session and closes the connection. It returns how long the connection was up.
+func (l *link) runConnection(ctx context.Context, host Host, reset func()) (up time.Duration, err error) {
 	c, err := dial(ctx, l.config, host, l.name)
 	if err != nil {
-		l.say(ctx, host, "cannot connect to the broker", err)
+		l.logError(ctx, host, "cannot connect to the broker", err)
 		return 0, err
 	}
 	over := make(chan struct{})
 	defer close(over)
-	stop := context.AfterFunc(ctx, func() { // ends with once
+	stop := context.AfterFunc(ctx, func() { // exits when runConnection returns
 		select {
 		case <-over:
-		case <-time.After(farewell):
+		case <-time.After(shutdownTimeout):
 			c.socket.Close()
 		}
 	})
@@ -105,49 +104,49 @@ func (l *link) once(ctx context.Context, host Host, reset func()) (up time.Durat
 	err = l.session(ctx, c, func() {
 		since = time.Now()
 		reset()
-		l.enter(StateUp, host.Address(), nil)
-		l.hush(ctx, host)
+		l.setState(StateUp, host.Address(), nil)
+		l.logRecovery(ctx, host)
 		l.config.Observe(rpc.Event{Kind: rpc.EventConnected, Link: l.name})
 	})
 	if err == nil {
-		c.hangUp()
+		c.closeGracefully()
 		return 0, nil
 	}
 	c.kill()
-	err = c.cause(err)
+	err = c.rootCause(err)
 	if other, ok := errors.AsType[*durabilityError](err); ok {
-		l.config.Logger.WarnContext(ctx, "using a queue as the broker has or admits it", "link", l.name, "error", err)
-		return healthy, other.err
+		l.config.Logger.WarnContext(ctx, "queue declaration refused; retrying with the opposite durability", "link", l.name, "error", err)
+		return stableUptime, other.err
 	}
 	if mismatch := asMismatch(err); mismatch != nil {
 		err = mismatch
-		if mismatch.onlyDurable(l.config.ControlExchange) && !l.adopt {
+		if mismatch.isDurabilityOf(l.config.ControlExchange) && !l.adopt {
 			l.adopt, l.volatile = true, mismatch.Theirs == "false"
-			l.config.Logger.WarnContext(ctx, "using the control exchange as it is on the broker", "link", l.name, "error", err)
-			return healthy, err
+			l.config.Logger.WarnContext(ctx, "control exchange has a different durability; using the existing exchange", "link", l.name, "error", err)
+			return stableUptime, err
 		}
 	}
 	gone := missingExchange(err)
 	adopted := l.adopt && gone == l.config.ControlExchange
-	if adopted { // the next session declares it as the options say
+	if adopted { // the exchange was deleted; the next session declares it from the options
 		l.adopt, l.volatile = false, false
 	}
 	if since.IsZero() {
 		if adopted {
-			return healthy, err
+			return stableUptime, err
 		}
-		l.say(ctx, host, "cannot use the broker", err)
+		l.logError(ctx, host, "cannot use the broker", err)
 		return 0, err
 	}
 	l.config.Observe(rpc.Event{Kind: rpc.EventLost, Link: l.name, Err: err})
-	l.say(ctx, host, "connection to the broker lost", err)
-	if sizeLimit(err) > 0 || gone != "" { // by a message that is not sent again, or by what is declared again: the broker is well
-		return healthy, err
+	l.logError(ctx, host, "connection to the broker lost", err)
+	if sizeLimit(err) > 0 || gone != "" { // an oversized message or a missing exchange; the broker itself is healthy
+		return stableUptime, err
 	}
 	return time.Since(since), err
 }
 
-// declareExchange declares an exchange, or finds the control exchange as it is.
+// declareExchange declares an exchange. For an adopted control exchange, it only checks that the exchange exists.
 func (l *link) declareExchange(c *conn, x exchange) error {
 	if l.adopt && x.Name == l.config.ControlExchange {
 		return c.channel.ExchangeDeclarePassive(x.Name, x.Kind, x.Durable, x.AutoDelete, false, false, nil)
@@ -161,8 +160,8 @@ func (l *link) health() LinkState {
 	return l.state
 }
 
-// enter records a state. An error stays on record until the link is up.
-func (l *link) enter(state, broker string, err error) {
+// setState records the link's state. The last error is kept until the link is up.
+func (l *link) setState(state, broker string, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.state.State != state {
@@ -177,20 +176,20 @@ func (l *link) enter(state, broker string, err error) {
 	}
 }
 
-// say logs an error unless it was the last thing said. What an operator must mend is an Error, and is said again while
-// it lasts.
-func (l *link) say(ctx context.Context, host Host, message string, err error) {
+// logError logs err unless it repeats the last error for this broker. Errors that need an operator are logged at error
+// level and repeated every Config.Remind.
+func (l *link) logError(ctx context.Context, host Host, message string, err error) {
 	refused := errors.As(err, new(*MismatchError)) || errors.As(err, new(*TransientQueueError))
 	level := slog.LevelWarn
 	if refused || errors.As(err, new(*loginError)) {
 		level = slog.LevelError
 	}
 	l.mu.Lock()
-	last := l.said[host.Address()]
+	last := l.lastLogged[host.Address()]
 	known := last.text == err.Error()
 	silent := ctx.Err() != nil || known && (level < slog.LevelError || time.Since(last.at) < l.config.Remind)
 	if !silent {
-		l.said[host.Address()] = saying{text: err.Error(), at: time.Now()}
+		l.lastLogged[host.Address()] = loggedError{text: err.Error(), at: time.Now()}
 	}
 	l.mu.Unlock()
 	if silent {
@@ -202,19 +201,19 @@ func (l *link) say(ctx context.Context, host Host, message string, err error) {
 	l.config.Logger.Log(ctx, level, message, "link", l.name, "broker", host.Address(), "error", err)
 }
 
-// hush says that the trouble is over, if there was any.
-func (l *link) hush(ctx context.Context, host Host) {
+// logRecovery logs a successful reconnect if an error was logged before.
+func (l *link) logRecovery(ctx context.Context, host Host) {
 	l.mu.Lock()
-	troubled := len(l.said) > 0
-	clear(l.said)
+	troubled := len(l.lastLogged) > 0
+	clear(l.lastLogged)
 	l.mu.Unlock()
 	if troubled {
 		l.config.Logger.InfoContext(ctx, "connected to the broker again", "link", l.name, "broker", host.Address())
 	}
 }
 
-// schedule is oslo.messaging's reconnect schedule: 1, 2, 4, 6 … 30 s with the defaults, plus up to a tenth at random.
-type schedule struct {
+// reconnectBackoff is oslo.messaging's reconnect schedule: by default 1, 2, 4, 6 … 30 s, plus up to 10% jitter.
+type reconnectBackoff struct {
 	first, step, limit time.Duration
 	tries              int
 }
@@ -225,23 +224,23 @@ const (
 	defaultRetryMax      = 30 * time.Second
 )
 
-func newSchedule(o Options) *schedule {
-	return &schedule{
+func newReconnectBackoff(o Options) *reconnectBackoff {
+	return &reconnectBackoff{
 		first: orDefault(o.RetryInterval, defaultRetryInterval), step: orDefault(o.RetryBackoff, defaultRetryBackoff),
 		limit: orDefault(o.RetryMax, defaultRetryMax),
 	}
 }
 
-func (s *schedule) reset() { s.tries = 0 }
+func (s *reconnectBackoff) reset() { s.tries = 0 }
 
-// wait is the next wait, jitter included.
-func (s *schedule) wait() time.Duration {
+// nextDelay returns the delay before the next attempt, including jitter.
+func (s *reconnectBackoff) nextDelay() time.Duration {
 	d := min(s.interval(), s.limit)
 	s.tries++
 	return d + time.Duration(rand.Int64N(int64(d/10)+1))
 }
 
-func (s *schedule) interval() time.Duration {
+func (s *reconnectBackoff) interval() time.Duration {
 	if s.tries == 0 {
 		return s.first
 	}

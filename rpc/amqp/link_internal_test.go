@@ -23,27 +23,28 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// TestSchedule is oslo.messaging's, measured against a dead port: 1, 2, 4 … 30 s, up to a tenth more.
-func TestSchedule(t *testing.T) {
+// TestReconnectBackoffMatchesPython checks the delays measured from oslo.messaging: 1, 2, 4 … 30 s, plus up to 10%
+// jitter.
+func TestReconnectBackoffMatchesPython(t *testing.T) {
 	t.Parallel()
-	s := newSchedule(Options{})
+	s := newReconnectBackoff(Options{})
 	for range 2 {
 		for i, want := range []float64{1, 2, 4, 6, 8, 10} {
-			if got := s.wait().Seconds(); got < want || got > want*1.1 {
+			if got := s.nextDelay().Seconds(); got < want || got > want*1.1 {
 				t.Errorf("wait %d is %.2f s, want %.0f", i, got, want)
 			}
 		}
 		for range 20 {
-			s.wait()
+			s.nextDelay()
 		}
-		if got := s.wait().Seconds(); got < 30 || got > 33 {
+		if got := s.nextDelay().Seconds(); got < 30 || got > 33 {
 			t.Errorf("the longest wait is %.2f s", got)
 		}
 		s.reset()
 	}
 }
 
-// TestMismatchIsExplained uses the broker's own words, as recorded.
+// TestMismatchIsExplained checks that recorded broker errors are parsed into a MismatchError.
 func TestMismatchIsExplained(t *testing.T) {
 	t.Parallel()
 	data, err := os.ReadFile(filepath.Join("..", "testdata", "vectors", "rpc", "topology", "precondition-failures.json"))
@@ -85,12 +86,12 @@ func TestMismatchIsExplained(t *testing.T) {
 	}
 	m := asMismatch(&amqp091.Error{Code: amqp091.PreconditionFailed, Reason: "PRECONDITION_FAILED - inequivalent arg 'durable' for exchange 'cyborg' in vhost '/': received 'true' but current is 'false'"})
 	if *m != (MismatchError{Object: "exchange 'cyborg'", Field: "durable", Ours: "true", Theirs: "false", Option: "amqp_durable_queues (or rabbit_quorum_queue)"}) ||
-		!m.onlyDurable("cyborg") || m.onlyDurable("openstack") {
+		!m.isDurabilityOf("cyborg") || m.isDurabilityOf("openstack") {
 		t.Errorf("%+v", m)
 	}
 }
 
-// TestOutboxCompletesOnce: whatever happens in whatever order, each message is completed exactly once or taken.
+// TestOutboxCompletesOnce checks that each message is completed exactly once under any sequence of operations.
 func TestOutboxCompletesOnce(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -124,7 +125,7 @@ func TestOutboxCompletesOnce(t *testing.T) {
 					cancels[rapid.IntRange(0, len(cancels)-1).Draw(t, "which")]()
 				}
 			case "watch", "unwatch":
-				o.watch(step == "watch")
+				o.watchContexts(step == "watch")
 			case "close":
 				o.close(rpc.ErrClosed)
 				closed = true
@@ -142,7 +143,7 @@ func TestOutboxCompletesOnce(t *testing.T) {
 			if n == len(items) || time.Now().After(deadline) {
 				break
 			}
-			<-time.After(time.Millisecond) // abandoning runs in goroutines of the context package
+			<-time.After(time.Millisecond) // cancelled items complete asynchronously
 		}
 		mu.Lock()
 		defer mu.Unlock()
@@ -162,24 +163,25 @@ func TestExpiration(t *testing.T) {
 	for text, want := range map[string]time.Duration{
 		"": 0, "60000": time.Minute, "1": time.Millisecond, "-5": 0, "x": 0, "0": 0, strconv.Itoa(math.MaxInt64): maxTTL,
 	} {
-		if got := ttl(text); got != want {
+		if got := parseTTL(text); got != want {
 			t.Errorf("%q is %s, want %s", text, got, want)
 		}
 	}
 }
 
-// TestErrorsAreSaidOncePerBroker: brokers tried in turn do not make each other's errors news.
-func TestErrorsAreSaidOncePerBroker(t *testing.T) {
+// TestErrorsAreLoggedOncePerBroker checks that alternating between failing brokers does not log their errors
+// repeatedly.
+func TestErrorsAreLoggedOncePerBroker(t *testing.T) {
 	t.Parallel()
 	var log bytes.Buffer
-	l := newLink("publish", &resolved{Config: Config{Logger: slog.New(slog.NewTextHandler(&log, nil))}}, nil)
+	l := newLink("publish", &resolvedConfig{Config: Config{Logger: slog.New(slog.NewTextHandler(&log, nil))}}, nil)
 	one, two := Host{Name: "one", Port: 5672}, Host{Name: "two", Port: 5672}
 	for range 3 {
-		l.say(t.Context(), one, "cannot connect", errors.New("one is down"))
-		l.say(t.Context(), two, "cannot connect", errors.New("two is down"))
+		l.logError(t.Context(), one, "cannot connect", errors.New("one is down"))
+		l.logError(t.Context(), two, "cannot connect", errors.New("two is down"))
 	}
-	l.hush(t.Context(), one)
-	l.say(t.Context(), one, "cannot connect", errors.New("one is down"))
+	l.logRecovery(t.Context(), one)
+	l.logError(t.Context(), one, "cannot connect", errors.New("one is down"))
 	if got := strings.Count(log.String(), "cannot connect"); got != 3 {
 		t.Errorf("%d lines:\n%s", got, &log)
 	}
@@ -188,17 +190,18 @@ func TestErrorsAreSaidOncePerBroker(t *testing.T) {
 	}
 }
 
-// TestWhatAnOperatorMustMendIsSaidAgain while it lasts; what may mend itself is said once.
-func TestWhatAnOperatorMustMendIsSaidAgain(t *testing.T) {
+// TestOperatorErrorsAreLoggedRepeatedly checks that errors that need an operator are repeated, while transient errors
+// are logged once.
+func TestOperatorErrorsAreLoggedRepeatedly(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		err  error
 		want int
 	}{
-		"a queue that the broker refuses": {&TransientQueueError{Queue: "q", Options: Options{}.againstTransience()}, 5},
+		"a queue that the broker refuses": {&TransientQueueError{Queue: "q", Options: Options{}.missingDurabilityOptions()}, 5},
 		"a queue of other properties":     {&MismatchError{Object: "queue 'q'", Field: "durable"}, 5},
 		"a log-in":                        {&loginError{"refused", errLost}, 5},
-		"a broker that is away":           {errLost, 1},
+		"an unreachable broker":           {errLost, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -212,8 +215,8 @@ func TestWhatAnOperatorMustMendIsSaidAgain(t *testing.T) {
 					t.Fatal(err)
 				}
 				l, host := newLink("publish", &config, nil), Host{Name: "one"}
-				for range 10 { // in five minutes
-					l.say(t.Context(), host, "cannot use the broker", c.err)
+				for range 10 { // five minutes in total
+					l.logError(t.Context(), host, "cannot use the broker", c.err)
 					<-time.After(30 * time.Second)
 				}
 				if got := strings.Count(log.String(), "cannot use"); got != c.want || mismatches > 1 {
@@ -224,7 +227,7 @@ func TestWhatAnOperatorMustMendIsSaidAgain(t *testing.T) {
 	}
 }
 
-// TestTableOfBrokerVersions: docs/rpc.md gives the options that the log names.
+// TestTableOfBrokerVersions checks that docs/rpc.md mentions the options that TransientQueueError recommends.
 func TestTableOfBrokerVersions(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "rpc.md"))
@@ -233,10 +236,10 @@ func TestTableOfBrokerVersions(t *testing.T) {
 	}
 	_, section, _ := strings.Cut(string(text), "## Versions of RabbitMQ\n")
 	section, _, _ = strings.Cut(section, "\n## ")
-	words := append(Options{}.againstTransience(), "4.3", "[oslo_messaging_rabbit]", transientFeature)
+	words := append(Options{}.missingDurabilityOptions(), "4.3", "[oslo_messaging_rabbit]", transientFeature)
 	for _, word := range words {
 		if name, _, _ := strings.Cut(word, " "); !strings.Contains(section, name) {
-			t.Errorf("the table does not speak of %s:\n%s", name, section)
+			t.Errorf("the table does not mention %s:\n%s", name, section)
 		}
 	}
 }

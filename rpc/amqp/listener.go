@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	ackBatch = 64                    // replies acknowledged at once, if the broker may send as many
-	ackDelay = 50 * time.Millisecond // or after this long
+	maxAckBatch = 64                    // maximum number of replies per acknowledgement
+	ackDelay    = 50 * time.Millisecond // maximum delay before a partial batch is acknowledged
 )
 
 // listener consumes the queues of one source over one link.
@@ -24,21 +24,21 @@ type listener struct {
 	queues   []queue
 	prefetch int
 	receiver rpc.Receiver
-	batch    int            // replies acknowledged at once, since a redelivered one finds nobody waiting; 0 = each delivery at once
-	offset   int64          // where the fanout stream is read on; 0 = at its last message
-	failed   map[string]int // by queue, how often in a row it could not be declared
-	// other are the queues that are declared with the other durability than [consumer.durable] would choose.
-	other map[string]bool
+	batch    int            // acknowledgement batch size, 0 for none; used for replies, whose redelivery is harmless
+	offset   int64          // next offset in the fanout stream; 0 means its last message
+	failed   map[string]int // consecutive failed declarations, by queue
+	// flipped holds the queues whose durability [consumer.flipDurability] has inverted.
+	flipped map[string]bool
 }
 
-// maxBody is the largest body that is looked at, in bytes, compressed or not.
+// maxBody is the maximum body size in bytes, both before and after decompression.
 const maxBody = 64 << 20
 
-// maxQueues is how many queues a source has at the most.
+// maxQueues is the maximum number of queues in a source.
 const maxQueues = 3
 
-func newListener(config *resolved, s rpc.Source, r rpc.Receiver, fanout string) *listener {
-	l := &listener{receiver: r, prefetch: s.Prefetch, failed: map[string]int{}, other: map[string]bool{}}
+func newListener(config *resolvedConfig, s rpc.Source, r rpc.Receiver, fanout string) *listener {
+	l := &listener{receiver: r, prefetch: s.Prefetch, failed: map[string]int{}, flipped: map[string]bool{}}
 	if s.ReplyQueue != "" {
 		l.queues = []queue{config.Options.replyQueue(s.ReplyQueue)}
 	} else {
@@ -52,12 +52,12 @@ func newListener(config *resolved, s rpc.Source, r rpc.Receiver, fanout string) 
 		l.prefetch = config.Options.Prefetch
 	}
 	if s.ReplyQueue != "" {
-		l.batch = ackBatch
-		if l.prefetch > 0 { // the broker must not wait for acknowledgements that wait for more deliveries
-			l.batch = min(ackBatch, max(1, l.prefetch/2))
+		l.batch = maxAckBatch
+		if l.prefetch > 0 { // a batch must be smaller than the prefetch limit, or delivery stalls
+			l.batch = min(maxAckBatch, max(1, l.prefetch/2))
 		}
 	}
-	l.link = newLink(linkName(s), config, l.session)
+	l.link = newLink(linkName(s), config, l.runSession)
 	return l
 }
 
@@ -74,33 +74,33 @@ type consumer struct {
 	*listener
 	conn       *conn
 	deliveries [maxQueues]<-chan amqp091.Delivery
-	flush      <-chan time.Time // when the batch is acknowledged; nil = nothing waits
+	flush      <-chan time.Time // fires when the batch is due; nil if the batch is empty
 	unacked    int              // replies settled and not yet acknowledged
-	lastTag    uint64           // of the latest of them
+	lastTag    uint64           // delivery tag of the latest unacknowledged reply
 }
 
-// session declares, consumes and delivers until the connection is lost or ctx ends; then it deletes the queues that
-// belong to this listener alone. What was not settled goes back to the broker with the connection.
-func (l *listener) session(ctx context.Context, c *conn, ready func()) error {
+// runSession declares and consumes the queues until the connection is lost or ctx is done. On shutdown it deletes the
+// listener's private queues. The broker requeues unsettled messages when the connection closes.
+func (l *listener) runSession(ctx context.Context, c *conn, ready func()) error {
 	k := &consumer{listener: l, conn: c}
-	delivering, stop := c.watch(ctx)
+	delivering, stop := c.watchChannel(ctx)
 	defer stop()
-	if err := c.do("declare and consume", k.start); err != nil {
+	if err := c.runWithTimeout("declare and consume", k.start); err != nil {
 		return err
 	}
-	clear(l.other) // the next session begins with what the options say
+	clear(l.flipped) // the next session starts from the configured durability
 	ready()
 	l.receiver.Listening(true)
 	defer l.receiver.Listening(false)
-	err := k.loop(ctx, delivering)
+	err := k.consume(ctx, delivering)
 	if err != nil || ctx.Err() == nil {
 		return err
 	}
-	return c.do("delete own queues", k.windUp)
+	return c.runWithTimeout("delete own queues", k.shutDown)
 }
 
 func (k *consumer) start() error {
-	if err := k.declare(false); err != nil {
+	if err := k.declareAll(false); err != nil {
 		return err
 	}
 	if k.prefetch > 0 {
@@ -124,23 +124,23 @@ func (k *consumer) start() error {
 
 var errCancelled = errors.New("the broker cancelled the consumer: its queue was deleted")
 
-// loop delivers within a context that also ends with the connection: the receiver may block for as long as its
-// handlers run, and the loop sees nothing meanwhile.
-func (k *consumer) loop(ctx, delivering context.Context) error {
+// consume passes deliveries to the receiver. It cannot notice a lost connection while the receiver blocks, so the
+// receiver gets the delivering context, which is cancelled with the connection.
+func (k *consumer) consume(ctx, delivering context.Context) error {
 	tick := time.NewTicker(k.link.config.Tick)
 	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case e := <-k.conn.refused:
-			return reason(e)
+		case e := <-k.conn.channelClosed:
+			return closeReason(e)
 		case <-tick.C:
-			if err := k.conn.do("declare again", func() error { return k.declare(true) }); err != nil {
+			if err := k.conn.runWithTimeout("declare again", func() error { return k.declareAll(true) }); err != nil {
 				return err
 			}
 		case <-k.flush:
-			if err := k.acknowledge(); err != nil {
+			if err := k.ackBatch(); err != nil {
 				return err
 			}
 		case d, ok := <-k.deliveries[0]:
@@ -161,31 +161,31 @@ func (k *consumer) loop(ctx, delivering context.Context) error {
 
 func (k *consumer) deliver(ctx context.Context, queue int, d amqp091.Delivery, ok bool) error {
 	if !ok {
-		return k.ended(queue)
+		return k.handleConsumerEnd(queue)
 	}
-	delivery := rpc.Delivery{TTL: ttl(d.Expiration), Settle: k.settler(d.DeliveryTag)}
+	delivery := rpc.Delivery{TTL: parseTTL(d.Expiration), Settle: k.settleFunc(d.DeliveryTag)}
 	delivery.Body, delivery.Invalid = readBody(d)
 	if k.isStream(queue) {
 		if ctx.Err() != nil {
-			return nil // or the offset may pass a message that was left unsettled
+			return nil // otherwise the offset could skip an unsettled message
 		}
 		if offset, ok := d.Headers[streamOffset].(int64); ok {
-			delivery.Settle = k.passing(offset, delivery.Settle)
+			delivery.Settle = k.advanceOffsetOnSettle(offset, delivery.Settle)
 		}
 	}
 	k.receiver.Deliver(ctx, delivery)
 	if k.batch > 0 && k.unacked >= k.batch {
-		return k.acknowledge()
+		return k.ackBatch()
 	}
 	return nil
 }
 
-// ended is why a consumer ended. A stream that was deleted is a new one when it is declared again, and its offsets
-// begin anew.
-func (k *consumer) ended(queue int) error {
+// handleConsumerEnd returns the reason why a consumer stopped. It resets the offset of a deleted stream, because a
+// recreated stream restarts its offsets.
+func (k *consumer) handleConsumerEnd(queue int) error {
 	select {
-	case e := <-k.conn.refused:
-		return reason(e)
+	case e := <-k.conn.channelClosed:
+		return closeReason(e)
 	default:
 	}
 	if k.isStream(queue) {
@@ -199,9 +199,9 @@ func (k *consumer) isStream(queue int) bool {
 	return ok
 }
 
-// passing moves the offset past a message once that is settled: before, the receiver has not taken it, and nobody but
-// this consumer will offer it again.
-func (k *consumer) passing(offset int64, settle func(bool) error) func(bool) error {
+// advanceOffsetOnSettle wraps settle so that the stream offset moves past a message only once it is settled. The broker
+// does not redeliver stream messages, so advancing earlier could lose one.
+func (k *consumer) advanceOffsetOnSettle(offset int64, settle func(bool) error) func(bool) error {
 	return func(ok bool) error {
 		err := settle(ok)
 		if err == nil {
@@ -211,8 +211,9 @@ func (k *consumer) passing(offset int64, settle func(bool) error) func(bool) err
 	}
 }
 
-// settler acknowledges a request at once and a reply with its batch. Receivers settle before Deliver returns.
-func (k *consumer) settler(tag uint64) func(bool) error {
+// settleFunc returns the Settle function for a delivery. It acknowledges requests immediately and replies in batches.
+// Receivers call it before Deliver returns.
+func (k *consumer) settleFunc(tag uint64) func(bool) error {
 	return func(ok bool) error {
 		switch {
 		case !ok:
@@ -229,8 +230,8 @@ func (k *consumer) settler(tag uint64) func(bool) error {
 	}
 }
 
-// acknowledge settles every reply settled so far.
-func (k *consumer) acknowledge() error {
+// ackBatch acknowledges all replies settled so far.
+func (k *consumer) ackBatch() error {
 	k.flush = nil
 	if k.unacked == 0 {
 		return nil
@@ -239,8 +240,8 @@ func (k *consumer) acknowledge() error {
 	return k.conn.channel.Ack(k.lastTag, true)
 }
 
-func (k *consumer) windUp() error {
-	if err := k.acknowledge(); err != nil {
+func (k *consumer) shutDown() error {
+	if err := k.ackBatch(); err != nil {
 		return err
 	}
 	for _, q := range k.queues {
@@ -254,8 +255,8 @@ func (k *consumer) windUp() error {
 	return nil
 }
 
-// ttl reads the expiration property, milliseconds as text.
-func ttl(expiration string) time.Duration {
+// parseTTL parses the expiration property, a string of milliseconds.
+func parseTTL(expiration string) time.Duration {
 	ms, err := strconv.ParseInt(expiration, 10, 64)
 	if err != nil || ms <= 0 {
 		return 0
@@ -263,12 +264,11 @@ func ttl(expiration string) time.Duration {
 	return time.Duration(min(ms, int64(maxTTL/time.Millisecond))) * time.Millisecond
 }
 
-// maxTTL is the longest time that a message may wait. The broker refuses one of 2³² milliseconds by closing the
-// channel.
+// maxTTL caps the TTL of a message. The broker closes the channel if a TTL reaches 2³² milliseconds.
 const maxTTL = 1000 * time.Hour
 
-// readBody undoes compression and says what makes a message unusable. The body is returned even then, so that the
-// receiver can answer its sender.
+// readBody decompresses and validates a message. It returns the body even on error, so that the receiver can reply to
+// the sender.
 func readBody(d amqp091.Delivery) ([]byte, error) {
 	if len(d.Body) > maxBody {
 		return d.Body, &rpc.TooLargeError{Size: len(d.Body), Limit: maxBody}

@@ -16,12 +16,12 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// TestIntegrationMessageProperties: every message has the properties without which Python does not read it.
+// TestIntegrationMessageProperties checks that every message has the properties that Python requires.
 func TestIntegrationMessageProperties(t *testing.T) {
-	tr, exchange := transport(t, amqp.Options{})
-	ch := raw(t)
+	tr, exchange := newTransport(t, amqp.Options{})
+	ch := rawChannel(t)
 	topic := "check-" + wire.NewID()[:12]
-	_, stop := listening(t, tr, rpc.Source{Topic: topic, Server: "h"}) // declares the exchanges
+	_, stop := startListener(t, tr, rpc.Source{Topic: topic, Server: "h"}) // declares the exchanges
 	defer stop()
 	must(t, sendTo(t, tr, rpc.Message{To: rpc.Address{Topic: topic, Fanout: true}, Body: []byte("{}")}))
 	q, err := ch.QueueDeclare("", false, true, true, false, nil)
@@ -57,9 +57,10 @@ func TestIntegrationMessageProperties(t *testing.T) {
 	}
 }
 
-// TestIntegrationContent: compressed bodies are read, wrong labels are told to the receiver.
+// TestIntegrationContent checks that compressed bodies are decoded and invalid content types are reported to the
+// receiver.
 func TestIntegrationContent(t *testing.T) {
-	tr, exchange := transport(t, amqp.Options{})
+	tr, exchange := newTransport(t, amqp.Options{})
 	topic := "check-" + wire.NewID()[:12]
 	source := rpc.Source{Topic: topic, Server: "h"}
 	got := make(chan rpc.Delivery, 10)
@@ -72,7 +73,7 @@ func TestIntegrationContent(t *testing.T) {
 	}
 	packed, err := wire.Compress([]byte("{}"))
 	must(t, err)
-	ch := raw(t)
+	ch := rawChannel(t)
 	for _, c := range []struct {
 		p     amqp091.Publishing
 		valid bool
@@ -116,10 +117,11 @@ func (r deliveries) Deliver(_ context.Context, d rpc.Delivery) {
 	}
 }
 
-// TestIntegrationQueuedCasts: ten thousand casts wait in the broker, not in the server, and none is lost.
+// TestIntegrationQueuedCasts checks that 10,000 pending casts wait in the broker rather than in server memory, and that
+// none is lost.
 func TestIntegrationQueuedCasts(t *testing.T) {
 	const n = 10_000
-	tr, _ := transport(t, amqp.Options{})
+	tr, _ := newTransport(t, amqp.Options{})
 	topic := "check-" + wire.NewID()[:12]
 	type args struct {
 		N    int    `json:"n"`
@@ -135,7 +137,7 @@ func TestIntegrationQueuedCasts(t *testing.T) {
 		return rpc.Null{}, nil
 	})
 	ctx := t.Context()
-	stop := serving(t, tr, topic, ep)
+	stop := startServer(t, tr, topic, ep)
 	to := rpc.Remote{Client: rpc.NewClient(tr, rpc.ClientConfig{}), Target: rpc.Target{Topic: topic}}
 	var all sync.WaitGroup
 	for caller := range 50 {
@@ -151,7 +153,7 @@ func TestIntegrationQueuedCasts(t *testing.T) {
 	runtime.GC()
 	var memory runtime.MemStats
 	runtime.ReadMemStats(&memory)
-	if memory.HeapAlloc > 20<<20 { // the casts alone are more
+	if memory.HeapAlloc > 20<<20 { // less than the total size of the casts
 		t.Errorf("%d MiB in use while %d casts wait", memory.HeapAlloc>>20, n)
 	}
 	close(hold)
@@ -171,13 +173,13 @@ func TestIntegrationQueuedCasts(t *testing.T) {
 	cleanTopic(t, topic)
 }
 
-// TestIntegrationFewUnsettledReplies: a small rabbit_qos_prefetch_count does not make each reply wait for the timer
-// of the batch that acknowledges the one before.
-func TestIntegrationFewUnsettledReplies(t *testing.T) {
+// TestIntegrationSmallPrefetchDoesNotDelayReplies checks that replies do not wait for the acknowledgement timer when
+// rabbit_qos_prefetch_count is small.
+func TestIntegrationSmallPrefetchDoesNotDelayReplies(t *testing.T) {
 	for _, prefetch := range []int{1, 3} {
-		tr, _ := transport(t, amqp.Options{Prefetch: prefetch})
+		tr, _ := newTransport(t, amqp.Options{Prefetch: prefetch})
 		queue := tr.NewReplyQueue()
-		r, _ := listening(t, tr, rpc.Source{ReplyQueue: queue})
+		r, _ := startListener(t, tr, rpc.Source{ReplyQueue: queue})
 		if !<-r.up {
 			t.Fatal("not listening")
 		}
@@ -193,7 +195,7 @@ func TestIntegrationFewUnsettledReplies(t *testing.T) {
 		for range replies {
 			<-r.bodies
 		}
-		if took := time.Since(start); took > 500*time.Millisecond { // by the timer it is 2 s and 0.65 s
+		if took := time.Since(start); took > 500*time.Millisecond { // waiting for the timer would take 2 s or 0.65 s
 			t.Errorf("%d replies at prefetch %d took %s", replies, prefetch, took)
 		}
 	}

@@ -9,24 +9,24 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 )
 
-// MismatchError is an exchange or queue that exists on the broker with other properties than ours. It is reported in
-// [Transport.Health] and the log; the link keeps trying, since only an operator can mend it. A message to the fanout
-// exchange of a topic, or to an exchange other than the control exchange, fails with it, and the link stays up.
+// MismatchError reports an exchange or queue that exists on the broker with different properties. It appears in
+// [Transport.Health] and the log, and the link retries until an operator fixes it. If the mismatch concerns a fanout
+// exchange or another exchange besides the control exchange, messages to it fail with this error and the link stays up.
 type MismatchError struct {
 	Object string // "exchange 'cyborg'" or "queue 'cyborg-agent'"
 	Field  string // "durable", "x-expires", …
-	Ours   string // what this process declared
-	Theirs string // what the broker has
-	Option string // the option of [oslo_messaging_rabbit] that decides it, "" if none does
+	Ours   string // the value that this process declared
+	Theirs string // the value on the broker
+	Option string // the [oslo_messaging_rabbit] option that controls the field, if any
 }
 
-// Error names object, property, both values and what to do.
+// Error returns the object, the property, both values and the remedy.
 func (e *MismatchError) Error() string {
 	text := fmt.Sprintf("%s exists on the broker with %s %s, this process declares %s", e.Object, e.Field, e.Theirs, e.Ours)
 	if e.Option == "" {
 		return text + ": delete it, or make all services agree"
 	}
-	return text + ": set [oslo_messaging_rabbit] " + e.Option + " as the other services have it, or delete the object"
+	return text + ": set [oslo_messaging_rabbit] " + e.Option + " to match the other services, or delete the object"
 }
 
 var inequivalent = regexp.MustCompile(`inequivalent arg '([^']+)' for ((?:exchange|queue) '[^']*') in vhost '[^']*': received (.+?) but current is (.+)$`)
@@ -52,7 +52,7 @@ func asMismatch(err error) *MismatchError {
 
 var aboutExchange = regexp.MustCompile(`(?:no|access to) exchange '(.*)' in vhost '`)
 
-// refusedExchange is the exchange that the broker names in an error of that code, as it names it; "" if err is none.
+// refusedExchange returns the exchange named in err if err is a broker error with the given code, and "" otherwise.
 func refusedExchange(err error, code int) string {
 	refused, ok := errors.AsType[*amqp091.Error](err)
 	if !ok || !refused.Server || refused.Code != code {
@@ -64,21 +64,22 @@ func refusedExchange(err error, code int) string {
 	return ""
 }
 
-// namelessExchange is what the broker calls the exchange that has the empty name, to which replies go.
+// namelessExchange is the broker's name for the default exchange "", which routes replies.
 const namelessExchange = "amq.default"
 
-// AccessError is an exchange that this user may not write to. Messages to it fail with it, and the link connects anew.
+// AccessError reports that the user may not write to an exchange. Messages to that exchange fail with this error, and
+// the link reconnects.
 type AccessError struct {
-	Exchange string // "amq.default" is the one that replies go to
-	Err      error  // in the broker's words, with the user
+	Exchange string // "amq.default" for replies
+	Err      error  // the broker's error, which names the user
 }
 
-// Error names the exchange and what to do, and what the broker said.
+// Error returns the exchange, the remedy and the broker's message.
 func (e *AccessError) Error() string {
 	return fmt.Sprintf("no permission to write to exchange '%s': grant it with rabbitmqctl set_permissions: %v", e.Exchange, e.Err)
 }
 
-// Unwrap is what the broker said.
+// Unwrap returns the broker's error.
 func (e *AccessError) Unwrap() error { return e.Err }
 
 // asAccessError recognises 403 ACCESS_REFUSED on an exchange.
@@ -89,11 +90,11 @@ func asAccessError(err error) *AccessError {
 	return nil
 }
 
-// missingExchange is the exchange that err says does not exist, or "".
+// missingExchange returns the exchange that err reports as missing, or "".
 func missingExchange(err error) string { return refusedExchange(err, amqp091.NotFound) }
 
-// asRefusal is err if the broker refused a single operation with it, closing the channel and not the connection: a
-// [*MismatchError] if possible. It is nil if the connection is at stake.
+// asRefusal returns err, as a [*MismatchError] if possible, when the broker refused one operation and closed only the
+// channel. It returns nil for connection errors.
 func asRefusal(err error) error {
 	if mismatch := asMismatch(err); mismatch != nil {
 		return mismatch
@@ -107,7 +108,7 @@ func asRefusal(err error) error {
 	return nil
 }
 
-// plainValue makes "the value '1800000' of type 'signedint'" and "'true'" plain.
+// plainValue extracts the value from broker text such as "the value '1800000' of type 'signedint'" or "'true'".
 func plainValue(text string) string {
 	text = strings.TrimPrefix(text, "the value ")
 	text, _, _ = strings.Cut(text, " of type ")
@@ -146,7 +147,7 @@ func decidingOption(object, field string) string {
 	return ""
 }
 
-// onlyDurable reports whether the control exchange merely differs in durability: it is then adopted as it is.
-func (e *MismatchError) onlyDurable(exchange string) bool {
+// isDurabilityOf reports whether the mismatch is in the durability of the given exchange.
+func (e *MismatchError) isDurabilityOf(exchange string) bool {
 	return e != nil && e.Field == "durable" && e.Object == "exchange '"+exchange+"'"
 }

@@ -18,7 +18,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 )
 
-// node is a RabbitMQ node of the test's own: own name, ports and data, so that breaking it disturbs nobody.
+// node is a private RabbitMQ node with its own name, ports and data, so a test can break it safely.
 type node struct {
 	t    *testing.T
 	name string
@@ -27,11 +27,10 @@ type node struct {
 	bin  string
 }
 
-// rabbitBin is where the packages keep the scripts that do not change user.
+// rabbitBin is the directory of the RabbitMQ scripts that run as the calling user.
 const rabbitBin = "/usr/lib/rabbitmq/bin"
 
-// startNode starts a node and stops it with the test. It skips where no integration tests are asked for or RabbitMQ
-// is not installed.
+// startNode starts a node and stops it when the test ends. It skips the test unless integration tests are enabled.
 func startNode(t *testing.T) *node {
 	t.Helper()
 	return startNodeWith(t, "", "")
@@ -40,7 +39,7 @@ func startNode(t *testing.T) *node {
 // startNodeWith is startNode with plugins, separated by commas, and more lines of configuration.
 func startNodeWith(t *testing.T, plugins, more string) *node {
 	t.Helper()
-	broker(t)
+	brokerURL(t)
 	if _, err := os.Stat(filepath.Join(rabbitBin, "rabbitmq-server")); err != nil {
 		t.Skip("RabbitMQ is not installed: ", err)
 	}
@@ -68,11 +67,11 @@ func startNodeWith(t *testing.T, plugins, more string) *node {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		// The node ends with its process group; an error means that it is gone already.
+		// Kill the node's process group. An error means that it has already exited.
 		_ = syscall.Kill(-server.Process.Pid, syscall.SIGKILL)
 		_ = server.Wait()
 	})
-	n.await()
+	n.waitReady()
 	return n
 }
 
@@ -86,10 +85,10 @@ func freePort(t *testing.T) int {
 	return l.Addr().(*net.TCPAddr).Port
 }
 
-// await blocks until the node has taken a connection and a log-in.
-func (n *node) await() {
+// waitReady blocks until the node accepts a login.
+func (n *node) waitReady() {
 	n.t.Helper()
-	until(n.t, 60*time.Second, "the broker to start", func() bool {
+	waitUntil(n.t, 60*time.Second, "the broker to start", func() bool {
 		c, err := amqp091.DialConfig(n.url(n.address()), amqp091.Config{Heartbeat: 10 * time.Second})
 		if err != nil {
 			return false
@@ -100,7 +99,7 @@ func (n *node) await() {
 
 func (n *node) address() string           { return fmt.Sprintf("127.0.0.1:%d", n.port) }
 func (n *node) url(address string) string { return "amqp://guest:guest@" + address + "/" }
-func (n *node) oslo(hosts ...string) string {
+func (n *node) transportURL(hosts ...string) string {
 	for i := range hosts {
 		hosts[i] = "guest:guest@" + hosts[i]
 	}
@@ -121,8 +120,8 @@ func (n *node) ctl(args ...string) string {
 	return string(out)
 }
 
-// channel does something on a connection of the test's own.
-func (n *node) channel(f func(*amqp091.Channel) error) {
+// withChannel calls f with a channel on a new connection.
+func (n *node) withChannel(f func(*amqp091.Channel) error) {
 	n.t.Helper()
 	c, err := amqp091.Dial(n.url(n.address()))
 	if err != nil {
@@ -138,8 +137,8 @@ func (n *node) channel(f func(*amqp091.Channel) error) {
 	}
 }
 
-// lists is what the broker holds: connections, channels and queues with their consumers, sorted.
-func (n *node) lists() string {
+// listResources returns a sorted list of the broker's connections, channels and queues with their consumer counts.
+func (n *node) listResources() string {
 	n.t.Helper()
 	var all []string
 	for _, list := range [][]string{{"list_connections", "name"}, {"list_channels", "name"}, {"list_queues", "name", "consumers"}} {
@@ -154,7 +153,7 @@ func (n *node) lists() string {
 	return strings.Join(all, "\n")
 }
 
-// queues are the names with a prefix.
+// queues returns the queue names that start with prefix.
 func (n *node) queues(prefix string) []string {
 	n.t.Helper()
 	var found []string

@@ -7,33 +7,32 @@ import (
 	"sync"
 )
 
-// numbers are those of use_queue_manager, which stand at the end of the names of reply and fanout queues.
+// queueNumbers allocates the numeric suffixes of reply and fanout queue names when use_queue_manager is set.
 //
-// Python counts in /dev/shm/HOST_PROCESS_qmanager, under a lock, and from 1 again whenever a process of another group
-// than the last one asks, whatever the file says. So nothing that is written there keeps Python off a number, and a
-// foreign group in it would make a running service start over. The numbers here begin above all that Python can
-// reach. Each is held by a lock on its byte of a file beside Python's, which ends with the process: a service that
-// starts again finds the numbers of its former life, and with them its queues, and one that starts beside another
-// gets others.
-type numbers struct {
+// Python keeps a locked counter in /dev/shm/HOST_PROCESS_qmanager and resets it to 1 whenever a different process group
+// uses it. That file therefore cannot reserve a number, and writing to it would reset a running service's counter. This
+// type uses numbers above Python's range instead. It holds each number by locking one byte of a separate file until the
+// process exits. A restarted service gets its previous numbers and queues back, and concurrent services get different
+// numbers.
+type queueNumbers struct {
 	mu   sync.Mutex
 	file *os.File
 	last int64
 }
 
 const (
-	// pythonsNumbers are left to Python: a process takes one for each connection on which it listens.
-	pythonsNumbers = 1_000_000
-	// maxNumbers is how many there are for one host and process name.
+	// reservedForPython is the range left to Python, which uses one number per listening connection.
+	reservedForPython = 1_000_000
+	// maxNumbers is the count of numbers available for one host and process name.
 	maxNumbers = 1 << 16
-	// numbersDir is where Python counts, too. It is empty after a reboot.
+	// numbersDir is the directory that also holds Python's counter. It is empty after a reboot.
 	numbersDir = "/dev/shm"
 )
 
-var errNoNumber = errors.New("every number is taken")
+var errNoNumber = errors.New("all queue numbers are in use")
 
-// take gives a number that no other process of this host has under these names.
-func (n *numbers) take(host, process string) (int64, error) {
+// allocate returns a number that no other local process holds for this host and process name.
+func (n *queueNumbers) allocate(host, process string) (int64, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.file == nil {
@@ -51,14 +50,14 @@ func (n *numbers) take(host, process string) (int64, error) {
 			return 0, err
 		}
 		if free {
-			return pythonsNumbers + n.last, nil
+			return reservedForPython + n.last, nil
 		}
 	}
 	return 0, errNoNumber
 }
 
-// release gives all numbers back; none can be taken after it.
-func (n *numbers) release() {
+// release frees all numbers. Do not call allocate afterwards.
+func (n *queueNumbers) release() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.file != nil {

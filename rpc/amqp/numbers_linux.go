@@ -15,7 +15,7 @@ func openNumbers(name string) (*os.File, error) {
 // transports of one process do not share it, and closing another descriptor of the file does not drop it.
 const setOFDLock = 37
 
-// lockByte reports whether the byte was free; it is locked until the file is closed.
+// lockByte tries to lock one byte of the file and reports whether it succeeded. Closing the file releases the lock.
 func lockByte(file *os.File, at int64) (bool, error) {
 	lock := syscall.Flock_t{Type: syscall.F_WRLCK, Whence: io.SeekStart, Start: at, Len: 1}
 	err := syscall.FcntlFlock(file.Fd(), setOFDLock, &lock)

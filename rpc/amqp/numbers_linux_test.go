@@ -16,8 +16,8 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// managed opens a transport with use_queue_manager and a process name that only this test has.
-func managed(t *testing.T, process string, log io.Writer) (tr *amqp.Transport, end func()) {
+// openManaged opens a transport with use_queue_manager and a process name that only this test has.
+func openManaged(t *testing.T, process string, log io.Writer) (tr *amqp.Transport, end func()) {
 	t.Helper()
 	tr, err := amqp.Open(amqp.Config{
 		URL: "rabbit://", Options: amqp.Options{QueueManager: true, Hostname: "h", ProcessName: process}, Logger: slog.New(slog.NewTextHandler(log, nil)),
@@ -26,7 +26,7 @@ func managed(t *testing.T, process string, log io.Writer) (tr *amqp.Transport, e
 	return tr, func() { must(t, tr.Close(context.WithoutCancel(t.Context()))) }
 }
 
-// numbersFile is where the numbers of a process name are held.
+// numbersFile returns a unique process name and the path of its queue number file.
 func numbersFile(t *testing.T) (process, path string) {
 	process = "check-" + wire.NewID()[:12]
 	path = "/dev/shm/h_" + process + "_qmanager_go"
@@ -34,7 +34,8 @@ func numbersFile(t *testing.T) (process, path string) {
 	return process, path
 }
 
-// TestQueueNumbers: what runs at one time never has one number, and what starts again finds those of its former life.
+// TestQueueNumbers checks that concurrent transports get different numbers and a restarted transport gets its previous
+// numbers.
 func TestQueueNumbers(t *testing.T) {
 	t.Parallel()
 	process, _ := numbersFile(t)
@@ -44,25 +45,25 @@ func TestQueueNumbers(t *testing.T) {
 			t.Errorf("got %s, want %s", got, name)
 		}
 	}
-	one, endOne := managed(t, process, io.Discard)
-	two, endTwo := managed(t, process, io.Discard)
+	one, endOne := openManaged(t, process, io.Discard)
+	two, endTwo := openManaged(t, process, io.Discard)
 	want(one.NewReplyQueue(), 1000001)
 	want(two.NewReplyQueue(), 1000002)
 	want(one.NewReplyQueue(), 1000003)
 	endOne()
-	again, endAgain := managed(t, process, io.Discard)
+	again, endAgain := openManaged(t, process, io.Discard)
 	want(again.NewReplyQueue(), 1000001)
 	want(again.NewReplyQueue(), 1000003)
 	endAgain()
 	endTwo()
 }
 
-// TestManagedNames: the numbers of use_queue_manager are taken by the queues that have them in their names, and by no
-// listener of replies, whenever that begins.
-func TestManagedNames(t *testing.T) {
+// TestReplyListenerUsesNoQueueNumber checks that only naming a queue allocates a number; starting a reply listener does
+// not.
+func TestReplyListenerUsesNoQueueNumber(t *testing.T) {
 	t.Parallel()
 	process, _ := numbersFile(t)
-	tr, end := managed(t, process, io.Discard)
+	tr, end := openManaged(t, process, io.Discard)
 	defer end()
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -75,18 +76,19 @@ func TestManagedNames(t *testing.T) {
 	}
 }
 
-// TestQueueNumbersOfAKilledProcess are free again. The test runs itself as that process.
+// TestQueueNumbersOfAKilledProcess checks that the numbers of a killed process are released. The test runs its own
+// binary as that process.
 func TestQueueNumbersOfAKilledProcess(t *testing.T) {
 	t.Parallel()
 	const variable = "CYBORG_TEST_HOLDS_NUMBER_OF"
 	if process := os.Getenv(variable); process != "" {
-		tr, _ := managed(t, process, io.Discard)
+		tr, _ := openManaged(t, process, io.Discard)
 		fmt.Println(tr.NewReplyQueue())
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		return
 	}
 	process, _ := numbersFile(t)
-	tr, end := managed(t, process, io.Discard)
+	tr, end := openManaged(t, process, io.Discard)
 	defer end()
 	other := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
 	other.Env = append(os.Environ(), variable+"="+process)
@@ -102,29 +104,29 @@ func TestQueueNumbersOfAKilledProcess(t *testing.T) {
 		t.Errorf("the other process has %q", line)
 	}
 	if got := tr.NewReplyQueue(); got != "reply_h:"+process+":1000002" {
-		t.Errorf("beside it: %s", got)
+		t.Errorf("while the other process runs: %s", got)
 	}
 	must(t, other.Process.Kill())
 	_ = other.Wait() // it was killed
-	next, endNext := managed(t, process, io.Discard)
+	next, endNext := openManaged(t, process, io.Discard)
 	defer endNext()
 	if got := next.NewReplyQueue(); got != "reply_h:"+process+":1000001" {
-		t.Errorf("after it: %s", got)
+		t.Errorf("after the other process was killed: %s", got)
 	}
 }
 
-// TestQueueWithoutNumber: a name at random is as good, and the log says why.
-func TestQueueWithoutNumber(t *testing.T) {
+// TestQueueNameFallsBackToRandom checks that a queue gets a random name, with a warning, if no number can be allocated.
+func TestQueueNameFallsBackToRandom(t *testing.T) {
 	t.Parallel()
 	process, path := numbersFile(t)
-	must(t, os.Mkdir(path, 0o700)) // no file can be there
-	log := &lines{}
-	tr, end := managed(t, process, log)
+	must(t, os.Mkdir(path, 0o700)) // a directory makes opening the file fail
+	log := &logBuffer{}
+	tr, end := openManaged(t, process, log)
 	defer end()
 	if a, b := tr.NewReplyQueue(), tr.NewReplyQueue(); a == b || strings.Contains(a, process) || !strings.HasPrefix(a, "reply_") {
 		t.Errorf("%s, %s", a, b)
 	}
-	if len(log.with("level=WARN", path, "use_queue_manager")) == 0 {
+	if len(log.linesWith("level=WARN", path, "use_queue_manager")) == 0 {
 		t.Errorf("log: %s", &log.text)
 	}
 }

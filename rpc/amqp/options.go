@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// Options are those of [oslo_messaging_rabbit] that show on the wire or in the reconnect schedule. The zero value is
-// the default of oslo.messaging 18.3. Every service on the bus must agree on the first group: whoever declares an
-// object first fixes its flags, and another value makes the next service fail.
+// Options holds the [oslo_messaging_rabbit] options that affect the wire or the reconnect schedule. The zero value has
+// the defaults of oslo.messaging 18.3. All services on the broker must agree on the first group of fields: the first
+// declaration of a queue or exchange fixes its flags, and a different declaration fails.
 type Options struct {
 	Durable             bool // amqp_durable_queues: topic exchange and topic queues survive a broker restart
 	AutoDelete          bool // amqp_auto_delete: topic exchange and topic queues disappear with their last user
@@ -26,45 +26,46 @@ type Options struct {
 	TransientTTL time.Duration
 
 	CancelOnFailover bool // enable_cancel_on_failover
-	// QueueManager is use_queue_manager: reply and fanout queues have readable names, which the next process finds
-	// again. The numbers in them begin at 1000001, since Python's do at 1, and are unique among processes that see the
-	// same /dev/shm. Containers that have a host name in common and not /dev/shm need different process names, or one
-	// consumes the replies of another.
+	// QueueManager is use_queue_manager: reply and fanout queues get readable names that are reused after a restart.
+	// Their numbers start at 1000001 (Python's start at 1) and are unique among processes that share /dev/shm.
+	// Containers that share a host name but not /dev/shm need different process names, or they consume each other's
+	// replies.
 	QueueManager bool
 	Hostname     string // hostname, for QueueManager
 	ProcessName  string // processname, for QueueManager
-	Prefetch     int    // rabbit_qos_prefetch_count on every consumer; 0 = what the listener asks for
+	Prefetch     int    // rabbit_qos_prefetch_count on every consumer; 0 = rpc.Source.Prefetch
 	Compression  string // kombu_compression: "" or "gzip"
 
-	// Heartbeat is heartbeat_timeout_threshold: a connection without a sign of life for this long is lost.
-	// 0 = 60 s, negative = what the broker asks for, 60 s by default: the AMQP library cannot do without.
+	// Heartbeat is heartbeat_timeout_threshold: a connection that is silent for this long is considered lost. 0 means
+	// 60 s. The AMQP library cannot disable heartbeats, so a negative value uses the broker's setting (60 s by
+	// default).
 	Heartbeat     time.Duration
-	RetryInterval time.Duration // rabbit_retry_interval: the first wait; 0 = 1 s
-	RetryBackoff  time.Duration // rabbit_retry_backoff: the step of the following waits; 0 = 2 s
-	RetryMax      time.Duration // rabbit_interval_max: the longest wait; 0 = 30 s
-	Shuffle       bool          // kombu_failover_strategy = shuffle: any host follows one that failed, not the next in turn
+	RetryInterval time.Duration // rabbit_retry_interval: the first reconnect delay; 0 = 1 s
+	RetryBackoff  time.Duration // rabbit_retry_backoff: the increment of later delays; 0 = 2 s
+	RetryMax      time.Duration // rabbit_interval_max: the longest delay; 0 = 30 s
+	Shuffle       bool          // kombu_failover_strategy = shuffle: fail over to a random host instead of the next
 
-	// ReplyRetry is kombu_missing_consumer_retry_timeout, for rpc.ServerConfig.ReplyRetry: the transport does not use
-	// it. 0 = 60 s, negative = not at all.
+	// ReplyRetry is kombu_missing_consumer_retry_timeout. The transport does not use it; pass it to
+	// rpc.ServerConfig.ReplyRetry. 0 means 60 s; a negative value disables retries.
 	ReplyRetry time.Duration
 
 	Login      string // rabbit_login_method: "" or AMQPLAIN, PLAIN, EXTERNAL
 	TLS        bool   // ssl
-	TLSVersion string // ssl_version: the lowest, in any case; older ones than TLSv1_2, SSLv23 and "" mean that one
+	TLSVersion string // ssl_version: the minimum, case-insensitive; "", SSLv23 and older versions mean TLSv1_2
 	KeyFile    string // ssl_key_file; "" = CertFile holds the key too
 	CertFile   string // ssl_cert_file
 	// CAFile is ssl_ca_file. With it the broker's certificate and name are verified; without it TLS only encrypts.
 	CAFile string
 }
 
-// setter writes one option from its text.
+// setter parses and sets one option.
 type setter func(o *Options, text string) error
 
 // Set sets an option by the name it has in [oslo_messaging_rabbit]. Options without an effect here (connection pool
 // sizes, heartbeat_rate, direct_mandatory_flag and others) are accepted; an unknown name or a value of the wrong type
 // is an [*OptionError].
 func (o *Options) Set(name, text string) error {
-	set, ok := setters()[name]
+	set, ok := optionSetters()[name]
 	if !ok {
 		return &OptionError{Option: name, Value: text, Reason: "is not an option of [oslo_messaging_rabbit]"}
 	}
@@ -82,54 +83,54 @@ func (e *OptionError) Error() string {
 	return fmt.Sprintf("[oslo_messaging_rabbit] %s = %q: %s", e.Option, e.Value, e.Reason)
 }
 
-func setters() map[string]setter {
+func optionSetters() map[string]setter {
 	return map[string]setter{
-		"amqp_durable_queues":                  boolean(func(o *Options) *bool { return &o.Durable }),
-		"amqp_auto_delete":                     boolean(func(o *Options) *bool { return &o.AutoDelete }),
-		"rabbit_quorum_queue":                  boolean(func(o *Options) *bool { return &o.Quorum }),
-		"rabbit_transient_quorum_queue":        boolean(func(o *Options) *bool { return &o.TransientQuorum }),
-		"rabbit_quorum_delivery_limit":         integer(func(o *Options) *int { return &o.QuorumDeliveryLimit }),
-		"rabbit_quorum_max_memory_length":      integer(func(o *Options) *int { return &o.QuorumMaxLength }),
-		"rabbit_quroum_max_memory_length":      integer(func(o *Options) *int { return &o.QuorumMaxLength }), // as 14.0 spells it
-		"rabbit_quorum_max_memory_bytes":       integer(func(o *Options) *int { return &o.QuorumMaxBytes }),
-		"rabbit_quroum_max_memory_bytes":       integer(func(o *Options) *int { return &o.QuorumMaxBytes }),
-		"rabbit_stream_fanout":                 boolean(func(o *Options) *bool { return &o.StreamFanout }),
-		"rabbit_ha_queues":                     boolean(func(o *Options) *bool { return &o.Mirrored }),
-		"rabbit_transient_queues_ttl":          seconds(func(o *Options) *time.Duration { return &o.TransientTTL }),
-		"enable_cancel_on_failover":            boolean(func(o *Options) *bool { return &o.CancelOnFailover }),
-		"use_queue_manager":                    boolean(func(o *Options) *bool { return &o.QueueManager }),
-		"hostname":                             anyText(func(o *Options) *string { return &o.Hostname }),
-		"processname":                          anyText(func(o *Options) *string { return &o.ProcessName }),
-		"rabbit_qos_prefetch_count":            integer(func(o *Options) *int { return &o.Prefetch }),
-		"kombu_compression":                    oneOf(func(o *Options) *string { return &o.Compression }, "", "gzip"),
-		"heartbeat_timeout_threshold":          seconds(func(o *Options) *time.Duration { return &o.Heartbeat }),
-		"rabbit_retry_interval":                seconds(func(o *Options) *time.Duration { return &o.RetryInterval }),
-		"rabbit_retry_backoff":                 seconds(func(o *Options) *time.Duration { return &o.RetryBackoff }),
-		"rabbit_interval_max":                  seconds(func(o *Options) *time.Duration { return &o.RetryMax }),
-		"kombu_failover_strategy":              failover,
-		"kombu_missing_consumer_retry_timeout": seconds(func(o *Options) *time.Duration { return &o.ReplyRetry }),
-		"kombu_reconnect_timeout":              seconds(func(o *Options) *time.Duration { return &o.ReplyRetry }), // its former name
-		"rabbit_login_method":                  oneOf(func(o *Options) *string { return &o.Login }, "", "AMQPLAIN", "PLAIN", loginExternal),
-		"ssl":                                  boolean(func(o *Options) *bool { return &o.TLS }),
-		"ssl_version":                          anyText(func(o *Options) *string { return &o.TLSVersion }),
-		"ssl_key_file":                         anyText(func(o *Options) *string { return &o.KeyFile }),
-		"ssl_cert_file":                        anyText(func(o *Options) *string { return &o.CertFile }),
-		"ssl_ca_file":                          anyText(func(o *Options) *string { return &o.CAFile }),
+		"amqp_durable_queues":                  boolSetter(func(o *Options) *bool { return &o.Durable }),
+		"amqp_auto_delete":                     boolSetter(func(o *Options) *bool { return &o.AutoDelete }),
+		"rabbit_quorum_queue":                  boolSetter(func(o *Options) *bool { return &o.Quorum }),
+		"rabbit_transient_quorum_queue":        boolSetter(func(o *Options) *bool { return &o.TransientQuorum }),
+		"rabbit_quorum_delivery_limit":         intSetter(func(o *Options) *int { return &o.QuorumDeliveryLimit }),
+		"rabbit_quorum_max_memory_length":      intSetter(func(o *Options) *int { return &o.QuorumMaxLength }),
+		"rabbit_quroum_max_memory_length":      intSetter(func(o *Options) *int { return &o.QuorumMaxLength }), // misspelled in oslo.messaging 14.0
+		"rabbit_quorum_max_memory_bytes":       intSetter(func(o *Options) *int { return &o.QuorumMaxBytes }),
+		"rabbit_quroum_max_memory_bytes":       intSetter(func(o *Options) *int { return &o.QuorumMaxBytes }),
+		"rabbit_stream_fanout":                 boolSetter(func(o *Options) *bool { return &o.StreamFanout }),
+		"rabbit_ha_queues":                     boolSetter(func(o *Options) *bool { return &o.Mirrored }),
+		"rabbit_transient_queues_ttl":          secondsSetter(func(o *Options) *time.Duration { return &o.TransientTTL }),
+		"enable_cancel_on_failover":            boolSetter(func(o *Options) *bool { return &o.CancelOnFailover }),
+		"use_queue_manager":                    boolSetter(func(o *Options) *bool { return &o.QueueManager }),
+		"hostname":                             stringSetter(func(o *Options) *string { return &o.Hostname }),
+		"processname":                          stringSetter(func(o *Options) *string { return &o.ProcessName }),
+		"rabbit_qos_prefetch_count":            intSetter(func(o *Options) *int { return &o.Prefetch }),
+		"kombu_compression":                    choiceSetter(func(o *Options) *string { return &o.Compression }, "", "gzip"),
+		"heartbeat_timeout_threshold":          secondsSetter(func(o *Options) *time.Duration { return &o.Heartbeat }),
+		"rabbit_retry_interval":                secondsSetter(func(o *Options) *time.Duration { return &o.RetryInterval }),
+		"rabbit_retry_backoff":                 secondsSetter(func(o *Options) *time.Duration { return &o.RetryBackoff }),
+		"rabbit_interval_max":                  secondsSetter(func(o *Options) *time.Duration { return &o.RetryMax }),
+		"kombu_failover_strategy":              setFailover,
+		"kombu_missing_consumer_retry_timeout": secondsSetter(func(o *Options) *time.Duration { return &o.ReplyRetry }),
+		"kombu_reconnect_timeout":              secondsSetter(func(o *Options) *time.Duration { return &o.ReplyRetry }), // former name of the option above
+		"rabbit_login_method":                  choiceSetter(func(o *Options) *string { return &o.Login }, "", "AMQPLAIN", "PLAIN", loginExternal),
+		"ssl":                                  boolSetter(func(o *Options) *bool { return &o.TLS }),
+		"ssl_version":                          stringSetter(func(o *Options) *string { return &o.TLSVersion }),
+		"ssl_key_file":                         stringSetter(func(o *Options) *string { return &o.KeyFile }),
+		"ssl_cert_file":                        stringSetter(func(o *Options) *string { return &o.CertFile }),
+		"ssl_ca_file":                          stringSetter(func(o *Options) *string { return &o.CAFile }),
 
-		"ssl_enforce_hostname_verification": ignored,
-		"ssl_enforce_fips_mode":             ignored,
-		"heartbeat_rate":                    ignored,
-		"heartbeat_in_pthread":              ignored,
-		"direct_mandatory_flag":             ignored,
-		"rpc_conn_pool_size":                ignored,
-		"conn_pool_min_size":                ignored,
-		"conn_pool_ttl":                     ignored,
-		"kombu_reconnect_delay":             ignored,
-		"kombu_reconnect_splay":             ignored,
+		"ssl_enforce_hostname_verification": ignoreOption,
+		"ssl_enforce_fips_mode":             ignoreOption,
+		"heartbeat_rate":                    ignoreOption,
+		"heartbeat_in_pthread":              ignoreOption,
+		"direct_mandatory_flag":             ignoreOption,
+		"rpc_conn_pool_size":                ignoreOption,
+		"conn_pool_min_size":                ignoreOption,
+		"conn_pool_ttl":                     ignoreOption,
+		"kombu_reconnect_delay":             ignoreOption,
+		"kombu_reconnect_splay":             ignoreOption,
 	}
 }
 
-func boolean(field func(*Options) *bool) setter {
+func boolSetter(field func(*Options) *bool) setter {
 	return func(o *Options, text string) error {
 		switch strings.ToLower(text) {
 		case "true", "1", "on", "yes":
@@ -143,23 +144,24 @@ func boolean(field func(*Options) *bool) setter {
 	}
 }
 
-func integer(field func(*Options) *int) setter {
+func intSetter(field func(*Options) *int) setter {
 	return func(o *Options, text string) error {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 0 {
-			return fmt.Errorf("use a whole number from 0")
+			return fmt.Errorf("use a non-negative integer")
 		}
 		*field(o) = n
 		return nil
 	}
 }
 
-// seconds keeps the zero value for "default": a text of 0 means none, which is negative here.
-func seconds(field func(*Options) *time.Duration) setter {
+// secondsSetter parses a duration in seconds. It stores "0" (disabled) as a negative value, because the zero value
+// means the default.
+func secondsSetter(field func(*Options) *time.Duration) setter {
 	return func(o *Options, text string) error {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 0 {
-			return fmt.Errorf("use a whole number of seconds from 0")
+			return fmt.Errorf("use a non-negative whole number of seconds")
 		}
 		*field(o) = time.Duration(n) * time.Second
 		if n == 0 {
@@ -169,11 +171,11 @@ func seconds(field func(*Options) *time.Duration) setter {
 	}
 }
 
-func anyText(field func(*Options) *string) setter {
+func stringSetter(field func(*Options) *string) setter {
 	return func(o *Options, text string) error { *field(o) = text; return nil }
 }
 
-func oneOf(field func(*Options) *string, values ...string) setter {
+func choiceSetter(field func(*Options) *string, values ...string) setter {
 	return func(o *Options, text string) error {
 		if slices.Contains(values, text) {
 			*field(o) = text
@@ -183,7 +185,7 @@ func oneOf(field func(*Options) *string, values ...string) setter {
 	}
 }
 
-func failover(o *Options, text string) error {
+func setFailover(o *Options, text string) error {
 	switch text {
 	case "round-robin":
 		o.Shuffle = false
@@ -195,7 +197,7 @@ func failover(o *Options, text string) error {
 	return nil
 }
 
-func ignored(*Options, string) error { return nil }
+func ignoreOption(*Options, string) error { return nil }
 
 // validate reports combinations that the broker or the peers refuse.
 func (o *Options) validate() []error {
@@ -217,7 +219,7 @@ func (o *Options) validate() []error {
 	return errs
 }
 
-// orDefault gives d for zero and 0 for a negative duration.
+// orDefault returns fallback if d is zero, 0 if d is negative, and d otherwise.
 func orDefault(d, fallback time.Duration) time.Duration {
 	if d == 0 {
 		return fallback

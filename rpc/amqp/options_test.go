@@ -44,8 +44,8 @@ func TestOptionsByName(t *testing.T) {
 	}
 }
 
-// TestOpenReportsEverything at once, and starts nothing.
-func TestOpenReportsEverything(t *testing.T) {
+// TestOpenReportsAllConfigErrors checks that one error lists every invalid setting.
+func TestOpenReportsAllConfigErrors(t *testing.T) {
 	t.Parallel()
 	_, err := amqp.Open(amqp.Config{
 		URL:     "kombu://h/?ssl=maybe&nonsense=1",
@@ -58,7 +58,8 @@ func TestOpenReportsEverything(t *testing.T) {
 	}
 }
 
-// TestTLSVersions: every value that starts a Python service starts this one, and the value counts only with ssl = true.
+// TestTLSVersions checks that every ssl_version that Python accepts is accepted, and that the option is ignored unless
+// ssl = true.
 func TestTLSVersions(t *testing.T) {
 	t.Parallel()
 	for version, usable := range map[string]bool{

@@ -14,20 +14,20 @@ import (
 // outboxLimit is how many messages may wait for a broker; more are refused at once, so that memory stays bounded.
 const outboxLimit = 1 << 16
 
-// item is a message on its way. It is in exactly one place at a time: the outbox, the writer's hand, the settler's
-// queue or the list to be sent again; that place completes it or hands it over.
+// item is a message being sent. It has exactly one owner at a time: the outbox, the writer, the settler or the resend
+// list. The owner completes it or passes it on.
 type item struct {
 	rpc.Message
 	ctx      context.Context
-	deadline time.Time // when TTL is over; zero = never
+	deadline time.Time // when the TTL expires; zero means never
 	done     func(error)
-	stop     func() bool // forgets the watch on ctx; nil = none
+	stop     func() bool // stops watching ctx; nil if ctx is not watched
 	confirm  *amqp091.DeferredConfirmation
 	wire     []byte // the body as published
 }
 
-// remaining is what is left of the message's TTL; ok is false when nothing is.
-func (i *item) remaining() (left time.Duration, ok bool) {
+// remainingTTL returns the time until the message expires. ok is false if it has expired.
+func (i *item) remainingTTL() (left time.Duration, ok bool) {
 	if i.deadline.IsZero() {
 		return 0, true
 	}
@@ -35,28 +35,28 @@ func (i *item) remaining() (left time.Duration, ok bool) {
 	return left, left > 0
 }
 
-// abandoned is what the sender of an item is told when its context ended before the item could be sent, or sent again.
-func (i *item) abandoned() error {
+// cancelError returns the error for an item whose context was done before the item could be sent or resent.
+func (i *item) cancelError() error {
 	if i.confirm != nil {
 		return rpc.ErrUnconfirmed
 	}
 	return context.Cause(i.ctx)
 }
 
-// outbox holds what the writer has not taken yet, first in, first out.
+// outbox is the FIFO queue of messages that wait for the writer.
 type outbox struct {
 	mu       sync.Mutex
 	items    []*item
 	closed   bool
-	watching bool          // nothing is taken now: contexts that end are noticed at once
-	wake     chan struct{} // holds one token while there may be something to take
+	watching bool          // the writer is paused, so the outbox watches the items' contexts
+	wake     chan struct{} // signalled when the outbox may be non-empty
 }
 
 func newOutbox() *outbox { return &outbox{wake: make(chan struct{}, 1), watching: true} }
 
-// watch says whether waiting items must notice the end of their contexts by themselves. While the writer takes them it
-// looks itself, and the watch, which is not cheap, is spared.
-func (o *outbox) watch(on bool) {
+// watchContexts sets whether the outbox watches the contexts of queued items. Watching is expensive and is needed only
+// while the writer is paused; an active writer checks each context itself.
+func (o *outbox) watchContexts(on bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.watching = on
@@ -69,11 +69,11 @@ func (o *outbox) watch(on bool) {
 
 func (o *outbox) watchItem(i *item) {
 	if i.ctx.Done() != nil {
-		i.stop = context.AfterFunc(i.ctx, func() { o.abandon(i) })
+		i.stop = context.AfterFunc(i.ctx, func() { o.cancelItem(i) })
 	}
 }
 
-// put adds an item and completes it if that is not possible.
+// put queues an item, or fails it if the outbox is closed or full.
 func (o *outbox) put(i *item) {
 	o.mu.Lock()
 	var refused error
@@ -126,8 +126,8 @@ func (o *outbox) take() *item {
 	return i
 }
 
-// abandon completes an item that still waits when its context ends.
-func (o *outbox) abandon(i *item) {
+// cancelItem fails an item whose context is done, if it is still queued.
+func (o *outbox) cancelItem(i *item) {
 	o.mu.Lock()
 	n := slices.Index(o.items, i)
 	if n >= 0 {

@@ -16,15 +16,15 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// TestIntegrationImpossibleReplyQueue: a request that wants its answer in a queue no broker can have does not take the
-// publishing connection down.
+// TestIntegrationImpossibleReplyQueue checks that an overlong reply queue name does not close the publishing
+// connection.
 func TestIntegrationImpossibleReplyQueue(t *testing.T) {
-	tr, _ := transport(t, amqp.Options{})
+	tr, _ := newTransport(t, amqp.Options{})
 	topic := "check-" + wire.NewID()[:12]
 	ep := rpc.NewEndpoint("", "1.0")
 	ping := rpc.NewMethod[struct{}, string]("ping", "1.0")
 	ping.Handle(ep, func(context.Context, struct{}) (string, error) { return "pong", nil })
-	stop := serving(t, tr, topic, ep)
+	stop := startServer(t, tr, topic, ep)
 	body := fmt.Appendf(nil, `{"method": "ping", "args": {}, "version": "1.0", "_msg_id": "1", "_reply_q": "%s"}`, strings.Repeat("q", 256))
 	must(t, sendTo(t, tr, rpc.Message{To: rpc.Address{Topic: topic}, Body: body}))
 	client := rpc.NewClient(tr, rpc.ClientConfig{Timeout: 5 * time.Second})
@@ -41,12 +41,12 @@ func TestIntegrationImpossibleReplyQueue(t *testing.T) {
 	cleanTopic(t, topic)
 }
 
-// TestIntegrationOverTheBrokersLimit: a request or an answer larger than the broker admits fails at once, with both
-// sizes, and is not sent again for ever.
+// TestIntegrationOverTheBrokersLimit checks that a request or reply above the broker's size limit fails immediately,
+// reports both sizes and is not resent.
 func TestIntegrationOverTheBrokersLimit(t *testing.T) {
 	n := startNode(t)
 	n.ctl("eval", "application:set_env(rabbit, max_message_size, 1048576).")
-	tr := open(t, n.oslo(n.address()))
+	tr := openTransport(t, n.transportURL(n.address()))
 	type size struct {
 		N   int    `json:"n"`
 		Pad string `json:"pad"`
@@ -57,7 +57,7 @@ func TestIntegrationOverTheBrokersLimit(t *testing.T) {
 	for _, m := range []*rpc.Method[size, string]{fill, fillOnce} {
 		m.Handle(ep, func(_ context.Context, s size) (string, error) { return strings.Repeat("x", s.N), nil })
 	}
-	stop := serving(t, tr, "limit", ep)
+	stop := startServer(t, tr, "limit", ep)
 	client := rpc.NewClient(tr, rpc.ClientConfig{Timeout: 10 * time.Second})
 	to := rpc.Remote{Client: client, Target: rpc.Target{Topic: "limit"}}
 	tooLarge := func(when string) {
@@ -68,8 +68,8 @@ func TestIntegrationOverTheBrokersLimit(t *testing.T) {
 		}
 	}
 	tooLarge("alone")
-	// While others publish, one of them finds the channel closed before the reason is known. None of them is at risk:
-	// the broker has run what came before the large request, and has not looked at what came after it.
+	// With concurrent publishers, one sees the closed channel before the reason is known. None may fail: the broker
+	// processed every message before the large request and none after it.
 	busy, idle := context.WithCancel(t.Context())
 	var others sync.WaitGroup
 	for range 16 {
@@ -98,14 +98,15 @@ func TestIntegrationOverTheBrokersLimit(t *testing.T) {
 	stop()
 }
 
-// TestIntegrationOverOurLimit: an answer that the broker takes and this client does not read ends the call at once.
+// TestIntegrationOverOurLimit checks that a reply within the broker's limit but above the client's fails the call
+// immediately.
 func TestIntegrationOverOurLimit(t *testing.T) {
-	tr, _ := transport(t, amqp.Options{})
+	tr, _ := newTransport(t, amqp.Options{})
 	topic := "check-" + wire.NewID()[:12]
 	ep := rpc.NewEndpoint("", "1.0")
 	fill := rpc.NewMethod[struct{}, string]("fill", "1.0")
 	fill.Handle(ep, func(context.Context, struct{}) (string, error) { return strings.Repeat("x", 64<<20), nil })
-	stop := serving(t, tr, topic, ep)
+	stop := startServer(t, tr, topic, ep)
 	client := rpc.NewClient(tr, rpc.ClientConfig{Timeout: 30 * time.Second})
 	got, err := fill.Call(t.Context(), rpc.Remote{Client: client, Target: rpc.Target{Topic: topic}}, struct{}{})
 	if tooLarge, ok := errors.AsType[*rpc.TooLargeError](err); !ok || tooLarge.Limit != 64<<20 {

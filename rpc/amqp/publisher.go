@@ -13,33 +13,33 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// window is how many messages may be written and not yet settled.
-const window = 1024
+// maxUnconfirmed is the maximum number of published messages that await confirmation.
+const maxUnconfirmed = 1024
 
-// maxName is the size of the longest name in AMQP, in bytes. A client's message may ask for replies to a longer one.
+// maxName is the maximum length of an AMQP name in bytes. A client may send a longer reply queue name.
 const maxName = 255
 
 // publisher sends everything over one link. The link's goroutine writes; a settler waits for confirms and returns.
 type publisher struct {
 	link   *link
 	outbox *outbox
-	drain  chan struct{} // closed when what is in the outbox shall be sent and then nothing more
+	drain  chan struct{} // closed to flush the outbox and then stop
 	done   chan struct{} // closed when the link has ended
 
-	// Both belong to the link's goroutine and outlive a session.
-	head   *item   // its publish failed: it was not delivered and comes first
-	resend []*item // written, not confirmed, and allowed to be sent again, or certainly not delivered
-	// refused holds by exchange why the broker last refused its declaration or a message; each reason is logged once.
+	// The following fields are owned by the link's goroutine and outlive a session.
+	head   *item   // undelivered message whose publish failed; sent first
+	resend []*item // unconfirmed messages that allow a resend or were definitely not delivered
+	// refused holds the broker's last refusal for each exchange, so that each reason is logged once.
 	refused map[string]error
 }
 
-func newPublisher(config *resolved) *publisher {
+func newPublisher(config *resolvedConfig) *publisher {
 	p := &publisher{outbox: newOutbox(), drain: make(chan struct{}), done: make(chan struct{}), refused: map[string]error{}}
-	p.link = newLink("publish", config, p.session)
+	p.link = newLink("publish", config, p.runSession)
 	return p
 }
 
-// run keeps the link until ctx ends and completes what is left then.
+// run runs the link until ctx is done and then fails the remaining messages.
 func (p *publisher) run(ctx context.Context) {
 	defer close(p.done)
 	p.link.run(ctx)
@@ -57,11 +57,11 @@ func (p *publisher) run(ctx context.Context) {
 	p.head, p.resend = nil, nil
 }
 
-// session publishes until the connection is lost, or until everything is sent once draining began.
-func (p *publisher) session(ctx context.Context, c *conn, ready func()) error {
+// runSession publishes until the connection is lost or a drain completes.
+func (p *publisher) runSession(ctx context.Context, c *conn, ready func()) error {
 	c.blocked = c.amqp.NotifyBlocked(make(chan amqp091.Blocking, 8))
-	returns := c.channel.NotifyReturn(make(chan amqp091.Return, window))
-	err := c.do("prepare publishing", func() error {
+	returns := c.channel.NotifyReturn(make(chan amqp091.Return, maxUnconfirmed))
+	err := c.runWithTimeout("prepare publishing", func() error {
 		if err := p.link.declareExchange(c, p.link.config.Options.topicExchange(p.link.config.ControlExchange)); err != nil {
 			return err
 		}
@@ -73,22 +73,22 @@ func (p *publisher) session(ctx context.Context, c *conn, ready func()) error {
 	s := newSettler(c, returns, p.link.config.Observe)
 	go s.run()
 	ready()
-	p.outbox.watch(false)
-	defer p.outbox.watch(true)
+	p.outbox.watchContexts(false)
+	defer p.outbox.watchContexts(true)
 	w := writer{publisher: p, conn: c, settler: s, declared: map[string]bool{p.link.config.ControlExchange: true}}
 	err = w.run(ctx)
 	close(s.queue)
 	if err != nil || ctx.Err() != nil {
-		c.kill() // lets the settler see the end of every confirmation
-		err = c.cause(err)
+		c.kill() // resolves all pending confirmations, which unblocks the settler
+		err = c.rootCause(err)
 	}
 	<-s.finished
-	p.collect(s.unsettled, err)
+	p.requeueUnconfirmed(s.unsettled, err)
 	return err
 }
 
-// next is the item to send now, or nil.
-func (p *publisher) next() *item {
+// nextItem returns the next item to send, or nil.
+func (p *publisher) nextItem() *item {
 	if i := p.head; i != nil {
 		p.head = nil
 		return i
@@ -101,7 +101,7 @@ func (p *publisher) next() *item {
 	return p.outbox.take()
 }
 
-// writer is the link's goroutine during a session.
+// writer holds the state of the link's goroutine during a publishing session.
 type writer struct {
 	*publisher
 	conn     *conn
@@ -114,7 +114,7 @@ func (w *writer) run(ctx context.Context) error {
 	yielded := false
 	for {
 		if !w.blocked {
-			sent, err := w.step(ctx)
+			sent, err := w.sendNext(ctx)
 			if err != nil {
 				return err
 			}
@@ -122,66 +122,66 @@ func (w *writer) run(ctx context.Context) error {
 				yielded = false
 				continue
 			}
-			if !yielded { // who is about to send gets into the same write
+			if !yielded { // yield once so that concurrent senders can join this batch
 				yielded = true
 				runtime.Gosched()
 				continue
 			}
 		}
-		if err := w.conn.socket.release(); err != nil { // nor may a heartbeat be held back while this waits
+		if err := w.conn.socket.endBatch(); err != nil { // flush before waiting, so that heartbeats are not buffered
 			return err
 		}
-		if !w.blocked && w.draining() {
-			return w.flush(ctx)
+		if !w.blocked && w.isDraining() {
+			return w.awaitConfirms(ctx)
 		}
-		if over, err := w.wait(ctx); over {
+		if over, err := w.waitForWork(ctx); over {
 			return err
 		}
 	}
 }
 
-// step sends one item if there is one, after looking whether the connection still stands.
-func (w *writer) step(ctx context.Context) (sent bool, err error) {
+// sendNext checks that the connection is still open and sends the next item, if any.
+func (w *writer) sendNext(ctx context.Context) (sent bool, err error) {
 	select {
 	case b, ok := <-w.conn.blocked:
 		if ok {
-			w.block(b)
+			w.setBlocked(b)
 			return true, nil
 		}
-	case e := <-w.conn.refused:
-		return false, reason(e)
+	case e := <-w.conn.channelClosed:
+		return false, closeReason(e)
 	default:
 	}
-	i := w.next()
+	i := w.nextItem()
 	if i == nil {
 		return false, nil
 	}
 	return true, w.send(ctx, i)
 }
 
-// wait sleeps until there is something to do.
-func (w *writer) wait(ctx context.Context) (over bool, err error) {
+// waitForWork sleeps until there is something to do.
+func (w *writer) waitForWork(ctx context.Context) (over bool, err error) {
 	drain := w.drain
-	if w.draining() {
+	if w.isDraining() {
 		drain = nil
 	}
 	select {
 	case <-ctx.Done():
 		return true, nil
-	case e := <-w.conn.refused:
-		return true, reason(e)
+	case e := <-w.conn.channelClosed:
+		return true, closeReason(e)
 	case b, ok := <-w.conn.blocked:
 		if !ok {
-			return true, reason(<-w.conn.refused)
+			return true, closeReason(<-w.conn.channelClosed)
 		}
-		w.block(b)
+		w.setBlocked(b)
 	case <-w.outbox.wake:
 	case <-drain:
 	}
 	return false, nil
 }
 
-func (w *writer) draining() bool {
+func (w *writer) isDraining() bool {
 	select {
 	case <-w.drain:
 		return true
@@ -190,8 +190,8 @@ func (w *writer) draining() bool {
 	}
 }
 
-// flush waits for the outstanding confirms at the end of a drained session.
-func (w *writer) flush(ctx context.Context) error {
+// awaitConfirms waits for the outstanding confirms at the end of a drained session.
+func (w *writer) awaitConfirms(ctx context.Context) error {
 	idle := make(chan struct{})
 	go func() {
 		defer close(idle)
@@ -201,36 +201,36 @@ func (w *writer) flush(ctx context.Context) error {
 	case <-idle:
 		return nil
 	case <-ctx.Done():
-	case e := <-w.conn.refused:
-		return reason(e)
+	case e := <-w.conn.channelClosed:
+		return closeReason(e)
 	}
 	w.conn.kill()
 	<-idle
 	return errLost
 }
 
-func (w *writer) block(b amqp091.Blocking) {
+func (w *writer) setBlocked(b amqp091.Blocking) {
 	w.blocked = b.Active
-	w.outbox.watch(b.Active)
+	w.outbox.watchContexts(b.Active)
 	state, kind := StateUp, rpc.EventUnblocked
 	var err error
 	if b.Active {
 		state, kind, err = StateBlocked, rpc.EventBlocked, errors.New("broker blocked publishing: "+b.Reason)
-		w.link.config.Logger.Warn("the broker takes no messages", "link", w.link.name, "reason", b.Reason)
+		w.link.config.Logger.Warn("the broker blocked publishing", "link", w.link.name, "reason", b.Reason)
 	} else {
-		w.link.config.Logger.Info("the broker takes messages again", "link", w.link.name)
+		w.link.config.Logger.Info("the broker unblocked publishing", "link", w.link.name)
 	}
-	w.link.enter(state, "", err)
+	w.link.setState(state, "", err)
 	w.link.config.Observe(rpc.Event{Kind: kind, Link: w.link.name, Err: err})
 }
 
 // send publishes an item and hands it to the settler. On an error the item was not delivered and is kept as the head.
 func (w *writer) send(ctx context.Context, i *item) error {
 	if i.ctx.Err() != nil {
-		i.done(i.abandoned())
+		i.done(i.cancelError())
 		return nil
 	}
-	left, ok := i.remaining()
+	left, ok := i.remainingTTL()
 	if !ok {
 		i.done(context.DeadlineExceeded)
 		return nil
@@ -240,46 +240,46 @@ func (w *writer) send(ctx context.Context, i *item) error {
 		i.done(&rpc.UndeliverableError{Exchange: exchange, RoutingKey: key})
 		return nil
 	}
-	if err := w.declare(i.To, exchange); err != nil {
-		if refusal := asRefusal(err); refusal != nil { // which concerns no other message
-			w.tell(exchange, refusal)
+	if err := w.ensureExchange(i.To, exchange); err != nil {
+		if refusal := asRefusal(err); refusal != nil { // only this message fails
+			w.reportRefusal(exchange, refusal)
 			i.done(refusal)
 			return nil
 		}
 		w.head = i
 		return err
 	}
-	message, err := w.message(i, left)
+	message, err := w.buildMessage(i, left)
 	if err != nil {
 		i.done(err)
 		return nil
 	}
-	if err := w.reserve(ctx); err != nil {
+	if err := w.reserveSlot(ctx); err != nil {
 		w.head = i
 		return err
 	}
-	w.conn.socket.hold()
+	w.conn.socket.beginBatch()
 	confirm, err := w.conn.channel.PublishWithDeferredConfirm(exchange, key, mandatory, false, message)
 	if err != nil {
-		w.settler.release()
+		w.settler.releaseSlot()
 		w.head = i
 		return err
 	}
 	i.confirm = confirm
 	i.Progress.MarkSent()
-	w.settler.queue <- settling{item: i, exchange: exchange, key: key}
+	w.settler.queue <- pendingConfirm{item: i, exchange: exchange, key: key}
 	return nil
 }
 
-// reserve takes a slot of the window. It waits for the broker to settle something, which it may never do while the
-// connection stands, and so for the end as well.
-func (w *writer) reserve(ctx context.Context) error {
+// reserveSlot waits until fewer than maxUnconfirmed messages are outstanding. The broker may never confirm them, so it
+// also returns when the channel closes or ctx is done.
+func (w *writer) reserveSlot(ctx context.Context) error {
 	select {
 	case w.settler.slots <- struct{}{}:
 		return nil
 	default:
 	}
-	if err := w.conn.socket.release(); err != nil {
+	if err := w.conn.socket.endBatch(); err != nil {
 		return err
 	}
 	blocked := w.conn.blocked
@@ -287,21 +287,22 @@ func (w *writer) reserve(ctx context.Context) error {
 		select {
 		case w.settler.slots <- struct{}{}:
 			return nil
-		case e := <-w.conn.refused:
-			return reason(e)
+		case e := <-w.conn.channelClosed:
+			return closeReason(e)
 		case b, ok := <-blocked:
 			if !ok {
-				blocked = nil // the reason is on its way
+				blocked = nil // the close error will arrive on channelClosed
 				continue
 			}
-			w.block(b)
+			w.setBlocked(b)
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
 	}
 }
 
-// route gives exchange and routing key of an address; a fanout nobody hears is no error, so it is not mandatory.
+// route returns the exchange and routing key for an address. Fanout messages are not mandatory, because having no
+// listeners is not an error.
 func (p *publisher) route(to rpc.Address) (exchange, key string, mandatory bool) {
 	exchange = to.Exchange
 	if exchange == "" {
@@ -318,9 +319,9 @@ func (p *publisher) route(to rpc.Address) (exchange, key string, mandatory bool)
 	return exchange, to.Topic, true
 }
 
-// declare makes sure that an exchange exists before the first message of this connection goes there: publishing to a
-// missing one would close the channel.
-func (w *writer) declare(to rpc.Address, exchange string) error {
+// ensureExchange declares an exchange before its first use on this connection. Publishing to a missing exchange would
+// close the channel.
+func (w *writer) ensureExchange(to rpc.Address, exchange string) error {
 	if exchange == "" || w.declared[exchange] {
 		return nil
 	}
@@ -328,29 +329,29 @@ func (w *writer) declare(to rpc.Address, exchange string) error {
 	if to.Fanout {
 		x = w.link.config.Options.fanoutExchange(to.Topic)
 	}
-	if err := w.conn.declareAside(x); err != nil {
+	if err := w.conn.declareOnSideChannel(x); err != nil {
 		return err
 	}
 	// A fanout exchange disappears with its last queue, so it is declared before every message.
 	w.declared[exchange] = !to.Fanout
-	if _, write := errors.AsType[*AccessError](w.refused[exchange]); !write { // which declaring it says nothing about
+	if _, write := errors.AsType[*AccessError](w.refused[exchange]); !write { // declaring does not prove write permission
 		delete(w.refused, exchange)
 	}
 	return nil
 }
 
-// tell reports that the broker refuses an exchange, once per reason.
-func (p *publisher) tell(exchange string, refusal error) {
+// reportRefusal logs that the broker refused an exchange, once per reason.
+func (p *publisher) reportRefusal(exchange string, refusal error) {
 	if last := p.refused[exchange]; last != nil && last.Error() == refusal.Error() {
 		return
 	}
 	p.refused[exchange] = refusal
-	p.link.config.Logger.Error("messages to an exchange fail: the broker refuses it", "link", p.link.name, "exchange", exchange, "error", refusal)
+	p.link.config.Logger.Error("cannot publish; the broker refused the exchange", "link", p.link.name, "exchange", exchange, "error", refusal)
 	p.link.config.Observe(rpc.Event{Kind: rpc.EventMismatch, Link: p.link.name, Queue: exchange, Err: refusal})
 }
 
-// message is the body with the properties that every oslo.messaging message has.
-func (w *writer) message(i *item, left time.Duration) (amqp091.Publishing, error) {
+// buildMessage returns the AMQP message for an item, with the standard oslo.messaging properties.
+func (w *writer) buildMessage(i *item, left time.Duration) (amqp091.Publishing, error) {
 	p := amqp091.Publishing{
 		Headers: amqp091.Table{}, ContentType: wire.ContentType, ContentEncoding: wire.ContentEncoding, DeliveryMode: amqp091.Persistent, Body: i.Body,
 	}

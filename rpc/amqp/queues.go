@@ -8,26 +8,27 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 )
 
-// ConsumedError says that a queue was not deleted because somebody consumes it.
+// ConsumedError reports that a queue was not deleted because it has a consumer.
 type ConsumedError struct{ Queue string }
 
 func (e *ConsumedError) Error() string {
-	return "queue " + e.Queue + " is consumed and was not deleted: stop the service first"
+	return "queue " + e.Queue + " has a consumer and was not deleted: stop the service first"
 }
 
-// DeleteQueue deletes a queue that a server which is gone for good left behind, with its messages, on the first node
-// that answers. A queue that does not exist is no error; one that is consumed stays and is a *[ConsumedError].
+// DeleteQueue deletes a queue and its messages, using the first reachable broker. Use it to clean up after a
+// decommissioned server. A missing queue is not an error. A queue with a consumer is kept, and a [*ConsumedError] is
+// returned.
 func DeleteQueue(ctx context.Context, c Config, name string) error {
-	return once(ctx, c, "delete queue", func(s *conn) error { return s.deleteQueue(name) })
+	return withConnection(ctx, c, "delete queue", func(s *conn) error { return s.deleteQueue(name) })
 }
 
-// CheckUnused is a *[ConsumedError] when somebody consumes a queue, and nil when nobody does or there is no such queue.
+// CheckUnused returns a [*ConsumedError] if the queue has a consumer, and nil if it has none or does not exist.
 func CheckUnused(ctx context.Context, c Config, name string) error {
-	return once(ctx, c, "look at queue", func(s *conn) error { return s.unused(name) })
+	return withConnection(ctx, c, "inspect queue", func(s *conn) error { return s.checkUnused(name) })
 }
 
-// once does something on the first node that answers.
-func once(ctx context.Context, c Config, what string, do func(*conn) error) error {
+// withConnection calls do with a connection to the first reachable broker.
+func withConnection(ctx context.Context, c Config, what string, do func(*conn) error) error {
 	r, err := c.resolve()
 	if err != nil {
 		return err
@@ -39,15 +40,15 @@ func once(ctx context.Context, c Config, what string, do func(*conn) error) erro
 			unreachable = errors.Join(unreachable, fmt.Errorf("connect to %s: %w", host.Address(), err))
 			continue
 		}
-		defer s.hangUp()
+		defer s.closeGracefully()
 		return do(s)
 	}
 	return unreachable
 }
 
-func (s *conn) unused(name string) error {
+func (s *conn) checkUnused(name string) error {
 	consumers := 0
-	err := s.do("look at queue "+name, func() error {
+	err := s.runWithTimeout("inspect queue "+name, func() error {
 		q, err := s.channel.QueueDeclarePassive(name, false, false, false, false, nil)
 		consumers = q.Consumers
 		return err
@@ -63,7 +64,7 @@ func (s *conn) unused(name string) error {
 }
 
 func (s *conn) deleteQueue(name string) error {
-	err := s.do("delete queue "+name, func() error {
+	err := s.runWithTimeout("delete queue "+name, func() error {
 		_, err := s.channel.QueueDelete(name, true, false, false)
 		return err
 	})

@@ -7,10 +7,10 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/amqp"
 )
 
-// TestIntegrationDeleteQueue deletes a queue that nobody consumes, leaves one that somebody does, and minds none that
-// is absent.
+// TestIntegrationDeleteQueue checks that DeleteQueue deletes an unused queue, keeps a queue with a consumer and ignores
+// a missing queue.
 func TestIntegrationDeleteQueue(t *testing.T) {
-	ch := raw(t)
+	ch := rawChannel(t)
 	name := "delete-" + t.Name()
 	q, err := ch.QueueDeclare(name, false, false, false, false, nil)
 	if err != nil {
@@ -19,20 +19,20 @@ func TestIntegrationDeleteQueue(t *testing.T) {
 	if _, err := ch.Consume(q.Name, "consumer", true, false, false, false, nil); err != nil {
 		t.Fatal(err)
 	}
-	c := amqp.Config{URL: broker(t)}
+	c := amqp.Config{URL: brokerURL(t)}
 	var consumed *amqp.ConsumedError
 	if err := amqp.CheckUnused(t.Context(), c, name); !errors.As(err, &consumed) || consumed.Queue != name {
-		t.Errorf("a look at a consumed queue: %v", err)
+		t.Errorf("CheckUnused with a consumer: %v", err)
 	}
 	if err := amqp.DeleteQueue(t.Context(), c, name); !errors.As(err, &consumed) || consumed.Queue != name {
-		t.Errorf("a consumed queue: %v", err)
+		t.Errorf("DeleteQueue with a consumer: %v", err)
 	}
 	if err := ch.Cancel("consumer", false); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
 		if err := amqp.CheckUnused(t.Context(), c, name); err != nil {
-			t.Errorf("a look at a queue that nobody consumes: %v", err)
+			t.Errorf("CheckUnused without a consumer: %v", err)
 		}
 		if err := amqp.DeleteQueue(t.Context(), c, name); err != nil {
 			t.Error(err)

@@ -6,13 +6,13 @@ import (
 	"testing"
 )
 
-// relay is a TCP relay that can cut and freeze what runs through it.
+// relay is a TCP proxy that can drop or stall its connections.
 type relay struct {
 	listener net.Listener
 	target   string
 
 	mu     sync.Mutex
-	frozen chan struct{} // nil = flowing, otherwise closed when it flows again
+	frozen chan struct{} // non-nil while frozen; closed by thaw
 	conns  map[net.Conn]bool
 	wg     sync.WaitGroup
 }
@@ -30,7 +30,7 @@ func newRelay(t *testing.T, target string) *relay {
 	return r
 }
 
-// close ends the relay; it may be called again.
+// close stops the relay. It may be called more than once.
 func (r *relay) close() {
 	r.thaw()
 	r.listener.Close()
@@ -99,7 +99,7 @@ func (r *relay) cut() {
 	}
 }
 
-// freeze stops everything without closing anything.
+// freeze stalls all traffic without closing the connections.
 func (r *relay) freeze() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -108,7 +108,7 @@ func (r *relay) freeze() {
 	}
 }
 
-// thaw lets everything flow again.
+// thaw resumes traffic after freeze.
 func (r *relay) thaw() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -8,19 +8,19 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// settling is a written message that waits for the broker's answer.
-type settling struct {
+// pendingConfirm is a published message that awaits the broker's confirmation.
+type pendingConfirm struct {
 	item          *item
 	exchange, key string
 }
 
-// settler completes written messages in order. The broker sends a return before the confirm of the same message, and
-// the library hands both over from one goroutine: once a confirm is seen, its return is in the channel.
+// settler completes published messages in order. The broker sends a message's return before its confirmation, and the
+// library delivers both from one goroutine. Any return is therefore available once the confirmation arrives.
 type settler struct {
 	conn     *conn
 	returns  chan amqp091.Return
 	observe  func(rpc.Event)
-	queue    chan settling
+	queue    chan pendingConfirm
 	slots    chan struct{} // one token per written and unsettled message
 	returned []amqp091.Return
 
@@ -31,36 +31,37 @@ type settler struct {
 func newSettler(c *conn, returns chan amqp091.Return, observe func(rpc.Event)) *settler {
 	return &settler{
 		conn: c, returns: returns, observe: observe,
-		queue: make(chan settling, window), slots: make(chan struct{}, window), finished: make(chan struct{}),
+		queue: make(chan pendingConfirm, maxUnconfirmed), slots: make(chan struct{}, maxUnconfirmed), finished: make(chan struct{}),
 	}
 }
 
-// release gives back a slot of the window.
-func (s *settler) release() { <-s.slots }
+// releaseSlot frees the slot of one unconfirmed message.
+func (s *settler) releaseSlot() { <-s.slots }
 
-// waitIdle returns when nothing is unsettled, or the connection is lost.
+// waitIdle waits until all messages are settled or the connection is lost.
 func (s *settler) waitIdle() {
-	for range window {
+	for range maxUnconfirmed {
 		s.slots <- struct{}{}
 	}
-	for range window {
+	for range maxUnconfirmed {
 		<-s.slots
 	}
 }
 
-// run settles until the queue is closed and empty.
+// run settles messages until the queue is closed and empty.
 func (s *settler) run() {
 	defer close(s.finished)
 	for w := range s.queue {
-		s.await(w)
+		s.awaitConfirm(w)
 		s.settle(w)
-		s.release()
+		s.releaseSlot()
 	}
-	// The library closes returns when the channel ends; what is drained here belongs to messages settled as lost.
+	// The library closes returns with the channel. Any remaining returns belong to messages already treated as lost.
 }
 
-// await waits for the confirm of a message while taking returns, so that the library's reader never waits for us.
-func (s *settler) await(w settling) {
+// awaitConfirm waits for a message's confirmation. It receives returns meanwhile, so that the library's reader never
+// blocks.
+func (s *settler) awaitConfirm(w pendingConfirm) {
 	for {
 		select {
 		case <-w.item.confirm.Done():
@@ -91,7 +92,7 @@ func (s *settler) drainReturns() {
 	}
 }
 
-func (s *settler) settle(w settling) {
+func (s *settler) settle(w pendingConfirm) {
 	switch {
 	case s.wasReturned(w):
 		s.observe(rpc.Event{Kind: rpc.EventReturned, Link: "publish", Queue: w.key})
@@ -99,16 +100,16 @@ func (s *settler) settle(w settling) {
 	case w.item.confirm.Acked():
 		w.item.done(nil)
 	case s.conn.channel.IsClosed():
-		// The library ends every open confirmation like a refusal when the channel ends.
+		// When the channel closes, the library reports every pending confirmation as a nack.
 		s.unsettled = append(s.unsettled, w.item)
 	default:
 		w.item.done(rpc.ErrNacked)
 	}
 }
 
-// wasReturned looks for the message among the returned ones. A return carries no delivery tag; the body does, since
-// every message has an id of its own.
-func (s *settler) wasReturned(w settling) bool {
+// wasReturned reports whether the broker returned the message. Returns have no delivery tag, so it compares the bodies,
+// which contain a unique id.
+func (s *settler) wasReturned(w pendingConfirm) bool {
 	for n, r := range s.returned {
 		if r.RoutingKey == w.key && r.Exchange == w.exchange && bytes.Equal(r.Body, w.item.wire) {
 			s.returned = append(s.returned[:n], s.returned[n+1:]...)

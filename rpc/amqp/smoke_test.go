@@ -26,8 +26,8 @@ func (r *recorder) Deliver(_ context.Context, d rpc.Delivery) {
 	}
 }
 
-// broker is the address of a real RabbitMQ, or a reason to skip.
-func broker(t testing.TB) string {
+// brokerURL returns the URL of the test broker, or skips the test if none is configured.
+func brokerURL(t testing.TB) string {
 	t.Helper()
 	url := os.Getenv("CYBORG_TEST_AMQP_URL")
 	if url == "" {
@@ -37,7 +37,7 @@ func broker(t testing.TB) string {
 }
 
 func TestIntegrationSendAndListen(t *testing.T) {
-	url := broker(t)
+	url := brokerURL(t)
 	tr, err := amqp.Open(amqp.Config{URL: url, ControlExchange: "smoke"})
 	if err != nil {
 		t.Fatal(err)

@@ -12,10 +12,10 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/amqp"
 )
 
-// TestStartSaysWhatTheBrokerDid: a server that never could be called says why, not only that its time was up.
-func TestStartSaysWhatTheBrokerDid(t *testing.T) {
+// TestStartErrorIncludesBrokerError checks that a timeout in rpc.Start also reports why the connection failed.
+func TestStartErrorIncludesBrokerError(t *testing.T) {
 	t.Parallel()
-	broker, err := net.Listen("tcp", "127.0.0.1:0") // it hangs up on everybody
+	broker, err := net.Listen("tcp", "127.0.0.1:0") // closes every connection immediately
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func TestStartSaysWhatTheBrokerDid(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 	defer cancel()
 	_, err = rpc.Start(ctx, bus, rpc.ServerConfig{Target: rpc.Target{Topic: "t", Server: "s"}, Endpoints: []*rpc.Endpoint{endpoint}})
-	if err == nil || !strings.Contains(err.Error(), "never could be called: context deadline exceeded: ") || !strings.Contains(err.Error(), address) {
+	if err == nil || !strings.Contains(err.Error(), "cannot start: context deadline exceeded: ") || !strings.Contains(err.Error(), address) {
 		t.Errorf("started: %v", err)
 	}
 }

@@ -15,31 +15,31 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// stopLimit is how long a daemon that is told to stop may take, whatever the state of its connections.
+// stopLimit is the longest acceptable shutdown time, regardless of connection state.
 const stopLimit = 10 * time.Second
 
 type padArgs struct {
 	Pad string `json:"pad"`
 }
 
-// TestIntegrationStopWhileFrozen: a server and a client with calls in flight, on one transport with the default time
-// limits, end in time although nothing moves on their connections and nobody closed them.
+// TestIntegrationStopWhileFrozen checks that a server and a client with calls in flight stop promptly when their
+// connections are open but stalled. They share one transport with default timeouts.
 func TestIntegrationStopWhileFrozen(t *testing.T) {
-	u, err := amqp.ParseURL(broker(t))
+	u, err := amqp.ParseURL(brokerURL(t))
 	must(t, err)
 	r := newRelay(t, u.Hosts[0].Address())
 	topic := "check-" + wire.NewID()[:12]
-	stopInTime(t, strings.Replace(broker(t), u.Hosts[0].Address(), r.address(), 1), topic, r.freeze)
+	stopInTime(t, strings.Replace(brokerURL(t), u.Hosts[0].Address(), r.address(), 1), topic, r.freeze)
 	cleanTopic(t, topic)
 }
 
-// TestIntegrationStopDuringAlarm is the same while the broker takes no messages.
+// TestIntegrationStopDuringAlarm checks that shutdown is prompt while a memory alarm blocks publishing.
 func TestIntegrationStopDuringAlarm(t *testing.T) {
 	n := startNode(t)
-	stopInTime(t, n.oslo(n.address()), "alarm", func() { n.ctl("set_vm_memory_high_watermark", "0.00000001") })
+	stopInTime(t, n.transportURL(n.address()), "alarm", func() { n.ctl("set_vm_memory_high_watermark", "0.00000001") })
 }
 
-// stopInTime stops what a daemon has, in a daemon's order, a second after breakIt was called.
+// stopInTime calls breakIt, waits a second and stops the server, client and transport in the order that a daemon does.
 func stopInTime(t *testing.T, url, topic string, breakIt func()) {
 	t.Helper()
 	tr, err := amqp.Open(amqp.Config{URL: url, ControlExchange: "suite"})
@@ -57,7 +57,7 @@ func stopInTime(t *testing.T, url, topic string, breakIt func()) {
 	go func() { ended <- server.Run(ctx) }()
 	<-up
 	client := rpc.NewClient(tr, rpc.ClientConfig{Timeout: 30 * time.Second})
-	pad := strings.Repeat("x", 64<<10) // more than the sockets hold
+	pad := strings.Repeat("x", 64<<10) // enough to fill the socket buffers
 	var answered atomic.Int64
 	var callers sync.WaitGroup
 	for range 64 {

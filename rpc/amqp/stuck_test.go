@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestIntegrationStuckQueue: a queue whose process the broker has given up can neither be used nor declared until it
-// is deleted. The same is seen of queues on a node that does not answer.
+// TestIntegrationStuckQueue checks recovery from a crashed queue, which cannot be used or declared until it is deleted.
+// Queues on an unresponsive node behave the same way.
 func TestIntegrationStuckQueue(t *testing.T) {
 	n := startNode(t)
 	r := newRig(t, n, 0)

@@ -11,7 +11,7 @@ import (
 
 func tlsVersion(name string) (uint16, error) {
 	switch strings.ToLower(name) {
-	case "", "tlsv1", "sslv23", "tlsv1_1", "tlsv1_2": // sslv23 stands for whatever both sides have
+	case "", "tlsv1", "sslv23", "tlsv1_1", "tlsv1_2": // sslv23 means "negotiate the version"
 		return tls.VersionTLS12, nil
 	case "tlsv1_3":
 		return tls.VersionTLS13, nil
@@ -19,7 +19,7 @@ func tlsVersion(name string) (uint16, error) {
 	return 0, fmt.Errorf("use TLSv1_2 or TLSv1_3")
 }
 
-// tlsConfig reads the files of the options. They are read at every connection, so that renewed certificates are used.
+// tlsConfig loads the configured TLS files. It is called for every connection, so that renewed certificates are used.
 func (o Options) tlsConfig(host string) (*tls.Config, error) {
 	version, err := tlsVersion(o.TLSVersion)
 	if err != nil {
@@ -34,7 +34,7 @@ func (o Options) tlsConfig(host string) (*tls.Config, error) {
 		config.Certificates = []tls.Certificate{pair}
 	}
 	if o.CAFile == "" {
-		config.InsecureSkipVerify = true // as oslo.messaging: encryption alone unless a CA is given
+		config.InsecureSkipVerify = true // like oslo.messaging, verify only if a CA is configured
 		return config, nil
 	}
 	pem, err := os.ReadFile(o.CAFile)

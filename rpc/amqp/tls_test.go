@@ -25,8 +25,8 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// certificate makes a self-signed certificate for a host and gives it with a file that holds it and its key.
-func certificate(t *testing.T, host string) (tls.Certificate, string) {
+// newCertificate returns a self-signed certificate for host and the path of a file with the certificate and its key.
+func newCertificate(t *testing.T, host string) (tls.Certificate, string) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must(t, err)
@@ -49,8 +49,8 @@ func certificate(t *testing.T, host string) (tls.Certificate, string) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, file
 }
 
-// terminate accepts TLS and passes the inside on to the broker.
-func terminate(t *testing.T, certificate tls.Certificate, target string) (address string) {
+// startTLSProxy terminates TLS and forwards the traffic to target.
+func startTLSProxy(t *testing.T, certificate tls.Certificate, target string) (address string) {
 	t.Helper()
 	l, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS12})
 	must(t, err)
@@ -74,7 +74,7 @@ func terminate(t *testing.T, certificate tls.Certificate, target string) (addres
 				all.Go(func() {
 					defer pair[0].Close()
 					defer pair[1].Close()
-					// Either end closes at some time; why does not matter.
+					// The error only means that one side closed the connection.
 					_, _ = io.Copy(pair[0], pair[1])
 				})
 			}
@@ -83,13 +83,14 @@ func terminate(t *testing.T, certificate tls.Certificate, target string) (addres
 	return l.Addr().String()
 }
 
-// TestIntegrationTLS: verified with a CA file, encrypted alone without, and never with the wrong CA or the wrong name.
+// TestIntegrationTLS checks that the broker is verified only if a CA file is set, and that a wrong CA or host name is
+// rejected.
 func TestIntegrationTLS(t *testing.T) {
-	u, err := amqp.ParseURL(broker(t))
+	u, err := amqp.ParseURL(brokerURL(t))
 	must(t, err)
-	right, ca := certificate(t, "127.0.0.1")
-	_, otherCA := certificate(t, "127.0.0.1")
-	misnamed, misnamedCA := certificate(t, "elsewhere.example")
+	right, ca := newCertificate(t, "127.0.0.1")
+	_, otherCA := newCertificate(t, "127.0.0.1")
+	misnamed, misnamedCA := newCertificate(t, "elsewhere.example")
 	for name, c := range map[string]struct {
 		server  tls.Certificate
 		options string
@@ -103,9 +104,9 @@ func TestIntegrationTLS(t *testing.T) {
 		"no such file":                  {right, "?ssl=true&ssl_ca_file=/no/such/file", "ssl_ca_file"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			address := terminate(t, c.server, u.Hosts[0].Address())
+			address := startTLSProxy(t, c.server, u.Hosts[0].Address())
 			tr, err := amqp.Open(amqp.Config{
-				URL: strings.Replace(broker(t), u.Hosts[0].Address(), address, 1) + c.options, ControlExchange: "suite", OpTimeout: 3 * time.Second,
+				URL: strings.Replace(brokerURL(t), u.Hosts[0].Address(), address, 1) + c.options, ControlExchange: "suite", OpTimeout: 3 * time.Second,
 			})
 			must(t, err)
 			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)

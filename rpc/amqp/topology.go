@@ -9,8 +9,8 @@ const (
 	defaultTransientTTL = 1800 * time.Second
 	kindTopic           = "topic"
 	kindFanout          = "fanout"
-	// streamOffset is the argument of basic.consume that says where to read a stream from, and the header that says
-	// where a message of it stood.
+	// streamOffset names both the basic.consume argument that sets where to start reading a stream and the header that
+	// holds a message's offset.
 	streamOffset = "x-stream-offset"
 )
 
@@ -31,22 +31,22 @@ type queue struct {
 	// Exchange is declared before the queue, which is bound to it with Key; nil for reply queues.
 	Exchange *exchange
 	Key      string
-	// Owned queues are deleted when their listener ends: nobody else uses them.
+	// Owned marks a queue that is private to its listener and is deleted when the listener stops.
 	Owned bool
 }
 
-// topicExchange is the control exchange, through which requests go.
+// topicExchange returns the control exchange, which routes requests.
 func (o Options) topicExchange(name string) exchange {
 	return exchange{Name: name, Kind: kindTopic, Durable: o.Durable || o.Quorum, AutoDelete: o.AutoDelete}
 }
 
-// fanoutExchange is the exchange of a topic for messages to all its servers.
+// fanoutExchange returns the exchange for messages to all servers of a topic.
 func (o Options) fanoutExchange(topic string) exchange {
 	return exchange{Name: topic + "_fanout", Kind: kindFanout, Durable: o.TransientQuorum, AutoDelete: true}
 }
 
-// serverQueues are the queues of one server in the order in which oslo.messaging declares them: the topic's, the
-// server's own and the one for fanout messages, which is named fanout unless a stream is shared.
+// serverQueues returns a server's topic, server and fanout queues, in oslo.messaging's declaration order. fanout is the
+// name of the fanout queue; it is ignored if a shared stream is used.
 func (o Options) serverQueues(exchange, topic, server, fanout string) []queue {
 	control, all := o.topicExchange(exchange), o.fanoutExchange(topic)
 	shared := o.topicQueue(topic)
@@ -57,7 +57,7 @@ func (o Options) serverQueues(exchange, topic, server, fanout string) []queue {
 	return []queue{shared, own, last}
 }
 
-// replyQueue is the queue of a client.
+// replyQueue returns the reply queue of a client.
 func (o Options) replyQueue(name string) queue {
 	q := o.transientQueue(name)
 	q.Owned = true
@@ -65,13 +65,13 @@ func (o Options) replyQueue(name string) queue {
 }
 
 func (o Options) topicQueue(name string) queue {
-	q := queue{Name: name, Key: name, Durable: o.Durable || o.Quorum, AutoDelete: o.AutoDelete && !o.Quorum, Consume: o.consume()}
-	q.Arguments = o.base(o.Quorum)
+	q := queue{Name: name, Key: name, Durable: o.Durable || o.Quorum, AutoDelete: o.AutoDelete && !o.Quorum, Consume: o.consumeArguments()}
+	q.Arguments = o.queueArguments(o.Quorum)
 	return q
 }
 
 func (o Options) transientQueue(name string) queue {
-	q := queue{Name: name, Durable: o.TransientQuorum, Consume: o.consume(), Arguments: o.base(o.TransientQuorum)}
+	q := queue{Name: name, Durable: o.TransientQuorum, Consume: o.consumeArguments(), Arguments: o.queueArguments(o.TransientQuorum)}
 	if ttl := orDefault(o.TransientTTL, defaultTransientTTL); ttl > 0 {
 		q.Arguments["x-expires"] = tableInt(ttl.Milliseconds())
 	}
@@ -81,7 +81,7 @@ func (o Options) transientQueue(name string) queue {
 func (o Options) fanoutQueue(topic, name string) queue {
 	if !o.StreamFanout {
 		q := o.transientQueue(name)
-		q.Owned = !o.QueueManager // a managed name is found again by the next process
+		q.Owned = !o.QueueManager // a managed queue is reused after a restart
 		return q
 	}
 	q := queue{Name: topic + "_fanout", Durable: true}
@@ -93,7 +93,7 @@ func (o Options) fanoutQueue(topic, name string) queue {
 	return q
 }
 
-func (o Options) base(quorum bool) map[string]any {
+func (o Options) queueArguments(quorum bool) map[string]any {
 	args := map[string]any{}
 	if o.Mirrored {
 		args["x-ha-policy"] = "all"
@@ -112,7 +112,7 @@ func (o Options) base(quorum bool) map[string]any {
 	return args
 }
 
-// tableInt is the narrowest integer of a field table that holds n.
+// tableInt returns n as an int32 if it fits, and as an int64 otherwise.
 func tableInt(n int64) any {
 	if int64(int32(n)) == n {
 		return int32(n)
@@ -120,7 +120,7 @@ func tableInt(n int64) any {
 	return n
 }
 
-func (o Options) consume() map[string]any {
+func (o Options) consumeArguments() map[string]any {
 	args := map[string]any{}
 	if o.CancelOnFailover {
 		args["x-cancel-on-ha-failover"] = true

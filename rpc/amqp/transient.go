@@ -8,15 +8,14 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 )
 
-// TransientQueueError is a queue that the broker does not admit because it is neither durable nor exclusive, as
-// oslo.messaging's queues are by default. RabbitMQ refuses such queues from 4.3 on, and earlier versions do if they
-// are told to. It is reported in [Transport.Health] and the log; the link keeps trying, since only an operator can
-// mend it.
+// TransientQueueError reports that the broker refused a queue because it is neither durable nor exclusive, which is
+// oslo.messaging's default. RabbitMQ refuses such queues from version 4.3, and earlier versions can be configured to.
+// The error appears in [Transport.Health] and the log, and the link retries until an operator fixes it.
 type TransientQueueError struct {
 	Queue string
-	// Options are those of [oslo_messaging_rabbit] that are missing: with them no queue is transient.
+	// Options lists the [oslo_messaging_rabbit] settings still needed to make all queues durable.
 	Options []string
-	Err     error // in the broker's words
+	Err     error // the broker's error
 }
 
 // Error names the queue and what to do.
@@ -26,20 +25,20 @@ func (e *TransientQueueError) Error() string {
 		"deprecated_features.permit.transient_nonexcl_queues = true in rabbitmq.conf on every node", e.Queue, strings.Join(e.Options, " and "))
 }
 
-// Unwrap is what the broker said.
+// Unwrap returns the broker's error.
 func (e *TransientQueueError) Unwrap() error { return e.Err }
 
-// transientFeature is RabbitMQ's name for queues that are neither durable nor exclusive. It stands in the refusal of
-// one, a 541 INTERNAL_ERROR that ends the connection.
+// transientFeature is RabbitMQ's name for queues that are neither durable nor exclusive. It appears in the 541
+// INTERNAL_ERROR with which the broker refuses such a queue and closes the connection.
 const transientFeature = "transient_nonexcl_queues"
 
-func refusesTransient(err error) bool {
+func isTransientQueueRefusal(err error) bool {
 	refused, ok := errors.AsType[*amqp091.Error](err)
 	return ok && strings.Contains(refused.Reason, transientFeature)
 }
 
-// againstTransience are the missing options that make the remaining transient queues durable.
-func (o Options) againstTransience() (options []string) {
+// missingDurabilityOptions returns the settings still needed to make all queues durable.
+func (o Options) missingDurabilityOptions() (options []string) {
 	if !o.Durable && !o.Quorum {
 		options = append(options, "rabbit_quorum_queue = true (or amqp_durable_queues = true)")
 	}

@@ -15,20 +15,20 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// lines is a log that several goroutines write.
-type lines struct {
+// logBuffer is a log destination that is safe for concurrent use.
+type logBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (l *lines) Write(b []byte) (int, error) {
+func (l *logBuffer) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.Write(b)
 }
 
-// with gives the lines that hold all words.
-func (l *lines) with(words ...string) (found []string) {
+// linesWith returns the lines that contain all the words.
+func (l *logBuffer) linesWith(words ...string) (found []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 next:
@@ -43,14 +43,14 @@ next:
 	return found
 }
 
-// TestIntegrationTransientQueuesRefused: before a broker as RabbitMQ 4.3 a service with the options of old does not
-// work, and its log names the options that help, at ERROR and again while it lasts; with them it works.
+// TestIntegrationTransientQueuesRefused checks behaviour against a broker like RabbitMQ 4.3. With transient queues, the
+// listener repeatedly logs an error that names the required options. With those options, it works.
 func TestIntegrationTransientQueuesRefused(t *testing.T) {
 	const quorum, transient = "rabbit_quorum_queue = true", "rabbit_transient_quorum_queue = true"
 	for name, c := range map[string]struct {
 		options amqp.Options
-		named   []string // in the log; none = it works
-		silent  string   // and what is not, because it is set
+		named   []string // options that the log must name; nil if the listener should work
+		silent  string   // text that the log must not contain
 	}{
 		"defaults":     {amqp.Options{}, []string{quorum, transient}, "deleting"},
 		"durable":      {amqp.Options{Durable: true}, []string{transient}, quorum},
@@ -62,15 +62,15 @@ func TestIntegrationTransientQueuesRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			log, topic := &lines{}, "check-"+wire.NewID()[:12]
+			log, topic := &logBuffer{}, "check-"+wire.NewID()[:12]
 			c.options.RetryInterval, c.options.RetryMax = time.Second, time.Second
 			tr, err := amqp.Open(amqp.Config{
-				URL: newModern(t), ControlExchange: topic, Options: c.options, Remind: 2 * time.Second, Logger: slog.New(slog.NewTextHandler(log, nil)),
+				URL: startRabbit43Proxy(t), ControlExchange: topic, Options: c.options, Remind: 2 * time.Second, Logger: slog.New(slog.NewTextHandler(log, nil)),
 			})
 			must(t, err)
 			t.Cleanup(func() {
 				must(t, tr.Close(context.WithoutCancel(t.Context())))
-				ch := raw(t)
+				ch := rawChannel(t)
 				for _, queue := range []string{topic, topic + ".h", topic + "_fanout"} {
 					if _, err := ch.QueueDelete(queue, false, false, false); err != nil {
 						t.Error(err)
@@ -78,7 +78,7 @@ func TestIntegrationTransientQueuesRefused(t *testing.T) {
 				}
 				must(t, ch.ExchangeDelete(topic, false, false))
 			})
-			r, stop := listening(t, tr, rpc.Source{Topic: topic, Server: "h"})
+			r, stop := startListener(t, tr, rpc.Source{Topic: topic, Server: "h"})
 			defer stop()
 			if c.named == nil {
 				to := rpc.Remote{Client: rpc.NewClient(tr, rpc.ClientConfig{}), Target: rpc.Target{Topic: topic}}
@@ -87,27 +87,27 @@ func TestIntegrationTransientQueuesRefused(t *testing.T) {
 				}
 				must(t, rpc.NewMethod[struct{}, rpc.Null]("m", "1.0").Cast(t.Context(), to, struct{}{}))
 				<-r.bodies
-				replies, stopReplies := listening(t, tr, rpc.Source{ReplyQueue: tr.NewReplyQueue()})
+				replies, stopReplies := startListener(t, tr, rpc.Source{ReplyQueue: tr.NewReplyQueue()})
 				if !<-replies.up {
 					t.Fatal("not listening to replies")
 				}
 				stopReplies()
 			} else {
 				words := append([]string{"level=ERROR", "[oslo_messaging_rabbit]"}, c.named...)
-				until(t, 20*time.Second, "the error to be said again", func() bool { return len(log.with(words...)) > 1 })
+				waitUntil(t, 20*time.Second, "the error to be logged again", func() bool { return len(log.linesWith(words...)) > 1 })
 				if refused, ok := errors.AsType[*amqp.TransientQueueError](linkError(tr, topic)); !ok || !strings.HasPrefix(refused.Queue, topic) {
 					t.Errorf("health: %+v", tr.Health())
 				}
 			}
-			if wrong := log.with(c.silent); len(wrong) > 0 {
+			if wrong := log.linesWith(c.silent); len(wrong) > 0 {
 				t.Errorf("the log says\n%s", strings.Join(wrong, ""))
 			}
 		})
 	}
 }
 
-// until polls a condition of another process, which no bubble of synthetic time can hold.
-func until(t *testing.T, limit time.Duration, what string, ok func() bool) {
+// waitUntil polls ok in real time, for conditions that depend on I/O and so cannot use synctest.
+func waitUntil(t *testing.T, limit time.Duration, what string, ok func() bool) {
 	t.Helper()
 	poll := time.NewTicker(50 * time.Millisecond)
 	defer poll.Stop()

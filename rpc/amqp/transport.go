@@ -12,10 +12,10 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// Transport is RabbitMQ as a transport of package rpc. It is safe for concurrent use.
+// Transport implements [rpc.Transport] for RabbitMQ. It is safe for concurrent use.
 type Transport struct {
-	config *resolved
-	ctx    context.Context // ends when the transport is closed: it belongs to the links, not to a request
+	config *resolvedConfig
+	ctx    context.Context // lifetime of the links; cancelled by Close
 	cancel context.CancelCauseFunc
 
 	mu        sync.Mutex
@@ -24,19 +24,19 @@ type Transport struct {
 	links     []*link
 	listeners sync.WaitGroup
 
-	numbers numbers // of queue names
+	numbers queueNumbers // suffixes for managed queue names
 }
 
 var _ rpc.Transport = (*Transport)(nil)
 
-// Open makes a transport. It reports everything that is wrong with c and connects to nothing: that happens with the
-// first Send or Listen, and is tried for ever.
+// Open returns a transport, or an error that lists every problem in c. It does not connect. The first Send or Listen
+// connects and retries indefinitely.
 func Open(c Config) (*Transport, error) {
 	r, err := c.resolve()
 	if err != nil {
 		return nil, err
 	}
-	if bare := r.url.bare(); bare != nil && r.Options.Login != loginExternal {
+	if bare := r.url.hostsWithoutCredentials(); bare != nil && r.Options.Login != loginExternal {
 		r.Logger.Warn("transport_url names user and password for some hosts only, and the others are tried as guest: "+
 			"write user:password@ before each", "hosts", bare)
 	}
@@ -49,12 +49,12 @@ func Open(c Config) (*Transport, error) {
 	return t, nil
 }
 
-// Options are the options in effect: those of the configuration with those of the URL's query.
+// Options returns the effective options: the configured ones, overridden by the URL's query.
 func (t *Transport) Options() Options { return t.config.Options }
 
 // Send implements [rpc.Transport].
 func (t *Transport) Send(ctx context.Context, m rpc.Message, done func(error)) {
-	p := t.publishing()
+	p := t.ensurePublisher()
 	if p == nil {
 		done(rpc.ErrClosed)
 		return
@@ -66,8 +66,8 @@ func (t *Transport) Send(ctx context.Context, m rpc.Message, done func(error)) {
 	p.outbox.put(i)
 }
 
-// publishing starts the publisher with the first message; it is nil once the transport is closed.
-func (t *Transport) publishing() *publisher {
+// ensurePublisher returns the publisher, starting it on first use. It returns nil if the transport is closed.
+func (t *Transport) ensurePublisher() *publisher {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed {
@@ -91,11 +91,11 @@ func (t *Transport) Listen(ctx context.Context, s rpc.Source, r rpc.Receiver) er
 		fanout = t.fanoutQueue(s.Topic)
 	}
 	l := newListener(t.config, s, r, fanout)
-	if !t.add(l.link) {
+	if !t.addLink(l.link) {
 		return rpc.ErrClosed
 	}
 	defer t.listeners.Done()
-	defer t.remove(l.link)
+	defer t.removeLink(l.link)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(t.ctx, func() { cancel(rpc.ErrClosed) })()
@@ -106,7 +106,7 @@ func (t *Transport) Listen(ctx context.Context, s rpc.Source, r rpc.Receiver) er
 	return nil
 }
 
-func (t *Transport) add(l *link) bool {
+func (t *Transport) addLink(l *link) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed {
@@ -117,7 +117,7 @@ func (t *Transport) add(l *link) bool {
 	return true
 }
 
-func (t *Transport) remove(l *link) {
+func (t *Transport) removeLink(l *link) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for i, other := range t.links {
@@ -144,16 +144,16 @@ func (t *Transport) transientName(prefix string) string {
 	if process == "" {
 		process = filepath.Base(os.Args[0])
 	}
-	n, err := t.numbers.take(host, process)
+	n, err := t.numbers.allocate(host, process)
 	if err != nil {
-		t.config.Logger.Warn("use_queue_manager: there is no number for a queue, which gets a random name", "queue", prefix, "error", err)
+		t.config.Logger.Warn("use_queue_manager: cannot allocate a queue number; using a random name", "queue", prefix, "error", err)
 		return prefix + wire.NewID()
 	}
 	return fmt.Sprintf("%s%s:%s:%d", prefix, host, process, n)
 }
 
-// Close sends what is still waiting while the broker takes it, for at most 2 s, ends the listeners and
-// waits for every goroutine. It returns the cause if ctx ends first.
+// Close flushes queued messages for up to 2 s if the broker accepts them, stops the listeners and waits for all
+// goroutines. If ctx is done first, it returns the context's cause.
 func (t *Transport) Close(ctx context.Context) error {
 	t.mu.Lock()
 	first := !t.closed
@@ -184,12 +184,12 @@ func (t *Transport) Close(ctx context.Context) error {
 	}
 }
 
-// awaitDrain gives the publisher time to send what it holds, unless the broker takes nothing now.
+// awaitDrain waits for the publisher to flush its messages. It returns immediately if the link is down or blocked.
 func (t *Transport) awaitDrain(ctx context.Context, p *publisher) {
 	if p.link.health().State != StateUp {
 		return
 	}
-	timeout := time.NewTimer(min(farewell, t.config.OpTimeout))
+	timeout := time.NewTimer(min(shutdownTimeout, t.config.OpTimeout))
 	defer timeout.Stop()
 	select {
 	case <-p.done:

@@ -30,7 +30,7 @@ type Host struct {
 	User, Password string
 }
 
-// DefaultPort is the port of a host without one.
+// DefaultPort is the port used when a host specifies none.
 const DefaultPort = 5672
 
 // URLError is a transport_url that cannot be read. It never shows the password.
@@ -39,9 +39,9 @@ type URLError struct{ Reason string }
 // Error names the reason.
 func (e *URLError) Error() string { return "transport_url: " + e.Reason }
 
-// ParseURL reads a transport_url as oslo.messaging does: hosts are split at commas, the last "@" of a host ends its
-// credentials, the first ":" in them separates user and password, and each is percent-decoded. It returns a [*URLError],
-// which says how "/", "?", "#" and "," are written in a password where one of them seems to stand there as it is.
+// ParseURL parses a transport_url as oslo.messaging does. Hosts are separated by commas. In each host, the last "@"
+// ends the credentials and the first ":" separates user and password, both percent-encoded. Errors have type
+// [*URLError]. If a password appears to contain an unescaped "/", "?", "#" or ",", the error explains how to escape it.
 func ParseURL(text string) (URL, error) {
 	text = noBreaks.Replace(text)
 	scheme, rest, ok := strings.Cut(text, "://")
@@ -49,7 +49,7 @@ func ParseURL(text string) (URL, error) {
 		return URL{}, &URLError{"no scheme: write rabbit://user:password@host:port/vhost"}
 	}
 	u := URL{Scheme: strings.ToLower(scheme), VHost: "/"}
-	behind := rest // what follows the hosts that were read
+	behind := rest // the text after the hosts parsed so far
 	rest, fragment, hasFragment := strings.Cut(rest, "#")
 	if hasFragment && strings.Contains(fragment, "@") && !strings.ContainsAny(rest, "/?") {
 		return URL{}, &URLError{"a # in a password is written %23"}
@@ -65,7 +65,7 @@ func ParseURL(text string) (URL, error) {
 			continue
 		}
 		host, err := parseHost(part)
-		if (err != nil || !host.possible()) && strings.Contains(behind, "@") {
+		if (err != nil || !host.hasValidName()) && strings.Contains(behind, "@") {
 			return URL{}, &URLError{fmt.Sprintf("a host or its port cannot be read; a %c in a password is written %%%02X", behind[0], behind[0])}
 		}
 		if err != nil {
@@ -77,7 +77,7 @@ func ParseURL(text string) (URL, error) {
 	return u, nil
 }
 
-// noBreaks drops what may stand in no part of a URL: a value that a configuration file continues on its next line holds it.
+// noBreaks removes tabs and line breaks, which appear when a configuration value spans several lines.
 var noBreaks = strings.NewReplacer("\t", "", "\r", "", "\n", "")
 
 func parseHost(part string) (Host, error) {
@@ -113,8 +113,9 @@ func parseHost(part string) (Host, error) {
 	return host, nil
 }
 
-// possible reports whether a name with colons is an address; where it is none, it may be user and password.
-func (h Host) possible() bool {
+// hasValidName reports whether the name is an IP address or has no colon. Any other name may be a misparsed
+// user:password.
+func (h Host) hasValidName() bool {
 	_, err := netip.ParseAddr(h.Name)
 	return err == nil || !strings.Contains(h.Name, ":")
 }
@@ -123,7 +124,7 @@ func parseQuery(query string) map[string]string {
 	options := map[string]string{}
 	for pair := range strings.SplitSeq(query, "&") {
 		key, value, _ := strings.Cut(pair, "=")
-		if key == "" || value == "" { // Python drops options without value; one without a name is nobody's
+		if key == "" || value == "" { // Python drops options without a value; an empty name matches no option
 			continue
 		}
 		key, value = unquoteQuery(key), unquoteQuery(value)
@@ -135,13 +136,13 @@ func parseQuery(query string) map[string]string {
 	return options
 }
 
-// unquoteQuery decodes what stands after the question mark, where a "+" is a space.
+// unquoteQuery percent-decodes a query component, in which "+" means a space.
 func unquoteQuery(s string) string { return pytext.Unquote(strings.ReplaceAll(s, "+", " ")) }
 
-// guest is the user and the password of a host without.
+// guest is the default user name and password.
 const guest = "guest"
 
-// brokers are the hosts to try, with the defaults for what the URL leaves out.
+// brokers returns the hosts to try, with defaults applied.
 func (u URL) brokers() []Host {
 	hosts := slices.Clone(u.Hosts)
 	if len(hosts) == 0 {
@@ -154,9 +155,9 @@ func (u URL) brokers() []Host {
 	return hosts
 }
 
-// bare are the hosts without user or password, if others have both. They are not inherited, so the log-in there is guest's,
-// which brokers refuse from afar.
-func (u URL) bare() (hosts []string) {
+// hostsWithoutCredentials returns the hosts that lack a user or password, provided that another host has both.
+// Credentials are not inherited, so these hosts use guest, which brokers reject for remote clients.
+func (u URL) hostsWithoutCredentials() (hosts []string) {
 	for _, h := range u.Hosts {
 		if h.User == "" || h.Password == "" {
 			hosts = append(hosts, h.Address())
@@ -168,7 +169,7 @@ func (u URL) bare() (hosts []string) {
 	return hosts
 }
 
-// Address is host and port for display and dialling.
+// Address returns host:port, for display and dialling.
 func (h Host) Address() string {
 	name, port := h.Name, h.Port
 	if name == "" {

@@ -18,7 +18,8 @@ func TestParseURLRefuses(t *testing.T) {
 	}
 }
 
-// TestParseURLRawPassword: a sign that ends the host is not one of its password; the error says how it is written there.
+// TestParseURLRawPassword checks that an unescaped delimiter in a password produces an error that shows the escape but
+// not the password.
 func TestParseURLRawPassword(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
@@ -45,7 +46,7 @@ func TestParseURLRawPassword(t *testing.T) {
 	}
 }
 
-// TestParseURLAsPython: what Python reads without a word is in files that work.
+// TestParseURLAsPython checks unusual URLs that Python accepts and that may therefore exist in working configurations.
 func TestParseURLAsPython(t *testing.T) {
 	t.Parallel()
 	h := []amqp.Host{{Name: "h"}}
@@ -91,7 +92,8 @@ func FuzzParseURL(f *testing.F) {
 	})
 }
 
-// TestHostsWithoutCredentials beside one that has them give a warning, which tells no password.
+// TestHostsWithoutCredentials checks that a URL with credentials for only some hosts logs a warning without the
+// password.
 func TestHostsWithoutCredentials(t *testing.T) {
 	t.Parallel()
 	for url, want := range map[string]string{
@@ -103,26 +105,26 @@ func TestHostsWithoutCredentials(t *testing.T) {
 		"rabbit://":                                               "",
 		"rabbit://u:secret@one,two/?rabbit_login_method=EXTERNAL": "",
 	} {
-		log := &lines{}
+		log := &logBuffer{}
 		tr, err := amqp.Open(amqp.Config{URL: url, Logger: slog.New(slog.NewTextHandler(log, nil))})
 		must(t, err)
 		must(t, tr.Close(t.Context()))
-		got := log.with("level=WARN", "transport_url", want)
+		got := log.linesWith("level=WARN", "transport_url", want)
 		if want != "" && len(got) != 1 || want == "" && log.text.Len() > 0 || strings.Contains(log.text.String(), "secret") {
 			t.Errorf("%s: %s", url, &log.text)
 		}
 	}
 }
 
-// TestTLSWithoutAuthority: whoever encrypts without verifying is told once.
-func TestTLSWithoutAuthority(t *testing.T) {
+// TestTLSWithoutCAFileWarns checks that unverified TLS logs one warning.
+func TestTLSWithoutCAFileWarns(t *testing.T) {
 	t.Parallel()
 	for query, want := range map[string]int{"": 0, "?ssl=true": 1, "?ssl=true&ssl_ca_file=/ca.pem": 0} {
-		log := &lines{}
+		log := &logBuffer{}
 		tr, err := amqp.Open(amqp.Config{URL: "rabbit://u:secret@one,u:secret@two/" + query, Logger: slog.New(slog.NewTextHandler(log, nil))})
 		must(t, err)
 		must(t, tr.Close(t.Context()))
-		if got := log.with("level=WARN", "ssl_ca_file"); len(got) != want {
+		if got := log.linesWith("level=WARN", "ssl_ca_file"); len(got) != want {
 			t.Errorf("%q: %s", query, &log.text)
 		}
 	}

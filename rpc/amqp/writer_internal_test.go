@@ -14,9 +14,9 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// TestBlockedWriterHoldsNothing: when the broker takes no messages in the middle of a burst, what was held back for
-// the rest of it is written, and heartbeats are not held back.
-func TestBlockedWriterHoldsNothing(t *testing.T) {
+// TestBlockedWriterFlushesBatch checks that a writer blocked during a burst flushes its batch and does not buffer
+// heartbeats.
+func TestBlockedWriterFlushesBatch(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		config, err := Config{}.resolve()
@@ -24,8 +24,8 @@ func TestBlockedWriterHoldsNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := &recorder{}
-		c := &conn{socket: &plug{Conn: r, timeout: time.Minute}, blocked: make(chan amqp091.Blocking, 1), refused: make(chan *amqp091.Error)}
-		c.socket.hold()
+		c := &conn{socket: &batchConn{Conn: r, timeout: time.Minute}, blocked: make(chan amqp091.Blocking, 1), channelClosed: make(chan *amqp091.Error)}
+		c.socket.beginBatch()
 		writeAll(t, c.socket, "burst")
 		c.blocked <- amqp091.Blocking{Active: true}
 		w := writer{publisher: newPublisher(&config), conn: c}
@@ -44,9 +44,9 @@ func TestBlockedWriterHoldsNothing(t *testing.T) {
 	})
 }
 
-// TestFullWindowSeesTheEnd: a writer that waits for confirms which do not come still hears of an alarm, and ends when
-// the transport is closed, with what it had in hand.
-func TestFullWindowSeesTheEnd(t *testing.T) {
+// TestWriterWithFullWindowStillStops checks that a writer that waits for confirmations still notices an alarm, and that
+// it stops on close and keeps its unsent message.
+func TestWriterWithFullWindowStillStops(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		config, err := Config{ControlExchange: "x"}.resolve()
@@ -54,12 +54,12 @@ func TestFullWindowSeesTheEnd(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := &recorder{}
-		c := &conn{socket: &plug{Conn: r, timeout: time.Minute}, blocked: make(chan amqp091.Blocking, 1), refused: make(chan *amqp091.Error)}
-		c.socket.hold()
+		c := &conn{socket: &batchConn{Conn: r, timeout: time.Minute}, blocked: make(chan amqp091.Blocking, 1), channelClosed: make(chan *amqp091.Error)}
+		c.socket.beginBatch()
 		writeAll(t, c.socket, "burst")
 		p := newPublisher(&config)
 		w := writer{publisher: p, conn: c, settler: newSettler(c, nil, config.Observe), declared: map[string]bool{"x": true}}
-		for range window {
+		for range maxUnconfirmed {
 			w.settler.slots <- struct{}{}
 		}
 		mine := &item{ctx: t.Context(), done: func(error) { t.Error("completed") }}
@@ -81,33 +81,33 @@ func TestFullWindowSeesTheEnd(t *testing.T) {
 		select {
 		case err := <-ended:
 			if !errors.Is(err, context.Canceled) || p.head != mine {
-				t.Errorf("ended with %v and %v in hand", err, p.head)
+				t.Errorf("run returned %v with head %v", err, p.head)
 			}
 		default:
 			t.Error("the writer goes on waiting")
-			close(c.refused)
+			close(c.channelClosed)
 		}
 	})
 }
 
-// TestOffsetsOfStreamsOnly: a header that anybody may put into a request does not move the place where the stream is
-// read on.
-func TestOffsetsOfStreamsOnly(t *testing.T) {
+// TestOffsetHeaderIsIgnoredOutsideStreams checks that an offset header on a message from a normal queue does not move
+// the stream offset.
+func TestOffsetHeaderIsIgnoredOutsideStreams(t *testing.T) {
 	t.Parallel()
 	config, err := Config{Options: Options{StreamFanout: true, TransientQuorum: true, Prefetch: 1}}.resolve()
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := newListener(&config, rpc.Source{Topic: "t", Server: "h"}, taker{}, "")
+	l := newListener(&config, rpc.Source{Topic: "t", Server: "h"}, ackingReceiver{}, "")
 	k := &consumer{listener: l, conn: &conn{}}
-	l.batch = ackBatch // acknowledges later, without a broker here
+	l.batch = maxAckBatch // defer acknowledgements, since there is no broker
 	for queue, want := range []int64{0, 0, 8} {
 		d := amqp091.Delivery{Headers: amqp091.Table{streamOffset: int64(7)}, ContentType: "application/json"}
 		if err := k.deliver(t.Context(), queue, d, true); err != nil || l.offset != want {
 			t.Errorf("queue %d: offset %d, %v, want %d", queue, l.offset, err, want)
 		}
 	}
-	over, end := context.WithCancel(t.Context()) // one before this may have been left unsettled
+	over, end := context.WithCancel(t.Context()) // after cancellation, an earlier message may be unsettled
 	end()
 	d := amqp091.Delivery{Headers: amqp091.Table{streamOffset: int64(8)}, ContentType: "application/json"}
 	if err := k.deliver(over, 2, d, true); err != nil || l.offset != 8 {
@@ -115,17 +115,16 @@ func TestOffsetsOfStreamsOnly(t *testing.T) {
 	}
 }
 
-// taker settles what it gets.
-type taker struct{}
+// ackingReceiver acknowledges every delivery.
+type ackingReceiver struct{}
 
-func (taker) Listening(bool) {}
+func (ackingReceiver) Listening(bool) {}
 
-func (taker) Deliver(_ context.Context, d rpc.Delivery) { _ = d.Settle(true) }
+func (ackingReceiver) Deliver(_ context.Context, d rpc.Delivery) { _ = d.Settle(true) }
 
-// TestWhatALostConnectionLeaves: what was written and not confirmed is sent again only if it may be or if the broker
-// never looked at it, in its order and before what was waiting for that already; what the broker refused for its size
-// never is, and everything else is told once.
-func TestWhatALostConnectionLeaves(t *testing.T) {
+// TestRequeueAfterOversizedMessage checks that unconfirmed messages are resent only if they allow it or were definitely
+// not delivered. They keep their order and precede older resends. The oversized message and all others fail.
+func TestRequeueAfterOversizedMessage(t *testing.T) {
 	t.Parallel()
 	config, err := Config{}.resolve()
 	if err != nil {
@@ -140,23 +139,23 @@ func TestWhatALostConnectionLeaves(t *testing.T) {
 	}
 	p := newPublisher(&config)
 	p.resend = []*item{message("older", true, 1)}
-	p.collect([]*item{message("first", true, 1), message("once", false, 1), message("big", true, 9), message("second", true, 8), message("once after", false, 1)},
+	p.requeueUnconfirmed([]*item{message("first", true, 1), message("once", false, 1), message("big", true, 9), message("second", true, 8), message("once after", false, 1)},
 		&amqp091.Error{Code: amqp091.PreconditionFailed, Reason: "PRECONDITION_FAILED - message size 9 is larger than configured max size 8"})
 	var order []string
-	for i := p.next(); i != nil; i = p.next() {
+	for i := p.nextItem(); i != nil; i = p.nextItem() {
 		order = append(order, string(i.Body))
 	}
 	if want := []string{"first", "second", "once after", "older"}; !slices.Equal(order, want) {
 		t.Errorf("sent again: %q, want %q", order, want)
 	}
 	if len(outcomes) != 2 || !errors.Is(outcomes["once"], rpc.ErrUnconfirmed) || !errors.Is(outcomes["big"], rpc.ErrNacked) {
-		t.Errorf("told: %v", outcomes)
+		t.Errorf("send results: %v", outcomes)
 	}
 }
 
-// TestWhatARefusedExchangeLeaves: the broker names the exchange and not the message, which was the last one there or
-// one before it. What follows was never looked at; what is before it may have been delivered.
-func TestWhatARefusedExchangeLeaves(t *testing.T) {
+// TestRequeueAfterRefusedExchange checks which messages are resent when the broker's error names only an exchange. The
+// last message to that exchange and all later ones were not delivered; earlier ones may have been.
+func TestRequeueAfterRefusedExchange(t *testing.T) {
 	t.Parallel()
 	config, err := Config{ControlExchange: "x"}.resolve()
 	if err != nil {
@@ -179,13 +178,13 @@ func TestWhatARefusedExchangeLeaves(t *testing.T) {
 			[]string{"x last", "x resend"},
 			"x",
 		},
-		"denied in the words of later brokers": {
+		"denied by a newer broker": {
 			amqp091.Error{Code: amqp091.AccessRefused, Reason: "ACCESS_REFUSED - write access to exchange 'x' in vhost '/' refused for user 'u'", Server: true},
 			[]string{"y after"},
 			[]string{"x last", "x resend"},
 			"x",
 		},
-		"not the broker's word": {
+		"client-side error": {
 			amqp091.Error{Code: amqp091.NotFound, Reason: "NOT_FOUND - no exchange 'x' in vhost '/'"}, []string{"x resend"}, nil, "",
 		},
 		"another exchange": {
@@ -209,10 +208,10 @@ func TestWhatARefusedExchangeLeaves(t *testing.T) {
 					},
 				}
 			}
-			p.collect([]*item{message("y before"), message("x first"), message("x resend"), message("x last"), message("y after")}, &c.cause)
-			for i := p.next(); i != nil; i = p.next() {
+			p.requeueUnconfirmed([]*item{message("y before"), message("x first"), message("x resend"), message("x last"), message("y after")}, &c.cause)
+			for i := p.nextItem(); i != nil; i = p.nextItem() {
 				again = append(again, string(i.Body))
-				if !i.Resend && i.abandoned() != nil {
+				if !i.Resend && i.cancelError() != nil {
 					t.Errorf("%s counts as sent", i.Body)
 				}
 			}
@@ -224,9 +223,8 @@ func TestWhatARefusedExchangeLeaves(t *testing.T) {
 	}
 }
 
-// TestLongestExpiration: a call without any hurry asks for no more than the broker takes, which would close the
-// channel.
-func TestLongestExpiration(t *testing.T) {
+// TestExpirationIsCapped checks that a huge TTL is capped, because the broker would close the channel otherwise.
+func TestExpirationIsCapped(t *testing.T) {
 	t.Parallel()
 	config, err := Config{}.resolve()
 	if err != nil {
@@ -234,7 +232,7 @@ func TestLongestExpiration(t *testing.T) {
 	}
 	w := writer{publisher: newPublisher(&config)}
 	for left, want := range map[time.Duration]string{0: "", time.Microsecond: "1", time.Minute: "60000", math.MaxInt64: "3600000000"} {
-		if m, err := w.message(&item{}, left); err != nil || m.Expiration != want {
+		if m, err := w.buildMessage(&item{}, left); err != nil || m.Expiration != want {
 			t.Errorf("%s left: %q, %v, want %q", left, m.Expiration, err, want)
 		}
 	}

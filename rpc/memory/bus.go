@@ -16,7 +16,7 @@ import (
 type Bus struct {
 	mu       sync.Mutex
 	queues   map[string]*queue
-	bindings map[binding][]*queue // of topic exchanges
+	bindings map[binding][]*queue // bindings of topic exchanges
 	fanouts  map[string][]*queue  // by topic
 }
 
@@ -92,7 +92,7 @@ func (b *Bus) Listen(ctx context.Context, s rpc.Source, r rpc.Receiver) error {
 	r.Listening(true)
 	defer r.Listening(false)
 	for {
-		d, ok := l.next()
+		d, ok := l.nextDelivery()
 		if !ok {
 			select {
 			case <-l.wake:
@@ -117,23 +117,23 @@ func (l *listener) attach(s rpc.Source) error {
 		if b.queues[s.ReplyQueue] != nil {
 			return fmt.Errorf("rpc memory: reply queue %s exists", s.ReplyQueue)
 		}
-		l.own = b.declare(s.ReplyQueue)
+		l.own = b.declareQueue(s.ReplyQueue)
 		l.consume(l.own, s.Prefetch)
 		return nil
 	}
 	for _, key := range []string{s.Topic, routingKey(s.Topic, s.Server)} {
-		q := b.declare(key)
-		b.bind(binding{s.Exchange, key}, q)
+		q := b.declareQueue(key)
+		b.bindQueue(binding{s.Exchange, key}, q)
 		l.consume(q, s.Prefetch)
 	}
-	l.own = b.declare(s.Topic + "_fanout_" + wire.NewID())
+	l.own = b.declareQueue(s.Topic + "_fanout_" + wire.NewID())
 	l.fanout = s.Topic
 	b.fanouts[s.Topic] = append(b.fanouts[s.Topic], l.own)
 	l.consume(l.own, s.Prefetch)
 	return nil
 }
 
-func (b *Bus) declare(name string) *queue {
+func (b *Bus) declareQueue(name string) *queue {
 	q := b.queues[name]
 	if q == nil {
 		q = &queue{bus: b, name: name}
@@ -142,7 +142,7 @@ func (b *Bus) declare(name string) *queue {
 	return q
 }
 
-func (b *Bus) bind(to binding, q *queue) {
+func (b *Bus) bindQueue(to binding, q *queue) {
 	if !slices.Contains(b.bindings[to], q) {
 		b.bindings[to] = append(b.bindings[to], q)
 	}

@@ -12,14 +12,14 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// TestConformance runs the suite in bubbles, where every wait is over at once.
+// TestConformance runs the transporttest suite under synctest, so waiting takes no real time.
 func TestConformance(t *testing.T) {
 	t.Parallel()
 	for _, c := range transporttest.Cases() {
 		t.Run(c.Name, func(t *testing.T) {
 			t.Parallel()
 			if c.Breaks {
-				t.Skip("a bus cannot be broken")
+				t.Skip("the memory bus has no Breaker")
 			}
 			synctest.Test(t, func(t *testing.T) {
 				bus := memory.New()

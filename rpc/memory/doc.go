@@ -1,10 +1,9 @@
-// Package memory carries RPC within a process: a message broker in a value, for embedded services and for tests.
+// Package memory provides an in-process message broker for embedded services and tests.
 //
-// A [Bus] is an [rpc.Transport] with the semantics of RabbitMQ as oslo.messaging uses it: topic and fanout exchanges,
-// queues that stay when their consumers leave, competing consumers, prefetch, expiry, redelivery of what was not
-// acknowledged, and messages that no queue takes. Bodies are the encoded ones, so whatever works here uses the same
-// codec as over a real broker.
+// A [Bus] is an [rpc.Transport] with the RabbitMQ semantics that oslo.messaging relies on: topic and fanout exchanges,
+// queues that outlive their consumers, competing consumers, prefetch, expiry, redelivery of unacknowledged messages,
+// and errors for unroutable messages. It carries encoded bodies, so it exercises the same codec as a real broker.
 //
-// Nothing survives the process, nothing is bounded but by the messages' expiry, and the bus never loses a connection.
-// It starts no goroutines: messages are delivered by the goroutines that call [Bus.Listen].
+// Messages are not persisted, queues are limited only by message expiry, and connections never fail. A Bus starts no
+// goroutines; the goroutines that call [Bus.Listen] deliver the messages.
 package memory

@@ -14,7 +14,7 @@ type message struct {
 	expires time.Time
 }
 
-func (m *message) expired(now time.Time) bool { return !m.expires.IsZero() && !now.Before(m.expires) }
+func (m *message) isExpired(now time.Time) bool { return !m.expires.IsZero() && !now.Before(m.expires) }
 
 // queue holds messages until a consumer has room for them. Everything here is guarded by the bus's mutex.
 type queue struct {
@@ -22,10 +22,10 @@ type queue struct {
 	name      string
 	waiting   []message
 	consumers []*consumer
-	turn      int // of the consumer that is asked next
+	turn      int // index of the next consumer in round-robin order
 }
 
-// push adds a message and hands out what can be handed out.
+// push adds a message and dispatches waiting messages to consumers.
 func (q *queue) push(m message) {
 	q.waiting = append(q.waiting, m)
 	q.dispatch()
@@ -40,20 +40,20 @@ func (q *queue) dispatch() {
 	taken := 0
 	for ; taken < len(q.waiting); taken++ {
 		m := q.waiting[taken]
-		if m.expired(now) {
+		if m.isExpired(now) {
 			continue
 		}
-		c := q.pick()
+		c := q.nextConsumer()
 		if c == nil {
 			break
 		}
-		c.give(m)
+		c.deliver(m)
 	}
 	q.waiting = slices.Delete(q.waiting, 0, taken)
 }
 
-// pick gives the next consumer with room, nil if there is none.
-func (q *queue) pick() *consumer {
+// nextConsumer returns the next consumer that is below its prefetch limit, or nil.
+func (q *queue) nextConsumer() *consumer {
 	for i := range q.consumers {
 		c := q.consumers[(q.turn+i)%len(q.consumers)]
 		if c.limit == 0 || len(c.unsettled) < c.limit {
@@ -64,20 +64,20 @@ func (q *queue) pick() *consumer {
 	return nil
 }
 
-// consumer is one listener's interest in one queue.
+// consumer is a listener's subscription to one queue.
 type consumer struct {
 	listener  *listener
 	queue     *queue
-	limit     int // of unsettled deliveries; 0 for none
+	limit     int // maximum unsettled deliveries; 0 means no limit
 	unsettled []*delivery
 }
 
 type delivery struct {
 	message
-	consumer *consumer // nil when settled or taken back
+	consumer *consumer // nil once settled or requeued
 }
 
-func (c *consumer) give(m message) {
+func (c *consumer) deliver(m message) {
 	d := &delivery{message: m, consumer: c}
 	c.unsettled = append(c.unsettled, d)
 	c.listener.inbox = append(c.listener.inbox, d)
@@ -87,13 +87,13 @@ func (c *consumer) give(m message) {
 	}
 }
 
-// listener is a call of Listen.
+// listener holds the state of one Listen call.
 type listener struct {
 	bus       *Bus
 	wake      chan struct{}
 	consumers []*consumer
 	inbox     []*delivery
-	own       *queue // deleted at the end
+	own       *queue // private queue, deleted when Listen returns
 	fanout    string // the topic that own is bound to, "" for a reply queue
 }
 
@@ -104,8 +104,8 @@ func (l *listener) consume(q *queue, limit int) {
 	q.dispatch()
 }
 
-// next takes a delivery from the inbox.
-func (l *listener) next() (rpc.Delivery, bool) {
+// nextDelivery takes a delivery from the inbox.
+func (l *listener) nextDelivery() (rpc.Delivery, bool) {
 	l.bus.mu.Lock()
 	defer l.bus.mu.Unlock()
 	if len(l.inbox) == 0 {
@@ -120,15 +120,15 @@ func (l *listener) next() (rpc.Delivery, bool) {
 	return out, true
 }
 
-var errTakenBack = errors.New("rpc memory: the message was taken back or settled before")
+var errAlreadySettled = errors.New("rpc memory: the message was already requeued or settled")
 
-// settle removes a delivery for good: rejected messages are not queued again.
+// settle removes a delivery permanently. Rejected messages are not requeued.
 func (l *listener) settle(d *delivery) error {
 	l.bus.mu.Lock()
 	defer l.bus.mu.Unlock()
 	c := d.consumer
 	if c == nil {
-		return errTakenBack
+		return errAlreadySettled
 	}
 	d.consumer = nil
 	c.unsettled = slices.DeleteFunc(c.unsettled, func(other *delivery) bool { return other == d })
@@ -136,7 +136,7 @@ func (l *listener) settle(d *delivery) error {
 	return nil
 }
 
-// detach gives back what was not settled and deletes the listener's own queue.
+// detach requeues unsettled messages and deletes the listener's private queue.
 func (l *listener) detach() {
 	b := l.bus
 	b.mu.Lock()

@@ -27,12 +27,12 @@ var (
 	whoCalls = rpc.NewMethod[noArgs, string]("who_calls", "1.5")
 )
 
-// missingError stands for a program's own error.
+// missingError is an example of an application error.
 type missingError struct{ Name string }
 
 func (e *missingError) Error() string { return "there is no " + e.Name }
 
-func table() rpc.Exceptions {
+func exceptionTable() rpc.Exceptions {
 	return rpc.Exceptions{rpc.MapException("suite.exception", "Missing",
 		func(e *missingError) map[string]any { return map[string]any{"name": e.Name, "code": 404} },
 		func(r *rpc.RemoteError) *missingError {
@@ -53,13 +53,13 @@ type fixture struct {
 	stop    func(t *testing.T)
 }
 
-// serve starts a server and a client.
-func serve(t *testing.T, p Pair, cfg rpc.ServerConfig) *fixture {
+// startFixture starts a server and a client.
+func startFixture(t *testing.T, p Pair, cfg rpc.ServerConfig) *fixture {
 	t.Helper()
 	f := &fixture{topic: newTopic(), notes: make(chan string, 1024), release: make(chan struct{})}
-	f.client = newClient(t, p, rpc.ClientConfig{Exceptions: table()})
-	f.remote = rpc.Remote{Client: f.client, Target: rpc.Target{Topic: f.topic}, Timeout: patience}
-	f.serve(t, p, "host-a", cfg)
+	f.client = newClient(t, p, rpc.ClientConfig{Exceptions: exceptionTable()})
+	f.remote = rpc.Remote{Client: f.client, Target: rpc.Target{Topic: f.topic}, Timeout: waitTimeout}
+	f.startServer(t, p, "host-a", cfg)
 	return f
 }
 
@@ -67,7 +67,7 @@ func newClient(t *testing.T, p Pair, cfg rpc.ClientConfig) *rpc.Client {
 	t.Helper()
 	c := rpc.NewClient(p.Client, cfg)
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
 		if err := c.Close(ctx); err != nil {
 			t.Errorf("close client: %v", err)
@@ -76,12 +76,12 @@ func newClient(t *testing.T, p Pair, cfg rpc.ClientConfig) *rpc.Client {
 	return c
 }
 
-// serve starts another server of the topic.
-func (f *fixture) serve(t *testing.T, p Pair, name string, cfg rpc.ServerConfig) {
+// startServer starts another server of the topic.
+func (f *fixture) startServer(t *testing.T, p Pair, name string, cfg rpc.ServerConfig) {
 	t.Helper()
 	ready := make(chan bool, 64)
 	cfg.Target = rpc.Target{Topic: f.topic, Server: name}
-	cfg.Exceptions = table()
+	cfg.Exceptions = exceptionTable()
 	cfg.Endpoints = append(cfg.Endpoints, f.endpoint())
 	cfg.Ready = func(up bool) { ready <- up }
 	srv, err := rpc.NewServer(p.Server, cfg)
@@ -104,7 +104,7 @@ func (f *fixture) serve(t *testing.T, p Pair, name string, cfg rpc.ServerConfig)
 	stop := f.stop
 	t.Cleanup(func() { stop(t) })
 	if !receive(t, ready, "the server") {
-		t.Fatal("the server came up as down")
+		t.Fatal("the first call of Ready reported false")
 	}
 }
 
@@ -138,9 +138,9 @@ func (f *fixture) endpoint() *rpc.Endpoint {
 	return e
 }
 
-func crossing(t *testing.T, p Pair) {
+func testConcurrentCalls(t *testing.T, p Pair) {
 	const callers, each = 64, 20
-	f := serve(t, p, rpc.ServerConfig{})
+	f := startFixture(t, p, rpc.ServerConfig{})
 	var all sync.WaitGroup
 	var wrong atomic.Int32
 	for i := range callers {
@@ -160,8 +160,8 @@ func crossing(t *testing.T, p Pair) {
 	}
 }
 
-func failures(t *testing.T, p Pair) {
-	f := serve(t, p, rpc.ServerConfig{})
+func testFailures(t *testing.T, p Pair) {
+	f := startFixture(t, p, rpc.ServerConfig{})
 	call := func(text string) error {
 		_, err := fail.Call(t.Context(), f.remote, textArgs{text})
 		return err
@@ -183,8 +183,8 @@ func failures(t *testing.T, p Pair) {
 	}
 }
 
-func versions(t *testing.T, p Pair) {
-	f := serve(t, p, rpc.ServerConfig{})
+func testVersions(t *testing.T, p Pair) {
+	f := startFixture(t, p, rpc.ServerConfig{})
 	for _, c := range []struct {
 		method *rpc.Method[textArgs, string]
 		to     rpc.Remote
@@ -195,7 +195,7 @@ func versions(t *testing.T, p Pair) {
 		{rpc.NewMethod[textArgs, string]("echo", "1.6"), f.remote, rpc.ErrUnsupportedVersion},
 		{rpc.NewMethod[textArgs, string]("echo", "2.0"), f.remote, rpc.ErrUnsupportedVersion},
 		{rpc.NewMethod[textArgs, string]("nope", "1.0"), f.remote, rpc.ErrNoSuchMethod},
-		{echo, rpc.Remote{Client: f.client, Target: rpc.Target{Topic: f.topic, Namespace: "ctl"}, Timeout: patience}, rpc.ErrUnsupportedVersion},
+		{echo, rpc.Remote{Client: f.client, Target: rpc.Target{Topic: f.topic, Namespace: "ctl"}, Timeout: waitTimeout}, rpc.ErrUnsupportedVersion},
 	} {
 		got, err := c.method.Call(t.Context(), c.to, textArgs{"x"})
 		if c.want == nil && (err != nil || got != "x") || c.want != nil && !errors.Is(err, c.want) {
@@ -208,8 +208,8 @@ func versions(t *testing.T, p Pair) {
 	}
 }
 
-func monitor(t *testing.T, p Pair) {
-	f := serve(t, p, rpc.ServerConfig{})
+func testMonitor(t *testing.T, p Pair) {
+	f := startFixture(t, p, rpc.ServerConfig{})
 	watched := f.remote
 	watched.Monitor = 2 * time.Second
 	go func() {
@@ -221,9 +221,9 @@ func monitor(t *testing.T, p Pair) {
 	}
 }
 
-func casts(t *testing.T, p Pair) {
-	f := serve(t, p, rpc.ServerConfig{})
-	f.serve(t, p, "host-b", rpc.ServerConfig{})
+func testCasts(t *testing.T, p Pair) {
+	f := startFixture(t, p, rpc.ServerConfig{})
+	f.startServer(t, p, "host-b", rpc.ServerConfig{})
 	if err := note.Cast(t.Context(), f.remote.On("host-b"), textArgs{"one"}); err != nil {
 		t.Fatal(err)
 	}
@@ -234,27 +234,27 @@ func casts(t *testing.T, p Pair) {
 	for range 3 {
 		count[receive(t, f.notes, "a note")]++
 	}
-	quiet(t, f.notes)
+	expectNoDelivery(t, f.notes)
 	if count["one"] != 1 || count["all"] != 2 {
 		t.Errorf("got %v", count)
 	}
 	if err := note.Cast(t.Context(), f.remote.On("ghost"), textArgs{"x"}); !errors.Is(err, rpc.ErrUndeliverable) {
-		t.Errorf("a cast to nobody: %v", err)
+		t.Errorf("cast to a missing server: got %v, want ErrUndeliverable", err)
 	}
 }
 
-func duplicates(t *testing.T, p Pair) {
-	f := serve(t, p, rpc.ServerConfig{})
+func testDuplicates(t *testing.T, p Pair) {
+	f := startFixture(t, p, rpc.ServerConfig{})
 	body := `{"oslo.version": "2.0", "oslo.message": "{\"method\": \"note\", \"args\": {\"text\": \"once\"}, \"version\": \"1.0\", \"_unique_id\": \"77\"}"}`
 	for range 3 {
 		mustSend(t, p.Client, rpc.Address{Topic: f.topic}, body)
 	}
 	receive(t, f.notes, "the note")
-	quiet(t, f.notes)
+	expectNoDelivery(t, f.notes)
 }
 
-func garbage(t *testing.T, p Pair) {
-	f := serve(t, p, rpc.ServerConfig{Prefetch: 1}) // what is not settled lets nothing more through
+func testMalformedRequests(t *testing.T, p Pair) {
+	f := startFixture(t, p, rpc.ServerConfig{Prefetch: 1}) // one unsettled message would block all later ones
 	for _, body := range []string{
 		"", "not json", "[]", `{"oslo.version": "3.0", "oslo.message": "{}"}`, `{"oslo.version": "2.0", "oslo.message": "{"}`,
 		`{"oslo.version": "2.0", "oslo.message": {}}`, `{"method": 5}`, `{"method": "note", "args": [], "version": "x"}`,
@@ -266,8 +266,8 @@ func garbage(t *testing.T, p Pair) {
 	}
 }
 
-func drain(t *testing.T, p Pair) {
-	f := serve(t, p, rpc.ServerConfig{})
+func testDrain(t *testing.T, p Pair) {
+	f := startFixture(t, p, rpc.ServerConfig{})
 	answers := make(chan string, 1)
 	go func() {
 		got, err := slow.Call(t.Context(), f.remote, noArgs{})
@@ -277,9 +277,9 @@ func drain(t *testing.T, p Pair) {
 		t.Fatal(err)
 	}
 	receive(t, f.notes, "the note") // the slow call was accepted before or soon after
-	pause(silence)
+	pause(quietPeriod)
 	go func() {
-		pause(silence)
+		pause(quietPeriod)
 		close(f.release)
 	}()
 	f.stop(t)
@@ -288,12 +288,12 @@ func drain(t *testing.T, p Pair) {
 	}
 }
 
-func nested(t *testing.T, p Pair) {
-	f := serve(t, p, rpc.ServerConfig{})
+func testNestedCalls(t *testing.T, p Pair) {
+	f := startFixture(t, p, rpc.ServerConfig{})
 	relay := rpc.NewEndpoint("relay", "1.0")
 	through := rpc.NewMethod[noArgs, string]("through", "1.0")
 	through.Handle(relay, func(ctx context.Context, _ noArgs) (string, error) { return whoCalls.Call(ctx, f.remote, noArgs{}) })
-	f.serve(t, p, "host-b", rpc.ServerConfig{Endpoints: []*rpc.Endpoint{relay}})
+	f.startServer(t, p, "host-b", rpc.ServerConfig{Endpoints: []*rpc.Endpoint{relay}})
 	to := f.remote.On("host-b")
 	to.Target.Namespace = "relay"
 	rc := rpc.AdminContext()
@@ -303,35 +303,35 @@ func nested(t *testing.T, p Pair) {
 	}
 }
 
-func route(t *testing.T, p Pair) {
-	f := serve(t, p, rpc.ServerConfig{})
+func testRouteWait(t *testing.T, p Pair) {
+	f := startFixture(t, p, rpc.ServerConfig{})
 	late := &fixture{topic: newTopic(), notes: make(chan string, 10), release: make(chan struct{})}
-	late.client = newClient(t, p, rpc.ClientConfig{RouteWait: patience})
+	late.client = newClient(t, p, rpc.ClientConfig{RouteWait: waitTimeout})
 	late.remote = rpc.Remote{Client: late.client, Target: rpc.Target{Topic: late.topic}}
 	start := time.Now()
 	if _, err := echo.Call(t.Context(), rpc.Remote{Client: f.client, Target: rpc.Target{Topic: late.topic}}, textArgs{"x"}); !errors.Is(err, rpc.ErrUndeliverable) {
-		t.Errorf("a call to nobody: %v", err)
+		t.Errorf("call to a topic without servers: got %v, want ErrUndeliverable", err)
 	}
 	if _, err := echo.Call(t.Context(), late.remote.On("ghost"), textArgs{"x"}); !errors.Is(err, rpc.ErrUndeliverable) {
 		t.Errorf("a call to a named server that is not there: %v", err)
 	}
-	if waited := time.Since(start); waited > patience/3 {
-		t.Errorf("that took %s", waited)
+	if waited := time.Since(start); waited > waitTimeout/3 {
+		t.Errorf("undeliverable calls took %s, want an immediate failure", waited)
 	}
 	answers := make(chan error, 1)
 	go func() {
 		_, err := echo.Call(t.Context(), late.remote, textArgs{"x"})
 		answers <- err
 	}()
-	pause(silence)
-	late.serve(t, p, "host-a", rpc.ServerConfig{})
+	pause(quietPeriod)
+	late.startServer(t, p, "host-a", rpc.ServerConfig{})
 	if err := receive(t, answers, "the answer of the server that came late"); err != nil {
 		t.Error(err)
 	}
 }
 
-func deadline(t *testing.T, p Pair) {
-	f := serve(t, p, rpc.ServerConfig{})
+func testDeadline(t *testing.T, p Pair) {
+	f := startFixture(t, p, rpc.ServerConfig{})
 	defer close(f.release)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
@@ -342,7 +342,7 @@ func deadline(t *testing.T, p Pair) {
 		t.Errorf("got %v", err)
 	}
 	if took := time.Since(start); took > 2*time.Second {
-		t.Errorf("it took %s", took)
+		t.Errorf("a call with a 1 s deadline took %s", took)
 	}
 	ctx, giveUp := context.WithCancelCause(t.Context())
 	cause := errors.New("changed my mind")
@@ -351,7 +351,7 @@ func deadline(t *testing.T, p Pair) {
 		_, err := slow.Call(ctx, f.remote, noArgs{})
 		ended <- err
 	}()
-	pause(silence)
+	pause(quietPeriod)
 	giveUp(cause)
 	_, before := slow.Call(ctx, f.remote, noArgs{})
 	for when, err := range map[string]error{"before": before, "while it waited": receive(t, ended, "the end of a cancelled call")} {

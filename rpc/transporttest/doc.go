@@ -1,13 +1,13 @@
-// Package transporttest checks that an [rpc.Transport] keeps the promises that package rpc builds on.
+// Package transporttest is a conformance suite for implementations of [rpc.Transport].
 //
-// Whoever implements a transport runs the suite from a test of its own:
+// Run the suite from a test of the transport:
 //
 //	func TestConformance(t *testing.T) {
 //		transporttest.Run(t, func(t *testing.T) transporttest.Pair { … })
 //	}
 //
-// A transport that lives in the process runs each of [Cases] inside a bubble of testing/synctest instead, where no time
-// passes for waiting. Cases that break things need a [Breaker] and are skipped without.
+// An in-process transport can instead run each of [Cases] in a testing/synctest bubble, where waiting takes no real
+// time. Cases that inject faults are skipped if there is no [Breaker].
 //
 // The names of topics and queues are fresh in every case, so that several runs may share a broker.
 package transporttest

@@ -6,8 +6,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/transporttest"
 )
 
-// A test of a transport runs all cases with [transporttest.Run], or each by itself, in a bubble of its own for
-// instance.
+// A test can run all cases with [transporttest.Run], or iterate over them, for example to run each under synctest.
 func ExampleCases() {
 	for _, c := range transporttest.Cases() {
 		if c.Breaks { // these need a Breaker

@@ -10,22 +10,22 @@ import (
 )
 
 const (
-	// patience is how long anything that must happen may take.
-	patience = 30 * time.Second
-	// silence is how long nothing must happen to be believed.
-	silence = 200 * time.Millisecond
+	// waitTimeout is how long to wait for an expected event.
+	waitTimeout = 30 * time.Second
+	// quietPeriod is how long to wait before concluding that an event did not happen.
+	quietPeriod = 200 * time.Millisecond
 )
 
-// verdict is what a probe does with a delivery.
+// verdict selects how a probe settles a delivery.
 type verdict int
 
 const (
 	acknowledge verdict = iota
 	reject
-	leave
+	leaveUnsettled
 )
 
-// probe is a receiver that shows what it gets.
+// probe is a receiver that reports its deliveries and state changes on channels.
 type probe struct {
 	up     chan bool
 	bodies chan string
@@ -48,13 +48,13 @@ func (p *probe) Deliver(ctx context.Context, d rpc.Delivery) {
 	if p.judge != nil {
 		what = p.judge(string(d.Body))
 	}
-	if what == leave || d.Settle(what == acknowledge) == nil {
+	if what == leaveUnsettled || d.Settle(what == acknowledge) == nil {
 		p.bodies <- string(d.Body)
 	}
 }
 
-// listen starts a probe and returns when it consumes.
-func listen(t *testing.T, tr rpc.Transport, s rpc.Source, p *probe) *probe {
+// startProbe starts a probe and returns when it consumes.
+func startProbe(t *testing.T, tr rpc.Transport, s rpc.Source, p *probe) *probe {
 	t.Helper()
 	p.up, p.bodies = make(chan bool, 64), make(chan string, 4096)
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
@@ -79,24 +79,24 @@ func listen(t *testing.T, tr rpc.Transport, s rpc.Source, p *probe) *probe {
 	return p
 }
 
-// receive waits for something that must come.
+// receive returns the next value from ch, or fails the test after waitTimeout.
 func receive[T any](t *testing.T, ch <-chan T, what string) T {
 	t.Helper()
-	timer := time.NewTimer(patience)
+	timer := time.NewTimer(waitTimeout)
 	defer timer.Stop()
 	select {
 	case v := <-ch:
 		return v
 	case <-timer.C:
-		t.Fatalf("waited %s in vain for %s", patience, what)
+		t.Fatalf("timed out after %s waiting for %s", waitTimeout, what)
 		panic("unreachable")
 	}
 }
 
-// quiet checks that nothing comes.
-func quiet(t *testing.T, ch <-chan string) {
+// expectNoDelivery fails the test if ch receives a value within quietPeriod.
+func expectNoDelivery(t *testing.T, ch <-chan string) {
 	t.Helper()
-	timer := time.NewTimer(silence)
+	timer := time.NewTimer(quietPeriod)
 	defer timer.Stop()
 	select {
 	case body := <-ch:
@@ -105,7 +105,7 @@ func quiet(t *testing.T, ch <-chan string) {
 	}
 }
 
-// pause lets time pass.
+// pause sleeps for d.
 func pause(d time.Duration) { <-time.After(d) }
 
 // send sends a body and waits for the outcome.
@@ -123,5 +123,5 @@ func mustSend(t *testing.T, tr rpc.Transport, to rpc.Address, body string) {
 	}
 }
 
-// newTopic gives a topic that nobody else uses.
+// newTopic returns a unique topic name.
 func newTopic() string { return "suite-" + wire.NewID()[:12] }

@@ -14,11 +14,11 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-func routing(t *testing.T, p Pair) {
+func testRouting(t *testing.T, p Pair) {
 	topic := newTopic()
-	a := listen(t, p.Server, rpc.Source{Topic: topic, Server: "a"}, &probe{})
-	b := listen(t, p.Server, rpc.Source{Topic: topic, Server: "b"}, &probe{})
-	other := listen(t, p.Server, rpc.Source{Topic: newTopic(), Server: "a"}, &probe{})
+	a := startProbe(t, p.Server, rpc.Source{Topic: topic, Server: "a"}, &probe{})
+	b := startProbe(t, p.Server, rpc.Source{Topic: topic, Server: "b"}, &probe{})
+	other := startProbe(t, p.Server, rpc.Source{Topic: newTopic(), Server: "a"}, &probe{})
 
 	mustSend(t, p.Client, rpc.Address{Topic: topic, Server: "b"}, "to b")
 	if got := receive(t, b.bodies, "the message to b"); got != "to b" {
@@ -40,26 +40,26 @@ func routing(t *testing.T, p Pair) {
 		if got != "to one" {
 			t.Errorf("b got %q", got)
 		}
-	case <-time.After(patience):
-		t.Error("nobody got the message to the topic")
+	case <-time.After(waitTimeout):
+		t.Error("no server received the message to the topic")
 	}
-	quiet(t, a.bodies)
-	quiet(t, b.bodies)
-	quiet(t, other.bodies)
+	expectNoDelivery(t, a.bodies)
+	expectNoDelivery(t, b.bodies)
+	expectNoDelivery(t, other.bodies)
 	if err := send(t, p.Client, rpc.Address{Topic: newTopic(), Fanout: true}, "to nobody", 0); err != nil {
-		t.Errorf("a fanout message that nobody listens to: %v", err)
+		t.Errorf("a fanout message without listeners: %v", err)
 	}
 }
 
-func competing(t *testing.T, p Pair) {
+func testCompetingConsumers(t *testing.T, p Pair) {
 	const n = 200
 	topic := newTopic()
 	worker := func(string) verdict {
 		pause(time.Millisecond)
 		return acknowledge
 	}
-	a := listen(t, p.Server, rpc.Source{Topic: topic, Server: "a", Prefetch: 4}, &probe{judge: worker})
-	b := listen(t, p.Server, rpc.Source{Topic: topic, Server: "b", Prefetch: 4}, &probe{judge: worker})
+	a := startProbe(t, p.Server, rpc.Source{Topic: topic, Server: "a", Prefetch: 4}, &probe{judge: worker})
+	b := startProbe(t, p.Server, rpc.Source{Topic: topic, Server: "b", Prefetch: 4}, &probe{judge: worker})
 	for i := range n {
 		mustSend(t, p.Client, rpc.Address{Topic: topic}, fmt.Sprint(i))
 	}
@@ -72,7 +72,7 @@ func competing(t *testing.T, p Pair) {
 			count[a]++
 		case body = <-b.bodies:
 			count[b]++
-		case <-time.After(patience):
+		case <-time.After(waitTimeout):
 			t.Fatalf("%d of %d messages arrived", len(seen), n)
 		}
 		if seen[body] {
@@ -85,27 +85,27 @@ func competing(t *testing.T, p Pair) {
 	}
 }
 
-func expiry(t *testing.T, p Pair) {
+func testExpiry(t *testing.T, p Pair) {
 	topic := newTopic()
 	source := rpc.Source{Topic: topic, Server: "a"}
-	listen(t, p.Server, source, &probe{}).stop(t) // leaves the queues
+	startProbe(t, p.Server, source, &probe{}).stop(t) // the queues outlive the listener
 	to := rpc.Address{Topic: topic, Server: "a"}
 	if err := send(t, p.Client, to, "request", 50*time.Millisecond); err != nil {
 		t.Fatal(err)
 	}
 	mustSend(t, p.Client, to, "cast")
-	pause(silence)
-	again := listen(t, p.Server, source, &probe{})
+	pause(quietPeriod)
+	again := startProbe(t, p.Server, source, &probe{})
 	if got := receive(t, again.bodies, "the cast"); got != "cast" {
 		t.Errorf("got %q", got)
 	}
-	quiet(t, again.bodies)
+	expectNoDelivery(t, again.bodies)
 }
 
-func undeliverable(t *testing.T, p Pair) {
+func testUndeliverable(t *testing.T, p Pair) {
 	const senders, each = 64, 10
 	topic := newTopic()
-	listen(t, p.Server, rpc.Source{Topic: topic, Server: "here"}, &probe{})
+	startProbe(t, p.Server, rpc.Source{Topic: topic, Server: "here"}, &probe{})
 	var (
 		wrong, completed atomic.Int32
 		all              sync.WaitGroup
@@ -137,10 +137,10 @@ func undeliverable(t *testing.T, p Pair) {
 	}
 }
 
-func completion(t *testing.T, p Pair) {
+func testCompletion(t *testing.T, p Pair) {
 	const n = 300
 	topic := newTopic()
-	listen(t, p.Server, rpc.Source{Topic: topic, Server: "a"}, &probe{})
+	startProbe(t, p.Server, rpc.Source{Topic: topic, Server: "a"}, &probe{})
 	var counts [n]atomic.Int32
 	var all sync.WaitGroup
 	all.Add(n)
@@ -172,7 +172,7 @@ func completion(t *testing.T, p Pair) {
 		close(done)
 	}()
 	receive(t, done, "the completion of every message")
-	pause(silence)
+	pause(quietPeriod)
 	for i := range counts {
 		if got := counts[i].Load(); got != 1 {
 			t.Errorf("message %d completed %d times", i, got)
@@ -185,14 +185,14 @@ func completion(t *testing.T, p Pair) {
 	}
 }
 
-func settling(t *testing.T, p Pair) {
+func testSettling(t *testing.T, p Pair) {
 	topic := newTopic()
 	source := rpc.Source{Topic: topic, Server: "a"}
 	to := rpc.Address{Topic: topic, Server: "a"}
-	first := listen(t, p.Server, source, &probe{judge: func(body string) verdict {
+	first := startProbe(t, p.Server, source, &probe{judge: func(body string) verdict {
 		switch body {
 		case "left":
-			return leave
+			return leaveUnsettled
 		case "rejected":
 			return reject
 		}
@@ -203,35 +203,35 @@ func settling(t *testing.T, p Pair) {
 		receive(t, first.bodies, body)
 	}
 	first.stop(t)
-	second := listen(t, p.Server, source, &probe{})
+	second := startProbe(t, p.Server, source, &probe{})
 	if got := receive(t, second.bodies, "the message that was left"); got != "left" {
 		t.Errorf("%q came back", got)
 	}
-	quiet(t, second.bodies)
+	expectNoDelivery(t, second.bodies)
 }
 
-func backPressure(t *testing.T, p Pair) {
+func testBackPressure(t *testing.T, p Pair) {
 	const n, prefetch = 10, 2
 	topic := newTopic()
-	blocked := listen(t, p.Server, rpc.Source{Topic: topic, Server: "busy", Prefetch: prefetch}, &probe{hold: make(chan struct{})})
+	blocked := startProbe(t, p.Server, rpc.Source{Topic: topic, Server: "busy", Prefetch: prefetch}, &probe{hold: make(chan struct{})})
 	for i := range n {
 		mustSend(t, p.Client, rpc.Address{Topic: topic}, fmt.Sprint(i))
 	}
-	idle := listen(t, p.Server, rpc.Source{Topic: topic, Server: "idle"}, &probe{})
+	idle := startProbe(t, p.Server, rpc.Source{Topic: topic, Server: "idle"}, &probe{})
 	for range n - prefetch {
 		receive(t, idle.bodies, "a message that the busy server cannot hold")
 	}
-	quiet(t, idle.bodies)
-	blocked.stop(t) // which gives back what it held
+	expectNoDelivery(t, idle.bodies)
+	blocked.stop(t) // requeues the prefetched messages
 	for range prefetch {
 		receive(t, idle.bodies, "a message that the busy server held")
 	}
 }
 
-func order(t *testing.T, p Pair) {
+func testOrder(t *testing.T, p Pair) {
 	const n = 200
 	topic := newTopic()
-	l := listen(t, p.Server, rpc.Source{Topic: topic, Server: "a", Prefetch: 8}, &probe{})
+	l := startProbe(t, p.Server, rpc.Source{Topic: topic, Server: "a", Prefetch: 8}, &probe{})
 	for i := range n {
 		p.Client.Send(t.Context(), rpc.Message{To: rpc.Address{Topic: topic, Server: "a"}, Body: fmt.Append(nil, i)}, func(error) {})
 	}
@@ -242,12 +242,12 @@ func order(t *testing.T, p Pair) {
 	}
 }
 
-func replyQueueEnds(t *testing.T, p Pair) {
+func testReplyQueueDeletedOnStop(t *testing.T, p Pair) {
 	queue := p.Client.NewReplyQueue()
 	if other := p.Client.NewReplyQueue(); other == queue {
 		t.Errorf("two reply queues are called %s", queue)
 	}
-	l := listen(t, p.Client, rpc.Source{ReplyQueue: queue}, &probe{})
+	l := startProbe(t, p.Client, rpc.Source{ReplyQueue: queue}, &probe{})
 	mustSend(t, p.Server, rpc.Address{Queue: queue}, "reply")
 	receive(t, l.bodies, "the reply")
 	l.stop(t)
@@ -259,9 +259,9 @@ func replyQueueEnds(t *testing.T, p Pair) {
 	}
 }
 
-func loss(t *testing.T, p Pair) {
+func testConnectionLoss(t *testing.T, p Pair) {
 	topic := newTopic()
-	l := listen(t, p.Server, rpc.Source{Topic: topic, Server: "a"}, &probe{})
+	l := startProbe(t, p.Server, rpc.Source{Topic: topic, Server: "a"}, &probe{})
 	for range 3 {
 		p.Breaker.Cut(t)
 		if receive(t, l.up, "the report of the loss") {
@@ -275,16 +275,16 @@ func loss(t *testing.T, p Pair) {
 	}
 }
 
-func lossWhileBlocked(t *testing.T, p Pair) {
+func testLossWhileBlocked(t *testing.T, p Pair) {
 	topic := newTopic()
 	hold := make(chan struct{})
-	l := listen(t, p.Server, rpc.Source{Topic: topic, Server: "a", Prefetch: 1}, &probe{hold: hold})
+	l := startProbe(t, p.Server, rpc.Source{Topic: topic, Server: "a", Prefetch: 1}, &probe{hold: hold})
 	mustSend(t, p.Client, rpc.Address{Topic: topic}, "held")
 	for _, disturb := range []func(){
 		func() { p.Breaker.Cut(t) },
 		func() { p.Breaker.DeleteQueue(t, topic+".a") },
 	} {
-		pause(silence) // until the receiver has it
+		pause(quietPeriod) // wait for the message to reach the receiver
 		disturb()
 		if receive(t, l.up, "the report of the loss") {
 			t.Error("up was reported twice")
@@ -299,9 +299,9 @@ func lossWhileBlocked(t *testing.T, p Pair) {
 	}
 }
 
-func replyQueueReturns(t *testing.T, p Pair) {
+func testReplyQueueRedeclared(t *testing.T, p Pair) {
 	queue := p.Client.NewReplyQueue()
-	l := listen(t, p.Client, rpc.Source{ReplyQueue: queue}, &probe{})
+	l := startProbe(t, p.Client, rpc.Source{ReplyQueue: queue}, &probe{})
 	p.Breaker.DeleteQueue(t, queue)
 	if receive(t, l.up, "the report of the loss") {
 		t.Error("up was reported twice")
@@ -316,14 +316,14 @@ func replyQueueReturns(t *testing.T, p Pair) {
 // eventually repeats f until it succeeds.
 func eventually(t *testing.T, f func() error) {
 	t.Helper()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(waitTimeout)
 	for {
 		err := f()
 		if err == nil {
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("after %s still: %v", patience, err)
+			t.Fatalf("still failing after %s: %v", waitTimeout, err)
 		}
 		pause(50 * time.Millisecond)
 	}

@@ -9,22 +9,22 @@ import (
 	"strings"
 )
 
-// What every message is labelled as.
+// The content type and encoding of every message.
 const (
 	ContentType     = "application/json"
 	ContentEncoding = "utf-8"
 )
 
-// CompressionHeader names the header that says how a body is compressed; Gzip and Bzip2 are its values. The first
-// one, in spite of its name, stands for a zlib stream.
+// CompressionHeader is the header that names a body's compression; Gzip and Bzip2 are its values. Despite its name,
+// Gzip denotes a zlib stream.
 const (
 	CompressionHeader = "compression"
 	Gzip              = "application/x-gzip"
 	Bzip2             = "application/x-bz2"
 )
 
-// CheckContent tells whether a message labelled like this may be read. Peers refuse every content type but the exact
-// one; the encoding may be absent and in any case.
+// CheckContent validates a message's content type and encoding. As in Python, the type must match exactly; the encoding
+// is optional and case-insensitive.
 func CheckContent(contentType, contentEncoding string) error {
 	if contentType != ContentType {
 		return fmt.Errorf("content type is %.80q, want %q", contentType, ContentType)
@@ -36,7 +36,7 @@ func CheckContent(contentType, contentEncoding string) error {
 	return fmt.Errorf("content encoding is %.80q, want %q", contentEncoding, ContentEncoding)
 }
 
-// Compress gives the body as a peer with kombu_compression = gzip sends it.
+// Compress compresses a body as Python does with kombu_compression = gzip.
 func Compress(body []byte) ([]byte, error) {
 	var b bytes.Buffer
 	w := zlib.NewWriter(&b)
@@ -49,7 +49,8 @@ func Compress(body []byte) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// Decompress undoes the compression that a header names, "" for none. More than limit bytes are an error.
+// Decompress decompresses a body according to its compression header; "" means uncompressed. It fails if decompression
+// yields more than limit bytes.
 func Decompress(body []byte, compression string, limit int) ([]byte, error) {
 	var r io.Reader
 	switch compression {

@@ -23,25 +23,26 @@ type Member struct {
 	Value []byte
 }
 
-// scratch is a buffer for a message on its way into the envelope.
+// scratch is a pooled buffer in which a message is built before it is wrapped in the envelope.
 type scratch struct{ b []byte }
 
-var scratches = sync.Pool{New: func() any { return new(scratch) }}
+var scratchPool = sync.Pool{New: func() any { return new(scratch) }}
 
 func takeScratch() *scratch {
-	s := scratches.Get().(*scratch)
+	s := scratchPool.Get().(*scratch)
 	s.b = s.b[:0]
 	return s
 }
 
-func (s *scratch) giveBack() {
+func (s *scratch) release() {
 	if cap(s.b) <= maxScratch {
-		scratches.Put(s)
+		scratchPool.Put(s)
 	}
 }
 
-// seal gives the envelope around a message that lacks its closing brace; more is escaped text to go before that.
-func seal(message, more []byte) ([]byte, error) {
+// wrapEnvelope wraps message in the envelope. message must lack its closing brace; more is already escaped text to
+// insert before that brace.
+func wrapEnvelope(message, more []byte) ([]byte, error) {
 	dst := make([]byte, 0, len(opening)+len(message)+len(message)/4+len(more)+16)
 	dst, err := pyjson.AppendBytes(append(dst, opening...), message)
 	if err != nil {
@@ -51,21 +52,21 @@ func seal(message, more []byte) ([]byte, error) {
 	return append(dst, `}"}`...), nil
 }
 
-// open gives the message inside body. A body that lacks one of the two keys of an envelope is the message itself.
-func open(body []byte) ([]byte, error) {
+// unwrapEnvelope returns the message inside body. If either envelope key is missing, body itself is the message.
+func unwrapEnvelope(body []byte) ([]byte, error) {
 	var r pyjson.Reader
 	r.Reset(body)
-	if r.Accept(opening) { // the text that every peer writes
+	if r.Accept(opening) { // fast path for the standard formatting
 		inner, err := r.ReadText(make([]byte, 0, len(body)))
 		if err == nil && r.Accept("}") && r.End() == nil {
 			return inner, nil
 		}
 	}
-	return openAny(body)
+	return unwrapAnyEnvelope(body)
 }
 
-// openAny reads an envelope in any spelling.
-func openAny(body []byte) ([]byte, error) {
+// unwrapAnyEnvelope is the slow path of unwrapEnvelope. It accepts any spacing and member order.
+func unwrapAnyEnvelope(body []byte) ([]byte, error) {
 	var version, message []byte
 	s := scanner{doc: body}
 	for s.next() {
@@ -99,17 +100,17 @@ func openAny(body []byte) ([]byte, error) {
 	return inner, nil
 }
 
-// scanner walks over the members of the object that a document consists of.
+// scanner iterates over the members of a JSON object.
 type scanner struct {
 	doc        []byte
-	key, value []byte // of the current member
+	key, value []byte // the current member
 	err        error
 
 	reader  pyjson.Reader
 	started bool
 }
 
-// next goes to the next member and reports whether there is one; at the end err says whether the document is sound.
+// next advances to the next member and reports whether there is one. Check s.err after it returns false.
 func (s *scanner) next() bool {
 	var more bool
 	if s.started {
@@ -130,8 +131,7 @@ func (s *scanner) next() bool {
 	return more && s.err == nil
 }
 
-// Members lists the members of the object that doc consists of; of a key that occurs twice the last one counts, as in
-// Python.
+// Members returns the members of the JSON object doc. As in Python, the last duplicate key wins.
 func Members(doc []byte) ([]Member, error) {
 	var list []Member
 	seen := map[string]int{}
@@ -147,7 +147,7 @@ func Members(doc []byte) ([]Member, error) {
 	return list, s.err
 }
 
-// Elements lists the elements of the array that raw consists of, as far as they can be read; none if it is no array.
+// Elements returns the elements of the JSON array raw, up to the first syntax error. It returns nil for a non-array.
 func Elements(raw []byte) [][]byte {
 	n := 0
 	for a := NewArray(raw); a.Next(); {
@@ -163,15 +163,15 @@ func Elements(raw []byte) [][]byte {
 	return list
 }
 
-// Array walks over the elements of an array as far as they can be read.
+// Array iterates over the elements of a JSON array, up to the first syntax error.
 type Array struct {
-	Value []byte // of the current element, raw
+	Value []byte // raw JSON of the current element
 
 	reader  pyjson.Reader
 	started bool
 }
 
-// NewArray stands before the first element of raw, which has none if it is no array.
+// NewArray returns an iterator positioned before the first element of raw. A non-array has no elements.
 func NewArray(raw []byte) Array {
 	var a Array
 	a.reader.Reset(raw)
@@ -194,15 +194,14 @@ func (a *Array) Next() bool {
 	return more && err == nil
 }
 
-// Text decodes a raw JSON string and reports whether raw is one. Half a surrogate pair becomes the replacement
-// character.
+// Text decodes a raw JSON string. It returns false if raw is not a string. Unpaired surrogates become U+FFFD.
 func Text(raw []byte) (string, bool) {
 	var buf [64]byte
 	text, ok := AppendText(buf[:0], raw)
 	return string(text), ok
 }
 
-// AppendText appends what [Text] gives to dst.
+// AppendText is like [Text] but appends the string to dst.
 func AppendText(dst, raw []byte) ([]byte, bool) {
 	if len(raw) < 2 || raw[0] != '"' {
 		return dst, false
@@ -216,7 +215,7 @@ func AppendText(dst, raw []byte) ([]byte, bool) {
 	return append(dst, text...), true
 }
 
-// appendPatched is the slow way, for strings that are not Unicode.
+// appendPatched is the slow path of AppendText, for strings that are not valid Unicode.
 func appendPatched(dst, raw []byte) ([]byte, bool) {
 	var s string
 	if err := json.Unmarshal(raw, &s); err != nil {
@@ -225,7 +224,7 @@ func appendPatched(dst, raw []byte) ([]byte, bool) {
 	return append(dst, s...), true
 }
 
-// Truthy reports whether Python counts a raw JSON value as true; nil is a missing value.
+// Truthy reports whether a raw JSON value is true in Python. A missing (nil) value is false.
 func Truthy(raw []byte) bool {
 	if len(raw) == 0 {
 		return false

@@ -15,7 +15,7 @@ type Failure struct {
 	Kwargs                 []Member
 }
 
-// Encode gives the raw value of a reply's member "failure": a string holding JSON.
+// Encode returns the raw value of a reply's member "failure": a string holding JSON.
 func (f *Failure) Encode() ([]byte, error) {
 	var e encoder
 	e.open('{')
@@ -82,13 +82,13 @@ func (e *encoder) text(s string) {
 
 func (e *encoder) raw(value []byte) { e.b = append(e.b, value...) }
 
-// Decode reads the raw value of a reply's member "failure". Members of another type than expected are left out; an
-// error means that there is nothing to read.
+// Decode decodes the raw "failure" member of a reply. It ignores members of an unexpected type, and fails only if raw
+// is not a string that holds a JSON object.
 func (f *Failure) Decode(raw []byte) error {
 	*f = Failure{}
 	text, ok := Text(raw)
 	if !ok {
-		return errors.New("failure is no string")
+		return errors.New("failure is not a string")
 	}
 	s := scanner{doc: []byte(text)}
 	for s.next() {
@@ -100,7 +100,7 @@ func (f *Failure) Decode(raw []byte) error {
 		case "message":
 			f.Message, _ = Text(s.value)
 		case "tb":
-			f.Traceback = texts(s.value)
+			f.Traceback = decodeStrings(s.value)
 		case "args":
 			f.Args = Elements(s.value)
 		case "kwargs":
@@ -110,7 +110,7 @@ func (f *Failure) Decode(raw []byte) error {
 	return s.err
 }
 
-func texts(raw []byte) []string {
+func decodeStrings(raw []byte) []string {
 	if s, ok := Text(raw); ok {
 		return []string{s}
 	}

@@ -1,19 +1,19 @@
 package wire
 
-// Reply is an answer to a call, or a sign of life while the call runs (no result, no failure, not ending).
+// Reply is the response to a call. A Reply without Result, Failure and Ending is a heartbeat.
 type Reply struct {
 	Result  []byte // raw; nil or null for none
 	Failure []byte // raw; nil or null for none, else a string that [Failure.Decode] reads
-	Ending  bool   // no further answer follows
-	MsgID   string // of the request
+	Ending  bool   // this is the final reply
+	MsgID   string // message id of the request
 }
 
 var null = []byte("null")
 
-// Encode gives the body of r.
+// Encode returns the body of r.
 func (r *Reply) Encode(uniqueID string) ([]byte, error) {
 	s := takeScratch()
-	defer s.giveBack()
+	defer s.release()
 	b := s.b
 	b = append(append(b, `{"result": `...), orNull(r.Result)...)
 	b = append(append(b, `, "failure": `...), orNull(r.Failure)...)
@@ -25,7 +25,7 @@ func (r *Reply) Encode(uniqueID string) ([]byte, error) {
 	b = appendID(b, `, "_msg_id": "`, r.MsgID)
 	b = appendID(b, `, "_unique_id": "`, uniqueID)
 	s.b = b
-	return seal(b, nil)
+	return wrapEnvelope(b, nil)
 }
 
 func orNull(raw []byte) []byte {
@@ -38,7 +38,7 @@ func orNull(raw []byte) []byte {
 // Decode reads a body. After an error the id is set if it could be found.
 func (r *Reply) Decode(body []byte) error {
 	*r = Reply{}
-	message, err := open(body)
+	message, err := unwrapEnvelope(body)
 	if err == nil {
 		err = r.decode(message)
 	}
@@ -48,7 +48,7 @@ func (r *Reply) Decode(body []byte) error {
 	return err
 }
 
-// Salvage sets the id, if it can be found in a body that cannot be read.
+// Salvage tries to recover MsgID from a body that cannot be decoded.
 func (r *Reply) Salvage(body []byte) { r.MsgID = salvageID(body) }
 
 func (r *Reply) decode(message []byte) error {

@@ -95,7 +95,7 @@ func FuzzFailure(f *testing.F) {
 	})
 }
 
-// FuzzMembers checks the splitter: the values it finds make up an equivalent object.
+// FuzzMembers checks that re-encoding the result of Members yields an equivalent object.
 func FuzzMembers(f *testing.F) {
 	f.Add([]byte(`{"a": 1, "b": [1, {"c": "d"}], "a": null}`))
 	f.Fuzz(func(t *testing.T, doc []byte) {
@@ -134,7 +134,7 @@ func TestCompression(t *testing.T) {
 		t.Errorf("%d bytes, %v", len(got), err)
 	}
 	if _, err := Decompress(packed, Gzip, len(body)-1); err == nil {
-		t.Error("a bomb was unpacked")
+		t.Error("a body above the limit was decompressed")
 	}
 	for _, compression := range []string{Gzip, Bzip2, "application/x-lzma"} {
 		if _, err := Decompress([]byte("garbage"), compression, 100); err == nil {

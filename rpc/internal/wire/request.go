@@ -8,25 +8,24 @@ import (
 
 const contextPrefix = "_context_"
 
-// Request is a request. The raw values are nil when the member is absent.
+// Request is a call or cast message. A raw value is nil if the member is absent.
 type Request struct {
 	Method    []byte // raw, a string
 	Args      []byte // raw, an object
 	Namespace []byte // raw, a string
 	Version   []byte // raw, a string
 	Timeout   []byte // raw, a number or null: the call-monitor timeout
-	// MsgID and ReplyQueue are set for calls only, UniqueID always. A member that is no string, or longer than any
-	// name in AMQP, counts as absent.
+	// MsgID and ReplyQueue are set only for calls; UniqueID is always set. A member that is not a string or exceeds the
+	// AMQP name limit is treated as absent.
 	MsgID, ReplyQueue, UniqueID string
-	// Context holds the members of the request context as they arrived, without their prefix. Of a key that occurs
-	// twice the last counts.
+	// Context holds the raw members of the request context, without their prefix. The last duplicate key wins.
 	Context []Member
 }
 
-// Encode gives the body of r. context is what [EscapeContext] made of the context; r.Context is not looked at.
+// Encode returns the body of r. context is the output of [EscapeContext]; r.Context is ignored.
 func (r *Request) Encode(context []byte) ([]byte, error) {
 	s := takeScratch()
-	defer s.giveBack()
+	defer s.release()
 	b := s.b
 	b = append(append(b, `{"method": `...), r.Method...)
 	b = append(append(b, `, "args": `...), r.Args...)
@@ -37,7 +36,7 @@ func (r *Request) Encode(context []byte) ([]byte, error) {
 	b = appendRaw(b, `, "_timeout": `, r.Timeout)
 	b = appendID(b, `, "_unique_id": "`, r.UniqueID)
 	s.b = b
-	return seal(b, context)
+	return wrapEnvelope(b, context)
 }
 
 func appendRaw(b []byte, key string, raw []byte) []byte {
@@ -47,7 +46,7 @@ func appendRaw(b []byte, key string, raw []byte) []byte {
 	return append(append(b, key...), raw...)
 }
 
-// appendID appends an id of our own or one that was read by us, which needs no more than the usual escapes.
+// appendID appends key and id as a JSON member, unless id is empty.
 func appendID(b []byte, key, id string) []byte {
 	if id == "" {
 		return b
@@ -68,12 +67,12 @@ func AppendContext(dst []byte, key string, value []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	dst[last] = contextPrefix[len(contextPrefix)-1] // where the opening quote of key stands
+	dst[last] = contextPrefix[len(contextPrefix)-1] // overwrite the opening quote of key
 	return append(append(dst, pyjson.KeySeparator...), value...), nil
 }
 
-// EscapeContext gives the members of a request context as they stand in the envelope. That is done once for all
-// requests with that context.
+// EscapeContext escapes the members of a request context for the envelope. The result can be reused for all requests
+// with that context.
 func EscapeContext(members []byte) ([]byte, error) {
 	dst, err := pyjson.AppendBytes(make([]byte, 0, len(members)+len(members)/4+8), members)
 	if err != nil {
@@ -85,7 +84,7 @@ func EscapeContext(members []byte) ([]byte, error) {
 // Decode reads a body. After an error the ids are set if they could be found, so that the sender can be answered.
 func (r *Request) Decode(body []byte) error {
 	*r = Request{}
-	message, err := open(body)
+	message, err := unwrapEnvelope(body)
 	if err == nil {
 		err = r.decode(message)
 	}
@@ -95,8 +94,8 @@ func (r *Request) Decode(body []byte) error {
 	return err
 }
 
-// Salvage sets the ids, if they can be found in a body that cannot be read.
-func (r *Request) Salvage(body []byte) { r.MsgID, r.ReplyQueue = salvage(body) }
+// Salvage tries to recover MsgID and ReplyQueue from a body that cannot be decoded.
+func (r *Request) Salvage(body []byte) { r.MsgID, r.ReplyQueue = salvageIDs(body) }
 
 func (r *Request) decode(message []byte) error {
 	r.Context = make([]Member, 0, 22)
@@ -128,8 +127,8 @@ func (r *Request) decode(message []byte) error {
 	return s.err
 }
 
-// maxID is the size of the longest name in AMQP when every byte of it is escaped, in bytes. Ids are kept and logged
-// after their message is gone.
+// maxID is the size in bytes of the longest AMQP name with every byte escaped. Ids need a limit because they are stored
+// and logged after their message is freed.
 const maxID = 2 + 6*255
 
 func idText(raw []byte) string {
@@ -140,7 +139,7 @@ func idText(raw []byte) string {
 	return id
 }
 
-// internKey spares the copy of the usual keys.
+// internKey returns key as a string, without allocating for common keys.
 func internKey(key []byte) string {
 	for _, k := range usualKeys {
 		if k == string(key) {
@@ -150,16 +149,16 @@ func internKey(key []byte) string {
 	return string(key)
 }
 
-// usualKeys are those of Cyborg's request context, and the one that every server adds; the table is never written.
+// usualKeys lists the keys of Cyborg's request context and client_timeout, which every server adds. It is read-only.
 var usualKeys = [...]string{
 	"user", "user_id", "user_name", "project_id", "project", "project_name", "domain", "user_domain", "project_domain",
 	"system_scope", "is_admin", "is_admin_project", "read_only", "show_deleted", "auth_token", "request_id",
 	"global_request_id", "resource_uuid", "roles", "user_identity", "service_catalog", "client_timeout",
 }
 
-// salvage finds the ids of a call in a body that cannot be decoded, by looking for the text that Python writes; the
-// last one counts, since the arguments come first.
-func salvage(body []byte) (msgID, replyQueue string) {
+// salvageIDs searches an undecodable body for the ids of a call, in Python's formatting. It uses the last match,
+// because the arguments come first and may contain the same keys.
+func salvageIDs(body []byte) (msgID, replyQueue string) {
 	for _, quote := range []string{`\"`, `"`} {
 		msgID = salvageText(body, quote, "_msg_id")
 		replyQueue = salvageText(body, quote, "_reply_q")
@@ -170,7 +169,7 @@ func salvage(body []byte) (msgID, replyQueue string) {
 	return "", ""
 }
 
-// salvageID is the id alone, which is all that a reply has.
+// salvageID searches an undecodable reply for its message id.
 func salvageID(body []byte) string {
 	if id := salvageText(body, `\"`, "_msg_id"); id != "" {
 		return id

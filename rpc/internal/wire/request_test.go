@@ -69,8 +69,8 @@ func TestDecodeAccepts(t *testing.T) {
 	}
 }
 
-// TestIDsOfHostileSize: an id is remembered and logged after its message is gone, so one that cannot be a name is none.
-func TestIDsOfHostileSize(t *testing.T) {
+// TestOversizedIDsAreIgnored checks that an id longer than any AMQP name is dropped, because ids are stored and logged.
+func TestOversizedIDsAreIgnored(t *testing.T) {
 	t.Parallel()
 	longest, tooLong := strings.Repeat(`\u00e9`, 255), strings.Repeat("x", maxID)
 	body := func(id string) []byte {
@@ -89,7 +89,7 @@ func TestIDsOfHostileSize(t *testing.T) {
 	}
 }
 
-// TestSalvage: whoever sent a request that cannot be read can be told, if the ids are there.
+// TestSalvage checks that the ids are recovered from a malformed request, so that its sender can get an error.
 func TestSalvage(t *testing.T) {
 	t.Parallel()
 	const ids = `\"_msg_id\": \"0123abcd\", \"_reply_q\": \"reply_x\"`

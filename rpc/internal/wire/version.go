@@ -10,13 +10,13 @@ import (
 // PythonError is the exception that a Python peer raises for the same input.
 type PythonError struct{ Class, Text string }
 
-// Error gives the class and the text.
+// Error returns the class and the text.
 func (e *PythonError) Error() string { return e.Class + ": " + e.Text }
 
-// Compatible is oslo.messaging's version rule on the texts themselves, malformed ones included: the same answers and
-// the same exceptions, in the same order of evaluation.
+// Compatible applies oslo.messaging's version check to unparsed strings. For malformed versions it returns the same
+// results and exceptions as Python, in the same order of evaluation.
 func Compatible(implemented, requested string) (bool, error) {
-	// Only three parts count, whatever a peer sends.
+	// Parts after the third are ignored.
 	have, want := strings.SplitN(implemented, ".", 4), strings.SplitN(requested, ".", 4)
 	major, err := comparePart(want, have, 0)
 	if err != nil || major != 0 {

@@ -11,15 +11,13 @@ import (
 	"testing"
 )
 
-// refusal43 is what RabbitMQ 4.3 says to the declaration of a queue that is neither durable nor exclusive, cut to what
-// fits a short string:
-// https://github.com/rabbitmq/rabbitmq-server/blob/v4.3.0/deps/rabbit/src/rabbit_deprecated_features.erl
+// refusal43 is RabbitMQ 4.3's error for a queue that is neither durable nor exclusive, truncated to an AMQP short
+// string: https://github.com/rabbitmq/rabbitmq-server/blob/v4.3.0/deps/rabbit/src/rabbit_deprecated_features.erl
 const refusal43 = "INTERNAL_ERROR - Feature `transient_nonexcl_queues` is deprecated.\nBy default, this feature is not permitted anymore.\n" +
 	"The feature will be removed from a future major RabbitMQ version, regardless of the configuration; actual version to be dete..."
 
-// modern is a proxy that makes the broker behind it behave as RabbitMQ 4.3 does towards such queues: it closes the
-// connection.
-type modern struct {
+// rabbit43Proxy imitates RabbitMQ 4.3 by closing any connection that declares a transient queue.
+type rabbit43Proxy struct {
 	listener net.Listener
 	target   string
 	wg       sync.WaitGroup
@@ -28,21 +26,21 @@ type modern struct {
 	conns []net.Conn
 }
 
-// newModern starts the proxy before the broker of the tests and gives the transport_url through it.
-func newModern(t *testing.T) (transportURL string) {
+// startRabbit43Proxy starts the proxy in front of the test broker and returns its transport_url.
+func startRabbit43Proxy(t *testing.T) (transportURL string) {
 	t.Helper()
-	u, err := url.Parse(broker(t))
+	u, err := url.Parse(brokerURL(t))
 	must(t, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
-	m := &modern{listener: l, target: u.Host}
+	m := &rabbit43Proxy{listener: l, target: u.Host}
 	m.wg.Go(m.accept)
 	t.Cleanup(m.close)
 	u.Host = l.Addr().String()
 	return u.String()
 }
 
-func (m *modern) close() {
+func (m *rabbit43Proxy) close() {
 	m.listener.Close()
 	m.mu.Lock()
 	for _, c := range m.conns {
@@ -52,7 +50,7 @@ func (m *modern) close() {
 	m.wg.Wait()
 }
 
-func (m *modern) accept() {
+func (m *rabbit43Proxy) accept() {
 	for {
 		client, err := m.listener.Accept()
 		if err != nil {
@@ -72,13 +70,13 @@ func (m *modern) accept() {
 		})
 		m.wg.Go(func() {
 			defer server.Close()
-			_ = watch(client, server)
+			_ = forwardFrames(client, server)
 		})
 	}
 }
 
-// watch passes frames on until one declares a transient queue, which it answers in the broker's place.
-func watch(client, server net.Conn) error {
+// forwardFrames forwards client frames until one declares a transient queue, and answers that one with refusal43.
+func forwardFrames(client, server net.Conn) error {
 	if _, err := io.CopyN(server, client, int64(len("AMQP\x00\x00\x09\x01"))); err != nil {
 		return err
 	}
@@ -101,11 +99,11 @@ func watch(client, server net.Conn) error {
 	}
 }
 
-// queueDeclare are the numbers of class and method.
+// queueDeclare holds the class and method ids of queue.declare.
 var queueDeclare = []byte{0, 50, 0, 10}
 
-// declaresTransient reads a method: after two reserved bytes and the name comes an octet with the bits passive,
-// durable, exclusive.
+// declaresTransient reports whether method declares a transient queue. The passive, durable and exclusive bits are in
+// the octet after two reserved bytes and the name.
 func declaresTransient(method []byte) bool {
 	if !bytes.HasPrefix(method, queueDeclare) {
 		return false
@@ -122,7 +120,7 @@ func connectionClose(code uint16, text string) []byte {
 	return append(append(frame, payload...), 0xCE)
 }
 
-// TestRefusal43Fits: a reply text is a short string.
+// TestRefusal43Fits checks that refusal43 fits in an AMQP short string.
 func TestRefusal43Fits(t *testing.T) {
 	t.Parallel()
 	if len(refusal43) > 255 || !strings.HasPrefix(refusal43, "INTERNAL_ERROR - ") {

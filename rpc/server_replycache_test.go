@@ -5,11 +5,11 @@ import (
 	"testing"
 )
 
-// TestAnswersAreBounded in number and in bytes; the latest are kept.
-func TestAnswersAreBounded(t *testing.T) {
+// TestReplyCacheIsBounded checks that the cache is limited by count and size and keeps the latest replies.
+func TestReplyCacheIsBounded(t *testing.T) {
 	t.Parallel()
 	for size, kept := range map[int]int{1: maxAnswers, maxAnswerBytes / 20: 20, maxAnswer + 1: 0} {
-		var a answers
+		var a replyCache
 		body := make([]byte, size)
 		const n = 3 * maxAnswers
 		for i := range n {
@@ -17,10 +17,10 @@ func TestAnswersAreBounded(t *testing.T) {
 			a.add(strconv.Itoa(i), answer{body: body})
 			a.add("", answer{body: body})
 		}
-		a.age++
+		a.generation++
 		count := 0
 		for i := range n {
-			if _, ok := a.lost(strconv.Itoa(i)); ok {
+			if _, ok := a.possiblyLost(strconv.Itoa(i)); ok {
 				count++
 				if i < n-kept {
 					t.Fatalf("%d of %d bytes is kept instead of a later one", i, size)

@@ -13,32 +13,32 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// collect sorts what a lost connection left unconfirmed. A message larger than the broker's limit, if that ended the
-// connection, would end the next one too, and so would those to an exchange that this user may not write to.
+// requeueUnconfirmed requeues or fails each message that a lost connection left unconfirmed. A message that exceeds the
+// broker's size limit or targets a forbidden exchange fails, because it would close the next connection too.
 //
-// The broker takes messages in order. What it refuses, and everything after that, was certainly not delivered and is
-// sent again unless it would be refused again. Of a refused exchange it names no message: that was the last one
-// there, or one before it. One that was missing is declared first by the next connection.
-func (p *publisher) collect(unsettled []*item, cause error) {
+// The broker processes messages in order. The refused message and all later ones were definitely not delivered, so they
+// are resent unless they would be refused again. An error about an exchange does not identify the message; only the
+// last message to that exchange is known to be undelivered. The next connection declares a missing exchange first.
+func (p *publisher) requeueUnconfirmed(unsettled []*item, cause error) {
 	again := p.resend
 	p.resend = nil
 	limit := sizeLimit(cause)
 	refused, denied := missingExchange(cause), asAccessError(cause)
 	if denied != nil {
 		refused = denied.Exchange
-		p.tell(refused, denied)
+		p.reportRefusal(refused, denied)
 	}
 	undelivered := p.firstUndelivered(unsettled, limit, refused)
 	for n, i := range unsettled {
 		switch {
 		case limit > 0 && len(i.wire) > limit:
 			i.done(fmt.Errorf("%w: %w", rpc.ErrNacked, &rpc.TooLargeError{Size: len(i.wire), Limit: limit}))
-		case denied != nil && (i.Resend || n == undelivered) && p.exchange(i) == refused:
+		case denied != nil && (i.Resend || n == undelivered) && p.exchangeName(i) == refused:
 			i.done(denied)
 		case i.Resend:
 			p.resend = append(p.resend, i)
 		case n >= undelivered:
-			i.confirm = nil // it counts as never sent
+			i.confirm = nil // treat the message as never sent
 			p.resend = append(p.resend, i)
 		default:
 			i.done(rpc.ErrUnconfirmed)
@@ -47,9 +47,8 @@ func (p *publisher) collect(unsettled []*item, cause error) {
 	p.resend = append(p.resend, again...)
 }
 
-// firstUndelivered is the index of the first item that is larger than the limit, if there is one, or else of the last
-// that goes to an exchange: from there on the broker took nothing. It is the number of items if neither is among
-// them.
+// firstUndelivered returns the index from which the broker definitely delivered no items. This is the first item larger
+// than limit, or else the last item sent to exchange. If there is neither, it returns len(items).
 func (p *publisher) firstUndelivered(items []*item, limit int, exchange string) int {
 	for n, i := range items {
 		if limit > 0 && len(i.wire) > limit {
@@ -57,23 +56,22 @@ func (p *publisher) firstUndelivered(items []*item, limit int, exchange string) 
 		}
 	}
 	for n, i := range slices.Backward(items) {
-		if p.exchange(i) == exchange {
+		if p.exchangeName(i) == exchange {
 			return n
 		}
 	}
 	return len(items)
 }
 
-// exchange is where an item goes, in the broker's words.
-func (p *publisher) exchange(i *item) string {
+// exchangeName returns the item's exchange as it is named in the broker's error messages.
+func (p *publisher) exchangeName(i *item) string {
 	exchange, _, _ := p.route(i.To)
 	return cmp.Or(exchange, namelessExchange)
 }
 
 var oversize = regexp.MustCompile(`message size \d+ is larger than .*max size (\d+)`)
 
-// sizeLimit is the broker's limit on the size of a message, in bytes, if err says that one exceeded it, and 0
-// otherwise.
+// sizeLimit returns the broker's message size limit in bytes if err reports an oversized message, and 0 otherwise.
 func sizeLimit(err error) int {
 	refused, ok := errors.AsType[*amqp091.Error](err)
 	if !ok {
@@ -83,6 +81,6 @@ func sizeLimit(err error) int {
 	if m == nil {
 		return 0
 	}
-	limit, _ := strconv.Atoi(m[1]) // the pattern admits digits only
+	limit, _ := strconv.Atoi(m[1]) // the pattern matches only digits
 	return limit
 }

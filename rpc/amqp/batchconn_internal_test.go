@@ -13,7 +13,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 )
 
-// recorder is a socket that remembers its writes and its last deadline.
+// recorder is a fake socket that records writes and deadlines.
 type recorder struct {
 	net.Conn
 	writes    []string
@@ -31,7 +31,7 @@ func (r *recorder) SetWriteDeadline(t time.Time) error {
 	return nil
 }
 
-func writeAll(t *testing.T, p *plug, texts ...string) {
+func writeAll(t *testing.T, p *batchConn, texts ...string) {
 	t.Helper()
 	for _, text := range texts {
 		if n, err := p.Write([]byte(text)); n != len(text) || err != nil {
@@ -40,19 +40,19 @@ func writeAll(t *testing.T, p *plug, texts ...string) {
 	}
 }
 
-// TestPlugGathersWrites: what is held back leaves in one write and in order, and nothing stays behind.
-func TestPlugGathersWrites(t *testing.T) {
+// TestBatchConnCombinesWrites checks that a batch is written completely and in order, in one write.
+func TestBatchConnCombinesWrites(t *testing.T) {
 	t.Parallel()
 	r := &recorder{}
-	p := &plug{Conn: r, timeout: time.Minute}
+	p := &batchConn{Conn: r, timeout: time.Minute}
 	writeAll(t, p, "a")
-	p.hold()
+	p.beginBatch()
 	writeAll(t, p, "b", "c")
 	if want := []string{"a"}; !slices.Equal(r.writes, want) {
 		t.Fatalf("written while holding: %q, want %q", r.writes, want)
 	}
 	for range 2 {
-		if err := p.release(); err != nil {
+		if err := p.endBatch(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -62,58 +62,58 @@ func TestPlugGathersWrites(t *testing.T) {
 	}
 }
 
-// TestPlugHoldsSoMuch: what does not fit takes with it what was held back.
-func TestPlugHoldsSoMuch(t *testing.T) {
+// TestBatchConnFlushesWhenFull checks that a write that does not fit in the buffer flushes the buffer first.
+func TestBatchConnFlushesWhenFull(t *testing.T) {
 	t.Parallel()
 	r := &recorder{}
-	p := &plug{Conn: r, timeout: time.Minute}
-	p.hold()
+	p := &batchConn{Conn: r, timeout: time.Minute}
+	p.beginBatch()
 	big := strings.Repeat("x", maxHeld)
 	writeAll(t, p, "first", big, "last")
 	if want := []string{"first", big}; !slices.Equal(r.writes, want) {
 		t.Fatalf("%d writes while holding, want %d", len(r.writes), len(want))
 	}
-	if err := p.release(); err != nil || r.writes[len(r.writes)-1] != "last" {
+	if err := p.endBatch(); err != nil || r.writes[len(r.writes)-1] != "last" {
 		t.Errorf("release: %v, last write %.10q", err, r.writes[len(r.writes)-1])
 	}
 }
 
-// TestPlugTellsOfFailures: a write that fails is an error of release, or of the write that flushed.
-func TestPlugTellsOfFailures(t *testing.T) {
+// TestBatchConnReportsWriteErrors checks that a failed flush is reported by the endBatch or Write call that caused it.
+func TestBatchConnReportsWriteErrors(t *testing.T) {
 	t.Parallel()
 	broken := errors.New("broken")
-	p := &plug{Conn: &recorder{err: broken}, timeout: time.Minute}
-	p.hold()
+	p := &batchConn{Conn: &recorder{err: broken}, timeout: time.Minute}
+	p.beginBatch()
 	writeAll(t, p, "a")
-	if err := p.release(); !errors.Is(err, broken) {
+	if err := p.endBatch(); !errors.Is(err, broken) {
 		t.Errorf("release = %v", err)
 	}
-	p.hold()
+	p.beginBatch()
 	writeAll(t, p, "a")
 	if _, err := p.Write(make([]byte, maxHeld)); !errors.Is(err, broken) {
 		t.Errorf("Write = %v", err)
 	}
 }
 
-// TestPlugEndsWithAFailure: after half a frame nothing may follow, since the broker would take it for the other half.
-// The library does not know of a failure of release and would send its next heartbeat.
-func TestPlugEndsWithAFailure(t *testing.T) {
+// TestBatchConnStopsAfterWriteError checks that nothing is written after a partial frame. The AMQP library does not see
+// errors from endBatch and would otherwise corrupt the stream with its next heartbeat.
+func TestBatchConnStopsAfterWriteError(t *testing.T) {
 	t.Parallel()
 	broken := errors.New("broken")
 	r := &recorder{err: broken}
-	p := &plug{Conn: r, timeout: time.Minute}
-	p.hold()
+	p := &batchConn{Conn: r, timeout: time.Minute}
+	p.beginBatch()
 	writeAll(t, p, "half a frame")
-	if err := p.release(); !errors.Is(err, broken) {
+	if err := p.endBatch(); !errors.Is(err, broken) {
 		t.Errorf("release = %v", err)
 	}
 	r.err = nil // the network is back
 	if _, err := p.Write([]byte("heartbeat")); !errors.Is(err, broken) {
 		t.Errorf("Write = %v", err)
 	}
-	p.hold()
+	p.beginBatch()
 	writeAll(t, p, "held")
-	if err := p.release(); !errors.Is(err, broken) {
+	if err := p.endBatch(); !errors.Is(err, broken) {
 		t.Errorf("a later release = %v", err)
 	}
 	if want := []string{"half a frame"}; !slices.Equal(r.writes, want) {
@@ -121,12 +121,12 @@ func TestPlugEndsWithAFailure(t *testing.T) {
 	}
 }
 
-// TestPlugRenewsDeadlines: every write has between three quarters of the timeout and all of it.
-func TestPlugRenewsDeadlines(t *testing.T) {
+// TestBatchConnRenewsDeadline checks that every write has between 75% and 100% of the timeout left.
+func TestBatchConnRenewsDeadline(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := &recorder{}
-		p := &plug{Conn: r, timeout: 8 * time.Second}
+		p := &batchConn{Conn: r, timeout: 8 * time.Second}
 		for range 100 {
 			writeAll(t, p, "a")
 			left := time.Until(r.deadlines[len(r.deadlines)-1])
@@ -141,9 +141,9 @@ func TestPlugRenewsDeadlines(t *testing.T) {
 	})
 }
 
-// TestCauseIsWhatTheBrokerSaid: a publisher that finds its channel closed under it reports why the broker closed it,
-// so that a message over the broker's limit is not sent again and again.
-func TestCauseIsWhatTheBrokerSaid(t *testing.T) {
+// TestRootCauseReturnsBrokerError checks that a "channel closed" error is replaced by the broker's reason. Without the
+// reason, an oversized message would be resent forever.
+func TestRootCauseReturnsBrokerError(t *testing.T) {
 	t.Parallel()
 	said := &amqp091.Error{Code: amqp091.PreconditionFailed, Reason: "PRECONDITION_FAILED - message size 2097152 is larger than configured max size 1048576"}
 	other := errors.New("write: broken pipe")
@@ -154,12 +154,12 @@ func TestCauseIsWhatTheBrokerSaid(t *testing.T) {
 		"another error":        {said, other, other},
 		"no error":             {said, nil, nil},
 	} {
-		s := &conn{refused: make(chan *amqp091.Error, 1)}
+		s := &conn{channelClosed: make(chan *amqp091.Error, 1)}
 		if e, ok := errors.AsType[*amqp091.Error](c.said); ok {
-			s.refused <- e
+			s.channelClosed <- e
 		}
-		close(s.refused)
-		if got := s.cause(c.err); !errors.Is(got, c.want) {
+		close(s.channelClosed)
+		if got := s.rootCause(c.err); !errors.Is(got, c.want) {
 			t.Errorf("%s: %v, want %v", name, got, c.want)
 		}
 	}

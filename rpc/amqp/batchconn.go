@@ -1,0 +1,78 @@
+package amqp
+
+import (
+	"net"
+	"sync"
+	"time"
+)
+
+// maxHeld is the maximum number of bytes that a batchConn buffers.
+const maxHeld = 64 << 10
+
+// batchConn wraps the socket of a connection. It sets a write deadline; otherwise a write to a stalled network would
+// block for minutes while holding the library's locks. It also combines the frames written between beginBatch and
+// endBatch into one write, because a write costs both ends more than processing a message.
+type batchConn struct {
+	net.Conn
+	timeout time.Duration
+
+	mu       sync.Mutex // serializes writes
+	batching bool
+	buffer   []byte
+	renewed  time.Time // when the deadline was set
+	failed   error     // first write error; writing after a partial frame would corrupt the stream
+}
+
+// beginBatch starts buffering writes. The caller must call endBatch before it blocks.
+func (p *batchConn) beginBatch() {
+	p.mu.Lock()
+	p.batching = true
+	p.mu.Unlock()
+}
+
+// endBatch stops buffering and writes the buffered data.
+func (p *batchConn) endBatch() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.batching = false
+	return p.flush()
+}
+
+// Write buffers b during a batch and otherwise writes it with a deadline.
+func (p *batchConn) Write(b []byte) (int, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.batching && len(p.buffer)+len(b) <= maxHeld {
+		p.buffer = append(p.buffer, b...)
+		return len(b), nil
+	}
+	if err := p.flush(); err != nil {
+		return 0, err
+	}
+	return p.write(b)
+}
+
+func (p *batchConn) flush() error {
+	if len(p.buffer) == 0 {
+		return nil
+	}
+	_, err := p.write(p.buffer)
+	p.buffer = p.buffer[:0]
+	return err
+}
+
+// write writes to the socket unless an earlier write failed. Setting the deadline costs a tenth of a write, so it is
+// renewed only after a quarter of the timeout.
+func (p *batchConn) write(b []byte) (n int, err error) {
+	if p.failed != nil {
+		return 0, p.failed
+	}
+	if now := time.Now(); now.Sub(p.renewed) > p.timeout/4 {
+		if err := p.SetWriteDeadline(now.Add(p.timeout)); err != nil {
+			return 0, err
+		}
+		p.renewed = now
+	}
+	n, p.failed = p.Conn.Write(b)
+	return n, p.failed
+}
