@@ -19,15 +19,14 @@ import (
 
 var update = flag.Bool("update", false, "rewrite testdata/api.txt")
 
-// TestExportedSurface compares what the packages export with testdata/api.txt, so that no change of it goes
-// unnoticed. An added line is a new feature; a line that goes or changes breaks importers and belongs into a new
-// major version once there is a first one.
+// TestExportedSurface compares the exported API with testdata/api.txt. An added line is a new feature. A removed or
+// changed line breaks importers and requires a new major version.
 func TestExportedSurface(t *testing.T) {
 	t.Parallel()
 	var got strings.Builder
 	for _, dir := range []string{".", "pyjson", "pytext", "ovotest", "ovorpc"} {
 		got.WriteString("package " + dir + "\n")
-		for _, line := range exported(t, dir) {
+		for _, line := range exportedDecls(t, dir) {
 			got.WriteString("\t" + line + "\n")
 		}
 	}
@@ -42,12 +41,12 @@ func TestExportedSurface(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(strings.Split(string(want), "\n"), strings.Split(got.String(), "\n")); diff != "" {
-		t.Errorf("the exported surface changed; if that is meant, run the test with -update and review the difference\n%s", diff)
+		t.Errorf("the exported surface changed; if that is intended, run the test with -update and review the difference\n%s", diff)
 	}
 }
 
-// exported lists the exported declarations of a package, each in one line, sorted.
-func exported(t *testing.T, dir string) []string {
+// exportedDecls lists the exported declarations of a package, each in one line, sorted.
+func exportedDecls(t *testing.T, dir string) []string {
 	t.Helper()
 	files := token.NewFileSet()
 	names, err := fs.Glob(os.DirFS(dir), "*.go")
@@ -65,15 +64,15 @@ func exported(t *testing.T, dir string) []string {
 		}
 		ast.FileExports(f)
 		for _, d := range f.Decls {
-			lines = append(lines, declared(t, files, d)...)
+			lines = append(lines, formatDecl(t, files, d)...)
 		}
 	}
 	slices.Sort(lines)
 	return lines
 }
 
-// declared prints a declaration without bodies, a group of them one by one.
-func declared(t *testing.T, files *token.FileSet, d ast.Decl) []string {
+// formatDecl formats a declaration without its body, with one line per spec in a group.
+func formatDecl(t *testing.T, files *token.FileSet, d ast.Decl) []string {
 	t.Helper()
 	var lines []string
 	switch d := d.(type) {

@@ -11,8 +11,8 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
-// arguments reads what a caller sent into the Go parameters, by Python's rules for calls.
-func (m *method) arguments(ctx context.Context, r *Registry, args, kwargs json.RawMessage) ([]reflect.Value, error) {
+// decodeArguments decodes a caller's arguments into the Go parameters, following Python's calling rules.
+func (m *method) decodeArguments(ctx context.Context, r *Registry, args, kwargs json.RawMessage) ([]reflect.Value, error) {
 	list, err := splitList(args)
 	if err != nil {
 		return nil, err
@@ -32,7 +32,7 @@ func (m *method) arguments(ctx context.Context, r *Registry, args, kwargs json.R
 		case p.role == varargs:
 			raw, given = joinList(list[min(given, len(list)):]), max(given, len(list))
 		case p.role == varkw:
-			raw = named.rest()
+			raw = named.takeRest()
 		case p.role == positional && given < len(list):
 			if keyword {
 				return nil, &TypeError{m.sig.name + "() got multiple values for argument " + pytext.Repr(p.name)}
@@ -40,10 +40,10 @@ func (m *method) arguments(ctx context.Context, r *Registry, args, kwargs json.R
 			raw = list[given]
 			given++
 		case raw == nil && !p.hasDefault:
-			return nil, m.missing(p)
+			return nil, m.missingArgumentError(p)
 		}
-		if err := p.read(serial.decoder(ctx, raw), raw, values[i]); err != nil {
-			return nil, within("argument "+p.name+" of "+m.sig.name, err)
+		if err := p.decodeOrDefault(serial.newDecoder(ctx, raw), raw, values[i]); err != nil {
+			return nil, withPath("argument "+p.name+" of "+m.sig.name, err)
 		}
 	}
 	if given < len(list) {
@@ -55,7 +55,7 @@ func (m *method) arguments(ctx context.Context, r *Registry, args, kwargs json.R
 	return values, nil
 }
 
-func (m *method) missing(p *argument) error {
+func (m *method) missingArgumentError(p *argument) error {
 	kind := "positional"
 	if p.role == keywordOnly {
 		kind = "keyword-only"
@@ -63,8 +63,8 @@ func (m *method) missing(p *argument) error {
 	return &TypeError{m.sig.name + "() missing 1 required " + kind + " argument: " + pytext.Repr(p.name)}
 }
 
-// read reads an argument that was sent, or its default.
-func (p *argument) read(d *decoder, raw json.RawMessage, v reflect.Value) error {
+// decodeOrDefault decodes raw into v, or assigns the parameter's default if raw is nil.
+func (p *argument) decodeOrDefault(d *decoder, raw json.RawMessage, v reflect.Value) error {
 	if raw == nil {
 		if !p.hasDefault {
 			return nil
@@ -73,21 +73,21 @@ func (p *argument) read(d *decoder, raw json.RawMessage, v reflect.Value) error 
 		if err != nil {
 			return err
 		}
-		return p.carrier.assign(v, def)
+		return p.codec.assign(v, def)
 	}
 	null := d.r.Peek() == pyjson.Null
-	if err := p.carrier.decode(d, v); err != nil {
+	if err := p.codec.decode(d, v); err != nil {
 		return err
 	}
-	if null && !p.takesNone() {
+	if null && !p.acceptsNone() {
 		return &TypeError{"None is no " + v.Type().String()}
 	}
 	return d.r.End()
 }
 
-// takesNone says whether None can be told from other values of the parameter, or is what it is without an argument.
-// An empty text or false that nobody sent must not reach a method.
-func (p *argument) takesNone() bool {
+// acceptsNone reports whether the parameter's type can be nil or its default is None. For other parameters, None would
+// reach the method as a zero value that the caller never sent.
+func (p *argument) acceptsNone() bool {
 	switch p.goType.Kind() {
 	case reflect.Pointer, reflect.Interface, reflect.Map, reflect.Slice:
 		return true
@@ -104,7 +104,7 @@ type keyword struct {
 
 type keywords []keyword
 
-// take removes and returns the argument that was sent for a parameter that can be given by name.
+// take removes and returns the keyword argument for p, if there is one.
 func (k *keywords) take(p *argument) (json.RawMessage, bool) {
 	if p.role == varargs || p.role == varkw {
 		return nil, false
@@ -118,8 +118,8 @@ func (k *keywords) take(p *argument) (json.RawMessage, bool) {
 	return raw, true
 }
 
-// rest removes and returns everything as one dict.
-func (k *keywords) rest() json.RawMessage {
+// takeRest removes the remaining keyword arguments and returns them as one dict.
+func (k *keywords) takeRest() json.RawMessage {
 	b := []byte{'{'}
 	for i, x := range *k {
 		if i > 0 {
@@ -131,7 +131,7 @@ func (k *keywords) rest() json.RawMessage {
 	return append(b, '}')
 }
 
-// splitList returns the texts of the elements of a list; nothing counts as an empty one.
+// splitList returns the raw elements of a JSON list. Empty input and null are treated as an empty list.
 func splitList(data json.RawMessage) ([]json.RawMessage, error) {
 	if len(data) == 0 {
 		return nil, nil
@@ -155,13 +155,13 @@ func splitList(data json.RawMessage) ([]json.RawMessage, error) {
 	return list, err
 }
 
-// splitDict returns the members of a dict; nothing counts as an empty one.
+// splitDict returns the raw members of a JSON object. Empty input and null are treated as an empty object.
 func splitDict(data json.RawMessage) (keywords, error) {
 	if len(data) == 0 {
 		return nil, nil
 	}
 	var list keywords
-	var seen names
+	var seen keySet
 	r := pyjson.NewReader(data)
 	if r.Peek() == pyjson.Null {
 		return nil, nil

@@ -34,13 +34,13 @@ func TestBacklevel(t *testing.T) {
 		"own version": {"", nil, strings.Replace(envelope("Outer", "1.3",
 			`"id": 1, "inner": `+in("1.2", `"name": "n", "state": "s"`, both)+`, "inners": [`+in("1.2", `"name": "m", "state": null`, "")+`], "when": "2026-03-04T05:06:07Z", "extra": "e"`),
 			`"e"}}`, `"e"}, "cyborg_object.changes": ["extra", "id", "inner", "inners", "when"]}`, 1)},
-		"a field less": {"1.2", nil, strings.Replace(envelope("Outer", "1.2",
+		"field dropped": {"1.2", nil, strings.Replace(envelope("Outer", "1.2",
 			`"id": 1, "inner": `+in("1.2", `"name": "n", "state": "s"`, both)+`, "inners": [`+in("1.2", `"name": "m", "state": null`, "")+`], "when": "2026-03-04T05:06:07Z"`),
 			`Z"}}`, `Z"}, "cyborg_object.changes": ["id", "inner", "inners", "when"]}`, 1)},
 		"renamed, parts older": {"1.1", nil, strings.Replace(envelope("Outer", "1.1",
 			`"inner": `+in("1.1", `"name": "n", "state": "s"`, both)+`, "inners": [`+in("1.0", `"name": "m"`, "")+`], "when": "2026-03-04T05:06:07Z", "number": 1`),
 			`1}}`, `1}, "cyborg_object.changes": ["inner", "inners", "number", "when"]}`, 1)},
-		"down to the first": {"1.0", nil, strings.Replace(envelope("Outer", "1.0",
+		"first version": {"1.0", nil, strings.Replace(envelope("Outer", "1.0",
 			`"inner": `+in("1.0", `"name": "n"`, both)+`, "inners": [`+in("1.0", `"name": "m"`, "")+`], "number": 1`),
 			`1}}`, `1}, "cyborg_object.changes": ["inner", "inners", "number"]}`, 1)},
 		"by a manifest": {"1.2", ovo.Manifest{"Outer": "1.2", "Inner": "1.0"}, strings.Replace(envelope("Outer", "1.2",
@@ -79,7 +79,7 @@ func TestBacklevelRefuses(t *testing.T) {
 		t.Errorf("in a part: %v", err)
 	}
 	if _, err := r.AppendAt(nil, &inner{Color: ovo.NullStored[color](nil)}, "1.0", nil); err != nil {
-		t.Errorf("null is no such value: %v", err)
+		t.Errorf("null enum value: %v", err)
 	}
 	var invalid *ovo.InvalidTargetError
 	if _, err := r.AppendAt(nil, blueInner, "1.3", nil); !errors.As(err, &invalid) {
@@ -91,8 +91,8 @@ func TestBacklevelRefuses(t *testing.T) {
 	}
 }
 
-// TestUnknownTarget: a version that the class never had is told with the object and the versions that there are, for
-// nested objects too, if the program asks for it. What a peer says of itself is taken as it is.
+// TestUnknownTarget checks that AppendAt rejects a version that a class never had and lists the valid ones, also for
+// nested objects. Versions supplied by a peer are accepted.
 func TestUnknownTarget(t *testing.T) {
 	t.Parallel()
 	r := newRegistry(t)
@@ -122,7 +122,7 @@ func TestUnknownTarget(t *testing.T) {
 			t.Errorf("%s: %s, %v; want %s", name, got, err, c.want)
 		}
 		if errors.As(err, new(*ovo.InvalidTargetError)) != c.invalid || errors.As(err, new(*ovo.ValueError)) == c.invalid {
-			t.Errorf("%s: %v is of another class", name, err)
+			t.Errorf("%s: %v has the wrong error type", name, err)
 		}
 	}
 	for _, target := range []string{"1.1", "1.1.4"} { // a revision never changes the wire
@@ -139,7 +139,7 @@ func TestUnknownTarget(t *testing.T) {
 	}
 }
 
-// A part without any rule cannot be converted without a manifest.
+// A nested object without a Part entry cannot be converted without a manifest.
 func TestBacklevelWithoutRule(t *testing.T) {
 	t.Parallel()
 	class := ovo.NewClass[outer]("Outer", ovo.History{ovo.V("1.0"), ovo.V("1.1")})
@@ -147,7 +147,7 @@ func TestBacklevelWithoutRule(t *testing.T) {
 	var action *ovo.ActionError
 	_, err := r.AppendAt(nil, &outer{Inner: ovo.NullStored[*inner](nil)}, "1.0", nil)
 	if !errors.As(err, &action) || action.Reason != "No rule for inner" {
-		t.Errorf("even a null: %v", err)
+		t.Errorf("null nested object: %v", err)
 	}
 	if _, err := r.AppendAt(nil, &outer{Inner: ovo.NullStored[*inner](nil)}, "1.0", ovo.Manifest{"Inner": "1.0"}); err != nil {
 		t.Errorf("with a manifest: %v", err)
@@ -157,7 +157,7 @@ func TestBacklevelWithoutRule(t *testing.T) {
 	}
 }
 
-// Case of a list whose members have to be older than the list says: no call for each member.
+// List members are converted to the manifest's version, so the receiver needs no backport call per member.
 func TestListMembersFollowTheManifest(t *testing.T) {
 	t.Parallel()
 	r := newRegistry(t)
@@ -225,7 +225,7 @@ func TestRewrites(t *testing.T) {
 	}
 }
 
-// A field that an older sender never had is unset, not null and not its default, and writing does not invent it.
+// A field that an older sender lacks stays unset. It does not become null or its default, and is not written back.
 func TestFieldOfALaterVersionStaysUnset(t *testing.T) {
 	t.Parallel()
 	r := newRegistry(t)

@@ -7,7 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo"
 )
 
-// outers are objects with an object and two more in a list each.
+// outers returns n objects, each with one nested object and a list of two more.
 func outers(n int) []*outer {
 	list := make([]*outer, n)
 	for i := range list {
@@ -66,7 +66,7 @@ func BenchmarkBacklevel(b *testing.B) {
 	b.SetBytes(int64(len(out)))
 }
 
-// Reading costs at most one allocation for a set field, and writing none: change marks and presence cost nothing.
+// Decoding allocates at most once per set field, and encoding does not allocate per field.
 func TestAllocations(t *testing.T) {
 	r, list := newRegistry(t), outers(100)
 	data, err := ovo.AppendList(r, nil, list)

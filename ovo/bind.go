@@ -11,15 +11,15 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
-// Bind fills method sets with calls through an indirection. Each set is a pointer to a struct that [Methods] gave to
-// a class of the registry:
+// Bind fills method sets with functions that call through an indirection. Each set must be a pointer to a struct that a
+// registered class declared with [Methods]:
 //
 //	err := registry.Bind(conductor, &objs.Volume, &objs.VolumeList)
 //
-// A function so filled encodes its arguments, sends them, applies the changes that an instance method made to the
-// object, and decodes the result. Objects that come back too new are sent to ObjectBackportVersions once. A nil
-// context is an [*OrphanedObjectError], and nothing is sent. The functions are safe for concurrent use, except on the
-// same object.
+// A bound function encodes and sends its arguments, applies an instance method's changes to the object, and decodes the
+// result. A returned object that is too new is sent to ObjectBackportVersions once. With a nil context, the function
+// returns an [*OrphanedObjectError] and sends nothing. Bound functions are safe for concurrent use, except on the same
+// object.
 func (r *Registry) Bind(via Indirection, sets ...any) error {
 	var errs []error
 	for _, set := range sets {
@@ -37,7 +37,7 @@ func (r *Registry) Bind(via Indirection, sets ...any) error {
 	return errors.Join(errs...)
 }
 
-// methodsOf finds the class with these methods; of several versions, the highest.
+// methodsOf returns the method set of the highest class version whose methods struct has type t.
 func (r *Registry) methodsOf(t reflect.Type) (*methodSet, error) {
 	for _, name := range r.names {
 		for _, c := range r.classes[name] {
@@ -91,15 +91,15 @@ func (c *boundMethod) send(in, out []reflect.Value) error {
 		self, _ = reflect.TypeAssert[Object](values[0])
 		values = values[1:]
 	}
-	args, kwargs, err := c.encode(values)
+	args, kwargs, err := c.encodeArguments(values)
 	if err != nil {
 		return err
 	}
-	return c.exchange(ctx, self, args, kwargs, out)
+	return c.roundTrip(ctx, self, args, kwargs, out)
 }
 
-// exchange sends a call and takes in its answer.
-func (c *boundMethod) exchange(ctx context.Context, self Object, args, kwargs json.RawMessage, out []reflect.Value) error {
+// roundTrip sends a call and decodes its reply.
+func (c *boundMethod) roundTrip(ctx context.Context, self Object, args, kwargs json.RawMessage, out []reflect.Value) error {
 	if ctx == nil {
 		return &OrphanedObjectError{Object: c.set.class.name, Method: c.sig.name}
 	}
@@ -109,8 +109,8 @@ func (c *boundMethod) exchange(ctx context.Context, self Object, args, kwargs js
 		if err != nil {
 			return err
 		}
-		d := serial.decoder(ctx, raw)
-		return c.take(d, out, d.r.End)
+		d := serial.newDecoder(ctx, raw)
+		return c.readResult(d, out, d.r.End)
 	}
 	object, err := c.reg.Append(nil, self)
 	if err != nil {
@@ -120,30 +120,30 @@ func (c *boundMethod) exchange(ctx context.Context, self Object, args, kwargs js
 	if err != nil {
 		return err
 	}
-	return c.takeAction(serial.decoder(ctx, raw), self, out)
+	return c.readActionReply(serial.newDecoder(ctx, raw), self, out)
 }
 
-// encode writes the arguments: positional ones and *args in a list, keyword-only ones and **kw in a dict.
-func (c *boundMethod) encode(values []reflect.Value) (args, kwargs json.RawMessage, err error) {
+// encodeArguments writes the arguments: positional ones and *args in a list, keyword-only ones and **kw in a dict.
+func (c *boundMethod) encodeArguments(values []reflect.Value) (args, kwargs json.RawMessage, err error) {
 	a, k := listWriter{encoder{reg: c.reg}, true}, listWriter{encoder{reg: c.reg}, true}
 	a.b, k.b = append(a.b, '['), append(k.b, '{')
 	for i := range c.params {
 		p := &c.params[i]
 		switch p.role {
 		case positional:
-			a.next()
-			err = p.carrier.encode(&a.encoder, values[i])
+			a.beginItem()
+			err = p.codec.encode(&a.encoder, values[i])
 		case varargs:
-			err = a.each(p, values[i])
+			err = a.writeElements(p, values[i])
 		case keywordOnly:
-			k.next()
+			k.beginItem()
 			k.b = append(k.b, quoteKey(p.name)...)
-			err = p.carrier.encode(&k.encoder, values[i])
+			err = p.codec.encode(&k.encoder, values[i])
 		case varkw:
-			err = k.keywords(p, values[i])
+			err = k.writeKeywords(p, values[i])
 		}
 		if err != nil {
-			return nil, nil, within("argument "+p.name, err)
+			return nil, nil, withPath("argument "+p.name, err)
 		}
 	}
 	return append(a.b, ']'), append(k.b, '}'), nil
@@ -155,62 +155,62 @@ type listWriter struct {
 	first bool
 }
 
-func (w *listWriter) next() {
+func (w *listWriter) beginItem() {
 	if !w.first {
 		w.b = append(w.b, pyjson.ItemSeparator...)
 	}
 	w.first = false
 }
 
-// each writes the elements of a slice as items of their own.
-func (w *listWriter) each(p *argument, list reflect.Value) error {
+// writeElements writes each element of list as a separate item.
+func (w *listWriter) writeElements(p *argument, list reflect.Value) error {
 	part := encoder{reg: w.reg, depth: w.depth}
-	if err := p.carrier.encode(&part, list); err != nil {
+	if err := p.codec.encode(&part, list); err != nil {
 		return err
 	}
-	return w.inner(part.b)
+	return w.appendContents(part.b)
 }
 
-// keywords writes the members of a dict as members of their own.
-func (w *listWriter) keywords(p *argument, dict reflect.Value) error {
+// writeKeywords writes each member of dict as a separate item.
+func (w *listWriter) writeKeywords(p *argument, dict reflect.Value) error {
 	if dict.IsNil() {
 		return nil
 	}
-	return w.each(p, dict)
+	return w.writeElements(p, dict)
 }
 
-// inner adds the content of a list or a dict.
-func (w *listWriter) inner(b []byte) error {
+// appendContents appends the encoded list or dict b without its brackets.
+func (w *listWriter) appendContents(b []byte) error {
 	if len(b) > len("[]") && string(b) != "null" {
-		w.next()
+		w.beginItem()
 		w.b = append(w.b, b[1:len(b)-1]...)
 	}
 	return nil
 }
 
-// take reads the result and then calls end.
-func (c *boundMethod) take(d *decoder, out []reflect.Value, end func() error) error {
+// readResult reads the result and then calls end.
+func (c *boundMethod) readResult(d *decoder, out []reflect.Value, end func() error) error {
 	var err error
 	if c.result != nil {
-		err = c.result.carrier.decode(d, out[0])
+		err = c.result.codec.decode(d, out[0])
 	} else {
 		err = d.r.Skip()
 	}
 	if err != nil {
-		return within("result of "+c.set.class.name+"."+c.sig.name, err)
+		return withPath("result of "+c.set.class.name+"."+c.sig.name, err)
 	}
 	return end()
 }
 
-// takeAction reads [updates, result].
-func (c *boundMethod) takeAction(d *decoder, self Object, out []reflect.Value) error {
-	bad := &TypeError{"the answer to an object action is [updates, result]"}
+// readActionReply reads [updates, result].
+func (c *boundMethod) readActionReply(d *decoder, self Object, out []reflect.Value) error {
+	bad := &TypeError{"the answer to an object action must be [updates, result]"}
 	more, err := d.r.BeginArray()
 	if err == nil && !more {
 		err = bad
 	}
 	if err == nil {
-		err = c.update(d, self)
+		err = c.applyUpdates(d, self)
 	}
 	if err != nil {
 		return err
@@ -220,7 +220,7 @@ func (c *boundMethod) takeAction(d *decoder, self Object, out []reflect.Value) e
 	} else if !more {
 		return bad
 	}
-	return c.take(d, out, func() error {
+	return c.readResult(d, out, func() error {
 		if more, err := d.r.NextElement(); err != nil || more {
 			return errors.Join(err, bad)
 		}
@@ -228,14 +228,14 @@ func (c *boundMethod) takeAction(d *decoder, self Object, out []reflect.Value) e
 	})
 }
 
-// update applies the updates of an instance method, in their order: each is assigned, then all marks are replaced by
-// obj_what_changed. An error leaves the earlier ones applied and marked.
-func (c *boundMethod) update(d *decoder, self Object) error {
+// applyUpdates assigns the updates of an instance method in order and then sets the changed flags from
+// obj_what_changed. After an error, earlier updates remain applied and flagged as changed.
+func (c *boundMethod) applyUpdates(d *decoder, self Object) error {
 	v, err := c.reg.View(self)
 	if err != nil {
 		return err
 	}
-	updates, err := d.entity()
+	updates, err := d.readEntity()
 	if err != nil {
 		return err
 	}
@@ -246,17 +246,17 @@ func (c *boundMethod) update(d *decoder, self Object) error {
 	renamed := v.c.renamedAt(v.Version())
 	for k, value := range dict.All() {
 		name, _ := k.(string)
-		i, ok := renamed.field(v.c, name)
+		i, ok := renamed.fieldIndex(v.c, name)
 		if !ok {
 			continue
 		}
 		f := &v.c.fields[i]
-		value, err := f.fromPrimitive(place{object: v.c.name, field: f.name, objects: c.reg}, value)
+		value, err := f.fromPrimitive(location{object: v.c.name, field: f.name, objects: c.reg}, value)
 		if err == nil {
 			err = v.assign(f, value)
 		}
 		if err != nil {
-			return rooted(v.c, err)
+			return withClassName(v.c, err)
 		}
 	}
 	if err := v.Reset(false); err != nil {
@@ -266,12 +266,12 @@ func (c *boundMethod) update(d *decoder, self Object) error {
 	list, _ := names.([]any)
 	for _, name := range list {
 		name, _ := name.(string)
-		if i, ok := renamed.field(v.c, name); ok {
+		if i, ok := renamed.fieldIndex(v.c, name); ok {
 			*v.state(&v.c.fields[i]) |= stateChanged
 		}
 	}
 	return nil
 }
 
-// whatChanged is the key of the changed names among the updates of an instance method.
+// whatChanged is the key that lists the changed fields in an instance method's updates.
 const whatChanged = "obj_what_changed"

@@ -8,38 +8,38 @@ import (
 	"sync/atomic"
 )
 
-// bound is what a class gets when a registry takes it.
+// bound holds the parts of a class that are set when it is registered.
 type bound struct {
 	reg    *Registry
-	keys   *spaceKeys
+	keys   *envelopeKeys
 	text   *classText
 	remote *methodSet // nil without methods
 }
 
-// classText holds the text that primitives of a class share, and what was last seen in them.
+// classText caches the JSON fragments common to a class's primitives, and the last changes list read and written.
 type classText struct {
 	envelope string // everything up to the opening brace of the data, at the class's own version
-	head     string // the same up to the version
+	head     string // everything up to the version
 	read     atomic.Pointer[changesText]
 	written  atomic.Pointer[changesText]
 }
 
-// changesText is the text of a list of changed names, with the closing bracket, and the set of fields it stands for.
+// changesText pairs a JSON list of changed field names, without its opening bracket, with the mask of those fields.
 type changesText struct {
 	text string
 	mask uint64
 }
 
-// spaceKeys are the keys of the envelope in one namespace.
-type spaceKeys struct {
+// envelopeKeys are the keys of the envelope in one namespace.
+type envelopeKeys struct {
 	name, namespace, version, data, changes string
 	dataOpen                                string // `, "….data": {`
 	changesOpen                             string // `, "….changes": [`
 	objectOpen                              string // `{"….name": `
 }
 
-func newSpaceKeys(ns Namespace) *spaceKeys {
-	k := &spaceKeys{}
+func newEnvelopeKeys(ns Namespace) *envelopeKeys {
+	k := &envelopeKeys{}
 	for p, suffix := range map[*string]string{&k.name: "name", &k.namespace: "namespace", &k.version: "version", &k.data: "data", &k.changes: "changes"} {
 		*p = ns.Prefix + "." + suffix
 	}
@@ -49,9 +49,9 @@ func newSpaceKeys(ns Namespace) *spaceKeys {
 	return k
 }
 
-// bind ties a registered class to the others: it makes types and codecs of its fields and checks its methods.
+// bind links a class to its registry, builds the types and codecs of its fields and validates its methods.
 func (c *Class) bind(r *Registry) error {
-	keys := newSpaceKeys(c.namespace)
+	keys := newEnvelopeKeys(c.namespace)
 	head := keys.objectOpen + quote(c.name) + ", " + quoteKey(keys.namespace) + quote(c.namespace.Project) + ", " + quoteKey(keys.version)
 	c.bound = bound{reg: r, keys: keys, text: &classText{head: head, envelope: head + quote(c.version) + keys.dataOpen}}
 	if c.goType == nil {
@@ -60,20 +60,20 @@ func (c *Class) bind(r *Registry) error {
 	var errs []error
 	for i := range c.fields {
 		if err := c.fields[i].bind(r, c); err != nil {
-			errs = append(errs, within(c.name+"."+c.fields[i].name, err))
+			errs = append(errs, withPath(c.name+"."+c.fields[i].name, err))
 		}
 	}
 	if c.methods != nil {
 		set, err := newMethodSet(c)
 		if err != nil {
-			errs = append(errs, within(c.name, err))
+			errs = append(errs, withPath(c.name, err))
 		}
 		c.remote = set
 	}
 	return errors.Join(errs...)
 }
 
-// bind makes the type and the codec of a field.
+// bind builds the type and codec of a field.
 func (f *field) bind(r *Registry, c *Class) error {
 	t := f.declared.value
 	if c.goType == nil {
@@ -91,17 +91,17 @@ func (f *field) bind(r *Registry, c *Class) error {
 	}
 	f.typ = typ
 	if c.goType != nil && f.hasDefault && defaultText(f.def) != f.defaultText {
-		return fmt.Errorf("default %q is not what Python prints of %s", f.defaultText, pyRepr(f.def))
+		return fmt.Errorf("default %q does not match Python's str() of %s", f.defaultText, pyRepr(f.def))
 	}
 	if c.goType == nil {
 		f.codec = recordCodec(f)
-	} else if f.codec, err = r.codec(t, &f.spec, typ); err != nil {
+	} else if f.codec, err = r.newCodec(t, &f.spec, typ); err != nil {
 		return err
 	}
 	return nil
 }
 
-// cloneSpec copies a spec as deep as names of objects can stand in it.
+// cloneSpec copies a spec and its nested element specs, so that class names can be filled in.
 func cloneSpec(s TypeSpec) TypeSpec {
 	if s.Element != nil {
 		e := cloneSpec(*s.Element)
@@ -132,11 +132,11 @@ func (r *Registry) nameObjects(t reflect.Type, spec *TypeSpec, parent string) er
 	return nil
 }
 
-// quote returns s as a JSON string. Names are checked to be text when classes are made.
+// quote returns s as a JSON string. Invalid UTF-8 is replaced.
 func quote(s string) string {
 	b, err := appendText(nil, s)
 	if err != nil {
-		b, _ = json.Marshal(s) // never fails for a string; unusable bytes are replaced
+		b, _ = json.Marshal(s) // never fails for a string
 	}
 	return string(b)
 }

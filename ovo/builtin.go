@@ -5,8 +5,8 @@ import (
 	"reflect"
 )
 
-// builtins are the methods that every object of Python has and that make sense for a caller elsewhere. A peer may run
-// them with object_action although no class declares them.
+// builtins holds the methods of Python's base object class that are useful remotely. A peer can call them with
+// object_action although no class declares them.
 type builtins struct {
 	AttrIsSet    func(ctx context.Context, o Object, name string) (bool, error)             `ovo:"obj_attr_is_set(self, attrname)"`
 	Clone        func(ctx context.Context, o Object) (Object, error)                        `ovo:"obj_clone(self)"`

@@ -2,19 +2,17 @@ package ovo
 
 import "reflect"
 
-// state is what a cell remembers beside its value. Presence and the changed mark are independent: deleting a field
-// keeps the mark.
+// state holds a cell's flags. The set and changed flags are independent: unsetting a field keeps its changed flag.
 type state uint8
 
 const (
 	stateSet     state = 1 << iota // has a value, which may be null
 	stateNull                      // that value is null
-	stateChanged                   // was assigned or deleted since the last reset
+	stateChanged                   // assigned since the last reset
 )
 
-// Field is the cell of a field that cannot be null. It is either unset or holds a value; the zero Field is unset. A
-// cell is a plain value: copying the struct around it copies value, presence and mark. Any number of readers, or one
-// writer.
+// Field is the cell of a non-nullable field. It is either unset or holds a value; the zero Field is unset. Copying a
+// cell copies its value and flags. A cell allows concurrent readers or a single writer.
 type Field[T any] struct {
 	v T
 	s state
@@ -40,20 +38,20 @@ func (f *Field[T]) Or(def T) T {
 	return f.v
 }
 
-// Set assigns v and marks the field changed, also when v equals the old value. Edits inside a slice or map value are
-// not noticed.
+// Set assigns v and marks the field changed, even if v equals the old value. Modifying a slice or map in place does not
+// mark the field changed.
 func (f *Field[T]) Set(v T) { f.v, f.s = v, stateSet|stateChanged }
 
-// Unset takes the value away. As in Python, the changed mark stays as it was.
+// Unset removes the value. As in Python, it does not affect the changed flag.
 func (f *Field[T]) Unset() {
 	var zero T
 	f.v, f.s = zero, f.s&stateChanged
 }
 
-// IsSet tells whether the field has a value.
+// IsSet reports whether the field has a value.
 func (f *Field[T]) IsSet() bool { return f.s&stateSet != 0 }
 
-// Changed tells whether the field is marked changed.
+// Changed reports whether the field is marked changed.
 func (f *Field[T]) Changed() bool { return f.s&stateChanged != 0 }
 
 func (*Field[T]) cell() cellInfo { return cellInfo{value: reflect.TypeFor[T]()} }
@@ -75,7 +73,7 @@ func NullFrom[T any](p *T) Null[T] {
 	return n
 }
 
-// NullStored is [NullFrom] without the changed mark, as after loading from storage.
+// NullStored is like [NullFrom] but does not mark the cell changed. Use it when loading from storage.
 func NullStored[T any](p *T) Null[T] {
 	if p == nil {
 		return Null[T]{s: stateSet | stateNull}
@@ -106,7 +104,7 @@ func (n *Null[T]) Ptr() *T {
 	return &v
 }
 
-// Set assigns v and marks the field changed, also when v equals the old value.
+// Set assigns v and marks the field changed, even if v equals the old value.
 func (n *Null[T]) Set(v T) { n.v, n.s = v, stateSet|stateChanged }
 
 // SetNull assigns null and marks the field changed.
@@ -115,27 +113,27 @@ func (n *Null[T]) SetNull() {
 	n.v, n.s = zero, stateSet|stateNull|stateChanged
 }
 
-// Unset takes the value away. As in Python, the changed mark stays as it was.
+// Unset removes the value. As in Python, it does not affect the changed flag.
 func (n *Null[T]) Unset() {
 	var zero T
 	n.v, n.s = zero, n.s&stateChanged
 }
 
-// IsSet tells whether the field has a value; null is one.
+// IsSet reports whether the field is set, either to a value or to null.
 func (n *Null[T]) IsSet() bool { return n.s&stateSet != 0 }
 
-// IsNull tells whether the field is set to null.
+// IsNull reports whether the field is set to null.
 func (n *Null[T]) IsNull() bool { return n.s&stateNull != 0 }
 
-// Changed tells whether the field is marked changed.
+// Changed reports whether the field is marked changed.
 func (n *Null[T]) Changed() bool { return n.s&stateChanged != 0 }
 
 func (*Null[T]) cell() cellInfo { return cellInfo{value: reflect.TypeFor[T](), nullable: true} }
 
-// cell is implemented by pointers to cells only; a class finds the cells of its struct by it.
+// cell is implemented only by pointers to cells. Classes use it to find the cells in a struct.
 type cell interface{ cell() cellInfo }
 
-// cellInfo is what a cell's Go type says about the field.
+// cellInfo holds the field properties implied by a cell's Go type.
 type cellInfo struct {
 	value    reflect.Type
 	nullable bool

@@ -13,43 +13,43 @@ func TestCellStates(t *testing.T) {
 	t.Parallel()
 	var f ovo.Field[string]
 	if v, ok := f.Get(); ok || v != "" || f.IsSet() || f.Changed() || f.Or("d") != "d" {
-		t.Error("the zero Field is unset")
+		t.Error("the zero Field should be unset")
 	}
 	f.Set("x")
 	if v, ok := f.Get(); !ok || v != "x" || !f.Changed() || f.Or("d") != "x" {
-		t.Error("Set stores and marks")
+		t.Error("Set should store the value and mark it changed")
 	}
 	f.Unset()
 	if f.IsSet() || !f.Changed() || f.Value() != "" {
-		t.Error("Unset takes the value and keeps the mark")
+		t.Error("Unset should remove the value and keep the changed flag")
 	}
 	s := ovo.Stored(5)
 	if s.Changed() || !s.IsSet() {
-		t.Error("Stored is not marked")
+		t.Error("Stored should be set and unchanged")
 	}
 
 	var n ovo.Null[int64]
 	if n.IsSet() || n.IsNull() || n.Ptr() != nil || n.Or(7) != 7 {
-		t.Error("the zero Null is unset")
+		t.Error("the zero Null should be unset")
 	}
 	n.SetNull()
 	if _, ok := n.Get(); ok || !n.IsSet() || !n.IsNull() || !n.Changed() || n.Ptr() != nil {
-		t.Error("null is set, and no value")
+		t.Error("SetNull should make the cell set, null and changed")
 	}
 	n.Set(3)
 	if v, ok := n.Get(); !ok || v != 3 || n.IsNull() || *n.Ptr() != 3 {
-		t.Error("Set ends null")
+		t.Error("Set should replace null")
 	}
 	n.Unset()
 	if n.IsSet() || !n.Changed() {
-		t.Error("Unset of a Null")
+		t.Error("Unset should unset a Null and keep the changed flag")
 	}
 	three := int64(3)
 	if n := ovo.NullStored[int64](nil); !n.IsNull() || n.Changed() {
-		t.Error("NullStored of nil")
+		t.Error("NullStored of nil should be null and unchanged")
 	}
 	if n := ovo.NullFrom(&three); n.Value() != 3 || !n.Changed() {
-		t.Error("NullFrom of a value")
+		t.Error("NullFrom should store the value and mark it changed")
 	}
 	if n := ovo.NullOf("x"); n.Or("") != "x" || !n.Changed() {
 		t.Error("NullOf")
@@ -82,21 +82,21 @@ func TestListCells(t *testing.T) {
 	t.Parallel()
 	list := ovo.ListOf[outerList]([]*outer{{ID: ovo.Stored[int64](1)}})
 	if list.Len() != 1 || list.Changed() || list.All()[0].ID.Value() != 1 {
-		t.Error("ListOf makes a clean list")
+		t.Error("ListOf should return an unchanged list of its members")
 	}
 	list.Set(nil)
 	if list.Len() != 0 || !list.Changed() {
-		t.Error("Set marks the list")
+		t.Error("Set should replace the members and mark the list changed")
 	}
 	r := newRegistry(t)
 	if got := text(t, r, &outerList{}); !strings.Contains(got, `"cyborg_object.data": {"objects": []}}`) {
-		t.Errorf("the zero list is empty, not unset: %s", got)
+		t.Errorf("the zero list should be empty, not unset: %s", got)
 	}
 }
 
-// Mistakes of every kind are found when the registry is made, all at once.
+// invalidFields has one field for each declaration error that NewRegistry must report.
 
-type mistakes struct {
+type invalidFields struct {
 	ovo.Base
 	Untagged ovo.Field[string]
 	NoCell   string                     `ovo:"no_cell"`
@@ -111,7 +111,7 @@ type mistakes struct {
 	Default  ovo.Field[map[string]bool] `ovo:"fine"`
 }
 
-type stranger struct {
+type unregistered struct {
 	ovo.Base
 	Inner ovo.Field[*inner] `ovo:"inner"`
 	Count ovo.Field[int64]  `ovo:"count,default=01"`
@@ -130,35 +130,35 @@ type wrongMethods struct {
 	Value     int
 }
 
-func TestMistakes(t *testing.T) {
+func TestNewRegistryReportsAllDeclarationErrors(t *testing.T) {
 	t.Parallel()
 	_, err := ovo.NewRegistry(testSpace(),
-		ovo.NewClass[mistakes]("Mistakes", ovo.History{ovo.V("1.0"), ovo.V("1.0", ovo.Adds("nothing")), ovo.V("x"), ovo.V("2.0", ovo.Members("1.0"))}),
+		ovo.NewClass[invalidFields]("Mistakes", ovo.History{ovo.V("1.0"), ovo.V("1.0", ovo.Adds("nothing")), ovo.V("x"), ovo.V("2.0", ovo.Members("1.0"))}),
 		ovo.NewClass[int]("Int", ovo.History{ovo.V("1.0")}),
-		ovo.NewClass[stranger]("Stranger", ovo.History{ovo.V("1.0", ovo.Part("count", "1.0"), ovo.AddsMethod("fly"), ovo.AddsValue("shape", red), ovo.Renames("a", "b"))}),
+		ovo.NewClass[unregistered]("Stranger", ovo.History{ovo.V("1.0", ovo.Part("count", "1.0"), ovo.AddsMethod("fly"), ovo.AddsValue("shape", red), ovo.Renames("a", "b"))}),
 		ovo.NewClass[stamped]("Ageless", nil))
 	for _, want := range []string{
-		"Untagged", "NoCell", "UUID", "complex128", "used twice", "a field name comes first", "ovo.Object", "of=CLASS", "what=is",
+		"Untagged", "NoCell", "UUID", "complex128", "used twice", "must start with a field name", "ovo.Object", "of=CLASS", "what=is",
 		"does not follow", "no field nothing", "class Int", "Members is for list objects", "Part names count", "AddsMethod names fly",
 		"no field shape", "no field b", "class Ageless: no version", `invalid literal`,
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("nothing about %q in: %v", want, err)
+			t.Errorf("missing %q in: %v", want, err)
 		}
 	}
 	_, err = ovo.NewRegistry(testSpace(),
-		ovo.NewClass[stranger]("Stranger", ovo.History{ovo.V("1.0")}),
+		ovo.NewClass[unregistered]("Stranger", ovo.History{ovo.V("1.0")}),
 		ovo.NewClass[stamped]("Wrong", ovo.History{ovo.V("1.0")}, ovo.Methods[wrongMethods]()))
 	var missing *ovo.UnregisteredChildError
 	if !errors.As(err, &missing) || missing.Parent != "Stranger" {
 		t.Errorf("unregistered child: %v", err)
 	}
 	for _, want := range []string{
-		`default "01"`, "NoContext: the first parameter", "NoSelf: the second parameter", "Few: no Go parameter for id", "Many: 1 Go parameters more",
+		`default "01"`, "NoContext: the first parameter", "NoSelf: the second parameter", "Few: no Go parameter for id", "Many: the Go function has 1 more parameters",
 		"Results: the results", "Type: parameter c", "Syntax: signature", "Untagged: no tag", "Rest: parameter *rest", "Value: want an exported function",
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("nothing about %q in: %v", want, err)
+			t.Errorf("missing %q in: %v", want, err)
 		}
 	}
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pyjson"
 )
 
-// codec moves the values of one Go type between a cell and JSON. It takes the short way only when that gives what the
-// field's [Type] would give; for everything else decode answers errSlow and leaves the decoder where it was, and the
-// value goes through the Type. Null is never its business.
+// codec converts values of one Go type between a cell and JSON. Its decode method is a fast path, used only where the
+// result matches that of the field's [Type]. Otherwise decode returns errSlow without consuming input, and the caller
+// falls back to the Type. The caller also handles null.
 type codec interface {
 	// decode reads the next value into s.
 	decode(d *decoder, s slot) error
@@ -26,11 +26,11 @@ type codec interface {
 	store(s slot, v any) error
 }
 
-// errSlow says that a value has to go through its Type.
-var errSlow = errors.New("no short way")
+// errSlow tells the caller to decode the value through its Type.
+var errSlow = errors.New("no fast path for this value")
 
-// codec makes the codec of a Go type for a wire type.
-func (r *Registry) codec(t reflect.Type, spec *TypeSpec, typ Type) (codec, error) {
+// newCodec returns the codec for a Go type and wire type.
+func (r *Registry) newCodec(t reflect.Type, spec *TypeSpec, typ Type) (codec, error) {
 	switch {
 	case t == reflect.TypeFor[Object]():
 		return anyObjectCodec{}, nil
@@ -78,13 +78,13 @@ func scalarCodec(t reflect.Type, typ Type) (codec, error) {
 	return nil, fmt.Errorf("no codec for Go type %s", t)
 }
 
-// stringCodec is for text that any string is a value of.
+// stringCodec handles wire types that accept any string.
 type stringCodec struct{}
 
 func (stringCodec) decode(d *decoder, s slot) error {
-	text, err := d.text()
+	text, err := d.readText()
 	if err == nil {
-		*as[string](s) = d.share(text)
+		*as[string](s) = d.intern(text)
 	}
 	return err
 }
@@ -98,7 +98,7 @@ func (stringCodec) load(s slot) any { return *as[string](s) }
 
 func (stringCodec) store(s slot, v any) error { return storeAs[string](s, v) }
 
-// storeAs stores a value whose Go type is already right.
+// storeAs stores v at s. It fails unless v has type T.
 func storeAs[T any](s slot, v any) error {
 	t, ok := v.(T)
 	if !ok {
@@ -108,12 +108,12 @@ func storeAs[T any](s slot, v any) error {
 	return nil
 }
 
-// slowStringCodec is for text with a syntax of its own, which the Type checks and normalises.
+// slowStringCodec handles strings that their Type must validate and normalize.
 type slowStringCodec struct{ stringCodec }
 
 func (slowStringCodec) decode(*decoder, slot) error { return errSlow }
 
-// enumCodec is for enums. Values are shared with the list of valid ones.
+// enumCodec handles enums. It reuses the strings in the list of valid values to avoid allocation.
 type enumCodec struct {
 	stringCodec
 	valid []string
@@ -132,7 +132,7 @@ func newEnumCodec(spec *TypeSpec, typ Type) codec {
 
 func (c *enumCodec) decode(d *decoder, s slot) error {
 	saved := d.r
-	text, err := d.text()
+	text, err := d.readText()
 	if err != nil {
 		return err
 	}
@@ -151,8 +151,8 @@ func (c *enumCodec) encode(e *encoder, s slot) error {
 	if slices.Contains(c.valid, v) {
 		return c.stringCodec.encode(e, s)
 	}
-	// A conversion made a value that is none, or this is a substring enum.
-	if _, err := c.typ.coerce(place{}, v); err != nil {
+	// Either a Go type conversion produced an invalid value, or this is a substring enum.
+	if _, err := c.typ.coerce(location{}, v); err != nil {
 		return err
 	}
 	return c.stringCodec.encode(e, s)
@@ -192,12 +192,12 @@ func (intCodec) store(s slot, v any) error {
 	return storeAs[int64](s, v)
 }
 
-// bigCodec is for integers of any size.
+// bigCodec handles integers of any size.
 type bigCodec struct{}
 
 func (bigCodec) decode(*decoder, slot) error { return errSlow }
 
-func (c bigCodec) encode(e *encoder, s slot) error { return e.value(c.load(s)) }
+func (c bigCodec) encode(e *encoder, s slot) error { return e.writeValue(c.load(s)) }
 
 func (bigCodec) load(s slot) any {
 	if i := *as[*big.Int](s); i != nil {
@@ -224,7 +224,7 @@ func (c floatCodec) decode(d *decoder, s slot) error {
 	if err != nil {
 		return err
 	}
-	if integer { // Python may overflow on an integer, and does not on a float
+	if integer { // Python raises OverflowError for a huge integer, but not for a huge float
 		d.r = saved
 		return errSlow
 	}
@@ -260,13 +260,13 @@ func (boolCodec) load(s slot) any { return *as[bool](s) }
 
 func (boolCodec) store(s slot, v any) error { return storeAs[bool](s, v) }
 
-// timeCodec is for datetimes.
+// timeCodec handles datetimes.
 type timeCodec struct{ typ Type }
 
-// decode takes the short way for what is nearly always written: whole seconds and Z.
+// decode has a fast path for the usual format: whole seconds in UTC.
 func (c timeCodec) decode(d *decoder, s slot) error {
 	saved := d.r
-	text, err := d.text()
+	text, err := d.readText()
 	if err != nil {
 		return err
 	}
@@ -289,7 +289,7 @@ func (timeCodec) load(s slot) any { return *as[time.Time](s) }
 
 func (timeCodec) store(s slot, v any) error { return storeAs[time.Time](s, v) }
 
-// valueCodec is for Go types that are values of the value model and have no short way.
+// valueCodec handles value model types that have no fast path.
 type valueCodec struct {
 	goType reflect.Type
 	typ    Type
@@ -309,20 +309,21 @@ func (c valueCodec) store(s slot, v any) error {
 	return nil
 }
 
-// rawCodec is for raw values, which are kept as they are: elements of type any.
+// rawCodec handles container elements of type any, which are stored unchanged.
 type rawCodec struct{}
 
-// decode builds objects among the arguments and results of methods. Inside an object raw values are only data.
+// decode turns primitives into objects only in method arguments and results. Inside an object, raw values stay plain
+// data.
 func (rawCodec) decode(d *decoder, s slot) (err error) {
 	if d.serial != nil {
-		*as[any](s), err = d.entity()
+		*as[any](s), err = d.readEntity()
 	} else {
-		*as[any](s), err = d.value()
+		*as[any](s), err = d.readValue()
 	}
 	return err
 }
 
-func (rawCodec) encode(e *encoder, s slot) error { return e.value(*as[any](s)) }
+func (rawCodec) encode(e *encoder, s slot) error { return e.writeValue(*as[any](s)) }
 
 func (rawCodec) load(s slot) any { return *as[any](s) }
 
@@ -331,11 +332,11 @@ func (rawCodec) store(s slot, v any) error {
 	return nil
 }
 
-// encodeBy writes a value in the form that its Type gives it.
+// encodeBy converts v to a primitive using typ and writes it.
 func encodeBy(typ Type, e *encoder, v any) error {
-	p, err := typ.toPrimitive(place{objects: e.reg}, v)
+	p, err := typ.toPrimitive(location{objects: e.reg}, v)
 	if err != nil {
 		return err
 	}
-	return e.value(p)
+	return e.writeValue(p)
 }

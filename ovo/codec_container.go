@@ -8,7 +8,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pyjson"
 )
 
-// containerCodec makes the codec of a slice or a map.
+// containerCodec returns the codec for a slice or map type.
 func (r *Registry) containerCodec(t reflect.Type, spec *TypeSpec, typ Type) (codec, error) {
 	elem := t.Elem()
 	if spec.Name == "Set" {
@@ -21,7 +21,7 @@ func (r *Registry) containerCodec(t reflect.Type, spec *TypeSpec, typ Type) (cod
 	if err != nil {
 		return nil, err
 	}
-	c, err := r.codec(elem, spec.Element, elemType)
+	c, err := r.newCodec(elem, spec.Element, elemType)
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +35,7 @@ func (r *Registry) containerCodec(t reflect.Type, spec *TypeSpec, typ Type) (cod
 	return &mapCodec{t, e}, nil
 }
 
-// element is what a container knows about its elements. A nullable one is stored as a pointer.
+// element describes the elements of a container. Nullable elements are stored as pointers.
 type element struct {
 	codec    codec
 	goType   reflect.Type
@@ -54,14 +54,14 @@ func (c *element) decode(d *decoder, s slot) error {
 	return c.codec.decode(d, c.target(s))
 }
 
-// target returns where the value of the element at s goes.
+// target returns the address for the value of the element at s, allocating it if the element is nullable.
 func (c *element) target(s slot) slot {
 	if !c.nullable {
 		return s
 	}
 	p := reflect.New(c.goType)
 	to := slotOfValue(p.Elem())
-	s.point(to)
+	s.setPointer(to)
 	return to
 }
 
@@ -92,8 +92,8 @@ func (c *element) store(s slot, v any) error {
 	return c.codec.store(c.target(s), v)
 }
 
-// fresh returns the zero value of a stored element, addressable.
-func (c *element) fresh() reflect.Value {
+// newValue returns an addressable zero element.
+func (c *element) newValue() reflect.Value {
 	t := c.goType
 	if c.nullable {
 		t = reflect.PointerTo(t)
@@ -101,7 +101,7 @@ func (c *element) fresh() reflect.Value {
 	return reflect.New(t).Elem()
 }
 
-// sliceCodec is for lists.
+// sliceCodec handles lists.
 type sliceCodec struct {
 	goType  reflect.Type
 	element element
@@ -115,9 +115,9 @@ func (c *sliceCodec) decode(d *decoder, s slot) error {
 	list := reflect.MakeSlice(c.goType, 0, 0)
 	more, err := d.r.BeginArray()
 	for ; more && err == nil; more, err = d.r.NextElement() {
-		e := c.element.fresh()
+		e := c.element.newValue()
 		if err := c.element.decode(d, slotOfValue(e)); err != nil {
-			return d.slow(saved, within(index(list.Len()), err))
+			return d.rewindIfSlow(saved, withPath(indexPath(list.Len()), err))
 		}
 		list = reflect.Append(list, e)
 	}
@@ -135,7 +135,7 @@ func (c *sliceCodec) encode(e *encoder, s slot) error {
 			e.b = append(e.b, pyjson.ItemSeparator...)
 		}
 		if err := c.element.encode(e, slotOfValue(list.Index(i))); err != nil {
-			return within(index(i), err)
+			return withPath(indexPath(i), err)
 		}
 	}
 	e.b = append(e.b, ']')
@@ -159,14 +159,14 @@ func (c *sliceCodec) store(s slot, v any) error {
 	list := reflect.MakeSlice(c.goType, len(items), len(items))
 	for i, item := range items {
 		if err := c.element.store(slotOfValue(list.Index(i)), item); err != nil {
-			return within(index(i), err)
+			return withPath(indexPath(i), err)
 		}
 	}
 	s.value(c.goType).Set(list)
 	return nil
 }
 
-// valueAs asserts the kind of a coerced value.
+// valueAs returns v as a T, or a *TypeError.
 func valueAs[T any](v any) (T, error) {
 	t, ok := v.(T)
 	if !ok {
@@ -175,7 +175,7 @@ func valueAs[T any](v any) (T, error) {
 	return t, nil
 }
 
-// mapCodec is for dicts. Go maps have no order, so they are written sorted by key.
+// mapCodec handles dicts. Go maps have no order, so they are written sorted by key.
 type mapCodec struct {
 	goType  reflect.Type
 	element element
@@ -189,7 +189,7 @@ func (c *mapCodec) decode(d *decoder, s slot) error {
 	dict := reflect.MakeMap(c.goType)
 	more, err := d.r.BeginObject()
 	for ; more && err == nil; more, err = d.r.NextMember() {
-		key, err := d.key()
+		key, err := d.readKey()
 		if err != nil {
 			return err
 		}
@@ -197,9 +197,9 @@ func (c *mapCodec) decode(d *decoder, s slot) error {
 		if dict.MapIndex(k).IsValid() {
 			return &pyjson.DuplicateKeyError{Key: key}
 		}
-		e := c.element.fresh()
+		e := c.element.newValue()
 		if err := c.element.decode(d, slotOfValue(e)); err != nil {
-			return d.slow(saved, within("["+key+"]", err))
+			return d.rewindIfSlow(saved, withPath("["+key+"]", err))
 		}
 		dict.SetMapIndex(k, e)
 	}
@@ -219,17 +219,17 @@ func (c *mapCodec) encode(e *encoder, s slot) (err error) {
 			return err
 		}
 		e.b = append(e.b, pyjson.KeySeparator...)
-		if err := c.element.encode(e, c.at(s, k)); err != nil {
-			return within("["+k+"]", err)
+		if err := c.element.encode(e, c.copyAt(s, k)); err != nil {
+			return withPath("["+k+"]", err)
 		}
 	}
 	e.b = append(e.b, '}')
 	return nil
 }
 
-// at returns where a copy of the value under a key is.
-func (c *mapCodec) at(s slot, key string) slot {
-	e := c.element.fresh()
+// copyAt returns the address of a copy of the value for key.
+func (c *mapCodec) copyAt(s slot, key string) slot {
+	e := c.element.newValue()
 	e.Set(s.value(c.goType).MapIndex(reflect.ValueOf(key)))
 	return slotOfValue(e)
 }
@@ -246,7 +246,7 @@ func sortedKeys(m reflect.Value) []string {
 func (c *mapCodec) load(s slot) any {
 	d := &Dict{}
 	for _, k := range sortedKeys(s.value(c.goType)) {
-		_ = d.Set(k, c.element.load(c.at(s, k))) // text is always a key
+		_ = d.Set(k, c.element.load(c.copyAt(s, k))) // strings are always hashable
 	}
 	return d
 }
@@ -262,9 +262,9 @@ func (c *mapCodec) store(s slot, v any) error {
 		if err != nil {
 			return err
 		}
-		e := c.element.fresh()
+		e := c.element.newValue()
 		if err := c.element.store(slotOfValue(e), v); err != nil {
-			return within("["+key+"]", err)
+			return withPath("["+key+"]", err)
 		}
 		dict.SetMapIndex(reflect.ValueOf(key), e)
 	}
@@ -272,7 +272,7 @@ func (c *mapCodec) store(s slot, v any) error {
 	return nil
 }
 
-// setCodec is for sets: maps to struct{}.
+// setCodec handles sets: maps to struct{}.
 type setCodec struct {
 	goType  reflect.Type
 	element element
@@ -285,7 +285,7 @@ func (c *setCodec) encode(e *encoder, s slot) error {
 	texts := make([]string, len(items))
 	for i, v := range items {
 		part := encoder{reg: e.reg, depth: e.depth}
-		elem := c.element.fresh()
+		elem := c.element.newValue()
 		if err := c.element.store(slotOfValue(elem), v); err != nil {
 			return err
 		}
@@ -304,9 +304,9 @@ func (c *setCodec) encode(e *encoder, s slot) error {
 func (c *setCodec) load(s slot) any {
 	set := &Set{index: map[any]struct{}{}}
 	for _, k := range s.value(c.goType).MapKeys() {
-		e := c.element.fresh()
+		e := c.element.newValue()
 		e.Set(k)
-		_ = set.add(c.element.load(slotOfValue(e))) // comparable in Go, hashable in Python
+		_ = set.add(c.element.load(slotOfValue(e))) // comparable Go values are hashable
 	}
 	return set
 }
@@ -318,7 +318,7 @@ func (c *setCodec) store(s slot, v any) error {
 	}
 	m := reflect.MakeMapWithSize(c.goType, set.Len())
 	for _, v := range set.items {
-		e := c.element.fresh()
+		e := c.element.newValue()
 		if err := c.element.store(slotOfValue(e), v); err != nil {
 			return err
 		}

@@ -6,27 +6,27 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pyjson"
 )
 
-// objectCodec is the codec of a field of objects.
+// objectCodec is the codec of a field that holds an object or a list of objects.
 type objectCodec interface {
 	codec
-	// changed tells whether one of the objects at s, which are in depth others, has changes.
-	changed(r *Registry, s slot, depth int) bool
+	// hasChanges reports whether any object at s has changes. depth is the current nesting depth.
+	hasChanges(r *Registry, s slot, depth int) bool
 	// visit calls f for every object at s, in order.
 	visit(r *Registry, s slot, f func(c *Class, o slot) error) error
 }
 
-var errNilObject = errors.New("a nil object cannot be written; null belongs into a Null cell")
+var errNilObject = errors.New("a nil object cannot be written; use a Null cell and SetNull")
 
-// pointerCodec is for *X.
+// pointerCodec handles *X, where X is an object struct.
 type pointerCodec struct{ class *Class }
 
 func (c *pointerCodec) decode(d *decoder, s slot) error {
 	if d.r.Peek() != pyjson.Object {
 		return errSlow
 	}
-	o, err := d.objectOf(c.class)
+	o, err := d.readObjectOf(c.class)
 	if err == nil {
-		s.point(o)
+		s.setPointer(o)
 	}
 	return err
 }
@@ -35,7 +35,7 @@ func (c *pointerCodec) encode(e *encoder, s slot) error {
 	if s = s.pointee(); s.isNil() {
 		return errNilObject
 	}
-	return e.object(c.class, s)
+	return e.writeObject(c.class, s)
 }
 
 func (c *pointerCodec) load(s slot) any {
@@ -48,12 +48,12 @@ func (c *pointerCodec) load(s slot) any {
 func (c *pointerCodec) store(s slot, v any) error {
 	o, err := c.class.addressOf(v)
 	if err == nil {
-		s.point(o)
+		s.setPointer(o)
 	}
 	return err
 }
 
-// addressOf returns where an object of the class's Go type is.
+// addressOf returns the address of v, which must be an object of the class's Go type.
 func (c *Class) addressOf(v any) (slot, error) {
 	o, ok := v.(Object)
 	if ok {
@@ -64,7 +64,7 @@ func (c *Class) addressOf(v any) (slot, error) {
 	return slot{}, &ValueError{"An object of type " + c.name + " is required, not a " + c.reg.typeName(v)}
 }
 
-// typeName is the name of the type of a value, for texts of errors.
+// typeName returns the name of a value's type for error messages.
 func (r *Registry) typeName(v any) string {
 	if o, ok := v.(Object); ok {
 		if c, err := r.classOf(o); err == nil {
@@ -75,7 +75,7 @@ func (r *Registry) typeName(v any) string {
 	return pyTypeName(v)
 }
 
-func (c *pointerCodec) changed(_ *Registry, s slot, depth int) bool {
+func (c *pointerCodec) hasChanges(_ *Registry, s slot, depth int) bool {
 	s = s.pointee()
 	return !s.isNil() && c.class.changedWithin(c.class.storage(s), depth) != 0
 }
@@ -87,7 +87,7 @@ func (c *pointerCodec) visit(_ *Registry, s slot, f func(*Class, slot) error) er
 	return f(c.class, s)
 }
 
-// pointersCodec is for []*X.
+// pointersCodec handles []*X, where X is an object struct.
 type pointersCodec struct{ class *Class }
 
 func (c *pointersCodec) decode(d *decoder, s slot) error {
@@ -102,30 +102,30 @@ func (c *pointersCodec) decode(d *decoder, s slot) error {
 			d.r = saved
 			return errSlow
 		}
-		o, err := d.objectOf(c.class)
+		o, err := d.readObjectOf(c.class)
 		if err != nil {
-			return within(index(len(list)), err)
+			return withPath(indexPath(len(list)), err)
 		}
 		list = append(list, o)
 	}
 	if err == nil {
-		*pointers(s) = list
+		*asPointerSlice(s) = list
 	}
 	return err
 }
 
 func (c *pointersCodec) encode(e *encoder, s slot) error {
 	e.b = append(e.b, '[')
-	for i, o := range *pointers(s) {
+	for i, o := range *asPointerSlice(s) {
 		if i > 0 {
 			e.b = append(e.b, pyjson.ItemSeparator...)
 		}
 		err := errNilObject
 		if !o.isNil() {
-			err = e.object(c.class, o)
+			err = e.writeObject(c.class, o)
 		}
 		if err != nil {
-			return within(index(i), err)
+			return withPath(indexPath(i), err)
 		}
 	}
 	e.b = append(e.b, ']')
@@ -133,7 +133,7 @@ func (c *pointersCodec) encode(e *encoder, s slot) error {
 }
 
 func (c *pointersCodec) load(s slot) any {
-	list := *pointers(s)
+	list := *asPointerSlice(s)
 	items := make([]any, len(list))
 	for i, o := range list {
 		if !o.isNil() {
@@ -151,15 +151,15 @@ func (c *pointersCodec) store(s slot, v any) error {
 	list := make([]slot, len(items))
 	for i, v := range items {
 		if list[i], err = c.class.addressOf(v); err != nil {
-			return within(index(i), err)
+			return withPath(indexPath(i), err)
 		}
 	}
-	*pointers(s) = list
+	*asPointerSlice(s) = list
 	return nil
 }
 
-func (c *pointersCodec) changed(_ *Registry, s slot, depth int) bool {
-	for _, o := range *pointers(s) {
+func (c *pointersCodec) hasChanges(_ *Registry, s slot, depth int) bool {
+	for _, o := range *asPointerSlice(s) {
 		if !o.isNil() && c.class.changedWithin(c.class.storage(o), depth) != 0 {
 			return true
 		}
@@ -168,19 +168,19 @@ func (c *pointersCodec) changed(_ *Registry, s slot, depth int) bool {
 }
 
 func (c *pointersCodec) visit(_ *Registry, s slot, f func(*Class, slot) error) error {
-	for i, o := range *pointers(s) {
+	for i, o := range *asPointerSlice(s) {
 		err := errNilObject
 		if !o.isNil() {
 			err = f(c.class, o)
 		}
 		if err != nil {
-			return within(index(i), err)
+			return withPath(indexPath(i), err)
 		}
 	}
 	return nil
 }
 
-// anyObjectCodec is for Object: any class that the field's type accepts.
+// anyObjectCodec handles Object: any class that the field's type accepts.
 type anyObjectCodec struct{}
 
 func (anyObjectCodec) decode(*decoder, slot) error { return errSlow }
@@ -190,18 +190,18 @@ func (anyObjectCodec) encode(e *encoder, s slot) error {
 	if isNil(o) {
 		return errNilObject
 	}
-	return e.value(o)
+	return e.writeValue(o)
 }
 
 func (anyObjectCodec) load(s slot) any { return *as[Object](s) }
 
 func (anyObjectCodec) store(s slot, v any) error { return storeAs[Object](s, v) }
 
-func (anyObjectCodec) changed(r *Registry, s slot, depth int) bool {
+func (anyObjectCodec) hasChanges(r *Registry, s slot, depth int) bool {
 	return objectChanged(r, *as[Object](s), depth)
 }
 
-// objectChanged tells whether an object of any class has changes.
+// objectChanged reports whether an object of any class has changes.
 func objectChanged(r *Registry, v any, depth int) bool {
 	o, ok := v.(Object)
 	if !ok {

@@ -7,7 +7,7 @@ import (
 )
 
 // dispatcher fills the recorded methods of all classes with bodies that run their recorded steps.
-func (s *vectorSpace) dispatcher(t *testing.T, defs []any) *Dispatcher {
+func (s *vectorRegistry) dispatcher(t *testing.T, defs []any) *Dispatcher {
 	t.Helper()
 	var sets []any
 	for _, def := range defs {
@@ -31,7 +31,7 @@ func (s *vectorSpace) dispatcher(t *testing.T, defs []any) *Dispatcher {
 
 // body is the recorded body of a method.
 type body struct {
-	s     *vectorSpace
+	s     *vectorRegistry
 	class *Class
 	m     any
 	of    *method
@@ -88,11 +88,11 @@ func (b *body) step(v View, op string, s []any, args *Dict) (result any, done bo
 		value, _ := args.Get(s[1])
 		return nil, false, v.Assign(s[0].(string), value)
 	case "append":
-		f, err := v.field(s[0].(string))
+		f, err := v.findField(s[0].(string))
 		if err != nil {
 			return nil, true, err
 		}
-		return nil, false, v.put(f, append(items(v.load(f)), s[1]))
+		return nil, false, v.storeValue(f, append(items(v.load(f)), s[1]))
 	case "set_child":
 		child, err := v.Get(s[0].(string))
 		if err != nil {
@@ -129,7 +129,7 @@ func (b *body) make(s []any) (any, error) {
 	if class == "cls" {
 		class = b.class.name
 	}
-	v, err := b.s.make(class, at2dict(s[1]))
+	v, err := b.s.newObject(class, at2dict(s[1]))
 	if err == nil && s[len(s)-1] == "reset" {
 		err = v.Reset(true)
 	}

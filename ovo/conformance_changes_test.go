@@ -9,9 +9,9 @@ import (
 )
 
 // changesCase runs the steps of a case of changes.json on one object.
-func (s *vectorSpace) changesCase(c any) string {
+func (s *vectorRegistry) changesCase(c any) string {
 	class := text(c, "class")
-	v, err := s.make(class, at2dict(at(c, "init")))
+	v, err := s.newObject(class, at2dict(at(c, "init")))
 	if want := at(c, "init_error"); want != nil {
 		return wrongError(err, want)
 	}
@@ -21,7 +21,7 @@ func (s *vectorSpace) changesCase(c any) string {
 	if problem := s.difference("after init", v.o, at(c, "after_init")); problem != "" {
 		return problem
 	}
-	run := changesRun{vectorSpace: s, v: v, lazy: at2dict(at(s.defs[class], "lazy")), comparable: slices.Contains(items(at(s.defs[class], "mixins")), any("ComparableVersionedObject"))}
+	run := changesRun{vectorRegistry: s, v: v, lazy: at2dict(at(s.defs[class], "lazy")), comparable: slices.Contains(items(at(s.defs[class], "mixins")), any("ComparableVersionedObject"))}
 	for i, step := range items(at(c, "steps")) {
 		if problem := run.step(step); problem != "" {
 			return fmt.Sprintf("step %d %s: %s", i, pyRepr(at(step, "do")), problem)
@@ -34,11 +34,11 @@ func (s *vectorSpace) changesCase(c any) string {
 }
 
 type changesRun struct {
-	*vectorSpace
+	*vectorRegistry
 	v          View
 	lazy       *Dict
 	comparable bool
-	broken     bool // a deviation left another state than Python's
+	broken     bool // a known deviation made the state differ from Python's
 }
 
 func (r *changesRun) step(step any) string {
@@ -53,7 +53,7 @@ func (r *changesRun) step(step any) string {
 	got, err := r.do(do[0].(string), args)
 	if want := at(step, "error"); want != nil {
 		if do[0] == "append" && err != nil && pythonClass(err) == text(want, "class") {
-			return "" // Python's text counts one too many there
+			return "" // Python's message has an off-by-one index
 		}
 		return wrongError(err, want)
 	}
@@ -66,8 +66,8 @@ func (r *changesRun) step(step any) string {
 	return r.difference("value", got, r.withoutExtra(do[0].(string), at(step, "value")))
 }
 
-// deviation handles steps that touch what only Python objects have: plain attributes and extra fields, which are Go
-// methods and struct fields here, and a list object that has lost its members.
+// deviation handles steps that use Python-only features: plain attributes and extra fields, which are methods and
+// struct fields in Go, and unsetting the members of a list object.
 func (r *changesRun) deviation(op string, args []any, step any) (string, bool) {
 	if r.v.c.isList && op == "del" && args[0] == objectsField {
 		r.broken = true
@@ -102,7 +102,7 @@ func (r *changesRun) deviation(op string, args []any, step any) (string, bool) {
 	return "", true
 }
 
-// withoutExtra takes the extra fields out of what Python's dict-like methods list.
+// withoutExtra removes the extra fields from the results of Python's dict-like methods.
 func (r *changesRun) withoutExtra(op string, want any) any {
 	extra := items(at(r.defs[r.v.c.name], "extra_fields"))
 	if len(extra) == 0 {
@@ -150,7 +150,7 @@ func (r *changesRun) do(op string, args []any) (any, error) {
 	case "what_changed":
 		return anySlice(v.Changes()), nil
 	case "raw_changed":
-		return anySlice(v.marked()), nil
+		return anySlice(v.flaggedFields()), nil
 	case "reset", "reset_recursive":
 		names := []string{}
 		if len(args) > 0 {
@@ -229,7 +229,7 @@ func (r *changesRun) child(name string) (View, error) {
 	return r.View(value.(Object))
 }
 
-// equal is identity, and for a comparable class equality of the primitives.
+// equal compares objects by identity, or by their primitives if the class is comparable.
 func (r *changesRun) equal(other any) (bool, error) {
 	o, ok := other.(Object)
 	if !ok || !r.comparable {

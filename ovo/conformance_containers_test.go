@@ -22,7 +22,7 @@ func (r *changesRun) member(i int64) (any, error) {
 	return list[i], nil
 }
 
-// indexError is what Python raises outside a list; a Go slice panics.
+// indexError simulates Python's IndexError, where a Go slice would panic.
 type indexError struct{}
 
 func (*indexError) Error() string       { return "list index out of range" }
@@ -36,21 +36,21 @@ func (r *changesRun) contains(x any) (any, error) {
 	return slices.Contains(r.members(), x), nil
 }
 
-// edit changes the value of a container in place: what comes out is coerced, and no mark is set.
+// edit modifies a container in place. It coerces the result and does not mark the field changed.
 func (r *changesRun) edit(name string, change func([]any) []any) error {
-	f, err := r.v.field(name)
+	f, err := r.v.findField(name)
 	if err != nil {
 		return err
 	}
-	where := place{object: r.v.c.name, field: name, objects: r.Registry}
+	where := location{object: r.v.c.name, field: name, objects: r.Registry}
 	value, err := f.coerce(where, change(slices.Clone(items(r.v.load(f)))))
 	if err != nil {
 		return err
 	}
-	return r.v.put(f, value)
+	return r.v.storeValue(f, value)
 }
 
-// container runs the operations of lists, dicts, sets and list objects, which are those of Go's slices and maps here.
+// container emulates Python's operations on lists, dicts, sets and list objects with Go slices and maps.
 func (r *changesRun) container(op string, args []any) (any, error) {
 	switch op {
 	case "len":
@@ -171,7 +171,7 @@ func (r *changesRun) add(other any) (any, error) {
 }
 
 func (r *changesRun) editDict(name, key string, value any) error {
-	f, err := r.v.field(name)
+	f, err := r.v.findField(name)
 	if err != nil {
 		return err
 	}
@@ -183,7 +183,7 @@ func (r *changesRun) editDict(name, key string, value any) error {
 }
 
 func (r *changesRun) editSet(name string, value any) error {
-	f, err := r.v.field(name)
+	f, err := r.v.findField(name)
 	if err != nil {
 		return err
 	}
@@ -195,9 +195,9 @@ func (r *changesRun) editSet(name string, value any) error {
 }
 
 func (r *changesRun) replace(f *field, value any) error {
-	value, err := f.coerce(place{object: r.v.c.name, field: f.name, objects: r.Registry}, value)
+	value, err := f.coerce(location{object: r.v.c.name, field: f.name, objects: r.Registry}, value)
 	if err != nil {
 		return err
 	}
-	return r.v.put(f, value)
+	return r.v.storeValue(f, value)
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// vectorDefinition turns a recorded class definition into ours.
+// vectorDefinition converts a recorded class definition to a Definition.
 func vectorDefinition(def any) (Definition, error) {
 	d := Definition{
 		Name: text(def, "class"), Version: text(def, "version"), List: flag(def, "is_list"), Iterable: slices.Contains(items(at(def, "mixins")), any("VersionedObjectDictCompat")),
@@ -47,7 +47,7 @@ func vectorField(f any) (FieldDefinition, error) {
 		return FieldDefinition{}, err
 	}
 	if _, err := NewType(spec); err != nil && spec.Values.list == nil {
-		spec.Base = "String" // a type of the recording's own
+		spec.Base = "String" // a custom type defined by the recording
 		return FieldDefinition{Name: text(f, "name"), Type: spec, Nullable: flag(f, "nullable")}, nil
 	}
 	rule, err := vectorRule(f, nil)
@@ -61,8 +61,7 @@ func vectorField(f any) (FieldDefinition, error) {
 	}, err
 }
 
-// vectorHistory turns the rules of a test class, and those of the Cyborg classes that are only written down in the
-// reference, into a history.
+// vectorHistory builds a history from a test class's recorded rules, or from cyborgRules for a Cyborg class.
 func vectorHistory(def any) (History, error) {
 	entries := map[string][]Change{}
 	var versions []string
@@ -159,8 +158,8 @@ func cyborgRules() map[string]History {
 	}
 }
 
-// vectorMethods makes a struct of functions for the recorded methods: every parameter is any, so that arguments
-// travel untouched.
+// vectorMethods builds a struct of functions for the recorded methods. All parameters have type any, so arguments are
+// not converted.
 func vectorMethods(def any) (reflect.Type, error) {
 	var fields []reflect.StructField
 	anyType, ctx := reflect.TypeFor[any](), reflect.TypeFor[context.Context]()
@@ -188,7 +187,7 @@ func vectorMethods(def any) (reflect.Type, error) {
 		}
 		fields = append(fields, reflect.StructField{
 			Name: fmt.Sprintf("M%d", i), Type: reflect.FuncOf(in, []reflect.Type{anyType, reflect.TypeFor[error]()}, false),
-			// The class name keeps equal sets of two classes apart.
+			// The class name makes identical method sets distinct Go types.
 			Tag: reflect.StructTag(fmt.Sprintf("ovo:%q class:%q", line, text(def, "class"))),
 		})
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // errorCase runs a case of errors.json: the text of an exception, or a mistake in a definition.
-func (s *vectorSpace) errorCase(c any) string {
+func (s *vectorRegistry) errorCase(c any) string {
 	switch {
 	case has(c, "class_definition_error"):
 		return definitionErrorCase(c)
@@ -18,7 +18,7 @@ func (s *vectorSpace) errorCase(c any) string {
 		return fieldErrorCase(c)
 	case has(c, "integer_digit_limit"):
 		for _, limit := range items(at(c, "integer_digit_limit")) {
-			_, err := integerType{}.coerce(place{field: "f"}, strings.Repeat("9", int(items(limit)[0].(int64))))
+			_, err := integerType{}.coerce(location{field: "f"}, strings.Repeat("9", int(items(limit)[0].(int64))))
 			if ok := items(limit)[1] == "ok"; ok != (err == nil) {
 				return fmt.Sprintf("%s digits: %v", pyRepr(items(limit)[0]), err)
 			}
@@ -26,7 +26,7 @@ func (s *vectorSpace) errorCase(c any) string {
 		return ""
 	case has(c, "integer_to_text_limit"):
 		big := parseNumber(strings.Repeat("9", pytext.MaxDigits+1))
-		_, err := stringType{}.coerce(place{field: "f"}, big)
+		_, err := stringType{}.coerce(location{field: "f"}, big)
 		return wrongError(err, at(c, "integer_to_text_limit"))
 	}
 	sample := at(c, "sample_kwargs")
@@ -53,7 +53,7 @@ func sampleErrors(sample any) map[string]error {
 	}
 }
 
-// unknownException accepts the exceptions of mistakes that a Go program cannot make: there is no error type for them.
+// unknownException accepts the exceptions that have no Go error type because a Go program cannot cause them.
 func unknownException(class string) string {
 	if slices.Contains([]string{"VersionedObjectsException", "ObjectFieldInvalid", "EnumFieldInvalid", "EnumFieldUnset", "EnumValidValuesInvalidError", "TargetBeforeSubobjectExistedException"}, class) {
 		return ""
@@ -61,7 +61,7 @@ func unknownException(class string) string {
 	return "no error type for " + class
 }
 
-// definitionErrorCase makes the nearest mistake that a Go definition can hold.
+// definitionErrorCase checks that the closest equivalent Go definition is rejected.
 func definitionErrorCase(c any) string {
 	element := TypeSpec{Name: "String"}
 	specs := map[string]TypeSpec{
@@ -92,7 +92,7 @@ func fieldErrorCase(c any) string {
 		return err.Error()
 	}
 	typ := &dictType{fieldRule{typ: stringType{}}}
-	_, err = typ.coerce(place{field: "f"}, d)
+	_, err = typ.coerce(location{field: "f"}, d)
 	if text(c, "field_error") == "KeyTypeError" {
 		return wrongError(err, at(c, "error"))
 	}

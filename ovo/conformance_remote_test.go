@@ -12,16 +12,16 @@ import (
 
 // remoteCall is a call as the cases of remotable.json and conductor_loop.json describe it.
 type remoteCall struct {
-	s            *vectorSpace
+	s            *vectorRegistry
 	c            any
 	self         Object
 	context      bool
 	args, kwargs json.RawMessage
 }
 
-// newCall reads a call. The context is the object's, or the first argument, or a keyword; in conductor_loop.json it
-// goes without saying.
-func (s *vectorSpace) newCall(c any, implied bool) (*remoteCall, error) {
+// newCall parses a recorded call. The context comes from the object, the first argument or a keyword. In
+// conductor_loop.json it is implied.
+func (s *vectorRegistry) newCall(c any, implied bool) (*remoteCall, error) {
 	call := &remoteCall{s: s, c: c, context: implied}
 	args, err := s.value(plainContexts(at(c, "args")))
 	if err != nil {
@@ -49,7 +49,7 @@ func (s *vectorSpace) newCall(c any, implied bool) (*remoteCall, error) {
 		return nil, err
 	}
 	a, k := encoder{reg: s.Registry}, encoder{reg: s.Registry}
-	err = errors.Join(a.value(list), k.value(named))
+	err = errors.Join(a.writeValue(list), k.writeValue(named))
 	call.args, call.kwargs = a.b, k.b
 	return call, err
 }
@@ -61,7 +61,7 @@ func (call *remoteCall) ctx() context.Context {
 	return context.Background()
 }
 
-// plainContexts puts the names of contexts in their place.
+// plainContexts replaces each context with its name.
 func plainContexts(v any) any {
 	switch v := v.(type) {
 	case []any:
@@ -97,7 +97,7 @@ func (call *remoteCall) method() (*Class, *method) {
 func (call *remoteCall) send(via Indirection) (any, error) {
 	c, m := call.method()
 	if m == nil {
-		_, err := (&Dispatcher{reg: call.s.Registry, builtin: &methodSet{}}).method(c, text(call.c, "method"), call.self != nil)
+		_, err := (&Dispatcher{reg: call.s.Registry, builtin: &methodSet{}}).findMethod(c, text(call.c, "method"), call.self != nil)
 		return nil, err
 	}
 	manifest, err := call.s.Manifest(c.name)
@@ -106,11 +106,11 @@ func (call *remoteCall) send(via Indirection) (any, error) {
 	}
 	out := []reflect.Value{reflect.New(m.result.goType).Elem()}
 	bound := &boundMethod{method: m, reg: call.s.Registry, via: via, manifest: manifest}
-	err = bound.exchange(call.ctx(), call.self, call.args, call.kwargs, out)
+	err = bound.roundTrip(call.ctx(), call.self, call.args, call.kwargs, out)
 	return out[0].Interface(), err
 }
 
-// local runs the method's body here.
+// local calls the method's implementation directly.
 func (call *remoteCall) local(d *Dispatcher) (any, error) {
 	_, m := call.method()
 	out, err := d.call(call.ctx(), m, call.self, call.args, call.kwargs)
@@ -121,7 +121,7 @@ func (call *remoteCall) local(d *Dispatcher) (any, error) {
 }
 
 // remotableCase runs a case of remotable.json.
-func (s *vectorSpace) remotableCase(c any, d *Dispatcher) string {
+func (s *vectorRegistry) remotableCase(c any, d *Dispatcher) string {
 	call, err := s.newCall(c, false)
 	if err != nil {
 		return err.Error()
@@ -165,7 +165,7 @@ func remotableDeviation(call *remoteCall, err error) (string, bool) {
 }
 
 // compareOutcome compares result or error, and the object afterwards.
-func (s *vectorSpace) compareOutcome(call *remoteCall, got any, err error) string {
+func (s *vectorRegistry) compareOutcome(call *remoteCall, got any, err error) string {
 	if want := at(call.c, "error"); want != nil {
 		if problem := wrongError(err, want); problem != "" {
 			return problem
@@ -178,7 +178,7 @@ func (s *vectorSpace) compareOutcome(call *remoteCall, got any, err error) strin
 		if err != nil {
 			return err.Error()
 		}
-		if !same(asJSON(got), asJSON(want), s.describe) {
+		if !strictEqual(asJSON(got), asJSON(want), s.describe) {
 			return fmt.Sprintf("result: got %s, want %s", s.show(got), s.show(want))
 		}
 	}
@@ -188,7 +188,7 @@ func (s *vectorSpace) compareOutcome(call *remoteCall, got any, err error) strin
 	return s.difference("final", call.self, knownChanges(call.self, at(call.c, "final")))
 }
 
-// knownChanges takes marks of names that are no fields out of a recorded state: only a Python object can keep them.
+// knownChanges removes non-field names from a recorded changes list. Only Python objects can track them.
 func knownChanges(o Object, want any) any {
 	content, ok := at(want, "$obj").(*Dict)
 	if !ok {
@@ -206,7 +206,7 @@ func knownChanges(o Object, want any) any {
 }
 
 // loopCase runs a case of conductor_loop.json: the client's registry against a dispatcher with the server's.
-func (s *vectorSpace) loopCase(c any, server *vectorSpace, d *Dispatcher) string {
+func (s *vectorRegistry) loopCase(c any, server *vectorRegistry, d *Dispatcher) string {
 	if text(c, "kind") == "direct" {
 		return server.directCase(c, d)
 	}
@@ -239,15 +239,15 @@ func (s *vectorSpace) loopCase(c any, server *vectorSpace, d *Dispatcher) string
 	return ""
 }
 
-// directCase calls the conductor's side alone.
-func (s *vectorSpace) directCase(c any, d *Dispatcher) string {
+// directCase calls the dispatcher directly, without a client.
+func (s *vectorRegistry) directCase(c any, d *Dispatcher) string {
 	args := at(c, "args")
 	a, k, o := encoder{reg: s.Registry}, encoder{reg: s.Registry}, encoder{reg: s.Registry}
-	err := errors.Join(a.value(at(args, "args")), k.value(at(args, "kwargs")))
+	err := errors.Join(a.writeValue(at(args, "args")), k.writeValue(at(args, "kwargs")))
 	orphan := false
 	if v := at(args, "objinst"); v != nil {
 		object, objErr := s.value(v)
-		err = errors.Join(err, objErr, o.value(object))
+		err = errors.Join(err, objErr, o.writeValue(object))
 		if objErr == nil {
 			orphan = s.contexts[object.(Object)] == ""
 		}

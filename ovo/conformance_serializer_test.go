@@ -6,12 +6,12 @@ import (
 	"fmt"
 )
 
-// recorder is an Indirection that notes the calls it gets and answers as a case says, or through a dispatcher.
+// recorder is an Indirection that records its calls. It replies with a fixed answer or through a dispatcher.
 type recorder struct {
-	s        *vectorSpace
+	s        *vectorRegistry
 	calls    []*Dict
 	answer   any   // nil with a dispatcher
-	err      error // instead of an answer
+	err      error // if set, returned instead of the answer
 	conduct  *Dispatcher
 	answered []json.RawMessage
 }
@@ -22,7 +22,7 @@ func (r *recorder) note(method string, pairs ...any) {
 		v := pairs[i+1]
 		switch x := v.(type) {
 		case json.RawMessage:
-			v, _ = newDecoder(r.s.Registry, x).value()
+			v, _ = newDecoder(r.s.Registry, x).readValue()
 		case Manifest:
 			d := &Dict{}
 			for k, version := range x {
@@ -46,7 +46,7 @@ func (r *recorder) reply(run func(d *Dispatcher) (json.RawMessage, error)) (json
 		return nil, r.err
 	}
 	e := encoder{reg: r.s.Registry}
-	err := e.value(plainDicts(r.s, r.answer))
+	err := e.writeValue(plainDicts(r.s, r.answer))
 	return e.b, err
 }
 
@@ -67,8 +67,7 @@ func (r *recorder) ObjectBackportVersions(_ context.Context, object json.RawMess
 	return r.reply(func(d *Dispatcher) (json.RawMessage, error) { return d.Backport(object, versions) })
 }
 
-// differentCalls compares the calls that were made with recorded ones. The context is our first Go argument, not one
-// of the call's.
+// differentCalls compares the calls made with the recorded ones. It ignores the context, which Go passes separately.
 func (r *recorder) differentCalls(want []any, argsKey string) string {
 	if len(r.calls) != len(want) {
 		return fmt.Sprintf("%d calls, want %d: %s", len(r.calls), len(want), pyRepr(anyOf(r.calls)))
@@ -85,7 +84,7 @@ func (r *recorder) differentCalls(want []any, argsKey string) string {
 			}
 		}
 		e := encoder{reg: r.s.Registry}
-		if err := e.value(at(r.calls[i], "args")); err != nil {
+		if err := e.writeValue(at(r.calls[i], "args")); err != nil {
 			return err.Error()
 		}
 		if problem := r.s.differentJSON(fmt.Sprintf("call %d", i), e.b, recorded); problem != "" {
@@ -110,7 +109,7 @@ func (e *pythonError) Error() string       { return e.message }
 func (e *pythonError) PythonClass() string { return e.class }
 
 // serializerCase runs a case of serializer.json.
-func (s *vectorSpace) serializerCase(c any) string {
+func (s *vectorRegistry) serializerCase(c any) string {
 	if text(c, "op") == "serialize_entity" {
 		v, err := s.value(at(c, "in"))
 		if err != nil {
@@ -143,14 +142,14 @@ func (s *vectorSpace) serializerCase(c any) string {
 		return err.Error()
 	}
 	e := encoder{reg: s.Registry}
-	if err := e.value(in); err != nil {
+	if err := e.writeValue(in); err != nil {
 		return err.Error()
 	}
 	got, err := serial.Decode(context.Background(), e.b)
 	return s.compareRead(c, via, got, err)
 }
 
-func (s *vectorSpace) compareRead(c any, via *recorder, got any, err error) string {
+func (s *vectorRegistry) compareRead(c any, via *recorder, got any, err error) string {
 	calls := items(at(c, "calls"))
 	if len(calls) == 2 && text(calls[1], "method") == "object_backport" {
 		if problem := via.differentCalls(calls[:1], "args"); problem != "" {
@@ -171,13 +170,13 @@ func (s *vectorSpace) compareRead(c any, via *recorder, got any, err error) stri
 	if err != nil {
 		return err.Error()
 	}
-	if same(asJSON(got), asJSON(want), s.describe) {
+	if strictEqual(asJSON(got), asJSON(want), s.describe) {
 		return ""
 	}
 	return fmt.Sprintf("got %s, want %s", s.show(got), s.show(want))
 }
 
-// asJSON gives a value the form in which JSON can carry it: tuples are lists and keys are text.
+// asJSON normalizes a value as JSON would: tuples and sets become lists, and keys become strings.
 func asJSON(v any) any {
 	switch v := v.(type) {
 	case []any:

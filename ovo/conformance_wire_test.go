@@ -8,7 +8,7 @@ import (
 )
 
 // primitiveCase runs a case of primitives.json.
-func (s *vectorSpace) primitiveCase(c any) string {
+func (s *vectorRegistry) primitiveCase(c any) string {
 	if text(c, "op") == "from_primitive" {
 		return s.readCase(c)
 	}
@@ -45,28 +45,29 @@ func (s *vectorSpace) primitiveCase(c any) string {
 	}
 	d := newDecoder(s.Registry, data)
 	d.keys, d.space = class.keys, class.namespace
-	class, back, err := d.object(nil)
+	class, back, err := d.readObject(nil)
 	if err != nil {
 		return err.Error()
 	}
 	return s.difference("from_json", class.object(back), at(c, "from_json"))
 }
 
-// differentText compares two primitives, also their order and spelling unless a set is in them.
-func (s *vectorSpace) differentText(got, want []byte, unordered bool) string {
-	g, gotErr := newDecoder(s.Registry, got).value()
-	w, wantErr := newDecoder(s.Registry, want).value()
+// differentText compares two primitives, including their order unless they contain a set.
+func (s *vectorRegistry) differentText(got, want []byte, unordered bool) string {
+	g, gotErr := newDecoder(s.Registry, got).readValue()
+	w, wantErr := newDecoder(s.Registry, want).readValue()
 	if err := errors.Join(gotErr, wantErr); err != nil {
 		return err.Error()
 	}
-	if !same(sortChanges(g), sortChanges(w), nil) && !(unordered && len(got) == len(want)) {
+	if !strictEqual(sortChanges(g), sortChanges(w), nil) && !(unordered && len(got) == len(want)) {
 		return fmt.Sprintf("json: got %s, want %s", got, want)
 	}
 	return ""
 }
 
-// readBack checks the deviation for zones made natively in Python.
-func (s *vectorSpace) readBack(data []byte, o Object) string {
+// readBack checks that data decodes to the same field values as o. It is used where the exact text may differ from
+// Python's.
+func (s *vectorRegistry) readBack(data []byte, o Object) string {
 	back, err := s.Decode(data)
 	if err != nil {
 		return err.Error()
@@ -79,7 +80,7 @@ func (s *vectorSpace) readBack(data []byte, o Object) string {
 }
 
 // objectCase checks state and clone of an object.
-func (s *vectorSpace) objectCase(o Object, c any) string {
+func (s *vectorRegistry) objectCase(o Object, c any) string {
 	if problem := s.difference("state", o, at(c, "state")); problem != "" {
 		return problem
 	}
@@ -94,9 +95,9 @@ func (s *vectorSpace) objectCase(o Object, c any) string {
 	return s.difference("clone", clone, at(c, "clone"))
 }
 
-func (s *vectorSpace) readCase(c any) string {
+func (s *vectorRegistry) readCase(c any) string {
 	in := encoder{reg: s.Registry}
-	if err := in.value(at(c, "primitive")); err != nil {
+	if err := in.writeValue(at(c, "primitive")); err != nil {
 		return err.Error()
 	}
 	o, err := s.Decode(in.b)
@@ -120,7 +121,7 @@ func (s *vectorSpace) readCase(c any) string {
 }
 
 // backportCase runs a case of backport.json.
-func (s *vectorSpace) backportCase(c any) string {
+func (s *vectorRegistry) backportCase(c any) string {
 	v, err := s.value(at(c, "object"))
 	if err != nil {
 		return err.Error()
@@ -156,7 +157,7 @@ func manifestOf(v any) Manifest {
 }
 
 // manifestCase runs a case of manifest.json.
-func (s *vectorSpace) manifestCase(t *testing.T, c any) string {
+func (s *vectorRegistry) manifestCase(t *testing.T, c any) string {
 	var got any
 	var err error
 	want := at(c, "out")
@@ -170,7 +171,7 @@ func (s *vectorSpace) manifestCase(t *testing.T, c any) string {
 		if class := s.Highest(text(c, "class")); class == nil {
 			_, err = s.Manifest(text(c, "class"))
 		} else if _, done := m[class.name]; !done {
-			err = s.visit(class, m)
+			err = s.addToManifest(class, m)
 		}
 		if err == nil {
 			if recorded := manifestOf(want); fmt.Sprint(m) != fmt.Sprint(recorded) {
@@ -194,7 +195,7 @@ func (s *vectorSpace) manifestCase(t *testing.T, c any) string {
 			got = list
 		}
 	case "is_compatible":
-		got, err = compatible(text(c, "requested"), text(c, "current"), flag(c, "same_major"))
+		got, err = isCompatible(text(c, "requested"), text(c, "current"), flag(c, "same_major"))
 	case "registration_order":
 		return registrationCase(t, c)
 	default:
@@ -212,7 +213,7 @@ func (s *vectorSpace) manifestCase(t *testing.T, c any) string {
 	return s.difference("result", got, want)
 }
 
-// registrationCase registers versions of one class and looks at their order.
+// registrationCase registers several versions of a class and checks their order.
 func registrationCase(t *testing.T, c any) string {
 	t.Helper()
 	var classes []*Class
@@ -228,7 +229,7 @@ func registrationCase(t *testing.T, c any) string {
 	for _, class := range r.classes["Ordered"] {
 		got = append(got, []any{class.version, parseNumber(class.bases[0])})
 	}
-	if !same(got, at(c, "result"), nil) {
+	if !strictEqual(got, at(c, "result"), nil) {
 		return fmt.Sprintf("got %s, want %s", pyRepr(got), pyRepr(at(c, "result")))
 	}
 	return ""
@@ -263,8 +264,8 @@ func fingerprintCase(t *testing.T, c any) string {
 	return ""
 }
 
-// classCase checks that a recorded definition survives our own form of it.
-func (s *vectorSpace) classCase(c any) string {
+// classCase checks that a recorded class survives a round trip through Definition.
+func (s *vectorRegistry) classCase(c any) string {
 	class, err := s.Lookup(text(c, "class"), text(c, "version"))
 	if err != nil {
 		return err.Error()

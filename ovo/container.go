@@ -12,8 +12,8 @@ type listType struct{ element fieldRule }
 
 func (*listType) Name() string { return "List" }
 
-func (t *listType) coerce(at place, v any) (any, error) {
-	items, ok := sequence(at, v)
+func (t *listType) coerce(at location, v any) (any, error) {
+	items, ok := sequenceItems(at, v)
 	if !ok {
 		return nil, &ValueError{"A list is required in field " + at.String() + ", not a " + at.typeName(v)}
 	}
@@ -27,29 +27,29 @@ func (t *listType) coerce(at place, v any) (any, error) {
 	return list, nil
 }
 
-func (t *listType) toPrimitive(at place, v any) (any, error) {
+func (t *listType) toPrimitive(at location, v any) (any, error) {
 	return eachItem(v.([]any), func(item any) (any, error) { return t.element.toPrimitive(at, item) })
 }
 
-func (t *listType) fromPrimitive(at place, v any) (any, error) {
-	items, err := iterable(at, v)
+func (t *listType) fromPrimitive(at location, v any) (any, error) {
+	items, err := iterableItems(at, v)
 	if err != nil {
 		return nil, err
 	}
 	return eachItem(items, func(item any) (any, error) { return t.element.fromPrimitive(at, item) })
 }
 
-func (t *listType) stringify(at place, v any) (string, error) {
+func (t *listType) stringify(at location, v any) (string, error) {
 	return joinTexts(at, &t.element, "[", v.([]any), "]")
 }
 
-// setType is Set, the type of SetOfStringsField and SetOfIntegersField. It takes sets only. The wire has a list in any
+// setType is Set, the type of SetOfStringsField and SetOfIntegersField. It accepts sets only. The wire has a list in any
 // order.
 type setType struct{ element fieldRule }
 
 func (*setType) Name() string { return "Set" }
 
-func (t *setType) coerce(at place, v any) (any, error) {
+func (t *setType) coerce(at location, v any) (any, error) {
 	from, ok := v.(*Set)
 	if !ok || from.frozen {
 		return nil, &ValueError{"A set is required in field " + at.String() + ", not a " + at.typeName(v)}
@@ -67,13 +67,13 @@ func (t *setType) coerce(at place, v any) (any, error) {
 	return set, nil
 }
 
-func (t *setType) toPrimitive(at place, v any) (any, error) {
+func (t *setType) toPrimitive(at location, v any) (any, error) {
 	items, err := eachItem(v.(*Set).items, func(item any) (any, error) { return t.element.toPrimitive(at, item) })
 	return Tuple(items), err
 }
 
-func (t *setType) fromPrimitive(at place, v any) (any, error) {
-	items, err := iterable(at, v)
+func (t *setType) fromPrimitive(at location, v any) (any, error) {
+	items, err := iterableItems(at, v)
 	if err != nil {
 		return nil, err
 	}
@@ -88,29 +88,29 @@ func (t *setType) fromPrimitive(at place, v any) (any, error) {
 	return set, nil
 }
 
-func (t *setType) stringify(at place, v any) (string, error) {
+func (t *setType) stringify(at location, v any) (string, error) {
 	return joinTexts(at, &t.element, "set([", v.(*Set).items, "])")
 }
 
 // dictType is Dict, the type of DictOfStringsField, DictOfNullableStringsField, DictOfIntegersField,
-// DictOfListOfStringsField and DictOfSetOfIntegersField. It takes dicts with string keys.
+// DictOfListOfStringsField and DictOfSetOfIntegersField. It accepts dicts with string keys.
 type dictType struct{ element fieldRule }
 
 func (*dictType) Name() string { return "Dict" }
 
-func (t *dictType) coerce(at place, v any) (any, error) {
+func (t *dictType) coerce(at location, v any) (any, error) {
 	from, ok := v.(*Dict)
 	if !ok {
 		return nil, &ValueError{"A dict is required in field " + at.String() + ", not a " + at.typeName(v)}
 	}
-	return t.each(from, func(key string, value any) (any, error) { return t.element.coerce(at.element(key), value) })
+	return t.mapValues(from, func(key string, value any) (any, error) { return t.element.coerce(at.element(key), value) })
 }
 
-func (t *dictType) toPrimitive(at place, v any) (any, error) {
-	return t.each(v.(*Dict), func(_ string, value any) (any, error) { return t.element.toPrimitive(at, value) })
+func (t *dictType) toPrimitive(at location, v any) (any, error) {
+	return t.mapValues(v.(*Dict), func(_ string, value any) (any, error) { return t.element.toPrimitive(at, value) })
 }
 
-func (t *dictType) fromPrimitive(at place, v any) (any, error) {
+func (t *dictType) fromPrimitive(at location, v any) (any, error) {
 	from, ok := v.(*Dict)
 	if !ok {
 		return nil, &AttributeError{"'" + at.typeName(v) + "' object has no attribute 'items'"}
@@ -128,8 +128,8 @@ func (t *dictType) fromPrimitive(at place, v any) (any, error) {
 	return to, nil
 }
 
-// each returns a dict with f's result for every value. A key that is no string is a *KeyTypeError.
-func (t *dictType) each(from *Dict, f func(key string, value any) (any, error)) (any, error) {
+// mapValues returns a new dict with f applied to every value. It returns a *KeyTypeError for a non-string key.
+func (t *dictType) mapValues(from *Dict, f func(key string, value any) (any, error)) (any, error) {
 	to := &Dict{}
 	for k, v := range from.All() {
 		key, ok := k.(string)
@@ -147,7 +147,7 @@ func (t *dictType) each(from *Dict, f func(key string, value any) (any, error)) 
 	return to, nil
 }
 
-func (t *dictType) stringify(at place, v any) (string, error) {
+func (t *dictType) stringify(at location, v any) (string, error) {
 	d := v.(*Dict)
 	var parts []string
 	for _, k := range slices.SortedFunc(slices.Values(d.keys), func(a, b any) int { return strings.Compare(pyStr(a), pyStr(b)) }) {
@@ -161,8 +161,8 @@ func (t *dictType) stringify(at place, v any) (string, error) {
 	return "{" + strings.Join(parts, ",") + "}", nil
 }
 
-// sequence returns the items of what Python calls an iterable that is neither text nor a mapping.
-func sequence(at place, v any) ([]any, bool) {
+// sequenceItems returns the items of any iterable other than a string or dict.
+func sequenceItems(at location, v any) ([]any, bool) {
 	switch v := v.(type) {
 	case []any:
 		return v, true
@@ -178,15 +178,15 @@ func sequence(at place, v any) ([]any, bool) {
 	return nil, false
 }
 
-// iterable returns what Python's iteration yields: the characters of a text and the keys of a dict too.
-func iterable(at place, v any) ([]any, error) {
+// iterableItems returns the items that Python's iteration yields, including a string's characters and a dict's keys.
+func iterableItems(at location, v any) ([]any, error) {
 	switch v := v.(type) {
 	case string:
 		return characters(v), nil
 	case *Dict:
 		return v.keys, nil
 	}
-	if items, ok := sequence(at, v); ok {
+	if items, ok := sequenceItems(at, v); ok {
 		return items, nil
 	}
 	return nil, &TypeError{"'" + at.typeName(v) + "' object is not iterable"}
@@ -211,7 +211,7 @@ func eachItem(items []any, f func(any) (any, error)) ([]any, error) {
 	return list, nil
 }
 
-func joinTexts(at place, element *fieldRule, open string, items []any, end string) (string, error) {
+func joinTexts(at location, element *fieldRule, open string, items []any, end string) (string, error) {
 	parts := make([]string, len(items))
 	for i, item := range items {
 		var err error

@@ -23,7 +23,7 @@ func nodeClass() *ovo.Class {
 	return ovo.NewClass[node]("Node", ovo.History{ovo.V("1.0", ovo.Part("next", "1.0"), ovo.Part("more", "1.0")), ovo.V("1.1", ovo.Part("next", "1.1"), ovo.Part("more", "1.1"))})
 }
 
-// An object that is inside itself is refused wherever it is walked; the process lives on.
+// A cyclic object causes an error or is handled, but never overflows the stack.
 func TestCycles(t *testing.T) {
 	t.Parallel()
 	r := newRegistry(t, nodeClass())
@@ -56,7 +56,7 @@ func TestCycles(t *testing.T) {
 	}
 }
 
-// As deep as can be written can be read.
+// The deepest object that can be encoded can also be decoded.
 func TestDeepestObjects(t *testing.T) {
 	t.Parallel()
 	r := newRegistry(t, nodeClass())
@@ -72,11 +72,11 @@ func TestDeepestObjects(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := r.Append(nil, &node{Next: ovo.NullStored(&n)}); !errors.Is(err, ovo.ErrDepth) {
-		t.Errorf("one more: %v", err)
+		t.Errorf("one level beyond the limit: %v", err)
 	}
 }
 
-// Work is linear in the size of what a peer sends, also where it sends nonsense.
+// Input with 50,000 unknown keys is accepted. Decoding should take linear time.
 func TestManyUnknownKeys(t *testing.T) {
 	t.Parallel()
 	r := newRegistry(t)

@@ -6,32 +6,32 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pyjson"
 )
 
-// Data is the data of an object on their way to an older version, as [Rewrites] sees them: wire names and primitive
-// values. It is only valid during the call.
+// Data gives a [Rewrites] function access to an object's data during conversion, by wire name and as primitive values.
+// It is valid only during the call.
 type Data struct {
 	e  *encoder
 	c  *Class
 	st slot
 	to conversion
 
-	dropped  uint64 // fields that are gone, or have another name or value now
+	dropped  uint64 // fields that were removed, renamed or overwritten
 	children []childConversion
 	renamed  renamings
 	extra    []extraValue
 }
 
-// extraValue is a value that a Rewrites put there.
+// extraValue is a value set by a Rewrites function.
 type extraValue struct {
 	name  string
 	value any
 }
 
 func (d *Data) isSet(f *field) bool {
-	return f.always || *as[state](d.st.plus(f.state))&stateSet != 0
+	return f.alwaysSet || *as[state](d.st.plus(f.state))&stateSet != 0
 }
 
-// find returns the field that is present under a name now, or the index of an extra value; both negative if there is
-// neither.
+// find returns the index of the field or extra value that currently has the given name. The other index is negative;
+// both are if there is no match.
 func (d *Data) find(name string) (field, extra int) {
 	if i := slices.IndexFunc(d.extra, func(x extraValue) bool { return x.name == name }); i >= 0 {
 		return -1, i
@@ -48,7 +48,7 @@ func (d *Data) find(name string) (field, extra int) {
 	return i, -1
 }
 
-// Get returns the primitive of the value under a wire name; ok is false when the data have none.
+// Get returns the primitive value with the given wire name. ok is false if there is none.
 func (d *Data) Get(name string) (v any, ok bool, err error) {
 	i, x := d.find(name)
 	switch {
@@ -58,20 +58,20 @@ func (d *Data) Get(name string) (v any, ok bool, err error) {
 		return nil, false, nil
 	}
 	e := encoder{reg: d.e.reg, depth: d.e.depth}
-	if err := d.field(&e, &d.c.fields[i]); err != nil {
+	if err := d.writeField(&e, &d.c.fields[i]); err != nil {
 		return nil, false, err
 	}
-	v, err = newDecoder(d.e.reg, e.b).value()
+	v, err = newDecoder(d.e.reg, e.b).readValue()
 	return v, err == nil, err
 }
 
-// Set puts a value of the value model under a wire name, which need not be that of a field.
+// Set stores v, a value model value, under a wire name. The name need not belong to a field.
 func (d *Data) Set(name string, v any) {
 	d.Delete(name)
 	d.extra = append(d.extra, extraValue{name, v})
 }
 
-// Delete takes the value under a wire name away, if there is one.
+// Delete removes the value with the given wire name, if any.
 func (d *Data) Delete(name string) {
 	i, x := d.find(name)
 	if x >= 0 {
@@ -83,7 +83,7 @@ func (d *Data) Delete(name string) {
 	}
 }
 
-// rename moves a value to another name, replacing what is there.
+// rename moves a value to another name, replacing any existing value.
 func (d *Data) rename(from, to string) {
 	i, x := d.find(from)
 	switch {
@@ -98,7 +98,7 @@ func (d *Data) rename(from, to string) {
 	}
 }
 
-// undo applies a rule of the history.
+// undo reverts one change of the history.
 func (d *Data) undo(r *rule) error {
 	switch r.kind {
 	case addsFields:
@@ -108,15 +108,15 @@ func (d *Data) undo(r *rule) error {
 	case renamesField:
 		d.rename(r.to, r.name)
 	case addsValues:
-		return d.refuse(r)
+		return d.checkValueSupported(r)
 	case rewritesData:
 		return r.fn(d)
 	}
 	return nil
 }
 
-// refuse fails if a field has a value that the target version does not know.
-func (d *Data) refuse(r *rule) error {
+// checkValueSupported returns an error if a field holds an enum value that the target version lacks.
+func (d *Data) checkValueSupported(r *rule) error {
 	i, x := d.find(r.name)
 	var v any
 	switch {
@@ -133,9 +133,9 @@ func (d *Data) refuse(r *rule) error {
 	return nil
 }
 
-// surviving returns the fields that are written under their own name.
-func (d *Data) surviving() uint64 {
-	mask := d.c.present(d.st) &^ d.dropped
+// survivingFields returns the fields that are written under their own name.
+func (d *Data) survivingFields() uint64 {
+	mask := d.c.setFields(d.st) &^ d.dropped
 	for _, r := range d.renamed {
 		mask &^= 1 << r.field
 	}
@@ -147,8 +147,8 @@ func (d *Data) surviving() uint64 {
 	return mask
 }
 
-// checkDropped converts the objects in fields that a rule has dropped. Nested objects are converted before the rules
-// run, so what they refuse is refused.
+// checkDropped reports conversion errors of nested objects in dropped fields. Nested objects are converted before the
+// rules run, so their errors apply even if the field is dropped.
 func (d *Data) checkDropped() error {
 	for _, c := range d.children {
 		renamed := slices.ContainsFunc(d.renamed, func(r renaming) bool { return r.field == c.field })
@@ -161,8 +161,8 @@ func (d *Data) checkDropped() error {
 	return nil
 }
 
-// refused returns the error of a rule, or that of a nested object, which comes first.
-func (d *Data) refused(err error) error {
+// firstError returns the first conversion error of a nested object, which takes precedence, or else err.
+func (d *Data) firstError(err error) error {
 	for _, c := range d.children {
 		if first := d.checkPart(c); first != nil {
 			return first
@@ -171,10 +171,10 @@ func (d *Data) refused(err error) error {
 	return err
 }
 
-// checkPart converts nested objects for their errors only.
+// checkPart converts the nested objects of one field, discards the output and returns any error.
 func (d *Data) checkPart(c childConversion) error {
 	unwanted := encoder{reg: d.e.reg}
-	return d.field(&unwanted, &d.c.fields[c.field])
+	return d.writeField(&unwanted, &d.c.fields[c.field])
 }
 
 // write writes the members: fields in their order, then renamed ones and extra values, as they would come in a Python
@@ -194,20 +194,20 @@ func (d *Data) write() error {
 			continue
 		}
 		key(f.key)
-		if err := d.field(e, f); err != nil {
+		if err := d.writeField(e, f); err != nil {
 			return err
 		}
 	}
 	for _, r := range d.renamed {
 		key(quoteKey(r.name))
-		if err := d.field(e, &d.c.fields[r.field]); err != nil {
+		if err := d.writeField(e, &d.c.fields[r.field]); err != nil {
 			return err
 		}
 	}
 	for _, x := range d.extra {
 		key(quoteKey(x.name))
-		if err := e.value(x.value); err != nil {
-			return within("."+x.name, err)
+		if err := e.writeValue(x.value); err != nil {
+			return withPath("."+x.name, err)
 		}
 	}
 	return nil

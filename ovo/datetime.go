@@ -10,14 +10,14 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
-// dateTimeType is DateTime, the type of DateTimeField. It takes times and ISO 8601 text. An aware field gives UTC to
-// a time without a zone and keeps any other zone; a naive one drops the zone and keeps the clock reading. The wire
-// has whole seconds.
+// dateTimeType is DateTime, the type of DateTimeField. It accepts times and ISO 8601 strings. A zone-aware field treats
+// a time without a zone as UTC and keeps any other zone. A naive field drops the zone and keeps the clock reading.
+// Times are sent with whole seconds.
 type dateTimeType struct{ naive bool }
 
 func (dateTimeType) Name() string { return "DateTime" }
 
-func (t dateTimeType) coerce(at place, v any) (any, error) {
+func (t dateTimeType) coerce(at location, v any) (any, error) {
 	var ts time.Time
 	switch v := v.(type) {
 	case time.Time:
@@ -39,11 +39,11 @@ func (t dateTimeType) coerce(at place, v any) (any, error) {
 	return ts, nil
 }
 
-func (dateTimeType) toPrimitive(_ place, v any) (any, error) {
+func (dateTimeType) toPrimitive(_ location, v any) (any, error) {
 	return formatTime(v.(time.Time))
 }
 
-func (t dateTimeType) fromPrimitive(at place, v any) (any, error) {
+func (t dateTimeType) fromPrimitive(at location, v any) (any, error) {
 	s, ok := v.(string)
 	if !ok {
 		return nil, &ValueError{"expected string or bytes-like object, got '" + pyTypeName(v) + "'"}
@@ -51,7 +51,7 @@ func (t dateTimeType) fromPrimitive(at place, v any) (any, error) {
 	return t.coerce(at, s)
 }
 
-func (dateTimeType) stringify(_ place, v any) (string, error) {
+func (dateTimeType) stringify(_ location, v any) (string, error) {
 	return formatTime(v.(time.Time))
 }
 
@@ -60,14 +60,13 @@ func formatTime(t time.Time) (string, error) {
 	return string(b), err
 }
 
-// appendTime writes t as it stands on the wire: whole seconds, then Z for UTC and for a time without a zone,
-// otherwise the offset. A zone that is named by an offset keeps its spelling, so that +00:00 stays +00:00. Python
-// writes the name of any zone, which no reader understands unless it is an offset. A year that Python does not have
-// is a *ValueError.
+// appendTime appends t in wire format: whole seconds, followed by Z for UTC and naive times, or else the offset. A zone
+// named by its offset keeps that spelling, so +00:00 stays +00:00. Python writes the zone's name instead, which can be
+// parsed only if it is an offset. A year outside Python's range returns a *ValueError.
 func appendTime(b []byte, t time.Time) ([]byte, error) {
 	name, offset := t.Zone()
 	if offset%60 != 0 {
-		t, name, offset = t.UTC(), "UTC", 0 // local mean time: the text has no place for seconds
+		t, name, offset = t.UTC(), "UTC", 0 // the format cannot express an offset with seconds, such as local mean time
 	}
 	if y := t.Year(); y < 1 || y > 9999 {
 		return b, &ValueError{"year " + strconv.Itoa(y) + " is out of range"}
@@ -91,14 +90,14 @@ var isoTime = regexp.MustCompile(`^([0-9]{4})` +
 	`(?:[ T]([0-9]{2})(?::?([0-9]{2}))?(?::?([0-9]{1,2})(?:[.,]([0-9]+))?)?` +
 	`(Z|([-+])([0-9]{2}):?([0-9]{2})?)?)?)?)?\n?$`)
 
-// parseTime reads ISO 8601 text the way Python's iso8601 library does, leniently in its punctuation.
+// parseTime parses an ISO 8601 string as leniently as Python's iso8601 library.
 func parseTime(text string) (time.Time, error) {
 	m := isoTime.FindStringSubmatch(text)
-	if m == nil || m[3] != "" && m[4]+m[5] == "" { // YYYYMM is refused, it could be YYMMDD
+	if m == nil || m[3] != "" && m[4]+m[5] == "" { // YYYYMM is rejected because it could be YYMMDD
 		return time.Time{}, &ValueError{"Unable to parse date string " + pytext.Repr(text)}
 	}
-	year, month, day := number(m[1], 0), number(m[2]+m[3], 1), number(m[4]+m[5], 1)
-	hour, minute, second := number(m[6], 0), number(m[7], 0), number(m[8], 0)
+	year, month, day := atoiOr(m[1], 0), atoiOr(m[2]+m[3], 1), atoiOr(m[4]+m[5], 1)
+	hour, minute, second := atoiOr(m[6], 0), atoiOr(m[7], 0), atoiOr(m[8], 0)
 	zone, err := parseZone(m[10], m[11], m[12], m[13])
 	if err != nil {
 		return time.Time{}, err
@@ -113,8 +112,8 @@ func parseTime(text string) (time.Time, error) {
 	return t, nil
 }
 
-// number returns the value of digits that the grammar has checked, def if there are none.
-func number(digits string, def int) int {
+// atoiOr converts already validated digits to an int. It returns def for an empty string.
+func atoiOr(digits string, def int) int {
 	if digits == "" {
 		return def
 	}
@@ -122,20 +121,20 @@ func number(digits string, def int) int {
 	return n
 }
 
-// microseconds cuts a fraction after its sixth digit.
+// microseconds converts the digits of a fraction to microseconds, truncating the rest.
 func microseconds(fraction string) int {
-	return number((fraction + strings.Repeat("0", 6))[:6], 0)
+	return atoiOr((fraction + strings.Repeat("0", 6))[:6], 0)
 }
 
 func parseZone(zone, sign, hours, minutes string) (*time.Location, error) {
 	if zone == "" || zone == "Z" {
 		return time.UTC, nil
 	}
-	offset := number(hours, 0)*3600 + number(minutes, 0)*60
+	offset := atoiOr(hours, 0)*3600 + atoiOr(minutes, 0)*60
 	if offset >= 24*3600 {
 		return nil, &ValueError{"offset of 24 hours or more in time zone " + pytext.Repr(zone)}
 	}
-	name := fmt.Sprintf("%s%02d:%02d", sign, number(hours, 0), number(minutes, 0))
+	name := fmt.Sprintf("%s%02d:%02d", sign, atoiOr(hours, 0), atoiOr(minutes, 0))
 	if sign == "-" {
 		offset = -offset
 	}

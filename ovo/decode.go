@@ -10,25 +10,25 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
-// Decode reads the primitive of an object of any registered class in the registry's namespace. Everything that Python
-// would refuse is refused, with the path to it in a [*FieldError]; so are a duplicate key, which Python does not
-// notice, and nesting beyond 200 levels ([ErrDepth]). The object keeps no reference to data.
+// Decode decodes the primitive of any registered class in the registry's namespace. It rejects all input that Python
+// rejects, and reports the location in a [*FieldError]. Unlike Python, it also rejects duplicate keys and nesting
+// deeper than 200 levels ([ErrDepth]). The returned object does not reference data.
 func (r *Registry) Decode(data []byte) (Object, error) {
 	d := newDecoder(r, data)
-	c, o, err := d.object(nil)
+	c, o, err := d.readObject(nil)
 	if err == nil {
 		err = d.r.End()
 	}
 	if err != nil {
-		return nil, rooted(c, err)
+		return nil, withClassName(c, err)
 	}
 	return c.object(o), nil
 }
 
-// rooted starts the path of an error with the class name of the outermost object.
-func rooted(c *Class, err error) error {
+// withClassName prepends the outermost object's class name to the path of a *FieldError.
+func withClassName(c *Class, err error) error {
 	if f, ok := err.(*FieldError); ok && c != nil { //nolint:errorlint // only the outermost layer is ours
-		return within(c.name, f)
+		return withPath(c.name, f)
 	}
 	return err
 }
@@ -43,12 +43,12 @@ func Decode[X any, P interface {
 		return nil, err
 	}
 	d := newDecoder(r, data)
-	o, err := d.objectOf(c)
+	o, err := d.readObjectOf(c)
 	if err == nil {
 		err = d.r.End()
 	}
 	if err != nil {
-		return nil, rooted(c, err)
+		return nil, withClassName(c, err)
 	}
 	return as[X](o), nil
 }
@@ -66,9 +66,9 @@ func DecodeList[X any, P interface {
 	list := []P{}
 	more, err := d.r.BeginArray()
 	for ; more && err == nil; more, err = d.r.NextElement() {
-		o, err := d.objectOf(c)
+		o, err := d.readObjectOf(c)
 		if err != nil {
-			return nil, within(index(len(list)), err)
+			return nil, withPath(indexPath(len(list)), err)
 		}
 		list = append(list, as[X](o))
 	}
@@ -83,13 +83,13 @@ func DecodeList[X any, P interface {
 
 // decoder reads one document.
 type decoder struct {
-	r      pyjson.Reader
-	reg    *Registry
-	keys   *spaceKeys // of the namespace being read
-	space  Namespace
-	serial *entities // nil where objects are read as they are
-	buf    [64]byte
-	shared [128]string
+	r        pyjson.Reader
+	reg      *Registry
+	keys     *envelopeKeys // envelope keys of the current namespace
+	space    Namespace
+	serial   *serializerState // non-nil when decoding for a Serializer
+	buf      [64]byte
+	interned [128]string
 }
 
 func newDecoder(r *Registry, data []byte) *decoder {
@@ -98,41 +98,41 @@ func newDecoder(r *Registry, data []byte) *decoder {
 	return d
 }
 
-// text reads a string; the result is valid until the next read. What is no string answers errSlow.
-func (d *decoder) text() ([]byte, error) {
+// readText reads a string, which is valid until the next read. It returns errSlow for any other kind of value.
+func (d *decoder) readText() ([]byte, error) {
 	if d.r.Peek() != pyjson.String {
 		return nil, errSlow
 	}
 	return d.r.ReadText(d.buf[:0])
 }
 
-// key reads the key of a member.
-func (d *decoder) key() (string, error) {
+// readKey reads the key of a member.
+func (d *decoder) readKey() (string, error) {
 	key, err := d.r.ReadKeyText(d.buf[:0])
 	if err != nil {
 		return "", err
 	}
-	return d.share(key), nil
+	return d.intern(key), nil
 }
 
-// share returns text as a string and gives the same string again while it is remembered: reports repeat vendor ids,
-// host names and keys thousands of times. Nothing refers to the document, which may be large.
-func (d *decoder) share(text []byte) string {
-	if len(text) > longestShared {
+// intern returns text as a string and reuses recent strings, because reports repeat vendor ids, host names and keys
+// thousands of times. The result never references the document, which may be large.
+func (d *decoder) intern(text []byte) string {
+	if len(text) > maxInternedLen {
 		return string(text)
 	}
-	s := &d.shared[shareHash(text)%uint64(len(d.shared))]
+	s := &d.interned[internHash(text)%uint64(len(d.interned))]
 	if *s != string(text) {
 		*s = string(text)
 	}
 	return *s
 }
 
-// longestShared is the size of the longest strings that are worth remembering; a UUID is one.
-const longestShared = 40
+// maxInternedLen is the length of the longest interned string. It is large enough for a UUID.
+const maxInternedLen = 40
 
-// shareHash spreads texts over the table; both ends of a text usually tell it from others.
-func shareHash(text []byte) uint64 {
+// internHash hashes the length and both ends of text, which usually suffice to distinguish strings.
+func internHash(text []byte) uint64 {
 	h := uint64(len(text))
 	if len(text) < 8 {
 		for _, c := range text {
@@ -144,8 +144,8 @@ func shareHash(text []byte) uint64 {
 	return h * 0x9e3779b97f4a7c15 >> 32
 }
 
-// slow goes back to where a container started if one of its elements has no short way.
-func (d *decoder) slow(saved pyjson.Reader, err error) error {
+// rewindIfSlow rewinds to the start of a container and returns errSlow if one of its elements has no fast path.
+func (d *decoder) rewindIfSlow(saved pyjson.Reader, err error) error {
 	if f, ok := err.(*FieldError); ok && f.Err == errSlow { //nolint:errorlint // made by the caller
 		d.r = saved
 		return errSlow
@@ -153,30 +153,30 @@ func (d *decoder) slow(saved pyjson.Reader, err error) error {
 	return err
 }
 
-// value reads the next value into the value model.
-func (d *decoder) value() (any, error) {
+// readValue reads the next value into the value model.
+func (d *decoder) readValue() (any, error) {
 	switch d.r.Peek() {
 	case pyjson.Null:
 		return nil, d.r.ReadNull()
 	case pyjson.Bool:
 		return d.r.ReadBool()
 	case pyjson.Number:
-		return d.number()
+		return d.readNumber()
 	case pyjson.String:
-		text, err := d.text()
+		text, err := d.readText()
 		if err != nil {
 			return nil, err
 		}
-		return d.share(text), nil
+		return d.intern(text), nil
 	case pyjson.Array:
-		return d.list(d.value)
+		return d.readList(d.readValue)
 	case pyjson.Object:
-		return d.dict(d.value)
+		return d.readDict(d.readValue)
 	}
-	return nil, d.r.Skip() // tells what is wrong
+	return nil, d.r.Skip() // Skip reports the syntax error
 }
 
-func (d *decoder) number() (any, error) {
+func (d *decoder) readNumber() (any, error) {
 	text, integer, err := d.r.ReadNumber()
 	if err != nil {
 		return nil, err
@@ -194,14 +194,14 @@ func (d *decoder) number() (any, error) {
 	return i, nil
 }
 
-// list reads an array with read for its elements.
-func (d *decoder) list(read func() (any, error)) (any, error) {
+// readList reads an array, calling read for each element.
+func (d *decoder) readList(read func() (any, error)) (any, error) {
 	list := []any{}
 	more, err := d.r.BeginArray()
 	for ; more && err == nil; more, err = d.r.NextElement() {
 		v, err := read()
 		if err != nil {
-			return nil, within(index(len(list)), err)
+			return nil, withPath(indexPath(len(list)), err)
 		}
 		list = append(list, v)
 	}
@@ -211,12 +211,12 @@ func (d *decoder) list(read func() (any, error)) (any, error) {
 	return list, nil
 }
 
-// dict reads an object as a dict with read for its values.
-func (d *decoder) dict(read func() (any, error)) (any, error) {
+// readDict reads a JSON object as a dict, calling read for each value.
+func (d *decoder) readDict(read func() (any, error)) (any, error) {
 	dict := &Dict{}
 	more, err := d.r.BeginObject()
 	for ; more && err == nil; more, err = d.r.NextMember() {
-		key, err := d.key()
+		key, err := d.readKey()
 		if err != nil {
 			return nil, err
 		}
@@ -225,7 +225,7 @@ func (d *decoder) dict(read func() (any, error)) (any, error) {
 		}
 		v, err := read()
 		if err != nil {
-			return nil, within("["+key+"]", err)
+			return nil, withPath("["+key+"]", err)
 		}
 		if err := dict.Set(key, v); err != nil {
 			return nil, err

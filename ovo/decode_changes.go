@@ -4,11 +4,11 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pyjson"
 )
 
-// changes reads the names of changed fields; the opening bracket has been read. The text is remembered, because a
-// Python process writes the same names in the same order every time.
-func (d *decoder) changes(c *Class, st slot) error {
+// readChanges reads the list of changed fields after its opening bracket. It caches the text, because a Python process
+// writes the same names in the same order every time.
+func (d *decoder) readChanges(c *Class, st slot) error {
 	if last := c.text.read.Load(); last != nil && d.r.Accept(last.text) {
-		c.mark(st, last.mask)
+		c.markChanged(st, last.mask)
 		return nil
 	}
 	if err := d.r.Descend(1); err != nil {
@@ -20,25 +20,25 @@ func (d *decoder) changes(c *Class, st slot) error {
 		d.r.Ascend(1)
 		more = false
 	}
-	mask, err := d.fieldNames(c, nil, more)
+	mask, err := d.readFieldNames(c, nil, more)
 	if err != nil {
 		return err
 	}
 	if text := d.r.Slice(start, d.r.Offset()); len(text) <= maxChangesText {
 		c.text.read.Store(&changesText{text: string(text), mask: mask})
 	}
-	c.mark(st, mask)
+	c.markChanged(st, mask)
 	return nil
 }
 
-// maxChangesText is the size of the largest list of changed names that is remembered.
+// maxChangesText is the size in bytes of the largest changes list that is cached.
 const maxChangesText = 4096
 
-// lateChanges reads the names of changed fields where the opening bracket has not been read.
-func (d *decoder) lateChanges(c *Class, st slot, renamed renamings) error {
+// readDeferredChanges reads the list of changed fields, including its opening bracket.
+func (d *decoder) readDeferredChanges(c *Class, st slot, renamed renamings) error {
 	switch d.r.Peek() {
 	case pyjson.String, pyjson.Object:
-		return d.r.Skip() // iterable in Python, to no names of fields
+		return d.r.Skip() // Python iterates over these without error; treat them as no changes
 	case pyjson.Array:
 	default:
 		return &TypeError{"the changes of an object are a list of names"}
@@ -47,16 +47,16 @@ func (d *decoder) lateChanges(c *Class, st slot, renamed renamings) error {
 	if err != nil {
 		return err
 	}
-	mask, err := d.fieldNames(c, renamed, more)
+	mask, err := d.readFieldNames(c, renamed, more)
 	if err != nil {
 		return err
 	}
-	c.mark(st, mask)
+	c.markChanged(st, mask)
 	return nil
 }
 
-// fieldNames reads names of fields and returns their set. Other names and other values are passed over.
-func (d *decoder) fieldNames(c *Class, renamed renamings, more bool) (mask uint64, err error) {
+// readFieldNames reads a list of field names and returns their mask. It skips unknown names and non-strings.
+func (d *decoder) readFieldNames(c *Class, renamed renamings, more bool) (mask uint64, err error) {
 	for ; more && err == nil; more, err = d.r.NextElement() {
 		if d.r.Peek() != pyjson.String {
 			if err := d.r.Skip(); err != nil {
@@ -68,15 +68,15 @@ func (d *decoder) fieldNames(c *Class, renamed renamings, more bool) (mask uint6
 		if err != nil {
 			return 0, err
 		}
-		if i, ok := renamed.field(c, string(name)); ok {
+		if i, ok := renamed.fieldIndex(c, string(name)); ok {
 			mask |= 1 << i
 		}
 	}
 	return mask, err
 }
 
-// mark marks a set of fields changed.
-func (c *Class) mark(st slot, mask uint64) {
+// markChanged sets the changed flag of the fields in mask.
+func (c *Class) markChanged(st slot, mask uint64) {
 	for i := range c.fields {
 		if mask&(1<<i) != 0 {
 			*as[state](st.plus(c.fields[i].state)) |= stateChanged

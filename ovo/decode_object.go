@@ -4,39 +4,38 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pyjson"
 )
 
-// objectOf reads an object that must be of class want, and of its Go type.
-func (d *decoder) objectOf(want *Class) (slot, error) {
-	c, o, err := d.object(want)
+// readObjectOf reads an object that must have the class name and Go type of want.
+func (d *decoder) readObjectOf(want *Class) (slot, error) {
+	c, o, err := d.readObject(want)
 	if err == nil && c != want && (c.name != want.name || c.goType != want.goType) {
 		err = &ValueError{"An object of type " + want.name + " is required, not a " + c.name + " " + c.version}
 	}
 	return o, err
 }
 
-// nested reads an object and returns its class, also with an error if it was found, and where the object is. If a
-// class is expected and the text goes on as that class's text does, the keys of the envelope are not looked at one by
-// one; the result is the same.
-func (d *decoder) nested(want *Class) (*Class, slot, error) {
+// readPrimitive reads an object and returns its class and address. The class is returned even on error, if known. As a
+// fast path, it matches the expected class's whole envelope prefix at once.
+func (d *decoder) readPrimitive(want *Class) (*Class, slot, error) {
 	if want == nil || want.keys.name != d.keys.name || !d.r.Accept(want.text.envelope) {
-		return d.envelope()
+		return d.readEnvelope()
 	}
 	if err := d.r.Descend(2); err != nil {
 		return want, slot{}, err
 	}
 	o := want.create()
-	want.stamp(o, want.version)
+	want.setReceived(o, want.version)
 	st := want.storage(o)
 	more := !d.r.Accept("}")
 	if !more {
 		d.r.Ascend(1)
 	}
-	if err := d.fields(want, st, nil, more); err != nil {
+	if err := d.readFields(want, st, nil, more); err != nil {
 		return want, slot{}, err
 	}
 	e := envelope{got: gotName | gotNamespace | gotVersion | gotData, class: want, o: o}
 	if d.r.Accept(d.keys.changesOpen) {
 		e.got |= gotChanges
-		if err := d.changes(want, st); err != nil {
+		if err := d.readChanges(want, st); err != nil {
 			return want, slot{}, err
 		}
 	}
@@ -45,25 +44,25 @@ func (d *decoder) nested(want *Class) (*Class, slot, error) {
 		return want, o, nil
 	}
 	more, err := d.r.NextMember()
-	return d.members(&e, more, err)
+	return d.readMembers(&e, more, err)
 }
 
-// stamp notes the version and the class that an object was read with.
-func (c *Class) stamp(o slot, version string) {
+// setReceived records the version and class with which an object was decoded.
+func (c *Class) setReceived(o slot, version string) {
 	b := c.baseAt(o)
 	b.received, b.class = version, c
 }
 
-// envelope is what is known of an object while its keys are read one by one.
+// envelope holds the decoding state of an object whose keys are read one at a time.
 type envelope struct {
 	got                      uint8
 	name, namespace, version string
-	data, changes            pyjson.Reader // where they are, if they are still to be read
-	late                     bool          // changes is such a place
+	data, changes            pyjson.Reader // positions of members whose decoding is deferred
+	late                     bool          // the changes member is deferred
 	class                    *Class
-	renamed                  renamings // at the version of the object
+	renamed                  renamings // field names at the object's version
 	o                        slot
-	others                   names // unknown keys
+	others                   keySet // unknown keys
 }
 
 const (
@@ -76,8 +75,8 @@ const (
 	gotClass = gotName | gotNamespace | gotVersion
 )
 
-// envelope reads an object whose keys may come in any order and spacing.
-func (d *decoder) envelope() (*Class, slot, error) {
+// readEnvelope reads an object whose keys may come in any order and spacing.
+func (d *decoder) readEnvelope() (*Class, slot, error) {
 	if d.r.Peek() != pyjson.Object {
 		if err := d.r.Skip(); err != nil {
 			return nil, slot{}, err
@@ -85,18 +84,18 @@ func (d *decoder) envelope() (*Class, slot, error) {
 		return nil, slot{}, &TypeError{"a primitive of an object is required"}
 	}
 	more, err := d.r.BeginObject()
-	return d.members(&envelope{}, more, err)
+	return d.readMembers(&envelope{}, more, err)
 }
 
-// members reads the remaining members of an envelope and then what had to wait for the class.
-func (d *decoder) members(e *envelope, more bool, err error) (*Class, slot, error) {
+// readMembers reads the remaining members of an envelope and then decodes the deferred ones.
+func (d *decoder) readMembers(e *envelope, more bool, err error) (*Class, slot, error) {
 	for ; more && err == nil; more, err = d.r.NextMember() {
-		if err := d.member(e); err != nil {
+		if err := d.readMember(e); err != nil {
 			return e.class, slot{}, err
 		}
 	}
 	if err == nil {
-		err = d.settle(e)
+		err = d.finishEnvelope(e)
 	}
 	if err != nil {
 		return e.class, slot{}, err
@@ -104,22 +103,22 @@ func (d *decoder) members(e *envelope, more bool, err error) (*Class, slot, erro
 	return e.class, e.o, nil
 }
 
-func (d *decoder) member(e *envelope) error {
-	key, err := d.key()
+func (d *decoder) readMember(e *envelope) error {
+	key, err := d.readKey()
 	if err != nil {
 		return err
 	}
 	var bit uint8
 	switch key {
 	case d.keys.name:
-		bit, err = gotName, d.label(&e.name)
+		bit, err = gotName, d.readEnvelopeString(&e.name)
 	case d.keys.namespace:
-		bit, err = gotNamespace, d.label(&e.namespace)
+		bit, err = gotNamespace, d.readEnvelopeString(&e.namespace)
 	case d.keys.version:
-		bit, err = gotVersion, d.label(&e.version)
+		bit, err = gotVersion, d.readEnvelopeString(&e.version)
 	case d.keys.data:
 		if bit = gotData; e.got&bit == 0 {
-			err = d.data(e)
+			err = d.readOrDeferData(e)
 		}
 	case d.keys.changes:
 		bit, e.changes, e.late = gotChanges, d.r, true
@@ -137,8 +136,8 @@ func (d *decoder) member(e *envelope) error {
 	return err
 }
 
-// label reads a text of the envelope.
-func (d *decoder) label(to *string) error {
+// readEnvelopeString reads the name, namespace or version of an envelope.
+func (d *decoder) readEnvelopeString(to *string) error {
 	if d.r.Peek() != pyjson.String {
 		if err := d.r.Skip(); err != nil {
 			return err
@@ -146,24 +145,24 @@ func (d *decoder) label(to *string) error {
 		return &TypeError{"name, namespace and version of an object are text"}
 	}
 	text, err := d.r.ReadText(d.buf[:0])
-	*to = d.share(text)
+	*to = d.intern(text)
 	return err
 }
 
-// data reads the data if the class is known by now, and otherwise remembers where they are.
-func (d *decoder) data(e *envelope) error {
+// readOrDeferData reads the data member if the class is already known, and otherwise saves its position.
+func (d *decoder) readOrDeferData(e *envelope) error {
 	if e.got&gotClass != gotClass {
 		e.data = d.r
 		return d.r.Skip()
 	}
-	if err := d.resolve(e); err != nil {
+	if err := d.resolveClass(e); err != nil {
 		return err
 	}
-	return d.body(e)
+	return d.readData(e)
 }
 
-// resolve finds the class and makes the object.
-func (d *decoder) resolve(e *envelope) (err error) {
+// resolveClass looks up the class and allocates the object.
+func (d *decoder) resolveClass(e *envelope) (err error) {
 	if e.namespace != d.space.Project {
 		return &UnsupportedObjectError{Object: e.namespace + "." + e.name}
 	}
@@ -172,12 +171,12 @@ func (d *decoder) resolve(e *envelope) (err error) {
 	}
 	e.renamed = e.class.renamedAt(e.version)
 	e.o = e.class.create()
-	e.class.stamp(e.o, e.version)
+	e.class.setReceived(e.o, e.version)
 	return nil
 }
 
-// body reads the data of an object whose class is known.
-func (d *decoder) body(e *envelope) error {
+// readData reads the data of an object whose class is known.
+func (d *decoder) readData(e *envelope) error {
 	if d.r.Peek() != pyjson.Object {
 		if err := d.r.Skip(); err != nil {
 			return err
@@ -188,11 +187,11 @@ func (d *decoder) body(e *envelope) error {
 	if err != nil {
 		return err
 	}
-	return d.fields(e.class, e.class.storage(e.o), e.renamed, more)
+	return d.readFields(e.class, e.class.storage(e.o), e.renamed, more)
 }
 
-// settle checks that the envelope is complete, in Python's order, and reads what came too early.
-func (d *decoder) settle(e *envelope) error {
+// finishEnvelope checks for missing keys in the same order as Python and decodes the deferred members.
+func (d *decoder) finishEnvelope(e *envelope) error {
 	for _, need := range [...]struct {
 		bit uint8
 		key string
@@ -204,7 +203,7 @@ func (d *decoder) settle(e *envelope) error {
 	end := d.r
 	early := e.class == nil
 	if early {
-		if err := d.resolve(e); err != nil {
+		if err := d.resolveClass(e); err != nil {
 			return err
 		}
 	}
@@ -213,13 +212,13 @@ func (d *decoder) settle(e *envelope) error {
 	}
 	if early {
 		d.r = e.data
-		if err := d.body(e); err != nil {
+		if err := d.readData(e); err != nil {
 			return err
 		}
 	}
 	if e.late {
 		d.r = e.changes
-		if err := d.lateChanges(e.class, e.class.storage(e.o), e.renamed); err != nil {
+		if err := d.readDeferredChanges(e.class, e.class.storage(e.o), e.renamed); err != nil {
 			return err
 		}
 	}
@@ -227,10 +226,10 @@ func (d *decoder) settle(e *envelope) error {
 	return nil
 }
 
-// fields reads the members of the data of an object of class c into st; more says whether there is one. Renamed are the
-// fields that have another name in the data. Unknown names are skipped. If several values are bad, the error is that of
-// the first field in the order of the class.
-func (d *decoder) fields(c *Class, st slot, renamed renamings, more bool) (err error) {
+// readFields reads the data members of an object of class c into st. more indicates whether a member follows, and
+// renamed holds the fields that have a different name in the data. Unknown names are skipped. If several values are
+// invalid, the error refers to the first in class order.
+func (d *decoder) readFields(c *Class, st slot, renamed renamings, more bool) (err error) {
 	keys, space := d.keys, d.space
 	d.keys, d.space = c.keys, c.namespace
 	defer func() { d.keys, d.space = keys, space }()
@@ -239,10 +238,10 @@ func (d *decoder) fields(c *Class, st slot, renamed renamings, more bool) (err e
 		next   int
 		bad    error
 		badAt  = len(c.fields)
-		others names
+		others keySet
 	)
 	for ; more && err == nil; more, err = d.nextMember() {
-		i, name, err := d.fieldKey(c, renamed, &next)
+		i, name, err := d.readFieldKey(c, renamed, &next)
 		if err != nil {
 			return err
 		}
@@ -260,7 +259,7 @@ func (d *decoder) fields(c *Class, st slot, renamed renamings, more bool) (err e
 		}
 		seen |= 1 << i
 		saved := d.r
-		if err := d.field(c, &c.fields[i], st); err != nil {
+		if err := d.readField(c, &c.fields[i], st); err != nil {
 			if d.r = saved; d.r.Skip() != nil {
 				return err
 			}
@@ -275,22 +274,22 @@ func (d *decoder) fields(c *Class, st slot, renamed renamings, more bool) (err e
 	return err
 }
 
-// names are the keys of a dict that have been seen.
-type names map[string]struct{}
+// keySet is the set of keys seen so far in a dict.
+type keySet map[string]struct{}
 
-// add refuses a key that has been seen.
-func (n *names) add(key string) error {
+// add records key and returns an error if it is a duplicate.
+func (n *keySet) add(key string) error {
 	if _, twice := (*n)[key]; twice {
 		return &pyjson.DuplicateKeyError{Key: key}
 	}
 	if *n == nil {
-		*n = names{}
+		*n = keySet{}
 	}
 	(*n)[key] = struct{}{}
 	return nil
 }
 
-// nextMember is NextMember with a short way for Python's separator.
+// nextMember is like Reader.NextMember, with a fast path for Python's separator.
 func (d *decoder) nextMember() (bool, error) {
 	if d.r.Accept(`, "`) {
 		d.r.Rewind(d.r.Offset() - 1)
@@ -299,9 +298,9 @@ func (d *decoder) nextMember() (bool, error) {
 	return d.r.NextMember()
 }
 
-// fieldKey reads a key of the data: the number of the field, or -1 and the unknown name. Next is the field after the
-// last one: fields mostly come in the order of the class.
-func (d *decoder) fieldKey(c *Class, renamed renamings, next *int) (int, string, error) {
+// readFieldKey reads a data key and returns the field index, or -1 and the unknown name. It starts searching at *next,
+// because fields usually arrive in class order.
+func (d *decoder) readFieldKey(c *Class, renamed renamings, next *int) (int, string, error) {
 	for i := *next; i < len(c.fields) && renamed == nil; i++ {
 		if d.r.Accept(c.fields[i].key) {
 			*next = i + 1
@@ -312,39 +311,39 @@ func (d *decoder) fieldKey(c *Class, renamed renamings, next *int) (int, string,
 	if err != nil {
 		return 0, "", err
 	}
-	if i, ok := renamed.field(c, string(key)); ok {
+	if i, ok := renamed.fieldIndex(c, string(key)); ok {
 		*next = i + 1
 		return i, "", nil
 	}
 	return -1, string(key), nil
 }
 
-// field reads the value of a field and stores it as Python's assignment would, but without marking it changed.
-func (d *decoder) field(c *Class, f *field, st slot) error {
+// readField reads the value of a field and stores it as Python's assignment would, but without marking it changed.
+func (d *decoder) readField(c *Class, f *field, st slot) error {
 	s, to := as[state](st.plus(f.state)), st.plus(f.offset)
 	if d.r.Peek() == pyjson.Null {
 		if !f.nullable {
-			return d.slowField(c, f, s, to)
+			return d.readFieldSlow(c, f, s, to)
 		}
 		*s = stateSet | stateNull
 		return d.r.ReadNull()
 	}
 	err := f.codec.decode(d, to)
 	if err == errSlow { //nolint:errorlint // never wrapped
-		return d.slowField(c, f, s, to)
+		return d.readFieldSlow(c, f, s, to)
 	}
 	if err != nil {
-		return within("."+f.name, err)
+		return withPath("."+f.name, err)
 	}
 	*s = stateSet
 	return nil
 }
 
-// slowField reads a value through the field's type.
-func (d *decoder) slowField(c *Class, f *field, s *state, to slot) error {
-	v, err := d.value()
+// readFieldSlow reads a value through the field's type.
+func (d *decoder) readFieldSlow(c *Class, f *field, s *state, to slot) error {
+	v, err := d.readValue()
 	if err == nil {
-		v, err = f.take(c, v)
+		v, err = f.coercePrimitive(c, v)
 	}
 	switch {
 	case err != nil:
@@ -355,12 +354,12 @@ func (d *decoder) slowField(c *Class, f *field, s *state, to slot) error {
 		err = f.codec.store(to, v)
 		*s = stateSet
 	}
-	return within("."+f.name, err)
+	return withPath("."+f.name, err)
 }
 
-// take turns a value that was read into what is stored.
-func (f *field) take(c *Class, v any) (any, error) {
-	where := place{object: c.name, field: f.name, objects: c.reg}
+// coercePrimitive converts a decoded primitive to the value to store.
+func (f *field) coercePrimitive(c *Class, v any) (any, error) {
+	where := location{object: c.name, field: f.name, objects: c.reg}
 	v, err := f.fromPrimitive(where, v)
 	if err != nil {
 		return nil, err

@@ -6,27 +6,27 @@ import (
 	"slices"
 )
 
-// Deviations from the Python library, by rule. Cases that fall under a rule count as passed when we give the value
-// that the rule states. docs/ovo.md explains them.
+// These are the deliberate deviations from the Python library; docs/ovo.md explains them. An affected case passes if
+// this package produces the documented result.
 //
-//	 1  times with a zone made natively in Python     fieldRun.readable, vectorSpace.readBack
+//	 1  times with a zone made natively in Python     fieldRun.readable, vectorRegistry.readBack
 //	 2  a gap between member versions                 deviationGap
 //	 3  the manifest of an unknown class              deviationUnknownName
 //	 4  no legacy calls                               deviationNoLegacy
 //	 5  only declared methods can be called           deviationUndeclared
 //	 6  a call without a context                      deviationNoContext
 //	 7  results at the versions of the manifest       deviationManifest, deviationListResult
-//	 8  what only Python objects carry                changesRun.deviation, changesRun.withoutExtra, knownChanges
+//	 8  Python-only object attributes                changesRun.deviation, changesRun.withoutExtra, knownChanges
 //	 9  a list object never loses its members         changesRun.deviation
 //	10  exceptions for mistakes that Go does not have unknownException, definitionErrorCase
-//	11  a renamed field keeps its changed mark       deviationRenamed
+//	11  a renamed field keeps its changed flag      deviationRenamed
 //	12  backports of objects that are old enough     deviationOlder
 //	13  old names of renamed fields                  comparer.hasOldNames; no recorded case has one
 //	14  versions that a class never had              comparer.outcome; recorded classes may have had any
 
-// deviationGap: a target between two entries of a list object's member versions takes the earlier entry, where Python
-// fails with a TypeError of its own making.
-func (s *vectorSpace) deviationGap(c any, o Object, got []byte, err error) string {
+// deviationGap checks that a target between two member version entries uses the earlier one. Python raises a TypeError
+// because of a bug.
+func (s *vectorRegistry) deviationGap(c any, o Object, got []byte, err error) string {
 	if err != nil {
 		return err.Error()
 	}
@@ -38,7 +38,7 @@ func (s *vectorSpace) deviationGap(c any, o Object, got []byte, err error) strin
 		}
 		want = p.child
 	}
-	parsed, err := newDecoder(s.Registry, got).value()
+	parsed, err := newDecoder(s.Registry, got).readValue()
 	if err != nil {
 		return err.Error()
 	}
@@ -50,9 +50,9 @@ func (s *vectorSpace) deviationGap(c any, o Object, got []byte, err error) strin
 	return ""
 }
 
-// deviationRenamed: a changed field that an older peer knows under another name is changed under that name. Python
-// drops the mark, so that the peer never saves the value.
-func (s *vectorSpace) deviationRenamed(o Object, target string, primitive any) any {
+// deviationRenamed adds the old names of changed, renamed fields to the expected changes. Python drops the changed
+// flag, so the peer never saves the value.
+func (s *vectorRegistry) deviationRenamed(o Object, target string, primitive any) any {
 	v, err := s.View(o)
 	if err != nil || target == "" {
 		return primitive
@@ -70,16 +70,16 @@ func (s *vectorSpace) deviationRenamed(o Object, target string, primitive any) a
 	return want
 }
 
-// deviationOlder: the backport of an object that is older than asked for is the object.
-func (s *vectorSpace) deviationOlder(object, got []byte, err error) string {
+// deviationOlder checks that backporting an object that is already older than requested leaves it unchanged.
+func (s *vectorRegistry) deviationOlder(object, got []byte, err error) string {
 	if err != nil {
 		return err.Error()
 	}
 	return s.differentText(got, object, false)
 }
 
-// deviationUnknownName: the manifest of an unknown class is an UnsupportedObjectError and leaves the registry as it
-// was; Python raises IndexError then and at every later look-up of the name.
+// deviationUnknownName checks that the manifest of an unknown class is an UnsupportedObjectError. Python raises
+// IndexError, then and on every later lookup of the name.
 func deviationUnknownName(err error) string {
 	if _, ok := errors.AsType[*UnsupportedObjectError](err); !ok {
 		return fmt.Sprintf("want an UnsupportedObjectError, got %v", err)
@@ -87,8 +87,8 @@ func deviationUnknownName(err error) string {
 	return ""
 }
 
-// deviationNoLegacy: a NotImplementedError of the peer comes back as it is. Python tries calls of 2014 then, whose
-// default implementation returns None.
+// deviationNoLegacy checks that the peer's NotImplementedError is returned unchanged. Python falls back to legacy calls
+// from 2014, which return None by default.
 func deviationNoLegacy(err error) string {
 	if got := pythonClass(err); got != "NotImplementedError" {
 		return fmt.Sprintf("want the peer's NotImplementedError, got %v", err)
@@ -96,7 +96,7 @@ func deviationNoLegacy(err error) string {
 	return ""
 }
 
-// deviationUndeclared: only declared methods can be called from afar; Python can call every attribute.
+// deviationUndeclared checks that an undeclared method cannot be called remotely. Python can call any attribute.
 func deviationUndeclared(err error) string {
 	if _, ok := errors.AsType[*AttributeError](err); !ok {
 		return fmt.Sprintf("want an AttributeError, got %v", err)
@@ -104,8 +104,8 @@ func deviationUndeclared(err error) string {
 	return ""
 }
 
-// deviationNoContext: a call without a context is refused as orphaned, for class methods too; Python sends None, or
-// fails on its own argument list.
+// deviationNoContext checks that any call without a context fails as orphaned. For class methods, Python sends None or
+// fails on a missing argument.
 func deviationNoContext(err error) string {
 	if _, ok := errors.AsType[*OrphanedObjectError](err); !ok {
 		return fmt.Sprintf("want an OrphanedObjectError, got %v", err)
@@ -113,8 +113,8 @@ func deviationNoContext(err error) string {
 	return ""
 }
 
-// deviationManifest: objects in the result of a class method are always written at the versions of the caller's
-// manifest, so the caller asks for no backport. Nova converts only when the version of the called class differs.
+// deviationManifest checks that a class method's result already matches the caller's manifest and needs no backport.
+// Nova converts only if the version of the called class differs.
 func deviationManifest(via *recorder) string {
 	if len(via.calls) != 1 {
 		return fmt.Sprintf("%d calls, want one: the answer should be readable", len(via.calls))
@@ -122,9 +122,9 @@ func deviationManifest(via *recorder) string {
 	return ""
 }
 
-// deviationListResult: the same for objects in a plain list.
-func (s *vectorSpace) deviationListResult(got []byte, m Manifest) string {
-	parsed, err := newDecoder(s.Registry, got).value()
+// deviationListResult checks that objects in a plain list also match the manifest.
+func (s *vectorRegistry) deviationListResult(got []byte, m Manifest) string {
+	parsed, err := newDecoder(s.Registry, got).readValue()
 	if err != nil {
 		return err.Error()
 	}

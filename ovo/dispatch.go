@@ -11,18 +11,19 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pyjson"
 )
 
-// Dispatcher runs remotable calls: it is the other end of an [Indirection]. Only declared methods can be reached, and
-// of an object obj_reset_changes, obj_what_changed, obj_get_changes, obj_set_defaults, obj_attr_is_set, obj_load_attr
-// and obj_clone. Errors of the methods come back as they are; so do the [*UndeclaredMethodError] of an unknown method
-// and the [*TypeError] of wrong arguments. A Dispatcher is safe for concurrent use if its functions are.
+// Dispatcher runs remotable calls; it is the server side of an [Indirection]. Callers can reach only declared methods
+// and these built-in instance methods: obj_reset_changes, obj_what_changed, obj_get_changes, obj_set_defaults,
+// obj_attr_is_set, obj_load_attr and obj_clone. Method errors are returned unchanged. An unknown method returns an
+// [*UndeclaredMethodError], and wrong arguments return a [*TypeError]. A Dispatcher is safe for concurrent use if its
+// functions are.
 type Dispatcher struct {
 	reg     *Registry
 	sets    map[reflect.Type]reflect.Value
 	builtin *methodSet
 }
 
-// Dispatcher makes a dispatcher of filled method sets, given as values or pointers. Every method of every registered
-// class must have a body in them.
+// Dispatcher returns a dispatcher for the given method sets, passed as values or pointers. They must implement every
+// method of every registered class.
 func (r *Registry) Dispatcher(sets ...any) (*Dispatcher, error) {
 	d := &Dispatcher{reg: r, sets: map[reflect.Type]reflect.Value{}}
 	var errs []error
@@ -32,7 +33,7 @@ func (r *Registry) Dispatcher(sets ...any) (*Dispatcher, error) {
 			v = v.Elem()
 		}
 		if v.Kind() != reflect.Struct {
-			errs = append(errs, fmt.Errorf("a %T is no struct of functions", set))
+			errs = append(errs, fmt.Errorf("a %T is not a struct of functions", set))
 			continue
 		}
 		if _, err := r.methodsOf(v.Type()); err != nil {
@@ -45,7 +46,7 @@ func (r *Registry) Dispatcher(sets ...any) (*Dispatcher, error) {
 	}
 	for _, name := range r.names {
 		for _, c := range r.classes[name] {
-			errs = append(errs, d.missing(c)...)
+			errs = append(errs, d.missingMethods(c)...)
 		}
 	}
 	var err error
@@ -57,8 +58,8 @@ func (r *Registry) Dispatcher(sets ...any) (*Dispatcher, error) {
 	return d, nil
 }
 
-// missing lists the methods of a class that have no body.
-func (d *Dispatcher) missing(c *Class) (errs []error) {
+// missingMethods returns an error for each method of c that has no implementation.
+func (d *Dispatcher) missingMethods(c *Class) (errs []error) {
 	if c.remote == nil {
 		return nil
 	}
@@ -71,8 +72,8 @@ func (d *Dispatcher) missing(c *Class) (errs []error) {
 	return errs
 }
 
-// method finds a method of a class.
-func (d *Dispatcher) method(c *Class, name string, instance bool) (*method, error) {
+// findMethod finds a method of a class.
+func (d *Dispatcher) findMethod(c *Class, name string, instance bool) (*method, error) {
 	if c.remote != nil {
 		if m := c.remote.byName[name]; m != nil && m.instance == instance {
 			return m, nil
@@ -84,9 +85,9 @@ func (d *Dispatcher) method(c *Class, name string, instance bool) (*method, erro
 	return nil, &UndeclaredMethodError{Object: c.name, Method: name, Instance: instance}
 }
 
-// ClassAction runs a class method for a peer that can read the versions of m: object_class_action_versions. The class
-// is found by the version that m gives it, a [*KeyError] if it gives none. Objects in the result, members of lists
-// included, are written at the versions of m.
+// ClassAction implements object_class_action_versions: it runs a class method for a peer that supports the versions in
+// m. It selects the class by its version in m and returns a [*KeyError] if m lacks the class. Objects in the result,
+// including list members, are converted to the versions in m.
 func (d *Dispatcher) ClassAction(ctx context.Context, object, method string, m Manifest, args, kwargs json.RawMessage) (json.RawMessage, error) {
 	version, ok := m[object]
 	if !ok {
@@ -96,7 +97,7 @@ func (d *Dispatcher) ClassAction(ctx context.Context, object, method string, m M
 	if err != nil {
 		return nil, err
 	}
-	f, err := d.method(c, method, false)
+	f, err := d.findMethod(c, method, false)
 	if err != nil {
 		return nil, err
 	}
@@ -105,25 +106,26 @@ func (d *Dispatcher) ClassAction(ctx context.Context, object, method string, m M
 		return nil, err
 	}
 	e := encoder{reg: d.reg, readers: m}
-	if err := f.write(&e, result); err != nil {
+	if err := f.writeResult(&e, result); err != nil {
 		return nil, err
 	}
 	return e.b, nil
 }
 
-// Action runs an instance method on the object that was sent along: object_action. The answer is [updates, result]:
-// the fields that the method changed, every set object and non-empty list of objects among them, and under
-// "obj_what_changed" what counts as changed afterwards. The result is written at its own version.
+// Action implements object_action: it runs an instance method on the given object and returns [updates, result].
+// updates holds the fields that the method changed, and always includes nested objects and non-empty lists of objects.
+// Its "obj_what_changed" key lists the fields marked changed afterwards. The result is not converted to an older
+// version.
 func (d *Dispatcher) Action(ctx context.Context, object json.RawMessage, method string, args, kwargs json.RawMessage) (json.RawMessage, error) {
-	in := Serializer{Registry: d.reg}.decoder(ctx, object)
-	c, o, err := in.object(nil)
+	in := Serializer{Registry: d.reg}.newDecoder(ctx, object)
+	c, o, err := in.readObject(nil)
 	if err == nil {
 		err = in.r.End()
 	}
 	if err != nil {
-		return nil, rooted(c, err)
+		return nil, withClassName(c, err)
 	}
-	f, err := d.method(c, method, true)
+	f, err := d.findMethod(c, method, true)
 	if err != nil {
 		return nil, err
 	}
@@ -137,19 +139,20 @@ func (d *Dispatcher) Action(ctx context.Context, object json.RawMessage, method 
 		return nil, err
 	}
 	e := encoder{reg: d.reg, b: []byte{'['}}
-	if err := e.updates(c.view(c.address(before)), v); err != nil {
-		return nil, rooted(c, err)
+	if err := e.writeUpdates(c.view(c.address(before)), v); err != nil {
+		return nil, withClassName(c, err)
 	}
 	e.b = append(e.b, pyjson.ItemSeparator...)
-	if err := f.write(&e, result); err != nil {
+	if err := f.writeResult(&e, result); err != nil {
 		return nil, err
 	}
 	return append(e.b, ']'), nil
 }
 
-// updates writes the fields that differ from before, in class order, and the names of the changed ones, all under the
-// names of the object's version. Values are compared as Python does; an object is never equal to its copy.
-func (e *encoder) updates(before, v View) error {
+// writeUpdates writes the fields of v that differ from before, in class order, followed by the list of changed fields.
+// It uses the field names of the object's version. Values are compared as in Python, where an object never equals its
+// copy.
+func (e *encoder) writeUpdates(before, v View) error {
 	renamed := v.c.renamedAt(v.Version())
 	e.b = append(e.b, '{')
 	for i := range v.c.fields {
@@ -159,44 +162,43 @@ func (e *encoder) updates(before, v View) error {
 			continue
 		}
 		e.b = append(e.b, key...)
-		if err := e.field(f, v.st, *v.state(f)); err != nil {
+		if err := e.writeField(f, v.st, *v.state(f)); err != nil {
 			return err
 		}
 		e.b = append(e.b, pyjson.ItemSeparator...)
 	}
 	e.b = append(e.b, quoteKey(whatChanged)...)
-	changes := v.c.changed(v.st)
-	names := renamed.among(&changes)
+	changes := v.c.changedFields(v.st)
+	names := renamed.extractFrom(&changes)
 	names = append(names, v.c.namesOf(changes)...)
 	slices.Sort(names)
 	e.b = append(append(append(e.b, '['), namesText(names)...), '}')
 	return nil
 }
 
-// Backport writes an object, which a peer found too new, at the versions that the peer can read:
-// object_backport_versions. An object that is older than the peer asks for stays as it is; the objects in it are
-// converted in any case.
+// Backport implements object_backport_versions: it converts an object to the versions in m for an older peer. An object
+// that is older than requested keeps its version, but its nested objects are still converted.
 func (d *Dispatcher) Backport(object json.RawMessage, m Manifest) (json.RawMessage, error) {
-	in := Serializer{Registry: d.reg}.decoder(context.Background(), object)
-	c, o, err := in.object(nil)
+	in := Serializer{Registry: d.reg}.newDecoder(context.Background(), object)
+	c, o, err := in.readObject(nil)
 	if err == nil {
 		err = in.r.End()
 	}
 	if err != nil {
-		return nil, rooted(c, err)
+		return nil, withClassName(c, err)
 	}
 	target, ok := m[c.name]
 	if !ok {
 		return nil, &KeyError{c.name}
 	}
 	e := encoder{reg: d.reg}
-	if err := e.objectFor(c, o, m); err != nil {
-		return nil, fmt.Errorf("backport of %s %s to %q: %w", c.name, c.versionOf(o), target, rooted(c, err))
+	if err := e.writeObjectFor(c, o, m); err != nil {
+		return nil, fmt.Errorf("backport of %s %s to %q: %w", c.name, c.versionOf(o), target, withClassName(c, err))
 	}
 	return e.b, nil
 }
 
-// call calls a method with arguments from the wire and returns its result; invalid if it has none.
+// call decodes the arguments and calls a method. It returns the zero Value if the method has no result.
 func (d *Dispatcher) call(ctx context.Context, f *method, self Object, args, kwargs json.RawMessage) (reflect.Value, error) {
 	if ctx == nil {
 		return reflect.Value{}, &OrphanedObjectError{Object: f.set.class.name, Method: f.sig.name}
@@ -205,7 +207,7 @@ func (d *Dispatcher) call(ctx context.Context, f *method, self Object, args, kwa
 	if f.instance {
 		in = append(in, reflect.ValueOf(self))
 	}
-	values, err := f.arguments(ctx, d.reg, args, kwargs)
+	values, err := f.decodeArguments(ctx, d.reg, args, kwargs)
 	if err != nil {
 		return reflect.Value{}, err
 	}
@@ -226,13 +228,13 @@ func (d *Dispatcher) call(ctx context.Context, f *method, self Object, args, kwa
 	return out[0], nil
 }
 
-// write writes a result.
-func (m *method) write(e *encoder, result reflect.Value) error {
+// writeResult writes a result.
+func (m *method) writeResult(e *encoder, result reflect.Value) error {
 	if m.result == nil {
-		return e.value(nil)
+		return e.writeValue(nil)
 	}
-	if err := m.result.carrier.encode(e, result); err != nil {
-		return within("result of "+m.set.class.name+"."+m.sig.name, err)
+	if err := m.result.codec.encode(e, result); err != nil {
+		return withPath("result of "+m.set.class.name+"."+m.sig.name, err)
 	}
 	return nil
 }

@@ -1,11 +1,11 @@
-// Package ovo is OpenStack's versioned objects for Go: objects that services of different releases exchange over RPC,
-// each at the version that the other side can read. It speaks the wire of oslo.versionedobjects 3.12, so that a
-// Python peer cannot tell the difference.
+// Package ovo implements OpenStack's versioned objects. Services of different releases exchange these objects over RPC
+// and convert them to a version that the receiver supports. The serialized form of an object, called its primitive, is
+// the same as in oslo.versionedobjects 3.12.
 //
 // # Declaring objects
 //
-// An object is a struct of cells. A cell, [Field] or [Null], holds a value and knows whether it is unset, null or
-// changed; its tag gives the wire name, its Go type the wire type and whether the field can be null:
+// An object is a struct of cells. A cell, [Field] or [Null], holds a value and records whether it is unset, null or
+// changed. Its tag sets the wire name. Its Go type determines the wire type and whether the field is nullable:
 //
 //	type Volume struct {
 //		ovo.Base
@@ -15,8 +15,8 @@
 //		Parts    ovo.Field[[]*Part]     `ovo:"parts,default=[]"`
 //	}
 //
-// A class is a name, such a struct and its [History], the change log as data. The class's version and everything that
-// must happen when an object is written for an older peer follow from it:
+// A class consists of a name, such a struct and a [History] that lists the changes in each version. The history
+// determines the class's version and how objects are converted for older peers:
 //
 //	var class = ovo.NewClass[Volume]("Volume", ovo.History{
 //		ovo.V("1.0"),
@@ -24,10 +24,10 @@
 //		ovo.V("1.2", ovo.AddsValue("status", Lost)), // refused for a 1.1 peer
 //	})
 //
-// The tag is `name[,WireType][,plain][,naive][,of=CLASS][,default=TEXT]`. WireType is the name that fingerprints
-// print, when it is not the Go type's usual one; plain keeps an enum's values out of the fingerprint; naive makes a
-// datetime drop its zone; of names the class that an [Object] cell takes, derived classes included; the default is
-// Python's str() of it and comes last.
+// The tag has the form `name[,WireType][,plain][,naive][,of=CLASS][,default=TEXT]`. WireType overrides the usual wire
+// type of the Go type. "plain" omits an enum's values from the fingerprint. "naive" makes a datetime drop its zone.
+// "of" names the class, including subclasses, that an [Object] cell accepts. "default" must come last and is written as
+// Python's str() prints the value.
 //
 //	Go type                        wire type (the usual one first)
 //	string                         String, UUID, SensitiveString, VersionPredicate, MACAddress, PCIAddress
@@ -47,43 +47,47 @@
 //
 // # Using objects
 //
-// A [Registry] ties classes together and reads and writes their objects; [Registry.Append], [Registry.AppendAt] and
-// [Decode] are all that most programs need of it. Cells are used directly: d.Hostname.Set("h"), d.Hostname.Get(). An
-// assignment marks the field changed, also when the value is the same; an edit inside a slice or map is not noticed.
-// Unset, null and the zero value are three things: Get tells them apart and Value does not.
+// A [Registry] holds a set of classes and encodes and decodes their objects. Most programs need only [Registry.Append],
+// [Registry.AppendAt] and [Decode]. Access cells directly, as in d.Hostname.Set("h") or d.Hostname.Get(). An assignment
+// marks the field changed even if the value is the same; modifying a slice or map in place does not. Unset, null and
+// the zero value are distinct states. Value returns the zero value for all three, while Get also reports whether there
+// is a value.
+//
+// Where a value has type any, it uses the value model, which has one Go type for each Python type: nil, bool, int64,
+// *big.Int, float64, string, time.Time, netip.Addr, netip.Prefix, []any, [Tuple], [*Set], [*Dict] and [Object].
 //
 // # Remotable methods
 //
-// The methods of a class that peers may call are a struct of functions, each with its Python signature as tag.
-// [Registry.Bind] fills it with calls through an [Indirection], a service fills it with bodies, and the caller cannot
-// tell which. [Dispatcher] is the serving side, [Serializer] the codec of arguments and results, and what rpc needs.
+// The methods that peers may call are declared as a struct of functions, each tagged with its Python signature. A
+// client fills the struct with remote calls using [Registry.Bind] and an [Indirection]; a service fills it with
+// implementations. Calling code is the same for both. [Dispatcher] is the server side, and [Serializer] encodes
+// arguments and results for package rpc.
 //
 // # Old peers
 //
-// An object remembers the version that it was received with, and is written back at that version. [Registry.AppendAt]
-// converts to an older version, with a [Manifest] also the objects inside. An object that is too new when it arrives
-// is sent, once, to the peer that can convert it. [Class.Fingerprint] condenses the contract of a class; package
-// ovotest checks it, and that every version can be reached, in the author's own tests.
+// An object records the version it was received with and is written back at that version. [Registry.AppendAt] converts
+// it to an older version; a [Manifest] selects the versions of nested objects. A received object that is too new is
+// sent once to a peer that can convert it. [Class.Fingerprint] hashes the fields and methods of a class. Use package
+// ovotest to check fingerprints and conversions in your tests.
 //
 // # Errors and limits
 //
-// Errors with a Python counterpart have a method PythonClass. A [FieldError] says where in an object the cause was,
-// as "Volume.parts[3].name". What Python lets pass silently and Go does not: a key that occurs twice
-// ([DuplicateKeyError]), nesting beyond 200 levels ([ErrDepth]), text that no Go string can hold ([TextError]). A
-// class has at most 64 fields.
+// Errors with a Python counterpart have a PythonClass method. A [FieldError] gives the location of an error in an
+// object, such as "Volume.parts[3].name". Unlike Python, this package rejects duplicate keys ([DuplicateKeyError]),
+// nesting deeper than 200 levels ([ErrDepth]) and invalid Unicode ([TextError]). A class can have at most 64 fields.
 //
 // # Classes as data
 //
-// A [Definition] describes a class at run time; its objects are [*Record] values, reached through [Registry.View]. It
-// is the same engine.
+// A [Definition] describes a class at run time. Its objects are [*Record] values, accessed through [Registry.View], and
+// use the same encoder and decoder as structs.
 //
 // # Concurrency
 //
-// Classes, registries, dispatchers and serializers are immutable and safe for concurrent use. An object is a plain
-// value: any number of readers, or one writer. The package keeps no state and logs nothing.
+// Classes, registries, dispatchers and serializers are immutable and safe for concurrent use. An object allows
+// concurrent readers or a single writer. The package has no global state and does not log.
 //
-// # What it does not do
+// # Differences from Python
 //
-// It stores no context in objects (methods take one), has no registry of its own, and makes no calls except through
-// an Indirection.
+// Objects do not store a context; methods take one. There is no global registry, and all remote calls go through an
+// Indirection.
 package ovo

@@ -12,16 +12,16 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pyjson"
 )
 
-// Append appends the primitive of o as JSON, at the object's own version and without conversion: what Python's
-// obj_to_primitive() gives. A value that cannot be written is a [*FieldError] with its path.
+// Append appends the primitive of o as JSON at the object's own version, like Python's obj_to_primitive(). If a value
+// cannot be encoded, it returns a [*FieldError] with the value's path.
 func (r *Registry) Append(dst []byte, o Object) ([]byte, error) {
 	c, err := r.classOf(o)
 	if err != nil {
 		return dst, err
 	}
 	e := encoder{reg: r, b: dst}
-	if err := e.object(c, c.address(o)); err != nil {
-		return dst, within(c.name, err)
+	if err := e.writeObject(c, c.address(o)); err != nil {
+		return dst, withPath(c.name, err)
 	}
 	return e.b, nil
 }
@@ -38,10 +38,10 @@ func AppendList[X any, P interface {
 		}
 		c, err := r.classOf(o)
 		if err == nil {
-			err = e.object(c, c.address(o))
+			err = e.writeObject(c, c.address(o))
 		}
 		if err != nil {
-			return dst, within(index(i), err)
+			return dst, withPath(indexPath(i), err)
 		}
 	}
 	return append(e.b, ']'), nil
@@ -51,16 +51,15 @@ func AppendList[X any, P interface {
 type encoder struct {
 	reg     *Registry
 	b       []byte
-	readers Manifest // versions at which outermost objects are written; nil for their own
-	depth   int      // of objects in objects
-	strict  bool     // versions that a class never had are errors, not what some peer happens to say
+	readers Manifest // target versions for outermost objects; nil means no conversion
+	depth   int      // current object nesting depth
+	strict  bool     // reject versions missing from the history; false for versions supplied by a peer
 }
 
-// maxObjects is how deep objects may be in objects, which is as deep as [pyjson.MaxDepth] lets a reader go. An object
-// that is inside itself is deeper than anything.
+// maxObjects is the maximum object nesting depth, matching the decoder's [pyjson.MaxDepth]. It also stops cycles.
 const maxObjects = pyjson.MaxDepth / 2
 
-// enter counts an object; leave has to be called after it.
+// enter increments the nesting depth and checks the limit. The caller must call leave.
 func (e *encoder) enter() error {
 	if e.depth++; e.depth > maxObjects {
 		return ErrDepth
@@ -70,13 +69,13 @@ func (e *encoder) enter() error {
 
 func (e *encoder) leave() { e.depth-- }
 
-// address returns where o is. The caller has found c as the class of o.
+// address returns the address of o, which must be an object of class c.
 func (c *Class) address(o Object) slot { return slotOf(o.base()).minus(c.baseOffset) }
 
 // baseAt returns the Base of the object at o.
 func (c *Class) baseAt(o slot) *Base { return as[Base](o.plus(c.baseOffset)) }
 
-// storage returns what the field offsets of an object of this class count from.
+// storage returns the base address for the field offsets of the object at o.
 func (c *Class) storage(o slot) slot {
 	if c.goType != nil {
 		return o
@@ -96,20 +95,19 @@ func (c *Class) versionOf(o slot) string {
 	return c.version
 }
 
-// object writes an object: at its own version, or, if it is one of the outermost and the encoder writes for a reader,
-// at that reader's.
-func (e *encoder) object(c *Class, o slot) error {
+// writeObject writes an object. An outermost object is converted according to e.readers, if that is set.
+func (e *encoder) writeObject(c *Class, o slot) error {
 	if e.readers == nil {
-		return e.own(c, o)
+		return e.writeUnconverted(c, o)
 	}
 	readers := e.readers
 	e.readers = nil
 	defer func() { e.readers = readers }()
-	return e.objectFor(c, o, readers)
+	return e.writeObjectFor(c, o, readers)
 }
 
-// own writes the object at o at its own version.
-func (e *encoder) own(c *Class, o slot) error {
+// writeUnconverted writes the object at o at its own version.
+func (e *encoder) writeUnconverted(c *Class, o slot) error {
 	defer e.leave()
 	if err := e.enter(); err != nil {
 		return err
@@ -120,28 +118,28 @@ func (e *encoder) own(c *Class, o slot) error {
 			return err
 		}
 	}
-	if err := e.open(c, version); err != nil {
+	if err := e.openEnvelope(c, version); err != nil {
 		return err
 	}
 	st := c.storage(o)
 	renamed := c.renamedAt(version)
-	present, err := e.fields(c, st, renamed)
+	present, err := e.writeFields(c, st, renamed)
 	if err != nil {
 		return err
 	}
-	changes := c.changed(st) & present
-	names := renamed.among(&changes)
-	e.close(c, changes, names...)
+	changes := c.changedFields(st) & present
+	names := renamed.extractFrom(&changes)
+	e.closeEnvelope(c, changes, names...)
 	return nil
 }
 
-// roomForObject is about the text of an object without large texts.
-const roomForObject = 512
+// typicalObjectSize is the approximate size of an encoded object without long strings.
+const typicalObjectSize = 512
 
-// open writes an envelope up to and including the opening brace of the data.
-func (e *encoder) open(c *Class, version string) (err error) {
-	if cap(e.b)-len(e.b) < roomForObject { // by doubling: append alone would copy a large document some twenty times
-		e.b = slices.Grow(e.b, max(len(e.b), roomForObject))
+// openEnvelope writes an envelope up to and including the opening brace of the data.
+func (e *encoder) openEnvelope(c *Class, version string) (err error) {
+	if cap(e.b)-len(e.b) < typicalObjectSize { // double the buffer; append alone would copy a large document about twenty times
+		e.b = slices.Grow(e.b, max(len(e.b), typicalObjectSize))
 	}
 	if version == c.version {
 		e.b = append(e.b, c.text.envelope...)
@@ -152,12 +150,12 @@ func (e *encoder) open(c *Class, version string) (err error) {
 	return err
 }
 
-// fields writes the set fields of an object and returns which they were.
-func (e *encoder) fields(c *Class, st slot, renamed renamings) (present uint64, err error) {
+// writeFields writes the set fields of an object and returns their mask.
+func (e *encoder) writeFields(c *Class, st slot, renamed renamings) (present uint64, err error) {
 	for i := range c.fields {
 		f := &c.fields[i]
 		s := *as[state](st.plus(f.state))
-		if s&stateSet == 0 && !f.always {
+		if s&stateSet == 0 && !f.alwaysSet {
 			continue
 		}
 		key := f.key
@@ -172,28 +170,28 @@ func (e *encoder) fields(c *Class, st slot, renamed renamings) (present uint64, 
 		}
 		present |= 1 << i
 		e.b = append(e.b, key...)
-		if err := e.field(f, st, s); err != nil {
+		if err := e.writeField(f, st, s); err != nil {
 			return 0, err
 		}
 	}
 	return present, nil
 }
 
-// field writes the value of a set field.
-func (e *encoder) field(f *field, st slot, s state) error {
+// writeField writes the value of a set field.
+func (e *encoder) writeField(f *field, st slot, s state) error {
 	if s&stateNull != 0 {
 		e.b = append(e.b, "null"...)
 		return nil
 	}
 	if err := f.codec.encode(e, st.plus(f.offset)); err != nil {
-		return within("."+f.name, err)
+		return withPath("."+f.name, err)
 	}
 	return nil
 }
 
-// close writes everything after the last field: the end of the data, the changed names if there are any, and the end of
-// the envelope. Renamed are the names of changed fields that are written under another one.
-func (e *encoder) close(c *Class, changes uint64, renamed ...string) {
+// closeEnvelope ends the data, writes the list of changed fields if there are any, and ends the envelope. renamed holds
+// the wire names of changed fields that were renamed.
+func (e *encoder) closeEnvelope(c *Class, changes uint64, renamed ...string) {
 	e.b = append(e.b, '}')
 	switch {
 	case len(renamed) > 0:
@@ -206,8 +204,8 @@ func (e *encoder) close(c *Class, changes uint64, renamed ...string) {
 	e.b = append(e.b, '}')
 }
 
-// changesText returns the sorted list of the names of a set of fields, with the closing bracket. The last one is
-// remembered, because the objects of a list mostly have the same.
+// changesText returns the sorted JSON list of the fields in mask, without its opening bracket. It caches the last
+// result, because objects in a list usually have the same changes.
 func (c *Class) changesText(mask uint64) string {
 	if last := c.text.written.Load(); last != nil && last.mask == mask {
 		return last.text
@@ -217,7 +215,7 @@ func (c *Class) changesText(mask uint64) string {
 	return text.text
 }
 
-// namesText is a list of names without its opening bracket.
+// namesText returns names as a JSON list without its opening bracket.
 func namesText(names []string) string {
 	var b []byte
 	for i, name := range names {
@@ -241,12 +239,11 @@ func (c *Class) namesOf(mask uint64) []string {
 	return names
 }
 
-// changed returns the fields that count as changed: the marked ones, and fields whose object has changes of its own.
-// In a list object only the members count so.
-func (c *Class) changed(st slot) (mask uint64) { return c.changedWithin(st, 0) }
+// changedFields returns the mask of fields that are flagged as changed or hold an object with changes. In a list
+// object, only changes in its members propagate.
+func (c *Class) changedFields(st slot) (mask uint64) { return c.changedWithin(st, 0) }
 
-// changedWithin is changed for an object in that many others. An object that is inside itself adds nothing to its own
-// changes.
+// changedWithin is like changedFields for an object at the given nesting depth. The depth limit stops cycles.
 func (c *Class) changedWithin(st slot, depth int) (mask uint64) {
 	if depth > maxObjects {
 		return 0
@@ -257,9 +254,9 @@ func (c *Class) changedWithin(st slot, depth int) (mask uint64) {
 		switch {
 		case s&stateChanged != 0:
 			mask |= 1 << i
-		case s&stateSet == 0 && !f.always, s&stateNull != 0:
-		case f.always, f.bubbles && !c.isList:
-			if f.codec.(objectCodec).changed(c.reg, st.plus(f.offset), depth+1) {
+		case s&stateSet == 0 && !f.alwaysSet, s&stateNull != 0:
+		case f.alwaysSet, f.propagatesChanges && !c.isList:
+			if f.codec.(objectCodec).hasChanges(c.reg, st.plus(f.offset), depth+1) {
 				mask |= 1 << i
 			}
 		}
@@ -267,9 +264,9 @@ func (c *Class) changedWithin(st slot, depth int) (mask uint64) {
 	return mask
 }
 
-// value writes a value of the value model by the rules of Python's JSON library, objects as their primitives. A nil
-// pointer of any type is null.
-func (e *encoder) value(v any) (err error) {
+// writeValue writes a value model value as Python's JSON library would. Objects are written as primitives and nil
+// pointers as null.
+func (e *encoder) writeValue(v any) (err error) {
 	if isNil(v) {
 		e.b = append(e.b, "null"...)
 		return nil
@@ -288,23 +285,23 @@ func (e *encoder) value(v any) (err error) {
 	case string:
 		e.b, err = appendText(e.b, v)
 	case time.Time:
-		// Outside objects a datetime has no zone, and peers take it for UTC.
+		// Outside objects, a datetime is written without a zone, and peers assume UTC.
 		e.b = v.UTC().AppendFormat(e.b, `"2006-01-02T15:04:05.000000"`)
 	case netip.Addr:
 		e.b, err = appendText(e.b, v.String())
 	case netip.Prefix:
 		e.b, err = appendText(e.b, v.String())
 	case []any:
-		return e.items(v)
+		return e.writeList(v)
 	case Tuple:
-		return e.items(v)
+		return e.writeList(v)
 	case *Set:
-		return e.items(v.items)
+		return e.writeList(v.items)
 	case *Dict:
-		return e.dict(v)
+		return e.writeDict(v)
 	case json.RawMessage:
 		if len(v) == 0 {
-			return e.value(nil)
+			return e.writeValue(nil)
 		}
 		e.b = append(e.b, v...)
 	case Object:
@@ -315,14 +312,14 @@ func (e *encoder) value(v any) (err error) {
 		if err != nil {
 			return err
 		}
-		return e.object(c, c.address(v))
+		return e.writeObject(c, c.address(v))
 	default:
-		return e.goValue(v)
+		return e.writeGoValue(v)
 	}
 	return err
 }
 
-// isNil tells nil and nil pointers in an interface.
+// isNil reports whether v is nil or a nil pointer of a value model type.
 func isNil(v any) bool {
 	switch v := v.(type) {
 	case nil:
@@ -340,21 +337,21 @@ func isNil(v any) bool {
 	return false
 }
 
-func (e *encoder) items(items []any) error {
+func (e *encoder) writeList(items []any) error {
 	e.b = append(e.b, '[')
 	for i, v := range items {
 		if i > 0 {
 			e.b = append(e.b, pyjson.ItemSeparator...)
 		}
-		if err := e.value(v); err != nil {
-			return within(index(i), err)
+		if err := e.writeValue(v); err != nil {
+			return withPath(indexPath(i), err)
 		}
 	}
 	e.b = append(e.b, ']')
 	return nil
 }
 
-func (e *encoder) dict(d *Dict) (err error) {
+func (e *encoder) writeDict(d *Dict) (err error) {
 	e.b = append(e.b, '{')
 	for i, k := range d.keys {
 		if i > 0 {
@@ -368,15 +365,15 @@ func (e *encoder) dict(d *Dict) (err error) {
 			return err
 		}
 		e.b = append(e.b, pyjson.KeySeparator...)
-		if err := e.value(d.values[i]); err != nil {
-			return within("["+key+"]", err)
+		if err := e.writeValue(d.values[i]); err != nil {
+			return withPath("["+key+"]", err)
 		}
 	}
 	e.b = append(e.b, '}')
 	return nil
 }
 
-// jsonKey is the text that json.dumps makes of a dict key.
+// jsonKey converts a dict key to a string as json.dumps does.
 func jsonKey(k any) (string, error) {
 	switch k := k.(type) {
 	case string:
@@ -400,11 +397,11 @@ func appendText(dst []byte, s string) ([]byte, error) {
 	return pyjson.AppendString(dst, s)
 }
 
-// index is the step of a path into a list.
-func index(i int) string { return "[" + strconv.Itoa(i) + "]" }
+// indexPath returns the error path element for list index i.
+func indexPath(i int) string { return "[" + strconv.Itoa(i) + "]" }
 
-// within adds a step to the path of an error. Steps are added from the inside out.
-func within(step string, err error) error {
+// withPath prepends step to the path of an error.
+func withPath(step string, err error) error {
 	if err == nil {
 		return nil
 	}

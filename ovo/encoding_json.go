@@ -2,42 +2,42 @@ package ovo
 
 import "errors"
 
-// encoding/json knows no registry. What needs one is an error there, so that nothing is lost without a word.
+// Objects and cells need a registry to be encoded. With encoding/json they fail instead of silently losing data.
 var (
 	errObjectJSON = errors.New("a versioned object needs its registry to become JSON: use Registry.Append and Decode, or an ovo.Serializer")
-	errCellJSON   = errors.New("a field's cell has no JSON of its own: use the object's registry, or the cell's Value")
+	errCellJSON   = errors.New("a field's cell cannot be used with encoding/json: use the object's registry, or the cell's Value")
 )
 
-// MarshalJSON fails: an object becomes JSON through its [Registry] or a [Serializer].
+// MarshalJSON always fails. Encode objects with a [Registry] or a [Serializer].
 func (Base) MarshalJSON() ([]byte, error) { return nil, errObjectJSON }
 
 // UnmarshalJSON fails, as MarshalJSON does.
 func (*Base) UnmarshalJSON([]byte) error { return errObjectJSON }
 
-// MarshalJSON fails: it is the object around the field that becomes JSON.
+// MarshalJSON always fails. Encode the enclosing object with its [Registry].
 func (Field[T]) MarshalJSON() ([]byte, error) { return nil, errCellJSON }
 
 // UnmarshalJSON fails, as MarshalJSON does.
 func (*Field[T]) UnmarshalJSON([]byte) error { return errCellJSON }
 
-// MarshalJSON fails: it is the object around the field that becomes JSON.
+// MarshalJSON always fails. Encode the enclosing object with its [Registry].
 func (Null[T]) MarshalJSON() ([]byte, error) { return nil, errCellJSON }
 
 // UnmarshalJSON fails, as MarshalJSON does.
 func (*Null[T]) UnmarshalJSON([]byte) error { return errCellJSON }
 
-// MarshalJSON fails: it is the object around the field that becomes JSON.
+// MarshalJSON always fails. Encode the enclosing object with its [Registry].
 func (ReadOnly[T]) MarshalJSON() ([]byte, error) { return nil, errCellJSON }
 
 // UnmarshalJSON fails, as MarshalJSON does.
 func (*ReadOnly[T]) UnmarshalJSON([]byte) error { return errCellJSON }
 
-// Writing and printing have value receivers, so that a Dict or Set held by value is not lost.
+// MarshalJSON and String have value receivers so that they also work on a Dict or Set held by value.
 
-// MarshalJSON writes the dict as Python's JSON library does. An object in it is an error.
+// MarshalJSON encodes the dict as Python's JSON library does. It fails if the dict contains a versioned object.
 func (d Dict) MarshalJSON() ([]byte, error) { return modelJSON(&d) }
 
-// UnmarshalJSON reads a JSON object. Null changes nothing, as everywhere in encoding/json.
+// UnmarshalJSON decodes a JSON object. As usual in encoding/json, null is a no-op.
 func (d *Dict) UnmarshalJSON(data []byte) error {
 	v, err := readModel(data)
 	if err != nil || v == nil {
@@ -45,7 +45,7 @@ func (d *Dict) UnmarshalJSON(data []byte) error {
 	}
 	read, ok := v.(*Dict)
 	if !ok {
-		return &TypeError{"a " + pyTypeName(v) + " is no dict"}
+		return &TypeError{"a " + pyTypeName(v) + " is not a dict"}
 	}
 	*d = *read
 	return nil
@@ -54,10 +54,10 @@ func (d *Dict) UnmarshalJSON(data []byte) error {
 // String is the dict as Python prints it.
 func (d Dict) String() string { return pyRepr(&d) }
 
-// MarshalJSON writes the elements as a list in any order. An object among them is an error.
+// MarshalJSON encodes the set as a list in unspecified order. It fails if the set contains a versioned object.
 func (s Set) MarshalJSON() ([]byte, error) { return modelJSON(&s) }
 
-// UnmarshalJSON reads a JSON list. Null changes nothing, as everywhere in encoding/json.
+// UnmarshalJSON decodes a JSON list. As usual in encoding/json, null is a no-op.
 func (s *Set) UnmarshalJSON(data []byte) error {
 	v, err := readModel(data)
 	if err != nil || v == nil {
@@ -65,7 +65,7 @@ func (s *Set) UnmarshalJSON(data []byte) error {
 	}
 	list, ok := v.([]any)
 	if !ok {
-		return &TypeError{"a " + pyTypeName(v) + " is no list"}
+		return &TypeError{"a " + pyTypeName(v) + " is not a list"}
 	}
 	read, err := NewSet(list...)
 	if err == nil {
@@ -80,15 +80,15 @@ func (s Set) String() string { return pyRepr(&s) }
 // modelJSON writes a value of the value model that holds no objects.
 func modelJSON(v any) ([]byte, error) {
 	e := encoder{}
-	err := e.value(v)
+	err := e.writeValue(v)
 	return e.b, err
 }
 
-// readModel reads JSON into the value model; nothing in it is an object.
+// readModel decodes JSON into the value model without recognizing versioned objects.
 func readModel(data []byte) (any, error) {
 	var d decoder
 	d.r.Reset(data)
-	v, err := d.value()
+	v, err := d.readValue()
 	if err == nil {
 		err = d.r.End()
 	}

@@ -15,8 +15,8 @@ func OneOf[T ~string](values ...T) Values { return Values{Tuple(anySlice(values)
 // ListedOneOf returns values that print as a Python list: ['a', 'b'].
 func ListedOneOf[T ~string](values ...T) Values { return Values{anySlice(values)} }
 
-// SubstringOf returns the values of an enum that was given a plain string: every substring of it is valid, the empty
-// one included.
+// SubstringOf returns the values of a Python enum that was declared with a string instead of a list. Every substring of
+// s is valid, including the empty string.
 func SubstringOf(s string) Values { return Values{s} }
 
 func anySlice[T ~string](values []T) []any {
@@ -30,7 +30,7 @@ func anySlice[T ~string](values []T) []any {
 // String returns Python's str() of the values, as fingerprints print it.
 func (v Values) String() string { return pyStr(v.list) }
 
-// items returns the values one by one; a plain string is its characters.
+// items returns the individual values. For a SubstringOf enum, these are the characters.
 func (v Values) items() []any {
 	switch list := v.list.(type) {
 	case Tuple:
@@ -85,19 +85,19 @@ type enumType struct {
 
 func (t enumType) Name() string { return t.name }
 
-func (t enumType) coerce(at place, v any) (any, error) {
+func (t enumType) coerce(at location, v any) (any, error) {
 	if err := t.check(at, v); err != nil {
 		return nil, err
 	}
 	return t.stringType.coerce(at, v)
 }
 
-func (t enumType) check(at place, v any) error {
+func (t enumType) check(at location, v any) error {
 	valid, err := t.values.has(v)
 	if err != nil || valid {
 		return err
 	}
-	if pair, ok := v.(Tuple); ok { // Python's "%s" takes a tuple apart
+	if pair, ok := v.(Tuple); ok { // Python's % operator unpacks a tuple
 		if len(pair) != 1 {
 			return &TypeError{"not all arguments converted during string formatting"}
 		}
@@ -106,21 +106,21 @@ func (t enumType) check(at place, v any) error {
 	return &ValueError{"Field value " + at.text(v) + " is invalid"}
 }
 
-func (t enumType) stringify(at place, v any) (string, error) {
+func (t enumType) stringify(at location, v any) (string, error) {
 	if err := t.check(at, v); err != nil {
 		return "", err
 	}
 	return t.stringType.stringify(at, v)
 }
 
-// stateMachineType is the Enum of a StateMachine field: once a value is set, only the states listed for it may follow,
-// itself included.
+// stateMachineType is the Enum of a StateMachine field. Once set, the field can change only to the states listed for
+// its current value. Even reassigning the same state must be listed.
 type stateMachineType struct {
 	enumType
 	next map[string][]string
 }
 
-func (t stateMachineType) coerce(at place, v any) (any, error) {
+func (t stateMachineType) coerce(at location, v any) (any, error) {
 	v, err := t.enumType.coerce(at, v)
 	if err != nil || !at.isSet {
 		return v, err
@@ -139,7 +139,7 @@ func (t stateMachineType) coerce(at place, v any) (any, error) {
 		pyStr(v) + "' state, choose from " + pyRepr(anySlice(allowed))}
 }
 
-// Strings returns the values that are strings, in their order; none for the values of [SubstringOf].
+// Strings returns the string values in order, or nil for [SubstringOf].
 func (v Values) Strings() []string {
 	var list []string
 	if _, substring := v.list.(string); substring {

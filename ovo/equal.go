@@ -18,7 +18,7 @@ func normInt(i *big.Int) any {
 	return i
 }
 
-// Keys under which unequal kinds of values cannot meet in one map.
+// Distinct key types keep different kinds of values from colliding in a map.
 type (
 	bigKey    string
 	naiveKey  struct{ sec, nsec int64 }
@@ -28,8 +28,8 @@ type (
 	nanKey    struct{ *float64 }
 )
 
-// hashKey returns a comparable Go value that is equal for values which are equal in Python: 1, 1.0 and True share
-// one. What Python cannot hash is a *TypeError.
+// hashKey returns a comparable key that is equal for values that are equal in Python, such as 1, 1.0 and True. It
+// returns a *TypeError for unhashable values.
 func hashKey(v any) (any, error) {
 	switch v := v.(type) {
 	case bool:
@@ -50,30 +50,30 @@ func hashKey(v any) (any, error) {
 		}
 		return awareKey{v.Unix(), int64(v.Nanosecond())}, nil
 	case netip.Prefix:
-		return v.Masked(), nil // netaddr compares networks, not the address they were written with
+		return v.Masked(), nil // netaddr ignores host bits when comparing networks
 	case Tuple:
 		return joinKeys(v)
 	case []any, *Dict:
-		return nil, unhashable(v)
+		return nil, unhashableError(v)
 	case *Set:
 		if !v.frozen {
-			return nil, unhashable(v)
+			return nil, unhashableError(v)
 		}
 		return frozenKey(pyRepr(v)), nil
 	case nil, int64, string, netip.Addr, Object:
 		return v, nil
 	}
-	return nil, unhashable(v)
+	return nil, unhashableError(v)
 }
 
-func unhashable(v any) error {
+func unhashableError(v any) error {
 	return &TypeError{"unhashable type: '" + pyTypeName(v) + "'"}
 }
 
 func floatKey(f float64) any {
 	switch {
 	case f != f:
-		return nanKey{&f} // equal to nothing
+		return nanKey{&f} // NaN never equals another key
 	case math.IsInf(f, 0) || f != math.Trunc(f):
 		return f
 	case f >= math.MinInt64 && f < math.MaxInt64:
@@ -101,8 +101,8 @@ func joinKeys(t Tuple) (any, error) {
 	return tupleKey(b.String()), nil
 }
 
-// pyEqual is Python's ==: numbers by value, times as instants, a naive time unlike any aware one, NaN unlike itself,
-// dicts and sets without order, lists unlike tuples, objects by identity.
+// pyEqual implements Python's ==. Numbers compare by value, times by instant, dicts and sets without order, and objects
+// by identity. A naive time never equals an aware one, a list never equals a tuple, and NaN never equals itself.
 func pyEqual(a, b any) bool {
 	switch a := a.(type) {
 	case []any:
@@ -164,7 +164,7 @@ func equalSets(a, b *Set) bool {
 	return true
 }
 
-// copyValue is Python's deep copy of a value. Objects are shared: copying them is [View.Clone]'s work.
+// copyValue returns a deep copy of v. It does not copy versioned objects; [View.Clone] does.
 func copyValue(v any) any {
 	switch v := v.(type) {
 	case []any:
@@ -174,11 +174,11 @@ func copyValue(v any) any {
 	case *Dict:
 		d := &Dict{}
 		for k, e := range v.All() {
-			_ = d.Set(k, copyValue(e)) // k is a key already
+			_ = d.Set(k, copyValue(e)) // k is known to be hashable
 		}
 		return d
 	case *Set:
-		s, _ := NewSet(v.items...) // hashed once already
+		s, _ := NewSet(v.items...) // the items are known to be hashable
 		s.frozen = v.frozen
 		return s
 	}

@@ -7,15 +7,15 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
-// Errors of this package that have a Python counterpart carry a method PythonClass, so that an RPC layer can map them
-// to the class name on the wire without importing this package. Their texts are those of oslo.versionedobjects 3.12,
-// because they reach Python peers and the logs of operators who know them; [FieldError] adds the place.
+// Errors with a Python counterpart have a PythonClass method, so that an RPC layer can find the class name without
+// importing this package. Their messages match oslo.versionedobjects 3.12, because Python peers and operators see them.
+// [FieldError] adds the location.
 
-// FieldError says where in an object a value was refused.
+// FieldError reports the location of an invalid value in an object.
 type FieldError struct {
-	// Path is the way to the value from the outermost object, for example "Volume.parts[3].name".
+	// Path locates the value from the outermost object, for example "Volume.parts[3].name".
 	Path string
-	// Err is what was wrong with the value.
+	// Err is the underlying error.
 	Err error
 }
 
@@ -38,7 +38,7 @@ func pythonClass(err error) string {
 	return "Exception"
 }
 
-// ValueError is Python's ValueError: a value of a usable kind that its field refuses.
+// ValueError is Python's ValueError: a value has an acceptable type but is invalid for its field.
 type ValueError struct{ Message string }
 
 // Error returns the message.
@@ -47,7 +47,7 @@ func (e *ValueError) Error() string { return e.Message }
 // PythonClass returns "ValueError".
 func (*ValueError) PythonClass() string { return "ValueError" }
 
-// TypeError is Python's TypeError: a value of a kind that its field cannot use.
+// TypeError is Python's TypeError: a value has the wrong type for its field.
 type TypeError struct{ Message string }
 
 // Error returns the message.
@@ -56,7 +56,7 @@ func (e *TypeError) Error() string { return e.Message }
 // PythonClass returns "TypeError".
 func (*TypeError) PythonClass() string { return "TypeError" }
 
-// KeyTypeError refuses a key of a dict field that is not a string. It is a [TypeError] for errors.As.
+// KeyTypeError reports a non-string key in a dict field. It unwraps to a [TypeError].
 type KeyTypeError struct {
 	// Key is the repr() of the key and Type the Python name of its type.
 	Key, Type string
@@ -70,7 +70,7 @@ func (e *KeyTypeError) Error() string {
 // PythonClass returns "KeyTypeError".
 func (*KeyTypeError) PythonClass() string { return "KeyTypeError" }
 
-// Unwrap makes it a TypeError.
+// Unwrap returns the equivalent TypeError.
 func (e *KeyTypeError) Unwrap() error { return &TypeError{e.Error()} }
 
 // KeyError is Python's KeyError: a missing key of a primitive, a missing argument, an unknown field name.
@@ -91,10 +91,10 @@ func (e *AttributeError) Error() string { return e.Message }
 // PythonClass returns "AttributeError".
 func (*AttributeError) PythonClass() string { return "AttributeError" }
 
-// UndeclaredMethodError says that a [Dispatcher] was asked for a method that the class does not declare. It is an
-// [AttributeError] for errors.As; unlike that, no body of a method gives it.
+// UndeclaredMethodError reports that a [Dispatcher] was asked for a method that the class does not declare. It unwraps
+// to an [AttributeError]. The separate type distinguishes it from an AttributeError returned by a method.
 type UndeclaredMethodError struct {
-	// Object is the class, Method the name asked for; Instance tells whether it was to be called on an object.
+	// Object is the class name and Method the requested method. Instance is true for an instance method call.
 	Object, Method string
 	Instance       bool
 }
@@ -111,11 +111,11 @@ func (e *UndeclaredMethodError) Error() string {
 // PythonClass returns "AttributeError".
 func (*UndeclaredMethodError) PythonClass() string { return "AttributeError" }
 
-// Unwrap makes it an AttributeError.
+// Unwrap returns the equivalent AttributeError.
 func (e *UndeclaredMethodError) Unwrap() error { return &AttributeError{e.Error()} }
 
-// OverflowError is Python's OverflowError: infinity as an integer, an integer beyond the float range, or, here only,
-// an integer that does not fit into the int64 of a Go field.
+// OverflowError is Python's OverflowError: infinity was converted to an integer, or an integer is too large for a
+// float. This package also uses it for an integer that does not fit an int64 field.
 type OverflowError struct{ Message string }
 
 // Error returns the message.
@@ -133,7 +133,7 @@ func (e *NotImplementedError) Error() string { return e.Message }
 // PythonClass returns "NotImplementedError".
 func (*NotImplementedError) PythonClass() string { return "NotImplementedError" }
 
-// ReadOnlyError refuses a second value for a read-only field.
+// ReadOnlyError reports an attempt to change a read-only field.
 type ReadOnlyError struct{ Field string }
 
 // Error names the field.
@@ -142,9 +142,9 @@ func (e *ReadOnlyError) Error() string { return "Cannot modify readonly field " 
 // PythonClass returns "ReadOnlyFieldError".
 func (*ReadOnlyError) PythonClass() string { return "ReadOnlyFieldError" }
 
-// UnsupportedObjectError says that a class is not registered, or that a primitive is of another project.
+// UnsupportedObjectError reports that a class is not registered or that a primitive belongs to another project.
 type UnsupportedObjectError struct {
-	// Object is the class name, with "<namespace>." in front when the namespace was the reason.
+	// Object is the class name, prefixed with "<namespace>." if the namespace did not match.
 	Object string
 }
 
@@ -154,7 +154,7 @@ func (e *UnsupportedObjectError) Error() string { return "Unsupported object typ
 // PythonClass returns "UnsupportedObjectError".
 func (*UnsupportedObjectError) PythonClass() string { return "UnsupportedObjectError" }
 
-// IncompatibleVersionError says that no registered version of a class can read the one asked for.
+// IncompatibleVersionError reports that no registered version of a class supports the requested version.
 type IncompatibleVersionError struct {
 	// Object is the class name, Got the version asked for, Supported the highest registered one.
 	Object, Got, Supported string
@@ -168,7 +168,7 @@ func (e *IncompatibleVersionError) Error() string {
 // PythonClass returns "IncompatibleObjectVersion".
 func (*IncompatibleVersionError) PythonClass() string { return "IncompatibleObjectVersion" }
 
-// InvalidTargetError refuses to convert an object to a version above its own, or to one that its class never had.
+// InvalidTargetError reports a conversion to a version that is newer than the object or not in its class's history.
 type InvalidTargetError struct{ Version string }
 
 // Error names the target.
@@ -177,7 +177,7 @@ func (e *InvalidTargetError) Error() string { return "Invalid target version " +
 // PythonClass returns "InvalidTargetVersion".
 func (*InvalidTargetError) PythonClass() string { return "InvalidTargetVersion" }
 
-// InvalidVersionError says that a text is no version. It is a [ValueError] for errors.As.
+// InvalidVersionError reports a malformed version string. It unwraps to a [ValueError].
 type InvalidVersionError struct{ Version string }
 
 // Error quotes the text.
@@ -186,10 +186,10 @@ func (e *InvalidVersionError) Error() string { return "Invalid version: " + pyte
 // PythonClass returns "InvalidVersion".
 func (*InvalidVersionError) PythonClass() string { return "InvalidVersion" }
 
-// Unwrap makes it a ValueError.
+// Unwrap returns the equivalent ValueError.
 func (e *InvalidVersionError) Unwrap() error { return &ValueError{e.Error()} }
 
-// ActionError says that an operation on an object was refused, for example that a value cannot be expressed in an
+// ActionError reports that an operation on an object was refused, for example that a value cannot be expressed in an
 // older version.
 type ActionError struct{ Action, Reason string }
 
@@ -201,7 +201,7 @@ func (e *ActionError) Error() string {
 // PythonClass returns "ObjectActionError".
 func (*ActionError) PythonClass() string { return "ObjectActionError" }
 
-// OrphanedObjectError refuses to call a remotable method without a context.
+// OrphanedObjectError reports that a remotable method was called without a context.
 type OrphanedObjectError struct{ Object, Method string }
 
 // Error names the method and the class.
@@ -212,7 +212,7 @@ func (e *OrphanedObjectError) Error() string {
 // PythonClass returns "OrphanedObjectError".
 func (*OrphanedObjectError) PythonClass() string { return "OrphanedObjectError" }
 
-// UnregisteredChildError says that a class refers to one that is not registered.
+// UnregisteredChildError reports that a class refers to an unregistered class.
 type UnregisteredChildError struct{ Child, Parent string }
 
 // Error names both classes.
@@ -223,13 +223,13 @@ func (e *UnregisteredChildError) Error() string {
 // PythonClass returns "UnregisteredSubobject".
 func (*UnregisteredChildError) PythonClass() string { return "UnregisteredSubobject" }
 
-// EnumError refuses the value list of an enum when a class is defined.
+// EnumError reports an empty or invalid list of enum values in a class definition.
 type EnumError struct {
-	// Value is the repr() of the first value that is no text, number or time; empty when there are no values at all.
+	// Value is the repr() of the first value that is not a string, number or time. It is empty if the list is empty.
 	Value string
 }
 
-// Error says which of the two it was.
+// Error returns Python's message for an empty or an invalid list.
 func (e *EnumError) Error() string {
 	if e.Value == "" {
 		return "Enum fields require a list of valid_values"

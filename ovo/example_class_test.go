@@ -9,7 +9,7 @@ import (
 
 // Volume is an object of an imaginary project.
 //
-// Versions: 1.1 type ssd; 1.2 size.
+// Version 1.1 added the type ssd, and 1.2 added size.
 type Volume struct {
 	ovo.Base
 	Name ovo.Field[string]     `ovo:"name"`
@@ -28,7 +28,7 @@ const (
 // Values lists the valid types.
 func (VolumeType) Values() ovo.Values { return ovo.OneOf(Disk, SSD) }
 
-// VolumeList is the volumes of a lookup.
+// VolumeList is a list of volumes.
 type VolumeList struct {
 	ovo.List[Volume]
 	ovo.Base
@@ -173,7 +173,7 @@ func ExampleNewRegistry() {
 	m, err := r.Manifest("VolumeList")
 	fmt.Println(m, err)
 
-	_, err = ovo.NewRegistry(ovo.DefaultNamespace(), volumeListClass()) // every mistake is reported, here that the members are missing
+	_, err = ovo.NewRegistry(ovo.DefaultNamespace(), volumeListClass()) // the member class is missing
 	fmt.Println(err)
 	// Output:
 	// map[Volume:1.2 VolumeList:1.1] <nil>

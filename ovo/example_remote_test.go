@@ -16,7 +16,7 @@ type Volumes struct {
 	Grow func(ctx context.Context, v *Volume, by int64) (int64, error) `ovo:"grow(self, by=1)"`
 }
 
-// localVolumes are the bodies: what the service that owns the volumes does.
+// localVolumes returns the implementations used by the service that owns the volumes.
 func localVolumes() Volumes {
 	return Volumes{
 		Get: func(_ context.Context, name string) (*Volume, error) {
@@ -44,7 +44,7 @@ func (w wire) ObjectBackportVersions(_ context.Context, object json.RawMessage, 
 	return w.Backport(object, m)
 }
 
-// The caller cannot tell whether the functions are bodies or calls.
+// Local and remote method sets are called in the same way.
 func ExampleRegistry_Bind() {
 	class := ovo.NewClass[Volume]("Volume", ovo.History{ovo.V("1.0")}, ovo.Methods[Volumes]())
 	r, err := ovo.NewRegistry(ovo.DefaultNamespace(), class)

@@ -34,7 +34,7 @@ func ExampleDict() {
 	// class 0953
 }
 
-// Databases that store UTC without saying so hand out naive times.
+// Databases that store UTC without a zone return naive times.
 func ExampleNaive() {
 	t := time.Date(2026, 4, 1, 12, 0, 0, 0, time.FixedZone("CEST", 2*3600))
 	fmt.Println(ovo.Naive(t).Format("15:04"), t.UTC().Format("15:04"))

@@ -11,7 +11,7 @@ import (
 
 // vectorObjects makes and describes the objects of vector cases.
 type vectorObjects interface {
-	objectSpace
+	objectResolver
 	Highest(name string) *Class
 	View(o Object) (View, error)
 	untag(kind string, content *Dict) (any, error)
@@ -28,7 +28,7 @@ func runFields(t *testing.T, objects vectorObjects) tally {
 		if err != nil {
 			t.Fatalf("field %v: %v", name, err)
 		}
-		if name == "Dict_default_elem" { // the one fact that field_defs does not carry
+		if name == "Dict_default_elem" { // field_defs does not record element defaults
 			rule.typ.(*dictType).element = fieldRule{typ: integerType{}, hasDefault: true, def: int64(5)}
 		}
 		rules[name.(string)] = rule
@@ -43,7 +43,7 @@ func runFields(t *testing.T, objects vectorObjects) tally {
 			count.skipped++
 			continue
 		}
-		r := fieldRun{objects: objects, rule: rules[text(c, "field")], c: c.(*Dict), place: place{field: "fld"}}
+		r := fieldRun{objects: objects, rule: rules[text(c, "field")], c: c.(*Dict), place: location{field: "fld"}}
 		if objects != nil {
 			r.place.objects = objects
 		}
@@ -68,7 +68,7 @@ func runFields(t *testing.T, objects vectorObjects) tally {
 	return count
 }
 
-// usesObjects says whether a case needs a registry.
+// usesObjects reports whether a case needs a registry.
 func usesObjects(c *Dict) bool {
 	return has(c, "class") || strings.Contains(text(c, "field"), "Object") || strings.Contains(pyRepr(at(c, "in")), "'$new'")
 }
@@ -80,7 +80,7 @@ func at2dict(v any) *Dict {
 	return &Dict{}
 }
 
-// vectorRule makes a field of its description in a vector file.
+// vectorRule builds a field from its description in a vector file.
 func vectorRule(def, file any) (*fieldRule, error) {
 	spec, err := vectorType(def)
 	if err != nil {
@@ -137,7 +137,7 @@ type fieldRun struct {
 	objects vectorObjects
 	rule    *fieldRule
 	c       *Dict
-	place   place
+	place   location
 }
 
 func (r *fieldRun) untag(v any) (any, error) {
@@ -159,7 +159,7 @@ func (r *fieldRun) check(key string, got any) string {
 	if r.objects != nil {
 		describe = r.objects.describe
 	}
-	if same(got, want, describe) {
+	if strictEqual(got, want, describe) {
 		return ""
 	}
 	if flag(r.c, "set_order_arbitrary") && sameUnordered(got, want) {
@@ -175,7 +175,7 @@ func sameUnordered(a, b any) bool {
 	if okX && okY {
 		s, errX := NewSet(x...)
 		u, errY := NewSet(y...)
-		return errX == nil && errY == nil && same(s, u, nil)
+		return errX == nil && errY == nil && strictEqual(s, u, nil)
 	}
 	d, okX := a.(*Dict)
 	e, okY := b.(*Dict)
@@ -205,14 +205,14 @@ func (r *fieldRun) coerce(t *testing.T) string {
 	if problem := r.check("out", got); problem != "" {
 		return problem
 	}
-	return r.written(t, got)
+	return r.checkEncoding(t, got)
 }
 
-// nativeZone finds a zone that Python has named after its own fashion.
+// nativeZone matches a time with one of Python's default zone names, such as UTC+02:00.
 var nativeZone = regexp.MustCompile(`(T[0-9:]{8})UTC([+-][0-9:]{5})`)
 
-// written checks the primitive, text form and JSON of a stored value.
-func (r *fieldRun) written(t *testing.T, v any) string {
+// checkEncoding checks the primitive, text form and JSON of a stored value.
+func (r *fieldRun) checkEncoding(t *testing.T, v any) string {
 	primitive, err := r.rule.toPrimitive(r.place, v)
 	if err != nil {
 		return "primitive: " + err.Error()
@@ -245,7 +245,7 @@ func (r *fieldRun) written(t *testing.T, v any) string {
 	return r.check("from_json", back)
 }
 
-// readable checks the deviation for zones made natively in Python: we write their offset, which can be read back.
+// readable checks that a zone with a default Python name is written as an offset and can be decoded again.
 func (r *fieldRun) readable(primitive any, want string) string {
 	if primitive != want {
 		return fmt.Sprintf("primitive: want %s, got %s", want, pyRepr(primitive))
@@ -275,9 +275,9 @@ func (r *fieldRun) fromPrimitive() string {
 	return r.check("out", got)
 }
 
-// assign puts values into one field of one object, one after the other.
+// assign assigns a sequence of values to one field.
 func (r *fieldRun) assign() string {
-	p := place{object: "SynSM", field: "state"}
+	p := location{object: "SynSM", field: "state"}
 	for _, step := range items(at(r.c, "steps")) {
 		v, err := r.rule.coerce(p, at(step, "set"))
 		if want := at(step, "error"); want != nil {
@@ -318,8 +318,8 @@ func (r *fieldRun) assignObject() string {
 		if err != nil {
 			return err.Error()
 		}
-		if changed := at(step, "changed"); !same(anySlice(v.marked()), changed, nil) {
-			return fmt.Sprintf("changed: want %s, got %v", pyRepr(changed), v.marked())
+		if changed := at(step, "changed"); !strictEqual(anySlice(v.flaggedFields()), changed, nil) {
+			return fmt.Sprintf("changed: want %s, got %v", pyRepr(changed), v.flaggedFields())
 		}
 	}
 	return r.check("final", o)

@@ -9,8 +9,8 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
-// Fingerprints returns the fingerprint of the highest version of every class: what Python's
-// ObjectVersionChecker.get_hashes gives.
+// Fingerprints returns the fingerprint of the highest version of every class, like Python's
+// ObjectVersionChecker.get_hashes.
 func (r *Registry) Fingerprints() map[string]string {
 	prints := make(map[string]string, len(r.names))
 	for _, name := range r.names {
@@ -26,9 +26,9 @@ func (c *Class) Fingerprint(extra ...any) string {
 	return c.version + "-" + hex.EncodeToString(sum[:])
 }
 
-// Contract returns the text that the fingerprint is made of: fields, remotable methods and, of list objects, member
-// versions, as Python prints them. Extra values of the value model are appended, as the items of an extra data
-// function are in Python. The class must be a registered one.
+// Contract returns the string that the fingerprint hashes: the fields, the remotable methods and a list object's member
+// versions, as Python prints them. The extra values are appended like the results of Python's extra data function. The
+// class must be registered.
 func (c *Class) Contract(extra ...any) string {
 	parts := []string{c.fieldContracts(), c.methodContracts()}
 	if c.isList || len(c.children) > 0 {
@@ -51,12 +51,12 @@ func (c *Class) fieldContracts() string {
 func (c *Class) methodContracts() string {
 	items := []string{}
 	for _, s := range c.contractSignatures() {
-		items = append(items, "("+pytext.Repr(s.name)+", "+s.spec()+")")
+		items = append(items, "("+pytext.Repr(s.name)+", "+s.argSpec()+")")
 	}
 	return "[" + strings.Join(items, ", ") + "]"
 }
 
-// memberContract prints the table of member versions. Python sorts it as text.
+// memberContract formats the table of member versions, sorted as strings like Python's.
 func (c *Class) memberContract() string {
 	pairs := slices.Clone(c.children)
 	slices.SortFunc(pairs, func(a, b versionPair) int { return strings.Compare(a.own, b.own) })

@@ -8,9 +8,8 @@ import (
 	"github.com/go-cyborg/cyborg/ovo"
 )
 
-// FuzzShortWay reads any text as a struct, where the decoder expects the usual text, and as an object of any class,
-// where it does not: both give the same, and so does the text with other spacing.
-func FuzzShortWay(f *testing.F) {
+// FuzzFastPath checks that the decoder's fast and general paths agree, and that spacing does not affect the result.
+func FuzzFastPath(f *testing.F) {
 	r := newRegistry(f)
 	for _, o := range []ovo.Object{full13(), &outer{}, outers(1)[0]} {
 		f.Add([]byte(text(f, r, o)))
@@ -22,15 +21,15 @@ func FuzzShortWay(f *testing.F) {
 		if o, ok := long.(*outer); err == nil && !ok {
 			return
 		} else if (shortErr == nil) != (err == nil) {
-			t.Fatalf("short way: %v, long way: %v", shortErr, err)
+			t.Fatalf("fast path: %v, general path: %v", shortErr, err)
 		} else if err != nil {
 			return
 		} else if a, b := text(t, r, short), text(t, r, o); a != b {
-			t.Fatalf("short way: %s, long way: %s", a, b)
+			t.Fatalf("fast path: %s, general path: %s", a, b)
 		}
 		spaced, err := r.Decode([]byte(strings.ReplaceAll(string(data), `": `, `" :`)))
 		if err != nil {
-			return // the text was inside a string
+			return // the replacement hit the inside of a string
 		}
 		if a, b := text(t, r, short), text(t, r, spaced); a != b && !strings.Contains(string(data), `\"`) && json.Valid(data) {
 			t.Fatalf("usual spacing: %s, other spacing: %s", a, b)
@@ -38,8 +37,7 @@ func FuzzShortWay(f *testing.F) {
 	})
 }
 
-// FuzzBacklevel writes any object that can be read at every version: an error or a text that reads again at that
-// version.
+// FuzzBacklevel checks that converting any decodable object to any version yields an error or valid JSON.
 func FuzzBacklevel(f *testing.F) {
 	r := newRegistry(f)
 	f.Add([]byte(text(f, r, full13())), "1.1", "1.0")

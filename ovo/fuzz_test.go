@@ -6,11 +6,11 @@ import (
 	"testing"
 )
 
-// fuzzSpace is a registry of the recorded classes and texts of their objects to start from.
+// fuzzSpace returns a registry of the recorded classes and seed primitives.
 func fuzzSpace(f *testing.F) (*Registry, []string) {
 	f.Helper()
 	t := &testing.T{}
-	space := newVectorSpace(t, cyborgSpace(), items(at(loadVectors(t, "classes.json"), "cases")))
+	space := newVectorRegistry(t, cyborgSpace(), items(at(loadVectors(t, "classes.json"), "cases")))
 	var texts []string
 	for _, c := range items(at(loadVectors(t, "primitives.json"), "cases")) {
 		if s := text(c, "json"); s != "" {
@@ -20,7 +20,7 @@ func fuzzSpace(f *testing.F) (*Registry, []string) {
 	return space.Registry, texts
 }
 
-// FuzzPrimitive reads any text: no panic, and what was read is written and read again without a difference.
+// FuzzPrimitive checks that decoding never panics and that decoded objects survive a round trip.
 func FuzzPrimitive(f *testing.F) {
 	r, texts := fuzzSpace(f)
 	for _, s := range texts {
@@ -33,7 +33,7 @@ func FuzzPrimitive(f *testing.F) {
 		}
 		first, err := r.Append(nil, o)
 		if err != nil {
-			// A zone that was read cannot fail to be written, and nothing else can be read that has no text.
+			// Every decodable value, including any time zone, must be encodable.
 			t.Fatalf("%s was read but cannot be written: %v", data, err)
 		}
 		again, err := r.Decode(first)
@@ -47,7 +47,7 @@ func FuzzPrimitive(f *testing.F) {
 	})
 }
 
-// FuzzSerializer does the same for arbitrary containers.
+// FuzzSerializer is like FuzzPrimitive for arbitrary containers.
 func FuzzSerializer(f *testing.F) {
 	r, texts := fuzzSpace(f)
 	for _, s := range texts {
@@ -74,13 +74,13 @@ func FuzzSerializer(f *testing.F) {
 	})
 }
 
-// FuzzSignature parses any def line; what parses has a text.
+// FuzzSignature checks that parsed signatures can be formatted and that the repr of a parsed literal parses again.
 func FuzzSignature(f *testing.F) {
 	for _, s := range []string{"m(self, a, b=None, *args, c: int = 1, **kw) -> str", "get(cls, context)", "m(self, a='),', /)"} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, line string) {
-		if s, err := parseSignature(line); err == nil && s.spec() == "" {
+		if s, err := parseSignature(line); err == nil && s.argSpec() == "" {
 			t.Fatal("no text")
 		}
 		if v, err := parseLiteral(line); err == nil {
@@ -89,7 +89,7 @@ func FuzzSignature(f *testing.F) {
 			}
 			again, err := parseLiteral(pyRepr(v))
 			if err != nil && pyRepr(v) != "inf" && pyRepr(v) != "-inf" {
-				t.Fatalf("%q reads as %s, which does not: %v", line, pyRepr(v), err)
+				t.Fatalf("%q reads as %s, which does not parse: %v", line, pyRepr(v), err)
 			}
 			_ = again
 		}
@@ -109,7 +109,7 @@ func FuzzTag(f *testing.F) {
 	})
 }
 
-// FuzzVersion compares any two versions: both orders agree, and a version equals itself.
+// FuzzVersion checks that version comparison is antisymmetric and reflexive.
 func FuzzVersion(f *testing.F) {
 	for _, v := range [][2]string{{"1.0", "1.10"}, {"1!2.3rc1.post2.dev3+local.1", "v1.2"}, {"1.2.0", "1.2"}, {"x", ""}} {
 		f.Add(v[0], v[1])

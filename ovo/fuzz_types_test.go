@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// fuzzType feeds texts to a type: nothing panics, and what is accepted is a value that its own primitive gives again.
+// fuzzType checks that the named types never panic on a string and that accepted values survive a round trip.
 func fuzzType(f *testing.F, names []string, seeds ...string) {
 	types := make([]Type, len(names))
 	for i, name := range names {
@@ -21,22 +21,22 @@ func fuzzType(f *testing.F, names []string, seeds ...string) {
 	}
 	f.Fuzz(func(t *testing.T, s string) {
 		for _, typ := range types {
-			v, err := typ.coerce(place{field: "f"}, s)
+			v, err := typ.coerce(location{field: "f"}, s)
 			if err != nil {
 				continue
 			}
 			if x, ok := v.(float64); ok && math.IsNaN(x) {
 				continue
 			}
-			p, err := typ.toPrimitive(place{}, v)
+			p, err := typ.toPrimitive(location{}, v)
 			if err != nil {
 				t.Fatalf("%s: primitive of %q: %v", typ.Name(), s, err)
 			}
-			back, err := typ.fromPrimitive(place{}, p)
+			back, err := typ.fromPrimitive(location{}, p)
 			if err == nil {
-				back, err = typ.coerce(place{}, back)
+				back, err = typ.coerce(location{}, back)
 			}
-			again, err2 := typ.toPrimitive(place{}, back)
+			again, err2 := typ.toPrimitive(location{}, back)
 			if err != nil || err2 != nil || !pyEqual(p, again) {
 				t.Fatalf("%s: %q gave %v, then %v (%v, %v)", typ.Name(), s, p, again, err, err2)
 			}
@@ -65,7 +65,7 @@ func FuzzVersionPredicate(f *testing.F) {
 	fuzzType(f, []string{"VersionPredicate"}, ">=1.0, <2.0", "==1!1.0rc1.post2.dev3+a.b", ">= v1-1", "<")
 }
 
-// FuzzMaskPasswords checks that masking ends, and does nothing where no name of a secret is.
+// FuzzMaskPasswords checks that masking terminates and leaves strings without sensitive keys unchanged.
 func FuzzMaskPasswords(f *testing.F) {
 	for _, s := range []string{"password=x", `{"adminPass": "s3cr3t"}`, "--token abc", "<secret>v</secret>", "plain"} {
 		f.Add(s)

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Wire types that a Go type can stand for; the first is the usual one.
+// The wire types allowed for each Go type. The first is the default.
 var (
 	stringTypes  = []string{"String", "UUID", "SensitiveString", "VersionPredicate", "MACAddress", "PCIAddress"}
 	integerTypes = []string{"Integer", "NonNegativeInteger"}
@@ -23,8 +23,8 @@ var (
 // anyType is the name of the wire type of raw values, which only elements of containers can have.
 const anyType = "any"
 
-// goSpec derives the wire type of a cell from the Go type of its value and its tag. In a container, wire type and
-// enum values are those of the innermost element. The class name of an object is filled in by the registry.
+// goSpec derives a cell's wire type from its Go type and tag. For a container, the tag's wire type and the enum values
+// apply to the innermost element. The registry fills in class names later.
 func goSpec(t reflect.Type, tag *tag) (TypeSpec, error) {
 	switch {
 	case t == reflect.TypeFor[Object]():
@@ -52,7 +52,7 @@ func goSpec(t reflect.Type, tag *tag) (TypeSpec, error) {
 func containerSpec(name string, elem reflect.Type, tag *tag) (TypeSpec, error) {
 	spec := TypeSpec{Name: name}
 	if elem == reflect.TypeFor[Object]() {
-		return spec, fmt.Errorf("a container of objects names their class: use pointers to its struct, not ovo.Object")
+		return spec, fmt.Errorf("a container of objects needs a concrete class: use pointers to its struct, not ovo.Object")
 	}
 	if elem.Kind() == reflect.Pointer && !isObjectType(elem) && elem != reflect.TypeFor[*big.Int]() {
 		elem, spec.ElementNullable = elem.Elem(), true
@@ -74,8 +74,8 @@ func enumValues(t reflect.Type) (Values, bool) {
 	return e.Values(), true
 }
 
-// enumSpec names an enum as its fingerprint does: Enum unless the tag says otherwise, and the Go type's name for one
-// that does not print its values.
+// enumSpec returns the spec of an enum. Its name in the fingerprint is the tag's wire type if there is one, the Go
+// type's name for a plain enum, and "Enum" otherwise.
 func enumSpec(t reflect.Type, values Values, tag *tag) TypeSpec {
 	spec := TypeSpec{Name: "Enum", Values: values}
 	switch {
@@ -90,20 +90,20 @@ func enumSpec(t reflect.Type, values Values, tag *tag) TypeSpec {
 func scalarSpec(t reflect.Type, tag *tag) (TypeSpec, error) {
 	names := scalarTypes(t)
 	if names == nil {
-		return TypeSpec{}, fmt.Errorf("no wire type for Go type %s%s", t, instead(t))
+		return TypeSpec{}, fmt.Errorf("no wire type for Go type %s%s", t, suggestType(t))
 	}
 	spec := TypeSpec{Name: names[0], Naive: tag.naive}
 	if tag.wire != "" {
 		if !slices.Contains(names, tag.wire) {
-			return TypeSpec{}, fmt.Errorf("wire type %s does not go with Go type %s", tag.wire, t)
+			return TypeSpec{}, fmt.Errorf("wire type %s is not compatible with Go type %s", tag.wire, t)
 		}
 		spec.Name = tag.wire
 	}
 	return spec, nil
 }
 
-// instead says what to write in the place of a Go type that has no wire type.
-func instead(t reflect.Type) string {
+// suggestType returns a hint that names a supported replacement for t, or "".
+func suggestType(t reflect.Type) string {
 	use := ""
 	switch t {
 	case reflect.TypeFor[Dict](), reflect.TypeFor[*Dict]():

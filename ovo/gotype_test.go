@@ -32,8 +32,9 @@ type byValueMethods struct {
 	Long func(ctx context.Context, n uint32) (bool, error) `ovo:"long(cls, context, n)"`
 }
 
-// TestGoTypesSayWhatToWrite: a type that no field or parameter can have is told with the one to use.
-func TestGoTypesSayWhatToWrite(t *testing.T) {
+// TestUnsupportedGoTypeErrorSuggestsReplacement checks that the error for an unsupported field or parameter type names
+// a supported one.
+func TestUnsupportedGoTypeErrorSuggestsReplacement(t *testing.T) {
 	t.Parallel()
 	_, err := ovo.NewRegistry(testSpace(), innerClass(), ovo.NewClass[byValue]("ByValue", ovo.History{ovo.V("1.0")}))
 	_, methods := ovo.NewRegistry(testSpace(), innerClass(), ovo.NewClass[stamped]("Stamped", ovo.History{ovo.V("1.0")}, ovo.Methods[byValueMethods]()))
@@ -49,7 +50,7 @@ func TestGoTypesSayWhatToWrite(t *testing.T) {
 			found = found || strings.Contains(line, where+":") && strings.Contains(line, want)
 		}
 		if !found {
-			t.Errorf("%s: nothing about %q in\n%v\n%v", where, want, err, methods)
+			t.Errorf("%s: missing %q in\n%v\n%v", where, want, err, methods)
 		}
 	}
 	if strings.Contains(methods.Error(), "Fine") {

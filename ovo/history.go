@@ -2,37 +2,36 @@ package ovo
 
 import "slices"
 
-// History is the change log of a class, oldest version first. The class's version is that of its last entry, and what
-// must happen to an object that is written for an older peer follows from the entries above the peer's version,
-// newest first.
+// History is the change log of a class, oldest version first. Its last entry is the current version. An object is
+// converted for an older peer by undoing the entries above the peer's version, newest first.
 type History []Entry
 
-// Entry is one version of a class and what it brought. [V] makes it.
+// Entry is one version of a class and its changes. Create it with [V].
 type Entry struct {
 	version string
 	changes []Change
 }
 
-// V is the entry of a version: dotted numbers, such as "1.2".
+// V returns the history entry for a version such as "1.2".
 func V(version string, changes ...Change) Entry { return Entry{version, changes} }
 
 // Version is the version of the entry.
 func (e Entry) Version() string { return e.version }
 
-// Blank tells whether the entry says nothing of what its version brought.
+// Blank reports whether the entry lists no changes.
 func (e Entry) Blank() bool { return len(e.changes) == 0 }
 
-// Adds tells whether the version brought the field.
+// Adds reports whether this version added the field.
 func (e Entry) Adds(field string) bool {
 	return slices.ContainsFunc(e.changes, func(c Change) bool { return c.kind == addsFields && slices.Contains(c.names, field) })
 }
 
-// Change is one thing that a version brought.
+// Change is one change made in a version.
 type Change struct {
 	kind   changeKind
 	name   string   // field or method
 	names  []string // fields of addsFields
-	to     string   // new name of a field, version of a part
+	to     string   // new field name, or version of a nested object
 	values []string // enum values
 	fn     func(*Data) error
 }
@@ -50,11 +49,11 @@ const (
 	sameFields
 )
 
-// Adds says that the version brought these fields. They are left out for older peers.
+// Adds declares that the version added these fields. They are omitted for older peers.
 func Adds(fields ...string) Change { return Change{kind: addsFields, names: fields} }
 
-// AddsValue says that the version brought these values of an enum field. An object holding one cannot be written for
-// older peers: *ActionError.
+// AddsValue declares that the version added these values to an enum field. Converting an object that holds such a value
+// for an older peer fails with an [*ActionError].
 func AddsValue[T ~string](field string, values ...T) Change {
 	c := Change{kind: addsValues, name: field}
 	for _, v := range values {
@@ -63,26 +62,25 @@ func AddsValue[T ~string](field string, values ...T) Change {
 	return c
 }
 
-// AddsMethod says that the version brought a remotable method. It changes nothing on the wire; the registry checks
-// that the method exists.
+// AddsMethod declares that the version added a remotable method. It does not affect the data; the registry checks that
+// the method exists.
 func AddsMethod(name string) Change { return Change{kind: addsMethod, name: name} }
 
-// SameFields says that the version changed no field: older peers get the same data. Package ovotest takes an entry of the
-// history that says nothing, or only has [Part] and [Members], for one with a forgotten rule.
+// SameFields declares that the version changed no fields, so older peers get the same data. Without it, package ovotest
+// reports an entry that is empty or has only [Part] and [Members] as a forgotten rule.
 func SameFields() Change { return Change{kind: sameFields} }
 
-// Renames says that the version renamed a field. In objects of older versions it has its old name: when they are read,
-// when they go back, and when an object is written for an older peer.
+// Renames declares that the version renamed a field. The old name is used whenever an object is read or written at an
+// older version.
 func Renames(old, name string) Change { return Change{kind: renamesField, name: old, to: name} }
 
-// Members says that from this version on the members of a list object have the given version: Python's child_versions.
+// Members sets the version of a list object's members from this version on, like Python's child_versions.
 func Members(version string) Change { return Change{kind: membersAt, to: version} }
 
-// Part says that from this version on the object in a field has the given version: Python's obj_relationships. A peer
-// older than the field's first Part gets no such field. It is only asked when no manifest is at hand.
+// Part sets the version of the objects in a field from this version on, like Python's obj_relationships. The field is
+// omitted for peers older than its first Part. Part applies only when there is no manifest.
 func Part(field, version string) Change { return Change{kind: partAt, name: field, to: version} }
 
-// Rewrites says that the version changed the data in a way that only code can undo. The function gets the data as it
-// would be written, after the conversion of nested objects and of all newer versions, and makes it that of the
-// version before.
+// Rewrites declares a change that needs custom code to undo. undo receives the data after nested objects are converted
+// and all newer versions are undone. It must transform the data to the previous version.
 func Rewrites(undo func(*Data) error) Change { return Change{kind: rewritesData, fn: undo} }

@@ -5,30 +5,30 @@ import (
 	"encoding/json"
 )
 
-// Manifest says which version of each class a peer can read: class name to version.
+// Manifest maps class names to the versions that a peer supports.
 type Manifest map[string]string
 
-// Namespace is what a project puts into its primitives: the prefix of the envelope's keys ("cyborg_object" in
+// Namespace identifies a project in its primitives. It holds the prefix of the envelope keys ("cyborg_object" in
 // "cyborg_object.name") and the value of the namespace key.
 type Namespace struct {
 	Prefix  string // serial namespace
 	Project string // project namespace
 }
 
-// DefaultNamespace is the namespace of a Python project that sets none.
+// DefaultNamespace returns the default namespace of oslo.versionedobjects.
 func DefaultNamespace() Namespace {
 	return Namespace{Prefix: "versioned_object", Project: "versionedobjects"}
 }
 
-// Indirection carries remotable calls to the service that runs them. Arguments and results are JSON that this package
-// encodes and decodes; the implementer owns only the wire. Methods return the peer's error as it is. An error that
-// says "not supported" leads nowhere else: there are no legacy calls to fall back to.
+// Indirection sends remotable calls to the service that runs them. This package encodes the arguments and decodes the
+// results; an implementation only transports them and returns the peer's errors unchanged. There is no fallback to
+// legacy calls if the peer does not support an operation.
 type Indirection interface {
-	// ObjectClassActionVersions calls a class method and returns its result, an object in it at the versions of the
-	// manifest.
+	// ObjectClassActionVersions calls a class method and returns its result, with objects converted to the manifest's
+	// versions.
 	ObjectClassActionVersions(ctx context.Context, object, method string, versions Manifest, args, kwargs json.RawMessage) (json.RawMessage, error)
 	// ObjectAction calls an instance method and returns [updates, result].
 	ObjectAction(ctx context.Context, object json.RawMessage, method string, args, kwargs json.RawMessage) (json.RawMessage, error)
-	// ObjectBackportVersions returns object, which was too new for the caller, at the versions of the manifest.
+	// ObjectBackportVersions converts an object that is too new for the caller to the manifest's versions.
 	ObjectBackportVersions(ctx context.Context, object json.RawMessage, versions Manifest) (json.RawMessage, error)
 }

@@ -8,37 +8,37 @@ import (
 	"strings"
 )
 
-// round is one round of the differential test: the request to the peer and, beside it, what ours gave for the same.
+// round is one round of the differential test. It holds the request for Python and the Go results of the same steps.
 type round struct {
-	*world
+	*generator
 	view View
 	req  request
-	errs []error // of the steps
+	errs []error // the Go error of each step
 }
 
-// request is what the peer is asked; see testdata/interop/peer.py.
+// request is the input for testdata/interop/peer.py.
 type request struct {
-	Classes []any     `json:"classes"`
-	Class   string    `json:"class"`
-	Steps   []any     `json:"steps"`
-	Backs   []back    `json:"backs"`
-	Reads   []reading `json:"reads"`
-	Lookups [][]any   `json:"lookups"`
+	Classes []any             `json:"classes"`
+	Class   string            `json:"class"`
+	Steps   []any             `json:"steps"`
+	Backs   []backlevelTarget `json:"backs"`
+	Reads   []reading         `json:"reads"`
+	Lookups [][]any           `json:"lookups"`
 }
 
-// back is a version to write the object at.
-type back struct {
+// backlevelTarget is a version and manifest to convert the object to.
+type backlevelTarget struct {
 	Target   string   `json:"target"`
 	Manifest Manifest `json:"manifest"`
 }
 
-// reading is a text to read, and a version to write what came out at.
+// reading is a primitive to decode and a version to convert the result to.
 type reading struct {
 	Text string `json:"text"`
-	back
+	backlevelTarget
 }
 
-// answer is the peer's.
+// answer is the Python peer's reply.
 type answer struct {
 	Fingerprints map[string]string   `json:"fingerprints"`
 	Manifests    map[string]Manifest `json:"manifests"`
@@ -53,14 +53,14 @@ type answer struct {
 	Lookups      []outcome           `json:"lookups"`
 }
 
-// outcome is a text or the class and the text of an exception.
+// outcome holds either a result or the class and message of an exception.
 type outcome struct {
 	JSON    string `json:"json"`
 	Error   string `json:"error"`
 	Message string `json:"message"`
 }
 
-// readOutcome is what became of a text: written again at its own version and at another one.
+// readOutcome is the result of decoding a primitive and encoding it at its own and at another version.
 type readOutcome struct {
 	outcome
 	Own     outcome  `json:"own"`
@@ -69,10 +69,10 @@ type readOutcome struct {
 	Changes []string `json:"changes"`
 }
 
-func newRound(w *world) (*round, error) {
-	r := &round{world: w, req: request{Class: pickOne(w, w.reg.Names()...)}}
+func newRound(w *generator) (*round, error) {
+	r := &round{generator: w, req: request{Class: pickOne(w, w.reg.Names()...)}}
 	for i := range w.defs {
-		r.req.Classes = append(r.req.Classes, w.described(i))
+		r.req.Classes = append(r.req.Classes, w.describeClass(i))
 	}
 	o, err := w.reg.Highest(r.req.Class).New()
 	if err != nil {
@@ -82,25 +82,25 @@ func newRound(w *world) (*round, error) {
 		return nil, err
 	}
 	for range 2 + w.rnd.IntN(12+2*len(r.view.c.fields)) {
-		r.step()
+		r.randomStep()
 	}
 	for range 1 + w.rnd.IntN(3) {
-		r.req.Backs = append(r.req.Backs, w.back(r.view.Version()))
+		r.req.Backs = append(r.req.Backs, w.randomTarget(r.view.Version()))
 	}
 	if own, err := w.reg.Append(nil, o); err == nil {
-		r.req.Reads = append(r.req.Reads, reading{string(own), w.back(r.view.Version())})
+		r.req.Reads = append(r.req.Reads, reading{string(own), w.randomTarget(r.view.Version())})
 		for range 2 {
-			r.req.Reads = append(r.req.Reads, reading{string(w.damaged(own)), w.back(r.view.Version())})
+			r.req.Reads = append(r.req.Reads, reading{string(w.mutatePrimitive(own)), w.randomTarget(r.view.Version())})
 		}
 	}
 	for range 3 {
-		r.req.Lookups = append(r.req.Lookups, []any{pickOne(w, append(w.reg.Names(), "Unknown")...), w.version()})
+		r.req.Lookups = append(r.req.Lookups, []any{pickOne(w, append(w.reg.Names(), "Unknown")...), w.randomVersion()})
 	}
 	return r, nil
 }
 
-// described is a definition as data.
-func (w *world) described(i int) any {
+// describeClass returns definition i in the peer's JSON format.
+func (w *generator) describeClass(i int) any {
 	d := w.defs[i]
 	fields := []any{}
 	for _, f := range d.Fields {
@@ -146,9 +146,9 @@ func describedType(t TypeSpec) any {
 	return m
 }
 
-// back is a random version and manifest to write an object of a version at.
-func (w *world) back(own string) back {
-	b := back{Target: pickOne(w, "", own, own, w.version(), w.version())}
+// randomTarget returns a random conversion target for an object of version own.
+func (w *generator) randomTarget(own string) backlevelTarget {
+	b := backlevelTarget{Target: pickOne(w, "", own, own, w.randomVersion(), w.randomVersion())}
 	switch w.rnd.IntN(4) {
 	case 0:
 		return b
@@ -159,21 +159,21 @@ func (w *world) back(own string) back {
 	b.Manifest = Manifest{"Unknown": "1.0"}
 	for _, name := range w.reg.Names() {
 		if w.chance(80) {
-			b.Manifest[name] = pickOne(w, w.reg.Highest(name).Version(), w.version())
+			b.Manifest[name] = pickOne(w, w.reg.Highest(name).Version(), w.randomVersion())
 		}
 	}
 	return b
 }
 
-func (w *world) version() string {
+func (w *generator) randomVersion() string {
 	if w.chance(85) {
 		return fmt.Sprintf("1.%d", w.rnd.IntN(7))
 	}
 	return pickOne(w, "0.9", "2.0", "1", "1.1.7", "1.2.0", "1.10", "1.2rc1", "v1.1", "x", "", "1.", "1. 1", "1_0.1")
 }
 
-// step makes a random step, does it with ours and notes it for the peer.
-func (r *round) step() {
+// randomStep applies a random operation to the Go object and records it for the peer.
+func (r *round) randomStep() {
 	v, path := r.descend(r.view, nil)
 	s := map[string]any{"path": path}
 	var err error
@@ -183,9 +183,9 @@ func (r *round) step() {
 	}
 	switch n := r.rnd.IntN(100); {
 	case field == "" || n < 3:
-		version := pickOne(r.world, "1.0", "1.1", "1.3", v.c.version)
+		version := pickOne(r.generator, "1.0", "1.1", "1.3", v.c.version)
 		if v.c.renamedAt(version) != nil {
-			version = v.c.version // there ours knows the names that Python does not
+			version = v.c.version // Go would use the old field names at that version, unlike Python
 		}
 		s["op"], s["value"] = "version", version
 		v.o.base().received = version
@@ -195,7 +195,7 @@ func (r *round) step() {
 		if value, err = r.build(value); err == nil {
 			err = v.Assign(field, value)
 		}
-	case n < 84 && !v.c.isList && len(path) == 0: // a recursive reset fails at an unset part when others are reset or not, by chance in Python
+	case n < 84 && !v.c.isList && len(path) == 0: // top level only: in Python, a recursive reset that fails on an unset nested field has a nondeterministic effect
 		s["op"], s["field"] = "delete", field
 		err = v.Delete(field)
 	case n < 92:
@@ -216,7 +216,7 @@ func (r *round) step() {
 	r.req.Steps, r.errs = append(r.req.Steps, s), append(r.errs, err)
 }
 
-// value is a value to assign to a field.
+// value returns a random value to assign to f.
 func (r *round) value(f field) any {
 	v := r.anyValue(f)
 	if r.narrow {
@@ -230,15 +230,15 @@ func (r *round) anyValue(f field) any {
 	case r.chance(8):
 		return nil
 	case r.chance(25):
-		return r.odd(f.spec)
+		return r.oddValue(f.spec)
 	case objectOf(f.spec) == "":
-		return r.valid(f.spec)
+		return r.validValue(f.spec)
 	case f.spec.Name == "Object":
-		return r.object(f.spec.Object, 1)
+		return r.randomObject(f.spec.Object, 1)
 	}
 	list := []any{}
 	for range r.rnd.IntN(3) {
-		list = append(list, r.object(f.spec.Element.Object, 1))
+		list = append(list, r.randomObject(f.spec.Element.Object, 1))
 	}
 	return list
 }
@@ -271,8 +271,8 @@ func (r *round) descend(v View, path []any) (View, []any) {
 	return r.descend(w, append(path, []any{f.name, index}))
 }
 
-// build makes the objects in a value.
-func (w *world) build(v any) (any, error) {
+// build creates the objects described in a value.
+func (w *generator) build(v any) (any, error) {
 	switch v := v.(type) {
 	case []any:
 		return eachItem(v, w.build)
@@ -289,7 +289,7 @@ func (w *world) build(v any) (any, error) {
 			_ = d.Set(k, e)
 		}
 		return d, nil
-	case *made:
+	case *objectSpec:
 		o, err := w.reg.Highest(v.class).New()
 		if err != nil {
 			return nil, err
@@ -312,15 +312,15 @@ func (w *world) build(v any) (any, error) {
 	return copyValue(v), nil
 }
 
-// damaged changes something in a primitive: a value, a key, a version.
-func (w *world) damaged(primitive []byte) []byte {
+// mutatePrimitive randomly changes a value, key or version in a primitive.
+func (w *generator) mutatePrimitive(primitive []byte) []byte {
 	var v any
 	dec := json.NewDecoder(bytes.NewReader(primitive))
 	dec.UseNumber()
 	if err := dec.Decode(&v); err != nil {
-		return primitive // NaN and its like
+		return primitive // encoding/json rejects NaN and Infinity
 	}
-	w.damage(v)
+	w.mutateValue(v)
 	b, err := json.Marshal(v)
 	if err != nil {
 		return primitive
@@ -328,11 +328,11 @@ func (w *world) damaged(primitive []byte) []byte {
 	return b
 }
 
-func (w *world) damage(v any) {
+func (w *generator) mutateValue(v any) {
 	m, ok := v.(map[string]any)
 	if !ok || len(m) == 0 {
 		if list, ok := v.([]any); ok && len(list) > 0 {
-			w.damage(list[w.rnd.IntN(len(list))])
+			w.mutateValue(list[w.rnd.IntN(len(list))])
 		}
 		return
 	}
@@ -344,9 +344,9 @@ func (w *world) damage(v any) {
 	k := pickOne(w, keys...)
 	switch n := w.rnd.IntN(10); {
 	case strings.HasSuffix(k, ".data") && n < 9, n < 4:
-		w.damage(m[k])
+		w.mutateValue(m[k])
 	case strings.HasSuffix(k, ".version"):
-		m[k] = w.version()
+		m[k] = w.randomVersion()
 	case strings.HasSuffix(k, ".name"):
 		m[k] = pickOne(w, "Unknown", "C0", "C1", "L", "Inner", "Outer")
 	case strings.HasSuffix(k, ".changes"):
@@ -358,12 +358,12 @@ func (w *world) damage(v any) {
 	case n < 7:
 		m["f9"] = "unknown"
 	default:
-		m[k] = w.wire()
+		m[k] = w.randomJSON()
 	}
 }
 
-// wire is any value that JSON can say.
-func (w *world) wire() any {
+// randomJSON returns a random JSON value.
+func (w *generator) randomJSON() any {
 	integer := json.Number("123456789012345678901234567890")
 	if w.narrow {
 		integer = "12345678901234567"

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// The classes below go through the differential test beside those made of data: they are structs with a cell of every
-// Go type, so that the short ways between cells and JSON meet the real library too.
+// These structs have a cell of every Go type. The differential test uses them alongside generated definitions, so that
+// the codecs' fast paths are also compared with Python.
 
 type peerKind string
 
@@ -93,9 +93,9 @@ type peerMethods struct {
 	Apply func(ctx context.Context, o *peerOuter, values map[string]string) error       `ovo:"apply(self, values: dict)"`
 }
 
-// newStructWorld makes the world of these classes, with or without the one that has sets.
-func newStructWorld(rnd *rand.Rand) (*world, error) {
-	w := &world{rnd: rnd, narrow: true, hasSets: rnd.IntN(4) == 0}
+// newStructGenerator returns a generator for these classes. It includes peerSets at random.
+func newStructGenerator(rnd *rand.Rand) (*generator, error) {
+	w := &generator{rnd: rnd, narrow: true, hasSets: rnd.IntN(4) == 0}
 	classes := []*Class{
 		NewClass[peerInner]("Inner", History{V("1.0"), V("1.1", Adds("name")), V("1.2", AddsValue("kind", "bb"))}),
 		NewClass[peerList]("List", History{V("1.0", Members("1.0")), V("1.1", Members("1.1")), V("1.2", Members("1.2"))}),
@@ -118,7 +118,7 @@ func newStructWorld(rnd *rand.Rand) (*world, error) {
 	return w, nil
 }
 
-// rulesOf are the rules of a history as the peer runs them, newest first.
+// rulesOf converts a history to the peer's rule format, newest first.
 func rulesOf(h History) []compatRule {
 	rules := []compatRule{}
 	for _, e := range h {
@@ -139,7 +139,8 @@ func rulesOf(h History) []compatRule {
 	return rules
 }
 
-// narrowed replaces what an int64 cell cannot hold, which is the one value of a field that Go refuses and Python takes.
+// narrowed replaces numbers that do not fit in an int64 cell. They are the only field values that Go rejects and Python
+// accepts.
 func narrowed(v any) any {
 	switch v := v.(type) {
 	case *big.Int:
@@ -167,7 +168,7 @@ func narrowed(v any) any {
 			_ = d.Set(k, narrowed(e))
 		}
 		return d
-	case *made:
+	case *objectSpec:
 		for i := range v.fields {
 			v.fields[i].value = narrowed(v.fields[i].value)
 		}

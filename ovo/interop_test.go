@@ -20,12 +20,12 @@ import (
 //go:embed testdata/interop/peer.py
 var peerScript string
 
-// TestInteropDifferential drives random classes, objects, changes, versions and texts through the real
-// oslo.versionedobjects and through this package, and compares everything that comes out. It needs CYBORG_PEERS,
-// which .ci/interop sets; OVO_SEED repeats a run, OVO_ROUNDS changes its length.
+// TestInteropDifferential runs random classes, objects, changes, versions and primitives through oslo.versionedobjects
+// and this package, and compares the results. It needs CYBORG_PEERS, which .ci/interop sets. OVO_SEED repeats a run,
+// and OVO_ROUNDS sets its length.
 func TestInteropDifferential(t *testing.T) {
 	t.Parallel()
-	peer := startPeer(t, peerFolder(t, "forky"))
+	peer := startPeer(t, peerDir(t, "forky"))
 	rounds := setting(t, "OVO_ROUNDS", 3000)
 	if testing.Short() {
 		rounds = setting(t, "OVO_ROUNDS", 300)
@@ -33,7 +33,7 @@ func TestInteropDifferential(t *testing.T) {
 	seed := uint64(setting(t, "OVO_SEED", int(time.Now().UnixNano()&0xffffffff)))
 	differences := 0
 	for i := range rounds {
-		r, err := newRound(mustWorld(t, seed, i))
+		r, err := newRound(mustGenerator(t, seed, i))
 		if err != nil {
 			t.Fatalf("seed %d round %d: %v", seed, i, err)
 		}
@@ -52,10 +52,10 @@ func TestInteropDifferential(t *testing.T) {
 	}
 }
 
-// mustWorld makes the classes of a round; a round depends on nothing but seed and number.
-func mustWorld(t *testing.T, seed uint64, round int) *world {
+// mustGenerator returns the generator for a round. It depends only on the seed and the round number.
+func mustGenerator(t *testing.T, seed uint64, round int) *generator {
 	t.Helper()
-	w, err := newWorld(rand.New(rand.NewPCG(seed, uint64(round))))
+	w, err := newGenerator(rand.New(rand.NewPCG(seed, uint64(round))))
 	if err != nil {
 		t.Fatalf("seed %d round %d: %v", seed, round, err)
 	}
@@ -83,8 +83,8 @@ func plainJSON(v any) string {
 	return string(b)
 }
 
-// peerFolder finds the chroot of a suite in CYBORG_PEERS ("suite=folder suite=folder").
-func peerFolder(t *testing.T, suite string) string {
+// peerDir returns the chroot of a suite from CYBORG_PEERS ("suite=dir suite=dir").
+func peerDir(t *testing.T, suite string) string {
 	t.Helper()
 	for p := range strings.FieldsSeq(os.Getenv("CYBORG_PEERS")) {
 		if dir, ok := strings.CutPrefix(p, suite+"="); ok {
@@ -139,7 +139,7 @@ func (p *peerProcess) ask(t *testing.T, question, answer any) {
 	}
 }
 
-// differences compares what the peer gave with what ours gives.
+// differences compares the Python and Go results.
 func (r *round) differences(a *answer) []string {
 	c := comparer{round: r}
 	for name, theirs := range a.Fingerprints {
@@ -176,7 +176,7 @@ func (r *round) differences(a *answer) []string {
 		if err == nil {
 			version = class.version
 		}
-		if c.failure("look-up of "+fmt.Sprint(q), err, a.Lookups[i]) {
+		if c.compareErrors("look-up of "+fmt.Sprint(q), err, a.Lookups[i]) {
 			c.equal("look-up of "+fmt.Sprint(q), version, a.Lookups[i].JSON)
 		}
 	}
@@ -197,15 +197,15 @@ func (c *comparer) equal(what, ours, theirs string) {
 	}
 }
 
-// text compares the text form, in which a set has no order.
+// text compares printed objects, unless they may contain sets, whose order is undefined.
 func (c *comparer) text(what, ours, theirs string) {
 	if !c.hasSets {
 		c.equal(what, ours, theirs)
 	}
 }
 
-// failure compares errors by their Python class; it is true when both have none.
-func (c *comparer) failure(what string, err error, theirs outcome) bool {
+// compareErrors compares errors by Python class and reports whether both sides succeeded.
+func (c *comparer) compareErrors(what string, err error, theirs outcome) bool {
 	if err == nil && theirs.Error == "" {
 		return true
 	}
@@ -213,15 +213,14 @@ func (c *comparer) failure(what string, err error, theirs outcome) bool {
 	if err != nil {
 		ours = pythonClass(err)
 	}
-	chance := c.hasSets && ours != "" && theirs.Error != "" // which of two bad elements of a set comes first is chance in Python
+	chance := c.hasSets && ours != "" && theirs.Error != "" // Python may report either of two invalid set elements
 	if ours != theirs.Error && !chance {
 		c.add(fmt.Sprintf("%s: ours %q (%v), theirs %q (%s)", what, ours, err, theirs.Error, theirs.Message))
 	}
 	return false
 }
 
-// gap is the library's failure for a version between two entries of child_versions, where ours takes the earlier
-// entry: see docs/ovo.md.
+// gap is Python's error for a version between two child_versions entries. Go uses the earlier entry; see docs/ovo.md.
 const gap = "'dict_items' object is not subscriptable"
 
 func (c *comparer) outcome(what string, got []byte, err error, theirs outcome) {
@@ -229,18 +228,18 @@ func (c *comparer) outcome(what string, got []byte, err error, theirs outcome) {
 		return
 	}
 	if _, ok := errors.AsType[*InvalidTargetError](err); ok && c.narrow {
-		return // a version that the struct's class never had, which Python makes up
+		return // only Python accepts a version that the class never had
 	}
-	if !c.failure(what, err, theirs) || theirs.JSON == "" && got == nil {
+	if !c.compareErrors(what, err, theirs) || theirs.JSON == "" && got == nil {
 		return
 	}
-	ours, err := newDecoder(c.reg, got).value()
-	want, err2 := newDecoder(c.reg, []byte(theirs.JSON)).value()
+	ours, err := newDecoder(c.reg, got).readValue()
+	want, err2 := newDecoder(c.reg, []byte(theirs.JSON)).readValue()
 	if err := errors.Join(err, err2); err != nil {
 		c.add(what + ": " + err.Error())
 		return
 	}
-	if !same(c.canonical(ours, false), c.canonical(want, false), nil) {
+	if !strictEqual(c.canonical(ours, false), c.canonical(want, false), nil) {
 		c.add(fmt.Sprintf("%s: ours %s, theirs %s", what, got, theirs.JSON))
 	}
 }
@@ -255,10 +254,10 @@ func (c *comparer) clone(theirs outcome) {
 	c.outcome("clone", got, err, theirs)
 }
 
-// read compares what becomes of a text.
+// read compares the results of decoding a primitive.
 func (c *comparer) read(r reading, theirs readOutcome) {
 	o, err := c.reg.Decode([]byte(r.Text))
-	if !c.failure("reading "+r.Text, err, theirs.outcome) {
+	if !c.compareErrors("reading "+r.Text, err, theirs.outcome) {
 		return
 	}
 	v, err := c.reg.View(o)
@@ -277,8 +276,8 @@ func (c *comparer) read(r reading, theirs readOutcome) {
 	c.outcome("read and written at "+plainJSON(r), got, err, theirs.Back)
 }
 
-// hasOldNames tells whether a field of an object, or of one in it, had another name at the object's version. Ours reads
-// and writes it under that name, which Python ignores. See docs/ovo.md.
+// hasOldNames reports whether an object or a nested object has a field with a different name at its version. Go uses
+// the old name, which Python ignores. See docs/ovo.md.
 func (c *comparer) hasOldNames(value any) bool {
 	switch value := value.(type) {
 	case []any:
@@ -295,15 +294,15 @@ func (c *comparer) hasOldNames(value any) bool {
 	return false
 }
 
-// withoutRenamed leaves out the marks of fields that a conversion has renamed: Python drops them, or keeps them under
-// the new name in nested objects. See docs/ovo.md.
+// withoutRenamed removes renamed fields from a changes list. Python drops them, or keeps the new name in nested
+// objects. See docs/ovo.md.
 func withoutRenamed(changes, data any) any {
 	return slices.DeleteFunc(slices.Clone(items(changes)), func(name any) bool {
 		return strings.HasPrefix(pyStr(name), "old_") || has(data, "old_"+pyStr(name))
 	})
 }
 
-// canonical sorts what has no order: dicts, lists of changes and, where there are sets, all lists.
+// canonical sorts dicts and changes lists. If the classes have sets, it sorts all lists.
 func (c *comparer) canonical(v any, unordered bool) any {
 	switch v := v.(type) {
 	case []any:

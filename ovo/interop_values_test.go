@@ -11,14 +11,14 @@ import (
 	"time"
 )
 
-// made is an object that a step makes: fields are assigned in their order.
-type made struct {
+// objectSpec describes an object for a step to create. Its fields are assigned in order.
+type objectSpec struct {
 	class  string
-	fields []madeField
+	fields []objectSpecField
 	reset  bool
 }
 
-type madeField struct {
+type objectSpecField struct {
 	name  string
 	value any
 }
@@ -59,8 +59,8 @@ func bigInt(s string) *big.Int {
 	return i
 }
 
-// valid is a value that a type takes.
-func (w *world) valid(t TypeSpec) any {
+// validValue returns a random value that t accepts.
+func (w *generator) validValue(t TypeSpec) any {
 	if list := t.Values.items(); len(list) > 0 {
 		return pickOne(w, list...)
 	}
@@ -68,7 +68,7 @@ func (w *world) valid(t TypeSpec) any {
 	case "List", "Dict", "Set":
 		return w.validContainer(t)
 	case "Object":
-		return w.object(t.Object, 1)
+		return w.randomObject(t.Object, 1)
 	case "String", "SensitiveString":
 		return pickOne(w, texts...)
 	case "UUID":
@@ -84,7 +84,7 @@ func (w *world) valid(t TypeSpec) any {
 	case "Boolean", "FlexibleBoolean":
 		return w.chance(50)
 	case "DateTime":
-		return pickOne[any](w, times[w.rnd.IntN(4)], w.time())
+		return pickOne[any](w, times[w.rnd.IntN(4)], w.randomTime())
 	case "MACAddress":
 		return pickOne(w, macs[:2]...)
 	case "PCIAddress":
@@ -107,13 +107,13 @@ func (w *world) valid(t TypeSpec) any {
 	panic("no value for " + t.Name)
 }
 
-func (w *world) validContainer(t TypeSpec) any {
+func (w *generator) validContainer(t TypeSpec) any {
 	n := w.rnd.IntN(4)
 	element := func() any {
 		if t.ElementNullable && w.chance(25) {
 			return nil
 		}
-		return w.valid(*t.Element)
+		return w.validValue(*t.Element)
 	}
 	switch t.Name {
 	case "Dict":
@@ -123,10 +123,10 @@ func (w *world) validContainer(t TypeSpec) any {
 		}
 		return d
 	case "Set":
-		w.hasSets = true // also where it is assigned to a list
+		w.hasSets = true // even if the set is assigned to a list field
 		s, _ := NewSet()
 		for range n {
-			if e := element(); pyEqual(e, e) { // how many NaN a set holds is chance in Python
+			if e := element(); pyEqual(e, e) { // skip NaN, whose count in a Python set is nondeterministic
 				_ = s.add(e)
 			}
 		}
@@ -139,8 +139,8 @@ func (w *world) validContainer(t TypeSpec) any {
 	return list
 }
 
-// time is a datetime: naive, in UTC, or in a zone that was parsed.
-func (w *world) time() any {
+// randomTime returns a naive time, a UTC time or a time with an offset.
+func (w *generator) randomTime() any {
 	t := time.Date(1+w.rnd.IntN(9998), time.Month(1+w.rnd.IntN(12)), 1+w.rnd.IntN(28), w.rnd.IntN(24), w.rnd.IntN(60), w.rnd.IntN(60), 1000*w.rnd.IntN(1000000), time.UTC)
 	switch w.rnd.IntN(3) {
 	case 0:
@@ -161,14 +161,14 @@ func (w *world) time() any {
 	return time.Date(y, mo, d, h, mi, s, t.Nanosecond(), time.FixedZone(name, minutes*60))
 }
 
-// odd is any value, mostly of a kind that the type knows something about.
-func (w *world) odd(t TypeSpec) any {
+// oddValue returns a possibly invalid value, usually an edge case for t.
+func (w *generator) oddValue(t TypeSpec) any {
 	v := w.oddFor(t)
 	for t.Element != nil {
 		t = *t.Element
 	}
 	if strings.HasSuffix(t.Name, "Network") {
-		return withoutTuples(v) // netaddr takes pairs of numbers, which ours refuses
+		return withoutTuples(v) // netaddr accepts pairs of numbers; this package does not
 	}
 	return v
 }
@@ -190,34 +190,34 @@ func withoutTuples(v any) any {
 	return v
 }
 
-func (w *world) oddFor(t TypeSpec) any {
+func (w *generator) oddFor(t TypeSpec) any {
 	switch t.Name {
 	case "Integer", "NonNegativeInteger":
-		return pickOne[any](w, pickOne(w, integers...), pickOne(w, integerTexts...), pickOne(w, floats...), w.any(1))
+		return pickOne[any](w, pickOne(w, integers...), pickOne(w, integerTexts...), pickOne(w, floats...), w.randomValue(1))
 	case "Float", "NonNegativeFloat":
-		return pickOne[any](w, pickOne(w, integers...), pickOne(w, floatTexts...), pickOne(w, floats...), pickOne(w, integerTexts...), w.any(1))
+		return pickOne[any](w, pickOne(w, integers...), pickOne(w, floatTexts...), pickOne(w, floats...), pickOne(w, integerTexts...), w.randomValue(1))
 	case "FlexibleBoolean", "Boolean":
-		return pickOne[any](w, pickOne(w, flags...), w.any(1))
+		return pickOne[any](w, pickOne(w, flags...), w.randomValue(1))
 	case "DateTime":
-		return pickOne[any](w, pickOne(w, times...), pickOne(w, times...), w.time(), w.any(1))
+		return pickOne[any](w, pickOne(w, times...), pickOne(w, times...), w.randomTime(), w.randomValue(1))
 	case "MACAddress":
-		return pickOne[any](w, pickOne(w, macs...), w.any(1))
+		return pickOne[any](w, pickOne(w, macs...), w.randomValue(1))
 	case "PCIAddress":
-		return pickOne[any](w, pickOne(w, pcis...), w.any(1))
+		return pickOne[any](w, pickOne(w, pcis...), w.randomValue(1))
 	case "VersionPredicate":
-		return pickOne[any](w, pickOne(w, predicates...), w.any(1))
+		return pickOne[any](w, pickOne(w, predicates...), w.randomValue(1))
 	case "IPAddress", "IPV4Address", "IPV6Address", "IPV4AndV6Address":
-		return pickOne[any](w, pickOne(w, addresses...), pickOne(w, addresses...), pickOne(w, integers...), w.any(1))
+		return pickOne[any](w, pickOne(w, addresses...), pickOne(w, addresses...), pickOne(w, integers...), w.randomValue(1))
 	case "IPNetwork", "IPV4Network", "IPV6Network":
-		return pickOne[any](w, pickOne(w, networks...), pickOne(w, networks...), w.any(1))
+		return pickOne[any](w, pickOne(w, networks...), pickOne(w, networks...), w.randomValue(1))
 	case "List", "Dict", "Set":
-		return pickOne(w, w.validContainer(t), w.validContainer(TypeSpec{Name: pickOne(w, "List", "Dict", "Set"), Element: t.Element}), w.any(2))
+		return pickOne(w, w.validContainer(t), w.validContainer(TypeSpec{Name: pickOne(w, "List", "Dict", "Set"), Element: t.Element}), w.randomValue(2))
 	}
-	return w.any(1)
+	return w.randomValue(1)
 }
 
-// any is a value of any kind.
-func (w *world) any(depth int) any {
+// randomValue returns a value of a random type.
+func (w *generator) randomValue(depth int) any {
 	n := w.rnd.IntN(14)
 	if depth == 0 {
 		n = w.rnd.IntN(8)
@@ -225,7 +225,7 @@ func (w *world) any(depth int) any {
 	some := func() []any {
 		list := make([]any, w.rnd.IntN(3))
 		for i := range list {
-			list[i] = w.any(depth - 1)
+			list[i] = w.randomValue(depth - 1)
 		}
 		return list
 	}
@@ -239,7 +239,7 @@ func (w *world) any(depth int) any {
 	case 3:
 		return pickOne(w, floats...)
 	case 4:
-		return w.time()
+		return w.randomTime()
 	case 5:
 		return netip.MustParseAddr(pickOne(w, "10.0.0.1", "::1"))
 	case 6, 7:
@@ -260,36 +260,36 @@ func (w *world) any(depth int) any {
 		return d
 	}
 	if w.hasSets {
-		return "x" // the text of an object with sets has no order
+		return "x" // an object with sets prints in undefined order
 	}
-	return w.object(pickOne(w, w.defs...).Name, 0)
+	return w.randomObject(pickOne(w, w.defs...).Name, 0)
 }
 
-// object makes a new object with valid values, with objects in it down to a depth.
-func (w *world) object(class string, depth int) *made {
+// randomObject describes a new object with valid values and nested objects up to depth.
+func (w *generator) randomObject(class string, depth int) *objectSpec {
 	i := slices.IndexFunc(w.defs, func(d Definition) bool { return d.Name == class })
-	m := &made{class: class, reset: w.chance(40)}
+	m := &objectSpec{class: class, reset: w.chance(40)}
 	for _, f := range w.defs[i].Fields {
 		switch holdsObjects := objectOf(f.Type) != ""; {
 		case w.chance(30), holdsObjects && depth == 0:
 		case f.Nullable && w.chance(25):
-			m.fields = append(m.fields, madeField{f.Name, nil})
+			m.fields = append(m.fields, objectSpecField{f.Name, nil})
 		case f.Type.Name == "Object":
-			m.fields = append(m.fields, madeField{f.Name, w.object(f.Type.Object, depth-1)})
+			m.fields = append(m.fields, objectSpecField{f.Name, w.randomObject(f.Type.Object, depth-1)})
 		case holdsObjects:
 			list := []any{}
 			for range w.rnd.IntN(3) {
-				list = append(list, w.object(f.Type.Element.Object, depth-1))
+				list = append(list, w.randomObject(f.Type.Element.Object, depth-1))
 			}
-			m.fields = append(m.fields, madeField{f.Name, list})
+			m.fields = append(m.fields, objectSpecField{f.Name, list})
 		default:
-			m.fields = append(m.fields, madeField{f.Name, w.valid(f.Type)})
+			m.fields = append(m.fields, objectSpecField{f.Name, w.validValue(f.Type)})
 		}
 	}
 	return m
 }
 
-// tagged is the encoding of a value for the peer.
+// tagged encodes a value for the peer.
 func tagged(v any) any {
 	each := func(list []any) []any {
 		out := make([]any, len(list))
@@ -328,7 +328,7 @@ func tagged(v any) any {
 			pairs = append(pairs, []any{tagged(k), tagged(e)})
 		}
 		return tag("dict", pairs)
-	case *made:
+	case *objectSpec:
 		fields := []any{}
 		for _, f := range v.fields {
 			fields = append(fields, []any{f.name, tagged(f.value)})

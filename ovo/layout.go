@@ -6,12 +6,11 @@ import (
 	"unsafe"
 )
 
-// This is the only file that uses unsafe. A field of an object is found by adding an offset to the object's address,
-// which is what a compiled struct access does; reflect would cost half of the decoder's speed. Every offset comes
-// from [reflect.StructField.Offset] and is checked when the class is made: see [checkCell]. Types are checked there
-// too, so that [as] is only asked for what lies at the address.
+// This is the only file in the package that uses unsafe. Fields are accessed by adding an offset to the object's
+// address, because reflect would halve the decoder's speed. Every offset comes from [reflect.StructField.Offset].
+// [checkCell] validates offsets and types when the class is created, so [as] is always called with the right type.
 
-// slot is the address of something inside an object.
+// slot is the address of an object or of a value inside it.
 type slot struct{ p unsafe.Pointer }
 
 // slotOf returns the address that p holds.
@@ -20,7 +19,7 @@ func slotOf[T any](p *T) slot { return slot{unsafe.Pointer(p)} }
 // slotOfValue returns the address of an addressable value.
 func slotOfValue(v reflect.Value) slot { return slot{v.Addr().UnsafePointer()} }
 
-// as gives the thing at s its type. The caller knows from the class that a T, or a type with T's layout, is there.
+// as returns s as a *T. The caller must know from the class that s points to a T or a type with the same layout.
 func as[T any](s slot) *T { return (*T)(s.p) }
 
 // plus returns the address offset bytes further on, inside the same object.
@@ -32,19 +31,19 @@ func (s slot) minus(offset uintptr) slot { return slot{unsafe.Add(s.p, -int(offs
 // pointee follows the pointer that is stored at s.
 func (s slot) pointee() slot { return slot{*(*unsafe.Pointer)(s.p)} }
 
-// point stores the address to as a pointer at s.
-func (s slot) point(to slot) { *(*unsafe.Pointer)(s.p) = to.p }
+// setPointer stores the pointer to at s.
+func (s slot) setPointer(to slot) { *(*unsafe.Pointer)(s.p) = to.p }
 
-// isNil tells whether s is no address.
+// isNil reports whether s is a nil address.
 func (s slot) isNil() bool { return s.p == nil }
 
-// pointers gives a slice of pointers of any type.
-func pointers(s slot) *[]slot { return (*[]slot)(s.p) }
+// asPointerSlice reinterprets the []*X at s as a slice of slots.
+func asPointerSlice(s slot) *[]slot { return (*[]slot)(s.p) }
 
-// value gives the thing at s as a reflect.Value of type t.
+// value returns the value at s as a reflect.Value of type t.
 func (s slot) value(t reflect.Type) reflect.Value { return reflect.NewAt(t, s.p).Elem() }
 
-// checkCell tells whether t, the type of a cell, is a value followed by a state, and returns the state's offset.
+// checkCell checks that the cell type t consists of a value followed by a state, and returns the state's offset.
 func checkCell(t, value reflect.Type) (uintptr, error) {
 	if t.Kind() != reflect.Struct || t.NumField() != 2 {
 		return 0, fmt.Errorf("cell type %s is not a value and a state", t)
@@ -56,7 +55,7 @@ func checkCell(t, value reflect.Type) (uintptr, error) {
 	return s.Offset, nil
 }
 
-// checkRange tells whether a cell at offset lies inside a struct of type t.
+// checkRange checks that a cell at offset is aligned and lies inside a struct of type t.
 func checkRange(t reflect.Type, offset uintptr, c reflect.Type) error {
 	if offset+c.Size() > t.Size() || offset%uintptr(c.Align()) != 0 {
 		return fmt.Errorf("a cell at offset %d does not fit into %s", offset, t)
@@ -64,7 +63,7 @@ func checkRange(t reflect.Type, offset uintptr, c reflect.Type) error {
 	return nil
 }
 
-// Where the cells of a record lie.
+// Memory layout of a record's cells.
 const (
 	recordCellSize    = unsafe.Sizeof(Null[any]{})
 	recordStateOffset = unsafe.Offsetof(Null[any]{}.s)

@@ -2,8 +2,8 @@ package ovo
 
 import "reflect"
 
-// List makes the struct that embeds it a list object: Python's ObjectListBase, with X the struct of its members. Its
-// field on the wire is "objects", always set and empty by default.
+// List is embedded in a struct to make it a list object, like Python's ObjectListBase. X is the struct type of the
+// members. The wire field is "objects"; it is always set and empty by default.
 type List[X any] struct {
 	objects []*X
 	s       state
@@ -13,7 +13,7 @@ type List[X any] struct {
 //
 //	list := ovo.ListOf[VolumeList](volumes)
 //
-// The list keeps the slice.
+// The slice is not copied.
 func ListOf[L, X any, P interface {
 	*L
 	fill(members []*X)
@@ -25,16 +25,16 @@ func ListOf[L, X any, P interface {
 
 func (l *List[X]) fill(members []*X) { l.objects = members }
 
-// All returns the members. The slice is the list's own.
+// All returns the members. The slice is not a copy.
 func (l *List[X]) All() []*X { return l.objects }
 
 // Len returns the number of members.
 func (l *List[X]) Len() int { return len(l.objects) }
 
-// Set replaces the members and marks the list changed. The list keeps the slice.
+// Set replaces the members and marks the list changed. The slice is not copied.
 func (l *List[X]) Set(members []*X) { l.objects, l.s = members, stateSet|stateChanged }
 
-// Changed tells whether the list itself is marked changed; members have their own marks.
+// Changed reports whether the list itself is marked changed. It ignores changes inside the members.
 func (l *List[X]) Changed() bool { return l.s&stateChanged != 0 }
 
 func (*List[X]) members() reflect.Type { return reflect.TypeFor[X]() }

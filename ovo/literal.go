@@ -8,17 +8,17 @@ import (
 	"unicode/utf8"
 )
 
-// parseLiteral reads a Python literal as its value: None, numbers, strings, lists, tuples, dicts and sets of them.
-// Strings are those that repr() writes.
+// parseLiteral parses a Python literal: None, a bool, number or string, or a list, tuple, dict or set of literals.
+// Strings must be in repr() format.
 func parseLiteral(text string) (any, error) {
 	p := literalParser{text: text}
 	if !utf8.ValidString(text) {
-		return nil, p.fail("not UTF-8")
+		return nil, p.syntaxError("not UTF-8")
 	}
-	v, err := p.value(0)
+	v, err := p.parseValue(0)
 	if err == nil {
-		if p.space(); p.pos < len(text) {
-			err = p.fail("want the end")
+		if p.skipSpace(); p.pos < len(text) {
+			err = p.syntaxError("unexpected trailing text")
 		}
 	}
 	if err != nil {
@@ -34,18 +34,18 @@ type literalParser struct {
 
 const maxLiteralDepth = 20
 
-func (p *literalParser) fail(reason string) error {
+func (p *literalParser) syntaxError(reason string) error {
 	return fmt.Errorf("python literal %q: %s at byte %d", p.text, reason, p.pos)
 }
 
-func (p *literalParser) space() {
+func (p *literalParser) skipSpace() {
 	for p.pos < len(p.text) && (p.text[p.pos] == ' ' || p.text[p.pos] == '\n' || p.text[p.pos] == '\t') {
 		p.pos++
 	}
 }
 
 func (p *literalParser) accept(s string) bool {
-	p.space()
+	p.skipSpace()
 	if !strings.HasPrefix(p.text[p.pos:], s) {
 		return false
 	}
@@ -53,37 +53,37 @@ func (p *literalParser) accept(s string) bool {
 	return true
 }
 
-func (p *literalParser) value(depth int) (any, error) {
+func (p *literalParser) parseValue(depth int) (any, error) {
 	if depth > maxLiteralDepth {
-		return nil, p.fail("nested too deeply")
+		return nil, p.syntaxError("nested too deeply")
 	}
-	p.space()
+	p.skipSpace()
 	if p.pos == len(p.text) {
-		return nil, p.fail("want a value")
+		return nil, p.syntaxError("want a value")
 	}
 	switch c := p.text[p.pos]; c {
 	case '\'', '"':
-		return p.str()
+		return p.parseString()
 	case '[':
 		p.pos++
-		items, _, err := p.items("]", depth)
+		items, _, err := p.parseItems("]", depth)
 		return items, err
 	case '(':
-		return p.tuple(depth)
+		return p.parseTuple(depth)
 	case '{':
-		return p.braces(depth)
+		return p.parseDictOrSet(depth)
 	}
-	return p.word()
+	return p.parseWord()
 }
 
-// items reads values up to the closing bracket and tells whether a comma came last.
-func (p *literalParser) items(end string, depth int) (items []any, comma bool, err error) {
+// parseItems parses values up to the closing bracket and reports whether there was a trailing comma.
+func (p *literalParser) parseItems(end string, depth int) (items []any, comma bool, err error) {
 	items = []any{}
 	for !p.accept(end) {
 		if len(items) > 0 && !comma {
-			return nil, false, p.fail("want a comma")
+			return nil, false, p.syntaxError("want a comma")
 		}
-		v, err := p.value(depth + 1)
+		v, err := p.parseValue(depth + 1)
 		if err != nil {
 			return nil, false, err
 		}
@@ -93,9 +93,9 @@ func (p *literalParser) items(end string, depth int) (items []any, comma bool, e
 	return items, comma, nil
 }
 
-func (p *literalParser) tuple(depth int) (any, error) {
+func (p *literalParser) parseTuple(depth int) (any, error) {
 	p.pos++
-	items, comma, err := p.items(")", depth)
+	items, comma, err := p.parseItems(")", depth)
 	if err != nil {
 		return nil, err
 	}
@@ -105,21 +105,21 @@ func (p *literalParser) tuple(depth int) (any, error) {
 	return Tuple(items), nil
 }
 
-// braces reads a dict or a set.
-func (p *literalParser) braces(depth int) (any, error) {
+// parseDictOrSet reads a dict or a set.
+func (p *literalParser) parseDictOrSet(depth int) (any, error) {
 	p.pos++
 	d, isDict := &Dict{}, false
 	var items []any
 	for comma := true; !p.accept("}"); {
 		if !comma {
-			return nil, p.fail("want a comma")
+			return nil, p.syntaxError("want a comma")
 		}
-		v, err := p.value(depth + 1)
+		v, err := p.parseValue(depth + 1)
 		if err != nil {
 			return nil, err
 		}
 		if p.accept(":") {
-			w, err := p.value(depth + 1)
+			w, err := p.parseValue(depth + 1)
 			if err != nil {
 				return nil, err
 			}
@@ -136,12 +136,12 @@ func (p *literalParser) braces(depth int) (any, error) {
 	case items == nil:
 		return d, nil
 	case isDict:
-		return nil, p.fail("neither a dict nor a set")
+		return nil, p.syntaxError("neither a dict nor a set")
 	}
 	return NewSet(items...)
 }
 
-func (p *literalParser) word() (any, error) {
+func (p *literalParser) parseWord() (any, error) {
 	start := p.pos
 	for p.pos < len(p.text) && strings.IndexByte(" \n\t,:()[]{}'\"", p.text[p.pos]) < 0 {
 		p.pos++
@@ -158,14 +158,14 @@ func (p *literalParser) word() (any, error) {
 		f, err := strconv.ParseFloat(word, 64)
 		if err != nil || strings.ContainsAny(word, "xXpP_") || strings.ContainsAny(word[:1], "iInN") {
 			p.pos = start
-			return nil, p.fail("want a value")
+			return nil, p.syntaxError("want a value")
 		}
 		return f, nil
 	}
 }
 
-// str reads a string with the escapes that repr() writes.
-func (p *literalParser) str() (string, error) {
+// parseString reads a string with the escapes that repr() writes.
+func (p *literalParser) parseString() (string, error) {
 	quote := p.text[p.pos]
 	var b strings.Builder
 	for i := p.pos + 1; i < len(p.text); {
@@ -177,10 +177,10 @@ func (p *literalParser) str() (string, error) {
 			r, _, rest, err := strconv.UnquoteChar(p.text[i:], quote)
 			if err != nil {
 				p.pos = i
-				return "", p.fail("unknown escape")
+				return "", p.syntaxError("unknown escape")
 			}
 			if p.text[i+1] == 'x' {
-				r &= 0xff // a character, not a byte
+				r &= 0xff // in Python, \x denotes a code point, not a byte
 			}
 			b.WriteRune(r)
 			i = len(p.text) - len(rest)
@@ -190,5 +190,5 @@ func (p *literalParser) str() (string, error) {
 			i += n
 		}
 	}
-	return "", p.fail("string does not end")
+	return "", p.syntaxError("unterminated string")
 }

@@ -19,20 +19,20 @@ type methodSet struct {
 type method struct {
 	set      *methodSet
 	sig      *signature
-	index    int // in the struct
+	index    int // field index in the methods struct
 	goType   reflect.Type
 	instance bool
-	reads    bool       // it changes nothing
-	params   []argument // those that travel: positional, *args, keyword-only, **kw
+	reads    bool       // the method has no side effects
+	params   []argument // parameters sent on the wire: positional, *args, keyword-only, **kw
 	result   *argument  // nil if the function returns only an error
 }
 
-// argument is a parameter or result that travels.
+// argument is a parameter or result that is sent on the wire.
 type argument struct {
 	param
-	role    role
-	goType  reflect.Type
-	carrier carrier
+	role   role
+	goType reflect.Type
+	codec  argCodec
 }
 
 type role uint8
@@ -48,17 +48,17 @@ const (
 func newMethodSet(c *Class) (*methodSet, error) {
 	set := &methodSet{class: c, goType: c.methods, byName: map[string]*method{}}
 	if c.methods.Kind() != reflect.Struct {
-		return nil, fmt.Errorf("methods %s are no struct of functions", c.methods)
+		return nil, fmt.Errorf("methods type %s is not a struct of functions", c.methods)
 	}
 	var errs []error
 	for f := range c.methods.Fields() {
-		m, err := set.method(f)
+		m, err := set.newMethod(f)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("method %s.%s: %w", c.methods, f.Name, err))
 			continue
 		}
 		if set.byName[m.sig.name] != nil {
-			errs = append(errs, fmt.Errorf("method %s.%s: two methods %s", c.methods, f.Name, m.sig.name))
+			errs = append(errs, fmt.Errorf("method %s.%s: duplicate method name %s", c.methods, f.Name, m.sig.name))
 		}
 		set.byName[m.sig.name] = m
 		set.methods = append(set.methods, m)
@@ -66,7 +66,7 @@ func newMethodSet(c *Class) (*methodSet, error) {
 	return set, errors.Join(errs...)
 }
 
-func (set *methodSet) method(f reflect.StructField) (*method, error) {
+func (set *methodSet) newMethod(f reflect.StructField) (*method, error) {
 	if f.Type.Kind() != reflect.Func || !f.IsExported() {
 		return nil, fmt.Errorf("want an exported function, not %s", f.Type)
 	}
@@ -84,11 +84,11 @@ func (set *methodSet) method(f reflect.StructField) (*method, error) {
 			return nil, fmt.Errorf(`tag reads:%q: want "only"`, reads)
 		}
 	}
-	return m, m.fit()
+	return m, m.matchSignature()
 }
 
-// ReadsOnly tells whether the remotable method of this name is declared with the tag `reads:"only"`: it changes
-// nothing, so a call of it may be sent and run more than once. An unknown method is none.
+// ReadsOnly reports whether the named remotable method has the tag `reads:"only"`. Such a method has no side effects,
+// so a call may be sent and run more than once. It returns false for an unknown method.
 func (c *Class) ReadsOnly(method string) bool {
 	if c == nil || c.remote == nil {
 		return false
@@ -97,9 +97,9 @@ func (c *Class) ReadsOnly(method string) bool {
 	return m != nil && m.reads
 }
 
-// fit checks the Go function against the signature: (ctx, self for an instance method, the parameters in Python's
-// order) and (result, error) or (error).
-func (m *method) fit() error {
+// matchSignature checks the Go function against the Python signature. The function must take a context, the object for
+// an instance method, and the Python parameters in order. It must return (result, error) or error.
+func (m *method) matchSignature() error {
 	t, in := m.goType, 0
 	next := func() reflect.Type {
 		if in >= t.NumIn() {
@@ -109,20 +109,20 @@ func (m *method) fit() error {
 		return t.In(in - 1)
 	}
 	if next() != reflect.TypeFor[context.Context]() {
-		return errors.New("the first parameter is no context.Context")
+		return errors.New("the first parameter is not a context.Context")
 	}
 	if m.instance {
 		if self := next(); self == nil || !m.set.class.isSelf(self) {
-			return fmt.Errorf("the second parameter is no *%s", m.set.class.name)
+			return fmt.Errorf("the second parameter is not a *%s", m.set.class.name)
 		}
 	}
-	for _, p := range m.travelling() {
+	for _, p := range m.wireParams() {
 		p.goType = next()
 		if p.goType == nil {
 			return fmt.Errorf("no Go parameter for %s", p.name)
 		}
 		var err error
-		if p.carrier, err = m.set.class.reg.carrier(p.goType); err != nil {
+		if p.codec, err = m.set.class.reg.newArgCodec(p.goType); err != nil {
 			return fmt.Errorf("parameter %s: %w", p.name, err)
 		}
 		if p.role == varargs && p.goType.Kind() != reflect.Slice {
@@ -131,13 +131,13 @@ func (m *method) fit() error {
 		m.params = append(m.params, p)
 	}
 	if in != t.NumIn() {
-		return fmt.Errorf("%d Go parameters more than Python ones", t.NumIn()-in)
+		return fmt.Errorf("the Go function has %d more parameters than the Python signature", t.NumIn()-in)
 	}
-	return m.fitResults()
+	return m.matchResults()
 }
 
-// travelling lists the parameters that are sent.
-func (m *method) travelling() []argument {
+// wireParams lists the parameters that are sent.
+func (m *method) wireParams() []argument {
 	var list []argument
 	for _, p := range m.sig.arguments() {
 		list = append(list, argument{param: p, role: positional})
@@ -154,7 +154,7 @@ func (m *method) travelling() []argument {
 	return list
 }
 
-// isSelf tells whether t can be the object that a method of the class is called on.
+// isSelf reports whether t is a valid receiver type for the class's instance methods.
 func (c *Class) isSelf(t reflect.Type) bool {
 	if t == reflect.TypeFor[Object]() {
 		return true
@@ -165,7 +165,7 @@ func (c *Class) isSelf(t reflect.Type) bool {
 	return t == reflect.PointerTo(c.goType)
 }
 
-func (m *method) fitResults() error {
+func (m *method) matchResults() error {
 	t := m.goType
 	n := t.NumOut()
 	if n == 0 || n > 2 || t.Out(n-1) != reflect.TypeFor[error]() {
@@ -174,10 +174,10 @@ func (m *method) fitResults() error {
 	if n == 1 {
 		return nil
 	}
-	c, err := m.set.class.reg.carrier(t.Out(0))
+	c, err := m.set.class.reg.newArgCodec(t.Out(0))
 	if err != nil {
 		return fmt.Errorf("result: %w", err)
 	}
-	m.result = &argument{goType: t.Out(0), carrier: c}
+	m.result = &argument{goType: t.Out(0), codec: c}
 	return nil
 }

@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// TestNamesNoRecordedClass keeps the package free of its users: no class of Cyborg in its code, no test class and no
-// fingerprint of the recordings outside testdata.
-func TestNamesNoRecordedClass(t *testing.T) {
+// TestSourceDoesNotMentionRecordedClasses checks that the package is generic. Its code must not name Cyborg's classes,
+// and recorded test classes and fingerprints must appear only in testdata.
+func TestSourceDoesNotMentionRecordedClasses(t *testing.T) {
 	t.Parallel()
 	classes, prints := map[string]bool{}, []string{}
 	for _, c := range items(at(loadVectors(t, "fingerprints.json"), "cases")) {

@@ -12,17 +12,17 @@ import (
 )
 
 // ipAddressType is IPAddress, IPV4Address, IPV6Address or IPV4AndV6Address, the types of IPAddressField,
-// IPV4AddressField, IPV6AddressField and IPV4AndV6AddressField. It takes text without a prefix length, integers and
+// IPV4AddressField, IPV6AddressField and IPV4AndV6AddressField. It accepts text without a prefix length, integers and
 // networks, whose address it uses. The wire has the canonical text.
 type ipAddressType struct {
 	plainText
 	name    string
-	version int // 0 is any
+	version int // required IP version; 0 allows both
 }
 
 func (t ipAddressType) Name() string { return t.name }
 
-func (t ipAddressType) coerce(at place, v any) (any, error) {
+func (t ipAddressType) coerce(at location, v any) (any, error) {
 	a, err := toAddr(v)
 	if err != nil {
 		return nil, err
@@ -33,9 +33,9 @@ func (t ipAddressType) coerce(at place, v any) (any, error) {
 	return a, nil
 }
 
-func (ipAddressType) toPrimitive(_ place, v any) (any, error) { return pyStr(v), nil }
+func (ipAddressType) toPrimitive(_ location, v any) (any, error) { return pyStr(v), nil }
 
-func (t ipAddressType) fromPrimitive(at place, v any) (any, error) { return t.coerce(at, v) }
+func (t ipAddressType) fromPrimitive(at location, v any) (any, error) { return t.coerce(at, v) }
 
 func ipVersion(a netip.Addr) int {
 	if a.Is4() {
@@ -90,8 +90,7 @@ func addrOfInt(i *big.Int) (netip.Addr, error) {
 	return netip.AddrFrom16(b), nil
 }
 
-// addrText is the text of an address as inet_ntop writes it: an IPv4-compatible address ends in dotted form, which
-// netip does only for mapped ones.
+// addrText formats an address like inet_ntop. Unlike netip, it also uses dotted notation for IPv4-compatible addresses.
 func addrText(a netip.Addr) string {
 	if b := a.As16(); a.Is6() && [12]byte(b[:12]) == [12]byte{} && (b[12] != 0 || b[13] != 0) {
 		return "::" + netip.AddrFrom4([4]byte(b[12:])).String()
@@ -99,21 +98,21 @@ func addrText(a netip.Addr) string {
 	return a.String()
 }
 
-// prefixText is the text of a network, host bits kept.
+// prefixText formats a network, including its host bits.
 func prefixText(p netip.Prefix) string { return addrText(p.Addr()) + "/" + strconv.Itoa(p.Bits()) }
 
 // ipNetworkType is IPNetwork, IPV4Network or IPV6Network, the types of IPNetworkField, IPV4NetworkField and
-// IPV6NetworkField. It takes address/prefix, address/netmask, address/hostmask, a plain address and address values.
+// IPV6NetworkField. It accepts address/prefix, address/netmask, address/hostmask, a plain address and address values.
 // Host bits are kept.
 type ipNetworkType struct {
 	plainText
 	name    string
-	version int // 0 is any; values that are networks or addresses already pass whatever their version
+	version int // required IP version, checked only for strings; 0 allows both
 }
 
 func (t ipNetworkType) Name() string { return t.name }
 
-func (t ipNetworkType) coerce(_ place, v any) (any, error) {
+func (t ipNetworkType) coerce(_ location, v any) (any, error) {
 	switch v := v.(type) {
 	case netip.Prefix:
 		return v, nil
@@ -125,9 +124,9 @@ func (t ipNetworkType) coerce(_ place, v any) (any, error) {
 	return nil, &TypeError{"unexpected type <class '" + pyQualifiedName(v) + "'> for addr arg"}
 }
 
-func (ipNetworkType) toPrimitive(_ place, v any) (any, error) { return pyStr(v), nil }
+func (ipNetworkType) toPrimitive(_ location, v any) (any, error) { return pyStr(v), nil }
 
-func (t ipNetworkType) fromPrimitive(at place, v any) (any, error) { return t.coerce(at, v) }
+func (t ipNetworkType) fromPrimitive(at location, v any) (any, error) { return t.coerce(at, v) }
 
 // parse reads a network from text.
 func (t ipNetworkType) parse(s string) (any, error) {
@@ -148,7 +147,7 @@ func (t ipNetworkType) parse(s string) (any, error) {
 	return netip.PrefixFrom(a, n), nil
 }
 
-// prefixLength reads what follows the slash: a number in any form that int() takes, a netmask or a hostmask.
+// prefixLength parses the part after the slash: a number in any form that int() accepts, a netmask or a hostmask.
 func prefixLength(s string, a netip.Addr) (int, bool) {
 	if i, err := parseInt(s); err == nil {
 		n, ok := i.(int64)
@@ -168,7 +167,7 @@ func prefixLength(s string, a netip.Addr) (int, bool) {
 	return leadingOnes(b)
 }
 
-// leadingOnes returns how many ones a mask starts with; false if another one follows.
+// leadingOnes returns the number of leading 1 bits in mask and reports whether all other bits are 0.
 func leadingOnes(mask []byte) (int, bool) {
 	n := 0
 	for n < len(mask)*8 && mask[n/8]&(0x80>>(n%8)) != 0 {

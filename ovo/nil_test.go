@@ -8,7 +8,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo"
 )
 
-// TestNilIsNull: a nil pointer outside of objects is null, whatever Go type it has, and null is read as nil.
+// TestNilIsNull checks that outside objects, any nil pointer is encoded as null and null is decoded as nil.
 func TestNilIsNull(t *testing.T) {
 	t.Parallel()
 	s := ovo.Serializer{Registry: spools(t)}

@@ -7,7 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
-// parseInt is Python's int() of a text.
+// parseInt implements Python's int() for strings.
 func parseInt(text string) (any, error) {
 	i, err := pytext.ParseInt(text)
 	if err != nil {
@@ -16,7 +16,7 @@ func parseInt(text string) (any, error) {
 	return normInt(i), nil
 }
 
-// parseFloat is Python's float() of a text.
+// parseFloat implements Python's float() for strings.
 func parseFloat(text string) (any, error) {
 	f, err := pytext.ParseFloat(text)
 	if err != nil {

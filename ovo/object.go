@@ -5,18 +5,18 @@ type Object interface {
 	base() *Base
 }
 
-// Base makes the struct that embeds it an [Object]. It remembers the version that the object was received with.
+// Base is embedded in a struct to make it an [Object]. It records the version that the object was received with.
 type Base struct {
-	received string // version text of the primitive, verbatim; "" for an object made here
-	class    *Class // class that decoded the object; only for the registry that owns it
+	received string // version string of the primitive; "" for a locally created object
+	class    *Class // class that decoded the object; valid only in that class's registry
 }
 
 func (b *Base) base() *Base { return b }
 
-// PointerOnly tells package rpc, which knows no objects, that an object is sent as a pointer: rpc.NewMethod refuses one
-// by value.
+// PointerOnly is a marker method. It makes rpc.NewMethod reject objects passed by value, without package rpc importing
+// this package.
 func (*Base) PointerOnly() {}
 
-// VersionOf returns the version that o was received with, verbatim, and "" for an object that was made here: that one
-// has its class's version.
+// VersionOf returns the exact version string that o was received with. It returns "" for a locally created object,
+// which has its class's version.
 func VersionOf(o Object) string { return o.base().received }

@@ -1,7 +1,7 @@
 package ovo
 
-// objectType is Object, the type of ObjectField: an object of the named class or, with subclasses, of one derived from
-// it. The wire has its primitive.
+// objectType is Object, the type of ObjectField. It accepts objects of the named class, and optionally of its
+// subclasses. They are sent as primitives.
 type objectType struct {
 	class      string
 	subclasses bool
@@ -9,7 +9,7 @@ type objectType struct {
 
 func (*objectType) Name() string { return "Object" }
 
-func (t *objectType) coerce(at place, v any) (any, error) {
+func (t *objectType) coerce(at location, v any) (any, error) {
 	if o, ok := v.(Object); ok && at.objects != nil {
 		for i, name := range at.objects.classNames(o) {
 			if name == t.class && (i == 0 || t.subclasses) {
@@ -20,7 +20,7 @@ func (t *objectType) coerce(at place, v any) (any, error) {
 	return nil, &ValueError{"An object of type " + t.class + " is required in field " + at.String() + ", not a " + at.typeName(v)}
 }
 
-func (t *objectType) toPrimitive(at place, v any) (any, error) {
+func (t *objectType) toPrimitive(at location, v any) (any, error) {
 	o, ok := v.(Object)
 	if !ok || at.objects == nil {
 		return nil, &AttributeError{"'" + at.typeName(v) + "' object has no attribute 'obj_to_primitive'"}
@@ -28,7 +28,7 @@ func (t *objectType) toPrimitive(at place, v any) (any, error) {
 	return at.objects.primitiveOf(o)
 }
 
-func (t *objectType) fromPrimitive(at place, v any) (any, error) {
+func (t *objectType) fromPrimitive(at location, v any) (any, error) {
 	switch p := v.(type) {
 	case Object:
 		return v, nil
@@ -40,7 +40,7 @@ func (t *objectType) fromPrimitive(at place, v any) (any, error) {
 	return nil, &TypeError{"a primitive of an object is required in field " + at.String() + ", not a " + at.typeName(v)}
 }
 
-func (t *objectType) stringify(at place, v any) (string, error) {
+func (t *objectType) stringify(at location, v any) (string, error) {
 	if o, ok := v.(Object); ok && at.objects != nil {
 		return at.objects.label(o), nil
 	}

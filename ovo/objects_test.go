@@ -27,7 +27,7 @@ type stamped struct {
 	CreatedAt ovo.Null[time.Time] `ovo:"created_at"`
 }
 
-// inner: 1.1 state; 1.2 the color blue.
+// inner gained state in 1.1 and the color blue in 1.2.
 type inner struct {
 	stamped
 	Name  ovo.Field[string] `ovo:"name"`
@@ -35,7 +35,7 @@ type inner struct {
 	Color ovo.Null[color]   `ovo:"color"`
 }
 
-// outer: 1.1 when; 1.2 id was called number; 1.3 extra.
+// outer gained when in 1.1 and extra in 1.3. Version 1.2 renamed number to id.
 type outer struct {
 	stamped
 	ID     ovo.Field[int64]    `ovo:"id"`

@@ -8,7 +8,7 @@ import (
 )
 
 // versionPredicateType is VersionPredicate, the type of VersionPredicateField: conditions on a version, separated by
-// commas, such as ">=1.0, <2.0". It takes text only and keeps it as it is.
+// commas, such as ">=1.0, <2.0". It accepts text only and keeps it as it is.
 type versionPredicateType struct {
 	asIs
 	quotedText
@@ -16,13 +16,13 @@ type versionPredicateType struct {
 
 func (versionPredicateType) Name() string { return "VersionPredicate" }
 
-func (versionPredicateType) coerce(at place, v any) (any, error) {
+func (versionPredicateType) coerce(at location, v any) (any, error) {
 	s, ok := v.(string)
 	if !ok {
 		return nil, &ValueError{"Version " + at.text(v) + " should be a string type, not <class '" + pyQualifiedName(v) + "'>"}
 	}
 	for condition := range strings.SplitSeq(s, ",") {
-		if !validCondition(condition) {
+		if !isValidCondition(condition) {
 			return nil, &ValueError{"Version " + s + " is not a valid predicate in field " + at.String()}
 		}
 	}
@@ -36,8 +36,8 @@ var versionText = regexp.MustCompile(`(?i)^v?(?:[0-9]+!)?[0-9]+(?:\.[0-9]+)*` +
 	`(?:[-_.]?dev[-_.]?[0-9]*)?` +
 	`(?:\+[a-z0-9]+(?:[-_.][a-z0-9]+)*)?$`)
 
-// validCondition checks one condition: an operator and a version.
-func validCondition(s string) bool {
+// isValidCondition checks one condition: an operator and a version.
+func isValidCondition(s string) bool {
 	s = pytext.TrimSpace(s)
 	for _, op := range []string{"<=", ">=", "==", "!=", "<", ">"} {
 		if rest, ok := strings.CutPrefix(s, op); ok {

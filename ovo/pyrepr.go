@@ -27,7 +27,7 @@ func pyStr(v any) string {
 	return pyRepr(v)
 }
 
-// pyRepr is Python's repr() of a value. A set prints its elements in the order of their texts.
+// pyRepr returns Python's repr() of a value. Set elements are sorted by their repr.
 func pyRepr(v any) string { return string(appendRepr(nil, v)) }
 
 func appendRepr(b []byte, v any) []byte {
@@ -125,7 +125,7 @@ func appendReprTime(b []byte, t time.Time) []byte {
 	return append(b, ')')
 }
 
-// reprZoneName returns the second argument of timezone(), absent for a zone with Python's own name.
+// reprZoneName returns the name argument of timezone(), or "" if the zone has Python's default name.
 func reprZoneName(name string) string {
 	if strings.HasPrefix(name, "UTC") {
 		return ""
@@ -196,7 +196,7 @@ func pyTypeName(v any) string {
 	return fmt.Sprintf("Go %T", v) // not in the value model
 }
 
-// pyQualifiedName is the type's name in messages of Python itself, with its module.
+// pyQualifiedName returns the type name used in Python's built-in error messages, which includes the module.
 func pyQualifiedName(v any) string {
 	if _, ok := v.(time.Time); ok {
 		return "datetime.datetime"

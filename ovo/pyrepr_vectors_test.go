@@ -57,7 +57,7 @@ func runRepr(t *testing.T) tally {
 	return count
 }
 
-// annotationOf returns how a class or generic type is written in a method signature, the one place where we meet one.
+// annotationOf returns a case's class or generic type as a method annotation, the only place where such values occur.
 func annotationOf(c any) string {
 	py := text(c, "value", "$py")
 	if name, ok := strings.CutPrefix(py, "<class '"); ok && py != "<class 'NoneType'>" {

@@ -2,7 +2,7 @@ package ovo
 
 import "reflect"
 
-// ReadOnly is the cell of a field that can be assigned once, and again only with an equal value or after it was unset.
+// ReadOnly is the cell of a write-once field. While it is set, it accepts only an equal value.
 type ReadOnly[T any] struct {
 	v T
 	s state
@@ -17,8 +17,8 @@ func (r *ReadOnly[T]) Get() (v T, ok bool) { return r.v, r.s&stateSet != 0 }
 // Value returns the value, the zero value of T when the field is unset.
 func (r *ReadOnly[T]) Value() T { return r.v }
 
-// Set assigns v to an unset field and marks it changed. An equal value is accepted without marking; a different one
-// is a [*ReadOnlyError].
+// Set assigns v to an unset field and marks it changed. If the field is already set, an equal value is a no-op and a
+// different value returns a [*ReadOnlyError].
 func (r *ReadOnly[T]) Set(v T) error {
 	if r.s&stateSet == 0 {
 		r.v, r.s = v, stateSet|stateChanged
@@ -30,16 +30,16 @@ func (r *ReadOnly[T]) Set(v T) error {
 	return nil
 }
 
-// Unset takes the value away, after which the field can be assigned again. The changed mark stays as it was.
+// Unset removes the value, so that the field can be assigned again. It does not affect the changed flag.
 func (r *ReadOnly[T]) Unset() {
 	var zero T
 	r.v, r.s = zero, r.s&stateChanged
 }
 
-// IsSet tells whether the field has a value.
+// IsSet reports whether the field has a value.
 func (r *ReadOnly[T]) IsSet() bool { return r.s&stateSet != 0 }
 
-// Changed tells whether the field is marked changed.
+// Changed reports whether the field is marked changed.
 func (r *ReadOnly[T]) Changed() bool { return r.s&stateChanged != 0 }
 
 func (*ReadOnly[T]) cell() cellInfo { return cellInfo{value: reflect.TypeFor[T](), readOnly: true} }

@@ -22,7 +22,7 @@ func shelves[M any](t *testing.T) (*ovo.Class, error) {
 	return r.Highest("Shelf"), nil
 }
 
-// TestReadsOnly: a method changes nothing if its declaration says so, whatever its name.
+// TestReadsOnly checks that only the tag, not the method name, marks a method as read-only.
 func TestReadsOnly(t *testing.T) {
 	t.Parallel()
 	c, err := shelves[struct {
@@ -38,7 +38,7 @@ func TestReadsOnly(t *testing.T) {
 		}
 	}
 	if (*ovo.Class)(nil).ReadsOnly("find") {
-		t.Error("a class that nobody registered has methods")
+		t.Error("ReadsOnly on a nil class returned true")
 	}
 	if _, err := shelves[struct {
 		Find func(ctx context.Context) (*shelf, error) `ovo:"find(cls, context)" reads:"mostly"`

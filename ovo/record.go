@@ -8,35 +8,35 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pyjson"
 )
 
-// Definition describes a class as data. It serves where classes are only known at run time, in tools and in
-// conformance tests; its objects are [*Record] values. [Class.Definition] gives the definition of any class.
+// Definition describes a class as data, for tools and tests whose classes are known only at run time. Its objects are
+// [*Record] values. [Class.Definition] returns the definition of any class.
 type Definition struct {
 	// Name is the class name on the wire.
 	Name string
-	// Version is the class's version; "" means that of the last entry of History.
+	// Version is the class's version; "" means the last version in History.
 	Version string
-	// Namespace is the class's own; the zero value means the registry's.
+	// Namespace overrides the registry's namespace unless it is zero.
 	Namespace Namespace
-	// Bases are the names of base classes, nearest first, that fields with subclasses may ask for.
+	// Bases lists the base class names, nearest first. Fields that accept subclasses match against them.
 	Bases []string
-	// List makes it a list object. Its members are in the field "objects".
+	// List makes the class a list object, whose members are in the field "objects".
 	List bool
-	// Iterable says that iteration over an object yields the names of its set fields: Python's dict-compatible objects.
+	// Iterable makes iteration yield the names of an object's set fields, as for Python's dict-compatible objects.
 	Iterable bool
-	// Fields in the order of the wire, at most 64.
+	// Fields lists at most 64 fields in wire order.
 	Fields []FieldDefinition
 	// History holds the rules for older versions. Entries above Version apply to every conversion.
 	History History
-	// Relationships give the versions of the objects in a field by own version: Python's obj_relationships, in
-	// addition to the Part entries of the history.
+	// Relationships maps each object field to the versions of its objects, like Python's obj_relationships. It
+	// supplements the Part entries in History.
 	Relationships map[string][]VersionPair
-	// ChildVersions give the versions of a list object's members by own version, in the order in which Python would
-	// look at them, in addition to the Members entries of the history.
+	// ChildVersions lists the versions of a list object's members, in the order in which Python searches them. It
+	// supplements the Members entries in History.
 	ChildVersions []VersionPair
 	// Methods is a struct of functions, the remotable methods; nil for none.
 	Methods reflect.Type
-	// Signatures are the Python signatures of remotable methods that have no Go functions here: part of the contract,
-	// but not callable.
+	// Signatures lists the Python signatures of remotable methods that have no Go function. They affect the fingerprint
+	// but cannot be called.
 	Signatures []string
 }
 
@@ -50,19 +50,19 @@ type FieldDefinition struct {
 	Default    any // a value of the value model, coerced on each use
 	// Plain leaves the values of an enum out of the fingerprint.
 	Plain bool
-	// Opaque keeps conversion, manifests and recursive resets out of a field of objects, as a plain Field of Python
-	// does; ObjectField and ListOfObjectsField are not opaque.
+	// Opaque excludes an object field from conversion, manifests and recursive resets, like a plain Field in Python.
+	// ObjectField and ListOfObjectsField are not opaque.
 	Opaque bool
 }
 
-// VersionPair says that from version Own of a class on, a nested object has version Child.
+// VersionPair records that a nested object has version Child starting with version Own of its parent.
 type VersionPair struct{ Own, Child string }
 
 // Class declares the class that the definition describes.
 func (d Definition) Class() *Class {
-	c := &Class{name: d.Name, version: d.Version, logged: d.Version == "", isList: d.List, iterable: d.Iterable, methods: d.Methods, bases: slices.Clone(d.Bases), history: slices.Clone(d.History)}
+	c := &Class{name: d.Name, version: d.Version, hasFullHistory: d.Version == "", isList: d.List, iterable: d.Iterable, methods: d.Methods, bases: slices.Clone(d.Bases), history: slices.Clone(d.History)}
 	if d.Namespace != (Namespace{}) {
-		c.namespace, c.ownSpace = d.Namespace, true
+		c.namespace, c.hasOwnNamespace = d.Namespace, true
 	}
 	for _, line := range d.Signatures {
 		sig, err := parseSignature(line)
@@ -75,29 +75,29 @@ func (d Definition) Class() *Class {
 	seen := map[string]bool{}
 	for i, fd := range d.Fields {
 		if fd.Name == "" || seen[fd.Name] {
-			c.fail("field %d: the name %q is empty or used twice", i, fd.Name)
+			c.addError("field %d: the name %q is empty or used twice", i, fd.Name)
 		}
 		seen[fd.Name] = true
 		c.fields = append(c.fields, fd.field(i, d.List))
 	}
 	if d.List && !seen[objectsField] {
-		c.fail("a list object needs the field %s", objectsField)
+		c.addError("a list object needs the field %s", objectsField)
 	}
 	c.relations = map[string][]versionPair{}
 	for name, pairs := range d.Relationships {
-		c.relations[name] = c.pairs(pairs)
+		c.relations[name] = c.parsePairs(pairs)
 	}
-	c.children = c.pairs(d.ChildVersions)
+	c.children = c.parsePairs(d.ChildVersions)
 	c.finish()
 	return c
 }
 
-func (c *Class) pairs(pairs []VersionPair) []versionPair {
+func (c *Class) parsePairs(pairs []VersionPair) []versionPair {
 	var list []versionPair
 	for _, p := range pairs {
 		tuple, err := parseTuple(p.Own)
 		if err != nil {
-			c.fail("version %q: %w", p.Own, err)
+			c.addError("version %q: %w", p.Own, err)
 		}
 		list = append(list, versionPair{p.Own, tuple, p.Child})
 	}
@@ -105,10 +105,10 @@ func (c *Class) pairs(pairs []VersionPair) []versionPair {
 }
 
 func (d FieldDefinition) field(i int, list bool) field {
-	f := field{name: d.Name, spec: cloneSpec(d.Type), offset: uintptr(i) * recordCellSize, always: list && d.Name == objectsField}
+	f := field{name: d.Name, spec: cloneSpec(d.Type), offset: uintptr(i) * recordCellSize, alwaysSet: list && d.Name == objectsField}
 	f.state = f.offset + recordStateOffset
 	f.nullable, f.readOnly, f.plain, f.hasDefault, f.def = d.Nullable, d.ReadOnly, d.Plain, d.HasDefault, copyValue(d.Default)
-	f.bubbles = d.Type.Name == "Object"
+	f.propagatesChanges = d.Type.Name == "Object"
 	switch {
 	case d.Opaque:
 	case d.Type.Name == "Object":
@@ -119,8 +119,8 @@ func (d FieldDefinition) field(i int, list bool) field {
 	return f
 }
 
-// Definition returns the class as data. A class made of it has [*Record] objects, the same contract and the same
-// wire; its methods are only signatures.
+// Definition returns the class as data. A class built from the result has the same fingerprint and wire format, but its
+// objects are [*Record] values and its methods cannot be called.
 func (c *Class) Definition() Definition {
 	d := Definition{
 		Name: c.name, Version: c.version, Bases: slices.Clone(c.bases), List: c.isList, Iterable: c.iterable,
@@ -133,7 +133,7 @@ func (c *Class) Definition() Definition {
 	for name, pairs := range c.relations {
 		d.Relationships[name] = exportPairs(pairs)
 	}
-	if c.ownSpace {
+	if c.hasOwnNamespace {
 		d.Namespace = c.namespace
 	}
 	for _, s := range c.contractSignatures() {
@@ -149,7 +149,7 @@ func (c *Class) Definition() Definition {
 	return d
 }
 
-// holdsObjects tells specs of objects and of lists of them.
+// holdsObjects reports whether s describes an object or a list of objects.
 func holdsObjects(s *TypeSpec) bool {
 	if s.Name == "List" && s.Element != nil {
 		s = s.Element
@@ -174,7 +174,7 @@ type Record struct {
 // New returns a new object of the class, with every field unset. The class must be one that a registry returned.
 func (c *Class) New() (Object, error) {
 	if c.reg == nil {
-		return nil, fmt.Errorf("class %s is a declaration; take the one that Registry.Lookup returns", c.name)
+		return nil, fmt.Errorf("class %s is not registered; use the class that Registry.Lookup returns", c.name)
 	}
 	return c.object(c.create()), nil
 }
@@ -183,29 +183,29 @@ func (c *Class) New() (Object, error) {
 func (c *Class) newRecord() slot {
 	rec := &Record{Base: Base{class: c}, cells: make([]Null[any], len(c.fields))}
 	for i := range c.fields {
-		if c.fields[i].always {
+		if c.fields[i].alwaysSet {
 			rec.cells[i].v = []any{}
 		}
 	}
 	return slotOf(rec)
 }
 
-// classOfRecord finds the class of a record here: its own, or the highest one of the same name.
+// classOfRecord returns the class of a record, which must belong to this registry.
 func (r *Registry) classOfRecord(rec *Record) (*Class, error) {
 	switch {
 	case rec == nil || rec.class == nil:
-		return nil, &TypeError{"a record that no class made has no class"}
+		return nil, &TypeError{"the record has no class; create it with Class.New"}
 	case rec.class.reg == r:
 		return rec.class, nil
 	}
 	return nil, fmt.Errorf("record of another registry: %w", &UnsupportedObjectError{Object: rec.class.name})
 }
 
-// recordCodec makes the codec of a field of a record, which holds its value in the value model.
+// recordCodec returns the codec for a record's field, whose value is stored in the value model.
 func recordCodec(f *field) codec {
 	any := anyCodec{typ: f.typ}
 	switch {
-	case f.bubbles:
+	case f.propagatesChanges:
 		return recordObject{any}
 	case f.kind == kindObjects:
 		return recordObjects{any}
@@ -213,7 +213,7 @@ func recordCodec(f *field) codec {
 	return any
 }
 
-// anyCodec keeps values as they are in the value model and does everything by the Type.
+// anyCodec stores value model values unchanged and always encodes and decodes through the Type.
 type anyCodec struct{ typ Type }
 
 func (anyCodec) decode(*decoder, slot) error { return errSlow }
@@ -227,30 +227,30 @@ func (anyCodec) store(s slot, v any) error {
 	return nil
 }
 
-// recordObject is for a field that holds an object.
+// recordObject handles a field that holds an object.
 type recordObject struct{ anyCodec }
 
 func (c recordObject) decode(d *decoder, s slot) error {
-	v, err := d.recordObject()
+	v, err := d.readAnyObject()
 	if err == nil {
-		*as[any](s), err = c.typ.coerce(place{objects: d.reg}, v)
+		*as[any](s), err = c.typ.coerce(location{objects: d.reg}, v)
 	}
 	return err
 }
 
-// recordObject reads an object of any class.
-func (d *decoder) recordObject() (any, error) {
+// readAnyObject reads an object of any class.
+func (d *decoder) readAnyObject() (any, error) {
 	if d.r.Peek() != pyjson.Object {
 		return nil, errSlow
 	}
-	c, o, err := d.object(nil)
+	c, o, err := d.readObject(nil)
 	if err != nil {
 		return nil, err
 	}
 	return c.object(o), nil
 }
 
-func (recordObject) changed(r *Registry, s slot, depth int) bool {
+func (recordObject) hasChanges(r *Registry, s slot, depth int) bool {
 	return objectChanged(r, *as[any](s), depth)
 }
 
@@ -258,7 +258,7 @@ func (recordObject) visit(r *Registry, s slot, f func(*Class, slot) error) error
 	return visitObject(r, *as[any](s), f)
 }
 
-// recordObjects is for a field that holds a list of objects.
+// recordObjects handles a field that holds a list of objects.
 type recordObjects struct{ anyCodec }
 
 func (c recordObjects) decode(d *decoder, s slot) error {
@@ -266,14 +266,14 @@ func (c recordObjects) decode(d *decoder, s slot) error {
 		return errSlow
 	}
 	saved := d.r
-	list, err := d.list(d.recordObject)
+	list, err := d.readList(d.readAnyObject)
 	if err == nil {
-		*as[any](s), err = c.typ.coerce(place{objects: d.reg}, list)
+		*as[any](s), err = c.typ.coerce(location{objects: d.reg}, list)
 	}
-	return d.slow(saved, err)
+	return d.rewindIfSlow(saved, err)
 }
 
-func (recordObjects) changed(r *Registry, s slot, depth int) bool {
+func (recordObjects) hasChanges(r *Registry, s slot, depth int) bool {
 	items, _ := (*as[any](s)).([]any)
 	return slices.ContainsFunc(items, func(v any) bool { return objectChanged(r, v, depth) })
 }
@@ -282,7 +282,7 @@ func (recordObjects) visit(r *Registry, s slot, f func(*Class, slot) error) erro
 	items, _ := (*as[any](s)).([]any)
 	for i, v := range items {
 		if err := visitObject(r, v, f); err != nil {
-			return within(index(i), err)
+			return withPath(indexPath(i), err)
 		}
 	}
 	return nil

@@ -8,29 +8,28 @@ import (
 	"sync"
 )
 
-// Registry ties classes together and reads and writes their objects. It is immutable and safe for concurrent use.
+// Registry holds a set of classes and encodes and decodes their objects. It is immutable and safe for concurrent use.
 // Several versions of a class may be registered, each with its own struct.
 type Registry struct {
 	namespace Namespace
-	keys      *spaceKeys
+	keys      *envelopeKeys
 	names     []string            // in order of registration
 	classes   map[string][]*Class // highest version first
 	byType    map[reflect.Type]*Class
-	plain     sync.Map // reflect.Type to carrier, see plainCarrier
+	plain     sync.Map // cache of plainCodec, keyed by reflect.Type
 }
 
-// NewRegistry checks classes and ties copies of them together, so that one declaration can be in many registries. A
-// class whose name and version are registered already takes the place of the other. All mistakes in all declarations
-// are reported at once.
+// NewRegistry validates the classes and registers copies of them, so a class can be used in several registries. A later
+// class replaces an earlier one with the same name and version. The error lists the problems in all declarations.
 func NewRegistry(ns Namespace, classes ...*Class) (*Registry, error) {
-	r := &Registry{namespace: ns, keys: newSpaceKeys(ns), classes: map[string][]*Class{}, byType: map[reflect.Type]*Class{}}
+	r := &Registry{namespace: ns, keys: newEnvelopeKeys(ns), classes: map[string][]*Class{}, byType: map[reflect.Type]*Class{}}
 	var errs []error
 	for _, declared := range classes {
-		if err := declared.error(); err != nil {
+		if err := declared.declarationError(); err != nil {
 			errs = append(errs, err)
 			continue
 		}
-		r.add(declared)
+		r.addClass(declared)
 	}
 	for _, name := range r.names {
 		for _, c := range r.classes[name] {
@@ -45,11 +44,11 @@ func NewRegistry(ns Namespace, classes ...*Class) (*Registry, error) {
 	return r, nil
 }
 
-// add registers a copy of a class.
-func (r *Registry) add(declared *Class) {
+// addClass registers a copy of a class.
+func (r *Registry) addClass(declared *Class) {
 	c := *declared
 	c.fields = slices.Clone(declared.fields)
-	if !c.ownSpace {
+	if !c.hasOwnNamespace {
 		c.namespace = r.namespace
 	}
 	list, known := r.classes[c.name]
@@ -62,7 +61,7 @@ func (r *Registry) add(declared *Class) {
 		list[i] = &c
 	} else {
 		list = append(list, &c)
-		slices.SortStableFunc(list, func(a, b *Class) int { return b.tuple().compare(a.tuple()) })
+		slices.SortStableFunc(list, func(a, b *Class) int { return b.parsedVersion().compare(a.parsedVersion()) })
 	}
 	r.classes[c.name] = list
 	if c.goType != nil {
@@ -70,8 +69,8 @@ func (r *Registry) add(declared *Class) {
 	}
 }
 
-// tuple is the version for sorting; the declaration was checked.
-func (c *Class) tuple() versionTuple {
+// parsedVersion returns the class's already validated version as a tuple.
+func (c *Class) parsedVersion() versionTuple {
 	t, _ := parseTuple(c.version)
 	return t
 }
@@ -82,9 +81,9 @@ func (r *Registry) Namespace() Namespace { return r.namespace }
 // Names returns the names of the registered classes, in order of registration.
 func (r *Registry) Names() []string { return slices.Clone(r.names) }
 
-// Lookup finds the class that reads objects of the given version: the one with exactly this version, else the highest
-// one of the same major version that is not older. An unknown name is an [*UnsupportedObjectError], a version that no
-// class can read an [*IncompatibleVersionError], text that is no version an [*InvalidVersionError].
+// Lookup returns the class that decodes objects of the given version: an exact match, or else the highest newer version
+// with the same major. It returns an [*UnsupportedObjectError] for an unknown name, an [*IncompatibleVersionError] for
+// an unsupported version and an [*InvalidVersionError] for a malformed one.
 func (r *Registry) Lookup(name, version string) (*Class, error) {
 	list := r.classes[name]
 	if len(list) == 0 {
@@ -96,7 +95,7 @@ func (r *Registry) Lookup(name, version string) (*Class, error) {
 		}
 	}
 	for _, c := range list {
-		ok, err := compatible(version, c.version, true)
+		ok, err := isCompatible(version, c.version, true)
 		if err != nil {
 			return nil, err
 		}
@@ -107,7 +106,7 @@ func (r *Registry) Lookup(name, version string) (*Class, error) {
 	return nil, &IncompatibleVersionError{Object: name, Got: version, Supported: list[0].version}
 }
 
-// Highest returns the class of the highest registered version of a name, nil for an unknown name.
+// Highest returns the highest registered version of the named class, or nil if there is none.
 func (r *Registry) Highest(name string) *Class {
 	if list := r.classes[name]; len(list) > 0 {
 		return list[0]
@@ -115,7 +114,7 @@ func (r *Registry) Highest(name string) *Class {
 	return nil
 }
 
-// classOf finds the class of an object: that which decoded it here, else that of its Go type.
+// classOf returns the class of a record, or the class registered for any other object's Go type.
 func (r *Registry) classOf(o Object) (*Class, error) {
 	if rec, ok := o.(*Record); ok {
 		return r.classOfRecord(rec)
@@ -136,19 +135,19 @@ func (r *Registry) classOfType(t reflect.Type) (*Class, error) {
 	return c, nil
 }
 
-// Manifest returns the versions of a class and of every class that its fields of objects lead to: what a peer with
-// this registry can read. An unknown name is an [*UnsupportedObjectError], a field whose class is not registered an
-// [*UnregisteredChildError].
+// Manifest returns the highest versions of the named class and of every class reachable through its object fields. It
+// returns an [*UnsupportedObjectError] for an unknown name and an [*UnregisteredChildError] if a field's class is not
+// registered.
 func (r *Registry) Manifest(name string) (Manifest, error) {
 	c := r.Highest(name)
 	if c == nil {
 		return nil, &UnsupportedObjectError{Object: name}
 	}
 	m := Manifest{}
-	return m, r.visit(c, m)
+	return m, r.addToManifest(c, m)
 }
 
-func (r *Registry) visit(c *Class, m Manifest) error {
+func (r *Registry) addToManifest(c *Class, m Manifest) error {
 	m[c.name] = c.version
 	for i := range c.fields {
 		f := &c.fields[i]
@@ -163,14 +162,14 @@ func (r *Registry) visit(c *Class, m Manifest) error {
 		if child == nil {
 			return &UnregisteredChildError{Child: name, Parent: c.name}
 		}
-		if err := r.visit(child, m); err != nil {
+		if err := r.addToManifest(child, m); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// childName is the class name of the objects in a field of objects.
+// childName returns the class name of the objects in an object field.
 func (f *field) childName() string {
 	if f.kind == kindObjects {
 		return f.spec.Element.Object

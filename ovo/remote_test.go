@@ -13,7 +13,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo"
 )
 
-// loopback is an Indirection that leads straight to a dispatcher, and counts.
+// loopback is an Indirection that calls a dispatcher directly and records the calls.
 type loopback struct {
 	d         *ovo.Dispatcher
 	calls     []string
@@ -113,7 +113,7 @@ func TestRemoteCalls(t *testing.T) {
 	}
 	o.ID = ovo.Stored[int64](5)
 	if err := m.Touch(ctx, o); err != nil || !o.ID.Changed() {
-		t.Errorf("touch marks the id, although it is the same: %v", err)
+		t.Errorf("touch should mark the id changed even though its value is the same: %v", err)
 	}
 	two := int64(2)
 	list, err := m.Find(ctx, "h", &two, []string{"a", "b"}, false)
@@ -147,7 +147,7 @@ func TestRemoteCalls(t *testing.T) {
 	}
 }
 
-func TestOrphans(t *testing.T) {
+func TestNilContextIsOrphanedObjectError(t *testing.T) {
 	t.Parallel()
 	r := newRegistry(t)
 	m, via := bound(t, r, r)
@@ -164,7 +164,7 @@ func TestOrphans(t *testing.T) {
 	}
 }
 
-// old is the outer of 1.2.
+// old is outer at version 1.2.
 type old struct {
 	stamped
 	ID     ovo.Field[int64]       `ovo:"id"`
@@ -212,7 +212,7 @@ func TestOldClient(t *testing.T) {
 	}
 	list, err := m.List(ctx)
 	if err != nil {
-		// The manifest of Outer does not lead to OuterList, which therefore keeps its own version; its members follow.
+		// Outer's manifest does not include OuterList, so only the list's members are converted.
 		t.Fatal(err)
 	}
 	if list.Len() != 1 || ovo.VersionOf(list.All()[0]) != "1.2" {
@@ -237,7 +237,7 @@ func TestDispatcherRefuses(t *testing.T) {
 		t.Errorf("no bodies: %v", err)
 	}
 	if _, err := r.Dispatcher(5, struct{}{}, localOuter()); err == nil {
-		t.Error("no structs of functions")
+		t.Error("Dispatcher accepted invalid method sets")
 	}
 	d, err := r.Dispatcher(localOuter())
 	if err != nil {
@@ -289,7 +289,7 @@ func TestDispatcherRefuses(t *testing.T) {
 	}
 }
 
-// TestBuiltinMethods: what every object of Python can do runs through object_action without a declaration.
+// TestBuiltinMethods checks that the base object's methods can be called through object_action without being declared.
 func TestBuiltinMethods(t *testing.T) {
 	t.Parallel()
 	d, err := newRegistry(t).Dispatcher(localOuter())
@@ -324,7 +324,7 @@ func TestBuiltinMethods(t *testing.T) {
 	}
 }
 
-// TestBackportOfAnOlderObject: an object that its reader's version is above of comes back as it is, its parts
+// TestBackportOfAnOlderObject checks that an object older than requested keeps its version while its nested objects are
 // converted.
 func TestBackportOfAnOlderObject(t *testing.T) {
 	t.Parallel()
@@ -349,12 +349,11 @@ func TestBindRefuses(t *testing.T) {
 	t.Parallel()
 	r := newRegistry(t)
 	if err := r.Bind(&loopback{}, localOuter(), nil, &struct{ F func() }{}); err == nil {
-		t.Error("bound what is no pointer to methods of a class")
+		t.Error("Bind accepted invalid method sets")
 	}
 }
 
-// An object that is too new is sent to the peer that can convert it, once; an answer that is too new as well is an
-// error.
+// An object that is too new is backported once. If the reply is still too new, decoding fails.
 func TestBackportDoesNotLoop(t *testing.T) {
 	t.Parallel()
 	r, ctx := newRegistry(t), context.Background()
@@ -388,8 +387,8 @@ func TestBackportDoesNotLoop(t *testing.T) {
 	}
 }
 
-// The bytes that are sent for conversion are those that came, but for a revision that was cut.
-func TestBackportSendsWhatCame(t *testing.T) {
+// A backport request contains the received bytes, with only the revision removed from the version.
+func TestBackportSendsReceivedBytes(t *testing.T) {
 	t.Parallel()
 	r := newRegistry(t)
 	var sent string
@@ -442,10 +441,10 @@ func TestSerializer(t *testing.T) {
 		t.Errorf("struct: %v %v", p, err)
 	}
 	if err := s.Deserialize(ctx, json.RawMessage(`1`), p); err == nil {
-		t.Error("no pointer")
+		t.Error("Deserialize accepted a non-pointer")
 	}
 	if err := s.Deserialize(ctx, json.RawMessage(`[1] x`), &v); err == nil {
-		t.Error("more than one value")
+		t.Error("Deserialize accepted trailing data")
 	}
 	var deep error
 	if _, deep = s.Decode(ctx, []byte(strings.Repeat(`{"a":[`, 5000))); !errors.Is(deep, ovo.ErrDepth) {

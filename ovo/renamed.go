@@ -2,16 +2,16 @@ package ovo
 
 import "slices"
 
-// renaming is a field that has another name on the wire than in the class.
+// renaming holds a field's wire name at an older version.
 type renaming struct {
 	field int
 	name  string
 }
 
-// renamings are the fields of a class that have another name at some version.
+// renamings lists the fields whose names differ at one version.
 type renamings []renaming
 
-// renamedAt returns the fields that had another name at a version, as [Renames] says.
+// renamedAt returns the fields that had a different name at version, according to the [Renames] entries.
 func (c *Class) renamedAt(version string) renamings {
 	if version == c.version || !slices.ContainsFunc(c.rules, func(r rule) bool { return r.kind == renamesField }) {
 		return nil
@@ -26,7 +26,7 @@ func (c *Class) renamedAt(version string) renamings {
 		if r.kind != renamesField || at.compare(r.version) >= 0 {
 			continue
 		}
-		if field, ok := list.field(c, r.to); ok {
+		if field, ok := list.fieldIndex(c, r.to); ok {
 			list = slices.DeleteFunc(list, func(o renaming) bool { return o.field == field })
 			list = append(list, renaming{field, r.name})
 		}
@@ -34,8 +34,8 @@ func (c *Class) renamedAt(version string) renamings {
 	return list
 }
 
-// field finds the field of class c that a name means.
-func (list renamings) field(c *Class, name string) (int, bool) {
+// fieldIndex returns the index of the field of c that has the given wire name.
+func (list renamings) fieldIndex(c *Class, name string) (int, bool) {
 	for _, r := range list {
 		if r.name == name {
 			return r.field, true
@@ -45,7 +45,7 @@ func (list renamings) field(c *Class, name string) (int, bool) {
 	return i, ok
 }
 
-// key returns the key of a field, `"name": `; ok is false when another field has taken its name.
+// key returns the JSON key of a field, `"name": `. ok is false if another field uses that name at this version.
 func (list renamings) key(f *field) (key string, ok bool) {
 	ok = true
 	for _, r := range list {
@@ -57,8 +57,8 @@ func (list renamings) key(f *field) (key string, ok bool) {
 	return f.key, ok
 }
 
-// among takes the renamed fields out of a set and returns the names that they have.
-func (list renamings) among(fields *uint64) (names []string) {
+// extractFrom removes the renamed fields from the mask and returns their wire names.
+func (list renamings) extractFrom(fields *uint64) (names []string) {
 	for _, r := range list {
 		if *fields&(1<<r.field) != 0 {
 			*fields &^= 1 << r.field

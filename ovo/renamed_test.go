@@ -9,7 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo"
 )
 
-// The name of a rack was "label" at 1.0 and "title" at 1.1; that of a book "title" at 1.0.
+// A rack's name field was called "label" in 1.0 and "title" in 1.1. A book's was called "title" in 1.0.
 
 type book struct {
 	ovo.Base
@@ -37,20 +37,20 @@ func library(t testing.TB) *ovo.Registry {
 		}, ovo.Methods[rackMethods]()))
 }
 
-func marked(object, names string) string {
+func withChanges(object, names string) string {
 	return strings.TrimSuffix(object, "}") + `, "cyborg_object.changes": [` + names + `]}`
 }
 
-// TestRenamedFieldIsReadFromItsOldName: values and marks arrive, in nested objects too, whatever the order of the keys,
-// and go back to the peer under the names that it knows.
+// TestRenamedFieldIsReadFromItsOldName checks that values and changed flags are decoded from old names, in nested
+// objects and in any key order, and are written back under those names.
 func TestRenamedFieldIsReadFromItsOldName(t *testing.T) {
 	t.Parallel()
 	r := library(t)
-	old := marked(envelope("Book", "1.0", `"title": "b"`), `"title"`)
+	old := withChanges(envelope("Book", "1.0", `"title": "b"`), `"title"`)
 	for version, name := range map[string]string{"1.0": "label", "1.1": "title", "1.2": "name", "1.1.3": "title"} {
-		sent := marked(envelope("Rack", version, `"`+name+`": "s", "book": `+old+`, "books": [`+old+`]`), `"book", "books", "`+name+`"`)
+		sent := withChanges(envelope("Rack", version, `"`+name+`": "s", "book": `+old+`, "books": [`+old+`]`), `"book", "books", "`+name+`"`)
 		early := strings.Replace(sent, `{"cyborg_object.name": "Rack", `, "{", 1)
-		early = strings.TrimSuffix(early, "}") + `, "cyborg_object.name": "Rack"}` // the class is known last
+		early = strings.TrimSuffix(early, "}") + `, "cyborg_object.name": "Rack"}` // the class name comes last
 		for _, text := range []string{sent, early} {
 			s, err := ovo.Decode[rack](r, []byte(text))
 			if err != nil {
@@ -68,8 +68,8 @@ func TestRenamedFieldIsReadFromItsOldName(t *testing.T) {
 	}
 }
 
-// TestRenamedFieldThereAndBack: what is written for an older peer is read again as it was.
-func TestRenamedFieldThereAndBack(t *testing.T) {
+// TestRenamedFieldRoundTrip checks that an object converted for an older peer decodes to the same values.
+func TestRenamedFieldRoundTrip(t *testing.T) {
 	t.Parallel()
 	r := library(t)
 	s := &rack{Name: ovo.Of("s"), Book: ovo.NullOf(&book{Name: ovo.Of("b")})}
@@ -85,8 +85,8 @@ func TestRenamedFieldThereAndBack(t *testing.T) {
 	}
 }
 
-// TestRenamedFieldUnderItsNewName: peers that know only the new name write it into objects that they got at an older
-// version. Both names are one field twice.
+// TestRenamedFieldUnderItsNewName checks that the new name is accepted at an older version, since some peers write it
+// there. Using both names is a duplicate key.
 func TestRenamedFieldUnderItsNewName(t *testing.T) {
 	t.Parallel()
 	r := library(t)
@@ -99,7 +99,7 @@ func TestRenamedFieldUnderItsNewName(t *testing.T) {
 	}
 }
 
-// TestOldNameOfAnotherField: a name that one field gave up and another took means the first at the older version.
+// TestOldNameOfAnotherField checks that a reused field name refers to the original field at the older version.
 func TestOldNameOfAnotherField(t *testing.T) {
 	t.Parallel()
 	type reused struct {
@@ -114,13 +114,13 @@ func TestOldNameOfAnotherField(t *testing.T) {
 	if err != nil || o.Long.Value() != "x" || o.Name.IsSet() {
 		t.Fatalf("%v, %v", o, err)
 	}
-	o.Name.Set("new") // which a peer at 1.0 has no place for
+	o.Name.Set("new") // this field does not exist in 1.0
 	if got, want := text(t, r, o), envelope("Reused", "1.0", `"name": "x"`); got != want {
 		t.Errorf("went back as %s, want %s", got, want)
 	}
 }
 
-// TestRenamedFieldOfAnInstanceMethod: a caller at an older version learns of a change under the name that it knows.
+// TestRenamedFieldOfAnInstanceMethod checks that an older caller receives updates under the old field name.
 func TestRenamedFieldOfAnInstanceMethod(t *testing.T) {
 	t.Parallel()
 	r := library(t)

@@ -11,23 +11,23 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
-// asIs is embedded by types that are written and read without conversion; what was read is checked when assigned.
+// asIs is embedded by types that need no conversion to or from a primitive. Values are validated on assignment.
 type asIs struct{}
 
-func (asIs) toPrimitive(_ place, v any) (any, error)   { return v, nil }
-func (asIs) fromPrimitive(_ place, v any) (any, error) { return v, nil }
+func (asIs) toPrimitive(_ location, v any) (any, error)   { return v, nil }
+func (asIs) fromPrimitive(_ location, v any) (any, error) { return v, nil }
 
 // plainText is embedded by types whose text form is Python's str().
 type plainText struct{}
 
-func (plainText) stringify(_ place, v any) (string, error) { return pyStr(v), nil }
+func (plainText) stringify(_ location, v any) (string, error) { return pyStr(v), nil }
 
 // quotedText is embedded by types whose text form is the value in quotes, with nothing escaped.
 type quotedText struct{}
 
-func (quotedText) stringify(_ place, v any) (string, error) { return "'" + pyStr(v) + "'", nil }
+func (quotedText) stringify(_ location, v any) (string, error) { return "'" + pyStr(v) + "'", nil }
 
-// rawType takes any value and leaves it as it is; Python has no field class for it.
+// rawType accepts any value unchanged. Python has no field class for it.
 type rawType struct {
 	asIs
 	plainText
@@ -35,10 +35,10 @@ type rawType struct {
 
 func (rawType) Name() string { return "FieldType" }
 
-func (rawType) coerce(_ place, v any) (any, error) { return v, nil }
+func (rawType) coerce(_ location, v any) (any, error) { return v, nil }
 
-// stringType is String, the type of StringField. It takes text, numbers and times, as Python's str() of them; anything
-// else is a *ValueError.
+// stringType is String, the type of StringField. It accepts strings and converts numbers and times with Python's str().
+// Other values cause a *ValueError.
 type stringType struct {
 	asIs
 	quotedText
@@ -46,20 +46,20 @@ type stringType struct {
 
 func (stringType) Name() string { return "String" }
 
-func (stringType) coerce(at place, v any) (any, error) {
+func (stringType) coerce(at location, v any) (any, error) {
 	switch v := v.(type) {
 	case string:
 		return v, nil
 	case bool, int64, float64, time.Time:
 		return pyStr(v), nil
 	case *big.Int:
-		return digits(v)
+		return formatBigInt(v)
 	}
 	return nil, &ValueError{"A string is required in field " + at.String() + ", not a " + at.typeName(v)}
 }
 
-// digits is str() of a big integer.
-func digits(i *big.Int) (string, error) {
+// formatBigInt is str() of a big integer.
+func formatBigInt(i *big.Int) (string, error) {
 	s := i.String()
 	if len(strings.TrimPrefix(s, "-")) > pytext.MaxDigits {
 		return "", &ValueError{"Exceeds the limit (4300 digits) for integer string conversion"}
@@ -67,8 +67,8 @@ func digits(i *big.Int) (string, error) {
 	return s, nil
 }
 
-// uuidType is UUID, the type of UUIDField. It takes anything, as Python's str() of it, and neither checks nor
-// normalises: "identifiers" that are no UUIDs travel through Python peers too.
+// uuidType is UUID, the type of UUIDField. It converts any value with Python's str() and does not validate or normalize
+// it, because Python peers also accept invalid UUIDs.
 type uuidType struct {
 	asIs
 	plainText
@@ -76,10 +76,10 @@ type uuidType struct {
 
 func (uuidType) Name() string { return "UUID" }
 
-func (uuidType) coerce(at place, v any) (any, error) {
+func (uuidType) coerce(at location, v any) (any, error) {
 	switch v := v.(type) {
 	case *big.Int:
-		return digits(v)
+		return formatBigInt(v)
 	case Object:
 		return at.text(v), nil
 	}
@@ -95,13 +95,13 @@ type macAddressType struct {
 
 func (macAddressType) Name() string { return "MACAddress" }
 
-// Python's $ lets one line break at the end pass, in both address types.
+// Both patterns allow a trailing newline, because $ does in Python.
 var (
 	macAddress = regexp.MustCompile(`^[0-9a-f]{2}(:[0-9a-f]{2}){5}\n?$`)
 	pciAddress = regexp.MustCompile(`^[0-9a-f]{4}:[0-9a-f]{2}:[0-1][0-9a-f].[0-7]\n?$`)
 )
 
-func (macAddressType) coerce(at place, v any) (any, error) {
+func (macAddressType) coerce(at location, v any) (any, error) {
 	if s, ok := v.(string); ok {
 		if s = strings.ReplaceAll(strings.ToLower(s), "-", ":"); macAddress.MatchString(s) {
 			return s, nil
@@ -110,8 +110,8 @@ func (macAddressType) coerce(at place, v any) (any, error) {
 	return nil, &ValueError{"Malformed MAC " + at.text(v)}
 }
 
-// pciAddressType is PCIAddress, the type of PCIAddressField: domain:bus:device.function in lower case, the domain with
-// four digits. As in Python any character may stand before the function.
+// pciAddressType is PCIAddress, the type of PCIAddressField: domain:bus:device.function in lower case, with a
+// four-digit domain. As in Python, any character is accepted in place of the dot.
 type pciAddressType struct {
 	asIs
 	plainText
@@ -119,7 +119,7 @@ type pciAddressType struct {
 
 func (pciAddressType) Name() string { return "PCIAddress" }
 
-func (pciAddressType) coerce(at place, v any) (any, error) {
+func (pciAddressType) coerce(at location, v any) (any, error) {
 	if s, ok := v.(string); ok {
 		if s = strings.ToLower(s); pciAddress.MatchString(s) {
 			return s, nil
@@ -137,7 +137,7 @@ type integerType struct {
 
 func (integerType) Name() string { return "Integer" }
 
-func (integerType) coerce(_ place, v any) (any, error) {
+func (integerType) coerce(_ location, v any) (any, error) {
 	switch v := v.(type) {
 	case int64, *big.Int:
 		return v, nil
@@ -176,19 +176,19 @@ type nonNegativeIntegerType struct{ integerType }
 
 func (nonNegativeIntegerType) Name() string { return "NonNegativeInteger" }
 
-func (t nonNegativeIntegerType) coerce(at place, v any) (any, error) {
+func (t nonNegativeIntegerType) coerce(at location, v any) (any, error) {
 	i, err := t.integerType.coerce(at, v)
 	if err != nil {
 		return nil, err
 	}
 	n, small := i.(int64)
 	if b, ok := i.(*big.Int); small && n < 0 || ok && b.Sign() < 0 {
-		return nil, negative(at)
+		return nil, negativeValueError(at)
 	}
 	return i, nil
 }
 
-func negative(at place) error {
+func negativeValueError(at location) error {
 	return &ValueError{"Value must be >= 0 for field " + at.String()}
 }
 
@@ -200,7 +200,7 @@ type floatType struct {
 
 func (floatType) Name() string { return "Float" }
 
-func (floatType) coerce(_ place, v any) (any, error) {
+func (floatType) coerce(_ location, v any) (any, error) {
 	switch v := v.(type) {
 	case float64:
 		return v, nil
@@ -235,15 +235,15 @@ type nonNegativeFloatType struct{ floatType }
 
 func (nonNegativeFloatType) Name() string { return "NonNegativeFloat" }
 
-func (t nonNegativeFloatType) coerce(at place, v any) (any, error) {
+func (t nonNegativeFloatType) coerce(at location, v any) (any, error) {
 	f, err := t.floatType.coerce(at, v)
 	if err == nil && f.(float64) < 0 {
-		return nil, negative(at)
+		return nil, negativeValueError(at)
 	}
 	return f, err
 }
 
-// booleanType is Boolean, the type of BooleanField: Python's truth of any value, so that "false" is true.
+// booleanType is Boolean, the type of BooleanField. It applies Python's truthiness, so the string "false" is true.
 type booleanType struct {
 	asIs
 	plainText
@@ -251,15 +251,15 @@ type booleanType struct {
 
 func (booleanType) Name() string { return "Boolean" }
 
-func (booleanType) coerce(at place, v any) (any, error) { return at.truth(v), nil }
+func (booleanType) coerce(at location, v any) (any, error) { return at.truth(v), nil }
 
-// flexibleBooleanType is FlexibleBoolean, the type of FlexibleBooleanField: 1, t, true, on, y and yes in any case are
-// true, everything else is false.
+// flexibleBooleanType is FlexibleBoolean, the type of FlexibleBooleanField. The case-insensitive values 1, t, true, on,
+// y and yes are true; everything else is false.
 type flexibleBooleanType struct{ booleanType }
 
 func (flexibleBooleanType) Name() string { return "FlexibleBoolean" }
 
-func (flexibleBooleanType) coerce(at place, v any) (any, error) {
+func (flexibleBooleanType) coerce(at location, v any) (any, error) {
 	if b, ok := v.(bool); ok {
 		return b, nil
 	}

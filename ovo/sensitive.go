@@ -5,17 +5,17 @@ import (
 	"strings"
 )
 
-// sensitiveStringType is SensitiveString, the type of SensitiveStringField: a String whose text form has passwords
-// masked. The wire has them in clear.
+// sensitiveStringType is SensitiveString, the type of SensitiveStringField. Passwords are masked when the value is
+// printed, but not on the wire.
 type sensitiveStringType struct{ stringType }
 
 func (sensitiveStringType) Name() string { return "SensitiveString" }
 
-func (t sensitiveStringType) stringify(at place, v any) (string, error) {
+func (t sensitiveStringType) stringify(at location, v any) (string, error) {
 	return t.stringType.stringify(at, maskPasswords(pyStr(v)))
 }
 
-// sensitiveKeys are the names that oslo.utils takes for names of secrets, in its order.
+// sensitiveKeys lists the keys that oslo.utils treats as secrets, in the same order.
 var sensitiveKeys = []string{
 	"adminpass", "admin_pass", "password", "admin_password", "auth_token", "new_pass", "auth_password", "secret_uuid",
 	"secret", "sys_pswd", "token", "configdrive", "chappassword", "encrypted_key", "private_key", "fernetkey", "sslkey",
@@ -25,8 +25,8 @@ var sensitiveKeys = []string{
 	"cephmonkey", "chapsecret",
 }
 
-// maskPatterns are the ways in which a secret follows its name KEY, with what each is replaced by. SPACE and SOLID
-// stand for Python's \s and \S inside brackets.
+// maskPatterns holds the patterns that match a secret after its key, with their replacements. KEY is a placeholder for
+// the key, and SPACE for Python's \s inside brackets.
 var maskPatterns = []struct{ pattern, masked string }{
 	{`(KEY[0-9]*[SPACE]*[=][SPACE]*["'])[^"']*(["'])`, "${1}***${2}"},
 	{`(KEY[0-9]*[SPACE]*[=][SPACE]*["])[^"]*(["])`, "${1}***${2}"},
@@ -42,8 +42,8 @@ var maskPatterns = []struct{ pattern, masked string }{
 	{`(['"][^"']*KEY[0-9]*['"][SPACE]*:[SPACE]*u?['"].*['"])[^"']*(['"])`, "${1}"},
 }
 
-// maskPasswords replaces what follows the name of a secret in s, as oslo.utils' mask_password does. Patterns are
-// compiled only for names that occur.
+// maskPasswords masks the secrets in s like oslo.utils' mask_password. It compiles patterns only for keys that occur in
+// s.
 func maskPasswords(s string) string {
 	for _, key := range sensitiveKeys {
 		if !strings.Contains(strings.ToLower(s), key) {

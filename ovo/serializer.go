@@ -13,31 +13,31 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pyjson"
 )
 
-// Serializer writes and reads arbitrary values with objects anywhere in them. An object that is too new is sent to
-// ObjectBackportVersions of Indirection, once; without Indirection it is an [*IncompatibleVersionError]. A third part
-// of a version is cut first, because a revision never changes the wire. The zero Indirection is right for servers. A
-// Serializer is safe for concurrent use.
+// Serializer encodes and decodes arbitrary values that may contain objects. If a decoded object is too new, the
+// Serializer first drops the third part of its version, since revisions never change the wire format. It then asks
+// Indirection once to backport the object. With a nil Indirection, as on servers, it returns an
+// [*IncompatibleVersionError] instead. A Serializer is safe for concurrent use.
 type Serializer struct {
 	Registry    *Registry
 	Indirection Indirection
 }
 
-// Append appends v as JSON. It takes the value model, objects, everything that a cell can hold, and structs, slices
-// and maps with objects in them, whose fields are named as encoding/json names them. A json.RawMessage passes
-// untouched; a type with a MarshalJSON or MarshalText of its own and all other Go values go through encoding/json.
+// Append appends v as JSON. It supports the value model, objects, all types that a cell can hold, and structs, slices
+// and maps that contain objects. Struct fields are named as in encoding/json. A json.RawMessage is copied unchanged.
+// Types with a MarshalJSON or MarshalText method, and all other values, are encoded by encoding/json.
 func (s Serializer) Append(dst []byte, v any) ([]byte, error) {
 	e := encoder{reg: s.Registry, b: dst}
-	if err := e.value(v); err != nil {
+	if err := e.writeValue(v); err != nil {
 		return dst, err
 	}
 	return e.b, nil
 }
 
-// Decode reads a document: dicts that are primitives in the registry's namespace become objects, at any depth;
-// everything else becomes the value model.
+// Decode decodes a JSON document into the value model. Primitives in the registry's namespace become objects, at any
+// depth.
 func (s Serializer) Decode(ctx context.Context, data []byte) (any, error) {
-	d := s.decoder(ctx, data)
-	v, err := d.entity()
+	d := s.newDecoder(ctx, data)
+	v, err := d.readEntity()
 	if err == nil {
 		err = d.r.End()
 	}
@@ -47,7 +47,7 @@ func (s Serializer) Decode(ctx context.Context, data []byte) (any, error) {
 	return v, nil
 }
 
-// Serialize is [Serializer.Append] in the shape that an RPC layer asks for.
+// Serialize adapts [Serializer.Append] to the rpc.Serializer interface.
 func (s Serializer) Serialize(_ context.Context, v any) (json.RawMessage, error) {
 	if raw, ok := v.(json.RawMessage); ok {
 		return raw, nil
@@ -55,18 +55,18 @@ func (s Serializer) Serialize(_ context.Context, v any) (json.RawMessage, error)
 	return s.Append(nil, v)
 }
 
-// Deserialize reads raw into what v points to: a pointer to any gets what [Serializer.Decode] returns, a
-// json.RawMessage a copy, and a typed value is filled, by the same rules as [Serializer.Append].
+// Deserialize decodes raw into the pointer v. A *any receives the result of [Serializer.Decode], and a *json.RawMessage
+// receives a copy. Other types follow the rules of [Serializer.Append].
 func (s Serializer) Deserialize(ctx context.Context, raw json.RawMessage, v any) error {
 	to := reflect.ValueOf(v)
 	if to.Kind() != reflect.Pointer || to.IsNil() {
 		return fmt.Errorf("deserialize into a %T: want a pointer", v)
 	}
-	c, err := s.Registry.plainCarrier(to.Elem().Type())
+	c, err := s.Registry.plainCodec(to.Elem().Type())
 	if err != nil {
 		return err
 	}
-	d := s.decoder(ctx, raw)
+	d := s.newDecoder(ctx, raw)
 	to.Elem().SetZero()
 	if err := c.decode(d, to.Elem()); err != nil {
 		return err
@@ -74,57 +74,58 @@ func (s Serializer) Deserialize(ctx context.Context, raw json.RawMessage, v any)
 	return d.r.End()
 }
 
-// goValue writes a value that is none of the value model's.
-func (e *encoder) goValue(v any) error {
+// writeGoValue writes a value whose type is not in the value model.
+func (e *encoder) writeGoValue(v any) error {
 	if e.reg == nil {
-		return byStandard{}.encode(e, reflect.ValueOf(v))
+		return stdlibArgCodec{}.encode(e, reflect.ValueOf(v))
 	}
-	c, err := e.reg.plainCarrier(reflect.TypeOf(v))
+	c, err := e.reg.plainCodec(reflect.TypeOf(v))
 	if err != nil {
 		return err
 	}
 	return c.encode(e, reflect.ValueOf(v))
 }
 
-// entities is what a decoder needs to treat objects as Python's serializer does.
-type entities struct {
+// serializerState holds the context and Serializer that a decoder needs to backport objects.
+type serializerState struct {
 	ctx context.Context
 	Serializer
 }
 
-func (s Serializer) decoder(ctx context.Context, data []byte) *decoder {
+func (s Serializer) newDecoder(ctx context.Context, data []byte) *decoder {
 	d := newDecoder(s.Registry, data)
-	d.serial = &entities{ctx, s}
+	d.serial = &serializerState{ctx, s}
 	return d
 }
 
-// entity reads the next value; a dict that holds the key of a class name is an object.
-func (d *decoder) entity() (any, error) {
+// readEntity reads the next value. A dict with the class name key is decoded as an object.
+func (d *decoder) readEntity() (any, error) {
 	switch d.r.Peek() {
 	case pyjson.Array:
-		return d.list(d.entity)
+		return d.readList(d.readEntity)
 	case pyjson.Object:
 		is, err := d.isObject()
 		if err != nil {
 			return nil, err
 		}
 		if !is {
-			return d.dict(d.entity)
+			return d.readDict(d.readEntity)
 		}
-		c, o, err := d.object(nil)
-		if other, ok := errors.AsType[*noObject](err); ok {
+		c, o, err := d.readObject(nil)
+		if other, ok := errors.AsType[*notObjectError](err); ok {
 			return other.value, nil
 		}
 		if err != nil {
-			return nil, rooted(c, err)
+			return nil, withClassName(c, err)
 		}
 		return c.object(o), nil
 	}
-	return d.value()
+	return d.readValue()
 }
 
-// isObject tells whether the dict that comes next is an object. Python peers write the class name first; other dicts
-// are looked through, each level once, so that the work is bounded by the size of the document times the depth limit.
+// isObject reports whether the next dict is an object's primitive. Python peers write the class name first, which is
+// the fast path. Other dicts are scanned once per nesting level, so the work is bounded by document size times the
+// depth limit.
 func (d *decoder) isObject() (bool, error) {
 	saved := d.r
 	defer func() { d.r = saved }()
@@ -147,16 +148,16 @@ func (d *decoder) isObject() (bool, error) {
 	return false, err
 }
 
-// object reads an object; see [decoder.nested]. In a serializer's document, the outermost objects that are too new
-// are made readable.
-func (d *decoder) object(want *Class) (*Class, slot, error) {
+// readObject is like [decoder.readPrimitive]. When decoding for a Serializer, it also backports an outermost object
+// that is too new.
+func (d *decoder) readObject(want *Class) (*Class, slot, error) {
 	serial := d.serial
 	if serial == nil {
-		return d.nested(want)
+		return d.readPrimitive(want)
 	}
 	saved := d.r
 	d.serial = nil
-	c, o, err := d.nested(want)
+	c, o, err := d.readPrimitive(want)
 	d.serial = serial
 	var tooNew *IncompatibleVersionError
 	if err == nil || !errors.As(err, &tooNew) {
@@ -167,19 +168,19 @@ func (d *decoder) object(want *Class) (*Class, slot, error) {
 	if skipErr != nil {
 		return c, o, skipErr
 	}
-	if c2, o2, ok, err2 := serial.rescue(raw, d); ok {
+	if c2, o2, ok, err2 := serial.backport(raw, d); ok {
 		return c2, o2, err2
 	}
 	return c, o, err
 }
 
-// rescue tries to read an object that is too new; ok is false if there is no way to.
-func (s *entities) rescue(raw []byte, d *decoder) (c *Class, o slot, ok bool, err error) {
-	name, version, from, to := header(raw, d.keys)
+// backport tries to decode an object that is too new. ok is false if no conversion is available.
+func (s *serializerState) backport(raw []byte, d *decoder) (c *Class, o slot, ok bool, err error) {
+	name, version, from, to := scanHeader(raw, d.keys)
 	if strings.Count(version, ".") == 2 {
 		cut := version[:strings.LastIndexByte(version, '.')]
 		raw = slices.Concat(raw[:from], []byte(quote(cut)), raw[to:])
-		c, o, err = s.inner(raw, d).object(nil)
+		c, o, err = s.subDecoder(raw, d).readObject(nil)
 		return c, o, true, err
 	}
 	if s.Indirection == nil || s.Registry.Highest(name) == nil {
@@ -193,45 +194,46 @@ func (s *entities) rescue(raw []byte, d *decoder) (c *Class, o slot, ok bool, er
 	if err != nil {
 		return nil, slot{}, true, err
 	}
-	// Whatever is too new in the answer stays so: asking again would go on for ever.
-	again := &entities{s.ctx, Serializer{Registry: s.Registry}}
-	inner := again.inner(answer, d)
+	// Decode the reply without an Indirection, so that a reply that is still too new cannot cause a loop.
+	again := &serializerState{s.ctx, Serializer{Registry: s.Registry}}
+	inner := again.subDecoder(answer, d)
 	if inner.r.Peek() != pyjson.Object {
-		value, err := inner.entity()
+		value, err := inner.readEntity()
 		if err == nil {
-			err = &noObject{name, value}
+			err = &notObjectError{name, value}
 		}
 		return nil, slot{}, true, err
 	}
-	c, o, err = inner.object(nil)
+	c, o, err = inner.readObject(nil)
 	if err == nil {
 		err = inner.r.End()
 	}
 	return c, o, true, err
 }
 
-// noObject is a backport's answer that is no object. Where any value will do it is taken as it is, as in Python.
-type noObject struct {
+// notObjectError reports a backport reply that is not an object. As in Python, callers that accept any value use the
+// reply as is.
+type notObjectError struct {
 	class string
 	value any
 }
 
-func (e *noObject) Error() string {
+func (e *notObjectError) Error() string {
 	return "the backport of " + e.class + " was answered with a " + pyTypeName(e.value)
 }
 
 // PythonClass returns "TypeError".
-func (*noObject) PythonClass() string { return "TypeError" }
+func (*notObjectError) PythonClass() string { return "TypeError" }
 
-// inner is a decoder for the text of one object of d's document.
-func (s *entities) inner(raw []byte, d *decoder) *decoder {
-	in := s.decoder(s.ctx, raw)
+// subDecoder returns a decoder for raw that uses the same namespace as d.
+func (s *serializerState) subDecoder(raw []byte, d *decoder) *decoder {
+	in := s.newDecoder(s.ctx, raw)
 	in.keys, in.space = d.keys, d.space
 	return in
 }
 
-// header finds name and version in the primitive of an object, and where the text of the version is.
-func header(raw []byte, keys *spaceKeys) (name, version string, from, to int) {
+// scanHeader returns the name and version of a primitive and the byte range of the version.
+func scanHeader(raw []byte, keys *envelopeKeys) (name, version string, from, to int) {
 	r := pyjson.NewReader(raw)
 	more, err := r.BeginObject()
 	for ; more && err == nil; more, err = r.NextMember() {

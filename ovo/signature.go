@@ -12,12 +12,12 @@ import (
 // signature is the Python signature of a remotable method, as its def line states it: "name(self, a, b=None, *args,
 // c: int = 1, **kw) -> str".
 type signature struct {
-	line    string // as it was read
+	line    string // original text
 	name    string
-	params  []param // positional ones, self or cls included
-	varargs string  // name of *args, "" without
+	params  []param // positional parameters, including self or cls
+	varargs string  // name of *args, if any
 	kwonly  []param
-	varkw   string // name of **kw, "" without
+	varkw   string // name of **kw, if any
 	ann     map[string]string
 	annKeys []string // annotated names in Python's order; "return" first
 }
@@ -29,9 +29,9 @@ type param struct {
 	def        string
 }
 
-// parseSignature reads a def line without "def" and without the colon. Defaults are literals, and what is none is
-// written as Python's repr writes it; so are annotations, but the names of builtin classes and dotted names stand for
-// classes.
+// parseSignature parses a def line without the "def" and the final colon. Defaults that are not literals, and
+// annotations, must be written as Python's repr prints them. As an exception, a built-in or dotted name in an
+// annotation denotes a class.
 func parseSignature(line string) (*signature, error) {
 	name, rest, ok := strings.Cut(line, "(")
 	s := &signature{line: line, name: strings.TrimSpace(name), ann: map[string]string{}}
@@ -42,16 +42,16 @@ func parseSignature(line string) (*signature, error) {
 	if err != nil {
 		return nil, fmt.Errorf("signature %q: %w", line, err)
 	}
-	if err := s.returns(strings.TrimSpace(rest)); err != nil {
+	if err := s.parseReturn(strings.TrimSpace(rest)); err != nil {
 		return nil, fmt.Errorf("signature %q: %w", line, err)
 	}
 	seen := map[string]bool{}
 	var annotated []string
 	keyword := false
 	for _, item := range items {
-		name, err := s.item(item, &keyword)
+		name, err := s.parseItem(item, &keyword)
 		if err == nil && name != "" && seen[name] {
-			err = fmt.Errorf("two parameters %s", name)
+			err = fmt.Errorf("duplicate parameter %s", name)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("signature %q: %w", line, err)
@@ -61,12 +61,12 @@ func parseSignature(line string) (*signature, error) {
 			annotated = append(annotated, name)
 		}
 	}
-	s.order(annotated)
+	s.orderAnnotations(annotated)
 	return s, nil
 }
 
-// order puts the annotated names into Python's order: return, positional, *args, keyword-only, **kw.
-func (s *signature) order(annotated []string) {
+// orderAnnotations puts the annotated names into Python's order: return, positional, *args, keyword-only, **kw.
+func (s *signature) orderAnnotations(annotated []string) {
 	if _, ok := s.ann["return"]; ok {
 		s.annKeys = append(s.annKeys, "return")
 	}
@@ -85,7 +85,7 @@ func (s *signature) order(annotated []string) {
 	}
 }
 
-func (s *signature) returns(text string) error {
+func (s *signature) parseReturn(text string) error {
 	if text == "" {
 		return nil
 	}
@@ -97,8 +97,8 @@ func (s *signature) returns(text string) error {
 	return nil
 }
 
-// item reads one item of the parameter list and returns the parameter's name, "" for the markers / and *.
-func (s *signature) item(text string, keyword *bool) (string, error) {
+// parseItem reads one item of the parameter list and returns the parameter's name, "" for the markers / and *.
+func (s *signature) parseItem(text string, keyword *bool) (string, error) {
 	text = strings.TrimSpace(text)
 	switch {
 	case text == "/" && len(s.params) > 0 && !*keyword:
@@ -109,7 +109,7 @@ func (s *signature) item(text string, keyword *bool) (string, error) {
 	case s.varkw != "":
 		return "", fmt.Errorf("%q after **%s", text, s.varkw)
 	case strings.HasPrefix(text, "**"):
-		p, err := s.param(text[2:])
+		p, err := s.parseParam(text[2:])
 		s.varkw = p.name
 		return p.name, noDefault(p, err)
 	case strings.HasPrefix(text, "*"):
@@ -117,17 +117,17 @@ func (s *signature) item(text string, keyword *bool) (string, error) {
 			return "", fmt.Errorf("second * at %q", text)
 		}
 		*keyword = true
-		p, err := s.param(text[1:])
+		p, err := s.parseParam(text[1:])
 		s.varargs = p.name
 		return p.name, noDefault(p, err)
 	}
-	p, err := s.param(text)
+	p, err := s.parseParam(text)
 	if *keyword {
 		s.kwonly = append(s.kwonly, p)
 		return p.name, err
 	}
 	if n := len(s.params); err == nil && n > 0 && s.params[n-1].hasDefault && !p.hasDefault {
-		err = fmt.Errorf("parameter %s without a default follows one with", p.name)
+		err = fmt.Errorf("parameter %s without a default follows one with a default", p.name)
 	}
 	s.params = append(s.params, p)
 	return p.name, err
@@ -140,19 +140,19 @@ func noDefault(p param, err error) error {
 	return err
 }
 
-// param reads "name[: annotation][= default]".
-func (s *signature) param(text string) (param, error) {
+// parseParam reads "name[: annotation][= default]".
+func (s *signature) parseParam(text string) (param, error) {
 	head, def, hasDefault := cutOutside(text, '=')
 	name, ann, annotated := cutOutside(head, ':')
 	p := param{name: strings.TrimSpace(name), hasDefault: hasDefault, def: strings.TrimSpace(def)}
 	if !isIdentifier(p.name) {
-		return p, fmt.Errorf("%q is no parameter", text)
+		return p, fmt.Errorf("%q is not a valid parameter", text)
 	}
 	if hasDefault && p.def == "" {
 		return p, fmt.Errorf("parameter %s has an empty default", p.name)
 	}
 	if v, err := parseLiteral(p.def); hasDefault && err == nil {
-		p.def = pyRepr(v) // "x" and 'x' are one default, and fingerprints print its repr
+		p.def = pyRepr(v) // normalize "x" to 'x', since fingerprints use the repr
 	}
 	if annotated {
 		ann = strings.TrimSpace(ann)
@@ -173,11 +173,11 @@ func isIdentifier(s string) bool {
 	return s != ""
 }
 
-// splitItems splits a parameter list at its commas and returns what follows the closing parenthesis.
+// splitItems splits a parameter list at its commas. rest is the text after the closing parenthesis.
 func splitItems(text string) (items []string, rest string, err error) {
 	end := scanOutside(text, ')')
 	if end < 0 {
-		return nil, "", fmt.Errorf("the parameter list does not end")
+		return nil, "", fmt.Errorf("the parameter list has no closing parenthesis")
 	}
 	rest = text[end+1:]
 	text = text[:end]
@@ -201,7 +201,7 @@ func cutOutside(text string, sep byte) (before, after string, found bool) {
 	return text[:i], text[i+1:], true
 }
 
-// scanOutside returns the place of the first stop outside brackets and quotes, -1 if there is none.
+// scanOutside returns the index of the first stop byte outside brackets and quotes, or -1.
 func scanOutside(text string, stop byte) int {
 	depth := 0
 	var quote byte
@@ -249,8 +249,8 @@ func annotationRepr(text string) string {
 	return text
 }
 
-// spec is the text of the signature in a fingerprint.
-func (s *signature) spec() string {
+// argSpec formats the signature for a fingerprint.
+func (s *signature) argSpec() string {
 	var b strings.Builder
 	full := len(s.kwonly) > 0 || len(s.ann) > 0
 	keywords := "keywords"
@@ -319,10 +319,10 @@ func (s *signature) annotations() string {
 	return "{" + strings.Join(items, ", ") + "}"
 }
 
-// isClassMethod tells a class method, whose first parameter is cls, from an instance method.
+// isClassMethod reports whether the first parameter is cls or there are no parameters.
 func (s *signature) isClassMethod() bool { return len(s.params) == 0 || s.params[0].name == "cls" }
 
-// arguments returns the positional parameters that a caller fills: without self, or without cls and context.
+// arguments returns the positional parameters that a caller supplies. It omits self, or cls and context.
 func (s *signature) arguments() []param {
 	skip := 1
 	if s.isClassMethod() {

@@ -21,7 +21,7 @@ func TestSignatures(t *testing.T) {
 			t.Errorf("%s: %v", line, err)
 			continue
 		}
-		if got := s.spec(); got != want {
+		if got := s.argSpec(); got != want {
 			t.Errorf("%s:\ngot  %s\nwant %s", line, got, want)
 		}
 	}
@@ -30,7 +30,7 @@ func TestSignatures(t *testing.T) {
 		"m(self, a=)", "m(self, a:)", "m(self) ->", "m(self) x", "m(self, a b)", "m(/)", "m(self, *, *)",
 	} {
 		if s, err := parseSignature(line); err == nil {
-			t.Errorf("%q was read as %s", line, s.spec())
+			t.Errorf("%q was read as %s", line, s.argSpec())
 		}
 	}
 }

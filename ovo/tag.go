@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// tag is what stands in the struct tag of a cell: `ovo:"name[,WireType][,plain][,naive][,of=CLASS][,default=TEXT]"`.
+// tag is the parsed struct tag of a cell: `ovo:"name[,WireType][,plain][,naive][,of=CLASS][,default=TEXT]"`.
 type tag struct {
 	name       string
-	wire       string // name of the wire type, "" for the Go type's usual one
-	plain      bool   // an enum that does not print its values
+	wire       string // wire type name; "" means the default for the Go type
+	plain      bool   // omit the enum's values from the fingerprint
 	naive      bool   // a DateTime that drops the zone
 	of         string // class of an Object cell
 	hasDefault bool
@@ -24,7 +24,7 @@ func parseTag(text string) (tag, error) {
 	parts := strings.Split(head, ",")
 	t := tag{name: parts[0], hasDefault: hasDefault, def: def}
 	if t.name == "" || strings.ContainsAny(t.name, " \t\"\\") {
-		return tag{}, fmt.Errorf("tag %q: a field name comes first", text)
+		return tag{}, fmt.Errorf("tag %q: must start with a field name", text)
 	}
 	for _, part := range parts[1:] {
 		switch {
@@ -45,8 +45,8 @@ func parseTag(text string) (tag, error) {
 	return t, nil
 }
 
-// defaultValue turns the text of a default into a value that the field's type takes: a Python literal where it is
-// one, and the text itself for fields of text.
+// defaultValue parses the tag's default as a Python literal. It returns the text unchanged if it is not a literal or
+// the field holds strings, except for None in a nullable field.
 func (t *tag) defaultValue(spec *TypeSpec, nullable bool) any {
 	v, err := parseLiteral(t.def)
 	if err != nil || isText(spec) && (v != nil || !nullable) {
@@ -55,7 +55,7 @@ func (t *tag) defaultValue(spec *TypeSpec, nullable bool) any {
 	return v
 }
 
-// isText tells whether the values of a wire type are strings.
+// isText reports whether the values of a wire type are strings.
 func isText(spec *TypeSpec) bool {
 	if spec.Values.list != nil {
 		return true
@@ -67,21 +67,21 @@ func isText(spec *TypeSpec) bool {
 	return false
 }
 
-// declaration is a cell of a struct as a field: what the Go type and the tag say about it.
+// declaration describes a struct's cell, based on its Go type and tag.
 type declaration struct {
 	tag
 	cellInfo
-	offset, state uintptr // of the cell and of the state in it
+	offset, state uintptr // offset of the cell in the struct, and of the state in the cell
 	list          bool    // the objects of an embedded List
 }
 
-// declarations finds the cells of struct type t, in wire order: own cells first, then those of embedded structs in
-// their order. An inherited cell whose name is taken already is left out, as in Python.
-func declarations(t reflect.Type) (fields []declaration, baseOffset uintptr, err error) {
+// findCells returns the cells of struct type t in wire order: its own first, then those of embedded structs. As in
+// Python, a cell hides inherited cells with the same name.
+func findCells(t reflect.Type) (fields []declaration, baseOffset uintptr, err error) {
 	w := walker{outer: t, taken: map[string]bool{}}
 	w.walk(t, 0)
 	if !w.hasBase {
-		w.errs = append(w.errs, fmt.Errorf("%s embeds no ovo.Base", t))
+		w.errs = append(w.errs, fmt.Errorf("%s does not embed ovo.Base", t))
 	}
 	return w.fields, w.base, errors.Join(w.errs...)
 }
@@ -95,7 +95,7 @@ type walker struct {
 	errs    []error
 }
 
-func (w *walker) fail(format string, args ...any) {
+func (w *walker) addError(format string, args ...any) {
 	w.errs = append(w.errs, fmt.Errorf(format, args...))
 }
 
@@ -106,49 +106,49 @@ func (w *walker) walk(t reflect.Type, offset uintptr) {
 		switch {
 		case f.Anonymous:
 			if l, ok := reflect.TypeAssert[listCell](reflect.New(f.Type)); ok && f.Type.Kind() == reflect.Struct && f.Type.NumField() == 2 {
-				w.list(f, l, offset+f.Offset)
+				w.addList(f, l, offset+f.Offset)
 				continue
 			}
 			embedded = append(embedded, f)
 		default:
-			w.cell(t, f, offset+f.Offset, own)
+			w.addCell(t, f, offset+f.Offset, own)
 		}
 	}
 	for _, f := range embedded {
 		switch {
 		case f.Type == reflect.TypeFor[Base]():
 			if w.hasBase {
-				w.fail("%s embeds ovo.Base twice", w.outer)
+				w.addError("%s embeds ovo.Base twice", w.outer)
 			}
 			w.base, w.hasBase = offset+f.Offset, true
 		case f.Type.Kind() == reflect.Struct:
 			w.walk(f.Type, offset+f.Offset)
 		default:
-			w.fail("%s.%s: only structs can be embedded", t, f.Name)
+			w.addError("%s.%s: only structs can be embedded", t, f.Name)
 		}
 	}
 }
 
-func (w *walker) cell(t reflect.Type, f reflect.StructField, offset uintptr, own map[string]bool) {
+func (w *walker) addCell(t reflect.Type, f reflect.StructField, offset uintptr, own map[string]bool) {
 	text, tagged := f.Tag.Lookup("ovo")
 	c, isCell := reflect.TypeAssert[cell](reflect.New(f.Type))
 	switch {
 	case !tagged && !isCell:
 		return
 	case !tagged:
-		w.fail("%s.%s: a cell needs a tag with its wire name", t, f.Name)
+		w.addError("%s.%s: a cell needs a tag with its wire name", t, f.Name)
 		return
 	case !isCell:
-		w.fail("%s.%s: tagged, but %s is not a cell", t, f.Name, f.Type)
+		w.addError("%s.%s: tagged, but %s is not a cell", t, f.Name, f.Type)
 		return
 	}
 	tag, err := parseTag(text)
 	if err != nil {
-		w.fail("%s.%s: %w", t, f.Name, err)
+		w.addError("%s.%s: %w", t, f.Name, err)
 		return
 	}
 	if own[tag.name] {
-		w.fail("%s.%s: name %s is used twice", t, f.Name, tag.name)
+		w.addError("%s.%s: name %s is used twice", t, f.Name, tag.name)
 		return
 	}
 	own[tag.name] = true
@@ -158,20 +158,20 @@ func (w *walker) cell(t reflect.Type, f reflect.StructField, offset uintptr, own
 		err = checkRange(w.outer, offset, f.Type)
 	}
 	if err != nil {
-		w.fail("%s.%s: %w", t, f.Name, err)
+		w.addError("%s.%s: %w", t, f.Name, err)
 		return
 	}
 	w.add(declaration{tag: tag, cellInfo: info, offset: offset, state: state})
 }
 
-func (w *walker) list(f reflect.StructField, l listCell, offset uintptr) {
+func (w *walker) addList(f reflect.StructField, l listCell, offset uintptr) {
 	info := cellInfo{value: reflect.SliceOf(reflect.PointerTo(l.members()))}
 	state, err := checkCell(f.Type, info.value)
 	if err == nil {
 		err = checkRange(w.outer, offset, f.Type)
 	}
 	if err != nil {
-		w.fail("%s.%s: %w", w.outer, f.Name, err)
+		w.addError("%s.%s: %w", w.outer, f.Name, err)
 		return
 	}
 	w.add(declaration{tag: tag{name: objectsField}, cellInfo: info, offset: offset, state: state, list: true})

@@ -6,22 +6,21 @@ import (
 	"strings"
 )
 
-// hadVersion tells whether objects of the class can have been written at a version: one of its history, a revision of
-// one, or a later one than this program knows. A class made of a [Definition] that gives its version apart from the
-// history may have had any.
+// hadVersion reports whether t is a plausible version of the class: a version in its history, a revision of one, or a
+// newer version. Any version is plausible for a [Definition] with an explicit Version.
 func (c *Class) hadVersion(t versionTuple) bool {
-	return !c.logged || t.compare(c.versions[len(c.versions)-1]) > 0 || slices.ContainsFunc(c.versions, func(known versionTuple) bool {
+	return !c.hasFullHistory || t.compare(c.versions[len(c.versions)-1]) > 0 || slices.ContainsFunc(c.versions, func(known versionTuple) bool {
 		return t.compare(known) == 0 || len(t) == 3 && t[:2].compare(known) == 0
 	})
 }
 
-// badTarget names the object, the version that was asked for and those that there are.
-func (c *Class) badTarget(own, target string, cause error) error {
+// targetError wraps cause with the class name, the requested version and the available versions.
+func (c *Class) targetError(own, target string, cause error) error {
 	there := "up to " + own
-	if c.logged {
+	if c.hasFullHistory {
 		var versions []string
 		for _, e := range c.history {
-			if older, err := compatible(e.version, own, false); err == nil && older {
+			if older, err := isCompatible(e.version, own, false); err == nil && older {
 				versions = append(versions, e.version)
 			}
 		}

@@ -7,68 +7,68 @@ import (
 	"strings"
 )
 
-// Type is a wire type: the Python field type of a field or of a container's element, with Python's rules for what it
-// accepts and how that is written. Types are immutable. They work on the value model; null is dealt with by the field,
-// so that a Type never sees nil. [NewType] makes them.
+// Type is a wire type: the Python field type of a field or container element. It defines which values are accepted and
+// how they are serialized. Types are immutable and operate on the value model. Fields handle null, so a Type never sees
+// nil. Create one with [NewType].
 type Type interface {
 	// Name returns the name that fingerprints print: "String", "List", or the name of a named enum.
 	Name() string
-	// coerce is Python's coerce: the value to store for v, or why v is refused.
-	coerce(at place, v any) (any, error)
-	// toPrimitive returns what is written for a stored value.
-	toPrimitive(at place, v any) (any, error)
-	// fromPrimitive turns what was read into what is then coerced.
-	fromPrimitive(at place, v any) (any, error)
-	// stringify returns the text of a stored value in an object's text form.
-	stringify(at place, v any) (string, error)
+	// coerce validates v and returns the value to store, like Python's coerce.
+	coerce(at location, v any) (any, error)
+	// toPrimitive converts a stored value to its serialized form.
+	toPrimitive(at location, v any) (any, error)
+	// fromPrimitive converts a serialized value to the input for coerce.
+	fromPrimitive(at location, v any) (any, error)
+	// stringify formats a stored value for printing its object.
+	stringify(at location, v any) (string, error)
 }
 
-// place is where a value goes: the field, or the element of a container in one, and what a type may ask for there.
-type place struct {
-	object  string      // class name of the object, for the texts of errors
-	field   string      // field name; in an element, the text between the brackets
-	parent  *place      // of an element: its container
-	isSet   bool        // the field has a value,
-	current any         // this one
-	objects objectSpace // nil outside a registry
+// location identifies the field or container element that a Type is processing.
+type location struct {
+	object  string         // class name, for error messages
+	field   string         // field name, or the index or key of an element
+	parent  *location      // the container, for an element
+	isSet   bool           // the field has a value
+	current any            // the field's value, if isSet
+	objects objectResolver // nil outside a registry
 }
 
-// objectSpace is what types need to know about objects; a registry has it.
-type objectSpace interface {
-	// classNames returns the class name of o and those of the classes it is derived from, its own first.
+// objectResolver provides the operations on objects that wire types need. Registry implements it.
+type objectResolver interface {
+	// classNames returns the class name of o, followed by the names of its base classes.
 	classNames(o Object) []string
 	// primitiveOf returns the primitive of o at its own version.
 	primitiveOf(o Object) (any, error)
-	// objectOf builds the object of a primitive.
+	// objectOf decodes a primitive into an object.
 	objectOf(primitive *Dict) (any, error)
 	// text returns the text form of o, as Python's str().
 	text(o Object) string
-	// label returns the text of o inside another object's text form: "Name(uuid)".
+	// label formats o as a nested object: "Name(uuid)".
 	label(o Object) string
-	// iterate returns what Python's iteration over o yields: members of a list object, names of the set fields of a
-	// dict-compatible object; false if o cannot be iterated.
+	// iterate returns the members of a list object or the set field names of a dict-compatible object. It returns false
+	// if o is not iterable.
 	iterate(o Object) ([]any, bool)
 	// truth is Python's bool(o): false for an empty list object.
 	truth(o Object) bool
 }
 
 // String returns the attribute name that Python's messages use: "fld", "fld[0]", "fld[key][2]".
-func (p *place) String() string {
+func (p *location) String() string {
 	if p.parent == nil {
 		return p.field
 	}
 	return p.parent.String() + "[" + p.field + "]"
 }
 
-// element returns the place of an element of the container at p.
-func (p *place) element(key string) place {
-	return place{object: p.object, field: key, parent: p, objects: p.objects}
+// element returns the location of an element of the container at p.
+func (p *location) element(key string) location {
+	return location{object: p.object, field: key, parent: p, objects: p.objects}
 }
 
-func (p *place) item(i int) place { return p.element(strconv.Itoa(i)) }
+func (p *location) item(i int) location { return p.element(strconv.Itoa(i)) }
 
-// text is Python's str() of a value at this place.
-func (p *place) text(v any) string {
+// text returns Python's str() of v.
+func (p *location) text(v any) string {
 	if o, ok := v.(Object); ok && p.objects != nil {
 		return p.objects.text(o)
 	}
@@ -76,15 +76,15 @@ func (p *place) text(v any) string {
 }
 
 // typeName is the name of a value's Python type.
-func (p *place) typeName(v any) string {
+func (p *location) typeName(v any) string {
 	if o, ok := v.(Object); ok && p.objects != nil {
 		return p.objects.classNames(o)[0]
 	}
 	return pyTypeName(v)
 }
 
-// truth is Python's bool() of a value at this place.
-func (p *place) truth(v any) bool {
+// truth returns Python's bool() of v.
+func (p *location) truth(v any) bool {
 	switch v := v.(type) {
 	case nil:
 		return false
@@ -123,7 +123,7 @@ type fieldRule struct {
 }
 
 // coerce returns the value to store when v is assigned.
-func (r *fieldRule) coerce(at place, v any) (any, error) {
+func (r *fieldRule) coerce(at location, v any) (any, error) {
 	if v != nil {
 		return r.typ.coerce(at, v)
 	}
@@ -137,25 +137,25 @@ func (r *fieldRule) coerce(at place, v any) (any, error) {
 }
 
 // defaultValue returns a fresh copy of the default, coerced.
-func (r *fieldRule) defaultValue(at place) (any, error) {
+func (r *fieldRule) defaultValue(at location) (any, error) {
 	return r.typ.coerce(at, copyValue(r.def))
 }
 
-func (r *fieldRule) toPrimitive(at place, v any) (any, error) {
+func (r *fieldRule) toPrimitive(at location, v any) (any, error) {
 	if v == nil {
 		return nil, nil
 	}
 	return r.typ.toPrimitive(at, v)
 }
 
-func (r *fieldRule) fromPrimitive(at place, v any) (any, error) {
+func (r *fieldRule) fromPrimitive(at location, v any) (any, error) {
 	if v == nil {
 		return nil, nil
 	}
 	return r.typ.fromPrimitive(at, v)
 }
 
-func (r *fieldRule) stringify(at place, v any) (string, error) {
+func (r *fieldRule) stringify(at location, v any) (string, error) {
 	if v == nil {
 		return "None", nil
 	}
@@ -175,7 +175,7 @@ func (r *fieldRule) contract() string {
 	return text + ")"
 }
 
-// defaultText is str() of a default, but for a set a form that has an order.
+// defaultText returns str() of a default. Sets are sorted so that the result is stable.
 func defaultText(def any) string {
 	set, ok := def.(*Set)
 	if !ok || set.frozen {

@@ -135,7 +135,7 @@ func TestNewTypeErrors(t *testing.T) {
 	}
 }
 
-// TestZones pins what is written for zones that Python would write by name, unreadably.
+// TestZones checks the encoding of zones that Python would write by name and could not parse again.
 func TestZones(t *testing.T) {
 	t.Parallel()
 	clock := func(zone *time.Location) time.Time { return time.Date(2020, 1, 2, 3, 4, 5, 999_999_999, zone) }
@@ -169,19 +169,19 @@ func TestDigitLimit(t *testing.T) {
 	long := strings.Repeat("9", pytext.MaxDigits+1)
 	huge, _ := new(big.Int).SetString(long, 10)
 	var bad *ValueError
-	if _, err := (integerType{}).coerce(place{}, long); !errors.As(err, &bad) {
+	if _, err := (integerType{}).coerce(location{}, long); !errors.As(err, &bad) {
 		t.Errorf("text of %d digits: got %v", len(long), err)
 	}
-	if _, err := (stringType{}).coerce(place{}, huge); !errors.As(err, &bad) {
+	if _, err := (stringType{}).coerce(location{}, huge); !errors.As(err, &bad) {
 		t.Errorf("integer of %d digits as text: got %v", len(long), err)
 	}
-	if v, err := (integerType{}).coerce(place{}, long[1:]); err != nil || v.(*big.Int).String() != long[1:] {
+	if v, err := (integerType{}).coerce(location{}, long[1:]); err != nil || v.(*big.Int).String() != long[1:] {
 		t.Errorf("text of %d digits: got %v", pytext.MaxDigits, err)
 	}
 }
 
-// TestElementPlaces pins the names of elements in messages.
-func TestElementPlaces(t *testing.T) {
+// TestErrorNamesContainerElement checks the path of a nested element in an error message.
+func TestErrorNamesContainerElement(t *testing.T) {
 	t.Parallel()
 	typ, err := NewType(TypeSpec{Name: "Dict", Element: listOf("Integer")})
 	if err != nil {
@@ -191,7 +191,7 @@ func TestElementPlaces(t *testing.T) {
 	if err := d.Set("key", []any{int64(1), nil}); err != nil {
 		t.Fatal(err)
 	}
-	_, err = typ.coerce(place{field: "fld"}, d)
+	_, err = typ.coerce(location{field: "fld"}, d)
 	if err == nil || err.Error() != "Field `fld[key][1]' cannot be None" {
 		t.Errorf("got %v", err)
 	}

@@ -4,29 +4,29 @@ import "github.com/go-cyborg/cyborg/ovo/pytext"
 
 // TypeSpec describes a wire type as data.
 type TypeSpec struct {
-	// Name is the name that fingerprints print: String, UUID, List, ... With Values set, any name is an enum. "any" is
-	// only for the elements of containers: values of any kind, null included, that are left as they are.
+	// Name is the type's name in fingerprints, such as String, UUID or List. If Values is set, a custom name denotes an
+	// enum. "any" is allowed only for container elements and accepts every value unchanged, including null.
 	Name string
-	// Base names the built-in type whose rules apply. Set it only when Name is a custom name, as a Python subclass has.
+	// Base names the built-in type whose rules apply. Set it only if Name is a custom name, as for a Python subclass.
 	Base string
 	// Element is the type of the elements of a List, Dict or Set.
 	Element *TypeSpec
-	// ElementNullable lets elements be null. ElementDefault, if not nil, replaces null elements otherwise.
+	// ElementNullable allows null elements. If it is false, a non-nil ElementDefault replaces null elements.
 	ElementNullable bool
 	ElementDefault  any
 	// Values are the valid values of an enum.
 	Values Values
-	// Transitions makes an enum a state machine: for each state the states that may follow it.
+	// Transitions makes an enum a state machine. It maps each state to the states that may follow.
 	Transitions map[string][]string
-	// Object is the class name that an Object accepts, Subclasses whether it accepts derived classes too.
+	// Object is the class that an Object type accepts. If Subclasses is true, derived classes are accepted too.
 	Object     string
 	Subclasses bool
-	// Naive makes a DateTime drop the zone of what is assigned; otherwise a time without a zone becomes UTC.
+	// Naive makes a DateTime drop the zone of assigned values. Otherwise, a time without a zone is treated as UTC.
 	Naive bool
 }
 
-// NewType returns the wire type that spec describes. An unknown name is a *ValueError, a container without element
-// type a *TypeError, a bad value list an *EnumError.
+// NewType returns the wire type that spec describes. It returns a *ValueError for an unknown name, a *TypeError for a
+// container without an element type, and an *EnumError for invalid enum values.
 func NewType(spec TypeSpec) (Type, error) {
 	if spec.Base != "" {
 		name := spec.Name
@@ -76,7 +76,7 @@ func newContainer(spec TypeSpec) (Type, error) {
 	return &setType{element}, nil
 }
 
-// simpleType returns a type that needs nothing but its name.
+// simpleType returns the named type if it has no parameters.
 func simpleType(name string) (Type, bool) {
 	switch name {
 	case "any":

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// The value model is what `any` means in this package, one Go type for each Python type that a field or an argument
-// can hold:
+// In this package, values of type any use the value model. It has one Go type for each Python type that a field or
+// argument can hold:
 //
 //	nil           None           []any    list
 //	bool          bool           Tuple    tuple
@@ -21,7 +21,7 @@ import (
 // Tuple is a Python tuple.
 type Tuple []any
 
-// Naive returns the wall clock reading of t without a zone: what Python calls a naive datetime.
+// Naive returns the clock reading of t without a zone, which Python calls a naive datetime.
 func Naive(t time.Time) time.Time {
 	y, mo, d := t.Date()
 	h, mi, s := t.Clock()
@@ -33,8 +33,8 @@ func isNaive(t time.Time) bool {
 	return name == "" && offset == 0
 }
 
-// Dict is a Python dict: it keeps the order of insertion and finds keys by Python equality. The zero value is empty
-// and ready for use. One writer or many readers.
+// Dict is a Python dict: it preserves insertion order and compares keys by Python equality. The zero value is an empty
+// dict. It allows concurrent readers or a single writer.
 type Dict struct {
 	keys   []any
 	values []any
@@ -57,7 +57,7 @@ func (d *Dict) Get(key any) (any, bool) {
 	return d.values[i], true
 }
 
-// Set stores a value; a key that is present keeps its place. A key that Python cannot hash is a *TypeError.
+// Set stores a value. An existing key keeps its position. It returns a *TypeError for an unhashable key.
 func (d *Dict) Set(key, value any) error {
 	k, err := hashKey(key)
 	if err != nil {
@@ -106,15 +106,15 @@ func (d *Dict) All() iter.Seq2[any, any] {
 	}
 }
 
-// Set is a Python set or frozenset, its elements distinct by Python equality. It keeps the order of insertion, which
-// means nothing.
+// Set is a Python set or frozenset, whose elements are compared by Python equality. It iterates in insertion order, but
+// the order is not significant.
 type Set struct {
 	items  []any
 	index  map[any]struct{}
 	frozen bool
 }
 
-// NewSet returns a set of the given elements. An element that Python cannot hash is a *TypeError.
+// NewSet returns a set of the given elements. It returns a *TypeError for an unhashable element.
 func NewSet(elements ...any) (*Set, error) {
 	s := &Set{index: make(map[any]struct{}, len(elements))}
 	for _, e := range elements {
@@ -140,7 +140,7 @@ func (s *Set) add(e any) error {
 // Len returns the number of elements.
 func (s *Set) Len() int { return len(s.items) }
 
-// Has says whether the set contains an element equal to e.
+// Has reports whether the set contains an element equal to e.
 func (s *Set) Has(e any) bool {
 	k, err := hashKey(e)
 	if err != nil {

@@ -34,7 +34,7 @@ func mustDict(t *testing.T, pairs ...any) *Dict {
 	return d
 }
 
-// TestEquality checks Python's ==, and that equal values meet in a set.
+// TestEquality checks Python's == and that set membership agrees with it.
 func TestEquality(t *testing.T) {
 	t.Parallel()
 	noon := time.Date(2020, 1, 2, 12, 0, 0, 0, time.UTC)
@@ -43,28 +43,28 @@ func TestEquality(t *testing.T) {
 		a, b any
 		want bool
 	}{
-		"int and float":          {int64(1), 1.0, true},
-		"int and true":           {int64(1), true, true},
-		"float and false":        {math.Copysign(0, -1), false, true},
-		"large int and float":    {int64(1 << 53), float64(1 << 53), true},
-		"int no float can be":    {int64(1<<53 + 1), float64(1 << 53), false},
-		"big int and float":      {huge, math.Ldexp(1, 100), true},
-		"big ints":               {huge, new(big.Int).Set(huge), true},
-		"nan":                    {math.NaN(), math.NaN(), false},
-		"infinities":             {math.Inf(1), math.Inf(1), true},
-		"int and text":           {int64(1), "1", false},
-		"null and false":         {nil, false, false},
-		"instant in two zones":   {noon, noon.In(time.FixedZone("+01:00", 3600)), true},
-		"naive and aware":        {noon, Naive(noon), false},
-		"naive":                  {Naive(noon), Naive(noon.In(time.FixedZone("x", 60)).Add(-time.Minute)), true},
-		"networks by their mask": {netip.MustParsePrefix("10.0.0.1/8"), netip.MustParsePrefix("10.0.0.0/8"), true},
-		"address and network":    {netip.MustParseAddr("10.0.0.1"), netip.MustParsePrefix("10.0.0.1/32"), false},
-		"what is no value":       {map[string]int{}, map[string]int{}, false},
-		"list and tuple":         {[]any{}, Tuple{}, false},
-		"lists":                  {[]any{int64(1), "a"}, []any{1.0, "a"}, true},
-		"list and null":          {nil, []any{}, false},
-		"tuples":                 {Tuple{int64(1), Tuple{"a"}}, Tuple{true, Tuple{"a"}}, true},
-		"tuples of other texts":  {Tuple{"a", "b"}, Tuple{"ab", ""}, false},
+		"int and float":           {int64(1), 1.0, true},
+		"int and true":            {int64(1), true, true},
+		"float and false":         {math.Copysign(0, -1), false, true},
+		"large int and float":     {int64(1 << 53), float64(1 << 53), true},
+		"int no float can be":     {int64(1<<53 + 1), float64(1 << 53), false},
+		"big int and float":       {huge, math.Ldexp(1, 100), true},
+		"big ints":                {huge, new(big.Int).Set(huge), true},
+		"nan":                     {math.NaN(), math.NaN(), false},
+		"infinities":              {math.Inf(1), math.Inf(1), true},
+		"int and text":            {int64(1), "1", false},
+		"null and false":          {nil, false, false},
+		"instant in two zones":    {noon, noon.In(time.FixedZone("+01:00", 3600)), true},
+		"naive and aware":         {noon, Naive(noon), false},
+		"naive":                   {Naive(noon), Naive(noon.In(time.FixedZone("x", 60)).Add(-time.Minute)), true},
+		"networks by their mask":  {netip.MustParsePrefix("10.0.0.1/8"), netip.MustParsePrefix("10.0.0.0/8"), true},
+		"address and network":     {netip.MustParseAddr("10.0.0.1"), netip.MustParsePrefix("10.0.0.1/32"), false},
+		"outside the value model": {map[string]int{}, map[string]int{}, false},
+		"list and tuple":          {[]any{}, Tuple{}, false},
+		"lists":                   {[]any{int64(1), "a"}, []any{1.0, "a"}, true},
+		"list and null":           {nil, []any{}, false},
+		"tuples":                  {Tuple{int64(1), Tuple{"a"}}, Tuple{true, Tuple{"a"}}, true},
+		"tuples of other texts":   {Tuple{"a", "b"}, Tuple{"ab", ""}, false},
 	} {
 		if got := pyEqual(tt.a, tt.b); got != tt.want {
 			t.Errorf("%s: %v == %v is %v", name, tt.a, tt.b, got)
@@ -83,7 +83,7 @@ func TestContainerEquality(t *testing.T) {
 	t.Parallel()
 	d := mustDict(t, "a", int64(1), "b", []any{})
 	if !pyEqual(d, mustDict(t, "b", []any{}, "a", true)) {
-		t.Error("dicts have an order")
+		t.Error("dict equality depends on key order")
 	}
 	if pyEqual(d, mustDict(t, "a", int64(1))) || pyEqual(d, mustDict(t, "a", int64(1), "b", nil)) {
 		t.Error("unlike dicts are equal")
@@ -137,15 +137,15 @@ func TestCopyIsDeep(t *testing.T) {
 	}
 }
 
-// TestErrorsAreTheirBases checks what errors.As sees in errors whose Python class has a base.
-func TestErrorsAreTheirBases(t *testing.T) {
+// TestErrorsUnwrapToPythonBaseClass checks that errors.As follows Python's exception hierarchy.
+func TestErrorsUnwrapToPythonBaseClass(t *testing.T) {
 	t.Parallel()
 	if _, ok := errors.AsType[*TypeError](&KeyTypeError{Key: "1", Type: "int"}); !ok {
-		t.Error("KeyTypeError is no TypeError")
+		t.Error("KeyTypeError is not a TypeError")
 	}
 	err := error(&FieldError{Path: "Device.version", Err: &InvalidVersionError{Version: "x"}})
 	if _, ok := errors.AsType[*ValueError](err); !ok {
-		t.Error("InvalidVersionError is no ValueError")
+		t.Error("InvalidVersionError is not a ValueError")
 	}
 	if got := pythonClass(err); got != "InvalidVersion" {
 		t.Errorf("class %s", got)

@@ -39,7 +39,7 @@ func (c *tally) record(t *testing.T, name, problem string) {
 	t.Errorf("%s: %s", name, problem)
 }
 
-// vectorDir is where the recorded cases are.
+// vectorDir returns the directory of the recorded cases.
 func vectorDir() string {
 	if dir := os.Getenv("VECTORS_DIR"); dir != "" {
 		return filepath.Join(dir, "ovo")
@@ -47,7 +47,7 @@ func vectorDir() string {
 	return filepath.Join("testdata", "vectors", "ovo")
 }
 
-// loadVectors reads one file of cases; empty if it is not there.
+// loadVectors reads one file of cases. The file may be missing only from a custom VECTORS_DIR.
 func loadVectors(t *testing.T, name string) *Dict {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(vectorDir(), name))
@@ -173,8 +173,7 @@ func parseObject(dec *json.Decoder) (any, error) {
 // errPythonOnly marks a value that a Go program cannot have.
 var errPythonOnly = errors.New("python only")
 
-// untag turns the value encoding of the vectors into the value model. Objects are left to object: it gets the content
-// of a $new or $obj.
+// untag converts the vectors' tagged values to the value model. It calls object for each $new or $obj tag.
 func untag(v any, object func(kind string, content *Dict) (any, error)) (any, error) {
 	each := func(list []any) ([]any, error) {
 		return eachItem(list, func(e any) (any, error) { return untag(e, object) })
@@ -259,7 +258,7 @@ func untagScalar(tag, content string, v *Dict) (any, error) {
 	return nil, errPythonOnly
 }
 
-// untagTime reads datetime.isoformat(); a zone without a name is Python's own, named after its offset.
+// untagTime parses the output of datetime.isoformat(). An unnamed zone gets Python's default name for its offset.
 func untagTime(s, name string) (any, error) {
 	for _, layout := range []string{"2006-01-02T15:04:05.999999Z07:00", "2006-01-02T15:04:05.999999"} {
 		t, err := time.Parse(layout, s)
@@ -284,9 +283,9 @@ func untagTime(s, name string) (any, error) {
 	return nil, fmt.Errorf("bad time %q", s)
 }
 
-// same compares values strictly, by type: 1 is not 1.0, a zone has to have the same name, dicts have an order. describe
-// turns an object into the content of its $obj; both sides may hold objects or such contents.
-func same(a, b any, describe func(Object) *Dict) bool {
+// strictEqual compares values including their types, zone names and dict order, so 1 differs from 1.0. describe
+// converts an object to the format of a recorded $obj.
+func strictEqual(a, b any, describe func(Object) *Dict) bool {
 	if o, ok := a.(Object); ok {
 		a = describe(o)
 	}
@@ -317,7 +316,7 @@ func same(a, b any, describe func(Object) *Dict) bool {
 }
 
 func sameItems(a, b []any, describe func(Object) *Dict) bool {
-	return slices.EqualFunc(a, b, func(x, y any) bool { return same(x, y, describe) })
+	return slices.EqualFunc(a, b, func(x, y any) bool { return strictEqual(x, y, describe) })
 }
 
 func sortedItems(s *Set) []any {
@@ -326,7 +325,8 @@ func sortedItems(s *Set) []any {
 	return list
 }
 
-// wrongError compares an error with a recorded one: the class always, the text where it is the library's own.
+// wrongError compares an error's class with a recorded one. It also compares the message if that comes from
+// oslo.versionedobjects.
 func wrongError(err error, want any) string {
 	if err == nil {
 		return "want " + text(want, "class") + ", got none"
@@ -344,6 +344,6 @@ func wrongError(err error, want any) string {
 	return ""
 }
 
-// libraryText finds messages of the library's own, which operators know.
+// libraryText matches the messages of oslo.versionedobjects itself, which must be reproduced exactly.
 var libraryText = regexp.MustCompile("^(A (string|list|dict|set|datetime.datetime) is required|Field |Malformed |Value must|" +
 	"Version .* is not a valid|Network |Key |Cannot |Unsupported |Invalid target|Object action|.* is not supported)")

@@ -11,13 +11,14 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
-// versionTuple is a version as oslo.utils converts it for comparing targets: the dotted integers.
+// versionTuple holds the integers of a dotted version. Like oslo.utils, this package uses it to compare conversion
+// targets.
 type versionTuple []int
 
 var preReleaseSuffix = regexp.MustCompile(`(\d+)(a|alpha|b|beta|rc)\d+$`)
 
-// parseTuple is convert_version_to_tuple: "1.2" is (1, 2), the suffix of "1.2rc1" is cut. A part that int() refuses
-// is a *ValueError.
+// parseTuple implements convert_version_to_tuple: "1.2" and "1.2rc1" both become (1, 2). It returns a *ValueError if a
+// part is not an integer.
 func parseTuple(version string) (versionTuple, error) {
 	if strings.Trim(version, "0123456789.") != "" {
 		version = preReleaseSuffix.ReplaceAllString(version, "$1")
@@ -34,8 +35,7 @@ func parseTuple(version string) (versionTuple, error) {
 	return t, nil
 }
 
-// isPlainVersion tells texts of digits and single dots between them, which parseTuple takes unless a number is beyond
-// all reason.
+// isPlainVersion reports whether version is a short string of dot-separated numbers, which parseTuple always accepts.
 func isPlainVersion(version string) bool {
 	digit := false
 	for i := range len(version) {
@@ -53,7 +53,7 @@ func isPlainVersion(version string) bool {
 
 func parseTuplePart(text string) (int, error) {
 	if n, err := strconv.Atoi(text); err == nil {
-		return n, nil // nearly always
+		return n, nil // fast path
 	}
 	i, err := pytext.ParseInt(text)
 	if err != nil {
@@ -67,7 +67,7 @@ func parseTuplePart(text string) (int, error) {
 
 func (t versionTuple) compare(u versionTuple) int { return slices.Compare(t, u) }
 
-// String is the Python text of the tuple: (1, 3).
+// String formats the tuple as Python does, for example (1, 3).
 func (t versionTuple) String() string {
 	var b strings.Builder
 	b.WriteByte('(')
@@ -84,7 +84,7 @@ func (t versionTuple) String() string {
 	return b.String()
 }
 
-// release is a version as PEP 440 orders it, which is how class lookup compares.
+// release is a parsed PEP 440 version. Class lookup compares versions in this form.
 type release struct {
 	epoch   *big.Int
 	numbers []*big.Int // without trailing zeros
@@ -106,10 +106,10 @@ var pep440 = regexp.MustCompile(`(?i)^\s*v?(?:(\d+)!)?(\d+(?:\.\d+)*)` +
 	`(?:[-_.]?(dev)[-_.]?(\d+)?)?` +
 	`(?:\+([a-z0-9]+(?:[-_.][a-z0-9]+)*))?\s*$`)
 
-// maxVersion is the longest text that is taken for a version.
+// maxVersion is the maximum length of a version string.
 const maxVersion = 1000
 
-// parseRelease reads a PEP 440 version. Other text is an *InvalidVersionError.
+// parseRelease parses a PEP 440 version or returns an *InvalidVersionError.
 func parseRelease(version string) (*release, error) {
 	m := pep440.FindStringSubmatchIndex(version[:min(len(version), maxVersion+1)])
 	if m == nil || len(version) > maxVersion {
@@ -180,8 +180,8 @@ func parseLocal(text string) []localPart {
 	return parts
 }
 
-// compare orders two releases: development before pre-releases before the release before post-releases, local
-// versions last.
+// compare orders releases by PEP 440: development releases, pre-releases, the final release, then post-releases. Local
+// versions break ties.
 func (r *release) compare(o *release) int {
 	if c := r.epoch.Cmp(o.epoch); c != 0 {
 		return c
@@ -212,7 +212,7 @@ func (r *release) preRank() int {
 	return 2
 }
 
-// compareOptional compares numbers of which one may be missing; missing says on which side that stands.
+// compareOptional compares two numbers that may be nil. missing is the result if only a is nil.
 func compareOptional(a, b *big.Int, missing int) int {
 	switch {
 	case a == nil && b == nil:
@@ -225,7 +225,7 @@ func compareOptional(a, b *big.Int, missing int) int {
 	return a.Cmp(b)
 }
 
-// compareLocal compares part by part: numbers are above text, and a missing local version is below any.
+// compareLocal compares local versions part by part. Numbers sort after strings, and a missing version sorts first.
 func compareLocal(a, b []localPart) int {
 	return slices.CompareFunc(a, b, func(p, q localPart) int {
 		switch {
@@ -240,8 +240,8 @@ func compareLocal(a, b []localPart) int {
 	})
 }
 
-// compatible is oslo.utils' is_compatible: a class of version current can read what was written at version requested.
-func compatible(requested, current string, sameMajor bool) (bool, error) {
+// isCompatible reports whether version current can read version requested, like oslo.utils' is_compatible.
+func isCompatible(requested, current string, sameMajor bool) (bool, error) {
 	r, err := parseRelease(requested)
 	if err != nil {
 		return false, err

@@ -9,9 +9,9 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
-// View gives generic access to an object, as reflect.Value does to a Go value: its fields by wire name, their values
-// in the value model. It is for serializers, tools and tests; ordinary code uses the cells. A View shares the object;
-// it is as safe for concurrent use as the object.
+// View provides reflection-like access to an object's fields by wire name, using the value model. It is meant for
+// serializers, tools and tests; ordinary code uses the cells directly. A View refers to the object and has the same
+// concurrency rules.
 type View struct {
 	c  *Class
 	o  Object
@@ -24,10 +24,10 @@ type Loader interface {
 	LoadField(ctx context.Context, name string) error
 }
 
-// State says whether a field has a value, whether that is null, and whether the field is marked changed.
+// State reports whether a field has a value, whether that is null, and whether the field is marked changed.
 type State struct{ Set, Null, Changed bool }
 
-// View returns a view of o. An object whose class is not registered is an [*UnsupportedObjectError].
+// View returns a view of o, or an [*UnsupportedObjectError] if its class is not registered.
 func (r *Registry) View(o Object) (View, error) {
 	c, err := r.classOf(o)
 	if err != nil {
@@ -41,7 +41,7 @@ func (c *Class) view(o slot) View { return View{c: c, o: c.object(o), st: c.stor
 // Class returns the object's class.
 func (v View) Class() *Class { return v.c }
 
-// Version returns the version of the object: the one it was received with, else that of its class.
+// Version returns the version that the object was received with, or else its class's version.
 func (v View) Version() string {
 	if received := VersionOf(v.o); received != "" {
 		return received
@@ -49,8 +49,8 @@ func (v View) Version() string {
 	return v.c.version
 }
 
-// field finds a field by name.
-func (v View) field(name string) (*field, error) {
+// findField finds a field by name.
+func (v View) findField(name string) (*field, error) {
 	i, ok := v.c.byName[name]
 	if !ok {
 		return nil, &AttributeError{v.c.name + " object has no attribute " + pytext.Repr(name)}
@@ -60,7 +60,7 @@ func (v View) field(name string) (*field, error) {
 
 func (v View) state(f *field) *state { return as[state](v.st.plus(f.state)) }
 
-func (v View) isSet(f *field) bool { return f.always || *v.state(f)&stateSet != 0 }
+func (v View) isSet(f *field) bool { return f.alwaysSet || *v.state(f)&stateSet != 0 }
 
 // load returns the value of a set field.
 func (v View) load(f *field) any {
@@ -70,15 +70,15 @@ func (v View) load(f *field) any {
 	return f.codec.load(v.st.plus(f.offset))
 }
 
-// put stores a coerced value. The changed mark is left alone.
-func (v View) put(f *field, value any) error {
+// storeValue stores a coerced value without affecting the changed flag.
+func (v View) storeValue(f *field, value any) error {
 	s := v.state(f)
 	if value == nil {
 		*s = *s&stateChanged | stateSet | stateNull
 		return nil
 	}
 	if err := f.codec.store(v.st.plus(f.offset), value); err != nil {
-		return within("."+f.name, err)
+		return withPath("."+f.name, err)
 	}
 	*s = *s&stateChanged | stateSet
 	return nil
@@ -97,19 +97,19 @@ func (v View) Fields() iter.Seq2[string, State] {
 	}
 }
 
-// IsSet tells whether a field has a value. A name that is no field is an [*AttributeError].
+// IsSet reports whether a field has a value. It returns an [*AttributeError] for an unknown field.
 func (v View) IsSet(name string) (bool, error) {
-	f, err := v.field(name)
+	f, err := v.findField(name)
 	if err != nil {
 		return false, err
 	}
 	return v.isSet(f), nil
 }
 
-// Get returns the value of a field, nil for null. An unset field is a [*NotImplementedError], as in Python for an
-// object that cannot load it; see [View.Load].
+// Get returns the value of a field, or nil for null. For an unset field it returns a [*NotImplementedError], as Python
+// does if the object cannot load the field; see [View.Load].
 func (v View) Get(name string) (any, error) {
-	f, err := v.field(name)
+	f, err := v.findField(name)
 	if err != nil {
 		return nil, err
 	}
@@ -119,9 +119,9 @@ func (v View) Get(name string) (any, error) {
 	return v.load(f), nil
 }
 
-// Load is [View.Get], except that the object, if it is a [Loader], is asked first to load a field that is unset.
+// Load is like [View.Get], but first loads an unset field if the object is a [Loader].
 func (v View) Load(ctx context.Context, name string) (any, error) {
-	f, err := v.field(name)
+	f, err := v.findField(name)
 	if err != nil {
 		return nil, err
 	}
@@ -133,10 +133,10 @@ func (v View) Load(ctx context.Context, name string) (any, error) {
 	return v.Get(name)
 }
 
-// Assign assigns a value of the value model as Python does: it is coerced, checked against a read-only field, and the
-// field is marked changed. Errors leave the object as it was.
+// Assign sets a field as Python does: it coerces the value, enforces read-only fields and marks the field changed. On
+// error, the object is unchanged.
 func (v View) Assign(name string, value any) error {
-	f, err := v.field(name)
+	f, err := v.findField(name)
 	if err != nil {
 		return err
 	}
@@ -144,13 +144,13 @@ func (v View) Assign(name string, value any) error {
 }
 
 func (v View) assign(f *field, value any) error {
-	where := place{object: v.c.name, field: f.name, objects: v.c.reg, isSet: v.isSet(f)}
+	where := location{object: v.c.name, field: f.name, objects: v.c.reg, isSet: v.isSet(f)}
 	if where.isSet {
 		where.current = v.load(f)
 	}
 	value, err := f.coerce(where, value)
 	if err != nil {
-		return within("."+f.name, err)
+		return withPath("."+f.name, err)
 	}
 	if f.readOnly && where.isSet {
 		if !pyEqual(where.current, value) {
@@ -158,15 +158,15 @@ func (v View) assign(f *field, value any) error {
 		}
 		return nil
 	}
-	if err := v.put(f, value); err != nil {
+	if err := v.storeValue(f, value); err != nil {
 		return err
 	}
 	*v.state(f) |= stateChanged
 	return nil
 }
 
-// Delete takes the value of a field away. The changed mark stays, as in Python. A field that is unset is an
-// [*AttributeError].
+// Delete unsets a field. As in Python, it keeps the changed flag and returns an [*AttributeError] if the field is
+// already unset.
 func (v View) Delete(name string) error {
 	i, ok := v.c.byName[name]
 	if !ok || !v.isSet(&v.c.fields[i]) {
@@ -178,12 +178,12 @@ func (v View) Delete(name string) error {
 	return nil
 }
 
-// Changes returns the names of the fields that count as changed, sorted: the marked ones and those whose object has
-// changes of its own. In a list object, "objects" counts too when a member has changes.
-func (v View) Changes() []string { return v.c.namesOf(v.c.changed(v.st)) }
+// Changes returns the sorted names of the fields that are marked changed or hold an object with changes. For a list
+// object, it includes "objects" if any member has changes.
+func (v View) Changes() []string { return v.c.namesOf(v.c.changedFields(v.st)) }
 
-// marked returns the names of the fields that are marked changed themselves.
-func (v View) marked() []string {
+// flaggedFields returns the names of the fields whose own changed flag is set.
+func (v View) flaggedFields() []string {
 	var mask uint64
 	for i := range v.c.fields {
 		if *v.state(&v.c.fields[i])&stateChanged != 0 {
@@ -193,8 +193,9 @@ func (v View) marked() []string {
 	return v.c.namesOf(mask)
 }
 
-// Reset clears the changed marks of the named fields, of all fields without names. Recursive also resets the objects
-// in those of them that count as changed, first. It fails, as in Python, when one of these is unset.
+// Reset clears the changed flags of the named fields, or of all fields if none are named. If recursive is true, it
+// first resets the nested objects in those fields that have changes. As in Python, a recursive reset fails if a changed
+// field is unset.
 func (v View) Reset(recursive bool, names ...string) error { return v.reset(recursive, 0, names) }
 
 func (v View) reset(recursive bool, depth int, names []string) error {
@@ -215,9 +216,10 @@ func (v View) reset(recursive bool, depth int, names []string) error {
 	return nil
 }
 
-// resetChanged resets the objects in the named fields that count as changed, none if a changed field is unset.
+// resetChanged resets the nested objects in the selected changed fields. If any changed field is unset, it fails
+// without resetting anything.
 func (v View) resetChanged(named func(*field) bool, depth int) error {
-	changed := v.c.namesOf(v.c.changed(v.st))
+	changed := v.c.namesOf(v.c.changedFields(v.st))
 	for _, name := range changed {
 		if _, err := v.Get(name); err != nil {
 			return err
@@ -241,9 +243,9 @@ func (v View) resetParts(f *field, named bool, depth int) error {
 	})
 }
 
-// SetDefaults sets the unset ones of the named fields to their defaults and marks them changed; without names, all
-// unset fields that have a default. A named field without default is an [*ActionError], an unknown name a
-// [*KeyError].
+// SetDefaults assigns the default to each named field that is unset and marks it changed. With no names, it applies to
+// all fields that have a default. It returns an [*ActionError] for a named field without a default and a [*KeyError]
+// for an unknown name.
 func (v View) SetDefaults(names ...string) error {
 	if len(names) == 0 {
 		for i := range v.c.fields {
@@ -270,11 +272,11 @@ func (v View) SetDefaults(names ...string) error {
 	return nil
 }
 
-// Clone returns a deep copy, nested objects included: the same values and marks, but the class's version instead of
-// the received one.
+// Clone returns a deep copy, including nested objects and changed flags. The copy has its class's version, not the
+// received version.
 func (v View) Clone() (Object, error) { return cloner{}.clone(v) }
 
-// cloner remembers what it has copied, so that an object met twice stays one object.
+// cloner maps objects to their copies, so that an object referenced twice is copied once.
 type cloner map[Object]Object
 
 func (m cloner) clone(v View) (Object, error) {
@@ -290,19 +292,19 @@ func (m cloner) clone(v View) (Object, error) {
 		if !v.isSet(f) || *v.state(f)&stateNull != 0 {
 			continue
 		}
-		value, err := m.value(v.c.reg, v.load(f))
+		value, err := m.cloneValue(v.c.reg, v.load(f))
 		if err == nil {
 			err = f.codec.store(to.st.plus(f.offset), value)
 		}
 		if err != nil {
-			return nil, within("."+f.name, err)
+			return nil, withPath("."+f.name, err)
 		}
 	}
 	return to.o, nil
 }
 
-// value copies a value and the objects in it.
-func (m cloner) value(r *Registry, value any) (any, error) {
+// cloneValue copies a value and the objects in it.
+func (m cloner) cloneValue(r *Registry, value any) (any, error) {
 	switch value := value.(type) {
 	case Object:
 		v, err := r.View(value)
@@ -311,11 +313,11 @@ func (m cloner) value(r *Registry, value any) (any, error) {
 		}
 		return m.clone(v)
 	case []any:
-		return eachItem(value, func(e any) (any, error) { return m.value(r, e) })
+		return eachItem(value, func(e any) (any, error) { return m.cloneValue(r, e) })
 	case *Dict:
 		d := &Dict{}
 		for k, e := range value.All() {
-			e, err := m.value(r, e)
+			e, err := m.cloneValue(r, e)
 			if err != nil {
 				return nil, err
 			}
@@ -328,8 +330,8 @@ func (m cloner) value(r *Registry, value any) (any, error) {
 	return copyValue(value), nil
 }
 
-// String returns Python's text form: "Name(field=text,…)" sorted by field, with <?> for unset fields and for texts
-// that are empty.
+// String formats the object as Python does: "Name(field=value,…)", sorted by field. Unset fields and values that print
+// as nothing appear as <?>.
 func (v View) String() string {
 	names := v.c.namesOf(^uint64(0))
 	for i, name := range names {
@@ -343,7 +345,7 @@ func (v View) fieldText(f *field) string {
 	if !v.isSet(f) {
 		return unknown
 	}
-	text, err := f.stringify(place{object: v.c.name, field: f.name, objects: v.c.reg}, v.load(f))
+	text, err := f.stringify(location{object: v.c.name, field: f.name, objects: v.c.reg}, v.load(f))
 	if err != nil || text == "" {
 		return unknown
 	}

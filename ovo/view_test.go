@@ -13,7 +13,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo"
 )
 
-// lazy loads its name when it is asked for.
+// lazy loads its name on demand.
 type lazy struct {
 	ovo.Base
 	Name ovo.Field[string] `ovo:"name"`
@@ -46,7 +46,7 @@ func TestViewLoads(t *testing.T) {
 	v := view(t, r, l)
 	var unset *ovo.NotImplementedError
 	if _, err := v.Get("name"); !errors.As(err, &unset) {
-		t.Errorf("Get does not load: %v", err)
+		t.Errorf("Get should not load: %v", err)
 	}
 	if got, err := v.Load(context.Background(), "name"); err != nil || got != "loaded" || !l.Name.Changed() {
 		t.Errorf("Load: %v %v", got, err)
@@ -55,7 +55,7 @@ func TestViewLoads(t *testing.T) {
 		t.Errorf("error of the loader: %v", err)
 	}
 	if _, err := v.Load(context.Background(), "nope"); err == nil {
-		t.Error("no such field")
+		t.Error("Load accepted an unknown field")
 	}
 }
 
@@ -121,11 +121,11 @@ func TestViewChanges(t *testing.T) {
 	o.Inner.Value().Name.Set("x")
 	o.Inners.Value()[0].Name.Set("x")
 	if got := v.Changes(); !cmp.Equal(got, []string{"inner"}) {
-		t.Errorf("an object counts, objects in a list do not: %v", got)
+		t.Errorf("changes should propagate from an object but not from a plain list: %v", got)
 	}
 	list := ovo.ListOf[outerList]([]*outer{o})
 	if got := view(t, r, list).Changes(); !cmp.Equal(got, []string{"objects"}) {
-		t.Errorf("in a list object they do: %v", got)
+		t.Errorf("changes should propagate from the members of a list object: %v", got)
 	}
 	if err := v.SetDefaults(); err != nil {
 		t.Error(err)
@@ -161,7 +161,7 @@ func TestCloneIsDeep(t *testing.T) {
 	o := &outer{Inner: ovo.NullOf(shared), Inners: ovo.Of([]*inner{shared})}
 	twice, err := view(t, r, o).Clone()
 	if err != nil || twice.(*outer).Inner.Value() != twice.(*outer).Inners.Value()[0] || twice.(*outer).Inner.Value() == shared {
-		t.Errorf("an object met twice is one object: %v", err)
+		t.Errorf("an object referenced twice should be copied once: %v", err)
 	}
 }
 
@@ -174,7 +174,7 @@ func TestViewText(t *testing.T) {
 	}
 }
 
-// A class as data gives the same bytes as its struct.
+// A class built from a struct's Definition produces the same bytes as the struct.
 func TestDefinitionOfAStruct(t *testing.T) {
 	t.Parallel()
 	r := newRegistry(t)
@@ -205,7 +205,7 @@ func TestDefinitionOfAStruct(t *testing.T) {
 		}
 	}
 	if _, err := in.Class().New(); err == nil {
-		t.Error("a declaration made an object")
+		t.Error("New succeeded on an unregistered class")
 	}
 	var foreign *ovo.UnsupportedObjectError
 	o, err := dynamic.Highest("Inner").New()
@@ -241,10 +241,10 @@ func TestDefinitionMistakes(t *testing.T) {
 		ovo.Definition{Name: "Signature", Version: "1.0", Signatures: []string{"m("}}.Class())
 	for _, want := range []string{`signature "m("`, "65 fields", "used twice", "needs the field objects", `version "x"`} {
 		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("nothing about %q in %v", want, err)
+			t.Errorf("missing %q in %v", want, err)
 		}
 	}
 	if _, err := ovo.NewRegistry(testSpace(), ovo.Definition{Name: "Methods", Version: "1.0", Methods: reflect.TypeFor[int]()}.Class()); err == nil {
-		t.Error("methods that are no struct")
+		t.Error("a non-struct methods type was accepted")
 	}
 }

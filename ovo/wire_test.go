@@ -52,7 +52,7 @@ func TestEveryGoType(t *testing.T) {
 	}
 }
 
-// Python coerces what it reads; so do the cells.
+// Decoding coerces values as Python does.
 func TestReadingCoerces(t *testing.T) {
 	t.Parallel()
 	r := newRegistry(t)
@@ -137,7 +137,7 @@ func TestReadingErrors(t *testing.T) {
 	}
 }
 
-// The text of the incompatible-version error tells both versions.
+// The incompatible version error names both versions.
 func TestTooNewText(t *testing.T) {
 	t.Parallel()
 	_, err := newRegistry(t).Decode([]byte(envelope("Inner", "1.10", ``)))
@@ -146,7 +146,7 @@ func TestTooNewText(t *testing.T) {
 	}
 }
 
-// Keys may come in any order and spacing; the result is the same as by the short way.
+// Keys may have any order and spacing; the result is the same as on the fast path.
 func TestAnyOrderReads(t *testing.T) {
 	t.Parallel()
 	r := newRegistry(t)
@@ -190,7 +190,7 @@ func TestWritingErrors(t *testing.T) {
 		}
 	}
 	var unknown *ovo.UnsupportedObjectError
-	if _, err := r.Append(nil, &stranger{}); !errors.As(err, &unknown) {
+	if _, err := r.Append(nil, &unregistered{}); !errors.As(err, &unknown) {
 		t.Errorf("unregistered: %v", err)
 	}
 	var none *outer
@@ -226,7 +226,7 @@ func TestReceivedVersion(t *testing.T) {
 	}
 }
 
-// Reading a report gives objects that keep nothing of its text.
+// Decoded objects do not reference the input buffer.
 func TestDecodedObjectsKeepNoText(t *testing.T) {
 	t.Parallel()
 	r := newRegistry(t)
@@ -260,7 +260,7 @@ func TestLists(t *testing.T) {
 	if _, err := ovo.AppendList(r, nil, []*inner{nil}); err == nil {
 		t.Error("a nil member was written")
 	}
-	if _, err := ovo.DecodeList[stranger](r, []byte(`[]`)); err == nil {
+	if _, err := ovo.DecodeList[unregistered](r, []byte(`[]`)); err == nil {
 		t.Error("an unregistered struct was read")
 	}
 }

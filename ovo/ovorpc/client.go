@@ -11,21 +11,20 @@ import (
 // Client is an [ovo.Indirection] that runs object methods in a remote service. It is safe for concurrent use
 // and has no state of its own.
 //
-// Errors are those of [rpc.Method.Call]: *[rpc.VersionCapError] with nothing sent when the cap of Remote is
-// below the operation's version, failures of the remote method mapped by the rpc client's exception table,
-// time-outs and undeliverable requests. Nothing is retried and nothing falls back.
+// It returns the errors of [rpc.Method.Call]: a [*rpc.VersionCapError] if Remote's cap is too low, remote failures
+// mapped by the rpc client's exception table, timeouts and undeliverable requests. It adds no retries or fallbacks.
 type Client struct {
 	Methods Methods
 	Remote  rpc.Remote
-	// Reads says that a class method changes nothing, so that its request may be sent twice after a lost
-	// confirm; nil means that none may.
+	// Reads reports whether a class method has no side effects, so that its request may be resent. If Reads is nil, no
+	// class method is resent.
 	Reads func(object, method string) bool
 }
 
 var _ ovo.Indirection = (*Client)(nil)
 
-// Allowed is nil when the cap of the remote admits object operations, otherwise *[rpc.VersionCapError]. It is
-// a local decision: nothing is sent and nothing is learned about the remote.
+// Allowed returns a [*rpc.VersionCapError] if the remote's cap does not allow object operations. It does not contact
+// the server.
 func (c *Client) Allowed() error { return c.Methods.ClassAction.Allowed(c.Remote) }
 
 // ObjectClassActionVersions implements [ovo.Indirection].

@@ -11,13 +11,13 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// TestClassAndInstanceDispatch: the same calls on the bodies and through the bus give the same results, the same
-// field values and the same changes on the caller's object.
+// TestClassAndInstanceDispatch checks that local and remote calls produce the same results, field values and changed
+// flags.
 func TestClassAndInstanceDispatch(t *testing.T) {
 	t.Parallel()
 	s := serve(t)
 	var remote thingMethods
-	bind(t, current(t), s.via, &remote)
+	bind(t, currentRegistry(t), s.via, &remote)
 	type outcome struct {
 		Result, Note string
 		Count        int64
@@ -29,12 +29,12 @@ func TestClassAndInstanceDispatch(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		o.ID.Set(8) // a change of the caller's own that nobody saves
+		o.ID.Set(8) // an unsaved change by the caller
 		result, err := things.Add(t.Context(), o, 2, note)
 		if err != nil {
 			t.Fatal(err)
 		}
-		view, err := current(t).View(o)
+		view, err := currentRegistry(t).View(o)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -51,25 +51,25 @@ func TestClassAndInstanceDispatch(t *testing.T) {
 	}
 }
 
-// TestRequestContextIsTheCallers: the body runs under the context of the call.
+// TestRequestContextIsTheCallers checks that a method receives the caller's request context.
 func TestRequestContextIsTheCallers(t *testing.T) {
 	t.Parallel()
 	s := serve(t)
 	var remote thingMethods
-	bind(t, current(t), s.via, &remote)
+	bind(t, currentRegistry(t), s.via, &remote)
 	ctx := rpc.WithRequest(t.Context(), &rpc.RequestContext{ProjectID: "p1"})
 	if got, err := remote.Project(ctx); err != nil || got != "p1" {
 		t.Errorf("the body saw project %q, %v", got, err)
 	}
 }
 
-// TestListMembersNewerThanCaller: a list whose own version is the caller's, with members and their parts a version
-// ahead, takes one request, whatever the number of members.
+// TestListMembersNewerThanCaller checks that fetching a list takes one request even if its members and their nested
+// objects are too new for the caller.
 func TestListMembersNewerThanCaller(t *testing.T) {
 	t.Parallel()
 	s := serve(t)
 	var remote thing10Lists
-	bind(t, older(t), s.via, &remote)
+	bind(t, olderRegistry(t), s.via, &remote)
 	list, err := remote.All(t.Context(), 500)
 	if err != nil {
 		t.Fatal(err)
@@ -87,12 +87,13 @@ func TestListMembersNewerThanCaller(t *testing.T) {
 	}
 }
 
-// TestOlderCallerOfAnInstanceMethod: an object travels at the caller's version, and its parts come back readable.
+// TestOlderCallerOfAnInstanceMethod checks that an instance method works on an older object and returns nested objects
+// that the caller can decode.
 func TestOlderCallerOfAnInstanceMethod(t *testing.T) {
 	t.Parallel()
 	s := serve(t)
 	var remote thing10Methods
-	bind(t, older(t), s.via, &remote)
+	bind(t, olderRegistry(t), s.via, &remote)
 	o, err := remote.Get(t.Context(), 3)
 	if err != nil {
 		t.Fatal(err)
@@ -102,19 +103,19 @@ func TestOlderCallerOfAnInstanceMethod(t *testing.T) {
 	}
 }
 
-// TestFailuresPropagate: an error of the body, a method or class nobody declared, a version nobody has, wrong
-// arguments; the object is left as it was.
+// TestFailuresPropagate checks that method errors, unknown methods, classes and versions, and wrong arguments reach the
+// caller and leave the object unchanged.
 func TestFailuresPropagate(t *testing.T) {
 	t.Parallel()
 	s := serve(t)
 	var remote thingMethods
-	r := current(t)
+	r := currentRegistry(t)
 	bind(t, r, s.via, &remote)
 	var failed *rpc.RemoteError
 	if _, err := remote.Get(t.Context(), 404); !errors.As(err, &failed) {
 		t.Errorf("an error of the body arrived as %v", err)
 	}
-	o := get(1)
+	o := newThing(1)
 	if _, err := remote.Add(t.Context(), o, -1, nil); !errors.As(err, &failed) || o.Count.Value() != 0 || o.Count.Changed() {
 		t.Errorf("a failed call left count %d, %v", o.Count.Value(), err)
 	}
@@ -147,15 +148,15 @@ func classAction(t *testing.T, s *served, object, method string, m ovo.Manifest,
 	return err
 }
 
-// TestTooNewObjectIsConvertedOnce: an object that its reader is too old for costs one conversion.
+// TestTooNewObjectIsConvertedOnce checks that decoding an object that is too new makes exactly one backport call.
 func TestTooNewObjectIsConvertedOnce(t *testing.T) {
 	t.Parallel()
 	s := serve(t)
-	raw, err := current(t).Append(nil, get(5))
+	raw, err := currentRegistry(t).Append(nil, newThing(5))
 	if err != nil {
 		t.Fatal(err)
 	}
-	reader := ovo.Serializer{Registry: older(t), Indirection: s.via}
+	reader := ovo.Serializer{Registry: olderRegistry(t), Indirection: s.via}
 	var o *thing10
 	if err := reader.Deserialize(t.Context(), raw, &o); err != nil || o.ID.Value() != 5 || o.Part.Value().Name.Value() != "p" {
 		t.Errorf("read %v, %v", o, err)
@@ -165,14 +166,14 @@ func TestTooNewObjectIsConvertedOnce(t *testing.T) {
 	}
 }
 
-// TestReadsMayBeRepeated: what the client is told to be a reading is asked about by class and method.
-func TestReadsMayBeRepeated(t *testing.T) {
+// TestReadsReceivesClassAndMethod checks that the client consults Reads with the class and method name.
+func TestReadsReceivesClassAndMethod(t *testing.T) {
 	t.Parallel()
 	s := serve(t)
 	var asked []string
 	s.via.Reads = func(object, method string) bool { asked = append(asked, object+"."+method); return true }
 	var remote thingMethods
-	bind(t, current(t), s.via, &remote)
+	bind(t, currentRegistry(t), s.via, &remote)
 	if _, err := remote.Get(context.WithoutCancel(t.Context()), 1); err != nil || !cmp.Equal(asked, []string{"Thing.get"}) {
 		t.Errorf("asked %v, %v", asked, err)
 	}

@@ -1,12 +1,11 @@
-// Package ovorpc carries remotable object methods over an rpc transport: a client that is an [ovo.Indirection]
-// and an endpoint that serves an [ovo.Dispatcher].
+// Package ovorpc runs remotable object methods over package rpc. It provides a client that implements [ovo.Indirection]
+// and handlers that serve an [ovo.Dispatcher].
 //
 // # The three operations
 //
-// They are those of oslo.versionedobjects' VersionedObjectIndirectionAPI, with its argument names on the wire:
-// a class method (object_class_action_versions), an instance method (object_action) and the conversion of an
-// object that its reader is too old for (object_backport_versions). What they are called on an RPC interface,
-// and from which version of it on, is a parameter ([Names]); the topic is that of the [rpc.Remote].
+// The operations and their argument names match oslo.versionedobjects' VersionedObjectIndirectionAPI. They call a class
+// method (object_class_action_versions), call an instance method (object_action) and convert an object for an older
+// peer (object_backport_versions). [Names] sets their RPC method names and version; the [rpc.Remote] sets the topic.
 //
 //	methods, err := ovorpc.NewMethods(ovorpc.DefaultNames())
 //	// server
@@ -17,11 +16,11 @@
 //
 // # Versions and caps
 //
-// A remote whose cap is below [Names.Version] refuses every operation with *[rpc.VersionCapError] before
-// anything is sent; there are no legacy operations to fall back to. [Client.Allowed] asks beforehand.
+// If the remote's cap is below [Names.Version], every operation fails with a [*rpc.VersionCapError] before anything is
+// sent. There is no fallback to legacy operations. Use [Client.Allowed] to check in advance.
 //
 // # Serializers
 //
-// Objects cross as bytes that ovo made ([json.RawMessage]), so the serializer of the rpc client and server
-// must pass those through unchanged; [ovo.Serializer] and [rpc.JSON] do.
+// Objects are passed to package rpc already encoded, as [json.RawMessage]. The client's and server's serializers must
+// leave such values unchanged, as [ovo.Serializer] and [rpc.JSON] do.
 package ovorpc

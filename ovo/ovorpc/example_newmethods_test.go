@@ -9,7 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// A service that runs the methods of its objects for others, and a caller.
+// This example serves remotable methods and calls them over RPC.
 func ExampleNewMethods() {
 	r, err := registry()
 	if err != nil {
@@ -21,7 +21,7 @@ func ExampleNewMethods() {
 		fmt.Println(err)
 		return
 	}
-	dispatcher, err := r.Dispatcher(local())
+	dispatcher, err := r.Dispatcher(localLamps())
 	if err != nil {
 		fmt.Println(err)
 		return

@@ -8,15 +8,15 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// Names are what the three operations are called on an RPC interface.
+// Names holds the RPC method names and version of the three operations.
 type Names struct {
 	ClassAction string // a class method
 	Action      string // an instance method
 	Backport    string // conversion to older versions
-	Version     string // the version of the interface that has them, for example "1.1"
+	Version     string // the interface version that introduced them, for example "1.1"
 }
 
-// DefaultNames are the names that Nova and Cyborg use, at version 1.1 as in Cyborg's conductor.
+// DefaultNames returns the names that Nova and Cyborg use, at version 1.1 as in Cyborg's conductor.
 func DefaultNames() Names {
 	return Names{
 		ClassAction: "object_class_action_versions",
@@ -26,17 +26,17 @@ func DefaultNames() Names {
 	}
 }
 
-// Methods are the operations of one RPC interface as values, for its clients and its servers.
+// Methods holds the RPC methods for the three operations. Clients and servers both use it.
 type Methods struct {
 	ClassAction *rpc.Method[ClassActionArgs, json.RawMessage]
 	Action      *rpc.Method[ActionArgs, json.RawMessage]
 	Backport    *rpc.Method[BackportArgs, json.RawMessage]
 }
 
-// NewMethods makes the operations with these names. It fails on an empty name and on a malformed version.
+// NewMethods returns the RPC methods for n. It fails if a name is empty or the version is malformed.
 func NewMethods(n Names) (Methods, error) {
 	if n.ClassAction == "" || n.Action == "" || n.Backport == "" {
-		return Methods{}, fmt.Errorf("names of object operations: %+v has an empty one", n)
+		return Methods{}, fmt.Errorf("names of object operations must not be empty: %+v", n)
 	}
 	if _, err := rpc.ParseVersion(n.Version); err != nil {
 		return Methods{}, fmt.Errorf("version of object operations: %w", err)

@@ -9,8 +9,8 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// TestNilObjectTravels: a nil object is an argument and a result like another, and arrives as nil.
-func TestNilObjectTravels(t *testing.T) {
+// TestNilObjectRoundTrip checks that a nil object works as an argument and as a result.
+func TestNilObjectRoundTrip(t *testing.T) {
 	t.Parallel()
 	type args struct {
 		Thing *thing `json:"thing"`
@@ -18,7 +18,7 @@ func TestNilObjectTravels(t *testing.T) {
 	echo := rpc.NewMethod[args, *thing]("echo", "1.0")
 	ep := rpc.NewEndpoint("", "1.0")
 	echo.Handle(ep, func(_ context.Context, a args) (*thing, error) { return a.Thing, nil })
-	objects := ovo.Serializer{Registry: current(t)}
+	objects := ovo.Serializer{Registry: currentRegistry(t)}
 	bus := memory.New()
 	server, err := rpc.Start(t.Context(), bus, rpc.ServerConfig{
 		Target: rpc.Target{Topic: "things", Server: "h"}, Endpoints: []*rpc.Endpoint{ep}, Serializer: objects,
@@ -36,7 +36,7 @@ func TestNilObjectTravels(t *testing.T) {
 		}
 	}()
 	remote := rpc.Remote{Client: client, Target: rpc.Target{Topic: "things"}}
-	for name, sent := range map[string]*thing{"nil": nil, "an object": get(1)} {
+	for name, sent := range map[string]*thing{"nil": nil, "an object": newThing(1)} {
 		got, err := echo.Call(t.Context(), remote, args{sent})
 		if err != nil || (got == nil) != (sent == nil) {
 			t.Errorf("%s came back as %v, %v", name, got, err)

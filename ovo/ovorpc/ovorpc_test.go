@@ -23,7 +23,7 @@ type Lamp struct {
 	Lit  ovo.Field[bool]   `ovo:"lit"`
 }
 
-// Lamps are its remotable methods.
+// Lamps holds the remotable methods of Lamp.
 type Lamps struct {
 	Get    func(ctx context.Context, room string) (*Lamp, error)                 `ovo:"get(cls, context, room)"`
 	Switch func(ctx context.Context, l *Lamp, on bool) (changed bool, err error) `ovo:"switch(self, on)"`
@@ -31,8 +31,8 @@ type Lamps struct {
 
 var errDark = &ovo.ValueError{Message: "the room is dark"}
 
-// local has bodies; lamps are lit or not by room.
-func local() Lamps {
+// localLamps returns the method implementations.
+func localLamps() Lamps {
 	return Lamps{
 		Get: func(_ context.Context, room string) (*Lamp, error) {
 			if room == "cellar" {
@@ -53,21 +53,21 @@ func registry() (*ovo.Registry, error) {
 		ovo.NewClass[Lamp]("Lamp", ovo.History{ovo.V("1.0")}, ovo.Methods[Lamps]()))
 }
 
-// exceptions is what a program's own table would hold.
+// exceptions returns a typical application exception table.
 func exceptions() rpc.Exceptions {
 	return rpc.Exceptions{rpc.MapException("builtins", "ValueError",
 		func(*ovo.ValueError) map[string]any { return nil },
 		func(r *rpc.RemoteError) *ovo.ValueError { return &ovo.ValueError{Message: r.Message} })}
 }
 
-// house serves the lamps on a bus under names of its own and gives what a caller needs.
-func house(t *testing.T, names ovorpc.Names, serializer func(*ovo.Registry) rpc.Serializer) (*ovo.Registry, *ovorpc.Client) {
+// serveLamps serves the lamp methods under the given RPC names and returns a registry and a client.
+func serveLamps(t *testing.T, names ovorpc.Names, serializer func(*ovo.Registry) rpc.Serializer) (*ovo.Registry, *ovorpc.Client) {
 	t.Helper()
 	r, err := registry()
 	if err != nil {
 		t.Fatal(err)
 	}
-	d, err := r.Dispatcher(local())
+	d, err := r.Dispatcher(localLamps())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,8 +109,8 @@ func house(t *testing.T, names ovorpc.Names, serializer func(*ovo.Registry) rpc.
 	return r, &ovorpc.Client{Methods: methods, Remote: rpc.Remote{Client: client, Target: rpc.Target{Topic: "house"}}}
 }
 
-// TestRemotable: class method, instance method with its changes, failure and conversion, under any names and over
-// both serializers.
+// TestRemotable checks class methods, instance methods, failures and backports, with default and custom names and both
+// serializers.
 func TestRemotable(t *testing.T) {
 	t.Parallel()
 	serializers := map[string]func(*ovo.Registry) rpc.Serializer{
@@ -123,7 +123,7 @@ func TestRemotable(t *testing.T) {
 		} {
 			t.Run(kind+"/"+name, func(t *testing.T) {
 				t.Parallel()
-				r, via := house(t, names, serializer)
+				r, via := serveLamps(t, names, serializer)
 				var lamps Lamps
 				if err := r.Bind(via, &lamps); err != nil {
 					t.Fatal(err)
@@ -156,10 +156,10 @@ func TestRemotable(t *testing.T) {
 	}
 }
 
-// TestCap: every operation is refused locally, and Allowed says so beforehand.
-func TestCap(t *testing.T) {
+// TestVersionCapRejectsAllOperations checks that Allowed and every operation fail locally if the cap is too low.
+func TestVersionCapRejectsAllOperations(t *testing.T) {
 	t.Parallel()
-	r, via := house(t, ovorpc.DefaultNames(), func(*ovo.Registry) rpc.Serializer { return rpc.JSON{} })
+	r, via := serveLamps(t, ovorpc.DefaultNames(), func(*ovo.Registry) rpc.Serializer { return rpc.JSON{} })
 	if err := via.Allowed(); err != nil {
 		t.Errorf("without a cap: %v", err)
 	}
@@ -178,8 +178,8 @@ func TestCap(t *testing.T) {
 	}
 }
 
-// TestNames: an empty name and a malformed version are refused.
-func TestNames(t *testing.T) {
+// TestNewMethodsRejectsInvalidNames checks that an empty name or a malformed version is an error.
+func TestNewMethodsRejectsInvalidNames(t *testing.T) {
 	t.Parallel()
 	bad := ovorpc.DefaultNames()
 	bad.Action = ""
@@ -187,7 +187,7 @@ func TestNames(t *testing.T) {
 	unversioned.Version = "auto"
 	for _, n := range []ovorpc.Names{bad, unversioned, {}} {
 		if _, err := ovorpc.NewMethods(n); err == nil {
-			t.Errorf("%+v was taken", n)
+			t.Errorf("%+v was accepted", n)
 		}
 	}
 }

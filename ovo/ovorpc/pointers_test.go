@@ -19,7 +19,7 @@ type holder struct {
 	Next   *holder
 }
 
-// wrapper writes the thing in it by itself.
+// wrapper has its own MarshalJSON, so it may hold an object by value.
 type wrapper struct{ Thing thing }
 
 func (wrapper) MarshalJSON() ([]byte, error) { return []byte("{}"), nil }
@@ -33,15 +33,15 @@ type fine struct {
 	Next   *fine           `json:"next"`
 }
 
-// TestObjectsByValueAreRefusedAtOnce: a method that could never be called is told when it is made.
-func TestObjectsByValueAreRefusedAtOnce(t *testing.T) {
+// TestNewMethodRejectsObjectsByValue checks that a method that could never be called panics when it is defined.
+func TestNewMethodRejectsObjectsByValue(t *testing.T) {
 	t.Parallel()
 	const use = "use *ovorpc_test.thing"
 	for name, c := range map[string]struct {
 		make func()
-		want string // nothing: it is made
+		want string // empty if NewMethod should succeed
 	}{
-		"argument":         {func() { rpc.NewMethod[byValueArgs, rpc.Null]("put", "1.0") }, "arguments of method put: field Thing of ovorpc_test.byValueArgs: ovorpc_test.thing travels as a pointer only: " + use},
+		"argument":         {func() { rpc.NewMethod[byValueArgs, rpc.Null]("put", "1.0") }, "arguments of method put: field Thing of ovorpc_test.byValueArgs: ovorpc_test.thing must be passed by pointer: " + use},
 		"map of arguments": {func() { rpc.NewMethod[map[string]thing, rpc.Null]("put", "1.0") }, use},
 		"result":           {func() { rpc.NewMethod[struct{}, thing]("get", "1.0") }, "result of method get: "},
 		"list":             {func() { rpc.NewMethod[struct{}, []thing]("all", "1.0") }, use},

@@ -12,14 +12,14 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// part is nested in thing; 1.1 colour.
+// part is nested in thing. Version 1.1 added colour.
 type part struct {
 	ovo.Base
 	Name   ovo.Field[string] `ovo:"name"`
 	Colour ovo.Null[string]  `ovo:"colour"`
 }
 
-// thing has a method of each kind; 1.1 part 1.1 and note.
+// thing has class and instance methods. Version 1.1 added note and moved to part 1.1.
 type thing struct {
 	ovo.Base
 	ID    ovo.Field[int64] `ovo:"id"`
@@ -34,7 +34,7 @@ type thingMethods struct {
 	Project func(ctx context.Context) (string, error)                                   `ovo:"project(cls, context)"`
 }
 
-// thingList is 500 things; its own version never changes.
+// thingList is a list of things whose own version never changes.
 type thingList struct {
 	ovo.List[thing]
 	ovo.Base
@@ -44,7 +44,7 @@ type thingLists struct {
 	All func(ctx context.Context, n int64) (*thingList, error) `ovo:"all(cls, context, n)"`
 }
 
-// part10 and thing10 are the same classes one version back.
+// part10 and thing10 are version 1.0 of part and thing.
 type part10 struct {
 	ovo.Base
 	Name ovo.Field[string] `ovo:"name"`
@@ -73,9 +73,9 @@ type thing10Lists struct {
 
 func space() ovo.Namespace { return ovo.Namespace{Prefix: "lab_object", Project: "lab"} }
 
-func current(t testing.TB) *ovo.Registry {
+func currentRegistry(t testing.TB) *ovo.Registry {
 	t.Helper()
-	return registered(t,
+	return mustRegistry(t,
 		ovo.NewClass[part]("Part", ovo.History{ovo.V("1.0"), ovo.V("1.1", ovo.Adds("colour"))}),
 		ovo.NewClass[thing]("Thing", ovo.History{
 			ovo.V("1.0", ovo.Part("part", "1.0")), ovo.V("1.1", ovo.Part("part", "1.1"), ovo.Adds("note")),
@@ -83,15 +83,15 @@ func current(t testing.TB) *ovo.Registry {
 		ovo.NewClass[thingList]("ThingList", ovo.History{ovo.V("1.0", ovo.Part("objects", "1.1"))}, ovo.Methods[thingLists]()))
 }
 
-func older(t testing.TB) *ovo.Registry {
+func olderRegistry(t testing.TB) *ovo.Registry {
 	t.Helper()
-	return registered(t,
+	return mustRegistry(t,
 		ovo.NewClass[part10]("Part", ovo.History{ovo.V("1.0")}),
 		ovo.NewClass[thing10]("Thing", ovo.History{ovo.V("1.0", ovo.Part("part", "1.0"))}, ovo.Methods[thing10Methods]()),
 		ovo.NewClass[thing10List]("ThingList", ovo.History{ovo.V("1.0", ovo.Part("objects", "1.0"))}, ovo.Methods[thing10Lists]()))
 }
 
-func registered(t testing.TB, classes ...*ovo.Class) *ovo.Registry {
+func mustRegistry(t testing.TB, classes ...*ovo.Class) *ovo.Registry {
 	t.Helper()
 	r, err := ovo.NewRegistry(space(), classes...)
 	if err != nil {
@@ -102,7 +102,7 @@ func registered(t testing.TB, classes ...*ovo.Class) *ovo.Registry {
 
 var errGone = errors.New("gone")
 
-func get(id int64) *thing {
+func newThing(id int64) *thing {
 	return &thing{
 		ID: ovo.Stored(id), Count: ovo.Stored[int64](0), Note: ovo.NullStored(new("n")),
 		Part: ovo.NullOf(&part{Name: ovo.Stored("p"), Colour: ovo.NullStored(new("red"))}),
@@ -115,7 +115,7 @@ func localThings() thingMethods {
 			if id == 404 {
 				return nil, errGone
 			}
-			return get(id), nil
+			return newThing(id), nil
 		},
 		Add: func(_ context.Context, t *thing, by int64, note *string) (string, error) {
 			if by < 0 {
@@ -135,13 +135,13 @@ func localLists() thingLists {
 	return thingLists{All: func(_ context.Context, n int64) (*thingList, error) {
 		members := make([]*thing, n)
 		for i := range members {
-			members[i] = get(int64(i))
+			members[i] = newThing(int64(i))
 		}
 		return ovo.ListOf[thingList](members), nil
 	}}
 }
 
-// thingExceptions let an undeclared method be told apart.
+// thingExceptions maps AttributeError, so that callers can recognize an undeclared method.
 func thingExceptions() rpc.Exceptions {
 	return rpc.Exceptions{rpc.MapException("builtins", "AttributeError",
 		func(*ovo.AttributeError) map[string]any { return nil }, func(r *rpc.RemoteError) *ovo.AttributeError {
@@ -169,7 +169,7 @@ func serve(t testing.TB) *served {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dispatcher, err := current(t).Dispatcher(localThings(), localLists())
+	dispatcher, err := currentRegistry(t).Dispatcher(localThings(), localLists())
 	if err != nil {
 		t.Fatal(err)
 	}

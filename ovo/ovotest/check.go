@@ -9,10 +9,9 @@ import (
 	"github.com/go-cyborg/cyborg/ovo"
 )
 
-// Check reports everything that is wrong with the contract of r: fingerprints that are not those of want, versions of
-// a history that cannot be written or read back, and nested objects that are declared at another version than their
-// class has. Each class is walked down with an empty object, with one that has its defaults, and with the samples of
-// its class.
+// Check runs all checks on r. It reports fingerprints that differ from want, incomplete histories, versions that cannot
+// be written or read back, and outdated versions of nested objects. Each class is tested with an empty object, an
+// object with defaults, and the samples of that class.
 func Check(t testing.TB, r *ovo.Registry, want map[string]string, samples ...ovo.Object) {
 	t.Helper()
 	Fingerprints(t, r, want)
@@ -32,8 +31,8 @@ func Fingerprints(t testing.TB, r *ovo.Registry, want map[string]string) {
 			t.Errorf("%s is not expected; add %q: %q", name, name, got[name])
 		case got[name] == expected:
 		case versionOf(got[name]) != versionOf(expected):
-			t.Errorf("%s is %s, expected %s: if the new version is meant, put its fingerprint into the map%s",
-				name, got[name], expected, forgotten(r, name, expected))
+			t.Errorf("%s is %s, expected %s: if the new version is intended, put its fingerprint into the map%s",
+				name, got[name], expected, describeMissingRules(r, name, expected))
 		default:
 			t.Error(notBumped(r, name, got[name], expected))
 		}
@@ -57,7 +56,7 @@ func Walk(t testing.TB, r *ovo.Registry, samples ...ovo.Object) {
 		c := r.Highest(name)
 		objects := make([]ovo.Object, 0, 2)
 		for _, defaults := range []bool{false, true} {
-			o, err := fresh(r, c, defaults)
+			o, err := newObject(r, c, defaults)
 			if err != nil {
 				t.Errorf("%s: %v", name, err)
 				continue
@@ -70,12 +69,12 @@ func Walk(t testing.TB, r *ovo.Registry, samples ...ovo.Object) {
 			}
 		}
 		for _, o := range objects {
-			walk(t, r, c, o)
+			checkVersions(t, r, c, o)
 		}
 	}
 }
 
-func fresh(r *ovo.Registry, c *ovo.Class, defaults bool) (ovo.Object, error) {
+func newObject(r *ovo.Registry, c *ovo.Class, defaults bool) (ovo.Object, error) {
 	o, err := c.New()
 	if err != nil || !defaults {
 		return o, err
@@ -87,7 +86,7 @@ func fresh(r *ovo.Registry, c *ovo.Class, defaults bool) (ovo.Object, error) {
 	return o, v.SetDefaults()
 }
 
-func walk(t testing.TB, r *ovo.Registry, c *ovo.Class, o ovo.Object) {
+func checkVersions(t testing.TB, r *ovo.Registry, c *ovo.Class, o ovo.Object) {
 	t.Helper()
 	manifest, err := r.Manifest(c.Name())
 	if err != nil {
@@ -117,18 +116,18 @@ func walk(t testing.TB, r *ovo.Registry, c *ovo.Class, o ovo.Object) {
 	}
 }
 
-// Histories reports the versions of which a history does not say what they did to the fields: peers that are older than a
-// field get it all the same when no rule takes it out. Other versions of parts and members say nothing of that.
+// Histories reports history entries that do not declare their effect on the fields. Without a rule, a new field would
+// be sent to older peers. Part and Members alone do not count as such a declaration.
 func Histories(t testing.TB, r *ovo.Registry) {
 	t.Helper()
 	for _, name := range r.Names() {
-		d := r.Highest(name).Definition() // whose entries leave parts and members out
+		d := r.Highest(name).Definition() // its history omits Part and Members
 		for i, e := range d.History {
 			if i == 0 || !e.Blank() {
 				continue
 			}
 			if fields := maybeNew(d, e.Version()); len(fields) > 0 {
-				t.Errorf("%s %s: its history does not say what the version brought. If it is one of the fields %s, older peers get that too; "+
+				t.Errorf("%s %s: the history entry declares no change. If the version added one of the fields %s, older peers receive it too; "+
 					"write ovo.V(%s, ovo.Adds(FIELD)), or ovo.SameFields() when it changed no field",
 					name, e.Version(), strings.Join(fields, ", "), quoted(e.Version()))
 			}
@@ -136,7 +135,7 @@ func Histories(t testing.TB, r *ovo.Registry) {
 	}
 }
 
-// maybeNew are the fields that a version may have brought: no version says so of itself, and no earlier one names them.
+// maybeNew returns the fields that version may have added: those without an Adds entry or an earlier Part.
 func maybeNew(d ovo.Definition, version string) []string {
 	earlier := func(p ovo.VersionPair) bool { return compareVersions(p.Own, version) < 0 }
 	var names []string
@@ -150,8 +149,8 @@ func maybeNew(d ovo.Definition, version string) []string {
 	return names
 }
 
-// Relationships checks the versions that classes declare for the objects in their fields and for their members: they
-// never fall, and the last one is the version that the other class has.
+// Relationships checks the declared versions of nested objects and list members. They must never decrease, and the last
+// must be the nested class's current version.
 func Relationships(t testing.TB, r *ovo.Registry) {
 	t.Helper()
 	for _, name := range r.Names() {
@@ -182,7 +181,7 @@ func checkPairs(t testing.TB, r *ovo.Registry, d ovo.Definition, f ovo.FieldDefi
 		return
 	}
 	if len(pairs) == 0 {
-		undeclared(t, d, f, child, change)
+		reportUndeclared(t, d, f, child, change)
 		return
 	}
 	for i := 1; i < len(pairs); i++ {
@@ -196,9 +195,9 @@ func checkPairs(t testing.TB, r *ovo.Registry, d ovo.Definition, f ovo.FieldDefi
 	}
 }
 
-// undeclared reports a field of objects of which no version says at which version they are. That is well while both
-// classes have one version: nothing is ever converted.
-func undeclared(t testing.TB, d ovo.Definition, f ovo.FieldDefinition, child *ovo.Class, change string) {
+// reportUndeclared reports an object field that has no declared versions. This is allowed only while both classes have
+// a single version, since no conversion is needed then.
+func reportUndeclared(t testing.TB, d ovo.Definition, f ovo.FieldDefinition, child *ovo.Class, change string) {
 	t.Helper()
 	if len(d.History) == 0 {
 		return
@@ -210,10 +209,10 @@ func undeclared(t testing.TB, d ovo.Definition, f ovo.FieldDefinition, child *ov
 	rule := func(version string) string { return "ovo." + change + quoted(version) + ")" }
 	switch {
 	case len(d.History) > 1:
-		t.Errorf("%s.%s: no version of %s says which version of %s it holds, so that it cannot be written for a peer without a manifest; add %s to ovo.V(%s)",
+		t.Errorf("%s.%s: the history of %s does not declare which version of %s it holds, so it cannot be written for a peer without a manifest; add %s to ovo.V(%s)",
 			d.Name, f.Name, d.Name, child.Name(), rule(first), quoted(own))
 	case child.Version() != first:
-		t.Errorf("%s.%s: %s is at %s, and no version of %s says so, so that older peers get what they cannot read; write ovo.V(%s, %s), ovo.V(%s, ovo.SameFields(), %s), "+
+		t.Errorf("%s.%s: %s is at %s, but the history of %s does not declare that, so older peers cannot read it; write ovo.V(%s, %s), ovo.V(%s, ovo.SameFields(), %s), "+
 			"or only ovo.V(%s, %s) if %s never held an older one",
 			d.Name, f.Name, child.Name(), child.Version(), d.Name, quoted(own), rule(first), quoted(nextVersion(own)), rule(child.Version()),
 			quoted(own), rule(child.Version()), d.Name)

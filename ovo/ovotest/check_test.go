@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/ovotest"
 )
 
-// recorder is a testing.TB that keeps what is reported.
+// recorder is a testing.TB that records failures.
 type recorder struct {
 	testing.TB
 	reports []string
@@ -99,7 +99,7 @@ func TestGoodContract(t *testing.T) {
 	}
 }
 
-// What changed is found from the expected fingerprint alone.
+// The change is identified from the expected fingerprint alone.
 func TestNotBumped(t *testing.T) {
 	t.Parallel()
 	type before struct {
@@ -126,7 +126,7 @@ func TestNotBumped(t *testing.T) {
 		"field and values": {ovo.NewClass[before]("Whole", h), []string{"field size has the new values l, xl", "field extra is new", `ovo.V("1.2", `, `ovo.AddsValue("size", "l", "xl")`, `ovo.Adds("extra")`}},
 		"null and default": {ovo.NewClass[nullable]("Whole", h), []string{"nullable of field id is now false", "field extra has a default now"}},
 		"method":           {ovo.NewClass[whole]("Whole", h, ovo.Methods[oneMethod]()), []string{"method get is new", `ovo.AddsMethod("get")`}},
-		"something else":   {ovo.NewClass[part]("Whole", h), []string{"cannot be told", "([('extra', String"}},
+		"something else":   {ovo.NewClass[part]("Whole", h), []string{"cannot be determined", "([('extra', String"}},
 	} {
 		now := ovo.NewClass[whole]("Whole", ovo.History{ovo.V("1.1")})
 		if name == "method" {
@@ -146,13 +146,13 @@ func TestNotBumped(t *testing.T) {
 		}
 		for _, want := range c.want {
 			if !strings.Contains(rec.reports[0], want) {
-				t.Errorf("%s: nothing about %q in %s", name, want, rec.reports[0])
+				t.Errorf("%s: missing %q in %s", name, want, rec.reports[0])
 			}
 		}
 	}
 }
 
-// TestForgottenRules: a field that a version brought, and the version of what a class holds, do not go without saying.
+// TestForgottenRules checks that Check reports undeclared new fields and undeclared versions of nested objects.
 func TestForgottenRules(t *testing.T) {
 	t.Parallel()
 	type before struct {
@@ -179,7 +179,7 @@ func TestForgottenRules(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		got  string
-		want []string // nothing: no report
+		want []string // empty if no report is expected
 	}{
 		"no rule":             {report(nil, ovo.NewClass[whole]("Whole", ovo.History{first, ovo.V("1.1")})), []string{"Whole 1.1", "extra", `ovo.V("1.1", ovo.Adds(FIELD))`}},
 		"no rule, seen after": {report(was.Fingerprints(), ovo.NewClass[whole]("Whole", ovo.History{first, ovo.V("1.1", ovo.SameFields())})), []string{`field extra is new in 1.1`, `add ovo.Adds("extra")`}},
@@ -194,22 +194,22 @@ func TestForgottenRules(t *testing.T) {
 		},
 		"no rule beside a part": {
 			report(nil, ovo.NewClass[whole]("Whole", ovo.History{ovo.V("1.0", ovo.Part("part", "1.0")), ovo.V("1.1", ovo.Part("part", "1.1"))})),
-			[]string{"Whole 1.1: its history does not say", "one of the fields id, size, extra,", `ovo.V("1.1", ovo.Adds(FIELD))`, "ovo.SameFields()"},
+			[]string{"Whole 1.1: the history entry declares no change", "one of the fields id, size, extra,", `ovo.V("1.1", ovo.Adds(FIELD))`, "ovo.SameFields()"},
 		},
 		"no rule beside members": {
 			report(nil, wholeClass(), ovo.NewClass[taggedList]("TaggedList", ovo.History{ovo.V("1.0", ovo.Members("1.0")), ovo.V("1.1", ovo.Members("1.1"))})),
-			[]string{"TaggedList 1.1: its history does not say", "one of the fields tag,"},
+			[]string{"TaggedList 1.1: the history entry declares no change", "one of the fields tag,"},
 		},
 		"one version of a list, members at another": {
 			report(nil, wholeClass(), ovo.NewClass[wholeList]("WholeList", ovo.History{ovo.V("1.0")})),
 			[]string{
-				"WholeList.objects: Whole is at 1.1, and no version of WholeList says", `ovo.V("1.0", ovo.Members("1.1"))`,
+				"WholeList.objects: Whole is at 1.1, but the history of WholeList does not declare", `ovo.V("1.0", ovo.Members("1.1"))`,
 				`ovo.V("1.0", ovo.Members("1.0")), ovo.V("1.1", ovo.SameFields(), ovo.Members("1.1"))`,
 			},
 		},
 		"one version, a part at another": {
 			report(nil, ovo.NewClass[whole]("Whole", ovo.History{ovo.V("1.0")})),
-			[]string{"Whole.part: Part is at 1.1, and no version of Whole says", `ovo.V("1.0", ovo.Part("part", "1.1"))`},
+			[]string{"Whole.part: Part is at 1.1, but the history of Whole does not declare", `ovo.V("1.0", ovo.Part("part", "1.1"))`},
 		},
 		"one version of both": {
 			report(nil, ovo.NewClass[alone]("Alone", ovo.History{ovo.V("1.0")}), ovo.NewClass[aloneList]("AloneList", ovo.History{ovo.V("1.0")})), nil,
@@ -220,7 +220,7 @@ func TestForgottenRules(t *testing.T) {
 		}
 		for _, want := range c.want {
 			if !strings.Contains(c.got, want) {
-				t.Errorf("%s: nothing about %q in %q", name, want, c.got)
+				t.Errorf("%s: missing %q in %q", name, want, c.got)
 			}
 		}
 	}
@@ -246,7 +246,7 @@ func TestOtherFindings(t *testing.T) {
 		`WholeList 1.0 declares Whole 1.0 in objects, but Whole is at 1.1; add ovo.V("1.1", ovo.SameFields(), ovo.Members("1.1"))`,
 	} {
 		if !strings.Contains(all, want) {
-			t.Errorf("nothing about %q in\n%s", want, all)
+			t.Errorf("missing %q in\n%s", want, all)
 		}
 	}
 }

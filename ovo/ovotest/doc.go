@@ -1,4 +1,4 @@
-// Package ovotest checks the contract of versioned objects in their author's own tests. One call does it:
+// Package ovotest tests that versioned object classes stay compatible with older peers. One call runs all checks:
 //
 //	func TestContract(t *testing.T) {
 //		registry, err := objects.NewRegistry()
@@ -11,8 +11,8 @@
 //		})
 //	}
 //
-// [Check] compares fingerprints, which are those of Python's ObjectVersionChecker, so that the same map can guard
-// both implementations. When a contract changed but its version did not, it looks for what changed, names the field,
-// value or method, and suggests the line of the history. It then walks every class down its history, and checks that
-// parts and members are declared at the versions that their classes have.
+// [Check] compares fingerprints. They match those of Python's ObjectVersionChecker, so one map can guard both
+// implementations. If a class changed without a new version, Check tries to name the changed field, value or method and
+// suggests a history entry. It also converts every class to each of its versions and checks the declared versions of
+// nested objects.
 package ovotest

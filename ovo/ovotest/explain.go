@@ -9,57 +9,57 @@ import (
 	"github.com/go-cyborg/cyborg/ovo"
 )
 
-// notBumped is the report on a contract that changed without a new version.
+// notBumped returns the failure message for a class that changed without a new version.
 func notBumped(r *ovo.Registry, name, got, want string) string {
 	d := r.Highest(name).Definition()
-	what, line := explain(r.Namespace(), d, want)
+	what, line := explainChange(r.Namespace(), d, want)
 	if what == "" {
-		return fmt.Sprintf("the contract of %s changed, but its version is still %s (%s, expected %s). What changed cannot be told from the fingerprint; the contract is now\n%s",
+		return fmt.Sprintf("the contract of %s changed, but its version is still %s (%s, expected %s). The change cannot be determined from the fingerprint; the contract is now\n%s",
 			name, d.Version, got, want, r.Highest(name).Contract())
 	}
 	return fmt.Sprintf("the contract of %s changed, but its version is still %s: %s. Add ovo.V(%s, %s) to the history of %s", name, d.Version, what, quoted(nextVersion(d.Version)), line, name)
 }
 
-// forgotten names what is new since the version of an expected fingerprint and stands in no entry of the history.
-func forgotten(r *ovo.Registry, name, want string) string {
+// describeMissingRules describes the fields that were added since fingerprint want but have no Adds entry.
+func describeMissingRules(r *ovo.Registry, name, want string) string {
 	d := r.Highest(name).Definition()
 	history := d.History
 	d.Version, d.History = versionOf(want), nil
 	var found []string
-	for _, g := range explanation(r.Namespace(), d, want) {
+	for _, g := range findChanges(r.Namespace(), d, want) {
 		if g.adds != "" && !slices.ContainsFunc(history, func(e ovo.Entry) bool { return e.Adds(g.adds) }) {
-			found = append(found, fmt.Sprintf("; field %s is new in %s, and no rule takes it out for older peers: add %s", g.adds, r.Highest(name).Version(), g.line))
+			found = append(found, fmt.Sprintf("; field %s is new in %s, and no rule removes it for older peers: add %s", g.adds, r.Highest(name).Version(), g.line))
 		}
 	}
 	return strings.Join(found, "")
 }
 
-// guess is a way in which an earlier contract may have been different.
+// guess is a candidate change that may explain a fingerprint mismatch.
 type guess struct {
 	what, line string
 	adds       string // the field that may be new
 	undo       func(*ovo.Definition)
 }
 
-// explain says which change leads from the expected fingerprint to the present one.
-func explain(ns ovo.Namespace, d ovo.Definition, want string) (what, line string) {
-	d.History = nil // only the contract counts
+// explainChange describes the change from fingerprint want to d and suggests a history entry for it.
+func explainChange(ns ovo.Namespace, d ovo.Definition, want string) (what, line string) {
+	d.History = nil // the history is not part of the fingerprint
 	var whats, lines []string
-	for _, g := range explanation(ns, d, want) {
+	for _, g := range findChanges(ns, d, want) {
 		whats, lines = append(whats, g.what), append(lines, g.line)
 	}
 	return strings.Join(whats, " and "), strings.Join(lines, ", ")
 }
 
-// explanation is one or two things that can be undone to get the expected fingerprint, or none.
-func explanation(ns ovo.Namespace, d ovo.Definition, want string) []guess {
+// findChanges returns one or two changes that yield fingerprint want when undone, or nil.
+func findChanges(ns ovo.Namespace, d ovo.Definition, want string) []guess {
 	guesses := guessesOf(d)
 	for i, g := range guesses {
-		if fingerprint(ns, d, g) == want {
+		if fingerprintWithout(ns, d, g) == want {
 			return []guess{g}
 		}
 		for _, h := range guesses[:i] {
-			if fingerprint(ns, d, g, h) == want {
+			if fingerprintWithout(ns, d, g, h) == want {
 				return []guess{h, g}
 			}
 		}
@@ -67,7 +67,7 @@ func explanation(ns ovo.Namespace, d ovo.Definition, want string) []guess {
 	return nil
 }
 
-func fingerprint(ns ovo.Namespace, d ovo.Definition, undo ...guess) string {
+func fingerprintWithout(ns ovo.Namespace, d ovo.Definition, undo ...guess) string {
 	d.Fields = slices.Clone(d.Fields)
 	for _, g := range undo {
 		g.undo(&d)
@@ -102,7 +102,7 @@ func guessesOf(d ovo.Definition) []guess {
 	return list
 }
 
-// guessesOfField undoes changes of one field.
+// guessesOfField returns the candidate changes for one field.
 func guessesOfField(f ovo.FieldDefinition) []guess {
 	change := func(what, line string, undo func(*ovo.FieldDefinition)) guess {
 		return guess{what: what, line: line, undo: func(d *ovo.Definition) {
@@ -132,7 +132,7 @@ func guessesOfField(f ovo.FieldDefinition) []guess {
 	return list
 }
 
-// withoutLast takes the last n values of an enum away, in a container as well.
+// withoutLast removes the last n values from an enum or a container of enums.
 func withoutLast(spec ovo.TypeSpec, n int) ovo.TypeSpec {
 	if spec.Element != nil {
 		e := withoutLast(*spec.Element, n)
@@ -153,7 +153,7 @@ func quoteAll(values []string) string {
 
 func quoted(s string) string { return strconv.Quote(s) }
 
-// nextVersion is the version after a version: the next minor one.
+// nextVersion returns the next minor version.
 func nextVersion(version string) string {
 	head, last, ok := cutLast(version)
 	n, err := strconv.Atoi(last)
@@ -171,7 +171,7 @@ func cutLast(version string) (head, last string, ok bool) {
 	return version[:i], version[i+1:], true
 }
 
-// compareVersions orders dotted integers; registered versions are nothing else.
+// compareVersions compares two versions that consist of dot-separated integers.
 func compareVersions(a, b string) int {
 	numbers := func(v string) []int {
 		var list []int

@@ -7,8 +7,8 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pyjson"
 )
 
-// TestAppendStringCopiesNothing guards the conversion in AppendString, which the compiler makes free only as long as
-// the text is not kept or changed.
+// TestAppendStringCopiesNothing checks that the []byte conversion in AppendString does not allocate. The compiler
+// elides it only while the bytes are not retained or modified.
 func TestAppendStringCopiesNothing(t *testing.T) {
 	s, buf := strings.Repeat("long text \"quoted\" ", 100), make([]byte, 0, 4096)
 	allocs := testing.AllocsPerRun(10, func() {

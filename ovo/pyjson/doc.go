@@ -1,13 +1,12 @@
 // Package pyjson reads and writes JSON the way Python's json module does, which is not quite the JSON of RFC 8259.
 //
-// OpenStack services write whatever Python's json.dumps writes: the bare words NaN, Infinity and -Infinity, integers
-// of any size, strings holding half a surrogate pair, and objects in which a key occurs twice. encoding/json refuses
-// the first, rounds the second when decoding into any, replaces the third without a word and hides the fourth.
-// Package pyjson keeps all of them apart, so that the caller can decide.
+// Python's JSON can contain NaN, Infinity and -Infinity, integers of any size, unpaired surrogates and duplicate keys.
+// encoding/json rejects the special floats, rounds large integers decoded into any, silently replaces surrogates and
+// hides duplicates. This package exposes each case, so that the caller can decide how to handle it.
 //
 // # Reading
 //
-// A [Reader] walks over a document in memory; it builds no tree and allocates only for strings that are asked for:
+// A [Reader] iterates over a document in memory. It builds no tree and allocates only for requested strings:
 //
 //	r := pyjson.NewReader(data)
 //	more, err := r.BeginObject()
@@ -20,19 +19,18 @@
 //		err = r.End()
 //	}
 //
-// Every Begin, Next and Read method skips leading white space. Duplicate keys are reported by nobody but the caller,
-// who sees each key; [DuplicateKeyError] is the error to report them with. Nesting beyond [MaxDepth] levels is
-// [ErrDepth]. Other malformed text is a [*SyntaxError]; text that is well-formed but cannot be a Go string (half a
-// surrogate pair, bytes that are not UTF-8) is a [*TextError] when the string is read, and passes when it is skipped
-// or read raw.
+// Every Begin, Next and Read method skips leading white space. The Reader does not detect duplicate keys; callers can
+// report them with [DuplicateKeyError]. Nesting beyond [MaxDepth] returns [ErrDepth], and other malformed input returns
+// a [*SyntaxError]. A string with an unpaired surrogate or invalid UTF-8 returns a [*TextError] when decoded, but can
+// be skipped or read raw.
 //
 // # Writing
 //
-// The Append functions add to a byte slice and write exactly what json.dumps with its defaults writes: [AppendString]
-// escapes everything outside printable ASCII, [AppendFloat] writes Python's repr. [ItemSeparator] and [KeySeparator]
-// are the separators it puts between items and after keys.
+// The Append functions produce the same output as json.dumps with default options. [AppendString] escapes everything
+// outside printable ASCII, and [AppendFloat] writes Python's repr. [ItemSeparator] and [KeySeparator] are the
+// separators that json.dumps uses.
 //
 // # Concurrency
 //
-// A Reader belongs to one goroutine. The package keeps no state.
+// A Reader is not safe for concurrent use. The package has no global state.
 package pyjson

@@ -11,13 +11,13 @@ const MaxDepth = 200
 // ErrDepth says that objects and arrays are nested deeper than [MaxDepth] levels.
 var ErrDepth = errors.New("nested deeper than 200 levels")
 
-// SyntaxError says where a text stops being JSON. Python's name for it is JSONDecodeError, a ValueError.
+// SyntaxError reports malformed JSON. It corresponds to Python's JSONDecodeError, a ValueError.
 type SyntaxError struct {
-	Offset int    // byte offset in the document that the Reader was made for
-	Reason string // what was expected there
+	Offset int    // byte offset in the document
+	Reason string // the expected input
 }
 
-// Error tells the offset and what was expected.
+// Error returns the offset and the reason.
 func (e *SyntaxError) Error() string {
 	return fmt.Sprintf("malformed JSON at byte %d: %s", e.Offset, e.Reason)
 }
@@ -25,14 +25,13 @@ func (e *SyntaxError) Error() string {
 // PythonClass is the Python exception that a peer would raise.
 func (e *SyntaxError) PythonClass() string { return "ValueError" }
 
-// TextError says that a string cannot be held by a Go string or written as JSON: it is not UTF-8, or holds half a
-// surrogate pair.
+// TextError reports a string with invalid UTF-8 or an unpaired surrogate.
 type TextError struct {
 	Offset int    // byte offset in the document, or in the string when writing
-	Reason string // what is wrong
+	Reason string // description of the problem
 }
 
-// Error tells the offset and what is wrong.
+// Error returns the offset and the reason.
 func (e *TextError) Error() string {
 	return fmt.Sprintf("unusable text at byte %d: %s", e.Offset, e.Reason)
 }
@@ -40,8 +39,7 @@ func (e *TextError) Error() string {
 // PythonClass is the Python exception that a peer would raise.
 func (e *TextError) PythonClass() string { return "ValueError" }
 
-// DuplicateKeyError says that an object holds a key twice. Python keeps the last value and drops the others without a
-// word.
+// DuplicateKeyError reports a duplicate key in an object. Python silently keeps the last value.
 type DuplicateKeyError struct {
 	Key string
 }
@@ -49,5 +47,5 @@ type DuplicateKeyError struct {
 // Error names the key.
 func (e *DuplicateKeyError) Error() string { return fmt.Sprintf("duplicate key %q", e.Key) }
 
-// PythonClass is the Python exception nearest in meaning; Python itself raises none.
+// PythonClass returns the closest Python exception. Python itself accepts duplicate keys.
 func (e *DuplicateKeyError) PythonClass() string { return "ValueError" }

@@ -2,11 +2,10 @@ package pyjson
 
 import "strconv"
 
-// ReadNumber reads a number and returns its text, a part of the document. Integer says that the text has neither
-// fraction nor exponent, which is when Python makes an int of it. The bare words NaN, Infinity and -Infinity are
-// numbers too.
+// ReadNumber reads a number and returns its text as a slice of the document. integer is true if it has no fraction or
+// exponent, in which case Python decodes an int. NaN, Infinity and -Infinity are also numbers.
 func (r *Reader) ReadNumber() (text []byte, integer bool, err error) {
-	r.space()
+	r.skipSpace()
 	start := r.pos
 	if r.Accept("NaN") || r.Accept("Infinity") || r.Accept("-Infinity") {
 		return r.Slice(start, r.pos), false, nil
@@ -18,7 +17,7 @@ func (r *Reader) ReadNumber() (text []byte, integer bool, err error) {
 	digits := i
 	i = skipDigits(data, i)
 	if i == digits || data[digits] == '0' && i > digits+1 {
-		return nil, false, r.fail("want a number")
+		return nil, false, r.syntaxError("want a number")
 	}
 	integer = true
 	if i+1 < len(data) && data[i] == '.' && isDigit(data[i+1]) {
@@ -48,7 +47,7 @@ func skipDigits(data []byte, i int) int {
 	return i
 }
 
-// ParseInt is the value of an integer's text, and false if it does not fit into 64 bits.
+// ParseInt parses an integer. It returns false if the value does not fit in an int64.
 func ParseInt(text []byte) (int64, bool) {
 	digits, negative := text, false
 	if len(digits) > 0 && digits[0] == '-' {
@@ -71,9 +70,9 @@ func ParseInt(text []byte) (int64, bool) {
 	return v, true
 }
 
-// ParseFloat is the nearest float64 to a number's text. As in Python, a number beyond its range is an infinity.
+// ParseFloat returns the float64 nearest to a number. As in Python, an out-of-range number becomes an infinity.
 func ParseFloat(text []byte) float64 {
-	// The text comes from ReadNumber, so the only possible error is the range, for which the result is an infinity.
+	// The text comes from ReadNumber, so only a range error is possible, and it yields an infinity.
 	v, _ := strconv.ParseFloat(string(text), 64)
 	return v
 }

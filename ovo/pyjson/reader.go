@@ -1,9 +1,9 @@
 package pyjson
 
-// Kind is the kind of a JSON value, told by its first byte.
+// Kind is the type of a JSON value, determined by its first byte.
 type Kind byte
 
-// The kinds of JSON values. The zero Kind is "none of them".
+// The kinds of JSON values. The zero Kind is Invalid.
 const (
 	Invalid Kind = iota
 	Null
@@ -24,39 +24,39 @@ func (k Kind) String() string {
 	return kindNames[Invalid]
 }
 
-// kinds tells the kind from the first byte of a value.
+// kinds maps the first byte of a value to its kind.
 var kinds = [256]Kind{
 	'n': Null, 't': Bool, 'f': Bool, '"': String, '[': Array, '{': Object,
 	'-': Number, '0': Number, '1': Number, '2': Number, '3': Number, '4': Number, '5': Number, '6': Number, '7': Number, '8': Number, '9': Number,
 	'N': Number, 'I': Number,
 }
 
-// Reader walks over one JSON document in memory. It never copies or changes the document; whoever keeps a slice that
-// a Read method returned keeps the document. The zero Reader reads an empty document.
+// Reader iterates over one JSON document in memory. It never copies or modifies the document, so retaining a returned
+// slice retains the whole document. The zero Reader reads an empty document.
 type Reader struct {
 	data  []byte
 	pos   int
 	depth int
 }
 
-// NewReader returns a Reader that stands before the first value of data.
+// NewReader returns a Reader positioned at the start of data.
 func NewReader(data []byte) *Reader { return &Reader{data: data} }
 
-// Reset makes r stand before the first value of data.
+// Reset positions r at the start of data.
 func (r *Reader) Reset(data []byte) { *r = Reader{data: data} }
 
-// Offset is the position in the document: everything before it has been read.
+// Offset returns the number of bytes read so far.
 func (r *Reader) Offset() int { return r.pos }
 
-// Slice returns the bytes of the document between two offsets, capped so that appending to it cannot reach the
+// Slice returns the document's bytes between two offsets. Its capacity is limited, so appending cannot overwrite the
 // document.
 func (r *Reader) Slice(from, to int) []byte { return r.data[from:to:to] }
 
 // Rewind goes back (or forward) to an offset that [Reader.Offset] returned at the same nesting level.
 func (r *Reader) Rewind(offset int) { r.pos = offset }
 
-// space skips white space and returns the byte after it, 0 at the end of the document.
-func (r *Reader) space() byte {
+// skipSpace skips white space and returns the byte after it, 0 at the end of the document.
+func (r *Reader) skipSpace() byte {
 	for r.pos < len(r.data) {
 		c := r.data[r.pos]
 		if c > ' ' || c != ' ' && c != '\n' && c != '\t' && c != '\r' {
@@ -67,23 +67,23 @@ func (r *Reader) space() byte {
 	return 0
 }
 
-// fail returns a *SyntaxError at the current position.
-func (r *Reader) fail(reason string) error { return &SyntaxError{Offset: r.pos, Reason: reason} }
+// syntaxError returns a *SyntaxError at the current position.
+func (r *Reader) syntaxError(reason string) error { return &SyntaxError{Offset: r.pos, Reason: reason} }
 
-// Peek tells the kind of the next value without reading it; [Invalid] when no value starts there.
-func (r *Reader) Peek() Kind { return kinds[r.space()] }
+// Peek returns the kind of the next value without consuming it, or [Invalid] if no value starts there.
+func (r *Reader) Peek() Kind { return kinds[r.skipSpace()] }
 
 // End checks that nothing but white space follows.
 func (r *Reader) End() error {
-	if r.space(); r.pos < len(r.data) {
-		return r.fail("want the end of the document")
+	if r.skipSpace(); r.pos < len(r.data) {
+		return r.syntaxError("want the end of the document")
 	}
 	return nil
 }
 
-// Accept reads text if the document goes on with exactly these bytes, white space included, and tells whether it did.
-// It is the fast path for text that a known writer always writes the same way. Brackets in text must be announced
-// with [Reader.Descend] or [Reader.Ascend].
+// Accept consumes text if the input continues with exactly these bytes, including white space, and reports whether it
+// did. It is a fast path for predictable input. Account for any brackets in text with [Reader.Descend] or
+// [Reader.Ascend].
 func (r *Reader) Accept(text string) bool {
 	end := r.pos + len(text)
 	if end > len(r.data) || string(r.data[r.pos:end]) != text {
@@ -93,7 +93,7 @@ func (r *Reader) Accept(text string) bool {
 	return true
 }
 
-// Descend counts levels that [Reader.Accept] opened; more than [MaxDepth] in all is [ErrDepth].
+// Descend records nesting levels opened through [Reader.Accept]. It returns [ErrDepth] beyond [MaxDepth].
 func (r *Reader) Descend(levels int) error {
 	r.depth += levels
 	if r.depth > MaxDepth {
@@ -102,55 +102,55 @@ func (r *Reader) Descend(levels int) error {
 	return nil
 }
 
-// Ascend counts levels that [Reader.Accept] closed.
+// Ascend records nesting levels closed through [Reader.Accept].
 func (r *Reader) Ascend(levels int) { r.depth -= levels }
 
 // ReadNull reads null.
 func (r *Reader) ReadNull() error {
-	if r.space(); !r.Accept("null") {
-		return r.fail("want null")
+	if r.skipSpace(); !r.Accept("null") {
+		return r.syntaxError("want null")
 	}
 	return nil
 }
 
 // ReadBool reads true or false.
 func (r *Reader) ReadBool() (bool, error) {
-	switch r.space(); {
+	switch r.skipSpace(); {
 	case r.Accept("true"):
 		return true, nil
 	case r.Accept("false"):
 		return false, nil
 	}
-	return false, r.fail("want true or false")
+	return false, r.syntaxError("want true or false")
 }
 
-// BeginObject reads the opening brace. More says that a member follows; otherwise the closing brace has been read too.
+// BeginObject reads the opening brace and reports whether a member follows. If not, it also reads the closing brace.
 func (r *Reader) BeginObject() (more bool, err error) { return r.begin('{', '}', "want an object") }
 
-// NextMember goes on after a member's value: to the next member, or past the closing brace.
+// NextMember reads the comma or closing brace after a member and reports whether another member follows.
 func (r *Reader) NextMember() (more bool, err error) {
 	return r.next('}', "want a comma or a closing brace")
 }
 
-// BeginArray reads the opening bracket. More says that an element follows; otherwise the closing bracket has been
-// read too.
+// BeginArray reads the opening bracket and reports whether an element follows. If not, it also reads the closing
+// bracket.
 func (r *Reader) BeginArray() (more bool, err error) { return r.begin('[', ']', "want an array") }
 
-// NextElement goes on after an element: to the next one, or past the closing bracket.
+// NextElement reads the comma or closing bracket after an element and reports whether another element follows.
 func (r *Reader) NextElement() (more bool, err error) {
 	return r.next(']', "want a comma or a closing bracket")
 }
 
 func (r *Reader) begin(open, shut byte, reason string) (bool, error) {
-	if r.space() != open {
-		return false, r.fail(reason)
+	if r.skipSpace() != open {
+		return false, r.syntaxError(reason)
 	}
 	r.pos++
 	r.depth++
 	if r.depth > MaxDepth {
 		return false, ErrDepth
 	}
-	if r.space() == shut {
+	if r.skipSpace() == shut {
 		r.pos++
 		r.depth--
 		return false, nil
@@ -159,11 +159,11 @@ func (r *Reader) begin(open, shut byte, reason string) (bool, error) {
 }
 
 func (r *Reader) next(shut byte, reason string) (bool, error) {
-	switch r.space() {
+	switch r.skipSpace() {
 	case ',':
 		r.pos++
-		if c := r.space(); c == shut {
-			return false, r.fail("want a value after the comma")
+		if c := r.skipSpace(); c == shut {
+			return false, r.syntaxError("want a value after the comma")
 		}
 		return true, nil
 	case shut:
@@ -171,13 +171,13 @@ func (r *Reader) next(shut byte, reason string) (bool, error) {
 		r.depth--
 		return false, nil
 	}
-	return false, r.fail(reason)
+	return false, r.syntaxError(reason)
 }
 
-// colon reads the colon after a key.
-func (r *Reader) colon() error {
-	if r.space() != ':' {
-		return r.fail("want a colon after the key")
+// readColon reads the colon after a key.
+func (r *Reader) readColon() error {
+	if r.skipSpace() != ':' {
+		return r.syntaxError("want a colon after the key")
 	}
 	r.pos++
 	return nil
@@ -189,22 +189,22 @@ func (r *Reader) ReadKey() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return key, r.colon()
+	return key, r.readColon()
 }
 
-// ReadKeyText is [Reader.ReadKey] without the copy, in the manner of [Reader.ReadText].
+// ReadKeyText is like [Reader.ReadKey] but avoids the copy, as [Reader.ReadText] does.
 func (r *Reader) ReadKeyText(buf []byte) ([]byte, error) {
 	key, err := r.ReadText(buf)
 	if err != nil {
 		return nil, err
 	}
-	return key, r.colon()
+	return key, r.readColon()
 }
 
-// ReadRaw reads the next value, whatever it is, and returns its text. The text is checked for well-formedness, but
-// strings are not decoded, so half a surrogate pair passes.
+// ReadRaw returns the raw text of the next value. It checks the syntax but does not decode strings, so it accepts
+// unpaired surrogates.
 func (r *Reader) ReadRaw() ([]byte, error) {
-	r.space()
+	r.skipSpace()
 	start := r.pos
 	if err := r.Skip(); err != nil {
 		return nil, err
@@ -212,7 +212,7 @@ func (r *Reader) ReadRaw() ([]byte, error) {
 	return r.Slice(start, r.pos), nil
 }
 
-// Skip reads the next value and forgets it. Its well-formedness is checked.
+// Skip checks the syntax of the next value and discards it.
 func (r *Reader) Skip() error {
 	switch r.Peek() {
 	case Null:
@@ -237,7 +237,7 @@ func (r *Reader) Skip() error {
 	case Object:
 		return r.skipObject()
 	}
-	return r.fail("want a value")
+	return r.syntaxError("want a value")
 }
 
 func (r *Reader) skipObject() error {
@@ -246,7 +246,7 @@ func (r *Reader) skipObject() error {
 		if _, err := r.scanText(); err != nil {
 			return err
 		}
-		if err := r.colon(); err != nil {
+		if err := r.readColon(); err != nil {
 			return err
 		}
 		if err := r.Skip(); err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pyjson"
 )
 
-// read builds the plain Go value of the next value, integers and floats apart.
+// read decodes the next value into plain Go types and keeps integers distinct from floats.
 func read(r *pyjson.Reader) (any, error) {
 	switch r.Peek() {
 	case pyjson.Null:
@@ -157,7 +157,7 @@ func TestTextErrors(t *testing.T) {
 		}
 		raw, err := pyjson.NewReader([]byte(" " + text + " ")).ReadRaw()
 		if err != nil || string(raw) != text {
-			t.Errorf("%q: raw %q, %v; half a pair must pass", text, raw, err)
+			t.Errorf("%q: raw %q, %v; ReadRaw must accept invalid Unicode", text, raw, err)
 		}
 	}
 }

@@ -14,10 +14,10 @@ func (r *Reader) ReadString() (string, error) {
 	return string(text), err
 }
 
-// ReadText reads a string without copying it when it can: the result is a part of the document if the string holds no
-// escape sequence, and otherwise what append(buf, …) returns. It is valid as long as both are left alone.
+// ReadText reads a string and avoids copying where possible. If the string has no escapes, the result is a slice of the
+// document; otherwise it is appended to buf. It stays valid until the document or buf is modified.
 func (r *Reader) ReadText(buf []byte) ([]byte, error) {
-	if r.space() == '"' {
+	if r.skipSpace() == '"' {
 		start := r.pos + 1
 		end := skipPlain(r.data, start)
 		switch {
@@ -45,9 +45,8 @@ func (r *Reader) ReadText(buf []byte) ([]byte, error) {
 	return unescape(buf, body, s.start)
 }
 
-// readEscaped reads an ASCII string with one-letter escapes in one pass, which is what a document inside a document
-// is. It begins at from, where its first backslash is known to be at i, and reads nothing if the string is anything
-// else.
+// readEscaped is a one-pass fast path for ASCII strings with one-letter escapes, such as JSON nested in JSON. The
+// string starts at from and has its first backslash at i. For any other string it consumes nothing and returns false.
 func (r *Reader) readEscaped(buf []byte, from, i int) ([]byte, bool) {
 	data := r.data
 	for {
@@ -79,18 +78,18 @@ const (
 	highs = 0x8080808080808080
 )
 
-// special marks the bytes of a little-endian word that end the plain run of a string: quote, backslash, control
-// character, non-ASCII. Only the lowest mark is exact.
-func special(w uint64) uint64 {
+// specialBytes sets the high bit of each quote, backslash, control or non-ASCII byte in a little-endian word. Only the
+// lowest set bit is reliable.
+func specialBytes(w uint64) uint64 {
 	quote := w ^ ones*'"'
 	slash := w ^ ones*'\\'
 	return ((w-ones*0x20)&^w | (quote-ones)&^quote | (slash-ones)&^slash | w) & highs
 }
 
-// scanText reads a string literal and tells where its body is. Escape sequences are checked for form, not for meaning.
+// scanText consumes a string literal and returns the position of its body. It checks only the syntax of escapes.
 func (r *Reader) scanText() (span, error) {
-	if r.space() != '"' {
-		return span{}, r.fail("want a string")
+	if r.skipSpace() != '"' {
+		return span{}, r.syntaxError("want a string")
 	}
 	data, i := r.data, r.pos+1
 	s := span{start: i}
@@ -98,7 +97,7 @@ func (r *Reader) scanText() (span, error) {
 		i = skipPlain(data, i)
 		if i >= len(data) {
 			r.pos = len(data)
-			return s, r.fail("string does not end")
+			return s, r.syntaxError("string does not end")
 		}
 		switch c := data[i]; {
 		case c == '"':
@@ -109,12 +108,12 @@ func (r *Reader) scanText() (span, error) {
 			n := escapeLen(data[i:])
 			if n == 0 {
 				r.pos = i
-				return s, r.fail("unknown escape sequence")
+				return s, r.syntaxError("unknown escape sequence")
 			}
 			i += n
 		case c < ' ':
 			r.pos = i
-			return s, r.fail("control character in a string")
+			return s, r.syntaxError("control character in a string")
 		default:
 			s.wide = true
 			i++
@@ -122,23 +121,23 @@ func (r *Reader) scanText() (span, error) {
 	}
 }
 
-// skipPlain returns the place of the first byte at or after i that ends a plain run.
+// skipPlain returns the index of the first byte at or after i for which isPlain is false.
 func skipPlain(data []byte, i int) int {
 	for ; i+8 <= len(data); i += 8 {
-		if marks := special(binary.LittleEndian.Uint64(data[i:])); marks != 0 {
+		if marks := specialBytes(binary.LittleEndian.Uint64(data[i:])); marks != 0 {
 			return i + bits.TrailingZeros64(marks)/8
 		}
 	}
-	for i < len(data) && plain(data[i]) {
+	for i < len(data) && isPlain(data[i]) {
 		i++
 	}
 	return i
 }
 
-// plain tells whether a byte stands for itself in a string and is ASCII.
-func plain(c byte) bool { return c >= ' ' && c < utf8.RuneSelf && c != '"' && c != '\\' }
+// isPlain reports whether c is an ASCII byte that needs no escape in a string.
+func isPlain(c byte) bool { return c >= ' ' && c < utf8.RuneSelf && c != '"' && c != '\\' }
 
-// escapeLen is the length of the escape sequence at the start of b, 0 if it is none.
+// escapeLen returns the length of the escape sequence at the start of b, or 0 if it is invalid.
 func escapeLen(b []byte) int {
 	if len(b) < 2 {
 		return 0
@@ -155,10 +154,10 @@ func escapeLen(b []byte) int {
 	return 6
 }
 
-// unescaped is the meaning of the one-letter escapes.
+// unescaped maps each one-letter escape to its byte.
 var unescaped = [256]byte{'"': '"', '\\': '\\', '/': '/', 'b': '\b', 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t'}
 
-// hex4 is the value of four hexadecimal digits, negative if they are not.
+// hex4 parses four hexadecimal digits. It returns -1 if they are invalid.
 func hex4(b []byte) rune {
 	var v rune
 	for _, c := range b[:4] {
@@ -177,7 +176,7 @@ func hex4(b []byte) rune {
 	return v
 }
 
-// unescape appends the meaning of a string body whose escapes have the right form. Offset is the body's place in the
+// unescape appends the decoded string body, whose escapes must be well-formed. offset is the body's position in the
 // document.
 func unescape(dst, body []byte, offset int) ([]byte, error) {
 	for i := 0; i < len(body); {
@@ -209,7 +208,7 @@ func unescape(dst, body []byte, offset int) ([]byte, error) {
 	return dst, nil
 }
 
-// unescapeRune decodes a \u escape or a pair of them; the rune is negative for half a pair.
+// unescapeRune decodes a \u escape or a surrogate pair. It returns -1 for an unpaired surrogate.
 func unescapeRune(b []byte) (rune, int) {
 	hi := hex4(b[2:6])
 	if !utf16.IsSurrogate(hi) {

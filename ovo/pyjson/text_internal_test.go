@@ -7,8 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestReadTextInOnePass: the short way gives the text, the error and the position of the long one, whatever the string.
-func TestReadTextInOnePass(t *testing.T) {
+// TestReadTextFastPathMatchesGeneralPath checks that both paths agree on the result, error and position for any string.
+func TestReadTextFastPathMatchesGeneralPath(t *testing.T) {
 	t.Parallel()
 	piece := rapid.SampledFrom([]string{
 		"a", "plain text of some length", `\"`, `\\`, `\/`, `\n`, `\u00e9`, `\ud83d\ude00`, `\ud800`, `\x`, `\`, "\x01", "é", "\xff", "\x7f", `"`, " ", "",

@@ -24,7 +24,7 @@ func AppendString(dst []byte, s string) ([]byte, error) {
 	return AppendBytes(dst, []byte(s)) // no copy: the bytes are only read
 }
 
-// AppendBytes is [AppendString] for text in a byte slice.
+// AppendBytes is like [AppendString] for a byte slice.
 func AppendBytes(dst, text []byte) ([]byte, error) {
 	start, run := len(dst), 0
 	dst = append(dst, '"')
@@ -32,13 +32,13 @@ func AppendBytes(dst, text []byte) ([]byte, error) {
 		if i+8 <= len(text) {
 			w := binary.LittleEndian.Uint64(text[i:])
 			del := w ^ ones*0x7f
-			marks := special(w) | (del-ones)&^del&highs
+			marks := specialBytes(w) | (del-ones)&^del&highs
 			if marks == 0 {
 				i += 8
 				continue
 			}
 			i += bits.TrailingZeros64(marks) / 8
-		} else if c := text[i]; plain(c) && c != 0x7f {
+		} else if c := text[i]; isPlain(c) && c != 0x7f {
 			i++
 			continue
 		}
@@ -79,7 +79,7 @@ func appendEscape(dst []byte, c byte) []byte {
 	return appendUnit(dst, uint16(c))
 }
 
-// appendRune appends the escape of a character, a pair of escapes above U+FFFF.
+// appendRune appends the \u escape for ch, or a surrogate pair above U+FFFF.
 func appendRune(dst []byte, ch rune) []byte {
 	if ch <= 0xffff {
 		return appendUnit(dst, uint16(ch))
@@ -92,8 +92,8 @@ func appendUnit(dst []byte, u uint16) []byte {
 	return append(dst, '\\', 'u', hexDigits[u>>12], hexDigits[u>>8&15], hexDigits[u>>4&15], hexDigits[u&15])
 }
 
-// AppendFloat appends f as json.dumps does: the shortest digits that read back as f, always with a fraction or an
-// exponent, and the words NaN, Infinity and -Infinity, which JSON proper does not have.
+// AppendFloat appends f as json.dumps does. It uses the shortest digits that round-trip and always includes a fraction
+// or exponent. Special values are written as NaN, Infinity and -Infinity, which are not standard JSON.
 func AppendFloat(dst []byte, f float64) []byte {
 	switch {
 	case math.IsNaN(f):

@@ -49,8 +49,7 @@ func TestAppendFloat(t *testing.T) {
 	}
 }
 
-// FuzzReader compares with encoding/json on everything that encoding/json takes, and checks that reading, skipping
-// and reading again agree.
+// FuzzReader checks that the Reader accepts all JSON that encoding/json accepts, and that reading and skipping agree.
 func FuzzReader(f *testing.F) {
 	for _, seed := range []string{`{"a": [1, -2.5e3, NaN, null, true, "x\u00e9\ud83d\ude00"], "a": {}}`, `[[]]`, `"\ud800"`, `1e999`, "\"\xff\"", `{"k":`} {
 		f.Add([]byte(seed))

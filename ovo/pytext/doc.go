@@ -1,9 +1,8 @@
-// Package pytext turns texts into numbers and values into texts the way Python does: int(), float(), repr(), str() and
-// str.strip().
+// Package pytext implements Python's string conversions: int(), float(), repr(), str() and str.strip().
 //
-// OpenStack services compare such texts, store them and print them in errors, so a Go peer needs the same ones. Go's
-// own functions differ in small ways: [strconv.Atoi] refuses "1_000", [strconv.Quote] uses other quotes, and
-// [strconv.FormatFloat] writes 5 where Python writes 5.0.
+// OpenStack services compare, store and print these strings, so a Go peer must produce the same ones. Go's functions
+// differ slightly: [strconv.Atoi] rejects "1_000", [strconv.Quote] uses different quotes, and [strconv.FormatFloat]
+// writes 5 where Python writes 5.0.
 //
 // The package keeps no state and depends on the standard library and on package pyjson.
 package pytext

@@ -8,23 +8,23 @@ import (
 	"unicode"
 )
 
-// MaxDigits is the most digits that Python converts between text and int.
+// MaxDigits is Python's limit on the number of digits in conversions between strings and integers.
 const MaxDigits = 4300
 
-// ValueError is the ValueError that Python raises for a text.
+// ValueError is the ValueError that Python raises for an invalid number.
 type ValueError struct {
-	// Message is Python's text.
+	// Message is Python's error message.
 	Message string
 }
 
 func (e *ValueError) Error() string { return e.Message }
 
-// ParseInt is int(text): white space around the number, one sign, single underscores between digits and the decimal
-// digits of every script are allowed. The error is a [*ValueError].
+// ParseInt implements int(text). It allows surrounding white space, one sign, single underscores between digits, and
+// decimal digits of any script. Errors have type [*ValueError].
 func ParseInt(text string) (*big.Int, error) {
 	s := asciiNumber(text)
-	digits := unsigned(s)
-	if !underscored(digits) || strings.Trim(digits, "0123456789_") != "" {
+	digits := trimSign(s)
+	if !hasValidUnderscores(digits) || strings.Trim(digits, "0123456789_") != "" {
 		return nil, &ValueError{"invalid literal for int() with base 10: " + Repr(text)}
 	}
 	if n := len(digits) - strings.Count(digits, "_"); n > MaxDigits {
@@ -36,31 +36,31 @@ func ParseInt(text string) (*big.Int, error) {
 	return i, nil
 }
 
-// ParseFloat is float(text). A number beyond the range is an infinity, as there. The error is a [*ValueError].
+// ParseFloat implements float(text). An out-of-range number becomes an infinity. Errors have type [*ValueError].
 func ParseFloat(text string) (float64, error) {
 	s := asciiNumber(text)
-	digits := unsigned(s)
+	digits := trimSign(s)
 	if strings.EqualFold(digits, "nan") {
-		return math.NaN(), nil // strconv takes no sign before it
+		return math.NaN(), nil // strconv rejects a signed NaN
 	}
 	f, err := strconv.ParseFloat(strings.ReplaceAll(s, "_", ""), 64)
-	// Go reads hexadecimal numbers, too.
-	if err != nil && !math.IsInf(f, 0) || !underscored(digits) || strings.ContainsAny(digits, "xX") {
+	// Unlike Python, strconv accepts hexadecimal numbers.
+	if err != nil && !math.IsInf(f, 0) || !hasValidUnderscores(digits) || strings.ContainsAny(digits, "xX") {
 		return 0, &ValueError{"could not convert string to float: " + Repr(text)}
 	}
 	return f, nil
 }
 
-// unsigned takes one sign away.
-func unsigned(s string) string {
+// trimSign removes one leading sign.
+func trimSign(s string) string {
 	if s != "" && (s[0] == '+' || s[0] == '-') {
 		return s[1:]
 	}
 	return s
 }
 
-// underscored tells whether s has something in it and underscores between digits only.
-func underscored(s string) bool {
+// hasValidUnderscores reports whether s is non-empty and has underscores only between digits.
+func hasValidUnderscores(s string) bool {
 	digit := func(i int) bool { return i >= 0 && i < len(s) && '0' <= s[i] && s[i] <= '9' }
 	for i := range len(s) {
 		if s[i] == '_' && (!digit(i-1) || !digit(i+1)) {
@@ -70,8 +70,8 @@ func underscored(s string) bool {
 	return s != ""
 }
 
-// asciiNumber is what Python does before it reads a number: white space around it goes, decimal digits of other scripts
-// become ASCII ones.
+// asciiNumber trims white space and converts decimal digits of other scripts to ASCII, as Python does before parsing a
+// number.
 func asciiNumber(s string) string {
 	return strings.Map(func(r rune) rune {
 		if r < 0x80 || !unicode.Is(unicode.Nd, r) {
@@ -96,8 +96,8 @@ func digitValue(r rune) rune {
 	return 0
 }
 
-// IsSpace says whether r is white space for str.strip() and for \s. The separators U+001C to U+001F are, but not around
-// numbers.
+// IsSpace reports whether r is white space for str.strip() and \s. This includes U+001C to U+001F, which are not
+// trimmed from numbers.
 func IsSpace(r rune) bool { return unicode.IsSpace(r) || r >= 0x1c && r <= 0x1f }
 
 // TrimSpace is text.strip().

@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
-// TestParseInt has the answers of CPython.
+// TestParseInt checks results against CPython's.
 func TestParseInt(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
@@ -30,7 +30,7 @@ func TestParseInt(t *testing.T) {
 	}
 }
 
-// TestParseFloat has the answers of CPython.
+// TestParseFloat checks results against CPython's.
 func TestParseFloat(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
@@ -49,7 +49,7 @@ func TestParseFloat(t *testing.T) {
 	}
 }
 
-// TestRepr has the answers of CPython.
+// TestRepr checks results against CPython's.
 func TestRepr(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
@@ -104,7 +104,7 @@ func TestStrNumber(t *testing.T) {
 	}
 }
 
-// FuzzNumber holds the two parsers against the grammar that Python's manual gives for them.
+// FuzzNumber checks both parsers against the grammar in Python's manual.
 func FuzzNumber(f *testing.F) {
 	const digits = `[0-9]+(?:_[0-9]+)*`
 	integer := regexp.MustCompile(`^[+-]?` + digits + `$`)

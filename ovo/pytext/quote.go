@@ -5,8 +5,7 @@ import (
 	"strings"
 )
 
-// Unquote is urllib.parse.unquote(text) for single bytes: it decodes percent-encoding; a "+" stays, and so does a "%"
-// that starts no code.
+// Unquote decodes percent-encoded bytes like urllib.parse.unquote. It leaves "+" and invalid escapes unchanged.
 func Unquote(s string) string {
 	if !strings.Contains(s, "%") {
 		return s

@@ -12,8 +12,8 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pyjson"
 )
 
-// Str is str(v) of a scalar: nil (None), a bool, int64, *[big.Int], float64 or string. Of anything else it is "" and
-// false.
+// Str returns str(v) for a scalar: nil (None), bool, int64, [*big.Int], float64 or string. For other types it returns
+// "" and false.
 func Str(v any) (text string, scalar bool) {
 	if s, ok := v.(string); ok {
 		return s, true
@@ -22,7 +22,7 @@ func Str(v any) (text string, scalar bool) {
 	return string(b), ok
 }
 
-// StrNumber is str() of what Python's json module makes of the text of a JSON number: "1e3" gives "1000.0".
+// StrNumber returns str() of a JSON number as decoded by Python. For example, "1e3" becomes "1000.0".
 func StrNumber(number string) string {
 	if !strings.ContainsAny(number, ".eE") {
 		if number == "-0" {
@@ -33,7 +33,7 @@ func StrNumber(number string) string {
 	return string(appendFloat(nil, pyjson.ParseFloat([]byte(number))))
 }
 
-// Repr is repr(text). A byte that is not UTF-8 is shown as Python shows it after it read the text with surrogateescape.
+// Repr returns repr(text). Invalid UTF-8 bytes are shown as with Python's surrogateescape.
 func Repr(text string) string { return string(appendString(nil, text)) }
 
 // AppendRepr appends repr(v) of a scalar, which is one of the types that [Str] takes. For anything else it appends
@@ -111,11 +111,11 @@ func appendRune(b []byte, r rune) []byte {
 	return fmt.Appendf(b, `\U%08x`, r)
 }
 
-// Printable says whether repr() leaves r as it is.
+// Printable reports whether repr() prints r without escaping it.
 func Printable(r rune) bool {
 	if r < 0x7f {
 		return r >= ' '
 	}
 	i, found := slices.BinarySearch(nonPrintable, r)
-	return !found && i%2 == 0 // between the last of one range and the first of the next
+	return !found && i%2 == 0 // r lies between two non-printable ranges
 }

@@ -16,7 +16,7 @@ type spool struct {
 	Name ovo.Field[string] `ovo:"name"`
 }
 
-// level has JSON of its own.
+// level has its own JSON methods.
 type level int
 
 func (l level) MarshalJSON() ([]byte, error) { return fmt.Appendf(nil, `{"level": %d}`, int(l)), nil }
@@ -32,7 +32,7 @@ type paging struct {
 	Next string `json:"next,omitempty"`
 }
 
-// answer is a plain struct as programs use them for arguments and results, with objects in all places.
+// answer is an ordinary argument or result struct with objects in every kind of field.
 type answer struct {
 	paging
 	Paging `json:"paging"`
@@ -108,8 +108,9 @@ func TestPlainStructs(t *testing.T) {
 	}
 }
 
-// TestOwnForms: an instant, a number and a type's own JSON survive the way to a peer and back.
-func TestOwnForms(t *testing.T) {
+// TestTimesNumbersAndMarshalersRoundTrip checks that times, json.Number values and types with JSON methods survive a
+// round trip.
+func TestTimesNumbersAndMarshalersRoundTrip(t *testing.T) {
 	t.Parallel()
 	s := ovo.Serializer{Registry: spools(t)}
 	now := time.Date(2027, 1, 2, 3, 4, 5, 6000, time.FixedZone("", 2*3600))
@@ -140,8 +141,9 @@ func TestOwnForms(t *testing.T) {
 	}
 }
 
-// TestNothingVanishes: what encoding/json cannot carry is an error that names the way, wherever it stands.
-func TestNothingVanishes(t *testing.T) {
+// TestEncodingJSONRejectsObjects checks that encoding/json fails on objects and cells at any position, with an error
+// that mentions the registry.
+func TestEncodingJSONRejectsObjects(t *testing.T) {
 	t.Parallel()
 	dict := &ovo.Dict{}
 	if err := dict.Set("o", named("a")); err != nil {
@@ -175,8 +177,8 @@ func TestNothingVanishes(t *testing.T) {
 	}
 }
 
-// TestDictByStandard: dicts and sets are data that encoding/json and fmt can show.
-func TestDictByStandard(t *testing.T) {
+// TestDictAndSetWorkWithStdlib checks that Dict and Set work with encoding/json and fmt.
+func TestDictAndSetWorkWithStdlib(t *testing.T) {
 	t.Parallel()
 	var d ovo.Dict
 	const text = `{"b": [1, 2.5, null], "a": {"c": true}}`
@@ -202,7 +204,7 @@ func TestDictByStandard(t *testing.T) {
 	}
 }
 
-// TestDictAndSetByValue: what is held by value is written, printed and read as what is held by a pointer.
+// TestDictAndSetByValue checks that a Dict or Set held by value behaves like one held by pointer.
 func TestDictAndSetByValue(t *testing.T) {
 	t.Parallel()
 	type holder struct {
@@ -238,7 +240,7 @@ func TestDictAndSetByValue(t *testing.T) {
 	}
 
 	s := ovo.Serializer{Registry: spools(t)}
-	type withObject struct { // the serializer goes through such a struct by itself
+	type withObject struct { // the object field keeps the serializer from delegating to encoding/json
 		holder
 		O *spool
 	}

@@ -9,23 +9,23 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pyjson"
 )
 
-// carrier moves Go values that are no fields between Go and JSON: arguments and results of remotable methods, and
-// what a serializer is given.
-type carrier interface {
+// argCodec encodes and decodes Go values outside object fields: arguments and results of remotable methods, and values
+// passed to a Serializer.
+type argCodec interface {
 	encode(e *encoder, v reflect.Value) error
 	// decode reads the next value into v, which is settable and zero.
 	decode(d *decoder, v reflect.Value) error
-	// assign puts a value of the value model into v: the default of a parameter.
+	// assign stores a parameter's default, given in the value model, in v.
 	assign(v reflect.Value, value any) error
 }
 
-// carrier makes the carrier of a Go type.
-func (r *Registry) carrier(t reflect.Type) (carrier, error) {
+// newArgCodec returns the argCodec for a Go type.
+func (r *Registry) newArgCodec(t reflect.Type) (argCodec, error) {
 	switch t {
 	case reflect.TypeFor[any](), reflect.TypeFor[Object](), reflect.TypeFor[*Dict](), reflect.TypeFor[*Set](), reflect.TypeFor[Tuple](), reflect.TypeFor[*Record]():
-		return modelCarrier{t}, nil
+		return modelArgCodec{t}, nil
 	case reflect.TypeFor[json.RawMessage]():
-		return verbatim{}, nil
+		return rawArgCodec{}, nil
 	}
 	inner, nullable := t, t.Kind() == reflect.Pointer && !isObjectType(t) && t != reflect.TypeFor[*big.Int]()
 	if nullable {
@@ -42,33 +42,33 @@ func (r *Registry) carrier(t reflect.Type) (carrier, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := r.codec(inner, &spec, typ)
+	c, err := r.newCodec(inner, &spec, typ)
 	if err != nil {
 		return nil, err
 	}
-	return &typedCarrier{reg: r, typ: typ, codec: c, inner: inner, nullable: nullable}, nil
+	return &typedArgCodec{reg: r, typ: typ, codec: c, inner: inner, nullable: nullable}, nil
 }
 
-// modelCarrier is for types of the value model: whatever comes is taken, objects anywhere in it are built.
-type modelCarrier struct{ goType reflect.Type }
+// modelArgCodec handles value model types. It accepts any JSON and decodes objects at any depth.
+type modelArgCodec struct{ goType reflect.Type }
 
-func (modelCarrier) encode(e *encoder, v reflect.Value) error {
+func (modelArgCodec) encode(e *encoder, v reflect.Value) error {
 	if !v.IsValid() || v.Kind() == reflect.Pointer && v.IsNil() {
-		return e.value(nil)
+		return e.writeValue(nil)
 	}
-	return e.value(v.Interface())
+	return e.writeValue(v.Interface())
 }
 
-func (c modelCarrier) decode(d *decoder, v reflect.Value) error {
-	value, err := d.entity()
+func (c modelArgCodec) decode(d *decoder, v reflect.Value) error {
+	value, err := d.readEntity()
 	if err != nil {
 		return err
 	}
 	return c.assign(v, value)
 }
 
-func (c modelCarrier) assign(v reflect.Value, value any) error {
-	if list, ok := value.([]any); ok { // JSON has lists only
+func (c modelArgCodec) assign(v reflect.Value, value any) error {
+	if list, ok := value.([]any); ok { // JSON has no tuples or sets
 		switch c.goType {
 		case reflect.TypeFor[Tuple]():
 			value = Tuple(list)
@@ -91,14 +91,14 @@ func (c modelCarrier) assign(v reflect.Value, value any) error {
 	return nil
 }
 
-// verbatim is for JSON that passes as it is.
-type verbatim struct{}
+// rawArgCodec passes a json.RawMessage through unchanged.
+type rawArgCodec struct{}
 
-func (verbatim) encode(e *encoder, v reflect.Value) error {
-	return e.value(json.RawMessage(v.Bytes()))
+func (rawArgCodec) encode(e *encoder, v reflect.Value) error {
+	return e.writeValue(json.RawMessage(v.Bytes()))
 }
 
-func (verbatim) decode(d *decoder, v reflect.Value) error {
+func (rawArgCodec) decode(d *decoder, v reflect.Value) error {
 	raw, err := d.r.ReadRaw()
 	if err == nil {
 		v.SetBytes(append([]byte(nil), raw...))
@@ -106,17 +106,17 @@ func (verbatim) decode(d *decoder, v reflect.Value) error {
 	return err
 }
 
-func (verbatim) assign(v reflect.Value, value any) error {
+func (rawArgCodec) assign(v reflect.Value, value any) error {
 	e := encoder{}
-	if err := e.value(value); err != nil {
+	if err := e.writeValue(value); err != nil {
 		return err
 	}
 	v.SetBytes(e.b)
 	return nil
 }
 
-// typedCarrier is for Go types that a cell could hold, and for pointers to such, nil for null.
-type typedCarrier struct {
+// typedArgCodec handles the Go types that a cell can hold, and pointers to them. A nil pointer is null.
+type typedArgCodec struct {
 	reg      *Registry
 	typ      Type
 	codec    codec
@@ -124,9 +124,9 @@ type typedCarrier struct {
 	nullable bool
 }
 
-func (c *typedCarrier) encode(e *encoder, v reflect.Value) error {
+func (c *typedArgCodec) encode(e *encoder, v reflect.Value) error {
 	if v.Kind() == reflect.Pointer && v.IsNil() || v.Kind() == reflect.Interface && v.IsNil() {
-		return e.value(nil)
+		return e.writeValue(nil)
 	}
 	if c.nullable {
 		v = v.Elem()
@@ -139,8 +139,8 @@ func (c *typedCarrier) encode(e *encoder, v reflect.Value) error {
 	return c.codec.encode(e, slotOfValue(v))
 }
 
-// target returns where the value goes: v itself, or what v is made to point to.
-func (c *typedCarrier) target(v reflect.Value) slot {
+// target returns the address to decode into. For a nullable type, it first allocates the value that v points to.
+func (c *typedArgCodec) target(v reflect.Value) slot {
 	if c.nullable {
 		v.Set(reflect.New(c.inner))
 		v = v.Elem()
@@ -148,7 +148,7 @@ func (c *typedCarrier) target(v reflect.Value) slot {
 	return slotOfValue(v)
 }
 
-func (c *typedCarrier) decode(d *decoder, v reflect.Value) error {
+func (c *typedArgCodec) decode(d *decoder, v reflect.Value) error {
 	if d.r.Peek() == pyjson.Null {
 		return d.r.ReadNull()
 	}
@@ -157,12 +157,12 @@ func (c *typedCarrier) decode(d *decoder, v reflect.Value) error {
 	if err != errSlow { //nolint:errorlint // never wrapped
 		return err
 	}
-	value, err := d.entity()
+	value, err := d.readEntity()
 	if err == nil {
-		value, err = c.typ.fromPrimitive(place{objects: c.reg}, value)
+		value, err = c.typ.fromPrimitive(location{objects: c.reg}, value)
 	}
 	if err == nil {
-		value, err = c.typ.coerce(place{objects: c.reg}, value)
+		value, err = c.typ.coerce(location{objects: c.reg}, value)
 	}
 	if err != nil {
 		return err
@@ -170,11 +170,11 @@ func (c *typedCarrier) decode(d *decoder, v reflect.Value) error {
 	return c.codec.store(to, value)
 }
 
-func (c *typedCarrier) assign(v reflect.Value, value any) error {
+func (c *typedArgCodec) assign(v reflect.Value, value any) error {
 	if value == nil {
 		return nil
 	}
-	value, err := c.typ.coerce(place{objects: c.reg}, value)
+	value, err := c.typ.coerce(location{objects: c.reg}, value)
 	if err != nil {
 		return err
 	}

@@ -9,18 +9,18 @@ import (
 	"strings"
 )
 
-// world is the classes of one round of the differential test: definitions for ours, the same as data for the peer.
-type world struct {
+// generator holds the random classes of one differential test round and generates values for them.
+type generator struct {
 	rnd     *rand.Rand
 	defs    []Definition
-	rules   [][]compatRule // of each definition, newest first
-	lines   [][]string     // signatures of its methods
+	rules   [][]compatRule // rules per definition, newest first
+	lines   [][]string     // method signatures per definition
 	reg     *Registry
 	hasSets bool
 	narrow  bool // integers fit into 64 bits
 }
 
-// compatRule is one rule of a class for older versions as the peer runs it.
+// compatRule is a conversion rule in the peer's format.
 type compatRule struct {
 	Below  string   `json:"below"`
 	Op     string   `json:"op"`
@@ -29,11 +29,11 @@ type compatRule struct {
 	Values []string `json:"values"`
 }
 
-func newWorld(rnd *rand.Rand) (*world, error) {
+func newGenerator(rnd *rand.Rand) (*generator, error) {
 	if rnd.IntN(3) == 0 {
-		return newStructWorld(rnd)
+		return newStructGenerator(rnd)
 	}
-	w := &world{rnd: rnd}
+	w := &generator{rnd: rnd}
 	for i := range 1 + rnd.IntN(4) {
 		w.define(fmt.Sprintf("C%d", i))
 	}
@@ -52,15 +52,15 @@ func newWorld(rnd *rand.Rand) (*world, error) {
 	return w, err
 }
 
-func (w *world) chance(percent int) bool { return w.rnd.IntN(100) < percent }
+func (w *generator) chance(percent int) bool { return w.rnd.IntN(100) < percent }
 
-func pickOne[T any](w *world, list ...T) T { return list[w.rnd.IntN(len(list))] }
+func pickOne[T any](w *generator, list ...T) T { return list[w.rnd.IntN(len(list))] }
 
-func (w *world) define(name string) {
+func (w *generator) define(name string) {
 	minor := w.rnd.IntN(6)
 	d := Definition{Name: name, Version: fmt.Sprintf("1.%d", minor), Iterable: w.chance(25), Relationships: map[string][]VersionPair{}}
 	for i := range w.rnd.IntN(7) {
-		d.Fields = append(d.Fields, w.field(fmt.Sprintf("f%d", i)))
+		d.Fields = append(d.Fields, w.randomField(fmt.Sprintf("f%d", i)))
 	}
 	if w.chance(20) {
 		d.Fields = append(d.Fields, FieldDefinition{Name: pickOne(w, "uuid", "id"), Type: TypeSpec{Name: "UUID"}, Nullable: w.chance(50)})
@@ -69,7 +69,7 @@ func (w *world) define(name string) {
 }
 
 // add completes a definition with rules, relationships and methods.
-func (w *world) add(d Definition, minor int) {
+func (w *generator) add(d Definition, minor int) {
 	rules := w.history(&d, minor)
 	for _, f := range d.Fields {
 		if pairs := w.pairs(minor); !f.Opaque && objectOf(f.Type) != "" && w.chance(70) && len(pairs) > 0 {
@@ -80,8 +80,8 @@ func (w *world) add(d Definition, minor int) {
 	w.defs, w.rules, w.lines = append(w.defs, d), append(w.rules, rules), append(w.lines, lines)
 }
 
-// pairs are random versions of a nested object by own version.
-func (w *world) pairs(minor int) []VersionPair {
+// pairs returns a random version table for a nested object.
+func (w *generator) pairs(minor int) []VersionPair {
 	var list []VersionPair
 	for own, child := 0, 0; own <= minor+1; own++ {
 		if w.chance(40) {
@@ -93,13 +93,13 @@ func (w *world) pairs(minor int) []VersionPair {
 }
 
 // defineList adds a list class whose members are of an earlier class.
-func (w *world) defineList() {
+func (w *generator) defineList() {
 	minor := w.rnd.IntN(5)
 	d := Definition{Name: "L", Version: fmt.Sprintf("1.%d", minor), List: true, Relationships: map[string][]VersionPair{}}
 	member := pickOne(w, w.defs...).Name
 	d.Fields = append(d.Fields, FieldDefinition{Name: objectsField, Type: TypeSpec{Name: "List", Element: &TypeSpec{Name: "Object", Object: member}}})
 	if w.chance(30) {
-		extra := w.field("extra")
+		extra := w.randomField("extra")
 		extra.Type.Transitions = nil // Python does not check them in list objects
 		d.Fields = append(d.Fields, extra)
 	}
@@ -110,7 +110,7 @@ func (w *world) defineList() {
 }
 
 // defineOlder adds an older version of the first class.
-func (w *world) defineOlder() {
+func (w *generator) defineOlder() {
 	d := w.defs[0]
 	if d.Version == "1.0" {
 		return
@@ -121,7 +121,7 @@ func (w *world) defineOlder() {
 }
 
 // history adds rules for older versions to a definition.
-func (w *world) history(d *Definition, minor int) []compatRule {
+func (w *generator) history(d *Definition, minor int) []compatRule {
 	rules := []compatRule{}
 	used := map[string]bool{}
 	for v := 1; v <= minor; v++ {
@@ -163,7 +163,7 @@ func stringValues(t TypeSpec) []string {
 	return list
 }
 
-// objectOf is the class of the objects in a field of objects, "" for another field.
+// objectOf returns the class of an object field, or "" for any other field.
 func objectOf(t TypeSpec) string {
 	if t.Name == "List" && t.Element != nil {
 		t = *t.Element
@@ -176,7 +176,7 @@ var peerScalars = []string{
 	"Boolean", "FlexibleBoolean", "DateTime", "IPAddress", "IPV4Address", "IPV6Address", "IPV4AndV6Address", "IPNetwork", "IPV4Network", "IPV6Network",
 }
 
-func (w *world) field(name string) FieldDefinition {
+func (w *generator) randomField(name string) FieldDefinition {
 	f := FieldDefinition{Name: name, Nullable: w.chance(40), ReadOnly: w.chance(10)}
 	switch n := w.rnd.IntN(100); {
 	case n < 25 && len(w.defs) > 0:
@@ -190,33 +190,33 @@ func (w *world) field(name string) FieldDefinition {
 		}
 		return f
 	case n < 50:
-		f.Type, f.ReadOnly = w.container(2), false // whether a list made of a set equals the next one is chance in Python
+		f.Type, f.ReadOnly = w.randomContainer(2), false // in Python, two lists built from one set may differ in order
 		f.Plain = f.Type.Name == "List" && len(stringValues(*f.Type.Element)) == 0 || w.chance(30)
 	case n < 65:
-		f.Type, f.Plain = w.enum(), w.chance(25)
+		f.Type, f.Plain = w.randomEnum(), w.chance(25)
 	default:
-		f.Type = w.scalar()
+		f.Type = w.randomScalar()
 	}
 	if f.Type.Transitions != nil {
-		f.Nullable, f.Plain = false, false // Python makes the text "None" of a null
+		f.Nullable, f.Plain = false, false // Python would convert null to the string "None"
 	} else if w.chance(30) && !nestsSets(f.Type) {
-		f.HasDefault, f.Default = true, w.valid(f.Type)
+		f.HasDefault, f.Default = true, w.validValue(f.Type)
 	}
 	return f
 }
 
-// nestsSets tells containers with sets in them: the text of such a default has no order.
+// nestsSets reports whether t is a container of sets. Such a default prints in undefined order.
 func nestsSets(t TypeSpec) bool {
 	return t.Element != nil && (t.Element.Name == "Set" || nestsSets(*t.Element))
 }
 
-func (w *world) scalar() TypeSpec {
+func (w *generator) randomScalar() TypeSpec {
 	t := TypeSpec{Name: pickOne(w, peerScalars...)}
 	t.Naive = t.Name == "DateTime" && w.chance(25)
 	return t
 }
 
-func (w *world) enum() TypeSpec {
+func (w *generator) randomEnum() TypeSpec {
 	t := TypeSpec{Name: pickOne(w, "Enum", "Enum", "NamedEnum")}
 	words := []any{"a", "bb", "c'c", "é\n", "D"}[:1+w.rnd.IntN(5)]
 	switch w.rnd.IntN(5) {
@@ -238,23 +238,23 @@ func (w *world) enum() TypeSpec {
 	return t
 }
 
-func (w *world) container(depth int) TypeSpec {
+func (w *generator) randomContainer(depth int) TypeSpec {
 	t := TypeSpec{Name: pickOne(w, "List", "List", "Dict", "Dict", "Set")}
 	w.hasSets = w.hasSets || t.Name == "Set"
 	var e TypeSpec
 	switch {
 	case t.Name != "Set" && depth > 0 && w.chance(25):
-		e = w.container(depth - 1)
+		e = w.randomContainer(depth - 1)
 	case w.chance(15):
-		if e = w.enum(); t.Name == "List" {
+		if e = w.randomEnum(); t.Name == "List" {
 			e.Name = "Enum"
 		}
 		e.Transitions = nil
 	default:
-		e = w.scalar()
+		e = w.randomScalar()
 	}
 	if t.Name == "Set" && (e.Name == "DateTime" || strings.HasSuffix(e.Name, "Network")) {
-		e = TypeSpec{Name: "String"} // which of two equal ones stays is chance in Python
+		e = TypeSpec{Name: "String"} // Python may keep either of two equal elements
 	}
 	t.Element = &e
 	t.ElementNullable = t.Name != "Set" && len(e.Values.items()) == 0 && w.chance(25)
@@ -267,15 +267,15 @@ var literals = []string{
 
 var annotations = []string{"int", "str", "float", "bool", "list", "dict", "object", "'quoted'", "list[int]", "dict[str, int]", "int | None", "None", "datetime.datetime"}
 
-// methods gives a definition random remotable methods and returns their def lines.
-func (w *world) methods(d *Definition) []string {
+// methods adds random remotable methods to a definition and returns their signatures.
+func (w *generator) methods(d *Definition) []string {
 	lines := []string{}
 	var fields []reflect.StructField
 	for i := range w.rnd.IntN(3) {
-		line := w.signature(fmt.Sprintf("m%d", i))
+		line := w.randomSignature(fmt.Sprintf("m%d", i))
 		sig, err := parseSignature(line)
 		if err != nil {
-			panic(err) // a generated line is one
+			panic(err) // generated signatures are always valid
 		}
 		lines = append(lines, line)
 		fields = append(fields, reflect.StructField{
@@ -310,7 +310,7 @@ func methodType(sig *signature) reflect.Type {
 	return reflect.FuncOf(in, []reflect.Type{reflect.TypeFor[any](), reflect.TypeFor[error]()}, false)
 }
 
-func (w *world) signature(name string) string {
+func (w *generator) randomSignature(name string) string {
 	params := []string{"self"}
 	if w.chance(50) {
 		params = []string{"cls", "context"}

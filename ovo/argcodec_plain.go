@@ -14,16 +14,16 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pyjson"
 )
 
-// plainCarrier finds how a serializer writes and reads a Go type:
+// plainCodec returns the cached codec that a Serializer uses for a Go type.
 //
-//   - with objects or the value model in it: part by part, by the types that cells can hold where they fit;
-//   - with JSON of its own, or no type of a cell: by encoding/json;
-//   - else as a cell of it would.
-func (r *Registry) plainCarrier(t reflect.Type) (carrier, error) {
+// A type that contains objects, dicts or sets is handled element by element, using cell codecs where possible. A type
+// that has its own JSON methods or that no cell can hold uses encoding/json. Any other type is handled like a cell's
+// value.
+func (r *Registry) plainCodec(t reflect.Type) (argCodec, error) {
 	if c, ok := r.plain.Load(t); ok {
-		return c.(carrier), nil
+		return c.(argCodec), nil
 	}
-	c, err := r.newPlainCarrier(t)
+	c, err := r.newPlainCodec(t)
 	if err != nil {
 		return nil, err
 	}
@@ -31,45 +31,45 @@ func (r *Registry) plainCarrier(t reflect.Type) (carrier, error) {
 	return c, nil
 }
 
-func (r *Registry) newPlainCarrier(t reflect.Type) (carrier, error) {
-	ours := holds(t, isOurs)
-	if !ours && holds(t, hasOwnJSON) {
-		return byStandard{}, nil
+func (r *Registry) newPlainCodec(t reflect.Type) (argCodec, error) {
+	ours := containsType(t, isOvoType)
+	if !ours && containsType(t, hasOwnJSON) {
+		return stdlibArgCodec{}, nil
 	}
 	switch t {
 	case reflect.TypeFor[time.Time]():
-		return instantCarrier{}, nil
+		return timeArgCodec{}, nil
 	case reflect.TypeFor[Dict](), reflect.TypeFor[Set]():
-		return byValueCarrier{}, nil
+		return byValueArgCodec{}, nil
 	}
-	times := innermost(t) == reflect.TypeFor[time.Time]()
+	times := innermostType(t) == reflect.TypeFor[time.Time]()
 	if !times {
-		if c, err := r.carrier(t); err == nil {
+		if c, err := r.newArgCodec(t); err == nil {
 			return c, nil
-		} else if isOurs(t) {
+		} else if isOvoType(t) {
 			return nil, err
 		}
 	}
 	if !ours && !times {
-		return byStandard{}, nil
+		return stdlibArgCodec{}, nil
 	}
 	switch t.Kind() {
 	case reflect.Struct:
-		return r.structCarrier(t)
+		return r.newStructArgCodec(t)
 	case reflect.Pointer:
-		return pointerCarrier{reg: r}, nil
+		return pointerArgCodec{reg: r}, nil
 	case reflect.Slice:
-		return sliceCarrier{reg: r}, nil
+		return sliceArgCodec{reg: r}, nil
 	case reflect.Map:
 		if t.Key().Kind() == reflect.String {
-			return mapCarrier{reg: r}, nil
+			return mapArgCodec{reg: r}, nil
 		}
 	}
-	return nil, &TypeError{fmt.Sprintf("a %s with versioned objects in it has no form in JSON", t)}
+	return nil, &TypeError{fmt.Sprintf("a %s that contains versioned objects cannot be encoded as JSON", t)}
 }
 
-// isOurs tells the types of which encoding/json knows nothing.
-func isOurs(t reflect.Type) bool {
+// isOvoType reports whether t is an object, Record, Dict or Set, which need this package's encoding.
+func isOvoType(t reflect.Type) bool {
 	switch t {
 	case reflect.TypeFor[Dict](), reflect.TypeFor[Set](), reflect.TypeFor[Record]():
 		return true
@@ -77,28 +77,28 @@ func isOurs(t reflect.Type) bool {
 	return isObjectType(t) || t.Kind() == reflect.Struct && isObjectType(reflect.PointerTo(t))
 }
 
-// hasOwnJSON tells the types that say themselves how they look in JSON.
+// hasOwnJSON reports whether t defines its own JSON encoding.
 func hasOwnJSON(t reflect.Type) bool {
 	switch t {
 	case reflect.TypeFor[json.Number]():
 		return true
 	case reflect.TypeFor[time.Time](), reflect.TypeFor[big.Int](), reflect.TypeFor[netip.Addr](), reflect.TypeFor[netip.Prefix](), reflect.TypeFor[json.RawMessage]():
-		return false // cells hold these
+		return false // this package encodes these types itself
 	}
 	p := reflect.PointerTo(t)
 	return t.Kind() != reflect.Pointer && (p.Implements(reflect.TypeFor[json.Marshaler]()) || p.Implements(reflect.TypeFor[encoding.TextMarshaler]()))
 }
 
-// innermost is what pointers, slices and maps of a type lead to.
-func innermost(t reflect.Type) reflect.Type {
+// innermostType returns the element type of t after removing all pointers, slices and maps.
+func innermostType(t reflect.Type) reflect.Type {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice || t.Kind() == reflect.Map {
 		t = t.Elem()
 	}
 	return t
 }
 
-// holds tells whether a type or one that it leads to is as asked for. What an interface holds is not known.
-func holds(t reflect.Type, is func(reflect.Type) bool) bool {
+// containsType reports whether t or a type reachable from it satisfies the predicate. It cannot see inside interfaces.
+func containsType(t reflect.Type, is func(reflect.Type) bool) bool {
 	var seen []reflect.Type
 	var look func(t reflect.Type) bool
 	look = func(t reflect.Type) bool {
@@ -126,26 +126,26 @@ func holds(t reflect.Type, is func(reflect.Type) bool) bool {
 	return look(t)
 }
 
-// unassigned is for carriers of what is no parameter of a remotable method: those alone have defaults.
-type unassigned struct{}
+// noDefaultValue is embedded by codecs that are never used for remotable method parameters, and so need no defaults.
+type noDefaultValue struct{}
 
-func (unassigned) assign(v reflect.Value, _ any) error {
+func (noDefaultValue) assign(v reflect.Value, _ any) error {
 	return &TypeError{fmt.Sprintf("a %s has no default", v.Type())}
 }
 
-// byStandard leaves a value to encoding/json.
-type byStandard struct{ unassigned }
+// stdlibArgCodec delegates to encoding/json.
+type stdlibArgCodec struct{ noDefaultValue }
 
-func (byStandard) encode(e *encoder, v reflect.Value) error {
+func (stdlibArgCodec) encode(e *encoder, v reflect.Value) error {
 	b, err := json.Marshal(v.Interface())
 	if err != nil {
-		return &TypeError{fmt.Sprintf("a %s has no form in JSON: %v", v.Type(), err)}
+		return &TypeError{fmt.Sprintf("a %s cannot be encoded as JSON: %v", v.Type(), err)}
 	}
 	e.b = append(e.b, b...)
 	return nil
 }
 
-func (byStandard) decode(d *decoder, v reflect.Value) error {
+func (stdlibArgCodec) decode(d *decoder, v reflect.Value) error {
 	raw, err := d.r.ReadRaw()
 	if err != nil {
 		return err
@@ -153,12 +153,12 @@ func (byStandard) decode(d *decoder, v reflect.Value) error {
 	return json.Unmarshal(raw, v.Addr().Interface())
 }
 
-// instantCarrier moves a time with its microseconds, which a cell of an object does not keep.
-type instantCarrier struct{ unassigned }
+// timeArgCodec handles times outside objects. Unlike object fields, they keep their microseconds.
+type timeArgCodec struct{ noDefaultValue }
 
-func (instantCarrier) encode(e *encoder, v reflect.Value) error { return e.value(v.Interface()) }
+func (timeArgCodec) encode(e *encoder, v reflect.Value) error { return e.writeValue(v.Interface()) }
 
-func (instantCarrier) decode(d *decoder, v reflect.Value) error {
+func (timeArgCodec) decode(d *decoder, v reflect.Value) error {
 	if d.r.Peek() == pyjson.Null {
 		return d.r.ReadNull()
 	}
@@ -174,67 +174,67 @@ func (instantCarrier) decode(d *decoder, v reflect.Value) error {
 	return err
 }
 
-// byValueCarrier moves a Dict or a Set that is held by value.
-type byValueCarrier struct{ unassigned }
+// byValueArgCodec handles a Dict or Set that is held by value.
+type byValueArgCodec struct{ noDefaultValue }
 
-func (byValueCarrier) encode(e *encoder, v reflect.Value) error {
+func (byValueArgCodec) encode(e *encoder, v reflect.Value) error {
 	p := reflect.New(v.Type())
 	p.Elem().Set(v)
-	return e.value(p.Interface())
+	return e.writeValue(p.Interface())
 }
 
-func (byValueCarrier) decode(d *decoder, v reflect.Value) error {
+func (byValueArgCodec) decode(d *decoder, v reflect.Value) error {
 	p := reflect.New(reflect.PointerTo(v.Type())).Elem()
-	if err := (modelCarrier{p.Type()}).decode(d, p); err != nil || p.IsNil() {
+	if err := (modelArgCodec{p.Type()}).decode(d, p); err != nil || p.IsNil() {
 		return err
 	}
 	v.Set(p.Elem())
 	return nil
 }
 
-type pointerCarrier struct {
-	unassigned
+type pointerArgCodec struct {
+	noDefaultValue
 	reg *Registry
 }
 
-func (pointerCarrier) encode(e *encoder, v reflect.Value) error {
+func (pointerArgCodec) encode(e *encoder, v reflect.Value) error {
 	if v.IsNil() {
-		return e.value(nil)
+		return e.writeValue(nil)
 	}
-	return e.part(v.Elem())
+	return e.writeElement(v.Elem())
 }
 
-func (c pointerCarrier) decode(d *decoder, v reflect.Value) error {
+func (c pointerArgCodec) decode(d *decoder, v reflect.Value) error {
 	if d.r.Peek() == pyjson.Null {
 		return d.r.ReadNull()
 	}
 	v.Set(reflect.New(v.Type().Elem()))
-	return d.part(c.reg, v.Elem())
+	return d.readElement(c.reg, v.Elem())
 }
 
-type sliceCarrier struct {
-	unassigned
+type sliceArgCodec struct {
+	noDefaultValue
 	reg *Registry
 }
 
-func (sliceCarrier) encode(e *encoder, v reflect.Value) error {
+func (sliceArgCodec) encode(e *encoder, v reflect.Value) error {
 	if v.IsNil() {
-		return e.value(nil)
+		return e.writeValue(nil)
 	}
 	e.b = append(e.b, '[')
 	for i := range v.Len() {
 		if i > 0 {
 			e.b = append(e.b, pyjson.ItemSeparator...)
 		}
-		if err := e.part(v.Index(i)); err != nil {
-			return within(index(i), err)
+		if err := e.writeElement(v.Index(i)); err != nil {
+			return withPath(indexPath(i), err)
 		}
 	}
 	e.b = append(e.b, ']')
 	return nil
 }
 
-func (c sliceCarrier) decode(d *decoder, v reflect.Value) error {
+func (c sliceArgCodec) decode(d *decoder, v reflect.Value) error {
 	if d.r.Peek() == pyjson.Null {
 		return d.r.ReadNull()
 	}
@@ -242,8 +242,8 @@ func (c sliceCarrier) decode(d *decoder, v reflect.Value) error {
 	more, err := d.r.BeginArray()
 	for ; more && err == nil; more, err = d.r.NextElement() {
 		item := reflect.New(v.Type().Elem()).Elem()
-		if err := d.part(c.reg, item); err != nil {
-			return within(index(list.Len()), err)
+		if err := d.readElement(c.reg, item); err != nil {
+			return withPath(indexPath(list.Len()), err)
 		}
 		list = reflect.Append(list, item)
 	}
@@ -251,28 +251,28 @@ func (c sliceCarrier) decode(d *decoder, v reflect.Value) error {
 	return err
 }
 
-type mapCarrier struct {
-	unassigned
+type mapArgCodec struct {
+	noDefaultValue
 	reg *Registry
 }
 
-func (mapCarrier) encode(e *encoder, v reflect.Value) error {
+func (mapArgCodec) encode(e *encoder, v reflect.Value) error {
 	if v.IsNil() {
-		return e.value(nil)
+		return e.writeValue(nil)
 	}
 	keys := v.MapKeys()
 	slices.SortFunc(keys, func(a, b reflect.Value) int { return strings.Compare(a.String(), b.String()) })
-	return e.members(len(keys), func(i int) (string, reflect.Value) { return keys[i].String(), v.MapIndex(keys[i]) })
+	return e.writeMembers(len(keys), func(i int) (string, reflect.Value) { return keys[i].String(), v.MapIndex(keys[i]) })
 }
 
-func (c mapCarrier) decode(d *decoder, v reflect.Value) error {
+func (c mapArgCodec) decode(d *decoder, v reflect.Value) error {
 	if d.r.Peek() == pyjson.Null {
 		return d.r.ReadNull()
 	}
 	v.Set(reflect.MakeMap(v.Type()))
 	return d.eachMember(func(key string) error {
 		value := reflect.New(v.Type().Elem()).Elem()
-		if err := d.part(c.reg, value); err != nil {
+		if err := d.readElement(c.reg, value); err != nil {
 			return err
 		}
 		v.SetMapIndex(reflect.ValueOf(key).Convert(v.Type().Key()), value)
@@ -280,9 +280,9 @@ func (c mapCarrier) decode(d *decoder, v reflect.Value) error {
 	})
 }
 
-// structCarrier moves a struct with objects in its fields.
-type structCarrier struct {
-	unassigned
+// structArgCodec handles a struct whose fields contain objects.
+type structArgCodec struct {
+	noDefaultValue
 	reg    *Registry
 	fields []plainField
 }
@@ -294,9 +294,9 @@ type plainField struct {
 	omitEmpty, omitZero bool
 }
 
-func (r *Registry) structCarrier(t reflect.Type) (carrier, error) {
-	c := &structCarrier{reg: r}
-	var named [][]int // embedded structs with a name are fields like others
+func (r *Registry) newStructArgCodec(t reflect.Type) (argCodec, error) {
+	c := &structArgCodec{reg: r}
+	var named [][]int // embedded structs with a JSON name are treated as ordinary fields
 	for _, f := range reflect.VisibleFields(t) {
 		tag := f.Tag.Get("json")
 		name, options, _ := strings.Cut(tag, ",")
@@ -304,10 +304,10 @@ func (r *Registry) structCarrier(t reflect.Type) (carrier, error) {
 		switch {
 		case tag == "-", inNamed, !f.IsExported():
 			continue
-		case f.Anonymous && name == "" && f.Type.Kind() == reflect.Struct && !isOurs(f.Type):
+		case f.Anonymous && name == "" && f.Type.Kind() == reflect.Struct && !isOvoType(f.Type):
 			continue // its fields come next
 		case f.Anonymous && name == "":
-			return nil, &TypeError{fmt.Sprintf("%s embeds a %s, which does not go with versioned objects in the struct: embed it by value or name the field", t, f.Type)}
+			return nil, &TypeError{fmt.Sprintf("%s embeds a %s, which is not supported in a struct with versioned objects: embed it by value or name the field", t, f.Type)}
 		case f.Anonymous:
 			named = append(named, f.Index)
 		}
@@ -322,18 +322,18 @@ func (r *Registry) structCarrier(t reflect.Type) (carrier, error) {
 			case "omitzero":
 				p.omitZero = true
 			case "string":
-				return nil, &TypeError{fmt.Sprintf("field %s of %s: the json option string does not go with versioned objects in the struct", f.Name, t)}
+				return nil, &TypeError{fmt.Sprintf("field %s of %s: the json option string is not supported in a struct with versioned objects", f.Name, t)}
 			}
 		}
 		if slices.ContainsFunc(c.fields, func(o plainField) bool { return o.name == name }) {
-			return nil, &TypeError{fmt.Sprintf("two fields of %s are %q in JSON", t, name)}
+			return nil, &TypeError{fmt.Sprintf("two fields of %s have the JSON name %q", t, name)}
 		}
 		c.fields = append(c.fields, p)
 	}
 	return c, nil
 }
 
-func (c *structCarrier) encode(e *encoder, v reflect.Value) error {
+func (c *structArgCodec) encode(e *encoder, v reflect.Value) error {
 	set := make([]int, 0, len(c.fields))
 	for i, f := range c.fields {
 		if x := v.FieldByIndex(f.index); f.omitZero && x.IsZero() || f.omitEmpty && isEmpty(x) {
@@ -341,13 +341,13 @@ func (c *structCarrier) encode(e *encoder, v reflect.Value) error {
 		}
 		set = append(set, i)
 	}
-	return e.members(len(set), func(i int) (string, reflect.Value) {
+	return e.writeMembers(len(set), func(i int) (string, reflect.Value) {
 		f := &c.fields[set[i]]
 		return f.name, v.FieldByIndex(f.index)
 	})
 }
 
-// isEmpty is what encoding/json leaves out with omitempty.
+// isEmpty reports whether encoding/json would omit v under omitempty.
 func isEmpty(v reflect.Value) bool {
 	switch v.Kind() {
 	case reflect.Array, reflect.Map, reflect.Slice, reflect.String:
@@ -358,7 +358,7 @@ func isEmpty(v reflect.Value) bool {
 	return v.IsZero()
 }
 
-func (c *structCarrier) decode(d *decoder, v reflect.Value) error {
+func (c *structArgCodec) decode(d *decoder, v reflect.Value) error {
 	if d.r.Peek() == pyjson.Null {
 		return d.r.ReadNull()
 	}
@@ -372,33 +372,33 @@ func (c *structCarrier) decode(d *decoder, v reflect.Value) error {
 		}
 		to := v.FieldByIndex(c.fields[i].index)
 		to.SetZero()
-		return d.part(c.reg, to)
+		return d.readElement(c.reg, to)
 	})
 }
 
-// part writes a value that is in another.
-func (e *encoder) part(v reflect.Value) error {
-	c, err := e.reg.plainCarrier(v.Type())
+// writeElement writes an element of a struct, slice, map or pointer.
+func (e *encoder) writeElement(v reflect.Value) error {
+	c, err := e.reg.plainCodec(v.Type())
 	if err != nil {
 		return err
 	}
 	return c.encode(e, v)
 }
 
-// part reads a value that is in another into v, which is settable and zero.
-func (d *decoder) part(r *Registry, v reflect.Value) error {
-	c, err := r.plainCarrier(v.Type())
+// readElement reads an element of a struct, slice, map or pointer into v, which must be settable and zero.
+func (d *decoder) readElement(r *Registry, v reflect.Value) error {
+	c, err := r.plainCodec(v.Type())
 	if err != nil {
 		return err
 	}
 	return c.decode(d, v)
 }
 
-// members writes a JSON object.
-func (e *encoder) members(n int, at func(i int) (string, reflect.Value)) (err error) {
+// writeMembers writes a JSON object.
+func (e *encoder) writeMembers(n int, at func(i int) (string, reflect.Value)) (err error) {
 	defer e.leave()
 	if err := e.enter(); err != nil {
-		return err // a value that is inside itself
+		return err // probably a cyclic value
 	}
 	e.b = append(e.b, '{')
 	for i := range n {
@@ -410,15 +410,15 @@ func (e *encoder) members(n int, at func(i int) (string, reflect.Value)) (err er
 			return err
 		}
 		e.b = append(e.b, pyjson.KeySeparator...)
-		if err := e.part(v); err != nil {
-			return within("."+name, err)
+		if err := e.writeElement(v); err != nil {
+			return withPath("."+name, err)
 		}
 	}
 	e.b = append(e.b, '}')
 	return nil
 }
 
-// eachMember reads a JSON object; read takes the value of a key.
+// eachMember reads a JSON object and calls read for each key. read must consume the value.
 func (d *decoder) eachMember(read func(key string) error) error {
 	more, err := d.r.BeginObject()
 	for ; more && err == nil; more, err = d.r.NextMember() {
@@ -427,7 +427,7 @@ func (d *decoder) eachMember(read func(key string) error) error {
 			return err
 		}
 		if err := read(key); err != nil {
-			return within("."+key, err)
+			return withPath("."+key, err)
 		}
 	}
 	return err

@@ -8,15 +8,15 @@ import (
 	"testing"
 )
 
-// vectorSpace is a registry of recorded classes, with what only Python objects carry beside their fields.
-type vectorSpace struct {
+// vectorRegistry is a registry of recorded classes. It also tracks the context that each Python object would hold.
+type vectorRegistry struct {
 	*Registry
 	defs     map[string]*Dict // by class name, highest version
 	contexts map[Object]string
 }
 
-// newVectorSpace registers recorded class definitions.
-func newVectorSpace(t *testing.T, ns Namespace, defs []any) *vectorSpace {
+// newVectorRegistry registers recorded class definitions.
+func newVectorRegistry(t *testing.T, ns Namespace, defs []any) *vectorRegistry {
 	t.Helper()
 	var classes []*Class
 	for _, def := range defs {
@@ -30,7 +30,7 @@ func newVectorSpace(t *testing.T, ns Namespace, defs []any) *vectorSpace {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &vectorSpace{Registry: r, defs: map[string]*Dict{}, contexts: map[Object]string{}}
+	s := &vectorRegistry{Registry: r, defs: map[string]*Dict{}, contexts: map[Object]string{}}
 	for _, def := range defs {
 		if name := text(def, "class"); r.Highest(name).version == text(def, "version") {
 			s.defs[name] = def.(*Dict)
@@ -42,10 +42,10 @@ func newVectorSpace(t *testing.T, ns Namespace, defs []any) *vectorSpace {
 func cyborgSpace() Namespace { return Namespace{Prefix: "cyborg_object", Project: "cyborg"} }
 
 // value turns a recorded value into the value model.
-func (s *vectorSpace) value(v any) (any, error) { return untag(v, s.untag) }
+func (s *vectorRegistry) value(v any) (any, error) { return untag(v, s.untag) }
 
-// untag makes the object of a $new and gives the content of a $obj the form that describe gives.
-func (s *vectorSpace) untag(kind string, content *Dict) (any, error) {
+// untag builds the object for a $new tag, or converts a $obj tag to the format of describe.
+func (s *vectorRegistry) untag(kind string, content *Dict) (any, error) {
 	if kind == "$obj" {
 		set, err := s.value(at(content, "set"))
 		if err != nil {
@@ -54,7 +54,7 @@ func (s *vectorSpace) untag(kind string, content *Dict) (any, error) {
 		return dictOf("class", at(content, "class"), "version", at(content, "version"), "set", set, "unset", at(content, "unset"),
 			"changed", at(content, "changed"), "what_changed", at(content, "what_changed"))
 	}
-	v, err := s.make(text(content, "class"), at2dict(at(content, "fields")))
+	v, err := s.newObject(text(content, "class"), at2dict(at(content, "fields")))
 	if err != nil {
 		return nil, err
 	}
@@ -81,8 +81,8 @@ func (s *vectorSpace) untag(kind string, content *Dict) (any, error) {
 	return v.o, err
 }
 
-// make makes an object and assigns fields in their order.
-func (s *vectorSpace) make(class string, fields *Dict) (View, error) {
+// newObject creates an object and assigns the fields in order.
+func (s *vectorRegistry) newObject(class string, fields *Dict) (View, error) {
 	c := s.Highest(class)
 	if c == nil {
 		return View{}, fmt.Errorf("no class %s", class)
@@ -110,8 +110,8 @@ func (s *vectorSpace) make(class string, fields *Dict) (View, error) {
 	return v, nil
 }
 
-// describe gives the content of an object's $obj.
-func (s *vectorSpace) describe(o Object) *Dict {
+// describe returns an object's state in the format of a recorded $obj.
+func (s *vectorRegistry) describe(o Object) *Dict {
 	v, err := s.View(o)
 	if err != nil {
 		panic(err)
@@ -127,7 +127,7 @@ func (s *vectorSpace) describe(o Object) *Dict {
 			unset = append(unset, name)
 		}
 	}
-	d, err := dictOf("class", v.c.name, "version", v.Version(), "set", set, "unset", unset, "changed", anySlice(v.marked()), "what_changed", anySlice(v.Changes()))
+	d, err := dictOf("class", v.c.name, "version", v.Version(), "set", set, "unset", unset, "changed", anySlice(v.flaggedFields()), "what_changed", anySlice(v.Changes()))
 	if err != nil {
 		panic(err)
 	}
@@ -135,47 +135,47 @@ func (s *vectorSpace) describe(o Object) *Dict {
 }
 
 // difference compares a value with a recorded one.
-func (s *vectorSpace) difference(what string, got, want any) string {
+func (s *vectorRegistry) difference(what string, got, want any) string {
 	want, err := s.value(want)
 	if err != nil {
 		return what + ": " + err.Error()
 	}
-	if same(got, want, s.describe) {
+	if strictEqual(got, want, s.describe) {
 		return ""
 	}
 	return fmt.Sprintf("%s: got %s, want %s", what, s.show(got), s.show(want))
 }
 
-func (s *vectorSpace) show(v any) string {
+func (s *vectorRegistry) show(v any) string {
 	if o, ok := v.(Object); ok {
 		v = s.describe(o)
 	}
 	return pyRepr(v)
 }
 
-// differentJSON compares a text with a recorded value by what both are as JSON, lists of changes as sets.
-func (s *vectorSpace) differentJSON(what string, got []byte, want any) string {
+// differentJSON compares got with a recorded value as JSON, ignoring the order of changes lists.
+func (s *vectorRegistry) differentJSON(what string, got []byte, want any) string {
 	want, err := s.value(want)
 	if err != nil {
 		return what + ": " + err.Error()
 	}
 	e := encoder{reg: s.Registry}
-	if err := e.value(plainDicts(s, want)); err != nil {
+	if err := e.writeValue(plainDicts(s, want)); err != nil {
 		return what + ": " + err.Error()
 	}
-	g, gotErr := newDecoder(s.Registry, got).value()
-	w, wantErr := newDecoder(s.Registry, e.b).value()
+	g, gotErr := newDecoder(s.Registry, got).readValue()
+	w, wantErr := newDecoder(s.Registry, e.b).readValue()
 	if err := errors.Join(gotErr, wantErr); err != nil {
 		return what + ": " + err.Error()
 	}
-	if !same(sortChanges(g), sortChanges(w), nil) {
+	if !strictEqual(sortChanges(g), sortChanges(w), nil) {
 		return fmt.Sprintf("%s: got %s, want %s", what, got, e.b)
 	}
 	return ""
 }
 
 // plainDicts replaces the content of a $obj by the primitive of such an object.
-func plainDicts(s *vectorSpace, v any) any {
+func plainDicts(s *vectorRegistry, v any) any {
 	switch v := v.(type) {
 	case []any:
 		list, _ := eachItem(v, func(e any) (any, error) { return plainDicts(s, e), nil })
@@ -217,7 +217,7 @@ func sortChanges(v any) any {
 	return v
 }
 
-// dictOf makes a dict of keys and values in turn.
+// dictOf returns a dict of alternating keys and values.
 func dictOf(pairs ...any) (*Dict, error) {
 	d := &Dict{}
 	for i := 0; i < len(pairs); i += 2 {

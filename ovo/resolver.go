@@ -1,6 +1,6 @@
 package ovo
 
-// What wire types ask a registry about objects: see objectSpace.
+// The methods in this file implement objectResolver.
 
 func (r *Registry) classNames(o Object) []string {
 	c, err := r.classOf(o)
@@ -15,12 +15,12 @@ func (r *Registry) primitiveOf(o Object) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return newDecoder(r, data).value()
+	return newDecoder(r, data).readValue()
 }
 
 func (r *Registry) objectOf(primitive *Dict) (any, error) {
 	e := encoder{reg: r}
-	if err := e.dict(primitive); err != nil {
+	if err := e.writeDict(primitive); err != nil {
 		return nil, err
 	}
 	return r.Decode(e.b)
@@ -34,7 +34,7 @@ func (r *Registry) text(o Object) string {
 	return v.String()
 }
 
-// label names an object by its class and by its uuid or id, as Python does inside the text form of another object.
+// label returns an object's class name with its uuid or id, as Python prints a nested object.
 func (r *Registry) label(o Object) string {
 	v, err := r.View(o)
 	if err != nil {
