@@ -23,9 +23,9 @@ func (ARQState) Values() ovo.Values {
 
 // ARQ is an accelerator request.
 //
-// Versions: 1.1 v2 API; 1.2 attach_handle_info keeps JSON types (strings only before). Below 1.2 managed,
-// stateful and numa_node are removed from it and what is left becomes text, as Python's DictOfStrings would
-// have made it.
+// Version 1.1 added support for the v2 API. Version 1.2 allows any JSON type in attach_handle_info. For older peers,
+// the keys managed, stateful and numa_node are removed and the other values become strings, as in Python's
+// DictOfStrings.
 type ARQ struct {
 	Object
 	ID                   ovo.Field[int64]         `ovo:"id"`
@@ -46,6 +46,6 @@ func arqClass() *ovo.Class {
 	return ovo.NewClass[ARQ]("ARQ", ovo.History{
 		ovo.V("1.0"),
 		ovo.V("1.1", ovo.SameFields()),
-		ovo.V("1.2", ovo.Rewrites(textInfo)),
+		ovo.V("1.2", ovo.Rewrites(stringifyAttachInfo)),
 	})
 }

@@ -19,9 +19,9 @@ const (
 // Values lists the attach types.
 func (AttachType) Values() ovo.Values { return ovo.OneOf(AttachPCI, AttachMDEV, AttachTestPCI) }
 
-// AttachHandle is a persisted handle of a deployable: what Nova needs to attach one unit of it.
+// AttachHandle holds the stored information that Nova needs to attach one unit of a deployable.
 //
-// Versions: 1.1 update_attach_info.
+// Version 1.1 added update_attach_info.
 type AttachHandle struct {
 	Object
 	ID           ovo.Field[int64]      `ovo:"id"`
@@ -29,22 +29,22 @@ type AttachHandle struct {
 	DeployableID ovo.Field[int64]      `ovo:"deployable_id"`
 	CpidID       ovo.Field[int64]      `ovo:"cpid_id"`
 	AttachType   ovo.Field[AttachType] `ovo:"attach_type"`
-	AttachInfo   ovo.Field[string]     `ovo:"attach_info"` // JSON text, bytes as stored
+	AttachInfo   ovo.Field[string]     `ovo:"attach_info"` // JSON, exactly as stored
 	InUse        ovo.Field[bool]       `ovo:"in_use,default=False"`
 }
 
-// AttachHandles are the remotable methods of [AttachHandle].
+// AttachHandles holds the remotable methods of [AttachHandle].
 type AttachHandles struct {
-	// UpdateAttachInfo replaces the metadata of one handle if nothing of expected changed since the caller
-	// read it ([HandleExpectation.Dict] makes that dict), and returns the handle as it is afterwards. With
-	// requireUnallocated an allocated handle is refused too. Errors: *[StaleHandleError], with nothing
-	// written; *[HandleNotFoundError]; *[InvalidArgumentError] for an expected dict of another shape.
+	// UpdateAttachInfo replaces the attach_info of a handle if the handle still matches expected, and returns the
+	// updated handle. Build expected with [HandleExpectation.Dict]. If the handle changed, or is allocated and
+	// requireUnallocated is set, it writes nothing and returns a [*StaleHandleError]. It returns a
+	// [*HandleNotFoundError] for an unknown handle and an [*InvalidArgumentError] if expected is malformed.
 	UpdateAttachInfo func(ctx context.Context, uuid string, expected map[string]any, attachInfo string, requireUnallocated bool) (*AttachHandle, error) `ovo:"update_attach_info(cls, context, uuid, expected, attach_info, require_unallocated)"`
 }
 
 func localAttachHandles(db AttachInfoUpdater) AttachHandles {
 	return AttachHandles{UpdateAttachInfo: func(ctx context.Context, uuid string, expected map[string]any, attachInfo string, requireUnallocated bool) (*AttachHandle, error) {
-		expect, err := expectationOf(expected)
+		expect, err := parseExpectation(expected)
 		if err != nil {
 			return nil, err
 		}

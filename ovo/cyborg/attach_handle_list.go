@@ -6,20 +6,20 @@ import (
 	"github.com/go-cyborg/cyborg/ovo"
 )
 
-// AttachHandleList is the attach handles of one lookup.
+// AttachHandleList is a list of attach handles.
 //
-// Versions: 1.0 get_by_hostname and get_referenced_by_hostname, members AttachHandle 1.1.
+// Version 1.0 has get_by_hostname and get_referenced_by_hostname and holds AttachHandle 1.1.
 type AttachHandleList struct {
 	ovo.List[AttachHandle]
 	Object
 }
 
-// AttachHandleLists are the remotable methods of [AttachHandleList].
+// AttachHandleLists holds the remotable methods of [AttachHandleList].
 type AttachHandleLists struct {
-	// GetByHostname returns the attach handles of the deployables of one compute host. Reads only.
+	// GetByHostname returns the attach handles of the deployables of one compute host. It has no side effects.
 	GetByHostname func(ctx context.Context, hostname string) (*AttachHandleList, error) `ovo:"get_by_hostname(cls, context, hostname)" reads:"only"`
-	// GetReferencedByHostname returns those of them that any ARQ names, whatever its state: together with
-	// in_use that is what "allocated" means. Reads only.
+	// GetReferencedByHostname returns the host's attach handles that are referenced by an ARQ in any state. A handle is
+	// allocated if it is referenced or in_use. It has no side effects.
 	GetReferencedByHostname func(ctx context.Context, hostname string) (*AttachHandleList, error) `ovo:"get_referenced_by_hostname(cls, context, hostname)" reads:"only"`
 }
 

@@ -2,8 +2,8 @@ package cyborg
 
 import "github.com/go-cyborg/cyborg/ovo"
 
-// Attribute is one persisted key and value of a deployable: "rc" is its resource class, keys that start with
-// "trait" are its traits. Version 1.0.
+// Attribute is a stored key-value pair of a deployable. The key "rc" holds the resource class, and keys that start with
+// "trait" hold traits. Its version is 1.0.
 type Attribute struct {
 	Object
 	ID           ovo.Field[int64]  `ovo:"id"`

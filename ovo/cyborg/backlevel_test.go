@@ -20,8 +20,8 @@ func registry(t *testing.T) *ovo.Registry {
 	return r
 }
 
-// bound is a request as a 2027.1 conductor shows it.
-func bound(info map[string]any) *cyborg.ExtARQ {
+// boundARQ returns a bound ARQ as a 2027.1 conductor sends it.
+func boundARQ(info map[string]any) *cyborg.ExtARQ {
 	return &cyborg.ExtARQ{
 		ARQ: ovo.Of(&cyborg.ARQ{
 			UUID: ovo.Of("5f3e7b9e-0000-4000-8000-000000000001"), State: ovo.Of(cyborg.ARQBound),
@@ -49,12 +49,12 @@ func infoOf(t *testing.T, primitive []byte) map[string]any {
 	return p.Data.ARQ.Data.Info
 }
 
-// TestARQInfoKeepsJSONTypes: at 1.2 booleans, integers and nulls survive a round trip.
+// TestARQInfoKeepsJSONTypes checks that booleans, integers and nulls survive a round trip at version 1.2.
 func TestARQInfoKeepsJSONTypes(t *testing.T) {
 	t.Parallel()
 	r := registry(t)
 	info := map[string]any{"bus": "25", "managed": false, "stateful": true, "numa_node": int64(0), "spare": nil}
-	raw, err := r.Append(nil, bound(info))
+	raw, err := r.Append(nil, boundARQ(info))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,8 +67,8 @@ func TestARQInfoKeepsJSONTypes(t *testing.T) {
 	}
 }
 
-// TestARQInfoBelow12: the metadata keys go and the rest becomes Python's text, with the manifest of 17.0.0 and
-// without one.
+// TestARQInfoBelow12 checks that older peers get attach_handle_info without the metadata keys and with string values,
+// with or without a manifest.
 func TestARQInfoBelow12(t *testing.T) {
 	t.Parallel()
 	r := registry(t)
@@ -92,7 +92,7 @@ func TestARQInfoBelow12(t *testing.T) {
 		for form, manifest := range map[string]ovo.Manifest{"manifest": cyborg.Release17Versions(), "relationships": nil} {
 			t.Run(name+"/"+form, func(t *testing.T) {
 				t.Parallel()
-				raw, err := r.AppendAt(nil, bound(tt.info), "1.2", manifest)
+				raw, err := r.AppendAt(nil, boundARQ(tt.info), "1.2", manifest)
 				var refused *ovo.ActionError
 				switch {
 				case tt.bad && !errors.As(err, &refused):
@@ -117,8 +117,8 @@ func TestARQInfoBelow12(t *testing.T) {
 	}
 }
 
-// TestListMembersFollowTheManifest: a caller whose member class is older gets members it can read, although the
-// list's own version is the same.
+// TestListMembersFollowTheManifest checks that list members are converted for an older caller even if the list's own
+// version is unchanged.
 func TestListMembersFollowTheManifest(t *testing.T) {
 	t.Parallel()
 	r := registry(t)

@@ -2,10 +2,10 @@ package cyborg
 
 import "github.com/go-cyborg/cyborg/ovo"
 
-// Namespace is the serial namespace of every Cyborg object.
+// Namespace returns the namespace of all Cyborg objects.
 func Namespace() ovo.Namespace { return ovo.Namespace{Prefix: "cyborg_object", Project: "cyborg"} }
 
-// Classes are the current production classes (2027.1), in registration order.
+// Classes returns the current (2027.1) classes in registration order.
 func Classes() []*ovo.Class {
 	return append(sharedClasses(),
 		arqClass(), extARQClass(), fpgaExtARQClass(), attachHandleClass(),
@@ -13,11 +13,11 @@ func Classes() []*ovo.Class {
 		driveRecordClass())
 }
 
-// NewRegistry makes the registry of the current classes. An error means a mistake in a declaration; the
-// registry is immutable and safe for concurrent use.
+// NewRegistry returns a registry of the current classes. An error indicates a bug in a class declaration. The registry
+// is immutable and safe for concurrent use.
 func NewRegistry() (*ovo.Registry, error) { return ovo.NewRegistry(Namespace(), Classes()...) }
 
-// sharedClasses are those that have not changed since 17.0.0.
+// sharedClasses returns the classes that have not changed since 17.0.0.
 func sharedClasses() []*ovo.Class {
 	return []*ovo.Class{
 		attributeClass(), controlpathIDClass(), deployableClass(), deviceClass(), deviceProfileClass(),

@@ -42,13 +42,13 @@ func TestFingerprints(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			ovotest.Fingerprints(t, r, expected(t, name))
+			ovotest.Fingerprints(t, r, loadFingerprints(t, name))
 		})
 	}
 }
 
-// expected is a checked-in map of fingerprints.
-func expected(t *testing.T, name string) map[string]string {
+// loadFingerprints reads a checked-in map of fingerprints.
+func loadFingerprints(t *testing.T, name string) map[string]string {
 	t.Helper()
 	raw, err := os.ReadFile(filepath.Join("testdata", "fingerprints", name+".json"))
 	if err != nil {
@@ -61,13 +61,14 @@ func expected(t *testing.T, name string) map[string]string {
 	return want
 }
 
-// TestContract: every class writes and reads all its versions, and every list and parent is bumped with its members.
+// TestContract checks that every class can be written and read at all its versions, and that each parent declares its
+// children's current versions.
 func TestContract(t *testing.T) {
 	t.Parallel()
-	ovotest.Check(t, registry(t), expected(t, "current"), bound(map[string]any{"bus": "25"}))
+	ovotest.Check(t, registry(t), loadFingerprints(t, "current"), boundARQ(map[string]any{"bus": "25"}))
 }
 
-// TestTestClassesStayOutOfTheBaseline: what a test registers is in that test's registry alone.
+// TestTestClassesStayOutOfTheBaseline checks that a class registered by a test does not affect other registries.
 func TestTestClassesStayOutOfTheBaseline(t *testing.T) {
 	t.Parallel()
 	type onlyHere struct{ cyborg.Object }
@@ -78,16 +79,16 @@ func TestTestClassesStayOutOfTheBaseline(t *testing.T) {
 	if _, ok := extended.Fingerprints()["OnlyHere"]; !ok {
 		t.Error("the class was not registered")
 	}
-	if diff := cmp.Diff(expected(t, "current"), registry(t).Fingerprints()); diff != "" {
+	if diff := cmp.Diff(loadFingerprints(t, "current"), registry(t).Fingerprints()); diff != "" {
 		t.Errorf("production classes and their baseline differ:\n%s", diff)
 	}
 }
 
-// TestContractsMoveWithVersions: a class whose contract is not that of 17.0.0 has another version.
+// TestContractsMoveWithVersions checks that every class that changed since 17.0.0 has a new version.
 func TestContractsMoveWithVersions(t *testing.T) {
 	t.Parallel()
-	now, moved := expected(t, "current"), 0
-	for name, old := range expected(t, "release17") {
+	now, moved := loadFingerprints(t, "current"), 0
+	for name, old := range loadFingerprints(t, "release17") {
 		was, _, _ := strings.Cut(old, "-")
 		is, _, _ := strings.Cut(now[name], "-")
 		if now[name] != old {
@@ -102,7 +103,7 @@ func TestContractsMoveWithVersions(t *testing.T) {
 	}
 }
 
-// TestRelease17Versions ties the table of RPC 1.0 to the catalogue it stands for.
+// TestRelease17Versions checks that Release17Versions matches the Release17 classes.
 func TestRelease17Versions(t *testing.T) {
 	t.Parallel()
 	r, err := cyborg.NewRelease17()

@@ -9,19 +9,19 @@ type ControlpathType string
 // ControlpathPCI is the control path of a PCI function.
 const ControlpathPCI ControlpathType = "PCI"
 
-// Values is the substring form of Python's declaration.
+// Values returns the substring enum that Python declares.
 func (ControlpathType) Values() ovo.Values { return ovo.SubstringOf("PCI") }
 
 // ControlpathID is the persisted address through which a device is managed.
 //
-// Versions: 1.1 a property outside the wire.
+// Version 1.1 added a Python property that is not serialized.
 type ControlpathID struct {
 	Object
 	ID       ovo.Field[int64]           `ovo:"id"`
 	UUID     ovo.Field[string]          `ovo:"uuid,UUID"`
 	DeviceID ovo.Field[int64]           `ovo:"device_id"`
 	CpidType ovo.Field[ControlpathType] `ovo:"cpid_type"`
-	CpidInfo ovo.Field[string]          `ovo:"cpid_info"` // JSON text; its bytes are the device's identity
+	CpidInfo ovo.Field[string]          `ovo:"cpid_info"` // JSON; the exact bytes identify the device
 }
 
 func controlpathIDClass() *ovo.Class {

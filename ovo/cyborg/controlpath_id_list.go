@@ -6,17 +6,17 @@ import (
 	"github.com/go-cyborg/cyborg/ovo"
 )
 
-// ControlpathIDList is the control paths of one lookup.
+// ControlpathIDList is a list of control paths.
 //
-// Versions: 1.0 get_by_hostname, members ControlpathID 1.1.
+// Version 1.0 has get_by_hostname and holds ControlpathID 1.1.
 type ControlpathIDList struct {
 	ovo.List[ControlpathID]
 	Object
 }
 
-// ControlpathIDLists are the remotable methods of [ControlpathIDList].
+// ControlpathIDLists holds the remotable methods of [ControlpathIDList].
 type ControlpathIDLists struct {
-	// GetByHostname returns the control paths of the devices of one compute host. Reads only.
+	// GetByHostname returns the control paths of the devices of one compute host. It has no side effects.
 	GetByHostname func(ctx context.Context, hostname string) (*ControlpathIDList, error) `ovo:"get_by_hostname(cls, context, hostname)" reads:"only"`
 }
 

@@ -2,20 +2,20 @@ package cyborg
 
 import "github.com/go-cyborg/cyborg/ovo"
 
-// Deployable is a persisted resource that can be assigned from a device; it is one resource provider.
+// Deployable is a stored, assignable resource of a device. It corresponds to one Placement resource provider.
 //
-// Versions: 1.1 rp_uuid, driver_name, bitstream_id (kept for peers at 1.0: Python has no rule).
+// Version 1.1 added rp_uuid, driver_name and bitstream_id. As in Python, they are also sent to 1.0 peers.
 type Deployable struct {
 	Object
 	ID              ovo.Field[int64]  `ovo:"id"`
 	UUID            ovo.Field[string] `ovo:"uuid,UUID"`
 	ParentID        ovo.Null[int64]   `ovo:"parent_id"`
 	RootID          ovo.Null[int64]   `ovo:"root_id"`
-	Name            ovo.Field[string] `ovo:"name"` // of the resource provider; its identity within the device
+	Name            ovo.Field[string] `ovo:"name"` // resource provider name; identifies the deployable in its device
 	NumAccelerators ovo.Field[int64]  `ovo:"num_accelerators"`
 	DeviceID        ovo.Field[int64]  `ovo:"device_id"`
 	DriverName      ovo.Null[string]  `ovo:"driver_name"`
-	RPUUID          ovo.Null[string]  `ovo:"rp_uuid,UUID"` // null: not on offer
+	RPUUID          ovo.Null[string]  `ovo:"rp_uuid,UUID"` // null if not published to Placement
 	BitstreamID     ovo.Null[string]  `ovo:"bitstream_id,UUID"`
 }
 

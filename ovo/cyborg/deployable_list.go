@@ -6,17 +6,17 @@ import (
 	"github.com/go-cyborg/cyborg/ovo"
 )
 
-// DeployableList is the deployables of one lookup.
+// DeployableList is a list of deployables.
 //
-// Versions: 1.0 get_by_hostname, members Deployable 1.1.
+// Version 1.0 has get_by_hostname and holds Deployable 1.1.
 type DeployableList struct {
 	ovo.List[Deployable]
 	Object
 }
 
-// DeployableLists are the remotable methods of [DeployableList].
+// DeployableLists holds the remotable methods of [DeployableList].
 type DeployableLists struct {
-	// GetByHostname returns the deployables of the devices of one compute host. Reads only.
+	// GetByHostname returns the deployables of the devices of one compute host. It has no side effects.
 	GetByHostname func(ctx context.Context, hostname string) (*DeployableList, error) `ovo:"get_by_hostname(cls, context, hostname)" reads:"only"`
 }
 

@@ -26,7 +26,7 @@ func (DeviceType) Values() ovo.Values {
 	return ovo.OneOf(GPU, FPGA, AICHIP, QAT, NIC, SSD, MDEV, PCI, NVME)
 }
 
-// DeviceStatus is the operator's switch of a device.
+// DeviceStatus indicates whether the operator has enabled a device.
 type DeviceStatus string
 
 // The device statuses.
@@ -38,7 +38,7 @@ const (
 // Values lists the device statuses.
 func (DeviceStatus) Values() ovo.Values { return ovo.OneOf(Enabled, Maintaining) }
 
-// DeviceState is the life cycle of a device that is cleaned between users.
+// DeviceState is the life cycle state of a device that is cleaned between users.
 type DeviceState string
 
 // The device states, which are those of [nvme.State].
@@ -57,8 +57,8 @@ func (DeviceState) Values() ovo.Values {
 
 // Device is a persisted accelerator of one compute host.
 //
-// Versions: 1.1 type AICHIP; 1.2 status; 1.3 types MDEV and PCI; 1.4 type NVME; 1.5 device_state. (Types QAT,
-// NIC and SSD were added without a version and pass through to any peer.)
+// Version 1.1 added the type AICHIP, 1.2 status, 1.3 the types MDEV and PCI, 1.4 the type NVME, and 1.5 device_state.
+// The types QAT, NIC and SSD were added without a new version and are sent to any peer.
 type Device struct {
 	Object
 	ID              ovo.Field[int64]        `ovo:"id"`
@@ -73,7 +73,7 @@ type Device struct {
 	DeviceState     ovo.Null[DeviceState]   `ovo:"device_state"`
 }
 
-// SupportsCleaning says whether the device is cleaned between users.
+// SupportsCleaning reports whether the device is cleaned between users.
 func (d *Device) SupportsCleaning() bool { return d.Type.Value() == NVME }
 
 func deviceHistory() ovo.History {

@@ -7,30 +7,30 @@ import (
 	"github.com/go-cyborg/cyborg/ovo"
 )
 
-// DeviceCleanup is the erase of an NVMe device between two guests, as the agent of its host has it recorded. It has no
-// fields: the device is what is stored.
+// DeviceCleanup is the class through which an agent reports the progress of an NVMe erase between guests. It has no
+// fields; the state is stored with the device.
 //
-// Versions: 1.0 begin, finish, release, doubt.
+// Version 1.0 has the methods begin, finish, release and doubt.
 type DeviceCleanup struct{ Object }
 
-// DeviceCleanups are the remotable methods of [DeviceCleanup]. An attempt is a name that the agent makes for one erase and
-// tells nobody else: only who has it can end the cleanup. What the device's life cycle does not take is a *[CleanupError].
+// DeviceCleanups holds the remotable methods of [DeviceCleanup]. attempt is a private token that the agent generates
+// for one erase; only its holder can end the cleanup. An invalid state transition returns a [*CleanupError].
 type DeviceCleanups struct {
-	// Begin gives a device that waits for its erase to an attempt. The agent destroys nothing before it was answered, and
-	// calls it again while the erase runs: an attempt that is not heard of for 90 s may be taken over.
+	// Begin claims a device that is pending cleaning for an attempt. The agent erases nothing until Begin succeeds, and
+	// repeats the call during the erase. An attempt that is not renewed for 90 s may be taken over.
 	Begin func(ctx context.Context, device, attempt string) error `ovo:"begin(cls, context, device_uuid, attempt)"`
 	// Finish records how an attempt ended: available, or error with the reason.
 	Finish func(ctx context.Context, device, attempt string, outcome DeviceState, reason string) error `ovo:"finish(cls, context, device_uuid, attempt, outcome, reason)"`
-	// Release gives a device back that the attempt has not touched.
+	// Release gives up the claim on a device that the attempt has not modified.
 	Release func(ctx context.Context, device, attempt string) error `ovo:"release(cls, context, device_uuid, attempt)"`
-	// Doubt has a device erased that is available and shows signs of use.
+	// Doubt marks an available device as dirty because it shows signs of use.
 	Doubt func(ctx context.Context, device, reason string) error `ovo:"doubt(cls, context, device_uuid, reason)"`
 }
 
 func localDeviceCleanups(db any) DeviceCleanups {
 	keeper, ok := db.(CleanupKeeper)
 	if !ok {
-		missing := fmt.Errorf("%T keeps no cleanups of devices", db)
+		missing := fmt.Errorf("%T does not implement CleanupKeeper", db)
 		return DeviceCleanups{
 			Begin:   func(context.Context, string, string) error { return missing },
 			Finish:  func(context.Context, string, string, DeviceState, string) error { return missing },

@@ -6,17 +6,17 @@ import (
 	"github.com/go-cyborg/cyborg/ovo"
 )
 
-// DeviceList is the devices of one lookup.
+// DeviceList is a list of devices.
 //
-// Versions: 1.0 get_by_hostname, members Device 1.5.
+// Version 1.0 has get_by_hostname and holds Device 1.5.
 type DeviceList struct {
 	ovo.List[Device]
 	Object
 }
 
-// DeviceLists are the remotable methods of [DeviceList].
+// DeviceLists holds the remotable methods of [DeviceList].
 type DeviceLists struct {
-	// GetByHostname returns the devices of one compute host, none if it is unknown. Reads only.
+	// GetByHostname returns the devices of one compute host, none if it is unknown. It has no side effects.
 	GetByHostname func(ctx context.Context, hostname string) (*DeviceList, error) `ovo:"get_by_hostname(cls, context, hostname)" reads:"only"`
 }
 
@@ -30,8 +30,8 @@ func localDeviceLists(db DeviceReader) DeviceLists {
 	}}
 }
 
-// deviceListClass ties member versions to the list by Part, not by Members: a caller's manifest then decides
-// (Python: child_versions would win over it), and Part serves a conversion without one.
+// deviceListClass declares the member version with Part instead of Members, so that the caller's manifest takes
+// precedence. Members, like Python's child_versions, would override the manifest.
 func deviceListClass() *ovo.Class {
 	return ovo.NewClass[DeviceList](NameDeviceList,
 		ovo.History{ovo.V("1.0", ovo.Part("objects", "1.5"))}, ovo.Methods[DeviceLists]())

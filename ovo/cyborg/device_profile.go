@@ -4,14 +4,14 @@ import "github.com/go-cyborg/cyborg/ovo"
 
 // DeviceProfile is a named list of resource groups that users request.
 //
-// Versions: 1.1 description.
+// Version 1.1 added description.
 type DeviceProfile struct {
 	Object
 	ID   ovo.Field[int64]  `ovo:"id"`
 	UUID ovo.Field[string] `ovo:"uuid"` // a plain string, unlike every other uuid
 	Name ovo.Field[string] `ovo:"name"`
-	// Groups are flat dicts of texts and nulls (keys resources:, trait:, accel:), each an *[ovo.Dict] rather
-	// than a map: the first resources key of a group decides how its requests are bound, so order counts.
+	// Groups holds flat dicts of strings and nulls, with keys that start with resources:, trait: or accel:. Each is an
+	// [*ovo.Dict] because order matters: a group's first resources key determines how its requests are bound.
 	Groups      ovo.Field[[]any] `ovo:"groups"`
 	Description ovo.Null[string] `ovo:"description"`
 }

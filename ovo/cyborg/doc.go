@@ -3,25 +3,25 @@
 //
 // # Two catalogues
 //
-// [NewRegistry] holds the current classes (2027.1): those of Cyborg 17.0.0, ARQ 1.2 and ExtARQ 1.3 whose
-// attach_handle_info keeps JSON types, the list objects through which agents read persisted inventory, and
-// DeviceCleanup, with which they have the erase of a drive recorded.
-// [NewRelease17] holds every object of Cyborg 17.0.0 exactly as released; it stays for ever and is what an old
-// peer knows. [Release17Versions] is the table of versions that may travel on RPC 1.0.
+// [NewRegistry] returns the current (2027.1) classes. Compared with Cyborg 17.0.0, ARQ 1.2 and ExtARQ 1.3 keep JSON
+// types in attach_handle_info. Agents also get list objects to read the stored inventory, and [DeviceCleanup] and
+// [DriveRecord] to record drive erases.
+//
+// [NewRelease17] returns the classes of Cyborg 17.0.0 exactly as released; they never change. [Release17Versions] lists
+// the object versions allowed on RPC 1.0.
 //
 // # Remotable methods
 //
-// [Objects] is the set of all remotable methods. [Local] fills it with bodies that work on a store, as the
-// conductor does; [Remote] fills it with calls through an [ovo.Indirection], as an agent does. The caller
-// cannot tell which:
+// [Objects] holds all remotable methods. [Local] implements them on a store, for the conductor. [Remote] implements
+// them as calls through an [ovo.Indirection], for an agent. Calling code is the same for both:
 //
 //	objs, err := cyborg.Remote(registry, conductor)
 //	devices, err := objs.DeviceList.GetByHostname(ctx, "compute-1")
 //	for _, d := range devices.All() { … }
 //
-// The bodies need small interfaces ([DeviceReader], [AttachInfoUpdater], …) over plain row structs; nothing
-// here knows a database.
+// The local implementations use small interfaces, such as [DeviceReader] and [AttachInfoUpdater], that return plain row
+// structs. This package does not access a database.
 //
-// Names and versions of the list classes and of the methods are provisional until Cyborg releases them; the
-// ones on the wire stand in names.go.
+// The names and versions of the list classes and methods are provisional until Cyborg releases them. The class names
+// are defined in names.go.
 package cyborg

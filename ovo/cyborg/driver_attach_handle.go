@@ -7,7 +7,7 @@ import "github.com/go-cyborg/cyborg/ovo"
 type DriverAttachHandle struct {
 	Object
 	AttachType ovo.Field[string] `ovo:"attach_type"`
-	AttachInfo ovo.Field[string] `ovo:"attach_info"` // JSON text; its bytes are the handle's identity for Python
+	AttachInfo ovo.Field[string] `ovo:"attach_info"` // JSON; Python identifies the handle by the exact bytes
 	InUse      ovo.Field[bool]   `ovo:"in_use,default=False"`
 }
 

@@ -2,8 +2,8 @@ package cyborg
 
 import "github.com/go-cyborg/cyborg/ovo"
 
-// DriverAttribute is an attribute of a reported deployable: "rc" its resource class, "trait*" its traits.
-// Version 1.0.
+// DriverAttribute is an attribute of a reported deployable. The key "rc" holds the resource class, and "trait*" keys
+// hold traits. Its version is 1.0.
 type DriverAttribute struct {
 	Object
 	Key   ovo.Field[string] `ovo:"key"`

@@ -6,7 +6,7 @@ import "github.com/go-cyborg/cyborg/ovo"
 type DriverControlPathID struct {
 	Object
 	CpidType ovo.Field[string] `ovo:"cpid_type"`
-	CpidInfo ovo.Field[string] `ovo:"cpid_info"` // JSON text; its bytes are the device's identity
+	CpidInfo ovo.Field[string] `ovo:"cpid_info"` // JSON; the exact bytes identify the device
 }
 
 func driverControlPathIDClass() *ovo.Class {

@@ -2,10 +2,11 @@ package cyborg
 
 import "github.com/go-cyborg/cyborg/ovo"
 
-// DriverDevice is a device as a driver reports it: a tree that report_data carries and nothing stores.
+// DriverDevice is a device and its deployables as a driver reports them. It is sent in report_data and is not stored
+// directly.
 //
-// Versions: 1.1 type AICHIP; 1.2 types MDEV and PCI; 1.3 type NVME; 1.4 device_state. As in Cyborg it declares
-// no child versions: converting it to an older version needs a manifest.
+// Version 1.1 added the type AICHIP, 1.2 the types MDEV and PCI, 1.3 the type NVME, and 1.4 device_state. Python needs
+// a manifest to convert it; this class declares its child versions and does not.
 type DriverDevice struct {
 	Object
 	Vendor          ovo.Field[string]               `ovo:"vendor"`
@@ -15,7 +16,7 @@ type DriverDevice struct {
 	VendorBoardInfo ovo.Null[string]                `ovo:"vendor_board_info"`
 	ControlpathID   ovo.Field[*DriverControlPathID] `ovo:"controlpath_id"`
 	DeployableList  ovo.Field[[]*DriverDeployable]  `ovo:"deployable_list,default=[]"`
-	Stub            ovo.Field[bool]                 `ovo:"stub,default=False"` // true freezes what is stored of the device
+	Stub            ovo.Field[bool]                 `ovo:"stub,default=False"` // if true, the stored device is left unchanged
 	DeviceState     ovo.Null[DeviceState]           `ovo:"device_state"`
 }
 

@@ -5,11 +5,11 @@ import (
 	"fmt"
 )
 
-// StaleHandleError says that an attach handle is no longer what the caller read, so that its update wrote
-// nothing. The caller reads the state again, decides again, and retries once.
+// StaleHandleError reports that an attach handle changed after the caller read it, so nothing was written. The caller
+// should read the handle again, recompute the update and retry once.
 type StaleHandleError struct {
-	UUID  string // of the attach handle
-	Field string // the first expected value that differs, by its name in the expected dict; "" unknown
+	UUID  string // attach handle UUID
+	Field string // key of the first expected value that differs; "" if unknown
 }
 
 func (e *StaleHandleError) Error() string {
@@ -19,7 +19,7 @@ func (e *StaleHandleError) Error() string {
 	return fmt.Sprintf("attach handle %s changed since it was read: %s differs", e.UUID, e.Field)
 }
 
-// HandleNotFoundError says that no attach handle has this UUID (any more).
+// HandleNotFoundError reports that no attach handle has the given UUID.
 type HandleNotFoundError struct {
 	UUID string
 }
@@ -28,7 +28,7 @@ func (e *HandleNotFoundError) Error() string {
 	return fmt.Sprintf("AttachHandle not found with uuid=%s", e.UUID)
 }
 
-// InvalidArgumentError says that an argument of a remotable method does not have the shape of its contract.
+// InvalidArgumentError reports a malformed argument of a remotable method.
 type InvalidArgumentError struct {
 	Method   string // Class.method
 	Argument string
@@ -39,10 +39,10 @@ func (e *InvalidArgumentError) Error() string {
 	return fmt.Sprintf("%s: argument %s: %s", e.Method, e.Argument, e.Reason)
 }
 
-// CleanupError says that the life cycle of an NVMe device does not take what was asked. Nothing was written.
+// CleanupError reports that an operation is not allowed in an NVMe device's current state. Nothing was written.
 type CleanupError struct {
-	UUID   string // of the device
-	State  string // its device_state
+	UUID   string // device UUID
+	State  string // current device_state
 	Reason string
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// The conductor runs the bodies against its store.
+// The conductor runs the methods against its store.
 func ExampleLocal() {
 	objects := cyborg.Local(&host{})
 	devices, err := objects.DeviceList.GetByHostname(context.Background(), "compute-1")

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Keys of the expected dict of AttachHandle.update_attach_info. The contract is the whole set: a missing or an
-// unknown key is refused, so that a peer which forgets one cannot switch its check off.
+// Keys of the expected argument of AttachHandle.update_attach_info. Missing and unknown keys are errors, so a peer
+// cannot disable a check by omitting its key.
 const (
 	keyDeployableID   = "deployable_id"
 	keyDeployableName = "deployable_name"
@@ -20,7 +20,7 @@ const (
 	keyReferenced     = "referenced"
 )
 
-// Dict is the expectation as the expected argument of AttachHandle.update_attach_info.
+// Dict returns x as the expected argument of AttachHandle.update_attach_info.
 func (x HandleExpectation) Dict() map[string]any {
 	return map[string]any{
 		keyDeployableID: x.DeployableID, keyDeployableName: x.DeployableName,
@@ -31,7 +31,7 @@ func (x HandleExpectation) Dict() map[string]any {
 	}
 }
 
-// Differs names the first value of x, by its key, that differs in now; "" when nothing does.
+// Differs returns the first key whose value differs between x and now, or "" if they are equal.
 func (x HandleExpectation) Differs(now HandleExpectation) string {
 	want, have := x.Dict(), now.Dict()
 	for _, key := range expectationKeys(want) {
@@ -51,15 +51,15 @@ func expectationKeys(d map[string]any) []string {
 	return keys
 }
 
-// expectationOf reads the expected dict of a peer. Errors: *InvalidArgumentError.
-func expectationOf(dict map[string]any) (HandleExpectation, error) {
+// parseExpectation parses a peer's expected dict or returns an *InvalidArgumentError.
+func parseExpectation(dict map[string]any) (HandleExpectation, error) {
 	r := dictReader{dict: dict, left: len(dict)}
 	x := HandleExpectation{
-		DeployableID: take[int64](&r, keyDeployableID), DeployableName: take[string](&r, keyDeployableName),
-		ControlpathID: take[int64](&r, keyControlpathID), CpidInfo: take[string](&r, keyCpidInfo),
-		DeviceID: take[int64](&r, keyDeviceID), Hostname: take[string](&r, keyHostname),
-		AttachType: take[string](&r, keyAttachType), AttachInfo: take[string](&r, keyAttachInfo),
-		InUse: take[bool](&r, keyInUse), Referenced: take[bool](&r, keyReferenced),
+		DeployableID: readKey[int64](&r, keyDeployableID), DeployableName: readKey[string](&r, keyDeployableName),
+		ControlpathID: readKey[int64](&r, keyControlpathID), CpidInfo: readKey[string](&r, keyCpidInfo),
+		DeviceID: readKey[int64](&r, keyDeviceID), Hostname: readKey[string](&r, keyHostname),
+		AttachType: readKey[string](&r, keyAttachType), AttachInfo: readKey[string](&r, keyAttachInfo),
+		InUse: readKey[bool](&r, keyInUse), Referenced: readKey[bool](&r, keyReferenced),
 	}
 	if r.err == "" && r.left > 0 {
 		r.err = "has keys that the contract does not know"
@@ -75,10 +75,10 @@ func expectationOf(dict map[string]any) (HandleExpectation, error) {
 type dictReader struct {
 	dict map[string]any
 	left int
-	err  string // the first fault
+	err  string // first error found
 }
 
-func take[T any](r *dictReader, key string) T {
+func readKey[T any](r *dictReader, key string) T {
 	raw, ok := r.dict[key]
 	v, fits := raw.(T)
 	switch {

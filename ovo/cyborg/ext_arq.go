@@ -2,9 +2,9 @@ package cyborg
 
 import "github.com/go-cyborg/cyborg/ovo"
 
-// ExtARQ is an ARQ with what the conductor keeps beside it.
+// ExtARQ is an ARQ with additional fields that are internal to Cyborg.
 //
-// Versions: 1.1 v2 API; 1.2 deployable_id; 1.3 ARQ 1.2.
+// Version 1.1 added support for the v2 API, 1.2 added deployable_id, and 1.3 moved to ARQ 1.2.
 type ExtARQ struct {
 	Object
 	ARQ                ovo.Field[*ARQ]             `ovo:"arq"`
@@ -26,8 +26,7 @@ func extARQHistory() ovo.History {
 
 func extARQClass() *ovo.Class { return ovo.NewClass[ExtARQ]("ExtARQ", extARQHistory()) }
 
-// FPGAExtARQ is an [ExtARQ] whose device may need programming: the same fields and versions under a name of
-// its own.
+// FPGAExtARQ is an [ExtARQ] whose device may need programming. It has the same fields and versions.
 type FPGAExtARQ struct{ ExtARQ }
 
 func fpgaExtARQClass() *ovo.Class { return ovo.NewClass[FPGAExtARQ]("FPGAExtARQ", extARQHistory()) }

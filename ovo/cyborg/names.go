@@ -1,8 +1,7 @@
 package cyborg
 
-// Names and versions that Cyborg has not released yet. They are provisional and stand here alone, so that
-// following the released ones is a change of one file; the method names are in the tags of the method structs
-// beside their Go types.
+// Provisional names of classes that Cyborg has not released yet. They are defined only here so that they are easy to
+// change. Method names are in the tags of the method structs.
 const (
 	NameDeviceList        = "DeviceList"
 	NameControlpathIDList = "ControlpathIDList"

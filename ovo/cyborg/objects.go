@@ -2,8 +2,8 @@ package cyborg
 
 import "github.com/go-cyborg/cyborg/ovo"
 
-// Objects is the set of all remotable methods of the catalogue. Made by [Local] or [Remote]; a test may fill
-// single functions with fakes.
+// Objects holds all remotable methods. Create it with [Local] or [Remote]; tests can replace individual functions with
+// fakes.
 type Objects struct {
 	DeviceList        DeviceLists
 	ControlpathIDList ControlpathIDLists
@@ -14,8 +14,8 @@ type Objects struct {
 	DriveRecord       DriveRecords
 }
 
-// Local fills the methods with bodies that run against db, as in the conductor. They are as safe for
-// concurrent use as db. One that is no [CleanupKeeper] refuses the methods of [DeviceCleanups].
+// Local returns methods that run against db, as in the conductor. They are safe for concurrent use if db is. The
+// [DeviceCleanups] methods fail unless db implements [CleanupKeeper].
 func Local(db Store) Objects {
 	return Objects{
 		DeviceList:        localDeviceLists(db),
@@ -28,16 +28,16 @@ func Local(db Store) Objects {
 	}
 }
 
-// Remote fills the methods with calls through via, as in an agent. It sends nothing. The errors of a call are
-// those of via: refusals of its cap, failures of the bodies, time-outs.
+// Remote returns methods that call through via, as in an agent. Remote itself sends nothing. The methods return via's
+// errors, such as version cap errors, remote failures and timeouts.
 func Remote(r *ovo.Registry, via ovo.Indirection) (Objects, error) {
 	var o Objects
 	err := r.Bind(via, &o.DeviceList, &o.ControlpathIDList, &o.DeployableList, &o.AttachHandle, &o.AttachHandleList, &o.DeviceCleanup, &o.DriveRecord)
 	return o, err
 }
 
-// Dispatcher serves every method of o to remote callers, by class and Python name. more are the method sets of classes
-// that r has beside the catalogue.
+// Dispatcher returns a dispatcher that serves the methods of o to remote callers. more holds the method sets of any
+// additional classes in r.
 func (o Objects) Dispatcher(r *ovo.Registry, more ...any) (*ovo.Dispatcher, error) {
 	own := []any{o.DeviceList, o.ControlpathIDList, o.DeployableList, o.AttachHandle, o.AttachHandleList, o.DeviceCleanup, o.DriveRecord}
 	return r.Dispatcher(append(own, more...)...)

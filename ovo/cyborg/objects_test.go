@@ -13,7 +13,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// loopback is an indirection without a wire.
+// loopback is an Indirection that calls a dispatcher directly.
 type loopback struct{ d *ovo.Dispatcher }
 
 func (l loopback) ObjectClassActionVersions(ctx context.Context, object, method string, m ovo.Manifest, args, kwargs json.RawMessage) (json.RawMessage, error) {
@@ -30,9 +30,9 @@ func (l loopback) ObjectBackportVersions(_ context.Context, object json.RawMessa
 
 var created = time.Date(2026, 11, 29, 16, 0, 0, 0, time.UTC)
 
-// host is a store with one device of everything; its handle is referenced.
+// host is a fake store with one device, control path and deployable, and one referenced and one free handle.
 type host struct {
-	update cyborg.AttachInfoUpdate // the last one
+	update cyborg.AttachInfoUpdate // the last update received
 	err    error
 }
 
@@ -90,8 +90,8 @@ func (h *host) UpdateAttachInfo(_ context.Context, u cyborg.AttachInfoUpdate) (*
 	return &row, h.err
 }
 
-// callers are the same methods, run here and run behind an indirection.
-func callers(t *testing.T, db cyborg.Store) map[string]cyborg.Objects {
+// localAndRemote returns the methods for db, both called directly and through an indirection.
+func localAndRemote(t *testing.T, db cyborg.Store) map[string]cyborg.Objects {
 	t.Helper()
 	r := registry(t)
 	local := cyborg.Local(db)
@@ -106,10 +106,11 @@ func callers(t *testing.T, db cyborg.Store) map[string]cyborg.Objects {
 	return map[string]cyborg.Objects{"local": local, "remote": remote}
 }
 
-// TestLists: every list method, for a known and an unknown host, gives clean objects with all columns.
+// TestLists checks that the list methods return unchanged objects with the rows' values, and an empty list for an
+// unknown host.
 func TestLists(t *testing.T) {
 	t.Parallel()
-	for name, objects := range callers(t, &host{}) {
+	for name, objects := range localAndRemote(t, &host{}) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			ctx := t.Context()
@@ -146,11 +147,11 @@ func TestLists(t *testing.T) {
 	}
 }
 
-// TestStoreErrors: a body hands the store's error on as it is.
+// TestStoreErrors checks that every method returns the store's error.
 func TestStoreErrors(t *testing.T) {
 	t.Parallel()
 	gone := errors.New("database gone")
-	for name, objects := range callers(t, &host{err: gone}) {
+	for name, objects := range localAndRemote(t, &host{err: gone}) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			ctx := t.Context()
@@ -171,7 +172,7 @@ func TestStoreErrors(t *testing.T) {
 	}
 }
 
-// TestUpdateAttachInfo: the expectation reaches the store unchanged, and the updated handle comes back.
+// TestUpdateAttachInfo checks that the expectation reaches the store unchanged and the updated handle is returned.
 func TestUpdateAttachInfo(t *testing.T) {
 	t.Parallel()
 	want := cyborg.AttachInfoUpdate{
@@ -185,7 +186,7 @@ func TestUpdateAttachInfo(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			db := &host{}
-			objects := callers(t, db)[kind]
+			objects := localAndRemote(t, db)[kind]
 			h, err := objects.AttachHandle.UpdateAttachInfo(t.Context(), want.UUID, want.Expected.Dict(), want.AttachInfo, want.RequireUnallocated)
 			if err != nil || h.AttachInfo.Value() != want.AttachInfo {
 				t.Fatalf("UpdateAttachInfo() = %v, %v", h, err)
@@ -197,7 +198,7 @@ func TestUpdateAttachInfo(t *testing.T) {
 	}
 }
 
-// TestExpectedDict: the contract is the whole set of keys with their types.
+// TestExpectedDict checks that missing keys, unknown keys and wrong types are rejected.
 func TestExpectedDict(t *testing.T) {
 	t.Parallel()
 	objects := cyborg.Local(&host{})
@@ -221,7 +222,7 @@ func TestExpectedDict(t *testing.T) {
 	}
 }
 
-// TestDiffers names each value of an expectation that is not as it was.
+// TestDiffers checks that Differs detects a change in each field.
 func TestDiffers(t *testing.T) {
 	t.Parallel()
 	base := cyborg.HandleExpectation{}

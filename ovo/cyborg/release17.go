@@ -34,8 +34,8 @@ type ExtARQ17 struct {
 // FPGAExtARQ17 is the FPGAExtARQ of Cyborg 17.0.0 (version 1.2).
 type FPGAExtARQ17 struct{ ExtARQ17 }
 
-// Release17 are the classes of Cyborg 17.0.0, all fourteen, exactly as released. They stay for ever: the
-// recorded vectors run against them, and they are the old peer of compatibility tests.
+// Release17 returns the fourteen classes of Cyborg 17.0.0 exactly as released. They never change; recorded vectors and
+// compatibility tests use them as the old peer.
 func Release17() []*ovo.Class {
 	extHistory := ovo.History{ovo.V("1.0"), ovo.V("1.1"), ovo.V("1.2", ovo.Adds("deployable_id"))}
 	return append(sharedClasses(),
@@ -45,11 +45,11 @@ func Release17() []*ovo.Class {
 		ovo.NewClass[AttachHandle]("AttachHandle", ovo.History{ovo.V("1.0")}))
 }
 
-// NewRelease17 makes the registry of Cyborg 17.0.0.
+// NewRelease17 returns a registry of the Cyborg 17.0.0 classes.
 func NewRelease17() (*ovo.Registry, error) { return ovo.NewRegistry(Namespace(), Release17()...) }
 
-// Release17Versions is the table of object versions that travel on RPC 1.0: those of 17.0.0, which every peer
-// of that interface reads. A message of RPC 1.0 is backlevelled to it before it is sent.
+// Release17Versions returns the object versions of Cyborg 17.0.0, which every RPC 1.0 peer supports. Objects in RPC 1.0
+// messages are backlevelled to these versions.
 func Release17Versions() ovo.Manifest {
 	return ovo.Manifest{
 		"ARQ": "1.1", "ExtARQ": "1.2", "FPGAExtARQ": "1.2", "AttachHandle": "1.0", "Attribute": "1.0",

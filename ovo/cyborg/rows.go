@@ -2,9 +2,8 @@ package cyborg
 
 import "time"
 
-// The row structs are what the remotable bodies get from a store: one struct per table, one field per column,
-// nullable columns as pointers. They carry no behaviour; a body turns them into objects, and the db tags are
-// the column names of Cyborg's schema, so that a store can scan straight into them.
+// A store returns these row structs to the remotable methods, which convert them to objects. Each struct matches one
+// table, with pointers for nullable columns. The db tags are Cyborg's column names, so a store can scan rows directly.
 
 // DeviceRow is a row of table devices.
 type DeviceRow struct {
@@ -43,7 +42,7 @@ type DeployableRow struct {
 	NumAccelerators int64      `db:"num_accelerators"`
 	DeviceID        int64      `db:"device_id"`
 	DriverName      *string    `db:"driver_name"`
-	RPUUID          *string    `db:"rp_uuid"` // nil: not on offer
+	RPUUID          *string    `db:"rp_uuid"` // nil if not published to Placement
 	BitstreamID     *string    `db:"bitstream_id"`
 	CreatedAt       *time.Time `db:"created_at"`
 	UpdatedAt       *time.Time `db:"updated_at"`

@@ -24,21 +24,21 @@ type DeployableReader interface {
 type AttachHandleReader interface {
 	// AttachHandlesByHostname returns the attach handles of the deployables of one host in id order.
 	AttachHandlesByHostname(ctx context.Context, hostname string) ([]AttachHandleRow, error)
-	// ReferencedAttachHandlesByHostname returns those of them that any ARQ row names, whatever its state.
+	// ReferencedAttachHandlesByHostname returns the host's attach handles that are referenced by an ARQ in any state.
 	ReferencedAttachHandlesByHostname(ctx context.Context, hostname string) ([]AttachHandleRow, error)
 }
 
 // AttachInfoUpdater rewrites the metadata of one attach handle for [AttachHandles].
 type AttachInfoUpdater interface {
-	// UpdateAttachInfo replaces attach_info of one handle in one transaction, and only if everything the
-	// caller read is still true. Errors: *[StaleHandleError] when it is not, or when RequireUnallocated is
-	// set and the handle is allocated (nothing is written); *[HandleNotFoundError] when there is no such
-	// handle. The handle's uuid, ids and in_use never change; equal bytes are not rewritten.
+	// UpdateAttachInfo atomically replaces the attach_info of a handle if the handle still matches u.Expected. If it
+	// does not, or if it is allocated and u.RequireUnallocated is set, nothing is written and the error is a
+	// [*StaleHandleError]. An unknown handle returns a [*HandleNotFoundError]. The handle's uuid, ids and in_use never
+	// change, and an identical value is not rewritten.
 	UpdateAttachInfo(ctx context.Context, u AttachInfoUpdate) (*AttachHandleRow, error)
 }
 
-// CleanupKeeper is an optional ability of a [Store]: it keeps the life cycle of NVMe devices for [DeviceCleanups]. What that
-// does not take is a *[CleanupError], and nothing is written.
+// CleanupKeeper is an optional interface of a [Store] that tracks the life cycle of NVMe devices for [DeviceCleanups].
+// An invalid transition writes nothing and returns a [*CleanupError].
 type CleanupKeeper interface {
 	BeginCleanup(ctx context.Context, device, attempt string) error
 	FinishCleanup(ctx context.Context, device, attempt string, outcome DeviceState, reason string) error
@@ -46,8 +46,8 @@ type CleanupKeeper interface {
 	DoubtDevice(ctx context.Context, device, reason string) error
 }
 
-// Store is what the bodies of all remotable methods need when they run locally, in the conductor. A consumer
-// of one method needs only the small interface of that method.
+// Store combines the interfaces that the remotable methods need to run locally, in the conductor. Code that uses a
+// single method can depend on that method's interface instead.
 type Store interface {
 	DeviceReader
 	ControlpathIDReader
@@ -56,12 +56,12 @@ type Store interface {
 	AttachInfoUpdater
 }
 
-// AttachInfoUpdate is one stale-checked update of an attach handle's metadata.
+// AttachInfoUpdate is a compare-and-swap update of an attach handle's metadata.
 type AttachInfoUpdate struct {
-	UUID               string            // of the attach handle
-	Expected           HandleExpectation // what the caller saw when it decided
-	AttachInfo         string            // the new bytes
-	RequireUnallocated bool              // set when effective managed changes: an allocated handle refuses
+	UUID               string            // attach handle UUID
+	Expected           HandleExpectation // the state that the caller read
+	AttachInfo         string            // the new value
+	RequireUnallocated bool              // fail if the handle is allocated; set when the effective "managed" value changes
 }
 
 // HandleExpectation is the state of an attach handle and its topology as the caller read it. A handle is
@@ -70,11 +70,11 @@ type HandleExpectation struct {
 	DeployableID   int64
 	DeployableName string
 	ControlpathID  int64
-	CpidInfo       string // bytes
+	CpidInfo       string // compared byte for byte
 	DeviceID       int64
 	Hostname       string
 	AttachType     string
-	AttachInfo     string // bytes
+	AttachInfo     string // compared byte for byte
 	InUse          bool
-	Referenced     bool // any ARQ row names the handle
+	Referenced     bool // an ARQ references the handle
 }

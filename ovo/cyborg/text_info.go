@@ -8,12 +8,12 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
-// metadata are the keys of attach_handle_info that peers below ARQ 1.2 do not know.
-func metadata(key any) bool { return key == "managed" || key == "stateful" || key == "numa_node" }
+// isMetadataKey reports whether key is an attach_handle_info key that was introduced in ARQ 1.2.
+func isMetadataKey(key any) bool { return key == "managed" || key == "stateful" || key == "numa_node" }
 
-// textInfo makes attach_handle_info what ARQ 1.1 can hold: the metadata keys go, scalars become their Python
-// text. A null or a nested value has no text there and refuses the conversion.
-func textInfo(d *ovo.Data) error {
+// stringifyAttachInfo converts attach_handle_info for ARQ 1.1. It removes the metadata keys and converts scalars with
+// Python's str(). It fails on null and nested values.
+func stringifyAttachInfo(d *ovo.Data) error {
 	const field = "attach_handle_info"
 	v, ok, err := d.Get(field)
 	if err != nil || !ok || v == nil {
@@ -21,11 +21,11 @@ func textInfo(d *ovo.Data) error {
 	}
 	dict, ok := v.(*ovo.Dict)
 	if !ok {
-		return &ovo.TypeError{Message: fmt.Sprintf("%s is no dict but %T", field, v)}
+		return &ovo.TypeError{Message: fmt.Sprintf("%s is a %T, not a dict", field, v)}
 	}
 	texts := &ovo.Dict{}
 	for key, value := range dict.All() {
-		if metadata(key) {
+		if isMetadataKey(key) {
 			continue
 		}
 		text, err := pythonText(value)
