@@ -96,7 +96,8 @@ func Extends(base *Class) Option {
 	}
 }
 
-// In puts a class in namespace ns instead of the registry's namespace.
+// In puts a class in namespace ns instead of the registry's namespace. Its objects are written in ns.
+// [Registry.Decode] accepts only the registry's own namespace, so the receiver needs a registry for ns.
 func In(ns Namespace) Option {
 	return func(c *Class) { c.namespace, c.hasOwnNamespace = ns, true }
 }
