@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -87,8 +88,14 @@ func startGoListeners(t *testing.T, url, _, topic, exchange string) {
 
 // startPythonServer runs a Python server with the same server name until the test ends.
 func startPythonServer(t *testing.T, url, dir, topic, exchange string) {
+	startPythonServerWith(t, nil, url, dir, topic, exchange)
+}
+
+// startPythonServerWith is like startPythonServer but sets the process attributes. It returns the server's process id.
+func startPythonServerWith(t *testing.T, attr *syscall.SysProcAttr, url, dir, topic, exchange string) int {
 	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
 	server := pythonCommand(ctx, dir, "server", url, exchange, topic, "h")
+	server.SysProcAttr = attr
 	var stderr bytes.Buffer
 	server.Stderr = &stderr
 	in, err := server.StdinPipe()
@@ -100,6 +107,7 @@ func startPythonServer(t *testing.T, url, dir, topic, exchange string) {
 	if line, _ := bufio.NewReader(out).ReadString('\n'); strings.TrimSpace(line) != "ready" {
 		t.Fatalf("python said %q: %s", line, stderr.String())
 	}
+	return server.Process.Pid
 }
 
 func stopPython(closeInput func() error, server *exec.Cmd, cancel func()) {
