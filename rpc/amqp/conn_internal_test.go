@@ -63,7 +63,11 @@ func TestInterruptedLoginIsNotLoginError(t *testing.T) {
 				broker(c)
 			}()
 			port := l.Addr().(*net.TCPAddr).Port
-			config, err := Config{URL: "rabbit://u:p@127.0.0.1:" + strconv.Itoa(port) + "/", OpTimeout: time.Second}.resolve()
+			timeout := time.Hour // only the slow broker may cause a timeout
+			if name == "slow" {
+				timeout = time.Second
+			}
+			config, err := Config{URL: "rabbit://u:p@127.0.0.1:" + strconv.Itoa(port) + "/", OpTimeout: timeout}.resolve()
 			if err != nil {
 				t.Fatal(err)
 			}

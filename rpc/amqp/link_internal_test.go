@@ -94,7 +94,7 @@ func TestMismatchIsExplained(t *testing.T) {
 // TestOutboxCompletesOnce checks that each message is completed exactly once under any sequence of operations.
 func TestOutboxCompletesOnce(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property := func(t *rapid.T) {
 		o := newOutbox()
 		var mu sync.Mutex
 		completed, taken := map[int]int{}, map[*item]bool{}
@@ -135,16 +135,7 @@ func TestOutboxCompletesOnce(t *testing.T) {
 		for _, cancel := range cancels {
 			cancel()
 		}
-		deadline := time.Now().Add(5 * time.Second)
-		for {
-			mu.Lock()
-			n := len(completed)
-			mu.Unlock()
-			if n == len(items) || time.Now().After(deadline) {
-				break
-			}
-			<-time.After(time.Millisecond) // cancelled items complete asynchronously
-		}
+		synctest.Wait() // cancelled items complete asynchronously
 		mu.Lock()
 		defer mu.Unlock()
 		if len(completed) != len(items) {
@@ -155,7 +146,8 @@ func TestOutboxCompletesOnce(t *testing.T) {
 				t.Fatalf("message %d completed %d times", i, n)
 			}
 		}
-	})
+	}
+	rapid.Check(t, func(t *rapid.T) { rapid.SyncTest(t, property) })
 }
 
 func TestExpiration(t *testing.T) {

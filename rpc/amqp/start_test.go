@@ -36,9 +36,17 @@ func TestStartErrorIncludesBrokerError(t *testing.T) {
 	}
 	defer bus.Close(context.Background())
 	endpoint := rpc.NewEndpoint("", "1.0")
-	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
-	defer cancel()
-	_, err = rpc.Start(ctx, bus, rpc.ServerConfig{Target: rpc.Target{Topic: "t", Server: "s"}, Endpoints: []*rpc.Endpoint{endpoint}})
+	ctx, cancel := context.WithCancelCause(t.Context())
+	defer cancel(nil)
+	result := make(chan error, 1)
+	go func() {
+		_, err := rpc.Start(ctx, bus, rpc.ServerConfig{Target: rpc.Target{Topic: "t", Server: "s"}, Endpoints: []*rpc.Endpoint{endpoint}})
+		result <- err
+	}()
+	// Expire the context only after a connection has failed, so that the result does not depend on machine load.
+	waitUntil(t, time.Minute, "the first connection to fail", func() bool { return linkError(bus, "t.s") != nil })
+	cancel(context.DeadlineExceeded)
+	err = <-result
 	if err == nil || !strings.Contains(err.Error(), "cannot start: context deadline exceeded: ") || !strings.Contains(err.Error(), address) {
 		t.Errorf("started: %v", err)
 	}
