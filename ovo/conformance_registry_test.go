@@ -16,7 +16,7 @@ type vectorRegistry struct {
 }
 
 // newVectorRegistry registers recorded class definitions.
-func newVectorRegistry(t *testing.T, ns Namespace, defs []any) *vectorRegistry {
+func newVectorRegistry(t testing.TB, ns Namespace, defs []any) *vectorRegistry {
 	t.Helper()
 	var classes []*Class
 	for _, def := range defs {

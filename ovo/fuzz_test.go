@@ -9,10 +9,9 @@ import (
 // fuzzSpace returns a registry of the recorded classes and seed primitives.
 func fuzzSpace(f *testing.F) (*Registry, []string) {
 	f.Helper()
-	t := &testing.T{}
-	space := newVectorRegistry(t, cyborgSpace(), items(at(loadVectors(t, "classes.json"), "cases")))
+	space := newVectorRegistry(f, cyborgSpace(), items(at(loadVectors(f, "classes.json"), "cases")))
 	var texts []string
-	for _, c := range items(at(loadVectors(t, "primitives.json"), "cases")) {
+	for _, c := range items(at(loadVectors(f, "primitives.json"), "cases")) {
 		if s := text(c, "json"); s != "" {
 			texts = append(texts, s)
 		}

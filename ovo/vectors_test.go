@@ -48,10 +48,10 @@ func vectorDir() string {
 }
 
 // loadVectors reads one file of cases. The file may be missing only from a custom VECTORS_DIR.
-func loadVectors(t *testing.T, name string) *Dict {
+func loadVectors(t testing.TB, name string) *Dict {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(vectorDir(), name))
-	if errors.Is(err, os.ErrNotExist) {
+	if errors.Is(err, os.ErrNotExist) && os.Getenv("VECTORS_DIR") != "" {
 		return &Dict{}
 	}
 	if err != nil {
@@ -97,7 +97,7 @@ func items(v any) []any {
 }
 
 // parseJSON reads text into the value model without help from the package under test.
-func parseJSON(t *testing.T, data []byte) any {
+func parseJSON(t testing.TB, data []byte) any {
 	t.Helper()
 	for word, text := range map[string]string{"NaN": `{"$float": "nan"}`, "Infinity": `{"$float": "inf"}`, "-Infinity": `{"$float": "-inf"}`} {
 		if string(data) == word {

@@ -2,6 +2,7 @@ package rpc_test
 
 import (
 	"encoding/json"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -24,6 +25,9 @@ func (v *vectors) bodies(t *testing.T) {
 		files, err := filepath.Glob(filepath.Join(v.dir, dir, "*.json"))
 		if err != nil {
 			t.Fatal(err)
+		}
+		if len(files) == 0 && os.Getenv("VECTORS_DIR") == "" {
+			t.Fatalf("no recordings in %s", filepath.Join(v.dir, dir))
 		}
 		for _, path := range files {
 			var file struct{ Messages []capture }

@@ -50,11 +50,11 @@ func TestVectors(t *testing.T) {
 	}
 }
 
-// load reads a file of cases and reports whether the file exists.
+// load reads a file of cases and reports whether it exists. It may be missing only from a custom VECTORS_DIR.
 func (v *vectors) load(t *testing.T, path string, into any) bool {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(v.dir, path))
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) && os.Getenv("VECTORS_DIR") != "" {
 		return false
 	}
 	if err == nil {

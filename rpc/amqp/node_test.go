@@ -41,7 +41,7 @@ func startNodeWith(t *testing.T, plugins, more string) *node {
 	t.Helper()
 	brokerURL(t)
 	if _, err := os.Stat(filepath.Join(rabbitBin, "rabbitmq-server")); err != nil {
-		t.Skip("RabbitMQ is not installed: ", err)
+		t.Fatalf("this test starts its own broker; install rabbitmq-server: %v", err)
 	}
 	dir, err := os.MkdirTemp("", "rabbit")
 	if err != nil {
