@@ -17,7 +17,7 @@ var namedTest = regexp.MustCompile("`([a-z0-9/]+)` (Test\\w+)")
 // has a test, and every test exists.
 func TestSentences(t *testing.T) {
 	t.Parallel()
-	for page, sentences := range map[string]int{"indirection.md": 22, "pci.md": 32} {
+	for page, sentences := range map[string]int{"library/indirection.md": 22, "operator/pci.md": 32} {
 		t.Run(page, func(t *testing.T) {
 			t.Parallel()
 			text, err := os.ReadFile(page)

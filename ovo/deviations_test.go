@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// These are the deliberate deviations from the Python library; docs/ovo.md explains them. An affected case passes if
+// These are the deliberate deviations from the Python library; docs/library/ovo.md explains them. An affected case passes if
 // this package produces the documented result.
 //
 //	 1  times with a zone made natively in Python     fieldRun.readable, vectorRegistry.readBack

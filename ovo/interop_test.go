@@ -220,7 +220,7 @@ func (c *comparer) compareErrors(what string, err error, theirs outcome) bool {
 	return false
 }
 
-// gap is Python's error for a version between two child_versions entries. Go uses the earlier entry; see docs/ovo.md.
+// gap is Python's error for a version between two child_versions entries. Go uses the earlier entry; see docs/library/ovo.md.
 const gap = "'dict_items' object is not subscriptable"
 
 func (c *comparer) outcome(what string, got []byte, err error, theirs outcome) {
@@ -277,7 +277,7 @@ func (c *comparer) read(r reading, theirs readOutcome) {
 }
 
 // hasOldNames reports whether an object or a nested object has a field with a different name at its version. Go uses
-// the old name, which Python ignores. See docs/ovo.md.
+// the old name, which Python ignores. See docs/library/ovo.md.
 func (c *comparer) hasOldNames(value any) bool {
 	switch value := value.(type) {
 	case []any:
@@ -295,7 +295,7 @@ func (c *comparer) hasOldNames(value any) bool {
 }
 
 // withoutRenamed removes renamed fields from a changes list. Python drops them, or keeps the new name in nested
-// objects. See docs/ovo.md.
+// objects. See docs/library/ovo.md.
 func withoutRenamed(changes, data any) any {
 	return slices.DeleteFunc(slices.Clone(items(changes)), func(name any) bool {
 		return strings.HasPrefix(pyStr(name), "old_") || has(data, "old_"+pyStr(name))

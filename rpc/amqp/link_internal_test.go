@@ -219,10 +219,10 @@ func TestOperatorErrorsAreLoggedRepeatedly(t *testing.T) {
 	}
 }
 
-// TestTableOfBrokerVersions checks that docs/rpc.md mentions the options that TransientQueueError recommends.
+// TestTableOfBrokerVersions checks that docs/library/rpc.md mentions the options that TransientQueueError recommends.
 func TestTableOfBrokerVersions(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "rpc.md"))
+	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "library", "rpc.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,7 +21,7 @@ import (
 
 // difference is something that we do otherwise than the peer, on purpose.
 type difference struct {
-	// what is its row of the table in docs/api.md, which gives the reason.
+	// what is its row of the table in docs/operator/api.md, which gives the reason.
 	what string
 	// of tells whether a step shows it.
 	of func(r *replay, s *step) bool
@@ -282,14 +282,14 @@ func applyPatches(t *testing.T, r *replay, s *step) {
 // TestDifferencesHaveTheirReasons: every difference that the recordings may show has its row in the manual.
 func TestDifferencesHaveTheirReasons(t *testing.T) {
 	t.Parallel()
-	manual, err := os.ReadFile("../../../docs/api.md")
+	manual, err := os.ReadFile("../../../docs/operator/api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, table, _ := strings.Cut(string(manual), "\n## Differences")
 	for _, d := range differences() {
 		if !strings.Contains(table, "\n| "+d.what+" |") {
-			t.Errorf("docs/api.md has no row %q among the differences", d.what)
+			t.Errorf("docs/operator/api.md has no row %q among the differences", d.what)
 		}
 	}
 }

@@ -23,7 +23,7 @@
 //
 // # Differences from the peer
 //
-// docs/api.md lists them with their reasons, and the replay of recorded exchanges
+// docs/operator/api.md lists them with their reasons, and the replay of recorded exchanges
 // holds the handler to that list. Answers carry no traceback and no SQL text, and
 // nothing is stored that later reads fail on.
 //

@@ -26,7 +26,7 @@ var update = flag.Bool("update", false, "write the differences of the db vectors
 // call.
 var (
 	differencesFile = filepath.Join("testdata", "differences.txt")
-	reasonsFile     = filepath.Join("..", "..", "..", "docs", "conductor.md")
+	reasonsFile     = filepath.Join("..", "..", "..", "docs", "operator", "conductor.md")
 )
 
 // vectorFiles are the recorded flows in the order of their recording.
@@ -71,7 +71,7 @@ type vectorNova struct {
 
 // TestDBVectors does every recorded call on the state that the peer had before it, and compares rows, Placement,
 // events and error with what the peer left. A difference passes when testdata/differences.txt lists it exactly and
-// docs/conductor.md gives the reason. A step that cannot be played fails alone.
+// docs/operator/conductor.md gives the reason. A step that cannot be played fails alone.
 func TestDBVectors(t *testing.T) {
 	dir := filepath.Join("testdata", "vectors")
 	given := os.Getenv("VECTORS_DIR")
@@ -306,12 +306,12 @@ func checkReasons(t *testing.T, found map[string][]string) {
 	for _, m := range reasonLine.FindAllStringSubmatch(string(text), -1) {
 		given[m[1]]++
 		if len(found[m[1]]) == 0 {
-			t.Errorf("%s: docs/conductor.md says why it differs, and it does not", m[1])
+			t.Errorf("%s: docs/operator/conductor.md says why it differs, and it does not", m[1])
 		}
 	}
 	for name, diff := range found {
 		if len(diff) > 0 && given[name] != 1 {
-			t.Errorf("%s: docs/conductor.md has %d lines that say why it differs, want one", name, given[name])
+			t.Errorf("%s: docs/operator/conductor.md has %d lines that say why it differs, want one", name, given[name])
 		}
 	}
 }

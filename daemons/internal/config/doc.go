@@ -41,5 +41,5 @@
 // [Config.Unknown] lists their options. Remote configuration sources are not read.
 //
 // A [Config] is immutable and safe for concurrent use. The behavior matches recordings of oslo.config 10.7
-// (docs/config.md).
+// (docs/operator/config.md).
 package config

@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-// TestOwnOptionsAreDocumented checks that docs/config.md has exactly one row per Go-only option.
+// TestOwnOptionsAreDocumented checks that docs/operator/config.md has exactly one row per Go-only option.
 func TestOwnOptionsAreDocumented(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../../docs/config.md")
+	page, err := os.ReadFile("../../../docs/operator/config.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,10 +32,10 @@ func TestOwnOptionsAreDocumented(t *testing.T) {
 		}
 		row := fmt.Sprintf("| `[%s] %s` | %s | %s| %s |", o.Group, o.Name, kind, value, o.Help)
 		if !strings.Contains(table, row) {
-			t.Errorf("docs/config.md lacks the row\n%s", row)
+			t.Errorf("docs/operator/config.md lacks the row\n%s", row)
 		}
 	}
 	if rows != 0 {
-		t.Errorf("docs/config.md documents %d options too many", rows)
+		t.Errorf("docs/operator/config.md documents %d options too many", rows)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"runtime/debug"
 )
 
-// Release is the version of this source tree: the newest one in CHANGELOG.md. docs/release.md says when it changes.
+// Release is the version of this source tree: the newest one in CHANGELOG.md. docs/contributor/release.md says when it changes.
 const Release = "v0.1.0"
 
 // Version is [Release], with the commit behind a plus sign when this build was not made from the release itself and knows it.

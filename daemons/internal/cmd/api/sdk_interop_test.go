@@ -32,7 +32,7 @@ func sdk(c *cloud) {
 		"failed %t; methods not tried: %q\n", working, len(theirs), c.T.Failed(), missed)
 }
 
-// deployableUpdate: docs/api.md has this difference.
+// deployableUpdate: docs/operator/api.md has this difference.
 var deployableUpdate = regexp.MustCompile(`"updated_at": ?(null|"[^"]*")`)
 
 // proxy calls all methods and returns their results, "" for those that failed.

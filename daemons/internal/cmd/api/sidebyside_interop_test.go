@@ -17,7 +17,7 @@ import (
 )
 
 // sideBySide: the API of Cyborg 17 and ours, on one database and one message bus, answer the same requests alike, but
-// for what docs/api.md lists.
+// for what docs/operator/api.md lists.
 func sideBySide(c *cloud) {
 	c.start("cyborg.conf")
 	c.setDevice("enable") // so that its row has been updated, whoever is asked first
@@ -39,21 +39,21 @@ func sideBySide(c *cloud) {
 		}
 		met[differences()[which].what]++
 	}
-	manual, err := os.ReadFile("../../../../docs/api.md")
+	manual, err := os.ReadFile("../../../../docs/operator/api.md")
 	if err != nil {
 		c.T.Fatal(err)
 	}
 	_, table, _ := strings.Cut(string(manual), "\n## Differences")
 	for _, d := range differences() {
 		if !strings.Contains(table, "\n| "+d.what+" |") {
-			c.T.Errorf("docs/api.md has no row %q among the differences", d.what)
+			c.T.Errorf("docs/operator/api.md has no row %q among the differences", d.what)
 		}
 		if met[d.what] == 0 && !testing.Short() {
 			c.T.Errorf("no request shows the difference %q", d.what)
 		}
 	}
 	fmt.Fprintf(os.Stdout, "interop clients: the APIs side by side: %d requests, %d answered alike, the others as "+
-		"docs/api.md says: failed %t\n", len(theirs), alike, c.T.Failed())
+		"docs/operator/api.md says: failed %t\n", len(theirs), alike, c.T.Failed())
 }
 
 // exchange is a request with its answer, as [nameless] texts.
@@ -70,7 +70,7 @@ type answer struct {
 
 // difference is what we do otherwise on purpose.
 type difference struct {
-	what string // its row in docs/api.md
+	what string // its row in docs/operator/api.md
 	of   func(theirs, ours exchange) bool
 }
 

@@ -4,7 +4,7 @@
 //
 //	driver, err := cards.New("nvidia_gpu_driver", cards.Config{Host: "compute-1", PCI: sysfs.New("/sys"), Names: pciids.System()})
 //
-// [Known] lists the names. docs/drivers.md describes each driver: what it selects, resource class, traits, rights, and
+// [Known] lists the names. docs/operator/drivers.md describes each driver: what it selects, resource class, traits, rights, and
 // where it differs from the Python one on purpose.
 //
 // Cards are read from sysfs and model names from the system's pci.ids. If that file is missing, drivers that report a

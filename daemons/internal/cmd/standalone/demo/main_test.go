@@ -49,7 +49,7 @@ func TestMainTables(t *testing.T) {
 // TestPages: the README and the demonstration's own page show every step as the command prints it.
 func TestPages(t *testing.T) {
 	t.Parallel()
-	for _, page := range []string{"README.md", "docs/demo.md"} {
+	for _, page := range []string{"README.md", "docs/operator/demo.md"} {
 		text, err := os.ReadFile(filepath.Join("../../../../..", page))
 		if err != nil {
 			t.Fatal(err)
