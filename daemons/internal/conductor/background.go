@@ -5,16 +5,16 @@ import (
 	"sync"
 )
 
-// background is work that goes on after its caller was answered. Its zero value is ready.
+// background runs work that continues after the reply to its caller. The zero value is ready to use.
 type background struct {
 	mu     sync.Mutex
 	closed bool
-	ctx    context.Context // ends when close gives up waiting
+	ctx    context.Context // canceled when close stops waiting
 	cancel context.CancelFunc
 	group  sync.WaitGroup
 }
 
-// start runs f beside its caller, whose end does not end it; false means that nothing starts any more.
+// start runs f in a goroutine that ignores the cancellation of ctx. It returns false after close.
 func (b *background) start(ctx context.Context, f func(context.Context)) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -34,14 +34,14 @@ func (b *background) start(ctx context.Context, f func(context.Context)) bool {
 	return true
 }
 
-func (b *background) closing() bool {
+func (b *background) isClosed() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.closed
 }
 
-// close lets nothing start any more and waits for what runs. When ctx ends first that is told to stop, which it does
-// between two writes, and the error of ctx is returned.
+// close rejects new work and waits for running work. If ctx ends first, close cancels that work, which stops between
+// two writes, and returns the context's error.
 func (b *background) close(ctx context.Context) error {
 	b.mu.Lock()
 	b.closed = true

@@ -9,11 +9,11 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// bind leads one request to Bound, or to BindStarted when programming is owed: that is a job for after the answer. A
-// bind that fails is recorded as such before its error is returned.
-func (m *Manager) bind(ctx context.Context, current arq.Request, b arq.Bind) (arq.Request, error) {
+// bindRequest moves a request to Bound, or to BindStarted if it needs programming, which runs after the reply. A failed bind
+// is recorded before its error is returned.
+func (m *Manager) bindRequest(ctx context.Context, current arq.Request, b arq.Bind) (arq.Request, error) {
 	if _, err := current.Group.Class(); err != nil {
-		return arq.Request{}, err // the peer looks for the class before it touches the row
+		return arq.Request{}, err // Python Cyborg also checks the class before it changes the row
 	}
 	program, refused := current.Group.Program()
 	b.UUID, b.Program, b.Refused, b.Uncleaned = current.UUID, program, refused != nil, !m.cfg.Agents.SupportsCleaning()
@@ -29,21 +29,21 @@ func (m *Manager) bind(ctx context.Context, current arq.Request, b arq.Bind) (ar
 	case begun.State != arq.BindStarted:
 		return begun, nil
 	}
-	m.marks.hold(begun)
+	m.leases.hold(begun)
 	if begun.Step() == arq.StepProgram {
 		return begun, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.StepTimeout)
 	defer cancel()
-	return m.carryOut(ctx, begun)
+	return m.runOperation(ctx, begun)
 }
 
-// leave unbinds or deletes one request. The mediated device of one that is unbound is removed first: while the agent
-// cannot do that, the request stays as it is and the caller repeats. One that is being made is left to its step.
-func (m *Manager) leave(ctx context.Context, current arq.Request, how arq.Leave) error {
+// unbindOrDelete unbinds or deletes a request. An unbind first removes the mediated device; if that fails, the request is
+// unchanged and the caller must retry. A mediated device that is still being created is removed by that operation.
+func (m *Manager) unbindOrDelete(ctx context.Context, current arq.Request, how arq.Leave) error {
 	defer m.busy.begin(string(how) + " of " + current.UUID)()
 	start := time.Now()
-	err := m.release(ctx, current, how)
+	err := m.releaseRequest(ctx, current, how)
 	if err == nil && m.cfg.Moved != nil {
 		to := string(arq.Unbound)
 		if how == arq.LeaveDelete {
@@ -54,7 +54,7 @@ func (m *Manager) leave(ctx context.Context, current arq.Request, how arq.Leave)
 	return err
 }
 
-func (m *Manager) release(ctx context.Context, current arq.Request, how arq.Leave) error {
+func (m *Manager) releaseRequest(ctx context.Context, current arq.Request, how arq.Leave) error {
 	if how == arq.LeaveDelete {
 		return m.leaver.Delete(ctx, current)
 	}
@@ -73,7 +73,7 @@ func (m *Manager) release(ctx context.Context, current arq.Request, how arq.Leav
 	return err
 }
 
-// deleted is what a request whose row is gone counts as.
+// deleted is the state that [Config.Moved] receives for a deleted request.
 const deleted = "Deleted"
 
 func deref(s *string) string {
@@ -83,5 +83,5 @@ func deref(s *string) string {
 	return *s
 }
 
-// bindTimeout is how long the jobs of one patch may take by default ([DEFAULT] bind_timeout).
+// bindTimeout is the default time limit for the jobs of one patch ([DEFAULT] bind_timeout).
 const bindTimeout = 60 * time.Second

@@ -6,11 +6,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
 )
 
-// counted counts the requests that go through.
+// counted counts HTTP requests.
 type counted struct {
 	http.RoundTripper
 	n atomic.Int32
@@ -21,16 +22,16 @@ func (c *counted) RoundTrip(r *http.Request) (*http.Response, error) {
 	return c.RoundTripper.RoundTrip(r)
 }
 
-// TestReportBudget: an unchanged report of 512 devices takes at most 10 statements, transaction control counted, and
-// 2 requests to Placement; a first one at most 3 requests for each device and 4 more: the root, its tree, a class and
-// a trait.
+// An unchanged report of 512 devices takes at most 10 statements, including transaction control, and 2 Placement
+// requests. A first report takes 3 requests per device, plus 4 for the root, the tree, a class and a trait.
 func TestReportBudget(t *testing.T) {
 	t.Parallel()
 	const n = 512
 	h := newHosts(t, hostname)
 	var statements atomic.Int32
 	requests := &counted{RoundTripper: placementtest.Client(h).Transport}
-	r := newRig(t, rigConfig{Placement: requests, Fault: func(p store.Point) error {
+	waitForRun := func(c *conductor.Config) { c.ReplyBudget = time.Hour }
+	r := newRig(t, rigConfig{Placement: requests, Configure: waitForRun, Fault: func(p store.Point) error {
 		if p.Stage != store.StageCommitted {
 			statements.Add(1)
 		}

@@ -76,8 +76,8 @@ func (w *world) state(t *testing.T, uuid string) arq.State {
 	return r.State
 }
 
-// TestReport: rows, offer and provider; the second report changes nothing.
-func TestReport(t *testing.T) {
+// Repeating the report changes nothing.
+func TestReportCreatesRowsAndProvider(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	device := reported("4", "PCI", address("4"))
@@ -101,9 +101,8 @@ func TestReport(t *testing.T) {
 	}
 }
 
-// TestRefusedDeviceFreezesTheUnnamed: a device that is not understood is refused, the others are applied, and
-// nothing stored is taken for missing meanwhile.
-func TestRefusedDeviceFreezesTheUnnamed(t *testing.T) {
+// The other devices are applied, and no stored device is treated as missing.
+func TestUnidentifiedRejectedDeviceRemovesNothing(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	four, five := reported("4", "PCI", address("4")), reported("5", "PCI", address("5"))
@@ -125,8 +124,8 @@ func TestRefusedDeviceFreezesTheUnnamed(t *testing.T) {
 	}
 }
 
-// TestRefusedDeviceByName: a refused device that tells its control path keeps what is stored of it, and nothing else.
-func TestRefusedDeviceByName(t *testing.T) {
+// A rejected device with a control path protects only its own rows.
+func TestIdentifiedRejectedDeviceKeepsItsRows(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	four, five, six := reported("4", "PCI", address("4")), reported("5", "PCI", address("5")), reported("6", "PCI", address("6"))
@@ -150,9 +149,9 @@ func TestRefusedDeviceByName(t *testing.T) {
 	}
 }
 
-// TestRefusedDeviceAndAnotherSpelling: beside a device that does not even tell its control path, one that is spelt
-// otherwise than its row is not taken for two.
-func TestRefusedDeviceAndAnotherSpelling(t *testing.T) {
+// Next to a device without a control path, a device whose address is spelled differently from its row is not
+// duplicated.
+func TestRespelledDeviceIsNotDuplicated(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	four := reported("4", "PCI", address("4"))
@@ -168,8 +167,8 @@ func TestRefusedDeviceAndAnotherSpelling(t *testing.T) {
 	}
 }
 
-// TestLifeOfARequest: create, bind, unbind, bind again, delete; one event for each bind, none else.
-func TestLifeOfARequest(t *testing.T) {
+// The sequence is create, bind, unbind, bind, delete.
+func TestOnlyBindsSendEvents(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	if err := w.conductor.ReportData(t.Context(), hostname, []*cyborg.DriverDevice{reported("4", "PCI", address("4"))}); err != nil {
@@ -211,9 +210,8 @@ func TestLifeOfARequest(t *testing.T) {
 	}
 }
 
-// TestBatch: earlier requests stay bound, the failed one is BindFailed, later ones are untouched, Nova is told
-// nothing.
-func TestBatch(t *testing.T) {
+// Earlier requests stay bound, the failed one is BindFailed, later ones are unchanged, and Nova is not notified.
+func TestPatchStopsAtFirstFailure(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	if err := w.conductor.ReportData(t.Context(), hostname, []*cyborg.DriverDevice{reported("4", "PCI", address("4"))}); err != nil {
@@ -237,12 +235,12 @@ func TestBatch(t *testing.T) {
 		t.Error(diff)
 	}
 	if bodies := w.nova.Bodies(); len(bodies) > 0 {
-		t.Errorf("Nova was told %v", bodies)
+		t.Errorf("Nova received %v", bodies)
 	}
 }
 
-// TestProjects: a caller without rights sees and touches its own project's requests only.
-func TestProjects(t *testing.T) {
+// A non-admin caller cannot change the requests of other projects either.
+func TestTenantSeesOnlyOwnARQs(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	uuid := w.request(t, w.profile(t), "mine")
@@ -261,9 +259,8 @@ func TestProjects(t *testing.T) {
 	}
 }
 
-// TestMediatedDevice: the agent creates and removes it outside any transaction; a failure is recorded before the
-// caller hears of it.
-func TestMediatedDevice(t *testing.T) {
+// The agent is called outside any transaction, and a failure is recorded before the caller gets the error.
+func TestBindCreatesAndUnbindRemovesMdev(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	info := `{"asked_type": "nvidia-223", "bus": "25", "device": "00", "domain": "0000", "function": "4", "vgpu_mark": "nvidia-223_0"}`
@@ -293,7 +290,7 @@ func TestMediatedDevice(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	w.agents.err = &rpc.RemoteError{Class: cyborgrpc.ErrNoMdev} // the host started again
+	w.agents.err = &rpc.RemoteError{Class: cyborgrpc.ErrNoMdev} // the host has rebooted
 	if err := w.conductor.ARQApplyPatch(admin, cyborgrpc.ARQPatches{unbinding(uuid)}, nil); err != nil || w.state(t, uuid) != arq.Unbound {
 		t.Errorf("still bound although the device is gone: %v, %s", err, w.state(t, uuid))
 	}
@@ -308,8 +305,8 @@ func TestMediatedDevice(t *testing.T) {
 	}
 }
 
-// TestProfiles: duplicates and profiles in use are refused under the classes that API nodes know.
-func TestProfiles(t *testing.T) {
+// Duplicate profiles and profiles in use raise the exception classes that API services expect.
+func TestProfileConflictsAreRejected(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	p := w.profile(t)
@@ -329,9 +326,8 @@ func TestProfiles(t *testing.T) {
 	}
 }
 
-// TestIncompleteProfile: what the object of Cyborg 17 cannot do without is refused as there; a profile of no groups
-// is none of its business.
-func TestIncompleteProfile(t *testing.T) {
+// The required fields are those of Cyborg 17. An empty list of groups is accepted.
+func TestIncompleteProfileIsRejected(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	for name, tt := range map[string]struct {
@@ -363,8 +359,8 @@ func TestIncompleteProfile(t *testing.T) {
 	}
 }
 
-// TestNothingElseIsCallable: neither methods of the manager nor undeclared methods of objects.
-func TestNothingElseIsCallable(t *testing.T) {
+// This covers both methods of the manager and undeclared object methods.
+func TestUnregisteredMethodsAreNotCallable(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	to := rpc.Remote{Client: w.client, Target: rpc.Target{Topic: cyborgrpc.ConductorTopic}}
@@ -383,9 +379,8 @@ func TestNothingElseIsCallable(t *testing.T) {
 	}
 }
 
-// TestTransitionsAreTold: what the requests were led to, for the metrics; and what is in flight meanwhile, for the
-// report of an operator.
-func TestTransitionsAreTold(t *testing.T) {
+// Transitions feed the metrics, and work in progress appears in the diagnostic report.
+func TestTransitionsAreObserved(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.stop()

@@ -8,12 +8,11 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// binds are the requests of all patches.
+// binds returns the requests of all patches.
 func (s *crashScene) binds() []crashBind { return slices.Concat(s.patches...) }
 
-// between is the state that must be found when some requests of the patches are bound and the others have failed or
-// were never begun, as got says: everything of the device of a bound one is as after the patches, the rest as before
-// them.
+// between returns the expected state when only some requests are bound, according to got. The devices of bound requests
+// are as after the patches, and all others as before.
 func (s *crashScene) between(before, after, got []string) []string {
 	want := slices.Clone(before)
 	for _, b := range s.binds() {
@@ -36,8 +35,8 @@ func (s *crashScene) between(before, after, got []string) []string {
 	return want
 }
 
-// programmed puts into want what became of the programming of the FPGA. When the bind has failed nobody knows how far
-// it came: what the FPGA carries is known if it was not tried, and the function's trait may be there.
+// programmed adds the result of programming to want. After a failed bind the progress is unknown: the loaded image is
+// known only if programming never started, and the function's trait may exist.
 func programmed(want, before, after, got []string, state arq.State) []string {
 	trait := func(line string) bool {
 		return strings.HasPrefix(line, "custom trait ") || strings.HasPrefix(line, "traits "+crashName(crashFPGA)+":")
@@ -62,7 +61,7 @@ func programmed(want, before, after, got []string, state arq.State) []string {
 	return want
 }
 
-// swap takes the lines that match from another state.
+// swap replaces the matching lines with those of another state.
 func swap(lines, source []string, match func(string) bool) []string {
 	kept := slices.DeleteFunc(slices.Clone(lines), match)
 	for _, line := range source {
@@ -73,7 +72,7 @@ func swap(lines, source []string, match func(string) bool) []string {
 	return kept
 }
 
-// about reports whether a line speaks of a device.
+// about reports whether a line refers to a device.
 func about(line string, device int) bool {
 	return strings.Contains(line, crashName(device)) || strings.Contains(line, fmt.Sprintf(`"device": "%02x"`, device))
 }

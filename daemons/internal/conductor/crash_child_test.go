@@ -25,17 +25,17 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// crashVariable makes the test binary a conductor that does one [crashJob] and may be killed in it.
+// crashVariable turns the test binary into a conductor that runs one [crashJob] and may be killed during it.
 const crashVariable = "CONDUCTOR_TEST_CHILD"
 
-// crashJob is what the child does: a report, or the patches.
+// crashJob is the child's task: a report or a list of patches.
 type crashJob struct {
 	File    string // of the database
 	URL     string // of the scene's services
 	Patches [][]crashBind
-	// Point is the write point at which the child kills itself; negative never.
+	// Point is the write point at which the child kills itself; a negative value means never.
 	Point int
-	// Workers write to Placement at once; 0 means the conductor's default. With one the write points have an order.
+	// Workers is the number of concurrent Placement writers; 0 means the default. With 1, the write points are ordered.
 	Workers int
 }
 
@@ -46,8 +46,8 @@ type crashBind struct {
 	Instance string
 }
 
-// writePoints counts the points around everything that a process leaves behind: statements that write, commits, and
-// requests to other services before they are sent and after their answer.
+// writePoints counts the points around each side effect: write statements, commits, and the start and end of requests
+// to other services.
 type writePoints struct {
 	http.RoundTripper
 	kill int64
@@ -75,7 +75,7 @@ func (w *writePoints) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	w.pass()
 	resp, err := w.RoundTripper.RoundTrip(r)
-	if err == nil { // the answer is read before the point, or it would be lost with the process anyway
+	if err == nil { // read the response before the write point; otherwise it would be lost with the process
 		raw, readErr := io.ReadAll(resp.Body)
 		resp.Body.Close()
 		resp.Body, err = io.NopCloser(bytes.NewReader(raw)), readErr
@@ -84,7 +84,7 @@ func (w *writePoints) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// crashChild is the child's main function. It says that it begins, does its job, and says how many write points it had.
+// crashChild is the child's main function. It prints a start line, runs its job, and prints the number of write points.
 func crashChild(text string) error {
 	var job crashJob
 	if err := json.Unmarshal([]byte(text), &job); err != nil {
@@ -117,7 +117,7 @@ func crashChild(text string) error {
 	return err
 }
 
-// crashConfig is a conductor on a scene's services, in whichever process.
+// crashConfig configures a conductor, in any process, for a scene's services.
 func crashConfig(db *store.Store, url string, client *http.Client) (conductor.Config, error) {
 	registry, err := cyborg.NewRegistry()
 	if err != nil {
@@ -153,7 +153,7 @@ func crashPatch(ctx context.Context, m *conductor.Manager, binds []crashBind) er
 	return conductor.ApplyPatch(ctx, m, args)
 }
 
-// crashImage is the one image there is, under every name.
+// crashImage is the image that every lookup returns.
 const crashImage = "b5f0e0a0-0000-0000-0000-000000000001"
 
 type crashImages struct{}
@@ -172,7 +172,7 @@ type crashAgents struct {
 	client *http.Client
 }
 
-// crashStep is what an agent is asked to do.
+// crashStep is a call to the agent.
 type crashStep struct{ Handle, Device, Image string }
 
 func (a crashAgents) call(ctx context.Context, what string, step crashStep) error {

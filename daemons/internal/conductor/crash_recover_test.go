@@ -18,7 +18,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
 )
 
-// crashConductor is a conductor of this process on a scene.
+// crashConductor is an in-process conductor for a scene.
 type crashConductor struct {
 	store   *store.Store
 	manager *conductor.Manager
@@ -67,7 +67,7 @@ func (c *crashConductor) sweep(t *testing.T) {
 	}
 }
 
-// recovery is when the report comes that repairs what is left.
+// recovery selects when the repairing report arrives.
 type recovery int
 
 const (
@@ -79,8 +79,8 @@ func (r recovery) String() string {
 	return [...]string{"swept, then reported", "reported, then swept"}[r]
 }
 
-// recover is what happens after a restart: announcement and sweep, one more report, the sweeps that end abandoned
-// binds and look for leaked handles.
+// recover runs the sequence after a restart: resent events and a sweep, one report, then the sweeps that fail abandoned
+// binds and free leaked handles.
 func (s *crashScene) recover(t *testing.T, report []*cyborg.DriverDevice, how recovery) []string {
 	t.Helper()
 	c := s.start(t)
@@ -91,7 +91,7 @@ func (s *crashScene) recover(t *testing.T, report []*cyborg.DriverDevice, how re
 		c.report(t, report)
 	}
 	for _, c.later = range []time.Duration{2 * time.Minute, time.Hour} {
-		s.look(t, func(db *sql.DB) { // the database's clock goes on, too
+		s.look(t, func(db *sql.DB) { // advance the database's clock too
 			if _, err := db.ExecContext(t.Context(), "UPDATE quota_usages SET updated_at = '2000-01-01 00:00:00.000000'"); err != nil {
 				t.Fatal(err)
 			}
@@ -103,7 +103,7 @@ func (s *crashScene) recover(t *testing.T, report []*cyborg.DriverDevice, how re
 	return s.state(t, c, report)
 }
 
-// operate is what an operator does once the card is not written to any more. No other step may need one.
+// operate releases a programming operation as an operator would. No other kind of operation may need that.
 func (s *crashScene) operate(t *testing.T, c *crashConductor) {
 	t.Helper()
 	steps, err := c.store.Steps(t.Context())
@@ -120,7 +120,7 @@ func (s *crashScene) operate(t *testing.T, c *crashConductor) {
 	}
 }
 
-// repeat is what the caller of the patches does: requests that are not bound are unbound and bound again.
+// repeat retries like the caller of the patches: it unbinds and rebinds the requests that are not bound.
 func (s *crashScene) repeat(t *testing.T) []string {
 	t.Helper()
 	c := s.start(t)
@@ -148,14 +148,14 @@ func (s *crashScene) repeat(t *testing.T) []string {
 			t.Errorf("bind again: %v", err)
 		}
 	}
-	if err := c.manager.Close(t.Context()); err != nil { // what goes on after the answer is done
+	if err := c.manager.Close(t.Context()); err != nil { // waits for background jobs
 		t.Error(err)
 	}
 	return s.state(t, c, crashBefore())
 }
 
-// state is what is there, in lines, after a check of what must hold whatever has happened. What a next report would
-// do is part of it. UUIDs of rows that were there before have names; those of later rows are new.
+// state checks the invariants and returns the state as lines, including the plan of the next report. UUIDs of the
+// initial rows are replaced by names, and later ones by "new".
 func (s *crashScene) state(t *testing.T, c *crashConductor, report []*cyborg.DriverDevice) []string {
 	t.Helper()
 	runner := &reconcile.Runner{Store: c.store, Placement: c.cfg.Placement}
@@ -193,7 +193,7 @@ func (s *crashScene) state(t *testing.T, c *crashConductor, report []*cyborg.Dri
 func (s *crashScene) check(t *testing.T, rows tables, plan reconcile.Plan) {
 	t.Helper()
 	s.checkProviders(t, rows, plan)
-	owner := map[string]map[string]any{} // of a handle, by its id
+	owner := map[string]map[string]any{} // request by handle id
 	for _, q := range rows["extended_accelerator_requests"] {
 		if id := plain(q["attach_handle_id"]); id != "NULL" {
 			if owner[id] != nil {
@@ -203,11 +203,11 @@ func (s *crashScene) check(t *testing.T, rows tables, plan reconcile.Plan) {
 		}
 		s.mu.Lock()
 		if told, want := s.told[plain(q["uuid"])], eventOf(plain(q["state"])); told != want {
-			t.Errorf("request %s is %s and Nova was told %q", s.names[plain(q["uuid"])], plain(q["state"]), told)
+			t.Errorf("request %s is %s and Nova received %q", s.names[plain(q["uuid"])], plain(q["state"]), told)
 		}
 		s.mu.Unlock()
 	}
-	mdevs := map[string]bool{} // that may exist, since somebody will remove them; those that must are true
+	mdevs := map[string]bool{} // true: must exist; false: may exist until its pending removal
 	for _, h := range rows["attach_handles"] {
 		q := owner[plain(h["id"])]
 		if used := plain(h["in_use"]) == "1"; used != (q != nil) {
@@ -221,7 +221,7 @@ func (s *crashScene) check(t *testing.T, rows tables, plan reconcile.Plan) {
 	defer s.mu.Unlock()
 	for id := range s.mdevs {
 		if _, ok := mdevs[id]; !ok {
-			t.Errorf("a mediated device exists that nobody will remove")
+			t.Errorf("a mediated device exists without a pending removal")
 		}
 	}
 	for id, bound := range mdevs {
@@ -231,12 +231,12 @@ func (s *crashScene) check(t *testing.T, rows tables, plan reconcile.Plan) {
 	}
 	for _, p := range rows["deployables"] {
 		if image := plain(p["bitstream_id"]); image != "NULL" && image != s.loaded {
-			t.Errorf("%s is said to carry %s and carries %s", plain(p["name"]), image, s.loaded)
+			t.Errorf("%s has bitstream_id %s but image %s loaded", plain(p["name"]), image, s.loaded)
 		}
 	}
 }
 
-// checkProviders: a provider has a row, or the plan of the next report names it.
+// checkProviders checks that each provider has a row or appears in the next report's plan.
 func (s *crashScene) checkProviders(t *testing.T, rows tables, plan reconcile.Plan) {
 	t.Helper()
 	names := map[string]bool{hostname: true}

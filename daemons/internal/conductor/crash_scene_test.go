@@ -28,7 +28,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
 )
 
-// The devices of the crash scene that requests are bound to, one of each way to bind, and the one that is held.
+// Devices of the crash scene: one for each kind of bind, and one that is already held.
 const (
 	crashPlain = 0
 	crashNVMe  = 1
@@ -80,22 +80,22 @@ func fpgaDevice(i int) *cyborg.DriverDevice {
 
 func crashName(i int) string { return fmt.Sprintf("%s_%04d", hostname, i) }
 
-// crashScene is what outlives a conductor: a database file with the devices of crashBefore, Placement, Nova and an
-// agent. One device is held by a bound request, four more requests wait. The FPGA carries an image of old.
+// crashScene is the state that outlives a conductor: a database file with the devices of crashBefore, Placement, Nova
+// and an agent. One device is bound, four requests are unbound, and the FPGA has oldImage loaded.
 type crashScene struct {
 	file      string
 	placement *placementtest.Handler
-	services  http.Handler // all of them
+	services  http.Handler // serves Placement, Nova and the agent
 	patches   [][]crashBind
-	names     map[string]string // of the rows that were there, by UUID
+	names     map[string]string // names of the initial rows, by UUID
 
 	mu     sync.Mutex
-	told   map[string]string // what Nova was told last, by request
-	mdevs  map[string]bool   // that exist, by handle
+	told   map[string]string // last event sent to Nova, by request
+	mdevs  map[string]bool   // existing mediated devices, by handle
 	loaded string            // image of the FPGA
 }
 
-// oldImage is what the FPGA carries at first.
+// oldImage is the FPGA's initial image.
 const oldImage = "a0000000-0000-0000-0000-00000000000a"
 
 func newCrashScene(t *testing.T) *crashScene {
@@ -147,12 +147,12 @@ func newCrashScene(t *testing.T) *crashScene {
 	return s
 }
 
-// hear is Nova. What it is told must be in the database already: nobody would repeat it.
+// hear receives Nova's events. Each state must already be committed, because the event is not sent again.
 func (s *crashScene) hear(t *testing.T, r *http.Request) {
-	ctx := context.WithoutCancel(r.Context()) // who tells may be killed
+	ctx := context.WithoutCancel(r.Context()) // the sender may be killed
 	var body nova.Body
 	if err := json.NewDecoder(r.Body).Decode(&body); err != nil {
-		return // cut off: nobody was told
+		return // truncated request; no event was delivered
 	}
 	s.look(t, func(db *sql.DB) {
 		for _, e := range body.Events {
@@ -161,7 +161,7 @@ func (s *crashScene) hear(t *testing.T, r *http.Request) {
 				t.Error(err)
 			}
 			if e.Status != eventOf(state) {
-				t.Errorf("Nova was told %q of a request that is %s", e.Status, state)
+				t.Errorf("Nova received %q of a request that is %s", e.Status, state)
 			}
 			s.mu.Lock()
 			s.told[e.Tag] = e.Status
@@ -170,7 +170,7 @@ func (s *crashScene) hear(t *testing.T, r *http.Request) {
 	})
 }
 
-// eventOf is what Nova has to know of a request, "" when nothing.
+// eventOf returns the event that Nova must have received for a request, or "".
 func eventOf(state string) string {
 	switch arq.State(state) {
 	case arq.Bound:
@@ -181,7 +181,7 @@ func eventOf(state string) string {
 	return ""
 }
 
-// agent does what an agent does, as the kernel would let it.
+// agent simulates an agent, with the kernel's rules for mediated devices.
 func (s *crashScene) agent(w http.ResponseWriter, r *http.Request) {
 	var step crashStep
 	if err := json.NewDecoder(r.Body).Decode(&step); err != nil {
@@ -206,7 +206,7 @@ func (s *crashScene) agent(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// look opens the database for a moment: a connection that stays would keep the file from being recovered.
+// look opens the database briefly. A lasting connection would prevent the recovery of the file.
 func (s *crashScene) look(t *testing.T, f func(*sql.DB)) {
 	t.Helper()
 	db, err := sql.Open("sqlite", s.file+"?_pragma=busy_timeout(10000)")
@@ -220,18 +220,18 @@ func (s *crashScene) look(t *testing.T, f func(*sql.DB)) {
 	}
 }
 
-// crashed is how a child ended.
+// crashed describes how a child ended.
 type crashed struct {
 	killed bool
-	points int // write points of one that was not killed
+	points int // number of write points, if the child was not killed
 	took   time.Duration
 }
 
-// run lets a child do the job. When after is positive it is killed that long after it began.
+// run runs the job in a child process. If after is positive, it kills the child that long after the start.
 func (s *crashScene) run(t *testing.T, job crashJob, after time.Duration) crashed {
 	t.Helper()
 	server := httptest.NewServer(s.services)
-	defer server.Close() // waits for what is being answered to a child that is gone
+	defer server.Close() // waits for the handlers of a killed child's requests
 	job.File, job.URL = s.file, server.URL
 	text, err := json.Marshal(job)
 	if err != nil {
@@ -253,7 +253,7 @@ func (s *crashScene) run(t *testing.T, job crashJob, after time.Duration) crashe
 		t.Fatal(err)
 	}
 	lines := bufio.NewScanner(stdout)
-	lines.Scan() // the child begins
+	lines.Scan() // wait for the start line
 	began := time.Now()
 	if after > 0 {
 		timer := time.AfterFunc(after, func() { _ = cmd.Process.Kill() })

@@ -11,9 +11,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestKilledReport kills a conductor at every write point of a report, and at random times: after one more report the
-// state is that of an undisturbed run.
-func TestKilledReport(t *testing.T) {
+// The conductor is killed at every write point and at random times. One more report must give the state of an
+// undisturbed run.
+func TestKilledReportIsRepaired(t *testing.T) {
 	t.Parallel()
 	undisturbed := newCrashScene(t)
 	end := undisturbed.run(t, crashJob{Point: -1, Workers: 1}, 0)
@@ -28,11 +28,10 @@ func TestKilledReport(t *testing.T) {
 	killed.run(t, "report")
 }
 
-// TestKilledBind kills a conductor at every write point of patches that bind a plain request and one of each device
-// that needs a step outside the database, and at random times. After a restart each request is bound, has failed or
-// was never begun, Nova knows it, and nothing else differs; when the caller repeats what is not bound the state is
-// that of an undisturbed run.
-func TestKilledBind(t *testing.T) {
+// The patches bind a plain device and one device for each kind of host operation. The conductor is killed at every
+// write point and at random times. After a restart each request is bound, failed or untouched, Nova has its event, and
+// nothing else differs. Retrying the unbound requests must give the state of an undisturbed run.
+func TestKilledBindIsRecovered(t *testing.T) {
 	t.Parallel()
 	before := newCrashScene(t).recover(t, crashBefore(), sweepFirst)
 	undisturbed := newCrashScene(t)
@@ -46,7 +45,7 @@ func TestKilledBind(t *testing.T) {
 		job: func(s *crashScene) crashJob { return crashJob{Patches: s.patches} },
 	}
 	for _, how := range []recovery{sweepFirst, reportFirst} {
-		if testing.Short() { // every point once, by turns
+		if testing.Short() { // the variants share the write points
 			killed.first, killed.skip = int(how), 1
 		}
 		killed.check = func(t *testing.T, s *crashScene, when string) {
@@ -62,8 +61,8 @@ func TestKilledBind(t *testing.T) {
 type crashes struct {
 	points int           // write points of the undisturbed job
 	took   time.Duration // of the undisturbed job
-	least  int           // write points that there must be
-	first  int           // write point to be killed at
+	least  int           // minimum number of write points
+	first  int           // first write point to kill at
 	skip   int           // write points between two kills
 	job    func(*crashScene) crashJob
 	check  func(t *testing.T, s *crashScene, when string)
@@ -97,9 +96,8 @@ func (c *crashes) run(t *testing.T, what string) {
 	}
 }
 
-// killedAt gives the scene of a job that was killed at a write point. Devices that are ready at the same moment are
-// offered in one transaction, so a job may be over before the last points of the undisturbed one: then it is
-// another's turn.
+// killedAt returns the scene after a job was killed at a write point. Devices that become ready together are published
+// in one transaction, so a job can end before that point; killedAt then tries again.
 func (c *crashes) killedAt(t *testing.T, point int) *crashScene {
 	t.Helper()
 	for range 20 {
@@ -122,7 +120,7 @@ func (c *crashes) killedAt(t *testing.T, point int) *crashScene {
 func same(t *testing.T, what string, want, got []string) {
 	t.Helper()
 	diff := difference(want, got)
-	if diff == nil && len(want) != len(got) { // lines that are there twice
+	if diff == nil && len(want) != len(got) { // duplicate lines
 		diff = []string{cmp.Diff(want, got)}
 	}
 	if diff != nil {

@@ -11,9 +11,8 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// TestDeletedWithoutItsAgent: a request can be deleted while the agent of its host is away. Nobody else gets the handle
-// until its mediated device is removed, and every process that lets requests go sees to that.
-func TestDeletedWithoutItsAgent(t *testing.T) {
+// The handle stays in use until the mediated device is removed, which both the API and the conductor retry.
+func TestDeleteSucceedsWhileAgentIsDown(t *testing.T) {
 	t.Parallel()
 	mdev := device(hostname, 0, 1)
 	handle := mdev.DeployableList.Value()[0].AttachHandleList.Value()[0]

@@ -1,13 +1,13 @@
-// Package conductor is the service that owns persisted state: it takes the reports of agents, carries out the
-// life cycle of accelerator requests, and runs remotable object methods.
+// Package conductor implements the service that owns Cyborg's stored state. It applies the reports of agents, runs the
+// life cycle of accelerator requests (ARQs), and serves remotable object methods.
 //
-// It is thin. What a report changes is decided by reconcile, what a request may do by arq; rows are written by
-// the store and Placement by the reconcile runner. This package translates objects and RPC arguments into their
-// values, calls them, and tells Nova.
+// The package makes few decisions. Package reconcile decides how a report changes the inventory, and package arq
+// decides the transitions of an ARQ. This package converts RPC arguments, calls those packages and the store, and
+// notifies Nova.
 //
-// What a bind owes outside the database is a step. It has the attach handle for itself until somebody knows how it
-// ended: not the time of the bind, the life of the request or that of the conductor.
+// Some binds need a host operation, such as programming an FPGA. The operation holds a lease on the attach handle until
+// its outcome is known, even if the bind times out, the ARQ is deleted or the conductor stops.
 //
-// [Manager] holds the methods; [Manager.Endpoint] registers those of RPC 1.0 and 1.1, and nothing else of it
-// can be called from outside. A Manager is safe for concurrent use.
+// [Manager.Endpoint] registers the methods of RPC versions 1.0 and 1.1; no other method of [Manager] is callable
+// remotely. A Manager is safe for concurrent use.
 package conductor

@@ -31,7 +31,7 @@ type drives struct {
 	log     *lines
 }
 
-// lines is a log.
+// lines is a concurrency-safe log buffer.
 type lines struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -78,7 +78,7 @@ func (w *drives) report(t *testing.T, host string, functions ...string) {
 	}
 }
 
-// drive is the first drive of the host as it is stored.
+// drive returns the host's first stored drive.
 func (w *drives) drive(t *testing.T) reconcile.Device {
 	t.Helper()
 	have, err := w.store.Inventory(t.Context(), hostname)
@@ -88,7 +88,7 @@ func (w *drives) drive(t *testing.T) reconcile.Device {
 	return have.Devices[0]
 }
 
-// want compares the first drive with what it should be.
+// want checks the state of the first drive.
 func (w *drives) want(t *testing.T, state reconcile.DeviceState, inUse, offered bool) {
 	t.Helper()
 	d := w.drive(t)
@@ -97,7 +97,7 @@ func (w *drives) want(t *testing.T, state reconcile.DeviceState, inUse, offered 
 	}
 }
 
-// given is a request that has the first drive.
+// given binds a new request to the first drive.
 func (w *drives) given(t *testing.T) string {
 	t.Helper()
 	request := w.request(t, w.profile(t), "mine")
@@ -108,7 +108,7 @@ func (w *drives) given(t *testing.T) string {
 	return request
 }
 
-// sweepFor lets the conductor sweep for a while of simulated time.
+// sweepFor runs the sweeps for a span of simulated time.
 func (w *drives) sweepFor(t *testing.T, d time.Duration) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), d)
@@ -118,9 +118,8 @@ func (w *drives) sweepFor(t *testing.T, d time.Duration) {
 	}
 }
 
-// TestNoDriveWithoutItsErase: under [upgrade_levels] agent = 1.0 nobody could have a drive erased, so nobody gets one, and
-// the error names the option.
-func TestNoDriveWithoutItsErase(t *testing.T) {
+// With [upgrade_levels] agent = 1.0 a drive could not be erased, so the bind fails with an error that names the option.
+func TestDriveBindFailsUnderAgentCap(t *testing.T) {
 	t.Parallel()
 	w := newDrives(t, nil)
 	w.agents.limited = true
@@ -138,8 +137,8 @@ func TestNoDriveWithoutItsErase(t *testing.T) {
 	}
 }
 
-// TestDrivesThatNobodyGetsAreNamed once, and only where the option keeps them.
-func TestDrivesThatNobodyGetsAreNamed(t *testing.T) {
+// The message appears only if drives are stored and the cap applies.
+func TestAgentCapIsLoggedOnce(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		limited, stored bool
@@ -162,13 +161,13 @@ func TestDrivesThatNobodyGetsAreNamed(t *testing.T) {
 				}
 			}
 			if got := w.log.count("[upgrade_levels] agent = 1.0"); got != tt.want {
-				t.Errorf("said %d times, want %d", got, tt.want)
+				t.Errorf("logged %d times, want %d", got, tt.want)
 			}
 		})
 	}
 }
 
-// TestEachHostIsRemindedOnce in a sweep, however many of its drives wait.
+// A sweep sends one message per host, however many of its drives need an erase.
 func TestEachHostIsRemindedOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -183,7 +182,7 @@ func TestEachHostIsRemindedOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, d := range all {
-			if d.Path != address("6") { // which is clean
+			if d.Path != address("6") { // that drive is clean
 				if err := w.store.DoubtDevice(t.Context(), d.UUID, "test"); err != nil {
 					t.Fatal(err)
 				}
@@ -201,18 +200,18 @@ func TestEachHostIsRemindedOnce(t *testing.T) {
 	})
 }
 
-// TestRequestDeletedByPython: a Python API deletes the row and frees the handle. Within two minutes the drive has all its
-// locks and its agent knows.
-func TestRequestDeletedByPython(t *testing.T) {
+// A Python API deletes the row and frees the handle. Within two minutes the drive is withheld and its agent is
+// notified.
+func TestDriveIsWithheldAfterPythonDelete(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newDrives(t, nil)
 		w.report(t, hostname, "4")
 		request := w.given(t)
 		w.sweepFor(t, 3*time.Minute)
-		w.want(t, reconcile.StateAllocated, true, true) // its guest runs
+		w.want(t, reconcile.StateAllocated, true, true) // the guest is running
 		if len(w.agents.told) > 0 {
-			t.Errorf("agents were told of a drive with a guest: %v", w.agents.told)
+			t.Errorf("agents were asked to erase a drive with a guest: %v", w.agents.told)
 		}
 		db, err := sql.Open("sqlite", w.database)
 		if err != nil {
@@ -225,14 +224,13 @@ func TestRequestDeletedByPython(t *testing.T) {
 		w.sweepFor(t, time.Second)
 		w.want(t, reconcile.StatePendingCleaning, true, false)
 		if want := []string{hostname + " " + w.drive(t).UUID}; !slices.Equal(w.agents.told, want) {
-			t.Errorf("agents were told %v, want %v", w.agents.told, want)
+			t.Errorf("agents received %v, want %v", w.agents.told, want)
 		}
 	})
 }
 
-// TestAgentIsToldAtOnce of the drive of a request that leaves. One that cannot be reached changes nothing: the request is
-// gone, the drive stays locked, and the next sweep tries again.
-func TestAgentIsToldAtOnce(t *testing.T) {
+// If the agent is unreachable, the request is still released, the drive stays withheld, and the next sweep retries.
+func TestReleaseRequestsEraseImmediately(t *testing.T) {
 	t.Parallel()
 	for name, leave := range map[string]func(*drives, context.Context, string) error{
 		"deleted": func(w *drives, ctx context.Context, id string) error {
@@ -255,22 +253,22 @@ func TestAgentIsToldAtOnce(t *testing.T) {
 				w.want(t, reconcile.StatePendingCleaning, true, false)
 				once := hostname + " " + w.drive(t).UUID
 				if !slices.Equal(w.agents.told, []string{once}) {
-					t.Errorf("agents were told %v", w.agents.told)
+					t.Errorf("agents received %v", w.agents.told)
 				}
 				if err := w.manager.Sweep(t.Context()); err != nil {
 					t.Error(err)
 				}
 				w.want(t, reconcile.StatePendingCleaning, true, false)
 				if !slices.Equal(w.agents.told, []string{once, once}) {
-					t.Errorf("after a sweep agents were told %v", w.agents.told)
+					t.Errorf("after a sweep agents received %v", w.agents.told)
 				}
 			})
 		}
 	}
 }
 
-// TestOverdueErase: the host of a drive that owes its erase is away. That is said once, and counted until the drive is erased.
-func TestOverdueErase(t *testing.T) {
+// The drive's host is unreachable. The drive is counted until it is erased.
+func TestOverdueEraseIsLoggedOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		overdue := 0
@@ -283,7 +281,7 @@ func TestOverdueErase(t *testing.T) {
 		}
 		w.sweepFor(t, 3*time.Hour)
 		if n := w.log.count("has not been erased for an hour"); n != 1 || overdue != 1 {
-			t.Errorf("said %d times, and %d drives are counted", n, overdue)
+			t.Errorf("logged %d times, and %d drives are counted", n, overdue)
 		}
 		drive := w.drive(t).UUID
 		if err := errors.Join(w.store.BeginCleanup(t.Context(), drive, "a"), w.store.FinishCleanup(t.Context(), drive, "a", cyborg.Available, "")); err != nil {

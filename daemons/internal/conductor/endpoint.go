@@ -9,26 +9,26 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// Endpoint is the RPC surface of the conductor: the methods of 1.0 and 1.1.
+// Endpoint returns the conductor's RPC methods of versions 1.0 and 1.1.
 func (m *Manager) Endpoint() (*rpc.Endpoint, error) {
 	objects, err := cyborgrpc.ObjectMethods()
 	if err != nil {
 		return nil, err
 	}
 	ep := rpc.NewEndpoint("", cyborgrpc.ConductorVersion)
-	cyborgrpc.ReportData.Handle(ep, nothing(m.reportData))
-	cyborgrpc.DeviceProfileCreate.Handle(ep, raising(m.deviceProfileCreate))
-	cyborgrpc.DeviceProfileDelete.Handle(ep, nothing(m.deviceProfileDelete))
-	cyborgrpc.ARQCreate.Handle(ep, raising(m.arqCreate))
-	cyborgrpc.ARQDeleteByUUID.Handle(ep, nothing(m.arqDeleteByUUID))
-	cyborgrpc.ARQDeleteByInstanceUUID.Handle(ep, nothing(m.arqDeleteByInstance))
-	cyborgrpc.ARQApplyPatch.Handle(ep, nothing(m.arqApplyPatch))
+	cyborgrpc.ReportData.Handle(ep, withoutResult(m.reportData))
+	cyborgrpc.DeviceProfileCreate.Handle(ep, withExceptions(m.deviceProfileCreate))
+	cyborgrpc.DeviceProfileDelete.Handle(ep, withoutResult(m.deviceProfileDelete))
+	cyborgrpc.ARQCreate.Handle(ep, withExceptions(m.arqCreate))
+	cyborgrpc.ARQDeleteByUUID.Handle(ep, withoutResult(m.arqDeleteByUUID))
+	cyborgrpc.ARQDeleteByInstanceUUID.Handle(ep, withoutResult(m.arqDeleteByInstance))
+	cyborgrpc.ARQApplyPatch.Handle(ep, withoutResult(m.arqApplyPatch))
 	m.serveObjects(ep, objects)
 	return ep, nil
 }
 
-// serveObjects registers the object operations; what a dispatcher says of an undeclared method becomes an
-// exception that Python peers do not take for a cue to fall back.
+// serveObjects registers the object methods. A call of an undeclared method raises an exception that does not trigger
+// the fallback in Python clients.
 func (m *Manager) serveObjects(ep *rpc.Endpoint, objects ovorpc.Methods) {
 	d := m.cfg.Dispatcher
 	objects.ClassAction.Handle(ep, func(ctx context.Context, a ovorpc.ClassActionArgs) (json.RawMessage, error) {

@@ -8,10 +8,10 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// TestValueThatNoColumnTakes: a text too long is its sender's mistake, and the API must be able to tell.
-func TestValueThatNoColumnTakes(t *testing.T) {
+// The API must be able to recognize an oversized value as the client's error.
+func TestOversizedValueRaisesDataError(t *testing.T) {
 	t.Parallel()
-	err := expected(&store.Error{Op: "CreateProfile", Kind: store.Invalid, Err: errors.New("Data too long for column")})
+	err := toException(&store.Error{Op: "CreateProfile", Kind: store.Invalid, Err: errors.New("Data too long for column")})
 	if !errors.Is(err, rpc.Class{Module: "oslo_db.exception", Name: "DBDataError"}) {
 		t.Error(err)
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
 )
 
-// A conductor is made of its collaborators; none may be missing.
+// New fails if a required dependency is missing.
 func ExampleNew() {
 	_, err := conductor.New(conductor.Config{})
 	fmt.Println(err)

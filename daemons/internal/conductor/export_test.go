@@ -17,8 +17,8 @@ func ReportData(ctx context.Context, m *Manager, a cyborgrpc.ReportDataArgs) err
 	return m.reportData(ctx, a)
 }
 
-// Announce does what a conductor does first when it starts.
-func Announce(ctx context.Context, m *Manager) { m.announce(ctx) }
+// Announce resends recent events, as a conductor does at start.
+func Announce(ctx context.Context, m *Manager) { m.resendRecentEvents(ctx) }
 
 // Delete calls arq_delete_by_uuid without a bus, as an administrator.
 func Delete(ctx context.Context, m *Manager, uuid string) error {

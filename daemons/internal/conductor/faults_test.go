@@ -15,7 +15,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
 )
 
-// broken fails the request with a number, and lets all others through.
+// broken fails the n-th request and forwards all others.
 type broken struct {
 	http.RoundTripper
 	at    int32
@@ -58,11 +58,11 @@ var placementFaults = map[string]func(http.RoundTripper, *http.Request) (*http.R
 	},
 }
 
-// lookUp is how the host's provider, or its tree, is read. It comes before anything else: when it fails nothing is done
-// at all, and only then a report is answered with an error.
+// lookUp identifies the read of the host's provider or tree. It comes first, and only its failure fails the whole
+// report.
 const lookUp = "GET /resource_providers"
 
-// refused checks how a report with a broken request was answered. It says whether nothing was to be done.
+// refused checks the reply to a report with a failed request, and reports whether the whole report failed.
 func (b *broken) refused(t *testing.T, err error, before, after []string) bool {
 	t.Helper()
 	if err == nil {
@@ -77,8 +77,7 @@ func (b *broken) refused(t *testing.T, err error, before, after []string) bool {
 	return true
 }
 
-// TestPlacementFaultAtEveryCall: whichever request of a report fails in whichever way, at most the device it was for
-// stays off offer, and the next report repairs it.
+// Any failure of one request leaves at most one device unschedulable, and the next report repairs it.
 func TestPlacementFaultAtEveryCall(t *testing.T) {
 	t.Parallel()
 	const n = 3
@@ -105,7 +104,7 @@ func TestPlacementFaultAtEveryCall(t *testing.T) {
 	}
 }
 
-// faultAt reports whether there was a request to break.
+// faultAt runs a report with one failing request, and reports whether that request was sent.
 func faultAt(t *testing.T, at int32, fault func(http.RoundTripper, *http.Request) (*http.Response, error), all []*cyborg.DriverDevice, want []string) bool {
 	t.Helper()
 	h := newHosts(t, hostname)
@@ -128,7 +127,7 @@ func faultAt(t *testing.T, at int32, fault func(http.RoundTripper, *http.Request
 		}
 	}
 	if !b.refused(t, err, before, r.state(t, h)) && (len(have.Devices) != len(all) || off > 1) {
-		t.Errorf("call %d (%s): %d devices, %d off offer", at, b.path, len(have.Devices), off)
+		t.Errorf("call %d (%s): %d devices, %d unschedulable", at, b.path, len(have.Devices), off)
 	}
 	if err := r.conductor.ReportData(as(t, true, ""), hostname, all); err != nil {
 		t.Fatalf("call %d (%s): the next report: %v", at, b.path, err)
@@ -139,8 +138,8 @@ func faultAt(t *testing.T, at int32, fault func(http.RoundTripper, *http.Request
 	return true
 }
 
-// TestPlacementFaultAtEveryChange: the same for a report that changes, adds, removes and retains devices: the rows and
-// providers of at most one device differ from those of an undisturbed report, and the next one repairs it.
+// The report changes, adds, removes and retains devices. At most one device differs from an undisturbed run, and the
+// next report repairs it.
 func TestPlacementFaultAtEveryChange(t *testing.T) {
 	t.Parallel()
 	run := func(t *testing.T, transport func(http.RoundTripper) http.RoundTripper) (r *rig, s *crashScene, before []string, err error) {
@@ -187,7 +186,7 @@ func TestPlacementFaultAtEveryChange(t *testing.T) {
 	}
 }
 
-// disturbed are the deployables that lines speak of.
+// disturbed returns the deployables that the lines refer to.
 func disturbed(lines []string) map[string]bool {
 	found := map[string]bool{}
 	for _, line := range lines {

@@ -11,67 +11,66 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Forgetter removes what a compute node that is gone for good left behind.
+// Forgetter removes the devices and resource providers of a decommissioned compute node.
 type Forgetter struct {
 	Store     ForgetStore
 	Placement reconcile.Placement
 	Providers Providers
 }
 
-// ForgetStore is the database as [Forgetter] needs it.
+// ForgetStore is the part of the store that [Forgetter] uses.
 type ForgetStore interface {
 	reconcile.Store
-	// RemoveHalfMade deletes the devices of a host that have no control path, which no report finds, and returns their
-	// uuids.
+	// RemoveHalfMade deletes a host's devices that have no control path, which reports ignore, and returns their UUIDs.
 	RemoveHalfMade(ctx context.Context, host string) ([]string, error)
-	// RemoveUncleaned deletes an NVMe device that owes its erase and that no request has.
+	// RemoveUncleaned deletes an NVMe device that needs an erase and has no ARQ.
 	RemoveUncleaned(ctx context.Context, device string) error
 }
 
-// Forgotten is what was removed.
+// Forgotten lists the removed devices and providers.
 type Forgotten struct {
 	Devices   []string // control paths; the uuid of a device without one
 	Providers []string // names of providers without a row
 }
 
-// HeldError says why a host cannot be forgotten: something of it is still somebody's.
+// HeldError means that a host cannot be forgotten because some of its devices are in use.
 type HeldError struct {
 	Host  string
-	Holds []string // what is held and by whom
+	Holds []string // each held resource with its holder
 }
 
 func (e *HeldError) Error() string {
-	return fmt.Sprintf("host %s is not forgotten, it still has: %s; delete or unbind these first", e.Host, strings.Join(e.Holds, "; "))
+	return fmt.Sprintf("cannot forget host %s, it still has: %s; delete or unbind these first", e.Host, strings.Join(e.Holds, "; "))
 }
 
-// Forget removes the rows and providers of a host, or, with orphans, only the providers that Cyborg made and that have
-// no row. While anything is allocated nothing is removed and the error is *[HeldError]. The host's agent must not run.
-// A host that Placement has no provider of loses its rows.
+// Forget removes a host's rows and providers. With orphans, it removes only the providers that Cyborg created and that
+// have no row. If anything is allocated, it removes nothing and returns a *[HeldError]. It also works for a host that
+// Placement no longer knows. The host's agent must be stopped.
 func (f Forgetter) Forget(ctx context.Context, host string, orphans bool) (Forgotten, error) {
 	runner := &reconcile.Runner{Store: f.Store, Placement: f.Placement, Forget: true}
 	plan, err := runner.Plan(ctx, host, nil)
 	var noRoot *reconcile.NoRootError
 	switch {
 	case errors.As(err, &noRoot) && !orphans:
-		return f.rows(ctx, host)
+		return f.forgetRootlessHost(ctx, host)
 	case err != nil:
 		return Forgotten{}, err
 	case orphans:
-		return f.orphans(ctx, plan)
+		return f.deleteOrphanProviders(ctx, plan)
 	}
-	names := append([]string{host}, plan.Renamed...) // the plan takes the rows of former names with it
+	names := append([]string{host}, plan.Renamed...) // the plan includes the rows stored under former host names
 	for _, name := range names {
-		if err := f.held(ctx, name, plan.InTree); err != nil {
+		if err := f.checkUnused(ctx, name, plan.InTree); err != nil {
 			return Forgotten{}, err
 		}
 	}
 	var out Forgotten
 	for _, name := range names {
-		if err := f.uncleaned(ctx, name, &out); err != nil {
+		if err := f.removeUnerasedDrives(ctx, name, &out); err != nil {
 			return out, err
 		}
 	}
-	if len(out.Devices) > 0 { // the plan still has them
+	if len(out.Devices) > 0 { // the first plan still lists the removed drives
 		if plan, err = runner.Plan(ctx, host, nil); err != nil {
 			return out, err
 		}
@@ -81,10 +80,10 @@ func (f Forgetter) Forget(ctx context.Context, host string, orphans bool) (Forgo
 	for _, o := range result.Devices {
 		switch {
 		case o.Err != nil:
-			failed = errors.Join(failed, fmt.Errorf("device %s is not removed: %w", o.Device, o.Err))
+			failed = errors.Join(failed, fmt.Errorf("remove device %s: %w", o.Device, o.Err))
 			continue
 		case o.Verdict != reconcile.Remove:
-			failed = errors.Join(failed, fmt.Errorf("device %s is not removed: something has it since we looked", o.Device))
+			failed = errors.Join(failed, fmt.Errorf("cannot remove device %s: it came into use after the check", o.Device))
 			continue
 		}
 		out.Devices = append(out.Devices, o.Device)
@@ -101,24 +100,24 @@ func (f Forgetter) Forget(ctx context.Context, host string, orphans bool) (Forgo
 	if out.Providers, err = f.PruneProviders(ctx, host, false); err != nil {
 		return out, err
 	}
-	return f.halfMade(ctx, host, out)
+	return f.removeIncompleteDevices(ctx, host, out)
 }
 
-// uncleaned removes the drives of a host that nobody can erase any more. Each is erased first should its host come back.
-func (f Forgetter) uncleaned(ctx context.Context, host string, out *Forgotten) error {
+// removeUnerasedDrives removes a host's unerased drives. If the host returns, they are erased before use.
+func (f Forgetter) removeUnerasedDrives(ctx context.Context, host string, out *Forgotten) error {
 	have, err := f.Store.Inventory(ctx, host)
 	if err != nil {
 		return err
 	}
 	for i := range have.Devices {
 		d := &have.Devices[i]
-		if !unclean(d) {
+		if !isHeldOnlyForErase(d) {
 			continue
 		}
 		if err := f.Store.RemoveUncleaned(ctx, d.UUID); err != nil {
 			return fmt.Errorf("device %s: %w", d.ControlPath.Info, err)
 		}
-		if err := f.leftProviders(ctx, d); err != nil {
+		if err := f.deleteProviders(ctx, d); err != nil {
 			return err
 		}
 		out.Devices = append(out.Devices, d.ControlPath.Info)
@@ -126,8 +125,8 @@ func (f Forgetter) uncleaned(ctx context.Context, host string, out *Forgotten) e
 	return nil
 }
 
-// unclean reports whether a device is a drive that is held for its erase alone.
-func unclean(d *reconcile.Device) bool {
+// isHeldOnlyForErase reports whether a device is a drive that only its pending erase holds.
+func isHeldOnlyForErase(d *reconcile.Device) bool {
 	if d.Type != arq.DeviceTypeNVMe || nvme.State(d.State).InService() {
 		return false
 	}
@@ -141,8 +140,8 @@ func unclean(d *reconcile.Device) bool {
 	return true
 }
 
-// halfMade removes what a Python conductor did not finish.
-func (f Forgetter) halfMade(ctx context.Context, host string, out Forgotten) (Forgotten, error) {
+// removeIncompleteDevices removes the devices that a Python conductor did not finish creating.
+func (f Forgetter) removeIncompleteDevices(ctx context.Context, host string, out Forgotten) (Forgotten, error) {
 	uuids, err := f.Store.RemoveHalfMade(ctx, host)
 	out.Devices = append(out.Devices, uuids...)
 	if err != nil {
@@ -151,9 +150,9 @@ func (f Forgetter) halfMade(ctx context.Context, host string, out Forgotten) (Fo
 	return out, err
 }
 
-// held looks for anything that is somebody's, in the rows and in Placement, where only the providers that are the
-// host's count: another host may have a deployable of the same name.
-func (f Forgetter) held(ctx context.Context, host string, ours func(deployable string) bool) error {
+// checkUnused returns a *[HeldError] if a device is in use according to the database or Placement. It checks only the
+// providers selected by ours, because another host may have a deployable of the same name.
+func (f Forgetter) checkUnused(ctx context.Context, host string, ours func(deployable string) bool) error {
 	have, err := f.Store.Inventory(ctx, host)
 	if err != nil {
 		return err
@@ -161,8 +160,8 @@ func (f Forgetter) held(ctx context.Context, host string, ours func(deployable s
 	e := &HeldError{Host: host}
 	for i := range have.Devices {
 		d := &have.Devices[i]
-		if d.Held() && !unclean(d) {
-			e.Holds = append(e.Holds, holdsText(d))
+		if d.Held() && !isHeldOnlyForErase(d) {
+			e.Holds = append(e.Holds, describeHolders(d))
 		}
 		for k := range d.Deployables {
 			name := d.Deployables[k].Name
@@ -184,13 +183,13 @@ func (f Forgetter) held(ctx context.Context, host string, ours func(deployable s
 	return nil
 }
 
-// rows removes the rows of a host that Placement has no provider of. Those of its deployables may stand under a root
-// that was renamed, so an allocation from any of them counts.
-func (f Forgetter) rows(ctx context.Context, host string) (out Forgotten, err error) {
-	if err := f.held(ctx, host, func(string) bool { return true }); err != nil {
+// forgetRootlessHost forgets a host that has no root provider. Its providers may be under a renamed root, so an allocation blocks the
+// removal wherever the provider is.
+func (f Forgetter) forgetRootlessHost(ctx context.Context, host string) (out Forgotten, err error) {
+	if err := f.checkUnused(ctx, host, func(string) bool { return true }); err != nil {
 		return out, err
 	}
-	if err := f.uncleaned(ctx, host, &out); err != nil {
+	if err := f.removeUnerasedDrives(ctx, host, &out); err != nil {
 		return out, err
 	}
 	have, err := f.Store.Inventory(ctx, host)
@@ -201,17 +200,17 @@ func (f Forgetter) rows(ctx context.Context, host string) (out Forgotten, err er
 		if err := f.Store.Remove(ctx, &have.Devices[i]); err != nil {
 			return out, fmt.Errorf("device %s: %w", have.Devices[i].ControlPath.Info, err)
 		}
-		if err := f.leftProviders(ctx, &have.Devices[i]); err != nil {
+		if err := f.deleteProviders(ctx, &have.Devices[i]); err != nil {
 			return out, err
 		}
 		out.Devices = append(out.Devices, have.Devices[i].ControlPath.Info)
 	}
-	return f.halfMade(ctx, host, out)
+	return f.removeIncompleteDevices(ctx, host, out)
 }
 
-// leftProviders removes the providers of a device whose rows are gone, below whatever root they stand: that of the host
-// may have been renamed. One whose name another host has too is that one's.
-func (f Forgetter) leftProviders(ctx context.Context, d *reconcile.Device) error {
+// deleteProviders deletes the providers of a removed device under any root, because the host may have been renamed. It
+// skips a provider whose name another host also uses.
+func (f Forgetter) deleteProviders(ctx context.Context, d *reconcile.Device) error {
 	owners, ok := f.Store.(reconcile.Renamer)
 	if !ok {
 		return nil
@@ -229,8 +228,8 @@ func (f Forgetter) leftProviders(ctx context.Context, d *reconcile.Device) error
 	return nil
 }
 
-// orphans removes the providers without a row that the plan names.
-func (f Forgetter) orphans(ctx context.Context, plan reconcile.Plan) (out Forgotten, failed error) {
+// deleteOrphanProviders deletes the providers that the plan reports as having no row.
+func (f Forgetter) deleteOrphanProviders(ctx context.Context, plan reconcile.Plan) (out Forgotten, failed error) {
 	for _, p := range plan.Problems {
 		if p.Reason != reconcile.ReasonOrphan {
 			continue
@@ -249,8 +248,8 @@ func (f Forgetter) orphans(ctx context.Context, plan reconcile.Plan) (out Forgot
 	return out, failed
 }
 
-// holdsText says what holds a device.
-func holdsText(d *reconcile.Device) string {
+// describeHolders describes the holders of a device.
+func describeHolders(d *reconcile.Device) string {
 	var holds []string
 	for i := range d.Deployables {
 		for _, h := range d.Deployables[i].Handles {

@@ -14,8 +14,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/reconciletest"
 )
 
-// TestForgetLeavesForeignProviders: two hosts report one name and the first one has the provider; whether something is
-// allocated from it or not, the second one is forgotten and the provider stays.
+// Two hosts report the same name and the first owns the provider. Forgetting the second keeps the provider, whether or
+// not it has allocations.
 func TestForgetLeavesForeignProviders(t *testing.T) {
 	t.Parallel()
 	for name, allocated := range map[string]bool{"free": false, "allocated": true} {
@@ -51,9 +51,8 @@ func TestForgetLeavesForeignProviders(t *testing.T) {
 	}
 }
 
-// TestForgetDisabledAndRenamed: an operator who gives a host up takes back that he disabled a device of it; a host that
-// Placement knows under another name leaves no provider behind either.
-func TestForgetDisabledAndRenamed(t *testing.T) {
+// Forget removes disabled devices, and the providers of a host that was renamed in Placement.
+func TestForgetRemovesDisabledAndRenamed(t *testing.T) {
 	t.Parallel()
 	for name, renamed := range map[string]bool{"disabled": false, "renamed": true} {
 		t.Run(name, func(t *testing.T) {
@@ -84,9 +83,9 @@ func TestForgetDisabledAndRenamed(t *testing.T) {
 	}
 }
 
-// TestForgetKeepsAGuestOfAFormerName: the host was renamed and has not reported since. Whoever forgets its new name
-// takes nothing from a guest that was given a device under the old one.
-func TestForgetKeepsAGuestOfAFormerName(t *testing.T) {
+// The host was renamed and has not reported since. Forgetting the new name must not remove a device bound under the old
+// one.
+func TestForgetKeepsDeviceBoundUnderFormerName(t *testing.T) {
 	t.Parallel()
 	const now = "another"
 	h := newHosts(t, hostname)

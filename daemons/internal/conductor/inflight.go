@@ -8,28 +8,28 @@ import (
 	"time"
 )
 
-// inFlight is what a conductor is at, for the report that an operator asks for.
+// inFlight tracks the conductor's current work for the diagnostic report.
 type inFlight struct {
 	mu   sync.Mutex
-	work map[int]undertaking
+	work map[int]activity
 	next int
 }
 
-type undertaking struct {
+type activity struct {
 	text  string
 	since time.Time
 }
 
-// begin notes that something is worked on until the function that it returns is called.
+// begin lists an activity until end is called.
 func (f *inFlight) begin(text string) (end func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.work == nil {
-		f.work = map[int]undertaking{}
+		f.work = map[int]activity{}
 	}
 	n := f.next
 	f.next++
-	f.work[n] = undertaking{text, time.Now()}
+	f.work[n] = activity{text, time.Now()}
 	return func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -37,15 +37,15 @@ func (f *inFlight) begin(text string) (end func()) {
 	}
 }
 
-// WriteInFlight writes one line for each report, bind and unbind that is being carried out, the oldest first.
+// WriteInFlight writes one line for each report, bind and unbind in progress, oldest first.
 func (m *Manager) WriteInFlight(w io.Writer) {
 	m.busy.mu.Lock()
-	work := make([]undertaking, 0, len(m.busy.work))
+	work := make([]activity, 0, len(m.busy.work))
 	for _, u := range m.busy.work {
 		work = append(work, u)
 	}
 	m.busy.mu.Unlock()
-	slices.SortFunc(work, func(a, b undertaking) int { return a.since.Compare(b.since) })
+	slices.SortFunc(work, func(a, b activity) int { return a.since.Compare(b.since) })
 	for _, u := range work {
 		fmt.Fprintf(w, "%s, for %s\n", u.text, time.Since(u.since).Round(time.Millisecond))
 	}

@@ -21,7 +21,7 @@ import (
 // bitstream is the image that the profile of [newFPGA] asks for.
 const bitstream = "b5f0e0a0-0000-0000-0000-000000000001"
 
-// images knows every bitstream.
+// images is an image service that finds every bitstream.
 type images struct{}
 
 func (images) ByID(_ context.Context, id string) (glance.Image, error) {
@@ -32,7 +32,7 @@ func (images) ByFunction(context.Context, string) (glance.Image, error) {
 	return glance.Image{}, errors.New("no image")
 }
 
-// newFPGA is a world with two deployables of four handles, whose requests want a bitstream loaded.
+// newFPGA returns a world with two deployables of four handles, and requests that need a bitstream.
 func newFPGA(t *testing.T, configure func(*conductor.Config)) (w *world, requests []string) {
 	t.Helper()
 	w = newWorld(t)
@@ -66,7 +66,7 @@ func newFPGA(t *testing.T, configure func(*conductor.Config)) (w *world, request
 	return w, requests
 }
 
-// bindAll binds requests by one patch, each to the deployable of a function.
+// bindAll binds requests in one patch, each to the deployable of the corresponding function.
 func (w *world) bindAll(t *testing.T, requests []string, functions ...string) error {
 	t.Helper()
 	var patches cyborgrpc.ARQPatches
@@ -86,15 +86,15 @@ func (w *world) states(t *testing.T, requests []string) (out []arq.State) {
 	return out
 }
 
-// TestProgrammingJobs: the answer does not wait for the programming; Nova is told once, of every request of the patch,
-// by what is committed: one that fails gives its handle back, one that runs out of time keeps it, since the card may be
-// written to. The second request of the card waits its turn, and never gets it when the first runs out of time.
-func TestProgrammingJobs(t *testing.T) {
+// The reply does not wait for programming. Nova gets one notification with all committed states. A failed request frees
+// its handle; one that times out keeps it, because programming may continue. A second request for the card waits, and
+// fails if the first times out.
+func TestProgrammingRunsAfterReply(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		program func(n int32, ctx context.Context) (bool, error)
 		states  []arq.State
-		keeps   int // handles that are still somebody's
+		keeps   int // handles still in use
 	}{
 		"all programmed":       {func(int32, context.Context) (bool, error) { return true, nil }, []arq.State{arq.Bound, arq.Bound, arq.Initial}, 2},
 		"the driver could not": {func(int32, context.Context) (bool, error) { return false, nil }, []arq.State{arq.BindFailed, arq.BindFailed, arq.Initial}, 0},
@@ -116,7 +116,7 @@ func TestProgrammingJobs(t *testing.T) {
 				t.Error(diff)
 			}
 			if bodies := w.nova.Bodies(); len(bodies) > 0 {
-				t.Errorf("Nova was told too early: %v", bodies)
+				t.Errorf("Nova received too early: %v", bodies)
 			}
 			close(answered)
 			w.stop()
@@ -154,9 +154,9 @@ func TestProgrammingJobs(t *testing.T) {
 	}
 }
 
-// TestSiblingsAreTold: Nova hears of what is bound although another request of the patch has gone, and a third one's
-// outcome could not be written; the sweep ends that and tells of it.
-func TestSiblingsAreTold(t *testing.T) {
+// Nova is notified of a bound request although a second was deleted and the result of a third could not be stored. The
+// sweep fails the third and sends its event.
+func TestEventIsSentDespiteFailedSiblings(t *testing.T) {
 	t.Parallel()
 	broken := &unfinishable{}
 	w, requests := newFPGA(t, func(c *conductor.Config) {
@@ -183,8 +183,8 @@ func TestSiblingsAreTold(t *testing.T) {
 	}
 }
 
-// TestNobodyToTellOf: a patch of which no request is left is no notification.
-func TestNobodyToTellOf(t *testing.T) {
+// All requests of the patch are gone before programming ends.
+func TestDeletedARQsSendNoEvent(t *testing.T) {
 	t.Parallel()
 	w, requests := newFPGA(t, nil)
 	answered := make(chan struct{})
@@ -198,13 +198,13 @@ func TestNobodyToTellOf(t *testing.T) {
 	close(answered)
 	w.stop()
 	if bodies := w.nova.Bodies(); len(bodies) > 0 {
-		t.Errorf("Nova was told %v", bodies)
+		t.Errorf("Nova received %v", bodies)
 	}
 }
 
-// TestBatchWithProgramming: a later request of the patch fails. As in Cyborg 17 the earlier one is programmed and bound
-// all the same, the caller gets the error and Nova is told nothing.
-func TestBatchWithProgramming(t *testing.T) {
+// As in Cyborg 17, the earlier request is still programmed and bound, the caller gets the error, and Nova is not
+// notified.
+func TestProgrammingContinuesAfterLaterPatchFails(t *testing.T) {
 	t.Parallel()
 	w, requests := newFPGA(t, nil)
 	w.agents.programs = func(context.Context) (bool, error) { return true, nil }
@@ -217,13 +217,13 @@ func TestBatchWithProgramming(t *testing.T) {
 		t.Error(diff)
 	}
 	if bodies := w.nova.Bodies(); len(bodies) > 0 {
-		t.Errorf("Nova was told %v", bodies)
+		t.Errorf("Nova received %v", bodies)
 	}
 }
 
-// TestStepCancelled: whether a step that was cut short took effect nobody knows, so its handle stays with the request
-// until that is unbound; freed, it could be given to a guest whose mdev exists already.
-func TestStepCancelled(t *testing.T) {
+// The outcome of a canceled operation is unknown, so the request keeps its handle until it is unbound. Otherwise the
+// next guest could get a handle whose mdev already exists.
+func TestCanceledOperationKeepsHandle(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	info := `{"asked_type": "nvidia-223", "bus": "25", "device": "00", "domain": "0000", "function": "4", "vgpu_mark": "nvidia-223_0"}`

@@ -15,8 +15,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/reconciletest"
 )
 
-// damaged gives every version of a JSON value in which one node is another value or one member is missing; the key
-// says which.
+// damaged returns every variant of a JSON value with one node replaced or one member removed, keyed by a description.
 func damaged(v any) map[string]any {
 	out := map[string]any{}
 	others := map[string]any{
@@ -52,9 +51,9 @@ func damaged(v any) map[string]any {
 	return out
 }
 
-// TestMalformedObjects damages every node of a device as it travels: it is refused by host, device and field or taken,
-// its neighbour is applied in any case, and what is stored of it, or of anything it may be, is not taken for missing.
-func TestMalformedObjects(t *testing.T) {
+// Each node of a serialized device is damaged in turn. The device is accepted, or rejected with host, device and field.
+// Its neighbor is always applied, and no stored device that it could be is treated as missing.
+func TestMalformedDeviceDoesNotAffectOthers(t *testing.T) {
 	t.Parallel()
 	registry, err := cyborg.NewRegistry()
 	if err != nil {

@@ -17,38 +17,37 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Requests is the part of the store that carries out the life cycle of accelerator requests. Every method is one
-// transaction.
+// Requests is the part of the store that implements the life cycle of ARQs. Every method is one transaction.
 type Requests interface {
 	// CreateARQs stores new requests, all or none.
 	CreateARQs(ctx context.Context, requests []arq.New) ([]arq.Request, error)
-	// Requests reads the requests that a filter chooses, in id order.
+	// Requests returns the requests that match a filter, in id order.
 	Requests(ctx context.Context, f store.RequestFilter) ([]arq.Request, error)
-	// Begin binds a request: it allocates a handle and leads to Bound, or to BindStarted when a step outside the
-	// database is owed. A request that cannot be bound is recorded as BindFailed and its reason returned.
+	// Begin allocates a handle and moves a request to Bound, or to BindStarted if it needs a host operation. If the
+	// request cannot be bound, Begin stores it as BindFailed and returns the reason.
 	Begin(ctx context.Context, b arq.Bind) (arq.Request, error)
-	// Finish records how the outside step of a bind ended. Both refuse a bind that was undone meanwhile, even if its
-	// request was bound again.
+	// Finish records the result of a bind's host operation. It rejects a bind that was undone in the meantime, even if
+	// the request has been bound again.
 	Finish(ctx context.Context, started arq.Request, o arq.Outcome) (arq.Request, error)
-	// Release unbinds or deletes a request and settles its handle.
+	// Release unbinds or deletes a request, and frees its handle or keeps it for cleanup.
 	Release(ctx context.Context, uuid string, how arq.Leave) (arq.Released, error)
-	// DeleteUnbound deletes a request that no instance has.
+	// DeleteUnbound deletes a request unless it is bound to an instance.
 	DeleteUnbound(ctx context.Context, uuid string) (arq.Released, error)
-	// ReleaseToStep does so only if a step has the handle.
+	// ReleaseToStep is like Release, but acts only if a host operation holds the handle.
 	ReleaseToStep(ctx context.Context, uuid string, how arq.Leave) (released bool, err error)
 }
 
-// Steps is the part of the store that keeps the marks of steps: who has the mark of an attach handle has the handle.
-// The methods know a started bind by [store.Attempt].
+// Steps is the part of the store that manages the leases of host operations on attach handles. A lease is identified by
+// [store.Attempt].
 type Steps interface {
-	// AskHost is called before a host is asked for anything; after an error it must not be asked.
+	// AskHost records that the host is about to be called. After an error, the host must not be called.
 	AskHost(ctx context.Context, attempt string) error
-	// StartProgramming does so for an FPGA, of which nobody knows from now on what it carries. While somebody else
-	// programs the device it is a *[store.DeviceBusyError].
+	// StartProgramming is AskHost for an FPGA, and also marks the loaded image as unknown. It returns a
+	// *[store.DeviceBusyError] while another operation programs the device.
 	StartProgramming(ctx context.Context, started arq.Request) error
-	// RenewSteps keeps marks from expiring and returns the attempts that have none any more.
+	// RenewSteps renews leases and returns the attempts that have lost theirs.
 	RenewSteps(ctx context.Context, attempts []string) (lost []string, err error)
-	// EndStep takes a mark off whose bind has ended without it.
+	// EndStep removes the lease of an operation that outlived its bind.
 	EndStep(ctx context.Context, attempt, bitstream string) error
 }
 
@@ -58,7 +57,7 @@ type Profiles interface {
 	DeleteProfile(ctx context.Context, uuid string) error
 }
 
-// Store is everything the conductor needs of the database.
+// Store is the conductor's interface to the database.
 type Store interface {
 	reconcile.Store
 	Requests
@@ -66,38 +65,38 @@ type Store interface {
 	Profiles
 	Sweeps
 	StepSweeps
-	// Device reads one device with everything below it, and its host.
+	// Device returns a device, including its deployables and handles, and its host.
 	Device(ctx context.Context, uuid string) (reconcile.Device, string, error)
 }
 
-// Notifier tells Nova how binds ended: one call for each patch.
+// Notifier sends the results of binds to Nova, with one call per patch.
 type Notifier interface {
 	Notify(ctx context.Context, events []nova.Event) error
 }
 
-// Agents runs the steps that only the host can do.
+// Agents runs operations on compute hosts.
 type Agents interface {
 	teardown.Agents
 	CreateVGPUMdev(ctx context.Context, host string, args cyborgrpc.MdevArgs) error
-	// FPGAProgram loads an image; false means that the driver could not.
+	// FPGAProgram loads an image. It returns false if the driver failed.
 	FPGAProgram(ctx context.Context, host string, args cyborgrpc.FPGAProgramArgs) (bool, error)
 }
 
-// Images finds what an FPGA is to be programmed with.
+// Images looks up FPGA bitstreams.
 type Images interface {
 	ByID(ctx context.Context, id string) (glance.Image, error)
 	ByFunction(ctx context.Context, function string) (glance.Image, error)
 }
 
-// Providers reads and writes what of a resource provider is none of the reports' business.
+// Providers accesses the properties of resource providers that reports do not manage.
 type Providers interface {
-	// ReplaceTraits takes off the traits that start with prefix and puts the wanted ones on.
+	// ReplaceTraits replaces the traits that start with prefix by the wanted ones.
 	ReplaceTraits(ctx context.Context, uuid, prefix string, want ...string) error
 	// InUse reports whether anything is allocated from a provider.
 	InUse(ctx context.Context, uuid string) (bool, error)
 }
 
-// Config is what a conductor is made of.
+// Config configures a [Manager].
 type Config struct {
 	Store      Store               // required
 	Placement  reconcile.Placement // required
@@ -105,71 +104,70 @@ type Config struct {
 	Agents     Agents              // required
 	Registry   *ovo.Registry       // required: the current classes
 	Dispatcher *ovo.Dispatcher     // required: the remotable methods that this conductor runs
-	// ReplyBudget is how long report_data waits for Placement before it answers; the run goes on. 0 means 5 s
-	// ([conductor] report_reply_budget).
+	// ReplyBudget is how long report_data waits for Placement before it replies and continues in the background; 0
+	// means 5 s ([conductor] report_reply_budget).
 	ReplyBudget time.Duration
 	// PlacementWorkers is the number of devices written to Placement at once; 0 means the runner's default
 	// ([conductor] placement_workers).
 	PlacementWorkers int
 	// Images finds bitstreams; without it binds that need one fail.
 	Images Images
-	// Providers writes the trait of a programmed function and knows what is allocated; without it binds that would
-	// write one fail and leaked handles stay.
+	// Providers writes function traits and reads usage. Without it, binds that need such a trait fail and leaked
+	// handles are not freed.
 	Providers Providers
 	// BindTimeout bounds the programming of one patch; 0 means 60 s ([DEFAULT] bind_timeout).
 	BindTimeout time.Duration
-	// StepTimeout bounds the other steps of a bind, which its caller waits for; 0 means 60 s ([DEFAULT]
+	// StepTimeout bounds the other operations of a bind, for which the caller waits; 0 means 60 s ([DEFAULT]
 	// rpc_response_timeout).
 	StepTimeout time.Duration
-	// AnswerTimeout is how long a host may take to answer before nobody waits for it any more. The bind has ended long
-	// before. 0 means 1 h.
+	// AnswerTimeout is how long the conductor waits for a host's reply, even after the bind has timed out; 0 means 1 h.
 	AnswerTimeout time.Duration
-	// BindWorkers is the number of programmings at once; 0 means 10 ([DEFAULT] thread_pool_size).
+	// BindWorkers is the number of FPGAs programmed at once; 0 means 10 ([DEFAULT] thread_pool_size).
 	BindWorkers int
-	// Moved, if set, is told of every transition of a request: the state it led to, "Deleted" for a row that is gone,
-	// and how long it took from the call on. It must be safe for concurrent use.
+	// Moved, if set, is called after each transition of a request with the new state, or "Deleted", and the duration.
+	// It must be safe for concurrent use.
 	Moved func(to string, took time.Duration)
 	// Instances, if set, ties ARQs to their instances. Without it a bound ARQ belongs to the caller's project.
 	Instances Instances
 	// SweepInterval is the time between sweeps; 0 means one minute ([conductor] sweep_interval).
 	SweepInterval time.Duration
-	// Overdue, if set, is told by every sweep how many NVMe devices have owed their erase for an hour.
+	// Overdue, if set, is called by each sweep with the number of NVMe drives whose erase has been pending for an hour.
 	Overdue func(n int)
-	// Restored, if set, is told of reservations in Placement that somebody else had taken out. It must be safe for
-	// concurrent use.
+	// Restored, if set, is called with the number of Placement reservations that another writer had removed. It must be
+	// safe for concurrent use.
 	Restored func(n int)
 	// Now is the clock of the sweeps; nil is time.Now.
 	Now    func() time.Time
 	Logger *slog.Logger // nil discards
 }
 
-// Manager carries out the methods of the conductor.
+// Manager implements the conductor's methods.
 type Manager struct {
-	cfg  Config
-	wire cyborgrpc.Wire
-	log  *slog.Logger
-	now  func() time.Time
-	runs runs
-	jobs background // binds that go on after their patch was answered
-	busy inFlight
+	cfg     Config
+	wire    cyborgrpc.Wire
+	log     *slog.Logger
+	now     func() time.Time
+	reports reportQueue
+	jobs    background // binds that continue after the reply to their patch
+	busy    inFlight
 
-	steps  map[arq.Step]step
-	leaver *teardown.Leaver
-	hosts  background // hosts that are waited for
-	marks  marks
-	// unsettled are the attach handles of abandoned steps that the log has named.
-	unsettled sync.Map
-	// untold is what the sweeps have to tell Nova.
-	untold untold
+	operations map[arq.Step]hostOperation
+	leaver     *teardown.Leaver
+	hostCalls  background // calls that wait for a host's reply
+	leases     leaseKeeper
+	// loggedOperations holds the attach handles of abandoned operations that have been logged.
+	loggedOperations sync.Map
+	// pending holds the events that the sweeps must send to Nova.
+	pending pendingEvents
 
-	sweeping   sync.Mutex      // held by a sweep, which alone uses what follows
-	drivesTold bool            // the log says what keeps NVMe devices from all requests
-	overdue    map[string]bool // the NVMe devices, by uuid, whose late erase is in the log
+	sweeping  sync.Mutex      // held during a sweep; guards the next two fields
+	capLogged bool            // the RPC cap that blocks NVMe binds has been logged
+	overdue   map[string]bool // UUIDs of the drives whose overdue erase has been logged
 
-	programming chan struct{} // one element for each FPGA that is being programmed
+	programming chan struct{} // semaphore with one element per FPGA being programmed
 }
 
-// New makes a conductor. It starts nothing.
+// New returns a conductor. It starts no goroutine.
 func New(cfg Config) (*Manager, error) {
 	if cfg.Store == nil || cfg.Placement == nil || cfg.Notifier == nil || cfg.Agents == nil || cfg.Registry == nil || cfg.Dispatcher == nil {
 		return nil, errors.New("conductor: store, placement, notifier, agents, registry and dispatcher are required")
@@ -201,24 +199,23 @@ func New(cfg Config) (*Manager, error) {
 	m := &Manager{
 		cfg: cfg, wire: cyborgrpc.NewWire(cfg.Registry), log: cfg.Logger, now: cfg.Now,
 		programming: make(chan struct{}, cfg.BindWorkers),
-		marks:       marks{store: cfg.Store, log: cfg.Logger, held: map[string]bool{}, over: map[string]string{}},
+		leases:      leaseKeeper{store: cfg.Store, log: cfg.Logger, held: map[string]bool{}, finished: map[string]string{}},
 	}
 	m.leaver = &teardown.Leaver{Store: cfg.Store, Agents: cfg.Agents, Log: cfg.Logger}
-	m.steps = map[arq.Step]step{
-		arq.StepReserve: {prepare: m.reserveStep},
-		arq.StepMdev:    {prepare: m.makeMdev, undo: m.leaver.RemoveMdev},
-		arq.StepProgram: {prepare: m.program},
-		arq.StepRemove:  {undo: m.leaver.RemoveMdev}, // begun by whoever deletes
+	m.operations = map[arq.Step]hostOperation{
+		arq.StepReserve: {prepare: m.prepareReservation},
+		arq.StepMdev:    {prepare: m.prepareMdev, undo: m.leaver.RemoveMdev},
+		arq.StepProgram: {prepare: m.prepareProgramming},
+		arq.StepRemove:  {undo: m.leaver.RemoveMdev}, // started by the process that deletes the ARQ
 	}
 	runner := &reconcile.Runner{Store: cfg.Store, Placement: cfg.Placement, Log: cfg.Logger, Parallel: cfg.PlacementWorkers, KeepProviders: true}
-	m.runs.carryOut = (&reportRun{runner: runner, log: cfg.Logger, busy: &m.busy, restored: cfg.Restored}).do
+	m.reports.apply = (&reportRun{runner: runner, log: cfg.Logger, busy: &m.busy, restored: cfg.Restored}).applyReport
 	return m, nil
 }
 
-// Close waits for the report runs and binds that go on after their answer and for the hosts that are at work for
-// them, or until ctx ends; no further one starts.
+// Close rejects new background work and waits for running reports, binds and host calls, or until ctx ends.
 func (m *Manager) Close(ctx context.Context) error {
-	defer m.marks.close()
-	err := errors.Join(m.runs.background.close(ctx), m.jobs.close(ctx))
-	return errors.Join(err, m.hosts.close(ctx))
+	defer m.leases.close()
+	err := errors.Join(m.reports.background.close(ctx), m.jobs.close(ctx))
+	return errors.Join(err, m.hostCalls.close(ctx))
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// mdevs is the agent of a host that keeps mediated devices as the kernel does: by UUID, each once.
+// mdevs is an agent that, like the kernel, allows one mediated device per UUID.
 type mdevs struct {
 	mu   sync.Mutex
 	have map[string]bool
-	// making, if set, is called while a device is being made.
+	// making, if set, is called during the creation of a device.
 	making func()
 }
 
@@ -48,7 +48,7 @@ func (m *mdevs) FPGAProgram(context.Context, string, cyborgrpc.FPGAProgramArgs) 
 	return false, errors.New("no FPGA")
 }
 
-// newMdevs is a world whose host has one attach handle for a mediated device, and two requests.
+// newMdevs returns a world with one MDEV handle and two requests.
 func newMdevs(t *testing.T) (w *world, host *mdevs, handle string, requests []string) {
 	t.Helper()
 	w, host = newWorld(t), &mdevs{have: map[string]bool{}}
@@ -67,9 +67,8 @@ func newMdevs(t *testing.T) (w *world, host *mdevs, handle string, requests []st
 	return w, host, have.Devices[0].Deployables[0].Handles[0].UUID, []string{w.request(t, p, "mine"), w.request(t, p, "mine")}
 }
 
-// TestDeletedWhileMdevIsMade: the mediated device of a request that is deleted while the agent makes it goes, and the
-// next request gets the handle.
-func TestDeletedWhileMdevIsMade(t *testing.T) {
+// The mediated device is removed, and the next request gets the handle.
+func TestDeleteDuringMdevCreationRemovesMdev(t *testing.T) {
 	t.Parallel()
 	w, host, handle, requests := newMdevs(t)
 	host.making = func() {
@@ -90,9 +89,8 @@ func TestDeletedWhileMdevIsMade(t *testing.T) {
 	}
 }
 
-// TestMdevStepKeepsItsHandle: while the mediated device of a deleted request is being made the next request does not
-// get the handle.
-func TestMdevStepKeepsItsHandle(t *testing.T) {
+// The next request cannot get the handle while the mdev of a deleted request is still being created.
+func TestMdevCreationKeepsHandle(t *testing.T) {
 	t.Parallel()
 	w, host, handle, requests := newMdevs(t)
 	host.making = func() {
@@ -113,9 +111,8 @@ func TestMdevStepKeepsItsHandle(t *testing.T) {
 	}
 }
 
-// TestMdevLeftBehind: a mediated device of a handle that was free belonged to a bind that nobody remembers; it is made
-// anew.
-func TestMdevLeftBehind(t *testing.T) {
+// A mediated device on a free handle is left over from an unrecorded bind.
+func TestStaleMdevIsRecreated(t *testing.T) {
 	t.Parallel()
 	w, host, handle, requests := newMdevs(t)
 	host.have[handle] = true

@@ -11,13 +11,13 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// noUUID is what an unbound request shows as the UUID of its deployable.
+// noUUID is the deployable UUID of an unbound request.
 const noUUID = "00000000-0000-0000-0000-000000000000"
 
 // substate is the only value that Cyborg writes.
 const substate = "Initial"
 
-// requestObject is a stored request as the object that travels.
+// requestObject converts a stored request to its RPC object.
 func requestObject(r arq.Request) (*cyborg.ExtARQ, error) {
 	times := cyborg.Object{CreatedAt: timeCell(r.CreatedAt), UpdatedAt: timeCell(r.UpdatedAt)}
 	inner := &cyborg.ARQ{
@@ -45,7 +45,7 @@ func requestObject(r arq.Request) (*cyborg.ExtARQ, error) {
 	return outer, nil
 }
 
-// setHandle shows the attach handle of a bound request, and an empty one otherwise.
+// setHandle sets the attach handle fields of o. They are empty unless the request is bound.
 func setHandle(o *cyborg.ARQ, r arq.Request) error {
 	kind, info := "", map[string]any{}
 	uuid := textCell("")
@@ -60,7 +60,7 @@ func setHandle(o *cyborg.ARQ, r arq.Request) error {
 	return nil
 }
 
-// infoDict is the text of an attach handle as values that keep their JSON types.
+// infoDict decodes attach_info and preserves the JSON types of its values.
 func infoDict(info arq.HandleInfo) (map[string]any, error) {
 	dict := map[string]any{}
 	d := json.NewDecoder(bytes.NewReader([]byte(info.String())))

@@ -21,12 +21,12 @@ import (
 // writeTime is how long the agent of the simulated host takes to program a card.
 const writeTime = 10 * time.Minute
 
-// cards is that agent. What it was asked for it does to the end, whoever waits for it.
+// cards is the simulated agent. It completes every call, even if the caller is gone.
 type cards struct {
 	mdevs
 	mu      sync.Mutex
 	writers map[string]int // by card
-	most    int            // writers of one card at once
+	most    int            // highest number of concurrent writers of one card
 	written int
 }
 
@@ -59,10 +59,9 @@ func (c *cards) writing(card string) bool {
 	return c.writers[card] > 0
 }
 
-// TestOneWriterOfACard: two conductors, one with a clock that is ten minutes ahead, an agent that answers after ten
-// minutes, requests that are bound, unbound and deleted at random, sweeps, and conductors that die. No card ever has
-// two writers, or a guest while it is written.
-func TestOneWriterOfACard(t *testing.T) {
+// The simulation has two conductors, one with a clock ten minutes ahead, an agent that takes ten minutes, random binds,
+// unbinds and deletes, sweeps, and crashes. No card may have two writers, or a guest during programming.
+func TestCardNeverHasTwoWriters(t *testing.T) {
 	t.Parallel()
 	rounds := 1000
 	if testing.Short() {
@@ -86,15 +85,15 @@ func TestOneWriterOfACard(t *testing.T) {
 	})
 }
 
-// TestTwoWritersWithoutMarks: the simulation finds the fault when the marks of steps are taken away.
-func TestTwoWritersWithoutMarks(t *testing.T) {
+// This checks that the simulation can detect the fault.
+func TestCardHasTwoWritersWithoutLeases(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimulation(t, 2)
 		s.unmarked = true
 		for range 300 {
 			s.act(t)
-			time.Sleep(time.Second) // what was begun has begun
+			time.Sleep(time.Second) // let started jobs reach the agent
 			s.exec(t, "DELETE FROM quota_usages")
 			time.Sleep(s.pause())
 			s.look(t)
@@ -107,10 +106,10 @@ func TestTwoWritersWithoutMarks(t *testing.T) {
 	})
 }
 
-// pause is some time below two minutes.
+// pause returns a random duration below two minutes.
 func (s *simulation) pause() time.Duration { return time.Duration(s.random.IntN(120)) * time.Second }
 
-// act does one thing at random.
+// act performs one random action.
 func (s *simulation) act(t *testing.T) {
 	t.Helper()
 	c := s.conductors[s.random.IntN(2)]
@@ -141,8 +140,8 @@ func (s *simulation) bind(t *testing.T, c *simulated, request string) {
 	}
 }
 
-// leave unbinds or deletes a request, as the conductor or as the REST API does it. Whatever its card does, its caller
-// succeeds.
+// leave unbinds or deletes a request through the conductor or like the REST API. It must succeed in any state of the
+// card.
 func (s *simulation) leave(t *testing.T, c *simulated, request *string) {
 	t.Helper()
 	if slices.Contains(s.steps(t), *request) {
@@ -164,7 +163,7 @@ func (s *simulation) leave(t *testing.T, c *simulated, request *string) {
 	}
 }
 
-// steps are the requests whose handles a step has.
+// steps returns the requests whose handle an operation holds.
 func (s *simulation) steps(t *testing.T) (out []string) {
 	t.Helper()
 	steps, err := s.conductors[0].store.Steps(t.Context())
@@ -177,7 +176,7 @@ func (s *simulation) steps(t *testing.T) (out []string) {
 	return out
 }
 
-// operate is the operator: a step of which nobody knows how it ended is released once the card is not written any more.
+// operate acts as the operator: it releases an operation of unknown outcome once programming has stopped.
 func (s *simulation) operate(t *testing.T) {
 	t.Helper()
 	steps, err := s.conductors[0].store.Steps(t.Context())
@@ -195,9 +194,8 @@ func (s *simulation) operate(t *testing.T) {
 	}
 }
 
-// look lets both conductors sweep, finds the requests that can be bound, and checks that no guest has a card that is
-// being written. The last card has two handles: a guest of one of them lives with the programming for the other, as
-// in Cyborg 17.
+// look runs both sweeps, collects the bindable requests, and checks that no guest has a card that is being programmed.
+// The last card is exempt: as in Cyborg 17, it is programmed for one handle while the other has a guest.
 func (s *simulation) look(t *testing.T) {
 	t.Helper()
 	for _, c := range s.conductors {
@@ -225,7 +223,7 @@ func (s *simulation) look(t *testing.T) {
 	}
 }
 
-// calm is the end, when nothing is written any more: then no step has a handle any more, and what no request has is
+// calm checks the final state, after all programming: no operation holds a handle, and handles without a request are
 // free.
 func (s *simulation) calm(t *testing.T) {
 	t.Helper()
@@ -249,9 +247,9 @@ func (s *simulation) calm(t *testing.T) {
 	s.close(t)
 }
 
-// TestDatabaseAwayWhenStepEnds: the host answers while the database is away. The card is free, and known to carry the
-// image, as soon as the database is back, without an operator.
-func TestDatabaseAwayWhenStepEnds(t *testing.T) {
+// The host replies during a database outage. When the database returns, the card is freed and its image recorded
+// without an operator.
+func TestOperationEndSurvivesDatabaseOutage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimulation(t, 3)

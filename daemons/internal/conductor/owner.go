@@ -41,7 +41,7 @@ func (m *Manager) resolveBinds(ctx context.Context, a cyborgrpc.ARQApplyPatchArg
 		}
 		var err error
 		if b.ProjectID, b.Pin, err = facts.Owner(); err != nil {
-			return nil, raise("Forbidden", 403, err.Error())
+			return nil, newException("Forbidden", 403, err.Error())
 		}
 		binds[patch.UUID] = b
 	}

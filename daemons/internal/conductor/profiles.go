@@ -11,11 +11,11 @@ import (
 )
 
 func (m *Manager) deviceProfileCreate(ctx context.Context, a cyborgrpc.DeviceProfileArgs) (json.RawMessage, error) {
-	switch { // what is there is stored; the rules of names and groups are the API's
+	switch { // the API validates names and groups; only their presence is checked here
 	case !a.Profile.Name.IsSet():
-		return nil, raise("ObjectActionError", 500, "Object action create failed because: name is required", "action", "create", "reason", "name is required")
+		return nil, newException("ObjectActionError", 500, "Object action create failed because: name is required", "action", "create", "reason", "name is required")
 	case !a.Profile.Groups.IsSet():
-		return nil, raise("DeviceProfileGroupsExpected", 500, "DeviceProfile needs groups field.")
+		return nil, newException("DeviceProfileGroupsExpected", 500, "DeviceProfile needs groups field.")
 	}
 	groups, err := cyborgrpc.GroupsOf(a.Profile.Groups.Value())
 	if err != nil {
@@ -39,7 +39,7 @@ func (m *Manager) deviceProfileDelete(ctx context.Context, a cyborgrpc.DevicePro
 	return m.cfg.Store.DeleteProfile(ctx, a.Profile.UUID.Value())
 }
 
-// profileObject is a stored profile as the object that travels.
+// profileObject converts a stored profile to its RPC object.
 func profileObject(p store.Profile) (*cyborg.DeviceProfile, error) {
 	groups, err := cyborgrpc.GroupDicts(p.Groups)
 	return &cyborg.DeviceProfile{

@@ -13,20 +13,21 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/glance"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/internal/backoff"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// functionTrait starts the trait that names the function an FPGA carries.
+// functionTrait is the prefix of the trait that names the function loaded on an FPGA.
 const functionTrait = "CUSTOM_FPGA_FUNCTION_ID"
 
-// program is the step that programs an FPGA. It cannot be taken back, and the whole card is written: one programming
-// of a device at a time.
-func (m *Manager) program(ctx context.Context, r arq.Request) (work, error) {
-	image, err := m.image(ctx, r)
+// prepareProgramming prepares the programming of an FPGA. Programming cannot be undone and rewrites the whole card, so only one
+// runs per device at a time.
+func (m *Manager) prepareProgramming(ctx context.Context, r arq.Request) (hostCall, error) {
+	image, err := m.findImage(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	d, p, err := m.target(ctx, r)
+	d, p, err := m.readTarget(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -35,60 +36,53 @@ func (m *Manager) program(ctx context.Context, r arq.Request) (work, error) {
 	if err != nil {
 		return nil, err
 	}
-	if needed, err := m.turn(ctx, r, p); err != nil || !needed {
+	if needed, err := m.acquireDevice(ctx, r, p); err != nil || !needed {
 		return nil, err
 	}
 	return func(ctx context.Context) (string, error) {
 		done, err := m.cfg.Agents.FPGAProgram(ctx, r.Hostname, args)
 		switch {
 		case err != nil:
-			return "", answer(r.Hostname, err)
+			return "", wrapNoReply(r.Hostname, err)
 		case !done:
 			return "", fmt.Errorf("driver %s on %s could not program image %s", driver, r.Hostname, image.ID)
 		case image.FunctionID == "":
 			return image.ID, nil
 		case m.cfg.Providers == nil:
-			return "", errors.New("traits of providers cannot be written by this conductor")
+			return "", errors.New("this conductor is not configured to write provider traits")
 		}
 		return image.ID, m.cfg.Providers.ReplaceTraits(ctx, r.DeviceRPUUID, functionTrait, functionTraitOf(driver, image.FunctionID))
 	}, nil
 }
 
-// Pauses between two looks whether a device can be programmed.
-const (
-	firstLook = 20 * time.Millisecond
-	lastLook  = time.Second
-)
-
-// turn waits until nobody else programs the device. What was waited for may have loaded what the request wants: then
-// nothing is needed any more.
-func (m *Manager) turn(ctx context.Context, r arq.Request, p reconcile.Deployable) (needed bool, err error) {
+// acquireDevice waits until no other operation programs the device, and records the start of programming. It returns false if
+// the wanted image has been loaded in the meantime.
+func (m *Manager) acquireDevice(ctx context.Context, r arq.Request, p reconcile.Deployable) (needed bool, err error) {
 	want, err := r.Group.Program()
-	for pause := firstLook; err == nil; pause = min(2*pause, lastLook) {
+	poll := backoff.Policy{Initial: 20 * time.Millisecond, Max: time.Second}
+	for retry := 0; err == nil; retry++ {
 		if !want.Needed(deref(p.BitstreamID)) {
 			return false, nil
 		}
 		err := m.cfg.Store.StartProgramming(ctx, r)
-		if errors.Is(err, store.ErrLoaded) { // since p was read
+		if errors.Is(err, store.ErrLoaded) { // loaded since p was read
 			return false, nil
 		}
 		if _, busy := errors.AsType[*store.DeviceBusyError](err); !busy {
 			return err == nil, err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if poll.Wait(ctx, retry) != nil {
 			return false, fmt.Errorf("%w: %w", err, ctx.Err())
 		}
-		if _, p, err = m.target(ctx, r); err != nil {
+		if _, p, err = m.readTarget(ctx, r); err != nil {
 			return false, err
 		}
 	}
 	return false, err
 }
 
-// target reads the device and the deployable that a started bind has a handle of.
-func (m *Manager) target(ctx context.Context, r arq.Request) (reconcile.Device, reconcile.Deployable, error) {
+// readTarget reads the device and deployable of a started bind's handle.
+func (m *Manager) readTarget(ctx context.Context, r arq.Request) (reconcile.Device, reconcile.Deployable, error) {
 	d, _, err := m.cfg.Store.Device(ctx, r.Device.UUID)
 	if i := slices.IndexFunc(d.Deployables, func(p reconcile.Deployable) bool { return p.ID == r.DeployableID }); i >= 0 {
 		return d, d.Deployables[i], err
@@ -96,8 +90,8 @@ func (m *Manager) target(ctx context.Context, r arq.Request) (reconcile.Device, 
 	return d, reconcile.Deployable{}, err
 }
 
-// image looks up what the request's profile wants loaded.
-func (m *Manager) image(ctx context.Context, r arq.Request) (glance.Image, error) {
+// findImage looks up the image that the ARQ's profile requests.
+func (m *Manager) findImage(ctx context.Context, r arq.Request) (glance.Image, error) {
 	want, err := r.Group.Program()
 	switch {
 	case err != nil:
@@ -112,9 +106,9 @@ func (m *Manager) image(ctx context.Context, r arq.Request) (glance.Image, error
 	return m.cfg.Images.ByID(ctx, want.BitstreamID)
 }
 
-var notOfTrait = regexp.MustCompile(`[^A-Z0-9_]`)
+var invalidTraitChars = regexp.MustCompile(`[^A-Z0-9_]`)
 
-// functionTraitOf is the trait of a function. Cyborg 17 writes "_-" for a dash, which Placement refuses.
+// functionTraitOf returns the trait of a function. Cyborg 17 writes "_-" for a dash, which Placement rejects.
 func functionTraitOf(driver, function string) string {
-	return notOfTrait.ReplaceAllString(strings.ToUpper(functionTrait+"_"+driver+"_"+function), "_")
+	return invalidTraitChars.ReplaceAllString(strings.ToUpper(functionTrait+"_"+driver+"_"+function), "_")
 }

@@ -14,14 +14,14 @@ import (
 )
 
 func (m *Manager) reportData(ctx context.Context, a cyborgrpc.ReportDataArgs) error {
-	err := m.runs.submit(ctx, a.Hostname, a.Devices, m.cfg.ReplyBudget)
+	err := m.reports.submit(ctx, a.Hostname, a.Devices, m.cfg.ReplyBudget)
 	if err != nil && ctx.Err() == nil {
-		m.log.ErrorContext(ctx, "report failed; the agent repeats it", "host", a.Hostname, "devices", len(a.Devices), "error", err)
+		m.log.ErrorContext(ctx, "report failed; the agent will retry", "host", a.Hostname, "devices", len(a.Devices), "error", err)
 	}
-	return failedReport(err)
+	return toReportException(err)
 }
 
-// reportRun is one run: plan against Placement and the rows, carry out.
+// reportRun plans and applies reports.
 type reportRun struct {
 	runner *reconcile.Runner
 	log    *slog.Logger
@@ -30,7 +30,7 @@ type reportRun struct {
 	restored func(n int)
 }
 
-func (r *reportRun) do(ctx context.Context, host string, reported []cyborgrpc.ReportedDevice, durable func()) error {
+func (r *reportRun) applyReport(ctx context.Context, host string, reported []cyborgrpc.ReportedDevice, durable func()) error {
 	defer r.busy.begin(fmt.Sprintf("report of host %s, %d devices", host, len(reported)))()
 	plan, err := PlanReport(ctx, r.runner, host, reported)
 	if err != nil {
@@ -44,7 +44,7 @@ func (r *reportRun) do(ctx context.Context, host string, reported []cyborgrpc.Re
 	r.log.Log(ctx, level, "report done", "host", host, "devices", len(reported), "unchanged", result.Unchanged,
 		"changed", changed, "retained", result.Retained, "problems", len(result.Problems))
 	if result.Restored > 0 {
-		r.log.Warn("reservations in Placement were taken out by somebody else, and are written again: does a Python conductor run?",
+		r.log.Warn("restored Placement reservations that another writer removed; check for a running Python conductor",
 			"host", host, "providers", result.Restored)
 		if r.restored != nil {
 			r.restored(result.Restored)
@@ -53,9 +53,10 @@ func (r *reportRun) do(ctx context.Context, host string, reported []cyborgrpc.Re
 	return ctx.Err()
 }
 
-// PlanReport says what a report would change. It writes nothing. A device that cannot be read is a problem of the plan.
+// PlanReport returns the changes that a report would make, without writing. Undecodable devices become problems of the
+// plan.
 func PlanReport(ctx context.Context, runner *reconcile.Runner, host string, reported []cyborgrpc.ReportedDevice) (reconcile.Plan, error) {
-	want, refused, nameless := read(host, reported)
+	want, refused, nameless := decodeDevices(host, reported)
 	if nameless {
 		have, err := runner.Store.Inventory(ctx, host)
 		if err != nil {
@@ -68,10 +69,9 @@ func PlanReport(ctx context.Context, runner *reconcile.Runner, host string, repo
 	return plan, err
 }
 
-// read turns the reported objects into values. One that cannot be read is a problem; it never stops the others, and
-// what is stored of it stays as it is. nameless says that one of them does not even tell its control path: it may be
-// any stored device that the report does not name.
-func read(host string, reported []cyborgrpc.ReportedDevice) (want []reconcile.Device, refused []reconcile.Problem, nameless bool) {
+// decodeDevices decodes the reported devices. An undecodable device becomes a problem, keeps its stored rows and does not affect
+// the others. nameless is true if such a device has no control path, so that it could be any unreported stored device.
+func decodeDevices(host string, reported []cyborgrpc.ReportedDevice) (want []reconcile.Device, refused []reconcile.Problem, nameless bool) {
 	for i, d := range reported {
 		device, err := reconcile.Device{ControlPath: inventory.Path(d.Path)}, d.Err
 		if err == nil {
@@ -94,7 +94,7 @@ func read(host string, reported []cyborgrpc.ReportedDevice) (want []reconcile.De
 	return want, refused, nameless
 }
 
-// fieldOf is the first place that an error of a device names.
+// fieldOf returns the first field that a decoding error names.
 func fieldOf(err error) string {
 	if unset, ok := errors.AsType[*inventory.UnsetError](err); ok {
 		return unset.Paths[0]

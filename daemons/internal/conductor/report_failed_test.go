@@ -16,7 +16,7 @@ type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// TestFailedReportSaysWhy: the agent gets the reason in words, under a class that Cyborg 17 knows.
+// The error has a readable reason and an exception class that Cyborg 17 knows.
 func TestFailedReportSaysWhy(t *testing.T) {
 	t.Parallel()
 	away := errors.New("no answer from http://placement.example:8778: connection refused")
@@ -38,7 +38,7 @@ func TestFailedReportSaysWhy(t *testing.T) {
 			t.Parallel()
 			err := newRig(t, tt.rig).conductor.ReportData(t.Context(), hostname, nil)
 			if !errors.Is(err, rpc.Class{Module: cyborgrpc.Module, Name: class}) || !strings.Contains(err.Error(), tt.words) || strings.Contains(err.Error(), "secret") {
-				t.Errorf("the agent is told %v", err)
+				t.Errorf("the agent received %v", err)
 			}
 		})
 	}

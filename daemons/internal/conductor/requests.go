@@ -14,8 +14,8 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// arqCreate stores one request. The object says group and project; the profile is the argument, or the one that
-// the object names.
+// arqCreate stores one request with the group and project of the object. The profile comes from the ProfileID argument,
+// or else from the name in the object.
 func (m *Manager) arqCreate(ctx context.Context, a cyborgrpc.ARQCreateArgs) (json.RawMessage, error) {
 	want := a.ARQ.ARQ.Value()
 	if want == nil {
@@ -35,13 +35,13 @@ func (m *Manager) arqCreate(ctx context.Context, a cyborgrpc.ARQCreateArgs) (jso
 	return m.wire.Reply(a.ARQ, object)
 }
 
-// arqDeleteByUUID deletes what it can and then names what it did not find.
+// arqDeleteByUUID deletes the requests that exist, then returns an error that lists the others.
 func (m *Manager) arqDeleteByUUID(ctx context.Context, a cyborgrpc.ARQDeleteByUUIDArgs) error {
 	var missing []string
 	for uuid := range strings.SplitSeq(a.ARQs, ",") {
-		current, err := m.request(ctx, uuid)
+		current, err := m.readRequest(ctx, uuid)
 		if err == nil {
-			err = m.leave(ctx, current, arq.LeaveDelete)
+			err = m.unbindOrDelete(ctx, current, arq.LeaveDelete)
 		}
 		var notFound *arq.NotFoundError
 		switch {
@@ -58,21 +58,21 @@ func (m *Manager) arqDeleteByUUID(ctx context.Context, a cyborgrpc.ARQDeleteByUU
 }
 
 func (m *Manager) arqDeleteByInstance(ctx context.Context, a cyborgrpc.ARQDeleteByInstanceArgs) error {
-	requests, err := m.cfg.Store.Requests(ctx, store.RequestFilter{Instance: a.Instance, Project: scope(ctx)})
+	requests, err := m.cfg.Store.Requests(ctx, store.RequestFilter{Instance: a.Instance, Project: visibleProject(ctx)})
 	if err != nil {
 		return err
 	}
 	for _, r := range requests {
-		if err := m.leave(ctx, r, arq.LeaveDelete); err != nil {
+		if err := m.unbindOrDelete(ctx, r, arq.LeaveDelete); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// request reads one request that the caller may see; the others do not exist for it.
-func (m *Manager) request(ctx context.Context, uuid string) (arq.Request, error) {
-	found, err := m.cfg.Store.Requests(ctx, store.RequestFilter{UUIDs: []string{uuid}, Project: scope(ctx)})
+// readRequest reads one request. A request of another project is reported as not found, except to an administrator.
+func (m *Manager) readRequest(ctx context.Context, uuid string) (arq.Request, error) {
+	found, err := m.cfg.Store.Requests(ctx, store.RequestFilter{UUIDs: []string{uuid}, Project: visibleProject(ctx)})
 	if err != nil {
 		return arq.Request{}, err
 	}
@@ -82,8 +82,8 @@ func (m *Manager) request(ctx context.Context, uuid string) (arq.Request, error)
 	return found[0], nil
 }
 
-// scope is the project whose requests the caller may see, nil for all of them.
-func scope(ctx context.Context) *string {
+// visibleProject returns the project whose requests the caller may see, or nil for all projects.
+func visibleProject(ctx context.Context) *string {
 	caller := rpc.RequestOf(ctx)
 	if caller.IsAdmin {
 		return nil
@@ -91,9 +91,9 @@ func scope(ctx context.Context) *string {
 	return &caller.ProjectID
 }
 
-// arqApplyPatch binds and unbinds in the order of the patches. The first error stops the later ones; then Nova is
-// told nothing, as in Cyborg 17, and what was begun before goes on. Where programming is owed the answer does not
-// wait for it: Nova is told of the whole patch when it is done.
+// arqApplyPatch applies binds and unbinds in order. The first error stops the remaining patches; as in Cyborg 17,
+// earlier binds continue and Nova is not notified. Programming runs after the reply, and Nova is notified of the whole
+// patch when it ends.
 func (m *Manager) arqApplyPatch(ctx context.Context, a cyborgrpc.ARQApplyPatchArgs) error {
 	if err := m.checkPatchedExist(ctx, a.Patches); err != nil {
 		return err
@@ -103,31 +103,31 @@ func (m *Manager) arqApplyPatch(ctx context.Context, a cyborgrpc.ARQApplyPatchAr
 		return err
 	}
 	var bound []arq.Request
-	owed := false
+	needsProgramming := false
 	for _, patch := range a.Patches {
-		r, err := m.patch(ctx, patch, binds[patch.UUID])
+		r, err := m.applyPatch(ctx, patch, binds[patch.UUID])
 		switch {
 		case err != nil:
-			if owed { // nobody waits for it but the rows
+			if needsProgramming { // complete the earlier binds without notifying Nova
 				m.jobs.start(ctx, func(ctx context.Context) { m.programEach(ctx, bound) })
 			}
 			return err
 		case patch.Binds():
 			bound = append(bound, r)
-			owed = owed || r.State == arq.BindStarted
+			needsProgramming = needsProgramming || r.State == arq.BindStarted
 		}
 	}
 	switch {
 	case bound == nil:
 		return nil
-	case owed:
+	case needsProgramming:
 		if m.jobs.start(ctx, func(ctx context.Context) { m.programAll(ctx, bound) }) {
 			return nil
 		}
 		for _, r := range bound {
-			m.marks.drop(r)
+			m.leases.drop(r)
 		}
-		return errClosing // the sweep of another conductor ends what was begun
+		return errClosing // another conductor's sweep fails the started binds
 	}
 	events, err := nova.Events(bound)
 	if err != nil {
@@ -142,30 +142,30 @@ func (m *Manager) checkPatchedExist(ctx context.Context, patches cyborgrpc.ARQPa
 		return nil
 	}
 	for _, patch := range patches {
-		if _, err := m.request(ctx, patch.UUID); err != nil {
+		if _, err := m.readRequest(ctx, patch.UUID); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (m *Manager) patch(ctx context.Context, p cyborgrpc.ARQPatch, b arq.Bind) (arq.Request, error) {
-	current, err := m.request(ctx, p.UUID)
+func (m *Manager) applyPatch(ctx context.Context, p cyborgrpc.ARQPatch, b arq.Bind) (arq.Request, error) {
+	current, err := m.readRequest(ctx, p.UUID)
 	if err != nil {
 		return arq.Request{}, err
 	}
 	if !p.Binds() {
-		return arq.Request{}, m.leave(ctx, current, arq.LeaveUnbind)
+		return arq.Request{}, m.unbindOrDelete(ctx, current, arq.LeaveUnbind)
 	}
 	defer m.busy.begin("bind of " + p.UUID)()
 	start := time.Now()
-	r, err := m.bind(ctx, current, b)
-	m.moved(r.State, start)
+	r, err := m.bindRequest(ctx, current, b)
+	m.observeTransition(r.State, start)
 	return r, err
 }
 
-// moved tells what a request was led to, if anything.
-func (m *Manager) moved(to arq.State, start time.Time) {
+// observeTransition passes a valid new state to [Config.Moved].
+func (m *Manager) observeTransition(to arq.State, start time.Time) {
 	if m.cfg.Moved != nil && to.Valid() {
 		m.cfg.Moved(string(to), time.Since(start))
 	}

@@ -9,16 +9,15 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// reserveStep is the step that reserves an NVMe device: nothing is asked of its host.
-func (m *Manager) reserveStep(ctx context.Context, r arq.Request) (work, error) {
-	return nil, m.reserve(ctx, r)
+// prepareReservation is the operation that reserves an NVMe device. It does not call the host.
+func (m *Manager) prepareReservation(ctx context.Context, r arq.Request) (hostCall, error) {
+	return nil, m.reserveDrive(ctx, r)
 }
 
-// reserve writes the inventory of an allocated NVMe device: all of it is reserved from the bind on, so that no
-// window opens when its guest leaves. Placement is read before the row, and the row again after a conflict: a state
-// older than the provider is never written. Who took the bind's claim on the deployable read the row after the bind
-// and writes the inventory that it asks for then, so that is no failure.
-func (m *Manager) reserve(ctx context.Context, r arq.Request) error {
+// reserveDrive reserves the whole inventory of an NVMe device at bind, so that it is not schedulable when its guest leaves.
+// It reads Placement before the row, and the row again after a conflict, so it never writes stale state. Losing the
+// claim on the deployable is not an error: the new holder read the row after the bind and writes the right inventory.
+func (m *Manager) reserveDrive(ctx context.Context, r arq.Request) error {
 	_, host, err := m.cfg.Store.Device(ctx, r.Device.UUID)
 	if err != nil {
 		return err
@@ -27,7 +26,7 @@ func (m *Manager) reserve(ctx context.Context, r arq.Request) error {
 	if err != nil {
 		return err
 	}
-	refresh := func(ctx context.Context) (reconcile.ProviderState, error) { return m.reservation(ctx, r) }
+	refresh := func(ctx context.Context) (reconcile.ProviderState, error) { return m.readReservation(ctx, r) }
 	state, err := refresh(ctx)
 	if err == nil {
 		if at := slices.IndexFunc(tree.Providers, func(q reconcile.Provider) bool { return q.UUID == state.UUID }); at >= 0 {
@@ -42,9 +41,9 @@ func (m *Manager) reserve(ctx context.Context, r arq.Request) error {
 	return err
 }
 
-// reservation is the inventory of a started bind's deployable as its row says now. [reconcile.ErrStale] when the bind
-// has no claim on it any more.
-func (m *Manager) reservation(ctx context.Context, r arq.Request) (reconcile.ProviderState, error) {
+// readReservation returns the inventory that the row of a started bind's deployable requires. It returns
+// [reconcile.ErrStale] if the bind has lost its claim.
+func (m *Manager) readReservation(ctx context.Context, r arq.Request) (reconcile.ProviderState, error) {
 	d, _, err := m.cfg.Store.Device(ctx, r.Device.UUID)
 	if err != nil {
 		return reconcile.ProviderState{}, err

@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// interrupted lets somebody else act once before the tree is read, or before an inventory is reserved.
+// interrupted runs a hook once, before the tree is read or before an inventory is reserved.
 type interrupted struct {
 	reconcile.Placement
 	beforeTree, beforeReserve func()
@@ -34,9 +34,9 @@ func (p *interrupted) Reserve(ctx context.Context, s reconcile.ProviderState) (i
 	return p.Placement.Reserve(ctx, s)
 }
 
-// TestReserveKeepsToItsClaim: between the reads of an NVMe bind and its reservation the request is deleted, or a report
-// takes the deployable over. What Placement holds in the end is what the rows ask for then.
-func TestReserveKeepsToItsClaim(t *testing.T) {
+// Between the reads of an NVMe bind and its reservation, the request is deleted or a report claims the deployable.
+// Placement must end up matching the rows.
+func TestReserveStopsAfterLosingClaim(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		deleted, late bool

@@ -20,17 +20,17 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// rig is a conductor over a database file and a Placement that is spoken to over HTTP.
+// rig is a conductor with a database file and an HTTP Placement client.
 type rig struct {
 	world
 	file string
-	db   *sql.DB // a peer's view of the rows
+	db   *sql.DB // direct access to the rows
 }
 
-// rigConfig says what a rig is made of.
+// rigConfig configures a rig.
 type rigConfig struct {
-	File      string // of the database; made where it is missing
-	URL       string // of a database server instead
+	File      string // database file; created if missing
+	URL       string // database server to use instead of File
 	Placement http.RoundTripper
 	Fault     func(store.Point) error
 	Configure func(*conductor.Config)
@@ -75,7 +75,7 @@ func newRig(t *testing.T, c rigConfig) *rig {
 	return r
 }
 
-// newHosts is a Placement that knows hosts.
+// newHosts returns a Placement with a root provider for each host.
 func newHosts(t *testing.T, hosts ...string) *placementtest.Handler {
 	t.Helper()
 	h := placementtest.New(nil)
@@ -87,13 +87,13 @@ func newHosts(t *testing.T, hosts ...string) *placementtest.Handler {
 	return h
 }
 
-// state is everything that the rig's database and a Placement hold, without ids, times and UUIDs.
+// state returns the contents of the database and Placement, without ids, times and UUIDs.
 func (r *rig) state(t *testing.T, h *placementtest.Handler) []string {
 	t.Helper()
 	return append(dumpRows(t, r.db).lines(nil), placementLines(t, h.Placement)...)
 }
 
-// device is the i-th device of a host: one deployable with handles.
+// device returns a host's i-th device, which has one deployable.
 func device(host string, i, handles int) *cyborg.DriverDevice {
 	address := func(function int) string {
 		return fmt.Sprintf(`{"bus": "%02x", "device": "%02x", "domain": "0000", "function": "%d"}`, i/32+1, i%32, function)

@@ -21,7 +21,7 @@ import (
 // simulatedCards are the devices of the simulated host. The last one has two attach handles.
 const simulatedCards = 3
 
-// simulation is two conductors on one database, and a host with FPGAs that takes its time.
+// simulation is two conductors on one database, and a host that programs FPGAs slowly.
 type simulation struct {
 	random     *rand.Rand
 	began      time.Time
@@ -31,14 +31,14 @@ type simulation struct {
 	profiles   []int64
 	requests   []*string
 	free       map[string]bool   // requests that can be bound
-	path       map[string]string // of a device, by its uuid
-	unmarked   bool              // the marks of steps are taken away
+	path       map[string]string // control path by device UUID
+	unmarked   bool              // leases are removed
 
 	left, died, released int
-	early                int // guests on a card that was written
+	early                int // guests that got a card during programming
 }
 
-// simulated is a conductor that can die.
+// simulated is a conductor that can crash.
 type simulated struct {
 	cfg     conductor.Config
 	store   *store.Store
@@ -78,7 +78,7 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 	for _, d := range have.Devices {
 		s.path[d.UUID] = d.ControlPath.Info
 	}
-	for _, image := range []string{"", crashImage, oldImage} { // a guest that takes the card as it is, and two that do not
+	for _, image := range []string{"", crashImage, oldImage} { // one profile without an image and two with one
 		group := arq.Group{{Key: "resources:FPGA", Value: "1"}}
 		if image != "" {
 			group = append(group, arq.Property{Key: "accel:bitstream_id", Value: image})
@@ -132,13 +132,13 @@ func newSimulated(t *testing.T, file string, ahead time.Duration, placement *rec
 	return c
 }
 
-// die ends a conductor without a word to its database, and starts the next one.
+// die stops a conductor without letting it write to the database, and starts a new one.
 func (c *simulated) die(t *testing.T) {
 	t.Helper()
 	c.dead.Store(true)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_ = c.manager.Close(ctx) // what it waited for
+	_ = c.manager.Close(ctx) // the error only reports abandoned work
 	c.dead.Store(false)
 	var err error
 	if c.manager, err = conductor.New(c.cfg); err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Sweeps is the part of the store that finds what other processes left half done.
+// Sweeps is the part of the store that finds work left unfinished by other processes.
 type Sweeps interface {
 	StuckBinds(ctx context.Context, before time.Time) ([]arq.Request, error)
 	Abandon(ctx context.Context, stuck arq.Request) (arq.Request, error)
@@ -27,18 +27,18 @@ type Sweeps interface {
 
 const (
 	sweepEvery = time.Minute
-	// leakedAfter exceeds the peer's own window, an mdev call of 60 s between its two writes.
+	// leakedAfter exceeds the gap between Python Cyborg's two writes of a bind, which includes a 60 s mdev call.
 	leakedAfter = 600 * time.Second
-	// stuckMargin is added to the time-out of a job, for the writes around it and the clocks of two conductors.
+	// stuckMargin is added to the bind timeout to allow for database writes and clock skew.
 	stuckMargin = 30 * time.Second
 )
 
-// Run sweeps every minute until ctx ends. Beside the first sweeps, since Nova may be slow, it announces what an earlier
-// conductor may not have announced. Several conductors may do so at once.
+// Run sweeps at the configured interval until ctx ends. It also resends the events that a previous conductor may have
+// lost, concurrently, because Nova may be slow. Several conductors may run at once.
 func (m *Manager) Run(ctx context.Context) error {
 	var announcing sync.WaitGroup
 	defer announcing.Wait()
-	announcing.Go(func() { m.announce(ctx) })
+	announcing.Go(func() { m.resendRecentEvents(ctx) })
 	ticker := time.NewTicker(m.cfg.SweepInterval)
 	defer ticker.Stop()
 	for {
@@ -53,17 +53,17 @@ func (m *Manager) Run(ctx context.Context) error {
 	}
 }
 
-// Sweep ends what nobody works on any more: binds whose step was abandoned, the steps themselves, NVMe devices whose
-// request a Python service deleted, handles that a Python service leaked. It tells Nova of those binds and of what Nova
-// could not be told before, and agents of the drives that they have to erase. The log names drives whose erase is late,
-// and bound requests that nothing is allocated for. Every write is guarded, so sweeps of several conductors agree.
+// Sweep completes abandoned work. It fails stuck binds, resends events to Nova, resolves expired host operations,
+// schedules pending erases, frees handles that a Python service leaked, and checks ARQs against their instances. Every
+// write is conditional, so several conductors can sweep at once.
 func (m *Manager) Sweep(ctx context.Context) error {
 	m.sweeping.Lock()
 	defer m.sweeping.Unlock()
-	return errors.Join(m.sweepBinds(ctx), m.tellAgain(ctx), m.sweepSteps(ctx), m.sweepCleanups(ctx), m.sweepHandles(ctx), m.sweepInstances(ctx))
+	return errors.Join(m.sweepBinds(ctx), m.sendPendingEvents(ctx), m.sweepOperations(ctx), m.sweepCleanups(ctx), m.sweepHandles(ctx), m.sweepInstances(ctx))
 }
 
-// sweepBinds leaves it to tellAgain to tell Nova. The clock counts for the binds of Python conductors only.
+// sweepBinds fails abandoned binds and queues their events. The time limit applies only to the binds of Python
+// conductors, which have no lease.
 func (m *Manager) sweepBinds(ctx context.Context) error {
 	stuck, err := m.cfg.Store.StuckBinds(ctx, m.now().Add(-m.cfg.BindTimeout-stuckMargin))
 	if err != nil {
@@ -76,13 +76,13 @@ func (m *Manager) sweepBinds(ctx context.Context) error {
 		var gone *arq.NotFoundError
 		switch {
 		case errors.As(err, &moved), errors.As(err, &gone):
-			continue // another conductor was here first
+			continue // another conductor handled it
 		case err != nil:
 			failed = errors.Join(failed, fmt.Errorf("end abandoned bind of %s: %w", r.UUID, err))
 		default:
-			m.log.Warn("bind was abandoned and has failed", "arq", r.UUID, "host", r.Hostname)
+			m.log.Warn("marked an abandoned bind as failed", "arq", r.UUID, "host", r.Hostname)
 		}
-		m.untold.add([]arq.Request{r}) // after an error too: the end may be committed and only the answer lost
+		m.pending.add([]arq.Request{r}) // also after an error: the commit may have succeeded
 	}
 	return failed
 }
@@ -102,7 +102,7 @@ func (m *Manager) sweepHandles(ctx context.Context) error {
 		}
 		freed, err := m.cfg.Store.FreeLeakedHandle(ctx, h.UUID, before)
 		if freed {
-			m.log.Warn("attach handle without a request was freed", "handle", h.UUID, "deployable", h.Deployable, "host", h.Host)
+			m.log.Warn("freed an attach handle that had no ARQ", "handle", h.UUID, "deployable", h.Deployable, "host", h.Host)
 		}
 		failed = errors.Join(failed, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -18,7 +19,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/reconciletest"
 )
 
-// sweeper is a rig whose conductor thinks that it is later.
+// sweeper is a rig whose conductor's clock is ahead.
 type sweeper struct {
 	*rig
 	h       *placementtest.Handler
@@ -55,13 +56,13 @@ func (r *rig) exec(t *testing.T, query string, args ...any) {
 	}
 }
 
-// expire lets the time in which the marks of steps have to be renewed pass, by the database's clock.
+// expire makes all leases expire according to the database's clock.
 func (r *rig) expire(t *testing.T) {
 	t.Helper()
 	r.exec(t, "UPDATE quota_usages SET updated_at = strftime('%Y-%m-%d %H:%M:%f000', updated_at, '-100 seconds')")
 }
 
-// begun is a request whose bind has begun.
+// begun returns a request whose bind has started.
 func (s *sweeper) begun(t *testing.T, i int) arq.Request {
 	t.Helper()
 	id := s.request(t, s.profile(t), "p")
@@ -81,8 +82,8 @@ func (s *sweeper) told() (out []string) {
 	return out
 }
 
-// TestSweepLeakedHandles frees a handle in use without a request after 600 s, unless something is allocated.
-func TestSweepLeakedHandles(t *testing.T) {
+// A handle that is in use without a request is freed after 600 s, unless its provider has allocations.
+func TestSweepFreesLeakedHandles(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		later     time.Duration
@@ -117,7 +118,7 @@ func TestSweepLeakedHandles(t *testing.T) {
 	}
 }
 
-// unfinishable is a store that cannot write how one bind ended.
+// unfinishable is a store that cannot record the result of one bind.
 type unfinishable struct {
 	conductor.Store
 	uuid string
@@ -139,9 +140,8 @@ func (u unfinishable) Abandon(ctx context.Context, stuck arq.Request) (arq.Reque
 	return u.Store.Abandon(ctx, stuck)
 }
 
-// TestSweepGoesOn: a stuck bind that cannot be ended neither stands in the way of the others nor keeps Nova from being
-// told of them, since no later sweep finds them again.
-func TestSweepGoesOn(t *testing.T) {
+// The other binds are still failed and their events sent, because no later sweep would find them again.
+func TestSweepContinuesAfterFailedBind(t *testing.T) {
 	t.Parallel()
 	const later = 100 * time.Second
 	s := newSweeper(t, later, nvmeDevice(0), nvmeDevice(1), nvmeDevice(2))
@@ -182,8 +182,8 @@ func TestSweepGoesOn(t *testing.T) {
 	}
 }
 
-// TestSweepOwedCleanup: an NVMe device whose request a Python API deleted has to be erased before anybody gets it.
-func TestSweepOwedCleanup(t *testing.T) {
+// A drive whose request a Python API deleted must be erased before its next use.
+func TestSweepSchedulesErase(t *testing.T) {
 	t.Parallel()
 	s := newSweeper(t, 2*time.Minute, nvmeDevice(0))
 	q := s.begun(t, 0)
@@ -210,7 +210,7 @@ func TestSweepOwedCleanup(t *testing.T) {
 	}
 }
 
-// heard tells when Nova has been told something.
+// heard signals each notification to Nova.
 type heard struct {
 	*nova.Recorder
 	told chan struct{}
@@ -221,8 +221,8 @@ func (h heard) Notify(ctx context.Context, events []nova.Event) error {
 	return h.Recorder.Notify(ctx, events)
 }
 
-// TestAnnounceAgain: at start the requests resolved within the last 300 s are announced, older ones are not.
-func TestAnnounceAgain(t *testing.T) {
+// Only the requests resolved within the last 300 s are sent.
+func TestRecentEventsAreResentAtStart(t *testing.T) {
 	t.Parallel()
 	s := newSweeper(t, 0, device(hostname, 0, 2))
 	young := s.begun(t, 0)
@@ -253,14 +253,14 @@ func TestAnnounceAgain(t *testing.T) {
 		t.Error(err)
 	}
 	if got := told.Bodies(); len(got) != 1 || len(got[0].Events) != 1 || got[0].Events[0].Tag != young.UUID || got[0].Events[0].Status != nova.StatusCompleted {
-		t.Errorf("Nova was told %v", got)
+		t.Errorf("Nova received %v", got)
 	}
 }
 
-// silent is a Nova that takes what it is told and never answers.
-type silent struct{ tags chan string }
+// isNoReply is a Nova that receives events and never replies.
+type isNoReply struct{ tags chan string }
 
-func (n silent) Notify(ctx context.Context, events []nova.Event) error {
+func (n isNoReply) Notify(ctx context.Context, events []nova.Event) error {
 	for _, e := range events {
 		n.tags <- e.Tag
 	}
@@ -268,9 +268,13 @@ func (n silent) Notify(ctx context.Context, events []nova.Event) error {
 	return ctx.Err()
 }
 
-// TestSweepBesideAnnouncement: the sweeps do not wait until Nova has heard of earlier binds.
-func TestSweepBesideAnnouncement(t *testing.T) {
+// Nova hangs while the events of earlier binds are resent.
+func TestSweepDoesNotWaitForResentEvents(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, testSweepWithHangingNova)
+}
+
+func testSweepWithHangingNova(t *testing.T) {
 	const later = 100 * time.Second
 	s := newSweeper(t, later, device(hostname, 0, 1), nvmeDevice(1))
 	bound := s.begun(t, 0)
@@ -283,7 +287,7 @@ func TestSweepBesideAnnouncement(t *testing.T) {
 		t.Fatal(bound.State, stuck.State, err)
 	}
 	s.expire(t)
-	told := silent{make(chan string, 16)}
+	told := isNoReply{make(chan string, 16)}
 	var manager *conductor.Manager
 	newRig(t, rigConfig{File: s.file, Placement: placementtest.Client(s.h).Transport, Configure: func(c *conductor.Config) {
 		c.Notifier, c.Now = told, func() time.Time { return time.Now().Add(later) }
@@ -300,7 +304,7 @@ func TestSweepBesideAnnouncement(t *testing.T) {
 		case tag := <-told.tags:
 			delete(want, tag)
 		case <-late:
-			t.Errorf("Nova was not told of %v", want)
+			t.Errorf("Nova received no event for %v", want)
 			clear(want)
 		}
 	}
@@ -310,9 +314,9 @@ func TestSweepBesideAnnouncement(t *testing.T) {
 	}
 }
 
-// TestSlowPlacement: a first report of 4,096 devices is answered when its budget is used up, though Placement is not
-// done; the run completes by itself, and an unchanged report takes less than 10 s.
-func TestSlowPlacement(t *testing.T) {
+// A first report of 4,096 devices gets its reply after the budget, and completes in the background. Repeating it only
+// reads the root provider and its tree.
+func TestSlowPlacementDoesNotDelayReply(t *testing.T) {
 	t.Parallel()
 	n := 4096
 	if testing.Short() {
@@ -341,15 +345,16 @@ func TestSlowPlacement(t *testing.T) {
 	}
 	for i := range have.Devices {
 		if have.Devices[i].Deployables[0].Offer == "" {
-			t.Fatalf("device %d is not on offer", i)
+			t.Fatalf("device %d is not schedulable", i)
 		}
 	}
-	again := newRig(t, rigConfig{File: r.file, Placement: placementtest.Client(h).Transport})
-	start := time.Now()
+	requests := &counted{RoundTripper: placementtest.Client(h).Transport}
+	again := newRig(t, rigConfig{File: r.file, Placement: requests})
 	if err := again.conductor.ReportData(as(t, true, ""), hostname, all); err != nil {
 		t.Fatal(err)
 	}
-	if took := time.Since(start); took > 10*slowdown*time.Second {
-		t.Errorf("an unchanged report took %s", took)
+	again.stop()
+	if n := requests.n.Load(); n != 2 {
+		t.Errorf("an unchanged report sent %d requests, want 2", n)
 	}
 }

@@ -22,10 +22,9 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// TestTwoConductors lets 20 hosts report to two conductors on one database, with devices that come and go and change,
-// while 200 binds and unbinds run: no handle is given out twice, no request is lost, no deadlock reaches a caller, and
-// one calm report of each host ends in the state of the report.
-func TestTwoConductors(t *testing.T) {
+// Twenty hosts send changing reports to two conductors during 200 binds and unbinds. No handle is bound twice, no
+// request is lost, no caller sees a deadlock, and a final report per host gives the reported state.
+func TestTwoConductorsConverge(t *testing.T) {
 	t.Parallel()
 	twoConductors(t, rigConfig{})
 }
@@ -111,7 +110,7 @@ func twoConductors(t *testing.T, c rigConfig) {
 	if err := first.conductor.ARQDeleteByUUID(ctx, requests); err != nil {
 		t.Error(err)
 	}
-	for _, host := range hosts { // nothing is held any more, so nothing may be left
+	for _, host := range hosts { // no device is held, so all must be removed
 		if err := second.conductor.ReportData(ctx, host, nil); err != nil {
 			t.Error(err)
 		}
@@ -159,8 +158,8 @@ func crowdRequests(t *testing.T, r *rig) []string {
 	return out
 }
 
-// bindOnce binds a request to some device of a host. That there is no free handle, or that the device is off offer at
-// the moment, is an answer; anything else is a failure.
+// bindOnce binds a request to a random device of a host. It tolerates only the errors for a missing free handle or an
+// unschedulable device.
 func bindOnce(ctx context.Context, t *testing.T, r *rig, host, request string) bool {
 	provider, guest := reconcile.ProviderUUID(fmt.Sprintf("%s_%04d", host, rand.N(crowdDevices))), uuid.NewString()
 	err := r.conductor.ARQApplyPatch(ctx, patches([]string{request}, cyborgrpc.OpAdd), map[string]cyborgrpc.ARQFields{
@@ -179,8 +178,8 @@ func bindOnce(ctx context.Context, t *testing.T, r *rig, host, request string) b
 	return false
 }
 
-// checkCrowd: each bound request owns a handle of its own that is in use, every other handle is free, every device is
-// there once and on offer.
+// checkCrowd checks that each bound request has its own handle in use, that all other handles are free, and that each
+// device is stored once and schedulable.
 func checkCrowd(t *testing.T, s *store.Store, hosts, requests []string) {
 	t.Helper()
 	owners := map[string]string{} // handle to request

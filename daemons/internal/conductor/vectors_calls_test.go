@@ -14,7 +14,7 @@ import (
 
 var uuidText = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}`)
 
-// call finds out what a step did: its name says which method, its rows and its error for which requests.
+// call reconstructs a step's call: the method from its name, and the requests from its rows and error.
 func (f *flow) call(i int, before, after tables) vectorCall {
 	s := &f.steps[i]
 	if s.Rows != nil {
@@ -96,7 +96,8 @@ func (f *flow) arqReport(devices []vectorDevice) vectorCall {
 	}
 }
 
-// bindCall binds requests as their rows show it afterwards, or as some other row of the flow does.
+// bindCall binds requests with the values that their rows have afterwards, or else with those of another row in the
+// flow.
 func (f *flow) bindCall(i int, uuids []string, after tables) vectorCall {
 	valid := map[string]cyborgrpc.ARQFields{}
 	text := func(q map[string]any, column string) *string {
@@ -121,7 +122,7 @@ func (f *flow) bindCall(i int, uuids []string, after tables) vectorCall {
 	}
 }
 
-// bound are all rows of the flow that show a bind.
+// bound returns the flow's rows that show a bind.
 func (f *flow) bound() (out []map[string]any) {
 	for j := range f.steps {
 		out = append(out, f.steps[j].Requests...)

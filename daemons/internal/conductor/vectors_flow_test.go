@@ -37,7 +37,7 @@ type flow struct {
 
 func newFlow(file string, steps []vectorStep) *flow { return &flow{file: file, steps: steps} }
 
-// play does one step on the peer's state before it: want is what the peer left, got what we leave.
+// play replays a step on the recorded state before it. want is Python Cyborg's result and got is ours.
 func (f *flow) play(t *testing.T, scene *placementScene, i int) (want, got []string, ok bool) {
 	t.Helper()
 	s := &f.steps[i]
@@ -69,18 +69,18 @@ func (f *flow) play(t *testing.T, scene *placementScene, i int) (want, got []str
 	return append(want, "error "+f.failure(s)), append(got, "error "+sameFailure(err, f.failure(s))), true
 }
 
-// failure is the recorded error, "none" without.
+// failure returns the recorded error, or "none".
 func (f *flow) failure(s *vectorStep) string {
 	if s.Error == nil {
 		return "none"
 	}
-	if strings.HasPrefix(*s.Error, "DBReferenceError") { // its text is the driver's
+	if strings.HasPrefix(*s.Error, "DBReferenceError") { // the text depends on the database driver
 		return "DBReferenceError"
 	}
 	return *s.Error
 }
 
-// sameFailure writes an error as class and text, the text cut where the recorder cut it.
+// sameFailure formats an error as class and text, truncated like the recording.
 func sameFailure(err error, recorded string) string {
 	if err == nil {
 		return "none"
@@ -96,7 +96,7 @@ func sameFailure(err error, recorded string) string {
 	return text
 }
 
-// effects are the recorded calls of other services.
+// effects returns the recorded calls to other services.
 func (s *vectorStep) effects() (lines []string) {
 	for _, n := range s.Nova {
 		for _, e := range n.Body.Events {
@@ -211,7 +211,7 @@ func (v *vectorWorld) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: status, Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(bytes.NewReader(text)), Request: r}, err
 }
 
-// pythonJSON has the blanks that the recorded stub's answers have.
+// pythonJSON adds the spaces that the recorded responses have.
 func pythonJSON(v any) ([]byte, error) {
 	text, err := json.Marshal(v)
 	text = bytes.ReplaceAll(text, []byte(`":`), []byte(`": `))
@@ -236,7 +236,7 @@ func (v *vectorWorld) ByFunction(context.Context, string) (glance.Image, error) 
 	return glance.Image{}, errors.New("no recorded step asks for a function")
 }
 
-// effects are the calls of other services that we made.
+// effects returns our calls to other services.
 func (v *vectorWorld) effects() (lines []string) {
 	for _, e := range v.events {
 		lines = append(lines, eventLine(e))
@@ -249,7 +249,7 @@ func (v *vectorWorld) effects() (lines []string) {
 	return lines
 }
 
-// vectorCall does what a step recorded.
+// vectorCall repeats a recorded call.
 type vectorCall func(*testing.T, *vectorWorld) error
 
 func patches(uuids []string, op string) cyborgrpc.ARQPatches {

@@ -27,7 +27,7 @@ type vectorRequest struct {
 	Status       int             `json:"status"`
 }
 
-// placementScene is the recorded Placement at a point of the flows: what was sent to it so far.
+// placementScene is the recorded Placement state, as the list of requests so far.
 type placementScene struct {
 	past []func(*testing.T, *placementtest.Handler)
 }
@@ -54,7 +54,7 @@ func (p *placementScene) happened(f func(*testing.T, *placementtest.Handler)) {
 	p.past = append(p.past, f)
 }
 
-// now is a Placement in the recorded state.
+// now returns a Placement in the recorded state.
 func (p *placementScene) now(t *testing.T) *placementtest.Handler {
 	t.Helper()
 	h := placementtest.New(nil)
@@ -68,7 +68,7 @@ func (p *placementScene) now(t *testing.T) *placementtest.Handler {
 func (r vectorRequest) replay(t *testing.T, h *placementtest.Handler) {
 	t.Helper()
 	if r.Method == http.MethodGet || r.Microversion == nil && strings.HasPrefix(r.Path, "/resource_classes/") {
-		return // without a microversion there are no classes: the peer's deletion never does anything
+		return // Python Cyborg sends no microversion here, so its deletion of a class has no effect
 	}
 	body := r.Body
 	if string(body) == "null" {
@@ -93,8 +93,8 @@ var (
 	setupHandles    = regexp.MustCompile(`attach handle\(s\) allocated: \[(.*?)\](;|$)`)
 )
 
-// setup is what the recorder did to Placement before a step. A recorded deletion that succeeded where something was
-// allocated shows that the recorder had freed it.
+// setup repeats the recorder's changes to Placement before a step. If a provider with allocations was deleted
+// successfully, the recorder must have removed them.
 func (s *vectorStep) setup(t *testing.T, h *placementtest.Handler) {
 	t.Helper()
 	text := ""
@@ -130,7 +130,7 @@ func (s *vectorStep) setup(t *testing.T, h *placementtest.Handler) {
 	}
 }
 
-// placementLines writes what a Placement holds, without generations.
+// placementLines returns the contents of a Placement, without generations.
 func placementLines(t *testing.T, p *reconciletest.Placement) (lines []string) {
 	t.Helper()
 	names := map[string]string{"": "none"}

@@ -42,7 +42,7 @@ func (h *vectorHandle) UnmarshalJSON(raw []byte) error {
 	return json.Unmarshal(raw, &[]any{&h.Type, &h.Info, &h.InUse})
 }
 
-// object is the device as it travels.
+// object converts the device to its RPC object.
 func (d vectorDevice) object() *cyborg.DriverDevice {
 	out := &cyborg.DriverDevice{
 		Vendor: ovo.Of(d.Vendor), Model: ovo.Of(d.Model), Type: ovo.Of(cyborg.DeviceType(d.Type)), Stub: ovo.Of(d.Stub),
@@ -70,7 +70,7 @@ func (d vectorDevice) object() *cyborg.DriverDevice {
 	return out
 }
 
-// reportCall is the report of a step. Host and, where they are not recorded, devices show in what it did.
+// reportCall returns a step's report. It infers the host, and any unrecorded devices, from the step's effects.
 func reportCall(s *vectorStep, after tables) vectorCall {
 	host := ""
 	for _, r := range s.Placement {
@@ -95,7 +95,7 @@ func reportCall(s *vectorStep, after tables) vectorCall {
 	}
 }
 
-// reportedBy makes the report that a host's rows came from.
+// reportedBy reconstructs the report that produced a host's rows.
 func reportedBy(ts tables, host string) (out []vectorDevice) {
 	text := func(r map[string]any, column string) *string {
 		if r[column] == nil {
@@ -142,7 +142,8 @@ func reportedBy(ts tables, host string) (out []vectorDevice) {
 	return out
 }
 
-// reportRows are the rows before and after a recorded report, with the handles that the recorder had allocated.
+// reportRows returns the rows before and after a recorded report, including the handles that the recorder had
+// allocated.
 func (f *flow) reportRows(i int) (before, after tables) {
 	before, after = tables{}, f.steps[i].Rows
 	if i > 0 {

@@ -13,7 +13,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/reconciletest"
 )
 
-// rows are those before and after a step.
+// rows returns the rows before and after a step.
 func (f *flow) rows(t *testing.T, i int) (before, after tables) {
 	t.Helper()
 	if f.steps[i].Rows != nil {
@@ -64,7 +64,7 @@ func (f *flow) unbound(before, after tables) {
 	}
 }
 
-// requestRows completes what a step recorded: devices and deployables are known by a few columns only.
+// requestRows completes a step's rows; the recordings have only some columns of devices and deployables.
 func (f *flow) requestRows(i int) tables {
 	s := &f.steps[i]
 	at := func(id any) string { return fmt.Sprintf("00000000-0000-4000-8000-%012v", plain(id)) }
@@ -116,8 +116,7 @@ func cloneRows(rows []map[string]any) (out []map[string]any) {
 	return out
 }
 
-// offers are the deployables at a step: as recorded there or later, and by the handles and requests that name them
-// where no step recorded them.
+// offers returns the deployables at a step, from this or a later step, or else inferred from handles and requests.
 func (f *flow) offers(i int) (out []map[string]any) {
 	recorded := map[string]map[string]any{}
 	for j := range f.steps {
@@ -153,7 +152,7 @@ func (f *flow) offers(i int) (out []map[string]any) {
 	return out
 }
 
-// provider is the offer of a deployable by the requests bound to it.
+// provider infers a deployable's provider from the requests bound to it.
 func (f *flow) provider(id string) any {
 	for j := range f.steps {
 		for _, q := range f.steps[j].Requests {
@@ -165,8 +164,8 @@ func (f *flow) provider(id string) any {
 	return nil
 }
 
-// profiles are the device profiles at a step. Only one flow recorded the row; of the others the step says what was
-// asked for.
+// profiles returns the device profiles at a step. Only one flow recorded the row; for the others it is inferred from
+// the step.
 func (f *flow) profiles(i int) (out []map[string]any) {
 	step := f.steps[i].Step
 	if f.file == "arq_flow" {
@@ -207,7 +206,7 @@ func offerAll(t *testing.T, h *placementtest.Handler, ts tables) {
 	for _, p := range ts["deployables"] {
 		id, class, traits := plain(p["rp_uuid"]), "", []string{}
 		if p["rp_uuid"] == nil || id == reconcile.ProviderUUID("h4hostb_FakeDevice") {
-			continue // another host's
+			continue // belongs to another host
 		}
 		for _, a := range ts["attributes"] {
 			switch {

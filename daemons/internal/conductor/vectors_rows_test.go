@@ -12,7 +12,7 @@ import (
 // tables are rows by table, as recorded or as read from SQLite.
 type tables map[string][]map[string]any
 
-// tableOrder is that of the foreign keys.
+// tableOrder lists the tables in foreign key order.
 var tableOrder = []string{"devices", "controlpath_ids", "deployables", "attributes", "attach_handles", "device_profiles", "extended_accelerator_requests"}
 
 func (ts tables) clone() tables {
@@ -77,7 +77,7 @@ func dumpRows(t *testing.T, db *sql.DB) tables {
 	return out
 }
 
-// plain writes a column's value so that a recorded number and a scanned one are the same.
+// plain formats a column's value so that recorded and scanned numbers are equal.
 func plain(v any) string {
 	switch v := v.(type) {
 	case nil:
@@ -95,7 +95,7 @@ func plain(v any) string {
 	return fmt.Sprint(v)
 }
 
-// uuids are all of the rows.
+// uuids returns the UUIDs of all rows.
 func (ts tables) uuids() map[string]bool {
 	known := map[string]bool{}
 	for _, rows := range ts {
@@ -160,8 +160,8 @@ func (ts tables) lines(before map[string]bool) (lines []string) {
 	return lines
 }
 
-// sameChoice renames handles in got so that a bind took those that the peer took, and the first free ones beyond: which
-// of several free handles a bind takes is nobody's promise.
+// sameChoice renames the handles in got as if our binds had taken the same handles as Python Cyborg, and then the first
+// free ones. The choice among free handles is unspecified.
 func sameChoice(before, want, got tables) {
 	inUse := func(ts tables) map[string]bool {
 		taken := map[string]bool{}

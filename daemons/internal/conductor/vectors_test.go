@@ -22,8 +22,7 @@ import (
 
 var update = flag.Bool("update", false, "write the differences of the db vectors into testdata/differences.txt")
 
-// differencesFile lists where the conductor leaves other rows than the peer; reasonsFile says why, one line for each
-// call.
+// differencesFile lists the rows that differ from Python Cyborg's. reasonsFile has one line of explanation per call.
 var (
 	differencesFile = filepath.Join("testdata", "differences.txt")
 	reasonsFile     = filepath.Join("..", "..", "..", "docs", "operator", "conductor.md")
@@ -32,7 +31,7 @@ var (
 // vectorFiles are the recorded flows in the order of their recording.
 var vectorFiles = []string{"report_data_flow", "report_data_edge_cases", "arq_flow", "fpga_flow", "mdev_flow"}
 
-// vectorStep is one recorded call of the peer's conductor and what it left.
+// vectorStep is one recorded call of the Python conductor and its result.
 type vectorStep struct {
 	Step      string           `json:"step"`
 	Setup     *string          `json:"setup"`
@@ -49,10 +48,10 @@ type vectorStep struct {
 	Agent     json.RawMessage  `json:"agent_calls"`
 
 	hasInput bool
-	odd      error // why the step cannot be read as a whole
+	odd      error // set if the step could not be fully decoded
 }
 
-// UnmarshalJSON takes what it can: the next steps begin with the rows that this one left.
+// UnmarshalJSON decodes as much as possible, because the next steps start from this step's rows.
 func (s *vectorStep) UnmarshalJSON(raw []byte) error {
 	type plain vectorStep
 	err := json.Unmarshal(raw, (*plain)(s))
@@ -69,9 +68,9 @@ type vectorNova struct {
 	Status int `json:"status"`
 }
 
-// TestDBVectors does every recorded call on the state that the peer had before it, and compares rows, Placement,
-// events and error with what the peer left. A difference passes when testdata/differences.txt lists it exactly and
-// docs/operator/conductor.md gives the reason. A step that cannot be played fails alone.
+// TestDBVectors replays every recorded call on the state before it, and compares rows, Placement, events and error with
+// Python Cyborg's. A difference passes if testdata/differences.txt lists it exactly and reasonsFile explains it.
+// A step that cannot be replayed does not affect the others.
 func TestDBVectors(t *testing.T) {
 	dir := filepath.Join("testdata", "vectors")
 	given := os.Getenv("VECTORS_DIR")
@@ -87,7 +86,7 @@ func TestDBVectors(t *testing.T) {
 		flow := newFlow(file, steps)
 		for i := range steps {
 			name := file + "/" + cmp.Or(steps[i].Step, fmt.Sprintf("step %d", i))
-			found[name] = listed[name] // unless it can be played
+			found[name] = listed[name] // replaced if the step can be replayed
 			past := *placement
 			played := false
 			ok := t.Run(name, func(t *testing.T) {
@@ -96,7 +95,7 @@ func TestDBVectors(t *testing.T) {
 				played = true
 				found[name] = difference(want, got)
 				if !slices.Equal(found[name], listed[name]) && !*update {
-					t.Errorf("differs from the peer (-) otherwise than testdata/differences.txt lists:\n%s", strings.Join(found[name], "\n"))
+					t.Errorf("differences from Python Cyborg (-) do not match testdata/differences.txt:\n%s", strings.Join(found[name], "\n"))
 				}
 			})
 			if !played {
@@ -127,7 +126,7 @@ func TestDBVectors(t *testing.T) {
 	fmt.Fprintf(os.Stdout, "db vectors: %d passed, %d failed, 0 skipped\n", passed, failed)
 }
 
-// mustPlay plays a step, or fails if it is not known how.
+// mustPlay replays a step, or fails the test if its call cannot be reconstructed.
 func (f *flow) mustPlay(t *testing.T, scene *placementScene, i int) (want, got []string) {
 	t.Helper()
 	if err := f.steps[i].odd; err != nil {
@@ -140,7 +139,7 @@ func (f *flow) mustPlay(t *testing.T, scene *placementScene, i int) (want, got [
 	return want, got
 }
 
-// passOver does to Placement what a step did that was not played, so that the next ones find it.
+// passOver applies the Placement requests of a step that was not replayed, for the following steps.
 func (f *flow) passOver(t *testing.T, scene *placementScene, i int) {
 	t.Helper()
 	s, past := &f.steps[i], *scene
@@ -164,7 +163,7 @@ func (f *flow) passOver(t *testing.T, scene *placementScene, i int) {
 	}
 }
 
-// readSteps reads a file; one that is absent has no steps where that may be.
+// readSteps reads a recording. A missing optional file has no steps.
 func readSteps(t *testing.T, file string, mayMiss bool) (steps []vectorStep) {
 	t.Helper()
 	text, err := os.ReadFile(file)
@@ -178,7 +177,7 @@ func readSteps(t *testing.T, file string, mayMiss bool) (steps []vectorStep) {
 		t.Errorf("%s: %v", file, err)
 	}
 	for i := range steps {
-		if s := steps[i]; i > 0 && s.odd != nil && s.Rows == nil && s.Requests == nil { // what it left is not known
+		if s := steps[i]; i > 0 && s.odd != nil && s.Rows == nil && s.Requests == nil { // its resulting rows are unknown
 			steps[i] = steps[i-1]
 			steps[i].Step, steps[i].odd, steps[i].Setup, steps[i].Placement = s.Step, s.odd, nil, nil
 		}
@@ -186,8 +185,8 @@ func readSteps(t *testing.T, file string, mayMiss bool) (steps []vectorStep) {
 	return steps
 }
 
-// TestOddRecordings: steps of unknown names and odd shapes fail by their names, and the others are played.
-func TestOddRecordings(t *testing.T) {
+// Steps with unknown names or shapes fail individually, and the others are replayed.
+func TestUnreadableRecordedStepsFailAlone(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile(filepath.Join("testdata", "vectors", "db", "mdev_flow.json"))
 	if err != nil {
@@ -236,9 +235,9 @@ func TestOddRecordings(t *testing.T) {
 	}
 }
 
-// difference lists what only one side has, or has more often: "- " the peer, "+ " we.
+// difference lists the surplus lines of each side: "- " for Python Cyborg and "+ " for ours.
 func difference(want, got []string) (diff []string) {
-	more := map[string]int{} // how often the peer has a line more than we
+	more := map[string]int{} // Python Cyborg's count of each line minus ours
 	for _, line := range want {
 		more[line]++
 	}
@@ -295,7 +294,7 @@ func writeDifferences(t *testing.T, found map[string][]string) {
 
 var reasonLine = regexp.MustCompile("(?m)^- `([a-z_0-9]+/[^`]+)`: .+$")
 
-// checkReasons: the page has one line for every step that differs, and none for another.
+// checkReasons checks that the page has one line for each differing step and none for other steps.
 func checkReasons(t *testing.T, found map[string][]string) {
 	t.Helper()
 	text, err := os.ReadFile(reasonsFile)

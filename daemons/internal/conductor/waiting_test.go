@@ -5,16 +5,20 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// TestWaitingForAgents: binds that wait for an agent hold no connection to the database. More of them than there are
-// connections wait at once, and a report beside them is done.
-func TestWaitingForAgents(t *testing.T) {
+// More binds wait than the database has connections, and a concurrent report still completes.
+func TestWaitingBindsHoldNoConnection(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, testWaitingBinds)
+}
+
+func testWaitingBinds(t *testing.T) {
 	const binds = 30
 	w := newWorld(t)
 	infos := make([]string, binds)

@@ -41,7 +41,7 @@ type world struct {
 	bus       *memory.Bus
 	client    *rpc.Client
 	store     *store.Store
-	database  string // its file
+	database  string // path of the SQLite file
 	placement *reconciletest.Placement
 	nova      *nova.Recorder
 	agents    *agents
@@ -59,12 +59,12 @@ type agents struct {
 	mu    sync.Mutex
 	calls []string
 	err   error
-	// limited says that [upgrade_levels] agent is 1.0. told are the hosts that were told of a drive to erase.
+	// limited simulates [upgrade_levels] agent = 1.0. told lists the erase requests sent to hosts.
 	limited bool
 	told    []string
 	// during, if set, is called in the middle of every call.
 	during func()
-	// programs, if set, is how a programming ends.
+	// programs, if set, implements FPGAProgram.
 	programs func(context.Context) (bool, error)
 }
 
@@ -189,13 +189,13 @@ func (w *world) serve(t *testing.T) *conductor.Manager {
 	return manager
 }
 
-// as is a context of a caller.
+// as returns a caller's context.
 func as(t *testing.T, admin bool, project string) context.Context {
 	t.Helper()
 	return rpc.WithRequest(t.Context(), &rpc.RequestContext{IsAdmin: admin, IsAdminProject: true, ProjectID: project})
 }
 
-// reported is a device with one deployable and handles of a type.
+// reported returns a device with one deployable and handles of the given type.
 func reported(function, handleType string, infos ...string) *cyborg.DriverDevice {
 	handles := make([]*cyborg.DriverAttachHandle, len(infos))
 	for i, info := range infos {
@@ -219,7 +219,7 @@ func address(function string) string {
 	return `{"bus": "25", "device": "00", "domain": "0000", "function": "` + function + `"}`
 }
 
-// providerOf is the resource provider of a device that [reported] makes.
+// providerOf returns the resource provider of a device from [reported].
 func providerOf(function string) string { return reconcile.ProviderUUID(hostname + "_" + function) }
 
 func (a *agents) SupportsCleaning() bool { return !a.limited }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/internal/backoff"
 )
 
 // Limits of one sweep. A healthy deployment uses only maxProbes and maxRoutine, at one request each.
@@ -123,10 +124,8 @@ func (s *sweep) checkRoutinely(ctx context.Context) error {
 func forEach[T any](ctx context.Context, items []T, pause time.Duration, do func(context.Context, T) error) (first error) {
 	failures := 0
 	for _, item := range items {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(pause):
+		if err := backoff.Sleep(ctx, pause); err != nil {
+			return err
 		}
 		err := do(ctx, item)
 		if first == nil {

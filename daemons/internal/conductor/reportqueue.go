@@ -10,19 +10,17 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 )
 
-// errClosing answers a report that comes while the conductor stops; the agent repeats it elsewhere.
+// errClosing rejects work that arrives during shutdown. The agent repeats its report to another conductor.
 var errClosing = errors.New("conductor is stopping: report again")
 
-// carryOut is one report run. It calls durable once rows and intent are in the database, so that a crash from
-// then on is repaired by the next report.
-type carryOut func(ctx context.Context, host string, reported []cyborgrpc.ReportedDevice, durable func()) error
+// applyFunc applies one report. It calls durable once the database holds enough for the next report to repair a crash.
+type applyFunc func(ctx context.Context, host string, reported []cyborgrpc.ReportedDevice, durable func()) error
 
-// runs has at most one report run of a host at a time in this process. A report that comes meanwhile joins the run if
-// it says the same, and waits otherwise; a newer one takes the place of one that waits, and the callers of both get the
-// newer one's outcome. Between processes runs may
-// overlap: that is the store's business.
-type runs struct {
-	carryOut   carryOut
+// reportQueue serializes the reports of each host within this process. A report that equals the running one joins it; a
+// different one waits. A newer report replaces a waiting one, and both callers get the newer one's result. The store
+// handles overlapping runs of different processes.
+type reportQueue struct {
+	apply      applyFunc
 	background background // the runs of all hosts
 
 	mu    sync.Mutex
@@ -47,9 +45,9 @@ func newRun(reported []cyborgrpc.ReportedDevice) *run {
 	return r
 }
 
-// submit hands a report over and waits until its run is done, or until the budget is used up and what the run
-// wants is durable; the run then goes on.
-func (s *runs) submit(ctx context.Context, host string, reported []cyborgrpc.ReportedDevice, budget time.Duration) error {
+// submit queues a report and waits for its run. It returns early, while the run continues, once the budget is spent and
+// the run is durable.
+func (s *reportQueue) submit(ctx context.Context, host string, reported []cyborgrpc.ReportedDevice, budget time.Duration) error {
 	r, err := s.join(ctx, host, reported)
 	if err != nil {
 		return err
@@ -71,7 +69,7 @@ func (s *runs) submit(ctx context.Context, host string, reported []cyborgrpc.Rep
 	}
 }
 
-func (s *runs) join(ctx context.Context, host string, reported []cyborgrpc.ReportedDevice) (*run, error) {
+func (s *reportQueue) join(ctx context.Context, host string, reported []cyborgrpc.ReportedDevice) (*run, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	h := s.hosts[host]
@@ -79,7 +77,7 @@ func (s *runs) join(ctx context.Context, host string, reported []cyborgrpc.Repor
 	case h == nil:
 		h = &hostRuns{current: newRun(reported)}
 		r := h.current
-		if !s.background.start(ctx, func(ctx context.Context) { s.work(ctx, host, h) }) {
+		if !s.background.start(ctx, func(ctx context.Context) { s.processHost(ctx, host, h) }) {
 			return nil, errClosing
 		}
 		if s.hosts == nil {
@@ -87,7 +85,7 @@ func (s *runs) join(ctx context.Context, host string, reported []cyborgrpc.Repor
 		}
 		s.hosts[host] = h
 		return r, nil
-	case s.background.closing():
+	case s.background.isClosed():
 		return nil, errClosing
 	case h.waiting == nil && reflect.DeepEqual(h.current.reported, reported):
 		return h.current, nil
@@ -99,18 +97,18 @@ func (s *runs) join(ctx context.Context, host string, reported []cyborgrpc.Repor
 	return h.waiting, nil
 }
 
-// work carries out the runs of one host until none waits. Nobody joins a run any more when its callers hear of the end:
-// what they report after it must be looked at again.
-func (s *runs) work(ctx context.Context, host string, h *hostRuns) {
+// processHost executes a host's runs until none is waiting. It retires a run before waking its callers, so that their next
+// report cannot join the finished run.
+func (s *reportQueue) processHost(ctx context.Context, host string, h *hostRuns) {
 	for r := h.current; r != nil; {
-		r.err = s.carryOut(ctx, host, r.reported, r.durable)
-		following := s.next(host, h)
+		r.err = s.apply(ctx, host, r.reported, r.durable)
+		following := s.advanceQueue(host, h)
 		close(r.done)
 		r = following
 	}
 }
 
-func (s *runs) next(host string, h *hostRuns) *run {
+func (s *reportQueue) advanceQueue(host string, h *hostRuns) *run {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	h.current, h.waiting = h.waiting, nil

@@ -23,12 +23,12 @@ import (
 
 var errUnreachable = errors.New("nova cannot be reached")
 
-// unreachable is a Nova that hears nothing while it is down, and that may have an answer of its own for one instance.
+// unreachable is a Nova that can be down, or return a special error for one instance.
 type unreachable struct {
 	*nova.Recorder
 	down   atomic.Bool
 	tried  atomic.Int32
-	answer error // for the instance odd; nil takes its events
+	answer error // returned for the instance odd; nil accepts its events
 }
 
 const odd = "5b1e6a1c-0000-0000-0000-000000000001"
@@ -44,9 +44,8 @@ func (n *unreachable) Notify(ctx context.Context, events []nova.Event) error {
 	return n.Recorder.Notify(ctx, events)
 }
 
-// TestToldAgain: Nova is told of binds that ended while it could not be reached, once, and of those alone that still
-// stand.
-func TestToldAgain(t *testing.T) {
+// Events missed during an outage are sent once, and only for binds that still exist.
+func TestEventsAreResentAfterNovaOutage(t *testing.T) {
 	t.Parallel()
 	n := &unreachable{Recorder: &nova.Recorder{}}
 	n.down.Store(true)
@@ -80,11 +79,11 @@ func TestToldAgain(t *testing.T) {
 	}
 }
 
-// TestRefusedIsNotToldAgain: an event that Nova refuses is not sent again, one that met other trouble is. Neither
-// holds up other instances; only when Nova is not there at all they wait for the next sweep.
-func TestRefusedIsNotToldAgain(t *testing.T) {
+// A rejected event is dropped; other failures are retried. Only an unavailable Nova delays the events of other
+// instances.
+func TestRejectedEventIsNotResent(t *testing.T) {
 	t.Parallel()
-	type told struct{ first, second []int } // the requests that Nova hears of in two sweeps; in the second it takes everything
+	type told struct{ first, second []int } // the requests notified in each of two sweeps; Nova accepts everything in the second
 	refused, passing, absent := told{[]int{1}, nil}, told{[]int{1}, []int{0}}, told{nil, []int{1, 0}}
 	for status, want := range map[int]told{
 		http.StatusMultiStatus: refused, http.StatusBadRequest: refused, http.StatusNotFound: refused,
@@ -115,9 +114,8 @@ func TestRefusedIsNotToldAgain(t *testing.T) {
 	}
 }
 
-// TestSilenceAboutOneInstance: an instance that Nova never answers for, because its cell hangs, keeps it from hearing
-// of the others for one sweep only.
-func TestSilenceAboutOneInstance(t *testing.T) {
+// An instance whose cell hangs delays the events of other instances by at most one sweep.
+func TestHangingCellDoesNotStarveOtherEvents(t *testing.T) {
 	t.Parallel()
 	n := &unreachable{Recorder: &nova.Recorder{}, answer: errUnreachable}
 	manager, requests := owing(t, n)
@@ -131,14 +129,14 @@ func TestSilenceAboutOneInstance(t *testing.T) {
 	}
 }
 
-// owing is a conductor that could not tell Nova of the binds of two instances, the first of which is odd.
+// owing returns a conductor with pending events for two instances; the first is the odd one.
 func owing(t *testing.T, n *unreachable) (*conductor.Manager, []string) {
 	t.Helper()
 	n.down.Store(true)
 	w, requests := newFPGA(t, func(c *conductor.Config) { c.Notifier = n })
 	w.stop()
 	manager := w.serve(t)
-	answered := make(chan struct{}) // a card programmed before the second patch comes would leave that nothing to do after its answer
+	answered := make(chan struct{}) // delays programming, so that the second patch also needs a background job
 	w.agents.programs = func(context.Context) (bool, error) { <-answered; return true, nil }
 	of := fields("4")
 	of.InstanceUUID = new(odd)
@@ -154,7 +152,7 @@ func owing(t *testing.T, n *unreachable) (*conductor.Manager, []string) {
 	return manager, requests
 }
 
-// heard are the requests that Nova took an event of, by their places in a list.
+// heard returns the indexes of the requests whose events Nova accepted.
 func (n *unreachable) heard(requests []string) (out []int) {
 	for _, b := range n.Bodies() {
 		for _, e := range b.Events {
@@ -164,7 +162,7 @@ func (n *unreachable) heard(requests []string) (out []int) {
 	return out
 }
 
-// unconfirmed is a store whose answers to Abandon are lost.
+// unconfirmed is a store whose Abandon commits but returns an error.
 type unconfirmed struct{ conductor.Store }
 
 var errLost = errors.New("connection lost")
@@ -174,8 +172,8 @@ func (u unconfirmed) Abandon(ctx context.Context, stuck arq.Request) (arq.Reques
 	return arq.Request{}, errors.Join(err, errLost)
 }
 
-// TestSweepTriesNovaOnce: however many binds a sweep ends, a Nova that is not there is tried once. Later it hears of
-// all of them, also where the database did not confirm the end.
+// A sweep tries an unavailable Nova once, however many binds it fails. All events are sent later, even if the database
+// did not confirm the commit.
 func TestSweepTriesNovaOnce(t *testing.T) {
 	t.Parallel()
 	for name, store := range map[string]func(conductor.Store) conductor.Store{

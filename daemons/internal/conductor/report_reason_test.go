@@ -20,7 +20,7 @@ func (away) Tree(context.Context, string) (reconcile.Tree, error) {
 	return reconcile.Tree{}, &reconcile.TransportError{Op: "GET /resource_providers", Err: errors.New("connection refused")}
 }
 
-// noDatabase is a store whose database does not answer reports.
+// noDatabase is a store whose database is unreachable during reports.
 type noDatabase struct{ conductor.Store }
 
 func (noDatabase) Inventory(context.Context, string) (reconcile.Inventory, error) {
@@ -37,8 +37,8 @@ func (present) Discover(context.Context) ([]*cyborg.DriverDevice, error) {
 	return []*cyborg.DriverDevice{reported("4", "PCI", address("4"))}, nil
 }
 
-// TestFailedReportInWords: the agent is told why nobody took its report, and not only where that is logged.
-func TestFailedReportInWords(t *testing.T) {
+// The agent gets the reason itself, not only a pointer to the conductor's log.
+func TestAgentReceivesReasonOfFailedReport(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		breaks func(*world)

@@ -12,19 +12,19 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// report is a report of n devices; runs never look into it.
+// report returns a report of n devices whose content does not matter.
 func report(n int) []cyborgrpc.ReportedDevice { return make([]cyborgrpc.ReportedDevice, n) }
 
 // wait passes time in a synctest bubble.
 func wait(d time.Duration) { <-time.After(d) }
 
-// TestRunsOfOneHostAreCoalesced: one at a time, and of those that wait only the newest is carried out.
+// One report runs at a time, and only the newest waiting report is applied.
 func TestRunsOfOneHostAreCoalesced(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var carried []int
 		running := 0
-		s := &runs{carryOut: func(_ context.Context, _ string, reported []cyborgrpc.ReportedDevice, durable func()) error {
+		s := &reportQueue{apply: func(_ context.Context, _ string, reported []cyborgrpc.ReportedDevice, durable func()) error {
 			if running++; running > 1 {
 				t.Error("two runs of one host at once")
 			}
@@ -54,13 +54,13 @@ func TestRunsOfOneHostAreCoalesced(t *testing.T) {
 	})
 }
 
-// TestTheSameReportJoins: an agent that repeats its report while the run of it goes on is answered by that run, within
-// the budget; it does not wait for a run of its own behind one that may take minutes.
-func TestTheSameReportJoins(t *testing.T) {
+// A repeated report gets the result of the running one within the budget, instead of queuing behind a run that may take
+// minutes.
+func TestEqualReportJoinsRun(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		carried := 0
-		s := &runs{carryOut: func(_ context.Context, _ string, _ []cyborgrpc.ReportedDevice, durable func()) error {
+		s := &reportQueue{apply: func(_ context.Context, _ string, _ []cyborgrpc.ReportedDevice, durable func()) error {
 			carried++
 			durable()
 			wait(10 * time.Minute)
@@ -80,7 +80,7 @@ func TestTheSameReportJoins(t *testing.T) {
 		if carried != 1 {
 			t.Errorf("%d runs of one report", carried)
 		}
-		// Another report is not the one that is carried out, and the older one is not the last word after it.
+		// A different report gets its own run, and the first report cannot join the old run after it.
 		answers := make(chan error, 2)
 		go func() { answers <- s.submit(t.Context(), "h", report(2), budget) }()
 		wait(time.Second)
@@ -99,12 +99,12 @@ func TestTheSameReportJoins(t *testing.T) {
 	})
 }
 
-// TestFinishedRunIsNotJoined: a report that comes after the answer to the same one is carried out.
+// A report that arrives after the reply to an equal one gets its own run.
 func TestFinishedRunIsNotJoined(t *testing.T) {
 	t.Parallel()
 	const reports = 20000
 	carried := 0
-	s := &runs{carryOut: func(context.Context, string, []cyborgrpc.ReportedDevice, func()) error {
+	s := &reportQueue{apply: func(context.Context, string, []cyborgrpc.ReportedDevice, func()) error {
 		carried++
 		return nil
 	}}
@@ -118,11 +118,11 @@ func TestFinishedRunIsNotJoined(t *testing.T) {
 	}
 }
 
-// TestHostsRunSideBySide: another host does not wait.
-func TestHostsRunSideBySide(t *testing.T) {
+// A report does not wait for that of another host.
+func TestHostsRunConcurrently(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &runs{carryOut: func(context.Context, string, []cyborgrpc.ReportedDevice, func()) error {
+		s := &reportQueue{apply: func(context.Context, string, []cyborgrpc.ReportedDevice, func()) error {
 			wait(10 * time.Second)
 			return nil
 		}}
@@ -139,7 +139,7 @@ func TestHostsRunSideBySide(t *testing.T) {
 	})
 }
 
-// TestReplyBudget: the answer comes when the run is done, or at the budget once rows are durable; the run goes on.
+// The reply comes when the run ends, or after the budget once the rows are durable.
 func TestReplyBudget(t *testing.T) {
 	t.Parallel()
 	const budget = 5 * time.Second
@@ -157,7 +157,7 @@ func TestReplyBudget(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				finished := false
-				s := &runs{carryOut: func(_ context.Context, _ string, _ []cyborgrpc.ReportedDevice, durable func()) error {
+				s := &reportQueue{apply: func(_ context.Context, _ string, _ []cyborgrpc.ReportedDevice, durable func()) error {
 					wait(tt.durable)
 					durable()
 					wait(tt.done - tt.durable)
@@ -177,12 +177,11 @@ func TestReplyBudget(t *testing.T) {
 	}
 }
 
-// TestCallerGone: a caller that gives up gets its context's error; the run goes on, and is told to stop only when
-// closing takes too long.
-func TestCallerGone(t *testing.T) {
+// The caller gets its context's error. The run is canceled only when close times out.
+func TestRunContinuesAfterCallerCancels(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &runs{carryOut: func(ctx context.Context, _ string, _ []cyborgrpc.ReportedDevice, _ func()) error {
+		s := &reportQueue{apply: func(ctx context.Context, _ string, _ []cyborgrpc.ReportedDevice, _ func()) error {
 			<-ctx.Done()
 			return ctx.Err()
 		}}

@@ -14,7 +14,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// stalling is a Placement that takes two providers and then never answers.
+// stalling is a Placement that accepts two providers and then hangs.
 type stalling struct {
 	reconcile.Placement
 	stalled func()
@@ -36,9 +36,9 @@ func (p *stalling) Sync(ctx context.Context, s reconcile.ProviderState) (int, er
 	return 0, ctx.Err()
 }
 
-// TestCloseCutsLongReport: a report that Placement holds up ends between two writes when the time to close is over:
-// what was written is on offer, the rest is not, and the next report completes it without a new row.
-func TestCloseCutsLongReport(t *testing.T) {
+// When Close times out, a stalled report stops between two writes. Only the written devices are schedulable, and the
+// next report completes the rest without new rows.
+func TestCloseInterruptsStalledReport(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.stop()
@@ -66,7 +66,7 @@ func TestCloseCutsLongReport(t *testing.T) {
 		return uuids, offered
 	}
 	<-stalled
-	for offered := 0; offered < 2; { // the offer is made beside the next write to Placement
+	for offered := 0; offered < 2; { // publishing runs concurrently with the next write to Placement
 		_, offered = rows()
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
@@ -77,7 +77,7 @@ func TestCloseCutsLongReport(t *testing.T) {
 	w.stop()
 	before, offered := rows()
 	if len(before) != 3*len(report) || offered != 2 {
-		t.Errorf("%d rows, %d devices on offer, want %d and 2", len(before), offered, 3*len(report))
+		t.Errorf("%d rows, %d devices schedulable, want %d and 2", len(before), offered, 3*len(report))
 	}
 	w.configure = nil
 	w.serve(t)
@@ -86,6 +86,6 @@ func TestCloseCutsLongReport(t *testing.T) {
 	}
 	after, offered := rows()
 	if diff := cmp.Diff(before, after); diff != "" || offered != len(report) {
-		t.Errorf("%d devices on offer after the next report, want %d\n%s", offered, len(report), diff)
+		t.Errorf("%d devices schedulable after the next report, want %d\n%s", offered, len(report), diff)
 	}
 }

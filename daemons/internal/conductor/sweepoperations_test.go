@@ -12,10 +12,10 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// TestSweepStuckBind: a bind that nobody works on fails and Nova is told. Whether somebody does, the mark of its step
-// says by the database's clock, however far ahead the conductor's own is; only the binds of Python conductors have
-// none. A mediated device that may exist is removed, and its handle stays with the request.
-func TestSweepStuckBind(t *testing.T) {
+// An abandoned bind fails and Nova is notified. The lease decides, by the database's clock, whether a bind is
+// abandoned; only the binds of Python conductors have none. Any mediated device is removed, and the request keeps its
+// handle.
+func TestSweepFailsStuckBind(t *testing.T) {
 	t.Parallel()
 	mdev := device(hostname, 0, 1)
 	handle := mdev.DeployableList.Value()[0].AttachHandleList.Value()[0]
@@ -69,7 +69,7 @@ func TestSweepStuckBind(t *testing.T) {
 				want = q.UUID + " " + nova.StatusFailed
 			}
 			if got := strings.Join(s.told(), ","); got != want {
-				t.Errorf("Nova was told %q, want %q", got, want)
+				t.Errorf("Nova received %q, want %q", got, want)
 			}
 		})
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// newCard is a world with one FPGA of one handle and three requests that want it programmed. begun hears of every
-// programming, which ends when release is closed.
+// newCard returns a world with a one-handle FPGA and three requests that need programming. Each programming signals
+// begun, and ends when release is closed.
 func newCard(t *testing.T) (w *world, requests []string, begun chan struct{}, release chan struct{}) {
 	t.Helper()
 	w, requests = newFPGA(t, nil)
@@ -44,9 +44,9 @@ func (w *world) card(t *testing.T) reconcile.Deployable {
 	return have.Devices[0].Deployables[0]
 }
 
-// TestDeletedWhileCardIsWritten: the delete succeeds at once, the next request does not get the card, and when the
-// programming has ended the card is free and known to carry what was loaded.
-func TestDeletedWhileCardIsWritten(t *testing.T) {
+// The delete succeeds at once and the next request does not get the card. After programming, the card is free and its
+// image is recorded.
+func TestDeleteDuringProgrammingKeepsCardHeld(t *testing.T) {
 	t.Parallel()
 	w, requests, begun, release := newCard(t)
 	if err := w.bindAll(t, requests[:1], "4"); err != nil {
@@ -74,10 +74,9 @@ func TestDeletedWhileCardIsWritten(t *testing.T) {
 	}
 }
 
-// TestBindEndsBeforeItsStep: the bind fails when its time is over, and the handle stays with its request. The answer
-// that comes later ends the step: the request still has the handle, and when it is unbound somebody else gets the
-// card.
-func TestBindEndsBeforeItsStep(t *testing.T) {
+// The bind times out and keeps its handle. The late reply ends the operation, and the card becomes free when the
+// request is unbound.
+func TestOperationOutlivesTimedOutBind(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimulation(t, 4)
@@ -114,7 +113,7 @@ func TestBindEndsBeforeItsStep(t *testing.T) {
 	})
 }
 
-// TestSecondProgrammingWaits: two requests for handles of one card, which want the same image: it is loaded once.
+// Two requests for one card need the same image, which is loaded once.
 func TestSecondProgrammingWaits(t *testing.T) {
 	t.Parallel()
 	for name, images := range map[string]int32{"the card carries it then": 1, "the first one failed": 2} {
@@ -146,9 +145,9 @@ func TestSecondProgrammingWaits(t *testing.T) {
 	}
 }
 
-// TestConductorDiesWhileCardIsWritten: the sweeps of the next conductor end the bind. The card stays the step's until
-// an operator says that it has ended: neither the unbind nor later sweeps free it.
-func TestConductorDiesWhileCardIsWritten(t *testing.T) {
+// The next conductor's sweep fails the bind. The operation holds the card until an operator releases it; neither an
+// unbind nor later sweeps free it.
+func TestCrashDuringProgrammingNeedsOperator(t *testing.T) {
 	t.Parallel()
 	s := newSweeper(t, time.Hour, fpgaDevice(0))
 	made, err := s.store.CreateARQs(t.Context(), []arq.New{{ProfileID: s.profile(t).ID.Value()}})

@@ -1,0 +1,138 @@
+package conductor
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
+)
+
+// eventWindow is Nova's default arq_binding_timeout. Nova waits no longer than that for an event.
+const eventWindow = 300 * time.Second
+
+// resendRecentEvents resends the events of recently resolved ARQs. Nova ignores an event that it is not waiting for.
+func (m *Manager) resendRecentEvents(ctx context.Context) {
+	requests, err := m.cfg.Store.Unnotified(ctx, m.now().Add(-eventWindow))
+	if err == nil {
+		err = m.notifyInstances(ctx, requests)
+	}
+	if err != nil && ctx.Err() == nil {
+		m.log.Warn("cannot resend the events of earlier binds", "error", err)
+	}
+}
+
+// notifyInstances sends one notification per instance. It stops when Nova is unavailable, because each attempt may take 10 s, and
+// leaves the rest to the sweeps. It continues after other errors, which may affect only one instance or cell.
+func (m *Manager) notifyInstances(ctx context.Context, requests []arq.Request) error {
+	var failed error
+	instances := m.pending.rotateInstances(groupByInstance(requests))
+	for i, of := range instances {
+		err := m.notifyInstance(ctx, of)
+		if err == nil {
+			m.log.Info("notified Nova of earlier binds", "instance", of[0].InstanceUUID)
+			continue
+		}
+		failed = errors.Join(failed, err)
+		if nova.Unavailable(err) {
+			m.pending.add(slices.Concat(instances[i+1:]...))
+			m.pending.noteUnavailable(of[0].InstanceUUID)
+			break
+		}
+	}
+	return failed
+}
+
+// notifyInstance sends the notification of one instance. The sweeps resend it if Nova neither accepts nor rejects it.
+func (m *Manager) notifyInstance(ctx context.Context, requests []arq.Request) error {
+	events, err := nova.Events(requests)
+	if err != nil {
+		return err
+	}
+	if err := m.cfg.Notifier.Notify(ctx, events); err != nil {
+		if !nova.Refused(err) {
+			m.pending.add(requests)
+		}
+		return err
+	}
+	return nil
+}
+
+// sendPendingEvents sends the pending events, with the committed states of their ARQs. It drops events older than eventWindow.
+func (m *Manager) sendPendingEvents(ctx context.Context) error {
+	pending := m.pending.take()
+	if len(pending) == 0 {
+		return nil
+	}
+	recent, err := m.cfg.Store.Unnotified(ctx, m.now().Add(-eventWindow))
+	if err != nil {
+		m.pending.put(pending)
+		return err
+	}
+	return m.notifyInstances(ctx, slices.DeleteFunc(recent, func(r arq.Request) bool { return !pending[r.UUID] }))
+}
+
+// groupByInstance groups requests by instance, in order of first appearance.
+func groupByInstance(requests []arq.Request) (groups [][]arq.Request) {
+	at := map[string]int{}
+	for _, r := range requests {
+		i, known := at[r.InstanceUUID]
+		if !known {
+			i = len(groups)
+			at[r.InstanceUUID] = i
+			groups = append(groups, nil)
+		}
+		groups[i] = append(groups[i], r)
+	}
+	return groups
+}
+
+// pendingEvents is the set of ARQs whose event has not reached Nova. The zero value is ready to use.
+type pendingEvents struct {
+	mu    sync.Mutex
+	uuids map[string]bool
+	last  string // the instance whose notification last found Nova unavailable
+}
+
+func (u *pendingEvents) noteUnavailable(instance string) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.last = instance
+}
+
+// rotateInstances rotates instances so that the one that last failed comes last. Its cell may be the only one that hangs.
+func (u *pendingEvents) rotateInstances(instances [][]arq.Request) [][]arq.Request {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	next := slices.IndexFunc(instances, func(of []arq.Request) bool { return of[0].InstanceUUID == u.last }) + 1
+	return slices.Concat(instances[next:], instances[:next])
+}
+
+func (u *pendingEvents) add(requests []arq.Request) {
+	more := make(map[string]bool, len(requests))
+	for _, r := range requests {
+		more[r.UUID] = true
+	}
+	u.put(more)
+}
+
+func (u *pendingEvents) put(uuids map[string]bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.uuids == nil {
+		u.uuids = map[string]bool{}
+	}
+	maps.Copy(u.uuids, uuids)
+}
+
+func (u *pendingEvents) take() map[string]bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	taken := u.uuids
+	u.uuids = nil
+	return taken
+}

@@ -1,0 +1,153 @@
+package conductor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/daemons/internal/teardown"
+	"github.com/go-cyborg/cyborg/rpc"
+)
+
+// hostOperation is a kind of work that a bind needs outside the database. It holds the attach handle until its outcome is known,
+// even if the ARQ is deleted or this conductor stops.
+type hostOperation struct {
+	// prepare does the work that needs no host, records that the host is about to be called, and returns that call, or
+	// nil if none is needed. An error fails both the operation and the bind.
+	prepare func(ctx context.Context, r arq.Request) (do hostCall, err error)
+	// undo removes anything that the call may have created on the host. If undo is nil, an operator must resolve an
+	// operation whose outcome is unknown.
+	undo teardown.Undo
+}
+
+// hostCall calls a host. It returns the image that was loaded, if any, and a *[noReplyError] if the host did not reply.
+type hostCall func(ctx context.Context) (bitstream string, err error)
+
+// noReplyError means that a host did not reply to a call, so the outcome is unknown.
+type noReplyError struct {
+	host string
+	err  error
+}
+
+func (e *noReplyError) Error() string {
+	return fmt.Sprintf("host %s has not answered: %v", e.host, e.err)
+}
+
+func (e *noReplyError) Unwrap() error { return e.err }
+
+// wrapNoReply wraps the error of a call in a *[noReplyError] if the call ended without the agent's reply.
+func wrapNoReply(host string, err error) error {
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) || errors.Is(err, rpc.ErrClosed) {
+		return &noReplyError{host, err}
+	}
+	return err
+}
+
+func isNoReply(err error) bool {
+	_, is := errors.AsType[*noReplyError](err)
+	return is
+}
+
+// bindResult is the result of a bind.
+type bindResult struct {
+	request arq.Request
+	err     error
+}
+
+// runOperation runs the host operation of a started bind and records the bind's result. If ctx expires, the bind fails but
+// the operation continues, because only the host's reply proves that it has ended. If ctx is canceled by a shutdown,
+// the bind is left for any conductor's sweep.
+func (m *Manager) runOperation(ctx context.Context, r arq.Request) (arq.Request, error) {
+	do, err := m.operations[r.Step()].prepare(ctx, r)
+	if do == nil || err != nil {
+		defer m.leases.drop(r)
+		if errors.Is(ctx.Err(), context.Canceled) {
+			return arq.Request{}, ctx.Err()
+		}
+		return m.finishBind(ctx, r, "", err)
+	}
+	var over atomic.Bool // the goroutine that sets it records the bind's result
+	result := make(chan bindResult, 1)
+	if !m.hostCalls.start(ctx, func(ctx context.Context) {
+		defer m.leases.drop(r)
+		ctx, cancel := context.WithTimeout(ctx, m.cfg.AnswerTimeout)
+		defer cancel()
+		bitstream, err := do(ctx)
+		if isNoReply(err) {
+			m.log.Warn("host did not reply; the operation keeps its attach handle until it is resolved",
+				"step", r.Step(), "handle", r.Handle.UUID, "host", r.Hostname, "error", err)
+		}
+		if over.CompareAndSwap(false, true) {
+			q, err := m.finishBind(ctx, r, bitstream, err)
+			result <- bindResult{q, err}
+			return
+		}
+		m.resolveOperation(ctx, r, bitstream, err)
+	}) {
+		defer m.leases.drop(r)
+		return m.finishBind(ctx, r, "", errClosing)
+	}
+	select {
+	case e := <-result:
+		return e.request, e.err
+	case <-ctx.Done():
+	}
+	switch {
+	case !over.CompareAndSwap(false, true):
+		e := <-result
+		return e.request, e.err
+	case errors.Is(ctx.Err(), context.Canceled):
+		return arq.Request{}, ctx.Err()
+	}
+	return m.finishBind(ctx, r, "", &noReplyError{r.Hostname, ctx.Err()})
+}
+
+// finishBind records the result of an operation and of its bind. If the host did not reply, the ARQ keeps the handle until
+// it is unbound.
+func (m *Manager) finishBind(ctx context.Context, r arq.Request, bitstream string, stepErr error) (arq.Request, error) {
+	outcome := arq.Outcome{Event: arq.EventStepDone, BitstreamID: bitstream}
+	switch {
+	case isNoReply(stepErr):
+		outcome.Event = arq.EventStepTimedOut
+	case stepErr != nil:
+		outcome = arq.Outcome{Event: arq.EventStepFailed}
+	}
+	finished, err := m.cfg.Store.Finish(context.WithoutCancel(ctx), r, outcome)
+	if err != nil {
+		m.resolveOperation(ctx, r, bitstream, stepErr)
+	}
+	if stepErr != nil {
+		m.log.Error("bind failed", "arq", r.UUID, "host", r.Hostname, "error", stepErr)
+		return finished, errors.Join(stepErr, err)
+	}
+	return finished, err
+}
+
+// resolveOperation ends an operation that outlived its bind, because the ARQ was deleted or timed out, and rolls it back if
+// possible. Without a reply from the host the lease is left to expire, and a sweep or an operator resolves it.
+func (m *Manager) resolveOperation(ctx context.Context, r arq.Request, bitstream string, stepErr error) {
+	ctx = context.WithoutCancel(ctx)
+	if isNoReply(stepErr) {
+		return
+	}
+	attempt := store.Attempt(r)
+	if undo := m.operations[r.Step()].undo; undo != nil && stepErr == nil {
+		err := m.cfg.Store.AskHost(ctx, attempt)
+		if err == nil {
+			err = teardown.Ask(ctx, undo, r.Hostname, *r.Handle)
+		}
+		if err != nil {
+			m.log.Warn("cannot roll back a host operation; a sweep will retry", "handle", r.Handle.UUID, "host", r.Hostname, "error", err)
+			return
+		}
+	}
+	if stepErr != nil {
+		bitstream = ""
+	}
+	if err := m.cfg.Store.EndStep(ctx, attempt, bitstream); err != nil {
+		m.leases.endLater(r, bitstream)
+	}
+}

@@ -1,0 +1,59 @@
+package conductor
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+)
+
+// StepSweeps is the part of the store that finds abandoned host operations.
+type StepSweeps interface {
+	Steps(ctx context.Context) ([]store.Step, error)
+	// TakeStep transfers an expired lease to another attempt. Only one of several concurrent callers succeeds.
+	TakeStep(ctx context.Context, attempt, by string) (taken bool, err error)
+}
+
+// sweepOperations resolves abandoned host operations. It ends those that never called the host and rolls back those that can
+// be undone. The others are logged for an operator, because the card may still be being programmed.
+func (m *Manager) sweepOperations(ctx context.Context) error {
+	steps, err := m.cfg.Store.Steps(ctx)
+	if err != nil {
+		return err
+	}
+	m.loggedOperations.Range(func(handle, _ any) bool {
+		if !slices.ContainsFunc(steps, func(s store.Step) bool { return s.Handle.UUID == handle }) {
+			m.loggedOperations.Delete(handle)
+		}
+		return true
+	})
+	var group sync.WaitGroup // an unreachable host must not delay the others
+	defer group.Wait()
+	for _, s := range steps {
+		switch undo := m.operations[s.Kind].undo; {
+		case s.Running, s.Kind == arq.StepClean: // the agent resumes or restarts an erase
+		case s.Asked && undo == nil:
+			m.logOperationOnce(ctx, s, slog.LevelError, "outcome of a host operation is unknown; check the host, then free the attach handle with cyborg-manage operation release")
+		default:
+			group.Go(func() { m.rollBackOperation(ctx, s) })
+		}
+	}
+	return nil
+}
+
+// rollBackOperation rolls back an abandoned operation unless another conductor has taken it.
+func (m *Manager) rollBackOperation(ctx context.Context, s store.Step) {
+	if err := m.leaver.TakeBack(ctx, s, m.operations[s.Kind].undo); err != nil && ctx.Err() == nil {
+		m.logOperationOnce(ctx, s, slog.LevelWarn, "cannot roll back an abandoned host operation; will retry", "error", err)
+	}
+}
+
+// logOperationOnce logs a message once per operation.
+func (m *Manager) logOperationOnce(ctx context.Context, s store.Step, level slog.Level, message string, more ...any) {
+	if _, said := m.loggedOperations.LoadOrStore(s.Handle.UUID, true); !said {
+		m.log.Log(ctx, level, message, append([]any{"step", s.Kind, "host", s.Host, "device", s.Device, "handle", s.Handle.UUID, "since", s.Since}, more...)...)
+	}
+}
