@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/go-cyborg/cyborg/internal/backoff"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -109,15 +109,7 @@ func (c *Client) again(ctx context.Context, s reconcile.ProviderState) (reconcil
 
 // pause waits a random time that grows with every try.
 func pause(ctx context.Context, try int) error {
-	limit := min(firstWait<<try, maxWait)
-	timer := time.NewTimer(rand.N(limit))
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-timer.C:
-		return nil
-	}
+	return backoff.Policy{Initial: firstWait, Max: maxWait, Jitter: 1}.Wait(ctx, try)
 }
 
 // create posts the provider. Placement says "duplicate" for an existing uuid
