@@ -258,13 +258,13 @@ func (d *differ) orphans() {
 		if owner := d.elsewhere[name]; owner != "" {
 			d.problem(Problem{
 				Reason: ReasonForeign, Deployable: name,
-				Detail: "is a provider of host " + owner + ", which Placement knows beside this one: remove its devices with cyborg-conductor forget-host " + owner + " if it is the former name of this host",
+				Detail: "is a provider of host " + owner + ", which Placement knows beside this one: remove its devices with cyborg-manage host forget " + owner + " if it is the former name of this host",
 			})
 			continue
 		}
 		if rows[name] {
 			continue
 		}
-		d.problem(Problem{Reason: ReasonOrphan, Deployable: name, Detail: "remove it with cyborg-conductor forget-host HOST --orphans"})
+		d.problem(Problem{Reason: ReasonOrphan, Deployable: name, Detail: "remove it with cyborg-manage host forget HOST --orphans"})
 	}
 }

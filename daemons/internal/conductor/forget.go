@@ -260,7 +260,7 @@ func describeHolders(d *reconcile.Device) string {
 				holds = append(holds, "attach handle "+h.UUID+" in use")
 			}
 			if h.Step != "" {
-				holds = append(holds, "attach handle "+h.UUID+" of a "+h.Step+" step on the host (when that is over: cyborg-conductor release-step "+h.UUID+")")
+				holds = append(holds, "attach handle "+h.UUID+" of a "+h.Step+" operation (once it has ended, run cyborg-manage operation release "+h.UUID+")")
 			}
 		}
 	}

@@ -152,7 +152,7 @@ func placementLines(t *testing.T, p *reconciletest.Placement) (lines []string) {
 			t.Fatal(err)
 		}
 		slices.Sort(traits)
-		lines = append(lines, fmt.Sprintf("traits %s: %s", q.Name, strings.Join(traits, " ")))
+		lines = append(lines, strings.TrimSpace(fmt.Sprintf("traits %s: %s", q.Name, strings.Join(traits, " "))))
 		consumers, _, err := p.ProviderAllocations(q.UUID)
 		if err != nil {
 			t.Fatal(err)

@@ -66,7 +66,7 @@ func TestSteps(t *testing.T) {
 	if code, _, stderr := w.run("release-step", handle); code != 1 || !strings.Contains(stderr, "is running") || !strings.Contains(stderr, "--force") {
 		t.Errorf("a running step is released: %d %s", code, stderr)
 	}
-	if code, _, stderr := w.run("forget-host", toolHost); code != 1 || !strings.Contains(stderr, "program step") || !strings.Contains(stderr, "release-step "+handle) {
+	if code, _, stderr := w.run("forget-host", toolHost); code != 1 || !strings.Contains(stderr, "program operation") || !strings.Contains(stderr, "operation release "+handle) {
 		t.Errorf("a host with a step is forgotten: %d %s", code, stderr)
 	}
 	if _, err := w.db.ExecContext(t.Context(), "UPDATE quota_usages SET updated_at = '2026-01-01 00:00:00.000000'"); err != nil {

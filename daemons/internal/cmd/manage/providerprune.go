@@ -9,7 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 )
 
-const refreshAdvice = "nova-compute caches resource providers: restart it on this host, or send it SIGHUP, right after the removal. " +
+const refreshAdvice = "nova-compute caches resource providers: restart it on this host right after the removal. " +
 	"Otherwise builds and deletes there can fail for up to [compute] resource_provider_association_refresh (300 s)."
 
 func (t Tool) providerPruneCommand() cli.Command {
