@@ -344,6 +344,12 @@ func TestForgetOrphans(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	if code, out, _ := w.run("plan", "--hostname", toolHost); code != 0 || strings.Contains(out, "lost") {
+		t.Errorf("plan with an empty provider: %d\n%s", code, out)
+	}
+	if _, err := w.client.Reserve(t.Context(), reconcile.ProviderState{UUID: reconcile.ProviderUUID("lost"), Known: true, Class: "FPGA", Total: 1}); err != nil {
+		t.Fatal(err)
+	}
 	if code, out, _ := w.run("plan", "--hostname", toolHost); code != 0 || !strings.Contains(out, "lost") || strings.Contains(out, "foreign") {
 		t.Errorf("plan: %d\n%s", code, out)
 	}
