@@ -6,29 +6,32 @@ GOLANGCI_LINT_VERSION := v2.15.0
 LINT := $(BIN)/golangci-lint-$(GOLANGCI_LINT_VERSION)
 APIDIFF_VERSION := v0.0.0-20261211212107-2c960c75c82f
 APIDIFF := $(BIN)/apidiff-$(APIDIFF_VERSION)
-# What importers build on other systems: everything outside daemons/ and bench/, and what authors of drivers import.
+# The packages that must build on other systems: all outside daemons/ and bench/, and those that driver authors import.
 LIBRARIES = $(shell $(GO) list ./... | grep -vE '/(daemons|bench)(/|$$)') ./daemons/agent ./daemons/agent/nvmedriver ./daemons/agent/pcidriver
 
 .DEFAULT_GOAL := help
-.PHONY: help demo sample test build check format vet cross lint compat consumers baseline race vectors fuzz bench integration interop vm clean
+.PHONY: help demo sample test seeded release-check reproducible build check format vet cross lint compat consumers baseline race vectors fuzz bench integration interop vm clean
 
 help: ## List the targets.
-	@awk -F':.*## ' '/^[a-z]+:.*## /{printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-demo: ## Play the whole story on a real PCI tree: one process, embedded defaults.
+demo: ## Run the demonstration on a recorded PCI tree, in one process.
 	$(GO) run ./daemons/cyborg-standalone demo
 
 sample: ## Write the sample configuration from the table of options.
 	$(GO) run ./daemons/cyborg-agent sample-config >daemons/cyborg.conf.sample.new
 	mv daemons/cyborg.conf.sample.new daemons/cyborg.conf.sample
 
-test: ## Hermetic tests: no service, no network, no root.
-	$(GO) test ./...
+test: ## Run the tests that need no service, network or root, with short seeded runs.
+	$(GO) test -short ./...
+
+seeded: ## Run the packages that -short abridges at full length.
+	$(GO) test -timeout 25m $$(grep -rl --include='*_test.go' 'testing.Short()' . | xargs -n 1 dirname | sort -u)
 
 build: ## Build every package.
 	$(GO) build ./...
 
-check: format vet cross lint compat race vectors ## Format, vet, lint, promises to users, race tests, conformance lines.
+check: format vet cross lint compat seeded race vectors ## Run the linters, compatibility checks, long seeded runs, race tests and recordings.
 
 format: ## Fail when gofmt would change a file.
 	@out=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$out" || { echo "gofmt would change:"; echo "$$out"; exit 1; }
@@ -40,7 +43,7 @@ cross: ## go vet of libraries and examples for Windows and macOS.
 	GOOS=windows $(GO) vet $(LIBRARIES)
 	GOOS=darwin $(GO) vet $(LIBRARIES)
 
-lint: $(LINT) ## golangci-lint with the house rules.
+lint: $(LINT) ## Run golangci-lint.
 	$(LINT) run ./...
 
 $(LINT):
@@ -48,13 +51,13 @@ $(LINT):
 	GOBIN=$(BIN) GOFLAGS= $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI_LINT_VERSION)
 	@mv $(BIN)/golangci-lint $(LINT)
 
-compat: $(APIDIFF) ## What was released still works, and what it stored still opens.
+compat: $(APIDIFF) ## Check compatibility with the interfaces and stored data of earlier releases.
 	$(GO) test -count=1 ./daemons/internal/test/compat -args -apidiff $(APIDIFF)
 
-consumers: ## The examples as somebody else's module, fetched through git and as a zip.
+consumers: ## Build the examples as an external module, fetched through git and as a zip.
 	$(GO) test -count=1 -run TestConsumers -v ./examples -args -consumers
 
-baseline: $(APIDIFF) ## Record what a released commit offers and stores: make baseline COMMIT=...
+baseline: $(APIDIFF) ## Record the interfaces and stored data of a release: make baseline COMMIT=...
 	@APIDIFF=$(APIDIFF) .ci/baseline "$(COMMIT)"
 
 $(APIDIFF):
@@ -65,7 +68,7 @@ $(APIDIFF):
 race: ## All tests under the race detector.
 	$(GO) test -race $(if $(filter 1,$(SHORT)),-short) -timeout 25m ./...
 
-vectors: ## Conformance lines: recorded cases of the real peers ($$VECTORS_DIR replaces testdata).
+vectors: ## Replay the recordings of the Python services ($$VECTORS_DIR replaces testdata).
 	@out=$$(mktemp); trap 'rm -f "$$out"' EXIT; \
 	if $(GO) test -count=1 -run Vectors -v ./... >"$$out" 2>&1; then grep -E '^[a-z]+ vectors: .*passed' "$$out"; \
 	else grep -vE '^(=== |ok |\?|--- (PASS|SKIP)| +--- (PASS|SKIP))' "$$out"; exit 1; fi
@@ -73,17 +76,27 @@ vectors: ## Conformance lines: recorded cases of the real peers ($$VECTORS_DIR r
 fuzz: ## Every fuzz target for FUZZTIME (default 30s) each.
 	@.ci/fuzz $(or $(FUZZTIME),30s)
 
-bench: ## Regenerate docs/benchmarks.md: ours, Python, bare limit, ratio.
+bench: ## Regenerate docs/benchmarks.md.
 	@bench/run docs/benchmarks.md
 
 integration: ## Tests against real RabbitMQ, MariaDB and PostgreSQL.
 	@.ci/integration
 
-interop: ## Tests against the real Python peers (debootstrap, root).
+interop: ## Tests against the real Python services (debootstrap, root).
 	@.ci/interop
 
 vm: ## Managed mode and the erase of drives on a real Linux kernel, emulated by QEMU.
 	@.ci/vm
 
-clean: ## Remove what the targets made.
+release-check: ## Run everything at full length, vet for arm64 and check that builds are reproducible.
+	SHORT= INTEROP=required $(MAKE) check consumers integration interop vm reproducible
+	$(GO) test -count=1 -timeout 60m -run 'TestInvariants$$' ./daemons/internal/test/nvmecleanup -args -runs 1000
+	GOARCH=arm64 $(GO) vet ./...
+
+reproducible: ## Build the programs twice, once without the build cache, and compare them.
+	@set -e; out=$$(mktemp -d); trap 'rm -rf "$$out"' EXIT; export CGO_ENABLED=0; \
+	$(GO) build -trimpath -o "$$out/a/" ./daemons/...; $(GO) build -a -trimpath -o "$$out/b/" ./daemons/...; \
+	diff -r "$$out/a" "$$out/b"; echo "reproducible:" $$(ls "$$out/a")
+
+clean: ## Remove build output.
 	rm -rf $(BIN) coverage.out
