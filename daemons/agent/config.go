@@ -34,6 +34,8 @@ type Config struct {
 	// Inventory reads and updates stored state. It is required if the conductor's RPC version cap allows object
 	// operations.
 	Inventory Inventory
+	// PCI shows which reported functions exclude each other; see [pci.Topology]. If nil, the agent reads /sys.
+	PCI PCITree
 	// NUMANodes adds each device's NUMA node to its attach handles. Cyborg 17 conductors would replace such handles, so
 	// set it only after all conductors are permanently upgraded.
 	NUMANodes bool

@@ -40,6 +40,9 @@ func (a *Agent) reportOnce(ctx context.Context) error {
 	if found.failed != nil {
 		a.log.Error("discovery failed; undiscovered devices are left unchanged in the database", "error", found.failed)
 	}
+	if err := a.sendTopology(ctx, found.devices); err != nil {
+		return err
+	}
 	if err := a.cfg.Conductor.ReportData(ctx, a.hostname(), found.devices); err != nil {
 		return fmt.Errorf("report %d devices: %w", len(found.devices), err)
 	}

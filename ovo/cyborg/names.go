@@ -9,4 +9,5 @@ const (
 	NameAttachHandleList  = "AttachHandleList"
 	NameDeviceCleanup     = "DeviceCleanup"
 	NameDriveRecord       = "DriveRecord"
+	NameHostFact          = "HostFact"
 )

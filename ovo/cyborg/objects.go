@@ -12,6 +12,7 @@ type Objects struct {
 	AttachHandleList  AttachHandleLists
 	DeviceCleanup     DeviceCleanups
 	DriveRecord       DriveRecords
+	HostFact          HostFacts
 }
 
 // Local returns methods that run against db, as in the conductor. They are safe for concurrent use if db is. The
@@ -25,6 +26,7 @@ func Local(db Store) Objects {
 		AttachHandleList:  localAttachHandleLists(db),
 		DeviceCleanup:     localDeviceCleanups(db),
 		DriveRecord:       localDriveRecords(db),
+		HostFact:          localHostFacts(db),
 	}
 }
 
@@ -32,13 +34,14 @@ func Local(db Store) Objects {
 // errors, such as version cap errors, remote failures and timeouts.
 func Remote(r *ovo.Registry, via ovo.Indirection) (Objects, error) {
 	var o Objects
-	err := r.Bind(via, &o.DeviceList, &o.ControlpathIDList, &o.DeployableList, &o.AttachHandle, &o.AttachHandleList, &o.DeviceCleanup, &o.DriveRecord)
+	err := r.Bind(via, &o.DeviceList, &o.ControlpathIDList, &o.DeployableList, &o.AttachHandle, &o.AttachHandleList, &o.DeviceCleanup,
+		&o.DriveRecord, &o.HostFact)
 	return o, err
 }
 
 // Dispatcher returns a dispatcher that serves the methods of o to remote callers. more holds the method sets of any
 // additional classes in r.
 func (o Objects) Dispatcher(r *ovo.Registry, more ...any) (*ovo.Dispatcher, error) {
-	own := []any{o.DeviceList, o.ControlpathIDList, o.DeployableList, o.AttachHandle, o.AttachHandleList, o.DeviceCleanup, o.DriveRecord}
+	own := []any{o.DeviceList, o.ControlpathIDList, o.DeployableList, o.AttachHandle, o.AttachHandleList, o.DeviceCleanup, o.DriveRecord, o.HostFact}
 	return r.Dispatcher(append(own, more...)...)
 }

@@ -26,6 +26,9 @@ func (e *TooOldError) Error() string {
 // Unwrap returns the conductor's error.
 func (e *TooOldError) Unwrap() error { return e.Err }
 
+// Is reports whether target is [errors.ErrUnsupported].
+func (e *TooOldError) Is(target error) bool { return target == errors.ErrUnsupported }
+
 // Indirection is the [ovo.Indirection] of an agent.
 type Indirection struct{ client *ovorpc.Client }
 

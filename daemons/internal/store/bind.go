@@ -37,6 +37,8 @@ const maxCandidates = 32
 // [*arq.NotFoundError]. If b.Refused is set, it stores BindFailed without an error. A request in the wrong state is
 // left unchanged, with an [*arq.BadStateError].
 //
+// A handle is not free while it conflicts with a held one; see [Usage.FindBlocker].
+//
 // An NVMe device must be enabled and available. It becomes allocated, and its deployable is withdrawn until
 // [Store.Finish].
 func (s *Store) Begin(ctx context.Context, b arq.Bind) (arq.Request, error) {
@@ -96,6 +98,18 @@ func (t *tx) bind(ctx context.Context, q *arq.Request, b arq.Bind) (refused, err
 	if b.Refused {
 		return nil, t.failBind(ctx, q)
 	}
+	compatible, refused, err := t.findCompatibleHandles(ctx, p.Hostname, p.ID, b.InstanceUUID)
+	if err != nil {
+		return nil, err
+	}
+	if refused != nil {
+		return refused, t.failBind(ctx, q)
+	}
+	return t.bindHandle(ctx, q, b, p, compatible)
+}
+
+// bindHandle binds a request to a free handle of p. If compatible is not empty, it lists the handles to choose from.
+func (t *tx) bindHandle(ctx context.Context, q *arq.Request, b arq.Bind, p *bindTarget, compatible []int64) (refused, err error) {
 	none := &arq.NotFoundError{Resource: "AttachHandle", Msg: fmt.Sprintf("Matching deployable_id %d", p.ID)}
 	before := utc(p.UpdatedAt)
 	if q.UpdatedAt.After(before) {
@@ -113,7 +127,7 @@ func (t *tx) bind(ctx context.Context, q *arq.Request, b arq.Bind) (refused, err
 			return none, t.failBind(ctx, q)
 		}
 	}
-	h, err := t.allocateHandle(ctx, p.ID)
+	h, err := t.allocateHandle(ctx, p.ID, compatible)
 	if err != nil {
 		return nil, err
 	}
@@ -208,12 +222,18 @@ func (t *tx) saveRequest(ctx context.Context, q *arq.Request, at time.Time) erro
 // allocateHandle takes a free handle of a deployable, or returns nil if there is none. It skips leased handles and handles
 // that a request references, because Python Cyborg clears in_use before it clears the reference. The handle is read
 // only after it is locked: an earlier read could miss a changed attach_info or a new lease.
-func (t *tx) allocateHandle(ctx context.Context, deployable int64) (*arq.Handle, error) {
+// If among is not empty, only those handles are considered.
+func (t *tx) allocateHandle(ctx context.Context, deployable int64, among []int64) (*arq.Handle, error) {
+	filter, args := "", []any{deployable}
+	if len(among) > 0 {
+		list, ids := buildInList(among)
+		filter, args = " AND h.id IN "+list, append(args, ids...)
+	}
 	for {
 		var free []int64
 		err := t.selectAll(ctx, &free, "SELECT h.id FROM attach_handles h WHERE h.deployable_id = ? AND h.in_use = FALSE"+
 			" AND NOT EXISTS (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = h.id)"+
-			" AND NOT "+hasLease+" ORDER BY h.id LIMIT "+strconv.Itoa(maxCandidates), deployable)
+			" AND NOT "+hasLease+filter+" ORDER BY h.id LIMIT "+strconv.Itoa(maxCandidates), args...)
 		if err != nil || len(free) == 0 {
 			return nil, err
 		}

@@ -12,7 +12,7 @@ import (
 // ExtensionVersion is the version of the extension tables that this release needs. Extension tables belong to this
 // project: they are outside the alembic revision and have no foreign keys into Cyborg's tables. A later version only
 // adds to an earlier one, so a release also runs on tables of a higher version.
-const ExtensionVersion = 1
+const ExtensionVersion = 2
 
 const (
 	extensionPrefix       = "go_cyborg_"
@@ -42,6 +42,7 @@ func extensionTables() []extensionTable {
 		eraseRecordTable(),
 		projectPinTable(),
 		withholdingTable(),
+		topologyTable(),
 	}
 }
 

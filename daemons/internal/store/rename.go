@@ -51,6 +51,9 @@ func (s *Store) RenameHost(ctx context.Context, from, to string) error {
 		if _, err := t.exec(ctx, "UPDATE devices SET hostname = ? WHERE hostname = ?", to, from); err != nil {
 			return err
 		}
+		if err := t.moveTopology(ctx, from, to); err != nil {
+			return err
+		}
 		_, err := t.exec(ctx, "UPDATE extended_accelerator_requests SET hostname = ? WHERE hostname = ?", to, from)
 		return err
 	})

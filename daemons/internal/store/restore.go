@@ -42,7 +42,8 @@ func refuseRestore(a Assignment, reason string) error {
 var errDryRun = errors.New("dry run")
 
 // Restore carries out a restoration in one transaction. It returns a *[RestoreError] and changes nothing if any device
-// is gone, taken, reprogrammed or no longer holds the instance's data. The caller creates mediated devices.
+// is gone, taken, in conflict, reprogrammed or no longer holds the instance's data.
+// The caller creates mediated devices.
 func (s *Store) Restore(ctx context.Context, r Restoration) (out Restored, err error) {
 	var refused *RestoreError
 	err = s.write(ctx, "Restore", func(t *tx) (err error) {
@@ -63,6 +64,10 @@ func (s *Store) Restore(ctx context.Context, r Restoration) (out Restored, err e
 
 func (t *tx) restore(ctx context.Context, r Restoration) (out Restored, err error) {
 	if err := t.appendAudit(ctx, r.Audit); err != nil {
+		return out, err
+	}
+	hosts, err := t.lockRestoredHosts(ctx, r)
+	if err != nil {
 		return out, err
 	}
 	current, err := t.readRequests(ctx, "e.instance_uuid = ?", r.InstanceUUID)
@@ -93,6 +98,9 @@ func (t *tx) restore(ctx context.Context, r Restoration) (out Restored, err erro
 			return out, err
 		}
 	}
+	if err := t.checkRestoredConflicts(ctx, r, hosts); err != nil {
+		return out, err
+	}
 	out.Bound, err = t.readRequests(ctx, "e.instance_uuid = ?", r.InstanceUUID)
 	return out, err
 }
@@ -101,6 +109,7 @@ func (t *tx) restore(ctx context.Context, r Restoration) (out Restored, err erro
 type formerHandle struct {
 	ID           int64  `db:"id"`
 	DeployableID int64  `db:"deployable_id"`
+	Hostname     string `db:"hostname"`
 	BitstreamID  string `db:"bitstream_id"`
 	DeviceType   string `db:"d_type"`
 	Profiles     int    `db:"profiles"` // 0 if the assignment's device profile was deleted
@@ -109,7 +118,7 @@ type formerHandle struct {
 // rebind creates a bound ARQ for a former assignment.
 func (t *tx) rebind(ctx context.Context, r Restoration, a Assignment) error {
 	var h formerHandle
-	found, err := t.selectOne(ctx, &h, "SELECT h.id, h.deployable_id, COALESCE(p.bitstream_id, '') AS bitstream_id, d.`type` AS d_type,"+
+	found, err := t.selectOne(ctx, &h, "SELECT h.id, h.deployable_id, d.hostname, COALESCE(p.bitstream_id, '') AS bitstream_id, d.`type` AS d_type,"+
 		" (SELECT COUNT(*) FROM device_profiles WHERE id = ?) AS profiles FROM attach_handles h"+
 		" JOIN deployables p ON p.id = h.deployable_id JOIN devices d ON d.id = p.device_id WHERE h.uuid = ?", a.ProfileID, a.HandleUUID)
 	switch {
@@ -184,7 +193,11 @@ func (t *tx) reclaimHandle(ctx context.Context, a Assignment, former formerHandl
 		h, err = t.readTakenHandle(ctx, former.ID)
 	}
 	if err == nil && h == nil {
-		h, err = t.allocateHandle(ctx, former.DeployableID)
+		// Without a compatible handle any is taken, so that checkRestoredConflicts can name the holder.
+		var compatible []int64
+		if compatible, _, err = t.findCompatibleHandles(ctx, former.Hostname, former.DeployableID, a.InstanceUUID); err == nil {
+			h, err = t.allocateHandle(ctx, former.DeployableID, compatible)
+		}
 	}
 	if err != nil {
 		return 0, err

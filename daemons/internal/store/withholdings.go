@@ -17,6 +17,8 @@ type Withholding struct {
 	Version  string `db:"version"` // changes with every write; empty if the row does not exist
 }
 
+const selectWithholdings = "SELECT provider_uuid, device_uuid, units, manual_units, version FROM go_cyborg_withholdings"
+
 func withholdingTable() extensionTable {
 	return extensionTable{
 		name: "go_cyborg_withholdings",
@@ -36,13 +38,17 @@ func (s *Store) Withholdings(ctx context.Context) (map[string]Withholding, error
 		if err := t.requireExtensions(ctx); err != nil {
 			return err
 		}
-		return t.selectAll(ctx, &rows, "SELECT provider_uuid, device_uuid, units, manual_units, version FROM go_cyborg_withholdings")
+		return t.selectAll(ctx, &rows, selectWithholdings)
 	})
+	return indexWithholdings(rows), err
+}
+
+func indexWithholdings(rows []Withholding) map[string]Withholding {
 	byProvider := make(map[string]Withholding, len(rows))
 	for _, w := range rows {
 		byProvider[w.Provider] = w
 	}
-	return byProvider, err
+	return byProvider
 }
 
 // SaveWithholding stores w, or deletes its row if w.Units is 0, and returns the new version. It returns

@@ -209,5 +209,6 @@ func (d Daemon) agent(p *service.Process, conductor *agent.Remote, c agent.Confi
 	c.Reported = d.withUdevCheck(c.Reported, made, c.Logger)
 	c.NUMANodes = p.Config.IsSet("upgrade_levels", "conductor") // written out: all conductors are upgraded
 	c.Drivers, c.Conductor, c.Inventory = made, conductor, conductor.Inventory()
+	c.PCI = host.PCI
 	return agent.New(c)
 }

@@ -97,6 +97,8 @@ func TestIntegrationEveryRemotableMethod(t *testing.T) {
 		"DriveRecord.save_state":                      {fmt.Sprintf(`[%q, "state"]`, drives[2]), "null"},
 		"DriveRecord.withdraw":                        {fmt.Sprintf(`[%q, "content changed", "state"]`, drives[3]), "null"},
 		"DriveRecord.add":                             {fmt.Sprintf(`[%q, %q]`, drives[2], `{"serial": "S1"}`), "null"},
+		"HostFact.save":                               {`["other", "topology", "[]"]`, "null"},
+		"HostFact.read":                               {fmt.Sprintf(`[%q, "handles"]`, host), u.UUID},
 		"LabEcho.echo":                                {`["n1"]`, `"n1"`},
 		"LabCounterList.fill":                         {`["x", 2]`, `"note": "x"`},
 		"LabCounter.get":                              {`[7]`, `"count": 7`},

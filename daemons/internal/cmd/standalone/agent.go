@@ -53,13 +53,14 @@ func (s *Services) RunAgent(ctx context.Context, a AgentConfig) (err error) {
 	defer func() { err = errors.Join(err, conductor.Close(context.WithoutCancel(ctx))) }()
 	machine := hostOf(a.Sysfs)
 	machine.Cleanups, machine.Records = conductor.Cleanups(), conductor.DriveRecords()
-	made, err := s.drivers(a.Config, through(a.Host, machine))
+	machine = through(a.Host, machine)
+	made, err := s.drivers(a.Config, machine)
 	if err != nil {
 		return err
 	}
 	name := a.Config.String("agent", "resource_provider_name")
 	runner, err := agent.New(agent.Config{
-		Hostname: name, Drivers: made, Conductor: conductor,
+		Hostname: name, Drivers: made, Conductor: conductor, PCI: machine.PCI,
 		Inventory: through(s.cfg.Seams.Inventory, conductor.Inventory()),
 		Interval:  a.Interval, Ready: a.Ready, NoRules: a.NoRules, Logger: s.log,
 	})

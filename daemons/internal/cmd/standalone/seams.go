@@ -19,6 +19,7 @@ type Store interface {
 	cyborg.Store
 	cyborg.CleanupKeeper
 	cyborg.DriveRecordStore
+	cyborg.HostFactStore
 }
 
 // Seams decorate parts of the services. A nil seam leaves its part as it is. Tests use them to take one

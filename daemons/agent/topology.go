@@ -1,0 +1,132 @@
+package agent
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/pci/sysfs"
+)
+
+// PCITree reads the host's PCI functions. [sysfs.FS] implements it.
+type PCITree interface {
+	Scan() ([]pci.Device, []pci.Warning, error)
+	Attribute(a pci.Address, name string) (string, error)
+}
+
+// FactConductor is an optional interface of a [Conductor]. Without it, the conductor does not learn which devices
+// exclude each other.
+type FactConductor interface {
+	HostFacts() cyborg.HostFacts
+}
+
+// HostFacts implements [FactConductor].
+func (r *Remote) HostFacts() cyborg.HostFacts { return r.objects.HostFact }
+
+// sendTopology tells the conductor how the reported functions are related, whichever driver reports them. It precedes
+// the report, so that no device can be bound before its conflicts are stored.
+func (a *Agent) sendTopology(ctx context.Context, devices []*cyborg.DriverDevice) error {
+	uses := listUses(devices)
+	if len(uses) == 0 {
+		return nil
+	}
+	topology, err := a.readTopology(uses)
+	if err != nil { // a custom driver may work without sysfs
+		a.warnOnce("cannot read the PCI topology; conflicts between new devices are not detected", "error", err)
+	}
+	if topology.IsEmpty() {
+		return nil
+	}
+	switch err := a.saveTopology(ctx, topology); {
+	case cyborg.IsHostFactsUnsupported(err):
+		a.warnOfConflicts(topology, uses)
+	case err != nil:
+		return fmt.Errorf("send the PCI topology: %w", err)
+	}
+	return nil
+}
+
+func (a *Agent) saveTopology(ctx context.Context, topology pci.Topology) error {
+	conductor, ok := a.cfg.Conductor.(FactConductor)
+	if !ok || !a.cfg.Conductor.SupportsObjectIndirection() {
+		return errors.ErrUnsupported
+	}
+	value, err := json.Marshal(topology)
+	if err != nil {
+		return err
+	}
+	return conductor.HostFacts().Save(ctx, a.hostname(), cyborg.FactTopology, string(value))
+}
+
+// listUses returns a use for each attach handle that names a PCI function.
+func listUses(devices []*cyborg.DriverDevice) (uses []pci.Use) {
+	for _, d := range devices {
+		for _, p := range d.DeployableList.Value() {
+			var instance string
+			if p.NumAccelerators.Value() == 1 {
+				instance = p.Name.Value() // all handles of a single unit go to the same instance
+			}
+			for _, h := range p.AttachHandleList.Value() {
+				if use, ok := arq.UseOf(arq.HandleType(h.AttachType.Value()), h.AttachInfo.Value(), instance); ok {
+					uses = append(uses, use)
+				}
+			}
+		}
+	}
+	return uses
+}
+
+// readTopology returns the topology around the used functions. It includes virtual functions that are not enabled now,
+// because a guest may hold one from before the agent's first scan.
+func (a *Agent) readTopology(uses []pci.Use) (pci.Topology, error) {
+	tree := a.cfg.PCI
+	if tree == nil {
+		tree = sysfs.New("/sys")
+	}
+	present, _, err := tree.Scan()
+	if err != nil {
+		return pci.Topology{}, err
+	}
+	addresses := make([]pci.Address, len(uses))
+	for i, use := range uses {
+		addresses[i] = use.Address
+	}
+	var possible []pci.Device
+	for _, d := range present {
+		if d.PhysicalFunction() && slices.Contains(addresses, d.Address) {
+			for _, vf := range d.VirtualFunctions(readUint16(tree, d.Address, "sriov_offset"), readUint16(tree, d.Address, "sriov_stride")) {
+				possible = append(possible, pci.Device{Address: vf, Parent: &d.Address})
+			}
+		}
+	}
+	return pci.NewTopology(present).Merge(pci.NewTopology(possible)).Restrict(addresses), nil
+}
+
+// readUint16 returns 0 if the attribute is missing or invalid.
+func readUint16(tree PCITree, a pci.Address, name string) uint16 {
+	text, readErr := tree.Attribute(a, name)
+	n, err := strconv.ParseUint(text, 10, 16)
+	if readErr != nil || err != nil {
+		return 0
+	}
+	return uint16(n)
+}
+
+// warnOfConflicts logs each function that conflicts with a later one, once.
+func (a *Agent) warnOfConflicts(topology pci.Topology, uses []pci.Use) {
+	for i, use := range uses {
+		later, key := uses[i+1:], "conflict of "+use.Address.String()
+		if at, conflict := topology.FirstConflict(use, later); at >= 0 && !a.warned[key] {
+			a.warned[key] = true
+			a.log.Warn("the conductor cannot keep conflicting devices from different guests; report only one of them, or upgrade the "+
+				"conductors, run cyborg-dbsync upgrade and raise [upgrade_levels] conductor",
+				"address", use.Address.String(), "other", later[at].Address.String(), "conflict", string(conflict))
+		}
+	}
+}

@@ -1,0 +1,86 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/go-cyborg/cyborg/arq"
+)
+
+// awaitsCleanup is true for a device d that may hold a guest's data. Its handles alone do not show that, because a
+// Python service frees them with the ARQ.
+const awaitsCleanup = "(d.`type` = 'NVME' AND COALESCE(d.device_state, 'available') <> 'available')"
+
+// findCompatibleHandles locks the host against other binds and returns free handles of a deployable that an instance can
+// take without a conflict. refused is set if there are none. Both are nil if the host has no topology.
+func (t *tx) findCompatibleHandles(ctx context.Context, host string, deployable int64, instance string) (ids []int64, refused, err error) {
+	if found, err := t.lockTopology(ctx, host); !found {
+		return nil, nil, err
+	}
+	usage, err := t.readUsage(ctx, host)
+	if err != nil {
+		return nil, nil, err
+	}
+	var inOwnGroup []int64
+	var reason string
+	for _, u := range usage.Units {
+		if u.DeployableID != deployable || u.Held {
+			continue
+		}
+		if usage.FindBlocker(u, "") == nil {
+			ids = append(ids, u.ID)
+		} else if b := usage.FindBlocker(u, instance); b == nil {
+			inOwnGroup = append(inOwnGroup, u.ID)
+		} else { // the tenant sees this message, so it does not name the holder
+			reason = fmt.Sprintf(": %s conflicts with %s, which is in use (%s)", u.Use.Address, b.Use.Address, b.Conflict)
+		}
+	}
+	if len(inOwnGroup) > 0 { // leaves the other groups to other instances
+		ids = inOwnGroup
+	}
+	if len(ids) == 0 {
+		return nil, &arq.NotFoundError{Resource: "AttachHandle", Msg: fmt.Sprintf("Matching deployable_id %d%s", deployable, reason)}, nil
+	}
+	return ids[:min(len(ids), maxCandidates)], nil, nil
+}
+
+// lockRestoredHosts locks the hosts of a restoration's devices against binds, and returns those that have a topology.
+// The devices' host name can differ from Nova's.
+func (t *tx) lockRestoredHosts(ctx context.Context, r Restoration) (locked []string, err error) {
+	var devices, hosts []string
+	for _, a := range r.Devices {
+		devices = append(devices, a.DeviceUUID)
+	}
+	if err := selectAllIn(ctx, t, &hosts, "SELECT DISTINCT hostname FROM devices WHERE uuid IN ? ORDER BY hostname", devices); err != nil {
+		return nil, err
+	}
+	for _, host := range hosts {
+		if found, err := t.lockTopology(ctx, host); err != nil {
+			return nil, err
+		} else if found {
+			locked = append(locked, host)
+		}
+	}
+	return locked, nil
+}
+
+// checkRestoredConflicts refuses a restoration if one of its new ARQs has a conflict. It runs after all are bound, because
+// the instance's own drives block each other while they await cleanup.
+func (t *tx) checkRestoredConflicts(ctx context.Context, r Restoration, hosts []string) error {
+	for _, host := range hosts {
+		usage, err := t.readUsage(ctx, host)
+		if err != nil {
+			return err
+		}
+		for _, u := range usage.Units {
+			if u.Instance != r.InstanceUUID || slices.ContainsFunc(r.Current, func(q arq.Request) bool { return q.UUID == u.ARQ }) {
+				continue
+			}
+			if b := usage.FindBlocker(u, u.Instance); b != nil {
+				return refuseRestore(Assignment{DeviceUUID: u.Device, Hostname: host}, "conflicts with "+b.String())
+			}
+		}
+	}
+	return nil
+}

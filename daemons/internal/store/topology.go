@@ -1,0 +1,103 @@
+package store
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/go-cyborg/cyborg/pci"
+)
+
+func topologyTable() extensionTable {
+	return extensionTable{
+		name:    "go_cyborg_topologies",
+		columns: []string{"hostname VARCHAR(255) NOT NULL PRIMARY KEY", "topology {text} NOT NULL", "version BIGINT NOT NULL"},
+		feature: "refusing binds of conflicting PCI functions",
+	}
+}
+
+// SaveTopology merges a host's topology with the stored one. It writes nothing if the result is unchanged.
+func (s *Store) SaveTopology(ctx context.Context, host string, topology pci.Topology) error {
+	var isCurrent bool
+	err := s.readWithoutTx(ctx, "SaveTopology", func(t *tx) error {
+		if err := t.requireExtensions(ctx); err != nil {
+			return err
+		}
+		stored, text, err := t.readTopology(ctx, host)
+		if err != nil {
+			return err
+		}
+		merged, err := json.Marshal(topology.Merge(stored))
+		isCurrent = string(merged) == text
+		return err
+	})
+	if err != nil || isCurrent {
+		return err
+	}
+	return s.write(ctx, "SaveTopology", func(t *tx) error { return t.updateTopology(ctx, host, topology.Merge) })
+}
+
+func (t *tx) updateTopology(ctx context.Context, host string, update func(stored pci.Topology) pci.Topology) error {
+	if _, err := t.exec(ctx, "INSERT INTO go_cyborg_topologies (hostname, topology, version) VALUES (?, '[]', 0)"+
+		t.s.d.onConflict("hostname"), host); err != nil { // locks an existing row
+		return err
+	}
+	stored, _, err := t.readTopology(ctx, host)
+	if err != nil {
+		return err
+	}
+	text, err := json.Marshal(update(stored))
+	if err == nil {
+		_, err = t.exec(ctx, "UPDATE go_cyborg_topologies SET topology = ?, version = version + 1 WHERE hostname = ?", string(text), host)
+	}
+	return err
+}
+
+// readTopology returns a host's topology and its JSON. Both are empty if the host has none.
+func (t *tx) readTopology(ctx context.Context, host string) (topology pci.Topology, text string, err error) {
+	found, err := t.hasExtensions(ctx)
+	if found {
+		found, err = t.selectOne(ctx, &text, "SELECT topology FROM go_cyborg_topologies WHERE hostname = ?", host)
+	}
+	if !found {
+		return topology, "", err
+	}
+	if err := json.Unmarshal([]byte(text), &topology); err != nil {
+		return topology, "", fmt.Errorf("go_cyborg_topologies row of host %s: %w", host, err)
+	}
+	return topology, text, nil
+}
+
+// lockTopology serializes the binds on a host, and reports whether the host has a topology. It changes the row, because
+// Galera does not replicate plain locks.
+func (t *tx) lockTopology(ctx context.Context, host string) (found bool, err error) {
+	if extended, err := t.hasExtensions(ctx); !extended {
+		return false, err
+	}
+	n, err := t.exec(ctx, "UPDATE go_cyborg_topologies SET version = version + 1 WHERE hostname = ?", host)
+	return n > 0, err
+}
+
+// moveTopology gives a renamed host the relations of its absent functions.
+func (t *tx) moveTopology(ctx context.Context, from, to string) error {
+	older, _, err := t.readTopology(ctx, from)
+	if err != nil || older.IsEmpty() {
+		return err
+	}
+	if _, err := t.exec(ctx, "DELETE FROM go_cyborg_topologies WHERE hostname = ?", from); err != nil {
+		return err
+	}
+	return t.updateTopology(ctx, to, func(stored pci.Topology) pci.Topology { return stored.Merge(older) })
+}
+
+// TopologyHosts returns the hosts that have a topology. It returns [ErrNoExtensions] without the extension tables.
+func (s *Store) TopologyHosts(ctx context.Context) (hosts []string, err error) {
+	err = s.readWithoutTx(ctx, "TopologyHosts", func(t *tx) error {
+		hosts = nil
+		if err := t.requireExtensions(ctx); err != nil {
+			return err
+		}
+		return t.selectAll(ctx, &hosts, "SELECT hostname FROM go_cyborg_topologies")
+	})
+	return hosts, err
+}
