@@ -2,9 +2,8 @@ package arq
 
 import "strconv"
 
-// Describe is an attach_info with what a driver knows of its device beside the address: that it keeps data of its guest,
-// and the NUMA node of the host that it is at, nil when nobody knows. What is false or unknown leaves no key. A text that is
-// no JSON object stays as it is.
+// Describe adds the stateful flag and the NUMA node to an attach_info. It adds no key for a false flag or a nil node. A
+// string that is not a JSON object is returned unchanged.
 func Describe(info string, stateful bool, numaNode *int) string {
 	h, err := ParseHandleInfo(info)
 	if err != nil || !stateful && numaNode == nil {
@@ -20,7 +19,7 @@ func Describe(info string, stateful bool, numaNode *int) string {
 	return h.Compose(set)
 }
 
-// Undescribed is an attach_info without some of the keys that [Describe] adds.
+// Undescribed removes the given keys, such as those added by [Describe], from an attach_info.
 func Undescribed(info string, keys ...string) string {
 	h, err := ParseHandleInfo(info)
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// TestDescribe: node 0 is a node; what is false or unknown leaves the bytes alone, and taking the keys out gives them back.
+// Node 0 is a valid node. False or unknown values leave the bytes unchanged, and removing the keys restores them.
 func TestDescribe(t *testing.T) {
 	t.Parallel()
 	const plain = `{"bus": "25", "device": "00", "domain": "0000", "function": "0"}`

@@ -1,21 +1,17 @@
-// Package arq holds accelerator requests (ARQs) as values: what state they are
-// in and may go to, what a device profile asks for, what an attach handle says,
-// and how all of it looks from outside. Everything is a pure function; storing,
-// calling agents and telling Nova are the caller's.
+// Package arq models accelerator requests (ARQs): their state machine, device profiles, attach handles and REST
+// representation. All functions are pure; the caller stores requests, calls agents and notifies Nova.
 //
-// # Words
+// # Terms
 //
-// A [Request] is one ARQ: a consumer's wish for one unit of a device. It is
-// made from a [Group] of a device profile, bound to an instance by giving it an
-// attach handle ([Handle]) of a deployable, and lives by the table behind
-// [State.Next]. A bind may need a step outside the database (creating an mdev,
-// programming an FPGA, reserving an NVMe drive); until that step's [Outcome] the
-// request is BindStarted and already owns its handle.
+// A [Request] asks for one unit of a device. It is created from a [Group] of a device profile and bound to an instance
+// by assigning it an attach handle ([Handle]) of a deployable. [State.Next] defines its life cycle. A bind may need a
+// host operation ([Step]), such as creating an mdev, programming an FPGA or reserving an NVMe drive. Until the
+// operation has an [Outcome], the request is BindStarted and already owns its handle.
 //
 //	next, err := request.State.Next(arq.EventBind)
 //	// err is a *BadStateError where the request may not be bound
 //
-// What becomes of the handle of a request that leaves is [Settle]'s decision.
+// [Settle] decides how to release the handle of a request that is unbound or deleted.
 //
 // # Evacuation
 //
@@ -25,20 +21,17 @@
 //
 // # attach_info
 //
-// [HandleInfo] reads the JSON text of an attach handle without losing anything:
-// original bytes, order, JSON types and unknown keys stay. Three keys have a
-// meaning beyond the PCI address: managed (may the hypervisor rebind the host
-// driver; absent is true), stateful (absent is false) and numa_node (absent and
-// null are unknown). A value of another type is an *[InfoError], never coerced:
-// a device must not change its mode because somebody stored "false".
+// [HandleInfo] parses the JSON of an attach handle and preserves its original bytes, key order, types and unknown keys.
+// There are three metadata keys: managed (whether the hypervisor may rebind the host driver; default true), stateful
+// (default false) and numa_node (unknown if absent or null). A value of the wrong type is an *[InfoError] and is never
+// coerced, so a stored string "false" cannot change a device's mode.
 //
 // # Views
 //
-// [Request.View] gives the REST body at a microversion, 2.0 to 2.4. From 2.4
-// attach_handle_info shows the metadata keys with their JSON types and defaults;
-// below, none of them appears and every value is text, as in Cyborg 17.
-// [Handle.Hostdev] translates a PCI handle for a hypervisor driver; [Handle.HostdevXML] is libvirt's element for a PCI
-// or MDEV handle.
+// [Request.View] returns the REST body for microversions 2.0 to 2.4. From 2.4, attach_handle_info includes the metadata
+// keys with their JSON types and defaults. Earlier versions omit them and show every value as a string, as Cyborg 17
+// does. [Handle.Hostdev] converts a PCI handle for a hypervisor driver, and [Handle.HostdevXML] returns the libvirt
+// element for a PCI or MDEV handle.
 //
 // All types are plain values; nothing here keeps state, logs or starts a
 // goroutine. Texts and rules follow Cyborg 17.0.0 and the specification "Support

@@ -2,14 +2,12 @@ package arq
 
 import "strings"
 
-// maxFlat bounds the objects that [scanFlat] reads.
+// maxFlat is the maximum number of members that [scanFlat] parses.
 const maxFlat = 16
 
-// scanFlat reads the objects that drivers really write, at a fifth of the
-// cost of encoding/json: at most maxFlat members, values that are strings
-// without escapes, integers, true, false or null, ASCII only, no key twice.
-// ok is false for everything else, valid or not; the general reader decides
-// then.
+// scanFlat is a fast path, five times faster than encoding/json, for the objects that drivers write: ASCII only, at
+// most maxFlat distinct keys, and values that are unescaped strings, integers, booleans or null. For any other input ok
+// is false and the caller falls back to [decodeObject].
 func scanFlat(s string) (members []member, ok bool) {
 	i := skipSpace(s, 0)
 	if i >= len(s) || s[i] != '{' {
@@ -64,7 +62,7 @@ func skipSpace(s string, i int) int {
 	return i
 }
 
-// scanString returns the index behind the closing quote of the string at i.
+// scanString returns the index after the closing quote of the string at i.
 func scanString(s string, i int) (end int, ok bool) {
 	if i >= len(s) || s[i] != '"' {
 		return 0, false
@@ -80,7 +78,7 @@ func scanString(s string, i int) (end int, ok bool) {
 	return 0, false
 }
 
-// scanValue returns the index behind the scalar at i.
+// scanValue returns the index after the scalar at i.
 func scanValue(s string, i int) (end int, ok bool) {
 	if i >= len(s) {
 		return 0, false
@@ -96,7 +94,7 @@ func scanValue(s string, i int) (end int, ok bool) {
 	return scanInteger(s, i)
 }
 
-// scanInteger reads -?(0|[1-9][0-9]*) and nothing that goes on as a fraction.
+// scanInteger scans -?(0|[1-9][0-9]*). It rejects fractions and exponents.
 func scanInteger(s string, i int) (end int, ok bool) {
 	if s[i] == '-' {
 		i++

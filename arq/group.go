@@ -27,13 +27,12 @@ type Property struct {
 // resources key decides the class of a request at bind.
 type Group []Property
 
-// GroupError says what is wrong with a device profile.
+// GroupError reports an invalid device profile.
 type GroupError struct {
 	Group  int    // index; -1 when it is not about one group
 	Key    string // of the property; may be empty
-	Reason string // the text Cyborg answers with
-	// WrongType: a JSON value of the wrong type, which Cyborg 17 answers with
-	// status 500 instead of 400.
+	Reason string // same message as in Python Cyborg
+	// WrongType is set for a JSON value of the wrong type, for which Cyborg 17 returns status 500 instead of 400.
 	WrongType bool
 }
 
@@ -50,8 +49,7 @@ func CheckProfileName(name string) error {
 	return &GroupError{Group: -1, Reason: "Device profile name must be of the form " + profileName.String()}
 }
 
-// supportedClasses are the resource classes without the CUSTOM_ prefix, and
-// three with it, that a group may ask for.
+// supportedClasses are the predefined resource classes that a group may request.
 var supportedClasses = []string{"FPGA", "GPU", "VGPU", "PGPU", "CUSTOM_QAT", "CUSTOM_NIC", "CUSTOM_SSD"}
 
 // CheckGroups applies the rules of POST /v2/device_profiles to groups as
@@ -85,7 +83,7 @@ func CheckGroups(groups []Group) ([]Group, error) {
 	return checked, nil
 }
 
-// set puts p where its key stands, or at the end.
+// set replaces the property that has p's key, or appends p.
 func (g Group) set(p Property) Group {
 	for i := range g {
 		if g[i].Key == p.Key {
@@ -131,17 +129,17 @@ func checkResources(p Property) (Property, *GroupError) {
 	if p.Null {
 		return p, &GroupError{Reason: "Resources number None is invalid", WrongType: true}
 	}
-	if _, err := amount(p.Value); err != nil {
+	if _, err := parseAmount(p.Value); err != nil {
 		return p, &GroupError{Reason: fmt.Sprintf("Resources number %s is invalid", p.Value)}
 	}
 	return Property{Key: prefixResources + class, Value: p.Value}, nil
 }
 
-// amount reads a number as Python's int() does.
-func amount(s string) (int, error) {
+// parseAmount parses a number like Python's int().
+func parseAmount(s string) (int, error) {
 	n, err := pytext.ParseInt(s)
 	if err != nil || !n.IsInt64() {
-		return 0, fmt.Errorf("%q is no number", s)
+		return 0, fmt.Errorf("%q is not a number", s)
 	}
 	return int(n.Int64()), nil
 }
@@ -156,19 +154,19 @@ func (g Group) Get(key string) string {
 	return ""
 }
 
-// Class returns the resource class that decides how a request of this group is
-// bound: that of the first resources key. Without one it is a *[GroupError].
+// Class returns the class of the first resources key, which determines how the group's requests are bound. It returns a
+// *[GroupError] if there is no such key.
 func (g Group) Class() (string, error) {
 	for _, p := range g {
 		if class, ok := strings.CutPrefix(p.Key, prefixResources); ok {
 			return class, nil
 		}
 	}
-	return "", &GroupError{Group: -1, Reason: "No resources in device_profile_group: " + g.python()}
+	return "", &GroupError{Group: -1, Reason: "No resources in device_profile_group: " + g.pythonRepr()}
 }
 
-// python writes a group as the message of Cyborg 17 has it.
-func (g Group) python() string {
+// pythonRepr formats the group like Python's repr, for use in Cyborg 17's messages.
+func (g Group) pythonRepr() string {
 	parts := make([]string, len(g))
 	for i, p := range g {
 		parts[i] = "'" + p.Key + "': '" + p.Value + "'"
@@ -185,7 +183,7 @@ func (g Group) python() string {
 // are both bound. A negative sum makes none. The error is a *[GroupError].
 func (g Group) Requests() (int, error) {
 	if g.Get(prefixTrait+"CUSTOM_FPGA_XILINX") == "required" {
-		n, err := amount(g.Get(prefixResources + "FPGA"))
+		n, err := parseAmount(g.Get(prefixResources + "FPGA"))
 		if err != nil {
 			return 0, &GroupError{Group: -1, Key: prefixResources + "FPGA", Reason: err.Error(), WrongType: true}
 		}
@@ -196,7 +194,7 @@ func (g Group) Requests() (int, error) {
 		if !strings.HasPrefix(p.Key, prefixResources) {
 			continue
 		}
-		n, err := amount(p.Value)
+		n, err := parseAmount(p.Value)
 		if err != nil {
 			return 0, &GroupError{Group: -1, Key: p.Key, Reason: err.Error(), WrongType: true}
 		}
@@ -205,14 +203,14 @@ func (g Group) Requests() (int, error) {
 	return max(sum, 0), nil
 }
 
-// Program is what a group wants loaded onto an FPGA before the bind.
+// Program identifies the image or function to load onto an FPGA before the bind.
 type Program struct {
 	BitstreamID string // accel:bitstream_id
 	FunctionID  string // accel:function_id
 }
 
-// Program returns what the group wants loaded. Only FPGA requests are
-// programmed. Asking for a bitstream and a function at once is a *[GroupError].
+// Program returns the image or function that the group requests. Only FPGA requests are programmed. Requesting both is
+// a *[GroupError].
 func (g Group) Program() (Program, error) {
 	if class, err := g.Class(); err != nil || class != "FPGA" {
 		return Program{}, err
@@ -224,8 +222,7 @@ func (g Group) Program() (Program, error) {
 	return p, nil
 }
 
-// Needed reports whether a deployable that carries current has to be
-// programmed first.
+// Needed reports whether a deployable whose bitstream is current must be programmed before the bind.
 func (p Program) Needed(current string) bool {
 	return p.FunctionID != "" || p.BitstreamID != "" && p.BitstreamID != current
 }

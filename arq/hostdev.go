@@ -7,7 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// Hostdev is what a hypervisor driver needs to assign a PCI attach handle.
+// Hostdev holds the settings that a hypervisor driver needs to assign a PCI attach handle.
 type Hostdev struct {
 	Address pci.Address
 	// Managed allows the hypervisor to rebind the host driver around the
@@ -15,11 +15,11 @@ type Hostdev struct {
 	Managed bool
 }
 
-// Hostdev translates a PCI attach handle. Other handle types, an incomplete
-// address and a managed value that is no JSON boolean give an *[InfoError].
+// Hostdev converts a PCI attach handle. It returns an *[InfoError] for another handle type, an incomplete address or a
+// managed value that is not a JSON boolean.
 func (h Handle) Hostdev() (Hostdev, error) {
 	if h.Type != HandlePCI {
-		return Hostdev{}, &InfoError{Text: h.Info.raw, Reason: fmt.Sprintf("attach type %s is no PCI device", h.Type)}
+		return Hostdev{}, &InfoError{Text: h.Info.raw, Reason: fmt.Sprintf("attach type %s is not a PCI device", h.Type)}
 	}
 	address, err := h.Info.Address()
 	if err != nil {
@@ -32,7 +32,7 @@ func (h Handle) Hostdev() (Hostdev, error) {
 	return Hostdev{Address: address, Managed: managed}, nil
 }
 
-// XML gives libvirt's hostdev element, as Nova's libvirt driver writes it.
+// XML returns libvirt's hostdev element, as Nova's libvirt driver writes it.
 func (d Hostdev) XML() string {
 	managed := "yes"
 	if !d.Managed {
@@ -47,9 +47,9 @@ func (d Hostdev) XML() string {
 </hostdev>`, managed, a.Domain, a.Bus, a.Slot, a.Function)
 }
 
-// HostdevXML gives the element of libvirt's domain XML that hands the handle of a [Bound] request to a guest: a PCI
-// function, or the mediated device whose UUID the handle has. Managed concerns PCI functions alone. Other handle types
-// and a value that the element cannot be made of give an *[InfoError].
+// HostdevXML returns the libvirt domain XML element that assigns the handle of a [Bound] request to a guest: a PCI
+// function, or the mediated device with the handle's UUID. The managed key applies only to PCI functions. Other handle
+// types and invalid values result in an *[InfoError].
 func (h Handle) HostdevXML() (string, error) {
 	switch h.Type {
 	case HandlePCI:
@@ -69,7 +69,7 @@ func (h Handle) HostdevXML() (string, error) {
   </source>
 </hostdev>`, h.UUID), nil
 	}
-	reason := fmt.Sprintf("attach type %q is none that a guest can have, want PCI or MDEV", string(h.Type))
+	reason := fmt.Sprintf("attach type %q cannot be assigned to a guest, want PCI or MDEV", string(h.Type))
 	return "", &InfoError{Text: h.Info.String(), Reason: reason}
 }
 

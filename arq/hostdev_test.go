@@ -74,8 +74,8 @@ func TestHostdevXML(t *testing.T) {
 		{"mdev with a stray managed", arq.HandleMDEV, mdev, with(`"managed": "x"`), "type='mdev' managed='no'"},
 		{"mdev without UUID", arq.HandleMDEV, "", plain, `invalid attach_handle_uuid is "", want a UUID`},
 		{"mdev with markup", arq.HandleMDEV, markup, plain, `invalid attach_handle_uuid is "` + markup + `", want a UUID`},
-		{"test handle", arq.HandleTestPCI, mdev, plain, `invalid attach type "TEST_PCI" is none that a guest can have`},
-		{"no handle", "", "", "{}", `invalid attach type "" is none that a guest can have, want PCI or MDEV`},
+		{"test handle", arq.HandleTestPCI, mdev, plain, `invalid attach type "TEST_PCI" cannot be assigned to a guest`},
+		{"no handle", "", "", "{}", `invalid attach type "" cannot be assigned to a guest, want PCI or MDEV`},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

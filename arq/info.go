@@ -12,17 +12,15 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// Keys of an attach_info that have a meaning beyond the device's address.
+// Metadata keys of an attach_info.
 const (
 	KeyManaged  = "managed"   // boolean, PCI only; absent is true
 	KeyStateful = "stateful"  // boolean; absent is false
 	KeyNUMANode = "numa_node" // integer from 0; absent and null are unknown
 )
 
-// HandleInfo is the JSON text of an attach handle (attach_info) or of a
-// control path (cpid_info, which has the same form): the original bytes and,
-// beside them, the parsed members in their order with their JSON types.
-// Unknown keys are kept. The zero value is an empty object. A HandleInfo is
+// HandleInfo is a parsed attach_info, or a cpid_info, which has the same form. It preserves the original bytes and the
+// order and JSON types of all members, including unknown ones. The zero value is an empty object. A HandleInfo is
 // immutable and safe for concurrent use.
 type HandleInfo struct {
 	raw     string
@@ -34,10 +32,10 @@ type member struct {
 	value string // JSON text, a part of raw where possible
 }
 
-// InfoError says that a text is no valid attach_info.
+// InfoError reports an invalid attach_info.
 type InfoError struct {
 	Text   string // the whole text
-	Key    string // the offending key; empty when the text is no JSON object
+	Key    string // the offending key; empty when the text is not a JSON object
 	Value  string // its JSON text; empty when the key is missing
 	Reason string
 }
@@ -52,9 +50,8 @@ func (e *InfoError) Error() string {
 	return fmt.Sprintf("invalid attach_info %s: %s is %s, %s", e.Text, e.Key, e.Value, e.Reason)
 }
 
-// ParseHandleInfo reads the text of an attach_info or cpid_info column. It
-// accepts any JSON object; of a repeated key the last value counts, as in
-// Python. Anything else gives an *[InfoError].
+// ParseHandleInfo parses an attach_info or cpid_info column. It accepts any JSON object and returns an *[InfoError] for
+// other input. If a key is repeated, the last value wins, as in Python.
 func ParseHandleInfo(text string) (HandleInfo, error) {
 	if m, ok := scanFlat(text); ok {
 		return HandleInfo{raw: text, members: m}, nil
@@ -66,7 +63,7 @@ func ParseHandleInfo(text string) (HandleInfo, error) {
 	return HandleInfo{raw: text, members: m}, nil
 }
 
-// decodeObject is the general reader behind [ParseHandleInfo].
+// decodeObject is the slow path of [ParseHandleInfo]. It handles any JSON object.
 func decodeObject(text string) ([]member, error) {
 	dec := json.NewDecoder(strings.NewReader(text))
 	if t, err := dec.Token(); err != nil || t != json.Delim('{') {
@@ -83,7 +80,7 @@ func decodeObject(text string) ([]member, error) {
 		if err := dec.Decode(&value); err != nil {
 			return nil, errors.New("not valid JSON")
 		}
-		k := key.(string) // encoding/json lets nothing else be a key
+		k := key.(string) // encoding/json only returns string keys
 		if i, ok := at[k]; ok {
 			members[i].value = string(value)
 			continue
@@ -166,13 +163,13 @@ func (h HandleInfo) Address() (pci.Address, error) {
 
 // Managed returns the effective managed mode: absent is true, otherwise the
 // JSON boolean. Any other stored value is an *[InfoError], never coerced.
-func (h HandleInfo) Managed() (bool, error) { return h.boolean(KeyManaged, true) }
+func (h HandleInfo) Managed() (bool, error) { return h.boolValue(KeyManaged, true) }
 
-// Stateful tells whether the device keeps workload data; absent is false. A
-// value that is no JSON boolean is an *[InfoError].
-func (h HandleInfo) Stateful() (bool, error) { return h.boolean(KeyStateful, false) }
+// Stateful reports whether the device retains workload data; the default is false. A value that is not a JSON boolean
+// is an *[InfoError].
+func (h HandleInfo) Stateful() (bool, error) { return h.boolValue(KeyStateful, false) }
 
-func (h HandleInfo) boolean(key string, absent bool) (bool, error) {
+func (h HandleInfo) boolValue(key string, absent bool) (bool, error) {
 	switch v, ok := h.Value(key); {
 	case !ok:
 		return absent, nil
@@ -183,8 +180,8 @@ func (h HandleInfo) boolean(key string, absent bool) (bool, error) {
 	}
 }
 
-// NUMANode returns the host NUMA node; known is false when the key is absent
-// or null. Anything but an integer from 0 is an *[InfoError].
+// NUMANode returns the host NUMA node; known is false if the key is absent or null. A value that is not a non-negative
+// integer is an *[InfoError].
 func (h HandleInfo) NUMANode() (node int, known bool, err error) {
 	v, ok := h.Value(KeyNUMANode)
 	if !ok || v == "null" {
@@ -192,14 +189,13 @@ func (h HandleInfo) NUMANode() (node int, known bool, err error) {
 	}
 	n, err := strconv.Atoi(v)
 	if err != nil || n < 0 {
-		return 0, false, &InfoError{Text: h.raw, Key: KeyNUMANode, Value: v, Reason: "want an integer from 0 or null"}
+		return 0, false, &InfoError{Text: h.raw, Key: KeyNUMANode, Value: v, Reason: "want a non-negative integer or null"}
 	}
 	return n, true, nil
 }
 
-// Compose writes an object in the form of Python's json.dumps with sorted
-// keys (`{"bus": "25", "device": "00"}`): the members of h, changed by set
-// (key to JSON text; empty removes the key).
+// Compose encodes h with sorted keys in the format of Python's json.dumps (`{"bus": "25", "device": "00"}`). Each entry
+// of set overrides a key with a JSON value; an empty value removes the key.
 func (h HandleInfo) Compose(set map[string]string) string {
 	all := make(map[string]string, len(h.members)+len(set))
 	for _, m := range h.members {
@@ -230,8 +226,7 @@ func (h HandleInfo) Compose(set map[string]string) string {
 	return b.String()
 }
 
-// asciiJSON quotes s as Python does by default: everything but printable
-// ASCII as escapes.
+// asciiJSON quotes s like Python's json.dumps, escaping everything but printable ASCII.
 func asciiJSON(s string) string {
 	var buf bytes.Buffer
 	enc := json.NewEncoder(&buf)

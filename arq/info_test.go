@@ -129,8 +129,7 @@ func TestCompose(t *testing.T) {
 	}
 }
 
-// FuzzHandleInfo: the fast scanner and encoding/json agree on what a text says,
-// and composing it again says the same.
+// FuzzHandleInfo checks that the fast path agrees with encoding/json and that Compose round-trips.
 func FuzzHandleInfo(f *testing.F) {
 	for _, text := range []string{plain, with(`"managed": false`), with(`"a": {"b": [1, 2]}`), `{"a":-0,"b":1e5,"c":"\u0000"}`, `{}`, `{"a": 1, "a": 2}`, "{bus: 25}"} {
 		f.Add(text)
@@ -174,13 +173,13 @@ func compare(t *testing.T, info arq.HandleInfo, want map[string]json.RawMessage)
 	}
 }
 
-// TestMemoryFollowsTheText: what a text costs depends on its length, not on what it pretends to hold.
-func TestMemoryFollowsTheText(t *testing.T) {
+// Memory use depends on the input's length, not on its apparent number of members.
+func TestParseMemoryIsBoundedByInputSize(t *testing.T) {
 	text := `{"a": "` + strings.Repeat(":", 1<<20)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	if _, err := arq.ParseHandleInfo(text); err == nil {
-		t.Error("half an object was read")
+		t.Error("a truncated object was accepted")
 	}
 	runtime.ReadMemStats(&after)
 	if cost := int(after.TotalAlloc - before.TotalAlloc); cost > 16*len(text) {

@@ -47,8 +47,7 @@ func parseGroup(text string) (Group, error) {
 
 var errNotScalar = errors.New("want a string, number, boolean or null")
 
-// valueText turns the JSON text of a scalar into what Python's str() makes of
-// the decoded value.
+// valueText decodes a JSON scalar and formats it like Python's str().
 func valueText(value string) (text string, null bool, err error) {
 	switch {
 	case value == "null":
@@ -83,8 +82,7 @@ func DecodeProfile(column string) ([]Group, error) {
 	return ParseGroups(p.Groups)
 }
 
-// EncodeProfile writes the profile_json column with the bytes that Cyborg
-// writes.
+// EncodeProfile encodes the profile_json column, byte for byte as Python Cyborg does.
 func EncodeProfile(groups []Group) string {
 	var b strings.Builder
 	b.WriteString(`{"groups": [`)
@@ -92,14 +90,14 @@ func EncodeProfile(groups []Group) string {
 		if i > 0 {
 			b.WriteString(", ")
 		}
-		b.WriteString(g.text())
+		b.WriteString(g.encodeJSON())
 	}
 	b.WriteString("]}")
 	return b.String()
 }
 
-// MarshalJSON writes the group as an object in its own order.
-func (g Group) MarshalJSON() ([]byte, error) { return []byte(g.text()), nil }
+// MarshalJSON encodes the group as an object, preserving key order.
+func (g Group) MarshalJSON() ([]byte, error) { return []byte(g.encodeJSON()), nil }
 
 // UnmarshalJSON reads an object as [ParseGroups] does.
 func (g *Group) UnmarshalJSON(text []byte) error {
@@ -111,7 +109,7 @@ func (g *Group) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-func (g Group) text() string {
+func (g Group) encodeJSON() string {
 	var b strings.Builder
 	b.WriteByte('{')
 	for i, p := range g {

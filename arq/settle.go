@@ -2,7 +2,7 @@ package arq
 
 import "github.com/go-cyborg/cyborg/nvme"
 
-// Settlement is what becomes of an attach handle when its request leaves.
+// Settlement is the way an attach handle is released when its request is unbound or deleted.
 type Settlement string
 
 // The settlements.
@@ -20,11 +20,9 @@ const (
 	SettleRemove Settlement = "remove"
 )
 
-// Settle decides what becomes of the handle of a request in state s that
-// leaves, from the type and the device_state of the handle's device. Only an
-// NVMe device whose request reached Bound may hold a guest's data. A device
-// that is already on its way through cleaning, or quarantined, never becomes
-// free by a request that leaves.
+// Settle decides how to release the handle of a request in state s, given the type and device_state of its device. Only
+// an NVMe device whose request reached Bound can hold guest data. Releasing a request never frees a device that is
+// quarantined or already in cleanup.
 func Settle(deviceType string, s State, deviceState string) Settlement {
 	if deviceType != DeviceTypeNVMe {
 		return SettleFree

@@ -6,13 +6,11 @@ import (
 	"strings"
 )
 
-// State is where an accelerator request stands, in the spelling of the
-// database enum and of the ARQ object's state field.
+// State is the state of an accelerator request, spelled as in the database enum and the ARQ object.
 type State string
 
-// The states of an accelerator request. Deleting is a value old peers may have
-// stored; nothing writes it. UnbindFailed is known on the wire only: the
-// database enum lacks it, so no transition leads there.
+// The states of an accelerator request. Deleting is never written, but older Python services may have stored it.
+// UnbindFailed exists only on the wire: the database enum lacks it, so no transition leads to it.
 const (
 	Initial      State = "Initial"
 	BindStarted  State = "BindStarted"
@@ -34,35 +32,34 @@ func States() []State {
 // Valid reports whether a row may carry s.
 func (s State) Valid() bool { return slices.Contains(States(), s) }
 
-// Resolved reports whether a consumer that waits for the request has its
-// answer (the bind_state=resolved filter of the REST API).
+// Resolved reports whether s matches the bind_state=resolved filter of the REST API, meaning that the consumer can stop
+// waiting.
 func (s State) Resolved() bool { return s == Bound || s == BindFailed || s == Deleting }
 
-// Event is what happens to a request.
+// Event triggers a state transition of a request.
 type Event string
 
 // The events of the life cycle.
 const (
-	// EventBind: bound in one transaction, no step outside the database.
+	// EventBind binds the request in one transaction, without a host operation.
 	EventBind Event = "bind"
-	// EventBindStep: the handle is owned, a step outside the database is owed
-	// (mdev creation, FPGA programming, NVMe reservation).
+	// EventBindStep assigns the handle and leaves a host operation pending (mdev creation, FPGA programming or NVMe
+	// reservation).
 	EventBindStep Event = "bind with an outside step"
 	// EventBindRefused: no such deployable or no free handle.
 	EventBindRefused Event = "bind refused"
-	// EventStepDone: the outside step succeeded.
+	// EventStepDone: the host operation succeeded.
 	EventStepDone Event = "step done"
-	// EventStepFailed: the outside step failed; the handle is freed.
+	// EventStepFailed: the host operation failed; the handle is freed.
 	EventStepFailed Event = "step failed"
-	// EventStepTimedOut: nobody knows whether the outside step took effect;
-	// the handle stays with the request until it is unbound.
+	// EventStepTimedOut: the outcome of the host operation is unknown; the request keeps the handle until it is
+	// unbound.
 	EventStepTimedOut Event = "step timed out"
 	// EventUnbind: the request gives its handle back.
 	EventUnbind Event = "unbind"
-	// EventUnbindFailed: the agent's part of an unbind failed; the row stays
-	// as it is and the caller repeats.
+	// EventUnbindFailed: the agent's part of an unbind failed; the row is unchanged and the caller retries.
 	EventUnbindFailed Event = "unbind failed"
-	// EventDelete: the row goes.
+	// EventDelete: the row is deleted.
 	EventDelete Event = "delete"
 )
 
@@ -119,15 +116,14 @@ func (s State) Next(e Event) (State, error) {
 	return transitions[e].to, nil
 }
 
-// BadStateError says that a request is not in a state that allows what was
-// asked. It maps to Cyborg's ARQBadState.
+// BadStateError reports that an operation is not allowed in the request's state. It maps to Cyborg's ARQBadState.
 type BadStateError struct {
-	UUID string // of the request; empty when the rule itself was asked
+	UUID string // request UUID; empty in errors from [State.Next]
 	Have State
 	Want []State
 }
 
-// Error gives the text of Cyborg's ARQBadState.
+// Error returns the message of Cyborg's ARQBadState.
 func (e *BadStateError) Error() string {
 	want := make([]string, len(e.Want))
 	for i, s := range e.Want {

@@ -52,7 +52,7 @@ func TestBadStateText(t *testing.T) {
 	}
 }
 
-// life is a request as a store keeps it: state, and whether it owns a handle.
+// life models a stored request: its state and whether it owns a handle.
 type life struct {
 	state arq.State
 	owns  bool
@@ -76,11 +76,11 @@ func (l *life) step(e arq.Event) error {
 	return nil
 }
 
-// TestLives drives requests through random events: only states that a row may
+// TestRandomEventsPreserveInvariants drives requests through random events: only states that a row may
 // have occur, Bound and BindStarted always own a handle, Initial and Unbound
 // never, a refused event changes nothing, and every request can be unbound and
 // bound again.
-func TestLives(t *testing.T) {
+func TestRandomEventsPreserveInvariants(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		l := life{state: arq.Initial}

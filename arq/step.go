@@ -1,25 +1,24 @@
 package arq
 
-// Step is what a bind, a deletion or the next guest is owed outside the database. It has the attach handle for
-// itself until it has ended, whatever becomes of the request meanwhile.
+// Step is a kind of host operation: work outside the database, such as programming an FPGA or erasing a drive. The
+// operation holds its attach handle exclusively until it ends, even if the request is deleted meanwhile.
 type Step string
 
-// The steps.
+// The kinds of host operation.
 const (
-	// StepReserve: an NVMe device is reserved in Placement. No host is asked.
+	// StepReserve reserves an NVMe device in Placement. It does not involve the agent.
 	StepReserve Step = "reserve"
-	// StepMdev: the host makes a mediated device.
+	// StepMdev creates a mediated device.
 	StepMdev Step = "mdev"
-	// StepProgram: the host programs an FPGA, which concerns the whole card.
+	// StepProgram programs an FPGA, which affects the whole card.
 	StepProgram Step = "program"
-	// StepRemove: the host removes the mediated device of a request that is gone.
+	// StepRemove removes the mediated device of a deleted request.
 	StepRemove Step = "remove"
-	// StepClean: the host erases an NVMe device that no request has any more.
+	// StepClean erases a released NVMe device.
 	StepClean Step = "clean"
 )
 
-// Step is the step that the bind of a request owes which is in state
-// [BindStarted].
+// Step returns the pending host operation of a request in state [BindStarted].
 func (r Request) Step() Step {
 	switch {
 	case r.Device.Type == DeviceTypeNVMe:

@@ -14,12 +14,11 @@ const (
 	MicroversionMin Microversion = 0
 	MicroversionMax Microversion = 4
 
-	// MicroversionMetadata is the first that shows managed, stateful and
-	// numa_node in attach_handle_info; below, none of them appears.
+	// MicroversionMetadata is the first version that shows managed, stateful and numa_node in attach_handle_info.
 	MicroversionMetadata Microversion = 4
 )
 
-// String gives "2.N".
+// String returns "2.N".
 func (v Microversion) String() string { return fmt.Sprintf("2.%d", int(v)) }
 
 // View is the body of an accelerator request in the REST API, its members in
@@ -71,10 +70,9 @@ func (m Mapping) Get(key string) (value string, ok bool) {
 	return HandleInfo{members: m}.Value(key)
 }
 
-// View returns the body at a microversion, with self as the href of its link.
-// Only a Bound request shows its handle. The request is not changed. A stored
-// attach_info with a value that the version cannot show, such as a managed
-// that is no JSON boolean at 2.4, gives an *[InfoError].
+// View returns the REST body at a microversion, with self as the href of its link. Only a Bound request shows its
+// handle. View returns an *[InfoError] if the stored attach_info is invalid for that version, for example a non-boolean
+// managed at 2.4.
 func (r Request) View(v Microversion, self string) (View, error) {
 	view := View{
 		UUID:             r.UUID,
@@ -87,8 +85,8 @@ func (r Request) View(v Microversion, self string) (View, error) {
 		ProjectID:        nullable(r.ProjectID),
 		AttachHandleInfo: Mapping{},
 		Links:            []Link{{Href: self, Rel: "self"}},
-		CreatedAt:        timestamp(r.CreatedAt),
-		UpdatedAt:        timestamp(r.UpdatedAt),
+		CreatedAt:        formatTimestamp(r.CreatedAt),
+		UpdatedAt:        formatTimestamp(r.UpdatedAt),
 	}
 	if r.State != Bound || r.Handle == nil {
 		return view, nil
@@ -103,10 +101,9 @@ func (r Request) View(v Microversion, self string) (View, error) {
 	return view, nil
 }
 
-// View returns attach_handle_info at a microversion: the stored keys with text
-// values and, from 2.4, the metadata keys with their JSON types and defaults:
-// managed for PCI handles only, stateful and numa_node for every type. A PCI
-// handle without any key is refused there: nobody knows its mode.
+// View returns attach_handle_info at a microversion. Stored values appear as strings. From 2.4 it adds the metadata
+// keys with their JSON types and defaults: managed for PCI handles, stateful and numa_node for all. From 2.4 an empty
+// PCI handle is an error, because its managed mode is unknown.
 func (h Handle) View(v Microversion) (Mapping, error) {
 	m := make(Mapping, 0, len(h.Info.members)+3)
 	for _, e := range h.Info.members {
@@ -124,7 +121,7 @@ func (h Handle) View(v Microversion) (Mapping, error) {
 	}
 	if h.Type == HandlePCI {
 		if len(h.Info.members) == 0 {
-			return nil, &InfoError{Text: h.Info.String(), Reason: "a PCI handle has an address"}
+			return nil, &InfoError{Text: h.Info.String(), Reason: "a PCI handle must have an address"}
 		}
 		managed, err := h.Info.Managed()
 		if err != nil {
@@ -154,8 +151,8 @@ func nullable(s string) *string {
 	return &s
 }
 
-// timestamp writes seconds and an explicit zone, as the REST API does.
-func timestamp(t time.Time) *string {
+// formatTimestamp writes seconds and an explicit zone, as the REST API does.
+func formatTimestamp(t time.Time) *string {
 	if t.IsZero() {
 		return nil
 	}

@@ -11,45 +11,43 @@ import (
 	"time"
 )
 
-// Apply carries out a plan made by [Diff]. Devices fail alone: the result says
-// what became of each. A device that changed meanwhile is read and planned
-// again, at most three times; one that waits for a name or a function that goes
-// with the plan is planned again once it has gone. Apply stops between two writes when ctx ends;
-// what it leaves half done is off offer and repaired by the next report.
+// Apply executes a plan made by [Diff]. Devices fail independently, and the result has an outcome for each. A device
+// that changed concurrently is read and planned again, for at most three rounds. So is a device that needs a name or
+// PCI function which the plan frees. When ctx ends, Apply stops between two writes; unfinished deployables stay
+// withdrawn until the next report repairs them.
 func (r *Runner) Apply(ctx context.Context, p Plan) Result {
 	return r.ApplyThen(ctx, p, func() {})
 }
 
-// ApplyThen is [Runner.Apply], and calls durable, once, when every new device
-// has its rows: from then on a crash costs time only, since rows without an
-// offer are what the next report completes. A caller may answer a report then.
+// ApplyThen is like [Runner.Apply], but calls durable once, after the rows of all new devices are inserted. The caller
+// may acknowledge the report at that point, because the next report publishes any rows that a crash leaves unpublished.
 func (r *Runner) ApplyThen(ctx context.Context, p Plan, durable func()) Result {
 	durable = sync.OnceFunc(durable)
 	defer durable()
 	res := Result{Host: p.Host, Unchanged: p.Unchanged, Retained: p.Retained()}
 	run := &run{Runner: r, host: p.Host, durable: durable}
-	run.look(p.tree)
+	run.setTree(p.tree)
 	problems := p.Problems
 	devices := p.Devices
-	if err := r.rename(ctx, &p); err != nil {
+	if err := r.renameHost(ctx, &p); err != nil {
 		for i := range devices {
 			res.Devices = append(res.Devices, Outcome{Device: devices[i].Device(), Verdict: devices[i].Verdict, Err: err})
 		}
-		run.add(Problem{Reason: ReasonDatabase, Detail: err.Error()})
+		run.addProblem(Problem{Reason: ReasonDatabase, Detail: err.Error()})
 		devices = nil
 	}
 	for round := 1; len(devices) > 0; round++ {
-		outcomes := run.round(ctx, devices)
+		outcomes := run.applyRound(ctx, devices)
 		again := map[key]bool{}
-		gone := false // something that others may wait for
+		gone := false // a name or function may have been freed for a waiting device
 		for i, o := range outcomes {
 			if (errors.Is(o.Err, ErrStale) || errors.Is(o.Err, ErrHeld)) && round < maxRounds {
 				again[devices[i].key()] = true
 				continue
 			}
 			gone = gone || o.Err == nil && o.Verdict != Add
-			res.note(o, round)
-			run.note(&devices[i], o.Err)
+			res.recordOutcome(o, round)
+			run.recordFailure(&devices[i], o.Err)
 		}
 		if round == 1 && gone {
 			maps.Copy(again, p.waiting)
@@ -59,29 +57,29 @@ func (r *Runner) ApplyThen(ctx context.Context, p Plan, durable func()) Result {
 		}
 		next, err := r.Plan(ctx, p.Host, p.want)
 		if err != nil {
-			res.Devices = append(res.Devices, failed(devices, again, err)...)
-			run.add(Problem{Reason: ReasonUnreachable, Detail: "look again: " + err.Error()})
+			res.Devices = append(res.Devices, failedOutcomes(devices, again, err)...)
+			run.addProblem(Problem{Reason: ReasonUnreachable, Detail: "replan after a conflict: " + err.Error()})
 			break
 		}
-		run.look(next.tree)
+		run.setTree(next.tree)
 		res.Retained = next.Retained()
 		problems = append(slices.Clone(next.Problems), p.refused...)
 		devices = slices.DeleteFunc(next.Devices, func(d DevicePlan) bool { return !again[d.key()] })
 	}
 	res.Retained += len(run.kept)
-	for _, stood := range run.stood {
+	for _, stood := range run.noOps {
 		if stood {
 			res.Standing++
 		}
 	}
 	res.Restored = int(run.restored.Load())
 	res.Problems = append(slices.Clone(problems), run.problems...)
-	r.report(&res, &p, len(problems))
+	r.logProblems(&res, &p, len(problems))
 	return res
 }
 
-// note keeps what became of a device; what a later round makes of it counts.
-func (r *Result) note(o Outcome, round int) {
+// recordOutcome records a device's outcome, replacing any from an earlier round.
+func (r *Result) recordOutcome(o Outcome, round int) {
 	if round > 1 {
 		same := func(d Outcome) bool { return d.Device == o.Device && d.Verdict == o.Verdict }
 		if i := slices.IndexFunc(r.Devices, same); i >= 0 {
@@ -92,7 +90,7 @@ func (r *Result) note(o Outcome, round int) {
 	r.Devices = append(r.Devices, o)
 }
 
-// key names the device of a plan across rounds.
+// key identifies the device of a plan across rounds.
 func (p *DevicePlan) key() key {
 	if p.Have != nil {
 		return p.Have.ControlPath.key()
@@ -100,7 +98,7 @@ func (p *DevicePlan) key() key {
 	return p.Want.ControlPath.key()
 }
 
-func failed(devices []DevicePlan, which map[key]bool, err error) []Outcome {
+func failedOutcomes(devices []DevicePlan, which map[key]bool, err error) []Outcome {
 	var out []Outcome
 	for i := range devices {
 		if which[devices[i].key()] {
@@ -110,7 +108,7 @@ func failed(devices []DevicePlan, which map[key]bool, err error) []Outcome {
 	return out
 }
 
-// run is one [Runner.Apply].
+// run holds the state of one [Runner.Apply] call.
 type run struct {
 	*Runner
 	host     string
@@ -122,12 +120,12 @@ type run struct {
 
 	mu       sync.Mutex
 	problems []Problem
-	stood    map[key]bool   // devices that were worked on, and whether there was nothing to change
+	noOps    map[key]bool   // processed devices; true if the device needed no change
 	kept     map[int64]bool // free, missing devices whose removal Placement refused, by id
 }
 
-// look takes over what a read of Placement showed.
-func (u *run) look(t Tree) {
+// setTree replaces the run's view of the provider tree.
+func (u *run) setTree(t Tree) {
 	u.root, u.tree = t.Root, make(map[string]Provider, len(t.Providers))
 	for _, p := range t.Providers {
 		u.tree[p.UUID] = p
@@ -138,29 +136,28 @@ func (u *run) look(t Tree) {
 type task struct {
 	index int
 	plan  *DevicePlan
-	have  Device              // as stored now: claims and new ids included
+	have  Device              // current stored state, including claims and new IDs
 	skip  []bool              // steps that need not be done
 	claim map[int64]time.Time // by deployable
 
-	changed bool     // Placement holds something else than before
+	changed bool     // the task changed a provider
 	wrote   []string // names of providers written
 	dropped []string // uuids of providers deleted
-	refused []int64  // deployables that Placement did not let go or change class
+	refused []int64  // deployables whose deletion or class change Placement refused
 	// undescribed are deployables that keep class and traits, because Placement does not know the new ones.
 	undescribed []int64
 }
 
-// round works through the plans: new rows first, all of them, then the devices
-// in order, several at a time.
-func (u *run) round(ctx context.Context, devices []DevicePlan) []Outcome {
+// applyRound inserts all new devices, then applies the plans in order, several at a time.
+func (u *run) applyRound(ctx context.Context, devices []DevicePlan) []Outcome {
 	outcomes := make([]Outcome, len(devices))
 	tasks := make([]*task, len(devices))
 	for i := range devices {
 		outcomes[i] = Outcome{Device: devices[i].Device(), Verdict: devices[i].Verdict}
 		tasks[i] = &task{index: i, plan: &devices[i], claim: map[int64]time.Time{}}
 	}
-	u.doubles(ctx, tasks, outcomes)
-	u.insert(ctx, tasks, outcomes)
+	u.removeDuplicates(ctx, tasks, outcomes)
+	u.insertDevices(ctx, tasks, outcomes)
 	u.durable()
 
 	offers := newCollector(ctx, u, outcomes)
@@ -173,20 +170,20 @@ func (u *run) round(ctx context.Context, devices []DevicePlan) []Outcome {
 	for range min(n, len(tasks)) {
 		workers.Go(func() {
 			for t := range queue {
-				if err := u.device(ctx, t); err != nil {
+				if err := u.applyDevice(ctx, t); err != nil {
 					outcomes[t.index].Err = err
-					u.rowless(ctx, t, err)
+					u.cleanUpAfterConflict(ctx, t, err)
 					continue
 				}
-				u.stand(t)
+				u.recordNoOp(t)
 				offers.add(t)
 			}
 		})
 	}
 	for chunk := range slices.Chunk(tasks, withdrawChunk) {
-		u.claim(ctx, chunk, outcomes)
+		u.claimDeployables(ctx, chunk, outcomes)
 		for _, t := range chunk {
-			if outcomes[t.index].Err == nil && !t.plan.double {
+			if outcomes[t.index].Err == nil && !t.plan.isDuplicate {
 				queue <- t
 			}
 		}
@@ -197,8 +194,8 @@ func (u *run) round(ctx context.Context, devices []DevicePlan) []Outcome {
 	return outcomes
 }
 
-// insert creates the rows of all new devices.
-func (u *run) insert(ctx context.Context, tasks []*task, outcomes []Outcome) {
+// insertDevices creates the rows of all new devices.
+func (u *run) insertDevices(ctx context.Context, tasks []*task, outcomes []Outcome) {
 	var fresh []*task
 	for _, t := range tasks {
 		if t.plan.Verdict == Add {
@@ -210,8 +207,8 @@ func (u *run) insert(ctx context.Context, tasks []*task, outcomes []Outcome) {
 	}
 }
 
-// insertChunk inserts devices in one transaction. When the database refuses a
-// value the chunk is halved until the device at fault is alone.
+// insertChunk inserts devices in one transaction. If the database rejects a value, it bisects the chunk to isolate the
+// offending device.
 func (u *run) insertChunk(ctx context.Context, chunk []*task, outcomes []Outcome) {
 	ds := make([]Device, len(chunk))
 	for i, t := range chunk {
@@ -232,7 +229,7 @@ func (u *run) insertChunk(ctx context.Context, chunk []*task, outcomes []Outcome
 	}
 	for i, t := range chunk {
 		if err != nil {
-			outcomes[t.index].Err = database(err)
+			outcomes[t.index].Err = wrapStoreError(err)
 			continue
 		}
 		t.have = stored[i]
@@ -242,50 +239,48 @@ func (u *run) insertChunk(ctx context.Context, chunk []*task, outcomes []Outcome
 	}
 }
 
-// claim takes the deployables off offer whose providers the chunk's plans
-// write, and claims their rows: in one statement, and one by one when a row
-// changed meanwhile.
-func (u *run) claim(ctx context.Context, chunk []*task, outcomes []Outcome) {
+// claimDeployables withdraws and claims the deployables whose providers the chunk will write. It uses one statement, and falls
+// back to one per device if a row changed concurrently.
+func (u *run) claimDeployables(ctx context.Context, chunk []*task, outcomes []Outcome) {
 	var all []Version
 	for _, t := range chunk {
-		if t.plan.Have == nil || t.plan.double || outcomes[t.index].Err != nil {
+		if t.plan.Have == nil || t.plan.isDuplicate || outcomes[t.index].Err != nil {
 			continue
 		}
 		t.have = *t.plan.Have
-		if t.needsPlacement() && u.open() {
+		if t.needsPlacement() && u.isCircuitOpen() {
 			outcomes[t.index].Err = errCircuit
 			continue
 		}
-		all = append(all, u.versions(t)...)
+		all = append(all, u.versionsToClaim(t)...)
 	}
 	if len(all) == 0 {
 		return
 	}
 	claims, err := u.Store.Withdraw(ctx, all)
 	for _, t := range chunk {
-		if t.plan.Have == nil || t.plan.double || outcomes[t.index].Err != nil {
+		if t.plan.Have == nil || t.plan.isDuplicate || outcomes[t.index].Err != nil {
 			continue
 		}
 		mine, err := claims, err
 		if errors.Is(err, ErrStale) {
-			if v := u.versions(t); len(v) > 0 {
+			if v := u.versionsToClaim(t); len(v) > 0 {
 				mine, err = u.Store.Withdraw(ctx, v)
 			} else {
 				err = nil
 			}
 		}
 		if err != nil {
-			outcomes[t.index].Err = database(err)
+			outcomes[t.index].Err = wrapStoreError(err)
 			continue
 		}
-		t.claimed(mine)
+		t.recordClaims(mine)
 	}
 }
 
-// versions lists the rows of a plan whose providers will be written, and marks
-// the steps that need not be done because nobody touched the provider since
-// this process last wrote it.
-func (u *run) versions(t *task) []Version {
+// versionsToClaim lists the rows whose providers will be written. It marks a step as skipped if its provider is unchanged
+// since this process last wrote it.
+func (u *run) versionsToClaim(t *task) []Version {
 	t.skip = make([]bool, len(t.plan.Steps))
 	ids := map[int64]bool{}
 	for i, s := range t.plan.Steps {
@@ -293,16 +288,16 @@ func (u *run) versions(t *task) []Version {
 		case Withdraw:
 			ids[s.Deployable] = true
 		case SyncProvider:
-			if s.repeated && u.unchanged(s.Name, s.Class, s.Total, s.Reserved) {
+			if s.repeated && u.isProviderUnchanged(s.Name, s.Class, s.Total, s.Reserved) {
 				t.skip[i] = true
 				delete(ids, s.Deployable)
 			} else if s.Deployable != 0 {
 				ids[s.Deployable] = true
 			}
 		case Hold:
-			t.skip[i] = u.unchanged(s.Name, s.Class, s.Total, s.Reserved)
+			t.skip[i] = u.isProviderUnchanged(s.Name, s.Class, s.Total, s.Reserved)
 		case Reserve:
-			if u.unchanged(s.Name, s.Class, s.Total, s.Reserved) {
+			if u.isProviderUnchanged(s.Name, s.Class, s.Total, s.Reserved) {
 				t.skip[i] = true
 			} else {
 				ids[s.Deployable] = true
@@ -318,16 +313,16 @@ func (u *run) versions(t *task) []Version {
 	return vs
 }
 
-// unchanged reports whether the tree shows a provider at the generation of
-// this process's own last write of the same inventory.
-func (u *run) unchanged(name, class string, total, reserved int) bool {
+// isProviderUnchanged reports whether this process last wrote this inventory to the provider and the provider's generation has
+// not changed since.
+func (u *run) isProviderUnchanged(name, class string, total, reserved int) bool {
 	id := ProviderUUID(name)
 	p, ok := u.tree[id]
-	return ok && u.standing(id, lastWrite{p.Generation, total, reserved, class})
+	return ok && u.isLastWrite(id, lastWrite{p.Generation, total, reserved, class})
 }
 
-// claimed notes the claims on the task's rows.
-func (t *task) claimed(claims []Claim) {
+// recordClaims records the claims on the task's rows.
+func (t *task) recordClaims(claims []Claim) {
 	t.have.Deployables = slices.Clone(t.have.Deployables)
 	for _, c := range claims {
 		for k := range t.have.Deployables {

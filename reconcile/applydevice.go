@@ -7,12 +7,11 @@ import (
 	"strings"
 )
 
-// errDatabase marks what the store could not do.
+// errDatabase marks errors returned by the store.
 var errDatabase = errors.New("database")
 
-// database gives a store's error its mark, but for those that ask for another
-// look.
-func database(err error) error {
+// wrapStoreError wraps a store error in errDatabase, except for conflicts and field errors.
+func wrapStoreError(err error) error {
 	var field *FieldError
 	if err == nil || errors.Is(err, ErrStale) || errors.Is(err, ErrHeld) || errors.As(err, &field) {
 		return err
@@ -20,19 +19,19 @@ func database(err error) error {
 	return fmt.Errorf("%w: %w", errDatabase, err)
 }
 
-// device does the work of one plan up to the offer, which the collector makes.
-func (u *run) device(ctx context.Context, t *task) error {
-	if t.needsPlacement() && u.open() {
+// applyDevice applies one device's plan. The collector publishes its deployables afterwards.
+func (u *run) applyDevice(ctx context.Context, t *task) error {
+	if t.needsPlacement() && u.isCircuitOpen() {
 		return errCircuit
 	}
 	switch t.plan.Verdict {
 	case Remove:
-		_, err := u.remove(ctx, t)
+		_, err := u.removeDevice(ctx, t)
 		return err
 	case Update:
-		return u.update(ctx, t)
+		return u.updateDevice(ctx, t)
 	default:
-		return u.providers(ctx, t)
+		return u.applyProviderSteps(ctx, t)
 	}
 }
 
@@ -49,8 +48,8 @@ func (t *task) needsPlacement() bool {
 	return false
 }
 
-// update creates new deployables, writes the providers, then the rows.
-func (u *run) update(ctx context.Context, t *task) error {
+// updateDevice creates new deployables, writes the providers, then the rows.
+func (u *run) updateDevice(ctx context.Context, t *task) error {
 	var inserts, rows []Step
 	for _, s := range t.plan.Steps {
 		switch s.(type) {
@@ -61,17 +60,17 @@ func (u *run) update(ctx context.Context, t *task) error {
 			rows = append(rows, s)
 		}
 	}
-	if err := u.commit(ctx, t, inserts); err != nil {
+	if err := u.commitRows(ctx, t, inserts); err != nil {
 		return err
 	}
-	if err := u.providers(ctx, t); err != nil {
+	if err := u.applyProviderSteps(ctx, t); err != nil {
 		return err
 	}
-	return u.commit(ctx, t, t.withoutRefused(rows))
+	return u.commitRows(ctx, t, t.withoutRefused(rows))
 }
 
-// commit writes row steps and takes over the rows as they are then.
-func (u *run) commit(ctx context.Context, t *task, steps []Step) error {
+// commitRows writes row steps and updates the task with the resulting rows.
+func (u *run) commitRows(ctx context.Context, t *task, steps []Step) error {
 	if len(steps) == 0 {
 		return nil
 	}
@@ -81,7 +80,7 @@ func (u *run) commit(ctx context.Context, t *task, steps []Step) error {
 	have := t.have
 	now, err := u.Store.Commit(ctx, DevicePlan{Verdict: t.plan.Verdict, Have: &have, Want: t.plan.Want, Steps: steps})
 	if err != nil {
-		return database(err)
+		return wrapStoreError(err)
 	}
 	t.have = now
 	for k := range now.Deployables {
@@ -103,9 +102,9 @@ func (t *task) isNew(p *Deployable) bool {
 	return false
 }
 
-// providers does the provider steps of a plan in their order. A provider that
-// Placement refuses does not keep the others from being written.
-func (u *run) providers(ctx context.Context, t *task) error {
+// applyProviderSteps applies the plan's provider steps in order. If Placement rejects one provider, the others are still
+// written.
+func (u *run) applyProviderSteps(ctx context.Context, t *task) error {
 	var first error
 	for i, s := range t.plan.Steps {
 		if t.skip != nil && t.skip[i] {
@@ -117,13 +116,13 @@ func (u *run) providers(ctx context.Context, t *task) error {
 		var err error
 		switch s := s.(type) {
 		case SyncProvider:
-			err = u.sync(ctx, t, s)
+			err = u.syncProvider(ctx, t, s)
 		case Reserve:
-			err = u.reserve(ctx, t, s)
+			err = u.reserveProvider(ctx, t, s)
 		case Hold:
-			err = u.hold(ctx, t, s)
+			err = u.raiseReservation(ctx, t, s)
 		case DropProvider:
-			err = u.dropOne(ctx, t, s)
+			err = u.retireDeployable(ctx, t, s)
 		}
 		if transport := new(TransportError); errors.Is(err, ErrStale) || errors.As(err, &transport) {
 			return err
@@ -135,8 +134,8 @@ func (u *run) providers(ctx context.Context, t *task) error {
 	return first
 }
 
-// row finds the task's deployable by id, or by name when it is new.
-func (t *task) row(id int64, name string) *Deployable {
+// findDeployable finds the task's deployable by id, or by name when it is new.
+func (t *task) findDeployable(id int64, name string) *Deployable {
 	for k := range t.have.Deployables {
 		p := &t.have.Deployables[k]
 		if id != 0 && p.ID == id || id == 0 && p.Name == name {
@@ -146,15 +145,15 @@ func (t *task) row(id int64, name string) *Deployable {
 	return nil
 }
 
-// sync makes Placement hold what a step says.
-func (u *run) sync(ctx context.Context, t *task, s SyncProvider) error {
-	p := t.row(s.Deployable, s.Name)
+// syncProvider applies a [SyncProvider] step.
+func (u *run) syncProvider(ctx context.Context, t *task, s SyncProvider) error {
+	p := t.findDeployable(s.Deployable, s.Name)
 	if p == nil {
 		return ErrStale
 	}
 	t.wrote = append(t.wrote, s.Name)
-	state := u.desired(t, p, &s)
-	err := u.write(ctx, t, state, u.Placement.Sync)
+	state := u.desiredState(t, p, &s)
+	err := u.writeProvider(ctx, t, state, u.Placement.Sync)
 	if used := new(InUseError); errors.As(err, &used) && t.plan.Verdict == Update && (s.Class != p.Class() || s.Total == 0) {
 		return u.keepInventory(ctx, t, p, s, used.Generation)
 	}
@@ -162,24 +161,22 @@ func (u *run) sync(ctx context.Context, t *task, s SyncProvider) error {
 	if !errors.As(err, &unknown) || t.plan.Verdict != Update || s.Class == p.Class() && sameSet(s.Traits, p.Traits()) {
 		return err
 	}
-	u.add(t.plan.unknown(s.Name, unknown))
+	u.addProblem(t.plan.unknownNameProblem(s.Name, unknown))
 	return u.keepDescription(ctx, t, p, s)
 }
 
-// keepDescription writes a provider again as its row describes it, when
-// Placement does not know what the report wants; the row keeps its class and
-// traits then.
+// keepDescription rewrites a provider with its stored class and traits after Placement rejected the reported ones as
+// unknown. The row keeps them too.
 func (u *run) keepDescription(ctx context.Context, t *task, p *Deployable, s SyncProvider) error {
 	u.failures.Store(0)
 	t.undescribed = append(t.undescribed, p.ID)
 	s.Class, s.Traits, s.oldTraits, s.sameTraits = p.Class(), p.Traits(), s.Traits, false
-	state := u.desired(t, p, &s)
-	return u.write(ctx, t, state, u.Placement.Sync)
+	state := u.desiredState(t, p, &s)
+	return u.writeProvider(ctx, t, state, u.Placement.Sync)
 }
 
-// unknown is the problem of a deployable whose class or trait Placement does
-// not know.
-func (p *DevicePlan) unknown(name string, err *UnknownNameError) Problem {
+// unknownNameProblem returns the problem for a class or trait that Placement does not know.
+func (p *DevicePlan) unknownNameProblem(name string, err *UnknownNameError) Problem {
 	q := Problem{Reason: ReasonInvalid, Device: p.Device(), Deployable: name, Reported: err.Name, Detail: err.Error()}
 	for i := range p.Want.Deployables {
 		d := &p.Want.Deployables[i]
@@ -192,39 +189,36 @@ func (p *DevicePlan) unknown(name string, err *UnknownNameError) Problem {
 	return q
 }
 
-// desired is the provider of a step, its inventory kept true to the row while
-// it is being written.
-func (u *run) desired(t *task, p *Deployable, s *SyncProvider) *ProviderState {
-	state := u.state(s.Name)
+// desiredState returns the provider state for a step. After a conflict, its inventory is recomputed from the row.
+func (u *run) desiredState(t *task, p *Deployable, s *SyncProvider) *ProviderState {
+	state := u.initialState(s.Name)
 	state.Class, state.Traits, state.OldTraits, state.SameTraits = s.Class, s.Traits, s.oldTraits, s.sameTraits
 	state.Total, state.Reserved = s.Total, s.Reserved
-	state.KeepReserved, state.OldReserved = s.byHand, s.oldReserved
-	state.Refresh = u.refresh(t, p.ID, &state, true, s.retained, s.accelerators)
+	state.KeepReserved, state.OldReserved = s.keepManual, s.oldReserved
+	state.Refresh = u.newRefresh(t, p.ID, &state, true, s.retained, s.accelerators)
 	return &state
 }
 
-// write sends a state to Placement and remembers what was written.
-func (u *run) write(ctx context.Context, t *task, state *ProviderState, send func(context.Context, ProviderState) (int, error)) error {
+// writeProvider sends a state to Placement and remembers what was written.
+func (u *run) writeProvider(ctx context.Context, t *task, state *ProviderState, send func(context.Context, ProviderState) (int, error)) error {
 	generation, err := send(ctx, *state)
-	if u.placement(err) != nil {
-		u.forget(state.UUID)
+	if u.trackFailure(err) != nil {
+		u.forgetWrite(state.UUID)
 		return err
 	}
 	t.changed = t.changed || !state.Known || generation != state.Generation
-	u.remember(state.UUID, lastWrite{generation, state.Total, state.Reserved, state.Class})
+	u.rememberWrite(state.UUID, lastWrite{generation, state.Total, state.Reserved, state.Class})
 	return nil
 }
 
-// keepInventory writes a provider again whose inventory may not go while
-// something is allocated from it: with the stored class, which its row then
-// keeps too, and with at least one unit, all of it reserved when the report
-// says none.
+// keepInventory rewrites a provider whose inventory cannot be removed because it has allocations. Provider and row keep
+// the stored class. If the report has no units, one reserved unit remains.
 func (u *run) keepInventory(ctx context.Context, t *task, p *Deployable, s SyncProvider, generation int) error {
 	u.failures.Store(0)
 	if s.Class != p.Class() {
-		u.add(Problem{
+		u.addProblem(Problem{
 			Reason: ReasonClassHeld, Device: t.plan.Device(), Deployable: s.Name, Field: "attribute rc",
-			Stored: p.Class(), Reported: s.Class, Detail: "something is allocated from the provider",
+			Stored: p.Class(), Reported: s.Class, Detail: "the provider has allocations",
 		})
 		t.refused = append(t.refused, p.ID)
 		s.Class = p.Class()
@@ -233,42 +227,41 @@ func (u *run) keepInventory(ctx context.Context, t *task, p *Deployable, s SyncP
 		s.Total, s.retained = 1, s.retained+1
 		s.Reserved = 1
 	}
-	state := u.desired(t, p, &s)
+	state := u.desiredState(t, p, &s)
 	state.Known, state.Generation, state.SameTraits = true, generation, true
-	return u.write(ctx, t, state, u.Placement.Sync)
+	return u.writeProvider(ctx, t, state, u.Placement.Sync)
 }
 
-// reserve makes a provider's inventory unavailable. One without units cannot
-// go while something is allocated from it: a reserved unit stays then.
-func (u *run) reserve(ctx context.Context, t *task, s Reserve) error {
-	p := t.row(s.Deployable, s.Name)
+// reserveProvider makes a provider's inventory unavailable. If the inventory should be empty but has allocations, one reserved
+// unit remains.
+func (u *run) reserveProvider(ctx context.Context, t *task, s Reserve) error {
+	p := t.findDeployable(s.Deployable, s.Name)
 	if p == nil {
 		return ErrStale
 	}
-	state := u.state(s.Name)
+	state := u.initialState(s.Name)
 	if !state.Known {
 		return nil
 	}
 	state.Class, state.Total, state.Reserved = s.Class, s.Total, s.Reserved
-	state.KeepReserved, state.OldReserved = s.repeated, s.Reserved // a look saves the write
-	state.Refresh = u.refresh(t, p.ID, &state, false, s.retained, p.NumAccelerators)
-	err := u.restore(ctx, t, &state)
+	state.KeepReserved, state.OldReserved = s.repeated, s.Reserved // read first; the write may be unnecessary
+	state.Refresh = u.newRefresh(t, p.ID, &state, false, s.retained, p.NumAccelerators)
+	err := u.ensureReservation(ctx, t, &state)
 	if used := new(InUseError); errors.As(err, &used) && s.Total == 0 {
 		state.Generation, state.Total, state.Reserved = used.Generation, 1, 1
-		state.Refresh = u.refresh(t, p.ID, &state, false, s.retained+1, p.NumAccelerators)
-		return u.write(ctx, t, &state, u.Placement.Reserve)
+		state.Refresh = u.newRefresh(t, p.ID, &state, false, s.retained+1, p.NumAccelerators)
+		return u.writeProvider(ctx, t, &state, u.Placement.Reserve)
 	}
 	return err
 }
 
-// hold adds what is missing of a reservation. It needs no claim on the row: a
-// unit more in reserve never gives anything away, and after a conflict the row
-// is asked again.
-func (u *run) hold(ctx context.Context, t *task, s Hold) error {
-	state := u.state(s.Name)
+// raiseReservation raises a reservation to the required amount. It needs no claim on the row, because reserving more never makes a
+// device schedulable and the row is read again after a conflict.
+func (u *run) raiseReservation(ctx context.Context, t *task, s Hold) error {
+	state := u.initialState(s.Name)
 	state.Class, state.Total, state.Reserved, state.KeepReserved, state.OldReserved = s.Class, s.Total, s.Reserved, true, s.Reserved
 	state.Refresh = func(ctx context.Context) (ProviderState, error) {
-		d, p, err := u.find(ctx, s.Deployable)
+		d, p, err := u.reloadDeployable(ctx, s.Deployable)
 		if err != nil {
 			return ProviderState{}, err
 		}
@@ -278,26 +271,25 @@ func (u *run) hold(ctx context.Context, t *task, s Hold) error {
 		}
 		return state, nil
 	}
-	return u.restore(ctx, t, &state)
+	return u.ensureReservation(ctx, t, &state)
 }
 
-// restore makes sure of a reservation, and counts one that this process had
-// written and that had to be written again: that changes the generation of the
-// provider.
-func (u *run) restore(ctx context.Context, t *task, state *ProviderState) error {
-	again := state.KeepReserved && u.reserved(state.UUID, lastWrite{0, state.Total, state.Reserved, state.Class})
-	err := u.write(ctx, t, state, u.Placement.Reserve)
-	if err == nil && again && !u.standing(state.UUID, lastWrite{state.Generation, state.Total, state.Reserved, state.Class}) {
+// ensureReservation ensures a reservation. If this process wrote it before and the generation shows that it had to be rewritten,
+// it counts as restored.
+func (u *run) ensureReservation(ctx context.Context, t *task, state *ProviderState) error {
+	again := state.KeepReserved && u.isLastInventory(state.UUID, lastWrite{0, state.Total, state.Reserved, state.Class})
+	err := u.writeProvider(ctx, t, state, u.Placement.Reserve)
+	if err == nil && again && !u.isLastWrite(state.UUID, lastWrite{state.Generation, state.Total, state.Reserved, state.Class}) {
 		u.restored.Add(1)
 	}
 	return err
 }
 
-// find reads the row of a deployable again.
-func (u *run) find(ctx context.Context, id int64) (*Device, *Deployable, error) {
+// reloadDeployable reads the row of a deployable again.
+func (u *run) reloadDeployable(ctx context.Context, id int64) (*Device, *Deployable, error) {
 	now, err := u.Store.Inventory(ctx, u.host)
 	if err != nil {
-		return nil, nil, database(err)
+		return nil, nil, wrapStoreError(err)
 	}
 	for j := range now.Devices {
 		d := &now.Devices[j]
@@ -310,19 +302,19 @@ func (u *run) find(ctx context.Context, id int64) (*Device, *Deployable, error) 
 	return nil, nil, ErrStale
 }
 
-// state starts a provider's state from what the tree showed.
-func (u *run) state(name string) ProviderState {
+// initialState returns a provider state initialized from the tree.
+func (u *run) initialState(name string) ProviderState {
 	id := ProviderUUID(name)
 	p, ok := u.tree[id]
 	return ProviderState{UUID: id, Name: name, Parent: u.root, Generation: p.Generation, Known: ok}
 }
 
-// refresh answers a generation conflict: the inventory follows the row as it
-// is now, if the claim on it still holds. last is kept true to what is written.
-func (u *run) refresh(t *task, id int64, last *ProviderState, reported bool, retained, accelerators int) func(context.Context) (ProviderState, error) {
+// newRefresh returns the callback for generation conflicts. If the claim is still valid, the callback recomputes the
+// inventory from the current row and stores it in last.
+func (u *run) newRefresh(t *task, id int64, last *ProviderState, reported bool, retained, accelerators int) func(context.Context) (ProviderState, error) {
 	claim := t.claim[id]
 	return func(ctx context.Context) (ProviderState, error) {
-		d, p, err := u.find(ctx, id)
+		d, p, err := u.reloadDeployable(ctx, id)
 		if err != nil {
 			return ProviderState{}, err
 		}

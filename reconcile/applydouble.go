@@ -5,36 +5,33 @@ import (
 	"errors"
 )
 
-// errDoubled is why a change of a device waits.
-var errDoubled = errors.New("a second row of the device has to go first, and something is allocated from its provider")
+// errDuplicateAllocated reports that a duplicate row blocks the update of a device.
+var errDuplicateAllocated = errors.New("a duplicate row of the device must be removed first, but its provider has allocations")
 
-// doubles removes the free doubles of devices before anything else: both rows
-// are on offer as one provider, which must not change while one of them could
-// still be bound by the old content. A device keeps waiting while its double
-// is there. One that Placement does not let go is off offer, so what goes
-// missing need not wait for it; a change does, since it may want a name or a
-// function that the double has.
-func (u *run) doubles(ctx context.Context, tasks []*task, outcomes []Outcome) {
+// removeDuplicates removes free duplicate device rows before any other work. Both rows share a provider, which must not change
+// while the duplicate can still be bound, so the device waits for the removal. If Placement refuses it, the duplicate
+// is withdrawn. Only updates keep waiting then, because they may need one of the duplicate's names or functions.
+func (u *run) removeDuplicates(ctx context.Context, tasks []*task, outcomes []Outcome) {
 	left := map[key]error{}
 	for _, t := range tasks {
-		if !t.plan.double {
+		if !t.plan.isDuplicate {
 			continue
 		}
 		t.have = *t.plan.Have
-		kept, err := u.remove(ctx, t)
+		kept, err := u.removeDevice(ctx, t)
 		switch {
 		case err != nil:
 			outcomes[t.index].Err = err
 			left[t.plan.key()] = err
 		case kept && left[t.plan.key()] == nil:
-			left[t.plan.key()] = errDoubled
+			left[t.plan.key()] = errDuplicateAllocated
 		}
 	}
 	if len(left) == 0 {
 		return
 	}
 	for _, t := range tasks {
-		if err := left[t.plan.key()]; err != nil && (t.plan.Verdict == Update || !errors.Is(err, errDoubled)) {
+		if err := left[t.plan.key()]; err != nil && (t.plan.Verdict == Update || !errors.Is(err, errDuplicateAllocated)) {
 			outcomes[t.index].Err = err
 		}
 	}

@@ -18,9 +18,9 @@ type InventoryChecker interface {
 // removed. It returns an *[InUseError] if the provider has allocations.
 func (u *run) retireProvider(ctx context.Context, t *task, s DropProvider) error {
 	if !u.KeepProviders {
-		return u.drop(ctx, s.Name)
+		return u.deleteProvider(ctx, s.Name)
 	}
-	p := t.row(s.Deployable, s.Name)
+	p := t.findDeployable(s.Deployable, s.Name)
 	if p == nil {
 		return ErrStale
 	}
@@ -29,12 +29,12 @@ func (u *run) retireProvider(ctx context.Context, t *task, s DropProvider) error
 	if _, claimed := t.claim[p.ID]; !claimed {
 		claims, err := u.Store.Withdraw(ctx, []Version{{ID: p.ID, UpdatedAt: p.UpdatedAt}})
 		if err != nil {
-			return database(err)
+			return wrapStoreError(err)
 		}
-		t.claimed(claims)
+		t.recordClaims(claims)
 	}
 	checkClaim := func(ctx context.Context) error {
-		_, now, err := u.find(ctx, p.ID)
+		_, now, err := u.reloadDeployable(ctx, p.ID)
 		if err == nil && (now.Offer != "" || !now.UpdatedAt.Equal(t.claim[p.ID])) {
 			return ErrStale
 		}
@@ -49,7 +49,7 @@ func (u *run) retireProvider(ctx context.Context, t *task, s DropProvider) error
 // retireRowlessProvider deletes or empties a provider whose row was deleted by another run.
 func (u *run) retireRowlessProvider(ctx context.Context, name string) error {
 	if !u.KeepProviders {
-		return u.drop(ctx, name)
+		return u.deleteProvider(ctx, name)
 	}
 	err := u.emptyIfInTree(ctx, name, func(ctx context.Context) error {
 		now, err := u.Store.Inventory(ctx, u.host)
@@ -58,7 +58,7 @@ func (u *run) retireRowlessProvider(ctx context.Context, name string) error {
 				return ErrStale
 			}
 		}
-		return database(err)
+		return wrapStoreError(err)
 	})
 	if errors.Is(err, ErrStale) {
 		return nil // the device is back
@@ -90,7 +90,7 @@ func (u *run) emptyProvider(ctx context.Context, p Provider, check func(context.
 	state.Refresh = func(ctx context.Context) (ProviderState, error) { return state, check(ctx) }
 	generation, err := u.Placement.Reserve(ctx, state)
 	if err == nil {
-		u.remember(p.UUID, lastWrite{generation: generation})
+		u.rememberWrite(p.UUID, lastWrite{generation: generation})
 	}
 	return err
 }
@@ -106,12 +106,12 @@ func (r *Runner) omitEmptyOrphans(ctx context.Context, plan *Plan) {
 		}
 		provider, _ := tree.find(ProviderUUID(p.Deployable))
 		empty := lastWrite{generation: provider.Generation}
-		if canAsk && !r.standing(provider.UUID, empty) {
+		if canAsk && !r.isLastWrite(provider.UUID, empty) {
 			has, err := checker.HasInventory(ctx, provider.UUID)
 			if canAsk = err == nil; canAsk && !has {
-				r.remember(provider.UUID, empty)
+				r.rememberWrite(provider.UUID, empty)
 			}
 		}
-		return r.standing(provider.UUID, empty)
+		return r.isLastWrite(provider.UUID, empty)
 	})
 }

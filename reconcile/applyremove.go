@@ -7,44 +7,43 @@ import (
 	"strings"
 )
 
-// drop deletes the provider of a name. One that the tree did not show was made
-// since by an overlapping run, or it is another host's: two hosts may report
-// one name, and the first has the provider.
-func (u *run) drop(ctx context.Context, name string) error {
+// deleteProvider deletes the named provider. If the provider was not in the tree, its root is checked first: a concurrent run may
+// have created it, or it may belong to another host that reported the name first.
+func (u *run) deleteProvider(ctx context.Context, name string) error {
 	id, root := ProviderUUID(name), u.root
 	if _, ours := u.tree[id]; ours {
 		root = ""
 	}
 	err := u.Placement.Drop(ctx, id, root)
 	if _, inUse := errors.AsType[*InUseError](err); !inUse {
-		u.forget(id)
+		u.forgetWrite(id)
 	}
 	return err
 }
 
-// dropOne drops the provider of a deployable that goes while its device stays.
-// When Placement refuses, the deployable is retained instead.
-func (u *run) dropOne(ctx context.Context, t *task, s DropProvider) error {
+// retireDeployable retires the provider of a deployable that is removed from a remaining device. If Placement refuses, the
+// deployable is retained.
+func (u *run) retireDeployable(ctx context.Context, t *task, s DropProvider) error {
 	err := u.retireProvider(ctx, t, s)
 	if used := new(InUseError); errors.As(err, &used) {
 		u.failures.Store(0)
-		p := t.row(s.Deployable, s.Name)
+		p := t.findDeployable(s.Deployable, s.Name)
 		if p == nil {
 			return ErrStale
 		}
 		t.refused = append(t.refused, s.Deployable)
-		u.allocated(t, p, used)
-		return u.reserve(ctx, t, reserve(&t.have, p))
+		u.addAllocatedProblem(t, p, used)
+		return u.reserveProvider(ctx, t, newReserveStep(&t.have, p))
 	}
-	return u.placement(err)
+	return u.trackFailure(err)
 }
 
-func (u *run) allocated(t *task, p *Deployable, err error) {
-	u.add(Problem{Reason: ReasonAllocated, Device: t.plan.Device(), Deployable: p.Name, Detail: err.Error()})
+func (u *run) addAllocatedProblem(t *task, p *Deployable, err error) {
+	u.addProblem(Problem{Reason: ReasonAllocated, Device: t.plan.Device(), Deployable: p.Name, Detail: err.Error()})
 }
 
-// withoutRefused leaves out what Placement did not allow: the deletion of a
-// deployable whose provider stays, a change of its resource class.
+// withoutRefused filters out the row steps whose counterpart Placement refused: deleting a deployable or changing its
+// class or traits.
 func (t *task) withoutRefused(rows []Step) []Step {
 	if len(t.refused) == 0 && len(t.undescribed) == 0 {
 		return rows
@@ -74,10 +73,9 @@ func (t *task) withoutRefused(rows []Step) []Step {
 	return left
 }
 
-// remove drops the providers of a free device, then deletes its rows. When
-// Placement refuses one, every deployable of the device is taken off offer and
-// what is left of its providers reserved: the device is kept.
-func (u *run) remove(ctx context.Context, t *task) (kept bool, err error) {
+// removeDevice retires the providers of a free device, then deletes its rows. If Placement refuses, the device is kept: its
+// deployables are withdrawn and its remaining providers reserved.
+func (u *run) removeDevice(ctx context.Context, t *task) (kept bool, err error) {
 	var refused error
 	for _, s := range t.plan.Steps {
 		drop, ok := s.(DropProvider)
@@ -91,30 +89,29 @@ func (u *run) remove(ctx context.Context, t *task) (kept bool, err error) {
 		err := u.retireProvider(ctx, t, drop)
 		if used := new(InUseError); errors.As(err, &used) {
 			u.failures.Store(0)
-			u.allocated(t, t.row(drop.Deployable, drop.Name), used)
+			u.addAllocatedProblem(t, t.findDeployable(drop.Deployable, drop.Name), used)
 			refused = used
 			break
 		}
-		if u.placement(err) != nil {
+		if u.trackFailure(err) != nil {
 			return false, err
 		}
 		t.dropped = append(t.dropped, id)
 	}
 	if refused != nil {
-		if !t.plan.double {
-			u.keep(t.have.ID)
+		if !t.plan.isDuplicate {
+			u.markRetained(t.have.ID)
 		}
 		return true, u.retainRefused(ctx, t)
 	}
 	if err := ctx.Err(); err != nil {
 		return false, err
 	}
-	return false, database(u.Store.Remove(ctx, &t.have))
+	return false, wrapStoreError(u.Store.Remove(ctx, &t.have))
 }
 
-// keep counts a device that is retained only because something is allocated
-// from it.
-func (u *run) keep(device int64) {
+// markRetained records a device that is retained only because it has allocations.
+func (u *run) markRetained(device int64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.kept == nil {
@@ -123,9 +120,8 @@ func (u *run) keep(device int64) {
 	u.kept[device] = true
 }
 
-// retainRefused withdraws every deployable of a device whose removal Placement
-// refused, and reserves each provider that was to go and still exists. One that
-// the row which stays has as well is on offer by that row.
+// retainRefused withdraws all deployables of a device whose removal Placement refused, and reserves the providers that
+// could not be dropped. A provider shared with a surviving duplicate row stays schedulable.
 func (u *run) retainRefused(ctx context.Context, t *task) error {
 	var seen []Version
 	for k := range t.have.Deployables {
@@ -133,32 +129,31 @@ func (u *run) retainRefused(ctx context.Context, t *task) error {
 	}
 	claims, err := u.Store.Withdraw(ctx, seen)
 	if err != nil {
-		return database(err)
+		return wrapStoreError(err)
 	}
-	t.claimed(claims)
+	t.recordClaims(claims)
 	var errs []error
 	for k := range t.have.Deployables {
 		p := &t.have.Deployables[k]
-		if p.Class() == "" || !t.drops(p.Name) || slices.Contains(t.dropped, ProviderUUID(p.Name)) {
+		if p.Class() == "" || !t.dropsProvider(p.Name) || slices.Contains(t.dropped, ProviderUUID(p.Name)) {
 			continue
 		}
-		errs = append(errs, u.reserve(ctx, t, reserve(&t.have, p)))
+		errs = append(errs, u.reserveProvider(ctx, t, newReserveStep(&t.have, p)))
 	}
 	return errors.Join(errs...)
 }
 
-// drops reports whether the plan drops a provider.
-func (t *task) drops(name string) bool {
+// dropsProvider reports whether the plan drops a provider.
+func (t *task) dropsProvider(name string) bool {
 	return slices.ContainsFunc(t.plan.Steps, func(s Step) bool {
 		d, ok := s.(DropProvider)
 		return ok && d.Name == name
 	})
 }
 
-// rowless drops providers that this run wrote and whose rows another run
-// deleted meanwhile: DELETE carries no generation, so nothing else would stop
-// such a provider from staying for ever.
-func (u *run) rowless(ctx context.Context, t *task, err error) {
+// cleanUpAfterConflict retires providers that this run wrote while another run deleted their rows. DELETE carries no generation, so
+// they would otherwise leak.
+func (u *run) cleanUpAfterConflict(ctx context.Context, t *task, err error) {
 	if len(t.wrote) == 0 || !errors.Is(err, ErrStale) {
 		return
 	}
@@ -180,9 +175,9 @@ func (u *run) dropRowless(ctx context.Context, names []string) {
 		if rows[name] || ctx.Err() != nil {
 			continue
 		}
-		u.forget(ProviderUUID(name))
-		if err := u.placement(u.retireRowlessProvider(ctx, name)); err != nil {
-			u.add(Problem{Reason: ReasonOrphan, Deployable: name, Detail: err.Error()})
+		u.forgetWrite(ProviderUUID(name))
+		if err := u.trackFailure(u.retireRowlessProvider(ctx, name)); err != nil {
+			u.addProblem(Problem{Reason: ReasonOrphan, Deployable: name, Detail: err.Error()})
 		}
 	}
 }

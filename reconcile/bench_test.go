@@ -9,8 +9,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// fleet is a host with n devices, one handle and four attributes each: stored
-// as a report left them, reported, and as Placement shows them.
+// fleet returns the stored inventory, report and provider tree of a host with n devices, each with one handle and four
+// attributes.
 func fleet(n int) (reconcile.Inventory, []reconcile.Device, reconcile.Tree) {
 	inv := reconcile.Inventory{Host: host}
 	tree := reconcile.Tree{Root: "root", Providers: []reconcile.Provider{{UUID: "root", Name: host}}}
@@ -38,8 +38,7 @@ func fleet(n int) (reconcile.Inventory, []reconcile.Device, reconcile.Tree) {
 	return inv, want, tree
 }
 
-// storedAs is the row of a reported device, read from a database: no text is
-// shared with the report.
+// storedAs returns the stored form of a reported device. Like a database read, it shares no strings with the report.
 func storedAs(d reconcile.Device, id int64, tree *reconcile.Tree) reconcile.Device {
 	q := d.Deployables[0]
 	q.ID, q.Name, q.Offer = id, strings.Clone(q.Name), reconcile.ProviderUUID(q.Name)
@@ -53,9 +52,8 @@ func storedAs(d reconcile.Device, id int64, tree *reconcile.Tree) reconcile.Devi
 	return d
 }
 
-// BenchmarkDiff is an unchanged report. Every iteration takes another host, of
-// which there are 100,000 handles in all, as a conductor's next report is of
-// another host: a small host would otherwise never leave the processor's cache.
+// BenchmarkDiff measures an unchanged report. Like a conductor, it rotates through hosts (100,000 handles in total), so
+// that a small host does not stay in the CPU cache.
 func BenchmarkDiff(b *testing.B) {
 	const all = 100000
 	for _, n := range []int{1000, 10000, all} {

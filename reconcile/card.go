@@ -5,14 +5,13 @@ import (
 	"strings"
 )
 
-// card is what is plugged in at an address: the type of the device, its vendor
-// and its product. Bus numbers shift when a card is added, so an address alone
-// does not say that it still is the one that a guest was given.
+// card identifies the hardware at an address. Bus numbers shift when a card is added, so the address alone does not
+// prove that it is the card a guest was given.
 type card struct{ typ, vendor, product string }
 
-// cards gives what is stored and what is reported, to be compared. The product
-// is the id that the board info names; where one of them has none, the model.
-func cards(h, w *Device) (have, want card) {
+// identifyCards returns the stored and reported cards for comparison. The product is the ID from the board info, or the model
+// if either side has no ID.
+func identifyCards(h, w *Device) (have, want card) {
 	have, want = card{h.Type, hexID(h.Vendor), productID(h)}, card{w.Type, hexID(w.Vendor), productID(w)}
 	if have.product == "" || want.product == "" {
 		have.product, want.product = h.Model, w.Model
@@ -36,5 +35,5 @@ func productID(d *Device) string {
 	return hexID(board.Product)
 }
 
-// hexID is a vendor or product id without the spellings of single drivers.
+// hexID normalizes a vendor or product ID, which drivers spell differently.
 func hexID(s string) string { return strings.TrimPrefix(strings.ToLower(strings.TrimSpace(s)), "0x") }

@@ -6,20 +6,19 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// handles compares the attach handles of a deployable. missing counts the
-// held ones that are not reported; removed says that a free one goes without
-// being replaced, so the number of units in Placement may change. m is empty
-// when they are the same.
-func (c *change) handles(p, q *Deployable, m handleMatch) (missing int, removed bool) {
+// diffHandles compares the attach handles of a deployable; m is empty if they are identical. missing counts the held
+// handles that are not reported. removed is true if a free handle is deleted without replacement, which may change the
+// inventory.
+func (c *change) diffHandles(p, q *Deployable, m handleMatch) (missing int, removed bool) {
 	for i, group := range m.stored {
 		switch {
 		case len(group) == 0:
-			c.rows = append(c.rows, InsertHandle{Deployable: p.ID, Type: q.Handles[i].Type, Info: q.Handles[i].Info, InUse: q.Handles[i].InUse || c.unclean()})
+			c.rows = append(c.rows, InsertHandle{Deployable: p.ID, Type: q.Handles[i].Type, Info: q.Handles[i].Info, InUse: q.Handles[i].InUse || c.needsErase()})
 		default:
-			keep, doubled, ok := c.singleHandle(p, group)
+			keep, doubled, ok := c.dedupeHandles(p, group)
 			removed = removed || doubled
 			if ok {
-				c.handle(p, keep, &q.Handles[i])
+				c.diffHandle(p, keep, &q.Handles[i])
 			}
 		}
 	}
@@ -27,7 +26,7 @@ func (c *change) handles(p, q *Deployable, m handleMatch) (missing int, removed 
 		for _, h := range group {
 			if h.Held() {
 				missing++
-				c.problem(Problem{Reason: ReasonMissing, Deployable: p.Name, Handle: handleName(h)})
+				c.addProblem(Problem{Reason: ReasonMissing, Deployable: p.Name, Handle: handleName(h)})
 				continue
 			}
 			removed = true
@@ -39,11 +38,11 @@ func (c *change) handles(p, q *Deployable, m handleMatch) (missing int, removed 
 
 // handleMatch pairs the handles of one deployable.
 type handleMatch struct {
-	stored  [][]*Handle // by reported handle; more than one are twins
+	stored  [][]*Handle // indexed by reported handle; several entries are duplicates
 	missing [][]*Handle // stored, not reported
 }
 
-// matchHandles pairs by the bytes first, what is left over by its key.
+// matchHandles pairs handles by exact attach_info, then by canonical key.
 func matchHandles(have, want []Handle) handleMatch {
 	m := handleMatch{stored: make([][]*Handle, len(want))}
 	if len(have) == 1 && len(want) == 1 && (have[0].Info == want[0].Info || handleKeyOf(&have[0]) == handleKeyOf(&want[0])) {
@@ -71,10 +70,9 @@ func matchHandles(have, want []Handle) handleMatch {
 	return m
 }
 
-// singleHandle picks the row of several for one function that stays (the held
-// one, else the lowest id) and deletes the others; ok is false when two are
-// held.
-func (c *change) singleHandle(p *Deployable, group []*Handle) (keep *Handle, doubled, ok bool) {
+// dedupeHandles chooses which of several rows for one function to keep (the held one, else the lowest ID) and plans to
+// delete the rest. ok is false if more than one is held.
+func (c *change) dedupeHandles(p *Deployable, group []*Handle) (keep *Handle, doubled, ok bool) {
 	held := 0
 	for _, h := range group {
 		switch {
@@ -87,7 +85,7 @@ func (c *change) singleHandle(p *Deployable, group []*Handle) (keep *Handle, dou
 		}
 	}
 	if held > 1 {
-		c.problem(Problem{Reason: ReasonTwins, Deployable: p.Name, Handle: handleName(keep)})
+		c.addProblem(Problem{Reason: ReasonTwins, Deployable: p.Name, Handle: handleName(keep)})
 		return nil, false, false
 	}
 	for _, h := range group {
@@ -99,11 +97,9 @@ func (c *change) singleHandle(p *Deployable, group []*Handle) (keep *Handle, dou
 	return keep, doubled, true
 }
 
-// handle compares a stored handle with its report; both are the same function.
-// managed, stateful and numa_node are the agent's to change in place, before it
-// reports: a report never writes them to a stored handle, because it may have
-// been sent before the agent was restarted and did that.
-func (c *change) handle(p *Deployable, h, q *Handle) {
+// diffHandle compares the stored and reported handle of one function. It never changes managed, stateful or numa_node: the
+// agent updates those in place before it reports, and this report may predate such an update.
+func (c *change) diffHandle(p *Deployable, h, q *Handle) {
 	if h.Type != q.Type {
 		if h.Held() {
 			c.heldProblem(p, h, "attach_type", string(h.Type), string(q.Type))
@@ -116,13 +112,13 @@ func (c *change) handle(p *Deployable, h, q *Handle) {
 	}
 	have, err := parseStored(h)
 	if err != nil {
-		c.problem(Problem{Reason: ReasonInfo, Deployable: p.Name, Handle: handleName(h), Field: "attach_info", Stored: h.Info, Detail: err.Error()})
+		c.addProblem(Problem{Reason: ReasonInfo, Deployable: p.Name, Handle: handleName(h), Field: "attach_info", Stored: h.Info, Detail: err.Error()})
 		return
 	}
 	want, _ := arq.ParseHandleInfo(q.Info) // the report was checked
 	switch was, is := managedOf(h.Type, have), managedOf(h.Type, want); {
 	case otherKeys(h.Type, have) == otherKeys(h.Type, want) && was != is:
-		c.problem(Problem{
+		c.addProblem(Problem{
 			Reason: ReasonManaged, Deployable: p.Name, Handle: handleName(h), Field: arq.KeyManaged,
 			Stored: strconv.FormatBool(was), Reported: strconv.FormatBool(is),
 		})
@@ -132,19 +128,18 @@ func (c *change) handle(p *Deployable, h, q *Handle) {
 	default:
 		c.rows = append(c.rows,
 			DeleteHandle{Deployable: p.ID, Handle: h.ID, Info: h.Info},
-			InsertHandle{Deployable: p.ID, Type: q.Type, Info: withMetadata(want, have), InUse: c.unclean()})
+			InsertHandle{Deployable: p.ID, Type: q.Type, Info: withMetadata(want, have), InUse: c.needsErase()})
 	}
 }
 
-// managedOf is the effective managed mode of a valid text; only PCI handles
-// have one.
+// managedOf returns the effective managed mode of a valid attach_info. It is true for non-PCI handles.
 func managedOf(t arq.HandleType, info arq.HandleInfo) bool {
 	managed, err := info.Managed()
 	return t != arq.HandlePCI || err != nil || managed
 }
 
 func (c *change) heldProblem(p *Deployable, h *Handle, field, stored, reported string) {
-	c.problem(Problem{Reason: ReasonHandleHeld, Deployable: p.Name, Handle: handleName(h), Field: field, Stored: stored, Reported: reported})
+	c.addProblem(Problem{Reason: ReasonHandleHeld, Deployable: p.Name, Handle: handleName(h), Field: field, Stored: stored, Reported: reported})
 }
 
 // parseStored reads a stored handle's text and checks its metadata.
@@ -165,13 +160,13 @@ func sameMetadata(have, want arq.HandleInfo) bool {
 	return s == t && n == m && known == wanted
 }
 
-// addressKeys and the metadata are what [otherKeys] leaves out of a PCI handle.
+// addressKeys are the address and metadata keys that [otherKeys] omits for a PCI handle.
 var addressKeys = map[string]string{
 	"domain": "", "bus": "", "device": "", "function": "",
 	arq.KeyManaged: "", arq.KeyStateful: "", arq.KeyNUMANode: "",
 }
 
-// otherKeys is what a text says beyond address and metadata.
+// otherKeys returns the canonical JSON of info without its address and metadata.
 func otherKeys(t arq.HandleType, info arq.HandleInfo) string {
 	drop := addressKeys
 	if _, err := info.Address(); err != nil || t == arq.HandleMDEV {
@@ -185,13 +180,12 @@ func otherKeys(t arq.HandleType, info arq.HandleInfo) string {
 	return ""
 }
 
-// refreshed is the stored text with the reported stateful and numa_node; the
-// managed key keeps its spelling, absent or not.
-func refreshed(have, want arq.HandleInfo) string {
+// refreshMetadata returns the stored attach_info with the reported stateful and numa_node. The managed key is left as it is.
+func refreshMetadata(have, want arq.HandleInfo) string {
 	return withValues(have, want, arq.KeyStateful, arq.KeyNUMANode)
 }
 
-// withMetadata is a reported text with the stored metadata.
+// withMetadata returns the reported attach_info with the stored metadata.
 func withMetadata(want, have arq.HandleInfo) string {
 	if sameMetadata(have, want) && managedOf(arq.HandlePCI, have) == managedOf(arq.HandlePCI, want) {
 		return want.String()
@@ -199,7 +193,7 @@ func withMetadata(want, have arq.HandleInfo) string {
 	return withValues(want, have, arq.KeyManaged, arq.KeyStateful, arq.KeyNUMANode)
 }
 
-// withValues is a text with another one's values of some keys, absent or not.
+// withValues copies the given keys from one attach_info into another, removing those that the source lacks.
 func withValues(info, from arq.HandleInfo, keys ...string) string {
 	set := make(map[string]string, len(keys))
 	for _, k := range keys {

@@ -2,32 +2,27 @@ package reconcile
 
 import "slices"
 
-// Check says whether the row steps of p may be written now that the device is
-// as now shows: ErrStale when its structure is no longer that of p.Have,
-// ErrHeld when a step would delete or rewrite what is held, or delete a device
-// that an operator has disabled since. A store calls it
-// after it has locked and re-read the device, in the transaction that writes.
+// Check verifies that the row steps of p can be applied to the device's current state, now. It returns ErrStale if the
+// structure differs from p.Have, and ErrHeld if a step would delete or rewrite a held row or delete a newly disabled
+// device. A store calls it in the writing transaction, after locking and re-reading the device.
 func (p *DevicePlan) Check(now *Device) error {
 	if !p.Have.SameStructure(now) {
 		return ErrStale
 	}
-	if slices.ContainsFunc(p.Steps, now.blocks) || p.deletes() && now.Status == StatusMaintaining && p.Have.Status != StatusMaintaining {
+	if slices.ContainsFunc(p.Steps, now.blocksStep) || p.deletesDevice() && now.Status == StatusMaintaining && p.Have.Status != StatusMaintaining {
 		return ErrHeld
 	}
 	return nil
 }
 
-// deletes reports whether the plan deletes the device.
-func (p *DevicePlan) deletes() bool {
+// deletesDevice reports whether the plan deletes the device.
+func (p *DevicePlan) deletesDevice() bool {
 	return slices.ContainsFunc(p.Steps, func(s Step) bool { _, ok := s.(DeleteDevice); return ok })
 }
 
-// SameStructure reports whether two readings of a device show the same rows:
-// ids, type, texts and offers of everything below it, and updated_at of the
-// deployables: one that another run withdrew and offered again looks the same
-// otherwise, though its provider was written. in_use, the requests that
-// refer to a handle, status, device_state and the board fields are not
-// structure: a bind changes only what disturbs the steps it must disturb.
+// SameStructure reports whether two reads of a device have the same IDs, type, contents, offers and deployable
+// updated_at values. updated_at reveals that another run withdrew and republished a deployable. It ignores in_use, ARQ
+// references, status, device_state and the board fields, so that a bind does not invalidate unrelated steps.
 func (d *Device) SameStructure(now *Device) bool {
 	return d.ID == now.ID && d.Type == now.Type &&
 		d.ControlPath.ID == now.ControlPath.ID && d.ControlPath.Info == now.ControlPath.Info &&
@@ -42,26 +37,26 @@ func (d *Device) SameStructure(now *Device) bool {
 		})
 }
 
-// blocks reports whether something that is held stands in the way of a step.
-func (d *Device) blocks(s Step) bool {
+// blocksStep reports whether a held row prevents the step.
+func (d *Device) blocksStep(s Step) bool {
 	switch s := s.(type) {
 	case DeleteDevice:
 		return d.Held()
 	case DeleteDeployable:
 		return slices.ContainsFunc(d.Deployables, func(p Deployable) bool { return p.ID == s.Deployable && p.Held() })
 	case DeleteHandle:
-		return d.holds(s.Handle)
+		return d.isHandleHeld(s.Handle)
 	case SetHandleType:
-		return d.holds(s.Handle)
+		return d.isHandleHeld(s.Handle)
 	case SetHandleInfo:
-		return s.Free && d.holds(s.Handle)
+		return s.Free && d.isHandleHeld(s.Handle)
 	case SetBoard:
 		return s.Type != d.Type && d.Held()
 	}
 	return false
 }
 
-func (d *Device) holds(handle int64) bool {
+func (d *Device) isHandleHeld(handle int64) bool {
 	for i := range d.Deployables {
 		for k := range d.Deployables[i].Handles {
 			if h := &d.Deployables[i].Handles[k]; h.ID == handle {
@@ -72,8 +67,8 @@ func (d *Device) holds(handle int64) bool {
 	return false
 }
 
-// Touched lists the stored deployables that the row steps of p change, or of
-// which they change an attribute or a handle: those get a new updated_at.
+// Touched lists the stored deployables whose row, attributes or handles p changes. The store must advance their
+// updated_at.
 func (p *DevicePlan) Touched() []int64 {
 	var ids []int64
 	for _, s := range p.Steps {

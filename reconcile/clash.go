@@ -11,34 +11,30 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// clashes finds the stored deployables that have a function together with
-// another one: two drivers may know one card, one as a PCI device and one as
-// the parent of mediated devices, and a Python conductor stores both. One of
-// them keeps its place: the one that an operator disabled, else the one that is
-// held, else that of the older device. The others stay off offer until it has
-// gone.
-func (d *differ) clashes() {
+// findClashes finds stored deployables that share a PCI function. Two drivers may report one card, as a PCI device and as
+// an mdev parent, and a Python conductor stores both. The winner is the disabled one, else the held one, else the older
+// one. The others stay withdrawn until it is removed.
+func (d *differ) findClashes() {
 	if !mayShare(d.have.Devices) {
 		return
 	}
-	for _, rows := range d.shares() {
+	for _, rows := range d.sharedFunctions() {
 		keep := slices.MinFunc(rows, func(a, b functionRow) int {
 			x, y := &d.have.Devices[a.device], &d.have.Devices[b.device]
 			return cmp.Or(-compareBool(x.Status == StatusMaintaining, y.Status == StatusMaintaining),
 				-compareBool(a.handle.Held(), b.handle.Held()), cmp.Compare(x.ID, y.ID))
 		})
 		for _, r := range rows {
-			if r.deployable == keep.deployable || r.device == keep.device && siblings(r.handle, keep.handle) {
+			if r.deployable == keep.deployable || r.device == keep.device && areSiblingMdevs(r.handle, keep.handle) {
 				continue
 			}
-			d.lose(r, "device "+d.info(keep.device)+", deployable "+keep.deployable.Name)
+			d.markLost(r, "device "+d.controlPathOf(keep.device)+", deployable "+keep.deployable.Name)
 		}
 	}
 }
 
-// lose notes that a stored deployable must not be on offer, and who has its
-// function.
-func (d *differ) lose(r functionRow, owner string) {
+// markLost records that a stored deployable must be withdrawn because owner has its function.
+func (d *differ) markLost(r functionRow, owner string) {
 	if d.lost == nil {
 		d.lost, d.clash = map[int64]string{}, map[int]bool{}
 	}
@@ -46,13 +42,12 @@ func (d *differ) lose(r functionRow, owner string) {
 	d.lost[r.deployable.ID] = handleName(r.handle) + " is an attach handle of " + owner
 }
 
-// abroad finds the stored functions that another host has, too, below this one's
-// root. The other's rows are not this host's to change: its own give way, and
-// where a guest has one of these the other's provider is reserved.
-func (d *differ) abroad() {
-	others := slices.SortedFunc(maps.Values(d.taken), func(a, b outsider) int { return cmp.Compare(a.handle.ID, b.handle.ID) })
+// findCrossHostClashes finds stored functions that another host also has under this host's root provider. The other host's rows must
+// not be changed, so this host's deployable is withdrawn. If a guest holds it, the other host's provider is reserved.
+func (d *differ) findCrossHostClashes() {
+	others := slices.SortedFunc(maps.Values(d.taken), func(a, b foreignFunction) int { return cmp.Compare(a.handle.ID, b.handle.ID) })
 	for _, other := range others {
-		rows := d.staying(d.rowsOf(functionOf(other.handle)))
+		rows := d.survivingRows(d.rowsOf(functionOf(other.handle)))
 		held := slices.ContainsFunc(rows, func(r functionRow) bool { return r.handle.Held() })
 		if held && other.deployable.Offer != "" && other.deployable.Class() != "" {
 			p := other.deployable
@@ -63,14 +58,16 @@ func (d *differ) abroad() {
 		}
 		if !held || other.handle.Held() {
 			for _, r := range rows {
-				d.lose(r, other.String())
+				d.markLost(r, other.String())
 			}
 		}
 	}
 }
 
 // String names the deployable that has the function.
-func (o *outsider) String() string { return "host " + o.host + ", deployable " + o.deployable.Name }
+func (o *foreignFunction) String() string {
+	return "host " + o.host + ", deployable " + o.deployable.Name
+}
 
 func compareBool(a, b bool) int {
 	switch {
@@ -82,15 +79,14 @@ func compareBool(a, b bool) int {
 	return -1
 }
 
-// shares lists the functions with several stored rows that stay, in an order
-// that does not change.
-func (d *differ) shares() (all [][]functionRow) {
-	_ = d.rowsOf(key{}) // makes the index
+// sharedFunctions lists the functions that have several surviving rows, in deterministic order.
+func (d *differ) sharedFunctions() (all [][]functionRow) {
+	_ = d.rowsOf(key{}) // builds the index
 	for _, rows := range d.functions {
 		if len(rows) < 2 {
 			continue
 		}
-		if rows = d.staying(rows); len(rows) > 1 {
+		if rows = d.survivingRows(rows); len(rows) > 1 {
 			all = append(all, rows)
 		}
 	}
@@ -98,17 +94,16 @@ func (d *differ) shares() (all [][]functionRow) {
 	return all
 }
 
-// staying are those of the rows that this report leaves.
-func (d *differ) staying(rows []functionRow) []functionRow {
+// survivingRows returns the rows that survive this report.
+func (d *differ) survivingRows(rows []functionRow) []functionRow {
 	return slices.DeleteFunc(slices.Clone(rows), func(r functionRow) bool {
-		return d.twin[r.device] == twinFrozen || d.found[r.device] < 0 && !d.stub[r.device] && !d.have.Devices[r.device].kept()
+		return d.twin[r.device] == twinFrozen || d.found[r.device] < 0 && !d.stub[r.device] && !d.have.Devices[r.device].isHeldOrDisabled()
 	})
 }
 
-// mayShare reports whether two handles of the devices may have one function. It
-// parses nothing: a driver spells an address always in the same way, so equal
-// addresses are equal texts up to the function. Mediated devices, whose texts
-// begin otherwise, are always looked at.
+// mayShare is a cheap check for whether two handles might share a function. It compares string prefixes without
+// parsing, because drivers always spell an address the same way. Mediated devices have another format, so any of them
+// makes the result true.
 func mayShare(ds []Device) bool {
 	n := 0
 	for i := range ds {
@@ -142,8 +137,8 @@ func mayShare(ds []Device) bool {
 	return false
 }
 
-// addressPart is a text up to its function, where it is spelt as the drivers
-// spell it.
+// addressPart returns the prefix of info that ends with the function number, or all of info if it is not in the
+// drivers' format.
 func addressPart(info string) string {
 	const last = `"function": "`
 	if i := strings.Index(info, last); i >= 0 && i+len(last) < len(info) {

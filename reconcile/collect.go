@@ -5,9 +5,8 @@ import (
 	"sync"
 )
 
-// collector puts finished deployables on offer: one statement for all that
-// piled up while the last one ran, so that the time between "schedulable" and
-// "bindable" stays short without a statement for each.
+// collector publishes finished deployables in batches. Each statement covers all that finished during the previous one,
+// which keeps the gap between schedulable and bindable short.
 type collector struct {
 	run      *run
 	outcomes []Outcome // written by the collector for tasks handed to it
@@ -26,7 +25,7 @@ func newCollector(ctx context.Context, u *run, outcomes []Outcome) *collector {
 	go func() {
 		defer close(c.done)
 		for batch := c.next(); len(batch) > 0; batch = c.next() {
-			c.offer(ctx, batch)
+			c.publishBatch(ctx, batch)
 		}
 	}()
 	return c
@@ -40,7 +39,7 @@ func (c *collector) add(t *task) {
 	c.more.Signal()
 }
 
-// close offers what is left and waits.
+// close publishes the remaining deployables and waits for the collector to exit.
 func (c *collector) close() {
 	c.mu.Lock()
 	c.closed = true
@@ -49,7 +48,7 @@ func (c *collector) close() {
 	<-c.done
 }
 
-// next waits for devices; none means that the collector was closed.
+// next waits for a batch. An empty batch means that the collector is closed.
 func (c *collector) next() []*task {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -61,9 +60,9 @@ func (c *collector) next() []*task {
 	return batch
 }
 
-// offer sets the offers of a batch. A claim that is lost belongs to another
-// run, which does the rest; when the row is gone the provider goes too.
-func (c *collector) offer(ctx context.Context, batch []*task) {
+// publishBatch publishes a batch. A lost claim is left to the run that took it; if the row was deleted, its provider is
+// retired.
+func (c *collector) publishBatch(ctx context.Context, batch []*task) {
 	var claims []Claim
 	names := map[int64]string{}
 	for _, t := range batch {
@@ -72,7 +71,7 @@ func (c *collector) offer(ctx context.Context, batch []*task) {
 			if !ok || !sync.Offer || t.skip != nil && t.skip[i] {
 				continue
 			}
-			p := t.row(sync.Deployable, sync.Name)
+			p := t.findDeployable(sync.Deployable, sync.Name)
 			if p == nil {
 				continue
 			}
@@ -86,7 +85,7 @@ func (c *collector) offer(ctx context.Context, batch []*task) {
 	lost, err := c.run.Store.Offer(ctx, claims)
 	if err != nil {
 		for _, t := range batch {
-			c.outcomes[t.index].Err = database(err)
+			c.outcomes[t.index].Err = wrapStoreError(err)
 		}
 		return
 	}

@@ -7,9 +7,9 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// Diff compares what is stored for a host with what it reports and with the providers that Placement shows, and plans
-// what has to be done. Programs without Placement use [DiffInventory]. It is pure, linear in the number of devices and
-// handles, and deterministic; nothing it is given is changed, but the plan refers to it.
+// Diff compares a host's stored inventory with its report and its providers in Placement, and returns a plan. Programs
+// without Placement use [DiffInventory]. Diff is pure, deterministic and linear in the number of devices and handles.
+// The plan refers to the arguments but does not modify them.
 //
 // A report never changes device_state, in_use, status, ids or uuids of stored
 // rows. Devices that the report must not or cannot change are left alone and
@@ -18,18 +18,18 @@ func Diff(have Inventory, want []Device, tree Tree) Plan {
 	return diff(have, want, tree, surroundings{})
 }
 
-// surroundings are what a [Diff] may know beside the host's own rows.
+// surroundings holds the inputs of a diff other than the host's own rows.
 type surroundings struct {
-	// forgotten: the host is given up, so what an operator disabled goes, too.
+	// forgotten means that the host is being removed, including its disabled devices.
 	forgotten bool
-	// elsewhere are deployables whose providers are below this host's root -> the host that has their rows.
+	// elsewhere maps deployables under this host's root provider to the other host that stores them.
 	elsewhere map[string]string
-	// taken are the functions of these deployables.
-	taken map[key]outsider
-	// former are the devices of this host's former name, by id.
+	// taken holds the PCI functions of the deployables in elsewhere.
+	taken map[key]foreignFunction
+	// former holds the IDs of devices stored under this host's former name.
 	former map[int64]bool
-	// apart are names, in lower case, of held deployables of a host that Placement does not know now -> the host.
-	apart map[string]string
+	// blockedNames maps the lower-case names of held deployables to their host, for hosts that are missing from Placement.
+	blockedNames map[string]string
 }
 
 func diff(have Inventory, want []Device, tree Tree, around surroundings) Plan {
@@ -43,12 +43,12 @@ func diff(have Inventory, want []Device, tree Tree, around surroundings) Plan {
 	d.keeps, d.stubs, d.given = map[int]int{}, map[int]bool{}, map[key]int{}
 	d.matchDevices()
 	d.keepFormer()
-	d.clashes()
-	d.abroad()
-	d.stored()
-	d.added()
-	d.orphans()
-	d.plan.frozen = d.frozen()
+	d.findClashes()
+	d.findCrossHostClashes()
+	d.planStoredDevices()
+	d.planNewDevices()
+	d.findOrphans()
+	d.plan.frozen = d.frozenPaths()
 	return d.plan
 }
 
@@ -63,14 +63,14 @@ type differ struct {
 	match []int // want -> have, -1 new, -2 repeated
 	found []int // have -> want, -1 not reported
 	stub  []bool
-	stubs map[int]bool // reported devices of which a repetition is a stub
+	stubs map[int]bool // reported devices that are also reported as a stub
 	twin  []twinRole
-	keeps map[int]int // a double -> the row that stays; of held ones the first
+	keeps map[int]int // duplicate row -> surviving row (the first, if several are held)
 
-	owners    map[string]int        // folded deployable name -> owner, see [differ.owner]
+	owners    map[string]int        // folded deployable name -> owner, see [differ.claimNames]
 	functions map[key][]functionRow // see [differ.rowsOf]
-	clash     map[int]bool          // stored devices of which a function is another's, see [differ.clashes]
-	lost      map[int64]string      // deployables not to be on offer because of it -> whose the function is
+	clash     map[int]bool          // stored devices that lost a function, see [differ.findClashes]
+	lost      map[int64]string      // deployable that lost a function -> reason
 	given     map[key]int           // functions that get a row by this plan -> device, numbered as in owners
 	known     int                   // providers in the tree that belong to unchanged devices
 	plan      Plan
@@ -79,13 +79,13 @@ type differ struct {
 // repeated marks a reported device whose control path was reported before.
 const repeated = -2
 
-// twinRole is the part of a stored device that shares its identity with another.
+// twinRole is the treatment of a stored device that has the same identity as another.
 type twinRole uint8
 
 const (
 	twinNone   twinRole = iota
-	twinDrop            // a free double: its rows go
-	twinFrozen          // two of them are held: neither is touched
+	twinDrop            // free duplicate, to be deleted
+	twinFrozen          // several duplicates are held, so none is changed
 )
 
 func fill(n, v int) []int {
@@ -98,8 +98,7 @@ func fill(n, v int) []int {
 	return s
 }
 
-// matchDevices pairs reported and stored devices: by the bytes of their
-// control path first, what is left over by its canonical form.
+// matchDevices pairs reported and stored devices by exact control path, then by its canonical form.
 func (d *differ) matchDevices() {
 	var byInfo map[string]int
 	left := false
@@ -120,15 +119,14 @@ func (d *differ) matchDevices() {
 			left = true
 			continue
 		}
-		d.pair(i, j)
+		d.pairDevices(i, j)
 	}
 	if left || slices.Contains(d.found, -1) {
 		d.matchCanonical()
 	}
 }
 
-// keepFormer leaves the devices of a former name that are not reported as they
-// are until the next report.
+// keepFormer leaves unreported devices of a renamed host unchanged until the next report.
 func (d *differ) keepFormer() {
 	if len(d.former) == 0 {
 		return
@@ -142,33 +140,33 @@ func (d *differ) keepFormer() {
 
 func (p *ControlPath) same(q *ControlPath) bool { return p.Info == q.Info && p.Type == q.Type }
 
-// pair joins the i-th reported with the j-th stored device. Of several the
-// first of the report counts, whichever of them is spelt like the row.
-func (d *differ) pair(i, j int) {
+// pairDevices matches reported device i with stored device j. If several reported devices match, the first wins, regardless of
+// spelling.
+func (d *differ) pairDevices(i, j int) {
 	d.stub[j] = d.stub[j] || d.want[i].Stub
 	other := d.found[j]
 	if other >= 0 && other < i {
-		d.repeat(i, other)
+		d.markRepeated(i, other)
 		return
 	}
 	d.match[i], d.found[j] = j, i
 	if other >= 0 {
-		d.repeat(other, i)
+		d.markRepeated(other, i)
 	}
 }
 
-// repeat notes that the i-th reported device is the first one again.
-func (d *differ) repeat(i, first int) {
+// markRepeated records that reported device i duplicates the device at index first.
+func (d *differ) markRepeated(i, first int) {
 	d.match[i] = repeated
 	if d.want[i].Stub {
 		d.stubs[first] = true
 	}
 	if !sameReport(&d.want[i], &d.want[first]) {
-		d.problem(Problem{Reason: ReasonDuplicate, Device: d.want[first].ControlPath.Info})
+		d.addProblem(Problem{Reason: ReasonDuplicate, Device: d.want[first].ControlPath.Info})
 	}
 }
 
-// matchCanonical pairs what the bytes did not, and finds stored twins.
+// matchCanonical pairs the remaining devices by canonical key and finds stored duplicates.
 func (d *differ) matchCanonical() {
 	groups := make(map[key][]int, len(d.have.Devices))
 	for j := range d.have.Devices {
@@ -177,7 +175,7 @@ func (d *differ) matchCanonical() {
 	}
 	for j := range d.have.Devices {
 		if g := groups[d.have.Devices[j].ControlPath.key()]; len(g) > 1 && g[0] == j {
-			d.twins(g)
+			d.resolveDuplicates(g)
 		}
 	}
 	fresh := map[key]int{}
@@ -187,19 +185,19 @@ func (d *differ) matchCanonical() {
 		}
 		k := d.want[i].ControlPath.reportedKey()
 		if first, ok := fresh[k]; ok {
-			d.repeat(i, first)
+			d.markRepeated(i, first)
 			continue
 		}
 		if g := groups[k]; len(g) > 0 {
-			d.pair(i, d.keeper(g))
+			d.pairDevices(i, d.survivingRow(g))
 			continue
 		}
 		fresh[k] = i
 	}
 }
 
-// keeper is the row of a group of twins that stays.
-func (d *differ) keeper(group []int) int {
+// survivingRow returns the surviving row of a group of duplicates.
+func (d *differ) survivingRow(group []int) int {
 	for _, j := range group {
 		if d.twin[j] != twinDrop {
 			return j
@@ -208,14 +206,13 @@ func (d *differ) keeper(group []int) int {
 	return group[0]
 }
 
-// twins decides which of several stored rows with one identity stays: the one
-// that is held or disabled, else the one with the lowest id. When there are two
-// such rows, neither is touched.
-func (d *differ) twins(group []int) {
+// resolveDuplicates chooses which of several duplicate rows to keep: the held or disabled one, else the lowest ID. If several are
+// held or disabled, none is changed.
+func (d *differ) resolveDuplicates(group []int) {
 	keep, held := group[0], 0
 	for _, j := range group {
 		switch dev := &d.have.Devices[j]; {
-		case dev.kept():
+		case dev.isHeldOrDisabled():
 			if held++; held == 1 {
 				keep = j
 			}
@@ -225,7 +222,7 @@ func (d *differ) twins(group []int) {
 	}
 	stub := slices.ContainsFunc(group, func(j int) bool { return d.stub[j] })
 	for _, j := range group {
-		d.stub[j] = stub // whichever row it is spelt like, it freezes the device
+		d.stub[j] = stub // a stub that matches any duplicate freezes them all
 		switch {
 		case held > 1:
 			d.twin[j] = twinFrozen
@@ -235,17 +232,17 @@ func (d *differ) twins(group []int) {
 			d.keeps[j] = keep
 			if i := d.found[j]; i >= 0 {
 				d.found[j] = -1
-				d.pair(i, keep)
+				d.pairDevices(i, keep)
 			}
 		}
 	}
 	if held > 1 {
-		d.problem(Problem{Reason: ReasonTwins, Device: d.have.Devices[keep].ControlPath.Info, Detail: "two device rows of one control path are held or disabled; release or enable one of them"})
+		d.addProblem(Problem{Reason: ReasonTwins, Device: d.have.Devices[keep].ControlPath.Info, Detail: "two device rows of one control path are held or disabled; release or enable one of them"})
 	}
 }
 
-// reported reports whether a held double, or the row it doubles, is reported.
-func (d *differ) reported(j int) bool {
+// isGroupReported reports whether any row in j's group of duplicates is in the report.
+func (d *differ) isGroupReported(j int) bool {
 	for k, keep := range d.keeps {
 		if keep == d.keeps[j] && d.found[k] >= 0 {
 			return true
@@ -254,28 +251,28 @@ func (d *differ) reported(j int) bool {
 	return false
 }
 
-// stored plans every stored device, in the order of their ids.
-func (d *differ) stored() {
-	for _, j := range d.order() {
+// planStoredDevices plans every stored device, in the order of their ids.
+func (d *differ) planStoredDevices() {
+	for _, j := range d.orderByID() {
 		h := &d.have.Devices[j]
 		i := d.found[j]
 		switch {
-		case d.stub[j], d.twin[j] == twinFrozen && d.reported(j):
-			d.hold(j)
+		case d.stub[j], d.twin[j] == twinFrozen && d.isGroupReported(j):
+			d.planSkippedDevice(j)
 		case d.twin[j] == twinDrop:
-			d.remove(j)
+			d.planRemove(j)
 		case i < 0 && (h.Held() || h.Status == StatusMaintaining && !d.forgotten):
-			d.retain(h)
+			d.planRetain(h)
 		case i < 0:
-			d.remove(j)
+			d.planRemove(j)
 		default:
-			d.present(j, &d.want[i])
+			d.planReportedDevice(j, &d.want[i])
 		}
 	}
 }
 
-// order lists the stored devices by id; stores return them so already.
-func (d *differ) order() []int {
+// orderByID returns the indexes of the stored devices, sorted by ID. Stores usually return that order.
+func (d *differ) orderByID() []int {
 	order := make([]int, len(d.have.Devices))
 	for j := range order {
 		order[j] = j
@@ -287,49 +284,47 @@ func (d *differ) order() []int {
 	return order
 }
 
-// present plans a stored device that is reported.
-func (d *differ) present(j int, w *Device) {
+// planReportedDevice plans a stored device that is reported.
+func (d *differ) planReportedDevice(j int, w *Device) {
 	h := &d.have.Devices[j]
-	if !d.clash[j] && d.same(h, w) {
+	if !d.clash[j] && d.isUnchanged(h, w) {
 		d.plan.Unchanged++
 		return
 	}
-	p, ok := refusal(w)
+	p, ok := validateDevice(w)
 	if ok && (h.Held() || h.Status == StatusMaintaining && w.Type == arq.DeviceTypeNVMe) {
-		if have, want := cards(h, w); have != want {
-			d.otherCard(h, have, want)
+		if have, want := identifyCards(h, w); have != want {
+			d.planChangedCard(h, have, want)
 			return
 		}
 	}
 	if ok {
-		p, ok = d.owner(w, j)
+		p, ok = d.claimNames(w, j)
 	}
 	if !ok {
 		p.Device = h.ControlPath.Info
-		d.refuse(h.ControlPath, p)
-		d.hold(j)
+		d.refuseDevice(h.ControlPath, p)
+		d.planSkippedDevice(j)
 		return
 	}
 	if w.Type != h.Type && w.Type == arq.DeviceTypeNVMe {
-		// The row says nothing about what the drive holds. It is free: it goes,
-		// and the next report adds the drive as unclean.
-		_, _ = d.everyFunction(j, w) // it keeps its claim on them
-		d.remove(j)
+		// The drive's content is unknown. Remove the free row; the next report adds the drive as pending cleaning.
+		_, _ = d.claimAllFunctions(j, w) // keep other devices from taking its functions
+		d.planRemove(j)
 		return
 	}
 	c := change{differ: d, h: h, w: w, number: j}
-	if steps := c.steps(); len(steps) > 0 {
+	if steps := c.planSteps(); len(steps) > 0 {
 		d.plan.Devices = append(d.plan.Devices, DevicePlan{Verdict: Update, Have: h, Want: w, Steps: steps})
 		return
 	}
 	d.plan.Unchanged++
 }
 
-// owner claims the names of a reported device's deployables for the device
-// with the given number: the index of a stored one, or len(have) plus the
-// index of a new one. A name that another device has is refused, also when
-// only its case differs: MariaDB takes the two for one.
-func (d *differ) owner(w *Device, number int) (Problem, bool) {
+// claimNames claims the deployable names of a reported device. number identifies the device: its index if stored, or
+// len(have) plus its index if new. A name used by another device is refused. The comparison ignores case, as MariaDB
+// does.
+func (d *differ) claimNames(w *Device, number int) (Problem, bool) {
 	if d.owners == nil {
 		d.owners = make(map[string]int, len(d.have.Devices)+len(d.want))
 		for j := range d.have.Devices {
@@ -347,13 +342,13 @@ func (d *differ) owner(w *Device, number int) (Problem, bool) {
 	for k := range w.Deployables {
 		p := Problem{Reason: ReasonNameTaken, Deployable: w.Deployables[k].Name, Field: "name"}
 		name := strings.ToLower(p.Deployable)
-		if host := d.apart[name]; host != "" {
-			p.Detail = "held by a guest or by its cleaning on host " + host + ", which Placement does not know now: " +
-				"is it another host of the same [DEFAULT] host, or the former name of this one?"
+		if host := d.blockedNames[name]; host != "" {
+			p.Detail = "in use or in cleanup on host " + host + ", which is missing from Placement: " +
+				"check whether that is this host's former name or another host with the same [DEFAULT] host"
 			return p, false
 		}
 		if o, ok := d.owners[name]; ok && o != number {
-			p.Detail = "used by device " + d.info(o)
+			p.Detail = "used by device " + d.controlPathOf(o)
 			return p, false
 		}
 	}
@@ -363,9 +358,8 @@ func (d *differ) owner(w *Device, number int) (Problem, bool) {
 	return Problem{}, true
 }
 
-// frozen lists the control paths of the devices that stubs keep from being
-// compared; nil when there is none.
-func (d *differ) frozen() map[string]bool {
+// frozenPaths returns the control paths of devices that were skipped because of a stub, or nil.
+func (d *differ) frozenPaths() map[string]bool {
 	var all map[string]bool
 	add := func(info string) {
 		if all == nil {
@@ -386,59 +380,58 @@ func (d *differ) frozen() map[string]bool {
 	return all
 }
 
-// info is the control path of the device with a number of [differ.owner].
-func (d *differ) info(number int) string {
+// controlPathOf returns the control path of a device, numbered as in [differ.claimNames].
+func (d *differ) controlPathOf(number int) string {
 	if number < len(d.have.Devices) {
 		return d.have.Devices[number].ControlPath.Info
 	}
 	return d.want[number-len(d.have.Devices)].ControlPath.Info
 }
 
-// added plans the reported devices that are not stored, as reported.
-func (d *differ) added() {
+// planNewDevices plans the new devices in report order.
+func (d *differ) planNewDevices() {
 	for i := range d.want {
 		w := &d.want[i]
 		if d.match[i] != -1 || w.Stub || d.stubs[i] {
 			continue
 		}
-		p, ok := refusal(w)
+		p, ok := validateDevice(w)
 		if ok {
-			p, ok = d.claimed(w, len(d.have.Devices)+i)
+			p, ok = d.claimNamesAndFunctions(w, len(d.have.Devices)+i)
 		}
 		if !ok {
 			p.Device = w.ControlPath.Info
-			d.refuse(w.ControlPath, p)
+			d.refuseDevice(w.ControlPath, p)
 			continue
 		}
-		d.plan.Devices = append(d.plan.Devices, d.add(w))
+		d.plan.Devices = append(d.plan.Devices, d.planAdd(w))
 	}
 }
 
-// claimed claims names and functions for a new device. One that has to wait
-// for some of them keeps its claim on the others: which of two devices of a
-// report gets what both want must not depend on what is stored meanwhile.
-func (d *differ) claimed(w *Device, number int) (Problem, bool) {
-	name, named := d.owner(w, number)
-	function, free := d.everyFunction(number, w)
+// claimNamesAndFunctions claims names and functions for a new device. If some are taken, it still claims the rest, so that the winner
+// between two reported devices does not depend on the stored state.
+func (d *differ) claimNamesAndFunctions(w *Device, number int) (Problem, bool) {
+	name, named := d.claimNames(w, number)
+	function, free := d.claimAllFunctions(number, w)
 	if !named {
 		return name, false
 	}
 	return function, free
 }
 
-// refuse notes why a device, or a part of it, is not taken. What it wants may
-// be free when the rest of the plan has been carried out.
-func (d *differ) refuse(path ControlPath, p Problem) {
+// refuseDevice records why a device or part of it is rejected. A device that needs a taken name or function is retried after
+// the rest of the plan.
+func (d *differ) refuseDevice(path ControlPath, p Problem) {
 	if p.Reason == ReasonNameTaken || p.Reason == ReasonFunctionTaken {
 		if d.plan.waiting == nil {
 			d.plan.waiting = map[key]bool{}
 		}
 		d.plan.waiting[path.key()] = true
 	}
-	d.problem(p)
+	d.addProblem(p)
 }
 
-func (d *differ) problem(p Problem) {
-	p.Host, p.Device = d.have.Host, shown(p.Device)
+func (d *differ) addProblem(p Problem) {
+	p.Host, p.Device = d.have.Host, truncateValue(p.Device)
 	d.plan.Problems = append(d.plan.Problems, p)
 }

@@ -16,7 +16,7 @@ type (
 	mutation = func(*device)
 )
 
-// row is the stored form of vf(n), on offer, changed by the mutations.
+// row is the stored form of vf(n), published, changed by the mutations.
 func row(n int, ms ...mutation) device {
 	d := reported(n)
 	id := int64(10 * (n + 1))

@@ -6,9 +6,9 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// add plans a new device. An NVMe device whose state is not reported may hold
-// anything: it starts as pending_cleaning, its handles in use.
-func (d *differ) add(w *Device) DevicePlan {
+// planAdd plans a new device. An NVMe device without a reported state may contain data, so it starts as pending_cleaning
+// with its handles in use.
+func (d *differ) planAdd(w *Device) DevicePlan {
 	fresh := *w
 	fresh.UUID = DeviceUUID(d.have.Host, w.ControlPath)
 	if w.Type == arq.DeviceTypeNVMe {
@@ -46,41 +46,40 @@ func syncNew(d *Device, p *Deployable) SyncProvider {
 	}
 }
 
-// remove plans the removal of a free device. A provider that another device's
+// planRemove plans the removal of a free device. A provider that another device's
 // deployable owns stays.
-func (d *differ) remove(j int) {
+func (d *differ) planRemove(j int) {
 	h := &d.have.Devices[j]
 	var steps []Step
 	for k := range h.Deployables {
 		p := &h.Deployables[k]
-		if d.twin[j] == twinDrop && d.shared(j, p.Name) {
+		if d.twin[j] == twinDrop && d.survivorHasName(j, p.Name) {
 			continue
 		}
 		steps = append(steps, DropProvider{Deployable: p.ID, Name: p.Name})
 	}
 	steps = append(steps, DeleteDevice{Info: h.ControlPath.Info})
-	d.plan.Devices = append(d.plan.Devices, DevicePlan{Verdict: Remove, Have: h, Steps: steps, double: d.twin[j] == twinDrop})
+	d.plan.Devices = append(d.plan.Devices, DevicePlan{Verdict: Remove, Have: h, Steps: steps, isDuplicate: d.twin[j] == twinDrop})
 }
 
-// shared reports whether the row that stays instead of the j-th has a
-// deployable of that name.
-func (d *differ) shared(j int, name string) bool {
+// survivorHasName reports whether the surviving duplicate of device j has a deployable with the given name.
+func (d *differ) survivorHasName(j int, name string) bool {
 	stays := d.have.Devices[d.keeps[j]].Deployables
 	return slices.ContainsFunc(stays, func(p Deployable) bool { return p.Name == name })
 }
 
-// retain plans a stored device that stays although it is not reported.
-func (d *differ) retain(h *Device) {
+// planRetain plans a stored device that stays although it is not reported.
+func (d *differ) planRetain(h *Device) {
 	p := Problem{Reason: ReasonMissing}
 	if !h.Held() {
 		p = Problem{Reason: ReasonDisabled, Detail: "enable it to have it removed, or forget the host"}
 	}
-	d.withhold(h, p)
+	d.withholdDevice(h, p)
 }
 
-// otherCard plans a held device whose address shows another card now: the guest
-// was given what is stored, so that stays as it is.
-func (d *differ) otherCard(h *Device, have, want card) {
+// planChangedCard plans a held device whose address now has a different card. The row is kept, because it describes the card
+// that the guest was given.
+func (d *differ) planChangedCard(h *Device, have, want card) {
 	p := Problem{
 		Reason: ReasonCardHeld, Field: "vendor and product", Stored: have.String(), Reported: want.String(),
 		Detail: "another card is at this address now, and a guest has been given the stored one: stop the guest, or put the card back",
@@ -91,22 +90,22 @@ func (d *differ) otherCard(h *Device, have, want card) {
 	if have.typ != want.typ {
 		p.Reason, p.Field = ReasonTypeHeld, "type"
 	}
-	d.withhold(h, p)
+	d.withholdDevice(h, p)
 }
 
-// withhold takes a stored device off offer, reserves all of it, and says why.
-func (d *differ) withhold(h *Device, why Problem) {
+// withholdDevice plans to withdraw and fully reserve a stored device, and records the problem.
+func (d *differ) withholdDevice(h *Device, why Problem) {
 	var steps []Step
 	for k := range h.Deployables {
-		steps = append(steps, d.keep(h, &h.Deployables[k])...)
+		steps = append(steps, d.withholdSteps(h, &h.Deployables[k])...)
 	}
 	why.Device = h.ControlPath.Info
-	d.problem(why)
+	d.addProblem(why)
 	d.plan.Devices = append(d.plan.Devices, DevicePlan{Verdict: Retain, Have: h, Steps: steps})
 }
 
-// keep takes a held, unreported deployable off offer and reserves it.
-func (d *differ) keep(h *Device, p *Deployable) []Step {
+// withholdSteps returns the steps that withdraw and reserve a deployable.
+func (d *differ) withholdSteps(h *Device, p *Deployable) []Step {
 	var steps []Step
 	if p.Offer != "" {
 		steps = append(steps, Withdraw{Deployable: p.ID, Name: p.Name})
@@ -115,17 +114,17 @@ func (d *differ) keep(h *Device, p *Deployable) []Step {
 		return steps
 	}
 	if p.Class() == "" {
-		d.problem(Problem{Reason: ReasonNoClass, Device: h.ControlPath.Info, Deployable: p.Name})
+		d.addProblem(Problem{Reason: ReasonNoClass, Device: h.ControlPath.Info, Deployable: p.Name})
 		return steps
 	}
-	r := reserve(h, p)
+	r := newReserveStep(h, p)
 	r.repeated = p.Offer == ""
 	return append(steps, r)
 }
 
-// reserve is the reservation of a deployable that is not reported. Held handles
-// beyond num_accelerators were retained before; their allocations need room.
-func reserve(h *Device, p *Deployable) Reserve {
+// newReserveStep returns the step that reserves an unreported deployable. The total includes held handles beyond
+// num_accelerators, because they still have allocations.
+func newReserveStep(h *Device, p *Deployable) Reserve {
 	held := 0
 	for i := range p.Handles {
 		if p.Handles[i].Held() {
@@ -137,28 +136,28 @@ func reserve(h *Device, p *Deployable) Reserve {
 	return Reserve{Deployable: p.ID, Name: p.Name, Class: p.Class(), Total: total, Reserved: reserved, retained: retained}
 }
 
-// hold sees to it that of a device which is not compared with a report nothing
-// is on offer that must not be: it is disabled, or a function is another's.
-func (d *differ) hold(j int) {
+// planSkippedDevice plans a device that is not compared with the report. It only keeps deployables unschedulable that are disabled
+// or have lost a function.
+func (d *differ) planSkippedDevice(j int) {
 	h := &d.have.Devices[j]
 	var steps []Step
 	for k := range h.Deployables {
 		p := &h.Deployables[k]
 		if why, lost := d.lost[p.ID]; lost {
-			d.problem(Problem{Reason: ReasonFunctionTaken, Device: h.ControlPath.Info, Deployable: p.Name, Field: "attach_info", Detail: why})
-			steps = append(steps, d.keep(h, p)...)
+			d.addProblem(Problem{Reason: ReasonFunctionTaken, Device: h.ControlPath.Info, Deployable: p.Name, Field: "attach_info", Detail: why})
+			steps = append(steps, d.withholdSteps(h, p)...)
 			continue
 		}
-		steps = append(steps, d.held(h, p)...)
+		steps = append(steps, d.holdSteps(h, p)...)
 	}
 	if len(steps) > 0 {
 		d.plan.Devices = append(d.plan.Devices, DevicePlan{Verdict: Update, Have: h, Want: h, Steps: steps})
 	}
 }
 
-// held reserves what must be of a deployable that stays on offer as it is:
-// somebody may have lifted it, or Placement was away when it was asked for.
-func (d *differ) held(h *Device, p *Deployable) []Step {
+// holdSteps returns the step that ensures the reservation of a disabled deployable. Another writer may have removed it, or
+// Placement may have been down when the device was disabled.
+func (d *differ) holdSteps(h *Device, p *Deployable) []Step {
 	retained := max(0, len(p.Handles)-p.NumAccelerators)
 	total, reserved := DesiredReserved(h, p, true, retained)
 	if h.Status != StatusMaintaining || reserved == 0 || p.Class() == "" || !d.inTree(p) {
@@ -178,10 +177,9 @@ func (d *differ) inTree(p *Deployable) bool {
 	return ok
 }
 
-// same reports whether a stored device needs nothing. It compares in the
-// order of the rows and parses nothing; what it does not recognise is left to
-// the full comparison.
-func (d *differ) same(h, w *Device) bool {
+// isUnchanged is the fast path for unchanged devices. It compares in row order without parsing; if it returns false, the full
+// comparison decides.
+func (d *differ) isUnchanged(h, w *Device) bool {
 	if !sameBoard(h, w) || w.ControlPath.Type != h.ControlPath.Type || len(h.Deployables) != len(w.Deployables) || !Offered(h, true) {
 		return false
 	}
@@ -197,7 +195,7 @@ func (d *differ) same(h, w *Device) bool {
 			return false
 		}
 		if _, reserved := DesiredReserved(h, p, true, 0); reserved > 0 {
-			return false // somebody may have lifted it
+			return false // the reservation must be verified
 		}
 		known++
 	}
@@ -222,7 +220,7 @@ func sameHandles(a, b []Handle) bool {
 	return slices.EqualFunc(a, b, func(x, y Handle) bool { return x.Info == y.Info && x.Type == y.Type })
 }
 
-// sameReport reports whether two reported devices say the same.
+// sameReport reports whether two reported devices are equal.
 func sameReport(a, b *Device) bool {
 	return sameBoard(a, b) && a.State == b.State && a.Stub == b.Stub &&
 		slices.EqualFunc(a.Deployables, b.Deployables, func(p, q Deployable) bool {
@@ -231,9 +229,9 @@ func sameReport(a, b *Device) bool {
 		})
 }
 
-// orphans names the providers under the root that Cyborg made (their uuid is
-// the function of their name) and that neither a row nor the report has.
-func (d *differ) orphans() {
+// findOrphans reports providers that Cyborg created (their UUID derives from their name) but that are neither stored nor
+// reported.
+func (d *differ) findOrphans() {
 	if d.known >= len(d.tree.Providers)-1 {
 		return // every provider but the root belongs to an unchanged row
 	}
@@ -256,15 +254,15 @@ func (d *differ) orphans() {
 	}
 	for _, name := range d.plan.rowless {
 		if owner := d.elsewhere[name]; owner != "" {
-			d.problem(Problem{
+			d.addProblem(Problem{
 				Reason: ReasonForeign, Deployable: name,
-				Detail: "is a provider of host " + owner + ", which Placement knows beside this one: remove its devices with cyborg-manage host forget " + owner + " if it is the former name of this host",
+				Detail: "is a provider of host " + owner + ", which also exists in Placement: remove its devices with cyborg-manage host forget " + owner + " if it is the former name of this host",
 			})
 			continue
 		}
 		if rows[name] {
 			continue
 		}
-		d.problem(Problem{Reason: ReasonOrphan, Deployable: name, Detail: "remove it with cyborg-manage host forget HOST --orphans"})
+		d.addProblem(Problem{Reason: ReasonOrphan, Deployable: name, Detail: "remove it with cyborg-manage host forget HOST --orphans"})
 	}
 }

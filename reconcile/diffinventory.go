@@ -2,11 +2,11 @@ package reconcile
 
 import "slices"
 
-// DiffInventory is [Diff] for a program that has no Placement: it says which devices are new, changed, gone, or gone
-// while a guest has them. Its steps are those that write rows; a device without any counts as unchanged.
+// DiffInventory is [Diff] for programs without Placement. It finds devices that are new, changed, removed, or missing
+// while in use. The plan contains only row steps; a device without any counts as unchanged.
 //
-// have may be a former report as it was. When no device has an id, devices and deployables are numbered from 1 in their
-// order, and the steps speak of these numbers.
+// have may be an earlier report. If no device has an ID, devices and deployables are numbered from 1, and the steps
+// refer to those numbers.
 //
 // Two differences take more than one plan:
 //
@@ -16,11 +16,11 @@ import "slices"
 //     former name, unless a guest has it. The problems say that the one of the new name waits ([ReasonFunctionTaken]);
 //     the plan after the deletion inserts it.
 func DiffInventory(have Inventory, want []Device) Plan {
-	have.Devices = numbered(have.Devices)
+	have.Devices = assignIDs(have.Devices)
 	plan := Diff(have, want, Tree{})
 	devices := plan.Devices[:0]
 	for _, p := range plan.Devices {
-		p.Steps = slices.DeleteFunc(p.Steps, ofProvider)
+		p.Steps = slices.DeleteFunc(p.Steps, isProviderStep)
 		if len(p.Steps) == 0 && p.Verdict == Update {
 			plan.Unchanged++
 			continue
@@ -31,8 +31,8 @@ func DiffInventory(have Inventory, want []Device) Plan {
 	return plan
 }
 
-// ofProvider tells the steps that concern Placement from those that write rows.
-func ofProvider(s Step) bool {
+// isProviderStep reports whether a step concerns Placement rather than rows.
+func isProviderStep(s Step) bool {
 	switch s.(type) {
 	case Withdraw, SyncProvider, Reserve, Hold, DropProvider:
 		return true
@@ -40,8 +40,8 @@ func ofProvider(s Step) bool {
 	return false
 }
 
-// numbered gives copies with ids of devices that have none.
-func numbered(devices []Device) []Device {
+// assignIDs returns a copy of devices with IDs assigned, unless they already have IDs.
+func assignIDs(devices []Device) []Device {
 	if slices.ContainsFunc(devices, func(d Device) bool { return d.ID != 0 }) {
 		return devices
 	}

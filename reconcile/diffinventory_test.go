@@ -13,7 +13,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// TestDiffInventory: a plan without Placement is a plan with it, less the steps for Placement.
+// DiffInventory returns the plan of Diff without its Placement steps.
 func TestDiffInventory(t *testing.T) {
 	t.Parallel()
 	for _, test := range diffTests {
@@ -27,7 +27,7 @@ func TestDiffInventory(t *testing.T) {
 					rows = append(rows, line)
 				}
 			}
-			// An update of which nothing is left is none.
+			// An update without remaining steps is dropped.
 			for i, line := range rows {
 				if line != "update" || i+1 < len(rows) && rows[i+1][0] == ' ' {
 					want = append(want, line)
@@ -44,7 +44,7 @@ func TestDiffInventory(t *testing.T) {
 	}
 }
 
-// TestDiffInventoryOfReports: a former report is an inventory as it stands, though nothing in it has an id.
+// An earlier report can serve as the inventory, although it has no IDs.
 func TestDiffInventoryOfReports(t *testing.T) {
 	t.Parallel()
 	before := []device{reported(0), reported(1)}
@@ -61,7 +61,7 @@ func TestDiffInventoryOfReports(t *testing.T) {
 	}
 }
 
-// TestDiffInventoryOfAnotherHostName: the deployables of the former name go first, unless a guest has them.
+// After a host rename, free deployables with the old name are deleted first.
 func TestDiffInventoryOfAnotherHostName(t *testing.T) {
 	t.Parallel()
 	named := func(name string) []reconcile.Device { return drives(t, name, pci.Selector{AllowUnsafe: true}) }
@@ -86,7 +86,7 @@ func TestDiffInventoryOfAnotherHostName(t *testing.T) {
 	}
 }
 
-// TestManagedOfReports: a former report is an inventory here, too: a handle that is missing is found without ids.
+// Managed finds a missing handle in an inventory without IDs.
 func TestManagedOfReports(t *testing.T) {
 	t.Parallel()
 	before := drives(t, host, pci.Selector{AllowUnsafe: true})
@@ -117,8 +117,8 @@ func drives(t *testing.T, host string, s pci.Selector) []reconcile.Device {
 	return devices
 }
 
-// TestFromPCIType: a drive that the caller erases has the type whose handles are erased before reuse, so a new one is
-// not handed out before. One that the workaround admits is a device like any other, as in Cyborg's generic driver.
+// A drive that the caller erases gets type NVME and cannot be bound before its erase. A drive admitted by the
+// workaround is an ordinary device, as in Cyborg's generic driver.
 func TestFromPCIType(t *testing.T) {
 	t.Parallel()
 	for want, s := range map[string]pci.Selector{
@@ -143,8 +143,7 @@ func TestFromPCIType(t *testing.T) {
 	}
 }
 
-// TestFromPCIRefuses: without the refused devices a report would have them removed, and names without a host are not
-// unique.
+// A partial report would remove the refused devices, and names without a host are not unique.
 func TestFromPCIRefuses(t *testing.T) {
 	t.Parallel()
 	spec, err := pci.ParseDeviceSpec([]pci.OptionValue{{Text: `{}`}}, nil)

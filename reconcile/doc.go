@@ -1,57 +1,49 @@
-// Package reconcile makes the stored inventory of a host, and what Placement
-// offers of it, agree with what the host's agent reports: it decides as a pure
-// function over values, then carries the decision out through two small
-// interfaces. It needs no running Cyborg.
+// Package reconcile brings a host's stored inventory and its Placement providers in line with the report of its agent.
+// A pure function computes a plan, and a [Runner] applies it through two small interfaces. The package does not need a
+// running Cyborg.
 //
 //	runner := &reconcile.Runner{Store: db, Placement: placement.New(client, placement.Config{})}
 //	result, err := runner.Run(ctx, host, reported)
 //
-// [FromPCI] makes such a report of what package pci selected. A program that has no Placement and keeps its inventory
-// itself asks [DiffInventory] what is new, changed or gone; its example shows both.
+// [FromPCI] builds a report from a selection of package pci. Programs that keep their own inventory and have no
+// Placement use [DiffInventory]; its example shows both.
 //
-// # Words
+// # Terms
 //
-// An [Inventory] is what one host has: each [Device] with its [ControlPath], its
+// An [Inventory] describes one host: each [Device] with its [ControlPath], its
 // [Deployable] resources, their [Attribute] pairs (resource class and traits
 // among them) and their attach handles ([Handle]). A reported device is a stored
 // one without ids. A handle is held when it is in use or any accelerator request
 // refers to it.
 //
-// [Diff] compares stored and reported devices with the providers that Placement
-// shows ([Tree]) and gives a [Plan]: one [DevicePlan] for every device with
-// something to do, in steps, and [Problem] values for what it would not do.
-// [Runner.Apply] carries a plan out.
+// [Diff] compares the stored devices, the reported devices and the provider [Tree]. The resulting [Plan] has a
+// [DevicePlan] for each device that needs changes, and a [Problem] for each change it refuses. [Runner.Apply] executes
+// the plan.
 //
-// # The offer
+// # Publishing and withdrawing
 //
-// Deployable.Offer (the column rp_uuid) is the offer: while it is empty, no bind
-// finds the deployable. Placement is written only then, by a writer that claimed
-// the row (its updated_at is the claim), and the offer is set last. A crash at
-// any point therefore leaves something that cannot be bound and that the next
-// report completes; there is no journal and no lock on the host. Two runs of one
-// host, on one conductor or two, end in one of their two results.
+// A deployable is published when its Offer field (the rp_uuid column) is set. Otherwise it is withdrawn and cannot be
+// bound. A writer withdraws and claims the row, using updated_at as the claim, then writes Placement, and publishes the
+// row last. A crash therefore leaves a withdrawn deployable that the next report completes, without a journal or a host
+// lock. Two concurrent runs for a host, on one conductor or two, end in the result of one of them.
 //
-// # What is kept
+// # Preserved state
 //
-// A report never changes device_state, in_use, status, ids or uuids. Texts are
-// matched by bytes, then by what they mean, and keep their stored bytes. A held
-// device, deployable or handle that is no longer reported is retained: off
-// offer, its inventory reserved in full, removed when it is free. So is a
-// device that an operator disabled, until he enables it or gives up the host
-// ([Runner.Forget]); every report makes sure that it is reserved. What an
-// operator reserved by hand in Placement stays reserved. [DesiredReserved] is
-// the one rule for every inventory write. Devices fail alone: a refused or
-// unreachable one is a [Problem], never the report's error.
+// A report never changes device_state, in_use, status, IDs or UUIDs. JSON columns are matched exactly, then by meaning,
+// and keep their stored bytes. A held device, deployable or handle that is no longer reported is retained: withdrawn,
+// fully reserved, and removed once it is free. A disabled device is retained until it is enabled or its host is removed
+// ([Runner.Forget]), and every report verifies its reservation. Manual reservations in Placement are preserved.
+// [DesiredReserved] determines every inventory write. The failure of one device is a [Problem] and does not fail the
+// report.
 //
 // A held device whose address shows another vendor, product or type keeps its
 // stored identity and is withheld; a free one is replaced.
 //
-// # One function, one offer
+// # Shared PCI functions
 //
-// A PCI function has one offer, be it as a whole or as the parent of mediated
-// devices, and whichever devices of a report have it: the others wait, and a
-// problem names who has it. A host whose resource provider was renamed takes
-// the devices of its former name with it, where the store is a [Renamer].
+// A PCI function is published only once, either as a whole or as the parent of mediated devices. Other devices that
+// report it wait, and a problem names the owner. If the store is a [Renamer], a host keeps its devices when its
+// resource provider is renamed.
 //
 // # Managed mode
 //
@@ -61,15 +53,12 @@
 // changes managed, stateful and numa_node of a stored handle: a report may be
 // older than the last update.
 //
-// # Checked
+// # Testing
 //
-// The tests live through thousands of random worlds, with a crash at every
-// write, every write failing once, and two runs interleaved request by request;
-// each ordering rule above is also broken on purpose to show that they notice.
-// RECONCILE_WORLDS sets how many worlds. Package reconciletest has the Store and
-// the Placement they run on. One deployable name on two devices within one
-// report is refused; two reports that overlap and disagree about who has a name
-// are not told apart.
+// The tests run thousands of random scenarios with a crash or a failure at every write, and with two runs interleaved
+// request by request. Mutation tests break each ordering rule to verify that the model detects it. RECONCILE_WORLDS
+// sets the number of scenarios; package reconciletest provides the Store and Placement. A deployable name used by two
+// devices is refused within one report, but is not detected across two concurrent reports.
 //
 // Everything is safe for concurrent use; a Runner starts goroutines during Apply
 // only and has ended them when it returns. Identities, provider names and uuids

@@ -8,11 +8,9 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/reconciletest"
 )
 
-// TestAllocatedDouble: a free second row of a device cannot go, for something
-// is allocated from a provider that only it has. It is off offer and that
-// provider is reserved; the row that stays keeps its own provider as it is. A
-// change of it waits, going missing does not.
-func TestAllocatedDouble(t *testing.T) {
+// A free duplicate row cannot be removed while its own provider has allocations. It is withdrawn and reserved, and the
+// surviving row keeps its provider. Updates of the device wait, but its removal does not.
+func TestAllocatedDuplicateRowIsWithdrawn(t *testing.T) {
 	t.Parallel()
 	const own = "of the double"
 	setUp := func(t *testing.T, held bool) *world {

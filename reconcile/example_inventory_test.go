@@ -7,7 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// What pci selects is compared with what it selected before. A card is new, and the one that a guest has is gone.
+// This example compares two PCI selections. One card is new, and a card in use is missing.
 func ExampleDiffInventory() {
 	spec, err := pci.ParseDeviceSpec([]pci.OptionValue{{Text: `{"vendor_id": "10de"}`}}, nil)
 	if err != nil {
@@ -40,8 +40,7 @@ func ExampleDiffInventory() {
 	// unchanged: 1
 }
 
-// A rule says managed = false of a card that nobody uses. The difference is a problem until the inventory has it, which
-// Managed sees to.
+// A rule sets managed = false on a free card. The difference is a problem until the update from Managed is applied.
 func ExampleDiffInventory_managed() {
 	selected := func(rule string) []reconcile.Device {
 		spec, err := pci.ParseDeviceSpec([]pci.OptionValue{{Text: rule}}, nil)

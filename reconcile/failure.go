@@ -6,14 +6,14 @@ import (
 	"slices"
 )
 
-// errCircuit is why a device was not tried.
-var errCircuit = errors.New("placement was given up: five failures in a row, or the host's own provider is gone")
+// errCircuit reports that a device was skipped because the circuit breaker is open.
+var errCircuit = errors.New("device skipped: Placement failed five times in a row, or the host's root provider is missing")
 
-func (u *run) open() bool { return u.failures.Load() >= maxFailures }
+func (u *run) isCircuitOpen() bool { return u.failures.Load() >= maxFailures }
 
-// placement counts consecutive transport failures. Without the host's own
-// provider there is no use in going on.
-func (u *run) placement(err error) error {
+// trackFailure counts consecutive transport failures and returns err. A missing root provider opens the circuit breaker at
+// once.
+func (u *run) trackFailure(err error) error {
 	_, unreachable := errors.AsType[*TransportError](err)
 	_, rootless := errors.AsType[*NoRootError](err)
 	switch {
@@ -27,7 +27,7 @@ func (u *run) placement(err error) error {
 	return err
 }
 
-func (u *run) add(p Problem) {
+func (u *run) addProblem(p Problem) {
 	p.Host = u.host
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -36,8 +36,8 @@ func (u *run) add(p Problem) {
 	}
 }
 
-// note turns what went wrong with a device into a problem.
-func (u *run) note(d *DevicePlan, err error) {
+// recordFailure records a device's error as a problem.
+func (u *run) recordFailure(d *DevicePlan, err error) {
 	var (
 		transport *TransportError
 		rootless  *NoRootError
@@ -56,7 +56,7 @@ func (u *run) note(d *DevicePlan, err error) {
 	case errors.Is(err, errCircuit), errors.As(err, &transport), errors.As(err, &rootless), errors.Is(err, context.DeadlineExceeded):
 		p.Reason = ReasonUnreachable
 	case errors.As(err, &unknown) && d.Want != nil:
-		p = d.unknown("", unknown)
+		p = d.unknownNameProblem("", unknown)
 	case errors.As(err, &foreign):
 		p.Reason, p.Deployable = ReasonForeign, foreign.Name
 	case errors.As(err, &field):
@@ -65,5 +65,5 @@ func (u *run) note(d *DevicePlan, err error) {
 		p.Reason = ReasonRefused
 	}
 	p.Detail = err.Error()
-	u.add(p)
+	u.addProblem(p)
 }

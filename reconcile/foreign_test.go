@@ -8,8 +8,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// namesake adds a second host with a device whose deployable has the name of the first host's one: its rows are stored,
-// its provider is the first host's.
+// namesake adds a second host that reports the same deployable name. Its rows are stored, but the provider belongs to
+// the first host.
 func (w *world) namesake(t *testing.T, others ...reconcile.Device) (report func(...reconcile.Device) reconcile.Result) {
 	t.Helper()
 	const second = "compute-2"
@@ -31,8 +31,8 @@ func (w *world) namesake(t *testing.T, others ...reconcile.Device) (report func(
 	return report
 }
 
-// TestForeignProviderStays: a name that two hosts report belongs to the first; the second one giving it up, with the
-// device or for another name, leaves the provider as it is.
+// A name that two hosts report belongs to the first. The provider is unaffected when the second host stops reporting
+// it.
 func TestForeignProviderStays(t *testing.T) {
 	t.Parallel()
 	provider := reconcile.ProviderUUID(vf(0).Deployables[0].Name)
@@ -69,7 +69,7 @@ func TestForeignProviderStays(t *testing.T) {
 	}
 }
 
-// mark puts somebody's trait on a provider.
+// mark adds a trait to a provider, as another service would.
 func (w *world) mark(t *testing.T, provider string) {
 	t.Helper()
 	traits, generation, err := w.placement.ProviderTraits(provider)

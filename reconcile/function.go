@@ -2,15 +2,15 @@ package reconcile
 
 import "github.com/go-cyborg/cyborg/arq"
 
-// functionRow is a stored row of a function, somewhere on the host.
+// functionRow locates a stored handle of a PCI function.
 type functionRow struct {
 	device     int // index of the stored device
 	deployable *Deployable
 	handle     *Handle
 }
 
-// functionOf is what a handle needs for itself. That is a PCI function, as a
-// whole or as the parent of mediated devices, where its text names one.
+// functionOf returns the key of the PCI function that a handle occupies, directly or as an mdev parent. For a handle
+// without an address it returns the handle's own key.
 func functionOf(h *Handle) key {
 	info, err := arq.ParseHandleInfo(h.Info)
 	if err != nil {
@@ -22,9 +22,8 @@ func functionOf(h *Handle) key {
 	return handleKeyOf(h)
 }
 
-// rowsOf finds the stored rows of a function. Rows of free doubles do not
-// count: they go before anything else. The index is made when the first new
-// handle asks for it; an unchanged report seldom does.
+// rowsOf returns the stored rows of a function, ignoring free duplicates, which are removed first. The index is built
+// lazily, because an unchanged report rarely needs it.
 func (d *differ) rowsOf(k key) []functionRow {
 	if d.functions == nil {
 		d.functions = map[key][]functionRow{}
@@ -44,49 +43,45 @@ func (d *differ) rowsOf(k key) []functionRow {
 	return d.functions[k]
 }
 
-// siblings reports whether two handles of one device may share a function:
-// mediated devices of one parent do, as long as they are not the same one.
-func siblings(a, b *Handle) bool {
+// areSiblingMdevs reports whether two handles of a device are distinct mediated devices, which may share a parent function.
+func areSiblingMdevs(a, b *Handle) bool {
 	return a.Type == arq.HandleMDEV && b.Type == arq.HandleMDEV && handleKeyOf(a) != handleKeyOf(b)
 }
 
-// newFunctions claims the functions of new handles for the device of a number, as
-// in [differ.owner]; stored is the deployable that gets them, nil for a new one.
-// ok is false when one of them has a row already, or is
-// another device's of this report: no function may have two rows, they could
-// be handed to two guests. A row that goes with this report is in the way
-// until it has gone, since Placement may know somebody who has it; but for a
-// free row of the same deployable, which goes in the same transaction.
-func (d *differ) newFunctions(number int, stored, q *Deployable, created []*Handle) (p Problem, ok bool) {
+// claimFunctions claims the functions of new handles for a device, numbered as in [differ.claimNames]. stored is their
+// deployable, or nil if it is new. ok is false if a function is already stored or claimed, because two rows could be
+// bound to two guests. A row that this plan deletes still blocks, since it may have allocations, unless it is a free
+// row of the same deployable and is deleted in the same transaction.
+func (d *differ) claimFunctions(number int, stored, q *Deployable, created []*Handle) (p Problem, ok bool) {
 	ok = true
 	for _, h := range created {
 		k := functionOf(h)
-		owner := d.give(k, number)
+		owner := d.assignFunction(k, number)
 		if !ok {
-			continue // it keeps its claim on the others
+			continue // still claim the remaining functions
 		}
 		p = Problem{Reason: ReasonFunctionTaken, Deployable: q.Name, Handle: handleName(h), Field: "attach_info"}
 		if other, taken := d.taken[k]; taken {
 			p.Detail = "is an attach handle of " + other.String()
 			ok = false
-		} else if row := d.inTheWay(number, stored, h); row != nil {
-			p.Detail = "is an attach handle of device " + d.info(row.device) + ", deployable " + row.deployable.Name
+		} else if row := d.findBlockingRow(number, stored, h); row != nil {
+			p.Detail = "is an attach handle of device " + d.controlPathOf(row.device) + ", deployable " + row.deployable.Name
 			ok = false
 		} else if owner != number {
-			p.Detail = "is reported by device " + d.info(owner) + " too"
+			p.Detail = "is reported by device " + d.controlPathOf(owner) + " too"
 			ok = false
 		}
 	}
 	return p, ok
 }
 
-// inTheWay finds the stored row that keeps a new handle from getting one.
-func (d *differ) inTheWay(number int, stored *Deployable, h *Handle) *functionRow {
+// findBlockingRow returns the stored row that prevents inserting h, or nil.
+func (d *differ) findBlockingRow(number int, stored *Deployable, h *Handle) *functionRow {
 	rows := d.rowsOf(functionOf(h))
 	for i := range rows {
 		r := &rows[i]
 		switch {
-		case r.device == number && siblings(r.handle, h):
+		case r.device == number && areSiblingMdevs(r.handle, h):
 		case r.deployable == stored && !r.handle.Held() && r.handle.Type != h.Type:
 		default:
 			return r
@@ -95,8 +90,8 @@ func (d *differ) inTheWay(number int, stored *Deployable, h *Handle) *functionRo
 	return nil
 }
 
-// everyFunction is [differ.newFunctions] for all of a device that has no rows.
-func (d *differ) everyFunction(number int, w *Device) (p Problem, ok bool) {
+// claimAllFunctions calls [differ.claimFunctions] for all handles of a new device.
+func (d *differ) claimAllFunctions(number int, w *Device) (p Problem, ok bool) {
 	ok = true
 	for i := range w.Deployables {
 		q := &w.Deployables[i]
@@ -104,16 +99,15 @@ func (d *differ) everyFunction(number int, w *Device) (p Problem, ok bool) {
 		for n := range q.Handles {
 			created[n] = &q.Handles[n]
 		}
-		if q, free := d.newFunctions(number, nil, q, created); ok && !free {
+		if q, free := d.claimFunctions(number, nil, q, created); ok && !free {
 			p, ok = q, false
 		}
 	}
 	return p, ok
 }
 
-// give lets the device of a number have a function unless another one got it
-// before, and says whose it is.
-func (d *differ) give(k key, number int) (owner int) {
+// assignFunction assigns a function to a device unless it is already assigned, and returns its owner.
+func (d *differ) assignFunction(k key, number int) (owner int) {
 	if other, ok := d.given[k]; ok {
 		return other
 	}

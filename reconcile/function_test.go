@@ -30,8 +30,8 @@ func carrier(path int, deployables ...string) device {
 	return d
 }
 
-// places says where the functions are: "X 1 2" as above, with * behind a held one and - before a deployable that is
-// not on offer.
+// places describes the stored deployables in the format of carrier. A held function is followed by *, and a withdrawn
+// deployable is preceded by -.
 func (w *world) places(t *testing.T) (out []string) {
 	t.Helper()
 	for _, d := range w.inventory(t).Devices {
@@ -57,8 +57,7 @@ func (w *world) places(t *testing.T) (out []string) {
 	return out
 }
 
-// TestOneRowForOneFunction moves functions about: whatever a report says, no function is in two rows, and one that a
-// guest has stays where it is.
+// When reports move functions between deployables, no function gets two rows and a held function does not move.
 func TestOneRowForOneFunction(t *testing.T) {
 	t.Parallel()
 	taken := []reconcile.ProblemReason{reconcile.ReasonFunctionTaken}
@@ -109,7 +108,7 @@ func TestOneRowForOneFunction(t *testing.T) {
 			if test.held != "" {
 				w.store.Bind(reconcile.ProviderUUID(test.held), "guest")
 			}
-			for range 2 { // the end of a run, and what the next one says of it
+			for range 2 { // the second run must give the same result
 				res := w.report(t, test.second...)
 				if diff := cmp.Diff(test.places, w.places(t)); diff != "" {
 					t.Error(diff)
@@ -122,8 +121,7 @@ func TestOneRowForOneFunction(t *testing.T) {
 	}
 }
 
-// TestUnreadableControlPath: a stored row whose control path nobody can read any more keeps the function that its
-// guest has; the device that is reported in its place is refused by name.
+// A row with an unreadable control path keeps its held function, and the device reported in its place is refused.
 func TestUnreadableControlPath(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -146,8 +144,7 @@ func TestUnreadableControlPath(t *testing.T) {
 	}
 }
 
-// TestUnreadableHandle: a held handle whose stored text does not tell its function any more may be any of those that
-// are reported, so none of them gets a row; a free one is replaced.
+// A held handle with an unreadable address could be any reported handle, so none is inserted. A free one is replaced.
 func TestUnreadableHandle(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"{not JSON", "{}", "[]", "", `{"bus": "00", "device": "00", "domain": "0000"}`} {
@@ -172,7 +169,7 @@ func TestUnreadableHandle(t *testing.T) {
 	}
 }
 
-// TestMediatedDevicesShareAnAddress: instances of one card are functions of their own.
+// Mediated devices of one card do not conflict with each other.
 func TestMediatedDevicesShareAnAddress(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -199,7 +196,7 @@ func mdevs(path, parent, n int) device {
 	return d
 }
 
-// offered lists the deployables that have free units in Placement and are on offer.
+// offered lists the deployables that have free units in Placement and are published.
 func (w *world) offered(t *testing.T) (names []string) {
 	t.Helper()
 	for _, d := range w.inventory(t).Devices {
@@ -214,8 +211,8 @@ func (w *world) offered(t *testing.T) (names []string) {
 	return names
 }
 
-// TestOneOfferForOneFunction: two drivers know one card, one as a PCI device and one as the parent of mediated devices.
-// Whoever comes first, and also where another conductor has stored both, one of them is on offer; a guest keeps his.
+// Two drivers report one card, as a PCI device and as an mdev parent. Only one is published, in either order and even
+// if another conductor stored both. A guest keeps its device.
 func TestOneOfferForOneFunction(t *testing.T) {
 	t.Parallel()
 	whole, parent := vf(1), mdevs(0, 1, 2)
@@ -248,10 +245,10 @@ func TestOneOfferForOneFunction(t *testing.T) {
 			if tt.guest != "" {
 				w.store.Bind(reconcile.ProviderUUID(tt.guest), "guest")
 			}
-			for range 2 { // what is given up goes first
+			for range 2 { // the first report only removes the old rows
 				w.report(t, tt.second...)
 				if got := w.offered(t); len(got) > 1 {
-					t.Errorf("on offer: %v", got)
+					t.Errorf("published: %v", got)
 				}
 			}
 			if diff := cmp.Diff(tt.want, w.offered(t)); diff != "" {
@@ -261,7 +258,7 @@ func TestOneOfferForOneFunction(t *testing.T) {
 	}
 }
 
-// peerStores puts a device on offer as a conductor does that looks at nothing else.
+// peerStores stores and publishes a device without checking for conflicts.
 func (w *world) peerStores(t *testing.T, d device) {
 	t.Helper()
 	d.Deployables = slices.Clone(d.Deployables)

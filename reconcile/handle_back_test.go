@@ -7,10 +7,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// TestHandleComesBack: a held handle of a present deployable goes missing and
-// comes back, with a driver that counts the handles it sees and with one whose
-// number of units stays. At every moment as many units can be had as it says,
-// and in the end nothing is reserved.
+// A held handle disappears and returns, both with a driver that counts visible handles and with one that reports a
+// fixed count. The available units always match the report, and nothing stays reserved.
 func TestHandleComesBack(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {

@@ -14,14 +14,14 @@ import (
 // deviceNamespace is the fixed namespace of [DeviceUUID].
 var deviceNamespace = uuid.MustParse("3c0e8d4e-5f0b-5d8c-9a57-6b1d4b0a7e21")
 
-// ProviderUUID is the uuid of the resource provider of a deployable: version 3
-// of the deployable's name in the DNS namespace, as in every Cyborg.
+// ProviderUUID returns the UUID of a deployable's resource provider. As in Python Cyborg, it is the version 3 UUID of
+// the name in the DNS namespace.
 func ProviderUUID(name string) string {
 	return uuid.NewMD5(uuid.NameSpaceDNS, []byte(name)).String()
 }
 
-// Unnamed gives a stub for every stored device that a report does not name: it
-// stays as it is. That is for a report of which a part cannot be read.
+// Unnamed returns a stub for every stored device that is absent from the report. Adding the stubs to a partly
+// unreadable report keeps those devices unchanged.
 func Unnamed(have Inventory, report []Device) []Device {
 	named := make(map[key]bool, len(report))
 	for i := range report {
@@ -36,15 +36,13 @@ func Unnamed(have Inventory, report []Device) []Device {
 	return stubs
 }
 
-// DeviceUUID derives the uuid of a device row from its host, in the stored
-// spelling, and the canonical form of its control path, so that two conductors
-// that add the same device meet at the unique index.
+// DeviceUUID derives a device's UUID from its host name, as stored, and its canonical control path. Two conductors that
+// add the same device therefore collide on the unique index.
 func DeviceUUID(host string, p ControlPath) string {
 	return uuid.NewSHA1(deviceNamespace, []byte(host+"\x00"+p.key().String())).String()
 }
 
-// key is the identity behind a text: texts that mean the same have the same.
-// It is comparable.
+// key is the canonical, comparable identity of a control path or handle. Equivalent spellings have equal keys.
 type key struct {
 	kind    string // "pci", "json" or "text"
 	typ     string // of a control path
@@ -52,7 +50,7 @@ type key struct {
 	text    string
 }
 
-// String is what [DeviceUUID] is made of; it must never change.
+// String returns the input of [DeviceUUID]. Its format must never change.
 func (k key) String() string {
 	if k.kind == keyPCI {
 		return k.typ + "\x00" + k.kind + ":" + k.address.String()
@@ -84,9 +82,8 @@ func (p ControlPath) key() key {
 // cpidType is the only type of control paths.
 const cpidType = "PCI"
 
-// reportedKey is the key of a reported control path. A type that there is not
-// makes no other device of it: the device is refused, and what is stored of
-// it is found by the rest.
+// reportedKey returns the key of a reported control path, ignoring its type. A device with an invalid type thus matches
+// its stored row and is refused instead of removed.
 func (p ControlPath) reportedKey() key {
 	p.Type = cpidType
 	return p.key()
@@ -113,9 +110,8 @@ func canonicalJSON(info arq.HandleInfo, drop map[string]string) string {
 // metadataKeys are never part of a handle's identity.
 var metadataKeys = map[string]string{arq.KeyManaged: "", arq.KeyStateful: "", arq.KeyNUMANode: ""}
 
-// handleKeyOf is the identity of a handle for texts that do not match byte by
-// byte: of a PCI function its address alone, else every key but the metadata; a
-// text that is no JSON object is its own.
+// handleKeyOf returns a handle's canonical identity: the address for a PCI handle, otherwise all keys except metadata,
+// or the raw string if it is not a JSON object.
 func handleKeyOf(h *Handle) key {
 	info, err := arq.ParseHandleInfo(h.Info)
 	if err != nil {
@@ -129,8 +125,8 @@ func handleKeyOf(h *Handle) key {
 	return key{kind: keyJSON, text: canonicalJSON(info, metadataKeys)}
 }
 
-// unreadable says why a handle's text does not tell its function.
-func unreadable(h *Handle) error {
+// checkReadable returns an error if the handle's attach_info does not identify its function.
+func checkReadable(h *Handle) error {
 	info, err := arq.ParseHandleInfo(h.Info)
 	if err == nil && h.Type != arq.HandleMDEV {
 		_, err = info.Address()
@@ -138,7 +134,7 @@ func unreadable(h *Handle) error {
 	return err
 }
 
-// handleName names a handle in a problem: its address where it has one.
+// handleName returns the handle's address, or else its attach_info, for use in problems.
 func handleName(h *Handle) string {
 	if info, err := arq.ParseHandleInfo(h.Info); err == nil {
 		if a, err := info.Address(); err == nil {

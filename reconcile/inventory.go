@@ -7,8 +7,8 @@ import (
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
-// Inventory is what one host has. In a stored inventory ids, allocation and
-// offer are known; in a reported one they are zero.
+// Inventory holds the devices of one host. IDs, allocation state and offers are set in a stored inventory and zero in a
+// reported one.
 type Inventory struct {
 	Host    string
 	Devices []Device
@@ -22,7 +22,7 @@ type Device struct {
 	Vendor, Model string
 	// StdBoardInfo and VendorBoardInfo are JSON or free text; nil is NULL.
 	StdBoardInfo, VendorBoardInfo *string
-	Status                        string      // enabled or maintaining; only the stored side
+	Status                        string      // enabled or maintaining; not set in reports
 	State                         DeviceState // StateUnset is NULL, or "not reported"
 	ControlPath                   ControlPath
 	Deployables                   []Deployable
@@ -46,7 +46,7 @@ type Deployable struct {
 	NumAccelerators int
 	// DriverName and BitstreamID are NULL when nil.
 	DriverName, BitstreamID *string
-	// Offer is rp_uuid. Empty is NULL: not on offer, so no bind can find it.
+	// Offer is the rp_uuid column. If it is empty (NULL), the deployable is withdrawn and cannot be bound.
 	Offer string
 	// UpdatedAt is the row's updated_at as read, the version that a claim is
 	// checked against; zero is NULL.
@@ -55,7 +55,7 @@ type Deployable struct {
 	Handles    []Handle
 }
 
-// Attribute is a key and a value; of a repeated key the first counts.
+// Attribute is a key-value pair. If a key is repeated, the first value wins.
 type Attribute struct {
 	ID         int64
 	UUID       string
@@ -70,21 +70,19 @@ type Handle struct {
 	Info  string
 	InUse bool
 	ARQs  []string // uuids of the requests that refer to it, in any state
-	// Step names the step on the host that has the handle, such as the
-	// programming of an FPGA; "" for none. It outlives the request that it was
-	// begun for: nobody else may have the handle until the step has ended.
+	// Step names the host operation that holds the handle, such as FPGA programming, or is empty. The handle stays
+	// unavailable until the operation ends, even if its request is deleted.
 	Step string
 }
 
-// Held reports whether somebody has the handle: both windows of a Python peer,
-// which sets in_use and the request's reference in two transactions, count, and
-// so does a step on the host.
+// Held reports whether the handle is in use, referenced by a request or held by a host operation. Python Cyborg sets
+// in_use and the reference in separate transactions, so either is enough.
 func (h Handle) Held() bool { return h.InUse || len(h.ARQs) > 0 || h.Step != "" }
 
 // DeviceState is the cleaning state of a device.
 type DeviceState string
 
-// The states of a device: those of [nvme.State], whose Next says what leads from one to another, and StateUnset.
+// The states of a device: StateUnset and the values of [nvme.State], which defines the transitions.
 const (
 	StateUnset           DeviceState = "" // NULL, or "not reported"
 	StateAvailable                   = DeviceState(nvme.Available)
@@ -114,10 +112,9 @@ func (d *Device) Held() bool {
 	return false
 }
 
-// kept reports whether the device stays when it is not reported: somebody holds
-// it, or an operator has disabled it. What he said of a card that falls off the
-// bus now and then must still hold when it comes back.
-func (d *Device) kept() bool { return d.Status == StatusMaintaining || d.Held() }
+// isHeldOrDisabled reports whether the device is held or disabled, and so survives being unreported. A disabled card that drops off
+// the bus must still be disabled when it returns.
+func (d *Device) isHeldOrDisabled() bool { return d.Status == StatusMaintaining || d.Held() }
 
 // Held reports whether any handle of the deployable is held.
 func (p *Deployable) Held() bool {

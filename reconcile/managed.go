@@ -9,19 +9,17 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// ManagedPlan is what has to happen before the discovered devices of a host may
-// be reported (specification "Support VFIO variant driver managed mode",
-// persisted state and reconciliation). It is made by [Managed].
+// ManagedPlan lists the handle updates needed before a host's discovered devices may be reported. It is made by
+// [Managed] and follows the specification "Support VFIO variant driver managed mode".
 type ManagedPlan struct {
-	// Report is what was discovered, with the persisted bytes of cpid_info and
-	// attach_info wherever they mean the same, and the new bytes where Updates
-	// writes them. It shares no handles with what was discovered.
+	// Report is a copy of the discovered devices. Its cpid_info and attach_info use the stored bytes where they are
+	// equivalent, and the new bytes where Updates changes them.
 	Report []Device
 	// Updates are in-place changes of free handles, or of metadata that may
 	// change on held ones. Nothing may be written while Err is not nil.
 	Updates []InfoUpdate
-	// Missing are the PCI addresses of held handles that were not discovered.
-	// They are no conflict: the conductor retains them.
+	// Missing lists the PCI addresses of held handles that were not discovered. They are not conflicts; the conductor
+	// retains them.
 	Missing []string
 
 	problems []error
@@ -30,16 +28,15 @@ type ManagedPlan struct {
 // InfoUpdate is one in-place change of a stored handle's attach_info.
 type InfoUpdate struct {
 	Host       string  // in the spelling of the stored rows
-	Device     *Device // stored, with everything below as it was read
+	Device     *Device // stored device, including its child rows
 	Deployable *Deployable
 	Handle     *Handle
 	To         string // new bytes
-	// RequireUnallocated: managed changes, so the handle must be free when the
-	// change is written, too.
+	// RequireUnallocated is set if managed changes. The handle must then still be free at the time of the write.
 	RequireUnallocated bool
 }
 
-// ManagedConflictError says that the configuration would change the managed
+// ManagedConflictError reports that the configuration would change the managed
 // mode of a device while a guest has it.
 type ManagedConflictError struct {
 	Host               string
@@ -53,7 +50,7 @@ func (e *ManagedConflictError) Error() string {
 		"restore the previous configuration or release the allocation", e.Host, e.Address, e.Stored, e.Handle, e.Configured)
 }
 
-// InvalidInfoError says that the stored attach_info of a device that is still
+// InvalidInfoError reports that the stored attach_info of a device that is still
 // reported is not valid; it is never coerced.
 type InvalidInfoError struct {
 	Host    string
@@ -70,7 +67,7 @@ func (e *InvalidInfoError) Error() string {
 		e.Host, e.Address, e.Handle, e.Err)
 }
 
-// Unwrap gives what is wrong with the text.
+// Unwrap returns the validation error.
 func (e *InvalidInfoError) Unwrap() error { return e.Err }
 
 // Err joins every *[ManagedConflictError] and *[InvalidInfoError]; nil when the
@@ -80,18 +77,15 @@ func (p *ManagedPlan) Err() error { return errors.Join(p.problems...) }
 // Managed compares the metadata of stored PCI handles with what was discovered:
 // managed, stateful and numa_node, by their effective values. It is pure.
 //
-// Handles agree when control path (its address), deployable (its name) and PCI
-// address agree. Equal values keep the stored bytes, whatever their spelling. A
-// managed mode that differs on a held handle is a conflict; on a free one the
-// text is rewritten in place. stateful and numa_node are rewritten even on a
-// held handle, and leave the managed key as it is. A stored text that is
-// invalid is a conflict, never coerced. Stored handles that were not
-// discovered are not compared. Keys nobody here knows are left to the report.
+// Handles are matched by control path, deployable name and PCI address. Equal values keep their stored bytes. A
+// different managed mode is a conflict on a held handle and is rewritten in place on a free one. stateful and numa_node
+// are rewritten even on a held handle, without touching the managed key. An invalid stored attach_info is a conflict
+// and is never coerced. Undiscovered handles are not compared, and unknown keys are left to the report.
 func Managed(stored Inventory, discovered []Device) ManagedPlan {
 	return managedKeeping(stored, discovered, nil)
 }
 
-// managedKeeping is [Managed] for an agent that does not say what keys name: their stored values stay.
+// managedKeeping is like [Managed], but preserves the stored values of the keys in keep.
 func managedKeeping(stored Inventory, discovered []Device, keep []string) ManagedPlan {
 	m := &managed{host: stored.Host, seen: map[*Handle]bool{}, keep: keep}
 	byPath := make(map[key][]*Device, len(stored.Devices))
@@ -104,10 +98,10 @@ func managedKeeping(stored Inventory, discovered []Device, keep []string) Manage
 	for i := range discovered {
 		m.plan.Report[i] = copyDevice(discovered[i])
 		if group := byPath[discovered[i].ControlPath.key()]; len(group) > 0 && !discovered[i].Stub {
-			m.device(kept(group), &m.plan.Report[i])
+			m.diffDevice(chooseDuplicate(group), &m.plan.Report[i])
 		}
 	}
-	m.missing(stored.Devices)
+	m.findMissing(stored.Devices)
 	return m.plan
 }
 
@@ -116,11 +110,11 @@ type managed struct {
 	host string
 	plan ManagedPlan
 	seen map[*Handle]bool // stored handles that were discovered
-	keep []string         // keys of metadata that were not looked at
+	keep []string         // metadata keys whose stored values are preserved
 }
 
-// kept is the row of several for one control path that counts, as in [Diff].
-func kept(group []*Device) *Device {
+// chooseDuplicate chooses among duplicate device rows: a held one, else the lowest ID.
+func chooseDuplicate(group []*Device) *Device {
 	keep := group[0]
 	for _, d := range group[1:] {
 		if d.Held() && !keep.Held() || d.Held() == keep.Held() && d.ID < keep.ID {
@@ -130,20 +124,20 @@ func kept(group []*Device) *Device {
 	return keep
 }
 
-func (m *managed) device(have, report *Device) {
+func (m *managed) diffDevice(have, report *Device) {
 	report.ControlPath.Info = have.ControlPath.Info
 	for i := range report.Deployables {
 		for k := range have.Deployables {
 			if have.Deployables[k].Name == report.Deployables[i].Name {
-				m.deployable(have, &have.Deployables[k], &report.Deployables[i])
+				m.diffDeployable(have, &have.Deployables[k], &report.Deployables[i])
 			}
 		}
 	}
 }
 
-// deployable pairs the handles by address. A stored text without a readable
-// one cannot be told from the discovered handles, so it is taken for one.
-func (m *managed) deployable(d *Device, have, report *Deployable) {
+// diffDeployable pairs handles by address. A stored handle with an unreadable address could be any discovered handle, so it
+// is reported as invalid.
+func (m *managed) diffDeployable(d *Device, have, report *Deployable) {
 	byAddress := map[pci.Address]*Handle{}
 	for i := range have.Handles {
 		h := &have.Handles[i]
@@ -153,7 +147,7 @@ func (m *managed) deployable(d *Device, have, report *Deployable) {
 		_, address, err := readInfo(h)
 		if err != nil {
 			m.seen[h] = true
-			m.invalid(h, firstAddress(report), err)
+			m.addInvalid(h, firstAddress(report), err)
 			continue
 		}
 		if other := byAddress[address]; other == nil || h.Held() && !other.Held() {
@@ -175,7 +169,7 @@ func (m *managed) deployable(d *Device, have, report *Deployable) {
 		}
 		if h := byAddress[address]; h != nil {
 			m.seen[h] = true
-			m.handle(InfoUpdate{Host: m.host, Device: d, Deployable: have, Handle: h}, q, address, want)
+			m.diffHandle(InfoUpdate{Host: m.host, Device: d, Deployable: have, Handle: h}, q, address, want)
 		}
 	}
 }
@@ -189,7 +183,7 @@ func readInfo(h *Handle) (arq.HandleInfo, pci.Address, error) {
 	return info, address, err
 }
 
-// firstAddress is the address to name when the stored text has none.
+// firstAddress returns the deployable's first readable address, for errors about a handle that has none.
 func firstAddress(p *Deployable) pci.Address {
 	for i := range p.Handles {
 		if _, address, err := readInfo(&p.Handles[i]); err == nil {
@@ -199,17 +193,16 @@ func firstAddress(p *Deployable) pci.Address {
 	return pci.Address{}
 }
 
-func (m *managed) invalid(h *Handle, address pci.Address, err error) {
+func (m *managed) addInvalid(h *Handle, address pci.Address, err error) {
 	m.plan.problems = append(m.plan.problems, &InvalidInfoError{Host: m.host, Address: address, Handle: h.UUID, Err: err})
 }
 
-// handle is the decision table for one matched handle; q gets the text that the
-// database holds, or will hold.
-func (m *managed) handle(u InfoUpdate, q *Handle, address pci.Address, want arq.HandleInfo) {
+// diffHandle decides how to update one matched handle, and sets q.Info to the value that will be stored.
+func (m *managed) diffHandle(u InfoUpdate, q *Handle, address pci.Address, want arq.HandleInfo) {
 	h := u.Handle
 	have, err := parseStored(h)
 	if err != nil {
-		m.invalid(h, address, err)
+		m.addInvalid(h, address, err)
 		return
 	}
 	for _, k := range m.keep {
@@ -227,22 +220,22 @@ func (m *managed) handle(u InfoUpdate, q *Handle, address pci.Address, want arq.
 		})
 	case stored != configured:
 		u.RequireUnallocated = true
-		m.update(u, q, q.Info)
-	case otherKeys(h.Type, have) != otherKeys(h.Type, want): // the report replaces such a handle, as it always did
+		m.addUpdate(u, q, q.Info)
+	case otherKeys(h.Type, have) != otherKeys(h.Type, want): // the report replaces this handle
 	case !sameMetadata(have, want):
-		m.update(u, q, refreshed(have, want))
+		m.addUpdate(u, q, refreshMetadata(have, want))
 	default:
 		q.Info = h.Info
 	}
 }
 
-func (m *managed) update(u InfoUpdate, q *Handle, to string) {
+func (m *managed) addUpdate(u InfoUpdate, q *Handle, to string) {
 	u.To, q.Info = to, to
 	m.plan.Updates = append(m.plan.Updates, u)
 }
 
-// missing lists the held PCI handles that were not discovered.
-func (m *managed) missing(stored []Device) {
+// findMissing lists the held PCI handles that were not discovered.
+func (m *managed) findMissing(stored []Device) {
 	for i := range stored {
 		for k := range stored[i].Deployables {
 			p := &stored[i].Deployables[k]

@@ -19,7 +19,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// asRead stands in the vectors for the text that the refresh showed.
+// asRead is the vectors' placeholder for the attach_info returned by the last read.
 const asRead = "as read at the refresh"
 
 type managedVectors struct {
@@ -78,8 +78,7 @@ type managedVectors struct {
 	} `json:"host"`
 }
 
-// handleStore is the persisted side of one managed-mode case. Its updates come
-// too late as the case says.
+// handleStore is the store of one managed-mode case. Its updates fail as stale when the case requires it.
 type handleStore struct {
 	inv       reconcile.Inventory
 	stale     string // none, once-then-X, twice
@@ -128,7 +127,7 @@ func (s *handleStore) UpdateAttachInfo(_ context.Context, u reconcile.InfoUpdate
 	return reconcile.ErrStale
 }
 
-// meanwhile is what another request did to the first handle.
+// meanwhile simulates a concurrent change to the first handle.
 func (s *handleStore) meanwhile(what string) {
 	p := &s.inv.Devices[0].Deployables[0]
 	switch what {
@@ -282,7 +281,7 @@ func sent(err error) string {
 	return "sent"
 }
 
-// agent is what an agent does: a configuration error ends its start.
+// agent returns the agent's reaction to err. A configuration error aborts startup.
 func agent(phase string, err error) string {
 	if phase == "startup" && configuration(err) {
 		return "exit"

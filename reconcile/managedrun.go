@@ -6,19 +6,18 @@ import (
 	"fmt"
 )
 
-// ManagedStore is what [ApplyManaged] needs of the persisted inventory; an
-// agent reads and writes it through remotable objects.
+// ManagedStore gives [ApplyManaged] access to the stored inventory. An agent implements it with remotable objects.
 type ManagedStore interface {
-	// Inventory reads what host has.
+	// Inventory reads the host's devices.
 	Inventory(ctx context.Context, host string) (Inventory, error)
-	// UpdateAttachInfo makes one in-place update. ErrStale: something expected
-	// is no longer true, or the handle is gone; nothing is written then.
+	// UpdateAttachInfo makes one in-place update. If the handle has changed or was deleted, it writes nothing and
+	// returns ErrStale.
 	UpdateAttachInfo(ctx context.Context, u InfoUpdate) error
 }
 
-// ManagedResult is what [ApplyManaged] did.
+// ManagedResult is the result of [ApplyManaged].
 type ManagedResult struct {
-	Report  []Device // to be sent: persisted bytes where they mean the same
+	Report  []Device // report to send; see [ManagedPlan.Report]
 	Missing []string // PCI addresses of held handles that were not discovered
 	Updated []string // PCI addresses whose attach_info was rewritten
 }
@@ -26,21 +25,19 @@ type ManagedResult struct {
 // maxUpdates bounds the attempts to update one handle.
 const maxUpdates = 2
 
-// ApplyManaged brings the metadata of a host's PCI handles to what was
-// discovered, before the report. It decides everything first and writes
-// nothing while there is a conflict. An update that comes too late is decided
-// again from a fresh read and tried once more.
+// ApplyManaged updates the stored metadata of a host's PCI handles to the discovered values. Call it before reporting.
+// It plans all updates first and writes nothing if there is a conflict. A stale update is planned again from a fresh
+// read and retried once.
 //
-// Errors: *[ManagedConflictError] and *[InvalidInfoError], all of them joined,
-// when the report must be withheld because of the configuration or of invalid
-// data: an agent that starts stops then. [ErrStale] when a handle changed twice
-// (the next report tries again); others as the store returns them.
+// It returns all *[ManagedConflictError] and *[InvalidInfoError] values joined; the report must then be withheld, and a
+// starting agent exits. It returns [ErrStale] if a handle changed twice, in which case the next report retries. Other
+// errors come from the store.
 func ApplyManaged(ctx context.Context, store ManagedStore, host string, discovered []Device) (ManagedResult, error) {
 	return ApplyManagedKeeping(ctx, store, host, discovered)
 }
 
-// ApplyManagedKeeping is [ApplyManaged] for an agent that does not look at some of the metadata, such as
-// [arq.KeyNUMANode]: their stored values stay.
+// ApplyManagedKeeping is like [ApplyManaged], but preserves the stored values of metadata that the agent does not
+// discover, such as [arq.KeyNUMANode].
 func ApplyManagedKeeping(ctx context.Context, store ManagedStore, host string, discovered []Device, keep ...string) (ManagedResult, error) {
 	var done ManagedResult
 	attempts := map[string]int{}
@@ -54,7 +51,7 @@ func ApplyManagedKeeping(ctx context.Context, store ManagedStore, host string, d
 			return done, err
 		}
 		done.Report, done.Missing = plan.Report, plan.Missing
-		stale, err := update(ctx, store, plan.Updates, attempts, &done)
+		stale, err := applyUpdates(ctx, store, plan.Updates, attempts, &done)
 		if err != nil {
 			return done, err
 		}
@@ -64,9 +61,8 @@ func ApplyManagedKeeping(ctx context.Context, store ManagedStore, host string, d
 	}
 }
 
-// update makes the updates until one comes too late. A handle that was tried
-// as often as allowed is not tried again.
-func update(ctx context.Context, store ManagedStore, updates []InfoUpdate, attempts map[string]int, done *ManagedResult) (stale bool, err error) {
+// applyUpdates applies updates until one is stale. It tries each handle at most maxUpdates times.
+func applyUpdates(ctx context.Context, store ManagedStore, updates []InfoUpdate, attempts map[string]int, done *ManagedResult) (stale bool, err error) {
 	for _, u := range updates {
 		if attempts[u.Handle.UUID] >= maxUpdates {
 			return false, fmt.Errorf("update attach handle %s of PCI address %s: %w", u.Handle.UUID, handleName(u.Handle), ErrStale)

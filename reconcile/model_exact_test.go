@@ -8,11 +8,9 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// exact checks, when a report has been carried out without a fault, that the
-// provider of every deployable on offer has the inventory that row and report
-// ask for: no reservation stays that nothing explains. A device that the report
-// left alone, in whole or in part, is not looked at.
-func (w *world) exact(report []reconcile.Device, res reconcile.Result) error {
+// checkInventories checks that after a fault-free run every published provider has exactly the required inventory, with no
+// leftover reservation. It ignores devices that the report partly or wholly skipped.
+func (w *world) checkInventories(report []reconcile.Device, res reconcile.Result) error {
 	inv, _ := w.store.Inventory(context.Background(), w.name())
 	rows, reports := map[string]int{}, map[string][]*reconcile.Device{}
 	for i := range inv.Devices {
@@ -36,7 +34,7 @@ func (w *world) exact(report []reconcile.Device, res reconcile.Result) error {
 			if p.Offer == "" || q < 0 {
 				continue
 			}
-			if err := w.asAsked(d, p, &reports[at][0].Deployables[q]); err != nil {
+			if err := w.checkInventory(d, p, &reports[at][0].Deployables[q]); err != nil {
 				return err
 			}
 		}
@@ -44,10 +42,9 @@ func (w *world) exact(report []reconcile.Device, res reconcile.Result) error {
 	return nil
 }
 
-// asAsked checks one provider. One that the report leaves without units may
-// keep a reserved one for what is allocated from it; where there are more
-// handles than units nothing tells a handle that came back.
-func (w *world) asAsked(d *reconcile.Device, p, q *reconcile.Deployable) error {
+// checkInventory checks one provider. A provider without units may keep one reserved unit for its allocations. With more
+// handles than units, a returned handle cannot be detected.
+func (w *world) checkInventory(d *reconcile.Device, p, q *reconcile.Deployable) error {
 	if q.NumAccelerators < len(q.Handles) {
 		return nil
 	}

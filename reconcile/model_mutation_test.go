@@ -11,9 +11,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/reconciletest"
 )
 
-// broken is a pair of seams that keeps all rules but those whose functions are
-// set. Each mutation below breaks one ordering rule the way a wrong Apply
-// would, and the model has to notice.
+// brokenStore overrides the store methods whose function fields are set. Each mutation uses it or brokenPlacement to
+// break one ordering rule, which the model must detect.
 type brokenStore struct {
 	*reconciletest.Store
 	withdraw func(context.Context, []reconcile.Version) ([]reconcile.Claim, error)
@@ -21,7 +20,7 @@ type brokenStore struct {
 	remove   func(context.Context, *reconcile.Device) error
 	commit   func(context.Context, reconcile.DevicePlan) (reconcile.Device, error)
 	offer    func(context.Context, []reconcile.Claim) ([]reconcile.Claim, error)
-	see      func(*reconcile.Device) // changes what a run is shown of a device
+	see      func(*reconcile.Device) // alters the devices that a run reads
 	blind    bool                    // finds no former host
 }
 
@@ -108,7 +107,7 @@ func offers(s *reconciletest.Store) map[int64]string {
 	return all
 }
 
-// putBack sets offers where which says so.
+// putBack restores the offers of the selected devices.
 func putBack(s *reconciletest.Store, all map[int64]string, which func(*reconcile.Device) bool) {
 	s.Edit(host, func(d *reconcile.Device) {
 		for k := range d.Deployables {
@@ -119,7 +118,7 @@ func putBack(s *reconciletest.Store, all map[int64]string, which func(*reconcile
 	})
 }
 
-// asStored makes a store take every plan for fresh.
+// asStored bases a plan on the current rows, which defeats the staleness check.
 func asStored(s *reconciletest.Store, p reconcile.DevicePlan) reconcile.DevicePlan {
 	inv, _ := s.Inventory(context.Background(), host)
 	for i := range inv.Devices {
@@ -133,11 +132,11 @@ func asStored(s *reconciletest.Store, p reconcile.DevicePlan) reconcile.DevicePl
 // mutations break one rule each.
 var mutations = []struct {
 	name  string
-	seams seams
+	seams backendWrapper
 }{
-	{"an update changes Placement while the deployable is on offer", keepOffers(func(d *reconcile.Device) bool { return !d.Held() })},
-	{"a missing device stays on offer", keepOffers(func(d *reconcile.Device) bool { return d.Held() })},
-	{"a new deployable is on offer before its provider is there", func(s *reconciletest.Store, p *reconciletest.Placement) (reconcile.Store, reconcile.Placement) {
+	{"an update changes Placement while the deployable is published", keepOffers(func(d *reconcile.Device) bool { return !d.Held() })},
+	{"a missing device stays published", keepOffers(func(d *reconcile.Device) bool { return d.Held() })},
+	{"a new deployable is published before its provider is there", func(s *reconciletest.Store, p *reconciletest.Placement) (reconcile.Store, reconcile.Placement) {
 		insert := func(ctx context.Context, h string, ds []reconcile.Device) ([]reconcile.Device, error) {
 			out, err := s.Insert(ctx, h, ds)
 			for i := range out {
@@ -197,7 +196,7 @@ var mutations = []struct {
 	{"a host's former name is not looked for", func(s *reconciletest.Store, p *reconciletest.Placement) (reconcile.Store, reconcile.Placement) {
 		return brokenStore{Store: s, blind: true}, p
 	}},
-	{"a failed provider is put on offer", func(s *reconciletest.Store, p *reconciletest.Placement) (reconcile.Store, reconcile.Placement) {
+	{"a failed provider is put published", func(s *reconciletest.Store, p *reconciletest.Placement) (reconcile.Store, reconcile.Placement) {
 		sync := func(ctx context.Context, state reconcile.ProviderState) (int, error) {
 			generation, err := p.Sync(ctx, state)
 			if errors.Is(err, reconciletest.ErrFault) {
@@ -209,15 +208,15 @@ var mutations = []struct {
 	}},
 }
 
-// seeing shows runs something else of the stored devices than there is.
-func seeing(see func(*reconcile.Device)) seams {
+// seeing returns a store wrapper that alters each device it reads.
+func seeing(see func(*reconcile.Device)) backendWrapper {
 	return func(s *reconciletest.Store, p *reconciletest.Placement) (reconcile.Store, reconcile.Placement) {
 		return brokenStore{Store: s, see: see}, p
 	}
 }
 
 // keepOffers withdraws nothing on devices of a kind.
-func keepOffers(which func(*reconcile.Device) bool) seams {
+func keepOffers(which func(*reconcile.Device) bool) backendWrapper {
 	return func(s *reconciletest.Store, p *reconciletest.Placement) (reconcile.Store, reconcile.Placement) {
 		withdraw := func(ctx context.Context, seen []reconcile.Version) ([]reconcile.Claim, error) {
 			before := offers(s)
@@ -254,7 +253,7 @@ func TestMutations(t *testing.T) {
 // overlapMutations break a rule that only matters when two runs overlap.
 var overlapMutations = []struct {
 	name  string
-	seams seams
+	seams backendWrapper
 }{
 	{"an offer does not ask for the claim", func(s *reconciletest.Store, p *reconciletest.Placement) (reconcile.Store, reconcile.Placement) {
 		offer := func(ctx context.Context, claims []reconcile.Claim) ([]reconcile.Claim, error) {

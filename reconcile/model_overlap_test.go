@@ -39,10 +39,9 @@ func (g *gate) next(rnd *rand.Rand) bool {
 	return true
 }
 
-// overlap runs the second and the third report of a scenario at once, request
-// by request in a random order, with guests coming and going between; then one
-// calm report has to put everything right.
-func (s scenario) overlap(m seams, seed uint64) error {
+// overlap interleaves the scenario's second and third reports randomly, with binds and unbinds in between. One
+// undisturbed report must then restore all invariants.
+func (s scenario) overlap(m backendWrapper, seed uint64) error {
 	w := s.start()
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	g := &gate{}
@@ -76,7 +75,7 @@ func (s scenario) overlap(m seams, seed uint64) error {
 	}
 }
 
-// visitor binds a random deployable on offer, or lets a guest go.
+// visitor binds a random published deployable or unbinds a guest.
 func (w *world) visitor(rnd *rand.Rand, n int) {
 	if rnd.IntN(3) == 0 {
 		w.store.Unbind(fmt.Sprintf("visitor-%d", rnd.IntN(n+1)))
@@ -95,7 +94,7 @@ func (w *world) visitor(rnd *rand.Rand, n int) {
 	}
 }
 
-// afterwards is one calm report, then what must hold.
+// afterwards sends an undisturbed report and checks the invariants.
 func (w *world) afterwards(report []reconcile.Device) error {
 	inv, err := w.store.Inventory(context.Background(), w.name())
 	if err == nil {
@@ -107,10 +106,8 @@ func (w *world) afterwards(report []reconcile.Device) error {
 	return w.invariants(report, w.settle(honest, report))
 }
 
-// distinct gives every deployable a name of its own, and every handle a
-// function of its own. Two reports that give one name or function to two
-// devices at the same moment cannot be told apart by the rows; within one
-// report such a device is refused.
+// distinct makes all deployable names and functions unique. Duplicates are refused within one report but cannot be
+// detected across concurrent reports.
 func (s scenario) distinct() scenario {
 	for _, report := range [][]reconcile.Device{s.first, s.second, s.third} {
 		for i := range report {
@@ -133,8 +130,8 @@ func (s scenario) distinct() scenario {
 	return s
 }
 
-// overlapped runs one overlap in a bubble of its own.
-func overlapped(t *testing.T, s scenario, m seams, seed uint64) (err error) {
+// overlapped runs one overlap in its own synctest bubble.
+func overlapped(t *testing.T, s scenario, m backendWrapper, seed uint64) (err error) {
 	t.Helper()
 	synctest.Test(t, func(*testing.T) { err = s.overlap(m, seed) })
 	return err

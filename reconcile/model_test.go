@@ -21,19 +21,19 @@ func allocationOf(id, class string) reconciletest.Consumer {
 	return reconciletest.Consumer{Project: "p", User: "u", Allocations: map[string]map[string]int{id: {class: 1}}}
 }
 
-// seams lets a mutation test put itself between a run and the world.
-type seams func(*reconciletest.Store, *reconciletest.Placement) (reconcile.Store, reconcile.Placement)
+// backendWrapper lets a mutation test wrap the store and Placement.
+type backendWrapper func(*reconciletest.Store, *reconciletest.Placement) (reconcile.Store, reconcile.Placement)
 
 func honest(s *reconciletest.Store, p *reconciletest.Placement) (reconcile.Store, reconcile.Placement) {
 	return s, p
 }
 
-// start makes a world and lives it up to the second report.
+// start creates a world and runs the scenario up to the second report.
 func (s scenario) start() *world {
 	w := &world{store: &reconciletest.Store{}, placement: &reconciletest.Placement{}, keepProviders: s.keepProviders}
 	root, err := w.placement.CreateProvider("", host, "")
 	if err != nil {
-		panic(err) // an empty Placement takes it
+		panic(err) // cannot fail on an empty Placement
 	}
 	w.root = root.UUID
 	w.run(honest, s.first)
@@ -44,7 +44,7 @@ func (s scenario) start() *world {
 	for _, t := range s.twins {
 		t.double(w, inv.Devices)
 	}
-	w.listen()
+	w.recordFacts()
 	if s.renamed {
 		w.renamed = host + ".cloud.example"
 		if err := w.placement.RenameProvider(w.root, w.renamed); err != nil {
@@ -54,8 +54,8 @@ func (s scenario) start() *world {
 	return w
 }
 
-// run is one report by a process that has just started.
-func (w *world) run(m seams, report []reconcile.Device) reconcile.Result {
+// run applies one report with a new Runner, as after a restart.
+func (w *world) run(m backendWrapper, report []reconcile.Device) reconcile.Result {
 	store, placement := m(w.store, w.placement)
 	r := &reconcile.Runner{Store: store, Placement: placement, Parallel: 1, KeepProviders: w.keepProviders}
 	res, err := r.Run(context.Background(), w.name(), report)
@@ -65,9 +65,9 @@ func (w *world) run(m seams, report []reconcile.Device) reconcile.Result {
 	return res
 }
 
-// settle repeats a report: a name that another device gives up, and an NVMe
-// drive in the place of something else, take one report each.
-func (w *world) settle(m seams, report []reconcile.Device) (last reconcile.Result) {
+// settle repeats a report until it takes full effect. Reusing a name and replacing a device with an NVMe drive each
+// need an extra report.
+func (w *world) settle(m backendWrapper, report []reconcile.Device) (last reconcile.Result) {
 	for range 3 {
 		last = w.run(m, report)
 	}
@@ -82,9 +82,8 @@ func (w *world) faults(f *reconciletest.Fault) {
 	w.store.Fault, w.placement.Fault = f.Next, f.Next
 }
 
-// check lives a scenario undisturbed, then with every write failing once and
-// with a crash at every write, and says what does not come out right.
-func (s scenario) check(m seams) error {
+// check runs a scenario without faults, then with a failure and a crash at each write, and returns the first violation.
+func (s scenario) check(m backendWrapper) error {
 	calm := s.start()
 	count := &reconciletest.Fault{At: -1}
 	calm.faults(count)
@@ -112,8 +111,8 @@ func (s scenario) check(m seams) error {
 	return nil
 }
 
-// disturbed has one write fail, or the process die there.
-func (s scenario) disturbed(m seams, at int, crash bool, want []string) error {
+// disturbed runs the scenario with a failure or crash at one write.
+func (s scenario) disturbed(m backendWrapper, at int, crash bool, want []string) error {
 	broken := func() *world {
 		w := s.start()
 		w.faults(&reconciletest.Fault{At: at, Crash: crash})
@@ -122,7 +121,7 @@ func (s scenario) disturbed(m seams, at int, crash bool, want []string) error {
 		return w
 	}
 	w := broken()
-	if err := w.safe(); err != nil {
+	if err := w.checkSafety(); err != nil {
 		return fmt.Errorf("right after: %w", err)
 	}
 	w.settle(m, s.second)
@@ -168,9 +167,9 @@ func attributesText(as []reconcile.Attribute) string {
 	return strings.Join(out, " ")
 }
 
-// safe holds at every moment: what is on offer is described, and no more of it
-// can be had than the rows have.
-func (w *world) safe() error {
+// checkSafety checks the invariant that holds at all times: a published provider matches its row and has no more available
+// units than the row.
+func (w *world) checkSafety() error {
 	inv, _ := w.store.Inventory(context.Background(), w.name())
 	for i := range inv.Devices {
 		d := &inv.Devices[i]
@@ -187,7 +186,7 @@ func (w *world) safe() error {
 	return unique(inv)
 }
 
-// described checks the provider of a deployable that is on offer.
+// described checks the provider of a deployable that is published.
 func (w *world) described(d *reconcile.Device, p *reconcile.Deployable) error {
 	inventories, _, err := w.placement.Inventories(p.Offer)
 	if err != nil {
@@ -196,22 +195,22 @@ func (w *world) described(d *reconcile.Device, p *reconcile.Deployable) error {
 	traits, _, _ := w.placement.ProviderTraits(p.Offer)
 	for _, t := range p.Traits() {
 		if !slices.Contains(traits, t) {
-			return fmt.Errorf("%s is on offer without trait %s", p.Name, t)
+			return fmt.Errorf("%s is published without trait %s", p.Name, t)
 		}
 	}
 	for class, v := range inventories {
 		if class != p.Class() {
-			return fmt.Errorf("%s is on offer as %s, its row says %s", p.Name, class, p.Class())
+			return fmt.Errorf("%s is published as %s, its row says %s", p.Name, class, p.Class())
 		}
 		if v.Total-v.Reserved > p.NumAccelerators {
 			return fmt.Errorf("%s offers %d of %d", p.Name, v.Total-v.Reserved, p.NumAccelerators)
 		}
 		if d.Type == "NVME" && d.State != reconcile.StateAvailable && v.Reserved != v.Total {
-			return fmt.Errorf("%s is on offer unreserved", p.Name)
+			return fmt.Errorf("%s is published unreserved", p.Name)
 		}
 	}
 	if len(inventories) == 0 && p.NumAccelerators > 0 {
-		return fmt.Errorf("%s is on offer without inventory", p.Name)
+		return fmt.Errorf("%s is published without inventory", p.Name)
 	}
 	return nil
 }
@@ -253,16 +252,15 @@ func address0(info string) string {
 	return bus[:2] + "." + function[:1]
 }
 
-// invariants hold after a report has been carried out without a fault; res is
-// what became of it.
+// invariants checks the state after a fault-free run with result res.
 func (w *world) invariants(report []reconcile.Device, res reconcile.Result) error {
-	if err := w.safe(); err != nil {
+	if err := w.checkSafety(); err != nil {
 		return err
 	}
-	if err := w.exact(report, res); err != nil {
+	if err := w.checkInventories(report, res); err != nil {
 		return err
 	}
-	if err := w.kept(); err != nil {
+	if err := w.checkFacts(); err != nil {
 		return err
 	}
 	inv, _ := w.store.Inventory(context.Background(), w.name())
@@ -298,7 +296,7 @@ func (w *world) retained(d *reconcile.Device) error {
 	for k := range d.Deployables {
 		p := &d.Deployables[k]
 		if p.Offer != "" {
-			return fmt.Errorf("missing device %s: %s is on offer", d.ControlPath.Info, p.Name)
+			return fmt.Errorf("missing device %s: %s is published", d.ControlPath.Info, p.Name)
 		}
 		inventories, _, err := w.placement.Inventories(reconcile.ProviderUUID(p.Name))
 		if err != nil {
@@ -313,8 +311,7 @@ func (w *world) retained(d *reconcile.Device) error {
 	return nil
 }
 
-// worlds is how many scenarios a check lives through; RECONCILE_WORLDS changes
-// it.
+// worlds returns the number of scenarios to run: a tenth under -short, or RECONCILE_WORLDS if set.
 func worlds(t *testing.T, usual int) int {
 	t.Helper()
 	if s := os.Getenv("RECONCILE_WORLDS"); s != "" {
@@ -327,8 +324,7 @@ func worlds(t *testing.T, usual int) int {
 	return usual
 }
 
-// TestModel lives through random worlds with every write failing once and with
-// a crash at every write.
+// TestModel runs random scenarios with a failure and a crash at every write.
 func TestModel(t *testing.T) {
 	t.Parallel()
 	for seed := range worlds(t, 60) {

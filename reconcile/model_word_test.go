@@ -8,36 +8,35 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// word is what reports may not change: that an operator disabled a device, and
-// which card a guest was given.
-type word struct {
+// deviceFacts holds facts that reports must preserve: that a device is disabled, and which card a guest was given.
+type deviceFacts struct {
 	device       int64 // row
 	disabled     bool
 	vendor, kind string // of a held device
 }
 
-// listen notes what operators and guests have been told.
-func (w *world) listen() {
+// recordFacts records the disabled and held devices.
+func (w *world) recordFacts() {
 	inv, _ := w.store.Inventory(context.Background(), w.name())
 	for i := range inv.Devices {
 		d := &inv.Devices[i]
-		said := word{device: d.ID, disabled: d.Status == reconcile.StatusMaintaining}
+		said := deviceFacts{device: d.ID, disabled: d.Status == reconcile.StatusMaintaining}
 		if d.Held() {
 			said.vendor, said.kind = d.Vendor, d.Type
 		}
-		if said != (word{device: d.ID}) {
-			w.said = append(w.said, said)
+		if said != (deviceFacts{device: d.ID}) {
+			w.facts = append(w.facts, said)
 		}
 	}
 }
 
-// kept checks what was said, and that everything disabled is reserved.
-func (w *world) kept() error {
+// checkFacts checks the recorded facts, and that all disabled devices are reserved.
+func (w *world) checkFacts() error {
 	inv, _ := w.store.Inventory(context.Background(), w.name())
 	left, _ := w.store.Inventory(context.Background(), host)
-	for _, said := range w.said {
+	for _, said := range w.facts {
 		if slices.ContainsFunc(left.Devices, func(d reconcile.Device) bool { return w.renamed != "" && d.ID == said.device }) {
-			continue // see below: nobody knows that it is the host's
+			continue // the device cannot be attributed to the renamed host; see below
 		}
 		i := slices.IndexFunc(inv.Devices, func(d reconcile.Device) bool { return d.ID == said.device })
 		if i < 0 {
@@ -50,7 +49,7 @@ func (w *world) kept() error {
 		if said.vendor != "" && (d.Vendor != said.vendor || d.Type != said.kind) {
 			return fmt.Errorf("the guest of %s was given a %s of %s, and has a %s of %s", d.ControlPath.Info, said.kind, said.vendor, d.Type, d.Vendor)
 		}
-		if err := w.free(d); said.disabled && err != nil {
+		if err := w.checkReserved(d); said.disabled && err != nil {
 			return fmt.Errorf("disabled device: %w", err)
 		}
 	}
@@ -66,8 +65,8 @@ func (w *world) kept() error {
 	return nil
 }
 
-// free is an error when something of a device can be had.
-func (w *world) free(d *reconcile.Device) error {
+// checkReserved returns an error if the device has unreserved units.
+func (w *world) checkReserved(d *reconcile.Device) error {
 	for k := range d.Deployables {
 		inventories, _, _ := w.placement.Inventories(reconcile.ProviderUUID(d.Deployables[k].Name))
 		for _, v := range inventories {

@@ -11,8 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// scenario is a random life of one host: a first report, what guests and
-// others do then, and two more reports.
+// scenario is a random history of one host: a first report, changes by guests and operators, and two more reports.
 type scenario struct {
 	first, second, third []reconcile.Device
 	guests               []guest
@@ -21,7 +20,7 @@ type scenario struct {
 	renamed              bool // the host gets another name before the second report
 }
 
-// guest is what happens to the n-th handle or device of the stored host.
+// guest is an external change to the n-th stored handle or device.
 type guest struct {
 	kind guestKind
 	at   int
@@ -30,21 +29,21 @@ type guest struct {
 type guestKind uint8
 
 const (
-	bound       guestKind = iota // handle held, allocation made
-	inUseOnly                    // first window of a peer's bind
-	referenced                   // second window of a peer's unbind
-	outlived                     // allocation without a held handle
-	maintained                   // device disabled
-	unclean                      // NVMe device waiting for cleaning
-	withdrawn                    // offer NULL, as a crash leaves it
-	unspoken                     // provider deleted by hand
-	respelt                      // stored text in another spelling
-	unheard                      // device disabled while Placement was away
-	stepped                      // a step on the host has a handle whose request is gone
-	foreignMark                  // somebody's trait on the provider
+	bound                guestKind = iota // handle held, allocation made
+	inUseOnly                             // halfway through a Python bind
+	referenced                            // halfway through a Python unbind
+	outlived                              // allocation without a held handle
+	maintained                            // device disabled
+	unclean                               // NVMe device waiting for cleaning
+	withdrawn                             // offer NULL, as a crash leaves it
+	providerDeleted                       // provider deleted by hand
+	respelt                               // stored text in another spelling
+	disabledDuringOutage                  // device disabled while Placement was down
+	stepped                               // a host operation outlived its request
+	foreignMark                           // another service's trait on the provider
 )
 
-// twinRow doubles the n-th stored device in another spelling.
+// twinRow duplicates the n-th stored device in another spelling.
 type twinRow struct {
 	at    int
 	inUse bool
@@ -74,7 +73,7 @@ func often[T any](t *rapid.T, label string, values ...T) T {
 
 func genHandle(t *rapid.T, i, k, n int) reconcile.Handle {
 	extra := often(t, "extra", "", `, "managed": false`, `, "managed": true`, `, "numa_node": 1`, `, "stateful": true`, `, "physical_network": "physnet0"`)
-	// Now and then the function is the one that the other deployable, or the next device, usually has.
+	// Sometimes use the function of the other deployable or of the next device.
 	switch often(t, "function", 0, 0, 0, 1, 2) {
 	case 1:
 		k = 1 - k
@@ -179,7 +178,7 @@ var genScenario = rapid.Custom(func(t *rapid.T) scenario {
 	return s
 })
 
-// visit changes what is stored: the n-th device and its deployable.
+// visit applies the change to the n-th stored device.
 func (g guest) visit(w *world) {
 	n := 0
 	count := 0
@@ -221,7 +220,7 @@ func (g guest) do(w *world, d *reconcile.Device, p *reconcile.Deployable) {
 	case maintained:
 		d.Status = reconcile.StatusMaintaining
 		w.inventoryFollows(d)
-	case unheard:
+	case disabledDuringOutage:
 		d.Status = reconcile.StatusMaintaining
 	case stepped:
 		if len(p.Handles) > 0 && !p.Handles[0].Held() && d.Type != "NVME" {
@@ -241,7 +240,7 @@ func (g guest) do(w *world, d *reconcile.Device, p *reconcile.Deployable) {
 		w.inventoryFollows(d)
 	case withdrawn:
 		p.Offer = ""
-	case unspoken:
+	case providerDeleted:
 		_ = w.placement.DeleteProvider(id) // refused while allocated
 	case respelt:
 		for i := range p.Handles {
@@ -256,11 +255,10 @@ func (g guest) do(w *world, d *reconcile.Device, p *reconcile.Deployable) {
 }
 
 func (w *world) allocate(id, class, consumer string) {
-	_ = w.placement.PutAllocations(consumer, nil, allocationOf(id, class)) // refused where there is no room
+	_ = w.placement.PutAllocations(consumer, nil, allocationOf(id, class)) // fails if there is no capacity
 }
 
-// inventoryFollows writes what a device's state asks for, as the API and the
-// bind do.
+// inventoryFollows writes the inventory that the device's state requires, as the API and a bind do.
 func (w *world) inventoryFollows(d *reconcile.Device) {
 	for k := range d.Deployables {
 		p := &d.Deployables[k]

@@ -13,37 +13,33 @@ const (
 	prefixTrait = "trait"
 )
 
-// Offered reports whether deployables of d shall be on offer: a device that is
-// reported, that no step on the host has without a request, and that, being
-// NVMe, is not waiting for or in cleaning.
+// Offered reports whether the deployables of d should be published. The device must be reported, have no host operation
+// that outlived its request and, if it is NVMe, be in service.
 func Offered(d *Device, reported bool) bool {
-	if !reported || d.stepped() {
+	if !reported || d.hasOrphanedOperation() {
 		return false
 	}
 	return d.Type != arq.DeviceTypeNVMe || nvme.State(d.State).InService()
 }
 
-// DesiredReserved gives the inventory that Placement shall hold for a
-// deployable; every inventory write in the project goes through it. retained
-// is the number of held handles that are no longer reported nor counted in
-// num_accelerators: they stay in total because their allocations live, and in
-// reserved because nobody else may have them. Everything is reserved while the
-// device is missing, disabled by an operator, an NVMe device that is not
-// available (reserved at bind, so that no window opens when its guest leaves),
-// or a step on the host has a handle whose request is gone, and the allocation
-// with it.
+// DesiredReserved returns the Placement inventory for a deployable; every inventory write uses it. retained is the
+// number of held handles that are neither reported nor counted in num_accelerators. They count in total because they
+// have allocations, and in reserved so that they are not scheduled again.
+//
+// All units are reserved while the device is missing or disabled, has a host operation that outlived its request, or is
+// an NVMe device that is not available. An NVMe device is reserved at bind so that it is never schedulable between
+// release and erase.
 func DesiredReserved(d *Device, p *Deployable, reported bool, retained int) (total, reserved int) {
 	total = p.NumAccelerators + retained
-	if !reported || d.Status == StatusMaintaining || d.Type == arq.DeviceTypeNVMe && !nvme.State(d.State).Usable() || d.stepped() {
+	if !reported || d.Status == StatusMaintaining || d.Type == arq.DeviceTypeNVMe && !nvme.State(d.State).Usable() || d.hasOrphanedOperation() {
 		return total, total
 	}
 	return total, retained
 }
 
-// stepped reports whether a step on the host has a handle of d that no request
-// has any more: the whole card may be being written. A mediated device that is
-// being removed concerns its own handle only.
-func (d *Device) stepped() bool {
+// hasOrphanedOperation reports whether d has a host operation that outlived its request and may be writing to the whole card.
+// Removing an mdev affects only its own handle and is ignored.
+func (d *Device) hasOrphanedOperation() bool {
 	for i := range d.Deployables {
 		for k := range d.Deployables[i].Handles {
 			if h := &d.Deployables[i].Handles[k]; h.Step != "" && h.Step != string(arq.StepRemove) && len(h.ARQs) == 0 {

@@ -11,9 +11,9 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// TestOutageIsSummed: a service that fails in the middle of 500 devices is one line, and so is its return. The result
-// has every device.
-func TestOutageIsSummed(t *testing.T) {
+// An outage during a report of 500 devices logs one line, and so does the recovery. The result still lists every
+// device.
+func TestOutageIsLoggedOnce(t *testing.T) {
 	t.Parallel()
 	var report []reconcile.Device
 	for n := range 500 {

@@ -2,7 +2,7 @@ package reconcile
 
 import "slices"
 
-// Verdict is what a plan does with one device.
+// Verdict is the action that a plan takes for a device.
 type Verdict string
 
 // The verdicts. Stubs, refused and unchanged devices have no plan.
@@ -13,8 +13,8 @@ const (
 	Retain Verdict = "retain"
 )
 
-// Plan is what has to be done to make the stored inventory of a host agree
-// with a report. It is made by [Diff]; a Plan read from JSON is for showing.
+// Plan lists the changes that make a host's stored inventory match a report. It is made by [Diff]. A Plan decoded from
+// JSON is only for display.
 type Plan struct {
 	Host string `json:"host"`
 	Root string `json:"root"` // uuid of the host's own provider
@@ -24,19 +24,18 @@ type Plan struct {
 	Devices   []DevicePlan `json:"devices"`
 	Problems  []Problem    `json:"problems"`
 	Unchanged int          `json:"unchanged"` // devices that need nothing
-	// Renamed are former names of the host, whose devices become its own.
+	// Renamed lists former names of the host. Their devices are moved to Host.
 	Renamed []string `json:"renamed,omitempty"`
 
-	want    []Device // the report, for another look after a conflict
+	want    []Device // the report, for replanning after a conflict
 	tree    Tree
 	refused []Problem
 	frozen  map[string]bool // control paths, as stored and as reported, of devices that were not compared
 	rowless []string        // providers that Cyborg made and that have no row
-	waiting map[key]bool    // devices that want a name or a function of another row
+	waiting map[key]bool    // devices blocked by another row's name or function
 }
 
-// DevicePlan is what has to be done for one device. Nothing in it refers to
-// another device.
+// DevicePlan lists the changes for one device. It does not refer to other devices.
 type DevicePlan struct {
 	Verdict Verdict `json:"verdict"`
 	// Have is the device as read, nil for Add. A store compares it with the
@@ -46,7 +45,7 @@ type DevicePlan struct {
 	Want  *Device `json:"-"`
 	Steps []Step  `json:"steps"`
 
-	double bool // Remove: another row of the same device stays
+	isDuplicate bool // the row to remove is a duplicate
 }
 
 // Device names the device: its control path as stored, else as reported.
@@ -57,14 +56,14 @@ func (p *DevicePlan) Device() string {
 	return p.Want.ControlPath.Info
 }
 
-// Refuse adds what the report said of devices that could not even be read.
+// Refuse adds problems for reported devices that could not be decoded.
 func (p *Plan) Refuse(problems ...Problem) {
 	p.Problems = append(p.Problems, problems...)
 	p.refused = append(p.refused, problems...)
 }
 
-// InTree reports whether Placement showed a deployable's provider under the
-// host's root. One of that name elsewhere is another host's.
+// InTree reports whether the named deployable's provider was under the host's root. A provider of that name elsewhere
+// belongs to another host.
 func (p *Plan) InTree(name string) bool {
 	id := ProviderUUID(name)
 	return slices.ContainsFunc(p.tree.Providers, func(q Provider) bool { return q.UUID == id })

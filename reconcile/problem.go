@@ -5,9 +5,8 @@ import (
 	"strings"
 )
 
-// Problem is something a plan could not or would not do. It is a comparable
-// value, the same from run to run as long as nothing changes, so that a change
-// of the set can be told.
+// Problem describes a change that failed or was refused. Problems are comparable and stable across runs, so callers can
+// detect new and resolved ones.
 type Problem struct {
 	Host       string        `json:"host"`
 	Device     string        `json:"device,omitempty"`     // cpid_info, as stored or reported
@@ -27,15 +26,12 @@ type ProblemReason string
 const (
 	// ReasonInvalid: a value of the report is not acceptable; refused.
 	ReasonInvalid ProblemReason = "invalid_value"
-	// ReasonDuplicate: the control path is reported twice with different
-	// content; the first counts.
+	// ReasonDuplicate: the control path is reported twice with different content; the first is used.
 	ReasonDuplicate ProblemReason = "reported_twice"
 	// ReasonNameTaken: another device has a deployable of this name; refused.
 	ReasonNameTaken ProblemReason = "name_taken"
-	// ReasonFunctionTaken: a handle would be the second row of a function that
-	// has one elsewhere on the host, or that another device of the report has;
-	// the new device, or the deployable of a stored one, waits until the other
-	// row has gone.
+	// ReasonFunctionTaken: the handle's PCI function is already stored on the host or reported by another device. The
+	// new device or changed deployable waits until the other row is removed.
 	ReasonFunctionTaken ProblemReason = "function_taken"
 	// ReasonTypeHeld: the address of a held device shows a device of another
 	// type; the stored one stays, reserved in full.
@@ -48,13 +44,12 @@ const (
 	// ReasonMissing: a held device, deployable or handle is not reported; it
 	// is retained.
 	ReasonMissing ProblemReason = "missing_but_held"
-	// ReasonDisabled: a device that an operator disabled is not reported; it is
-	// retained until he enables it or the host is forgotten.
+	// ReasonDisabled: a disabled device is not reported; it is retained until it is enabled or the host is forgotten.
 	ReasonDisabled ProblemReason = "missing_but_disabled"
-	// ReasonManaged: the report says another managed mode than is stored; the
-	// stored text stays. Only an agent's update in place changes it.
+	// ReasonManaged: the reported managed mode differs from the stored one, which is kept. Only the agent's in-place
+	// update changes it.
 	ReasonManaged ProblemReason = "managed_conflict"
-	// ReasonInfo: a stored attach_info is invalid; the text stays.
+	// ReasonInfo: a stored attach_info is invalid; it is left unchanged.
 	ReasonInfo ProblemReason = "invalid_attach_info"
 	// ReasonHandleHeld: the report would change a held handle; it stays.
 	ReasonHandleHeld ProblemReason = "handle_change_while_held"
@@ -66,24 +61,22 @@ const (
 	ReasonNoClass ProblemReason = "no_resource_class"
 	// ReasonOrphan: a provider that Cyborg made has no row.
 	ReasonOrphan ProblemReason = "provider_without_row"
-	// ReasonForeign: the provider's name or uuid belongs to somebody else.
+	// ReasonForeign: the provider's name or uuid belongs to another host or service.
 	ReasonForeign ProblemReason = "foreign_provider"
 	// ReasonAllocated: Placement refused to delete the provider of a missing
 	// device; it is retained.
 	ReasonAllocated ProblemReason = "missing_but_allocated"
-	// ReasonUnreachable: Placement could not be reached or failed; the next
-	// report repeats.
+	// ReasonUnreachable: Placement was unreachable or failed; the next report retries.
 	ReasonUnreachable ProblemReason = "placement_unreachable"
 	// ReasonRefused: Placement refused a request.
 	ReasonRefused ProblemReason = "placement_refused"
 	// ReasonDatabase: the database refused the device.
 	ReasonDatabase ProblemReason = "database_refused"
-	// ReasonBusy: the device kept changing while it was written; the next
-	// report repeats.
+	// ReasonBusy: the device kept changing concurrently; the next report retries.
 	ReasonBusy ProblemReason = "keeps_changing"
 )
 
-// String is one line for an operator.
+// String formats the problem on one line.
 func (p Problem) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: host %s", p.Reason, p.Host)

@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// TestProblemsAreLoggedOncePerChange: what stays wrong is said once.
+// A persistent problem is logged once.
 func TestProblemsAreLoggedOncePerChange(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -27,9 +27,8 @@ func TestProblemsAreLoggedOncePerChange(t *testing.T) {
 	}
 }
 
-// TestNotLookedAtIsNotSolved: a problem of a device that a stub freezes, or that
-// the run did not get to, stands; it is neither solved nor said again.
-func TestNotLookedAtIsNotSolved(t *testing.T) {
+// The problem of a stubbed or skipped device is neither resolved nor logged again.
+func TestSkippedDeviceKeepsItsProblem(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	var b strings.Builder

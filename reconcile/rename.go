@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// unknown lists the deployables that the host should have rows of, and has not:
-// those of providers below its root, and those that the plan would add.
-func (p *Plan) unknown(have *Inventory) []string {
+// unknownDeployables lists the deployables that the host does not store, but that have a provider under its root or would be added
+// by the plan.
+func (p *Plan) unknownDeployables(have *Inventory) []string {
 	names := slices.Clone(p.rowless)
 	for i := range p.Devices {
 		for _, s := range p.Devices[i].Steps {
@@ -37,14 +37,11 @@ func (p *Plan) unknown(have *Inventory) []string {
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return known[name] })
 }
 
-// formerly looks whether another host has the rows of unknown deployables. One
-// that Placement does not know any more is this host under its former name, if
-// its providers stand below this host's root or no guest has anything of it: its devices are added to
-// have, so that the diff treats them as the host's own. One that Placement still
-// knows keeps them, and around notes the functions that it has below this host's
-// root: they are not to be offered twice.
-// [ErrStale]: the host got rows for these providers since have was read.
-func (r *Runner) formerly(ctx context.Context, store Renamer, have *Inventory, around *surroundings, plan *Plan, unknown []string) (renamed []string, err error) {
+// findFormerNames checks whether other hosts store the unknown deployables. A host that is missing from Placement counts as a
+// former name of this host if its providers are under this root or none of its devices is held; its devices are added
+// to have. A host that is still in Placement keeps its devices, and around records their functions so that they are not
+// published twice. The error is [ErrStale] if this host gained those rows after have was read.
+func (r *Runner) findFormerNames(ctx context.Context, store Renamer, have *Inventory, around *surroundings, plan *Plan, unknown []string) (renamed []string, err error) {
 	owners, err := store.Owners(ctx, unknown)
 	if err != nil {
 		return nil, err
@@ -53,7 +50,7 @@ func (r *Runner) formerly(ctx context.Context, store Renamer, have *Inventory, a
 		if other.Host == have.Host {
 			return nil, ErrStale
 		}
-		gone := strings.EqualFold(other.Host, have.Host) // some databases tell the two apart
+		gone := strings.EqualFold(other.Host, have.Host) // some databases compare host names case-sensitively
 		if !gone {
 			_, err := r.Placement.Tree(ctx, other.Host)
 			if _, gone = errors.AsType[*NoRootError](err); err != nil && !gone {
@@ -62,21 +59,21 @@ func (r *Runner) formerly(ctx context.Context, store Renamer, have *Inventory, a
 		}
 		switch {
 		case !gone:
-			around.leave(&other, plan.rowless)
-		case other.below(&plan.tree), !slices.ContainsFunc(other.Devices, func(d Device) bool { return d.Held() }):
+			around.addForeignFunctions(&other, plan.rowless)
+		case other.hasProviderIn(&plan.tree), !slices.ContainsFunc(other.Devices, func(d Device) bool { return d.Held() }):
 			renamed = append(renamed, other.Host)
-			around.take(&other)
+			around.addFormerDevices(&other)
 			have.Devices = slices.Concat(have.Devices, other.Devices)
-		default: // this host, or one whose root is away for a moment: its guests keep what they have
-			around.part(&other)
+		default: // possibly another host whose root is briefly missing; leave its guests' devices alone
+			around.blockHeldNames(&other)
 		}
 	}
 	return renamed, nil
 }
 
-// below reports whether the provider of one of the host's deployables is in a
+// hasProviderIn reports whether the provider of one of the host's deployables is in a
 // tree.
-func (v *Inventory) below(t *Tree) bool {
+func (v *Inventory) hasProviderIn(t *Tree) bool {
 	here := make(map[string]bool, len(t.Providers))
 	for _, p := range t.Providers {
 		here[p.UUID] = true
@@ -86,10 +83,9 @@ func (v *Inventory) below(t *Tree) bool {
 	})
 }
 
-// take notes the devices of the host's former name. Whoever made the report
-// found nothing stored under the new name, and so could not name what it was
-// unable to look at.
-func (a *surroundings) take(other *Inventory) {
+// addFormerDevices records the devices stored under the host's former name. The agent found no rows under the new name, so it could
+// not send stubs for devices that it failed to scan.
+func (a *surroundings) addFormerDevices(other *Inventory) {
 	if a.forgotten {
 		return
 	}
@@ -101,33 +97,32 @@ func (a *surroundings) take(other *Inventory) {
 	}
 }
 
-// outsider is a function that another host has below this one's root.
-type outsider struct {
+// foreignFunction is a function that another host has below this one's root.
+type foreignFunction struct {
 	host       string
 	device     *Device
 	deployable *Deployable
 	handle     *Handle
 }
 
-// part notes the deployables that nobody else may have while it is not known
-// whose they are.
-func (a *surroundings) part(other *Inventory) {
-	if a.apart == nil {
-		a.apart = map[string]string{}
+// blockHeldNames blocks the deployable names of held devices whose host is uncertain.
+func (a *surroundings) blockHeldNames(other *Inventory) {
+	if a.blockedNames == nil {
+		a.blockedNames = map[string]string{}
 	}
 	for i := range other.Devices {
 		for k := range other.Devices[i].Deployables {
 			if other.Devices[i].Held() {
-				a.apart[strings.ToLower(other.Devices[i].Deployables[k].Name)] = other.Host
+				a.blockedNames[strings.ToLower(other.Devices[i].Deployables[k].Name)] = other.Host
 			}
 		}
 	}
 }
 
-// leave notes the functions that another host has below this one's root.
-func (a *surroundings) leave(other *Inventory, rowless []string) {
+// addForeignFunctions records the functions that another host has below this one's root.
+func (a *surroundings) addForeignFunctions(other *Inventory, rowless []string) {
 	if a.elsewhere == nil {
-		a.elsewhere, a.taken = map[string]string{}, map[key]outsider{}
+		a.elsewhere, a.taken = map[string]string{}, map[key]foreignFunction{}
 	}
 	for i := range other.Devices {
 		for k := range other.Devices[i].Deployables {
@@ -137,21 +132,21 @@ func (a *surroundings) leave(other *Inventory, rowless []string) {
 			}
 			a.elsewhere[p.Name] = other.Host
 			for n := range p.Handles {
-				a.taken[functionOf(&p.Handles[n])] = outsider{other.Host, &other.Devices[i], p, &p.Handles[n]}
+				a.taken[functionOf(&p.Handles[n])] = foreignFunction{other.Host, &other.Devices[i], p, &p.Handles[n]}
 			}
 		}
 	}
 }
 
-// rename moves the devices of a host's former names before anything else is
+// renameHost moves the devices of a host's former names before anything else is
 // done with them.
-func (r *Runner) rename(ctx context.Context, p *Plan) error {
+func (r *Runner) renameHost(ctx context.Context, p *Plan) error {
 	for _, from := range p.Renamed {
 		if err := r.Store.(Renamer).RenameHost(ctx, from, p.Host); err != nil {
-			return fmt.Errorf("take over the devices of host %s: %w", from, database(err))
+			return fmt.Errorf("take over the devices of host %s: %w", from, wrapStoreError(err))
 		}
 		if r.Log != nil {
-			r.Log.Warn("the host was renamed: its devices are taken over", "host", p.Host, "formerly", from)
+			r.Log.Warn("host renamed; devices moved to the new name", "host", p.Host, "formerly", from)
 		}
 	}
 	return nil

@@ -31,7 +31,7 @@ func (w *world) peerStoresOn(t *testing.T, host string, d device) {
 	w.store.Seed(host, d)
 }
 
-// available counts what Placement lets anybody have of the deployables of some hosts.
+// available counts the schedulable units of the given hosts.
 func (w *world) available(t *testing.T, hosts ...string) (units int) {
 	t.Helper()
 	for _, h := range hosts {
@@ -54,8 +54,8 @@ func (w *world) available(t *testing.T, hosts ...string) (units int) {
 	return units
 }
 
-// TestBothNamesStored: an earlier conductor stored a renamed host under both names, below one root. Of its function one
-// is to be had, and none while a guest has it under any name.
+// An earlier conductor stored a renamed host under both names, under one root. Its function is schedulable once, and
+// not at all while it is held under either name.
 func TestBothNamesStored(t *testing.T) {
 	t.Parallel()
 	const now = "new"
@@ -80,7 +80,7 @@ func TestBothNamesStored(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			held := 0 // the guest's own unit, when its row is on offer
+			held := 0 // the guest's own unit, when its row is published
 			for _, h := range []string{host, now} {
 				inv, err := w.store.Inventory(context.Background(), h)
 				if err != nil {
@@ -93,13 +93,13 @@ func TestBothNamesStored(t *testing.T) {
 				}
 			}
 			if got := w.available(t, host, now) - held; got != want {
-				t.Errorf("old name known %t, guest %q: %d are to be had, want %d", known, guest, got, want)
+				t.Errorf("old name known %t, guest %q: %d units are available, want %d", known, guest, got, want)
 			}
 		}
 	}
 }
 
-// TestRenamedWithAnEmptyReport: a driver fails at the first report under the new name. What it could not look at stays.
+// A driver fails in the first report after a rename. The devices it could not scan are kept.
 func TestRenamedWithAnEmptyReport(t *testing.T) {
 	t.Parallel()
 	const now = "new"
@@ -108,7 +108,7 @@ func TestRenamedWithAnEmptyReport(t *testing.T) {
 	if err := w.placement.RenameProvider(w.root, now); err != nil {
 		t.Fatal(err)
 	}
-	for i, want := range []int{2, 1} { // the next report says what is there
+	for i, want := range []int{2, 1} { // the second report is authoritative
 		if _, err := w.runner.Run(context.Background(), now, []device{vf(0)}[:i]); err != nil {
 			t.Fatal(err)
 		}
@@ -137,9 +137,8 @@ func TestRenamedByCase(t *testing.T) {
 	}
 }
 
-// TestNamesakeKeepsItsGuest: two hosts share one [DEFAULT] host, and the root of the first is away for a moment. Its
-// rows stay its own.
-func TestNamesakeKeepsItsGuest(t *testing.T) {
+// Two hosts share a [DEFAULT] host, and the root of the first is briefly missing. It keeps its rows.
+func TestHostWithSameDeployableNamesKeepsItsRows(t *testing.T) {
 	t.Parallel()
 	const other = "compute-1.rack2"
 	w := newWorld(t)
@@ -166,8 +165,7 @@ func TestNamesakeKeepsItsGuest(t *testing.T) {
 	}
 }
 
-// TestDisabledUnderAnotherName: an operator disabled a card that two drivers store. Nobody gets it under the other
-// name.
+// A disabled card that two drivers report is not schedulable under its other name.
 func TestDisabledUnderAnotherName(t *testing.T) {
 	t.Parallel()
 	whole, parent := vf(1), mdevs(0, 1, 2)
@@ -182,14 +180,13 @@ func TestDisabledUnderAnotherName(t *testing.T) {
 	for range 2 {
 		w.report(t, whole, parent)
 		if got := w.available(t, host); got != 0 {
-			t.Errorf("%d units of a disabled card are to be had", got)
+			t.Errorf("%d units of a disabled card are available", got)
 		}
 	}
 }
 
-// TestStubOfAGuestsFunction: a driver that failed keeps its device as it is, but for what a guest has under another
-// name.
-func TestStubOfAGuestsFunction(t *testing.T) {
+// The device of a failed driver stays unchanged, unless its function is held under another name.
+func TestStubOfHeldFunctionIsReserved(t *testing.T) {
 	t.Parallel()
 	whole, parent := vf(1), mdevs(0, 1, 2)
 	w := newWorld(t)
@@ -199,7 +196,7 @@ func TestStubOfAGuestsFunction(t *testing.T) {
 	for range 2 {
 		w.report(t, reported(1, stub), parent)
 		if total, reserved := w.reserved(t, 1); total != reserved {
-			t.Errorf("the guest's function is on offer: total %d, reserved %d", total, reserved)
+			t.Errorf("the guest's function is published: total %d, reserved %d", total, reserved)
 		}
 	}
 }

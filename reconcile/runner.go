@@ -10,25 +10,23 @@ import (
 // Bounds of a run.
 const (
 	insertChunk   = 256 // devices in one insert
-	withdrawChunk = 64  // deployables taken off offer ahead of the workers
-	maxRounds     = 3   // looks at a device that keeps changing
-	maxFailures   = 5   // consecutive failures after which Placement is given up
+	withdrawChunk = 64  // deployables withdrawn ahead of the workers
+	maxRounds     = 3   // attempts for a device that keeps changing
+	maxFailures   = 5   // consecutive Placement failures that open the circuit breaker
 	parallel      = 4
 )
 
-// Runner carries out plans. It is safe for concurrent use, also for several
-// runs of one host; a caller that joins such runs saves work, nothing else.
+// Runner applies plans. It is safe for concurrent use, even for the same host; coalescing such runs only saves work.
 type Runner struct {
 	Store     Store
 	Placement Placement
-	// Log gets one record per change of a host's problems, and one for what many
-	// devices fail for, such as a Placement that is away; nil discards.
+	// Log receives a record when a problem appears or is resolved. A cause shared by many devices, such as a Placement
+	// outage, is logged once. Nil discards the records.
 	Log *slog.Logger
-	// Parallel is the number of devices written to Placement at a time; 0 is
-	// 4, and more bought nothing with one or two Placement workers.
+	// Parallel is the number of devices written to Placement at a time. The default is 4; higher values were no faster
+	// with one or two Placement workers.
 	Parallel int
-	// Forget is for a host that is given up: devices that an operator disabled
-	// are removed like others when they are not reported.
+	// Forget also removes unreported devices that are disabled. Set it to decommission a host.
 	Forget bool
 	// KeepProviders makes a [DropProvider] step empty the provider instead of
 	// deleting it; a device that returns reuses it. Set it under Nova:
@@ -41,38 +39,35 @@ type Runner struct {
 	written  map[string]lastWrite          // by provider uuid
 }
 
-// lastWrite is what this process last wrote to a provider. It saves repeating
-// a write that is only made sure of, and is safe to lose.
+// lastWrite caches this process's last write to a provider, to skip redundant writes. Losing it is harmless.
 type lastWrite struct {
 	generation, total, reserved int
 	class                       string
 }
 
-// Result is what became of a plan.
+// Result is the result of applying a plan.
 type Result struct {
 	Host      string
 	Devices   []Outcome // in the order of the plan
-	Problems  []Problem // of the plan and of carrying it out
+	Problems  []Problem // from planning and from applying
 	Unchanged int
 	Retained  int // devices kept although they are not reported
-	// Standing are those of Devices that there was nothing to change of: retained
-	// or withheld, they are as an earlier report left them.
+	// Standing counts the entries of Devices that an earlier report already retained or withheld and that needed no
+	// change.
 	Standing int
-	// Restored are reservations that somebody else had taken out of Placement since
-	// this process wrote them. They are there again.
+	// Restored counts this process's reservations that another writer had removed and that were written again.
 	Restored int
 }
 
-// Outcome is what became of one device.
+// Outcome is the result for one device.
 type Outcome struct {
 	Device  string // control path, as stored or reported
 	Verdict Verdict
 	Err     error // nil when everything was done
 }
 
-// Run reconciles one report: it reads Placement, then the rows, diffs and
-// applies. Only a failure of the two reads is an error (among them
-// *[NoRootError]); what goes wrong with single devices is in the result.
+// Run reconciles one report: it reads Placement and the rows, then plans and applies. It returns an error, such as
+// *[NoRootError], only if a read fails. Failures of individual devices are in the result.
 func (r *Runner) Run(ctx context.Context, host string, want []Device) (Result, error) {
 	p, err := r.Plan(ctx, host, want)
 	if err != nil {
@@ -81,9 +76,8 @@ func (r *Runner) Run(ctx context.Context, host string, want []Device) (Result, e
 	return r.Apply(ctx, p), nil
 }
 
-// Plan reads Placement, then the rows (in this order: rows precede providers,
-// so a provider without a row is never merely one that is being made), and
-// says what a report would change. It writes nothing.
+// Plan returns the changes that a report would make, without writing. It reads Placement before the rows: rows are
+// created before providers, so a provider under construction is never mistaken for an orphan.
 func (r *Runner) Plan(ctx context.Context, host string, want []Device) (Plan, error) {
 	for round := 1; ; round++ {
 		p, err := r.plan(ctx, host, want)
@@ -108,12 +102,12 @@ func (r *Runner) plan(ctx context.Context, host string, want []Device) (Plan, er
 	around := surroundings{forgotten: r.Forget}
 	plan := diff(have, want, tree, around)
 	renamer, ok := r.Store.(Renamer)
-	unknown := plan.unknown(&have)
+	unknown := plan.unknownDeployables(&have)
 	if !ok || len(unknown) == 0 {
 		return plan, nil
 	}
-	renamed, err := r.formerly(ctx, renamer, &have, &around, &plan, unknown)
-	if err != nil || renamed == nil && around.elsewhere == nil && around.apart == nil {
+	renamed, err := r.findFormerNames(ctx, renamer, &have, &around, &plan, unknown)
+	if err != nil || renamed == nil && around.elsewhere == nil && around.blockedNames == nil {
 		return plan, err
 	}
 	plan = diff(have, want, tree, around)
@@ -121,7 +115,7 @@ func (r *Runner) plan(ctx context.Context, host string, want []Device) (Plan, er
 	return plan, nil
 }
 
-func (r *Runner) remember(uuid string, w lastWrite) {
+func (r *Runner) rememberWrite(uuid string, w lastWrite) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.written == nil {
@@ -130,18 +124,16 @@ func (r *Runner) remember(uuid string, w lastWrite) {
 	r.written[uuid] = w
 }
 
-// standing reports whether the provider still is as this process last wrote
-// it, w included.
-func (r *Runner) standing(uuid string, w lastWrite) bool {
+// isLastWrite reports whether w, including its generation, is this process's last write to the provider.
+func (r *Runner) isLastWrite(uuid string, w lastWrite) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	last, ok := r.written[uuid]
 	return ok && last == w
 }
 
-// reserved reports whether this process last wrote an inventory to a provider,
-// whatever generation the provider had then.
-func (r *Runner) reserved(uuid string, w lastWrite) bool {
+// isLastInventory reports whether w, ignoring its generation, is this process's last write to the provider.
+func (r *Runner) isLastInventory(uuid string, w lastWrite) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	last, ok := r.written[uuid]
@@ -149,7 +141,7 @@ func (r *Runner) reserved(uuid string, w lastWrite) bool {
 	return ok && last == w
 }
 
-func (r *Runner) forget(uuid string) {
+func (r *Runner) forgetWrite(uuid string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.written, uuid)

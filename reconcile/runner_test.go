@@ -24,11 +24,11 @@ type world struct {
 
 	keepProviders bool // see Runner.KeepProviders
 
-	renamed string // the host's name since its root provider was renamed
-	said    []word // what must hold to the end
+	renamed string        // the host's name since its root provider was renamed
+	facts   []deviceFacts // facts that reports must preserve
 }
 
-// name is how the host is called now.
+// name returns the host's current name.
 func (w *world) name() string {
 	if w.renamed != "" {
 		return w.renamed
@@ -169,8 +169,7 @@ func TestMissingWhileBound(t *testing.T) {
 	}
 }
 
-// TestAllocatedWithoutHandle: Placement refuses to delete a provider whose
-// device nobody holds; the whole device is retained.
+// Placement refuses to delete the provider of a free device, so the whole device is retained.
 func TestAllocatedWithoutHandle(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -216,7 +215,7 @@ func TestBoundAtTheLastMoment(t *testing.T) {
 	}
 }
 
-// TestClassInUse: Placement refuses another class; traits and count follow.
+// Placement refuses a class change, but the traits and count are still updated.
 func TestClassInUse(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -232,7 +231,7 @@ func TestClassInUse(t *testing.T) {
 	if p.Class() != "CUSTOM_PCI" || p.Offer != id || p.Traits()[2] != "CUSTOM_NEW" {
 		t.Errorf("row %+v", p)
 	}
-	if err := w.safe(); err != nil {
+	if err := w.checkSafety(); err != nil {
 		t.Error(err)
 	}
 }
@@ -276,9 +275,8 @@ func TestFailuresAreIsolated(t *testing.T) {
 	}
 }
 
-// TestCircuit: after five failures in a row Placement is left alone, and the
-// rows are there all the same.
-func TestCircuit(t *testing.T) {
+// After five consecutive failures Placement is no longer called, but the rows are still stored.
+func TestCircuitOpensAfterFiveFailures(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	f := &failing{Placement: w.placement}
@@ -293,7 +291,7 @@ func TestCircuit(t *testing.T) {
 	}
 }
 
-// TestRootVanishes: the host's own provider goes while a report is carried out.
+// The host's root provider is deleted during a report.
 func TestRootVanishes(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -341,8 +339,7 @@ func TestInsertIsolatesTheDeviceAtFault(t *testing.T) {
 	}
 }
 
-// TestCancelled: a run that is told to stop leaves nothing half written on
-// offer, and the next one completes it.
+// A canceled run publishes nothing incomplete, and the next run finishes the work.
 func TestCancelled(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -360,9 +357,9 @@ func TestCancelled(t *testing.T) {
 	}
 	res := w.runner.Apply(ctx, plan)
 	if len(res.Problems) != 0 {
-		t.Errorf("a stop is no problem: %v", res.Problems)
+		t.Errorf("cancellation was reported as a problem: %v", res.Problems)
 	}
-	if err := w.safe(); err != nil {
+	if err := w.checkSafety(); err != nil {
 		t.Error(err)
 	}
 	w.placement.Fault = nil
@@ -371,7 +368,7 @@ func TestCancelled(t *testing.T) {
 	}
 	for _, d := range w.inventory(t).Devices {
 		if d.Deployables[0].Offer == "" {
-			t.Errorf("%s is not on offer", d.Deployables[0].Name)
+			t.Errorf("%s is not published", d.Deployables[0].Name)
 		}
 	}
 }
@@ -404,9 +401,8 @@ func TestPlanJSON(t *testing.T) {
 	}
 }
 
-// TestRefusedOutlastAnotherLook: what was unreadable in a report is a problem of it also when a device had to be
-// looked at again.
-func TestRefusedOutlastAnotherLook(t *testing.T) {
+// Problems for undecodable devices survive replanning.
+func TestDecodeProblemsSurviveReplanning(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.report(t, vf(0))

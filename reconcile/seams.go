@@ -9,43 +9,37 @@ import (
 	"time"
 )
 
-// Store is the database as [Runner.Apply] needs it. Every method is one
-// transaction (or one statement); none does anything but SQL, so each may be
-// retried as a whole by its implementation.
+// Store is the database interface of a [Runner]. Every method is one transaction without other side effects, so an
+// implementation may retry it.
 type Store interface {
-	// Inventory reads what host has, in one snapshot. Its Host is the spelling
-	// of the stored rows, or host when there are none.
+	// Inventory reads the host's devices in one snapshot. The result's Host is spelled as in the stored rows, or is
+	// host if there are none.
 	Inventory(ctx context.Context, host string) (Inventory, error)
-	// Insert creates devices with everything below them, every offer NULL,
-	// all or nothing, and returns them with their ids. ErrStale: one of them
-	// exists; *FieldError: the database refused a value.
+	// Insert atomically creates devices and their child rows, unpublished, and returns them with their IDs. It returns
+	// ErrStale if one exists, and a *FieldError if the database rejects a value.
 	Insert(ctx context.Context, host string, ds []Device) ([]Device, error)
 	// Withdraw sets the offers to NULL and claims the rows. ErrStale: a row
 	// is gone or newer than seen; nothing is written then.
 	Withdraw(ctx context.Context, seen []Version) ([]Claim, error)
-	// Commit writes the row steps of one device and returns it as it is then, with the ids of what was inserted.
-	// Every deployable that a step changes, or of which it changes an attribute or handle, gets a new updated_at: a
-	// plan that was made before must not claim it. ErrStale: the device's structure (ids, texts, offers, updated_at
-	// of deployables) is no longer p.Have; ErrHeld: a step would delete or rewrite what is held.
+	// Commit writes the row steps of one device and returns the updated device, including new IDs. It advances
+	// updated_at of the deployables in [DevicePlan.Touched], so that older plans cannot claim them. It returns ErrStale
+	// or ErrHeld as described at [DevicePlan.Check].
 	Commit(ctx context.Context, p DevicePlan) (Device, error)
 	// Offer sets rp_uuid where the claim still holds and returns the claims
 	// that do not.
 	Offer(ctx context.Context, claims []Claim) (lost []Claim, err error)
-	// Remove deletes the whole device. ErrHeld: something holds it;
-	// ErrStale: it is no longer what d says.
+	// Remove deletes the whole device. It returns ErrHeld if the device is held, and ErrStale if it no longer matches
+	// d.
 	Remove(ctx context.Context, d *Device) error
 }
 
-// Renamer is an optional ability of a [Store]: it lets a host that got another
-// name keep its devices. Placement renames a resource provider in place, so the
-// children of the root stay where they are, and their rows stand under a name
-// that nobody reports for any more.
+// Renamer is an optional interface of a [Store] that lets a renamed host keep its devices. Placement renames a root
+// provider in place, but the device rows still carry the old host name.
 type Renamer interface {
-	// Owners reads, in one snapshot, what the hosts have that have deployables
-	// of these names, sorted by their names.
+	// Owners reads, in one snapshot, the inventories of the hosts that have any of the named deployables, sorted by
+	// host.
 	Owners(ctx context.Context, deployables []string) ([]Inventory, error)
-	// RenameHost gives the devices of a host, and the requests bound there,
-	// another host's name.
+	// RenameHost changes the host name of a host's devices and bound requests.
 	RenameHost(ctx context.Context, from, to string) error
 }
 
@@ -55,15 +49,15 @@ type Version struct {
 	UpdatedAt time.Time // zero is NULL
 }
 
-// Claim is the right to put a deployable on offer: it holds as long as the
-// row's offer is NULL and its updated_at is UpdatedAt.
+// Claim is the right to publish a deployable. It is valid while the row's rp_uuid is NULL and its updated_at equals
+// UpdatedAt.
 type Claim struct {
 	ID        int64     // of the deployable
-	UpdatedAt time.Time // zero is NULL: the claim of a fresh row's inserter
+	UpdatedAt time.Time // zero (NULL) for a newly inserted row
 	Offer     string    // provider uuid to be set
 }
 
-// Placement is the Placement service as [Runner.Apply] needs it.
+// Placement is the interface through which a [Runner] uses the Placement service.
 type Placement interface {
 	// Tree reads every provider below the host's root. *NoRootError when
 	// Placement has no provider of that name.
@@ -73,14 +67,12 @@ type Placement interface {
 	Sync(ctx context.Context, p ProviderState) (generation int, err error)
 	// Reserve writes the inventory. It leaves the traits alone unless p.ClearTraits is set.
 	Reserve(ctx context.Context, p ProviderState) (generation int, err error)
-	// Drop deletes a provider; nil when it is absent, *InUseError when
-	// something is allocated from it. A root, where one is given, asks for a
-	// look first: a provider that is not under it is somebody else's and
-	// stays, and that is nil too.
+	// Drop deletes a provider. It returns nil if the provider does not exist, and an *InUseError if it has allocations.
+	// If root is set and the provider is under a different root, Drop does nothing and returns nil.
 	Drop(ctx context.Context, uuid, root string) error
 }
 
-// ProviderState is what Placement shall hold for one deployable.
+// ProviderState is the desired state of a deployable's resource provider.
 type ProviderState struct {
 	UUID, Name string
 	Parent     string // uuid of the host's root
@@ -90,30 +82,26 @@ type ProviderState struct {
 	Known      bool
 	Class      string
 	Traits     []string
-	// OldTraits are those that the stored row asked for: they are taken off,
-	// every other trait of the provider survives.
+	// OldTraits are the traits of the stored row, which Traits replaces. Other traits of the provider are preserved.
 	OldTraits []string
 	// Total and Reserved of the one inventory; max_unit is Total.
 	Total, Reserved int
-	// KeepReserved says that an operator may have reserved units by hand: what
-	// Placement shows reserved beyond OldReserved, which the stored row asked
-	// for, is added to Reserved.
+	// KeepReserved preserves manual reservations: any amount reserved in Placement beyond OldReserved, the stored row's
+	// reservation, is added to Reserved.
 	KeepReserved bool
 	OldReserved  int
-	// SameTraits says that the traits need no write: only the inventory changed
-	// while the deployable was on offer.
+	// SameTraits skips writing the traits, because only the inventory of a published deployable changed.
 	SameTraits bool
 	// ClearTraits makes Reserve remove all traits after it has written the
 	// inventory. Only a runner with [Runner.KeepProviders] sets it.
 	ClearTraits bool
-	// Refresh is asked after every generation conflict: it returns the state
-	// to write now, from the row as it is now. ErrStale stops the write. Nil:
-	// write the same state again. A Refresh of what it returns is not used.
+	// Refresh is called after every generation conflict to recompute the state from the current row. ErrStale stops the
+	// write. If Refresh is nil, the same state is written again. The Refresh field of the result is ignored.
 	Refresh func(ctx context.Context) (ProviderState, error)
 }
 
-// Reservation is what to reserve where Placement shows have reserved: the
-// state's own, and what an operator reserved by hand.
+// Reservation returns the amount to reserve, including manual reservations, given that Placement currently reserves
+// have units.
 func (s *ProviderState) Reservation(have int) int {
 	if !s.KeepReserved {
 		return s.Reserved
@@ -121,25 +109,24 @@ func (s *ProviderState) Reservation(have int) int {
 	return min(s.Total, s.Reserved+max(0, have-s.OldReserved))
 }
 
-// ErrStale says that the database changed since the plan was made: re-read and
+// ErrStale reports that the database changed since the plan was made: re-read and
 // diff again.
 var ErrStale = errors.New("inventory changed since it was read")
 
-// ErrHeld says that something which would have been deleted or rewritten is
-// held by a guest.
+// ErrHeld reports that a row cannot be deleted or rewritten because it is held.
 var ErrHeld = errors.New("held by an accelerator request")
 
-// ErrDuplicate says that a row with the same unique key exists.
+// ErrDuplicate reports that a row with the same unique key exists.
 var ErrDuplicate = errors.New("row exists")
 
-// FieldError says that the database refused a value. Table and Field are empty
+// FieldError reports that the database refused a value. Table and Field are empty
 // where the engine does not name them.
 type FieldError struct {
 	Table, Field string
 	Err          error
 }
 
-// column is what the error names.
+// column returns "table.field", omitting unknown parts.
 func (e *FieldError) column() string {
 	return strings.Trim(e.Table+"."+e.Field, ".")
 }
@@ -154,7 +141,7 @@ func (e *FieldError) Error() string {
 // Unwrap returns the database's error.
 func (e *FieldError) Unwrap() error { return e.Err }
 
-// NoRootError says that Placement has no resource provider for a host. It maps
+// NoRootError reports that Placement has no resource provider for a host. It maps
 // to Cyborg's PlacementResourceProviderNotFound.
 type NoRootError struct{ Host string }
 
@@ -162,26 +149,26 @@ func (e *NoRootError) Error() string {
 	return fmt.Sprintf("placement has no resource provider named %q: check that nova-compute of this host runs and that [agent] resource_provider_name is the hypervisor's host name", e.Host)
 }
 
-// InUseError says that Placement refused to delete a provider, or to drop its
+// InUseError reports that Placement refused to delete a provider, or to drop its
 // resource class, because something is allocated from it.
 type InUseError struct {
 	UUID       string // of the provider
-	Generation int    // of the provider after what was written before the refusal
-	Detail     string // Placement's words
+	Generation int    // provider generation after the writes that succeeded
+	Detail     string // Placement's message
 }
 
 func (e *InUseError) Error() string {
 	return fmt.Sprintf("resource provider %s is in use: %s", e.UUID, e.Detail)
 }
 
-// UnknownNameError says that Placement has no resource class, or no trait, of
-// a name that only a newer Placement could have: custom ones are made.
+// UnknownNameError reports that Placement does not know a standard resource class or trait, perhaps because it is too
+// old. Custom names are created on demand.
 type UnknownNameError struct {
-	Name   string // "" when Placement's words name none that was asked for
-	Detail string // Placement's words
+	Name   string // empty if the message mentions none of the requested names
+	Detail string // Placement's message
 }
 
-// Unknown is the [*UnknownNameError] of Placement's words about a state.
+// Unknown returns the [*UnknownNameError] for a Placement error message about s.
 func (s *ProviderState) Unknown(detail string) *UnknownNameError {
 	e := &UnknownNameError{Detail: detail}
 	for _, name := range append([]string{s.Class}, s.Traits...) {
@@ -197,11 +184,11 @@ func notOfName(r rune) bool {
 }
 
 func (e *UnknownNameError) Error() string {
-	return "placement does not know what the report asks for: " + e.Detail
+	return "placement does not know a reported resource class or trait: " + e.Detail
 }
 
-// ForeignProviderError says that the wanted provider's name or uuid belongs to
-// somebody else: another root's child, or a provider with another uuid.
+// ForeignProviderError reports that the provider exists under another root, or that its name is used by a provider with
+// a different UUID.
 type ForeignProviderError struct {
 	UUID, Name string
 	Root       string // root it is under; empty when the name belongs to another uuid
@@ -209,13 +196,13 @@ type ForeignProviderError struct {
 
 func (e *ForeignProviderError) Error() string {
 	if e.Root == "" {
-		return fmt.Sprintf("resource provider name %q belongs to a provider with another uuid than %s", e.Name, e.UUID)
+		return fmt.Sprintf("resource provider name %q belongs to a provider with a UUID other than %s", e.Name, e.UUID)
 	}
 	return fmt.Sprintf("resource provider %s (%s) is under another root, %s", e.UUID, e.Name, e.Root)
 }
 
-// TransportError says that Placement could not be reached or answered with a
-// server error; nothing is known about what it did.
+// TransportError reports that Placement was unreachable or returned a server error. The request may or may not have
+// taken effect.
 type TransportError struct {
 	Op  string
 	Err error

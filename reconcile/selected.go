@@ -7,16 +7,15 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// FromPCI gives the devices of a selection as a host reports them: one for each selected function, with one deployable
-// and one attach handle. It is what Cyborg's generic PCI driver reports. host is the name that the deployables start
-// with.
+// FromPCI converts a selection to the report of Cyborg's generic PCI driver: one device per selected function, each
+// with one deployable and one attach handle. Deployable names start with host.
 //
-// A drive that was selected because the caller erases it ([pci.Selector.ErasesNVMe]) has the type
-// [arq.DeviceTypeNVMe]. Until the caller sets its State to [StateAvailable], because it has been erased, the drive
-// counts as in use: nobody is given it, and it stays in the inventory while it is missing from reports.
+// A drive selected through [pci.Selector.ErasesNVMe] has type [arq.DeviceTypeNVMe]. It counts as in use until the
+// caller erases it and sets its State to [StateAvailable]: it cannot be bound, and it stays in the inventory even if it
+// is missing from reports.
 //
-// An empty host is an error. Any other is that of [pci.Selection.Err]. No device comes with it: a report without the
-// refused ones would have them removed from the inventory.
+// FromPCI fails if host is empty or [pci.Selection.Err] is not nil. It then returns no devices, because a partial
+// report would remove the refused devices from the inventory.
 func FromPCI(host string, s pci.Selection) ([]Device, error) {
 	if host == "" {
 		return nil, errors.New("report pci devices: the name of the host is empty; names of deployables start with it")
@@ -32,7 +31,8 @@ func FromPCI(host string, s pci.Selection) ([]Device, error) {
 	return out, nil
 }
 
-// deviceType is the type of a selected device. One of an excluded class that is not unsafe is erased by the caller.
+// deviceType returns the type of a selected device. A device of an excluded class is selected safely only if it is a
+// drive that the caller erases.
 func deviceType(d pci.Decision) string {
 	if d.Device.Class.Excluded() && !d.Unsafe {
 		return arq.DeviceTypeNVMe

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// origin says where a problem came up.
+// origin is the phase in which a problem occurred.
 type origin int
 
 const (
@@ -14,12 +14,10 @@ const (
 	applying                // the plan could not be carried out
 )
 
-// standing compares a host's problems with those of the run before. fresh are
-// new. An old one is solved when it is gone and this run looked at its device:
-// one of a device that a stub keeps from being compared, or that the run did
-// not get done with, stays in now, unless it has become another problem. The
-// first planned problems of the result are the plan's.
-func standing(before map[Problem]origin, res *Result, plan *Plan, planned int) (now map[Problem]origin, fresh, solved []Problem) {
+// diffProblems compares a host's problems with those of the previous run and returns the current, new and solved ones. A
+// problem whose device was skipped or failed in this run stays current, unless a new problem replaced it. planned is
+// the number of leading entries of res.Problems that come from the plan.
+func diffProblems(before map[Problem]origin, res *Result, plan *Plan, planned int) (now map[Problem]origin, fresh, solved []Problem) {
 	now = make(map[Problem]origin, len(res.Problems))
 	type place struct {
 		device string
@@ -61,9 +59,8 @@ func standing(before map[Problem]origin, res *Result, plan *Plan, planned int) (
 	return now, fresh, solved
 }
 
-// standing reports whether a device that was worked on is as it was: every
-// step made sure of something, and Placement held it.
-func (t *task) standing() bool {
+// isNoOp reports whether the task changed nothing: all its steps only verified state that Placement already had.
+func (t *task) isNoOp() bool {
 	sure := map[int64]bool{}
 	for _, s := range t.plan.Steps {
 		switch s := s.(type) {
@@ -81,7 +78,7 @@ func (t *task) standing() bool {
 			return !sure[s.Deployable]
 		case SyncProvider:
 			return !sure[s.Deployable]
-		case Withdraw: // for the time of a write
+		case Withdraw: // only temporary, around a provider write
 			return !sure[s.Deployable]
 		case Hold:
 			return false
@@ -90,20 +87,20 @@ func (t *task) standing() bool {
 	})
 }
 
-// stand notes it; another look at the device counts instead.
-func (u *run) stand(t *task) {
+// recordNoOp records whether the task changed nothing. A later round overwrites the entry.
+func (u *run) recordNoOp(t *task) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.stood == nil {
-		u.stood = map[key]bool{}
+	if u.noOps == nil {
+		u.noOps = map[key]bool{}
 	}
-	u.stood[t.plan.key()] = t.standing()
+	u.noOps[t.plan.key()] = t.isNoOp()
 }
 
-// report logs what changed in a host's problems since the last run.
-func (r *Runner) report(res *Result, plan *Plan, planned int) {
+// logProblems logs what changed in a host's problems since the last run.
+func (r *Runner) logProblems(res *Result, plan *Plan, planned int) {
 	r.mu.Lock()
-	now, fresh, solved := standing(r.problems[res.Host], res, plan, planned)
+	now, fresh, solved := diffProblems(r.problems[res.Host], res, plan, planned)
 	if r.problems == nil {
 		r.problems = map[string]map[Problem]origin{}
 	}
@@ -112,14 +109,14 @@ func (r *Runner) report(res *Result, plan *Plan, planned int) {
 	if r.Log == nil {
 		return
 	}
-	fresh, outages := summed(fresh)
+	fresh, outages := groupOutages(fresh)
 	for _, p := range fresh {
 		r.Log.Warn("inventory problem", "host", p.Host, "reason", string(p.Reason), "device", p.Device, "problem", p.String())
 	}
 	for _, o := range outages {
 		r.Log.Warn("inventory problem", "host", o.Host, "reason", string(o.Reason), "devices", o.devices, "problem", o.String())
 	}
-	solved, outages = summed(solved)
+	solved, outages = groupOutages(solved)
 	for _, p := range solved {
 		r.Log.Info("inventory problem solved", "host", p.Host, "reason", string(p.Reason), "device", p.Device)
 	}
@@ -128,26 +125,25 @@ func (r *Runner) report(res *Result, plan *Plan, planned int) {
 	}
 }
 
-// fewDevices is how many devices that fail for one cause are named one by one.
+// fewDevices is the largest number of devices with a common failure that are logged individually.
 const fewDevices = 5
 
-// outage is what many devices failed for: a service that is away, not anything
-// of their own. Its problem names no device.
+// outage summarizes a failure shared by many devices, such as an unreachable service.
 type outage struct {
 	Problem
 	devices int
 }
 
-// String is one line for an operator.
+// String formats the outage on one line.
 func (o outage) String() string {
 	return fmt.Sprintf("%s: host %s, %d devices wait for the next report: %s", o.Reason, o.Host, o.devices, o.Detail)
 }
 
-// summed takes the problems out that many devices have for one cause.
-func summed(ps []Problem) (own []Problem, outages []outage) {
+// groupOutages groups problems shared by many devices into outages and returns the rest in own.
+func groupOutages(ps []Problem) (own []Problem, outages []outage) {
 	cause := func(p Problem) (c Problem, shared bool) {
 		switch p.Reason {
-		case ReasonUnreachable: // whatever the requests were
+		case ReasonUnreachable: // group regardless of which request failed
 			return Problem{Host: p.Host, Reason: p.Reason}, true
 		case ReasonDatabase, ReasonRefused, ReasonBusy:
 			return Problem{Host: p.Host, Reason: p.Reason, Field: p.Field, Detail: p.Detail}, true
@@ -173,7 +169,7 @@ func summed(ps []Problem) (own []Problem, outages []outage) {
 			at[c] = i
 			outages = append(outages, outage{p, count[c]})
 		}
-		if outages[i].Detail == errCircuit.Error() { // that is no cause
+		if outages[i].Detail == errCircuit.Error() { // prefer the underlying cause
 			outages[i].Detail = p.Detail
 		}
 	}

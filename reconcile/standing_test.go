@@ -7,8 +7,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/reconciletest"
 )
 
-// TestRetainedIsNoChange: a device that a guest holds is a change of the report that misses it first, and of none
-// after it, whichever conductor gets them. Placement is not written again.
+// A held device counts as changed only in the first report that omits it, on any conductor. Later reports do not write
+// to Placement.
 func TestRetainedIsNoChange(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

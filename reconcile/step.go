@@ -8,8 +8,8 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// Step is one write of a device's plan. The set of steps is closed: the types
-// of this package. A step's String is one row of a table for operators.
+// Step is one change in a device's plan. Only this package implements it. String returns a one-line description for
+// operators.
 type Step interface {
 	fmt.Stringer
 	step()
@@ -74,9 +74,8 @@ type (
 		Info       string         `json:"attach_info"`
 		InUse      bool           `json:"in_use"`
 	}
-	// SetHandleInfo rewrites a handle's text in place; Free says that it may
-	// be done only while nobody holds the handle. No plan has it: agents do this
-	// themselves.
+	// SetHandleInfo rewrites a handle's attach_info in place. If Free is set, the handle must not be held. [Diff] never
+	// plans this step; agents make the update themselves.
 	SetHandleInfo struct {
 		Deployable int64  `json:"deployable_id"`
 		Handle     int64  `json:"handle_id"`
@@ -84,27 +83,25 @@ type (
 		To         string `json:"to"`
 		Free       bool   `json:"only_free"`
 	}
-	// SetHandleType changes a handle's attach_type in place, only while nobody
-	// holds the handle.
+	// SetHandleType changes the attach_type of a free handle in place.
 	SetHandleType struct {
 		Deployable int64          `json:"deployable_id"`
 		Handle     int64          `json:"handle_id"`
 		From       arq.HandleType `json:"from"`
 		To         arq.HandleType `json:"to"`
 	}
-	// DeleteHandle deletes a handle, only while nobody holds it.
+	// DeleteHandle deletes a free handle.
 	DeleteHandle struct {
 		Deployable int64  `json:"deployable_id"`
 		Handle     int64  `json:"handle_id"`
 		Info       string `json:"attach_info"`
 	}
-	// DeleteDeployable deletes a deployable with attributes and handles, only
-	// while nobody holds one of them.
+	// DeleteDeployable deletes a deployable with its attributes and handles, which must all be free.
 	DeleteDeployable struct {
 		Deployable int64  `json:"deployable_id"`
 		Name       string `json:"name"`
 	}
-	// DeleteDevice deletes the whole device, only while nobody holds it.
+	// DeleteDevice deletes a free device and its child rows.
 	DeleteDevice struct {
 		Info string `json:"cpid_info"`
 	}
@@ -113,14 +110,13 @@ type (
 // Offer and provider steps, carried out by [Runner.Apply]. A deployable whose
 // provider is written is claimed first, so its offer is NULL meanwhile.
 type (
-	// Withdraw takes a deployable off offer.
+	// Withdraw clears a deployable's rp_uuid so that it cannot be bound.
 	Withdraw struct {
 		Deployable int64  `json:"deployable_id"`
 		Name       string `json:"name"`
 	}
-	// SyncProvider makes Placement hold this for a deployable and, if Offer is
-	// set, puts it on offer afterwards. Deployable is 0 for one that the same
-	// plan inserts.
+	// SyncProvider writes a deployable's provider and then, if Offer is set, publishes the deployable. Deployable is 0
+	// if the same plan inserts it.
 	SyncProvider struct {
 		Deployable int64    `json:"deployable_id"`
 		Name       string   `json:"name"`
@@ -132,11 +128,11 @@ type (
 
 		accelerators int      // num_accelerators of the report
 		retained     int      // held handles that are neither reported nor counted in accelerators
-		oldTraits    []string // what the stored row asked for
+		oldTraits    []string // traits of the stored row
 		sameTraits   bool     // the provider is known to carry Traits
-		repeated     bool     // only made sure of: skipped while nobody wrote the provider since
-		byHand       bool     // what is reserved beyond oldReserved an operator reserved: it stays
-		oldReserved  int      // what the stored row had reserved
+		repeated     bool     // verification only; skipped if the provider is unchanged since our last write
+		keepManual   bool     // preserve manual reservations above oldReserved
+		oldReserved  int      // reservation that the stored row accounts for
 	}
 	// Reserve makes the whole inventory of a provider unavailable.
 	Reserve struct {
@@ -147,10 +143,10 @@ type (
 		Reserved   int    `json:"reserved"`
 
 		retained int
-		repeated bool // only made sure of: the deployable was off offer before
+		repeated bool // verification only; the deployable was already withdrawn
 	}
-	// Hold makes sure that at least so much of a provider is reserved. The
-	// deployable stays as it is, on offer or not, and a higher reservation too.
+	// Hold ensures a minimum reservation on a provider. It does not change the deployable or lower a higher
+	// reservation.
 	Hold struct {
 		Deployable int64  `json:"deployable_id"`
 		Name       string `json:"name"`

@@ -1,10 +1,9 @@
 package reconcile
 
-// Tree is what one read of Placement showed under a host's root.
+// Tree is a snapshot of the providers under a host's root provider.
 type Tree struct {
 	Root string // uuid of the host's own provider
-	// Providers are all of them, the root included, in Placement's order: that
-	// of their creation, which is nearly that of the rows.
+	// Providers includes the root. Placement returns them in creation order, which is close to the order of the rows.
 	Providers []Provider
 }
 
@@ -15,12 +14,11 @@ type Provider struct {
 	Generation int
 }
 
-// finder looks providers of a tree up by uuid. As long as they are asked for
-// nearly in the tree's order it only steps through the list; a map of 100,000
-// providers would cost more than the rest of a [Diff].
+// finder looks up providers by UUID. While lookups roughly follow the tree's order it scans the list, because a map of
+// 100,000 providers would cost more than the rest of a [Diff].
 type finder struct {
 	list []Provider
-	next int // where the last one was found, and one
+	next int // index after the last match
 	at   map[string]int
 }
 

@@ -11,8 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// Limits of the schema in characters, of its TEXT columns in bytes, of its
-// integers, and of Placement.
+// Limits of the schema and of Placement. maxTextColumn is in bytes; other lengths are in characters.
 const (
 	maxText         = 255
 	maxDriverName   = 100
@@ -29,9 +28,9 @@ var (
 	deviceStates = []DeviceState{StateUnset, StateAvailable, StateAllocated, StatePendingCleaning, StateCleaning, StateError}
 )
 
-// refusal is why a reported device is not taken; Host and Device are filled in
-// by the caller. ok is true when there is none.
-func refusal(d *Device) (p Problem, ok bool) {
+// validateDevice validates a reported device. If ok is false, p describes the problem, and the caller fills in Host and
+// Device.
+func validateDevice(d *Device) (p Problem, ok bool) {
 	switch {
 	case !slices.Contains(deviceTypes, d.Type):
 		return invalid("type", d.Type, "want one of "+strings.Join(deviceTypes, ", "))
@@ -59,8 +58,8 @@ func refusal(d *Device) (p Problem, ok bool) {
 		}
 	}
 	for i := range d.Deployables {
-		if p, ok := refusedDeployable(&d.Deployables[i]); !ok {
-			p.Deployable = shown(d.Deployables[i].Name)
+		if p, ok := validateDeployable(&d.Deployables[i]); !ok {
+			p.Deployable = truncateValue(d.Deployables[i].Name)
 			return p, false
 		}
 		for j := range i {
@@ -69,22 +68,22 @@ func refusal(d *Device) (p Problem, ok bool) {
 			}
 		}
 	}
-	return repeatedHandle(d)
+	return validateUniqueHandles(d)
 }
 
 func invalid(field, value, detail string) (Problem, bool) {
-	return Problem{Reason: ReasonInvalid, Field: field, Reported: shown(value), Detail: detail}, false
+	return Problem{Reason: ReasonInvalid, Field: field, Reported: truncateValue(value), Detail: detail}, false
 }
 
-// shown is a value as a problem shows it.
-func shown(value string) string {
+// truncateValue truncates a value for display in a problem.
+func truncateValue(value string) string {
 	if len(value) <= maxShown || utf8.RuneCountInString(value) <= maxShown {
 		return value
 	}
 	return string([]rune(value)[:maxShown]) + "…"
 }
 
-func refusedDeployable(d *Deployable) (Problem, bool) {
+func validateDeployable(d *Deployable) (Problem, bool) {
 	switch {
 	case d.Name == "":
 		return invalid("name", "", "empty")
@@ -101,24 +100,24 @@ func refusedDeployable(d *Deployable) (Problem, bool) {
 			return invalid("driver_name", *d.DriverName, why)
 		}
 	}
-	if p, ok := refusedAttributes(d); !ok {
+	if p, ok := validateAttributes(d); !ok {
 		return p, false
 	}
 	for i := range d.Handles {
-		if p, ok := refusedHandle(&d.Handles[i]); !ok {
+		if p, ok := validateHandle(&d.Handles[i]); !ok {
 			return p, false
 		}
 	}
 	return Problem{}, true
 }
 
-func refusedAttributes(d *Deployable) (Problem, bool) {
+func validateAttributes(d *Deployable) (Problem, bool) {
 	class := d.Class()
 	if class == "" {
 		return invalid("attribute rc", "", "missing: the driver must name a resource class")
 	}
-	if !placementName(class) {
-		return invalid("attribute rc", class, "no resource class: want A-Z, 0-9 and _, at most 255")
+	if !isPlacementName(class) {
+		return invalid("attribute rc", class, "invalid resource class: want at most 255 characters from A-Z, 0-9 and _")
 	}
 	for i := range d.Attributes {
 		a := &d.Attributes[i]
@@ -126,16 +125,16 @@ func refusedAttributes(d *Deployable) (Problem, bool) {
 			return invalid("attribute key", a.Key, why)
 		}
 		if why := badColumn(a.Value); why != "" {
-			return invalid("attribute "+shown(a.Key), a.Value, why)
+			return invalid("attribute "+truncateValue(a.Key), a.Value, why)
 		}
-		if strings.HasPrefix(a.Key, prefixTrait) && !placementName(a.Value) {
-			return invalid("attribute "+shown(a.Key), a.Value, "no trait: want A-Z, 0-9 and _, at most 255")
+		if strings.HasPrefix(a.Key, prefixTrait) && !isPlacementName(a.Value) {
+			return invalid("attribute "+truncateValue(a.Key), a.Value, "invalid trait: want at most 255 characters from A-Z, 0-9 and _")
 		}
 	}
 	return Problem{}, true
 }
 
-func refusedHandle(h *Handle) (Problem, bool) {
+func validateHandle(h *Handle) (Problem, bool) {
 	field, value, why := "attach_info", h.Info, badText(h.Info, maxText)
 	switch {
 	case !h.Type.Valid():
@@ -151,7 +150,7 @@ func refusedHandle(h *Handle) (Problem, bool) {
 		why = err.Error()
 	}
 	p, ok := invalid(field, value, why)
-	p.Handle = shown(h.Info)
+	p.Handle = truncateValue(h.Info)
 	return p, ok
 }
 
@@ -169,9 +168,8 @@ func checkMetadata(t arq.HandleType, info arq.HandleInfo) error {
 	return err
 }
 
-// repeatedHandle refuses a function that is reported twice, be it as a whole
-// and as the parent of a mediated device.
-func repeatedHandle(d *Device) (Problem, bool) {
+// validateUniqueHandles rejects a function that is reported twice, including once as a PCI handle and once as an mdev parent.
+func validateUniqueHandles(d *Device) (Problem, bool) {
 	n := 0
 	for i := range d.Deployables {
 		n += len(d.Deployables[i].Handles)
@@ -186,7 +184,7 @@ func repeatedHandle(d *Device) (Problem, bool) {
 			h := &p.Handles[j]
 			k, f := handleKeyOf(h), functionOf(h)
 			_, twice := same[k]
-			if other := whose[f]; twice || other != nil && !siblings(other, h) {
+			if other := whose[f]; twice || other != nil && !areSiblingMdevs(other, h) {
 				return Problem{
 					Reason: ReasonInvalid, Deployable: p.Name, Handle: handleName(h),
 					Field: "attach_info", Detail: "reported twice",
@@ -198,7 +196,7 @@ func repeatedHandle(d *Device) (Problem, bool) {
 	return Problem{}, true
 }
 
-// badText says why a column of limit characters does not take a text.
+// badText returns the reason why s does not fit a column of limit characters, or "".
 func badText(s string, limit int) string {
 	if len(s) > limit && utf8.RuneCountInString(s) > limit {
 		return "longer than " + strconv.Itoa(limit) + " characters"
@@ -206,7 +204,7 @@ func badText(s string, limit int) string {
 	return unstorable(s)
 }
 
-// badColumn says why a TEXT column does not take a text.
+// badColumn returns the reason why s does not fit a TEXT column, or "".
 func badColumn(s string) string {
 	if len(s) > maxTextColumn {
 		return "longer than " + strconv.Itoa(maxTextColumn) + " bytes"
@@ -214,19 +212,19 @@ func badColumn(s string) string {
 	return unstorable(s)
 }
 
-// unstorable says why not every database takes a text.
+// unstorable returns the reason why some databases would reject s, or "".
 func unstorable(s string) string {
 	switch {
 	case !utf8.ValidString(s):
 		return "not UTF-8"
 	case strings.IndexByte(s, 0) >= 0:
-		return "holds a zero byte"
+		return "contains a NUL byte"
 	}
 	return ""
 }
 
-// placementName reports whether s is spelt like a trait or resource class.
-func placementName(s string) bool {
+// isPlacementName reports whether s is a valid trait or resource class name.
+func isPlacementName(s string) bool {
 	if s == "" || len(s) > maxText {
 		return false
 	}

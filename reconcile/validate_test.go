@@ -10,9 +10,9 @@ import (
 // umlauts is a text of n characters in twice as many bytes: limits are counted in characters.
 func umlauts(n int) string { return strings.Repeat("ü", n) }
 
-// TestFieldsOfAReport refuses what the schema, a database or Placement would not take, by the field's name, and takes
-// what just fits.
-func TestFieldsOfAReport(t *testing.T) {
+// Values that the database or Placement would reject are refused with the field's name. Values at the limit are
+// accepted.
+func TestInvalidFieldsAreRefusedByName(t *testing.T) {
 	t.Parallel()
 	const text = 65535 // bytes of a TEXT column of MySQL
 	deployable := func(f func(*reconcile.Deployable)) mutation {
@@ -30,7 +30,7 @@ func TestFieldsOfAReport(t *testing.T) {
 	}
 	for title, test := range map[string]struct {
 		change mutation
-		field  string // "" is taken
+		field  string // empty if the device is accepted
 	}{
 		"type":                    {typ("TOASTER"), "type"},
 		"device_state":            {state("broken"), "device_state"},

@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// disable is what an operator does through an API that cannot reach Placement.
+// disable disables a device without updating Placement, as during an outage.
 func (w *world) disable(n int) {
 	w.store.Edit(host, func(d *device) {
 		if d.ControlPath.Info == vf(n).ControlPath.Info {
@@ -54,8 +54,7 @@ func (w *world) status(t *testing.T, n int) string {
 	return ""
 }
 
-// TestDisabledIsReserved: whoever disabled a device, and whatever was away then, the next report reserves it, and one
-// that finds it reserved writes nothing.
+// The next report reserves a disabled device. If it is already reserved, the report writes nothing.
 func TestDisabledIsReserved(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -66,7 +65,7 @@ func TestDisabledIsReserved(t *testing.T) {
 		w.wantReserved(t, 0, 1, 0)
 		w.wantReserved(t, 1, 1, 1)
 	}
-	w.reserve(t, 1, 0) // a Python conductor writes the inventory without what is reserved
+	w.reserve(t, 1, 0) // a Python conductor drops the reservation
 	w.report(t, vf(0), vf(1))
 	w.wantReserved(t, 1, 1, 1)
 	writes := 0
@@ -77,7 +76,7 @@ func TestDisabledIsReserved(t *testing.T) {
 	}
 }
 
-// TestDisabledDuringAReport: the operator's word comes between the plan and its end.
+// An operator disables devices between planning and applying.
 func TestDisabledDuringAReport(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -96,7 +95,7 @@ func TestDisabledDuringAReport(t *testing.T) {
 	}
 }
 
-// TestReservedByHandStays: a report reserves what must be, and lifts nothing that an operator reserved by hand.
+// A report adds required reservations and preserves manual ones.
 func TestReservedByHandStays(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -104,15 +103,15 @@ func TestReservedByHandStays(t *testing.T) {
 	w.reserve(t, 0, 2)
 	w.report(t, reported(0, num(4)), vf(1))
 	w.wantReserved(t, 0, 4, 2)
-	w.report(t, reported(0, num(5), attribute("trait2", "CUSTOM_X")), vf(1)) // the provider is written anew
+	w.report(t, reported(0, num(5), attribute("trait2", "CUSTOM_X")), vf(1)) // the provider is rewritten
 	w.wantReserved(t, 0, 5, 2)
 	w.disable(0)
 	w.report(t, reported(0, num(5), attribute("trait2", "CUSTOM_X")), vf(1))
 	w.wantReserved(t, 0, 5, 5)
 }
 
-// TestRestored: somebody takes a reservation out of Placement that must be there. It is back with the next report, and counted.
-func TestRestored(t *testing.T) {
+// The next report restores and counts a reservation that another writer removed.
+func TestRemovedReservationIsRestored(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.report(t, vf(0), vf(1))
@@ -129,8 +128,8 @@ func TestRestored(t *testing.T) {
 	}
 }
 
-// TestDisabledVanishesAndComesBack: a GPU that falls off the bus is still disabled when it is there again, also when
-// its whole bus was away; enabling it while it is gone lets it go.
+// A disabled GPU that drops off the bus is still disabled when it returns, even if the whole bus was missing. Enabling
+// it while it is missing removes it.
 func TestDisabledVanishesAndComesBack(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -155,7 +154,7 @@ func TestDisabledVanishesAndComesBack(t *testing.T) {
 	}
 }
 
-// TestForgottenHostKeepsNothing: what is disabled goes with its host.
+// Forgetting a host also removes its disabled devices.
 func TestForgottenHostKeepsNothing(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -177,8 +176,8 @@ func card(vendor, product, typ string) mutation {
 	}
 }
 
-// TestAnotherCardAtTheAddress: bus numbers shift when a card is added. A guest keeps what it was given by name, the
-// units are reserved, and the report is told to be another card's; a free device is replaced.
+// Bus numbers shift when a card is added. A held device keeps its identity, is reserved and raises a problem. A free
+// device is replaced.
 func TestAnotherCardAtTheAddress(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -231,8 +230,8 @@ func TestAnotherCardAtTheAddress(t *testing.T) {
 	}
 }
 
-// TestOldReportWritesNoMetadata: the agent restarts and changes the metadata of a handle in place; a report that its
-// predecessor sent comes after that, be it planned before or after.
+// A restarted agent updates a handle's metadata. A late report from before the restart must not undo that, whenever it
+// was planned.
 func TestOldReportWritesNoMetadata(t *testing.T) {
 	t.Parallel()
 	for _, texts := range [][2]string{
@@ -278,9 +277,8 @@ func TestOldReportWritesNoMetadata(t *testing.T) {
 	}
 }
 
-// TestStepKeepsTheDevice: a device that a step on the host has is reserved when its request is gone, and on offer again
-// after the step.
-func TestStepKeepsTheDevice(t *testing.T) {
+// A device is reserved while a host operation outlives its request, and is published again afterwards.
+func TestHostOperationKeepsDeviceReserved(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.report(t, reported(0, num(2)))
@@ -299,19 +297,19 @@ func TestStepKeepsTheDevice(t *testing.T) {
 			w.wantReserved(t, 0, 2, 2)
 		}
 		if offer := w.inventory(t).Devices[0].Deployables[0].Offer; offer != "" {
-			t.Errorf("the device is on offer as %s while a step has it", offer)
+			t.Errorf("the device is published as %s while a step has it", offer)
 		}
 		step("")
 		w.report(t, reported(0, num(2)))
 		w.wantReserved(t, 0, 2, 0)
 		if w.inventory(t).Devices[0].Deployables[0].Offer == "" {
-			t.Error("the device is off offer after the step")
+			t.Error("the device is withdrawn after the step")
 		}
 	}
 }
 
-// TestHostRenamed: the root provider of a host gets another name in place, and the agent reports under it. The devices
-// are the host's own as before, so no function is offered twice and a guest keeps its own.
+// The root provider is renamed and the agent reports under the new name. The host keeps its devices, no function is
+// published twice, and guests are unaffected.
 func TestHostRenamed(t *testing.T) {
 	t.Parallel()
 	const now = "compute-1.cloud.example"
@@ -351,13 +349,13 @@ func TestHostRenamed(t *testing.T) {
 			want = 1 // the guest's provider is not reported any more
 		}
 		if free != want {
-			t.Errorf("names %t: %d units on offer, want %d", names, free, want)
+			t.Errorf("names %t: %d units published, want %d", names, free, want)
 		}
 	}
 }
 
-// TestTwoHostsBelowOneRoot: Placement knows the former name as well, so nobody can tell whose the devices are. Their
-// functions are not offered again, and the problem names both hosts.
+// Placement also has the former host name, so ownership is ambiguous. The functions are not published again, and the
+// problem names both hosts.
 func TestTwoHostsBelowOneRoot(t *testing.T) {
 	t.Parallel()
 	const now = "compute-1.cloud.example"

@@ -67,7 +67,7 @@ func (c *Client) Allocations(ctx context.Context, consumer string) (Allocations,
 	var b allocationsBody
 	err := c.do(ctx, request{
 		method: http.MethodGet, route: "/allocations/{consumer}", path: "allocations/" + url.PathEscape(consumer),
-		microversion: allocationMicroversion, answer: &b, ok: []int{http.StatusOK}, says: b.isValid,
+		microversion: allocationMicroversion, answer: &b, ok: []int{http.StatusOK}, isValid: b.isValid,
 	})
 	if err != nil {
 		return Allocations{}, err
@@ -82,7 +82,7 @@ func (c *Client) ProviderAllocations(ctx context.Context, provider string) (map[
 	err := c.do(ctx, request{
 		method: http.MethodGet, route: "/resource_providers/{uuid}/allocations",
 		path:         "resource_providers/" + url.PathEscape(provider) + "/allocations",
-		microversion: allocationMicroversion, answer: &b, ok: []int{http.StatusOK}, says: b.isValid,
+		microversion: allocationMicroversion, answer: &b, ok: []int{http.StatusOK}, isValid: b.isValid,
 	})
 	if err != nil && !isAbsent(err) {
 		return nil, err
@@ -92,7 +92,7 @@ func (c *Client) ProviderAllocations(ctx context.Context, provider string) (map[
 
 // isAbsent reports whether err is a 404 from Placement itself, as opposed to
 // one from a proxy in front of it.
-func isAbsent(err error) bool { return hasStatus(err, http.StatusNotFound) && detail(err) != "" }
+func isAbsent(err error) bool { return hasStatus(err, http.StatusNotFound) && errorDetail(err) != "" }
 
 // SetAllocations replaces all allocations of a consumer. If a.Generation is out
 // of date, nothing is written and the error satisfies [IsConflict].
@@ -105,4 +105,4 @@ func (c *Client) SetAllocations(ctx context.Context, consumer string, a Allocati
 
 // IsConflict reports whether a write failed because of a concurrent writer. The
 // caller can read the current state and try again.
-func IsConflict(err error) bool { return raced(err) }
+func IsConflict(err error) bool { return isWriteConflict(err) }

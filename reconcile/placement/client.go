@@ -73,20 +73,20 @@ func NewNoAuth(endpoint string, client *http.Client, cfg Config) *Client {
 	}, cfg)
 }
 
-// Ping reports whether Placement serves this client. It asks for providers, of which there is none with this uuid: the
-// version document is given to anybody, whatever becomes of its token.
+// Ping checks that Placement accepts this client's requests. It searches for a nonexistent provider, because the
+// version document is served even with an invalid token.
 func (c *Client) Ping(ctx context.Context) error {
-	const nobody = "resource_providers?uuid=00000000-0000-0000-0000-000000000000"
-	return c.do(ctx, request{method: http.MethodGet, route: "/resource_providers", path: nobody, ok: []int{http.StatusOK}})
+	const noMatch = "resource_providers?uuid=00000000-0000-0000-0000-000000000000"
+	return c.do(ctx, request{method: http.MethodGet, route: "/resource_providers", path: noMatch, ok: []int{http.StatusOK}})
 }
 
-// Error is an answer of Placement with a status that was not expected.
+// Error is a Placement response with an unexpected status.
 type Error struct {
 	Method, Path string
 	Status       int
 	Code         string // placement.concurrent_update and so on
-	Detail       string // Placement's words without the status's own sentence
-	URL          string // the whole address that was asked; "" when nothing was sent
+	Detail       string // Placement's message, without the generic sentence for the status
+	URL          string // full request URL; empty if no request was sent
 }
 
 func (e *Error) Error() string {
@@ -97,22 +97,20 @@ func (e *Error) Error() string {
 	return s
 }
 
-// request is one request; route names it for observers.
+// request describes an HTTP request. route is the label passed to Config.Observe.
 type request struct {
 	method, route, path string
 	microversion        string // "" means [Microversion]
 	body, answer        any
 	ok                  []int
-	says                func() bool // whether the answer is one to the request; nil: it is
+	isValid             func() bool // optional check of the decoded response
 }
 
-// errGarbled is an answer of the right status that says something else: a proxy
-// may have given it.
-var errGarbled = errors.New("the answer is not one to this request")
+// errGarbled reports a response with the expected status but the wrong body, for example from a proxy.
+var errGarbled = errors.New("response body does not match the request")
 
-// do sends a request. A status that is not in ok gives an *[Error]; no answer
-// or a garbled one, a server error and a refused login give a
-// *[reconcile.TransportError].
+// do sends a request. It returns a *[reconcile.TransportError] for a missing or garbled response, a server error or an
+// authentication failure, and an *[Error] for any other status not in r.ok.
 func (c *Client) do(ctx context.Context, r request) error {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
@@ -124,8 +122,8 @@ func (c *Client) do(ctx context.Context, r request) error {
 	if err == nil && r.answer == nil {
 		_ = resp.Body.Close() // an empty body; gophercloud closes the others
 	}
-	err = r.failure(err)
-	if err == nil && r.says != nil && !r.says() {
+	err = r.convertError(err)
+	if err == nil && r.isValid != nil && !r.isValid() {
 		err = &reconcile.TransportError{Op: r.method + " " + r.route, Err: errGarbled}
 	}
 	if c.cfg.Observe != nil {
@@ -145,8 +143,8 @@ func statusOf(resp *http.Response, err error) int {
 	return 0
 }
 
-// failure gives gophercloud's errors their meaning.
-func (r request) failure(err error) error {
+// convertError converts a gophercloud error to an *[Error] or a *[reconcile.TransportError].
+func (r request) convertError(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -155,7 +153,7 @@ func (r request) failure(err error) error {
 	if !errors.As(err, &unexpected) {
 		return &reconcile.TransportError{Op: op, Err: err}
 	}
-	code, detail := explanation(unexpected.Body)
+	code, detail := parseErrorBody(unexpected.Body)
 	e := &Error{Method: r.method, Path: "/" + r.path, Status: unexpected.Actual, Code: code, Detail: detail, URL: unexpected.URL}
 	switch s := unexpected.Actual; {
 	case s >= 500, s == http.StatusUnauthorized, s == http.StatusForbidden, s == http.StatusTooManyRequests, s == http.StatusRequestTimeout:
@@ -164,9 +162,8 @@ func (r request) failure(err error) error {
 	return e
 }
 
-// explanation reads the body of an error: its code, and its detail without
-// the sentence that every answer of that status starts with.
-func explanation(body []byte) (code, detail string) {
+// parseErrorBody returns the code and detail of an error body, without the generic sentence for the status.
+func parseErrorBody(body []byte) (code, detail string) {
 	var b struct {
 		Errors []struct {
 			Code   string `json:"code"`

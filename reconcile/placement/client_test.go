@@ -140,9 +140,8 @@ func TestTree(t *testing.T) {
 	}
 }
 
-// TestTreeRootMadeAnew: nova-compute deleted and made the host's provider again.
-// TestTreeOfAnotherCase: Placement on MySQL compares names without their case.
-func TestTreeOfAnotherCase(t *testing.T) {
+// Placement on MySQL compares names case-insensitively.
+func TestTreeIgnoresHostNameCase(t *testing.T) {
 	t.Parallel()
 	w := newWire(t)
 	w.answer = func(r *http.Request) *http.Response {
@@ -157,11 +156,11 @@ func TestTreeOfAnotherCase(t *testing.T) {
 	}
 	var noRoot *reconcile.NoRootError
 	if _, err := w.Tree(t.Context(), "compute-2"); !errors.As(err, &noRoot) {
-		t.Errorf("somebody else's provider: %v", err)
+		t.Errorf("foreign provider: %v", err)
 	}
 }
 
-func TestTreeRootMadeAnew(t *testing.T) {
+func TestTreeFindsRecreatedRoot(t *testing.T) {
 	t.Parallel()
 	w, ctx := newWire(t), context.Background()
 	if _, err := w.Tree(ctx, host); err != nil {
@@ -233,7 +232,7 @@ func TestInUse(t *testing.T) {
 	}
 }
 
-// TestFailures: every status is looked at, at every request of a Sync.
+// Every request of a Sync checks the response status.
 func TestFailures(t *testing.T) {
 	t.Parallel()
 	for _, code := range []int{301, 400, 401, 403, 404, 406, 429, 500, 503} {
@@ -250,7 +249,7 @@ func TestFailures(t *testing.T) {
 			var refused *placement.Error
 			wantTransport := code == 401 || code == 403 || code == 429 || code >= 500
 			switch {
-			case err == nil && code == 404 && at > 0: // the provider vanished: made anew
+			case err == nil && code == 404 && at > 0: // the deleted provider is recreated
 			case err == nil:
 				t.Errorf("%d at request %d: accepted", code, at)
 			case errors.As(err, &transport) != wantTransport && code != 301:
@@ -288,7 +287,7 @@ func TestNoAnswer(t *testing.T) {
 	garbage := roundTripper(func(r *http.Request) (*http.Response, error) { return status(r, 200, "<html>"), nil })
 	c = placement.NewNoAuth("http://placement.invalid", &http.Client{Transport: garbage}, placement.Config{})
 	if _, err := c.Tree(context.Background(), host); err == nil {
-		t.Error("a page of HTML is no tree")
+		t.Error("an HTML page was accepted as a tree")
 	}
 }
 
@@ -296,7 +295,7 @@ type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// TestParallelWriters: eight writers of one provider; every one gets through.
+// Eight concurrent writers of one provider all succeed.
 func TestParallelWriters(t *testing.T) {
 	t.Parallel()
 	w := newWire(t)

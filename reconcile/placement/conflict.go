@@ -23,11 +23,10 @@ func hasCode(err error, code string) bool {
 	return errors.As(err, &e) && e.Code == code
 }
 
-// raced reports whether another writer came between: nothing was written, and the same may succeed from a fresh read.
-// Placement has a code for the conflicts that it sees when it takes a request. Those that it meets while it writes
-// have none: an inventory whose class went meanwhile is a plain 409, and traits of a provider that changed meanwhile
-// are a 500, as is every transaction that the database ended for another one's sake.
-func raced(err error) bool {
+// isWriteConflict reports whether a write failed because of a concurrent writer and can be retried after a fresh read. Placement
+// sets an error code only for conflicts that it detects before writing. A concurrently deleted class is a plain 409;
+// concurrently changed traits and database deadlocks are a 500.
+func isWriteConflict(err error) bool {
 	e, ok := errors.AsType[*Error](err)
 	switch {
 	case !ok:

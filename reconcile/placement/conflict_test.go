@@ -11,8 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// races are the words of Placement 15 and of its databases where another writer came between, without a code of their
-// own.
+// races holds the conflict messages for which Placement 15 has no error code.
 var races = map[string]struct {
 	status      int
 	path, words string
@@ -27,8 +26,8 @@ var races = map[string]struct {
 		"(psycopg2.errors.DeadlockDetected) deadlock detected  "},
 }
 
-// TestRaces: what another writer came between is written again, from the row as it is then.
-func TestRaces(t *testing.T) {
+// After a conflict, the write is retried from the current row.
+func TestConflictsAreRetried(t *testing.T) {
 	t.Parallel()
 	for name, race := range races {
 		t.Run(name, func(t *testing.T) {
@@ -66,8 +65,8 @@ func TestRaces(t *testing.T) {
 	}
 }
 
-// TestNoRace: a 500 and a 409 that say anything else are asked once.
-func TestNoRace(t *testing.T) {
+// Other 500 and 409 responses are not retried.
+func TestOtherErrorsAreNotRetried(t *testing.T) {
 	t.Parallel()
 	for _, code := range []int{409, 500} {
 		w, asked := newWire(t), 0
@@ -84,7 +83,7 @@ func TestNoRace(t *testing.T) {
 	}
 }
 
-// TestPing: an answer to anybody says nothing of the token, so that the version document is not what is asked for.
+// Ping must use an authenticated route, not the public version document.
 func TestPing(t *testing.T) {
 	t.Parallel()
 	w := newWire(t)
@@ -98,6 +97,6 @@ func TestPing(t *testing.T) {
 		return status(r, http.StatusUnauthorized, "")
 	}
 	if unserved := new(reconcile.TransportError); !errors.As(w.Ping(t.Context()), &unserved) {
-		t.Error("a refused token is no error")
+		t.Error("Ping succeeded with a rejected token")
 	}
 }

@@ -1,18 +1,14 @@
-// Package placement talks to OpenStack's Placement service as
-// [reconcile.Runner] needs it: [Client] implements [reconcile.Placement] over
-// gophercloud.
+// Package placement is a client for OpenStack Placement. [Client] implements [reconcile.Placement] with gophercloud.
 //
 //	client := placement.New(service, placement.Config{}) // an authenticated gophercloud service client
 //	runner := &reconcile.Runner{Store: db, Placement: client}
 //
 // # Requests
 //
-// Provider requests use [Microversion]; allocation requests use 1.30, which
-// Rocky also has. A host's tree is
-// one request; a new provider takes three: POST, PUT traits, PUT inventories,
-// each carrying the generation the one before answered. Traits come before the
-// inventory, so nothing is scheduled onto a provider that is not described.
-// Traits of a known provider that somebody else set survive.
+// Provider requests use [Microversion]; allocation requests use 1.30, which Rocky also has. Reading a host's tree takes
+// one request. Creating a provider takes three: POST, PUT traits and PUT inventories, each with the generation from the
+// previous response. Traits are written first so that a provider is never schedulable without them. Traits set by other
+// writers are preserved.
 //
 // Custom traits and resource classes are created once per client, when first
 // needed; standard names are never created (Placement answers 400). A name
@@ -20,15 +16,11 @@
 //
 // # Conflicts and errors
 //
-// A conflict with another writer reads the provider, asks the state's Refresh
-// for what is to be written now, and writes the whole provider again, at most
-// ten times with growing random pauses. Such are 409 placement.concurrent_update,
-// the 409 "Race condition detected" of inventories, and the 500 of traits that
-// another thread concurrently updated or of a database's deadlock. A conflict
-// about allocations is a *[reconcile.InUseError]. No answer within the
-// configured time, a status from 500, 401, 403, 408 and 429 are a
-// *[reconcile.TransportError]; any other unexpected status is an *[Error] with
-// Placement's code and words. The status of every answer is checked.
+// After a conflict with another writer, the client reads the provider, calls the state's Refresh and rewrites the whole
+// provider. It tries at most ten times, with randomized backoff. Conflicts are 409 placement.concurrent_update, 409
+// "Race condition detected", and a 500 caused by a concurrent trait update or a database deadlock. A conflict with
+// allocations is a *[reconcile.InUseError]. A timeout or status 401, 403, 408, 429 or 5xx is a
+// *[reconcile.TransportError]. Any other unexpected status is an *[Error] with Placement's code and message.
 //
 // A Client is safe for concurrent use. It starts no goroutine, logs nothing,
 // and retries nothing but those conflicts: the next report does the rest.

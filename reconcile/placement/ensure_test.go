@@ -12,7 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// TestSyncsEnsureOnce: devices written at the same time ask for their common trait and class once.
+// Concurrent syncs create a shared trait and class only once.
 func TestSyncsEnsureOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -55,8 +55,8 @@ func TestSyncsEnsureOnce(t *testing.T) {
 	})
 }
 
-// TestSyncEnsuresForItself: who waits for another's request for a name does not fail with it, and leaves when told to.
-func TestSyncEnsuresForItself(t *testing.T) {
+// A caller waiting for another's request does not inherit its failure, and returns when canceled.
+func TestSyncDoesNotInheritNameCreationFailure(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, gate := newWire(t), make(chan struct{})
@@ -81,14 +81,14 @@ func TestSyncEnsuresForItself(t *testing.T) {
 		first, left, second, third := sync(t.Context(), "p"), sync(ctx, "s"), sync(t.Context(), "q"), sync(t.Context(), "r")
 		leave()
 		if err := <-left; !errors.Is(err, context.Canceled) {
-			t.Errorf("who was told to leave: %v", err)
+			t.Errorf("canceled caller: %v", err)
 		}
 		close(gate)
 		if unreachable := new(reconcile.TransportError); !errors.As(<-first, &unreachable) {
-			t.Error("the refused request is no error")
+			t.Error("the refused request returned no error")
 		}
 		if err := errors.Join(<-second, <-third); err != nil {
-			t.Errorf("who waited: %v", err)
+			t.Errorf("waiting caller: %v", err)
 		}
 	})
 }

@@ -34,7 +34,7 @@ func (c *Client) HasInventory(ctx context.Context, provider string) (bool, error
 // ProvidersWithCapacity returns the UUIDs of all providers from which the given
 // amount of a resource class could be allocated. It sends one request.
 func (c *Client) ProvidersWithCapacity(ctx context.Context, class string, amount int) ([]string, error) {
-	found, err := c.providers(ctx, "resources="+url.QueryEscape(class+":"+strconv.Itoa(amount)))
+	found, err := c.listProviders(ctx, "resources="+url.QueryEscape(class+":"+strconv.Itoa(amount)))
 	uuids := make([]string, len(found))
 	for i, p := range found {
 		uuids[i] = p.UUID
@@ -79,7 +79,7 @@ func (c *Client) readInventories(ctx context.Context, provider string) (fullInve
 	var have fullInventories
 	err := c.do(ctx, request{
 		method: http.MethodGet, route: "/resource_providers/{uuid}/inventories", path: "resource_providers/" + provider + "/inventories",
-		answer: &have, ok: []int{http.StatusOK}, says: func() bool { return have.Generation != nil && have.Inventories != nil },
+		answer: &have, ok: []int{http.StatusOK}, isValid: func() bool { return have.Generation != nil && have.Inventories != nil },
 	})
 	return have, err
 }
@@ -88,6 +88,6 @@ func (c *Client) writeInventories(ctx context.Context, provider string, want ful
 	var got fullInventories
 	return c.do(ctx, request{
 		method: http.MethodPut, route: "/resource_providers/{uuid}/inventories", path: "resource_providers/" + provider + "/inventories",
-		body: want, answer: &got, ok: []int{http.StatusOK}, says: func() bool { return got.Generation != nil },
+		body: want, answer: &got, ok: []int{http.StatusOK}, isValid: func() bool { return got.Generation != nil },
 	})
 }

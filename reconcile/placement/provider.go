@@ -7,13 +7,12 @@ import (
 	"strings"
 )
 
-// ReplaceTraits takes the traits that start with prefix off a provider and puts the wanted ones on; the others stay.
-// It is for what a report knows nothing of, such as the function an FPGA was programmed with. The errors are those of
-// [Client.Sync].
+// ReplaceTraits replaces a provider's traits that start with prefix and keeps the others. Use it for traits that are
+// not in reports, such as the function programmed into an FPGA. It returns the same errors as [Client.Sync].
 func (c *Client) ReplaceTraits(ctx context.Context, uuid, prefix string, want ...string) error {
 	for try := 1; ; try++ {
 		err := c.replaceTraits(ctx, uuid, prefix, want)
-		if err == nil || !raced(err) || try == maxTries {
+		if err == nil || !isWriteConflict(err) || try == maxTries {
 			return err
 		}
 		if err := pause(ctx, try); err != nil {
@@ -26,7 +25,7 @@ func (c *Client) replaceTraits(ctx context.Context, uuid, prefix string, want []
 	const route = "/resource_providers/{uuid}/traits"
 	path := "resource_providers/" + uuid + "/traits"
 	var have providerTraits
-	err := c.do(ctx, request{method: http.MethodGet, route: route, path: path, answer: &have, ok: []int{http.StatusOK}, says: have.said})
+	err := c.do(ctx, request{method: http.MethodGet, route: route, path: path, answer: &have, ok: []int{http.StatusOK}, isValid: have.isValid})
 	if err != nil {
 		return err
 	}
@@ -36,27 +35,27 @@ func (c *Client) replaceTraits(ctx context.Context, uuid, prefix string, want []
 			old = append(old, t)
 		}
 	}
-	traits := merged(have.Traits, old, want)
+	traits := mergeTraits(have.Traits, old, want)
 	if sameNames(traits, have.Traits) {
 		return nil
 	}
 	var answer providerTraits
-	return c.ensuring(ctx, "traits", slices.Clone(want), func() error {
+	return c.withCustomNames(ctx, "traits", slices.Clone(want), func() error {
 		return c.do(ctx, request{
 			method: http.MethodPut, route: route, path: path,
-			body: providerTraits{Traits: traits, Generation: have.Generation}, answer: &answer, ok: []int{http.StatusOK}, says: answer.said,
+			body: providerTraits{Traits: traits, Generation: have.Generation}, answer: &answer, ok: []int{http.StatusOK}, isValid: answer.isValid,
 		})
 	})
 }
 
-// InUse reports whether anything is allocated from a provider. One that is absent is not in use.
+// InUse reports whether a provider exists and has allocations.
 func (c *Client) InUse(ctx context.Context, uuid string) (bool, error) {
 	var answer struct {
 		Usages map[string]int `json:"usages"`
 	}
 	err := c.do(ctx, request{
 		method: http.MethodGet, route: "/resource_providers/{uuid}/usages", path: "resource_providers/" + uuid + "/usages",
-		answer: &answer, ok: []int{http.StatusOK}, says: func() bool { return answer.Usages != nil },
+		answer: &answer, ok: []int{http.StatusOK}, isValid: func() bool { return answer.Usages != nil },
 	})
 	if hasStatus(err, http.StatusNotFound) {
 		return false, nil

@@ -76,7 +76,7 @@ func (c *Client) restoreInventories(ctx context.Context, provider string, lowere
 		}
 		original.Generation = have.Generation
 		err = c.writeInventories(ctx, provider, original)
-		if !raced(err) || try == maxTries {
+		if !isWriteConflict(err) || try == maxTries {
 			return err
 		}
 		if err := pause(ctx, try); err != nil {

@@ -115,8 +115,8 @@ func contents(w *wire, db *reconciletest.Store) []string {
 	return lines
 }
 
-// TestUnknownNames: a class or trait that Placement does not know, and that nobody may create, is refused by name: a
-// new device is not offered, a stored one stays on offer as it was.
+// An unknown standard class or trait is reported by name. A new device is not published, and a stored one stays
+// published unchanged.
 func TestUnknownNames(t *testing.T) {
 	t.Parallel()
 	for name, attribute := range map[string]int{"resource class": 0, "trait": 1} {
@@ -162,7 +162,7 @@ func TestUnknownNames(t *testing.T) {
 			for i, offered := range []bool{true, true, false, true} {
 				p := inv.Devices[i].Deployables[0]
 				if (p.Offer != "") != offered {
-					t.Errorf("%s on offer: %t", p.Name, p.Offer != "")
+					t.Errorf("%s published: %t", p.Name, p.Offer != "")
 				}
 			}
 			if got := inv.Devices[0].Deployables[0].Attributes[attribute].Value; got == "TOASTER" {
@@ -172,8 +172,8 @@ func TestUnknownNames(t *testing.T) {
 	}
 }
 
-// TestGarbledAnswers: an answer of the right status that is none to the request, as a proxy may give it, is not taken
-// for one: nothing goes on offer that Placement does not hold, and the next report ends where it would have.
+// A response with the right status but the wrong body, as from a proxy, is a failure. Nothing is published that
+// Placement lacks, and the next report recovers.
 func TestGarbledAnswers(t *testing.T) {
 	t.Parallel()
 	report := []reconcile.Device{function(0), function(1)}
@@ -186,7 +186,7 @@ func TestGarbledAnswers(t *testing.T) {
 		inv, _ := db.Inventory(t.Context(), host)
 		for _, d := range inv.Devices {
 			if p := d.Deployables[0]; p.Offer != "" && w.holds(t, p.Name) != "generation 2, [CUSTOM_T1 OWNER_CYBORG], CUSTOM_PCI 0/1 of 1" {
-				t.Errorf("%s is on offer: %s", p.Name, w.holds(t, p.Name))
+				t.Errorf("%s is published: %s", p.Name, w.holds(t, p.Name))
 			}
 		}
 		_, _ = r.Run(t.Context(), host, report)
@@ -213,7 +213,7 @@ func TestGarbledAnswers(t *testing.T) {
 	}
 }
 
-// TestGarbledUsages: what does not tell the usages does not say that there are none.
+// A garbled response is not read as "no usages".
 func TestGarbledUsages(t *testing.T) {
 	t.Parallel()
 	for _, body := range []string{"", "{}", "[]", "null", `{"usages": null}`, `{"usages": {"X": "1"}}`} {
@@ -225,14 +225,14 @@ func TestGarbledUsages(t *testing.T) {
 	}
 }
 
-// TestRunnerDrops: a provider that the tree shows goes with one request. Of one that it does not show Placement is
-// asked first: it is gone, was made since, or is another host's.
+// A provider in the tree is deleted with one request. Any other is read first, because it may be deleted, new, or owned
+// by another host.
 func TestRunnerDrops(t *testing.T) {
 	t.Parallel()
 	id := reconcile.ProviderUUID(host + "_0")
 	get, del := "GET /resource_providers/"+host+"_0", "DELETE /resource_providers/"+host+"_0"
 	for name, c := range map[string]struct {
-		late string   // whose provider appears when the tree has been read
+		late string   // owner of a provider that is created after the tree was read
 		want []string // requests
 		left bool
 	}{

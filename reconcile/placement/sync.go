@@ -19,38 +19,35 @@ const (
 	maxWait   = 250 * time.Millisecond
 )
 
-// Sync implements [reconcile.Placement]: POST where the provider is not known,
-// then traits, then the whole inventory, so that nothing is scheduled onto a
-// provider that is not yet described. Every write carries the generation of
-// the one before. Traits that others gave a known provider survive.
+// Sync implements [reconcile.Placement]. It creates the provider if needed, then writes the traits and finally the
+// inventory, so that the provider is never schedulable without its traits. Each write uses the generation from the
+// previous one. Traits set by other writers are preserved.
 //
-// Errors: *[reconcile.InUseError] when something is allocated from the class
-// that would go, *[reconcile.UnknownNameError], *[reconcile.ForeignProviderError], *[reconcile.NoRootError]
-// when the host's provider vanished, *[reconcile.TransportError], *[Error],
-// and what the state's Refresh returns.
+// It returns a *[reconcile.InUseError] if a class to be removed has allocations, and a *[reconcile.NoRootError] if the
+// host's provider was deleted. Other errors are *[reconcile.UnknownNameError], *[reconcile.ForeignProviderError],
+// *[reconcile.TransportError], *[Error] and errors from s.Refresh.
 func (c *Client) Sync(ctx context.Context, s reconcile.ProviderState) (int, error) {
 	return c.retry(ctx, s, func(s *reconcile.ProviderState) error {
 		fresh := !s.Known
 		if fresh {
-			if err := c.create(ctx, s); err != nil {
+			if err := c.createProvider(ctx, s); err != nil {
 				return err
 			}
 		}
-		if err := c.traits(ctx, s, fresh); err != nil {
+		if err := c.syncTraits(ctx, s, fresh); err != nil {
 			return err
 		}
-		return c.inventory(ctx, s)
+		return c.syncInventory(ctx, s)
 	})
 }
 
-// Reserve implements [reconcile.Placement]. A provider that is gone needs no
-// reservation: that is no error.
+// Reserve implements [reconcile.Placement]. A missing provider is not an error.
 func (c *Client) Reserve(ctx context.Context, s reconcile.ProviderState) (int, error) {
 	generation, err := c.retry(ctx, s, func(s *reconcile.ProviderState) error {
 		if !s.Known {
 			return &Error{Status: http.StatusNotFound}
 		}
-		if err := c.inventory(ctx, s); err != nil || !s.ClearTraits {
+		if err := c.syncInventory(ctx, s); err != nil || !s.ClearTraits {
 			return err
 		}
 		return c.putTraits(ctx, s, []string{})
@@ -61,10 +58,8 @@ func (c *Client) Reserve(ctx context.Context, s reconcile.ProviderState) (int, e
 	return generation, err
 }
 
-// retry writes a provider again as a whole after a conflict with another writer, from a
-// fresh read: the other writer may have changed anything. The provider is read
-// before the row, so a state that is older than the generation is never
-// written.
+// retry rewrites the whole provider after a conflict, because the other writer may have changed any part. It reads the
+// provider before the row, so the state written is never older than its generation.
 func (c *Client) retry(ctx context.Context, s reconcile.ProviderState, write func(*reconcile.ProviderState) error) (int, error) {
 	for try := 1; ; try++ {
 		err := write(&s)
@@ -72,27 +67,27 @@ func (c *Client) retry(ctx context.Context, s reconcile.ProviderState, write fun
 		case err == nil:
 			return s.Generation, nil
 		case hasCode(err, codeInventoryInUse):
-			return s.Generation, &reconcile.InUseError{UUID: s.UUID, Generation: s.Generation, Detail: detail(err)}
-		case unknownName(err):
-			return s.Generation, s.Unknown(detail(err))
+			return s.Generation, &reconcile.InUseError{UUID: s.UUID, Generation: s.Generation, Detail: errorDetail(err)}
+		case isUnknownName(err):
+			return s.Generation, s.Unknown(errorDetail(err))
 		case try == maxTries:
 			return s.Generation, err
-		case raced(err), s.Known && hasStatus(err, http.StatusNotFound):
+		case isWriteConflict(err), s.Known && hasStatus(err, http.StatusNotFound):
 		default:
 			return s.Generation, err
 		}
 		if err := pause(ctx, try); err != nil {
 			return s.Generation, err
 		}
-		if s, err = c.again(ctx, s); err != nil {
+		if s, err = c.refreshState(ctx, s); err != nil {
 			return 0, err
 		}
 	}
 }
 
-// again reads the provider, then asks for the state to write now.
-func (c *Client) again(ctx context.Context, s reconcile.ProviderState) (reconcile.ProviderState, error) {
-	now, err := c.provider(ctx, s.UUID)
+// refreshState reads the provider's generation, then calls s.Refresh for the state to write.
+func (c *Client) refreshState(ctx context.Context, s reconcile.ProviderState) (reconcile.ProviderState, error) {
+	now, err := c.readProvider(ctx, s.UUID)
 	if err != nil && !hasStatus(err, http.StatusNotFound) {
 		return s, err
 	}
@@ -112,27 +107,26 @@ func pause(ctx context.Context, try int) error {
 	return backoff.Policy{Initial: firstWait, Max: maxWait, Jitter: 1}.Wait(ctx, try)
 }
 
-// create posts the provider. Placement says "duplicate" for an existing uuid
-// and for somebody else's name alike, so the provider is read then: under our
-// root it is ours, made by another run since the tree was read, which is a
-// conflict like one of generations: the claim on the row may be lost.
-func (c *Client) create(ctx context.Context, s *reconcile.ProviderState) error {
+// createProvider creates the provider. Placement returns the same error for a duplicate UUID and a duplicate name, so create
+// then reads the provider. If it is under our root, a concurrent run created it. That is treated as a generation
+// conflict, because the claim on the row may be lost.
+func (c *Client) createProvider(ctx context.Context, s *reconcile.ProviderState) error {
 	var p provider
 	err := c.do(ctx, request{
 		method: http.MethodPost, route: "/resource_providers", path: "resource_providers",
 		body:   map[string]string{"uuid": s.UUID, "name": s.Name, "parent_provider_uuid": s.Parent},
-		answer: &p, ok: []int{http.StatusOK}, says: func() bool { return p.UUID == s.UUID },
+		answer: &p, ok: []int{http.StatusOK}, isValid: func() bool { return p.UUID == s.UUID },
 	})
 	switch {
 	case err == nil:
 		s.Known, s.Generation = true, p.Generation
 		return nil
 	case hasStatus(err, http.StatusBadRequest):
-		return c.rootGone(ctx, s.Parent, err)
+		return c.checkRoot(ctx, s.Parent, err)
 	case !hasCode(err, codeDuplicateName):
 		return err
 	}
-	p, err = c.provider(ctx, s.UUID)
+	p, err = c.readProvider(ctx, s.UUID)
 	switch {
 	case hasStatus(err, http.StatusNotFound):
 		return &reconcile.ForeignProviderError{UUID: s.UUID, Name: s.Name}
@@ -141,26 +135,25 @@ func (c *Client) create(ctx context.Context, s *reconcile.ProviderState) error {
 	case p.Root != s.Parent:
 		return &reconcile.ForeignProviderError{UUID: s.UUID, Name: s.Name, Root: p.Root}
 	}
-	return changed("the provider was created meanwhile")
+	return newConflictError("the provider was created meanwhile")
 }
 
-// changed is a generation conflict that Placement need not be asked about.
-func changed(detail string) error {
+// newConflictError returns the error for a generation conflict that the client detected itself.
+func newConflictError(detail string) error {
 	return &Error{Status: http.StatusConflict, Code: codeConcurrentUpdate, Detail: detail}
 }
 
-// rootGone finds out whether a refused POST means that the host's own provider
-// vanished: Placement answers 400 then, not 404.
-func (c *Client) rootGone(ctx context.Context, root string, refused error) error {
-	if _, err := c.provider(ctx, root); hasStatus(err, http.StatusNotFound) {
+// checkRoot checks whether a POST failed because the host's root provider was deleted. Placement returns 400 for that,
+// not 404.
+func (c *Client) checkRoot(ctx context.Context, root string, refused error) error {
+	if _, err := c.readProvider(ctx, root); hasStatus(err, http.StatusNotFound) {
 		return &reconcile.NoRootError{Host: c.dropRoot(root)}
 	}
 	return refused
 }
 
-// traits gives the provider the wanted traits, takes off those only the stored
-// row asked for, and keeps all others.
-func (c *Client) traits(ctx context.Context, s *reconcile.ProviderState, fresh bool) error {
+// syncTraits removes s.OldTraits from the provider, adds s.Traits and keeps all others.
+func (c *Client) syncTraits(ctx context.Context, s *reconcile.ProviderState, fresh bool) error {
 	if s.SameTraits || fresh && len(s.Traits) == 0 {
 		return nil
 	}
@@ -169,15 +162,15 @@ func (c *Client) traits(ctx context.Context, s *reconcile.ProviderState, fresh b
 		var have providerTraits
 		err := c.do(ctx, request{
 			method: http.MethodGet, route: "/resource_providers/{uuid}/traits", path: "resource_providers/" + s.UUID + "/traits",
-			answer: &have, ok: []int{http.StatusOK}, says: have.said,
+			answer: &have, ok: []int{http.StatusOK}, isValid: have.isValid,
 		})
 		if err != nil {
 			return err
 		}
 		if *have.Generation != s.Generation {
-			return changed("the provider changed since it was read")
+			return newConflictError("the provider changed since it was read")
 		}
-		if want = merged(have.Traits, s.OldTraits, s.Traits); sameNames(want, have.Traits) {
+		if want = mergeTraits(have.Traits, s.OldTraits, s.Traits); sameNames(want, have.Traits) {
 			return nil
 		}
 	}
@@ -187,11 +180,11 @@ func (c *Client) traits(ctx context.Context, s *reconcile.ProviderState, fresh b
 // putTraits replaces the provider's traits and advances s.Generation.
 func (c *Client) putTraits(ctx context.Context, s *reconcile.ProviderState, want []string) error {
 	var answer providerTraits
-	err := c.ensuring(ctx, "traits", s.Traits, func() error {
+	err := c.withCustomNames(ctx, "traits", s.Traits, func() error {
 		return c.do(ctx, request{
 			method: http.MethodPut, route: "/resource_providers/{uuid}/traits", path: "resource_providers/" + s.UUID + "/traits",
 			body:   providerTraits{Traits: want, Generation: &s.Generation},
-			answer: &answer, ok: []int{http.StatusOK}, says: func() bool { return answer.said() && sameNames(slices.Sorted(slices.Values(want)), answer.Traits) },
+			answer: &answer, ok: []int{http.StatusOK}, isValid: func() bool { return answer.isValid() && sameNames(slices.Sorted(slices.Values(want)), answer.Traits) },
 		})
 	})
 	if err == nil {
@@ -205,10 +198,10 @@ type providerTraits struct {
 	Generation *int     `json:"resource_provider_generation"`
 }
 
-func (t *providerTraits) said() bool { return t.Generation != nil && t.Traits != nil }
+func (t *providerTraits) isValid() bool { return t.Generation != nil && t.Traits != nil }
 
-// merged is have without old, with want; sorted.
-func merged(have, old, want []string) []string {
+// mergeTraits returns have minus old plus want, sorted.
+func mergeTraits(have, old, want []string) []string {
 	kept := slices.DeleteFunc(slices.Clone(have), func(t string) bool { return slices.Contains(old, t) })
 	return slices.Compact(slices.Sorted(slices.Values(append(kept, want...))))
 }
@@ -228,14 +221,13 @@ type inventories struct {
 	Inventories map[string]inventory `json:"inventories"`
 }
 
-// inventory replaces the whole inventory: one class, or none when there is
-// nothing to offer, for Placement refuses a total of 0. A single class cannot
-// be written alone: that is refused where the class is not there yet.
-func (c *Client) inventory(ctx context.Context, s *reconcile.ProviderState) error {
+// syncInventory replaces all inventories of the provider with one class, or with none if the total is 0, which Placement
+// rejects. The per-class route is not used because it cannot add a class.
+func (c *Client) syncInventory(ctx context.Context, s *reconcile.ProviderState) error {
 	body := inventories{Generation: &s.Generation, Inventories: map[string]inventory{}}
 	var classes []string
 	if s.Total > 0 {
-		reserved, standing, err := c.reservation(ctx, s)
+		reserved, standing, err := c.computeReservation(ctx, s)
 		if err != nil || standing {
 			return err
 		}
@@ -243,11 +235,11 @@ func (c *Client) inventory(ctx context.Context, s *reconcile.ProviderState) erro
 		body.Inventories[s.Class] = inventory{Total: s.Total, MaxUnit: s.Total, Reserved: reserved}
 	}
 	var answer inventories
-	err := c.ensuring(ctx, "resource_classes", classes, func() error {
+	err := c.withCustomNames(ctx, "resource_classes", classes, func() error {
 		return c.do(ctx, request{
 			method: http.MethodPut, route: "/resource_providers/{uuid}/inventories", path: "resource_providers/" + s.UUID + "/inventories",
 			body: body, answer: &answer, ok: []int{http.StatusOK},
-			says: func() bool { return answer.Generation != nil && maps.Equal(answer.Inventories, body.Inventories) },
+			isValid: func() bool { return answer.Generation != nil && maps.Equal(answer.Inventories, body.Inventories) },
 		})
 	})
 	if err == nil {
@@ -256,24 +248,24 @@ func (c *Client) inventory(ctx context.Context, s *reconcile.ProviderState) erro
 	return err
 }
 
-// reservation is how much to reserve, what an operator reserved by hand
-// included; standing says that Placement holds the wanted inventory already.
-func (c *Client) reservation(ctx context.Context, s *reconcile.ProviderState) (reserved int, standing bool, err error) {
+// computeReservation returns the amount to reserve, including manual reservations. standing is true if Placement already has
+// the wanted inventory.
+func (c *Client) computeReservation(ctx context.Context, s *reconcile.ProviderState) (reserved int, standing bool, err error) {
 	if !s.KeepReserved {
 		return s.Reserved, false, nil
 	}
 	var have inventories
 	err = c.do(ctx, request{
 		method: http.MethodGet, route: "/resource_providers/{uuid}/inventories", path: "resource_providers/" + s.UUID + "/inventories",
-		answer: &have, ok: []int{http.StatusOK}, says: func() bool { return have.Generation != nil },
+		answer: &have, ok: []int{http.StatusOK}, isValid: func() bool { return have.Generation != nil },
 	})
 	if err != nil {
 		return 0, false, err
 	}
 	if *have.Generation != s.Generation {
-		return 0, false, changed("the provider changed since it was read")
+		return 0, false, newConflictError("the provider changed since it was read")
 	}
-	most := 0 // of all classes: the class may be changing
+	most := 0 // largest reservation of any class, since the class may be changing
 	for _, v := range have.Inventories {
 		most = max(most, v.Reserved)
 	}
@@ -282,44 +274,42 @@ func (c *Client) reservation(ctx context.Context, s *reconcile.ProviderState) (r
 	return reserved, len(have.Inventories) == 1 && have.Inventories[s.Class] == want, nil
 }
 
-// ensuring creates the custom names of a kind that this client has not seen
-// yet, then sends. When Placement does not know one after all, they are
-// forgotten, created and sent once more.
-func (c *Client) ensuring(ctx context.Context, kind string, names []string, send func() error) error {
+// withCustomNames creates the custom traits or classes that are not cached, then calls send. If Placement still reports an
+// unknown name, it recreates them all and retries once.
+func (c *Client) withCustomNames(ctx context.Context, kind string, names []string, send func() error) error {
 	for again := false; ; again = true {
 		for _, name := range names {
-			if err := c.ensure(ctx, kind, name, again); err != nil {
+			if err := c.ensureName(ctx, kind, name, again); err != nil {
 				return err
 			}
 		}
 		err := send()
-		if again || !unknownName(err) {
+		if again || !isUnknownName(err) {
 			return err
 		}
 	}
 }
 
-// unknownName reports whether Placement has no such trait or resource class.
-func unknownName(err error) bool {
-	return hasStatus(err, http.StatusBadRequest) && strings.Contains(detail(err), "No such ")
+// isUnknownName reports whether Placement has no such trait or resource class.
+func isUnknownName(err error) bool {
+	return hasStatus(err, http.StatusBadRequest) && strings.Contains(errorDetail(err), "No such ")
 }
 
-// ensure creates a custom name. Callers that come while one asks for the same
-// name wait for its answer; when it failed, each asks for itself, so that no
-// provider fails for another's request.
-func (c *Client) ensure(ctx context.Context, kind, name string, again bool) error {
+// ensureName creates a custom trait or class. Concurrent callers share one request. If it fails, each sends its own, so
+// that one failure does not affect other providers.
+func (c *Client) ensureName(ctx context.Context, kind, name string, again bool) error {
 	if !strings.HasPrefix(name, "CUSTOM_") {
 		return nil // standard names exist; Placement refuses to create them
 	}
 	key := kind + "/" + name
-	n := c.name(key, again)
-	if n.asked != nil {
+	n := c.lookUpName(key, again)
+	if n.inFlight != nil {
 		select {
-		case <-n.asked:
+		case <-n.inFlight:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		n = c.name(key, false)
+		n = c.lookUpName(key, false)
 	}
 	if n.known {
 		return nil
@@ -328,19 +318,19 @@ func (c *Client) ensure(ctx context.Context, kind, name string, again bool) erro
 		method: http.MethodPut, route: "/" + kind + "/{name}", path: key,
 		ok: []int{http.StatusOK, http.StatusCreated, http.StatusNoContent},
 	})
-	c.answered(key, err == nil)
+	c.finishNameRequest(key, err == nil)
 	return err
 }
 
 // customName is a custom trait or class.
 type customName struct {
-	known bool
-	asked chan struct{} // not nil while one asks for it; closed by the answer
+	known    bool
+	inFlight chan struct{} // non-nil while a request is in flight; closed when it ends
 }
 
-// name looks a name up; forget says that Placement does not know it after all.
-// Who is the first to find it neither known nor asked for is to ask.
-func (c *Client) name(key string, forget bool) customName {
+// lookUpName returns the cache entry for key, invalidating it first if forget is set. If the entry is neither known nor in
+// flight, the caller must send the request.
+func (c *Client) lookUpName(key string, forget bool) customName {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := c.names[key]
@@ -348,25 +338,25 @@ func (c *Client) name(key string, forget bool) customName {
 		n.known = false
 	}
 	now := n
-	if !n.known && n.asked == nil {
-		n.asked = make(chan struct{})
+	if !n.known && n.inFlight == nil {
+		n.inFlight = make(chan struct{})
 	}
 	c.names[key] = n
 	return now
 }
 
-func (c *Client) answered(key string, known bool) {
+func (c *Client) finishNameRequest(key string, known bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := c.names[key]
-	if n.asked != nil {
-		close(n.asked)
+	if n.inFlight != nil {
+		close(n.inFlight)
 	}
 	c.names[key] = customName{known: known || n.known}
 }
 
-// detail is what Placement said.
-func detail(err error) string {
+// errorDetail returns Placement's message from err, if any.
+func errorDetail(err error) string {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Detail
 	}

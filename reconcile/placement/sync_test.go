@@ -44,7 +44,7 @@ func TestSync(t *testing.T) {
 	s.Known, s.SameTraits, s.Total, s.Reserved = true, true, 2, 1 // only the count
 	s.Generation = sync(s, []string{"PUT /resource_providers/p/inventories"}, "generation 3, [CUSTOM_T1 OWNER_CYBORG], CUSTOM_PCI 1/2 of 2")
 
-	// Somebody else's trait stays, the row's old one goes.
+	// A foreign trait is kept and the row's old trait is removed.
 	_, _ = w.service.Placement.EnsureTrait("CUSTOM_FOREIGN")
 	s.Generation, _ = w.service.Placement.PutTraits(s.UUID, s.Generation, []string{"CUSTOM_T1", "OWNER_CYBORG", "CUSTOM_FOREIGN"})
 	s.SameTraits, s.Traits, s.OldTraits = false, []string{"OWNER_CYBORG", "CUSTOM_T2"}, []string{"OWNER_CYBORG", "CUSTOM_T1"}
@@ -90,7 +90,7 @@ func TestSyncForgetsVanishedNames(t *testing.T) {
 	}
 }
 
-// TestSyncConflict: somebody else writes between our read and our write.
+// TestSyncConflict: another client writes between our read and our write.
 func TestSyncConflict(t *testing.T) {
 	t.Parallel()
 	w, ctx := newWire(t), context.Background()
@@ -136,8 +136,7 @@ func TestSyncConflict(t *testing.T) {
 	}
 }
 
-// TestSyncCreatedMeanwhile: another run made the provider since the tree was
-// read, so the claim has to be looked at.
+// Another run created the provider after the tree was read, so the claim must be checked again.
 func TestSyncCreatedMeanwhile(t *testing.T) {
 	t.Parallel()
 	w, ctx := newWire(t), context.Background()
@@ -152,8 +151,8 @@ func TestSyncCreatedMeanwhile(t *testing.T) {
 	}
 }
 
-// TestSyncVanished: the provider is deleted between two writes.
-func TestSyncVanished(t *testing.T) {
+// TestSyncRecreatesDeletedProvider: the provider is deleted between two writes.
+func TestSyncRecreatesDeletedProvider(t *testing.T) {
 	t.Parallel()
 	w, ctx := newWire(t), context.Background()
 	deleted := false

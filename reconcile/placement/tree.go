@@ -22,15 +22,15 @@ type provider struct {
 // the tree of the host's root. The root's uuid is remembered; it is looked up
 // by name the first time and when the tree no longer shows that name.
 func (c *Client) Tree(ctx context.Context, host string) (reconcile.Tree, error) {
-	root, known := c.root(host)
+	root, known := c.cachedRoot(host)
 	if known {
-		t, ok, err := c.tree(ctx, host, root)
+		t, ok, err := c.readTree(ctx, host, root)
 		if err != nil || ok {
 			return t, err
 		}
 		c.dropRoot(root)
 	}
-	found, err := c.providers(ctx, "name="+url.QueryEscape(host))
+	found, err := c.listProviders(ctx, "name="+url.QueryEscape(host))
 	if err != nil {
 		return reconcile.Tree{}, err
 	}
@@ -38,7 +38,7 @@ func (c *Client) Tree(ctx context.Context, host string) (reconcile.Tree, error) 
 		return reconcile.Tree{}, &reconcile.NoRootError{Host: host}
 	}
 	c.setRoot(host, found[0].UUID)
-	t, ok, err := c.tree(ctx, host, found[0].UUID)
+	t, ok, err := c.readTree(ctx, host, found[0].UUID)
 	if err == nil && !ok {
 		c.dropRoot(found[0].UUID)
 		err = &reconcile.NoRootError{Host: host}
@@ -46,11 +46,10 @@ func (c *Client) Tree(ctx context.Context, host string) (reconcile.Tree, error) 
 	return t, err
 }
 
-// tree reads a tree; ok is false when it does not hold a root of that name,
-// whatever its case: Placement on MySQL finds "Host" for "host", and Nova may
-// have written it so.
-func (c *Client) tree(ctx context.Context, host, root string) (t reconcile.Tree, ok bool, err error) {
-	found, err := c.providers(ctx, "in_tree="+root)
+// readTree reads a provider tree. ok is false if its root is not named host. The comparison ignores case, as Placement on
+// MySQL does, because Nova may spell the name differently.
+func (c *Client) readTree(ctx context.Context, host, root string) (t reconcile.Tree, ok bool, err error) {
+	found, err := c.listProviders(ctx, "in_tree="+root)
 	if err != nil {
 		return reconcile.Tree{}, false, err
 	}
@@ -62,7 +61,7 @@ func (c *Client) tree(ctx context.Context, host, root string) (t reconcile.Tree,
 	return t, ok, nil
 }
 
-func (c *Client) providers(ctx context.Context, query string) ([]provider, error) {
+func (c *Client) listProviders(ctx context.Context, query string) ([]provider, error) {
 	var answer struct {
 		Providers []provider `json:"resource_providers"`
 	}
@@ -73,12 +72,12 @@ func (c *Client) providers(ctx context.Context, query string) ([]provider, error
 	return answer.Providers, err
 }
 
-// provider reads one provider; an *[Error] with status 404 when it is absent.
-func (c *Client) provider(ctx context.Context, uuid string) (provider, error) {
+// readProvider reads one provider; an *[Error] with status 404 when it is absent.
+func (c *Client) readProvider(ctx context.Context, uuid string) (provider, error) {
 	var p provider
 	err := c.do(ctx, request{
 		method: http.MethodGet, route: "/resource_providers/{uuid}", path: "resource_providers/" + uuid,
-		answer: &p, ok: []int{http.StatusOK}, says: func() bool { return p.UUID == uuid },
+		answer: &p, ok: []int{http.StatusOK}, isValid: func() bool { return p.UUID == uuid },
 	})
 	return p, err
 }
@@ -86,7 +85,7 @@ func (c *Client) provider(ctx context.Context, uuid string) (provider, error) {
 // Drop implements [reconcile.Placement].
 func (c *Client) Drop(ctx context.Context, uuid, root string) error {
 	if root != "" {
-		p, err := c.provider(ctx, uuid)
+		p, err := c.readProvider(ctx, uuid)
 		if hasStatus(err, http.StatusNotFound) || err == nil && p.Root != root {
 			return nil
 		}
@@ -99,12 +98,12 @@ func (c *Client) Drop(ctx context.Context, uuid, root string) error {
 		ok: []int{http.StatusNoContent, http.StatusNotFound},
 	})
 	if hasStatus(err, http.StatusConflict) {
-		return &reconcile.InUseError{UUID: uuid, Detail: detail(err)}
+		return &reconcile.InUseError{UUID: uuid, Detail: errorDetail(err)}
 	}
 	return err
 }
 
-func (c *Client) root(host string) (uuid string, ok bool) {
+func (c *Client) cachedRoot(host string) (uuid string, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	uuid, ok = c.roots[host]
@@ -117,7 +116,7 @@ func (c *Client) setRoot(host, uuid string) {
 	c.roots[host] = uuid
 }
 
-// dropRoot forgets a root and says whose it was.
+// dropRoot removes a root from the cache and returns its host.
 func (c *Client) dropRoot(uuid string) (host string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -8,13 +8,12 @@ import (
 // ErrFault is the error of a write that a [Fault] made fail.
 var ErrFault = errors.New("injected fault")
 
-// Fault counts writes and fails some of them. Its Next is the Fault function
-// of a [Store] and a [Placement] together, so that their writes share one
-// count. It is safe for concurrent use.
+// Fault counts writes and fails some of them. Use its Next method as the Fault function of both a [Store] and a
+// [Placement] to count their writes together. It is safe for concurrent use.
 type Fault struct {
-	// At is the index of the write that fails, counted from 0; negative never.
+	// At is the zero-based index of the write that fails. If it is negative, none fails.
 	At int
-	// Crash fails every later write too: the process is gone.
+	// Crash simulates a crash by failing every later write too.
 	Crash bool
 
 	mu    sync.Mutex

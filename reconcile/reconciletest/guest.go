@@ -7,16 +7,15 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Seed puts devices into the database as they are, offers included, and
-// returns them with their ids: rows that a Python conductor may have written.
+// Seed inserts devices unchanged, including their offers, as a Python conductor might. It returns them with their IDs.
 func (s *Store) Seed(host string, ds ...reconcile.Device) []reconcile.Device {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.insert(host, ds)
 }
 
-// Bind gives a free handle of the deployable on offer as provider to a
-// request, as the conductor's bind does; ok is false when there is none.
+// Bind assigns a free handle of the provider's deployable to a request, as the conductor does. ok is false if there is
+// none.
 func (s *Store) Bind(provider, request string) (handle reconcile.Handle, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

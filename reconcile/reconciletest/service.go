@@ -12,23 +12,22 @@ const (
 	CodeParent           = memory.CodeParent
 )
 
-// The Placement service in memory and its values. They are those of package
-// [memory], which programs that are no tests use itself.
+// Aliases of the types in package [memory], which non-test code should import directly.
 type (
 	// Placement is a Placement service in memory; the zero value is empty and
 	// ready.
 	Placement = memory.Placement
-	// PlacementError is an answer of Placement with an error status.
+	// PlacementError is a Placement error response.
 	PlacementError = memory.PlacementError
 	// ResourceProvider is a provider as Placement shows it.
 	ResourceProvider = memory.ResourceProvider
 	// ResourceInventory is the inventory of one class.
 	ResourceInventory = memory.ResourceInventory
-	// Consumer is who has something allocated.
+	// Consumer is an owner of allocations, such as an instance.
 	Consumer = memory.Consumer
 	// NewAllocation is one consumer of Placement.PostAllocations.
 	NewAllocation = memory.NewAllocation
 )
 
-// NewResourceInventory gives an inventory Placement's defaults.
+// NewResourceInventory returns an inventory with Placement's defaults.
 func NewResourceInventory() ResourceInventory { return memory.NewResourceInventory() }

@@ -12,16 +12,14 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Store is a database in memory: a [reconcile.Store] with what guests and
-// operators do beside it. The zero value is empty and ready. It is safe for
-// concurrent use; every method is one transaction.
+// Store is an in-memory [reconcile.Store] with extra methods that simulate guests and operators. The zero value is
+// ready to use. It is safe for concurrent use, and every method is atomic.
 type Store struct {
-	// Fault is asked before every write, with the name of the method; an error
-	// is returned instead of writing. Nil never fails.
+	// Fault, if set, is called with the method name before every write. If it returns an error, the write fails with
+	// that error.
 	Fault func(op string) error
-	// Before, if set, is called at the start of every method of
-	// [reconcile.Store], without a lock held: a place to wait, so that
-	// overlapping runs can be interleaved at will.
+	// Before, if set, is called at the start of every [reconcile.Store] method with no lock held. Tests can block in it
+	// to interleave concurrent runs.
 	Before func(op string)
 
 	mu      sync.Mutex
@@ -100,7 +98,7 @@ func (s *Store) Insert(ctx context.Context, host string, ds []reconcile.Device) 
 		case s.devices[at].host == host:
 			return nil, reconcile.ErrStale
 		default:
-			ds[i].UUID = "" // the device of a host that had this one's name
+			ds[i].UUID = "" // the UUID is taken by a host that used to have this name
 		}
 	}
 	if err := s.fault("Insert"); err != nil {
@@ -133,7 +131,7 @@ func (s *Store) insert(host string, ds []reconcile.Device) []reconcile.Device {
 	return out
 }
 
-// identify gives a new deployable and what is below it ids.
+// identify assigns IDs to a new deployable and its attributes and handles.
 func (s *Store) identify(p *reconcile.Deployable) {
 	p.ID, p.UUID, p.UpdatedAt = s.id(), uuid.NewString(), time.Time{}
 	for i := range p.Attributes {
@@ -276,7 +274,7 @@ func (s *Store) apply(d *reconcile.Device, step reconcile.Step) error {
 	return fmt.Errorf("reconciletest: no deployable for step %v", step)
 }
 
-// edit gives the deployable that a step changes, and the change.
+// edit returns the ID of the deployable that a step changes and a function that applies the step.
 func (s *Store) edit(step reconcile.Step) (int64, func(*reconcile.Deployable)) {
 	switch t := step.(type) {
 	case reconcile.SetNumAccelerators:
@@ -340,7 +338,7 @@ func (s *Store) deployable(id int64) *reconcile.Deployable {
 	return nil
 }
 
-// clone copies a device deeply: what a transaction returned stays as it was.
+// clone deep-copies a device, so that later writes do not affect returned values.
 func clone(d reconcile.Device) reconcile.Device {
 	d.Deployables = slices.Clone(d.Deployables)
 	for i := range d.Deployables {

@@ -6,13 +6,13 @@ import (
 	"slices"
 )
 
-// Consumer is who has something allocated.
+// Consumer is an owner of allocations, such as an instance.
 type Consumer struct {
 	Generation    int
 	Project, User string
 	Type          string
 	Allocations   map[string]map[string]int // provider uuid -> class -> amount
-	Generations   map[string]int            // of the providers when read
+	Generations   map[string]int            // provider generations at the time of the read
 }
 
 // Allocations is GET /allocations/{consumer}; ok is false when it has none.
@@ -33,10 +33,8 @@ func (p *Placement) Allocations(consumer string) (c Consumer, ok bool) {
 	return c, true
 }
 
-// PutAllocations is PUT /allocations/{consumer}: it replaces what the consumer
-// has. generation is the consumer's as its caller knows it, nil for a new one.
-// Capacity is checked against total and reserved, but not for amounts that the
-// consumer has already.
+// PutAllocations is PUT /allocations/{consumer}: it replaces the consumer's allocations. generation is the expected
+// consumer generation, or nil for a new consumer. Capacity is checked only if usage grows.
 func (p *Placement) PutAllocations(consumer string, generation *int, c Consumer) error {
 	return p.PostAllocations(map[string]NewAllocation{consumer: {Generation: generation, Consumer: c}})
 }
@@ -44,13 +42,13 @@ func (p *Placement) PutAllocations(consumer string, generation *int, c Consumer)
 // NewAllocation is one consumer of [Placement.PostAllocations].
 type NewAllocation struct {
 	Generation *int
-	// Unchecked takes any generation, as Placement did before 1.28.
+	// Unchecked accepts any generation, as Placement did before 1.28.
 	Unchecked bool
 	Consumer  Consumer
 }
 
-// PostAllocations is POST /allocations: all consumers or none. One with no
-// allocations loses what it has.
+// PostAllocations is POST /allocations: it updates several consumers atomically. A consumer with empty allocations is
+// removed.
 func (p *Placement) PostAllocations(all map[string]NewAllocation) error {
 	p.before("PostAllocations")
 	p.mu.Lock()
@@ -68,7 +66,7 @@ func (p *Placement) replaceAllocations(all map[string]NewAllocation) error {
 			return err
 		}
 	}
-	if err := p.fits(all); err != nil {
+	if err := p.checkCapacity(all); err != nil {
 		return err
 	}
 	if err := p.fault("PostAllocations"); err != nil {
@@ -76,7 +74,7 @@ func (p *Placement) replaceAllocations(all map[string]NewAllocation) error {
 	}
 	touched := map[string]bool{}
 	for id, a := range all {
-		p.replace(id, a.Consumer, touched)
+		p.replaceConsumer(id, a.Consumer, touched)
 	}
 	for id := range touched {
 		p.providers[id].Generation++
@@ -99,8 +97,8 @@ func (p *Placement) consumerGeneration(id string, want *int) error {
 	return &PlacementError{409, CodeConcurrentUpdate, fmt.Sprintf("consumer generation conflict - expected null but got %d", *want)}
 }
 
-// fits checks the capacity of every provider as it would be afterwards.
-func (p *Placement) fits(all map[string]NewAllocation) error {
+// checkCapacity checks that every provider has capacity for the new allocations.
+func (p *Placement) checkCapacity(all map[string]NewAllocation) error {
 	for _, consumer := range slices.Sorted(maps.Keys(all)) {
 		for _, id := range slices.Sorted(maps.Keys(all[consumer].Consumer.Allocations)) {
 			q, ok := p.providers[id]
@@ -108,7 +106,7 @@ func (p *Placement) fits(all map[string]NewAllocation) error {
 				return &PlacementError{400, CodeUndefined, fmt.Sprintf("Allocation for resource provider '%s' that does not exist.", id)}
 			}
 			for class, amount := range all[consumer].Consumer.Allocations[id] {
-				if err := p.fitsClass(q, class, amount, all); err != nil {
+				if err := p.checkClassCapacity(q, class, amount, all); err != nil {
 					return err
 				}
 			}
@@ -117,7 +115,7 @@ func (p *Placement) fits(all map[string]NewAllocation) error {
 	return nil
 }
 
-func (p *Placement) fitsClass(q *provider, class string, amount int, all map[string]NewAllocation) error {
+func (p *Placement) checkClassCapacity(q *provider, class string, amount int, all map[string]NewAllocation) error {
 	v, ok := q.inventories[class]
 	if !ok {
 		return &PlacementError{409, CodeUndefined, fmt.Sprintf("Unable to allocate inventory: Inventory for '%s' on resource provider '%s' invalid.", class, q.UUID)}
@@ -141,8 +139,8 @@ func (p *Placement) fitsClass(q *provider, class string, amount int, all map[str
 	return nil
 }
 
-// replace gives a consumer what it asked for and notes the providers touched.
-func (p *Placement) replace(id string, c Consumer, touched map[string]bool) {
+// replaceConsumer sets a consumer's allocations and adds the affected providers to touched.
+func (p *Placement) replaceConsumer(id string, c Consumer, touched map[string]bool) {
 	have, existed := p.consumers[id]
 	if existed {
 		for provider := range have.Allocations {
@@ -179,7 +177,7 @@ func (p *Placement) DeleteAllocations(consumer string) error {
 	if err := p.fault("DeleteAllocations"); err != nil {
 		return err
 	}
-	p.replace(consumer, Consumer{}, map[string]bool{})
+	p.replaceConsumer(consumer, Consumer{}, map[string]bool{})
 	return nil
 }
 

@@ -6,9 +6,8 @@ import (
 	"net/http"
 )
 
-// Client makes an HTTP client whose requests a handler answers in the caller's
-// goroutine, without a network. The answer is buffered whole. A request whose
-// context has ended is not handed on.
+// Client returns an HTTP client that calls h in the caller's goroutine, without a network. Responses are fully
+// buffered. A request whose context has ended does not reach h.
 func Client(h http.Handler) *http.Client { return &http.Client{Transport: transport{h}} }
 
 type transport struct{ handler http.Handler }
@@ -28,7 +27,7 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	w := &recorder{header: http.Header{}}
 	t.handler.ServeHTTP(w, in)
-	_ = in.Body.Close() // the contract of a RoundTripper
+	_ = in.Body.Close() // a RoundTripper must close the body
 	if w.status == 0 {
 		w.status = http.StatusOK
 	}
@@ -39,7 +38,7 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}, nil
 }
 
-// recorder is a [http.ResponseWriter] that keeps the answer.
+// recorder is a [http.ResponseWriter] that buffers the response.
 type recorder struct {
 	header http.Header
 	status int

@@ -1,6 +1,4 @@
-// Package memory is a Placement service in the process: what a Cyborg that runs
-// on its own, without an OpenStack, offers its devices in, and a double for
-// tests.
+// Package memory is an in-process Placement service, for standalone deployments and for tests.
 //
 // [Placement] is the service; [New] puts it behind the HTTP API of the real one,
 // and [Client] makes an HTTP client that calls a handler without a network:
@@ -8,17 +6,14 @@
 //	service := memory.New(nil)
 //	client := placement.NewNoAuth("in-process:", memory.Client(service), placement.Config{})
 //
-// # What it keeps
+// # State
 //
-// Providers, inventories, traits, resource classes and allocations by the rules
-// of Placement 15 at microversion 1.26: generations, 409 conflicts with their
-// codes, reserved up to total, capacity of allocations. Nothing is kept on disk:
-// with the process everything is forgotten. Whole classes and name spaces of
-// traits count as standard. Its methods are one request each; Tree, Sync,
-// Reserve and Drop make it a [reconcile.Placement]. Every write asks
-// Placement.Fault first.
+// The service holds providers, inventories, traits, resource classes and allocations in memory only. It follows
+// Placement 15 at microversion 1.26 for generations, conflict codes, reservations and capacity. Any trait in a standard
+// namespace is accepted. Each method corresponds to one request, except Tree, Sync, Reserve and Drop, which implement
+// [reconcile.Placement]. Every write calls Placement.Fault first.
 //
-// # What it answers over HTTP
+// # HTTP API
 //
 // Version document, resource providers (list by name, uuid, tree and resources; show,
 // create, delete), inventories (all and one class), traits (of a provider,

@@ -18,7 +18,7 @@ const maxMinor = 39
 // Handler serves a [Placement] over HTTP. It is safe for
 // concurrent use.
 type Handler struct {
-	// Placement is what is served; tests look into it and break it.
+	// Placement is the backing service. Tests can inspect it and inject faults.
 	Placement *Placement
 
 	mux *http.ServeMux
@@ -30,7 +30,7 @@ func New(p *Placement) *Handler {
 		p = &Placement{}
 	}
 	h := &Handler{Placement: p, mux: http.NewServeMux()}
-	for pattern, serve := range map[string]func(call) (answer, error){
+	for pattern, serve := range map[string]func(call) (response, error){
 		"GET /{$}":                                        h.root,
 		"GET /resource_providers":                         h.listProviders,
 		"POST /resource_providers":                        h.createProvider,
@@ -57,7 +57,7 @@ func New(p *Placement) *Handler {
 		"POST /reshaper":                 h.reshape,
 		"GET /allocation_candidates":     h.candidates,
 	} {
-		h.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { answerTo(w, r, serve) })
+		h.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { serveRoute(w, r, serve) })
 	}
 	return h
 }
@@ -66,10 +66,10 @@ func New(p *Placement) *Handler {
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	serve, pattern := h.mux.Handler(r)
 	if pattern != "" {
-		h.mux.ServeHTTP(w, r) // sets the path's values, which serve alone would not
+		h.mux.ServeHTTP(w, r) // unlike serve, the mux sets the path values
 		return
 	}
-	// An unknown path or method: the mux knows which, Placement's words differ.
+	// Let the mux choose between 404 and 405, then write Placement's error body.
 	refused := &recorder{header: http.Header{}}
 	serve.ServeHTTP(refused, r)
 	if allow := refused.header.Get("Allow"); allow != "" {
@@ -89,14 +89,14 @@ type call struct {
 	minor int
 }
 
-// answer is what goes back; a nil body is an empty one.
-type answer struct {
+// response is a handler's response. A nil body is sent as empty.
+type response struct {
 	status   int
 	body     any
 	location string
 }
 
-func answerTo(w http.ResponseWriter, r *http.Request, serve func(call) (answer, error)) {
+func serveRoute(w http.ResponseWriter, r *http.Request, serve func(call) (response, error)) {
 	minor, ok := microversion(r.Header.Get("OpenStack-API-Version"))
 	if !ok {
 		_, version, _ := strings.Cut(r.Header.Get("OpenStack-API-Version"), " ")
@@ -130,10 +130,10 @@ func answerTo(w http.ResponseWriter, r *http.Request, serve func(call) (answer, 
 func writeJSON(w http.ResponseWriter, status int, body any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(body) // the caller is gone: nobody to tell
+	_ = json.NewEncoder(w).Encode(body) // fails only if the client has disconnected
 }
 
-// sentences open the detail of every error of a status.
+// sentences holds the generic sentence that starts the error detail for each status.
 var sentences = map[int]string{
 	http.StatusBadRequest:          "The server could not comply with the request since it is either malformed or otherwise incorrect.",
 	http.StatusNotFound:            "The resource could not be found.",
@@ -181,36 +181,36 @@ func microversion(header string) (minor int, ok bool) {
 	return minor, err == nil && minor >= 0 && minor <= maxMinor
 }
 
-func bad(format string, args ...any) error {
+func badRequestf(format string, args ...any) error {
 	return &PlacementError{Status: http.StatusBadRequest, Code: CodeUndefined, Detail: fmt.Sprintf(format, args...)}
 }
 
-func missing(format string, args ...any) error {
+func notFoundf(format string, args ...any) error {
 	return &PlacementError{Status: http.StatusNotFound, Code: CodeUndefined, Detail: fmt.Sprintf(format, args...)}
 }
 
-// named says twice which provider is missing, as several of Placement's reads do.
-func named(err error, format string, c call) error {
+// prefixNotFound prefixes a 404 with the provider's UUID a second time, as several Placement routes do.
+func prefixNotFound(err error, format string, c call) error {
 	var e *PlacementError
 	if errors.As(err, &e) && e.Status == http.StatusNotFound {
-		return missing(format+"%s", c.PathValue("uuid"), e.Detail)
+		return notFoundf(format+"%s", c.PathValue("uuid"), e.Detail)
 	}
 	return err
 }
 
-// decode reads a JSON body that may have no other keys than v.
+// decode reads a JSON body into v and rejects unknown keys.
 func (c call) decode(v any) error {
 	d := json.NewDecoder(c.Body)
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
-		return bad("JSON does not validate: %v", err)
+		return badRequestf("JSON does not validate: %v", err)
 	}
 	return nil
 }
 
 // root is the version document.
-func (h *Handler) root(call) (answer, error) {
-	return answer{status: http.StatusOK, body: map[string]any{"versions": []any{map[string]any{
+func (h *Handler) root(call) (response, error) {
+	return response{status: http.StatusOK, body: map[string]any{"versions": []any{map[string]any{
 		"id": "v1.0", "max_version": fmt.Sprintf("1.%d", maxMinor), "min_version": "1.0", "status": "CURRENT",
 		"links": []link{{Rel: "self", Href: ""}},
 	}}}}, nil

@@ -18,14 +18,14 @@ type allocationBody struct {
 	Generation *int           `json:"generation,omitempty"` // of the provider; only in answers, ignored in requests
 }
 
-// allocationsBody is what a consumer has, in requests.
+// allocationsBody is the request body for a consumer's allocations.
 type allocationsBody struct {
 	Allocations        map[string]allocationBody `json:"allocations"`
 	Project            string                    `json:"project_id"`
 	User               string                    `json:"user_id"`
 	ConsumerGeneration *int                      `json:"consumer_generation"`
 	ConsumerType       string                    `json:"consumer_type"`
-	Mappings           map[string][]string       `json:"mappings"` // from 1.34; says which request group went where
+	Mappings           map[string][]string       `json:"mappings"` // since 1.34; maps request groups to providers
 }
 
 func (b allocationsBody) allocation(minor int) NewAllocation {
@@ -36,10 +36,10 @@ func (b allocationsBody) allocation(minor int) NewAllocation {
 	return NewAllocation{Generation: b.ConsumerGeneration, Unchecked: minor < consumerGenerationSince, Consumer: c}
 }
 
-func (h *Handler) showAllocations(c call) (answer, error) {
+func (h *Handler) showAllocations(c call) (response, error) {
 	have, ok := h.Placement.Allocations(c.PathValue("consumer"))
 	if !ok {
-		return answer{status: http.StatusOK, body: map[string]any{"allocations": map[string]any{}}}, nil
+		return response{status: http.StatusOK, body: map[string]any{"allocations": map[string]any{}}}, nil
 	}
 	all := map[string]allocationBody{}
 	for id, resources := range have.Allocations {
@@ -53,67 +53,66 @@ func (h *Handler) showAllocations(c call) (answer, error) {
 	if c.minor >= consumerTypeSince {
 		body["consumer_type"] = have.Type
 	}
-	return answer{status: http.StatusOK, body: body}, nil
+	return response{status: http.StatusOK, body: body}, nil
 }
 
-func (h *Handler) putAllocations(c call) (answer, error) {
+func (h *Handler) putAllocations(c call) (response, error) {
 	var in allocationsBody
 	if err := c.decode(&in); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	all := map[string]NewAllocation{c.PathValue("consumer"): in.allocation(c.minor)}
-	return answer{status: http.StatusNoContent}, h.Placement.PostAllocations(all)
+	return response{status: http.StatusNoContent}, h.Placement.PostAllocations(all)
 }
 
-func (h *Handler) postAllocations(c call) (answer, error) {
+func (h *Handler) postAllocations(c call) (response, error) {
 	var in map[string]allocationsBody
 	if err := c.decode(&in); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	all := map[string]NewAllocation{}
 	for consumer, b := range in {
 		all[consumer] = b.allocation(c.minor)
 	}
-	return answer{status: http.StatusNoContent}, h.Placement.PostAllocations(all)
+	return response{status: http.StatusNoContent}, h.Placement.PostAllocations(all)
 }
 
-func (h *Handler) deleteAllocations(c call) (answer, error) {
-	return answer{status: http.StatusNoContent}, h.Placement.DeleteAllocations(c.PathValue("consumer"))
+func (h *Handler) deleteAllocations(c call) (response, error) {
+	return response{status: http.StatusNoContent}, h.Placement.DeleteAllocations(c.PathValue("consumer"))
 }
 
-func (h *Handler) providerAllocations(c call) (answer, error) {
+func (h *Handler) providerAllocations(c call) (response, error) {
 	all, generation, err := h.Placement.ProviderAllocations(c.PathValue("uuid"))
 	if err != nil {
-		return answer{}, named(err, "Resource provider '%s' not found: ", c)
+		return response{}, prefixNotFound(err, "Resource provider '%s' not found: ", c)
 	}
 	allocations := map[string]allocationBody{}
 	for consumer, resources := range all {
 		allocations[consumer] = allocationBody{Resources: resources}
 	}
-	return answer{status: http.StatusOK, body: map[string]any{"resource_provider_generation": generation, "allocations": allocations}}, nil
+	return response{status: http.StatusOK, body: map[string]any{"resource_provider_generation": generation, "allocations": allocations}}, nil
 }
 
-// candidates lists the providers that have room for all of the resources asked
-// for and carry the required traits. Resources spread over a tree, forbidden
-// traits and the other filters of Placement are not known.
-func (h *Handler) candidates(c call) (answer, error) {
+// candidates lists the providers that have all requested resources and required traits. Resources spread over a tree,
+// forbidden traits and other filters are not supported.
+func (h *Handler) candidates(c call) (response, error) {
 	q := c.URL.Query()
 	for key := range q {
 		if !slices.Contains([]string{"resources", "required", "limit"}, key) {
-			return answer{}, bad("query parameter %q is not served here", key)
+			return response{}, badRequestf("query parameter %q is not supported", key)
 		}
 	}
-	want, err := resources(q.Get("resources"))
+	want, err := parseResources(q.Get("resources"))
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	requests, summaries := []any{}, map[string]any{}
 	for _, p := range h.Placement.Providers("", "", "") {
 		traits, _, err := h.Placement.ProviderTraits(p.UUID)
 		if err != nil {
-			continue // gone meanwhile
+			continue // deleted concurrently
 		}
-		summary, ok := h.room(p.UUID, want)
+		summary, ok := h.summarizeCapacity(p.UUID, want)
 		if !ok || !hasAll(traits, q.Get("required")) {
 			continue
 		}
@@ -123,24 +122,24 @@ func (h *Handler) candidates(c call) (answer, error) {
 			"parent_provider_uuid": nullable(p.Parent), "root_provider_uuid": p.Root,
 		}
 	}
-	return answer{status: http.StatusOK, body: map[string]any{"allocation_requests": requests, "provider_summaries": summaries}}, nil
+	return response{status: http.StatusOK, body: map[string]any{"allocation_requests": requests, "provider_summaries": summaries}}, nil
 }
 
-// resources reads "FPGA:1,CUSTOM_X:2".
-func resources(text string) (map[string]int, error) {
+// parseResources reads "FPGA:1,CUSTOM_X:2".
+func parseResources(text string) (map[string]int, error) {
 	want := map[string]int{}
 	for item := range strings.SplitSeq(text, ",") {
 		class, amount, ok := strings.Cut(item, ":")
 		n, err := strconv.Atoi(amount)
 		if !ok || err != nil || n < 1 {
-			return nil, bad("Badly formed resources parameter. Expected resources query string parameter in form: ?resources=VCPU:2,MEMORY_MB:1024. Got: %s", text)
+			return nil, badRequestf("Badly formed resources parameter. Expected resources query string parameter in form: ?resources=VCPU:2,MEMORY_MB:1024. Got: %s", text)
 		}
 		want[class] = n
 	}
 	return want, nil
 }
 
-func (h *Handler) room(id string, want map[string]int) (summary map[string]any, ok bool) {
+func (h *Handler) summarizeCapacity(id string, want map[string]int) (summary map[string]any, ok bool) {
 	inventories, _, err := h.Placement.Inventories(id)
 	if err != nil {
 		return nil, false

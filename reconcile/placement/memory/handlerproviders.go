@@ -40,7 +40,7 @@ func nullable(s string) any {
 	return s
 }
 
-func (h *Handler) listProviders(c call) (answer, error) {
+func (h *Handler) listProviders(c call) (response, error) {
 	q := c.URL.Query()
 	for key := range q {
 		known := []string{"name", "uuid", "resources"}
@@ -48,41 +48,41 @@ func (h *Handler) listProviders(c call) (answer, error) {
 			known = append(known, "in_tree")
 		}
 		if !slices.Contains(known, key) {
-			return answer{}, bad("Invalid query string parameters: Additional properties are not allowed ('%s' was unexpected)", key)
+			return response{}, badRequestf("Invalid query string parameters: Additional properties are not allowed ('%s' was unexpected)", key)
 		}
 	}
 	for _, key := range []string{"uuid", "in_tree"} {
 		if v := q.Get(key); v != "" && uuid.Validate(v) != nil {
-			return answer{}, bad("Invalid query string parameters: '%s' is not a 'uuid'", v)
+			return response{}, badRequestf("Invalid query string parameters: '%s' is not a 'uuid'", v)
 		}
 	}
-	want, err := resources(q.Get("resources"))
+	want, err := parseResources(q.Get("resources"))
 	if err != nil && q.Has("resources") {
-		return answer{}, err
+		return response{}, err
 	}
 	list := []any{}
 	for _, p := range h.Placement.Providers(q.Get("name"), q.Get("uuid"), q.Get("in_tree")) {
 		if want != nil {
-			if _, ok := h.room(p.UUID, want); !ok {
+			if _, ok := h.summarizeCapacity(p.UUID, want); !ok {
 				continue
 			}
 		}
 		list = append(list, providerBody(p, c.minor))
 	}
-	return answer{status: http.StatusOK, body: map[string]any{"resource_providers": list}}, nil
+	return response{status: http.StatusOK, body: map[string]any{"resource_providers": list}}, nil
 }
 
-// bodySince is the microversion at which a created provider is shown.
+// bodySince is the first microversion in which creating a provider returns a body.
 const bodySince = 20
 
-func (h *Handler) createProvider(c call) (answer, error) {
+func (h *Handler) createProvider(c call) (response, error) {
 	var in struct {
 		UUID   string  `json:"uuid"`
 		Name   string  `json:"name"`
 		Parent *string `json:"parent_provider_uuid"`
 	}
 	if err := c.decode(&in); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	parent := ""
 	if in.Parent != nil {
@@ -90,50 +90,50 @@ func (h *Handler) createProvider(c call) (answer, error) {
 	}
 	switch {
 	case in.Name == "":
-		return answer{}, bad("JSON does not validate: 'name' is a required property")
+		return response{}, badRequestf("JSON does not validate: 'name' is a required property")
 	case len(in.Name) > 200:
-		return answer{}, bad("JSON does not validate: '%s' is too long", in.Name)
+		return response{}, badRequestf("JSON does not validate: '%s' is too long", in.Name)
 	case in.UUID != "" && uuid.Validate(in.UUID) != nil:
-		return answer{}, bad("JSON does not validate: '%s' is not a 'uuid'", in.UUID)
+		return response{}, badRequestf("JSON does not validate: '%s' is not a 'uuid'", in.UUID)
 	case in.Parent != nil && c.minor < treesSince:
-		return answer{}, bad("JSON does not validate: Additional properties are not allowed ('parent_provider_uuid' was unexpected)")
+		return response{}, badRequestf("JSON does not validate: Additional properties are not allowed ('parent_provider_uuid' was unexpected)")
 	}
 	p, err := h.Placement.CreateProvider(in.UUID, in.Name, parent)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	a := answer{status: http.StatusCreated, location: "/resource_providers/" + p.UUID}
+	a := response{status: http.StatusCreated, location: "/resource_providers/" + p.UUID}
 	if c.minor >= bodySince {
 		a.status, a.body = http.StatusOK, providerBody(p, c.minor)
 	}
 	return a, nil
 }
 
-func (h *Handler) showProvider(c call) (answer, error) {
+func (h *Handler) showProvider(c call) (response, error) {
 	p, err := h.Placement.Provider(c.PathValue("uuid"))
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return answer{status: http.StatusOK, body: providerBody(p, c.minor)}, nil
+	return response{status: http.StatusOK, body: providerBody(p, c.minor)}, nil
 }
 
-func (h *Handler) deleteProvider(c call) (answer, error) {
-	return answer{status: http.StatusNoContent}, h.Placement.DeleteProvider(c.PathValue("uuid"))
+func (h *Handler) deleteProvider(c call) (response, error) {
+	return response{status: http.StatusNoContent}, h.Placement.DeleteProvider(c.PathValue("uuid"))
 }
 
 // fullSince is the microversion from which reserved may reach total.
 const fullSince = 26
 
-func (h *Handler) listInventories(c call) (answer, error) {
+func (h *Handler) listInventories(c call) (response, error) {
 	inventories, generation, err := h.Placement.Inventories(c.PathValue("uuid"))
 	if err != nil {
-		return answer{}, named(err, "No resource provider with uuid %s found : ", c)
+		return response{}, prefixNotFound(err, "No resource provider with uuid %s found : ", c)
 	}
 	return inventoriesAnswer(inventories, generation), nil
 }
 
-func inventoriesAnswer(inventories map[string]ResourceInventory, generation int) answer {
-	return answer{status: http.StatusOK, body: map[string]any{"resource_provider_generation": generation, "inventories": inventories}}
+func inventoriesAnswer(inventories map[string]ResourceInventory, generation int) response {
+	return response{status: http.StatusOK, body: map[string]any{"resource_provider_generation": generation, "inventories": inventories}}
 }
 
 // inventoryIn is an inventory in a request; absent keys get defaults.
@@ -149,7 +149,7 @@ type inventoryIn struct {
 func (in inventoryIn) inventory() (ResourceInventory, error) {
 	v := NewResourceInventory()
 	if in.Total == nil {
-		return v, bad("JSON does not validate: 'total' is a required property")
+		return v, badRequestf("JSON does not validate: 'total' is a required property")
 	}
 	for _, f := range []struct{ to, from *int }{
 		{&v.Total, in.Total}, {&v.Reserved, in.Reserved}, {&v.MinUnit, in.MinUnit}, {&v.MaxUnit, in.MaxUnit}, {&v.StepSize, in.StepSize},
@@ -166,75 +166,75 @@ func (in inventoryIn) inventory() (ResourceInventory, error) {
 		value, min int
 	}{{"total", v.Total, 1}, {"reserved", v.Reserved, 0}, {"min_unit", v.MinUnit, 1}, {"max_unit", v.MaxUnit, 1}, {"step_size", v.StepSize, 1}} {
 		if f.value < f.min {
-			return v, bad("JSON does not validate: %d is less than the minimum of %d  Failed validating 'minimum' in schema['properties']['%s']:     {'type': 'integer', 'maximum': 2147483647, 'minimum': %d}  On instance['%s']:     %d", f.value, f.min, f.name, f.min, f.name, f.value)
+			return v, badRequestf("JSON does not validate: %d is less than the minimum of %d  Failed validating 'minimum' in schema['properties']['%s']:     {'type': 'integer', 'maximum': 2147483647, 'minimum': %d}  On instance['%s']:     %d", f.value, f.min, f.name, f.min, f.name, f.value)
 		}
 	}
 	return v, nil
 }
 
-func (h *Handler) putInventories(c call) (answer, error) {
+func (h *Handler) putInventories(c call) (response, error) {
 	var in struct {
 		Generation  *int                   `json:"resource_provider_generation"`
 		Inventories map[string]inventoryIn `json:"inventories"`
 	}
 	if err := c.decode(&in); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	if in.Generation == nil || in.Inventories == nil {
-		return answer{}, bad("JSON does not validate: 'resource_provider_generation' and 'inventories' are required properties")
+		return response{}, badRequestf("JSON does not validate: 'resource_provider_generation' and 'inventories' are required properties")
 	}
 	want := map[string]ResourceInventory{}
 	for class, i := range in.Inventories {
 		v, err := i.inventory()
 		if err != nil {
-			return answer{}, err
+			return response{}, err
 		}
 		want[class] = v
 	}
 	generation, err := h.Placement.PutInventories(c.PathValue("uuid"), *in.Generation, want, c.minor >= fullSince)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	return inventoriesAnswer(want, generation), nil
 }
 
-func (h *Handler) showInventory(c call) (answer, error) {
+func (h *Handler) showInventory(c call) (response, error) {
 	inventories, generation, err := h.Placement.Inventories(c.PathValue("uuid"))
 	if err != nil {
-		return answer{}, named(err, "No resource provider with uuid %s found : ", c)
+		return response{}, prefixNotFound(err, "No resource provider with uuid %s found : ", c)
 	}
 	v, ok := inventories[c.PathValue("rc")]
 	if !ok {
-		return answer{}, missing("No inventory of class %s for %s", c.PathValue("rc"), c.PathValue("uuid"))
+		return response{}, notFoundf("No inventory of class %s for %s", c.PathValue("rc"), c.PathValue("uuid"))
 	}
 	return inventoryAnswer(v, generation), nil
 }
 
-func inventoryAnswer(v ResourceInventory, generation int) answer {
-	return answer{status: http.StatusOK, body: struct {
+func inventoryAnswer(v ResourceInventory, generation int) response {
+	return response{status: http.StatusOK, body: struct {
 		ResourceInventory
 		Generation int `json:"resource_provider_generation"`
 	}{v, generation}}
 }
 
-func (h *Handler) putInventory(c call) (answer, error) {
+func (h *Handler) putInventory(c call) (response, error) {
 	var in struct {
 		Generation *int `json:"resource_provider_generation"`
 		inventoryIn
 	}
 	if err := c.decode(&in); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	v, err := in.inventory()
 	if err == nil && in.Generation == nil {
-		err = bad("JSON does not validate: 'resource_provider_generation' is a required property")
+		err = badRequestf("JSON does not validate: 'resource_provider_generation' is a required property")
 	}
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	generation, err := h.Placement.PutInventory(c.PathValue("uuid"), c.PathValue("rc"), *in.Generation, v, c.minor >= fullSince)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	return inventoryAnswer(v, generation), nil
 }
@@ -244,12 +244,12 @@ type traitsBody struct {
 	Generation *int     `json:"resource_provider_generation"`
 }
 
-func (h *Handler) listProviderTraits(c call) (answer, error) {
+func (h *Handler) listProviderTraits(c call) (response, error) {
 	traits, generation, err := h.Placement.ProviderTraits(c.PathValue("uuid"))
 	if err != nil {
-		return answer{}, named(err, "No resource provider with uuid %s found: ", c)
+		return response{}, prefixNotFound(err, "No resource provider with uuid %s found: ", c)
 	}
-	return answer{status: http.StatusOK, body: traitsBody{orEmpty(traits), &generation}}, nil
+	return response{status: http.StatusOK, body: traitsBody{orEmpty(traits), &generation}}, nil
 }
 
 func orEmpty(list []string) []string {
@@ -259,30 +259,30 @@ func orEmpty(list []string) []string {
 	return list
 }
 
-func (h *Handler) putProviderTraits(c call) (answer, error) {
+func (h *Handler) putProviderTraits(c call) (response, error) {
 	var in traitsBody
 	if err := c.decode(&in); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	if in.Generation == nil || in.Traits == nil {
-		return answer{}, bad("JSON does not validate: 'resource_provider_generation' and 'traits' are required properties")
+		return response{}, badRequestf("JSON does not validate: 'resource_provider_generation' and 'traits' are required properties")
 	}
 	generation, err := h.Placement.PutTraits(c.PathValue("uuid"), *in.Generation, in.Traits)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return answer{status: http.StatusOK, body: traitsBody{orEmpty(slices.Compact(slices.Sorted(slices.Values(in.Traits)))), &generation}}, nil
+	return response{status: http.StatusOK, body: traitsBody{orEmpty(slices.Compact(slices.Sorted(slices.Values(in.Traits)))), &generation}}, nil
 }
 
-func (h *Handler) usages(c call) (answer, error) {
+func (h *Handler) usages(c call) (response, error) {
 	used, generation, err := h.Placement.Usages(c.PathValue("uuid"))
 	if err != nil {
-		return answer{}, named(err, "No resource provider with uuid %s found: ", c)
+		return response{}, prefixNotFound(err, "No resource provider with uuid %s found: ", c)
 	}
-	return answer{status: http.StatusOK, body: map[string]any{"resource_provider_generation": generation, "usages": used}}, nil
+	return response{status: http.StatusOK, body: map[string]any{"resource_provider_generation": generation, "usages": used}}, nil
 }
 
-func (h *Handler) listTraits(c call) (answer, error) {
+func (h *Handler) listTraits(c call) (response, error) {
 	traits := h.Placement.CustomTraits()
 	if filter := c.URL.Query().Get("name"); filter != "" {
 		op, value, _ := strings.Cut(filter, ":")
@@ -293,43 +293,43 @@ func (h *Handler) listTraits(c call) (answer, error) {
 			names := strings.Split(value, ",")
 			traits = slices.DeleteFunc(traits, func(t string) bool { return !slices.Contains(names, t) })
 		default:
-			return answer{}, bad("Badly formatted name parameter. Expected name query string parameter in form: ?name=[in|startswith]:[name1,name2|prefix]. Got: %q", filter)
+			return response{}, badRequestf("Badly formatted name parameter. Expected name query string parameter in form: ?name=[in|startswith]:[name1,name2|prefix]. Got: %q", filter)
 		}
 	}
-	return answer{status: http.StatusOK, body: map[string]any{"traits": orEmpty(traits)}}, nil
+	return response{status: http.StatusOK, body: map[string]any{"traits": orEmpty(traits)}}, nil
 }
 
-func (h *Handler) showTrait(c call) (answer, error) {
-	return answer{status: http.StatusNoContent}, h.Placement.Trait(c.PathValue("name"))
+func (h *Handler) showTrait(c call) (response, error) {
+	return response{status: http.StatusNoContent}, h.Placement.Trait(c.PathValue("name"))
 }
 
-func (h *Handler) putTrait(c call) (answer, error) {
+func (h *Handler) putTrait(c call) (response, error) {
 	created, err := h.Placement.EnsureTrait(c.PathValue("name"))
 	return ensured(created, "/traits/"+c.PathValue("name")), err
 }
 
-func (h *Handler) deleteTrait(c call) (answer, error) {
-	return answer{status: http.StatusNoContent}, h.Placement.DeleteTrait(c.PathValue("name"))
+func (h *Handler) deleteTrait(c call) (response, error) {
+	return response{status: http.StatusNoContent}, h.Placement.DeleteTrait(c.PathValue("name"))
 }
 
-func (h *Handler) showClass(c call) (answer, error) {
+func (h *Handler) showClass(c call) (response, error) {
 	name := c.PathValue("name")
 	if err := h.Placement.Class(name); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return answer{status: http.StatusOK, body: map[string]any{
+	return response{status: http.StatusOK, body: map[string]any{
 		"name": name, "links": []link{{"self", fmt.Sprintf("/resource_classes/%s", name)}},
 	}}, nil
 }
 
-func (h *Handler) putClass(c call) (answer, error) {
+func (h *Handler) putClass(c call) (response, error) {
 	created, err := h.Placement.EnsureClass(c.PathValue("name"))
 	return ensured(created, "/resource_classes/"+c.PathValue("name")), err
 }
 
-func ensured(created bool, location string) answer {
+func ensured(created bool, location string) response {
 	if created {
-		return answer{status: http.StatusCreated, location: location}
+		return response{status: http.StatusCreated, location: location}
 	}
-	return answer{status: http.StatusNoContent, location: location}
+	return response{status: http.StatusNoContent, location: location}
 }

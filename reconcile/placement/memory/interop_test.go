@@ -25,8 +25,7 @@ import (
 //go:embed testdata/interop/placement.py
 var placementScript string
 
-// realPlacement starts a Placement 15 in the root of the newest Python peers
-// and gives its address.
+// realPlacement starts Placement 15 in the newest Python chroot and returns its address.
 func realPlacement(t *testing.T) string {
 	t.Helper()
 	dir := ""
@@ -56,7 +55,7 @@ func realPlacement(t *testing.T) string {
 	}
 	t.Cleanup(func() {
 		in.Close()
-		_ = cmd.Wait() // what it did is checked by now
+		_ = cmd.Wait() // the exit status is irrelevant
 		cancel()
 	})
 	port, err := bufio.NewReader(out).ReadString('\n')
@@ -66,7 +65,7 @@ func realPlacement(t *testing.T) string {
 	return "http://127.0.0.1:" + strings.TrimSpace(port)
 }
 
-// token adds what a Placement without Keystone asks for.
+// token adds the headers that Placement requires without Keystone.
 type token struct{}
 
 func (token) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -81,7 +80,7 @@ const (
 	guestUUID = "22222222-2222-4222-8222-222222222222"
 )
 
-// dialogue is said to a real Placement and to ours; "at" is the microversion.
+// dialogue lists the requests sent to both a real Placement and ours; "at" is the microversion.
 var dialogue = []struct {
 	at, method, path, body string
 }{
@@ -153,7 +152,7 @@ var dialogue = []struct {
 	{"1.26", "PATCH", "/resource_providers", ""},
 }
 
-// say sends one line of the dialogue and gives status and body.
+// say sends one request of the dialogue and returns the status and body.
 func say(client *http.Client, endpoint string, i int) string {
 	d := dialogue[i]
 	req, err := http.NewRequest(d.method, endpoint+d.path, strings.NewReader(d.body))
@@ -176,7 +175,7 @@ func say(client *http.Client, endpoint string, i int) string {
 	if err != nil {
 		return err.Error()
 	}
-	// Why something does not validate is the schema library's own affair.
+	// Ignore validation details, which depend on the schema library.
 	said := string(text)
 	for _, schema := range []string{"JSON does not validate", "Invalid query string parameters"} {
 		if strings.Contains(said, schema) {
@@ -194,7 +193,7 @@ func sortTraits(body any) {
 	}
 }
 
-// TestInteropPlacement says the same to a real Placement and to ours.
+// TestInteropPlacement sends the same requests to a real Placement and to ours.
 func TestInteropPlacement(t *testing.T) {
 	real, endpoint := &http.Client{Transport: token{}}, realPlacement(t)
 	ours := memory.Client(memory.New(nil))
@@ -210,7 +209,7 @@ func TestInteropPlacement(t *testing.T) {
 	fmt.Fprintf(os.Stdout, "interop placement: %d of %d answers alike\n", passed, len(dialogue))
 }
 
-// TestInteropRunner lives one story on a real Placement and on ours: reports,
+// TestInteropRunner runs one scenario on a real Placement and on ours: reports,
 // a guest, a missing device, its return.
 func TestInteropRunner(t *testing.T) {
 	endpoint := realPlacement(t)
@@ -248,7 +247,7 @@ func story(t *testing.T, client *placement.Client, raw *http.Client, endpoint st
 	db := &reconciletest.Store{}
 	run := func(ds ...reconcile.Device) {
 		t.Helper()
-		// A process that has just started each time.
+		// Use a new Runner each time, as after a restart.
 		res, err := (&reconcile.Runner{Store: db, Placement: client}).Run(context.Background(), "compute-1", ds)
 		told = append(told, fmt.Sprint(res.Devices, res.Problems, err))
 	}
@@ -264,7 +263,7 @@ func story(t *testing.T, client *placement.Client, raw *http.Client, endpoint st
 	call("GET", "/resource_providers/"+id+"/inventories", "")
 	call("PUT", "/allocations/33333333-3333-4333-8333-333333333333", allocation)
 	db.Unbind("arq")
-	run(b) // nobody holds it, something is allocated
+	run(b) // the device is free but still has allocations
 	call("GET", "/resource_providers/"+id+"/inventories", "")
 	a.Deployables[0].NumAccelerators = 2
 	a.Deployables[0].Attributes[1].Value = "CUSTOM_T2"

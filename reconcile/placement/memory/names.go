@@ -29,8 +29,8 @@ func standardTrait(name string) bool {
 	return slices.ContainsFunc(standardTraits, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
-// custom reports whether name is a valid custom trait or class.
-func custom(name string) bool {
+// isCustomName reports whether name is a valid custom trait or class.
+func isCustomName(name string) bool {
 	if !strings.HasPrefix(name, "CUSTOM_") || len(name) > 255 || len(name) == len("CUSTOM_") {
 		return false
 	}
@@ -43,7 +43,7 @@ func (p *Placement) EnsureClass(name string) (created bool, err error) {
 	p.before("EnsureClass")
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !custom(name) {
+	if !isCustomName(name) {
 		return false, &PlacementError{400, CodeUndefined, fmt.Sprintf("JSON does not validate: '%s' does not match '^CUSTOM\\\\_[A-Z0-9_]+$'", name)}
 	}
 	return ensure(&p.classes, name, func() error { return p.fault("EnsureClass") })
@@ -54,7 +54,7 @@ func (p *Placement) EnsureTrait(name string) (created bool, err error) {
 	p.before("EnsureTrait")
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !custom(name) {
+	if !isCustomName(name) {
 		return false, &PlacementError{400, CodeUndefined, `The trait is invalid. A valid trait must be no longer than 255 characters, start with the prefix "CUSTOM_" and use following characters: "A"-"Z", "0"-"9" and "_"`}
 	}
 	return ensure(&p.traits, name, func() error { return p.fault("EnsureTrait") })

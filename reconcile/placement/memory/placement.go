@@ -23,7 +23,7 @@ const (
 // maxUnit is Placement's default max_unit.
 const maxUnit = 2147483647
 
-// PlacementError is an answer of Placement with an error status.
+// PlacementError is a Placement error response.
 type PlacementError struct {
 	Status int
 	Code   string
@@ -51,7 +51,7 @@ type ResourceInventory struct {
 	AllocationRatio float64 `json:"allocation_ratio"`
 }
 
-// NewResourceInventory gives an inventory Placement's defaults.
+// NewResourceInventory returns an inventory with Placement's defaults.
 func NewResourceInventory() ResourceInventory {
 	return ResourceInventory{MinUnit: 1, MaxUnit: maxUnit, StepSize: 1, AllocationRatio: 1}
 }
@@ -59,12 +59,11 @@ func NewResourceInventory() ResourceInventory {
 // Placement is a Placement service in memory. The zero value is empty and
 // ready; it is safe for concurrent use. Every method is one request.
 type Placement struct {
-	// Fault is asked before every write, with the name of the method; an error
-	// is returned instead of writing. Nil never fails.
+	// Fault, if set, is called with the method name before every write. If it returns an error, the write fails with
+	// that error.
 	Fault func(op string) error
-	// Before, if set, is called at the start of every request, without a lock
-	// held: a place to wait, so that overlapping runs can be interleaved at
-	// will.
+	// Before, if set, is called at the start of every request with no lock held. Tests can block in it to interleave
+	// concurrent runs.
 	Before func(op string)
 
 	mu        sync.Mutex
@@ -77,10 +76,10 @@ type Placement struct {
 
 type provider struct {
 	ResourceProvider
-	order       int // of creation
+	order       int // creation order
 	inventories map[string]ResourceInventory
 	traits      []string
-	consumers   map[string]*Consumer // those with an allocation here
+	consumers   map[string]*Consumer // consumers with allocations on this provider
 }
 
 func (p *Placement) before(op string) {
@@ -100,7 +99,7 @@ func notFound(id string) *PlacementError {
 	return &PlacementError{404, CodeUndefined, fmt.Sprintf("No resource provider with uuid %s found", id)}
 }
 
-// CreateProvider is POST /resource_providers. An empty id is made up.
+// CreateProvider is POST /resource_providers. If id is empty, a UUID is generated.
 func (p *Placement) CreateProvider(id, name, parent string) (ResourceProvider, error) {
 	p.before("CreateProvider")
 	p.mu.Lock()
@@ -119,7 +118,7 @@ func (p *Placement) CreateProvider(id, name, parent string) (ResourceProvider, e
 	duplicate := ""
 	if _, ok := p.providers[id]; ok {
 		duplicate = "uuid: " + id
-	} else if p.named(name) {
+	} else if p.hasProviderNamed(name) {
 		duplicate = "name: " + name
 	}
 	if duplicate != "" {
@@ -140,7 +139,7 @@ func (p *Placement) CreateProvider(id, name, parent string) (ResourceProvider, e
 	return q.ResourceProvider, nil
 }
 
-func (p *Placement) named(name string) bool {
+func (p *Placement) hasProviderNamed(name string) bool {
 	for _, q := range p.providers {
 		if q.Name == name {
 			return true
@@ -242,7 +241,7 @@ func (p *Placement) PutInventories(id string, generation int, want map[string]Re
 		if !p.knownClass(class) {
 			return 0, &PlacementError{400, CodeUndefined, fmt.Sprintf("Unknown resource class in inventory for resource provider %s: No such resource class %s.", id, class)}
 		}
-		if err := capacity(id, class, want[class], full); err != nil {
+		if err := validateInventory(id, class, want[class], full); err != nil {
 			return 0, err
 		}
 	}
@@ -279,7 +278,7 @@ func (p *Placement) PutInventory(id, class string, generation int, want Resource
 	if _, ok := q.inventories[class]; !ok {
 		return 0, &PlacementError{400, CodeUndefined, fmt.Sprintf("No inventory record with resource class for resource provider %s: No inventory of class %s found.", id, class)}
 	}
-	if err := capacity(id, class, want, full); err != nil {
+	if err := validateInventory(id, class, want, full); err != nil {
 		return 0, err
 	}
 	if err := p.fault("PutInventory"); err != nil {
@@ -290,8 +289,8 @@ func (p *Placement) PutInventory(id, class string, generation int, want Resource
 	return q.Generation, nil
 }
 
-// capacity is Placement's check of one inventory.
-func capacity(id, class string, v ResourceInventory, full bool) error {
+// validateInventory validates an inventory as Placement does.
+func validateInventory(id, class string, v ResourceInventory, full bool) error {
 	invalid := func(why string) error {
 		return &PlacementError{400, CodeUndefined, fmt.Sprintf("Unable to update inventory for resource provider %s: Invalid inventory for '%s' on resource provider '%s'. The reserved value is greater than %s.", id, class, id, why)}
 	}

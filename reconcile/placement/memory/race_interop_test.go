@@ -12,7 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
 
-// racing lets another writer come between the first write of traits and of inventories, and notes what Placement says.
+// racing injects a concurrent writer into the first write of traits and of inventories, and records the responses.
 type racing struct {
 	mu   sync.Mutex
 	done []string
@@ -37,7 +37,7 @@ func (c *racing) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// TestInteropRaces: a real Placement has no code for what its own writes run into. It is tried again.
+// A real Placement sets no error code for conflicts that occur during its write. The client still retries them.
 func TestInteropRaces(t *testing.T) {
 	endpoint := realPlacement(t)
 	calm := placement.NewNoAuth(endpoint, &http.Client{Transport: token{}}, placement.Config{})

@@ -2,8 +2,7 @@ package memory
 
 import "fmt"
 
-// RenameProvider is PUT /resource_providers/{uuid} with another name. Whatever
-// is below the provider stays there.
+// RenameProvider is PUT /resource_providers/{uuid} with a new name. The provider keeps its children.
 func (p *Placement) RenameProvider(id, name string) error {
 	p.before("RenameProvider")
 	p.mu.Lock()
@@ -12,7 +11,7 @@ func (p *Placement) RenameProvider(id, name string) error {
 	if !ok {
 		return notFound(id)
 	}
-	if q.Name != name && p.named(name) {
+	if q.Name != name && p.hasProviderNamed(name) {
 		return &PlacementError{409, CodeDuplicateName, fmt.Sprintf("Conflicting resource provider name: %s already exists.", name)}
 	}
 	if err := p.fault("RenameProvider"); err != nil {

@@ -14,9 +14,9 @@ type newInventories struct {
 	classes    map[string]ResourceInventory
 }
 
-func (h *Handler) reshape(c call) (answer, error) {
+func (h *Handler) reshape(c call) (response, error) {
 	if c.minor < reshaperSince {
-		return answer{}, missing("The reshaper needs microversion 1.%d.", reshaperSince)
+		return response{}, notFoundf("The reshaper needs microversion 1.%d.", reshaperSince)
 	}
 	var in struct {
 		Inventories map[string]struct {
@@ -26,7 +26,7 @@ func (h *Handler) reshape(c call) (answer, error) {
 		Allocations map[string]allocationsBody `json:"allocations"`
 	}
 	if err := c.decode(&in); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	inventories := map[string]newInventories{}
 	for id, body := range in.Inventories {
@@ -34,7 +34,7 @@ func (h *Handler) reshape(c call) (answer, error) {
 		for class, i := range body.Inventories {
 			v, err := i.inventory()
 			if err != nil {
-				return answer{}, err
+				return response{}, err
 			}
 			inventories[id].classes[class] = v
 		}
@@ -43,7 +43,7 @@ func (h *Handler) reshape(c call) (answer, error) {
 	for consumer, body := range in.Allocations {
 		allocations[consumer] = body.allocation(c.minor)
 	}
-	return answer{status: http.StatusNoContent}, h.Placement.reshape(inventories, allocations)
+	return response{status: http.StatusNoContent}, h.Placement.reshape(inventories, allocations)
 }
 
 // reshape replaces inventories and allocations atomically.
@@ -74,14 +74,14 @@ func (p *Placement) reshape(inventories map[string]newInventories, allocations m
 func (p *Placement) checkReshape(id string, want newInventories, allocations map[string]NewAllocation) error {
 	q, ok := p.providers[id]
 	if !ok {
-		return bad("Resource provider %s in inventories not found", id)
+		return badRequestf("Resource provider %s in inventories not found", id)
 	}
 	if q.Generation != want.generation {
 		return &PlacementError{409, CodeConcurrentUpdate, "resource provider generation conflict for provider " + id}
 	}
 	for class := range want.classes {
 		if !p.knownClass(class) {
-			return bad("malformed reshaper data: No such resource class %s.", class)
+			return badRequestf("malformed reshaper data: No such resource class %s.", class)
 		}
 	}
 	for consumer, c := range p.consumers {

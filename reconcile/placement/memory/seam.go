@@ -93,8 +93,8 @@ func (p *Placement) Drop(ctx context.Context, id, root string) error {
 	return err
 }
 
-// retry does the whole provider again after a generation conflict: the other
-// writer may have changed anything. The provider is read before the row.
+// retry rewrites the whole provider after a generation conflict, because the other writer may have changed any part. It
+// reads the provider before the row.
 func (p *Placement) retry(ctx context.Context, s reconcile.ProviderState, write func(*reconcile.ProviderState) error) (int, error) {
 	for try := 1; ; try++ {
 		if err := ctx.Err(); err != nil {
@@ -125,8 +125,8 @@ func (p *Placement) retry(ctx context.Context, s reconcile.ProviderState, write 
 	}
 }
 
-// create makes the provider, or finds out whose it is. One that another run
-// made since the tree was read is a conflict: the claim on the row may be lost.
+// create creates the provider, or checks the owner of an existing one. Creation by a concurrent run is a conflict,
+// because the claim on the row may be lost.
 func (p *Placement) create(s *reconcile.ProviderState) error {
 	q, err := p.CreateProvider(s.UUID, s.Name, s.Parent)
 	var e *PlacementError
@@ -160,7 +160,7 @@ func (p *Placement) syncTraits(s *reconcile.ProviderState) error {
 		return err
 	}
 	if generation != s.Generation {
-		return &PlacementError{409, CodeConcurrentUpdate, "read again"}
+		return &PlacementError{409, CodeConcurrentUpdate, "the provider changed since it was read"}
 	}
 	want := slices.DeleteFunc(have, func(t string) bool { return slices.Contains(s.OldTraits, t) })
 	generation, err = p.PutTraits(s.UUID, s.Generation, append(want, s.Traits...))
@@ -182,7 +182,7 @@ func (p *Placement) syncInventory(s *reconcile.ProviderState) error {
 		if err != nil {
 			return err
 		}
-		most := 0 // of all classes: the class may be changing
+		most := 0 // largest reservation of any class, since the class may be changing
 		for _, v := range have {
 			most = max(most, v.Reserved)
 		}

@@ -1,8 +1,7 @@
-// Package placementtest gives tests a Placement service to talk HTTP to: the one
-// of package [memory], under the names that go with package reconciletest.
+// Package placementtest serves an in-memory Placement over HTTP for tests.
 //
 //	service := placementtest.New(nil)
 //	client := placement.NewNoAuth("http://placement.invalid", placementtest.Client(service), placement.Config{})
 //
-// Programs that are no tests use package memory itself.
+// Deprecated: Use package [memory], which has the same Handler, New and Client.
 package placementtest

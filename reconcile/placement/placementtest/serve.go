@@ -13,6 +13,5 @@ type Handler = memory.Handler
 // New makes a handler; a nil Placement starts empty.
 func New(p *reconciletest.Placement) *Handler { return memory.New(p) }
 
-// Client makes an HTTP client whose requests a handler answers in the caller's
-// goroutine, without a network; see [memory.Client].
+// Client returns an HTTP client that calls h without a network; see [memory.Client].
 func Client(h http.Handler) *http.Client { return memory.Client(h) }
