@@ -321,6 +321,9 @@ func worlds(t *testing.T, usual int) int {
 		}
 		return n
 	}
+	if testing.Short() {
+		return usual / 10
+	}
 	return usual
 }
 
