@@ -16,7 +16,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/reconcile/placement"
-	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 	"github.com/go-cyborg/cyborg/reconcile/reconciletest"
 )
 
@@ -28,7 +28,7 @@ const host = "compute-1"
 // and lets a test answer some of them.
 type wire struct {
 	*placement.Client
-	service *placementtest.Handler
+	service *memory.Handler
 	root    string
 
 	mu       sync.Mutex
@@ -39,7 +39,7 @@ type wire struct {
 
 func newWire(t *testing.T) *wire {
 	t.Helper()
-	w := &wire{service: placementtest.New(nil)}
+	w := &wire{service: memory.New(nil)}
 	root, err := w.service.Placement.CreateProvider("", host, "")
 	if err != nil {
 		t.Fatal(err)
@@ -69,7 +69,7 @@ func (w *wire) RoundTrip(r *http.Request) (*http.Response, error) {
 			return resp, nil
 		}
 	}
-	return placementtest.Client(w.service).Transport.RoundTrip(r)
+	return memory.Client(w.service).Transport.RoundTrip(r)
 }
 
 // sent gives the requests since the last call, uuids of known names shortened.

@@ -8,14 +8,14 @@ import (
 
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/reconcile/placement"
-	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )
 
 func ExampleNewNoAuth() {
 	ctx := context.Background()
-	service := placementtest.New(nil)
+	service := memory.New(nil)
 	root, _ := service.Placement.CreateProvider("", "compute-1", "")
-	client := placement.NewNoAuth("http://placement.invalid", placementtest.Client(service), placement.Config{})
+	client := placement.NewNoAuth("http://placement.invalid", memory.Client(service), placement.Config{})
 
 	generation, err := client.Sync(ctx, reconcile.ProviderState{
 		UUID: reconcile.ProviderUUID("compute-1_card"), Name: "compute-1_card", Parent: root.UUID,
@@ -30,10 +30,10 @@ func ExampleNewNoAuth() {
 }
 
 func ExampleNew() {
-	service := placementtest.New(nil)
+	service := memory.New(nil)
 	// Usually made by openstack.NewPlacementV1 after a login.
 	authenticated := &gophercloud.ServiceClient{
-		ProviderClient: &gophercloud.ProviderClient{HTTPClient: *placementtest.Client(service), TokenID: "token"},
+		ProviderClient: &gophercloud.ProviderClient{HTTPClient: *memory.Client(service), TokenID: "token"},
 		Endpoint:       "http://placement.invalid/",
 	}
 	client := placement.New(authenticated, placement.Config{})

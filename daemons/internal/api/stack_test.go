@@ -19,7 +19,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile/placement"
-	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+	placementmemory "github.com/go-cyborg/cyborg/reconcile/placement/memory"
 	"github.com/go-cyborg/cyborg/rpc"
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
@@ -30,14 +30,14 @@ type stack struct {
 	*api.Handler
 	db        *sql.DB // rows as a peer writes them
 	conductor *cyborgrpc.ConductorAPI
-	placement *placementtest.Handler
+	placement *placementmemory.Handler
 	nova      *novaPlayer
 	agents    *agentPlayer
 }
 
 func newStack(t *testing.T, settings api.Config, p policy.Config) *stack {
 	t.Helper()
-	s := &stack{placement: placementtest.New(nil), nova: &novaPlayer{}, agents: &agentPlayer{}}
+	s := &stack{placement: placementmemory.New(nil), nova: &novaPlayer{}, agents: &agentPlayer{}}
 	file := filepath.Join(t.TempDir(), "cyborg.sqlite")
 	database := openCaseless(t, file)
 	s.db = openRows(t, file)
@@ -49,7 +49,7 @@ func newStack(t *testing.T, settings api.Config, p policy.Config) *stack {
 	if err != nil {
 		t.Fatal(err)
 	}
-	provider := placement.NewNoAuth("http://placement.invalid", placementtest.Client(s.placement), placement.Config{})
+	provider := placement.NewNoAuth("http://placement.invalid", placementmemory.Client(s.placement), placement.Config{})
 	manager, err := conductor.New(conductor.Config{
 		Store: database, Placement: provider, Providers: provider, Agents: s.agents,
 		Registry: registry, Dispatcher: dispatcher,

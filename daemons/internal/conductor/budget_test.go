@@ -8,7 +8,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
-	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )
 
 // counted counts HTTP requests.
@@ -29,7 +29,7 @@ func TestReportBudget(t *testing.T) {
 	const n = 512
 	h := newHosts(t, hostname)
 	var statements atomic.Int32
-	requests := &counted{RoundTripper: placementtest.Client(h).Transport}
+	requests := &counted{RoundTripper: memory.Client(h).Transport}
 	waitForRun := func(c *conductor.Config) { c.ReplyBudget = time.Hour }
 	r := newRig(t, rigConfig{Placement: requests, Configure: waitForRun, Fault: func(p store.Point) error {
 		if p.Stage != store.StageCommitted {

@@ -15,7 +15,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
-	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )
 
 // crashConductor is an in-process conductor for a scene.
@@ -36,7 +36,7 @@ func (s *crashScene) start(t *testing.T) *crashConductor {
 		t.Fatal(err)
 	}
 	c := &crashConductor{store: db}
-	if c.cfg, err = crashConfig(db, "http://scene.invalid", placementtest.Client(s.services)); err != nil {
+	if c.cfg, err = crashConfig(db, "http://scene.invalid", memory.Client(s.services)); err != nil {
 		t.Fatal(err)
 	}
 	c.cfg.Now = func() time.Time { return time.Now().Add(c.later) }

@@ -25,7 +25,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/ovo"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
-	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )
 
 // Devices of the crash scene: one for each kind of bind, and one that is already held.
@@ -84,7 +84,7 @@ func crashName(i int) string { return fmt.Sprintf("%s_%04d", hostname, i) }
 // and an agent. One device is bound, four requests are unbound, and the FPGA has oldImage loaded.
 type crashScene struct {
 	file      string
-	placement *placementtest.Handler
+	placement *memory.Handler
 	services  http.Handler // serves Placement, Nova and the agent
 	patches   [][]crashBind
 	names     map[string]string // names of the initial rows, by UUID

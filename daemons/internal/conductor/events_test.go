@@ -18,7 +18,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
-	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )
 
 var errUnreachable = errors.New("nova cannot be reached")
@@ -185,7 +185,7 @@ func TestSweepTriesNovaOnce(t *testing.T) {
 			n := &unreachable{Recorder: &nova.Recorder{}}
 			n.down.Store(true)
 			var manager *conductor.Manager
-			r := newRig(t, rigConfig{Placement: placementtest.Client(newHosts(t, hostname)).Transport, Configure: func(c *conductor.Config) {
+			r := newRig(t, rigConfig{Placement: memory.Client(newHosts(t, hostname)).Transport, Configure: func(c *conductor.Config) {
 				c.Now = func() time.Time { return time.Now().Add(100 * time.Second) }
 				c.Store, c.Notifier = store(c.Store), n
 				var err error

@@ -12,7 +12,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
-	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )
 
 // broken fails the n-th request and forwards all others.
@@ -84,7 +84,7 @@ func TestPlacementFaultAtEveryCall(t *testing.T) {
 	all := devices(hostname, n, 1)
 	want := func() []string {
 		h := newHosts(t, hostname)
-		r := newRig(t, rigConfig{Placement: placementtest.Client(h).Transport})
+		r := newRig(t, rigConfig{Placement: memory.Client(h).Transport})
 		if err := r.conductor.ReportData(as(t, true, ""), hostname, all); err != nil {
 			t.Fatal(err)
 		}
@@ -108,7 +108,7 @@ func TestPlacementFaultAtEveryCall(t *testing.T) {
 func faultAt(t *testing.T, at int32, fault func(http.RoundTripper, *http.Request) (*http.Response, error), all []*cyborg.DriverDevice, want []string) bool {
 	t.Helper()
 	h := newHosts(t, hostname)
-	b := &broken{RoundTripper: placementtest.Client(h).Transport, at: at, fault: fault}
+	b := &broken{RoundTripper: memory.Client(h).Transport, at: at, fault: fault}
 	r := newRig(t, rigConfig{Placement: b, Configure: func(c *conductor.Config) { c.PlacementWorkers = 1 }})
 	defer r.stop()
 	before := r.state(t, h)
@@ -145,7 +145,7 @@ func TestPlacementFaultAtEveryChange(t *testing.T) {
 	run := func(t *testing.T, transport func(http.RoundTripper) http.RoundTripper) (r *rig, s *crashScene, before []string, err error) {
 		t.Helper()
 		s = newCrashScene(t)
-		r = newRig(t, rigConfig{File: s.file, Placement: transport(placementtest.Client(s.placement).Transport), Configure: func(c *conductor.Config) { c.PlacementWorkers = 1 }})
+		r = newRig(t, rigConfig{File: s.file, Placement: transport(memory.Client(s.placement).Transport), Configure: func(c *conductor.Config) { c.PlacementWorkers = 1 }})
 		before = r.state(t, s.placement)
 		return r, s, before, r.conductor.ReportData(as(t, true, ""), hostname, crashAfter())
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/reconcile/placement"
-	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 	"github.com/go-cyborg/cyborg/reconcile/reconciletest"
 )
 
@@ -23,7 +23,7 @@ func TestForgetLeavesForeignProviders(t *testing.T) {
 			t.Parallel()
 			const second = "compute-2"
 			h := newHosts(t, hostname, second)
-			r := newRig(t, rigConfig{Placement: placementtest.Client(h).Transport})
+			r := newRig(t, rigConfig{Placement: memory.Client(h).Transport})
 			report := func(host string) {
 				t.Helper()
 				if err := r.conductor.ReportData(as(t, true, ""), host, []*cyborg.DriverDevice{device(hostname, 0, 1)}); err != nil {
@@ -39,7 +39,7 @@ func TestForgetLeavesForeignProviders(t *testing.T) {
 			}
 			before := r.state(t, h)
 			report(second)
-			client := placement.NewNoAuth("http://placement.invalid", placementtest.Client(h), placement.Config{})
+			client := placement.NewNoAuth("http://placement.invalid", memory.Client(h), placement.Config{})
 			gone, err := conductor.Forgetter{Store: r.store, Placement: client, Providers: client}.Forget(t.Context(), second, false)
 			if err != nil || len(gone.Devices) != 1 {
 				t.Errorf("%+v, %v", gone, err)
@@ -58,7 +58,7 @@ func TestForgetRemovesDisabledAndRenamed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h := newHosts(t, hostname)
-			r := newRig(t, rigConfig{Placement: placementtest.Client(h).Transport})
+			r := newRig(t, rigConfig{Placement: memory.Client(h).Transport})
 			if err := r.conductor.ReportData(as(t, true, ""), hostname, []*cyborg.DriverDevice{device(hostname, 0, 1), device(hostname, 1, 1)}); err != nil {
 				t.Fatal(err)
 			}
@@ -71,7 +71,7 @@ func TestForgetRemovesDisabledAndRenamed(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			client := placement.NewNoAuth("http://placement.invalid", placementtest.Client(h), placement.Config{})
+			client := placement.NewNoAuth("http://placement.invalid", memory.Client(h), placement.Config{})
 			gone, err := conductor.Forgetter{Store: r.store, Placement: client, Providers: client}.Forget(t.Context(), hostname, false)
 			if err != nil || len(gone.Devices) != 2 {
 				t.Errorf("%+v, %v", gone, err)
@@ -89,7 +89,7 @@ func TestForgetKeepsDeviceBoundUnderFormerName(t *testing.T) {
 	t.Parallel()
 	const now = "another"
 	h := newHosts(t, hostname)
-	r := newRig(t, rigConfig{Placement: placementtest.Client(h).Transport})
+	r := newRig(t, rigConfig{Placement: memory.Client(h).Transport})
 	if err := r.conductor.ReportData(as(t, true, ""), hostname, []*cyborg.DriverDevice{device(hostname, 0, 1), device(hostname, 1, 1)}); err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +99,7 @@ func TestForgetKeepsDeviceBoundUnderFormerName(t *testing.T) {
 	if err := h.Placement.RenameProvider(h.Placement.Providers(hostname, "", "")[0].UUID, now); err != nil {
 		t.Fatal(err)
 	}
-	client := placement.NewNoAuth("http://placement.invalid", placementtest.Client(h), placement.Config{})
+	client := placement.NewNoAuth("http://placement.invalid", memory.Client(h), placement.Config{})
 	var held *conductor.HeldError
 	gone, err := conductor.Forgetter{Store: r.store, Placement: client, Providers: client}.Forget(t.Context(), now, false)
 	if !errors.As(err, &held) || len(gone.Devices) != 0 {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
-	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
@@ -26,7 +26,7 @@ func TestFailedReportSaysWhy(t *testing.T) {
 	}{
 		"PlacementServerError": {rigConfig{Placement: roundTripper(func(*http.Request) (*http.Response, error) { return nil, away })}, away.Error()},
 		"ServiceUnavailable": {rigConfig{
-			Placement: placementtest.Client(newHosts(t, hostname)).Transport, Fault: func(p store.Point) error {
+			Placement: memory.Client(newHosts(t, hostname)).Transport, Fault: func(p store.Point) error {
 				if p.Op == "Inventory" {
 					return &store.Error{Op: p.Op, Kind: store.Denied, Err: errors.New("secret words of the engine")}
 				}

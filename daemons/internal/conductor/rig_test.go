@@ -16,7 +16,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/reconcile/placement"
-	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+	placementmemory "github.com/go-cyborg/cyborg/reconcile/placement/memory"
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
@@ -76,9 +76,9 @@ func newRig(t *testing.T, c rigConfig) *rig {
 }
 
 // newHosts returns a Placement with a root provider for each host.
-func newHosts(t *testing.T, hosts ...string) *placementtest.Handler {
+func newHosts(t *testing.T, hosts ...string) *placementmemory.Handler {
 	t.Helper()
-	h := placementtest.New(nil)
+	h := placementmemory.New(nil)
 	for _, name := range hosts {
 		if _, err := h.Placement.CreateProvider(reconcile.ProviderUUID("root of "+name), name, ""); err != nil {
 			t.Fatal(err)
@@ -88,7 +88,7 @@ func newHosts(t *testing.T, hosts ...string) *placementtest.Handler {
 }
 
 // state returns the contents of the database and Placement, without ids, times and UUIDs.
-func (r *rig) state(t *testing.T, h *placementtest.Handler) []string {
+func (r *rig) state(t *testing.T, h *placementmemory.Handler) []string {
 	t.Helper()
 	return append(dumpRows(t, r.db).lines(nil), placementLines(t, h.Placement)...)
 }

@@ -15,21 +15,21 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
-	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 	"github.com/go-cyborg/cyborg/reconcile/reconciletest"
 )
 
 // sweeper is a rig whose conductor's clock is ahead.
 type sweeper struct {
 	*rig
-	h       *placementtest.Handler
+	h       *memory.Handler
 	manager *conductor.Manager
 }
 
 func newSweeper(t *testing.T, later time.Duration, reported ...*cyborg.DriverDevice) *sweeper {
 	t.Helper()
 	s := &sweeper{h: newHosts(t, hostname)}
-	s.rig = newRig(t, rigConfig{Placement: placementtest.Client(s.h).Transport, Configure: func(c *conductor.Config) {
+	s.rig = newRig(t, rigConfig{Placement: memory.Client(s.h).Transport, Configure: func(c *conductor.Config) {
 		c.Now = func() time.Time { return time.Now().Add(later) }
 		var err error
 		if s.manager, err = conductor.New(*c); err != nil {
@@ -155,7 +155,7 @@ func TestSweepContinuesAfterFailedBind(t *testing.T) {
 	}
 	s.expire(t)
 	var manager *conductor.Manager
-	broken := newRig(t, rigConfig{File: s.file, Placement: placementtest.Client(s.h).Transport, Configure: func(c *conductor.Config) {
+	broken := newRig(t, rigConfig{File: s.file, Placement: memory.Client(s.h).Transport, Configure: func(c *conductor.Config) {
 		c.Now = func() time.Time { return time.Now().Add(later) }
 		c.Store = unfinishable{c.Store, stuck[1]}
 		var err error
@@ -238,7 +238,7 @@ func TestRecentEventsAreResentAtStart(t *testing.T) {
 	s.exec(t, "UPDATE extended_accelerator_requests SET updated_at = '2026-01-01 00:00:00.000000' WHERE uuid = ?", old)
 	told := heard{&nova.Recorder{}, make(chan struct{})}
 	var manager *conductor.Manager
-	newRig(t, rigConfig{File: s.file, Placement: placementtest.Client(s.h).Transport, Configure: func(c *conductor.Config) {
+	newRig(t, rigConfig{File: s.file, Placement: memory.Client(s.h).Transport, Configure: func(c *conductor.Config) {
 		c.Notifier = told
 		if manager, err = conductor.New(*c); err != nil {
 			t.Fatal(err)
@@ -289,7 +289,7 @@ func testSweepWithHangingNova(t *testing.T) {
 	s.expire(t)
 	told := isNoReply{make(chan string, 16)}
 	var manager *conductor.Manager
-	newRig(t, rigConfig{File: s.file, Placement: placementtest.Client(s.h).Transport, Configure: func(c *conductor.Config) {
+	newRig(t, rigConfig{File: s.file, Placement: memory.Client(s.h).Transport, Configure: func(c *conductor.Config) {
 		c.Notifier, c.Now = told, func() time.Time { return time.Now().Add(later) }
 		if manager, err = conductor.New(*c); err != nil {
 			t.Fatal(err)
@@ -329,7 +329,7 @@ func TestSlowPlacementDoesNotDelayReply(t *testing.T) {
 			<-gate
 		}
 	}
-	r := newRig(t, rigConfig{Placement: placementtest.Client(h).Transport, Configure: func(c *conductor.Config) { c.ReplyBudget = time.Millisecond }})
+	r := newRig(t, rigConfig{Placement: memory.Client(h).Transport, Configure: func(c *conductor.Config) { c.ReplyBudget = time.Millisecond }})
 	all := devices(hostname, n, 1)
 	if err := r.conductor.ReportData(as(t, true, ""), hostname, all); err != nil {
 		t.Fatal(err)
@@ -348,7 +348,7 @@ func TestSlowPlacementDoesNotDelayReply(t *testing.T) {
 			t.Fatalf("device %d is not schedulable", i)
 		}
 	}
-	requests := &counted{RoundTripper: placementtest.Client(h).Transport}
+	requests := &counted{RoundTripper: memory.Client(h).Transport}
 	again := newRig(t, rigConfig{File: r.file, Placement: requests})
 	if err := again.conductor.ReportData(as(t, true, ""), hostname, all); err != nil {
 		t.Fatal(err)

@@ -18,7 +18,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
-	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
@@ -55,7 +55,7 @@ func twoConductors(t *testing.T, c rigConfig) {
 		hosts[i] = fmt.Sprintf("%s-%02d", prefix, i)
 	}
 	h := newHosts(t, hosts...)
-	c.Placement = placementtest.Client(h).Transport
+	c.Placement = memory.Client(h).Transport
 	first := newRig(t, c)
 	c.File = first.file
 	second := newRig(t, c)

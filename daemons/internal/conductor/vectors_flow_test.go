@@ -24,7 +24,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile/placement"
-	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+	placementmemory "github.com/go-cyborg/cyborg/reconcile/placement/memory"
 	"github.com/go-cyborg/cyborg/rpc"
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
@@ -48,11 +48,11 @@ func (f *flow) play(t *testing.T, scene *placementScene, i int) (want, got []str
 	}
 	if i == 0 && s.Rows == nil {
 		*scene = *newPlacementScene(t)
-		scene.happened(func(t *testing.T, h *placementtest.Handler) { offerAll(t, h, before) })
+		scene.happened(func(t *testing.T, h *placementmemory.Handler) { offerAll(t, h, before) })
 	}
 	scene.happened(s.setup)
 	ours := scene.now(t)
-	scene.happened(func(t *testing.T, h *placementtest.Handler) {
+	scene.happened(func(t *testing.T, h *placementmemory.Handler) {
 		for _, r := range s.Placement {
 			r.replay(t, h)
 		}
@@ -139,7 +139,7 @@ type vectorWorld struct {
 	events []nova.Event
 }
 
-func newVectorWorld(t *testing.T, s *vectorStep, before tables, p *placementtest.Handler) *vectorWorld {
+func newVectorWorld(t *testing.T, s *vectorStep, before tables, p *placementmemory.Handler) *vectorWorld {
 	t.Helper()
 	registry, err := cyborg.NewRegistry()
 	if err != nil {
@@ -160,7 +160,7 @@ func newVectorWorld(t *testing.T, s *vectorStep, before tables, p *placementtest
 		t.Fatal(err)
 	}
 	before.load(t, v.db)
-	client := placement.NewNoAuth("http://placement.invalid", placementtest.Client(p), placement.Config{})
+	client := placement.NewNoAuth("http://placement.invalid", placementmemory.Client(p), placement.Config{})
 	v.configure = func(c *conductor.Config) {
 		c.Placement, c.Providers, c.Images, c.Notifier = client, client, v, v.notifier()
 	}

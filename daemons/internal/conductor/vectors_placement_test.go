@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/go-cyborg/cyborg/reconcile"
-	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 	"github.com/go-cyborg/cyborg/reconcile/reconciletest"
 )
 
@@ -29,7 +29,7 @@ type vectorRequest struct {
 
 // placementScene is the recorded Placement state, as the list of requests so far.
 type placementScene struct {
-	past []func(*testing.T, *placementtest.Handler)
+	past []func(*testing.T, *memory.Handler)
 }
 
 // vectorRoots are the hosts of the recordings, with the UUIDs that Placement gave them.
@@ -40,7 +40,7 @@ var vectorRoots = map[string]string{
 func newPlacementScene(t *testing.T) *placementScene {
 	t.Helper()
 	p := &placementScene{}
-	p.happened(func(t *testing.T, h *placementtest.Handler) {
+	p.happened(func(t *testing.T, h *memory.Handler) {
 		for _, name := range slices.Sorted(maps.Keys(vectorRoots)) {
 			if _, err := h.Placement.CreateProvider(vectorRoots[name], name, ""); err != nil {
 				t.Fatal(err)
@@ -50,14 +50,14 @@ func newPlacementScene(t *testing.T) *placementScene {
 	return p
 }
 
-func (p *placementScene) happened(f func(*testing.T, *placementtest.Handler)) {
+func (p *placementScene) happened(f func(*testing.T, *memory.Handler)) {
 	p.past = append(p.past, f)
 }
 
 // now returns a Placement in the recorded state.
-func (p *placementScene) now(t *testing.T) *placementtest.Handler {
+func (p *placementScene) now(t *testing.T) *memory.Handler {
 	t.Helper()
-	h := placementtest.New(nil)
+	h := memory.New(nil)
 	for _, f := range p.past {
 		f(t, h)
 	}
@@ -65,7 +65,7 @@ func (p *placementScene) now(t *testing.T) *placementtest.Handler {
 }
 
 // replay sends a recorded request; the answer must have the recorded status, or the model of Placement is wrong.
-func (r vectorRequest) replay(t *testing.T, h *placementtest.Handler) {
+func (r vectorRequest) replay(t *testing.T, h *memory.Handler) {
 	t.Helper()
 	if r.Method == http.MethodGet || r.Microversion == nil && strings.HasPrefix(r.Path, "/resource_classes/") {
 		return // Python Cyborg sends no microversion here, so its deletion of a class has no effect
@@ -95,7 +95,7 @@ var (
 
 // setup repeats the recorder's changes to Placement before a step. If a provider with allocations was deleted
 // successfully, the recorder must have removed them.
-func (s *vectorStep) setup(t *testing.T, h *placementtest.Handler) {
+func (s *vectorStep) setup(t *testing.T, h *memory.Handler) {
 	t.Helper()
 	text := ""
 	if s.Setup != nil {

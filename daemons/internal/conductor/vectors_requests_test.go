@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/go-cyborg/cyborg/reconcile"
-	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 	"github.com/go-cyborg/cyborg/reconcile/reconciletest"
 )
 
@@ -201,7 +201,7 @@ func (f *flow) profiles(i int) (out []map[string]any) {
 }
 
 // offerAll puts the deployables into Placement.
-func offerAll(t *testing.T, h *placementtest.Handler, ts tables) {
+func offerAll(t *testing.T, h *memory.Handler, ts tables) {
 	t.Helper()
 	for _, p := range ts["deployables"] {
 		id, class, traits := plain(p["rp_uuid"]), "", []string{}

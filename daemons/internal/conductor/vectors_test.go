@@ -17,7 +17,7 @@ import (
 	"testing"
 
 	"github.com/go-cyborg/cyborg/internal/recorded"
-	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )
 
 var update = flag.Bool("update", false, "write the differences of the db vectors into testdata/differences.txt")
@@ -148,10 +148,10 @@ func (f *flow) passOver(t *testing.T, scene *placementScene, i int) {
 		if i == 0 && s.Rows == nil {
 			before, _ := f.rows(t, i)
 			*scene = *newPlacementScene(t)
-			scene.happened(func(t *testing.T, h *placementtest.Handler) { offerAll(t, h, before) })
+			scene.happened(func(t *testing.T, h *memory.Handler) { offerAll(t, h, before) })
 		}
 		scene.happened(s.setup)
-		scene.happened(func(t *testing.T, h *placementtest.Handler) {
+		scene.happened(func(t *testing.T, h *memory.Handler) {
 			for _, r := range s.Placement {
 				r.replay(t, h)
 			}
