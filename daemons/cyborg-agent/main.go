@@ -12,7 +12,7 @@ import (
 )
 
 func main() {
-	home, _ := os.UserHomeDir() // none: ~ is not looked at
+	home, _ := os.UserHomeDir() // without a home directory, only /etc is searched
 	os.Exit(agentcmd.Daemon{Sysfs: "/sys"}.Main(context.Background(), service.Invocation{
 		Args: os.Args[1:], Environ: os.Environ(), Home: home, Stdout: os.Stdout, Stderr: os.Stderr,
 	}))

@@ -13,14 +13,14 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
-// memory is what the process keeps below while it can: thousands of clients at once leave more garbage than data behind.
-const memory = 200 << 20
+// memoryLimit is the default soft memory limit. With thousands of concurrent clients, most of the heap is garbage.
+const memoryLimit = 200 << 20
 
 func main() {
 	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(memory)
+		debug.SetMemoryLimit(memoryLimit)
 	}
-	home, _ := os.UserHomeDir() // none: ~ is not looked at
+	home, _ := os.UserHomeDir() // without a home directory, only /etc is searched
 	os.Exit(apicmd.Main(context.Background(), service.Invocation{
 		Args: os.Args[1:], Environ: os.Environ(), Home: home, Stdout: os.Stdout, Stderr: os.Stderr,
 	}))

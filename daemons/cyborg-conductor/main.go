@@ -1,7 +1,7 @@
-// Command cyborg-conductor owns persisted state: it stores reports, carries out accelerator requests and runs object
-// methods for agents.
+// Command cyborg-conductor stores the agents' reports, binds accelerator requests and runs object methods for agents.
+// The operator commands are in cyborg-manage.
 //
-//	cyborg-conductor [--config-file FILE]... [check-config | sample-config | plan | forget-host | steps | release-step | nvme]
+//	cyborg-conductor [--config-file FILE]... [check-config | sample-config]
 package main
 
 import (
@@ -13,7 +13,7 @@ import (
 )
 
 func main() {
-	home, _ := os.UserHomeDir() // none: ~ is not looked at
+	home, _ := os.UserHomeDir() // without a home directory, only /etc is searched
 	os.Exit(conductorcmd.Daemon{}.Main(context.Background(), service.Invocation{
 		Args: os.Args[1:], Environ: os.Environ(), Home: home, Stdout: os.Stdout, Stderr: os.Stderr,
 	}))

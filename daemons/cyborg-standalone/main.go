@@ -1,5 +1,4 @@
-// Command cyborg-standalone runs Cyborg's services in one process with embedded defaults, or plays the
-// demonstration on them.
+// Command cyborg-standalone runs Cyborg's services in one process with embedded defaults. It also includes a demo.
 package main
 
 import (

@@ -69,19 +69,19 @@ func CheckConfig(c *config.Config, program string) error {
 
 // RotationWarning explains why log_rotation_type has no effect. It returns "" if rotation works or is not configured.
 func (l Config) RotationWarning() string {
-	const nothing = "option [DEFAULT] log_rotation_type has no effect: "
+	const prefix = "option [DEFAULT] log_rotation_type has no effect: "
 	switch {
 	case l.Rotation.Unit == "" && l.Rotation.MaxBytes == 0 && l.Rotation.Keep == 0 && l.Rotation.Every == 0:
 		return ""
 	case l.File == "":
-		return nothing + "there is no log_file and no log_dir"
+		return prefix + "neither log_file nor log_dir is set"
 	case l.Rotation.Unit == "" && l.Rotation.MaxBytes <= 0:
-		return nothing + "max_logfile_size_mb is not above 0"
+		return prefix + "max_logfile_size_mb must be greater than 0"
 	case l.Rotation.Unit == "" && l.Rotation.Keep <= 0:
-		return nothing + "max_logfile_count is not above 0"
+		return prefix + "max_logfile_count must be greater than 0"
 	}
 	if err := CheckWritable(filepath.Dir(l.File)); err != nil {
-		return fmt.Sprintf("%sthe log file cannot be renamed: %v", nothing, err)
+		return fmt.Sprintf("%sthe log file cannot be renamed: %v", prefix, err)
 	}
 	return ""
 }

@@ -62,7 +62,7 @@ func (f *logFile) Write(p []byte) (int, error) {
 	info, err := f.followPath()
 	if err != nil {
 		if !f.usingFallback {
-			fmt.Fprintf(f.fallback, "%v; records go to standard error until then\n", err)
+			fmt.Fprintf(f.fallback, "%v; logging to standard error in the meantime\n", err)
 		}
 		f.usingFallback = true
 		return f.fallback.Write(p)

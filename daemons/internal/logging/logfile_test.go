@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// names lists a directory.
-func names(t *testing.T, dir string) []string {
+// listDir lists a directory.
+func listDir(t *testing.T, dir string) []string {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -28,7 +28,7 @@ func names(t *testing.T, dir string) []string {
 	return out
 }
 
-func content(t *testing.T, path string) string {
+func readFile(t *testing.T, path string) string {
 	t.Helper()
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -37,9 +37,8 @@ func content(t *testing.T, path string) string {
 	return string(text)
 }
 
-// TestLogFileThatCannotBeOpened: after a rotation that leaves a file of another user, records go to standard error, and
-// back into the file when it can be opened.
-func TestLogFileThatCannotBeOpened(t *testing.T) {
+// A rotation can leave a file that belongs to another user. Logging must return to the file once it can be opened.
+func TestUnopenableLogFileFallsBackToStderr(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "a.log")
 	l, stderr := newTestLogger(t, Config{File: path})
@@ -48,7 +47,7 @@ func TestLogFileThatCannotBeOpened(t *testing.T) {
 	if err := os.Rename(path, path+".1"); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Mkdir(path, 0o700); err != nil { // no file for anybody, root included
+	if err := os.Mkdir(path, 0o700); err != nil { // even root cannot open a directory for writing
 		t.Fatal(err)
 	}
 	log.Info("second")
@@ -56,19 +55,19 @@ func TestLogFileThatCannotBeOpened(t *testing.T) {
 	if got := stderr.String(); !strings.Contains(got, "second") || !strings.Contains(got, "third") || strings.Count(got, "open log file") != 1 {
 		t.Errorf("standard error has %q", got)
 	}
-	if got := content(t, path+".1"); strings.Count(got, "\n") != 1 {
+	if got := readFile(t, path+".1"); strings.Count(got, "\n") != 1 {
 		t.Errorf("the renamed file has %q", got)
 	}
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
 	log.Info("fourth")
-	if got := content(t, path); !strings.Contains(got, "fourth") {
+	if got := readFile(t, path); !strings.Contains(got, "fourth") {
 		t.Errorf("the file has %q", got)
 	}
 }
 
-// TestRenamedLogFileIsFollowed without a signal, also one that was deleted or truncated.
+// No signal is needed, and deleted or truncated files are handled too.
 func TestRenamedLogFileIsFollowed(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "a.log")
@@ -86,24 +85,25 @@ func TestRenamedLogFileIsFollowed(t *testing.T) {
 		t.Fatal(err)
 	}
 	log.Info("third")
-	if got := content(t, path); strings.Count(got, "\n") != 1 || !strings.Contains(got, "third") {
+	if got := readFile(t, path); strings.Count(got, "\n") != 1 || !strings.Contains(got, "third") {
 		t.Errorf("after the rotation: %q", got)
 	}
 	if err := os.Truncate(path, 0); err != nil { // with copytruncate
 		t.Fatal(err)
 	}
 	log.Info("fourth")
-	if got := content(t, path); strings.Count(got, "\n") != 1 || strings.HasPrefix(got, "\x00") || !strings.Contains(got, "fourth") {
+	if got := readFile(t, path); strings.Count(got, "\n") != 1 || strings.HasPrefix(got, "\x00") || !strings.Contains(got, "fourth") {
 		t.Errorf("after copytruncate: %q", got)
 	}
-	if got := content(t, path+".1"); strings.Count(got, "\n") != 1 || !strings.Contains(got, "first") {
+	if got := readFile(t, path+".1"); strings.Count(got, "\n") != 1 || !strings.Contains(got, "first") {
 		t.Errorf("the renamed file: %q", got)
 	}
 }
 
-// ownRule is a logrotate rule for the logs in dir. As root all of it stays, only that an account which every host has
-// stands for the daemons' own; dir and the log in it are given to it. Others cannot change owners.
-func ownRule(t *testing.T, rule, dir string, logs ...string) string {
+// adaptRule adapts a logrotate rule to the logs in dir. When run as root, it replaces the cyborg account with "nobody",
+// which becomes the owner of dir and the logs. Other users cannot change owners, so the account is removed from the
+// rule.
+func adaptRule(t *testing.T, rule, dir string, logs ...string) string {
 	t.Helper()
 	rule = strings.ReplaceAll(rule, "/var/log/cyborg", dir)
 	if os.Geteuid() != 0 {
@@ -111,11 +111,11 @@ func ownRule(t *testing.T, rule, dir string, logs ...string) string {
 	}
 	account, err := user.Lookup("nobody")
 	if err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 	group, err := user.LookupGroupId(account.Gid)
 	if err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 	uid, _ := strconv.Atoi(account.Uid)
 	gid, _ := strconv.Atoi(account.Gid)
@@ -124,7 +124,7 @@ func ownRule(t *testing.T, rule, dir string, logs ...string) string {
 			t.Fatal(err)
 		}
 	}
-	if err := os.Chmod(filepath.Dir(dir), 0o711); err != nil { // the way to a test's directory is its user's alone
+	if err := os.Chmod(filepath.Dir(dir), 0o711); err != nil { // the parent of a test's directory is private by default
 		t.Fatal(err)
 	}
 	if n := strings.Count(rule, " cyborg cyborg\n"); n != 2 {
@@ -133,35 +133,35 @@ func ownRule(t *testing.T, rule, dir string, logs ...string) string {
 	return strings.ReplaceAll(rule, " cyborg cyborg\n", " "+account.Username+" "+group.Name+"\n")
 }
 
-// TestLogrotateRule: with the rule that comes with the daemons the line after a rotation is in the new file.
+// After a rotation with the shipped rule, the next line must go to the new file.
 func TestLogrotateRule(t *testing.T) {
 	t.Parallel()
-	rule := content(t, "../../logrotate/cyborg")
+	rule := readFile(t, "../../logrotate/cyborg")
 	program, err := exec.LookPath("logrotate")
 	if err != nil {
-		t.Skip("there is no logrotate")
+		t.Skip("logrotate is not installed")
 	}
 	dir := t.TempDir()
 	conf, path := filepath.Join(t.TempDir(), "rule"), filepath.Join(dir, "cyborg-agent.log")
 	l, _ := newTestLogger(t, Config{File: path})
-	if err := os.WriteFile(conf, []byte(ownRule(t, rule, dir, path)), 0o600); err != nil {
+	if err := os.WriteFile(conf, []byte(adaptRule(t, rule, dir, path)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for i := range 3 {
 		l.Named("x").Info(fmt.Sprint("line ", i))
-		if got := content(t, path); strings.Count(got, "\n") != 1 || !strings.Contains(got, fmt.Sprint("line ", i)) {
+		if got := readFile(t, path); strings.Count(got, "\n") != 1 || !strings.Contains(got, fmt.Sprint("line ", i)) {
 			t.Errorf("after %d rotations: %q", i, got)
 		}
 		if out, err := exec.CommandContext(t.Context(), program, "-f", "-s", filepath.Join(filepath.Dir(conf), "state"), conf).CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
 	}
-	if got := names(t, dir); !slices.Contains(got, "cyborg-agent.log.1") || !slices.Contains(got, "cyborg-agent.log.3.gz") {
+	if got := listDir(t, dir); !slices.Contains(got, "cyborg-agent.log.1") || !slices.Contains(got, "cyborg-agent.log.3.gz") {
 		t.Errorf("files %q", got)
 	}
 }
 
-// TestRotationBySize: log_rotation_type = size renames as Python's RotatingFileHandler.
+// File names must match those of Python's RotatingFileHandler.
 func TestRotationBySize(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -176,15 +176,15 @@ func TestRotationBySize(t *testing.T) {
 		}
 	}
 	got := map[string]string{}
-	for _, name := range names(t, dir) {
-		got[name] = content(t, filepath.Join(dir, name))
+	for _, name := range listDir(t, dir) {
+		got[name] = readFile(t, filepath.Join(dir, name))
 	}
 	if len(got) != 3 || got["a.log"] != "five\n" || got["a.log.1"] != "four and more than ten\n" || got["a.log.2"] != "three\n" {
 		t.Errorf("files %q", got)
 	}
 }
 
-// TestRotationByTime: log_rotation_type = interval names files for the time at which they began, and keeps the newest.
+// Rotated files are named after their start time, and only the newest are kept.
 func TestRotationByTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
@@ -204,13 +204,13 @@ func TestRotationByTime(t *testing.T) {
 			time.Sleep(time.Hour)
 		}
 		want := []string{"a.log", "a.log." + begun.Add(4*time.Hour).Format("2006-01-02_15"), "a.log." + begun.Add(6*time.Hour).Format("2006-01-02_15"), "a.log.notes"}
-		if got := names(t, dir); !slices.Equal(got, want) {
+		if got := listDir(t, dir); !slices.Equal(got, want) {
 			t.Errorf("files %q, want %q", got, want)
 		}
 	})
 }
 
-// TestNextRotation: midnight and weekdays are those of the local time.
+// Midnight and weekdays refer to local time.
 func TestNextRotation(t *testing.T) {
 	t.Parallel()
 	zone := time.FixedZone("somewhere", 5*3600)
@@ -233,6 +233,6 @@ func TestNextRotation(t *testing.T) {
 		}
 	}
 	if !(Rotation{}).nextRotation(wednesday).IsZero() {
-		t.Error("no rotation was asked for")
+		t.Error("a rotation is scheduled although rotation is disabled")
 	}
 }

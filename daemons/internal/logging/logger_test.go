@@ -46,7 +46,7 @@ func TestLineFormat(t *testing.T) {
 		{"whole request", func(l *slog.Logger) {
 			l.With("host", "h").InfoContext(rpc.WithRequest(t.Context(), full), "m", "n", 3)
 		}, `INFO cyborg.agent.manager [req-1 req-2 u p d all ud pd] m host=h n=3`},
-		{"marks that a terminal obeys", func(l *slog.Logger) { l.Info("m", "a", "x\u202ey\u009b2J") }, `INFO cyborg.agent.manager [-] m a="x\u202ey\u009b2J"`},
+		{"terminal control characters", func(l *slog.Logger) { l.Info("m", "a", "x\u202ey\u009b2J") }, `INFO cyborg.agent.manager [-] m a="x\u202ey\u009b2J"`},
 		{"groups and values", func(l *slog.Logger) {
 			l.WithGroup("g").With("a", "").Info("two\nlines", "b", "x y", "c", true)
 		}, "INFO cyborg.agent.manager [-] two\nlines g.a=\"\" g.b=\"x y\" g.c=true"},
@@ -67,7 +67,7 @@ func TestLineFormat(t *testing.T) {
 	}
 }
 
-func TestDebugLinesEndWithTheirPlace(t *testing.T) {
+func TestDebugLinesEndWithSourceLocation(t *testing.T) {
 	t.Parallel()
 	l, out := newTestLogger(t, Config{Debug: true})
 	l.Named("x").Debug("d")
@@ -97,7 +97,7 @@ func TestLevelsByLoggerName(t *testing.T) {
 	}
 	l.Named("amqp").Debug("now")
 	if !strings.Contains(out.String(), "now") {
-		t.Error("new levels do not count")
+		t.Error("the new levels did not take effect")
 	}
 	if err := l.SetLevels(true, []string{"amqp=LOUD"}); err == nil || !strings.Contains(err.Error(), `"amqp=LOUD"`) {
 		t.Errorf("error %v", err)
@@ -154,7 +154,7 @@ func TestLogFileIsReopened(t *testing.T) {
 	}
 }
 
-func TestUnwritableLogFile(t *testing.T) {
+func TestUnwritableLogFileIsAnError(t *testing.T) {
 	t.Parallel()
 	_, err := NewLogger(Config{File: filepath.Join(t.TempDir(), "no", "a.log")})
 	if err == nil || !strings.Contains(err.Error(), "open log file") || !strings.Contains(err.Error(), "log_file") {

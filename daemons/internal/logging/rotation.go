@@ -45,9 +45,9 @@ const day = 24 * time.Hour
 func (r Rotation) check() error {
 	switch unit := strings.ToLower(r.Unit); {
 	case unit == "weekday" && (r.Every < 0 || r.Every > 6):
-		return fmt.Errorf("option [DEFAULT] log_rotate_interval: %d is no day of the week: write 0 for Monday to 6 for Sunday", r.Every)
+		return fmt.Errorf("option [DEFAULT] log_rotate_interval: %d is not a day of the week: use 0 for Monday to 6 for Sunday", r.Every)
 	case unit != "" && unit != "weekday" && unit != "midnight" && r.Every < 1:
-		return fmt.Errorf("option [DEFAULT] log_rotate_interval: %d is not at least 1", r.Every)
+		return fmt.Errorf("option [DEFAULT] log_rotate_interval: %d is not valid: the minimum is 1", r.Every)
 	}
 	return nil
 }

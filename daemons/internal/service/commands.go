@@ -25,8 +25,8 @@ func (v Invocation) Execute(ctx context.Context, root cli.Command) int {
 	}.Execute(ctx)
 }
 
-// DaemonCommand returns the command that runs a daemon, with the sub-commands check-config and sample-config. Examples
-// call it by name. describe supplies the daemon once the flags are parsed.
+// DaemonCommand returns the command that runs a daemon, with the sub-commands check-config and sample-config. The help
+// examples use name as the command name. describe supplies the daemon once the flags are parsed.
 func DaemonCommand(name string, describe func(context.Context, *cli.Call) (Invocation, Start)) cli.Command {
 	withDaemon := func(run func(context.Context, Invocation, Start, *config.Schema, config.Source) error) func(context.Context, *cli.Call) error {
 		return func(ctx context.Context, call *cli.Call) error {
@@ -46,7 +46,7 @@ func DaemonCommand(name string, describe func(context.Context, *cli.Call) (Invoc
 		Commands: []cli.Command{{
 			Use: "check-config", Short: "Print the effective configuration and all problems in it", Example: name + configFile + " check-config",
 			Run: withDaemon(func(_ context.Context, v Invocation, _ Start, schema *config.Schema, source config.Source) error {
-				return cli.Exit(config.CheckConfig(schema, source, v.Stdout, v.Stderr, v.checkAloud))
+				return cli.Exit(config.CheckConfig(schema, source, v.Stdout, v.Stderr, v.checkAndPrintWarnings))
 			}),
 		}, {
 			Use: "sample-config", Short: "Print a sample configuration file", Example: name + " sample-config",

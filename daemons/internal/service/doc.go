@@ -1,8 +1,7 @@
-// Package service is the life of a daemon's process: command line, logging,
-// signals, readiness, ordered stop, reports, metrics and the operations listener.
-// What the daemon does is handed in as [Part] values.
+// Package service runs a daemon's process: command line, logging, signals, readiness, graceful shutdown, diagnostic
+// reports, metrics and the operations listener. The daemon supplies its own work as [Part] values.
 //
-// [Main] is the whole of a main package:
+// A main package only needs to call [Main]:
 //
 //	func main() {
 //		os.Exit(service.Main(context.Background(), service.Invocation{
@@ -15,16 +14,15 @@
 //
 // # Signals
 //
-// TERM and the first INT stop the process in order; a second INT ends it at
-// once. HUP reads the configuration again, applies what is mutable and says what
-// needs a restart; a bad file changes nothing. HUP and USR1 open the log file anew.
-// USR2 writes a report.
+// TERM and the first INT shut the process down gracefully; a second INT ends it immediately. HUP reloads the
+// configuration, applies mutable options and logs the changes that need a restart; an invalid file changes nothing. HUP
+// and USR1 reopen the log file. USR2 writes a diagnostic report.
 //
-// # Order of stopping
+// # Shutdown order
 //
-// Parts are started in their order and stopped in the reverse one, each waited
-// for, within [DEFAULT] graceful_shutdown_timeout (0 is no limit) in all.
+// Parts start in the given order and stop one at a time in reverse order. [DEFAULT] graceful_shutdown_timeout limits
+// the whole shutdown; 0 means no limit.
 //
-// Types are safe for concurrent use where their comments say so. Followed: the
-// behaviour of oslo.log 8.3, oslo.service 4.8 and oslo.reports 3.9 as measured.
+// Types are safe for concurrent use where their comments say so. The package matches the observed behavior of oslo.log
+// 8.3, oslo.service 4.8 and oslo.reports 3.9.
 package service

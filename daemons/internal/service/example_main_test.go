@@ -14,7 +14,7 @@ func ExampleMain() {
 		p.Readiness.Require("work")
 		return []service.Part{{Name: "work", Run: func(ctx context.Context) error {
 			fmt.Println("working for", p.Program)
-			cancel() // in a real daemon a signal ends it
+			cancel() // a real daemon is stopped by a signal
 			<-ctx.Done()
 			fmt.Println("stopping")
 			return nil

@@ -5,8 +5,7 @@ import (
 	"errors"
 )
 
-// Held is a part that keeps something open until the parts that use it have stopped, and then closes it in the order of
-// closers.
+// Held returns a part that keeps resources open until all later parts have stopped, and then calls closers in order.
 func Held(name string, closers ...func(context.Context) error) Part {
 	return Part{Name: name, Run: func(ctx context.Context) error {
 		<-ctx.Done()

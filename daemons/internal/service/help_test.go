@@ -9,8 +9,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 )
 
-// TestHelp: every daemon prints it for both names, whatever else the command line says.
-func TestHelp(t *testing.T) {
+// Help must be printed even if other arguments are invalid.
+func TestHelpListsCommandsAndFlags(t *testing.T) {
 	t.Parallel()
 	for _, args := range []string{"-h", "--help", "--config-file /no/such.conf --help", "help"} {
 		var out, problems strings.Builder
@@ -30,12 +30,12 @@ func TestHelp(t *testing.T) {
 	}
 }
 
-// TestSampleConfig is a command of every daemon.
+// The output must equal the sample file in the repository.
 func TestSampleConfig(t *testing.T) {
 	t.Parallel()
 	var out, problems strings.Builder
 	code := Main(t.Context(), Invocation{Program: "cyborg-test", Args: []string{"sample-config"}, Stdout: &out, Stderr: &problems}, nil)
-	if code != 0 || out.String() != content(t, "../../cyborg.conf.sample") {
+	if code != 0 || out.String() != readFile(t, "../../cyborg.conf.sample") {
 		t.Errorf("exit code %d, %d bytes: %s", code, out.Len(), &problems)
 	}
 }

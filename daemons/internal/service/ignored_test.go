@@ -6,10 +6,10 @@ import (
 	"testing"
 )
 
-// TestStartNamesWhatIsIgnored: one warning each in the log, and no secret in any.
-func TestStartNamesWhatIsIgnored(t *testing.T) {
+// Each ignored option gets exactly one warning, which must not reveal secrets.
+func TestStartWarnsAboutIgnoredOptions(t *testing.T) {
 	t.Parallel()
-	b := newBench(t, "[DEFAULT]\ndebgu = true\ntransport_url = rabbit://u:hunter2@a\ntransport_url = rabbit://u:hunter3@b\n"+
+	b := newTestProcess(t, "[DEFAULT]\ndebgu = true\ntransport_url = rabbit://u:hunter2@a\ntransport_url = rabbit://u:hunter3@b\n"+
 		"[pci]\nexclude_list = 0000:01:00.0\nexclude_list =\n[elsewhere]\nx = 1\n")
 	text := b.logged()
 	for _, part := range []string{"did you mean debug?", "**** at " + b.file + ":3 is ignored, the one at", "no longer protected: 0000:01:00.0"} {
@@ -28,12 +28,12 @@ func TestStartNamesWhatIsIgnored(t *testing.T) {
 	}
 }
 
-// TestMisspeltNameRefusesStartAndReload: a start ends before anything runs; a reload keeps the configuration.
+// Startup must fail before any part runs, and a reload must keep the old configuration.
 func TestMisspeltNameRefusesStartAndReload(t *testing.T) {
 	t.Parallel()
-	b := newBench(t, "[pci]\nexclude_list = 0000:01:00.0\n")
+	b := newTestProcess(t, "[pci]\nexclude_list = 0000:01:00.0\n")
 	b.write(t, "[DEFAULT]\ndebug = true\n[pci]\nexclude_lst = 0000:01:00.0\n")
-	b.handle(syscall.SIGHUP)
+	b.handleSignal(syscall.SIGHUP)
 	if text := b.logged(); !strings.Contains(text, "did you mean exclude_list?") || !strings.Contains(text, "nothing was changed") {
 		t.Errorf("the log says:\n%s", text)
 	}
@@ -45,7 +45,7 @@ func TestMisspeltNameRefusesStartAndReload(t *testing.T) {
 		t.Errorf("the start with this file ended with %v", err)
 	}
 	b.write(t, "[pci]\nexclude_list = 0000:01:00.0\nexclude_list =\n")
-	b.handle(syscall.SIGHUP)
+	b.handleSignal(syscall.SIGHUP)
 	if !strings.Contains(b.logged(), "no longer protected: 0000:01:00.0") {
 		t.Errorf("the reload does not warn:\n%s", b.logged())
 	}

@@ -8,35 +8,35 @@ import (
 	"sync"
 )
 
-// conditionStart is what a daemon is not ready for until its parts run.
+// conditionStart is the readiness condition that is met once the daemon's parts are running.
 const conditionStart = "start"
 
-// daemon is the part that makes a daemon's parts and runs them. Making them may take its time, for a database that does
-// not answer yet, say: signals and the operations listener do not wait for it.
-func (p *Process) daemon(begin Start) Part {
-	d := &launched{process: p, begin: begin}
+// newDaemonPart returns a part that creates and runs the daemon's own parts. Creating them can block, for example on an
+// unreachable database; signals and the operations listener are served in the meantime.
+func (p *Process) newDaemonPart(begin Start) Part {
+	d := &partGroup{process: p, begin: begin}
 	p.Readiness.Require(conditionStart)
-	return Part{Name: "daemon", Run: d.run, Alive: d.alive}
+	return Part{Name: "daemon", Run: d.run, Alive: d.isAlive}
 }
 
-// launched is the parts of a daemon once they are made.
-type launched struct {
+// partGroup holds the running parts of a daemon.
+type partGroup struct {
 	process *Process
 	begin   Start
 
 	mu    sync.Mutex
-	parts []*running
+	parts []*runningPart
 }
 
-func (d *launched) run(ctx context.Context) error {
+func (d *partGroup) run(ctx context.Context) error {
 	made, err := d.begin(ctx, d.process)
 	if err != nil {
 		return err
 	}
-	ended := make(chan *running, len(made))
+	ended := make(chan *runningPart, len(made))
 	d.mu.Lock()
 	for _, part := range made {
-		d.parts = append(d.parts, start(ctx, part, ended))
+		d.parts = append(d.parts, startPart(ctx, part, ended))
 	}
 	d.mu.Unlock()
 	d.process.Readiness.Set(conditionStart, nil)
@@ -45,19 +45,19 @@ func (d *launched) run(ctx context.Context) error {
 	case <-ctx.Done():
 	case r := <-ended:
 		if r.err == nil && ctx.Err() == nil {
-			problems = append(problems, fmt.Errorf("%s ended although nothing asked it to", r.Name))
+			problems = append(problems, fmt.Errorf("%s ended unexpectedly", r.Name))
 		}
 	}
 	for _, r := range slices.Backward(d.parts) {
 		r.cancel()
-		<-r.done // in time, or the process ends without it
+		<-r.done // Process.stop enforces the shutdown timeout
 		problems = append(problems, r.err)
 	}
 	return errors.Join(problems...)
 }
 
-// alive reports whether every part makes progress; making them is progress.
-func (d *launched) alive() bool {
+// isAlive reports whether every part is making progress. It returns true while the parts are being created.
+func (d *partGroup) isAlive() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return allAlive(d.parts)

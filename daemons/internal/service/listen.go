@@ -21,8 +21,7 @@ import (
 // unixPrefix marks the address of a unix socket.
 const unixPrefix = "unix:"
 
-// Listen listens on address:port or unix:/path. The error says what to do; a
-// socket file that a dead process left behind is replaced.
+// Listen listens on address:port or unix:/path. It replaces a stale socket file left by a dead process.
 func Listen(address string) (net.Listener, error) {
 	network, target := "tcp", address
 	if path, ok := strings.CutPrefix(address, unixPrefix); ok {
@@ -34,7 +33,7 @@ func Listen(address string) (net.Listener, error) {
 	l, err := net.Listen(network, target)
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return nil, fmt.Errorf("listen on %s: the address is in use; stop the process that has it or choose another: %w", address, syscall.EADDRINUSE)
+		return nil, fmt.Errorf("listen on %s: the address is in use; stop the process that uses it or choose another: %w", address, syscall.EADDRINUSE)
 	case errors.Is(err, fs.ErrPermission):
 		return nil, fmt.Errorf("listen on %s: %w; choose another port or path, or another user", address, err)
 	case err != nil:
@@ -43,7 +42,7 @@ func Listen(address string) (net.Listener, error) {
 	return l, nil
 }
 
-// checkSocket finds that the directory of the operations listener's socket is missing.
+// checkSocket returns an error if the directory of the operations socket is missing or not writable.
 func checkSocket(c *config.Config) error {
 	path, ok := strings.CutPrefix(c.String("operations", "listen"), unixPrefix)
 	if !ok {
@@ -62,18 +61,17 @@ func removeDeadSocket(path string) error {
 	}
 	if c, err := net.Dial("unix", path); err == nil {
 		_ = c.Close()
-		return fmt.Errorf("another process serves it: %w", syscall.EADDRINUSE)
+		return fmt.Errorf("another process is listening on the socket: %w", syscall.EADDRINUSE)
 	}
 	return os.Remove(path)
 }
 
-// HTTP returns the part that serves handler on l until it is stopped; requests
-// under way are finished.
+// HTTP returns a part that serves handler on l. At shutdown it waits for requests in progress.
 func HTTP(name string, l net.Listener, handler http.Handler, log *slog.Logger) Part {
 	return Server(name, l, &http.Server{Handler: handler, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 75 * time.Second}, log)
 }
 
-// Server is [HTTP] with the limits of server, whose errors go to log.
+// Server is like [HTTP] but uses the given server and its timeouts. Server errors are written to log.
 func Server(name string, l net.Listener, server *http.Server, log *slog.Logger) Part {
 	server.ErrorLog = slog.NewLogLogger(log.Handler(), slog.LevelDebug)
 	return Part{Name: name, Run: func(ctx context.Context) error {

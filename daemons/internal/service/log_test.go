@@ -12,7 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/logging"
 )
 
-func content(t *testing.T, path string) string {
+func readFile(t *testing.T, path string) string {
 	t.Helper()
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -21,25 +21,25 @@ func content(t *testing.T, path string) string {
 	return string(text)
 }
 
-// TestHangupReopensTheLog: what a postrotate script sends.
+// The postrotate scripts of logrotate send HUP.
 func TestHangupReopensTheLog(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "a.log")
 	// At level ERROR nothing is logged, so only the signal can create the file again.
-	for level, want := range map[string]string{"ERROR": "", "INFO": "configuration was read again"} {
-		b := newBench(t, "[DEFAULT]\ndefault_log_levels = cyborg="+level+"\nlog_file = "+path+"\n")
+	for level, want := range map[string]string{"ERROR": "", "INFO": "configuration reloaded"} {
+		b := newTestProcess(t, "[DEFAULT]\ndefault_log_levels = cyborg="+level+"\nlog_file = "+path+"\n")
 		t.Cleanup(func() { _ = b.Logger.Close() })
 		if err := os.Remove(path); err != nil {
 			t.Fatal(err)
 		}
-		b.handle(syscall.SIGHUP)
-		if got := content(t, path); !strings.Contains(got, want) || want == "" && got != "" {
+		b.handleSignal(syscall.SIGHUP)
+		if got := readFile(t, path); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("at level %s the new file holds %q", level, got)
 		}
 	}
 }
 
-// TestLogRotationOptions: what log_rotation_type asks for is done, or a warning says why it is not.
+// If log_rotation_type cannot take effect, a warning must give the reason.
 func TestLogRotationOptions(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -51,22 +51,22 @@ func TestLogRotationOptions(t *testing.T) {
 		file + "log_rotation_type = interval\nlog_rotate_interval = 5\nlog_rotate_interval_type = weekday\n": {Unit: "weekday", Every: 5, Keep: 30},
 		file + "log_rotation_type = none\nlog_rotate_interval = 5\nlog_rotate_interval_type = weekday\n":     {},
 	} {
-		b := newBench(t, "[DEFAULT]\n"+text)
+		b := newTestProcess(t, "[DEFAULT]\n"+text)
 		if got := logging.ConfigOf(b.Config, b.Program, nil).Rotation; got != want {
 			t.Errorf("%q: %+v, want %+v", text, got, want)
 		}
-		if log := content(t, filepath.Join(dir, "a.log")); strings.Contains(log, "WARNING") {
+		if log := readFile(t, filepath.Join(dir, "a.log")); strings.Contains(log, "WARNING") {
 			t.Errorf("%q: %s", text, log)
 		}
 		_ = b.Logger.Close()
 	}
 	for text, want := range map[string]string{
-		"log_rotation_type = size\n":                               "there is no log_file",
-		"log_rotation_type = interval\n":                           "there is no log_file",
+		"log_rotation_type = size\n":                               "neither log_file",
+		"log_rotation_type = interval\n":                           "neither log_file",
 		file + "log_rotation_type = size\nmax_logfile_count=0\n":   "max_logfile_count",
 		file + "log_rotation_type = size\nmax_logfile_size_mb=0\n": "max_logfile_size_mb",
 	} {
-		b := newBench(t, "[DEFAULT]\nuse_stderr = true\n"+text)
+		b := newTestProcess(t, "[DEFAULT]\nuse_stderr = true\n"+text)
 		if !strings.Contains(b.logged(), "WARNING cyborg.service [-] option [DEFAULT] log_rotation_type has no effect: "+want) {
 			t.Errorf("%q: no warning in %s", text, b.logged())
 		}

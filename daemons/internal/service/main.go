@@ -15,39 +15,35 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/logging"
 )
 
-// Invocation is how a daemon was called.
+// Invocation describes a program and the command line that started it.
 type Invocation struct {
-	// Program is the daemon's name, which also names its files.
+	// Program is the daemon's name. It is also used in the names of configuration and log files.
 	Program string
-	// Args is the command line without the program's name; Environ holds
-	// KEY=VALUE pairs; Home is the user's directory, empty for none.
+	// Args is the command line without the program name. Environ holds KEY=VALUE pairs. Home is the user's home
+	// directory, if any.
 	Args, Environ []string
 	Home          string
-	// Assumed is what counts as configuration file where there is none.
+	// Assumed is the configuration text to use when no configuration file exists.
 	Assumed string
-	// Stdout takes the output of --version and check-config, Stderr errors
-	// before the log is open and the log when it has no file.
+	// Stdout receives command output. Stderr receives early errors, and the log if no log file is configured.
 	Stdout, Stderr io.Writer
-	// Options are declared beside the table all daemons share.
+	// Options are the program's own options, in addition to those that all daemons share.
 	Options []config.Option
 	// Commands are the program's own sub-commands.
 	Commands []cli.Command
-	// Check adds the daemon's own checks; it must report every problem. An
-	// option whose value is not valid, which is reported beside it, reads as
-	// unset. May be nil.
+	// Check, if not nil, runs the daemon's own configuration checks and must report every problem. Options with invalid
+	// values are reported separately and appear unset to Check.
 	Check func(*config.Config) error
-	// Advise makes what a start makes and hands it the log, for its warnings:
-	// check-config prints them, and after HUP they are logged. A start does not
-	// call it, because there the parts themselves log them. May be nil.
+	// Advise, if not nil, logs the warnings that the daemon's parts would log at startup. It is called by check-config
+	// and after HUP, but not at startup itself.
 	Advise func(*config.Config, *slog.Logger)
-	// Judge says what the program lacks in a configuration, and what is embedded
-	// in it: a part of the checks, at the start and whenever the files are read
-	// again. Nil finds nothing.
+	// Judge, if not nil, reports which required services are missing from the configuration and which are embedded. It
+	// runs at startup and on every reload.
 	Judge func(*config.Config) deployment.Verdict
 }
 
-// Start builds the parts of a daemon from its configuration. It may wait for
-// something until ctx ends; signals are handled meanwhile.
+// Start builds the parts of a daemon from its configuration. It may block until ctx ends; signals are handled in the
+// meantime.
 type Start func(context.Context, *Process) ([]Part, error)
 
 // Open reads and checks the configuration and opens the log. The caller closes
@@ -68,39 +64,39 @@ func Open(v Invocation, schema *config.Schema, source config.Source) (*Process, 
 	p := &Process{
 		Program: v.Program, Config: c, Logger: logger, Registry: prometheus.NewRegistry(),
 		Readiness: NewReadiness(log), Reports: &Reports{},
-		schema: schema, source: source, log: log, notify: systemdNotifier(log), called: v,
+		schema: schema, source: source, log: log, notify: systemdNotifier(log), invocation: v,
 	}
 	p.registerMetrics()
-	p.greet()
-	p.stand(v.judge(c))
+	p.logStartup()
+	p.recordVerdict(v.checkServices(c))
 	return p, nil
 }
 
 func (p *Process) registerMetrics() {
 	build := prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "cyborg_build_info", Help: "Always 1; the labels tell what runs.",
+		Name: "cyborg_build_info", Help: "Always 1; the labels give the program and its version.",
 		ConstLabels: prometheus.Labels{"program": p.Program, "version": Version()},
 	})
 	build.Set(1)
 	p.Registry.MustRegister(build, collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	p.reload = newReloadMetrics(p.Registry)
-	p.reload.done(true)
+	p.reload.recordResult(true)
 }
 
-// greet logs what is worth knowing of a start: version, files, warnings, and at
-// DEBUG every option, secrets masked, as the peer does.
-func (p *Process) greet() {
+// logStartup logs the version, the configuration files and their warnings. Like Python Cyborg, it also logs every option at
+// DEBUG level, with secrets masked.
+func (p *Process) logStartup() {
 	p.log.Info("starting", "program", p.Program, "version", Version(), "files", p.Config.Files())
-	p.warn(p.Config)
+	p.logWarnings(p.Config)
 	if err := p.Logger.SyslogError(); err != nil {
-		p.log.Warn("nothing is written to syslog until it can be reached", "error", err)
+		p.log.Warn("cannot connect to syslog; will retry with each record", "error", err)
 	}
 	if texts := p.Config.Overridden(); len(texts) > 0 {
-		p.log.Info("values of earlier files that later ones replace", "options", strings.Join(texts, "; "))
+		p.log.Info("later configuration files override some options", "options", strings.Join(texts, "; "))
 	}
 	if texts := p.Config.WithoutEffect(); len(texts) > 0 {
-		p.log.Info("options of the peer that are ignored here", "options", strings.Join(texts, ", "))
+		p.log.Info("ignoring options that only Python Cyborg uses", "options", strings.Join(texts, ", "))
 	}
 	if !p.Config.Bool("DEFAULT", "log_options") || !p.log.Enabled(context.Background(), slog.LevelDebug) {
 		return
@@ -116,17 +112,17 @@ func (p *Process) run(ctx context.Context, start Start) error {
 	p.signals = signals
 	ticks, stop, err := watchdogTicks()
 	if err != nil {
-		p.log.Warn("watchdog of systemd is not understood", "error", err)
+		p.log.Warn("cannot read the systemd watchdog settings", "error", err)
 	}
 	defer stop()
 	p.ticks = ticks
 	var parts []Part
-	part, ok, err := p.operations()
+	part, ok, err := p.newOperationsPart()
 	if err != nil {
 		return err
 	}
 	if ok {
 		parts = append(parts, part)
 	}
-	return p.Run(ctx, append(parts, p.daemon(start))...)
+	return p.Run(ctx, append(parts, p.newDaemonPart(start))...)
 }

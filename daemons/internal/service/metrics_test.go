@@ -14,11 +14,11 @@ import (
 
 var update = flag.Bool("update", false, "rewrite golden files")
 
-// Every daemon has these metrics; dashboards break when one goes.
+// Every daemon exports these metrics, and dashboards depend on them.
 func TestMetricsPage(t *testing.T) {
 	t.Parallel()
 	const golden = "testdata/metrics.golden"
-	b := newBench(t, "")
+	b := newTestProcess(t, "")
 	w := httptest.NewRecorder()
 	b.OperationsHandler(true).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/metrics", nil))
 	var ours []string

@@ -7,29 +7,28 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 )
 
-// States told to systemd.
+// Notifications sent to systemd.
 const (
 	notifyReady    = daemon.SdNotifyReady
 	notifyStopping = daemon.SdNotifyStopping
 	notifyWatchdog = daemon.SdNotifyWatchdog
 )
 
-// notifyReloading carries the time that Type=notify-reload wants.
+// notifyReloading returns the reload notification, with the timestamp that Type=notify-reload requires.
 func notifyReloading() string {
 	return daemon.SdNotifyReloading + "\n" + daemon.SdNotifyMonotonicUsec()
 }
 
-// systemdNotifier tells systemd when NOTIFY_SOCKET is set; else it does nothing.
+// systemdNotifier returns a function that notifies systemd if NOTIFY_SOCKET is set.
 func systemdNotifier(log *slog.Logger) func(string) {
 	return func(state string) {
 		if _, err := daemon.SdNotify(false, state); err != nil {
-			log.Warn("systemd cannot be notified", "state", state, "error", err)
+			log.Warn("cannot notify systemd", "state", state, "error", err)
 		}
 	}
 }
 
-// watchdogTicks ticks at half the time systemd allows; without a watchdog it
-// never does.
+// watchdogTicks returns a channel that ticks at half the systemd watchdog timeout, or nil if the watchdog is disabled.
 func watchdogTicks() (<-chan time.Time, func(), error) {
 	limit, err := daemon.SdWatchdogEnabled(false)
 	if err != nil || limit <= 0 {

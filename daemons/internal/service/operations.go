@@ -10,9 +10,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// OperationsHandler serves what an operator watches: /healthz (the process is
-// alive), /readyz (503 with JSON reasons until every condition is good), /metrics,
-// /debug/report, and pprof for those who are on this host.
+// OperationsHandler serves the monitoring endpoints /healthz (liveness), /readyz (503 with JSON reasons until every
+// condition is met) and /metrics. If local is true, it also serves /debug/report and pprof.
 func (p *Process) OperationsHandler(local bool) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {
@@ -45,9 +44,8 @@ func (p *Process) serveReady(w http.ResponseWriter, _ *http.Request) {
 	}{len(reasons) == 0, reasons, p.Readiness.Warnings()})
 }
 
-// operations returns the part of the operations listener; ok is false when
-// [operations] listen is unset.
-func (p *Process) operations() (part Part, ok bool, err error) {
+// newOperationsPart returns the part that runs the operations listener. ok is false if [operations] listen is unset.
+func (p *Process) newOperationsPart() (part Part, ok bool, err error) {
 	address := p.Config.String("operations", "listen")
 	if address == "" {
 		return Part{}, false, nil

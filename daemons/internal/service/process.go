@@ -15,79 +15,76 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/logging"
 )
 
-// Errors of [Process.Run] that are not a part's own.
+// Errors that [Process.Run] returns in addition to the errors of its parts.
 var (
-	// ErrStopTimeout: the parts did not stop within graceful_shutdown_timeout.
-	ErrStopTimeout = errors.New("stop took longer than [DEFAULT] graceful_shutdown_timeout")
-	// ErrInterrupted: a second INT ended the process without an orderly stop.
+	// ErrStopTimeout means that the parts did not stop within graceful_shutdown_timeout.
+	ErrStopTimeout = errors.New("shutdown took longer than [DEFAULT] graceful_shutdown_timeout")
+	// ErrInterrupted means that a second INT aborted the graceful shutdown.
 	ErrInterrupted = errors.New("interrupted twice")
 )
 
-// Part is one thing a daemon does for as long as it lives.
+// Part is a long-running component of a daemon, such as a server.
 type Part struct {
-	// Name stands in logs and errors.
+	// Name identifies the part in logs and errors.
 	Name string
 	// Run blocks until ctx ends and the part has stopped; returning earlier,
 	// with or without an error, stops the process.
 	Run func(ctx context.Context) error
-	// Alive reports whether the part still makes progress; nil means that it
-	// always does. While one does not, systemd's watchdog is not fed.
+	// Alive, if not nil, reports whether the part is making progress. While it returns false, the process stops
+	// notifying the systemd watchdog.
 	Alive func() bool
 }
 
-// Process is a running daemon as its parts see it. Its fields must not be
-// changed; they are safe for concurrent use.
+// Process gives parts access to the running daemon. Its fields are safe for concurrent use and must not be changed.
 type Process struct {
 	// Program is the daemon's name.
 	Program string
-	// Config is the configuration at start.
+	// Config is the configuration read at startup.
 	Config *config.Config
 	// Logger is the daemon's log.
 	Logger *logging.Logger
 	// Registry collects the daemon's metrics.
 	Registry *prometheus.Registry
-	// Readiness is what /readyz and systemd are told.
+	// Readiness holds the state that is reported to /readyz and systemd.
 	Readiness *Readiness
-	// Reports adds sections to the report made on USR2.
+	// Reports holds additional sections of the diagnostic report written on USR2.
 	Reports *Reports
 
-	schema  *config.Schema
-	source  config.Source
-	log     *slog.Logger
-	signals <-chan os.Signal
-	notify  func(state string)
-	ticks   <-chan time.Time
-	reload  *reloadMetrics
-	called  Invocation
+	schema     *config.Schema
+	source     config.Source
+	log        *slog.Logger
+	signals    <-chan os.Signal
+	notify     func(state string)
+	ticks      <-chan time.Time
+	reload     *reloadMetrics
+	invocation Invocation
 }
 
-// running is a started part.
-type running struct {
+// runningPart is a started part.
+type runningPart struct {
 	Part
 	cancel context.CancelFunc
 	done   chan struct{}
 	err    error
 }
 
-// Run starts the parts and blocks until ctx ends, a signal asks to stop, or a
-// part returns; then it stops the others in reverse order. It returns nil after
-// an orderly stop that was asked for, else the parts' errors, [ErrStopTimeout] or
-// [ErrInterrupted].
+// Run starts the parts and blocks until ctx ends, a stop signal arrives or a part returns. It then stops the parts in
+// reverse order. It returns nil after a requested, graceful shutdown; otherwise it returns the parts' errors,
+// [ErrStopTimeout] or [ErrInterrupted].
 func (p *Process) Run(ctx context.Context, parts ...Part) error {
-	ended := make(chan *running, len(parts))
-	started := make([]*running, len(parts))
+	ended := make(chan *runningPart, len(parts))
+	started := make([]*runningPart, len(parts))
 	for i, part := range parts {
-		started[i] = start(ctx, part, ended)
+		started[i] = startPart(ctx, part, ended)
 	}
 	reason := p.serve(ctx, started, ended)
 	return errors.Join(reason, p.stop(started))
 }
 
-// start runs a part under a context of its own, which does not end with ctx: the
-// order of stopping is ours.
-func start(ctx context.Context, part Part, ended chan<- *running) *running {
+// startPart runs a part under a context detached from ctx, so that the caller controls the shutdown order.
+func startPart(ctx context.Context, part Part, ended chan<- *runningPart) *runningPart {
 	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	r := &running{Part: part, cancel: cancel, done: make(chan struct{})}
+	r := &runningPart{Part: part, cancel: cancel, done: make(chan struct{})}
 	go func() {
 		defer func() {
 			close(r.done)
@@ -100,9 +97,8 @@ func start(ctx context.Context, part Part, ended chan<- *running) *running {
 	return r
 }
 
-// serve handles signals until something ends the process; it returns the error
-// that did, nil when the stop was asked for.
-func (p *Process) serve(ctx context.Context, parts []*running, ended <-chan *running) error {
+// serve handles signals until the process must stop. It returns an error if a part ended early without reporting one.
+func (p *Process) serve(ctx context.Context, parts []*runningPart, ended <-chan *runningPart) error {
 	ready := p.Readiness.becameReady()
 	for {
 		select {
@@ -110,10 +106,10 @@ func (p *Process) serve(ctx context.Context, parts []*running, ended <-chan *run
 			return nil
 		case r := <-ended:
 			if r.err == nil {
-				return fmt.Errorf("%s ended although nothing asked it to", r.Name)
+				return fmt.Errorf("%s ended unexpectedly", r.Name)
 			}
-			// Its error is collected by stop.
-			p.log.Error("a part of the service failed", "part", r.Name, "error", r.err)
+			// Process.stop collects the part's error.
+			p.log.Error("service component failed", "part", r.Name, "error", r.err)
 			return nil
 		case <-ready:
 			ready = nil
@@ -124,7 +120,7 @@ func (p *Process) serve(ctx context.Context, parts []*running, ended <-chan *run
 				p.notify(notifyWatchdog)
 			}
 		case s := <-p.signals:
-			if stop := p.handle(s); stop {
+			if stop := p.handleSignal(s); stop {
 				p.log.Info("stopping", "signal", s.String())
 				return nil
 			}
@@ -132,7 +128,7 @@ func (p *Process) serve(ctx context.Context, parts []*running, ended <-chan *run
 	}
 }
 
-func allAlive(parts []*running) bool {
+func allAlive(parts []*runningPart) bool {
 	for _, r := range parts {
 		if r.Alive != nil && !r.Alive() {
 			return false
@@ -141,10 +137,9 @@ func allAlive(parts []*running) bool {
 	return true
 }
 
-// stop ends the parts in reverse order and waits for each, within the time limit
-// in all.
-func (p *Process) stop(parts []*running) error {
-	p.Readiness.stopping()
+// stop stops the parts one at a time in reverse order. The shutdown timeout covers all of them together.
+func (p *Process) stop(parts []*runningPart) error {
+	p.Readiness.markStopping()
 	p.notify(notifyStopping)
 	var limit <-chan time.Time
 	if timeout := p.Config.Seconds("DEFAULT", "graceful_shutdown_timeout"); timeout > 0 {
@@ -155,7 +150,7 @@ func (p *Process) stop(parts []*running) error {
 	var problems []error
 	for _, r := range slices.Backward(parts) {
 		r.cancel()
-		if err := p.await(r, limit); err != nil {
+		if err := p.waitForPart(r, limit); err != nil {
 			return errors.Join(append(problems, err)...)
 		}
 		problems = append(problems, r.err)
@@ -164,8 +159,8 @@ func (p *Process) stop(parts []*running) error {
 	return errors.Join(problems...)
 }
 
-// await waits for a part; INT ends the waiting.
-func (p *Process) await(r *running, limit <-chan time.Time) error {
+// waitForPart waits until a part has stopped, the timeout expires or INT arrives.
+func (p *Process) waitForPart(r *runningPart, limit <-chan time.Time) error {
 	for {
 		select {
 		case <-r.done:

@@ -21,20 +21,20 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 )
 
-// bench is a process whose signals and notifications are the test's.
-type bench struct {
+// testProcess is a process that takes signals from the test and records its systemd notifications.
+type testProcess struct {
 	*Process
-	signals chan os.Signal
-	mu      sync.Mutex
-	told    []string
-	log     *bytes.Buffer
-	file    string
+	signals       chan os.Signal
+	mu            sync.Mutex
+	notifications []string
+	log           *bytes.Buffer
+	file          string
 }
 
-func newBench(t *testing.T, text string) *bench {
+func newTestProcess(t *testing.T, text string) *testProcess {
 	t.Helper()
 	dir := t.TempDir()
-	b := &bench{signals: make(chan os.Signal, 4), log: &bytes.Buffer{}, file: filepath.Join(dir, "cyborg.conf")}
+	b := &testProcess{signals: make(chan os.Signal, 4), log: &bytes.Buffer{}, file: filepath.Join(dir, "cyborg.conf")}
 	b.write(t, text)
 	schema, err := config.NewSchema(config.Options(config.Facts{Hostname: "node7", Program: "cyborg-test"}))
 	if err != nil {
@@ -50,19 +50,19 @@ func newBench(t *testing.T, text string) *bench {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		first, _, _ := strings.Cut(state, "\n")
-		b.told = append(b.told, first)
+		b.notifications = append(b.notifications, first)
 	}
 	return b
 }
 
-func (b *bench) write(t *testing.T, text string) {
+func (b *testProcess) write(t *testing.T, text string) {
 	t.Helper()
 	if err := os.WriteFile(b.file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// recorder makes parts that note when they start and stop.
+// recorder creates parts that record the order in which they stop.
 type recorder struct {
 	mu    sync.Mutex
 	notes []string
@@ -85,7 +85,7 @@ func (r *recorder) part(name string, stopTakes time.Duration) Part {
 
 func TestPartsStopInReverseOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, "")
+		b := newTestProcess(t, "")
 		var r recorder
 		b.signals <- syscall.SIGTERM
 		err := b.Run(t.Context(), r.part("database", 0), r.part("rpc", time.Second), r.part("http", 5*time.Second))
@@ -95,15 +95,15 @@ func TestPartsStopInReverseOrder(t *testing.T) {
 		if want := []string{"stopped http", "stopped rpc", "stopped database"}; !slices.Equal(r.notes, want) {
 			t.Errorf("order %q", r.notes)
 		}
-		if !slices.Contains(b.told, "STOPPING=1") {
-			t.Errorf("systemd was told %q", b.told)
+		if !slices.Contains(b.notifications, "STOPPING=1") {
+			t.Errorf("systemd was told %q", b.notifications)
 		}
 	})
 }
 
 func TestStopIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, "[DEFAULT]\ngraceful_shutdown_timeout = 7\n")
+		b := newTestProcess(t, "[DEFAULT]\ngraceful_shutdown_timeout = 7\n")
 		var r recorder
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
@@ -112,13 +112,13 @@ func TestStopIsBounded(t *testing.T) {
 		if !errors.Is(err, ErrStopTimeout) || time.Since(began) != 7*time.Second || !strings.Contains(err.Error(), "slow") {
 			t.Errorf("error %v after %s", err, time.Since(began))
 		}
-		<-time.After(time.Minute) // the part ends by itself
+		<-time.After(time.Minute) // let the part finish
 	})
 }
 
 func TestNoLimitWhenTheTimeoutIsZero(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, "[DEFAULT]\ngraceful_shutdown_timeout = 0\n")
+		b := newTestProcess(t, "[DEFAULT]\ngraceful_shutdown_timeout = 0\n")
 		var r recorder
 		b.signals <- syscall.SIGTERM
 		if err := b.Run(t.Context(), r.part("slow", 48*time.Hour)); err != nil {
@@ -129,7 +129,7 @@ func TestNoLimitWhenTheTimeoutIsZero(t *testing.T) {
 
 func TestSecondInterruptEndsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, "")
+		b := newTestProcess(t, "")
 		var r recorder
 		b.signals <- os.Interrupt
 		b.signals <- os.Interrupt
@@ -140,13 +140,13 @@ func TestSecondInterruptEndsAtOnce(t *testing.T) {
 		if time.Since(began) != 0 {
 			t.Errorf("took %s", time.Since(began))
 		}
-		<-time.After(time.Minute) // the part ends by itself
+		<-time.After(time.Minute) // let the part finish
 	})
 }
 
 func TestFailingPartStopsTheOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, "")
+		b := newTestProcess(t, "")
 		var r recorder
 		broken := errors.New("broken")
 		err := b.Run(t.Context(), r.part("http", 0), Part{Name: "rpc", Run: func(context.Context) error { return broken }})
@@ -160,9 +160,9 @@ func TestFailingPartStopsTheOthers(t *testing.T) {
 	})
 }
 
-func TestReadyIsToldOnce(t *testing.T) {
+func TestReadyIsNotifiedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, "")
+		b := newTestProcess(t, "")
 		b.Readiness.Require("database", "broker")
 		var r recorder
 		ctx, cancel := context.WithCancel(t.Context())
@@ -170,8 +170,8 @@ func TestReadyIsToldOnce(t *testing.T) {
 		go func() { done <- b.Run(ctx, r.part("x", 0)) }()
 		b.Readiness.Set("database", nil)
 		synctest.Wait()
-		if len(b.told) != 0 {
-			t.Errorf("told %q although the broker is missing", b.told)
+		if len(b.notifications) != 0 {
+			t.Errorf("told %q although the broker is missing", b.notifications)
 		}
 		b.Readiness.Set("broker", nil)
 		synctest.Wait()
@@ -179,8 +179,8 @@ func TestReadyIsToldOnce(t *testing.T) {
 		b.Readiness.Set("broker", errors.New("still gone"))
 		b.Readiness.Set("broker", nil)
 		synctest.Wait()
-		if !slices.Equal(b.told, []string{"READY=1"}) {
-			t.Errorf("told %q", b.told)
+		if !slices.Equal(b.notifications, []string{"READY=1"}) {
+			t.Errorf("told %q", b.notifications)
 		}
 		if n := strings.Count(b.logged(), "not ready condition=broker"); n != 1 {
 			t.Errorf("%d warnings for one change", n)
@@ -192,17 +192,16 @@ func TestReadyIsToldOnce(t *testing.T) {
 	})
 }
 
-// TestSignalsDuringTheStart: a daemon whose start waits for a database stops when it is told to, answers whether it is
-// ready, and says why it is not.
+// While startup blocks on a database, the daemon must handle signals and report why it is not ready.
 func TestSignalsDuringTheStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, "")
+		b := newTestProcess(t, "")
 		waits := func(ctx context.Context, _ *Process) ([]Part, error) {
 			<-ctx.Done()
 			return nil, fmt.Errorf("connect: %w", ctx.Err())
 		}
 		done := make(chan error)
-		go func() { done <- b.Run(t.Context(), b.daemon(waits)) }()
+		go func() { done <- b.Run(t.Context(), b.newDaemonPart(waits)) }()
 		synctest.Wait()
 		if got := b.Readiness.Reasons(); len(got) != 1 || got[0].Condition != "start" {
 			t.Errorf("not ready because of %v", got)
@@ -213,31 +212,31 @@ func TestSignalsDuringTheStart(t *testing.T) {
 		if err := <-done; err != nil {
 			t.Error(err)
 		}
-		if want := []string{"STOPPING=1"}; !slices.Equal(b.told, want) {
-			t.Errorf("told %q", b.told)
+		if want := []string{"STOPPING=1"}; !slices.Equal(b.notifications, want) {
+			t.Errorf("told %q", b.notifications)
 		}
 	})
 }
 
-// TestStartFails: the error of a start ends the process.
-func TestStartFails(t *testing.T) {
+// Run must return the error of the Start function.
+func TestStartErrorEndsTheProcess(t *testing.T) {
 	t.Parallel()
-	b := newBench(t, "")
+	b := newTestProcess(t, "")
 	broken := errors.New("broken")
-	err := b.Run(t.Context(), b.daemon(func(context.Context, *Process) ([]Part, error) { return nil, broken }))
+	err := b.Run(t.Context(), b.newDaemonPart(func(context.Context, *Process) ([]Part, error) { return nil, broken }))
 	if !errors.Is(err, broken) {
 		t.Errorf("error %v", err)
 	}
 }
 
-// TestPartsOfADaemon: they stop in reverse order, one that fails ends the others, and the watchdog asks each of them.
-func TestPartsOfADaemon(t *testing.T) {
+// A failing part stops the others in reverse order, and the watchdog checks every part.
+func TestDaemonSupervisesItsParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, "")
+		b := newTestProcess(t, "")
 		var r recorder
 		broken := errors.New("broken")
 		fail := make(chan error)
-		d := b.daemon(func(context.Context, *Process) ([]Part, error) {
+		d := b.newDaemonPart(func(context.Context, *Process) ([]Part, error) {
 			return []Part{r.part("database", 0), r.part("rpc", time.Second), {
 				Name: "frail", Run: func(context.Context) error { return <-fail }, Alive: func() bool { return false },
 			}}, nil
@@ -261,10 +260,10 @@ func TestPartsOfADaemon(t *testing.T) {
 	})
 }
 
-// TestWatchedConditions: what is only watched is shown, and systemd does not wait for it.
-func TestWatchedConditions(t *testing.T) {
+// Watched conditions must still appear in /readyz.
+func TestWatchedConditionsDoNotDelaySystemd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, "")
+		b := newTestProcess(t, "")
 		b.Readiness.Require("broker")
 		b.Readiness.Watch("placement")
 		var r recorder
@@ -273,8 +272,8 @@ func TestWatchedConditions(t *testing.T) {
 		go func() { done <- b.Run(ctx, r.part("x", 0)) }()
 		b.Readiness.Set("broker", nil)
 		synctest.Wait()
-		if !slices.Equal(b.told, []string{"READY=1"}) {
-			t.Errorf("told %q", b.told)
+		if !slices.Equal(b.notifications, []string{"READY=1"}) {
+			t.Errorf("told %q", b.notifications)
 		}
 		if got := b.Readiness.Reasons(); len(got) != 1 || got[0].Condition != "placement" {
 			t.Errorf("not ready because of %v", got)
@@ -290,12 +289,12 @@ func TestWatchedConditions(t *testing.T) {
 	})
 }
 
-// logged returns what was logged so far.
-func (b *bench) logged() string { return b.log.String() }
+// logged returns the log output so far.
+func (b *testProcess) logged() string { return b.log.String() }
 
 func TestWatchdogIsFedWhilePartsAreAlive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, "")
+		b := newTestProcess(t, "")
 		ticks := make(chan time.Time)
 		b.ticks = ticks
 		var mu sync.Mutex
@@ -315,8 +314,8 @@ func TestWatchdogIsFedWhilePartsAreAlive(t *testing.T) {
 		mu.Unlock()
 		ticks <- time.Now()
 		synctest.Wait()
-		if !slices.Equal(b.told, []string{"WATCHDOG=1"}) {
-			t.Errorf("told %q", b.told)
+		if !slices.Equal(b.notifications, []string{"WATCHDOG=1"}) {
+			t.Errorf("told %q", b.notifications)
 		}
 		cancel()
 		if err := <-done; err != nil {
@@ -327,9 +326,9 @@ func TestWatchdogIsFedWhilePartsAreAlive(t *testing.T) {
 
 func TestHangupAppliesLevelsOnly(t *testing.T) {
 	t.Parallel()
-	b := newBench(t, "[DEFAULT]\ndebug = false\n")
+	b := newTestProcess(t, "[DEFAULT]\ndebug = false\n")
 	b.write(t, "[DEFAULT]\ndebug = true\n[pci]\nexclude_list = 0000:01:00.0\n")
-	if stop := b.handle(syscall.SIGHUP); stop {
+	if stop := b.handleSignal(syscall.SIGHUP); stop {
 		t.Fatal("HUP stops the process")
 	}
 	text := b.logged()
@@ -343,23 +342,23 @@ func TestHangupAppliesLevelsOnly(t *testing.T) {
 	}
 	b.Logger.Named("x").Debug("visible")
 	b.write(t, "[DEFAULT]\ndebug = false\n[conductor]\nplacement_workers = x\n")
-	b.handle(syscall.SIGHUP)
+	b.handleSignal(syscall.SIGHUP)
 	b.Logger.Named("x").Debug("still")
 	text = b.logged()
 	if !strings.Contains(text, "visible") || !strings.Contains(text, "still") || !strings.Contains(text, "nothing was changed") {
 		t.Errorf("a bad file changed something:\n%s", text)
 	}
-	if want := []string{"RELOADING=1", "READY=1", "RELOADING=1", "READY=1"}; !slices.Equal(b.told, want) {
-		t.Errorf("told %q", b.told)
+	if want := []string{"RELOADING=1", "READY=1", "RELOADING=1", "READY=1"}; !slices.Equal(b.notifications, want) {
+		t.Errorf("told %q", b.notifications)
 	}
 }
 
 func TestReportMasksSecrets(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	b := newBench(t, "[DEFAULT]\ntransport_url = rabbit://u:hunter2@h\n[oslo_reports]\nlog_dir = "+dir+"\n")
+	b := newTestProcess(t, "[DEFAULT]\ntransport_url = rabbit://u:hunter2@h\n[oslo_reports]\nlog_dir = "+dir+"\n")
 	b.Reports.Add("RPCs in flight", func(w io.Writer) { _, _ = w.Write([]byte("none\n")) })
-	b.handle(syscall.SIGUSR2)
+	b.handleSignal(syscall.SIGUSR2)
 	files, err := filepath.Glob(filepath.Join(dir, "cyborg-test_gurumeditation_*"))
 	if err != nil || len(files) != 1 {
 		t.Fatalf("files %q, %v", files, err)
@@ -380,7 +379,7 @@ func TestReportMasksSecrets(t *testing.T) {
 
 func TestOperationsPages(t *testing.T) {
 	t.Parallel()
-	b := newBench(t, "")
+	b := newTestProcess(t, "")
 	b.Readiness.Require("broker")
 	handler := b.OperationsHandler(false)
 	get := func(path string) (int, string) {
@@ -403,12 +402,12 @@ func TestOperationsPages(t *testing.T) {
 	}
 	for _, path := range []string{"/debug/report", "/debug/pprof/"} {
 		if code, _ := get(path); code != 404 {
-			t.Errorf("%s is shown to strangers", path)
+			t.Errorf("%s is served on a non-local listener", path)
 		}
 	}
 }
 
-func TestListenTellsWhatToDo(t *testing.T) {
+func TestAddressInUseErrorGivesAdvice(t *testing.T) {
 	t.Parallel()
 	l, err := Listen("127.0.0.1:0")
 	if err != nil {
@@ -429,7 +428,7 @@ func TestDeadSocketIsReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := Listen("unix:" + path); !errors.Is(err, syscall.EADDRINUSE) {
-		t.Errorf("a living socket was taken: %v", err)
+		t.Errorf("an active socket was replaced: %v", err)
 	}
 	l.(interface{ SetUnlinkOnClose(bool) }).SetUnlinkOnClose(false)
 	if err := l.Close(); err != nil {
@@ -446,7 +445,7 @@ func TestDeadSocketIsReplaced(t *testing.T) {
 
 func TestHTTPPartServesAndStops(t *testing.T) {
 	t.Parallel()
-	b := newBench(t, "")
+	b := newTestProcess(t, "")
 	l, err := Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

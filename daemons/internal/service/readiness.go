@@ -7,15 +7,15 @@ import (
 	"sync"
 )
 
-// Readiness is the list of what a daemon needs to do its work: broker, database,
-// Keystone, first inventory. It is safe for concurrent use.
+// Readiness tracks the conditions that a daemon needs to work, such as its broker, database or first inventory. It is
+// safe for concurrent use.
 type Readiness struct {
 	log *slog.Logger
 
 	mu         sync.Mutex
 	conditions []condition
 	warnings   []Reason
-	ready      chan struct{} // closed when all were good for the first time
+	ready      chan struct{} // closed when all required conditions are met for the first time
 	wasReady   bool
 	stopped    bool
 }
@@ -23,21 +23,20 @@ type Readiness struct {
 type condition struct {
 	name    string
 	err     error
-	watched bool // not waited for at start
+	watched bool // does not delay the ready notification to systemd
 }
 
-// Reason says why a daemon is not ready, or what it warns of.
+// Reason describes an unmet readiness condition or a warning.
 type Reason struct {
 	Condition string `json:"condition"`
 	Reason    string `json:"reason"`
 }
 
-// errStarting is what a condition says before it was looked at.
+// errStarting is the state of a condition that has not been checked yet.
 var errStarting = errors.New("starting")
 
-// NewReadiness returns a list without conditions, which is ready once
-// [Readiness.Require] was called for everything needed and each is good. A nil
-// logger discards.
+// NewReadiness returns a Readiness without conditions; add them with [Readiness.Require]. A nil logger disables
+// logging.
 func NewReadiness(log *slog.Logger) *Readiness {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -45,8 +44,7 @@ func NewReadiness(log *slog.Logger) *Readiness {
 	return &Readiness{log: log, ready: make(chan struct{})}
 }
 
-// Require adds conditions, which are bad until [Readiness.Set] says otherwise.
-// Call it before the parts run.
+// Require adds conditions that are unmet until [Readiness.Set] reports success. Call it before the parts run.
 func (r *Readiness) Require(names ...string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -55,8 +53,8 @@ func (r *Readiness) Require(names ...string) {
 	}
 }
 
-// Watch adds conditions that /readyz shows and that systemd is not made to
-// wait for: other services, whose absence is no reason to end a start.
+// Watch adds conditions that affect /readyz but do not delay the ready notification to systemd. Use it for other
+// services, whose outage must not make startup fail.
 func (r *Readiness) Watch(names ...string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -65,30 +63,30 @@ func (r *Readiness) Watch(names ...string) {
 	}
 }
 
-// Lack adds a condition that stays bad for as long as the process lives; systemd
-// is not made to wait for it. The caller has logged it.
+// Lack adds a permanently unmet condition that does not delay the ready notification to systemd. The caller must log
+// it.
 func (r *Readiness) Lack(name string, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.conditions = append(r.conditions, condition{name: name, err: err, watched: true})
 }
 
-// Warn adds what /readyz shows although the daemon is ready.
+// Warn adds a warning to /readyz without affecting readiness.
 func (r *Readiness) Warn(name, text string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.warnings = append(r.warnings, Reason{name, text})
 }
 
-// Warnings lists what [Readiness.Warn] added.
+// Warnings returns the warnings added by [Readiness.Warn].
 func (r *Readiness) Warnings() []Reason {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.warnings)
 }
 
-// Set says how a condition stands; nil is good. Each change between good and bad
-// is logged once. An unknown condition is added.
+// Set updates a condition, adding it if necessary. A nil error means that the condition is met. Each failure and
+// recovery is logged once.
 func (r *Readiness) Set(name string, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -100,16 +98,16 @@ func (r *Readiness) Set(name string, err error) {
 	was := r.conditions[i].err
 	r.conditions[i].err = err
 	switch {
-	case r.stopped: // parts that stop are no news
+	case r.stopped: // failures are expected during shutdown
 	case err != nil && (was == nil || errors.Is(was, errStarting)):
 		r.log.Warn("not ready", "condition", name, "error", err)
 	case err == nil && was != nil && !errors.Is(was, errStarting):
-		r.log.Info("condition is good again", "condition", name)
+		r.log.Info("readiness condition recovered", "condition", name)
 	}
-	r.settle()
+	r.signalIfReady()
 }
 
-// Reasons lists what is bad; empty means ready.
+// Reasons returns the unmet conditions. The daemon is ready if there are none.
 func (r *Readiness) Reasons() []Reason {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -125,8 +123,8 @@ func (r *Readiness) Reasons() []Reason {
 	return out
 }
 
-// settle closes ready the first time every condition is good that is not only watched. r.mu is held.
-func (r *Readiness) settle() {
+// signalIfReady closes r.ready the first time that all required conditions are met. The caller holds r.mu.
+func (r *Readiness) signalIfReady() {
 	for _, c := range r.conditions {
 		if c.err != nil && !c.watched {
 			return
@@ -138,15 +136,15 @@ func (r *Readiness) settle() {
 	}
 }
 
-// becameReady is closed the first time every condition is good.
+// becameReady returns a channel that is closed the first time that all required conditions are met.
 func (r *Readiness) becameReady() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.settle()
+	r.signalIfReady()
 	return r.ready
 }
 
-func (r *Readiness) stopping() {
+func (r *Readiness) markStopping() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.stopped = true

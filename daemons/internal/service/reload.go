@@ -8,7 +8,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 )
 
-// reloadMetrics tell dashboards how the last reading of the configuration went.
+// reloadMetrics exports the result of the last configuration reload.
 type reloadMetrics struct {
 	successful, at prometheus.Gauge
 }
@@ -26,7 +26,7 @@ func newReloadMetrics(r prometheus.Registerer) *reloadMetrics {
 	return m
 }
 
-func (m *reloadMetrics) done(ok bool) {
+func (m *reloadMetrics) recordResult(ok bool) {
 	if !ok {
 		m.successful.Set(0)
 		return
@@ -35,25 +35,25 @@ func (m *reloadMetrics) done(ok bool) {
 	m.at.Set(float64(time.Now().Unix()))
 }
 
-// reloadConfig reads the files again, applies debug and the log levels and says
-// what else changed. A configuration with an error changes nothing.
+// reloadConfig rereads the configuration, applies debug and the log levels, and logs all changed options. An invalid
+// configuration changes nothing.
 func (p *Process) reloadConfig() {
 	select {
 	case <-p.Readiness.becameReady():
 		p.notify(notifyReloading())
 		defer p.notify(notifyReady)
-	default: // systemd waits for the end of the start, which this is not
+	default: // still starting: systemd would take READY as the end of startup
 	}
 	now, err := config.Read(p.schema, p.source)
 	if err == nil {
-		err = now.CheckAll(p.called.check)
+		err = now.CheckAll(p.invocation.check)
 	}
 	if err == nil {
 		err = p.applyLevels(now)
 	}
-	p.reload.done(err == nil)
+	p.reload.recordResult(err == nil)
 	if err != nil {
-		p.log.Error("configuration is not valid; nothing was changed", "error", err)
+		p.log.Error("configuration reload failed; nothing was changed", "error", err)
 		return
 	}
 	for _, change := range config.Changes(p.Config, now) {
@@ -63,18 +63,18 @@ func (p *Process) reloadConfig() {
 		}
 		p.log.Warn(text, "option", change.Name.String(), "old", change.Old, "new", change.New)
 	}
-	p.warn(now)
-	if p.called.Advise != nil {
-		p.called.Advise(now, p.log)
+	p.logWarnings(now)
+	if p.invocation.Advise != nil {
+		p.invocation.Advise(now, p.log)
 	}
-	p.log.Info("configuration was read again")
+	p.log.Info("configuration reloaded")
 }
 
 func (p *Process) applyLevels(c *config.Config) error {
 	return p.Logger.SetLevels(c.Bool("DEFAULT", "debug"), c.List("DEFAULT", "default_log_levels"))
 }
 
-// levelsOption is applied on HUP too, although the peer does not call it mutable.
+// levelsOption names default_log_levels, which HUP applies although it is not mutable in Python Cyborg.
 func levelsOption() config.Name {
 	return config.Name{Group: "DEFAULT", Option: "default_log_levels"}
 }

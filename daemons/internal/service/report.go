@@ -11,12 +11,10 @@ import (
 	"time"
 )
 
-// Section writes one part of a report: RPCs in flight, ARQs being bound,
-// cleanups running. It must not block.
+// Section writes one section of the diagnostic report, such as the RPCs in flight. It must not block.
 type Section func(w io.Writer)
 
-// Reports collects the sections of the report made on USR2. It is safe for
-// concurrent use.
+// Reports collects the sections of the diagnostic report written on USR2. It is safe for concurrent use.
 type Reports struct {
 	mu       sync.Mutex
 	names    []string
@@ -36,7 +34,7 @@ func (r *Reports) write(w io.Writer) {
 	names, sections := r.names, r.sections
 	r.mu.Unlock()
 	for i, s := range sections {
-		heading(w, names[i])
+		writeHeading(w, names[i])
 		s(w)
 	}
 }
@@ -44,23 +42,23 @@ func (r *Reports) write(w io.Writer) {
 // WriteReport writes the report: package, process, readiness, the sections of
 // [Process.Reports], the configuration with secrets masked, goroutine stacks.
 func (p *Process) WriteReport(w io.Writer) {
-	heading(w, "Package")
+	writeHeading(w, "Package")
 	fmt.Fprintf(w, "program = %s\nversion = %s\ngo = %s\n", p.Program, Version(), runtime.Version())
-	heading(w, "Process")
+	writeHeading(w, "Process")
 	var memory runtime.MemStats
 	runtime.ReadMemStats(&memory)
 	fmt.Fprintf(w, "pid = %d\ngoroutines = %d\nheap bytes = %d\ntime = %s\n",
 		os.Getpid(), runtime.NumGoroutine(), memory.HeapAlloc, time.Now().Format(time.RFC3339))
-	heading(w, "Readiness")
+	writeHeading(w, "Readiness")
 	for _, r := range p.Readiness.Reasons() {
 		fmt.Fprintf(w, "%s: %s\n", r.Condition, r.Reason)
 	}
 	p.Reports.write(w)
-	heading(w, "Configuration")
+	writeHeading(w, "Configuration")
 	if err := p.Config.Write(w); err != nil {
 		fmt.Fprintln(w, err)
 	}
-	heading(w, "Goroutines")
+	writeHeading(w, "Goroutines")
 	if err := pprof.Lookup("goroutine").WriteTo(w, 2); err != nil {
 		fmt.Fprintln(w, err)
 	}
@@ -76,14 +74,14 @@ func (p *Process) writeReport() {
 	path := filepath.Join(dir, p.Program+"_gurumeditation_"+time.Now().Format("20060102150405"))
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o640)
 	if err != nil {
-		p.log.Error("report cannot be written", "error", err)
+		p.log.Error("cannot write the diagnostic report", "error", err)
 		return
 	}
 	defer file.Close()
 	p.WriteReport(file)
-	p.log.Info("report written", "path", path)
+	p.log.Info("diagnostic report written", "path", path)
 }
 
-func heading(w io.Writer, name string) {
+func writeHeading(w io.Writer, name string) {
 	fmt.Fprintf(w, "========================================================================\n====%32s%s\n========================================================================\n", "", name)
 }

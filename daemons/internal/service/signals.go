@@ -6,8 +6,7 @@ import (
 	"syscall"
 )
 
-// watchSignals delivers the signals a daemon knows; the returned function ends
-// the delivery.
+// watchSignals subscribes to the signals that daemons handle. The returned function unsubscribes.
 func watchSignals() (<-chan os.Signal, func()) {
 	c := make(chan os.Signal, 8)
 	signal.Notify(c, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2)
@@ -16,16 +15,16 @@ func watchSignals() (<-chan os.Signal, func()) {
 
 func (p *Process) reopenLog() {
 	if err := p.Logger.Reopen(); err != nil {
-		p.log.Error("log file cannot be reopened; the old one stays in use", "error", err)
+		p.log.Error("cannot reopen the log file; continuing with the old file", "error", err)
 	}
 }
 
-// handle acts on a signal and reports whether the process should stop.
-func (p *Process) handle(s os.Signal) (stop bool) {
+// handleSignal acts on a signal and reports whether the process should stop.
+func (p *Process) handleSignal(s os.Signal) (stop bool) {
 	switch s {
 	case syscall.SIGTERM, syscall.SIGINT:
 		return true
-	case syscall.SIGHUP: // what a postrotate script sends, too
+	case syscall.SIGHUP: // also sent by logrotate's postrotate scripts
 		p.reopenLog()
 		p.reloadConfig()
 	case syscall.SIGUSR1:

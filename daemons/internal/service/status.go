@@ -6,19 +6,18 @@ import (
 	"time"
 )
 
-// Status tells systemd how the daemon is, which `systemctl status` shows. The
-// next call comes within next: while systemd waits for the daemon to be ready
-// it does not give up before that.
+// Status sets the text that `systemctl status` shows. The caller promises to call again within next; until the daemon
+// is ready, systemd's start timeout is extended by that time.
 func (p *Process) Status(text string, next time.Duration) {
 	state := "STATUS=" + strings.Join(strings.Fields(text), " ")
-	if !p.Readiness.served() {
+	if !p.Readiness.hasBeenReady() {
 		state += fmt.Sprintf("\nEXTEND_TIMEOUT_USEC=%d", next.Microseconds())
 	}
 	p.notify(state)
 }
 
-// served tells whether every condition that systemd waits for was good once.
-func (r *Readiness) served() bool {
+// hasBeenReady reports whether all required conditions have ever been met at the same time.
+func (r *Readiness) hasBeenReady() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.wasReady

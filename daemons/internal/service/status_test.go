@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// TestStatus: one line, and while systemd waits for the daemon more time for it.
-func TestStatus(t *testing.T) {
+// The status text must also be reduced to one line.
+func TestStatusExtendsStartTimeoutUntilReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, told := newBench(t, ""), make(chan string, 9)
+		b, told := newTestProcess(t, ""), make(chan string, 9)
 		b.notify = func(state string) { told <- state }
 		b.Readiness.Require("reports")
 		ctx, cancel := context.WithCancel(t.Context())

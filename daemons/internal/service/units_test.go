@@ -8,9 +8,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 )
 
-// TestUnits: a start may take as long as what it waits for is away, a stop as long as graceful_shutdown_timeout, and the
-// command line is one that the daemons know.
-func TestUnits(t *testing.T) {
+// Startup has no timeout because it waits for other services. The stop timeout must exceed graceful_shutdown_timeout.
+func TestSystemdUnitsHaveValidTimeoutsAndFlags(t *testing.T) {
 	t.Parallel()
 	units, err := filepath.Glob("../../systemd/*.service")
 	if err != nil || len(units) != 3 {
@@ -21,7 +20,7 @@ func TestUnits(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, unit := range units {
-		text := content(t, unit)
+		text := readFile(t, unit)
 		for _, line := range []string{"Type=notify", "TimeoutStartSec=infinity", "TimeoutStopSec=75", "ExecReload=/bin/kill -HUP $MAINPID"} {
 			if !strings.Contains(text, "\n"+line+"\n") {
 				t.Errorf("%s lacks %s", unit, line)
@@ -30,7 +29,7 @@ func TestUnits(t *testing.T) {
 		_, command, _ := strings.Cut(text, "\nExecStart=")
 		command, _, _ = strings.Cut(command, "\n")
 		if strings.Contains(command, "--config-file") {
-			t.Errorf("%s names its file, which then comes after /etc/cyborg/cyborg.conf.d", unit)
+			t.Errorf("%s passes --config-file, which would override /etc/cyborg/cyborg.conf.d", unit)
 		}
 		c, err := config.Read(schema, config.Source{Args: strings.Fields(command)[1:], Root: t.TempDir()})
 		if err != nil || !strings.HasPrefix(c.String("DEFAULT", "log_file"), "/var/log/cyborg/") {

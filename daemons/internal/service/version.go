@@ -5,10 +5,10 @@ import (
 	"runtime/debug"
 )
 
-// Release is the version of this source tree: the newest one in CHANGELOG.md. docs/contributor/release.md says when it changes.
+// Release is the version of this source tree and the newest version in CHANGELOG.md. See docs/contributor/release.md.
 const Release = "v0.1.0"
 
-// Version is [Release], with the commit behind a plus sign when this build was not made from the release itself and knows it.
+// Version returns [Release]. A build of any other commit appends "+" and the commit hash, if it is known.
 func Version() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -17,7 +17,7 @@ func Version() string {
 	return versionOf(info)
 }
 
-// pseudoVersion is how Go names a commit that has no tag; the commit's name stands at the end.
+// pseudoVersion matches the commit hash at the end of a Go pseudo-version.
 var pseudoVersion = regexp.MustCompile(`-([0-9a-f]{12})(?:\+.*)?$`)
 
 func versionOf(info *debug.BuildInfo) string {

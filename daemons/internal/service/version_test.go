@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestReleaseIsTheNewestOfTheChangelog: a version is written down twice, and both are the same.
+// The version appears in both version.go and CHANGELOG.md.
 func TestReleaseIsTheNewestOfTheChangelog(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../../../CHANGELOG.md")

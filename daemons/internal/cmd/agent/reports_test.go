@@ -72,7 +72,7 @@ func TestReadinessFollowsReports(t *testing.T) {
 		s.log.Reset()
 		s.ended(nil)
 		s.is(t, "it is over", true, "")
-		if n := strings.Count(s.log.String(), "\n"); n != 1 || !strings.Contains(s.log.String(), "good again") {
+		if n := strings.Count(s.log.String(), "\n"); n != 1 || !strings.Contains(s.log.String(), "condition recovered") {
 			t.Errorf("log:\n%s", s.log.String())
 		}
 		s.log.Reset()

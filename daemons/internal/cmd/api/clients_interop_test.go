@@ -21,8 +21,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
-// TestInteropClients: what works with the API of Cyborg 17 works with ours. All parts share one Keystone, Placement and
-// database, and each has daemons of its own.
+// TestInteropClients checks that clients of the Cyborg 17 API also work with this API. The subtests share Keystone,
+// Placement and the database, but each starts its own daemons.
 func TestInteropClients(t *testing.T) {
 	c := newCloud(t)
 	for _, part := range []struct {
@@ -43,7 +43,7 @@ func TestInteropClients(t *testing.T) {
 // cloud is a stack with the API of Cyborg 17 and the official clients.
 type cloud struct {
 	*peerstack.Stack
-	peer    string // URL of the API of Cyborg 17, behind a front end that strips /accelerator as clients need it
+	peer    string // URL of the Cyborg 17 API, behind a proxy that strips /accelerator
 	python  *peerstack.Python
 	stopAPI func()
 }
@@ -71,7 +71,7 @@ func newCloud(t *testing.T) *cloud {
 	return c
 }
 
-// stripping is a front end that takes /accelerator off the paths.
+// stripping starts a proxy that removes /accelerator from request paths, and returns its URL.
 func stripping(t *testing.T, behind string) string {
 	t.Helper()
 	target, err := url.Parse(behind)
@@ -84,14 +84,14 @@ func stripping(t *testing.T, behind string) string {
 		Transport: transport,
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(target)
-			r.Out.Host = r.In.Host // links show it
+			r.Out.Host = r.In.Host // the host appears in response links
 		},
 	}))
 	t.Cleanup(front.Close)
 	return front.URL
 }
 
-// start runs conductor, agent and API until the test ends, with the fake device reported.
+// start runs the conductor and the API until the test ends, and has an agent report the fake device.
 func (c *cloud) start(config string) {
 	c.T.Helper()
 	c.Run("conductor", conductorcmd.Daemon{}.Main, config)
@@ -120,8 +120,8 @@ var (
 	anyHost   = regexp.MustCompile(`127\.0\.0\.1:\d+`)
 )
 
-// nameless makes texts of two runs comparable: UUIDs become their order of appearance. Which of the free attach handles
-// is taken is nobody's business either.
+// nameless makes the output of two runs comparable. It numbers UUIDs in order of appearance and masks times, ports and
+// the choice of attach handle.
 type nameless map[string]string
 
 func (n nameless) text(text string) string {

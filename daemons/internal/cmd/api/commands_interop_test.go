@@ -12,8 +12,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
-// commands: `openstack accelerator` prints the same of both APIs, at the lowest microversion and at the highest of
-// each.
+// commands checks that `openstack accelerator` prints the same output for both APIs, at their lowest and highest
+// microversions.
 func commands(c *cloud) {
 	c.start("cyborg.conf")
 	all := 0
@@ -31,8 +31,8 @@ func commands(c *cloud) {
 	fmt.Fprintf(os.Stdout, "interop clients: openstack accelerator: %d commands: failed %t\n", all, c.T.Failed())
 }
 
-// shell runs every command that Cyborg 17 answers and returns what each printed. Without a URL the catalog says where
-// the API is.
+// shell runs every command that Cyborg 17 supports and returns the output of each. An empty url uses the service
+// catalog.
 func (c *cloud) shell(url, version string) (printed []string) {
 	c.T.Helper()
 	c.python.Ask([]string{"choose", url, version}, new(any))
@@ -69,7 +69,7 @@ func (c *cloud) shell(url, version string) (printed []string) {
 	arq := run(true, "Initial", "arq", "create", "commands", json)
 	run(true, arq, "arq", "list", json)
 	run(true, arq, "arq", "show", arq, json)
-	// It also shows who was asked.
+	// The URL in the error also proves which API was called.
 	refused := "403: Client Error for url: " + cmp.Or(url, c.URL("accelerator")+"/accelerator/v2")
 	run(false, refused, "arq", "bind", arq, peerstack.Host, instance, peerstack.FakeProvider, "project")
 	run(false, refused, "arq", "unbind", arq)
@@ -79,5 +79,5 @@ func (c *cloud) shell(url, version string) (printed []string) {
 	return printed
 }
 
-// instance is the one that tests bind for.
+// instance is the UUID of the instance to which the tests bind ARQs.
 const instance = "99999999-0000-4000-8000-000000000001"

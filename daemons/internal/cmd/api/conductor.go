@@ -12,7 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// conductor is what the API has the conductor do, over RPC.
+// conductor implements [api.Conductor] with RPC calls.
 type conductor struct{ remote *cyborgrpc.ConductorAPI }
 
 var _ api.Conductor = conductor{}

@@ -39,15 +39,15 @@ func Main(ctx context.Context, v service.Invocation) int {
 	return service.Main(ctx, v, start)
 }
 
-// adviseAPI logs what a start warns of in the API's own options.
+// adviseAPI logs the startup warnings about the API's own options.
 func adviseAPI(cfg *config.Config, enforcer *policy.Enforcer, log *slog.Logger) {
 	api.AdvisePolicy(cfg, enforcer, log)
 	if text := cfg.String("api", "public_endpoint"); text != "" && !strings.HasPrefix(text, "http://") && !strings.HasPrefix(text, "https://") {
-		log.Warn("[api] public_endpoint is no URL, so clients cannot follow the links in answers: write https://HOST", "value", text)
+		log.Warn("[api] public_endpoint is not a URL, so clients cannot follow the links in responses: use https://HOST", "value", text)
 	}
 }
 
-// check finds what no start could succeed with, beside the verdict of package deployment.
+// check reports configuration errors that prevent startup. Package deployment checks for missing services.
 func check(cfg *config.Config) error {
 	_, settings := api.Settings(cfg)
 	problems := []error{messaging.Check(cfg), storeconfig.Check(cfg), settings, checkListener(cfg)}
@@ -60,7 +60,7 @@ func check(cfg *config.Config) error {
 	return errors.Join(problems...)
 }
 
-// asksForTokens reports whether callers must have a token. Those of a trial are on this host.
+// asksForTokens reports whether callers need a token. Development mode serves only local callers and needs none.
 func asksForTokens(cfg *config.Config) bool {
 	return !deployment.API(cfg).Trial && cfg.String("api", "auth_strategy") != "noauth"
 }
@@ -88,7 +88,7 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 			err = errors.Join(err, db.Close())
 		}
 	}()
-	listener, err := listen(p.Config) // after the wait for the database: until then clients are refused and try elsewhere
+	listener, err := listen(p.Config) // only after the database is up, so that clients fail over instead of hanging
 	if err != nil {
 		return nil, err
 	}
@@ -112,13 +112,13 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 		service.Held("database", func(context.Context) error { return db.Close() }),
 		service.Held("message bus", remote.client.Close, remote.bus.Close),
 		{Name: "health", Run: newHealth(p, db.Ping, remote.bus.Impediment).run},
-		{Name: "leaving requests", Run: leaver.Run},
+		{Name: "ARQ teardown", Run: leaver.Run},
 		{Name: "policy", Run: func(ctx context.Context) error { return api.FollowPolicy(ctx, p.Config, settings.Policy, log) }},
 		serve(p.Config, listener, handler, log),
 	}, nil
 }
 
-// remotes are the services behind the message bus.
+// remotes holds the message bus connection and its RPC clients.
 type remotes struct {
 	bus       *amqp.Transport
 	client    *rpc.Client
@@ -126,7 +126,7 @@ type remotes struct {
 	agents    *cyborgrpc.AgentAPI
 }
 
-// connect makes the clients; the bus may be away.
+// connect creates the RPC clients. It succeeds even if the message bus is unreachable.
 func connect(p *service.Process) (r remotes, err error) {
 	registry, err := cyborg.NewRegistry()
 	if err != nil {
@@ -158,7 +158,8 @@ func newAuthenticator(p *service.Process) (api.Authenticator, error) {
 	return authtoken.New(o)
 }
 
-// newPlacement makes the client of Placement; a trial has none that other processes reach, and it is nil then.
+// newPlacement creates the Placement client. It returns nil in development mode, where Placement runs inside the
+// conductor.
 func newPlacement(cfg *config.Config) (api.Reserver, error) {
 	if deployment.API(cfg).Trial {
 		return nil, nil

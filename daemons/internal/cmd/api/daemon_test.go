@@ -24,7 +24,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
-// daemon is a cyborg-api that runs for a test, on a unix socket and a database of its own. Its message bus is away.
+// daemon is a running cyborg-api with its own Unix socket and database. Its message bus is unreachable.
 type daemon struct {
 	dir  string
 	log  *lockedBuffer
@@ -32,7 +32,7 @@ type daemon struct {
 	stop func() int
 }
 
-// lockedBuffer is a log; ready is closed once it says that the service is.
+// lockedBuffer collects the log and closes ready when the service logs that it is ready.
 type lockedBuffer struct {
 	mu    sync.Mutex
 	b     bytes.Buffer
@@ -65,10 +65,10 @@ func writeConfig(t *testing.T, dir, api string) string {
 	return file
 }
 
-// newDaemon starts one with options of [api]; with secure its client speaks TLS.
+// newDaemon starts a daemon with the given [api] options. If secure is not nil, the client uses TLS.
 func newDaemon(t *testing.T, api string, secure *tls.Config) *daemon {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "api") // a socket's path is short
+	dir, err := os.MkdirTemp("", "api") // socket paths have a short length limit
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,7 +114,7 @@ func (d *daemon) get(t *testing.T, path string) (int, string) {
 	return resp.StatusCode, string(body)
 }
 
-// TestServesWithoutMessageBus: reads need the database alone; every request has a line in the log, and a stop is orderly.
+// Reads need only the database. The request must appear in the access log, and shutdown must be graceful.
 func TestServesWithoutMessageBus(t *testing.T) {
 	d := newDaemon(t, "max_limit = 10", nil)
 	if code, body := d.get(t, "/accelerator/v2/devices"); code != 200 || body != `{"devices": []}` {
@@ -129,7 +129,7 @@ func TestServesWithoutMessageBus(t *testing.T) {
 	}
 }
 
-// TestSurplusConnections: those beyond the limit are closed at once, and a closed one makes room.
+// Closing a connection must free a slot for a new one.
 func TestSurplusConnections(t *testing.T) {
 	d := newDaemon(t, "max_connections = 2", nil)
 	d.http.CloseIdleConnections()
@@ -148,7 +148,7 @@ func TestSurplusConnections(t *testing.T) {
 		return n == 1
 	}
 	var first net.Conn
-	for first = dial(); !served(first); first = dial() { // the closed connection of the start makes room soon
+	for first = dial(); !served(first); first = dial() { // retry until a slot is free
 	}
 	if !served(dial()) {
 		t.Error("the second connection is not served")
@@ -159,12 +159,12 @@ func TestSurplusConnections(t *testing.T) {
 	_ = first.Close()
 	for end := time.Now().Add(30 * time.Second); !served(dial()); {
 		if time.Now().After(end) {
-			t.Fatal("a closed connection makes no room")
+			t.Fatal("closing a connection did not free a slot")
 		}
 	}
 }
 
-// TestWrongListeners: what no start could listen with is found by a check of the configuration, with its place.
+// The error must identify the invalid option.
 func TestWrongListeners(t *testing.T) {
 	t.Parallel()
 	for api, want := range map[string]string{
@@ -211,7 +211,7 @@ func certificate(t *testing.T, dir string) *x509.CertPool {
 	return pool
 }
 
-// TestTLS: with the files of [ssl] the API speaks HTTPS, and plain HTTP no more.
+// The certificate and key come from the [ssl] section.
 func TestTLS(t *testing.T) {
 	dir := t.TempDir()
 	roots := certificate(t, dir)

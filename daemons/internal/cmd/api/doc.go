@@ -1,18 +1,18 @@
-// Package api is the process cyborg-api: it makes the REST API of package api from cyborg.conf and serves it.
+// Package api implements cyborg-api, which configures the REST API from cyborg.conf and serves it.
 //
 //	os.Exit(api.Main(ctx, service.Invocation{…}))
 //
-// # What it talks to
+// # Dependencies
 //
-// The database is read here, and requests end here ([Parts]); profiles and requests are written and bound by the
-// conductor, over the message bus. Callers are checked with Keystone (package identity), Placement is told when a device
-// is enabled or disabled, and an agent is asked to program an FPGA or to remove a mediated device.
+// The API reads the database and deletes ARQs directly (see [Parts]). It asks the conductor over RPC to write device
+// profiles and to create and bind ARQs. It validates tokens with Keystone (package authtoken), updates Placement when a
+// device is enabled or disabled, and asks agents to program an FPGA or remove a mediated device.
 //
-// In a trial (package deployment) no token is asked for, so the API serves loopback addresses only.
+// Development mode (package deployment) requires no token, so the API then listens only on loopback addresses.
 //
 // # Listening
 //
-// [api] host_ip and port, or unix_socket; enable_ssl_api with the files of [ssl] serves HTTPS. Connections beyond
-// max_connections are closed at once, and a client that is slow to send its request or to take the answer loses its
-// connection.
+// The API listens on [api] host_ip and port, or on unix_socket. With enable_ssl_api it serves HTTPS using the files in
+// [ssl]. It closes connections beyond max_connections immediately, and disconnects clients that are too slow to send a
+// request or read a response.
 package api

@@ -7,7 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
-// What /readyz shows. Lists are answered without the message bus.
+// Readiness conditions. Read requests work without the message bus.
 const (
 	conditionDatabase = "database"
 	conditionBus      = "message bus"
@@ -15,10 +15,10 @@ const (
 
 const (
 	lookEvery = 15 * time.Second
-	lookFor   = 10 * time.Second // the longest a look may take
+	lookFor   = 10 * time.Second // timeout of one check
 )
 
-// health looks at what the API depends on. Whether Keystone answers shows in its log: asking it costs a request.
+// health periodically checks the database and the message bus. Keystone is not polled; its outages appear in the log.
 type health struct {
 	readiness *service.Readiness
 	database  func(context.Context) error

@@ -8,8 +8,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
-// inventory: the real Placement follows the status of a device, at once or, where Placement was away, with the next
-// report.
+// inventory checks that enabling or disabling a device updates the real Placement immediately or, after an outage, with
+// the next report.
 func inventory(c *cloud) {
 	c.start("cyborg.conf")
 	reserved := map[string]float64{"disable": 16, "enable": 0}
@@ -33,7 +33,7 @@ func inventory(c *cloud) {
 		c.T.Failed())
 }
 
-// setDevice enables or disables the fake device and returns the status of the answer.
+// setDevice enables or disables the fake device and returns the HTTP status.
 func (c *cloud) setDevice(action string) int {
 	c.T.Helper()
 	url := c.URL("accelerator") + "/v2/devices/" + c.device() + "/" + action
@@ -44,7 +44,7 @@ func (c *cloud) setDevice(action string) int {
 	return status
 }
 
-// device is the UUID of the fake device.
+// device returns the UUID of the fake device.
 func (c *cloud) device() string {
 	c.T.Helper()
 	_, _, answer := c.Call(c.Token("cyborg", "service"), http.MethodGet, c.URL("accelerator")+"/v2/devices", nil)
@@ -55,7 +55,7 @@ func (c *cloud) device() string {
 	return list[0].(map[string]any)["uuid"].(string)
 }
 
-// reserved is how many of its FPGAs Placement keeps from guests.
+// reserved returns the fake device's reserved FPGA count in Placement.
 func (c *cloud) reserved() float64 {
 	c.T.Helper()
 	_, answer := c.Placement(http.MethodGet, "/resource_providers/"+peerstack.FakeProvider+"/inventories/FPGA", nil)

@@ -18,16 +18,16 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
-// Limits of a connection. The peer reads header lines of 16 KiB; a token with a large catalog fills one.
+// Connection limits. Python Cyborg accepts header lines of 16 KiB, which a token with a large catalog can fill.
 const (
 	maxHeader   = 64 << 10
 	headerTime  = 10 * time.Second
-	requestTime = time.Minute // for header and body
-	answerTime  = time.Minute // for a client to take the answer
+	requestTime = time.Minute // time to read the header and body
+	answerTime  = time.Minute // time for the client to read the response
 	idleTime    = 75 * time.Second
 )
 
-// address is where the API listens, as [service.Listen] takes it.
+// address returns the API's address in the format of [service.Listen].
 func address(cfg *config.Config) string {
 	if path := cfg.String("api", "unix_socket"); path != "" {
 		return "unix:" + path
@@ -35,7 +35,7 @@ func address(cfg *config.Config) string {
 	return net.JoinHostPort(cfg.String("api", "host_ip"), strconv.FormatInt(cfg.Int("api", "port"), 10))
 }
 
-// listen occupies the address and bounds the number of connections.
+// listen opens the listener, with the configured connection limit and TLS.
 func listen(cfg *config.Config) (net.Listener, error) {
 	secure, err := tlsConfig(cfg)
 	if err != nil {
@@ -59,7 +59,7 @@ func listen(cfg *config.Config) (net.Listener, error) {
 	return l, nil
 }
 
-// checkListener finds what keeps the API from listening, but for an address in use.
+// checkListener validates the listener options. It does not check whether the address is in use.
 func checkListener(cfg *config.Config) error {
 	_, err := tlsConfig(cfg)
 	ip := net.ParseIP(cfg.String("api", "host_ip"))
@@ -69,7 +69,7 @@ func checkListener(cfg *config.Config) error {
 	return err
 }
 
-// tlsConfig is nil where the API speaks plain HTTP.
+// tlsConfig returns the server's TLS configuration, or nil for plain HTTP.
 func tlsConfig(cfg *config.Config) (*tls.Config, error) {
 	if !cfg.Bool("api", "enable_ssl_api") {
 		return nil, nil
@@ -87,7 +87,7 @@ func tlsConfig(cfg *config.Config) (*tls.Config, error) {
 		pem, err := os.ReadFile(file)
 		out.ClientCAs, out.ClientAuth = x509.NewCertPool(), tls.RequireAndVerifyClientCert
 		if err == nil && !out.ClientCAs.AppendCertsFromPEM(pem) {
-			err = errors.New("no certificate in it")
+			err = errors.New("the file contains no certificate")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: [ssl] ca_file %s: %w", cfg.Origin("ssl", "ca_file"), file, err)
@@ -96,10 +96,10 @@ func tlsConfig(cfg *config.Config) (*tls.Config, error) {
 	return out, nil
 }
 
-// limited closes connections beyond a number at once, so that their clients try elsewhere instead of waiting.
+// limited immediately closes connections beyond a limit, so that clients try another server instead of waiting.
 type limited struct {
 	net.Listener
-	free chan struct{} // one element for each connection
+	free chan struct{} // one element per open connection
 }
 
 // Accept implements [net.Listener].
@@ -129,7 +129,7 @@ func (c *counted) Close() error {
 	return c.Conn.Close()
 }
 
-// serve returns the part that serves the API; requests under way are finished.
+// serve returns the part that serves the API. At shutdown it waits for requests in progress.
 func serve(cfg *config.Config, l net.Listener, handler http.Handler, log *slog.Logger) service.Part {
 	log.Info("serving the REST API", "address", l.Addr().String(), "tls", cfg.Bool("api", "enable_ssl_api"))
 	return service.Server("api", l, &http.Server{
@@ -137,8 +137,8 @@ func serve(cfg *config.Config, l net.Listener, handler http.Handler, log *slog.L
 	}, log)
 }
 
-// patient bounds the time that a client may take for its answer, from the moment that there is one: programming a
-// device may take its time.
+// patient limits the time a client may take to read the response. The deadline starts when the response does, because a
+// handler that programs a device can run for a long time.
 func patient(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		next.ServeHTTP(&bounded{ResponseWriter: w}, r)
@@ -149,6 +149,6 @@ type bounded struct{ http.ResponseWriter }
 
 // WriteHeader implements [http.ResponseWriter].
 func (b *bounded) WriteHeader(status int) {
-	_ = http.NewResponseController(b.ResponseWriter).SetWriteDeadline(time.Now().Add(answerTime)) // a test's recorder has none
+	_ = http.NewResponseController(b.ResponseWriter).SetWriteDeadline(time.Now().Add(answerTime)) // test recorders do not support deadlines
 	b.ResponseWriter.WriteHeader(status)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
-// conductorEnv makes the test binary a conductor, which can be killed.
+// conductorEnv makes the test binary run as a conductor, so that a test can kill it.
 const conductorEnv = "CYBORG_TEST_CONDUCTOR"
 
 func TestMain(m *testing.M) {

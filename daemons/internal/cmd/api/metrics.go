@@ -12,14 +12,14 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
 )
 
-// metrics are the API's own, prefix cyborg_.
+// metrics holds the API's Prometheus metrics.
 type metrics struct {
 	requests *prometheus.CounterVec
 	seconds  *prometheus.HistogramVec
 	events   *prometheus.CounterVec
 }
 
-// Observe has an API count its answers and what happens in it, and write a line of the access log for each request.
+// Observe configures the API to export metrics and to write one access log line per request.
 func Observe(settings *api.Config, registry prometheus.Registerer, access *slog.Logger) {
 	m := newMetrics(registry)
 	settings.Answered, settings.Happened = m.answered(access), m.happened
@@ -31,14 +31,14 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 			Name: "cyborg_api_requests_total", Help: "Requests to the REST API by method, collection and status.",
 		}, []string{"method", "resource", "code"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "cyborg_api_request_seconds", Help: "Time that requests to the REST API took.", Buckets: prometheus.DefBuckets,
+			Name: "cyborg_api_request_seconds", Help: "Duration of REST API requests.", Buckets: prometheus.DefBuckets,
 		}, []string{"method", "resource"}),
 		events: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "cyborg_api_events_total", Help: "What operators should know of and no answer tells: row_left_out, managed_unseen.",
+			Name: "cyborg_api_events_total", Help: "Problems that are not visible in API responses: row_left_out, managed_unseen.",
 		}, []string{"event"}),
 	}
 	for _, e := range []api.Event{api.RowLeftOut, api.ManagedUnseen} {
-		m.events.WithLabelValues(string(e)) // an alert needs the zero before the first
+		m.events.WithLabelValues(string(e)) // export zero, so that alerts see the first increase
 	}
 	registry.MustRegister(m.requests, m.seconds, m.events)
 	return m
@@ -46,7 +46,7 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 
 func (m *metrics) happened(e api.Event) { m.events.WithLabelValues(string(e)).Inc() }
 
-// answered counts a request and writes the access log: one line for each, with the ids of the request and its caller.
+// answered returns a callback that counts a request and logs it with its request ID and caller.
 func (m *metrics) answered(log *slog.Logger) func(context.Context, *http.Request, api.Answer) {
 	return func(ctx context.Context, r *http.Request, a api.Answer) {
 		method, resource := knownMethod(r.Method), cmp.Or(a.Resource, "other")
@@ -56,7 +56,7 @@ func (m *metrics) answered(log *slog.Logger) func(context.Context, *http.Request
 	}
 }
 
-// knownMethod bounds the values of a label: a client may send any word.
+// knownMethod maps nonstandard HTTP methods to "other", so that clients cannot create unlimited label values.
 func knownMethod(method string) string {
 	switch method {
 	case http.MethodGet, http.MethodPost, http.MethodPatch, http.MethodDelete, http.MethodPut, http.MethodHead, http.MethodOptions:

@@ -17,8 +17,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
-// novaSequence: what Nova does for an instance works, also while conductors restart between the steps and die in the
-// middle of them. Nothing stays bound, and every attach handle is free at the end.
+// novaSequence makes Nova's calls for an instance while conductors are restarted between calls and killed during them.
+// At the end, no ARQ may be bound and no attach handle in use.
 func novaSequence(c *cloud) {
 	stop := c.Run("conductor", conductorcmd.Daemon{}.Main, "cyborg.conf")
 	c.report("cyborg.conf")
@@ -39,7 +39,7 @@ func novaSequence(c *cloud) {
 	if err != nil {
 		c.T.Fatal(err)
 	}
-	// What a conductor took to its grave is given up soon.
+	// Time out quickly on calls to a killed conductor.
 	c.Write("nova.conf", strings.Replace(string(text), "[DEFAULT]\n", "[DEFAULT]\nrpc_response_timeout = 5\n", 1))
 	c.stopAPI()
 	c.api("nova.conf")
@@ -49,14 +49,15 @@ func novaSequence(c *cloud) {
 		"instances while conductors died: failed %t\n", served, all, c.T.Failed())
 }
 
-// novaUser does what Nova does.
+// novaUser makes the same API calls as Nova.
 type novaUser struct {
 	*cloud
 	api     peerstack.Accelerators
 	profile string
 }
 
-// instance is the life of one, with something before each step; it says what failed. Then all is deleted, as Nova does.
+// instance creates, binds and deletes the ARQ of one instance, calling before ahead of each request. It returns a
+// description of the failure, or "".
 func (n *novaUser) instance(before func()) (failed string) {
 	id := uuid.NewString()
 	const requests = "/accelerator_requests"
@@ -94,14 +95,14 @@ func (n *novaUser) instance(before func()) (failed string) {
 	}
 	built := failed == ""
 	step(http.MethodDelete, requests+"?instance="+id, nil, http.StatusNoContent)
-	if !built { // what was not bound to it is deleted, too
+	if !built { // Nova also deletes ARQs that were never bound
 		n.api.Do(http.MethodDelete, requests+"?arqs="+arq, nil)
 	}
 	return failed
 }
 
-// meanwhile lets instances come and go while one conductor after the other is killed: each has served some, and Nova is
-// working on an event of it.
+// meanwhile creates and deletes instances while conductors are killed one after another. Each conductor is killed after
+// it has served an instance, while it is sending an event to Nova.
 func (n *novaUser) meanwhile() (served, all int32) {
 	kills := 2
 	if testing.Short() {
@@ -164,7 +165,7 @@ func (n *novaUser) mortal() (kill func(), dead *atomic.Bool) {
 	return kill, dead
 }
 
-// nothingIsLeft looks into the database.
+// nothingIsLeft checks in the database that no ARQ is bound and no attach handle is in use.
 func (n *novaUser) nothingIsLeft() {
 	n.T.Helper()
 	db := n.MySQL(n.Name + "_cyborg")

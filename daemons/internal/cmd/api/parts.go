@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Store is everything that the API needs of the database.
+// Store lists the database operations that the API uses.
 type Store interface {
 	api.Store
 	teardown.Store
@@ -18,22 +18,23 @@ type Store interface {
 	Offer(ctx context.Context, claims []reconcile.Claim) (lost []reconcile.Claim, err error)
 }
 
-// Agents is everything that the API asks agents for.
+// Agents lists the agent RPC calls that the API makes.
 type Agents interface {
 	teardown.Agents
 	FPGAProgram(ctx context.Context, host string, args cyborgrpc.FPGAProgramArgs) (bool, error)
 }
 
-// Parts are what an API works with.
+// Parts holds the dependencies of the API.
 type Parts struct {
 	Store     Store
 	Conductor *cyborgrpc.ConductorAPI
 	Agents    Agents
-	Placement api.Reserver // nil: nobody is told of a device's status
+	Placement api.Reserver // nil disables Placement updates
 	Log       *slog.Logger
 }
 
-// Handler makes the API of settings that say who calls and what is allowed. Whoever serves it also runs the leaver.
+// Handler builds the API handler; settings supplies authentication and policy. The caller must also run the returned
+// teardown worker.
 func (p Parts) Handler(settings api.Config) (*api.Handler, *teardown.Leaver, error) {
 	leaver := &teardown.Leaver{Store: p.Store, Agents: p.Agents, Log: p.Log}
 	settings.Store, settings.Conductor, settings.Leaver, settings.Log = p.Store, conductor{p.Conductor}, leaver, p.Log

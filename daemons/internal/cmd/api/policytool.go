@@ -68,7 +68,7 @@ func evaluatePolicy(ctx context.Context, call *cli.Call) error {
 	return nil
 }
 
-// callerOf is who the options describe: somebody with roles in a project, or the holder of a token.
+// callerOf builds the caller from the --role flags or by validating a token.
 func callerOf(ctx context.Context, cfg *config.Config, environ []string) (api.Caller, error) {
 	roles, token := cfg.List("policy", "role"), cfg.String("policy", "token")
 	for _, pair := range environ {
@@ -77,7 +77,7 @@ func callerOf(ctx context.Context, cfg *config.Config, environ []string) (api.Ca
 		}
 	}
 	if len(roles) > 0 == (token != "") {
-		return api.Caller{}, errors.New("say who calls: --role ROLE, which may be repeated, or --token TOKEN")
+		return api.Caller{}, errors.New("specify the caller with either --role ROLE, which may be repeated, or --token TOKEN")
 	}
 	if len(roles) > 0 {
 		return api.Caller{Context: rpc.RequestContext{

@@ -8,7 +8,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
-// TestPolicyCommands: what a role may do, by the rules of the configuration; the exit code of a check is for scripts.
+// Scripts depend on the exit code of "policy check".
 func TestPolicyCommands(t *testing.T) {
 	t.Parallel()
 	for args, want := range map[string]struct {

@@ -14,7 +14,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// Programs is the part of the store that lets a deployable be programmed by one alone.
+// Programs lists the database operations that give one caller exclusive access to a deployable for programming.
 type Programs interface {
 	Device(ctx context.Context, id string) (d reconcile.Device, host string, err error)
 	ProgramDeployable(ctx context.Context, deployable string) (device, attempt string, err error)
@@ -31,7 +31,7 @@ type programmer struct {
 
 var _ api.Programmer = (*programmer)(nil)
 
-// Program implements [api.Programmer]. Nobody gets an attach handle of the deployable before the host has answered.
+// Program implements [api.Programmer]. The deployable's attach handles cannot be bound until the agent has replied.
 func (p *programmer) Program(ctx context.Context, d store.Deployable, image string) error {
 	id, attempt, err := p.store.ProgramDeployable(ctx, d.UUID)
 	if err != nil {
@@ -48,10 +48,10 @@ func (p *programmer) Program(ctx context.Context, d store.Deployable, image stri
 	}
 	done := false
 	if err == nil {
-		done, err = p.ask(context.WithoutCancel(ctx), host, attempt, args) // a caller that goes away stops no host
+		done, err = p.ask(context.WithoutCancel(ctx), host, attempt, args) // the agent continues even if the client disconnects
 	}
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, rpc.ErrClosed) {
-		p.log.WarnContext(ctx, "nobody knows how a programming ended; its attach handles stay reserved until cyborg-conductor release-step is told",
+		p.log.ErrorContext(ctx, "FPGA programming result is unknown; the attach handles stay reserved until you run cyborg-manage operation release",
 			"deployable", d.UUID, "host", host, "error", err)
 		return err
 	}
@@ -64,7 +64,7 @@ func (p *programmer) Program(ctx context.Context, d store.Deployable, image stri
 	return errors.Join(err, p.store.EndStep(context.WithoutCancel(ctx), attempt, image))
 }
 
-// ask waits for the host and renews the mark of the step meanwhile.
+// ask calls the agent and renews the operation's lease until the call returns.
 func (p *programmer) ask(ctx context.Context, host, attempt string, args cyborgrpc.FPGAProgramArgs) (bool, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -80,7 +80,7 @@ func (p *programmer) ask(ctx context.Context, host, attempt string, args cyborgr
 			case <-ticker.C:
 			}
 			if _, err := p.store.RenewSteps(ctx, []string{attempt}); err != nil && ctx.Err() == nil {
-				p.log.Warn("the mark of a running programming is not renewed", "host", host, "error", err)
+				p.log.Warn("cannot renew the lease of an FPGA programming operation", "host", host, "error", err)
 			}
 		}
 	}()

@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// sdk: every method of openstacksdk's proxy that works with the API of Cyborg 17 gives the same with ours.
+// sdk checks that every openstacksdk method that works with Cyborg 17 returns the same result with this API.
 func sdk(c *cloud) {
 	c.start("cyborg.conf")
 	ours, _ := c.proxy(c.URL("accelerator") + "/v2")
@@ -32,10 +32,10 @@ func sdk(c *cloud) {
 		"failed %t; methods not tried: %q\n", working, len(theirs), c.T.Failed(), missed)
 }
 
-// deployableUpdate: docs/operator/api.md has this difference.
+// deployableUpdate matches updated_at, which differs as documented in docs/operator/api.md.
 var deployableUpdate = regexp.MustCompile(`"updated_at": ?(null|"[^"]*")`)
 
-// proxy calls all methods and returns their results, "" for those that failed.
+// proxy calls all SDK methods and returns their results. A failed call has an empty result.
 func (c *cloud) proxy(url string) (results map[string]string, missed []string) {
 	c.T.Helper()
 	var answer struct {

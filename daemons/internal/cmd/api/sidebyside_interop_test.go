@@ -16,11 +16,11 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
-// sideBySide: the API of Cyborg 17 and ours, on one database and one message bus, answer the same requests alike, but
-// for what docs/operator/api.md lists.
+// sideBySide sends the same requests to this API and the Cyborg 17 API, which share a database and message bus. The
+// responses must match, except for the differences listed in docs/operator/api.md.
 func sideBySide(c *cloud) {
 	c.start("cyborg.conf")
-	c.setDevice("enable") // so that its row has been updated, whoever is asked first
+	c.setDevice("enable") // set updated_at before either API reads it
 	theirs, ours := c.tell(c.URL("cyborg")), c.tell(c.URL("accelerator"))
 	if len(theirs) != len(ours) {
 		c.T.Fatalf("%d answers of Cyborg 17, %d here", len(theirs), len(ours))
@@ -56,7 +56,7 @@ func sideBySide(c *cloud) {
 		"docs/operator/api.md says: failed %t\n", len(theirs), alike, c.T.Failed())
 }
 
-// exchange is a request with its answer, as [nameless] texts.
+// exchange is a normalized request and its response.
 type exchange struct {
 	request string
 	answer
@@ -68,9 +68,9 @@ type answer struct {
 	Body    string
 }
 
-// difference is what we do otherwise on purpose.
+// difference is an intended difference from Cyborg 17.
 type difference struct {
-	what string // its row in docs/operator/api.md
+	what string // the first cell of its table row in docs/operator/api.md
 	of   func(theirs, ours exchange) bool
 }
 
@@ -99,7 +99,7 @@ func differences() []difference {
 	}
 }
 
-// at23 is an answer with our highest microversion written as the peer's: most answers name it.
+// at23 replaces our highest microversion, which appears in most responses, with 2.3, the highest in Cyborg 17.
 func (a answer) at23() answer {
 	a.Headers = maps.Clone(a.Headers)
 	for name, value := range a.Headers {
@@ -110,7 +110,7 @@ func (a answer) at23() answer {
 	return a
 }
 
-// firstLine is that of a fault's text.
+// firstLine returns the first line of the faultstring in an error response.
 func firstLine(body string) string {
 	var outer struct {
 		Message string `json:"error_message"`
@@ -125,22 +125,22 @@ func firstLine(body string) string {
 	return line
 }
 
-// teller sends requests to one API and notes the answers.
+// teller sends requests to one API and records the responses.
 type teller struct {
 	*cloud
 	url     string
-	version string // of the API; "" sends none
-	user    string // who asks, a key of personas
-	service bool   // with Nova's service token
+	version string // microversion header; empty omits it
+	user    string // the caller, usually a key of personas
+	service bool   // also send Nova's service token
 	told    []exchange
 }
 
-// personas are users with the projects that they ask for; others send no token, or one that is none.
+// personas maps valid users to their projects. Any other user sends an invalid token or none.
 func personas() map[string]string {
 	return map[string]string{"cyborg": "service", "demo": "demo", "reader": "demo"}
 }
 
-// send makes a request; headers are names and values in turn.
+// send sends a request. headers holds alternating names and values.
 func (t *teller) send(method, path string, body any, headers ...string) (out map[string]any) {
 	t.T.Helper()
 	text, raw := "", []byte(nil)
@@ -185,11 +185,12 @@ func (t *teller) send(method, path string, body any, headers ...string) (out map
 		request: fmt.Sprintf("%s (service %t) %s %s%s", t.user, t.service, method, names.text(path), names.text(text)),
 		answer:  answer{resp.StatusCode, t.headers(resp), names.text(string(answered))},
 	})
-	_ = json.Unmarshal(answered, &out) // some are no objects
+	_ = json.Unmarshal(answered, &out) // not every response is a JSON object
 	return out
 }
 
-// headers are those that the API sends, not its HTTP server. A body has its length where it is compared whole.
+// headers returns the response headers, without those that the HTTP server adds. Content-Length is omitted because the
+// bodies are compared.
 func (t *teller) headers(resp *http.Response) map[string]string {
 	out := map[string]string{}
 	for name, values := range resp.Header {
@@ -204,7 +205,7 @@ func (t *teller) headers(resp *http.Response) map[string]string {
 	return out
 }
 
-// tell sends the whole story.
+// tell sends all test requests to one API and returns the exchanges.
 func (c *cloud) tell(url string) []exchange {
 	c.T.Helper()
 	t := &teller{cloud: c, url: url}
@@ -226,7 +227,7 @@ func (c *cloud) tell(url string) []exchange {
 
 const nobody = "11111111-1111-4111-8111-111111111111"
 
-// reads lists and shows everything.
+// reads sends list and show requests for every collection.
 func (t *teller) reads() {
 	t.T.Helper()
 	for _, path := range []string{"/", "/v2", "/v2/", "/v1", "/nothing", "/v2/nothing"} {
@@ -261,7 +262,7 @@ func (t *teller) reads() {
 	}
 }
 
-// mistakes are writes that fail, for one reason or another.
+// mistakes sends write requests that must fail.
 func (t *teller) mistakes() {
 	t.T.Helper()
 	type fields = map[string]any
@@ -310,7 +311,7 @@ func (t *teller) mistakes() {
 	}
 }
 
-// versions asks for microversions and for other forms of answers.
+// versions sends requests with various microversion and Accept headers.
 func (t *teller) versions() {
 	t.T.Helper()
 	t.user = "demo"
@@ -330,7 +331,7 @@ func (t *teller) versions() {
 	t.send(http.MethodOptions, "/v2/devices", nil)
 }
 
-// life makes, uses and deletes one of everything.
+// life creates, uses and deletes one resource of each kind.
 func (t *teller) life() {
 	t.T.Helper()
 	as := func(user string, service bool) { t.user, t.service = user, service }

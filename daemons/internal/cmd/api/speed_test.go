@@ -16,7 +16,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
-// load is a kind of request, with the ratio that is promised for it.
+// load describes a benchmark workload and its promised speedup over Python.
 type load struct {
 	name     string
 	callers  int
@@ -27,7 +27,7 @@ type load struct {
 	promised float64
 }
 
-// perSecond sends the requests of a load, and gives how many a second were answered.
+// perSecond runs a workload and returns its throughput in requests per second.
 func perSecond(t *testing.T, client *http.Client, url, token string, l load) float64 {
 	t.Helper()
 	var next atomic.Int64
@@ -61,8 +61,8 @@ func perSecond(t *testing.T, client *http.Client, url, token string, l load) flo
 	return float64(l.requests) / time.Since(start).Seconds()
 }
 
-// TestSpeedBesidePython prints the section of docs/benchmarks.md on the REST API: this one and that of Cyborg 17 on one
-// database with 1,000 requests, with one valid token, in turns.
+// TestSpeedBesidePython prints the REST API section of docs/benchmarks.md. It alternates between this API and the
+// Cyborg 17 API, using one valid token and one database with 1,000 ARQs.
 func TestSpeedBesidePython(t *testing.T) {
 	if os.Getenv("CYBORG_BENCH") == "" {
 		t.Skip("CYBORG_BENCH is not set: bench/run sets it")

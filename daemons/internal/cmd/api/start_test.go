@@ -15,7 +15,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
-// watched is a log that notices a text.
+// watched is a log writer that calls found when text appears.
 type watched struct {
 	text  string
 	found func()
@@ -28,7 +28,7 @@ func (w *watched) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// TestRefusesWhileItWaits: a start that waits for the database takes no connection, which would hang until then.
+// An accepted connection would hang until the database is reachable.
 func TestRefusesWhileItWaits(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -52,13 +52,13 @@ func TestRefusesWhileItWaits(t *testing.T) {
 	}
 	if c, err := net.Dial("unix", socket); err == nil {
 		_ = c.Close()
-		t.Error("a connection was taken")
+		t.Error("a connection was accepted")
 	}
 	cancel()
 	<-code
 }
 
-// TestEventsAreCounted: what no answer tells is a number that operators can watch.
+// Events are invisible in responses, so operators rely on the counter.
 func TestEventsAreCounted(t *testing.T) {
 	t.Parallel()
 	var settings api.Config

@@ -11,8 +11,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
-// tempest: the API tests of cyborg-tempest-plugin pass, and those of its classes for the new defaults of policies under
-// these. TEMPEST_PLUGIN names the directory of a copy.
+// tempest runs the API tests of cyborg-tempest-plugin, and then its SRBAC tests with the new policy defaults.
+// TEMPEST_PLUGIN names the plugin's source directory.
 func tempest(c *cloud) {
 	plugin := os.Getenv("TEMPEST_PLUGIN")
 	if plugin == "" {
@@ -45,7 +45,7 @@ func tempest(c *cloud) {
 
 var ranTests = regexp.MustCompile(`Ran (\d+) tests? in`)
 
-// plugin runs modules of tests and returns how many tests passed.
+// plugin runs the given test modules and reports how many tests passed.
 func (c *cloud) plugin(newDefaults bool, modules ...string) string {
 	c.T.Helper()
 	dir := c.Dir + "/tempest"
@@ -91,7 +91,7 @@ lock_path = %s
 	return string(ran[1]) + " passed"
 }
 
-// entryPoint is what an installation of the plugin would have made: tempest finds it by that.
+// entryPoint writes the package metadata that tempest needs to discover the plugin.
 func (c *cloud) entryPoint() {
 	c.T.Helper()
 	const info = "tempest/cyborg_tempest_plugin-1.0.dist-info"

@@ -23,12 +23,12 @@ import (
 // Program is the daemon's name.
 const Program = "cyborg-conductor"
 
-// What the daemon needs to be ready.
+// conditionBus is the readiness condition that systemd waits for.
 const conditionBus = "message bus"
 
 // Daemon is cyborg-conductor.
 type Daemon struct {
-	bus func(*config.Config) (messaging.Bus, error) // for the sub-commands; nil is that of the configuration
+	bus func(*config.Config) (messaging.Bus, error) // opens the bus for sub-commands; nil uses the configuration
 }
 
 // Main runs the daemon and returns its exit code.
@@ -41,7 +41,7 @@ func (d Daemon) Main(ctx context.Context, v service.Invocation) int {
 	return service.Main(ctx, v, start)
 }
 
-// check finds what no start could succeed with, beside the verdict of package deployment.
+// check reports configuration errors that prevent startup. Package deployment checks for missing services.
 func check(cfg *config.Config) error {
 	return errors.Join(messaging.Check(cfg), storeconfig.Check(cfg), checkClients(cfg))
 }
@@ -103,7 +103,7 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 	}, nil
 }
 
-// newManager makes the conductor. Remotable methods get their bodies here; indirection is never set.
+// newManager creates the conductor. Remotable methods run locally in this process, never through indirection.
 func newManager(cfg *config.Config, db gatedStore, place *placement.Client, registry *ovo.Registry, agents *cyborgrpc.AgentAPI, measured *metrics, log *slog.Logger) (*conductor.Manager, error) {
 	dispatcher, err := cyborg.Local(db).Dispatcher(registry)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -12,8 +13,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
-// TestMalformedConfiguration: nothing starts and no database is made; the message says which option, where and what
-// to do. A cap limits what this process sends: 1.0 is a valid one.
+// No database may be created, and the error must give the option, its location and the remedy.
 func TestMalformedConfiguration(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -55,7 +55,7 @@ func TestMalformedConfiguration(t *testing.T) {
 	}
 }
 
-// TestForeignDatabase: an embedded database that is not Cyborg's is left as it is, the daemon stops and lets go of it.
+// If the SQLite file belongs to another application, the daemon must close it and exit.
 func TestForeignDatabase(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -75,8 +75,8 @@ func TestForeignDatabase(t *testing.T) {
 		t.Errorf("exit code %d: %s", code, stderr)
 	}
 	open, err := os.ReadDir("/proc/self/fd")
-	if err != nil {
-		t.Skip("open files cannot be listed here: ", err)
+	if err != nil && runtime.GOOS == "linux" {
+		t.Fatal(err)
 	}
 	for _, fd := range open {
 		if to, err := os.Readlink("/proc/self/fd/" + fd.Name()); err == nil && strings.HasPrefix(to, file) {
@@ -98,7 +98,7 @@ func run(t *testing.T, dir, text string, args ...string) (code int, stderr strin
 	return code, problems.String()
 }
 
-// TestHelp names the sub-commands.
+// The help must still list the sub-commands that moved to cyborg-manage.
 func TestHelp(t *testing.T) {
 	t.Parallel()
 	for _, args := range [][]string{{"--help"}, {"-h"}} {

@@ -7,7 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// TestDriveOfADeadHost: a host died before its drive was erased. The drive goes with the host.
+// The host failed before its drive was erased.
 func TestDriveOfADeadHost(t *testing.T) {
 	t.Parallel()
 	for _, state := range []reconcile.DeviceState{reconcile.StatePendingCleaning, reconcile.StateCleaning, reconcile.StateError} {

@@ -15,7 +15,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// checkDrives is what `cyborg-status upgrade check` says of NVMe drives and their conductors.
+// checkDrives returns the result of the NVMe check of `cyborg-status upgrade check`.
 func checkDrives(t *testing.T, file string) (code int, details string) {
 	t.Helper()
 	var out, problems bytes.Buffer
@@ -40,7 +40,7 @@ func checkDrives(t *testing.T, file string) (code int, details string) {
 	return 0, ""
 }
 
-// withDrive is the configuration of conductors that have an NVMe drive stored. Two of them serve.
+// withDrive starts two conductors on a database with an NVMe drive. It returns their configuration file and bus URL.
 func withDrive(t *testing.T) (file, bus string) {
 	t.Helper()
 	bus = peerstack.Vhost(t)
@@ -54,8 +54,8 @@ func withDrive(t *testing.T) (file, bus string) {
 	return file, bus
 }
 
-// drivesToClean stores a drive for each method of DeviceCleanup: one that waits for its erase, two that are being erased by
-// the attempts "run 1" and "run 2", and one that is available.
+// drivesToClean stores one drive per DeviceCleanup method: one pending, two being erased by the attempts "run 1" and
+// "run 2", and one available.
 func drivesToClean(t *testing.T, db *store.Store) (drives []string) {
 	t.Helper()
 	for i, state := range []reconcile.DeviceState{reconcile.StatePendingCleaning, reconcile.StatePendingCleaning, reconcile.StatePendingCleaning, reconcile.StateAvailable} {
@@ -77,7 +77,7 @@ func drivesToClean(t *testing.T, db *store.Store) (drives []string) {
 	return drives
 }
 
-// TestIntegrationDriveCheck: conductors of this release pass over the real bus.
+// Conductors of this release must pass the check over a real broker.
 func TestIntegrationDriveCheck(t *testing.T) {
 	t.Parallel()
 	file, _ := withDrive(t)
@@ -86,7 +86,7 @@ func TestIntegrationDriveCheck(t *testing.T) {
 	}
 }
 
-// TestInteropDriveCheck: a conductor of Cyborg 17 is found beside two of this release.
+// The check must detect one Cyborg 17 conductor that runs alongside two Go conductors.
 func TestInteropDriveCheck(t *testing.T) {
 	root := peerstack.Root(t)
 	file, bus := withDrive(t)

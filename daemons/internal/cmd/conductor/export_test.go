@@ -8,12 +8,12 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// On is a daemon whose sub-commands find the agents on this bus.
+// On returns a daemon whose sub-commands reach the agents through bus.
 func On(bus rpc.Transport) Daemon {
 	return Daemon{bus: func(*config.Config) (messaging.Bus, error) { return lasting{bus}, nil }}
 }
 
-// lasting is a bus that outlives a sub-command.
+// lasting is a bus whose Close does nothing, so that several commands can use it.
 type lasting struct{ rpc.Transport }
 
 func (lasting) Close(context.Context) error { return nil }

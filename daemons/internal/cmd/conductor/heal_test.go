@@ -13,14 +13,13 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// TestSweepBesideSilentNova: a Nova that takes the question for the owner of a request and never answers holds up
-// neither the sweeps nor the stop.
+// Nova accepts the project lookup for an ARQ but never responds.
 func TestSweepBesideSilentNova(t *testing.T) {
 	t.Parallel()
 	w := newToolWorld(t)
 	asked := make(chan struct{}, 16)
 	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		_, _ = io.Copy(io.Discard, r.Body) // or the end of the connection is not seen
+		_, _ = io.Copy(io.Discard, r.Body) // the server notices a disconnect only after the body is read
 		asked <- struct{}{}
 		<-r.Context().Done()
 	}))

@@ -9,27 +9,27 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// What /readyz shows beside the message bus. systemd does not wait for these: the conductor takes calls without them
-// and says what is wrong.
+// Additional /readyz conditions. systemd does not wait for them: the conductor accepts calls during an outage and
+// returns errors.
 const (
 	conditionDatabase  = "database"
-	conditionPlacement = "placement" // and Keystone, without which there is no Placement
+	conditionPlacement = "placement" // includes Keystone, which Placement requests need
 )
 
 const (
 	lookEvery = 15 * time.Second
-	lookFor   = 10 * time.Second // the longest a look may take
+	lookFor   = 10 * time.Second // timeout of one check
 )
 
-// health looks at what the conductor depends on, and counts what the database holds.
+// health periodically checks the database and Placement, and updates the row count metrics.
 type health struct {
 	readiness *service.Readiness
 	counts    func(context.Context) (store.Counts, error)
-	placement func(context.Context) error // nil: there is no other service
+	placement func(context.Context) error // nil in development mode
 	metrics   *metrics
 }
 
-// newHealth says what readiness depends on.
+// newHealth creates the health checker and registers its readiness conditions.
 func newHealth(p *service.Process, db *store.Store, ping func(context.Context) error, m *metrics) *health {
 	h := &health{readiness: p.Readiness, counts: db.Counts, metrics: m}
 	p.Readiness.Watch(conditionDatabase)

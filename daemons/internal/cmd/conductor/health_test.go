@@ -24,7 +24,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite golden files")
 
-// TestHealth: database and Placement are looked at every 15 s, each by itself.
+// The database and Placement are checked independently every 15 seconds.
 func TestHealth(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -64,7 +64,7 @@ func TestHealth(t *testing.T) {
 			to := make(chan prometheus.Metric, 16)
 			h.metrics.rows.Collect(to)
 			if len(to) != want {
-				t.Errorf("%d lines of what the database holds, want %d", len(to), want)
+				t.Errorf("got %d row count metrics, want %d", len(to), want)
 			}
 		}
 		lines(7)
@@ -91,7 +91,7 @@ func TestHealth(t *testing.T) {
 	})
 }
 
-// TestMetricsPage: dashboards break when one of these goes.
+// Dashboards depend on these metrics.
 func TestMetricsPage(t *testing.T) {
 	t.Parallel()
 	const golden = "testdata/metrics.golden"

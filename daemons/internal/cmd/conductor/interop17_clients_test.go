@@ -14,7 +14,8 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// TestInteropPythonClients: the ConductorAPI and AgentAPI of 17.0.0 against the Go conductor and an agent's endpoint.
+// TestInteropPythonClients runs the ConductorAPI and AgentAPI clients of 17.0.0 against the Go conductor and a Go agent
+// endpoint.
 func TestInteropPythonClients(t *testing.T) {
 	dir := peerstack.Root(t)
 	bus := peerstack.Vhost(t)
@@ -53,7 +54,7 @@ func TestInteropPythonClients(t *testing.T) {
 	fmt.Printf("interop: Cyborg 17.0.0 clients, go conductor and agent: failed %t\n", t.Failed())
 }
 
-// serveAgent answers the agent's interface and notes what it was asked.
+// serveAgent serves the agent's RPC interface and records the calls in got.
 func serveAgent(t *testing.T, l *lab, cfg *config.Config, got map[string]any) {
 	t.Helper()
 	ep := rpc.NewEndpoint("", cyborgrpc.AgentVersion)

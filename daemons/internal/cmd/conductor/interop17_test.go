@@ -28,7 +28,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// cloud stands for Placement and Nova.
+// cloud starts a fake Placement and Nova and returns their base URL.
 func cloud(t *testing.T) string {
 	t.Helper()
 	places := placementtest.New(nil)
@@ -54,7 +54,7 @@ func cloud(t *testing.T) string {
 	return server.URL
 }
 
-// rows17 is what the Python conductor's database holds.
+// rows17 summarizes the Python conductor's database.
 type rows17 struct {
 	Devices, Handles int
 	Profiles         []string
@@ -63,8 +63,8 @@ type rows17 struct {
 
 var interopRows = rpc.NewMethod[struct{}, rows17]("interop_rows", "1.0")
 
-// TestInteropGoClients: every method of RPC 1.0 against the real conductor and agent of 17.0.0, with the caps at their
-// defaults and both at 1.0: the messages are the same.
+// TestInteropGoClients calls every RPC 1.0 method of the real 17.0.0 conductor and agent. The messages must be
+// identical with the default version caps and with caps of 1.0.
 func TestInteropGoClients(t *testing.T) {
 	dir := peerstack.Root(t)
 	messages := map[string][]request{}
@@ -105,7 +105,7 @@ func TestInteropGoClients(t *testing.T) {
 	fmt.Printf("interop: go clients, Cyborg 17.0.0, %d messages: failed %t\n", len(messages[""]), t.Failed())
 }
 
-// rowsOf asks the Python process for its rows, over a client of its own.
+// rowsOf returns a function that fetches the Python conductor's rows through a separate client.
 func rowsOf(t *testing.T, file string) func() rows17 {
 	t.Helper()
 	cfg := mustLoad(t, file)
@@ -136,7 +136,7 @@ const (
 	project      = "project-1"
 )
 
-// goCallsConductor17 plays the life of a host, a profile and two requests.
+// goCallsConductor17 reports a host, and creates, uses and deletes a device profile and two ARQs.
 func goCallsConductor17(t *testing.T, p *peer, rows func() rows17) {
 	t.Helper()
 	ctx := admin(t.Context())
@@ -255,11 +255,11 @@ func agentWasCalled(t *testing.T, called [][]any) {
 		{"remove", mdev.PCIAddr, mdev.AskedType, mdev.AHUUID},
 	}
 	if diff := cmp.Diff(want, called); diff != "" {
-		t.Errorf("the Python agent was called otherwise:\n%s", diff)
+		t.Errorf("the Python agent received unexpected calls:\n%s", diff)
 	}
 }
 
-// refusesIndirection17: the cap admits what this conductor does not have; the error says what to do.
+// refusesIndirection17 checks that an object call to a 17.0.0 conductor fails with advice to upgrade it.
 func refusesIndirection17(t *testing.T, p *peer) {
 	t.Helper()
 	_, err := p.objects.DeviceList.GetByHostname(admin(t.Context()), host)
@@ -269,7 +269,7 @@ func refusesIndirection17(t *testing.T, p *peer) {
 	}
 }
 
-// agentReportsTo17: an agent whose features do without indirection reports to a conductor that lacks it, and warns
+// agentReportsTo17 checks that an agent that does not need indirection can report to a 17.0.0 conductor, and warns
 // once.
 func agentReportsTo17(t *testing.T, file string) {
 	t.Helper()
@@ -283,7 +283,7 @@ func agentReportsTo17(t *testing.T, file string) {
 	}
 }
 
-// judgeMessages17: every method occurs, at 1.0, with its objects at the versions of 17.0.0.
+// judgeMessages17 checks that every method was sent at RPC 1.0, with the object versions of 17.0.0.
 func judgeMessages17(t *testing.T, messages []request) {
 	t.Helper()
 	released := cyborg.Release17Versions()
@@ -335,7 +335,7 @@ var (
 	anyTime = regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`)
 )
 
-// anonymous writes messages with UUIDs replaced by their order of appearance, and times by a word.
+// anonymous formats messages for comparison, numbering UUIDs in order of appearance and masking times.
 func anonymous(t *testing.T, messages []request) []string {
 	t.Helper()
 	names := map[string]string{}

@@ -15,8 +15,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
-// TestInteropPythonAgent: a Python process whose objects have oslo.versionedobjects' own indirection works against the
-// Go conductor, at the current versions and at older ones.
+// TestInteropPythonAgent calls the Go conductor through the indirection API of oslo.versionedobjects, at current and
+// older object versions.
 func TestInteropPythonAgent(t *testing.T) {
 	dir := peerstack.Root(t)
 	bus := peerstack.Vhost(t)
@@ -57,7 +57,7 @@ func TestInteropPythonAgent(t *testing.T) {
 	fmt.Printf("interop: python agent, go conductor: failed %t\n", t.Failed())
 }
 
-// TestInteropPythonConductor: a Go agent works against a Python server that implements the three operations.
+// TestInteropPythonConductor runs a Go agent against a Python server that implements the three indirection methods.
 func TestInteropPythonConductor(t *testing.T) {
 	dir := peerstack.Root(t)
 	bus := peerstack.Vhost(t)
@@ -89,7 +89,7 @@ func TestInteropPythonConductor(t *testing.T) {
 	fmt.Printf("interop: go agent, python conductor: failed %t\n", t.Failed())
 }
 
-// pythonServes calls the three operations.
+// pythonServes calls each of the three indirection methods.
 func pythonServes(t *testing.T, p *peer) {
 	t.Helper()
 	ctx := admin(t.Context())
@@ -118,8 +118,8 @@ func pythonServes(t *testing.T, p *peer) {
 	}
 }
 
-// TestInteropOldClients: a client of RPC 1.0 on older oslo.messaging and oslo.versionedobjects works against the Go
-// conductor.
+// TestInteropOldClients calls the Go conductor at RPC 1.0 from older releases of oslo.messaging and
+// oslo.versionedobjects.
 func TestInteropOldClients(t *testing.T) {
 	for suite, dir := range peerstack.Generations(t) {
 		if suite == peerstack.Current {

@@ -8,5 +8,5 @@ var indirectionScript string
 //go:embed testdata/interop/cyborg17.py
 var cyborg17Script string
 
-// outcomes are what the scenarios of a script came to.
+// outcomes holds the result of each scenario in a Python script.
 type outcomes map[string]any

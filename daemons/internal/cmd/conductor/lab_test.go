@@ -13,23 +13,23 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// The classes that only these tests register. They become callable at RPC 1.1 by that alone.
+// This file defines object classes for tests. Registering a class is enough to make it callable at RPC 1.1.
 
-// labEcho answers with what it is given.
+// labEcho returns its argument.
 type labEcho struct{ cyborg.Object }
 
 type labEchoes struct {
 	Echo func(ctx context.Context, nonce string) (string, error) `ovo:"echo(cls, context, nonce)"`
 }
 
-// labPart is nested in labCounter. 1.1 colour.
+// labPart is nested in labCounter. Version 1.1 adds the colour field.
 type labPart struct {
 	cyborg.Object
 	Name   ovo.Field[string] `ovo:"name"`
 	Colour ovo.Null[string]  `ovo:"colour"`
 }
 
-// labCounter has an instance method. 1.1 part 1.1 and note.
+// labCounter has an instance method. Version 1.1 adds the note field and uses labPart 1.1.
 type labCounter struct {
 	cyborg.Object
 	Count ovo.Field[int64]   `ovo:"count"`
@@ -51,7 +51,7 @@ type labCounterLists struct {
 	Fill func(ctx context.Context, text string, n int64) (*labCounterList, error) `ovo:"fill(cls, context, text, n)"`
 }
 
-// extARQList is the requests that the caller may see.
+// extARQList lists the ARQs that the caller may see.
 type extARQList struct {
 	ovo.List[cyborg.ExtARQ]
 	cyborg.Object
@@ -61,7 +61,7 @@ type extARQLists struct {
 	GetAll func(ctx context.Context) (*extARQList, error) `ovo:"get_all(cls, context)"`
 }
 
-// labObjects are their method sets.
+// labObjects holds the remotable methods of the test classes.
 type labObjects struct {
 	Echo    labEchoes
 	Counter labCounters
@@ -106,7 +106,7 @@ func counter(count int64) *labCounter {
 	}
 }
 
-// labLocal are the bodies.
+// labLocal returns the server-side implementations of the methods.
 func labLocal(db *store.Store) labObjects {
 	return labObjects{
 		Echo: labEchoes{
@@ -133,7 +133,7 @@ func labLocal(db *store.Store) labObjects {
 	}
 }
 
-// visible is what the conductor's own methods show a caller: the requests of its project, all of them to an admin.
+// visible returns the ARQs of the caller's project, or all ARQs for an admin, as the conductor's own methods do.
 func visible(ctx context.Context, db *store.Store) (*extARQList, error) {
 	var filter store.RequestFilter
 	if caller := rpc.RequestOf(ctx); !caller.IsAdmin {

@@ -13,16 +13,17 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
-// serveEnv makes the test binary a conductor that can be killed: CONFIG-FILE of it.
+// serveEnv makes the test binary run as a conductor that a test can kill. Its value is the configuration file.
 const serveEnv = "CYBORG_TEST_CONDUCTOR_CONFIG"
 
-// These make the test binary a daemon that can be sent signals: its name, and the root of its host's PCI tree.
+// These variables make the test binary run as a daemon that a test can signal. They hold the program name and the sysfs
+// root.
 const (
 	daemonEnv = "CYBORG_TEST_DAEMON"
 	sysfsEnv  = "CYBORG_TEST_SYSFS"
 )
 
-// mainOf is the program of a name on a host.
+// mainOf returns the main function of the named program.
 func mainOf(program, sysfs string) func(context.Context, service.Invocation) int {
 	if program == agentcmd.Program {
 		return agentcmd.Daemon{Sysfs: sysfs}.Main

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// statements is a MariaDB relay that counts what is asked on the wire, transaction control included.
+// statements is a MariaDB proxy that records SQL statements, including transaction control.
 type statements struct {
 	port int
 
@@ -20,7 +20,7 @@ type statements struct {
 	seen []string
 }
 
-// countStatements relays to MariaDB until the test ends.
+// countStatements starts a proxy that runs until the test ends.
 func countStatements(t *testing.T) *statements {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -45,7 +45,7 @@ func countStatements(t *testing.T) *statements {
 	return s
 }
 
-// relay ends when either side does.
+// relay forwards one connection until either side closes it.
 func (s *statements) relay(client net.Conn) {
 	defer client.Close()
 	server, err := net.Dial("tcp", "127.0.0.1:3306")
@@ -63,14 +63,15 @@ func (s *statements) relay(client net.Conn) {
 	back.Wait()
 }
 
-// Commands of the protocol that run a statement: COM_QUERY, COM_STMT_PREPARE, COM_STMT_EXECUTE.
+// MySQL protocol commands that count as statements: COM_QUERY, COM_STMT_PREPARE and COM_STMT_EXECUTE.
 const (
 	comQuery   = 0x03
 	comPrepare = 0x16
 	comExecute = 0x17
 )
 
-// copyCommands copies packets: three bytes of length, a sequence number that is 0 where a command starts, the payload.
+// copyCommands forwards client packets and records statements. A packet has a three-byte length, a sequence number (0
+// at the start of a command) and a payload.
 func (s *statements) copyCommands(to io.Writer, from *bufio.Reader) error {
 	for {
 		var head [4]byte
@@ -92,7 +93,7 @@ func (s *statements) copyCommands(to io.Writer, from *bufio.Reader) error {
 	}
 }
 
-// take gives the statements since the last call.
+// take returns the statements recorded since the last call.
 func (s *statements) take() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -121,7 +122,7 @@ func kinds(requests []string) string {
 	return strings.Join(out, ", ")
 }
 
-// machineLoad is the machine's load average of the last minute.
+// machineLoad returns the one-minute load average.
 func machineLoad() string {
 	text, err := os.ReadFile("/proc/loadavg")
 	if err != nil {

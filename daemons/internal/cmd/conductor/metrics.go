@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
 
-// metrics are the conductor's own, prefix cyborg_.
+// metrics holds the conductor's Prometheus metrics.
 type metrics struct {
 	rows     *rows
 	requests *prometheus.CounterVec
@@ -48,7 +48,7 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 	return m
 }
 
-// placement is the configuration of a client that is counted.
+// placement returns a Placement client configuration that updates the request metrics.
 func (m *metrics) placement() placement.Config {
 	return placement.Config{Observe: func(_, _ string, status int, took time.Duration) {
 		m.requests.WithLabelValues(strconv.Itoa(status)).Inc()

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestMisspeltServices: no conductor runs on a Placement of its own or on a database of its own because of one letter.
+// A typo must not make the conductor fall back to an embedded Placement or database.
 func TestMisspeltServices(t *testing.T) {
 	t.Parallel()
 	for text, says := range map[string]string{

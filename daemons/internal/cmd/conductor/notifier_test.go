@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
 )
 
-// TestEventsWithoutNova: in a trial nobody waits for them; a deployment without [nova] must not take them for sent.
+// Development mode only logs the events. Production mode must not treat them as sent.
 func TestEventsWithoutNova(t *testing.T) {
 	t.Parallel()
 	schema, err := config.NewSchema(config.Options(config.Facts{Hostname: "h"}))
@@ -37,7 +37,7 @@ func TestEventsWithoutNova(t *testing.T) {
 			t.Errorf("%v, want %v\n%s", err, want, text)
 		}
 		if nova.Refused(want) {
-			t.Error("the events would be forgotten as refused")
+			t.Error("the error counts as a rejection, so the events would be dropped")
 		}
 	}
 }

@@ -17,40 +17,40 @@ import (
 	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
-// credentials are complete; nobody logs in with them. SERVER is one that never answers.
+// credentials is a complete set of login options. SERVER is replaced by a server that never responds.
 const credentials = "auth_type = password\nauth_url = http://SERVER/v3\nusername = u\npassword = p\nuser_domain_name = Default\n"
 
-// noDevices are rules that are there.
+// noDevices is a valid device_spec that selects nothing.
 const noDevices = "[pci]\ndevice_spec = []\n"
 
-// mistakes are what stands in a file beside what a daemon needs, and a part of what is to be said of it.
+// mistakes lists faulty configuration fragments per program, each with a substring of the expected message.
 var mistakes = map[string][]struct{ name, text, says string }{
 	agentcmd.Program: {
 		{"placement incomplete", noDevices + "[placement]\nauth_type = password\nauth_url = keystone:5000/v3\n", "[placement] auth_url: not a URL"},
-		{"placement without its authority", noDevices + "[placement]\ncafile = /no/ca.pem\n" + credentials, "[placement] cafile: open /no/ca.pem"},
+		{"placement CA file missing", noDevices + "[placement]\ncafile = /no/ca.pem\n" + credentials, "[placement] cafile: open /no/ca.pem"},
 		{"a key twice in a rule", "[pci]\ndevice_spec = {\"vendor_id\": \"10de\", \"vendor_id\": \"8086\"}\n", "/vendor_id is given more than once"},
-		{"a rule that is no JSON", "[pci]\ndevice_spec = {'vendor_id': '10de'}\n", "[pci] device_spec, value 1"},
+		{"invalid JSON", "[pci]\ndevice_spec = {'vendor_id': '10de'}\n", "[pci] device_spec, value 1"},
 		{"former name of rules", "[pci]\npassthrough_whitelist = []\n", "passthrough_whitelist"},
 		{"rules under a wrong name", "[pci]\ndevice_specs = []\n", "did you mean device_spec?"},
 		{"workaround", noDevices + "[workarounds]\nallow_unsafe_devices = true\n", "allow_unsafe_devices is deprecated"},
-		{"broker that nobody verifies", noDevices + "[oslo_messaging_rabbit]\nssl = true\n", "TLS to the broker without ssl_ca_file"},
+		{"unverified broker", noDevices + "[oslo_messaging_rabbit]\nssl = true\n", "TLS to the broker without ssl_ca_file"},
 		{"level", "[DEFAULT]\ndefault_log_levels = amqp=LOUD\n", "amqp=LOUD"},
-		{"value that is lost", noDevices + "[DEFAULT]\nhost = a\nhost = b\n", "is ignored, the one at"},
+		{"duplicate option", noDevices + "[DEFAULT]\nhost = a\nhost = b\n", "is ignored, the one at"},
 		{"rotation without a file", noDevices + "[DEFAULT]\nlog_rotation_type = size\n", "log_rotation_type has no effect"},
 		{"driver of the Python agent", "[agent]\nenabled_drivers = nvmf_spdk_driver\n", `no driver "nvmf_spdk_driver"`},
 	},
 	conductorcmd.Program: {
 		{"option of PyMySQL alone", "[database]\nconnection = mysql://u:p@SERVER/c?client_flag=2\n", "no effect here option=client_flag"},
 		{"options of no engine", "[database]\nconnection = mysql://u:p@SERVER/c?b=1&c=1&a=1\n", "a, b, c: not an option"},
-		{"database without its authority", "[database]\nconnection = postgresql://SERVER/c?sslmode=verify-full&sslrootcert=/no/ca.pem\n", "sslrootcert: open /no/ca.pem"},
+		{"database CA file missing", "[database]\nconnection = postgresql://SERVER/c?sslmode=verify-full&sslrootcert=/no/ca.pem\n", "sslrootcert: open /no/ca.pem"},
 		{"file in no directory", "[database]\nconnection = sqlite:////no/such/c.sqlite\n", "/no/such: no such file"},
 		{"placement incomplete", "[placement]\nauth_type = password\n", "[placement] auth_url: required"},
 		{"no nova", "[placement]\n" + credentials, "[nova] is missing"},
-		{"trial", "", "Placement is in the memory of this process"},
+		{"development mode", "", "Placement is in the memory of this process"},
 	},
 }
 
-// TestOneJudge: of one file check-config, a reload and a start say the same in the same words, each thing once.
+// Each message must appear exactly once, in the same words.
 func TestOneJudge(t *testing.T) {
 	t.Parallel()
 	server, _ := quietBroker(t)
@@ -96,7 +96,7 @@ func TestOneJudge(t *testing.T) {
 	}
 }
 
-// judged are the words of check-config that a refused start has too, or else the warnings.
+// judged returns the errors that check-config printed, or its warnings if there were no errors.
 func judged(problems string) []string {
 	words := map[string][]string{}
 	for line := range strings.Lines(unquoted(problems)) {
@@ -109,7 +109,7 @@ func judged(problems string) []string {
 	return words["warning"]
 }
 
-// unquoted undoes what the log does to the text of an error.
+// unquoted undoes the log's escaping of error texts.
 func unquoted(log string) string {
 	return strings.NewReplacer(`\\`, `\`, `\"`, `"`, `\n`, "\n").Replace(log)
 }
@@ -118,12 +118,12 @@ func sameWords(t *testing.T, who string, said []string, log string) {
 	t.Helper()
 	for _, text := range said {
 		if n := strings.Count(log, text); n != 1 {
-			t.Errorf("%s says %d times what check-config says, %q:\n%s", who, n, text, log)
+			t.Errorf("%s logged %d copies of %q, want 1:\n%s", who, n, text, log)
 		}
 	}
 }
 
-// reloads runs a daemon of its own. Each call has it read its file again and gives what it logs then.
+// reloads starts a daemon process. The returned function sends it HUP and returns the new log output.
 func reloads(t *testing.T, program, dir, file string) func() string {
 	t.Helper()
 	socket := filepath.Join(dir, "s")
@@ -143,13 +143,13 @@ func reloads(t *testing.T, program, dir, file string) func() string {
 		var said string
 		until(t, 20*time.Second, "a reload", func() bool {
 			said = log.String()[before:]
-			return strings.Contains(said, "nothing was changed") || strings.Contains(said, "configuration was read again")
+			return strings.Contains(said, "nothing was changed") || strings.Contains(said, "configuration reloaded")
 		})
 		return unquoted(said)
 	}
 }
 
-// started is what a start says until it is refused, or has said all that is expected.
+// started runs a daemon until it fails or has logged all expected messages, and returns its log.
 func started(t *testing.T, main func(context.Context, service.Invocation) int, file string, said []string, refused bool) string {
 	t.Helper()
 	log, stop := daemon(t, main, file)

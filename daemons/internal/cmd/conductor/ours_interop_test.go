@@ -16,8 +16,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
-// TestInteropServicesOnOurDatabase: the peer's conductor, API and agent do their whole work on a MariaDB database that
-// our cyborg-dbsync created, and our store reads what they wrote.
+// TestInteropServicesOnOurDatabase runs the Python conductor, API and agent on a MariaDB database created by our
+// cyborg-dbsync, and then reads their rows with our store.
 func TestInteropServicesOnOurDatabase(t *testing.T) {
 	s := newStack(t)
 	config := s.File("cyborg.conf")
@@ -28,9 +28,9 @@ func TestInteropServicesOnOurDatabase(t *testing.T) {
 	if code := program.Run(t.Context()); code != 0 {
 		t.Fatalf("our cyborg-dbsync: %d: %s", code, errs.String())
 	}
-	s.Inside("cyborg-dbsync", "--config-file", s.Dir+"/cyborg.conf", "upgrade")                                                            // has nothing to do
-	if out := s.Inside("cyborg-dbsync", "--config-file", s.Dir+"/cyborg.conf", "version"); !strings.HasSuffix(out, "\n"+store.Head+"\n") { // behind its log
-		t.Errorf("the peer reads revision %q", out)
+	s.Inside("cyborg-dbsync", "--config-file", s.Dir+"/cyborg.conf", "upgrade")                                                            // must be a no-op
+	if out := s.Inside("cyborg-dbsync", "--config-file", s.Dir+"/cyborg.conf", "version"); !strings.HasSuffix(out, "\n"+store.Head+"\n") { // log lines precede the revision
+		t.Errorf("Python reads revision %q", out)
 	}
 	s.Inside("cyborg-status", "--config-file", s.Dir+"/cyborg.conf", "upgrade", "check")
 
@@ -40,7 +40,7 @@ func TestInteropServicesOnOurDatabase(t *testing.T) {
 	s.AddHost("peer-host-2")
 	s.report("cyborg.conf", "peer-host-2", 4, 1)
 	if diff := cmp.Diff(map[string]int{peerstack.Host: 1, "peer-host-2": 4}, s.devicesByHost()); diff != "" {
-		t.Errorf("the peer's API lists (-want +got):\n%s", diff)
+		t.Errorf("the Python API lists (-want +got):\n%s", diff)
 	}
 	arq := s.request()
 	s.bind(arq)
@@ -54,7 +54,7 @@ func TestInteropServicesOnOurDatabase(t *testing.T) {
 	}
 	s.report("cyborg.conf", "peer-host-2", 0, 1)
 	if diff := cmp.Diff(map[string]int{peerstack.Host: 1}, s.devicesByHost()); diff != "" {
-		t.Errorf("after the removal the peer's API lists (-want +got):\n%s", diff)
+		t.Errorf("after the removal the Python API lists (-want +got):\n%s", diff)
 	}
 	stop()
 	for _, name := range []string{"python-conductor.log", "api.log"} {
@@ -66,7 +66,7 @@ func TestInteropServicesOnOurDatabase(t *testing.T) {
 	fmt.Fprintln(os.Stdout, "interop: Python conductor, API and agent on a MariaDB database of our cyborg-dbsync")
 }
 
-// devicesByHost counts what the peer's API lists.
+// devicesByHost counts the devices that the Python API lists for each host.
 func (s *stack) devicesByHost() map[string]int {
 	s.T.Helper()
 	status, _, answer := s.Call(s.Token("cyborg", "service"), http.MethodGet, s.URL("cyborg")+"/v2/devices", nil)
@@ -80,8 +80,7 @@ func (s *stack) devicesByHost() map[string]int {
 	return out
 }
 
-// readByOurs compares what our store reads with what the peer has done: one handle of the fake device is held by the
-// ARQ.
+// readByOurs checks that our store sees the Python conductor's bind: the ARQ holds one handle of the fake device.
 func (s *stack) readByOurs(arq string) {
 	s.T.Helper()
 	db, err := store.Open(s.T.Context(), store.Config{URL: s.DatabaseURL("cyborg")})

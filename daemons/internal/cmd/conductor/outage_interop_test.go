@@ -14,7 +14,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
 
-// TestInteropOutage: what operators are told when Keystone and Placement do not serve the conductor.
+// TestInteropOutage checks the messages that operators see when Keystone or Placement rejects the conductor's requests.
 func TestInteropOutage(t *testing.T) {
 	s := newStack(t)
 	s.tokenAlone()
@@ -27,7 +27,7 @@ func TestInteropOutage(t *testing.T) {
 	fmt.Fprintln(os.Stdout, "interop: a token without a project, /readyz of a refused one, and the words of an outage")
 }
 
-// placementClient logs in with the [placement] section of a text.
+// placementClient returns a client configured by the given [placement] section.
 func (s *stack) placementClient(name, section string) *placement.Client {
 	s.T.Helper()
 	session, err := keystone.New(keystone.OptionsOf(mustLoad(s.T, filepath.Join(s.Root, s.Write(name, section))), "placement"))
@@ -38,7 +38,7 @@ func (s *stack) placementClient(name, section string) *placement.Client {
 	return placement.New(session.Service("placement"), placement.Config{})
 }
 
-// tokenAlone: a token is enough, and one that is none is not.
+// tokenAlone checks that token authentication needs no project and rejects an invalid token.
 func (s *stack) tokenAlone() {
 	s.T.Helper()
 	for _, plugin := range []string{"token", "v3token"} {
@@ -49,12 +49,12 @@ func (s *stack) tokenAlone() {
 		}
 		err := s.placementClient("token.conf", section+"none\n").Ping(s.T.Context())
 		if err == nil || !strings.Contains(err.Error(), "keystone answered 404 to POST "+s.URL("keystone")+"/v3/auth/tokens") {
-			s.T.Errorf("%s: a token that is none gives %v", plugin, err)
+			s.T.Errorf("%s: an invalid token gives %v", plugin, err)
 		}
 	}
 }
 
-// notReady: Keystone takes the credentials, but Placement does not serve them.
+// notReady checks /readyz when Keystone accepts the credentials but Placement denies access.
 func (s *stack) notReady() {
 	s.T.Helper()
 	text, err := os.ReadFile(s.File("cyborg.conf"))
@@ -78,7 +78,7 @@ func (s *stack) notReady() {
 	}, s.GoLog("conductor"))
 }
 
-// agentIsTold: the log of Cyborg 17's agent says why its report failed.
+// agentIsTold checks that the Cyborg 17 agent logs why its report failed.
 func (s *stack) agentIsTold() {
 	s.T.Helper()
 	s.Front.Refuse(func(r *http.Request) bool {
@@ -94,7 +94,7 @@ func (s *stack) agentIsTold() {
 	s.Front.Refuse(nil)
 }
 
-// outageIsSummed: Placement fails after nine of 500 devices.
+// outageIsSummed checks that the conductor logs a single line when Placement fails after nine of 500 devices.
 func (s *stack) outageIsSummed() {
 	s.T.Helper()
 	const host = "peer-host-500"

@@ -16,7 +16,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )
 
-// newPlacement makes the client of the Placement that the configuration names, or in a trial of one in the process.
+// newPlacement creates the Placement client. In development mode, the client talks to an in-process Placement.
 func newPlacement(cfg *config.Config, c placement.Config) (*placement.Client, error) {
 	if !deployment.Conductor(cfg).Trial {
 		o := keystone.OptionsOf(cfg, "placement")
@@ -30,13 +30,13 @@ func newPlacement(cfg *config.Config, c placement.Config) (*placement.Client, er
 	service := memory.New(nil)
 	host := cfg.String("agent", "resource_provider_name")
 	if _, err := service.Placement.CreateProvider("", host, ""); err != nil {
-		return nil, fmt.Errorf("host %s in Placement: %w", host, err)
+		return nil, fmt.Errorf("create the resource provider of host %s: %w", host, err)
 	}
 	return placement.NewNoAuth("in-process:", memory.Client(service), c), nil
 }
 
-// newNotifier makes the client of Nova. In a trial what Nova would be told is logged; a deployment without [nova] gets
-// an error for every event.
+// newNotifier creates the sender of Nova events. In development mode it only logs them. In production mode without
+// [nova], it fails for every event.
 func newNotifier(cfg *config.Config, log *slog.Logger) (conductor.Notifier, error) {
 	verdict := deployment.Conductor(cfg)
 	switch {
@@ -52,7 +52,7 @@ func newNotifier(cfg *config.Config, log *slog.Logger) (conductor.Notifier, erro
 	return nova.New(session.Service("compute")), nil
 }
 
-// newImages makes the client of the image service, with the credentials of [placement]; without them there is none.
+// newImages creates the Glance client with the [placement] credentials. It returns nil if Glance is not configured.
 func newImages(cfg *config.Config) (conductor.Images, error) {
 	if deployment.Conductor(cfg).Trial {
 		return nil, nil
@@ -72,7 +72,8 @@ func imageOptions(cfg *config.Config) keystone.Options {
 	return keystone.OptionsOf(cfg, "placement").For("image", "glance", cfg.String("glance", "endpoint_override"))
 }
 
-// checkClients finds what keeps the clients of other services from being made although their credentials are complete.
+// checkClients reports problems other than missing credentials, such as an unreadable CA file, that prevent creating
+// the OpenStack clients.
 func checkClients(cfg *config.Config) error {
 	verdict := deployment.Conductor(cfg)
 	if verdict.Trial {
@@ -86,9 +87,9 @@ func checkClients(cfg *config.Config) error {
 	return errors.Join(problems...)
 }
 
-// errNoNova is the end of every event of a deployment without [nova]. As with a Nova that is away the caller of a bind
-// gets it, and the events are kept for as long as somebody may wait for them.
-var errNoNova = errors.New("nova was not told: [nova] is missing in the conductor's configuration")
+// errNoNova is returned for every event in production mode without [nova]. As in a Nova outage, the bind returns the
+// error and the events are kept for as long as Nova might wait for them.
+var errNoNova = errors.New("cannot notify Nova: [nova] is missing in the conductor's configuration")
 
 type noNotifier struct{}
 

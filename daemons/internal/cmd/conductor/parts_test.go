@@ -18,8 +18,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
 
-// TestPlacementTimeout: [placement] timeout may exceed the 10 s that a request has by default. The test is not
-// parallel: its connection without a network, which synctest wants, comes from http.DefaultTransport.
+// The default is 10 seconds. The test is not parallel because it replaces http.DefaultTransport with the in-memory
+// connection that synctest needs.
 func TestPlacementTimeout(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "cyborg.conf")
 	if err := os.WriteFile(file, []byte("[placement]\nauth_type = none\nendpoint_override = http://placement.invalid\ntimeout = 20\n"), 0o600); err != nil {
@@ -60,7 +60,7 @@ func TestPlacementTimeout(t *testing.T) {
 	})
 }
 
-// TestTrialSaysWhere: an error of the Placement in the process names no address that there is not.
+// The error must not suggest a network address that does not exist.
 func TestTrialSaysWhere(t *testing.T) {
 	t.Parallel()
 	schema, err := config.NewSchema(config.Options(config.Facts{Hostname: "h"}))

@@ -15,10 +15,10 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// previewed is how an agent answers preview_report; nil for one that does not know it.
+// previewed handles preview_report. A nil value simulates an agent without that method.
 type previewed func(context.Context, cyborgrpc.PreviewReportArgs) ([]cyborgrpc.ReportedDevice, error)
 
-// reportOfFake is what the fake driver finds on the host that is asked for.
+// reportOfFake returns the fake driver's report for the requested host.
 func reportOfFake(ctx context.Context, a cyborgrpc.PreviewReportArgs) ([]cyborgrpc.ReportedDevice, error) {
 	found, err := fake.New(a.Hostname).Discover(ctx)
 	if err != nil {
@@ -37,7 +37,7 @@ func servePreview(t *testing.T, bus *memory.Bus, host string, answer previewed) 
 	onBus(t, bus, host, ep)
 }
 
-// onBus is the agent of a host until the test ends.
+// onBus serves ep as the host's agent until the test ends.
 func onBus(t *testing.T, bus *memory.Bus, host string, ep *rpc.Endpoint) {
 	t.Helper()
 	registry, err := cyborg.NewRegistry()
@@ -68,8 +68,8 @@ func onBus(t *testing.T, bus *memory.Bus, host string, ep *rpc.Endpoint) {
 	<-up
 }
 
-// TestPlanAsksTheAgent: under the host's name in Placement, else under the first part of it; a host whose agent cannot
-// answer is told how to get the report otherwise.
+// The command tries the host's Placement name and then its short name. If no agent can answer, the error explains how
+// to use a report file.
 func TestPlanAsksTheAgent(t *testing.T) {
 	t.Parallel()
 	const file = "cyborg-agent --config-file /etc/cyborg/cyborg.conf report > FILE"
@@ -87,9 +87,9 @@ func TestPlanAsksTheAgent(t *testing.T) {
 	for host, says := range map[string][]string{
 		toolHost:              {"sync provider " + toolHost + "_FakeDevice"},
 		"short.example.org":   {"sync provider short_example_org_FakeDevice"},
-		"python":              {"as that of Cyborg 17", "--report FILE", file},
-		"ruleless":            {"would report nothing", "write rules"},
-		"nowhere.example.org": {"no agent of nowhere.example.org answers", "--report FILE", file},
+		"python":              {"is probably Cyborg 17", "--report FILE", file},
+		"ruleless":            {"cannot build a report", "write rules"},
+		"nowhere.example.org": {"the agent of nowhere.example.org does not respond", "--report FILE", file},
 	} {
 		code, out, stderr := w.run("plan", "--hostname", host)
 		if planned := strings.HasPrefix(says[0], "sync"); planned != (code == 0) {
@@ -97,13 +97,13 @@ func TestPlanAsksTheAgent(t *testing.T) {
 		}
 		for _, words := range says {
 			if !strings.Contains(out+stderr, words) {
-				t.Errorf("%s: %q is not said:\n%s%s", host, words, out, stderr)
+				t.Errorf("%s: the output lacks %q:\n%s%s", host, words, out, stderr)
 			}
 		}
 	}
 }
 
-// TestPlanWithoutBus: no default broker is asked; the message says what to write.
+// The command must name the missing option instead of contacting a default broker.
 func TestPlanWithoutBus(t *testing.T) {
 	t.Parallel()
 	w := newToolWorld(t)

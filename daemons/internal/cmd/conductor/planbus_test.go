@@ -13,8 +13,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
-// TestIntegrationPlan: the sub-command finds the process cyborg-agent of a host over the message bus; no conductor
-// runs.
+// TestIntegrationPlan checks that plan reaches cyborg-agent over a real broker while no conductor runs.
 func TestIntegrationPlan(t *testing.T) {
 	t.Parallel()
 	bus, w := peerstack.Vhost(t), newToolWorld(t)

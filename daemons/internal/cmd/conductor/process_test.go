@@ -19,7 +19,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
-// logBuffer is a log that a test can wait on.
+// logBuffer collects log output and is safe for concurrent use.
 type logBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -37,7 +37,7 @@ func (l *logBuffer) String() string {
 	return l.b.String()
 }
 
-// daemon runs a daemon until stop is called, which gives its exit code.
+// daemon starts a daemon. stop shuts it down and returns its exit code.
 func daemon(t *testing.T, main func(context.Context, service.Invocation) int, file string) (log *logBuffer, stop func() int) {
 	t.Helper()
 	log = &logBuffer{}
@@ -82,8 +82,8 @@ func wantMetrics(t *testing.T, socket string, lines ...string) {
 	}
 }
 
-// TestIntegrationDaemons: conductor and agent as processes. The agent reads persisted objects through the conductor
-// under the default cap, and with a cap of 1.0, which none of its features needs more than, it reports without.
+// TestIntegrationDaemons runs the conductor and the agent. With the default version cap, the agent reads stored objects
+// through the conductor. With a cap of 1.0, it reports without reading them.
 func TestIntegrationDaemons(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {

@@ -27,7 +27,7 @@ func admin(ctx context.Context) context.Context {
 	return rpc.WithRequest(ctx, rpc.AdminContext())
 }
 
-// reportFake stores the fake driver's device and gives the first handle's update.
+// reportFake reports the fake device and returns an update request for its first attach handle.
 func reportFake(t testing.TB, p *peer) cyborg.AttachInfoUpdate {
 	t.Helper()
 	ctx := admin(t.Context())
@@ -41,7 +41,7 @@ func reportFake(t testing.TB, p *peer) cyborg.AttachInfoUpdate {
 	return firstUpdate(ctx, t, p.objects, host)
 }
 
-// firstUpdate describes an update of a host's first handle from what the remotable reads say of it.
+// firstUpdate builds an update request for a host's first attach handle, using remotable reads.
 func firstUpdate(ctx context.Context, t testing.TB, objects cyborg.Objects, host string) cyborg.AttachInfoUpdate {
 	t.Helper()
 	var l inventory.Lists
@@ -68,8 +68,8 @@ func firstUpdate(ctx context.Context, t testing.TB, objects cyborg.Objects, host
 	}
 }
 
-// TestIntegrationEveryRemotableMethod ranges over the table of remotable methods, the registry's own: each is called
-// over the bus, and one without a case here fails.
+// TestIntegrationEveryRemotableMethod calls each method in the registry over the bus. It fails if a method has no test
+// case.
 func TestIntegrationEveryRemotableMethod(t *testing.T) {
 	t.Parallel()
 	file := configFile(t, peerstack.Vhost(t), "")
@@ -130,10 +130,10 @@ func TestIntegrationEveryRemotableMethod(t *testing.T) {
 	}
 }
 
-// declaredMethod is a remotable method in the text that a class's fingerprint is made of.
+// declaredMethod matches a remotable method in a class's fingerprint input.
 var declaredMethod = regexp.MustCompile(`\('(\w+)', (?:Full)?ArgSpec\(args=\['(cls|self)'`)
 
-// remotableTable is every declared method of a registry's classes; true for instance methods.
+// remotableTable returns all declared methods of a registry. The value is true for instance methods.
 func remotableTable(r *ovo.Registry) map[string]bool {
 	table := map[string]bool{}
 	for _, class := range r.Names() {
@@ -144,7 +144,7 @@ func remotableTable(r *ovo.Registry) map[string]bool {
 	return table
 }
 
-// callRaw calls a method by its names, as a peer of any language does.
+// callRaw calls a method by class and method name, without the typed Go client.
 func callRaw(ctx context.Context, t *testing.T, p *peer, r *ovo.Registry, name string, instance bool, args string) (json.RawMessage, error) {
 	t.Helper()
 	class, method, _ := strings.Cut(name, ".")
@@ -163,8 +163,7 @@ func callRaw(ctx context.Context, t *testing.T, p *peer, r *ovo.Registry, name s
 	return via.ObjectClassActionVersions(ctx, class, method, m, json.RawMessage(args), json.RawMessage(`{}`))
 }
 
-// TestIntegrationProjectsSeeTheirOwn: a body runs under the caller's context, so a caller that is no admin gets the
-// requests of its project only.
+// Methods run with the caller's request context, so a non-admin sees only the ARQs of its own project.
 func TestIntegrationProjectsSeeTheirOwn(t *testing.T) {
 	t.Parallel()
 	file := configFile(t, peerstack.Vhost(t), "")
@@ -204,8 +203,8 @@ func TestIntegrationProjectsSeeTheirOwn(t *testing.T) {
 	}
 }
 
-// TestIntegrationOlderDeviceMembers: 500 devices, stored in a real database, whose members are newer than the caller:
-// one request over a real broker, and every member as the caller knows it.
+// An older caller lists 500 devices through a real broker and database. A single request must return all of them at the
+// caller's version.
 func TestIntegrationOlderDeviceMembers(t *testing.T) {
 	t.Parallel()
 	const many = 500
@@ -247,7 +246,7 @@ func TestIntegrationOlderDeviceMembers(t *testing.T) {
 	}
 }
 
-// device14 is Device before device_state.
+// device14 is version 1.4 of Device, which has no device_state.
 type device14 struct {
 	cyborg.Object
 	ID              ovo.Field[int64]               `ovo:"id"`
@@ -285,7 +284,7 @@ func (c *countingIndirection) ObjectBackportVersions(ctx context.Context, object
 	return c.Indirection.ObjectBackportVersions(ctx, object, m)
 }
 
-// TestIntegrationConductorPinnedToOneStillServesIndirection: a cap limits what a service sends, not what it accepts.
+// A version cap limits the messages that a service sends, not those it accepts.
 func TestIntegrationConductorPinnedToOneStillServesIndirection(t *testing.T) {
 	t.Parallel()
 	bus := peerstack.Vhost(t)
@@ -296,8 +295,7 @@ func TestIntegrationConductorPinnedToOneStillServesIndirection(t *testing.T) {
 	}
 }
 
-// TestIntegrationBadCalls: what no caller should send is answered with a failure that any peer can rebuild, logged
-// once, and changes nothing.
+// Each invalid call must return an exception that any client can deserialize, be logged once, and change nothing.
 func TestIntegrationBadCalls(t *testing.T) {
 	t.Parallel()
 	file := configFile(t, peerstack.Vhost(t), "")

@@ -15,7 +15,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
-// process is a conductor in a process of its own, which can be killed.
+// process is a conductor that runs in a child process.
 type process struct {
 	cmd  *exec.Cmd
 	done chan error
@@ -45,13 +45,13 @@ func startProcess(t *testing.T, file string) *process {
 	return p
 }
 
-// kill ends the process without a word to anybody.
+// kill sends SIGKILL and waits for the process to exit.
 func (p *process) kill() {
-	_ = p.cmd.Process.Kill() // an error means that it has ended
+	_ = p.cmd.Process.Kill() // fails only if the process has already exited
 	<-p.done
 }
 
-// onBroker is the number of connections and channels of a virtual host.
+// onBroker counts the connections and channels of a virtual host.
 func onBroker(t *testing.T, busURL string) (connections, channels int) {
 	t.Helper()
 	name := busURL[strings.LastIndexByte(busURL, '/')+1:]
@@ -68,15 +68,14 @@ func onBroker(t *testing.T, busURL string) (connections, channels int) {
 	return connections, channels
 }
 
-// load64 is what 64 agents met.
+// load64 counts the call results of all agents.
 type load64 struct {
 	answered, failed, crossed atomic.Int64
-	late                      atomic.Int64 // agents answered after the last restart
+	late                      atomic.Int64 // agents that got a reply after the last restart
 }
 
-// TestIntegrationConductorKilledUnderLoad: 64 agents make remotable calls while the conductor is killed and started
-// again twice. Every answer belongs to its call, every agent is answered in the end, and nothing is left on the
-// broker or in this process.
+// The conductor is killed and restarted twice while 64 agents make remotable calls. Every reply must match its call,
+// every agent must recover, and no connection, channel or goroutine may leak.
 func TestIntegrationConductorKilledUnderLoad(t *testing.T) {
 	const agents = 64
 	run := 30 * time.Second
@@ -87,7 +86,7 @@ func TestIntegrationConductorKilledUnderLoad(t *testing.T) {
 	file := configFile(t, bus, "")
 	conductor := startProcess(t, file)
 	defer func() { conductor.kill() }()
-	// The conductor connects for its first answer; what counts as before is with that.
+	// The conductor opens a connection for its first reply, so make one call before taking the baseline counts.
 	t.Run("first call", func(t *testing.T) {
 		if _, err := newPeer(t, file).lab.Echo.Echo(admin(t.Context()), "first"); err != nil {
 			t.Fatal(err)
@@ -100,7 +99,7 @@ func TestIntegrationConductorKilledUnderLoad(t *testing.T) {
 	})
 
 	var total load64
-	t.Run("load", func(t *testing.T) { // its end closes the agents' connections
+	t.Run("load", func(t *testing.T) { // the subtest's cleanup closes the agents' connections
 		var restarted atomic.Bool
 		ctx, stop := context.WithTimeout(admin(t.Context()), run+10*time.Second)
 		defer stop()
@@ -131,7 +130,7 @@ func TestIntegrationConductorKilledUnderLoad(t *testing.T) {
 	})
 }
 
-// agent calls until the time is over and it has been answered after the last restart.
+// agent makes calls until finish has passed and one call has succeeded after the last restart.
 func (l *load64) agent(ctx context.Context, p *peer, i int, finish time.Time, restarted *atomic.Bool) {
 	answeredLate := false
 	for n := 0; ctx.Err() == nil && (time.Now().Before(finish) || !answeredLate); n++ {
@@ -153,7 +152,7 @@ func (l *load64) agent(ctx context.Context, p *peer, i int, finish time.Time, re
 	}
 }
 
-// call makes a call of one kind or another that brings the nonce back.
+// call makes one of three kinds of call, each of which returns the nonce.
 func call(ctx context.Context, p *peer, nonce string, n int) (string, error) {
 	ctx, stop := context.WithTimeout(ctx, 2*time.Second)
 	defer stop()
@@ -178,7 +177,7 @@ func call(ctx context.Context, p *peer, nonce string, n int) (string, error) {
 	return c.Note.Value(), nil
 }
 
-// after waits for a while or until ctx ends.
+// after waits for d or until ctx ends.
 func after(ctx context.Context, d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

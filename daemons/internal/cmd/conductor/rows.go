@@ -9,8 +9,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// rows are the gauges of what the database holds. They show one look at it as a whole, and nothing while nobody
-// knows: a number of before an outage is none that the database says.
+// rows exports the latest snapshot of the database's row counts. It exports nothing during a database outage, because
+// the old counts may be stale.
 type rows struct {
 	last                    atomic.Pointer[store.Counts]
 	arqs, devices, retained *prometheus.Desc
@@ -27,7 +27,7 @@ func newRows() *rows {
 	}
 }
 
-// count takes over a look at the database; nil is none.
+// count replaces the snapshot. A nil value clears it.
 func (r *rows) count(c *store.Counts) { r.last.Store(c) }
 
 // Describe implements [prometheus.Collector].
@@ -49,7 +49,7 @@ func (r *rows) Collect(to chan<- prometheus.Metric) {
 	for _, s := range arq.States() {
 		gauge(r.arqs, c.Requests[s], string(s))
 	}
-	for kind, n := range c.Devices { // a kind that is gone has no line
+	for kind, n := range c.Devices { // kinds without devices have no series
 		gauge(r.devices, n, kind.Type, string(kind.State))
 	}
 	gauge(r.retained, c.Retained)

@@ -17,12 +17,12 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// TestInteropSpeed holds what a report and a bind may cost. Both conductors take turns on one Placement, one Keystone
-// and one database server, each turn from empty databases, and the order of the turns is reversed every round, so
-// that neither a slow minute of the machine nor what is left behind counts for or against one of them; medians are
-// judged. The full size, CYBORG_TEST_FULL=1, takes about fifteen minutes, most of it the peer's; without it the sizes
-// are a quarter and times are printed, not judged. -short leaves the counts of statements and requests, which no load
-// disturbs.
+// TestInteropSpeed compares the cost of reports and binds in the Go and Python conductors. They take turns on the same
+// Placement, Keystone and database server. To cancel out machine load and leftover state, each turn starts with empty
+// databases, the order is reversed every round, and medians are compared.
+//
+// With CYBORG_TEST_FULL=1 the test takes about fifteen minutes, mostly in Python. Otherwise it uses smaller sizes and
+// prints the ratios without checking them. With -short it checks only the counts of statements and requests.
 func TestInteropSpeed(t *testing.T) {
 	s := newSpeed(t)
 	full := os.Getenv("CYBORG_TEST_FULL") == "1"
@@ -43,25 +43,24 @@ func TestInteropSpeed(t *testing.T) {
 	c.judge(t, full)
 }
 
-// placementProcesses is how many processes serve Placement while the conductors are compared. A first report sends
-// several requests at a time, as a Placement is deployed: with more than one process. One process answers them one
-// after the other, and how long it takes for that is stated beside.
+// placementProcesses is the number of Placement workers during the comparison. A first report sends concurrent
+// requests, and real deployments run several workers. The single-worker time is printed separately.
 const placementProcesses = 2
 
-// speedSize is how much is measured.
+// speedSize sets the size of the measurements.
 type speedSize struct {
 	devices, rounds int
-	large           int           // devices of the report that outlasts its budget
-	budget          time.Duration // for the answer to it
+	large           int           // number of devices in the report that exceeds the reply budget
+	budget          time.Duration // reply budget for that report
 }
 
 const unchangedReports = 5
 
-// speed is a stack with what the measurements need at hand.
+// speed is a stack with the clients that the measurements need.
 type speed struct {
 	*stack
 	api    *cyborgrpc.ConductorAPI
-	tables map[string]*sql.DB // of cyborg and placement
+	tables map[string]*sql.DB // the cyborg and placement databases
 }
 
 func newSpeed(t *testing.T) *speed {
@@ -70,13 +69,13 @@ func newSpeed(t *testing.T) *speed {
 	s.Inside("cyborg-dbsync", "--config-file", s.Dir+"/cyborg.conf", "upgrade")
 	for _, kind := range []string{"cyborg", "placement"} {
 		s.tables[kind] = s.MySQL(s.Name + "_" + kind)
-		s.tables[kind].SetMaxOpenConns(1) // what is set holds for all statements
+		s.tables[kind].SetMaxOpenConns(1) // session variables must apply to all statements
 	}
 	s.api = s.client(t)
 	return s
 }
 
-// config makes a configuration of its own.
+// config writes a variant of cyborg.conf and returns its name.
 func (s *speed) config(name, more string, replace ...string) string {
 	s.T.Helper()
 	text, err := os.ReadFile(s.File("cyborg.conf"))
@@ -88,7 +87,7 @@ func (s *speed) config(name, more string, replace ...string) string {
 	return name
 }
 
-// direct makes conductors ask Placement without the front, whose own work would be counted too.
+// direct returns a configuration change that bypasses the Placement proxy, whose overhead would distort the times.
 func (s *speed) direct() []string {
 	return []string{"[placement]\n", "[placement]\nendpoint_override = " + s.URL("placement") + "\n"}
 }
@@ -112,7 +111,7 @@ func (s *speed) reset() {
 	}
 }
 
-// count is what a query counts.
+// count returns the result of a COUNT query.
 func (s *speed) count(kind, query string) (n int) {
 	s.T.Helper()
 	if err := s.tables[kind].QueryRow(query).Scan(&n); err != nil {
@@ -126,8 +125,8 @@ func (s *speed) offered() int {
 	return s.count("cyborg", "SELECT COUNT(*) FROM deployables WHERE rp_uuid IS NOT NULL")
 }
 
-// counts holds the number of statements and requests of a report of n devices. The smallest of some reports counts: a
-// sweep of the conductor's own may fall into one.
+// counts checks the number of SQL statements and Placement requests in a report of n devices. It uses the minimum of
+// several reports, because a periodic sweep can overlap with one.
 func (s *speed) counts(t *testing.T, n int) {
 	t.Helper()
 	const host = "speed-counts"
@@ -147,7 +146,7 @@ func (s *speed) counts(t *testing.T, n int) {
 		t.Errorf("a first report of %d devices takes %d requests to Placement, want 3 for each and at most 4 more: the root, its tree, a class and a trait", n, len(requests))
 	}
 	if on := s.offered(); on != n {
-		t.Errorf("%d of %d devices are on offer", on, n)
+		t.Errorf("%d of %d devices are schedulable", on, n)
 	}
 	var least, asked []string
 	for i := range unchangedReports {
@@ -169,15 +168,15 @@ func (s *speed) counts(t *testing.T, n int) {
 	}
 }
 
-// taken are the requests of reports: what a long report overlaps, the look of the readiness check, is not one.
+// taken returns the recorded Placement requests, without those of the readiness check.
 func (s *speed) taken() []string {
 	return slices.DeleteFunc(s.Front.Take(), func(r string) bool {
 		return strings.HasPrefix(r, "GET /resource_providers?uuid=00000000-")
 	})
 }
 
-// answered holds the answer to a first report that takes longer than its budget: it comes in time, and the run
-// completes without another report.
+// answered checks that a first report that exceeds its reply budget is answered on time and completes in the
+// background.
 func (s *speed) answered(t *testing.T, size speedSize) {
 	t.Helper()
 	const host = "speed-large"
@@ -191,13 +190,13 @@ func (s *speed) answered(t *testing.T, size speedSize) {
 	answer := report(t, s.api, host, all)
 	rows := s.count("cyborg", "SELECT COUNT(*) FROM devices")
 	left := size.large - s.offered()
-	s.UntilWithin(10*time.Minute, "every device is on offer", func() bool { return s.offered() == size.large })
+	s.UntilWithin(10*time.Minute, "every device is schedulable", func() bool { return s.offered() == size.large })
 	done := time.Since(start)
 	unchanged := report(t, s.api, host, all)
 	fmt.Fprintf(os.Stdout, "interop speed: %d devices first: answered after %s (budget %s) with %d rows and %d devices not yet on offer, complete after %s; unchanged %s; load %s\n",
 		size.large, answer.Round(time.Millisecond), size.budget, rows, left, done.Round(time.Millisecond), unchanged.Round(time.Millisecond), machineLoad())
 	if rows != size.large || left == 0 {
-		t.Errorf("at the answer: %d rows, %d devices not on offer, want %d rows and some", rows, left, size.large)
+		t.Errorf("at the answer: %d rows, %d devices unschedulable, want %d rows and some", rows, left, size.large)
 	}
 	if providers := s.count("placement", "SELECT COUNT(*) FROM inventories"); providers != size.large {
 		t.Errorf("Placement has %d inventories", providers)
@@ -210,10 +209,10 @@ func (s *speed) answered(t *testing.T, size speedSize) {
 	}
 }
 
-// figures are what one conductor took, over all rounds.
+// figures holds one conductor's times from all rounds.
 type figures struct{ first, unchanged, cycle, login []time.Duration }
 
-// turn is one conductor's part of a round.
+// turn measures one conductor for one round.
 func (s *speed) turn(t *testing.T, f *figures, start func(string) func(), host string, n, again int) {
 	t.Helper()
 	s.AddHost(host)
@@ -223,7 +222,7 @@ func (s *speed) turn(t *testing.T, f *figures, start func(string) func(), host s
 	all := speedDevices(host, n)
 	f.first = append(f.first, report(t, s.api, host, all))
 	if on := s.offered(); on != n {
-		t.Errorf("%s: %d of %d devices are on offer", host, on, n)
+		t.Errorf("%s: %d of %d devices are schedulable", host, on, n)
 	}
 	for range again {
 		f.unchanged = append(f.unchanged, report(t, s.api, host, all))
@@ -240,18 +239,18 @@ func (s *speed) turn(t *testing.T, f *figures, start func(string) func(), host s
 		f.cycle = append(f.cycle, s.cycle(t, s.api, host, p.ID.Value()))
 		start := time.Now()
 		s.Login("cyborg", "service")
-		f.login = append(f.login, time.Since(start)) // the peer logs in for every bind
+		f.login = append(f.login, time.Since(start)) // Python Cyborg logs in for every bind
 	}
 }
 
-// comparison is what all took.
+// comparison holds the times of both conductors and of the bare Placement requests.
 type comparison struct {
 	devices      int
 	ours, theirs figures
 	bare         []time.Duration
 }
 
-// oneProcess measures a first report on the Placement that has one process only.
+// oneProcess measures a first report with a single Placement worker.
 func (s *speed) oneProcess(t *testing.T, c *comparison) {
 	t.Helper()
 	var alone figures
@@ -269,7 +268,7 @@ func (s *speed) sideBySide(t *testing.T, size speedSize) *comparison {
 	c := &comparison{devices: size.devices}
 	s.Front.Take()
 	for round := range size.rounds {
-		again := 1 // the peer's takes minutes; once is enough for a factor of thousands
+		again := 1 // an unchanged report takes Python minutes, so measure it only once
 		if round > 0 {
 			again = 0
 		}
@@ -300,7 +299,7 @@ func median[T cmp.Ordered](all []T) T {
 
 func ratio(a, b time.Duration) float64 { return float64(a) / float64(b) }
 
-// byRound is the median of the ratios of the rounds: turns of one round saw the same minutes of the machine.
+// byRound returns the median of the per-round ratios. Turns in the same round run under similar machine load.
 func byRound(a, b []time.Duration) float64 {
 	ratios := make([]float64, len(a))
 	for i := range a {
@@ -309,7 +308,7 @@ func byRound(a, b []time.Duration) float64 {
 	return median(ratios)
 }
 
-// judge prints the figures and holds the promised ratios to them.
+// judge prints the results and, in a full run, checks the promised ratios.
 func (c *comparison) judge(t *testing.T, full bool) {
 	t.Helper()
 	ours, theirs := c.ours, c.theirs

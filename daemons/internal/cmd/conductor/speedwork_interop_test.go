@@ -18,7 +18,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/amqp"
 )
 
-// client calls the conductor that serves the stack, as agent and API do.
+// client returns an RPC client for the stack's conductor.
 func (s *stack) client(t *testing.T) *cyborgrpc.ConductorAPI {
 	t.Helper()
 	bus, err := amqp.Open(amqp.Config{URL: "rabbit://guest:guest@127.0.0.1:5672/" + s.Name, ControlExchange: "cyborg"})
@@ -46,7 +46,7 @@ func speedContext(t *testing.T) context.Context {
 	return rpc.WithRequest(t.Context(), rpc.AdminContext())
 }
 
-// speedDevices are n devices of a host: one deployable, one handle, three attributes each.
+// speedDevices returns n devices, each with one deployable, one attach handle and three attributes.
 func speedDevices(host string, n int) []*cyborg.DriverDevice {
 	out := make([]*cyborg.DriverDevice, n)
 	for i := range out {
@@ -68,7 +68,7 @@ func speedDevices(host string, n int) []*cyborg.DriverDevice {
 	return out
 }
 
-// report is how long a report took.
+// report sends a report and returns its duration.
 func report(t *testing.T, api *cyborgrpc.ConductorAPI, host string, all []*cyborg.DriverDevice) time.Duration {
 	t.Helper()
 	start := time.Now()
@@ -78,7 +78,7 @@ func report(t *testing.T, api *cyborgrpc.ConductorAPI, host string, all []*cybor
 	return time.Since(start)
 }
 
-// bare sends the three requests of n new providers to Placement, four devices at a time, and nothing else.
+// bare measures the minimum Placement work for n new providers: three requests each, four providers at a time.
 func (s *stack) bare(t *testing.T, n int) time.Duration {
 	t.Helper()
 	root := reconcile.ProviderUUID("bare-root")
@@ -117,7 +117,7 @@ func (s *stack) bare(t *testing.T, n int) time.Duration {
 	return time.Since(start)
 }
 
-// cycle does ARQ create, bind, unbind and delete over RPC.
+// cycle measures creating, binding, unbinding and deleting an ARQ over RPC.
 func (s *stack) cycle(t *testing.T, api *cyborgrpc.ConductorAPI, host string, profile int64) time.Duration {
 	t.Helper()
 	provider, guest := reconcile.ProviderUUID(host+"_0000"), uuid.NewString()

@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// closeWithin is how much of the time for a stop is left to the parts behind the RPC server: message bus and database.
+// closeWithin is the part of the shutdown timeout that is reserved for closing the message bus and the database.
 const closeWithin = 5 * time.Second
 
-// serveThenFinish serves until ctx ends, then finishes what goes on after its answer. Where the limit of the whole stop
-// (0: none) does not allow that, finish is told to end in time for what is closed after it: the next report of
-// a host completes what is cut short, and a sweep ends binds.
+// serveThenFinish calls serve until ctx ends and then calls finish to drain background work. If limit, the shutdown
+// timeout, is not 0, finish is canceled early enough for the remaining parts to close. This is safe: a host's next
+// report completes an interrupted one, and the sweep resolves interrupted binds.
 func serveThenFinish(ctx context.Context, limit time.Duration, log *slog.Logger, serve, finish func(context.Context) error) error {
 	asked := make(chan time.Time, 1)
 	unasked := context.AfterFunc(ctx, func() { asked <- time.Now() })
@@ -29,7 +29,7 @@ func serveThenFinish(ctx context.Context, limit time.Duration, log *slog.Logger,
 	}
 	finished := finish(closing)
 	if errors.Is(finished, context.DeadlineExceeded) {
-		log.Warn("work was cut short by the stop: the next report of a host completes it, a sweep ends binds", "limit", limit)
+		log.Warn("shutdown timeout cut short background work; later reports and sweeps will resolve it", "limit", limit)
 		finished = nil
 	}
 	return errors.Join(served, finished)

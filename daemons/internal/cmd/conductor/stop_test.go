@@ -10,12 +10,11 @@ import (
 	"time"
 )
 
-// TestStopLeavesTime: what goes on after its answer is told to stop early enough for the parts behind it, counted from
-// when the stop was asked for.
+// The deadline for background work is measured from the moment that shutdown was requested.
 func TestStopLeavesTime(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		limit, drain, work time.Duration // of the whole stop; that running requests and then the rest take
+		limit, drain, work time.Duration // shutdown timeout, time to drain requests, time of background work
 		ends               time.Duration
 		cut                bool
 	}{
@@ -58,7 +57,7 @@ func TestStopLeavesTime(t *testing.T) {
 	}
 }
 
-// TestServerFails: what goes on is waited for then, too, and the error is the part's.
+// The server's error must be returned after the wait.
 func TestServerFails(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
-// stack adds what the tests of the conductor do with a [peerstack.Stack].
+// stack extends [peerstack.Stack] with helpers for the conductor tests.
 type stack struct{ *peerstack.Stack }
 
 func newStack(t *testing.T) *stack {
@@ -28,7 +28,7 @@ func newStack(t *testing.T) *stack {
 	return &stack{peerstack.New(t, peerstack.Config{})}
 }
 
-// rows are all of Cyborg's tables, without updated_at.
+// rows returns the contents of Cyborg's tables, without updated_at.
 func rows(t *testing.T, db *sql.DB) map[string][]string {
 	t.Helper()
 	out := map[string][]string{}
@@ -68,7 +68,7 @@ func rows(t *testing.T, db *sql.DB) map[string][]string {
 	return out
 }
 
-// state is everything that a swap must not change.
+// state holds the rows and providers that swapping conductors must not change.
 type state struct {
 	Rows      map[string][]string
 	Providers map[string]any
@@ -83,7 +83,7 @@ func (s *stack) unchanged(what string, db *sql.DB, before state) {
 	}
 }
 
-// agent runs the peer's agent for one report. Its orderly stop waits for the report's answer.
+// agent runs the Python agent for one report. Its graceful shutdown waits for the reply.
 func (s *stack) agent(config string) {
 	s.T.Helper()
 	from := len(s.Front.Seen())
@@ -106,7 +106,7 @@ func (s *stack) agent(config string) {
 	}
 }
 
-// report plays an agent with n devices through the peer's own client.
+// report reports n devices through the Python RPC client.
 func (s *stack) report(config, host string, n, calls int) (seconds []float64) {
 	s.T.Helper()
 	script, err := os.ReadFile("testdata/interop/report.py")
@@ -121,10 +121,10 @@ func (s *stack) report(config, host string, n, calls int) (seconds []float64) {
 	return seconds
 }
 
-// stackInstance has the accelerators that tests bind.
+// stackInstance is the UUID of the instance to which the tests bind ARQs.
 const stackInstance = "99999999-0000-4000-8000-000000000001"
 
-// nova works with the peer's API.
+// nova returns a client that calls the Python API as Nova does.
 func (s *stack) nova() peerstack.Accelerators { return s.Accelerators(s.URL("cyborg")) }
 
 func (s *stack) bind(arq string) {
@@ -141,7 +141,7 @@ func (s *stack) unbind(arq string) {
 	}
 }
 
-// request makes a profile and one ARQ of it.
+// request creates a device profile and one ARQ for it.
 func (s *stack) request() string {
 	s.T.Helper()
 	return s.nova().Request(s.nova().Profile())
@@ -152,7 +152,7 @@ func (s *stack) bound(arq string) bool {
 	return s.nova().State(arq) == "Bound"
 }
 
-// allocate asks for one unit of the fake device.
+// allocate tries to allocate one unit of the fake device and returns Placement's status code.
 func (s *stack) allocate(consumer string) int {
 	s.T.Helper()
 	status, _ := s.Placement(http.MethodPut, "/allocations/"+consumer, map[string]any{
@@ -162,9 +162,9 @@ func (s *stack) allocate(consumer string) int {
 	return status
 }
 
-// TestInteropSwap: real Python agent and API with the Go conductor on a database that the Python cyborg-dbsync made.
-// Swapping the conductors, in either order, changes no row, UUID or provider. A missing device that is allocated is
-// retained, and the real Placement refuses a new consumer.
+// TestInteropSwap runs the Python agent and API on a database created by the Python cyborg-dbsync. Swapping the Go and
+// Python conductors in either order must change no row, UUID or provider. An allocated device that goes missing must be
+// retained, and Placement must refuse new allocations of it.
 func TestInteropSwap(t *testing.T) {
 	s := newStack(t)
 	s.swapMariaDB(t)
@@ -209,7 +209,7 @@ func (s *stack) swapMariaDB(t *testing.T) {
 	fmt.Fprintln(os.Stdout, "interop: Go and Python conductors swapped on MariaDB, no row, UUID or provider changed")
 }
 
-// retained takes the device of a bound ARQ away and brings it back.
+// retained removes the device of a bound ARQ from the report and then restores it.
 func (s *stack) retained(arq string, db *sql.DB) {
 	s.T.Helper()
 	holder, other := uuid.NewString(), uuid.NewString()
@@ -234,8 +234,8 @@ func (s *stack) retained(arq string, db *sql.DB) {
 	fmt.Fprintf(os.Stdout, "interop: a new consumer of a retained device got %d from Placement\n", status)
 }
 
-// swapPostgreSQL: a database that we made, reported to by our conductor, the peer's and ours again, and in the other
-// order for a second host.
+// swapPostgreSQL swaps from the Go conductor to Python and back on a PostgreSQL database that we created. A second host
+// first reports to the Python conductor.
 func (s *stack) swapPostgreSQL(t *testing.T) {
 	base := os.Getenv("CYBORG_TEST_POSTGRES_URL")
 	if base == "" {

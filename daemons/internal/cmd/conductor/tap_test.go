@@ -9,12 +9,12 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 )
 
-// request is what a tap saw of a request.
+// request is a captured RPC request.
 type request struct {
 	Method  string                     `json:"method"`
 	Version string                     `json:"version"`
 	Args    map[string]json.RawMessage `json:"args"`
-	// Namespace and keys of the context, without the values that differ between calls.
+	// Namespace is the RPC namespace, if any.
 	Namespace *string `json:"namespace"`
 }
 
@@ -25,7 +25,7 @@ type taps struct {
 	stop func()
 }
 
-// tap binds a queue of its own beside the service's.
+// tap binds an additional queue to the routing keys and captures their requests.
 func tap(t testing.TB, busURL string, keys ...string) *taps {
 	t.Helper()
 	conn, err := amqp091.Dial(strings.Replace(busURL, "rabbit://", "amqp://", 1))
@@ -74,7 +74,7 @@ func (s *taps) add(body []byte) {
 	s.seen = append(s.seen, r)
 }
 
-// requests ends the tap and gives what it saw.
+// requests stops the capture and returns the requests.
 func (s *taps) requests() []request {
 	s.stop()
 	s.mu.Lock()

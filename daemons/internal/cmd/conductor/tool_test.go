@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -35,14 +36,15 @@ import (
 
 // toolWorld is a database and a Placement for the sub-commands.
 type toolWorld struct {
+	created   time.Time // truncated to the precision of stored times
 	t         *testing.T
 	file      string
 	store     *store.Store
-	db        *sql.DB // a peer's view of the rows
+	db        *sql.DB // direct access to the rows
 	placement *reconciletest.Placement
 	client    *placement.Client
-	writes    atomic.Int64 // requests to Placement that are none to read
-	bus       *memory.Bus  // with the agent of the host
+	writes    atomic.Int64 // number of Placement requests other than GET
+	bus       *memory.Bus  // the bus on which the host's agent listens
 }
 
 const toolHost = "tool-host"
@@ -55,6 +57,7 @@ func newToolWorld(t *testing.T) *toolWorld {
 	}
 	dir := t.TempDir()
 	w := &toolWorld{t: t, file: filepath.Join(dir, "cyborg.conf"), placement: handler.Placement, bus: memory.New()}
+	w.created = time.Now().Truncate(time.Second)
 	servePreview(t, w.bus, toolHost, reportOfFake)
 	server := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet {
@@ -88,14 +91,14 @@ func (w *toolWorld) run(args ...string) (code int, stdout, stderr string) {
 	w.t.Helper()
 	var out, problems bytes.Buffer
 	v := service.Invocation{Args: append([]string{"--config-file", w.file}, args...), Stdout: &out, Stderr: &problems}
-	if slices.Contains(args, "plan") || slices.Contains(args, "retry") { // forget-host would look for the broker
+	if slices.Contains(args, "plan") || slices.Contains(args, "retry") { // with a transport_url, forget-host would contact the broker
 		v.Environ = []string{"OS_DEFAULT__TRANSPORT_URL=rabbit://u:p@broker.invalid/"}
 	}
 	code = conductorcmd.On(w.bus).Main(w.t.Context(), v)
 	return code, out.String(), problems.String()
 }
 
-// report carries out the report of the fake driver.
+// report reconciles the fake driver's report.
 func (w *toolWorld) report() {
 	w.t.Helper()
 	objects, err := fake.New(toolHost).Discover(w.t.Context())
@@ -125,8 +128,8 @@ func (w *toolWorld) devices() int {
 	return len(have.Devices)
 }
 
-// TestPlan: the plan of a first report adds, that of the same report again changes nothing, that of an empty one
-// removes; none of them writes.
+// The plan adds a device for a first report, changes nothing for a repeated one, and removes the device for an empty
+// one.
 func TestPlan(t *testing.T) {
 	t.Parallel()
 	w := newToolWorld(t)
@@ -164,7 +167,7 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-// rows is everything that the database holds.
+// rows returns the contents of Cyborg's tables.
 func (w *toolWorld) rows() (out []string) {
 	w.t.Helper()
 	for _, table := range []string{"devices", "controlpath_ids", "deployables", "attributes", "attach_handles", "extended_accelerator_requests", "device_profiles", "alembic_version"} {
@@ -193,8 +196,8 @@ func (w *toolWorld) rows() (out []string) {
 	return out
 }
 
-// TestPlanWritesNothing: whatever a report would change, a plan of it leaves every column of every row as it is, the
-// offers and the times by which they are claimed too, and only reads Placement.
+// For every kind of change, plan must leave all columns untouched, including rp_uuid and timestamps, and must only read
+// from Placement.
 func TestPlanWritesNothing(t *testing.T) {
 	t.Parallel()
 	w := newToolWorld(t)
@@ -223,7 +226,7 @@ func TestPlanWritesNothing(t *testing.T) {
 		{"missing and free", "", []string{"--report", empty}, "drop provider"},
 		{"missing and held", "UPDATE attach_handles SET in_use = 1", []string{"--report", empty}, "withdraw"},
 		{"changed", "UPDATE attributes SET value = 'CUSTOM_OTHER' WHERE \"key\" LIKE 'trait%'", nil, "sync provider"},
-		{"off offer", "UPDATE deployables SET rp_uuid = NULL", nil, "sync provider"},
+		{"unschedulable", "UPDATE deployables SET rp_uuid = NULL", nil, "sync provider"},
 		{"a device to refuse", "", []string{"--report", unreadable, "--json"}, "invalid_value"},
 		{"a handle to be freed", "UPDATE attach_handles SET in_use = 0, attach_info = '{}'", nil, "delete handle"},
 		{"missing, with an invalid text", "UPDATE attach_handles SET attach_info = '{\"managed\": \"no\"}'", []string{"--report", empty}, "remove"},
@@ -246,7 +249,7 @@ func TestPlanWritesNothing(t *testing.T) {
 	}
 }
 
-// TestPlanOfFile reads a report as agents send it.
+// The file has the wire format that agents send.
 func TestPlanOfFile(t *testing.T) {
 	t.Parallel()
 	w := newToolWorld(t)
@@ -271,7 +274,7 @@ func TestPlanOfFile(t *testing.T) {
 	}
 }
 
-// TestForgetHost refuses while a handle is held or something is allocated, then leaves nothing.
+// The command must refuse while a handle is held or a provider is allocated, and remove everything afterwards.
 func TestForgetHost(t *testing.T) {
 	t.Parallel()
 	w := newToolWorld(t)
@@ -303,7 +306,7 @@ func TestForgetHost(t *testing.T) {
 	if err := w.placement.DeleteAllocations("c"); err != nil {
 		t.Fatal(err)
 	}
-	// A Python conductor died between two of its transactions; no report finds this row.
+	// Simulate a Python conductor that crashed between two transactions and left a row that no report matches.
 	const halfMade = "11111111-2222-3333-4444-555555555555"
 	if _, err := w.db.ExecContext(t.Context(), "INSERT INTO devices (uuid, type, vendor, model, hostname, status) VALUES (?, 'GPU', 'v', 'm', ?, 'enabled'), (?, 'GPU', 'v', 'm', 'elsewhere', 'enabled')",
 		halfMade, toolHost, strings.ReplaceAll(halfMade, "1", "9")); err != nil {
@@ -333,7 +336,7 @@ func TestForgetHostWithoutProvider(t *testing.T) {
 	}
 }
 
-// TestForgetOrphans removes what plan names, and nothing else.
+// Only the providers that plan lists as orphaned may be removed.
 func TestForgetOrphans(t *testing.T) {
 	t.Parallel()
 	w := newToolWorld(t)
@@ -360,7 +363,7 @@ func TestForgetOrphans(t *testing.T) {
 	}
 }
 
-// TestToolsMakeNoDatabase: a path that is wrong is said to be, and nothing is made of it.
+// A wrong SQLite path must be reported, not created.
 func TestToolsMakeNoDatabase(t *testing.T) {
 	t.Parallel()
 	w := newToolWorld(t)

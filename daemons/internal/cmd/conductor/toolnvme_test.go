@@ -20,7 +20,7 @@ import (
 
 const driveHost = "drive-host"
 
-// drive stores an NVMe drive whose erase failed. state_path of the tools is a folder that is there.
+// drive stores an NVMe drive whose erase failed, and points state_path at a temporary directory.
 func (w *toolWorld) drive() (id, statePath string) {
 	w.t.Helper()
 	statePath = w.t.TempDir()
@@ -37,7 +37,7 @@ func (w *toolWorld) drive() (id, statePath string) {
 	return ds[0].UUID, statePath
 }
 
-// configure adds to the configuration of the tools.
+// configure appends text to the configuration file.
 func (w *toolWorld) configure(more string) {
 	w.t.Helper()
 	text, err := os.ReadFile(w.file)
@@ -49,7 +49,7 @@ func (w *toolWorld) configure(more string) {
 	}
 }
 
-// state is the state of a drive and whether its handle is in use.
+// state returns a drive's state and whether its handle is in use.
 func (w *toolWorld) state(id string) (reconcile.DeviceState, bool) {
 	w.t.Helper()
 	d, _, err := w.store.Device(w.t.Context(), id)
@@ -59,7 +59,7 @@ func (w *toolWorld) state(id string) (reconcile.DeviceState, bool) {
 	return d.State, d.Deployables[0].Handles[0].InUse
 }
 
-// TestDriveList shows where each drive is, its state, and what has it.
+// The list shows each drive's location, state and holder.
 func TestDriveList(t *testing.T) {
 	t.Parallel()
 	w := newToolWorld(t)
@@ -74,7 +74,7 @@ func TestDriveList(t *testing.T) {
 		if err := json.Unmarshal([]byte(out), &views); err != nil || code != 0 || len(views) != 1 {
 			t.Fatalf("%d, %v\n%s%s", code, err, out, stderr)
 		}
-		if since, err := time.Parse(time.RFC3339, views[0]["since"]); err != nil || time.Since(since) > time.Minute {
+		if since, err := time.Parse(time.RFC3339, views[0]["since"]); err != nil || since.Before(w.created) {
 			t.Errorf("since %s, %v", since, err)
 		}
 		delete(views[0], "since")
@@ -93,11 +93,11 @@ func TestDriveList(t *testing.T) {
 	if err := w.store.BeginCleanup(t.Context(), id, "a"); err != nil {
 		t.Fatal(err)
 	}
-	list(map[string]string{"state": "cleaning", "request": "", "instance": "", "erase": "running"}, "its agent erases it")
+	list(map[string]string{"state": "cleaning", "request": "", "instance": "", "erase": "running"}, "erase in progress")
 	if _, err := w.db.ExecContext(t.Context(), "UPDATE quota_usages SET updated_at = '2026-01-01 00:00:00.000000'"); err != nil {
 		t.Fatal(err)
 	}
-	list(map[string]string{"state": "cleaning", "request": "", "instance": "", "erase": "unknown"}, "not heard of")
+	list(map[string]string{"state": "cleaning", "request": "", "instance": "", "erase": "unknown"}, "expired lease")
 	if code, out, stderr := w.run("release-step", w.handle(id)); code != 0 || !strings.Contains(out, "stays reserved") {
 		t.Errorf("release-step: %d\n%s%s", code, out, stderr)
 	}
@@ -115,7 +115,7 @@ func (w *toolWorld) handle(device string) string {
 	return d.Deployables[0].Handles[0].UUID
 }
 
-// TestRetryCleanup: the drive waits for its erase whether or not its agent can be told.
+// The erase must be scheduled even if the agent cannot be notified.
 func TestRetryCleanup(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -124,8 +124,8 @@ func TestRetryCleanup(t *testing.T) {
 		says   string
 		told   int
 	}{
-		"told":          {"1.1", true, "its agent answers: accepted", 1},
-		"no agent":      {"1.1", false, "looks by itself within a minute", 0},
+		"told":          {"1.1", true, "agent response: accepted", 1},
+		"no agent":      {"1.1", false, "will notice the change within a minute", 0},
 		"not permitted": {"1.0", true, "within a minute: [upgrade_levels] agent = 1.0", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -155,7 +155,7 @@ func TestRetryCleanup(t *testing.T) {
 	}
 }
 
-// TestForceAvailable is recorded before it is done, with who did it.
+// The user and the request must be recorded before the drive changes.
 func TestForceAvailable(t *testing.T) {
 	t.Parallel()
 	w := newToolWorld(t)
@@ -168,13 +168,13 @@ func TestForceAvailable(t *testing.T) {
 		t.Errorf("an unknown device: %d %s", code, stderr)
 	}
 	if _, err := os.Stat(trail); err == nil {
-		t.Error("what was not done is recorded")
+		t.Error("a rejected command was recorded")
 	}
-	if err := os.WriteFile(trail, []byte(`{"record_ver`), 0o600); err != nil { // the disk was full
+	if err := os.WriteFile(trail, []byte(`{"record_ver`), 0o600); err != nil { // a record truncated by a full disk
 		t.Fatal(err)
 	}
 	code, out, stderr := w.run("nvme", "force-available", id, "--force")
-	if code != 0 || !strings.Contains(out, "unverified") || !strings.Contains(out, trail) || !strings.Contains(stderr, "declared clean by hand") {
+	if code != 0 || !strings.Contains(out, "unverified") || !strings.Contains(out, trail) || !strings.Contains(stderr, "operator ran force-available") {
 		t.Errorf("%d\n%s%s", code, out, stderr)
 	}
 	if state, inUse := w.state(id); state != reconcile.StateAvailable || inUse {
@@ -204,7 +204,7 @@ func TestForceAvailable(t *testing.T) {
 				t.Errorf("%s is %v, want %s", key, r[key], want)
 			}
 		}
-		if at, err := time.Parse(time.RFC3339, r["time"].(string)); err != nil || time.Since(at) > time.Minute {
+		if at, err := time.Parse(time.RFC3339, r["time"].(string)); err != nil || at.Before(w.created) {
 			t.Errorf("time %s, %v", at, err)
 		}
 		outcomes = append(outcomes, r["outcome"].(string))
@@ -214,13 +214,13 @@ func TestForceAvailable(t *testing.T) {
 	}
 }
 
-// TestForceAvailableUnrecorded: without the record nothing is done.
+// If the audit record cannot be written, the drive must stay unchanged.
 func TestForceAvailableUnrecorded(t *testing.T) {
 	t.Parallel()
 	w := newToolWorld(t)
 	id, statePath := w.drive()
 	w.configure("[DEFAULT]\nstate_path = " + filepath.Join(statePath, "missing") + "\n")
-	if code, _, stderr := w.run("nvme", "force-available", id, "--force"); code != 1 || !strings.Contains(stderr, "stays as it is") || !strings.Contains(stderr, "state_path") {
+	if code, _, stderr := w.run("nvme", "force-available", id, "--force"); code != 1 || !strings.Contains(stderr, "was not changed") || !strings.Contains(stderr, "state_path") {
 		t.Errorf("%d %s", code, stderr)
 	}
 	if state, inUse := w.state(id); state != reconcile.StateError || !inUse {

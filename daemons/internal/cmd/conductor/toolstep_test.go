@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// programming begins to program the card of the fake driver for a request that is deleted then.
+// programming starts programming the fake device for an ARQ and then deletes the ARQ.
 func (w *toolWorld) programming() (handle string) {
 	w.t.Helper()
 	w.report()
@@ -38,8 +38,8 @@ func (w *toolWorld) programming() (handle string) {
 	return q.Handle.UUID
 }
 
-// TestSteps: steps names what has a handle, release-step refuses while it runs, and forget-host refuses until it is
-// released and says how. None of them needs Placement but the last.
+// release-step must refuse while the operation runs. forget-host must refuse until the handle is released, and explain
+// how to release it.
 func TestSteps(t *testing.T) {
 	t.Parallel()
 	w := newToolWorld(t)
@@ -84,7 +84,7 @@ func TestSteps(t *testing.T) {
 	}
 }
 
-// TestReleaseRunningStep: --force releases what is still renewed.
+// The operation's lease has not expired.
 func TestReleaseRunningStep(t *testing.T) {
 	t.Parallel()
 	w := newToolWorld(t)

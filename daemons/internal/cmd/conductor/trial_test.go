@@ -23,7 +23,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )
 
-// readme is the configuration file that README.md gives newcomers.
+// readme returns the sample configuration in README.md.
 func readme(t *testing.T) string {
 	t.Helper()
 	page, err := os.ReadFile("../../../../README.md")
@@ -38,7 +38,7 @@ func readme(t *testing.T) string {
 	return text
 }
 
-// quietBroker takes connections and never says anything; it counts them.
+// quietBroker accepts and counts connections but never responds.
 func quietBroker(t *testing.T) (address string, taken *atomic.Int64) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -62,7 +62,7 @@ func quietBroker(t *testing.T) (address string, taken *atomic.Int64) {
 	return l.Addr().String(), taken
 }
 
-// TestReadmeFile: the file in the README is a trial's for both daemons, as it stands there.
+// Both daemons must accept the README's sample unchanged, in development mode.
 func TestReadmeFile(t *testing.T) {
 	t.Parallel()
 	code, stderr := run(t, t.TempDir(), readme(t), "check-config")
@@ -80,7 +80,7 @@ func TestReadmeFile(t *testing.T) {
 	}
 }
 
-// readiness is the page /readyz.
+// readiness is the response of /readyz.
 type readiness struct {
 	status   int
 	Ready    bool
@@ -96,7 +96,7 @@ func names(reasons []service.Reason) (out []string) {
 	return out
 }
 
-// readyOnce asks for /readyz until the daemon waits for nothing but these conditions.
+// readyOnce polls /readyz until exactly the given conditions are unmet.
 func readyOnce(t *testing.T, socket string, want ...string) (page readiness) {
 	t.Helper()
 	client := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{
@@ -115,8 +115,7 @@ func readyOnce(t *testing.T, socket string, want ...string) (page readiness) {
 	return page
 }
 
-// TestTrialWarns: each embedded part has a WARNING at the start, which also stands in /readyz, and keeps nobody from
-// being ready.
+// Each embedded service causes a warning in the log and in /readyz, but does not affect readiness.
 func TestTrialWarns(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -141,7 +140,7 @@ func TestTrialWarns(t *testing.T) {
 	}
 }
 
-// TestMissingNova: beside a real Placement the conductor serves without [nova], with an ERROR, and is not ready.
+// In production mode without [nova], the conductor starts, logs an error and is not ready.
 func TestMissingNova(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -165,7 +164,7 @@ func TestMissingNova(t *testing.T) {
 	}
 }
 
-// TestRefusedDeployment: a start lists all that is missing, as check-config does, makes nothing and sends nothing.
+// Startup must list all missing options, as check-config does, without creating a file or opening a connection.
 func TestRefusedDeployment(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -182,7 +181,7 @@ func TestRefusedDeployment(t *testing.T) {
 			"cyborg.conf:8: [nova] auth_type", "cyborg.conf:9: [nova] auth_url", "production mode",
 		} {
 			if strings.Count(stderr, word) != 1 {
-				t.Errorf("%v: %q does not stand there once:\n%s", args, word, stderr)
+				t.Errorf("%v: %q does not appear exactly once:\n%s", args, word, stderr)
 			}
 		}
 	}

@@ -22,10 +22,10 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// host is the compute host that the tests' Placement knows.
+// host is the compute host in the tests' Placement.
 const host = "compute-1"
 
-// configFile writes the configuration of a service on the bus; more is appended.
+// configFile writes a service configuration for the given bus, followed by more.
 func configFile(t testing.TB, busURL, more string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -55,7 +55,7 @@ func mustLoad(t testing.TB, file string) *config.Config {
 	return cfg
 }
 
-// lab is a conductor that has the test's classes beside the catalogue.
+// lab is a conductor that serves the test classes in addition to Cyborg's.
 type lab struct {
 	db     *store.Store
 	wire   cyborgrpc.Wire
@@ -68,7 +68,7 @@ type lab struct {
 	close  func() error
 }
 
-// newLab makes the conductor of a configuration. It serves nothing yet.
+// newLab creates a conductor without starting it.
 func newLab(ctx context.Context, cfg *config.Config, log *slog.Logger, ready func(bool)) (_ *lab, err error) {
 	l := &lab{}
 	if l.db, err = store.Connect(ctx, store.OptionsOf(cfg)); err != nil {
@@ -126,7 +126,7 @@ func newLab(ctx context.Context, cfg *config.Config, log *slog.Logger, ready fun
 	return l, err
 }
 
-// serveLab serves the conductor of a file until ctx ends.
+// serveLab runs a conductor with the given configuration file until ctx ends.
 func serveLab(ctx context.Context, file string, ready func()) error {
 	cfg, err := load(ctx, file)
 	if err != nil {
@@ -143,7 +143,7 @@ func serveLab(ctx context.Context, file string, ready func()) error {
 	return errors.Join(l.server.Run(ctx), l.close())
 }
 
-// startLab serves the conductor of a file until the test ends.
+// startLab runs a conductor with the given configuration file until the test ends.
 func startLab(t testing.TB, file string, log *slog.Logger) *lab {
 	t.Helper()
 	up := make(chan bool, 16)
@@ -163,12 +163,12 @@ func startLab(t testing.TB, file string, log *slog.Logger) *lab {
 	select {
 	case <-up:
 	case <-time.After(20 * time.Second):
-		t.Fatal("the conductor does not consume")
+		t.Fatal("the conductor did not start consuming its queues")
 	}
 	return l
 }
 
-// peer is a caller with a connection, a client and caps of its own.
+// peer is an RPC caller with its own connection and version caps.
 type peer struct {
 	client    *rpc.Client
 	conductor *cyborgrpc.ConductorAPI
@@ -210,7 +210,7 @@ func newPeer(t testing.TB, file string) *peer {
 	return p
 }
 
-// until polls a condition of another process, which no bubble of synthetic time can hold.
+// until polls ok in real time, because synctest cannot simulate other processes.
 func until(t testing.TB, limit time.Duration, what string, ok func() bool) {
 	t.Helper()
 	poll := time.NewTicker(50 * time.Millisecond)

@@ -17,35 +17,34 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store/storeconfig"
 )
 
-// NovaFunc makes the client that finds the owners of ARQs, from [nova]. It is
-// called only when there is an ARQ without an owner.
+// NovaFunc creates a Nova client from [nova]. It is called only if an ARQ has no project.
 type NovaFunc func(context.Context, *config.Config) (Servers, error)
 
 // Program is one run of cyborg-dbsync.
 type Program struct {
 	service.Invocation
-	// Nova may be nil: then ARQs without an owner cannot be migrated.
+	// Nova is needed to migrate ARQs that have no project. It may be nil.
 	Nova NovaFunc
 }
 
-// command is one word of the command line.
+// command is a sub-command of cyborg-dbsync.
 type command struct {
-	name, help string
-	run        func(*session, context.Context) error
-	connect    func(context.Context, store.Config) (*store.Store, error)
-	revises    bool // takes --revision
+	name, help    string
+	run           func(*session, context.Context) error
+	connect       func(context.Context, store.Config) (*store.Store, error)
+	takesRevision bool // takes --revision
 }
 
 var commands = []command{
 	{"upgrade", "Create the schema or upgrade it to the newest revision (or to --revision)", (*session).upgrade, store.Connect, true},
 	{"stamp", "Write a revision into alembic_version and change nothing else", (*session).stamp, store.Connect, true},
-	{"version", "Print the revision of the database", (*session).version, store.ConnectAsFound, false},
+	{"version", "Print the revision of the database", (*session).printVersion, store.ConnectAsFound, false},
 	{"create_schema", "Create the tables in an empty database", (*session).createSchema, store.Connect, false},
 	{"prepare-downgrade", "Rewrite attach handles for a rollback to Cyborg 17.0.0; stop all agents first", (*session).prepareDowngrade, store.ConnectAsFound, false},
 	{"online_data_migrations", "Fill in project_id of old ARQs and device_state of old devices", (*session).migrateData, store.ConnectAsFound, false},
 }
 
-// session is a command with the store it works on.
+// session holds the store and settings of a running command.
 type session struct {
 	*store.Store
 	config   *config.Config
@@ -89,7 +88,7 @@ func (p Program) run(ctx context.Context, c *config.Config, cmd command) (err er
 		return verdict.Missing
 	}
 	revision := c.String("dbsync", "revision")
-	if _, err := store.RevisionNamed(revision); err != nil && cmd.revises { // before a SQLite file is made for nothing
+	if _, err := store.RevisionNamed(revision); err != nil && cmd.takesRevision { // fail before connecting creates a SQLite file
 		return fmt.Errorf("%s: %w", cmd.name, err)
 	}
 	logger, err := logging.NewLogger(logging.ConfigOf(c, p.Program, p.Stderr))
@@ -124,7 +123,7 @@ func (s *session) stamp(ctx context.Context) error { return s.Stamp(ctx, s.revis
 
 func (s *session) createSchema(ctx context.Context) error { return s.CreateSchema(ctx) }
 
-func (s *session) version(ctx context.Context) error {
+func (s *session) printVersion(ctx context.Context) error {
 	id, err := s.Version(ctx)
 	if err != nil {
 		return err
@@ -136,14 +135,14 @@ func (s *session) version(ctx context.Context) error {
 	return err
 }
 
-// migrateData runs both migrations, whatever becomes of the first, and prints
-// the peer's lines. Neither touches a schema that is not this release's.
+// migrateData runs both data migrations, even if the first fails, and prints the same lines as Python Cyborg. Neither
+// runs unless the schema matches this release.
 func (s *session) migrateData(ctx context.Context) error {
 	failed, n, found, done := false, 0, 0, 0
 	unfit := s.CheckSchema(ctx)
 	err := unfit
 	if err == nil {
-		n, err = HealProjects(ctx, s.Store, s.servers, s.log)
+		n, err = HealProjects(ctx, s.Store, s.newNovaClient, s.log)
 	}
 	if err != nil {
 		failed = true
@@ -167,7 +166,7 @@ func (s *session) migrateData(ctx context.Context) error {
 	return nil
 }
 
-func (s *session) servers(ctx context.Context) (Servers, error) {
+func (s *session) newNovaClient(ctx context.Context) (Servers, error) {
 	if s.nova == nil {
 		return nil, errors.New("this program was built without a Nova client")
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// conf writes a configuration file with a database of its own.
-func conf(t *testing.T, more string) (file, url string) {
+// writeConfig writes a configuration file that names a new SQLite database.
+func writeConfig(t *testing.T, more string) (file, url string) {
 	t.Helper()
 	dir := t.TempDir()
 	url = "sqlite:///" + filepath.Join(dir, "cyborg.sqlite")
@@ -37,11 +37,11 @@ func run(t *testing.T, nova dbsync.NovaFunc, args ...string) (code int, stdout, 
 
 func TestCommands(t *testing.T) {
 	t.Parallel()
-	file, _ := conf(t, "[pci]\nexclude_list = not an address\n[upgrade_levels]\nconductor = banana\n")
+	file, _ := writeConfig(t, "[pci]\nexclude_list = not an address\n[upgrade_levels]\nconductor = banana\n")
 	for _, c := range []struct {
 		args           string
 		code           int
-		stdout, stderr string // what they contain
+		stdout, stderr string // expected substrings
 	}{
 		{"version", 0, "None\n", ""},
 		{"online_data_migrations", 2, "Failed to migrate ARQ project_ids", ""},
@@ -87,7 +87,7 @@ func TestCommands(t *testing.T) {
 
 func TestCreateSchema(t *testing.T) {
 	t.Parallel()
-	file, url := conf(t, "")
+	file, url := writeConfig(t, "")
 	if code, _, errs := run(t, nil, "--config-file="+file, "create_schema"); code != 0 {
 		t.Fatalf("code %d: %s", code, errs)
 	}
@@ -100,8 +100,8 @@ func TestCreateSchema(t *testing.T) {
 	}
 }
 
-// TestDefaultFiles runs without --config-file, as kolla's bootstrap does.
-func TestDefaultFiles(t *testing.T) {
+// Kolla's bootstrap runs cyborg-dbsync without --config-file.
+func TestDefaultConfigFilesAreRead(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()
 	if err := os.MkdirAll(filepath.Join(home, ".cyborg"), 0o700); err != nil {
@@ -132,7 +132,7 @@ func TestBadDatabaseOptions(t *testing.T) {
 		"connection_recycle_time = x\n":      "connection_recycle_time",
 		"connection = oracle://u:secret@h\n": "oracle",
 	} {
-		file, _ := conf(t, text)
+		file, _ := writeConfig(t, text)
 		code, _, errs := run(t, nil, "--config-file", file, "version")
 		if code != 1 || !strings.Contains(errs, want) || strings.Contains(errs, "secret") {
 			t.Errorf("%q: code %d: %s", text, code, errs)
@@ -140,7 +140,7 @@ func TestBadDatabaseOptions(t *testing.T) {
 	}
 }
 
-// fakeNova answers from a map and counts.
+// fakeNova answers from a map and records the requested instances.
 type fakeNova struct {
 	projects map[string]string
 	err      error
@@ -161,7 +161,7 @@ func (n *fakeNova) ProjectOf(_ context.Context, instance string) (string, error)
 
 func TestOnlineDataMigrations(t *testing.T) {
 	t.Parallel()
-	file, url := conf(t, "")
+	file, url := writeConfig(t, "")
 	ctx := context.Background()
 	s, err := store.Connect(ctx, store.Config{URL: url})
 	if err != nil {
@@ -170,7 +170,7 @@ func TestOnlineDataMigrations(t *testing.T) {
 	if err := s.Upgrade(ctx, ""); err != nil {
 		t.Fatal(err)
 	}
-	unowned(t, s, "i-1", "i-1", "i-2")
+	createUnownedARQs(t, s, "i-1", "i-1", "i-2")
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -197,8 +197,8 @@ func TestOnlineDataMigrations(t *testing.T) {
 	}
 }
 
-// unowned makes requests that were bound before requests had owners.
-func unowned(t *testing.T, s *store.Store, instances ...string) []arq.Request {
+// createUnownedARQs creates ARQs with an instance but no project, as old releases did.
+func createUnownedARQs(t *testing.T, s *store.Store, instances ...string) []arq.Request {
 	t.Helper()
 	ctx := context.Background()
 	p, err := s.CreateProfile(ctx, store.Profile{Name: "p", Groups: []arq.Group{{{Key: "resources:FPGA", Value: "1"}}}})
@@ -211,7 +211,7 @@ func unowned(t *testing.T, s *store.Store, instances ...string) []arq.Request {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// Nothing is on offer, so the bind is refused; instance_uuid is stored all the same.
+		// The bind fails because no device exists, but it still stores instance_uuid.
 		q, err := s.Begin(ctx, arq.Bind{UUID: qs[0].UUID, InstanceUUID: instance, DeviceRPUUID: "none"})
 		if missing := new(arq.NotFoundError); !errors.As(err, &missing) {
 			t.Fatal(err)

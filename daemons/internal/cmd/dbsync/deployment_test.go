@@ -10,8 +10,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
-// TestNoFileForADeployment: the tables of a deployment never go to a new SQLite file because nothing names its server.
-func TestNoFileForADeployment(t *testing.T) {
+// In production mode, a missing connection option must not fall back to a new SQLite file.
+func TestProductionModeRequiresConnection(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "cyborg.conf")
@@ -28,15 +28,15 @@ func TestNoFileForADeployment(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(dir, "cyborg.sqlite")); !os.IsNotExist(err) {
 		t.Errorf("a file was made: %v", err)
 	}
-	conf("") // a trial
+	conf("") // development mode
 	if code, _, stderr := run(t, nil, "--config-file", file, "upgrade"); code != 0 || !strings.Contains(stderr, "WARNING cyborg.dbsync [-] development mode: the database is a SQLite file") {
 		t.Errorf("code %d: %s", code, stderr)
 	}
 }
 
-// TestDatabaseOfADirectory: a connection in cyborg.conf.d loses to that of a named file. The daemons, which find both,
-// use the other one, so the operator is told.
-func TestDatabaseOfADirectory(t *testing.T) {
+// A file given with --config-file overrides cyborg.conf.d. Daemons started without the flag use the opposite order, and
+// therefore another database.
+func TestOverriddenConnectionInConfigDirIsLogged(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()
 	if err := os.Mkdir(filepath.Join(home, "cyborg.conf.d"), 0o700); err != nil {
@@ -59,10 +59,10 @@ func TestDatabaseOfADirectory(t *testing.T) {
 		return problems.String()
 	}
 	if log := upgrade(); strings.Contains(log, "is ignored, the one at") {
-		t.Errorf("a directory that comes last is warned of:\n%s", log)
+		t.Errorf("unexpected warning with the default file order:\n%s", log)
 	}
 	if _, err := os.Stat(filepath.Join(home, "old.sqlite")); err == nil {
-		t.Error("the directory does not count")
+		t.Error("cyborg.conf.d was ignored")
 	}
 	if log := upgrade("--config-file", filepath.Join(home, "cyborg.conf")); !strings.Contains(log, "new.conf:2 is ignored, the one at") {
 		t.Errorf("no warning:\n%s", log)

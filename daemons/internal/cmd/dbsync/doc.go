@@ -1,5 +1,5 @@
-// Package dbsync is the program cyborg-dbsync: it creates and upgrades the
-// database schema and migrates data. The daemons never do so by themselves.
+// Package dbsync implements cyborg-dbsync, which creates and upgrades the database schema and migrates data. The
+// daemons never change the schema of a database server.
 //
 //	cyborg-dbsync [options] upgrade [--revision REV]
 //	cyborg-dbsync [options] stamp [--revision REV]
@@ -8,14 +8,12 @@
 //	cyborg-dbsync [options] online_data_migrations
 //	cyborg-dbsync [options] prepare-downgrade
 //
-// Only the [database] section, logging and, for data migrations, [nova] are
-// read; mistakes elsewhere in the file do not matter here. In a deployment
-// (package deployment) [database] connection must be set.
+// The program reads only [database], the logging options and, for data migrations, [nova]. It ignores mistakes in other
+// sections. In production mode, [database] connection must be set.
 //
-// Exit codes are the peer's: 0, 1 for an error, 2 for wrong usage or when a
-// data migration failed. Different from the peer: stamp without --revision
-// means the newest revision (the peer removes the mark), --revision takes no
-// "base" and no steps such as "+1", the command revision, which writes migration
-// scripts for developers, does not exist, and create_schema makes the same
-// tables as upgrade.
+// Exit codes match Python Cyborg: 0 for success, 1 for an error, and 2 for a usage error or a failed data migration.
+//
+// There are four differences from Python Cyborg. Without --revision, stamp writes the newest revision instead of
+// removing the stamp. --revision accepts neither "base" nor relative steps such as "+1". The developer command
+// revision, which generates migration scripts, does not exist. create_schema creates the same tables as upgrade.
 package dbsync

@@ -9,19 +9,20 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// prepareDowngrade takes out of the database what Cyborg 17.0.0 does not know, and says what else its agents need.
+// prepareDowngrade removes the attach handle keys that Cyborg 17.0.0 does not support and prints the configuration
+// changes that its agents need.
 func (s *session) prepareDowngrade(ctx context.Context) error {
 	if err := s.CheckSchema(ctx); err != nil {
 		return err
 	}
 	n, err := s.PrepareDowngrade(ctx)
 	if refused := new(store.DowngradeError); errors.As(err, &refused) {
-		return fmt.Errorf("nothing was changed: %w; release them, and let an agent report without them, first", refused)
+		return fmt.Errorf("nothing was changed: %w; first release these devices and remove them from the agent's report", refused)
 	}
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(s.out, "%d attach handle(s) have the text of Cyborg 17.0.0. Start no Go agent any more: it would describe them again.\n", n)
+	fmt.Fprintf(s.out, "%d attach handle(s) converted to the format of Cyborg 17.0.0. Do not start a Go agent again: it would undo the conversion.\n", n)
 	entries := s.config.Entries("pci", "device_spec")
 	if len(entries) > 0 {
 		fmt.Fprintln(s.out, "\nThe Python agent reads these rules under their former name. Write:\n\n[pci]")
@@ -31,14 +32,15 @@ func (s *session) prepareDowngrade(ctx context.Context) error {
 	}
 	for i, e := range s.config.Entries("pci", "exclude_list") {
 		if i == 0 {
-			fmt.Fprintln(s.out, "\nThe Python agent has no exclude_list. Narrow the rules, or it hands these devices out:")
+			fmt.Fprintln(s.out, "\nThe Python agent has no exclude_list. Narrow the rules, or it will make these devices schedulable:")
 		}
 		fmt.Fprintln(s.out, " ", e.Value)
 	}
 	return nil
 }
 
-// withoutManaged is a rule, or a list of them, without the key that 17.0.0 does not know; any other text as it is.
+// withoutManaged removes the "managed" key, which 17.0.0 does not support, from a rule or list of rules. Other text is
+// returned unchanged.
 func withoutManaged(text string) string {
 	var rule any
 	if json.Unmarshal([]byte(text), &rule) != nil {
@@ -60,7 +62,7 @@ func withoutManaged(text string) string {
 		return text
 	}
 	out, err := json.Marshal(rule)
-	if err != nil { // it was read from JSON
+	if err != nil { // cannot happen: the value came from JSON
 		return text
 	}
 	return string(out)

@@ -8,16 +8,16 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// Servers finds the owners of instances.
+// Servers looks up the projects of instances.
 type Servers interface {
 	// ProjectOf returns the project of an instance, or [ErrNoServer].
 	ProjectOf(ctx context.Context, instance string) (string, error)
 }
 
-// ErrNoServer says that Nova does not know an instance.
+// ErrNoServer means that the instance does not exist in Nova.
 var ErrNoServer = errors.New("no such server")
 
-// Requests is the part of the store that holds ARQs without an owner.
+// Requests reads and updates ARQs that have no project.
 type Requests interface {
 	UnownedRequests(ctx context.Context, after int64, limit int) ([]store.UnownedRequest, error)
 	SetRequestProject(ctx context.Context, id int64, project string) (bool, error)
@@ -26,10 +26,9 @@ type Requests interface {
 // healBatch is the number of ARQs read at a time.
 const healBatch = 100
 
-// HealProjects gives every ARQ that a guest uses and nobody owns the project
-// of its instance, and returns how many it gave one. An instance that Nova
-// does not know, or does not tell about, is logged and left for the next time.
-// servers is called once, and only when there is something to do.
+// HealProjects sets the project of each ARQ that has an instance but no project, and returns the number of updated
+// ARQs. If the Nova lookup fails, the ARQ is logged and left for the next run. servers is called at most once, and only
+// if an ARQ needs updating.
 func HealProjects(ctx context.Context, s Requests, servers func(context.Context) (Servers, error), log *slog.Logger) (n int, err error) {
 	var nova Servers
 	projects := map[string]string{}
@@ -49,7 +48,7 @@ func HealProjects(ctx context.Context, s Requests, servers func(context.Context)
 			if !known {
 				project, err = nova.ProjectOf(ctx, r.Instance)
 				if err != nil {
-					report(ctx, log, r, err)
+					logLookupFailure(ctx, log, r, err)
 					continue
 				}
 				projects[r.Instance] = project
@@ -65,11 +64,11 @@ func HealProjects(ctx context.Context, s Requests, servers func(context.Context)
 	}
 }
 
-func report(ctx context.Context, log *slog.Logger, r store.UnownedRequest, err error) {
+func logLookupFailure(ctx context.Context, log *slog.Logger, r store.UnownedRequest, err error) {
 	level := slog.LevelWarn
 	if errors.Is(err, ErrNoServer) {
 		level = slog.LevelError
 	}
-	log.LogAttrs(ctx, level, "owner of an accelerator request not found",
+	log.LogAttrs(ctx, level, "cannot look up the project of an ARQ",
 		slog.String("arq", r.UUID), slog.String("instance", r.Instance), slog.Any("error", err))
 }

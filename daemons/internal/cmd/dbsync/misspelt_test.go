@@ -7,9 +7,8 @@ import (
 	"testing"
 )
 
-// TestMisspeltDatabase: the schema is not made in another database than the operator's; other sections do not matter
-// here.
-func TestMisspeltDatabase(t *testing.T) {
+// A typo must not create the schema in the wrong database. Typos in unrelated sections are ignored.
+func TestMisspelledDatabaseOptionIsRejected(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "cyborg.conf")
@@ -28,7 +27,7 @@ func TestMisspeltDatabase(t *testing.T) {
 	if made, err := os.ReadDir(dir); err != nil || len(made) != 1 {
 		t.Errorf("the refused command left %v, %v", made, err)
 	}
-	file, _ = conf(t, "[pci]\nexclude_lst = 0000:81:00.0\n")
+	file, _ = writeConfig(t, "[pci]\nexclude_lst = 0000:81:00.0\n")
 	if code, _, stderr := run(t, nil, "--config-file", file, "upgrade"); code != 0 {
 		t.Errorf("exit code %d: %s", code, stderr)
 	}

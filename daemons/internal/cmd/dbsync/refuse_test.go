@@ -13,10 +13,10 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// TestNoFileIsMade: what is not there yet answers as an empty database does, and is not there afterwards.
-func TestNoFileIsMade(t *testing.T) {
+// A missing SQLite file must behave like an empty database.
+func TestReadOnlyAndFailedCommandsCreateNoFile(t *testing.T) {
 	t.Parallel()
-	file, url := conf(t, "")
+	file, url := writeConfig(t, "")
 	path := strings.TrimPrefix(url, "sqlite:///")
 	for _, c := range []struct {
 		args string
@@ -37,17 +37,17 @@ func TestNoFileIsMade(t *testing.T) {
 		}
 	}
 	for _, url := range []string{"sqlite:////no/such/directory/c.sqlite", "sqlite:///" + path + "?no_such_option=1"} {
-		file, _ := conf(t, "connection = "+url+"\n")
+		file, _ := writeConfig(t, "connection = "+url+"\n")
 		if code, out, errs := run(t, nil, "--config-file", file, "version"); code != 1 || !strings.Contains(errs, "no") {
 			t.Errorf("%s: code %d: %s%s", url, code, out, errs)
 		}
 	}
 }
 
-// TestNewerSchemaIsLeftAlone runs every command on a database of a Cyborg to come.
+// Every command runs against a database stamped by a future release.
 func TestNewerSchemaIsLeftAlone(t *testing.T) {
 	t.Parallel()
-	file, url := conf(t, "")
+	file, url := writeConfig(t, "")
 	ctx := context.Background()
 	s, err := store.Connect(ctx, store.Config{URL: url})
 	if err != nil {
@@ -56,7 +56,7 @@ func TestNewerSchemaIsLeftAlone(t *testing.T) {
 	if err := s.Upgrade(ctx, ""); err != nil {
 		t.Fatal(err)
 	}
-	unowned(t, s, "i-1")
+	createUnownedARQs(t, s, "i-1")
 	path := strings.TrimPrefix(url, "sqlite:///")
 	raw, err := sql.Open("sqlite", path)
 	if err != nil {

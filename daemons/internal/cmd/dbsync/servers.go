@@ -12,10 +12,10 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/keystone"
 )
 
-// computeVersion is the compute API microversion of every request of Cyborg.
+// computeVersion is the compute API microversion that Cyborg uses.
 const computeVersion = "2.82"
 
-// NovaServers asks Nova for owners, with a client of type compute.
+// NovaServers returns a [Servers] that queries Nova through client.
 func NovaServers(client *gophercloud.ServiceClient) Servers {
 	own := *client
 	own.Type, own.Microversion = "compute", computeVersion
@@ -38,12 +38,12 @@ func (n *novaServers) ProjectOf(ctx context.Context, instance string) (string, e
 	case err != nil:
 		return "", fmt.Errorf("nova: server %s: %w", instance, err)
 	case body.Server.TenantID == "":
-		return "", fmt.Errorf("nova: server %s: the answer names no tenant_id", instance)
+		return "", fmt.Errorf("nova: server %s: the response has no tenant_id", instance)
 	}
 	return body.Server.TenantID, nil
 }
 
-// Nova makes the client from the credentials in [nova]. It is a [NovaFunc].
+// Nova is a [NovaFunc] that uses the credentials in [nova].
 func Nova(_ context.Context, c *config.Config) (Servers, error) {
 	session, err := keystone.New(keystone.OptionsOf(c, "nova"))
 	if err != nil {

@@ -15,39 +15,38 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// trailName is the file below [DEFAULT] state_path that says which drives were declared clean by hand. Nothing of Cyborg
-// reads it, shortens it or removes it.
+// trailName is the file in [DEFAULT] state_path that logs every use of force-available. Cyborg only appends to it.
 const trailName = "nvme-forced-available.jsonl"
 
 func trailFile(cfg *config.Config) string {
 	return filepath.Join(cfg.String("DEFAULT", "state_path"), trailName)
 }
 
-// How far a drive is declared clean.
+// Outcomes of force-available, as stored in the file.
 const (
 	outcomeAsked     = "asked"     // written before anything is changed
-	outcomeAvailable = "available" // it is on its way to the next guest
-	outcomeRefused   = "refused"   // it stays as it was
-	outcomeUnknown   = "unknown"   // the database did not say
+	outcomeAvailable = "available" // the drive was made available
+	outcomeRefused   = "refused"   // the drive is unchanged
+	outcomeUnknown   = "unknown"   // the database call failed and may have taken effect
 )
 
-// forcedRecord is a line of the file.
+// forcedRecord is one line of the force-available log.
 type forcedRecord struct {
 	Version   int       `json:"record_version"`
 	Time      time.Time `json:"time"`
 	Outcome   string    `json:"outcome"`
-	Reason    string    `json:"reason,omitempty"` // of an outcome that is not wanted
+	Reason    string    `json:"reason,omitempty"` // the error, if the command failed
 	Assurance string    `json:"assurance"`
-	User      string    `json:"user"`                // that the command ran as
-	SudoUser  string    `json:"sudo_user,omitempty"` // that sudo was called by
+	User      string    `json:"user"`                // the user that ran the command
+	SudoUser  string    `json:"sudo_user,omitempty"` // the user that called sudo
 	Device    string    `json:"device_uuid"`
 	Host      string    `json:"host"`
 	Address   string    `json:"address"`
-	Serial    string    `json:"serial"` // "" where the agent never saw one
+	Serial    string    `json:"serial"` // empty if the agent never reported one
 	Model     string    `json:"model"`
 }
 
-// recordOf is the record of a device that this user declares clean.
+// recordOf returns the initial record for a device that the current user forces to be available.
 func (s *session) recordOf(d reconcile.Device, host string) forcedRecord {
 	r := forcedRecord{
 		Version: 1, Outcome: outcomeAsked, Assurance: "unverified",
@@ -57,7 +56,7 @@ func (s *session) recordOf(d reconcile.Device, host string) forcedRecord {
 	return r
 }
 
-// ended is the record of what became of it.
+// ended returns a copy of r with the outcome that corresponds to err.
 func (r forcedRecord) ended(err error) forcedRecord {
 	r.Outcome = outcomeAvailable
 	if err != nil {
@@ -69,13 +68,13 @@ func (r forcedRecord) ended(err error) forcedRecord {
 	return r
 }
 
-// auditTrail keeps records in a file and in the log.
+// auditTrail writes records to a file and to the log.
 type auditTrail struct {
 	file string
 	log  *slog.Logger
 }
 
-// write appends a record. After nil it outlasts a loss of power.
+// write appends a record and syncs it to disk.
 func (a auditTrail) write(r forcedRecord) (err error) {
 	r.Time = time.Now().UTC()
 	text, err := json.Marshal(r)
@@ -87,7 +86,7 @@ func (a auditTrail) write(r forcedRecord) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	if !endsLine(f) { // the disk was full in the middle of the last record
+	if !endsLine(f) { // the last record was truncated, for example by a full disk
 		text = append([]byte("\n"), text...)
 	}
 	if _, err := f.Write(append(text, '\n')); err != nil {
@@ -96,12 +95,12 @@ func (a auditTrail) write(r forcedRecord) (err error) {
 	if err := errors.Join(f.Sync(), syncFolder(a.file)); err != nil {
 		return err
 	}
-	a.log.Warn("an nvme drive is declared clean by hand", "outcome", r.Outcome, "reason", r.Reason, "assurance", r.Assurance, "user", r.User,
+	a.log.Warn("operator ran force-available on an NVMe drive", "outcome", r.Outcome, "reason", r.Reason, "assurance", r.Assurance, "user", r.User,
 		"sudo_user", r.SudoUser, "device", r.Device, "host", r.Host, "address", r.Address, "serial", r.Serial, "record", a.file)
 	return nil
 }
 
-// endsLine reports whether the next byte of a file begins a line.
+// endsLine reports whether the file is empty or ends with a newline.
 func endsLine(f *os.File) bool {
 	size, err := f.Seek(0, io.SeekEnd)
 	if err != nil || size == 0 {
@@ -112,7 +111,7 @@ func endsLine(f *os.File) bool {
 	return err != nil || last[0] == '\n'
 }
 
-// syncFolder makes the name of a new file last.
+// syncFolder syncs the file's directory, so that a new file survives a power failure.
 func syncFolder(file string) error {
 	d, err := os.Open(filepath.Dir(file))
 	if err != nil {

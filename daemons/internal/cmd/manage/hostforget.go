@@ -57,7 +57,7 @@ func (s *session) forgetHost(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Stdout, "%d devices and %d providers without a row of %s removed\n", len(removed.Devices), len(removed.Providers), host)
+	fmt.Fprintf(s.Stdout, "removed %d devices and %d orphaned providers of %s\n", len(removed.Devices), len(removed.Providers), host)
 	if !removeQueue {
 		return nil
 	}

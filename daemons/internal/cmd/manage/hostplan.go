@@ -51,7 +51,7 @@ func (s *session) planHost(ctx context.Context) error {
 	return writePlan(s.Stdout, p)
 }
 
-// report reads the report from a file, or asks the agent of the host for it.
+// report reads the host's report from the --report file, or else requests it from the agent.
 func (s *session) report(ctx context.Context, host string) ([]cyborgrpc.ReportedDevice, error) {
 	file := s.String("report")
 	if file == "" {
@@ -72,14 +72,14 @@ func (s *session) report(ctx context.Context, host string) ([]cyborgrpc.Reported
 	return reported, nil
 }
 
-// byFile says how a plan is made where no agent answers.
-const byFile = "write what the host would report into a file with `cyborg-agent --config-file /etc/cyborg/cyborg.conf report > FILE` there, " +
-	"which sends nothing and may run beside any agent, and give it with --report FILE"
+// byFile explains how to make a plan when the agent cannot be asked.
+const byFile = "run `cyborg-agent --config-file /etc/cyborg/cyborg.conf report > FILE` on the host" +
+	"(it is read-only and safe while an agent runs) and pass --report FILE"
 
-// ask gets the report from the agent of a host.
+// ask requests the report from the host's agent.
 func (s *session) ask(ctx context.Context, host string) (_ []cyborgrpc.ReportedDevice, err error) {
 	if !s.cfg.IsSet("DEFAULT", "transport_url") {
-		return nil, fmt.Errorf("the agent of %s is asked over the message bus, and [DEFAULT] transport_url is missing: write it, or %s", host, byFile)
+		return nil, fmt.Errorf("cannot contact the agent of %s because [DEFAULT] transport_url is missing: set it, or %s", host, byFile)
 	}
 	agents, hangUp, err := s.agents(ctx)
 	if err != nil {
@@ -89,16 +89,16 @@ func (s *session) ask(ctx context.Context, host string) (_ []cyborgrpc.ReportedD
 	reported, err := preview(rpc.WithRequest(ctx, rpc.AdminContext()), agents, host)
 	switch {
 	case errors.Is(err, rpc.ErrNoSuchMethod), errors.Is(err, rpc.ErrUnsupportedVersion):
-		return nil, fmt.Errorf("the agent of %s cannot say what it would report, as that of Cyborg 17 cannot: %s (%w)", host, byFile, err)
+		return nil, fmt.Errorf("the agent of %s does not support report previews and is probably Cyborg 17: %s (%w)", host, byFile, err)
 	case errors.Is(err, rpc.ErrUndeliverable), errors.Is(err, context.DeadlineExceeded):
-		return nil, fmt.Errorf("no agent of %s answers: see that cyborg-agent runs there, or %s (%w)", host, byFile, err)
+		return nil, fmt.Errorf("the agent of %s does not respond: check that cyborg-agent runs there, or %s (%w)", host, byFile, err)
 	case err != nil:
-		return nil, fmt.Errorf("the agent of %s would report nothing: %w", host, err)
+		return nil, fmt.Errorf("the agent of %s cannot build a report: %w", host, err)
 	}
 	return reported, nil
 }
 
-// agents is a client of the agents with a connection of its own to the message bus. hangUp ends that.
+// agents connects to the message bus and returns an agent client. hangUp closes the connection.
 func (s *session) agents(ctx context.Context) (_ *cyborgrpc.AgentAPI, hangUp func() error, err error) {
 	limits, err := messaging.Limits(s.cfg)
 	if err != nil {
@@ -124,8 +124,8 @@ func (s *session) agents(ctx context.Context) (_ *cyborgrpc.AgentAPI, hangUp fun
 	return agents, hangUp, nil
 }
 
-// preview asks the agent that serves under the host's name in Placement, else the one under the first part of that: an
-// agent serves as [DEFAULT] host, which is the short name unless it is set. Only the agent of the host answers.
+// preview requests a report preview under the host's Placement name and, if that is undeliverable, under its short
+// name, which is the default of [DEFAULT] host. An agent answers only for its own host.
 func preview(ctx context.Context, agents *cyborgrpc.AgentAPI, host string) ([]cyborgrpc.ReportedDevice, error) {
 	reported, err := agents.PreviewReport(ctx, host, host)
 	if short, _, long := strings.Cut(host, "."); long && errors.Is(err, rpc.ErrUndeliverable) {
@@ -134,7 +134,7 @@ func preview(ctx context.Context, agents *cyborgrpc.AgentAPI, host string) ([]cy
 	return reported, err
 }
 
-// writePlan writes one row for each step and each problem.
+// writePlan prints one row for each change and each problem.
 func writePlan(w io.Writer, p reconcile.Plan) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(table, "VERDICT\tDEVICE\tSTEP\n")

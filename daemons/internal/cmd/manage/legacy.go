@@ -33,7 +33,7 @@ func (t Tool) ConductorCommands() []cli.Command {
 		alias(t.operationListCommand(), "steps", "steps --json", "operation list"),
 		alias(t.operationReleaseCommand(), "release-step HANDLE", "release-step "+exampleUUID, "operation release"),
 	}
-	for i := range commands { // each of them accepted the flags of all
+	for i := range commands { // in released versions, every command accepted all of these flags
 		commands[i].Flags = append(cli.OutputFlags(),
 			cli.StringFlag("hostname", "plan: name of the host"),
 			cli.StringFlag("report", "plan: "+reportHelp),

@@ -41,19 +41,19 @@ func (t Tool) nvmeForceCommand() cli.Command {
 	}
 }
 
-// unerasedHelp says what force-available risks.
-const unerasedHelp = "the next guest can read what the last one left on the drive, so erase it by hand first"
+// unerasedHelp describes the risk of force-available.
+const unerasedHelp = "the next guest can read the previous guest's data, so erase the drive manually first"
 
-// driveView is an NVMe device as the sub-command nvme shows it.
+// driveView is one row of "nvme list".
 type driveView struct {
 	Host     string                `json:"host"`
 	Address  string                `json:"address"`
 	Device   string                `json:"device"`
 	State    reconcile.DeviceState `json:"state"`
 	Since    time.Time             `json:"since"`
-	Request  string                `json:"request"`  // "" for none
-	Instance string                `json:"instance"` // "" for none
-	Erase    string                `json:"erase"`    // running, unknown, or "" for none
+	Request  string                `json:"request"`  // empty if the drive is not bound
+	Instance string                `json:"instance"` // empty if the drive is not bound
+	Erase    string                `json:"erase"`    // running, unknown, or empty if no erase has begun
 	// Waiting explains why the erase has not started.
 	Waiting string `json:"waiting,omitempty"`
 }
@@ -70,7 +70,7 @@ func viewOfDrive(d store.Drive) driveView {
 	return v
 }
 
-// addressOf is the PCI address in the text of a control path, or that text where it has none.
+// addressOf extracts the PCI address from a control path. It returns path unchanged if there is none.
 func addressOf(path string) string {
 	info, err := arq.ParseHandleInfo(path)
 	if err != nil {
@@ -83,7 +83,7 @@ func addressOf(path string) string {
 	return address.String()
 }
 
-// holder is what has the drive, in words.
+// holder describes the ARQ or erase that holds the drive.
 func (v driveView) holder() string {
 	switch {
 	case v.Request != "":
@@ -91,9 +91,9 @@ func (v driveView) holder() string {
 	case v.Waiting != "":
 		return cli.Printable(v.Waiting)
 	case v.Erase == "running":
-		return "its agent erases it"
+		return "erase in progress"
 	case v.Erase != "":
-		return "an erase that its agent is not heard of"
+		return "erase with an expired lease"
 	}
 	return "-"
 }
@@ -112,7 +112,7 @@ func (s *session) listDrives(ctx context.Context) error {
 	})
 }
 
-// drive reads a device that somebody named.
+// drive loads the device named on the command line, and its host.
 func (s *session) drive(ctx context.Context, id string) (reconcile.Device, string, error) {
 	d, host, err := s.store.Device(ctx, id)
 	if _, none := errors.AsType[*arq.NotFoundError](err); none {
@@ -121,15 +121,15 @@ func (s *session) drive(ctx context.Context, id string) (reconcile.Device, strin
 	return d, host, err
 }
 
-// refusedDrive says what else can be done with a drive whose state does not take what was asked.
+// refusedDrive adds advice to the error for a drive that is in the wrong state.
 func refusedDrive(err error) error {
 	if _, refused := errors.AsType[*cyborg.CleanupError](err); refused {
-		return fmt.Errorf("%w; only a drive in state %s takes this, see %s nvme list", err, reconcile.StateError, Program)
+		return fmt.Errorf("%w; this command accepts only a drive in state %s, see %s nvme list", err, reconcile.StateError, Program)
 	}
 	return err
 }
 
-// retryCleanup has a drive erased again.
+// retryCleanup schedules another erase of a drive whose erase failed.
 func (s *session) retryCleanup(ctx context.Context) error {
 	d, host, err := s.drive(ctx, s.Args[0])
 	if err != nil {
@@ -138,16 +138,16 @@ func (s *session) retryCleanup(ctx context.Context) error {
 	if err := s.store.RetryCleanup(ctx, d.UUID); err != nil {
 		return refusedDrive(err)
 	}
-	fmt.Fprintf(s.Stdout, "device %s on %s waits for its erase\n", d.UUID, cli.Printable(host))
+	fmt.Fprintf(s.Stdout, "device %s on %s is scheduled for another erase\n", d.UUID, cli.Printable(host))
 	if answer, err := s.tellAgent(ctx, host, d); err != nil {
-		fmt.Fprintf(s.Stdout, "its agent was not told and looks by itself within a minute: %s\n", cli.Printable(err.Error()))
+		fmt.Fprintf(s.Stdout, "cannot notify the agent, which will notice the change within a minute: %s\n", cli.Printable(err.Error()))
 	} else {
-		fmt.Fprintf(s.Stdout, "its agent answers: %s\n", cli.Printable(answer))
+		fmt.Fprintf(s.Stdout, "agent response: %s\n", cli.Printable(answer))
 	}
 	return nil
 }
 
-// tellAgent tells the agent of a host that a drive waits for its erase.
+// tellAgent notifies the host's agent that a drive needs erasing.
 func (s *session) tellAgent(ctx context.Context, host string, d reconcile.Device) (answer string, err error) {
 	if !s.cfg.IsSet("DEFAULT", "transport_url") {
 		return "", errors.New("[DEFAULT] transport_url is missing")
@@ -158,15 +158,15 @@ func (s *session) tellAgent(ctx context.Context, host string, d reconcile.Device
 	}
 	defer func() { err = errors.Join(err, hangUp()) }()
 	if !agents.SupportsCleaning() {
-		return "", errors.New("[upgrade_levels] agent = 1.0 keeps this program from it")
+		return "", errors.New("[upgrade_levels] agent = 1.0 does not allow the cleanup_device call")
 	}
 	return teardown.TellOfCleanup(rpc.WithRequest(ctx, rpc.AdminContext()), agents, host, arq.Device{ID: d.ID, UUID: d.UUID, Type: d.Type})
 }
 
-// forceAvailable declares a drive clean. Who did so is recorded before anything is changed.
+// forceAvailable marks a drive clean without erasing it. It records the user before it changes anything.
 func (s *session) forceAvailable(ctx context.Context) (err error) {
 	if !s.Bool("force") {
-		return fmt.Errorf("force-available needs --force, because nobody has seen that the drive is erased: %s", unerasedHelp)
+		return fmt.Errorf("force-available needs --force, because the drive is not known to be erased: %s", unerasedHelp)
 	}
 	d, host, err := s.drive(ctx, s.Args[0])
 	if err != nil {
@@ -174,13 +174,13 @@ func (s *session) forceAvailable(ctx context.Context) (err error) {
 	}
 	logger, err := logging.NewLogger(logging.ConfigOf(s.cfg, s.Source.Program, s.Stderr))
 	if err != nil {
-		return fmt.Errorf("device %s stays as it is: %w", d.UUID, err)
+		return fmt.Errorf("device %s was not changed: %w", d.UUID, err)
 	}
 	defer func() { err = errors.Join(err, logger.Close()) }()
 	trail := auditTrail{file: trailFile(s.cfg), log: logger.Named("cyborg.conductor.audit")}
 	r := s.recordOf(d, host)
 	if err := trail.write(r); err != nil {
-		return fmt.Errorf("device %s stays as it is, because it cannot be recorded who declares it clean: %w; "+
+		return fmt.Errorf("device %s was not changed, because the audit record cannot be written: %w; "+
 			"make [DEFAULT] state_path and the file writable for this user, or run the command as their owner", d.UUID, err)
 	}
 	refused := s.store.ForceAvailable(ctx, d.UUID)
@@ -192,13 +192,13 @@ func (s *session) forceAvailable(ctx context.Context) (err error) {
 	if err := s.store.AppendAudit(ctx, entry); err != nil && !errors.Is(err, store.ErrNoExtensions) {
 		fmt.Fprintf(s.Stderr, "cannot copy the record to the audit log: %v\n", err)
 	}
-	offer := "on offer after the next report of its host"
+	offer := "schedulable after the next report of its host"
 	if d.Status == reconcile.StatusMaintaining {
-		offer = "on offer once it is enabled"
+		offer = "schedulable once it is enabled"
 	}
 	fmt.Fprintf(s.Stdout, "device %s on %s is available, unverified, and %s\n", d.UUID, cli.Printable(host), offer)
 	if unwritten != nil {
-		return fmt.Errorf("device %s is available, and that it is could not be recorded in %s: %w", d.UUID, trail.file, unwritten)
+		return fmt.Errorf("device %s is available, but the result could not be recorded in %s: %w", d.UUID, trail.file, unwritten)
 	}
 	fmt.Fprintf(s.Stdout, "recorded in %s\n", trail.file)
 	return nil

@@ -18,15 +18,13 @@ import (
 	"github.com/go-cyborg/cyborg/pci/specschema"
 )
 
-// calledDrivers are the drivers whose agent the conductor calls, to program a
-// device or to create an mdev.
+// calledDrivers lists the drivers that need RPC calls from the conductor, to program a device or create an mdev.
 var calledDrivers = []string{"nvidia_gpu_driver", "intel_fpga_driver", "inspur_fpga_driver", "xilinx_fpga_driver"}
 
-// policyFile is the peer's check: a policy file in JSON is read no longer. One that cannot be read at all fails as
-// well.
-func (c *checks) policyFile(context.Context) Result {
+// checkPolicyFile fails if the policy file is JSON, as in Python Cyborg. It also fails if the file cannot be read.
+func (c *checks) checkPolicyFile(context.Context) Result {
 	name := c.config.String("oslo_policy", "policy_file")
-	for _, path := range c.candidates(name) {
+	for _, path := range c.searchPaths(name) {
 		content, err := os.ReadFile(path)
 		if errors.Is(err, os.ErrNotExist) {
 			continue
@@ -35,10 +33,10 @@ func (c *checks) policyFile(context.Context) Result {
 			_, err = policy.ParseFile(content)
 		}
 		if err != nil {
-			return result(Failure, "The policy file %s cannot be read: %s", path, flat(err))
+			return newResult(Failure, "The policy file %s cannot be read: %s", path, oneLine(err))
 		}
 		if json.Valid(bytes.TrimPrefix(content, []byte("\ufeff"))) {
-			return result(Failure, "Your policy file is JSON-formatted which is deprecated. You need to switch to YAML-formatted file."+
+			return newResult(Failure, "Your policy file is JSON-formatted which is deprecated. You need to switch to YAML-formatted file."+
 				" Use the ``oslopolicy-convert-json-to-yaml`` tool to convert the existing JSON-formatted files to YAML in a backwards-compatible manner:"+
 				" https://docs.openstack.org/oslo.policy/latest/cli/oslopolicy-convert-json-to-yaml.html.")
 		}
@@ -47,8 +45,8 @@ func (c *checks) policyFile(context.Context) Result {
 	return Result{Code: Success}
 }
 
-// candidates are the places of a file named in the configuration.
-func (c *checks) candidates(name string) []string {
+// searchPaths returns the paths at which to look for a file named in the configuration.
+func (c *checks) searchPaths(name string) []string {
 	if name == "" || filepath.IsAbs(name) {
 		return []string{name}
 	}
@@ -59,33 +57,33 @@ func (c *checks) candidates(name string) []string {
 	return append(out, filepath.Join("/etc/cyborg", name), filepath.Join("/etc", name))
 }
 
-// ignored finds misspelt names, which no daemon starts with, and what else stands in the files and does not count.
-func (c *checks) ignored(context.Context) Result {
+// checkIgnoredOptions fails on misspelled option names, which prevent startup, and warns about options that are ignored.
+func (c *checks) checkIgnoredOptions(context.Context) Result {
 	if err := c.config.CheckNames(); err != nil {
-		return result(Failure, "No daemon of 2027.1 starts with these files: %s", flat(err))
+		return newResult(Failure, "The 2027.1 daemons will not start with these files: %s", oneLine(err))
 	}
 	if texts := c.config.Ignored(); len(texts) > 0 {
-		return result(Warning, "%s", strings.Join(texts, "; "))
+		return newResult(Warning, "%s", strings.Join(texts, "; "))
 	}
-	return result(Success, "Every option in the files counts.")
+	return newResult(Success, "No option in the configuration files is ignored.")
 }
 
-// services finds what a conductor with this configuration would refuse to start without, or serve without.
-func (c *checks) services(context.Context) Result {
+// checkServices checks that all services that a conductor needs are configured.
+func (c *checks) checkServices(context.Context) Result {
 	verdict := deployment.Conductor(c.config)
 	switch {
 	case verdict.Missing != nil:
-		return result(Failure, "A conductor does not start with this configuration: %s", flat(verdict.Missing))
+		return newResult(Failure, "The conductor will not start with this configuration: %s", oneLine(verdict.Missing))
 	case len(verdict.Without) > 0:
-		return result(Failure, "A conductor is not ready with this configuration: %s", verdict.Without[0].Text)
+		return newResult(Failure, "The conductor will not become ready with this configuration: %s", verdict.Without[0].Text)
 	case verdict.Trial:
-		return skipped("this is the configuration of a trial")
+		return newSkippedResult("this configuration uses development mode")
 	}
-	return result(Success, "Message bus, database, Placement and Nova are configured.")
+	return newResult(Success, "Message bus, database, Placement and Nova are configured.")
 }
 
-// optionNames finds the name that [pci] device_spec had in 17.0.0.
-func (c *checks) optionNames(context.Context) Result {
+// checkOptionNames warns about passthrough_whitelist, the name of [pci] device_spec in 17.0.0.
+func (c *checks) checkOptionNames(context.Context) Result {
 	var places []string
 	for _, e := range c.config.Entries("pci", "device_spec") {
 		if e.Origin.As.Option == pci.OptionPassthroughWhitelist {
@@ -93,57 +91,57 @@ func (c *checks) optionNames(context.Context) Result {
 		}
 	}
 	if len(places) == 0 {
-		return result(Success, "No former option name is used.")
+		return newResult(Success, "No deprecated option name is used.")
 	}
-	return result(Warning, "[pci] passthrough_whitelist is now [pci] device_spec; rename it at %s.", strings.Join(places, ", "))
+	return newResult(Warning, "[pci] passthrough_whitelist is now [pci] device_spec; rename it at %s.", strings.Join(places, ", "))
 }
 
-// selector reads the options of the generic PCI driver as its agent will.
-func (c *checks) selector() (pci.Selector, error) {
+// parseSelector parses the options of the generic PCI driver in the same way as the agent.
+func (c *checks) parseSelector() (pci.Selector, error) {
 	o := drivers.OptionsOf(c.config)
 	spec, specErr := pci.ParseDeviceSpec(o.DeviceSpec, specschema.Check)
 	exclude, excludeErr := pci.ParseExcludeLines(o.ExcludeList, o.ExcludePlaces)
 	return pci.Selector{Spec: spec, Exclude: exclude, AllowUnsafe: o.AllowUnsafe}, errors.Join(specErr, excludeErr)
 }
 
-// optionValues applies the strict rules of 2027.1 to the configured entries.
-func (c *checks) optionValues(context.Context) Result {
-	if _, err := c.selector(); err != nil {
+// checkOptionValues applies the strict rules of 2027.1 to the configured entries.
+func (c *checks) checkOptionValues(context.Context) Result {
+	if _, err := c.parseSelector(); err != nil {
 		code := Failure
-		if !c.enabled(pcidriver.Name) {
-			code = Warning // they stop an agent only with the driver
+		if !c.isAnyDriverEnabled(pcidriver.Name) {
+			code = Warning // the agent rejects these options only if the driver is enabled
 		}
-		return result(code, "An agent of 2027.1 refuses these options: %s", flat(err))
+		return newResult(code, "A 2027.1 agent rejects these options: %s", oneLine(err))
 	}
-	return result(Success, "[pci] device_spec and exclude_list are accepted.")
+	return newResult(Success, "[pci] device_spec and exclude_list are accepted.")
 }
 
-func (c *checks) enabled(names ...string) bool {
+func (c *checks) isAnyDriverEnabled(names ...string) bool {
 	return slices.ContainsFunc(c.config.List("agent", "enabled_drivers"), func(d string) bool { return slices.Contains(names, d) })
 }
 
-// flat is an error's text on one line.
-func flat(err error) string { return strings.Join(strings.Split(err.Error(), "\n"), "; ") }
+// oneLine returns an error's text on one line.
+func oneLine(err error) string { return strings.Join(strings.Split(err.Error(), "\n"), "; ") }
 
-// unsafeDevices lets the rules select on this host.
-func (c *checks) unsafeDevices(context.Context) Result {
-	if !c.enabled(pcidriver.Name) {
-		return skipped("%s is not enabled here; run the check with the configuration of each compute host", pcidriver.Name)
+// checkUnsafeDevices checks whether device_spec selects devices of an unsafe class on this host.
+func (c *checks) checkUnsafeDevices(context.Context) Result {
+	if !c.isAnyDriverEnabled(pcidriver.Name) {
+		return newSkippedResult("%s is not enabled here; run the check with the configuration of each compute host", pcidriver.Name)
 	}
-	s, err := c.selector()
+	s, err := c.parseSelector()
 	switch {
 	case err != nil:
-		return skipped("the options are not valid, see the check before")
+		return newSkippedResult("the PCI options are invalid; see the previous check")
 	case c.pci == nil:
-		return skipped("this host's PCI tree cannot be read here")
+		return newSkippedResult("this host's PCI tree cannot be read here")
 	}
 	devices, _, err := c.pci.Scan()
 	if err != nil {
-		return skipped("this host's PCI tree cannot be read: %v", err)
+		return newSkippedResult("this host's PCI tree cannot be read: %v", err)
 	}
 	selection := s.Select(devices)
 	if err := selection.Err(); err != nil {
-		return result(Failure, "The agent of this host will not start: %s", flat(err))
+		return newResult(Failure, "The agent of this host will not start: %s", oneLine(err))
 	}
 	var unsafe []string
 	for _, d := range selection.Selected() {
@@ -152,51 +150,50 @@ func (c *checks) unsafeDevices(context.Context) Result {
 		}
 	}
 	if unsafe != nil {
-		return result(Warning, "[workarounds] allow_unsafe_devices admits devices that are never cleaned between tenants: %s", strings.Join(unsafe, ", "))
+		return newResult(Warning, "[workarounds] allow_unsafe_devices admits devices that are never cleaned between tenants: %s", strings.Join(unsafe, ", "))
 	}
-	return result(Success, "No selected device of this host is of an excluded class.")
+	return newResult(Success, "No unsafe device is selected on this host.")
 }
 
-// agentDrivers finds drivers that only the Python agent has: this host cannot be moved yet.
-func (c *checks) agentDrivers(context.Context) Result {
+// checkAgentDrivers fails if an enabled driver is misconfigured or exists only in the Python agent.
+func (c *checks) checkAgentDrivers(context.Context) Result {
 	var problems []string
 	for _, err := range drivers.OptionsOf(c.config).Unknown() {
 		problems = append(problems, err.Error())
 	}
 	if wrong := drivers.OptionsOf(c.config).CheckCards(); wrong != nil && problems == nil {
-		return result(Failure, "The agent of this host will not start: %s", flat(wrong))
+		return newResult(Failure, "The agent of this host will not start: %s", oneLine(wrong))
 	}
 	if problems != nil {
-		return result(Failure, "The agent of this host will not start: %s. Keep the Python agent here, or select the devices with %s and [pci] device_spec.",
+		return newResult(Failure, "The agent of this host will not start: %s. Keep the Python agent here, or select the devices with %s and [pci] device_spec.",
 			strings.Join(problems, "; "), pcidriver.Name)
 	}
-	return result(Success, "Every driver of [agent] enabled_drivers exists.")
+	return newResult(Success, "Every driver of [agent] enabled_drivers exists.")
 }
 
-// upgradeLevels checks the caps of the RPC clients.
-func (c *checks) upgradeLevels(context.Context) Result {
+// checkUpgradeLevels checks the RPC version caps.
+func (c *checks) checkUpgradeLevels(context.Context) Result {
 	var problems []string
 	for _, option := range []string{"conductor", "agent"} {
 		if _, err := c.config.Value("upgrade_levels", option); err != nil {
-			problems = append(problems, flat(err))
+			problems = append(problems, oneLine(err))
 		}
 	}
 	if problems != nil {
-		return result(Failure, "%s", strings.Join(problems, "; "))
+		return newResult(Failure, "%s", strings.Join(problems, "; "))
 	}
-	return result(Success, "[upgrade_levels] conductor = %s, agent = %s.",
+	return newResult(Success, "[upgrade_levels] conductor = %s, agent = %s.",
 		c.config.String("upgrade_levels", "conductor"), c.config.String("upgrade_levels", "agent"))
 }
 
-// agentAddressing says under which names the agent listens: ARQs carry that of the
-// provider.
-func (c *checks) agentAddressing(context.Context) Result {
-	if !c.enabled(calledDrivers...) {
-		return skipped("no driver enabled here is called by the conductor")
+// checkAgentAddressing reports the RPC server names of the agent. ARQs address it by its resource provider name.
+func (c *checks) checkAgentAddressing(context.Context) Result {
+	if !c.isAnyDriverEnabled(calledDrivers...) {
+		return newSkippedResult("no enabled driver needs RPC calls from the conductor")
 	}
 	host, provider := c.config.String("DEFAULT", "host"), c.config.String("agent", "resource_provider_name")
 	if host == provider {
-		return result(Success, "[DEFAULT] host is the name of the host's resource provider.")
+		return newResult(Success, "[DEFAULT] host is the name of the host's resource provider.")
 	}
-	return result(Success, "The agent answers as %s, [DEFAULT] host, and as %s, [agent] resource_provider_name.", host, provider)
+	return newResult(Success, "The agent serves RPC as both %s ([DEFAULT] host) and %s ([agent] resource_provider_name).", host, provider)
 }

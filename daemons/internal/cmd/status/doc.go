@@ -1,15 +1,12 @@
-// Package status is the program cyborg-status: it looks at a deployment
-// before services are restarted on new code.
+// Package status implements cyborg-status, which checks a deployment before its services are restarted on new code.
 //
 //	cyborg-status [--config-file PATH] [--config-dir DIR] upgrade check [--json]
 //
-// The first two checks, the table, the JSON form and the exit codes are the
-// peer's: 0 when every check succeeds, 1 when the worst is a warning, 2 for a
-// failure, 255 when the program itself fails. The other checks are about the
-// 2027.1 release and about the way back to 17.0.0. A check that needs what is
-// not at hand (another host's PCI tree, an option that is not set here)
-// succeeds with details that begin with SKIPPED. Where NVMe devices are stored
-// the conductors are asked, over the message bus, whether they have them erased.
+// The first two checks, the output formats and the exit codes match Python Cyborg: 0 if every check succeeds, 1 after a
+// warning, 2 after a failure, and 255 if the program itself fails. The other checks cover the 2027.1 release and a
+// rollback to 17.0.0. A check that cannot run here, for example because it needs another host's PCI tree, succeeds with
+// details that begin with SKIPPED. If the database contains NVMe devices, the program asks the conductors over RPC
+// whether they support NVMe cleanup.
 //
-// Nothing is written.
+// The checks are read-only.
 package status

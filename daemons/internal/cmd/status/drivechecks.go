@@ -14,47 +14,48 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// questions is how many calls are sent to the queue that the conductors share. The broker gives them out in turn, so each
-// of as many conductors gets one; with few conductors none is passed over because of the calls of others.
-const questions = 64
+// probeCount is the number of probe calls sent to the conductors' shared queue. The broker distributes calls
+// round-robin, so this reaches up to 64 conductors, and leaves a margin for other traffic when there are fewer.
+const probeCount = 64
 
-// answerWithin bounds one question, and questionsWithin all of them: somebody waits for the table.
+// Timeouts for one probe and for all probes. They are short because the command is interactive.
 const (
-	answerWithin    = 5 * time.Second
-	questionsWithin = 20 * time.Second
+	probeTimeout      = 5 * time.Second
+	totalProbeTimeout = 20 * time.Second
 )
 
-// drives finds what would give an NVMe drive to a guest before it is erased, and what keeps all drives from guests.
-func (c *checks) drives(ctx context.Context) Result {
-	if r := c.usable(ctx); r != nil {
+// checkDrives checks for conductors that would assign an unerased NVMe drive, and for a version cap that blocks all NVMe
+// binds.
+func (c *checks) checkDrives(ctx context.Context) Result {
+	if r := c.skipWithoutDatabase(ctx); r != nil {
 		return *r
 	}
 	n, err := c.store.Drives(ctx)
 	switch {
 	case err != nil:
-		return result(Failure, "The devices cannot be read: %v", err)
+		return newResult(Failure, "The devices cannot be read: %v", err)
 	case n == 0:
-		return result(Success, "No NVMe device is stored.")
+		return newResult(Success, "No NVMe device is stored.")
 	}
-	unasked := c.askConductors(ctx)
+	unasked := c.probeConductors(ctx)
 	if old, found := errors.AsType[*cyborgrpc.TooOldError](unasked); found {
-		return result(Failure, "%d NVMe device(s) are stored, and a conductor that never erases them serves the topic %s: it can give a drive to the next guest"+
-			" with the data of the last one. Stop every Python conductor before any request is bound. It answered: %s", n, cyborgrpc.ConductorTopic, flat(old.Err))
+		return newResult(Failure, "%d NVMe device(s) are stored, and a conductor that never erases them serves the topic %s: it can give a drive to the next guest"+
+			" with the previous guest's data. Stop every Python conductor before any request is bound. It answered: %s", n, cyborgrpc.ConductorTopic, oneLine(old.Err))
 	}
 	limits, err := messaging.Limits(c.config)
 	if err == nil && cyborgrpc.CleanupDevice.Allowed(rpc.Remote{Cap: limits.Agent}) != nil {
-		return result(Warning, "%d NVMe device(s) are stored, and [upgrade_levels] agent = %s keeps them from all requests: nobody could have them erased afterwards."+
+		return newResult(Warning, "%d NVMe device(s) are stored, and [upgrade_levels] agent = %s prevents binding them, because agents cannot be told to erase them."+
 			" Upgrade all agents, then set agent = %s for conductors and APIs.", n, limits.Agent, cyborgrpc.CleanupDevice.Version())
 	}
 	if unasked != nil {
-		return skipped("the conductors cannot be asked whether they erase NVMe devices: %s", flat(unasked))
+		return newSkippedResult("cannot ask the conductors whether they support NVMe cleanup: %s", oneLine(unasked))
 	}
-	return result(Success, "%d NVMe device(s) are stored, and every conductor that answered has them erased between two guests.", n)
+	return newResult(Success, "%d NVMe device(s) are stored, and every conductor that answered supports erasing them between guests.", n)
 }
 
-// askConductors asks the conductors whether they know the life cycle of NVMe devices. The answer of one that does not is
-// a *[cyborgrpc.TooOldError]; any other error says why they were not asked.
-func (c *checks) askConductors(ctx context.Context) (err error) {
+// probeConductors checks that the conductors support NVMe cleanup. It returns a *[cyborgrpc.TooOldError] if one does not.
+// Any other error means that the probe failed.
+func (c *checks) probeConductors(ctx context.Context) (err error) {
 	if !c.config.IsSet("DEFAULT", "transport_url") {
 		return errors.New("[DEFAULT] transport_url is missing")
 	}
@@ -71,12 +72,12 @@ func (c *checks) askConductors(ctx context.Context) (err error) {
 		return err
 	}
 	wire := cyborgrpc.NewWire(registry)
-	client := rpc.NewClient(bus, rpc.ClientConfig{Serializer: wire, Exceptions: cyborgrpc.Exceptions(), Timeout: answerWithin})
+	client := rpc.NewClient(bus, rpc.ClientConfig{Serializer: wire, Exceptions: cyborgrpc.Exceptions(), Timeout: probeTimeout})
 	defer func() {
 		ctx := context.WithoutCancel(ctx)
-		_ = errors.Join(client.Close(ctx), bus.Close(ctx)) // the answers are there
+		_ = errors.Join(client.Close(ctx), bus.Close(ctx)) // a close error does not affect the result
 	}()
-	limits, err := cyborgrpc.ParseLimits(cyborgrpc.ConductorVersion, "") // what conductors know is asked, not what is permitted here
+	limits, err := cyborgrpc.ParseLimits(cyborgrpc.ConductorVersion, "") // ignore the local version cap: the probe tests the conductors
 	if err != nil {
 		return err
 	}
@@ -84,17 +85,17 @@ func (c *checks) askConductors(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(rpc.WithRequest(ctx, rpc.AdminContext()), questionsWithin)
+	ctx, cancel := context.WithTimeout(rpc.WithRequest(ctx, rpc.AdminContext()), totalProbeTimeout)
 	defer cancel()
-	return ask(ctx, conductors.Indirection(), object)
+	return sendProbes(ctx, conductors.Indirection(), object)
 }
 
-// ask has an object of the life cycle converted to the version that it has: that reads and writes nothing, and only a
-// conductor that knows the class can do it.
-func ask(ctx context.Context, conductors ovo.Indirection, object json.RawMessage) error {
-	for i := range questions {
+// sendProbes requests a backport of a DeviceCleanup object to its own version. The call has no side effects and succeeds only
+// on a conductor that has the class.
+func sendProbes(ctx context.Context, conductors ovo.Indirection, object json.RawMessage) error {
+	for i := range probeCount {
 		if _, err := conductors.ObjectBackportVersions(ctx, object, ovo.Manifest{cyborg.NameDeviceCleanup: "1.0"}); err != nil {
-			return fmt.Errorf("question %d of %d: %w", i+1, questions, err)
+			return fmt.Errorf("probe %d of %d: %w", i+1, probeCount, err)
 		}
 	}
 	return nil

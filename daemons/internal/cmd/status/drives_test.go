@@ -15,9 +15,9 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// conduct serves the conductors' topic until the test ends, at RPC 1.0 as Cyborg 17, or with the object operations and
-// classes of its own.
-func conduct(t *testing.T, bus *memory.Bus, server string, objects *ovo.Dispatcher) {
+// serveConductor serves the conductor topic until the test ends. If objects is nil it serves RPC 1.0, like Cyborg 17;
+// otherwise it serves the given object classes.
+func serveConductor(t *testing.T, bus *memory.Bus, server string, objects *ovo.Dispatcher) {
 	t.Helper()
 	ep := rpc.NewEndpoint("", "1.0")
 	if objects != nil {
@@ -52,9 +52,8 @@ func conduct(t *testing.T, bus *memory.Bus, server string, objects *ovo.Dispatch
 	<-up
 }
 
-// TestDrivesAndConductors: a conductor that does not erase drives is found among others that do, and nothing but that is a
-// failure.
-func TestDrivesAndConductors(t *testing.T) {
+// The check must find one conductor without NVMe cleanup among several that have it. No other condition is a failure.
+func TestConductorWithoutNVMeCleanupIsDetected(t *testing.T) {
 	t.Parallel()
 	const check = "NVMe devices"
 	const caps = "[DEFAULT]\ntransport_url = rabbit://u:p@broker.invalid/\n[upgrade_levels]\nagent = "
@@ -70,29 +69,29 @@ func TestDrivesAndConductors(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	others, err := earlier.Dispatcher() // speaks RPC 1.1 and does not know the life cycle
+	others, err := earlier.Dispatcher() // supports RPC 1.1 but not NVMe cleanup
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, tt := range map[string]struct {
 		text       string
-		conductors []*ovo.Dispatcher // nil is one of Cyborg 17
+		conductors []*ovo.Dispatcher // a nil element is a Cyborg 17 conductor
 		none       bool              // no drive is stored
 		want       statuscmd.Code
 		says       []string
 	}{
-		"no drive":            {text: caps + "1.0\n", conductors: []*ovo.Dispatcher{nil}, none: true, says: []string{"No NVMe device"}},
-		"ours":                {text: caps + "1.1\n", conductors: []*ovo.Dispatcher{ours, ours, ours}, says: []string{"1 NVMe device(s)", "every conductor"}},
-		"a Python one":        {text: caps + "1.1\n", conductors: []*ovo.Dispatcher{ours, ours, nil}, want: statuscmd.Failure, says: []string{"Stop every Python conductor"}},
-		"one of its own":      {text: caps + "1.1\n", conductors: []*ovo.Dispatcher{ours, others}, want: statuscmd.Failure, says: []string{"DeviceCleanup"}},
-		"agents are not told": {text: caps + "1.0\n", conductors: []*ovo.Dispatcher{ours}, want: statuscmd.Warning, says: []string{"[upgrade_levels] agent = 1.0", "set agent = 1.1"}},
-		"Python and not told": {text: caps + "1.0\n", conductors: []*ovo.Dispatcher{nil}, want: statuscmd.Failure},
-		"no conductor":        {text: caps + "1.1\n", says: []string{"SKIPPED"}},
-		"no bus":              {text: "[upgrade_levels]\nagent = 1.1\n", says: []string{"SKIPPED", "transport_url"}},
+		"no drive":               {text: caps + "1.0\n", conductors: []*ovo.Dispatcher{nil}, none: true, says: []string{"No NVMe device"}},
+		"Go conductors":          {text: caps + "1.1\n", conductors: []*ovo.Dispatcher{ours, ours, ours}, says: []string{"1 NVMe device(s)", "every conductor"}},
+		"Python conductor":       {text: caps + "1.1\n", conductors: []*ovo.Dispatcher{ours, ours, nil}, want: statuscmd.Failure, says: []string{"Stop every Python conductor"}},
+		"no DeviceCleanup class": {text: caps + "1.1\n", conductors: []*ovo.Dispatcher{ours, others}, want: statuscmd.Failure, says: []string{"DeviceCleanup"}},
+		"agent version cap":      {text: caps + "1.0\n", conductors: []*ovo.Dispatcher{ours}, want: statuscmd.Warning, says: []string{"[upgrade_levels] agent = 1.0", "set agent = 1.1"}},
+		"Python and agent cap":   {text: caps + "1.0\n", conductors: []*ovo.Dispatcher{nil}, want: statuscmd.Failure},
+		"no conductor":           {text: caps + "1.1\n", says: []string{"SKIPPED"}},
+		"no bus":                 {text: "[upgrade_levels]\nagent = 1.1\n", says: []string{"SKIPPED", "transport_url"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t, tt.text).store(func(ctx context.Context, s *store.Store) {
+			w := newFixture(t, tt.text).store(func(ctx context.Context, s *store.Store) {
 				if tt.none {
 					return
 				}
@@ -103,7 +102,7 @@ func TestDrivesAndConductors(t *testing.T) {
 			})
 			w.bus = memory.New()
 			for i, objects := range tt.conductors {
-				conduct(t, w.bus, string(rune('a'+i)), objects)
+				serveConductor(t, w.bus, string(rune('a'+i)), objects)
 			}
 			w.want(check, tt.want, tt.says...)
 		})

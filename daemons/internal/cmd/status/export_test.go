@@ -8,13 +8,13 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// On is the program with its conductors on this bus.
+// On returns a copy of p that reaches the conductors through bus.
 func (p Program) On(bus rpc.Transport) Program {
-	p.bus = func(*config.Config) (messaging.Bus, error) { return lasting{bus}, nil }
+	p.bus = func(*config.Config) (messaging.Bus, error) { return sharedBus{bus}, nil }
 	return p
 }
 
-// lasting is a bus that outlives a check.
-type lasting struct{ rpc.Transport }
+// sharedBus is a bus whose Close does nothing, so that several checks can use it.
+type sharedBus struct{ rpc.Transport }
 
-func (lasting) Close(context.Context) error { return nil }
+func (sharedBus) Close(context.Context) error { return nil }

@@ -15,11 +15,11 @@ const novaTimeout = 20 * time.Second
 // checkNovaPermissions checks that the [nova] credentials can read existing and deleted servers.
 func (c *checks) checkNovaPermissions(ctx context.Context) Result {
 	if !c.config.Sets("nova") {
-		return skipped("[nova] is not configured.")
+		return newSkippedResult("[nova] is not configured.")
 	}
 	session, err := keystone.New(keystone.OptionsOf(c.config, "nova"))
 	if err != nil {
-		return skipped("[nova] is invalid: %s", flat(err))
+		return newSkippedResult("[nova] is invalid: %s", oneLine(err))
 	}
 	ctx, cancel := context.WithTimeout(ctx, novaTimeout)
 	defer cancel()
@@ -35,11 +35,11 @@ func (c *checks) checkNovaPermissions(ctx context.Context) Result {
 		if err := permission.check(ctx); errors.Is(err, nova.ErrForbidden) {
 			problems = append(problems, permission.problem)
 		} else if err != nil {
-			return result(Warning, "Cannot check the permissions; used NVMe drives are not erased while Nova is unreachable: %s", flat(err))
+			return newResult(Warning, "Cannot check the permissions; used NVMe drives are not erased while Nova is unreachable: %s", oneLine(err))
 		}
 	}
 	if len(problems) > 0 {
-		return result(Warning, "%s Give the user the admin role.", strings.Join(problems, " "))
+		return newResult(Warning, "%s Give the user the admin role.", strings.Join(problems, " "))
 	}
-	return result(Success, "The [nova] credentials can read servers and deleted servers.")
+	return newResult(Success, "The [nova] credentials can read servers and deleted servers.")
 }

@@ -27,8 +27,8 @@ func serveNova(t *testing.T, existing, deleted int) string {
 func TestMissingNovaPermissionsAreWarnings(t *testing.T) {
 	t.Parallel()
 	const check = "Nova permissions"
-	newWorld(t, serveNova(t, 200, 200)).store(nil).want(check, statuscmd.Success, "can read")
-	newWorld(t, serveNova(t, 403, 200)).store(nil).want(check, statuscmd.Warning, "cannot read servers")
-	newWorld(t, serveNova(t, 200, 403)).store(nil).want(check, statuscmd.Warning, "cannot list deleted servers")
-	newWorld(t, serveNova(t, 500, 500)).store(nil).want(check, statuscmd.Warning, "HTTP 500")
+	newFixture(t, serveNova(t, 200, 200)).store(nil).want(check, statuscmd.Success, "can read")
+	newFixture(t, serveNova(t, 403, 200)).store(nil).want(check, statuscmd.Warning, "cannot read servers")
+	newFixture(t, serveNova(t, 200, 403)).store(nil).want(check, statuscmd.Warning, "cannot list deleted servers")
+	newFixture(t, serveNova(t, 500, 500)).store(nil).want(check, statuscmd.Warning, "HTTP 500")
 }

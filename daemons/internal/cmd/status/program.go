@@ -23,12 +23,12 @@ type Scanner interface {
 // Program is one run of cyborg-status.
 type Program struct {
 	service.Invocation
-	// PCI reads this host; nil skips the checks that look at it.
+	// PCI scans this host. If it is nil, the checks that need it are skipped.
 	PCI Scanner
-	bus func(*config.Config) (messaging.Bus, error) // nil is that of the configuration
+	bus func(*config.Config) (messaging.Bus, error) // nil opens the configured message bus
 }
 
-// exitUnexpected is the peer's code when the program itself fails.
+// exitUnexpected is Python Cyborg's exit code when the program itself fails.
 const exitUnexpected = 255
 
 // Run runs the command line and returns the exit code.
@@ -47,17 +47,17 @@ func (p Program) checkUpgrade(ctx context.Context, call *cli.Call) error {
 	if err != nil {
 		return err
 	}
-	results, write := p.check(ctx, cfg), writeTable
+	results, write := p.runChecks(ctx, cfg), writeTable
 	if call.Format() == "json" {
 		write = writeJSON
 	}
 	if err := write(p.Stdout, results); err != nil {
 		return &cli.ExitError{Code: exitUnexpected, Err: err}
 	}
-	return cli.Exit(int(worst(results)))
+	return cli.Exit(int(worstCode(results)))
 }
 
-// checks is everything that is looked at, in the order of the table.
+// checks holds the dependencies of the upgrade checks.
 type checks struct {
 	config *config.Config
 	pci    Scanner
@@ -67,44 +67,44 @@ type checks struct {
 	open     func(*config.Config) (messaging.Bus, error)
 }
 
-func (p Program) check(ctx context.Context, c *config.Config) []Result {
+func (p Program) runChecks(ctx context.Context, c *config.Config) []Result {
 	all := &checks{config: c, pci: p.PCI, open: p.bus}
 	if all.open == nil {
 		all.open = messaging.OpenBus
 	}
 	cfg, err := storeconfig.Config(c, slog.New(slog.DiscardHandler))
 	if missing := deployment.DBSync(c).Missing; missing != nil { // the default would be a new SQLite file
-		err = errors.New(flat(missing))
+		err = errors.New(oneLine(missing))
 	}
 	if err == nil {
-		cfg.Attempts = 1 // somebody is waiting for the table
+		cfg.Attempts = 1 // do not retry: the command is interactive
 		all.store, err = store.ConnectAsFound(ctx, cfg)
 	}
 	all.storeErr = err
 	if all.store != nil {
-		defer all.store.Close() // nothing was written
+		defer all.store.Close() // read-only, so a close error is harmless
 	}
 	var out []Result
 	for _, check := range []struct {
 		name string
 		run  func(context.Context) Result
 	}{
-		{"Policy File JSON to YAML Migration", all.policyFile},
-		{"Device state backfill", all.deviceStates},
-		{"Options that do not count", all.ignored},
-		{"Services of the deployment", all.services},
-		{"PCI option names", all.optionNames},
-		{"PCI option values", all.optionValues},
-		{"Unsafe devices in the generic PCI driver", all.unsafeDevices},
-		{"Agent drivers", all.agentDrivers},
-		{"Upgrade levels", all.upgradeLevels},
-		{"Agent addressing", all.agentAddressing},
-		{"Downgrade safety", all.downgrade},
-		{"Deployables not on offer", all.withdrawn},
-		{"Database indexes", all.indexes},
+		{"Policy File JSON to YAML Migration", all.checkPolicyFile},
+		{"Device state backfill", all.checkDeviceStates},
+		{"Options that do not count", all.checkIgnoredOptions},
+		{"Services of the deployment", all.checkServices},
+		{"PCI option names", all.checkOptionNames},
+		{"PCI option values", all.checkOptionValues},
+		{"Unsafe devices in the generic PCI driver", all.checkUnsafeDevices},
+		{"Agent drivers", all.checkAgentDrivers},
+		{"Upgrade levels", all.checkUpgradeLevels},
+		{"Agent addressing", all.checkAgentAddressing},
+		{"Downgrade safety", all.checkDowngrade},
+		{"Deployables not on offer", all.checkWithdrawnDeployables},
+		{"Database indexes", all.checkIndexes},
 		{"Extension tables", all.checkExtensions},
 		{"Nova permissions", all.checkNovaPermissions},
-		{"NVMe devices", all.drives},
+		{"NVMe devices", all.checkDrives},
 	} {
 		r := check.run(ctx)
 		r.Check = check.name

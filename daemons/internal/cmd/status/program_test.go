@@ -20,31 +20,31 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// host is a PCI tree of values.
-type host struct {
+// fakeScanner is a Scanner that returns fixed devices.
+type fakeScanner struct {
 	devices []pci.Device
 	err     error
 }
 
-func (h host) Scan() ([]pci.Device, []pci.Warning, error) { return h.devices, nil, h.err }
+func (h fakeScanner) Scan() ([]pci.Device, []pci.Warning, error) { return h.devices, nil, h.err }
 
-// world is a configuration with a database.
-type world struct {
+// fixture is a configuration with a database.
+type fixture struct {
 	*testing.T
 	dir  string
 	text string
 	pci  statuscmd.Scanner
-	bus  *memory.Bus // nil is that of the configuration
+	bus  *memory.Bus // nil uses the configured message bus
 }
 
-func newWorld(t *testing.T, text string) *world {
-	return &world{T: t, dir: t.TempDir(), text: text}
+func newFixture(t *testing.T, text string) *fixture {
+	return &fixture{T: t, dir: t.TempDir(), text: text}
 }
 
-func (w *world) url() string { return "sqlite:///" + filepath.Join(w.dir, "c.sqlite") }
+func (w *fixture) url() string { return "sqlite:///" + filepath.Join(w.dir, "c.sqlite") }
 
-// store opens the database, at Head, and hands it to change.
-func (w *world) store(change func(context.Context, *store.Store)) *world {
+// store creates the database at the newest revision and calls change on it.
+func (w *fixture) store(change func(context.Context, *store.Store)) *fixture {
 	w.Helper()
 	ctx := context.Background()
 	s, err := store.Connect(ctx, store.Config{URL: w.url()})
@@ -63,7 +63,7 @@ func (w *world) store(change func(context.Context, *store.Store)) *world {
 	return w
 }
 
-func (w *world) file(name, text string) string {
+func (w *fixture) file(name, text string) string {
 	w.Helper()
 	path := filepath.Join(w.dir, name)
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -72,7 +72,7 @@ func (w *world) file(name, text string) string {
 	return path
 }
 
-func (w *world) run(args ...string) (code int, stdout, stderr string) {
+func (w *fixture) run(args ...string) (code int, stdout, stderr string) {
 	w.Helper()
 	file := w.file("cyborg.conf", "[database]\nconnection = "+w.url()+"\n"+w.text)
 	var out, errs bytes.Buffer
@@ -92,8 +92,8 @@ type answer struct {
 	Details *string
 }
 
-// want runs the checks and compares one of them.
-func (w *world) want(check string, code statuscmd.Code, details ...string) {
+// want runs all checks and verifies the result of the named check.
+func (w *fixture) want(check string, code statuscmd.Code, details ...string) {
 	w.Helper()
 	exit, out, errs := w.run("upgrade", "check", "--json")
 	var got struct{ Checks []answer }
@@ -121,15 +121,15 @@ func (w *world) want(check string, code statuscmd.Code, details ...string) {
 	w.Errorf("no check %q in %s", check, out)
 }
 
-func TestPeersChecks(t *testing.T) {
+func TestChecksSharedWithPython(t *testing.T) {
 	t.Parallel()
-	newWorld(t, "").store(nil).want("Device state backfill", statuscmd.Success, "All device_state values backfilled.")
-	newWorld(t, "").want("Device state backfill", statuscmd.Failure, "Unable to query device_state column. Run: cyborg-dbsync upgrade")
-	w := newWorld(t, "[database]\nconnection = sqlite:////no/such/directory/c.sqlite\n")
+	newFixture(t, "").store(nil).want("Device state backfill", statuscmd.Success, "All device_state values backfilled.")
+	newFixture(t, "").want("Device state backfill", statuscmd.Failure, "Unable to query device_state column. Run: cyborg-dbsync upgrade")
+	w := newFixture(t, "[database]\nconnection = sqlite:////no/such/directory/c.sqlite\n")
 	w.want("Device state backfill", statuscmd.Failure, "cannot be read")
 	w.want("Downgrade safety", statuscmd.Success, "SKIPPED")
 
-	w = newWorld(t, "").store(nil)
+	w = newFixture(t, "").store(nil)
 	w.want("Policy File JSON to YAML Migration", statuscmd.Success)
 	w.file("policy.yaml", "\"cyborg:arq:create\": \"role:admin\"\n")
 	w.want("Policy File JSON to YAML Migration", statuscmd.Success)
@@ -147,31 +147,31 @@ func TestPeersChecks(t *testing.T) {
 
 func TestNullDeviceStates(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, "").store(func(ctx context.Context, s *store.Store) {
+	w := newFixture(t, "").store(func(ctx context.Context, s *store.Store) {
 		d := reconcile.Device{Type: "GPU", ControlPath: reconcile.ControlPath{Type: "PCI", Info: "{}"}}
 		if _, err := s.Insert(ctx, "h", []reconcile.Device{d}); err != nil {
 			t.Fatal(err)
 		}
 	})
-	raw(t, w.url(), "UPDATE devices SET device_state = NULL")
+	execSQL(t, w.url(), "UPDATE devices SET device_state = NULL")
 	w.want("Device state backfill", statuscmd.Failure,
 		"1 device(s) still have NULL device_state. Run: cyborg-dbsync online_data_migrations")
 }
 
-// TestNothingIsMade: a database that was never made is as an empty one, and is still not there afterwards.
-func TestNothingIsMade(t *testing.T) {
+// A missing SQLite file must behave like an empty database.
+func TestCheckCreatesNoDatabase(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, "")
+	w := newFixture(t, "")
 	w.want("Device state backfill", statuscmd.Failure, "Run: cyborg-dbsync upgrade")
 	if files, err := filepath.Glob(filepath.Join(w.dir, "c.sqlite*")); err != nil || len(files) > 0 {
 		t.Errorf("made %v, %v", files, err)
 	}
 }
 
-// TestNewerSchema: a database that answers and is not of this release.
-func TestNewerSchema(t *testing.T) {
+// The database is reachable but was stamped by a future release.
+func TestNewerSchemaFails(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, "").store(nil)
+	w := newFixture(t, "").store(nil)
 	raw, err := sql.Open("sqlite", filepath.Join(w.dir, "c.sqlite"))
 	if err != nil {
 		t.Fatal(err)
@@ -185,38 +185,38 @@ func TestNewerSchema(t *testing.T) {
 
 func TestOptions(t *testing.T) {
 	t.Parallel()
-	old := newWorld(t, "[agent]\nenabled_drivers = pci_driver\n[pci]\npassthrough_whitelist = {\"vendor_id\": \"8086\"}\n")
+	old := newFixture(t, "[agent]\nenabled_drivers = pci_driver\n[pci]\npassthrough_whitelist = {\"vendor_id\": \"8086\"}\n")
 	old.want("PCI option names", statuscmd.Warning, "passthrough_whitelist", "cyborg.conf:6")
-	misspelt := newWorld(t, "[agent]\nenabled_drivers = pci_driver\n[pci]\ndevice_spec = {\"vendorid\": \"8086\"}\nexclude_list = nonsense\n")
+	misspelt := newFixture(t, "[agent]\nenabled_drivers = pci_driver\n[pci]\ndevice_spec = {\"vendorid\": \"8086\"}\nexclude_list = nonsense\n")
 	misspelt.want("PCI option values", statuscmd.Failure, "vendorid", "exclude_list")
 	misspelt.text = strings.Replace(misspelt.text, "pci_driver", "fake_driver", 1)
 	misspelt.want("PCI option values", statuscmd.Warning)
 
 	const ignored = "Options that do not count"
-	newWorld(t, "[pci]\ndevice_specs = {}\n").want(ignored, statuscmd.Failure, "did you mean device_spec?", "cyborg.conf:4")
-	newWorld(t, "[api]\nport = 1\nport = 2\n").want(ignored, statuscmd.Warning, "cyborg.conf:4 is ignored")
-	newWorld(t, "[service_catalog]\nauth_type = password\n").want(ignored, statuscmd.Success)
+	newFixture(t, "[pci]\ndevice_specs = {}\n").want(ignored, statuscmd.Failure, "did you mean device_spec?", "cyborg.conf:4")
+	newFixture(t, "[api]\nport = 1\nport = 2\n").want(ignored, statuscmd.Warning, "cyborg.conf:4 is ignored")
+	newFixture(t, "[service_catalog]\nauth_type = password\n").want(ignored, statuscmd.Success)
 
 	const drivers = "Agent drivers"
-	newWorld(t, "").want(drivers, statuscmd.Success)
-	newWorld(t, "[agent]\nenabled_drivers = pci_driver, nvmf_spdk_driver,other_driver\n").want(drivers, statuscmd.Failure,
+	newFixture(t, "").want(drivers, statuscmd.Success)
+	newFixture(t, "[agent]\nenabled_drivers = pci_driver, nvmf_spdk_driver,other_driver\n").want(drivers, statuscmd.Failure,
 		"cyborg.conf:4", `no driver "nvmf_spdk_driver"`, `no driver "other_driver"`, "available drivers: fake_driver, nvme_driver, pci_driver", "[pci] device_spec")
 
-	ssd := newWorld(t, "[agent]\nenabled_drivers = inspur_nvme_ssd_driver\n")
+	ssd := newFixture(t, "[agent]\nenabled_drivers = inspur_nvme_ssd_driver\n")
 	ssd.want(drivers, statuscmd.Failure, "allow_unsafe_devices = true")
 	ssd.text += "[workarounds]\nallow_unsafe_devices = true\n"
 	ssd.want(drivers, statuscmd.Success)
-	newWorld(t, "[agent]\nenabled_drivers = nvidia_gpu_driver\n[gpu_devices]\nenabled_vgpu_types = nvidia-35\n").want(drivers, statuscmd.Failure, "[vgpu_nvidia-35]")
+	newFixture(t, "[agent]\nenabled_drivers = nvidia_gpu_driver\n[gpu_devices]\nenabled_vgpu_types = nvidia-35\n").want(drivers, statuscmd.Failure, "[vgpu_nvidia-35]")
 
-	levels := newWorld(t, "[upgrade_levels]\nconductor = 9.9\nagent = auto\n")
+	levels := newFixture(t, "[upgrade_levels]\nconductor = 9.9\nagent = auto\n")
 	levels.want("Upgrade levels", statuscmd.Failure, "9.9", "auto")
-	newWorld(t, "[upgrade_levels]\nconductor = 1.0\n").want("Upgrade levels", statuscmd.Success, "conductor = 1.0")
+	newFixture(t, "[upgrade_levels]\nconductor = 1.0\n").want("Upgrade levels", statuscmd.Success, "conductor = 1.0")
 
-	agent := newWorld(t, "[DEFAULT]\nhost = node7\n[agent]\nenabled_drivers = nvidia_gpu_driver\nresource_provider_name = node7.example\n")
+	agent := newFixture(t, "[DEFAULT]\nhost = node7\n[agent]\nenabled_drivers = nvidia_gpu_driver\nresource_provider_name = node7.example\n")
 	agent.want("Agent addressing", statuscmd.Success, "node7.example")
 	agent.text = strings.Replace(agent.text, "node7.example", "node7", 1)
 	agent.want("Agent addressing", statuscmd.Success)
-	newWorld(t, "").want("Agent addressing", statuscmd.Success, "SKIPPED")
+	newFixture(t, "").want("Agent addressing", statuscmd.Success, "SKIPPED")
 }
 
 func TestUnsafeDevices(t *testing.T) {
@@ -224,23 +224,23 @@ func TestUnsafeDevices(t *testing.T) {
 	nvme := pci.Device{
 		Address: pci.Address{Bus: 1}, VendorID: "8086", ProductID: "0a54", Class: pci.NewClass(0x010802), Driver: "nvme",
 	}
-	w := newWorld(t, "[agent]\nenabled_drivers = pci_driver\n[pci]\ndevice_spec = {\"vendor_id\": \"8086\"}\n")
-	w.pci = host{devices: []pci.Device{nvme}}
+	w := newFixture(t, "[agent]\nenabled_drivers = pci_driver\n[pci]\ndevice_spec = {\"vendor_id\": \"8086\"}\n")
+	w.pci = fakeScanner{devices: []pci.Device{nvme}}
 	w.want("Unsafe devices in the generic PCI driver", statuscmd.Failure, "0000:01:00.0", "0108", "nvme")
 	w.text += "[workarounds]\nallow_unsafe_devices = true\n"
 	w.want("Unsafe devices in the generic PCI driver", statuscmd.Warning, "0000:01:00.0")
-	w.pci = host{}
+	w.pci = fakeScanner{}
 	w.want("Unsafe devices in the generic PCI driver", statuscmd.Success)
-	for _, scanner := range []statuscmd.Scanner{nil, host{err: errors.New("no sysfs")}} {
+	for _, scanner := range []statuscmd.Scanner{nil, fakeScanner{err: errors.New("no sysfs")}} {
 		w.pci = scanner
 		w.want("Unsafe devices in the generic PCI driver", statuscmd.Success, "SKIPPED")
 	}
 }
 
-func TestWayBack(t *testing.T) {
+func TestRollbackObstaclesAreWarnings(t *testing.T) {
 	t.Parallel()
 	var bound, free reconcile.Handle
-	w := newWorld(t, "").store(func(ctx context.Context, s *store.Store) {
+	w := newFixture(t, "").store(func(ctx context.Context, s *store.Store) {
 		d := reconcile.Device{
 			Type: "GPU", ControlPath: reconcile.ControlPath{Type: "PCI", Info: "{}"},
 			Deployables: []reconcile.Deployable{{Name: "h_1", Handles: []reconcile.Handle{
@@ -263,15 +263,15 @@ func TestWayBack(t *testing.T) {
 
 func TestMissingIndexes(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, "").store(nil)
+	w := newFixture(t, "").store(nil)
 	w.want("Database indexes", statuscmd.Success)
-	raw(t, w.url(), "DROP INDEX go_cyborg_devices_hostname; DROP INDEX go_cyborg_deployables_rp_uuid")
+	execSQL(t, w.url(), "DROP INDEX go_cyborg_devices_hostname; DROP INDEX go_cyborg_deployables_rp_uuid")
 	w.want("Database indexes", statuscmd.Warning, "devices.hostname and deployables.rp_uuid", "cyborg-dbsync upgrade")
 }
 
 func TestCommandLine(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, "").store(nil)
+	w := newFixture(t, "").store(nil)
 	for _, c := range []struct {
 		args           string
 		code           int

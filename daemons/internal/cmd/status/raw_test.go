@@ -8,8 +8,8 @@ import (
 	"modernc.org/sqlite"
 )
 
-// raw writes what only an older release would have written.
-func raw(t *testing.T, url, statement string) {
+// execSQL executes SQL directly, to simulate a database written by an older release.
+func execSQL(t *testing.T, url, statement string) {
 	t.Helper()
 	connector, err := sqlite.NewConnector(strings.TrimPrefix(url, "sqlite:///"))
 	if err != nil {

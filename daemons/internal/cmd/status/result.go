@@ -9,10 +9,10 @@ import (
 	"unicode/utf8"
 )
 
-// Code is the outcome of a check; the worst of all is the exit code.
+// Code is the outcome of a check. The highest code becomes the exit code.
 type Code int
 
-// The codes, with the peer's numbers.
+// The values match Python Cyborg.
 const (
 	Success Code = 0
 	Warning Code = 1
@@ -29,28 +29,28 @@ func (c Code) String() string {
 	return "Failure"
 }
 
-// Result is what a check found.
+// Result is the result of one check.
 type Result struct {
 	// Check is the name of the check.
 	Check string `json:"check"`
 	// Code is its outcome.
 	Code Code `json:"result"`
-	// Details say what was found and what to do; nil prints as None.
+	// Details explains the outcome and the remedy. A nil value prints as None.
 	Details *string `json:"details"`
 }
 
-func result(code Code, format string, args ...any) Result {
+func newResult(code Code, format string, args ...any) Result {
 	text := fmt.Sprintf(format, args...)
 	return Result{Code: code, Details: &text}
 }
 
-// skipped says why a check cannot be made here.
-func skipped(format string, args ...any) Result {
-	return result(Success, "SKIPPED: "+format, args...)
+// newSkippedResult returns a successful result that explains why the check could not run.
+func newSkippedResult(format string, args ...any) Result {
+	return newResult(Success, "SKIPPED: "+format, args...)
 }
 
-// worst is the exit code.
-func worst(rs []Result) Code {
+// worstCode returns the highest code among the results.
+func worstCode(rs []Result) Code {
 	w := Success
 	for _, r := range rs {
 		w = max(w, r.Code)
@@ -60,7 +60,7 @@ func worst(rs []Result) Code {
 
 const title = "Upgrade Check Results"
 
-// writeJSON writes the results as one line of JSON with the peer's keys.
+// writeJSON writes the results as one line of JSON, with the same keys as Python Cyborg.
 func writeJSON(w io.Writer, rs []Result) error {
 	enc := json.NewEncoder(w)
 	enc.SetEscapeHTML(false)
@@ -70,13 +70,13 @@ func writeJSON(w io.Writer, rs []Result) error {
 	}{title, rs})
 }
 
-// writeTable writes the peer's table: one column, one cell for each check.
+// writeTable writes the results as Python Cyborg does: in one column, with one cell per check.
 func writeTable(w io.Writer, rs []Result) error {
 	cells := [][]string{{title}}
 	for _, r := range rs {
 		details := "None"
 		if r.Details != nil {
-			details = strings.Join(wrap(*r.Details, 60), "\n")
+			details = strings.Join(wrapText(*r.Details, 60), "\n")
 		}
 		cells = append(cells, strings.Split(fmt.Sprintf("Check: %s\nResult: %s\nDetails: %s", r.Check, r.Code, details), "\n"))
 	}
@@ -99,10 +99,9 @@ func writeTable(w io.Writer, rs []Result) error {
 	return err
 }
 
-// wrap breaks a text as Python's textwrap does: at white space and behind the
-// hyphen of a compound word, longer words anywhere, later lines indented by
-// two.
-func wrap(text string, width int) []string {
+// wrapText wraps text like Python's textwrap. It breaks at white space and after hyphens in compound words, splits overlong
+// words, and indents continuation lines by two spaces.
+func wrapText(text string, width int) []string {
 	var lines []string
 	line, indent := "", ""
 	flush := func() {
@@ -112,7 +111,7 @@ func wrap(text string, width int) []string {
 		}
 		line = ""
 	}
-	for _, chunk := range split(text) {
+	for _, chunk := range splitWords(text) {
 		if len(indent)+utf8.RuneCountInString(line)+utf8.RuneCountInString(chunk) > width && line != "" {
 			flush()
 		}
@@ -130,9 +129,8 @@ func wrap(text string, width int) []string {
 	return lines
 }
 
-// split cuts a text into words, the blanks between them, and the parts of
-// compound words.
-func split(text string) []string {
+// splitWords splits text into words, spaces and the parts of hyphenated words.
+func splitWords(text string) []string {
 	var out []string
 	for i, word := range strings.Fields(text) {
 		if i > 0 {
@@ -141,7 +139,7 @@ func split(text string) []string {
 		rs := []rune(word)
 		start := 0
 		for k := 2; k < len(rs)-2; k++ {
-			if rs[k] == '-' && letter(rs[k-1]) && wordRune(rs[k-2]) && wordRune(rs[k+1]) && letter(rs[k+2]) {
+			if rs[k] == '-' && isLetter(rs[k-1]) && isWordRune(rs[k-2]) && isWordRune(rs[k+1]) && isLetter(rs[k+2]) {
 				out = append(out, string(rs[start:k+1]))
 				start = k + 1
 			}
@@ -151,6 +149,6 @@ func split(text string) []string {
 	return out
 }
 
-func wordRune(r rune) bool { return r == '_' || unicode.IsLetter(r) || unicode.IsDigit(r) }
+func isWordRune(r rune) bool { return r == '_' || unicode.IsLetter(r) || unicode.IsDigit(r) }
 
-func letter(r rune) bool { return wordRune(r) && !unicode.IsDigit(r) }
+func isLetter(r rune) bool { return isWordRune(r) && !unicode.IsDigit(r) }

@@ -8,8 +8,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestTable compares with the table that cyborg-status of 17.0.0 printed.
-func TestTable(t *testing.T) {
+// The expected table was printed by cyborg-status 17.0.0.
+func TestTableMatchesPython(t *testing.T) {
 	t.Parallel()
 	details := "Unable to query device_state column. Run: cyborg-dbsync upgrade"
 	var b bytes.Buffer
@@ -38,9 +38,8 @@ func TestTable(t *testing.T) {
 	}
 }
 
-// TestWrap holds what Python's textwrap.wrap(text, 60, subsequent_indent='  ')
-// answers.
-func TestWrap(t *testing.T) {
+// The expected lines come from Python's textwrap.wrap with width 60 and a subsequent indent of two spaces.
+func TestWrapMatchesPython(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string][]string{
 		"":      nil,
@@ -60,18 +59,18 @@ func TestWrap(t *testing.T) {
 			"uuid 1b2c-3d4e stays whole at the end of a line of sixty-one", "  12345-67890 characters",
 		},
 	} {
-		if diff := cmp.Diff(want, wrap(text, 60)); diff != "" {
+		if diff := cmp.Diff(want, wrapText(text, 60)); diff != "" {
 			t.Errorf("%q (-python +ours):\n%s", text, diff)
 		}
 	}
 }
 
-func TestWorst(t *testing.T) {
+func TestWorstCodeWins(t *testing.T) {
 	t.Parallel()
 	for want, rs := range map[Code][]Result{
 		Success: {{}, {}}, Warning: {{}, {Code: Warning}, {}}, Failure: {{Code: Failure}, {Code: Warning}},
 	} {
-		if got := worst(rs); got != want {
+		if got := worstCode(rs); got != want {
 			t.Errorf("%v: %v", rs, got)
 		}
 	}

@@ -17,9 +17,10 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
 )
 
-// commandLines are run in this order in a folder with a PCI tree, a report, a Placement and four configurations: trial.conf
-// names a database that does not exist yet, tools.conf the Placement too, deployment.conf everything; misspelt.conf is
-// trial.conf with a wrong letter. They hold every sub-command and every flag once; flags of options may stand at any program.
+// commandLines covers every released sub-command and flag; flags that all programs share appear only once. The lines
+// run in order, in a directory with a PCI tree, a report and several configurations: trial.conf names a database that
+// does not exist yet, tools.conf adds Placement, deployment.conf adds all other services, and misspelt.conf is
+// trial.conf with a typo.
 const commandLines = `
 cyborg-dbsync --version
 cyborg-dbsync --help
@@ -87,7 +88,7 @@ cyborg-standalone demo -o table --sysfs sys --device-spec {"vendor_id":"8086"}
 cyborg-standalone demo --nonsense
 `
 
-// commands is what the command lines answer: the exit code, and of JSON the keys and what names things in it.
+// commands runs commandLines and returns each exit code and the outline of any JSON output.
 func commands(t *testing.T) any {
 	dir, bin := commandFolder(t), programs(t)
 	out := map[string]any{}
@@ -108,7 +109,7 @@ func commands(t *testing.T) any {
 			answer["prints"] = strings.TrimSpace(stdout.String())
 		}
 		key := strings.TrimSpace(line)
-		for out[key] != nil { // the same line again, later in the story
+		for out[key] != nil { // a repeated command line needs its own key
 			key += " (again)"
 		}
 		out[key] = answer
@@ -116,7 +117,7 @@ func commands(t *testing.T) any {
 	return out
 }
 
-// commandFolder is where the command lines run.
+// commandFolder creates the directory in which the command lines run.
 func commandFolder(t *testing.T) string {
 	t.Helper()
 	handler := placementtest.New(nil)
@@ -125,7 +126,7 @@ func commandFolder(t *testing.T) string {
 	}
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
-	bus := server.Listener.Addr().String() // nothing is said to it: no command here needs the message bus
+	bus := server.Listener.Addr().String() // never contacted: none of these commands uses the message bus
 	dir := t.TempDir()
 	write := func(name, text string) error { return os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644) }
 	trial := "[database]\nconnection = sqlite:///" + filepath.Join(dir, "cyborg.sqlite") +
@@ -150,7 +151,7 @@ func commandFolder(t *testing.T) string {
 	return dir
 }
 
-// outline is the keys of the JSON objects in raw; nil if it is something else.
+// outline returns the structure of the JSON objects in raw, or nil if raw contains anything else.
 func outline(raw []byte) any {
 	var documents []any
 	for in := json.NewDecoder(bytes.NewReader(raw)); ; {
@@ -170,15 +171,15 @@ func outline(raw []byte) any {
 	return keys(documents, "")
 }
 
-// keys replaces values by their types; null stands for a text that is missing. Texts that name something stay, since
-// scripts look for them, and name the members of their list.
+// keys replaces JSON values by their types, treating null as a string. Identifying strings are kept because scripts
+// match on them, and they become the keys of list elements.
 func keys(v any, key string) any {
 	switch v := v.(type) {
 	case map[string]any:
 		out := map[string]any{}
 		for k, member := range v {
 			out[k] = keys(member, k)
-			if key == "detail" { // evidence of the demo: its names count
+			if key == "detail" { // the content of the demo's details is not a stable interface
 				out[k] = "evidence"
 			}
 		}
@@ -207,7 +208,7 @@ func keys(v any, key string) any {
 	return "text"
 }
 
-// naming are the keys whose texts name what they stand in.
+// naming lists the keys whose values identify the enclosing object.
 var naming = []string{"check", "step", "verdict", "reason"}
 
 func nameOf(shown any) string {

@@ -10,15 +10,15 @@ import (
 	"testing"
 )
 
-// correctionsFile lists the losses that are meant: a loss as the check prints it, or several with one reason, and on the
-// indented lines below the reason. Lines that begin with # are comments.
+// correctionsFile lists the intended incompatibilities. Each entry has one or more losses, exactly as the check prints
+// them, followed by the reason on indented lines. Lines that begin with # are comments.
 const correctionsFile = "testdata/corrections.txt"
 
-// corrections are the losses that are meant, each with whether it was found.
+// corrections holds the intended losses and records which of them the check found.
 type corrections struct {
 	mu    sync.Mutex
 	found map[string]bool
-	kinds map[string]bool // kinds of offers that were compared
+	kinds map[string]bool // the kinds of interface that were compared
 }
 
 func readCorrections(t *testing.T) *corrections {
@@ -38,10 +38,10 @@ func readCorrections(t *testing.T) *corrections {
 	return c
 }
 
-// parseCorrections gives the reason of each loss; problem says what is wrong with the file.
+// parseCorrections returns the reason for each loss, or a description of the first syntax error.
 func parseCorrections(file string) (reasons map[string]string, problem string) {
 	reasons = map[string]string{}
-	var together []string // losses that the next reason is for
+	var together []string // the losses that share the next reason
 	explained := false
 	for line := range strings.Lines(file) {
 		words := strings.TrimSpace(line)
@@ -72,7 +72,7 @@ func parseCorrections(file string) (reasons map[string]string, problem string) {
 	return reasons, ""
 }
 
-// check reports the losses that are not meant.
+// check fails the test for each loss that is not listed as intended.
 func (c *corrections) check(t *testing.T, release, kind string, lost []string) {
 	t.Helper()
 	c.mu.Lock()
@@ -84,12 +84,12 @@ func (c *corrections) check(t *testing.T, release, kind string, lost []string) {
 			c.found[line] = true
 			continue
 		}
-		t.Errorf("%s had this, and it is gone or different:\n%s\n    Keep it working: an old name as an alias of the new one, a new method in an interface of its own. "+
+		t.Errorf("incompatible change since release %s:\n%s\n    Keep it working: leave an old name as an alias, and put a new method in a new interface. "+
 			"If the old behaviour was wrong, add the line above with its reason to daemons/internal/test/compat/%s (docs/compatibility.md).", filepath.Base(release), line, correctionsFile)
 	}
 }
 
-// unused reports entries that stand for nothing.
+// unused fails the test for each entry that matched no loss.
 func (c *corrections) unused(t *testing.T) {
 	t.Helper()
 	for loss, found := range c.found {
@@ -102,7 +102,7 @@ func (c *corrections) unused(t *testing.T) {
 	}
 }
 
-// TestParseCorrections: an entry needs a reason, and several may share one.
+// Every loss needs a reason, and several losses may share one.
 func TestParseCorrections(t *testing.T) {
 	t.Parallel()
 	got, problem := parseCorrections("# comment\n\noptions: a: is gone\n    Nobody\n    read it.\n\nb\nc\n    Wrong.\n")

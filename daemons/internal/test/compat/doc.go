@@ -1,8 +1,8 @@
-// Package compat holds the check that `make compat` runs: what a released commit offered still works, and what it stored
-// still opens. docs/compatibility.md states both promises. There is no code here but tests.
+// Package compat contains the tests that `make compat` runs. They check that the interfaces of released versions still
+// work and that their stored data still opens, as docs/compatibility.md promises.
 //
-// A release has a folder in testdata with what it offered, one JSON file for each kind of offer, written by the released
-// code itself: the same tests with -record. Without that flag each test makes the same file from the tree at hand and
-// looks for what is missing or different (losses). Additions are no loss. What was corrected on purpose stands in
-// testdata/corrections.txt.
+// Each release has a baseline directory in testdata, with one JSON file per kind of interface. The released code wrote
+// these files by running the same tests with -record. Without that flag, the tests describe the current tree and report
+// every loss: an item of the baseline that is missing or different. Additions are allowed. Intended losses are listed
+// in testdata/corrections.txt.
 package compat

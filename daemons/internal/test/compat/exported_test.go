@@ -14,11 +14,11 @@ import (
 
 const (
 	module       = "github.com/go-cyborg/cyborg"
-	exportedFile = "exported.zip" // as `apidiff -m -w` writes it, without internal packages
+	exportedFile = "exported.zip" // the output of `apidiff -m -w`, without internal packages
 )
 
-// exported compares the exported names of all packages that other modules can import, with apidiff. A method that an
-// interface gains is a loss: implementations elsewhere lack it.
+// exported uses apidiff to compare the exported names of all importable packages. Adding a method to an interface is a
+// loss, because it breaks external implementations.
 func exported(t *testing.T, known *corrections) {
 	t.Helper()
 	if *apidiff == "" {
@@ -33,12 +33,12 @@ func exported(t *testing.T, known *corrections) {
 	}
 }
 
-// tree is a folder of the module that apidiff looks at.
+// tree is the directory in which apidiff runs.
 type tree string
 
 const thisModule tree = "."
 
-// lost is what other modules can no longer use, or no longer implement.
+// lost returns the incompatible changes since the baseline in file.
 func (at tree) lost(t *testing.T, file string) []string {
 	t.Helper()
 	file, err := filepath.Abs(file)
@@ -48,7 +48,7 @@ func (at tree) lost(t *testing.T, file string) []string {
 	return at.afterMoves(t, file, at.changes(t, "-m", file, module))
 }
 
-// changes are the lines of apidiff's report on what is incompatible.
+// changes returns the incompatible changes that apidiff reports.
 func (at tree) changes(t *testing.T, args ...string) []string {
 	t.Helper()
 	var out []string
@@ -60,7 +60,7 @@ func (at tree) changes(t *testing.T, args ...string) []string {
 	return out
 }
 
-// apidiff runs it for the system that the baselines were written on: some packages differ between systems.
+// apidiff runs apidiff for the platform of the baselines, because some packages differ between platforms.
 func (at tree) apidiff(t *testing.T, args ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), *apidiff, args...)
@@ -105,8 +105,8 @@ func (at tree) recordExported(t *testing.T, file string) {
 	}
 }
 
-// TestExported: a function that is gone and a method that an interface gained are losses, at the new place of a package
-// too; a type that moved and left its name behind is none, nor is what mentions it.
+// Removed functions and added interface methods are losses, even for a moved type. Moving a type and leaving an alias
+// is compatible, as are signatures that use the moved type.
 func TestExported(t *testing.T) {
 	t.Parallel()
 	if *apidiff == "" {

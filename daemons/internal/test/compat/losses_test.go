@@ -13,8 +13,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// limits are the keys that restrict what a user may say, with the rule for two values of them: a limit may go or be
-// widened, and must not appear or be narrowed. released is nil for one that appears.
+// limits maps each key that restricts user input to a function that reports whether a change is compatible. A limit may
+// be removed or widened, but not added or narrowed. For an added limit, released is nil.
 var limits = map[string]func(released, now any) bool{
 	"min":        func(released, now any) bool { return released != nil && now.(float64) <= released.(float64) },
 	"max":        func(released, now any) bool { return released != nil && now.(float64) >= released.(float64) },
@@ -26,8 +26,8 @@ var limits = map[string]func(released, now any) bool{
 	"inert":      func(released, now any) bool { return released == now },
 }
 
-// losses says what released has and now has not, or has otherwise, one line each. Objects may gain keys and lists of
-// texts may gain members; other lists are compared member by member.
+// losses returns one line for each item of released that is missing or different in now. Objects may gain keys and
+// string lists may gain elements; other lists are compared element by element.
 func losses(released, now any) []string {
 	switch was := released.(type) {
 	case map[string]any:
@@ -95,7 +95,7 @@ func below(key string, lines []string) []string {
 	return lines
 }
 
-// missing lists the texts of the list was that the list is lacks.
+// missing returns one line for each string that is in the first list but not in the second.
 func missing(was, is any) []string {
 	have, _ := is.([]any)
 	all, _ := was.([]any)
@@ -112,7 +112,7 @@ func words(list []any) bool {
 	return len(list) > 0 && !slices.ContainsFunc(list, func(v any) bool { _, ok := v.(string); return !ok })
 }
 
-// newer compares the versions of two fingerprints, VERSION-HASH.
+// newer reports whether the second fingerprint (VERSION-HASH) has a higher version than the first.
 func newer(was, is string) bool {
 	number := func(fingerprint string) (n int) {
 		version, _, _ := strings.Cut(fingerprint, "-")
@@ -132,7 +132,7 @@ func text(v any) string {
 	return string(raw)
 }
 
-// TestLosses: additions pass; what is gone, changed or newly restricted is named with its place.
+// Additions are allowed. Removals, changes and new restrictions are reported with their path.
 func TestLosses(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ name, released, now, want string }{
@@ -170,7 +170,7 @@ func TestLosses(t *testing.T) {
 	}
 }
 
-// TestEachKindIsMissed takes one thing out of what this tree offers: the comparison with the release names it.
+// The test removes one item of each kind and expects the comparison with the release to report it.
 func TestEachKindIsMissed(t *testing.T) {
 	t.Parallel()
 	for kind, name := range map[string]string{

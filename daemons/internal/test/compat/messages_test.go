@@ -14,8 +14,8 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// messages are the methods of conductor and agent, and the exceptions that both raise. If a method no longer compiles here,
-// it is gone: bring it back.
+// messages describes the RPC methods and exceptions of the conductor and the agent. A compile error here means that a
+// released method was removed and must be restored.
 func messages(t *testing.T) any {
 	on, err := cyborgrpc.ObjectMethods()
 	if err != nil {
@@ -73,7 +73,7 @@ func method[A, R any](m *rpc.Method[A, R]) map[string]any {
 	return out
 }
 
-// shape is the JSON that a type becomes; a type that writes itself is known by its name.
+// shape describes the JSON encoding of a type. A type with its own marshaler is described by its name.
 func shape(t reflect.Type) any {
 	own := reflect.TypeFor[json.Marshaler]()
 	switch {
@@ -98,7 +98,7 @@ func shape(t reflect.Type) any {
 				fields[name] = shape(field.Type)
 			}
 		}
-		if len(fields) == 0 { // a versioned object, or nothing
+		if len(fields) == 0 { // a versioned object or an empty struct
 			return t.Name()
 		}
 		return fields
@@ -106,7 +106,7 @@ func shape(t reflect.Type) any {
 	return t.Kind().String()
 }
 
-// objects are the versioned objects of both catalogues, with every version that is written and read.
+// objects describes the versioned objects of both registries, with all supported versions.
 func objects(t *testing.T) any {
 	out := map[string]any{}
 	for name, catalogue := range map[string]func() (*ovo.Registry, error){"17.0.0": cyborg.NewRelease17, "current": cyborg.NewRegistry} {

@@ -16,9 +16,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 )
 
-// metrics are the names and labels of what the daemons count. Those of the message bus have names that are put together
-// at run time, so they are asked for; the others are read from the source, since most of them have no series before
-// something happens.
+// metrics returns the names and labels of all metrics. Most are read from the source code, because they have no series
+// until an event occurs. Message bus metrics are named at run time, so they are read from a registry.
 func metrics(t *testing.T) any {
 	names := described{}
 	messaging.NewMetrics(names, "program")
@@ -30,7 +29,7 @@ func metrics(t *testing.T) any {
 			if call, ok := n.(*ast.CallExpr); ok && isPrometheus(call.Fun) {
 				name, labels := metric(call)
 				if len(name) != 1 {
-					t.Errorf("%s: a metric whose name is no literal is not seen by this check", path)
+					t.Errorf("%s: metric names must be string literals for this check to find them", path)
 					return true
 				}
 				names[name[0]] = map[string]any{"labels": labels}
@@ -41,7 +40,7 @@ func metrics(t *testing.T) any {
 	return names
 }
 
-// conditions are the names that /readyz gives to what a daemon waits for: constants called condition….
+// conditions returns the /readyz condition names: the values of all constants whose names start with "condition".
 func conditions(t *testing.T) any {
 	names := map[string]any{}
 	eachFile(t, func(_ string, file *ast.File) {
@@ -59,7 +58,7 @@ func conditions(t *testing.T) any {
 	return names
 }
 
-// eachFile hands over the source of the daemons.
+// eachFile calls a function for each non-test source file of the daemons.
 func eachFile(t *testing.T, look func(path string, file *ast.File)) {
 	t.Helper()
 	err := filepath.WalkDir(filepath.Join("..", "..", ".."), func(path string, _ fs.DirEntry, err error) error {
@@ -78,7 +77,7 @@ func eachFile(t *testing.T, look func(path string, file *ast.File)) {
 	}
 }
 
-// isPrometheus tells the calls of prometheus.New… that make a metric.
+// isPrometheus reports whether f is a prometheus.New* function that creates a metric.
 func isPrometheus(f ast.Expr) bool {
 	s, ok := f.(*ast.SelectorExpr)
 	if !ok || !strings.HasPrefix(s.Sel.Name, "New") || s.Sel.Name == "NewRegistry" {
@@ -88,7 +87,7 @@ func isPrometheus(f ast.Expr) bool {
 	return ok && x.Name == "prometheus"
 }
 
-// metric takes the name from the first argument (its member Name, or itself) and the labels that stand in a list.
+// metric extracts the name (the first argument or its Name field) and the label list from a constructor call.
 func metric(call *ast.CallExpr) (name, labels []string) {
 	if len(call.Args) == 0 {
 		return nil, nil
@@ -122,7 +121,7 @@ func literals(e ast.Expr) []string {
 	return out
 }
 
-// described is a registry that notes what metrics say of themselves.
+// described is a Prometheus registerer that records metric names and labels.
 type described map[string]any
 
 var description = regexp.MustCompile(`fqName: "([^"]+)".*variableLabels: \{([^}]*)\}`)

@@ -10,10 +10,10 @@ import (
 	"testing"
 )
 
-// A type that has moved to another package and left an alias behind works as before, but apidiff reports it, and everything
-// that mentions it. These functions follow the alias: the released type is compared with the one at the new place.
+// A type that moved to another package and left an alias is compatible, but apidiff reports the type and all its uses.
+// These functions follow the alias and compare the released type with the moved type.
 
-// move is a released type, by package path and name, and where its alias points.
+// move holds the old and new package path and name of a moved type.
 type move struct{ from, name, to, newName string }
 
 var (
@@ -22,7 +22,7 @@ var (
 	subject   = regexp.MustCompile(`^\(?\*?(\w+)`)
 )
 
-// afterMoves replaces reports on moved types by what is incompatible about them at their new place.
+// afterMoves replaces apidiff's reports about moved types with the real incompatibilities of those types.
 func (at tree) afterMoves(t *testing.T, file string, lost []string) []string {
 	t.Helper()
 	var moves []move
@@ -52,7 +52,7 @@ func (at tree) afterMoves(t *testing.T, file string, lost []string) []string {
 	return withoutRespelled(rest, moves)
 }
 
-// withoutRespelled drops changes that only spell a moved type in another way.
+// withoutRespelled drops changes that differ only in the name of a moved type.
 func withoutRespelled(lost []string, moves []move) []string {
 	var out []string
 	for _, line := range lost {
@@ -64,7 +64,7 @@ func withoutRespelled(lost []string, moves []move) []string {
 	return out
 }
 
-// oldSpelling writes moved types, and the packages they come from, as the released package does.
+// oldSpelling rewrites the names of moved types to their unqualified, released names.
 func oldSpelling(text string, moves []move) string {
 	for _, m := range moves {
 		text = regexp.MustCompile(regexp.QuoteMeta(m.to+"."+m.newName)+`\b`).ReplaceAllLiteralString(text, m.name)
@@ -73,7 +73,8 @@ func oldSpelling(text string, moves []move) string {
 	return text
 }
 
-// unzip writes a package of a baseline as a file that apidiff reads: its path in the first line, then its export data.
+// unzip extracts one package from a baseline in apidiff's format: the package path on the first line, then the export
+// data.
 func unzip(t *testing.T, file, path string) string {
 	t.Helper()
 	in, err := zip.OpenReader(file)

@@ -9,8 +9,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 )
 
-// options are those of cyborg.conf and of the daemons' command lines, with all that decides what a value means. A former
-// name is listed as an option of its own: one that was renamed and is still read by its old name is no loss.
+// options describes all configuration options and flags, with their types, defaults and limits. Deprecated names are
+// listed as separate options, so a rename is compatible as long as the old name is still accepted.
 func options(*testing.T) any {
 	all := config.Options(config.Facts{Hostname: "HOSTNAME", FQDN: "FQDN", Program: "PROGRAM"})
 	out := map[string]any{}
@@ -65,7 +65,7 @@ func option(o config.Option) map[string]any {
 	return value
 }
 
-// policies are the rules that a policy file may replace.
+// policies describes the rules that a policy file may override.
 func policies(*testing.T) any {
 	out := map[string]any{}
 	for _, r := range policy.Defaults() {

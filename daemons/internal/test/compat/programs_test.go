@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
-// build makes the programs of this tree once and says where they are.
+// build compiles all programs once and returns their directory.
 var build = sync.OnceValues(func() (string, error) {
 	dir, err := os.MkdirTemp("", "cyborg-compat-")
 	if err != nil {
@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// built says that there is a folder to remove.
+// built records that TestMain must remove the build directory.
 var built bool
 
 func programs(t *testing.T) string {
@@ -44,7 +44,7 @@ func programs(t *testing.T) string {
 	return dir
 }
 
-// sysfs writes the PCI tree of testdata/site into a folder.
+// sysfs writes the PCI tree of testdata/site to a temporary directory and returns its path.
 func sysfs(t *testing.T) string {
 	t.Helper()
 	raw, err := os.ReadFile("testdata/site/host.devs")

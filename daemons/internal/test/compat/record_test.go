@@ -13,13 +13,13 @@ import (
 	"testing"
 )
 
-// instance is the guest that has the bound request.
+// instance is the UUID of the instance that owns the bound ARQ.
 const instance = "1f3d1ba6-cc83-4b8f-bd24-c5fbb9e238f4"
 
-// recorded keeps the story of recordState to one telling.
+// recordOnce ensures that recordState records only once.
 var recordOnce sync.Once
 
-// recordState writes the state folder that the programs of this tree leave, with its rows and what the API shows of them.
+// recordState records a state directory written by the current programs, along with its rows and API responses.
 func recordState(t *testing.T) string {
 	t.Helper()
 	recordOnce.Do(func() {
@@ -52,7 +52,7 @@ func recordState(t *testing.T) string {
 	return *record
 }
 
-// serveProgram runs `cyborg-standalone serve` on the state folder while use calls its API.
+// serveProgram runs `cyborg-standalone serve` on the state directory while use calls its API.
 func serveProgram(t *testing.T, state string, use func(*testing.T, client)) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), filepath.Join(programs(t), "cyborg-standalone"), "serve",
@@ -82,14 +82,14 @@ func serveProgram(t *testing.T, state string, use func(*testing.T, client)) {
 	if err := cmd.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}
-	for lines.Scan() { // to its end
+	for lines.Scan() { // drain the log
 	}
 	if err := cmd.Wait(); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// tellStory leaves two device profiles, a bound request, one that is not, and a disabled device.
+// tellStory creates two device profiles, a bound ARQ and an unbound ARQ, and disables a device.
 func tellStory(t *testing.T, c client) {
 	t.Helper()
 	for name, class := range map[string]string{"gpu": "CUSTOM_PCI", "fpga": "FPGA"} {

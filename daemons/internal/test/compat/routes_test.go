@@ -6,19 +6,19 @@ import (
 	"testing"
 )
 
-// microversions are those that are asked for; add the next one before it is released.
+// microversions lists the API versions to test. Add each new version before it is released.
 var microversions = []string{"2.0", "2.1", "2.2", "2.3", "2.4"}
 
-// collections are the resources of the REST API with what may follow a member's uuid.
+// collections maps each REST collection to the sub-paths of its items.
 var collections = map[string][]string{
 	"device_profiles": nil, "accelerator_requests": nil, "devices": {"/disable", "/enable"}, "deployables": {"/program"}, "attributes": nil,
 }
 
-// nobody is a uuid that no row has: what changes rows is asked about nothing.
+// nobody matches no row, so write requests that use it change nothing.
 const nobody = "00000000-0000-4000-8000-000000000000"
 
-// routes are the requests that have somebody to answer them, each with the microversions at which they have. With which
-// status a senseless body is refused is no promise.
+// routes returns each method and path that has a handler, with the microversions that support it. The status code for
+// an invalid body is not part of the compatibility promise.
 func routes(t *testing.T) any {
 	s := serve(t, unpack(t, oneState(t)))
 	paths := map[string]string{"/": "/", "/v2": "/v2", "/healthcheck": "/healthcheck"}
@@ -57,14 +57,14 @@ func routes(t *testing.T) any {
 	return out
 }
 
-// unrouted tells the answers to an unknown path or method from those of a resource.
+// unrouted reports whether answer is the router's response to an unknown path or method.
 func unrouted(answer any) bool {
 	page, _ := answer.(map[string]any)
 	message, _ := page["error_message"].(string)
 	return strings.HasPrefix(message, "404 Not Found") || strings.HasPrefix(message, "405 ")
 }
 
-// members are those of a collection's answer.
+// members returns the items of a list response.
 func members(answer any) []any {
 	page, _ := answer.(map[string]any)
 	for _, list := range page {
@@ -75,7 +75,7 @@ func members(answer any) []any {
 	return nil
 }
 
-// firstOf is the uuid of the first member of a collection, or one that nobody has when there is none.
+// firstOf returns the UUID of a collection's first item, or unknownUUID if the collection is empty.
 func firstOf(t *testing.T, c client, collection string) string {
 	t.Helper()
 	_, answer := c.call(t, http.MethodGet, "/v2/"+collection, "2.4", nil)

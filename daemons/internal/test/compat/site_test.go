@@ -19,10 +19,10 @@ import (
 // hostName is the host of testdata/site.
 const hostName = "compute-1"
 
-// stateFile is the database in a state folder; beside the baseline it is compressed.
+// stateFile is the name of the database in a state directory. Baselines store it compressed.
 const stateFile = "cyborg.sqlite"
 
-// unpack puts the state folder that a release left into a new one.
+// unpack extracts a release's database into a new state directory.
 func unpack(t *testing.T, release string) string {
 	t.Helper()
 	in, err := os.Open(filepath.Join(release, stateFile+".gz"))
@@ -45,7 +45,7 @@ func unpack(t *testing.T, release string) string {
 	return dir
 }
 
-// siteConfig is testdata/site/cyborg.conf with a database, as the daemons read it.
+// siteConfig loads testdata/site/cyborg.conf with the given database connection.
 func siteConfig(t *testing.T, connection string) *config.Config {
 	t.Helper()
 	schema, err := config.NewSchema(config.Options(config.Facts{Hostname: hostName, FQDN: hostName, Program: "cyborg-conductor"}))
@@ -61,13 +61,13 @@ func siteConfig(t *testing.T, connection string) *config.Config {
 	return cfg
 }
 
-// site is the services of cyborg-standalone on a state folder.
+// site holds the services of cyborg-standalone and a client for their API.
 type site struct {
 	client
 	*standalone.Services
 }
 
-// serve starts them as `cyborg-standalone serve` does, without the agent.
+// serve starts the services as `cyborg-standalone serve` does, but without the agent.
 func serve(t *testing.T, state string) site {
 	t.Helper()
 	services, err := standalone.Open(t.Context(), standalone.Config{StateDir: state, Listen: "127.0.0.1:0", Hosts: []string{hostName}})
@@ -86,7 +86,7 @@ func serve(t *testing.T, state string) site {
 	return site{client{services.URL()}, services}
 }
 
-// report lets an agent of the host start, report and stop.
+// report runs an agent until it has sent its first report.
 func (s site) report(t *testing.T) {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
@@ -100,7 +100,7 @@ func (s site) report(t *testing.T) {
 // client calls a REST API.
 type client struct{ base string }
 
-// call sends a request at a microversion; nil is no body. The answer is nil if it is not JSON.
+// call sends a request at a microversion, with an optional body. answer is nil if the response is not JSON.
 func (c client) call(t *testing.T, method, path, version string, body any) (status int, answer any) {
 	t.Helper()
 	raw, err := json.Marshal(body)
@@ -114,7 +114,7 @@ func (c client) call(t *testing.T, method, path, version string, body any) (stat
 	if err != nil {
 		t.Fatal(err)
 	}
-	request.Host = "api.example" // it is part of links
+	request.Host = "api.example" // the host appears in response links
 	request.Header.Set("OpenStack-API-Version", "accelerator "+version)
 	request.Header.Set("Content-Type", "application/json")
 	response, err := http.DefaultClient.Do(request)
@@ -131,7 +131,7 @@ func (c client) call(t *testing.T, method, path, version string, body any) (stat
 	return response.StatusCode, answer
 }
 
-// must is call with the status that is expected.
+// must is like call but fails the test on an unexpected status.
 func (c client) must(t *testing.T, want int, method, path string, body any) any {
 	t.Helper()
 	status, answer := c.call(t, method, path, "2.4", body)

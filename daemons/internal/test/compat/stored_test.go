@@ -16,7 +16,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// oneState is a folder with a stored state to work on: that of a release, or the one that is being recorded.
+// oneState returns a baseline directory that contains a database. With -record, it returns the new baseline.
 func oneState(t *testing.T) string {
 	t.Helper()
 	if *record != "" {
@@ -25,8 +25,8 @@ func oneState(t *testing.T) string {
 	return releases(t, stateFile+".gz")[0]
 }
 
-// stored opens what every release stored with the functions of the daemons: no row and no answer of the API is lost or
-// different, and what was stored goes on living.
+// stored opens each release's database with the current code. It checks that all rows and API responses are unchanged
+// and that the stored objects can still be modified.
 func stored(t *testing.T, known *corrections) {
 	t.Helper()
 	if *record != "" {
@@ -55,12 +55,12 @@ func stored(t *testing.T, known *corrections) {
 		released := readJSON(t, filepath.Join(release, "answers.json"))
 		known.check(t, release, "stored", losses(released, plain(t, answersOf(t, s.client))))
 		s.report(t)
-		same("after a report of the same host", "updated_at") // the time of the providers' synchronisation
+		same("after a report of the same host", "updated_at") // synchronizing with Placement updates this column
 		s.goesOn(t)
 	}
 }
 
-// migrate is `cyborg-dbsync upgrade`.
+// migrate runs `cyborg-dbsync upgrade`.
 func migrate(t *testing.T, connection string) {
 	t.Helper()
 	var said bytes.Buffer
@@ -73,8 +73,8 @@ func migrate(t *testing.T, connection string) {
 	}
 }
 
-// lostRows compares every row of the database with what the release had, except in the columns that may change. A table
-// that was empty may have got rows.
+// lostRows compares the database with the release's rows, ignoring the columns in mayChange. Tables that were empty may
+// gain rows.
 func lostRows(t *testing.T, release, connection string, mayChange []string) []string {
 	t.Helper()
 	released := readJSON(t, filepath.Join(release, "rows.json"))
@@ -91,7 +91,7 @@ func lostRows(t *testing.T, release, connection string, mayChange []string) []st
 	return losses(released, plain(t, rowsOf(t, connection)))
 }
 
-// rowsOf is every row of a SQLite file, by table and id.
+// rowsOf returns all rows of a SQLite file, by table and ID.
 func rowsOf(t *testing.T, connection string) map[string]any {
 	t.Helper()
 	db, err := sql.Open("sqlite", strings.TrimPrefix(connection, "sqlite:///"))
@@ -107,12 +107,12 @@ func rowsOf(t *testing.T, connection string) map[string]any {
 	return out
 }
 
-// byID is a table: additions to it show in the number of rows.
+// byID indexes rows by ID. It includes the row count so that added rows are detected.
 func byID(rows []map[string]any) map[string]any {
 	all := map[string]any{}
 	for _, row := range rows {
 		id, ok := row["id"]
-		if !ok { // of a table with one row
+		if !ok { // a single-row table has no ID
 			id = "only"
 		}
 		all[fmt.Sprint(id)] = row
@@ -155,7 +155,7 @@ func query(t *testing.T, db *sql.DB, statement string) []map[string]any {
 	return out
 }
 
-// answersOf is what the API shows of the stored data at the first and at the last microversion.
+// answersOf returns the API's listings at the first and the last microversion.
 func answersOf(t *testing.T, c client) map[string]any {
 	t.Helper()
 	out := map[string]any{}
@@ -172,7 +172,7 @@ func answersOf(t *testing.T, c client) map[string]any {
 	return out
 }
 
-// queries are the arguments of collections, of which each finds a part of what is stored.
+// queries lists filtered requests, each of which matches a subset of the stored data.
 var queries = []string{
 	"device_profiles?name=gpu",
 	"accelerator_requests?bind_state=resolved",

@@ -10,27 +10,27 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/logging"
 )
 
-// judge is the verdict on a configuration.
-func (v Invocation) judge(c *config.Config) deployment.Verdict {
+// checkServices calls v.Judge if it is set.
+func (v Invocation) checkServices(c *config.Config) deployment.Verdict {
 	if v.Judge == nil {
 		return deployment.Verdict{}
 	}
 	return v.Judge(c)
 }
 
-// check finds everything that the daemon would not start with, beside wrong values. A start, check-config and HUP ask
-// it.
+// check reports all problems that prevent startup, other than invalid option values. Startup, check-config and HUP all
+// use it.
 func (v Invocation) check(c *config.Config) error {
-	problems := []error{v.judge(c).Missing, logging.CheckConfig(c, v.Program), checkSocket(c)}
+	problems := []error{v.checkServices(c).Missing, logging.CheckConfig(c, v.Program), checkSocket(c)}
 	if v.Check != nil {
 		problems = append(problems, v.Check(c))
 	}
 	return errors.Join(problems...)
 }
 
-// checkAloud is check for somebody who reads: it also says what a start would log.
-func (v Invocation) checkAloud(c *config.Config) error {
-	verdict := v.judge(c)
+// checkAndPrintWarnings is like check but also prints the warnings that startup would log.
+func (v Invocation) checkAndPrintWarnings(c *config.Config) error {
+	verdict := v.checkServices(c)
 	for _, f := range slices.Concat(verdict.Without, verdict.Embedded) {
 		fmt.Fprintln(v.Stderr, "warning:", f.Text)
 	}
@@ -43,25 +43,25 @@ func (v Invocation) checkAloud(c *config.Config) error {
 	return v.check(c)
 }
 
-// warn logs what check-config would warn of, at the start and whenever the files were read again.
-func (p *Process) warn(c *config.Config) {
+// logWarnings logs the same warnings as check-config. It is called at startup and after each reload.
+func (p *Process) logWarnings(c *config.Config) {
 	for _, text := range slices.Concat(c.Warnings(), c.Ignored()) {
 		p.log.Warn(text)
 	}
-	verdict := p.called.judge(c)
+	verdict := p.invocation.checkServices(c)
 	for _, f := range verdict.Embedded {
 		p.log.Warn(f.Text, "part", string(f.Part))
 	}
 	for _, f := range verdict.Without {
 		p.log.Error(f.Text, "part", string(f.Part))
 	}
-	if text := logging.ConfigOf(c, p.called.Program, p.called.Stderr).RotationWarning(); text != "" {
+	if text := logging.ConfigOf(c, p.invocation.Program, p.invocation.Stderr).RotationWarning(); text != "" {
 		p.log.Warn(text)
 	}
 }
 
-// stand tells readiness what the daemon serves with and without.
-func (p *Process) stand(verdict deployment.Verdict) {
+// recordVerdict adds embedded services to /readyz as warnings, and missing services as unmet conditions.
+func (p *Process) recordVerdict(verdict deployment.Verdict) {
 	for _, f := range verdict.Embedded {
 		p.Readiness.Warn(string(f.Part), f.Text)
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
 )
 
-// TestOneJudge: a start, check-config and HUP refuse the same files for the same reasons, each with its place.
-func TestOneJudge(t *testing.T) {
+// All three must report the same reason and location.
+func TestStartReloadAndCheckConfigRejectTheSameFiles(t *testing.T) {
 	t.Parallel()
 	daemon := Invocation{
 		Program: "cyborg-test",
@@ -47,8 +47,8 @@ func TestOneJudge(t *testing.T) {
 		"[pci\n":                                                                   "cyborg.conf:1, invalid section",
 		"[nova]\nusername = p\xe4ter\n":                                            "cyborg.conf:2, this is Latin-1",
 	} {
-		b := newBench(t, "")
-		b.called = daemon
+		b := newTestProcess(t, "")
+		b.invocation = daemon
 		b.write(t, text)
 		b.reloadConfig()
 		if log := b.logged(); !strings.Contains(strings.ReplaceAll(log, `\"`, `"`), want) || !strings.Contains(log, "nothing was changed") {
@@ -66,7 +66,7 @@ func TestOneJudge(t *testing.T) {
 	}
 }
 
-// TestCheckConfigMakesNoFile: a log file that does not exist yet is left to the start.
+// Only the running daemon may create the log file.
 func TestCheckConfigMakesNoFile(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -10,11 +10,12 @@ import (
 )
 
 var (
-	record  = flag.String("record", "", "write what this tree offers into this folder, the baseline of a release")
-	apidiff = flag.String("apidiff", "", "the program apidiff; without it exported names and command lines are not compared")
+	record  = flag.String("record", "", "record a release baseline of this tree in the given directory")
+	apidiff = flag.String("apidiff", "", "path of apidiff; without it, exported names and command lines are not compared")
 )
 
-// offers are the kinds of things that programs and operators use, by the name of their file.
+// offers maps each kind of public interface, which is also the name of its baseline file, to the function that
+// describes it.
 var offers = map[string]func(*testing.T) any{
 	"options":  options,
 	"policies": policies,
@@ -26,11 +27,11 @@ var offers = map[string]func(*testing.T) any{
 	"routes":   routes,
 }
 
-// TestReleased compares what every release offered with what this tree offers.
+// TestReleased compares the interfaces and stored data of every release with the current tree.
 func TestReleased(t *testing.T) {
 	t.Parallel()
 	known := readCorrections(t)
-	t.Run("of", func(t *testing.T) { // ends when all of them have
+	t.Run("of", func(t *testing.T) { // waits for all parallel subtests
 		for name, offer := range offers {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
@@ -59,7 +60,7 @@ func TestReleased(t *testing.T) {
 	known.unused(t)
 }
 
-// releases are the folders of the baselines that have a file: one that is kept for its stored data has no other.
+// releases returns the baseline directories that contain file. Some baselines contain only stored data.
 func releases(t *testing.T, file string) []string {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join("testdata", "releases", "*", file))
@@ -72,7 +73,7 @@ func releases(t *testing.T, file string) []string {
 	return found
 }
 
-// plain is v as it is read back from JSON.
+// plain returns v after a JSON round trip.
 func plain(t *testing.T, v any) any {
 	t.Helper()
 	raw, err := json.Marshal(v)

@@ -15,15 +15,14 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
 )
 
-// TestStanding: what stands in is a warning and no reason not to be ready; what is served without is an error and a
-// reason, for which systemd does not wait.
-func TestStanding(t *testing.T) {
+// An embedded service only causes a warning. A missing service fails /readyz but does not delay systemd.
+func TestReadinessShowsEmbeddedAndMissingServices(t *testing.T) {
 	t.Parallel()
-	b := newBench(t, "")
+	b := newTestProcess(t, "")
 	stand := func(verdict deployment.Verdict) {
-		b.called.Judge = func(*config.Config) deployment.Verdict { return verdict }
-		b.warn(b.Config)
-		b.stand(verdict)
+		b.invocation.Judge = func(*config.Config) deployment.Verdict { return verdict }
+		b.logWarnings(b.Config)
+		b.recordVerdict(verdict)
 	}
 	stand(deployment.Verdict{
 		Embedded: []deployment.Finding{{Part: deployment.Placement, Text: "in memory"}},
@@ -44,7 +43,7 @@ func TestStanding(t *testing.T) {
 	select {
 	case <-b.Readiness.becameReady():
 	default:
-		t.Error("systemd waits")
+		t.Error("a missing service delays the ready notification")
 	}
 	for _, line := range []string{"WARNING cyborg.service [-] in memory", "ERROR cyborg.service [-] no Nova"} {
 		if !strings.Contains(b.logged(), line) {
@@ -53,11 +52,11 @@ func TestStanding(t *testing.T) {
 	}
 }
 
-// TestReloadIsJudged: files that no start would take change nothing.
-func TestReloadIsJudged(t *testing.T) {
+// A configuration that would fail at startup must change nothing.
+func TestReloadRejectsMissingServices(t *testing.T) {
 	t.Parallel()
-	b := newBench(t, "")
-	b.called = Invocation{Judge: func(c *config.Config) (v deployment.Verdict) {
+	b := newTestProcess(t, "")
+	b.invocation = Invocation{Judge: func(c *config.Config) (v deployment.Verdict) {
 		if c.Bool("DEFAULT", "debug") {
 			v.Missing = errors.New("[placement] is missing")
 		}
@@ -70,8 +69,8 @@ func TestReloadIsJudged(t *testing.T) {
 	}
 }
 
-// TestOpenIsJudged: the verdict's list and that of the daemon's own check are one.
-func TestOpenIsJudged(t *testing.T) {
+// Invalid values and the problems found by Judge and Check must be reported together.
+func TestOpenReportsAllProblems(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "cyborg.conf")
 	if err := os.WriteFile(file, []byte("[DEFAULT]\ndebug = maybe\n"), 0o600); err != nil {

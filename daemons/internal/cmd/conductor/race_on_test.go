@@ -1,5 +1,0 @@
-//go:build race
-
-package conductor_test
-
-const raceEnabled = true
