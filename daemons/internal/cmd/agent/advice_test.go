@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestRulesWithWarnings: check-config says of rules what a start logs, on one line each, with the rule.
+// check-config must print each startup warning once, with the rule that caused it.
 func TestRulesWithWarnings(t *testing.T) {
 	t.Parallel()
 	for rule, want := range map[string]string{

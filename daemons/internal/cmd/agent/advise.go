@@ -14,14 +14,14 @@ import (
 	"github.com/go-cyborg/cyborg/pci/sysfs"
 )
 
-// advise logs what a start warns of until its first report: it makes the same parts and asks nobody but this host.
+// advise logs the warnings that the agent would log before its first report. It contacts no service.
 func (d Daemon) advise(cfg *config.Config, log *slog.Logger) {
 	newLookup(cfg, log)
 	messaging.Advise(cfg, log)
 	d.adviseDrivers(cfg, sysfs.New(d.Sysfs), log)
 }
 
-// adviseDrivers logs what the drivers warn of on the host whose PCI tree that is.
+// adviseDrivers logs the drivers' warnings for the given PCI tree.
 func (d Daemon) adviseDrivers(cfg *config.Config, tree cards.Tree, log *slog.Logger) {
 	for _, text := range withheldDrives(cfg) {
 		log.Warn(text)
@@ -29,14 +29,14 @@ func (d Daemon) adviseDrivers(cfg *config.Config, tree cards.Tree, log *slog.Log
 	drivers.Advise(cfg, drivers.OptionsOf(cfg), d.host(tree, log))
 }
 
-// withheldDrives says that conductors and APIs keep the host's NVMe drives from everybody, as far as this configuration can tell:
-// theirs may be another one.
+// withheldDrives returns a warning if the agent version cap prevents binding NVMe drives. The cap that matters is set
+// on the conductors and APIs, so the local value is only a hint.
 func withheldDrives(cfg *config.Config) []string {
 	limits, err := messaging.Limits(cfg)
 	needs := cyborgrpc.CleanupDevice.Version()
 	if err != nil || limits.Agent.Supports(needs) || !slices.Contains(cfg.List("agent", "enabled_drivers"), nvmedriver.Name) {
-		return nil // a check has the error
+		return nil // checkConfig reports the error, if any
 	}
-	return []string{fmt.Sprintf("%s: conductors and APIs give NVMe drives to nobody until they have [upgrade_levels] agent = %s; set it there once "+
-		"all agents are upgraded, and here, so that this is not said again", nvmedriver.Name, needs)}
+	return []string{fmt.Sprintf("%s: conductors and APIs will not bind NVMe drives until they have [upgrade_levels] agent = %s; set it there once "+
+		"all agents are upgraded, and here to silence this warning", nvmedriver.Name, needs)}
 }

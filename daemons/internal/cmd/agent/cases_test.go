@@ -7,8 +7,7 @@ import (
 
 const pciDriver = "[agent]\nenabled_drivers = pci_driver\n[pci]\n"
 
-// TestExcludeListTexts: complete addresses are taken in any spelling of a list; whatever is not one ends the start and
-// is named.
+// Any list of complete addresses is accepted. Other values must prevent startup and appear in the error.
 func TestExcludeListTexts(t *testing.T) {
 	t.Parallel()
 	for text, bad := range map[string]string{
@@ -39,7 +38,7 @@ func TestExcludeListTexts(t *testing.T) {
 	}
 }
 
-// TestDeviceSpecTexts: what is almost JSON ends the start, also beside rules that are good, and the entry is named.
+// Invalid JSON must prevent startup even if other rules are valid, and the error must identify the entry.
 func TestDeviceSpecTexts(t *testing.T) {
 	t.Parallel()
 	const good = `device_spec = '{"vendor_id": "8086", "product_id": "0443"}'` + "\n"
@@ -71,7 +70,7 @@ func TestDeviceSpecTexts(t *testing.T) {
 	}
 }
 
-// TestOldAndNewNameTogether: the entries of the former name come first, then those of the new one, with one warning.
+// Entries under the deprecated name come first and cause a single warning.
 func TestOldAndNewNameTogether(t *testing.T) {
 	t.Parallel()
 	const old1, new1, old2 = `{"vendor_id": "8086", "product_id": "37c9"}`, `{"vendor_id": "8086", "product_id": "1533"}`, `{"vendor_id": "10de", "product_id": "1eb8"}`

@@ -26,26 +26,27 @@ import (
 // Program is the daemon's name.
 const Program = "cyborg-agent"
 
-// What the daemon needs to be ready.
+// Readiness conditions that systemd waits for.
 const (
 	conditionBus     = "message bus"
 	conditionReports = "reports"
-	// conditionFirst is good once a report was taken; alerts of the first release know it.
+	// conditionFirst is met once a report has been accepted. It is kept for alerts written for the first release.
 	conditionFirst = "first report"
 )
 
-// conditionRules is bad while a driver has no rules. The daemon serves all the same, so systemd does not wait for it.
+// conditionRules is unmet while a driver has no device_spec. The daemon still runs, so systemd does not wait for it.
 const conditionRules = "device rules"
 
 // Daemon is cyborg-agent.
 type Daemon struct {
 	Sysfs string       // root of the host's PCI tree, usually /sys
-	Names pciids.Files // where names of devices are looked up; nil is the system's pci.ids
-	// Drives reaches the NVMe drives; nil is this machine, or nobody where Sysfs is another one's.
+	Names pciids.Files // device name database; nil uses the system's pci.ids
+	// Drives gives access to the NVMe drives. If it is nil, the local drives are used, unless Sysfs is a copy from
+	// another host.
 	Drives nvmedriver.Machine
 }
 
-// host is what the drivers see of the machine. log may be nil.
+// Host returns the drivers' view of the machine. log may be nil.
 func (d Daemon) host(tree cards.Tree, log *slog.Logger) drivers.Host {
 	names := d.Names
 	if names == nil {
@@ -67,10 +68,10 @@ func (d Daemon) Main(ctx context.Context, v service.Invocation) int {
 	return service.Main(ctx, v, d.start)
 }
 
-// check finds what no start could succeed with, the drivers' own validation included.
+// check reports configuration errors that prevent startup, including those that the drivers find.
 func check(cfg *config.Config, host drivers.Host) error {
 	limits, err := messaging.Limits(cfg)
-	if err != nil { // Check reports it
+	if err != nil { // messaging.Check reports the error
 		limits = cyborgrpc.DefaultLimits()
 	}
 	made, err := drivers.Load(drivers.OptionsOf(cfg), host)
@@ -79,8 +80,7 @@ func check(cfg *config.Config, host drivers.Host) error {
 		if _, err := driver.InitHost(context.Background(), caps{limits.Conductor}); err != nil {
 			problems = append(problems, fmt.Errorf("%s: %w", driver.Name(), err))
 		}
-		// The first report ends a start for devices that may not be managed; it is repeated when the host cannot be
-		// read.
+		// Selecting a forbidden device is fatal at startup. Other discovery errors are retried, so ignore them here.
 		if _, err := driver.Discover(context.Background()); isConfig(err) {
 			problems = append(problems, fmt.Errorf("%s: %w", driver.Name(), err))
 		}
@@ -93,7 +93,7 @@ func isConfig(err error) bool {
 	return ok
 }
 
-// caps are those of a client that is not made yet.
+// caps provides the RPC version cap without an RPC client.
 type caps struct{ conductor rpc.Version }
 
 var _ agent.Caps = caps{}
@@ -104,11 +104,12 @@ func (c caps) SupportsObjectIndirection() bool { return c.conductor.Supports(age
 // Cap implements [agent.Caps].
 func (c caps) Cap() rpc.Version { return c.conductor }
 
-// start wires the agent: indirection first, so that no object operation can run without it.
+// start builds the daemon's parts. It connects to the conductor before it creates the drivers, which need object
+// indirection.
 func (d Daemon) start(ctx context.Context, p *service.Process) ([]service.Part, error) {
 	p.Readiness.Require(conditionBus, conditionReports, conditionFirst)
 	p.Readiness.Watch(conditionRules)
-	p.Readiness.Set(conditionRules, nil) // until a driver says otherwise
+	p.Readiness.Set(conditionRules, nil) // met until a driver reports missing rules
 	status := func(text string) { p.Status(text, patience+messaging.Timeout(p.Config)) }
 	status("starting")
 	names, err := providerNames(ctx, p, status)
@@ -161,8 +162,8 @@ func (d Daemon) start(ctx context.Context, p *service.Process) ([]service.Part, 
 	), nil
 }
 
-// newServers makes the RPC server of [DEFAULT] host, and one of the provider's name where that is another: conductors
-// call the host that Nova named in a bind, which is the provider's.
+// newServers creates an RPC server for [DEFAULT] host and one for each different resource provider name. Conductors
+// address the agent by the host in Nova's bind request, which is the provider name.
 func newServers(p *service.Process, bus rpc.Transport, names []string, s messaging.Service) ([]service.Part, error) {
 	s.Ready = func(up bool) { p.Readiness.Set(conditionBus, messaging.Consuming(up)) }
 	server, err := messaging.NewServer(p.Config, bus, s)
@@ -184,7 +185,7 @@ func newServers(p *service.Process, bus rpc.Transport, names []string, s messagi
 	return parts, nil
 }
 
-// other is the second of the host's names, "" where there is one only.
+// other returns the host's second name, or "" if it has only one.
 func other(names []string) string {
 	if len(names) < 2 {
 		return ""

@@ -12,7 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
-// run calls the daemon with a configuration file of this text.
+// run runs the daemon with text as its configuration file.
 func run(t *testing.T, text string, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "cyborg.conf")
@@ -26,7 +26,7 @@ func run(t *testing.T, text string, args ...string) (code int, stdout, stderr st
 	return code, out.String(), problems.String()
 }
 
-// driveNames are those of NVMe drives, on a machine that may have no pci.ids.
+// driveNames returns a small pci.ids with NVMe names, because the test machine may have none.
 func driveNames(t *testing.T) pciids.Files {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "pci.ids")
@@ -36,8 +36,7 @@ func driveNames(t *testing.T) pciids.Files {
 	return pciids.Files{file}
 }
 
-// TestMalformedConfiguration: nothing starts, and the message says which option, where and what is allowed; the
-// problems of one file are told together.
+// The error must give the option, its location and the valid values, and list all problems in the file at once.
 func TestMalformedConfiguration(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -88,7 +87,7 @@ func TestMalformedConfiguration(t *testing.T) {
 	}
 }
 
-// TestCheckConfig: effective values on standard output, what is ignored on standard error.
+// Effective values go to standard output, and ignored options to standard error.
 func TestCheckConfig(t *testing.T) {
 	t.Parallel()
 	code, stdout, stderr := run(t, "[DEFAULT]\ntransport_url = rabbit://u:hunter2@h/\n[upgrade_levels]\nconductor = 1.0\n[elsewhere]\nx = 1\n", "check-config")
@@ -96,6 +95,6 @@ func TestCheckConfig(t *testing.T) {
 		t.Errorf("exit code %d, values:\n%s", code, stdout)
 	}
 	if !strings.Contains(stderr, "[elsewhere] x") {
-		t.Errorf("the unknown option is not told: %s", stderr)
+		t.Errorf("the unknown option is not reported: %s", stderr)
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestAgentDemandsItsBusAlone: never [placement], [nova] or [database], though it says that it cannot use the first; in
-// a deployment the default broker, guest on this host, will not do.
+// [placement], [nova] and [database] are optional, and an invalid [placement] only causes a warning. Production mode
+// requires an explicit transport_url.
 func TestAgentDemandsItsBusAlone(t *testing.T) {
 	t.Parallel()
 	const incomplete = "[keystone_authtoken]\n[placement]\nauth_type = password\nauth_url = keystone:5000\n[nova]\n"

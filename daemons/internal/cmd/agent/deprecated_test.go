@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestUnsafeDevicesAreDeprecated: whoever sets the workaround is told where, and when it can go.
+// The warning must give the option's location and the earliest release that may remove it.
 func TestUnsafeDevicesAreDeprecated(t *testing.T) {
 	t.Parallel()
 	const rules = pciDriver + "device_spec = []\n"

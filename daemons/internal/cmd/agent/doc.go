@@ -1,26 +1,25 @@
-// Package agent is the process cyborg-agent: it makes an agent of package daemons/agent from cyborg.conf and runs
-// it over the message bus.
+// Package agent implements cyborg-agent, which configures the agent of package daemons/agent from cyborg.conf and
+// connects it to the message bus.
 //
-// It reads and updates persisted objects through the conductor alone. Object indirection is wired before any object
-// operation: the remotable methods are bound to the conductor's client, under the cap [upgrade_levels] conductor,
-// when the process starts, and there is nothing else they could run on, since no database driver is linked.
+// The program links no database driver. It reads and updates stored objects only through the conductor, using object
+// indirection under the version cap [upgrade_levels] conductor.
 //
 //	daemon := agent.Daemon{Sysfs: "/sys"}
 //	os.Exit(daemon.Main(ctx, service.Invocation{…}))
 //
-// The agent answers on topic cyborg-agent at [DEFAULT] host, and at the name of its resource provider where that is
-// another: preview_report says what it would report now, cleanup_device that an NVMe drive waits for its erase, and the
-// methods of Cyborg 17 program FPGAs and make mediated devices.
+// The agent serves the RPC topic cyborg-agent under [DEFAULT] host and, if it differs, under its resource provider
+// name. preview_report returns the report that the agent would send, cleanup_device requests the erase of an NVMe
+// drive, and the Cyborg 17 methods program FPGAs and manage mediated devices.
 //
-// # Names of the host
+// # Host names
 //
-// Reports are filed under the name of the host's resource provider in Placement. With [placement] that is looked up at
-// start: [agent] resource_provider_name, then [DEFAULT] host. Only when Placement answers that it has neither, after
-// resource_provider_startup_retries, does the process end. Otherwise the configured name counts, and [DEFAULT] host is
-// tried when the conductor's Placement does not know it.
+// The agent reports under the name of the host's resource provider. If [placement] is configured, it looks up [agent]
+// resource_provider_name and then [DEFAULT] host at startup. It exits only if Placement confirms that neither exists
+// after resource_provider_startup_retries. Without an answer from Placement, it reports under the configured name and
+// falls back to [DEFAULT] host if the conductor cannot find that provider.
 //
 // # Readiness
 //
-// The process is ready once a report was taken, and not any more after three periods without one; /readyz and the
-// status that systemd shows say why.
+// The process becomes ready when its first report is accepted, and unready after three report intervals without a
+// success. /readyz and the systemd status show the reason.
 package agent

@@ -54,7 +54,7 @@ func (m *driveMetrics) watch(made []agent.Driver) {
 	}
 }
 
-// ended counts an attempt.
+// ended records the result and duration of an erase attempt.
 func (m *driveMetrics) ended(e nvmedriver.Erasure) {
 	m.total.WithLabelValues(e.Result, string(e.Method), e.Cause).Inc()
 	m.seconds.WithLabelValues(string(e.Method)).Observe(e.Finished.Sub(e.Started).Seconds())

@@ -17,7 +17,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// host is what an agent does for others.
+// host lists the agent operations that are exposed over RPC.
 type host interface {
 	Preview(ctx context.Context) ([]*cyborg.DriverDevice, error)
 	Program(ctx context.Context, driverName string, path agent.ControlPath, image string) (bool, error)
@@ -26,10 +26,10 @@ type host interface {
 	CleanupDevice(ctx context.Context, device string) (answer string, err error)
 }
 
-// images fetches what FPGAs are programmed with, as the caller in ctx may. The caller removes the file.
+// images downloads an FPGA image with the credentials in ctx. The caller must call remove afterwards.
 type images func(ctx context.Context, id string) (file string, remove func(), err error)
 
-// endpoint is what the agent answers to. names are those of its host.
+// endpoint returns the agent's RPC endpoint. names lists the names of the agent's host.
 func endpoint(h host, names []string, fetch images) *rpc.Endpoint {
 	ep := rpc.NewEndpoint("", cyborgrpc.AgentVersion)
 	cyborgrpc.PreviewReport.Handle(ep, func(ctx context.Context, a cyborgrpc.PreviewReportArgs) ([]cyborgrpc.ReportedDevice, error) {
@@ -73,7 +73,7 @@ func endpoint(h host, names []string, fetch images) *rpc.Endpoint {
 	return ep
 }
 
-// HandleCleanup has clean, which is that of an [agent.Agent], answer to cleanup_device.
+// HandleCleanup registers clean as the handler of cleanup_device.
 func HandleCleanup(ep *rpc.Endpoint, clean func(ctx context.Context, device string) (answer string, err error)) {
 	cyborgrpc.CleanupDevice.Handle(ep, func(ctx context.Context, a cyborgrpc.CleanupDeviceArgs) (string, error) {
 		if a.Device == nil {
@@ -84,7 +84,8 @@ func HandleCleanup(ep *rpc.Endpoint, clean func(ctx context.Context, device stri
 	})
 }
 
-// refusal is an error whose text the caller is to read, in the class that a Python agent would answer with; nil for none.
+// refusal converts err to the remote exception that a Python agent would raise, keeping its message. It returns nil for
+// nil.
 func refusal(err error) error {
 	class := rpc.Class{Module: "builtins", Name: "RuntimeError"}
 	switch {

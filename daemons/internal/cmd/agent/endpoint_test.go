@@ -18,7 +18,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// previews is an agent that gives what a driver finds, or an error.
+// previews is an agent that returns the fake driver's report, or err.
 type previews struct {
 	host
 	err error
@@ -31,13 +31,13 @@ func (p previews) Preview(ctx context.Context) ([]*cyborg.DriverDevice, error) {
 	return fake.New("h").Discover(ctx)
 }
 
-// TestPreviewReport: a conductor's client gets the devices, and every refusal in words.
+// The client must receive either the devices or the text of the error.
 func TestPreviewReport(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		endpoint *rpc.Endpoint
 		host     string
-		says     string // "" for the report
+		says     string // expected error text; empty for success
 		is       error
 	}{
 		"report":          {endpoint(previews{}, []string{"fqdn", "h"}, nil), "FQDN", "", nil},
@@ -61,7 +61,7 @@ func TestPreviewReport(t *testing.T) {
 	}
 }
 
-// serve runs an endpoint on a bus of its own, as the agent of host h, and gives a conductor's client.
+// serve serves ep as the agent of host h on a new bus, and returns a client for it.
 func serve(t *testing.T, ep *rpc.Endpoint) *cyborgrpc.AgentAPI {
 	t.Helper()
 	registry, err := cyborg.NewRegistry()
@@ -99,7 +99,7 @@ func serve(t *testing.T, ep *rpc.Endpoint) *cyborgrpc.AgentAPI {
 	return agents
 }
 
-// able is an agent that notes what it is asked to do.
+// able is an agent that records its calls.
 type able struct {
 	host
 	asked []string
@@ -121,8 +121,7 @@ func (a *able) RemoveMdev(_ context.Context, parent pci.Address, kind, uuid stri
 	return a.err
 }
 
-// TestWhatAnAgentIsAskedToDo: the calls of conductors and APIs reach the drivers, with an image that is there while they
-// run and gone afterwards; a refusal comes back in words.
+// The image must be downloaded for the call and removed afterwards. Driver errors must reach the caller.
 func TestWhatAnAgentIsAskedToDo(t *testing.T) {
 	t.Parallel()
 	const id = "2b8e3a5c-7d1f-4e0b-9c64-5a7f1e2d3c4b"

@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
-// copied writes the tree of a host from a table of devices.
+// copied writes a sysfs tree from a device table and returns its root.
 func copied(t *testing.T, table string) string {
 	t.Helper()
 	tree, err := recorded.ParseDevices(table)
@@ -30,7 +30,7 @@ const gpuHost = "0000:25:00.0  10de  25b6  0302  nvidia  0  totalvfs=16 numvfs=2
 	"0000:25:00.5  10de  25b6  0302  nvidia  0  physfn=0000:25:00.0 vf=1\n" +
 	"0000:5e:00.0  144d  a824  010802  nvme  0  nvme=nvme0:\n"
 
-// TestExplain: each function has the verdict that a report follows, and the reason.
+// Each function's verdict must agree with the report.
 func TestExplain(t *testing.T) {
 	t.Parallel()
 	dir := copied(t, gpuHost)
@@ -59,13 +59,13 @@ func TestExplain(t *testing.T) {
 	}
 }
 
-// TestExplainTellsWhatStopsAStart: the exit code is 1 then, and the host is shown all the same.
+// The command must exit with code 1 and still list the functions.
 func TestExplainTellsWhatStopsAStart(t *testing.T) {
 	t.Parallel()
 	dir := copied(t, gpuHost)
 	for rule, words := range map[string][]string{
 		`{"vendor_id": "144d"}`: {"refused", "excluded pci class: 0000:5e:00.0"},
-		`{"vendor": "144d"}`:    {"not known while the configuration is wrong", "vendor"},
+		`{"vendor": "144d"}`:    {"unknown because the configuration is invalid", "vendor"},
 	} {
 		code, stdout, _ := run(t, pciDriver+"device_spec = "+rule+"\n", "explain", "--sysfs", dir)
 		for _, word := range append(words, "An agent does not start", "0000:25:00.4") {
@@ -82,7 +82,7 @@ func TestExplainTellsWhatStopsAStart(t *testing.T) {
 	}
 }
 
-// TestExplainKnowsBridges: sysfs nests a function below the bridge that it is behind.
+// In sysfs, a function's directory is nested inside that of its upstream bridge.
 func TestExplainKnowsBridges(t *testing.T) {
 	t.Parallel()
 	dir := copied(t, "0000:24:00.0  10de  1000  0604  pcieport  0\n0000:25:00.0  10de  25b6  0302  nvidia  0\n")
@@ -107,7 +107,7 @@ func TestExplainKnowsBridges(t *testing.T) {
 	}
 }
 
-// explained runs explain on a host.
+// explained runs explain on a device table and decodes its output.
 func explained(t *testing.T, table, text string) (host explain.Host, at map[string]explain.Function) {
 	t.Helper()
 	_, stdout, stderr := run(t, text, "explain", "--sysfs", copied(t, table), "-o", "json")
@@ -121,7 +121,7 @@ func explained(t *testing.T, table, text string) (host explain.Host, at map[stri
 	return host, at
 }
 
-// TestExplainSeveralDrivers: what one driver reports is offered, whatever the rules of another say and whichever is first.
+// A device that any driver reports is offered, regardless of the other drivers' rules and of the driver order.
 func TestExplainSeveralDrivers(t *testing.T) {
 	t.Parallel()
 	const table = "0000:b1:00.0  8086  37c8  0b40  c6xx  1\n0000:b2:00.0  8086  37c8  0b40  c6xx  1\n0000:b3:00.0  8086  1533  0200  igb  1\n"
@@ -129,8 +129,8 @@ func TestExplainSeveralDrivers(t *testing.T) {
 		_, at := explained(t, table, "[agent]\nenabled_drivers = "+enabled+
 			"\n[pci]\ndevice_spec = {\"vendor_id\": \"8086\", \"address\": \"0000:b2:00.0\"}\nexclude_list = 0000:b2:00.0\n")
 		for address, want := range map[string]string{
-			"0000:b1:00.0": "offered taken by intel_qat_driver",
-			"0000:b2:00.0": "offered taken by intel_qat_driver, though named in [pci] exclude_list",
+			"0000:b1:00.0": "offered selected by intel_qat_driver",
+			"0000:b2:00.0": "offered selected by intel_qat_driver, though named in [pci] exclude_list",
 			"0000:b3:00.0": "unmatched no rule of [pci] device_spec matches",
 		} {
 			if f := at[address]; string(f.Verdict)+" "+f.Reason != want {
@@ -140,7 +140,7 @@ func TestExplainSeveralDrivers(t *testing.T) {
 	}
 }
 
-// TestExplainDriverThatFails: its cards are not called those that nobody takes, and the warnings say why it fails.
+// The devices of a failed driver must be shown as unknown, and a warning must give the cause.
 func TestExplainDriverThatFails(t *testing.T) {
 	t.Parallel()
 	host, at := explained(t, gpuHost, "[agent]\nenabled_drivers = nvidia_gpu_driver\n[gpu_devices]\nenabled_vgpu_types = nvidia-35\n"+
@@ -153,7 +153,7 @@ func TestExplainDriverThatFails(t *testing.T) {
 	}
 }
 
-// TestExplainWithoutRules: that nobody wrote rules is another reason than rules that do not match.
+// Missing rules must be distinguished from rules that match nothing.
 func TestExplainWithoutRules(t *testing.T) {
 	t.Parallel()
 	host, _ := explained(t, gpuHost, pciDriver)
@@ -162,11 +162,11 @@ func TestExplainWithoutRules(t *testing.T) {
 	}
 }
 
-// TestExplainStub: a card whose driver is not loaded is described to no conductor, so none offers it.
+// A card without its kernel driver is reported as a stub, which conductors do not add.
 func TestExplainStub(t *testing.T) {
 	t.Parallel()
 	_, at := explained(t, "0000:3d:00.0  8086  09c4  1200  -  0  totalvfs=1\n", "[agent]\nenabled_drivers = intel_fpga_driver\n")
-	if f := at["0000:3d:00.0"]; f.Verdict != explain.Unmatched || f.Reports != nil || !strings.Contains(f.Reason, "intel_fpga_driver takes it for no new device") {
+	if f := at["0000:3d:00.0"]; f.Verdict != explain.Unmatched || f.Reports != nil || !strings.Contains(f.Reason, "intel_fpga_driver reports it as a stub") {
 		t.Errorf("%+v", f)
 	}
 }

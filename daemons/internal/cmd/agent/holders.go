@@ -16,10 +16,10 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// conductorTime is how long somebody who looks at the host waits for a conductor.
+// conductorTime limits how long an interactive command waits for a conductor.
 const conductorTime = 5 * time.Second
 
-// ask has a conductor answer somebody who looks at the host.
+// ask connects to the conductor for an interactive command, calls question and disconnects.
 func ask(ctx context.Context, cfg *config.Config, question func(context.Context, *agent.Remote) error) (err error) {
 	ctx, cancel := context.WithTimeout(rpc.WithRequest(ctx, rpc.AdminContext()), conductorTime)
 	defer cancel()
@@ -38,16 +38,16 @@ func ask(ctx context.Context, cfg *config.Config, question func(context.Context,
 	}
 	defer func() { err = errors.Join(err, conductor.Close(context.WithoutCancel(ctx))) }()
 	if !conductor.SupportsObjectIndirection() {
-		return fmt.Errorf("[upgrade_levels] conductor = %s does not admit the question", conductor.Cap())
+		return fmt.Errorf("[upgrade_levels] conductor = %s does not allow object calls to the conductor", conductor.Cap())
 	}
 	if err := question(ctx, conductor); err != nil {
-		return fmt.Errorf("no conductor answered: %w", err)
+		return fmt.Errorf("conductor call failed: %w", err)
 	}
 	return nil
 }
 
-// tellStored tells a driver that erases devices what the conductor has stored of the host: it cannot tell a guest from somebody
-// else otherwise.
+// tellStored passes the conductor's inventory of this host to a driver that erases devices. The driver needs it to
+// distinguish guests from other users of a device.
 func tellStored(ctx context.Context, cfg *config.Config, conductor *agent.Remote, driver agent.Custodian) error {
 	var all reconcile.Inventory
 	for _, host := range hostNames(cfg) {
@@ -61,7 +61,8 @@ func tellStored(ctx context.Context, cfg *config.Config, conductor *agent.Remote
 	return nil
 }
 
-// holders asks a conductor which functions of the host guests have. Drivers that need it learn what is stored.
+// holders asks the conductor which PCI functions are allocated to guests. It also passes the stored inventory to
+// drivers that need it.
 func holders(ctx context.Context, cfg *config.Config, made []agent.Driver) (map[pci.Address][]explain.Holder, error) {
 	held := map[pci.Address][]explain.Holder{}
 	err := ask(ctx, cfg, func(ctx context.Context, conductor *agent.Remote) error {
@@ -87,7 +88,7 @@ func holders(ctx context.Context, cfg *config.Config, made []agent.Driver) (map[
 	return held, nil
 }
 
-// allocated adds the handles that are allocated: in use, or named by an accelerator request.
+// allocated adds to held each attach handle that is in use or referenced by an ARQ.
 func allocated(held map[pci.Address][]explain.Holder, handles, referenced []*cyborg.AttachHandle) {
 	named := map[string]bool{}
 	for _, h := range referenced {

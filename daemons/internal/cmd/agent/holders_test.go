@@ -9,7 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// TestAllocated: a function is held while its handle is in use, and while an accelerator request names it.
+// A handle that an ARQ references is held even if in_use is false.
 func TestAllocated(t *testing.T) {
 	t.Parallel()
 	handle := func(function uint8, inUse bool) *cyborg.AttachHandle {

@@ -11,11 +11,11 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// imageTime is how long the content of an image may take.
+// imageTime limits the download of an image.
 const imageTime = 30 * time.Minute
 
-// imagesOf fetches images from the image service of the caller's catalog, or of [glance] endpoint_override, with the
-// caller's token.
+// imagesOf returns a function that downloads images with the RPC caller's token. It finds Glance through [glance]
+// endpoint_override or the caller's service catalog.
 func imagesOf(cfg *config.Config) images {
 	return func(ctx context.Context, id string) (name string, remove func(), err error) {
 		ctx, cancel := context.WithTimeout(ctx, imageTime)

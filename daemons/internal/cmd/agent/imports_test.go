@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestAgentLinksNoDatabase: a compute host cannot reach the database, not even by mistake. database/sql itself comes
-// in with the Prometheus client.
+// Compute hosts must never access the database. database/sql itself is allowed because the Prometheus client imports
+// it.
 func TestAgentLinksNoDatabase(t *testing.T) {
 	t.Parallel()
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "github.com/go-cyborg/cyborg/daemons/cyborg-agent").Output()

@@ -16,7 +16,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
-// scrape gives the metrics page of a process that serves it on a unix socket; "" while it does not.
+// scrape fetches the metrics page from a Unix socket. It returns "" if the process is not listening yet.
 func scrape(t *testing.T, socket string) string {
 	t.Helper()
 	client := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{
@@ -35,11 +35,11 @@ func scrape(t *testing.T, socket string) string {
 	return string(page)
 }
 
-// TestMetricsWithoutBroker: the page tells that nothing is connected and that reports fail, before any broker was seen.
+// The metrics must show the missing connections and failed calls even if the broker was never reachable.
 func TestMetricsWithoutBroker(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	l, err := net.Listen("tcp", "127.0.0.1:0") // takes connections and never says anything
+	l, err := net.Listen("tcp", "127.0.0.1:0") // accepts connections but never responds
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
-// TestMisspeltRules: rules under a name that nobody reads would have every device of the host removed.
+// Silently ignoring a misspelled option could remove all of the host's devices.
 func TestMisspeltRules(t *testing.T) {
 	t.Parallel()
 	const rule = ` = {"vendor_id": "10de", "product_id": "2236"}` + "\n"
@@ -28,7 +28,7 @@ func TestMisspeltRules(t *testing.T) {
 	}
 }
 
-// TestWrongAddressInAnyFile: an address that is none is reported where it stands, whatever other files add.
+// The error must name the file and line, even if several files contribute to the list.
 func TestWrongAddressInAnyFile(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -53,7 +53,7 @@ func TestWrongAddressInAnyFile(t *testing.T) {
 	}
 }
 
-// TestDevicesThatMayNotBeManaged: rules that select an NVMe drive end a start, and check-config says so before.
+// A pci_driver rule that selects an NVMe drive prevents startup, so check-config must report it.
 func TestDevicesThatMayNotBeManaged(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -17,8 +17,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
-// TestCheckConfigWithoutRules: a warning that names the remedies, and no refusal; only where the driver is enabled and
-// nobody has said what it takes.
+// check-config must warn, without failing, only if pci_driver is enabled and has no device_spec.
 func TestCheckConfigWithoutRules(t *testing.T) {
 	t.Parallel()
 	for text, warned := range map[string]bool{
@@ -41,7 +40,7 @@ func TestCheckConfigWithoutRules(t *testing.T) {
 	}
 }
 
-// TestReadyzWithoutRules: /readyz names condition and remedy while the process lives on; with rules it does not.
+// Without rules, the process keeps running and /readyz shows the remedy.
 func TestReadyzWithoutRules(t *testing.T) {
 	t.Parallel()
 	for rules, want := range map[string]string{"": "write rules, or device_spec = []", "device_spec = []\n": ""} {
@@ -55,7 +54,7 @@ func TestReadyzWithoutRules(t *testing.T) {
 			if err := tree.Expand(dir); err != nil {
 				t.Fatal(err)
 			}
-			l, err := net.Listen("tcp", "127.0.0.1:0") // takes connections and never says anything
+			l, err := net.Listen("tcp", "127.0.0.1:0") // accepts connections but never responds
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -79,14 +78,14 @@ func TestReadyzWithoutRules(t *testing.T) {
 			if got, ok := reasons["device rules"]; ok != (want != "") || !strings.Contains(got, want) {
 				t.Errorf("reasons %v", reasons)
 			}
-			if _, waits := reasons["reports"]; waits != (want == "") { // what is withheld for want of rules is not waited for
+			if _, waits := reasons["reports"]; waits != (want == "") { // a report withheld for lack of rules is not a failed report
 				t.Errorf("reasons %v", reasons)
 			}
 		})
 	}
 }
 
-// settled gives the reasons on /readyz by their conditions, once the first pass is over.
+// settled waits for the first report attempt and returns the /readyz reasons by condition.
 func settled(t *testing.T, socket string) map[string]string {
 	t.Helper()
 	client := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{

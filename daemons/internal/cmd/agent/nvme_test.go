@@ -15,7 +15,7 @@ import (
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 )
 
-// driveHost is a host with two drives, of which one cannot be erased as its rule says.
+// driveHost has two drives, one of which does not support the configured erase strategy.
 type driveHost struct {
 	daemon agentcmd.Daemon
 	drives *simhost.Host
@@ -52,7 +52,7 @@ func (h *driveHost) run(t *testing.T, args ...string) (code int, stdout, stderr 
 	return code, out.String(), problems.String()
 }
 
-// TestNVMeTools: an operator sees what each drive would get and where it stands. No tool changes a drive.
+// The commands must show each drive's erase plan and status without modifying it.
 func TestNVMeTools(t *testing.T) {
 	t.Parallel()
 	h := newDriveHost(t)
@@ -102,7 +102,7 @@ func TestNVMeTools(t *testing.T) {
 	}
 }
 
-// TestNVMeExplained: explain says why a drive is given to nobody, and changes nothing.
+// explain must give the reason why a drive is unschedulable.
 func TestNVMeExplained(t *testing.T) {
 	t.Parallel()
 	h := newDriveHost(t)
@@ -112,7 +112,7 @@ func TestNVMeExplained(t *testing.T) {
 	}
 }
 
-// TestTwoDriversOfOneDrive: a drive that one driver erases and the other gives away ends the start.
+// Otherwise one driver would erase a drive that the other assigns to a guest.
 func TestTwoDriversOfOneDrive(t *testing.T) {
 	t.Parallel()
 	for other, section := range map[string]string{"pci_driver": "pci", "generic_ssd_driver": "nvme"} {
@@ -138,11 +138,11 @@ func TestTwoDriversOfOneDrive(t *testing.T) {
 	}
 }
 
-// TestWithheldDrives: while calls to agents are limited to 1.0, which is the default, nobody gets a drive, and the agent says so.
+// With the default agent version cap of 1.0, drives cannot be bound.
 func TestWithheldDrives(t *testing.T) {
 	t.Parallel()
 	h := newDriveHost(t)
-	const advice = "warning: nvme_driver: conductors and APIs give NVMe drives to nobody until they have [upgrade_levels] agent = 1.1"
+	const advice = "warning: nvme_driver: conductors and APIs will not bind NVMe drives until they have [upgrade_levels] agent = 1.1"
 	if code, _, stderr := h.run(t, "check-config"); code != 0 || strings.Contains(stderr, advice) {
 		t.Errorf("with 1.1: exit code %d: %s", code, stderr)
 	}

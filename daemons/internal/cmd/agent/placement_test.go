@@ -9,8 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
 )
 
-// TestNoProviderEndsTheStart: Placement answers that it has neither name, so the process ends, names both and says who
-// makes the provider.
+// The error must list both host names and explain that nova-compute creates the provider.
 func TestNoProviderEndsTheStart(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(placementtest.New(nil))
@@ -22,7 +21,7 @@ func TestNoProviderEndsTheStart(t *testing.T) {
 	}
 	for _, word := range []string{"long.example", "short", "nova-compute creates"} {
 		if !strings.Contains(stderr, word) {
-			t.Errorf("%q is not said: %s", word, stderr)
+			t.Errorf("the error lacks %q: %s", word, stderr)
 		}
 	}
 }

@@ -16,14 +16,14 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
 
-// hostNames are what the host may be called in Placement: [agent] resource_provider_name, then [DEFAULT] host.
+// hostNames returns the host's possible names in Placement: [agent] resource_provider_name, then [DEFAULT] host.
 func hostNames(cfg *config.Config) []string {
 	names := []string{cfg.String("agent", "resource_provider_name"), cfg.String("DEFAULT", "host")}
 	return slices.Compact(slices.DeleteFunc(names, func(name string) bool { return name == "" }))
 }
 
-// providerNames are the names to report under, the first one first: those that the configuration gives, or what
-// Placement says to them.
+// providerNames returns the names to report under, in order of preference. It checks them against Placement if
+// possible.
 func providerNames(ctx context.Context, p *service.Process, status func(string)) ([]string, error) {
 	l := newLookup(p.Config, p.Logger.Named("cyborg.agent.manager"))
 	if l == nil {
@@ -33,17 +33,17 @@ func providerNames(ctx context.Context, p *service.Process, status func(string))
 	return l.find(ctx)
 }
 
-// lookup finds out at start which name Placement knows, as the agent of Cyborg 17 does.
+// lookup finds the host's resource provider name at startup, as the Cyborg 17 agent does.
 type lookup struct {
 	names   []string
 	retries int                                 // [agent] resource_provider_startup_retries
-	ask     func(context.Context, string) error // a *[reconcile.NoRootError] when there is no provider of that name
+	ask     func(context.Context, string) error // returns a *[reconcile.NoRootError] if the provider does not exist
 	status  func(string)
 	log     *slog.Logger
 }
 
-// newLookup makes the lookup with the credentials of [placement]. Nil where there are none, or none that can log in:
-// the agent needs no Placement of its own.
+// newLookup creates a lookup with the [placement] credentials. It returns nil if they are missing or invalid, because
+// Placement is optional for the agent.
 func newLookup(cfg *config.Config, log *slog.Logger) *lookup {
 	if !cfg.Sets("placement") {
 		return nil
@@ -51,7 +51,7 @@ func newLookup(cfg *config.Config, log *slog.Logger) *lookup {
 	o := keystone.OptionsOf(cfg, "placement")
 	session, err := keystone.New(o)
 	if err != nil {
-		log.Warn("[placement] cannot be used to look for the host's resource provider; the conductor is asked", "error", err)
+		log.Warn("[placement] cannot be used to look up the host's resource provider; leaving the lookup to the conductor", "error", err)
 		return nil
 	}
 	client := placement.New(session.Service("placement"), placement.Config{Timeout: o.Timeout})
@@ -64,15 +64,14 @@ func newLookup(cfg *config.Config, log *slog.Logger) *lookup {
 	}
 }
 
-// find gives the names to report under, the first one first. That is one name when Placement has a provider of it.
-// When it answers to the last try that it has none of any name, the error is a *[agent.NoProviderError]. When it does
-// not answer both names are given: the conductor's Placement decides.
+// find returns the one name for which Placement has a provider. If the last attempt finds none, it returns a
+// *[agent.NoProviderError]. If Placement is unreachable, it returns all names and leaves the choice to the conductor.
 func (l *lookup) find(ctx context.Context) ([]string, error) {
 	for try := 0; ; try++ {
 		name, err := l.once(ctx)
 		if err == nil {
 			if name != l.names[0] {
-				l.log.Warn("placement has no resource provider of the configured name, using [DEFAULT] host", "missing", l.names[0], "host", name)
+				l.log.Warn("placement has no resource provider with the configured name; using [DEFAULT] host", "missing", l.names[0], "host", name)
 			}
 			l.log.Info("resource provider found", "host", name)
 			return []string{name}, nil
@@ -86,11 +85,11 @@ func (l *lookup) find(ctx context.Context) ([]string, error) {
 		case none:
 			return nil, err
 		default:
-			l.log.Warn("placement does not tell which resource provider is this host's; the conductor is asked", "error", err)
+			l.log.Warn("resource provider lookup failed; leaving the lookup to the conductor", "error", err)
 			return l.names, nil
 		}
 		wait := backoff.Policy{Initial: time.Second, Max: time.Second << 16}.Delay(try)
-		l.log.Warn("the host's resource provider is not found, trying again", "in", wait, "try", try+1, "of", l.retries+1, "error", err)
+		l.log.Warn("resource provider lookup failed; will retry", "in", wait, "try", try+1, "of", l.retries+1, "error", err)
 		l.status("looking for the host's resource provider: " + err.Error())
 		if err := backoff.Sleep(ctx, wait); err != nil {
 			return nil, err
@@ -98,7 +97,8 @@ func (l *lookup) find(ctx context.Context) ([]string, error) {
 	}
 }
 
-// once asks for each name. Only an answer rules a name out: another one must not be taken because Placement was away.
+// once tries each name in order. It moves on only if Placement confirms that a name does not exist, so an outage cannot
+// select the wrong name.
 func (l *lookup) once(ctx context.Context) (string, error) {
 	var err error
 	for _, name := range l.names {

@@ -15,7 +15,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// answer is what Placement says to one question.
+// answer simulates one Placement response.
 type answer func(name string) error
 
 func none(name string) error { return &reconcile.NoRootError{Host: name} }
@@ -24,17 +24,17 @@ func away(string) error {
 	return &reconcile.TransportError{Op: "GET /resource_providers", Err: errors.New("connection refused")}
 }
 
-// TestLookup: the configured name, then [DEFAULT] host, repeated after 1, 2, 4 seconds. Only answers of Placement end
-// the start; one that is away leaves the question to the conductor.
+// Retries wait 1, 2 and 4 seconds. Startup fails only if Placement confirms that no name exists, not if it is
+// unreachable.
 func TestLookup(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		retries int
-		answers []answer // in order; the last one stands
+		answers []answer // in order; the last one repeats
 		asked   string
 		names   []string
 		took    time.Duration
-		says    string // the error
+		says    string // expected error text
 	}{
 		"configured":                 {3, []answer{there}, "fqdn", []string{"fqdn"}, 0, ""},
 		"host":                       {3, []answer{none, there}, "fqdn host", []string{"host"}, 0, ""},
@@ -74,7 +74,7 @@ func TestLookup(t *testing.T) {
 	}
 }
 
-// TestLookupStops: who is told to stop does not wait for the next try.
+// Cancellation must interrupt the wait between attempts.
 func TestLookupStops(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

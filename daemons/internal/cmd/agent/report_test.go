@@ -14,7 +14,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
-// TestReportCommand prints a report as agents send it, and needs no service; a driver that cannot report is an error.
+// The command prints the wire format, needs no service, and fails if a driver fails.
 func TestReportCommand(t *testing.T) {
 	t.Parallel()
 	const fake = "[DEFAULT]\nhost = h\n[agent]\nenabled_drivers = fake_driver\n[placement]\nauth_type = password\n"
@@ -43,7 +43,7 @@ func TestReportCommand(t *testing.T) {
 	}
 }
 
-// TestEmptyReport: whoever reads the output sees that nothing was found, and not that nothing was looked for.
+// An empty report must come with a message that no driver found a device.
 func TestEmptyReport(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

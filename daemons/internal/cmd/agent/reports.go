@@ -11,21 +11,22 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
-// patience is how long the agent is ready after a report: three periods, and what the third one takes.
+// patience is how long the agent stays ready after a successful report: three intervals, plus time for the third
+// attempt.
 const patience = 3*agent.DefaultInterval + agent.DefaultInterval/6
 
-// reports makes readiness of how an agent's reports go: it is not ready before the first one was taken, and after
-// patience without another.
+// reports derives readiness from report results. The agent is unready before its first successful report, and after
+// maxReportAge without another.
 type reports struct {
-	set    func(error)  // the condition
-	status func(string) // for systemd
+	set    func(error)  // updates the readiness condition
+	status func(string) // sets the systemd status
 	log    *slog.Logger
 
 	mu     sync.Mutex
-	taken  time.Time // the last one; zero before the first
-	last   error     // why the last pass failed; nil when it did not
+	taken  time.Time // time of the last successful report; zero if none
+	last   error     // error of the last attempt, if any
 	late   bool
-	timer  *time.Timer // nil before the first
+	timer  *time.Timer // nil until the first successful report
 	closed bool
 }
 
@@ -38,8 +39,8 @@ func newReports(p *service.Process, status func(string), log *slog.Logger) *repo
 	}}
 }
 
-// ended is told how a pass ended. A report that is withheld for want of rules is no failure of reports: the condition
-// for the rules tells of it, and systemd must not wait for an operator.
+// ended records the result of a report attempt. A report withheld for lack of rules counts as a success: conditionRules
+// covers that case, and systemd must not wait for an operator.
 func (r *reports) ended(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -51,8 +52,8 @@ func (r *reports) ended(err error) {
 		}
 		return
 	}
-	if r.last != nil && !r.late && !r.taken.IsZero() { // else the condition says so
-		r.log.Info("reports are taken again")
+	if r.last != nil && !r.late && !r.taken.IsZero() { // otherwise the readiness condition logs the recovery
+		r.log.Info("reporting recovered")
 	}
 	r.taken, r.last, r.late = time.Now(), nil, false
 	if r.timer != nil {
@@ -68,30 +69,30 @@ func (r *reports) ended(err error) {
 	r.status("ready: the host's devices are reported")
 }
 
-// expire runs when no report was taken for too long.
+// expire marks the agent unready when no report has succeeded for maxReportAge.
 func (r *reports) expire() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.closed || time.Since(r.taken) < patience { // one was taken just now
+	if r.closed || time.Since(r.taken) < patience { // a report may have succeeded just as the timer fired
 		return
 	}
 	r.late = true
 	err := r.last
 	if err == nil {
-		err = errors.New("the report that was begun does not end")
+		err = errors.New("the current report has not finished")
 	}
 	r.bad(err)
 }
 
 func (r *reports) bad(err error) {
 	if r.late {
-		err = fmt.Errorf("no report was taken since %s: %w", r.taken.UTC().Format(time.DateTime+"Z"), err)
+		err = fmt.Errorf("no report has succeeded since %s: %w", r.taken.UTC().Format(time.DateTime+"Z"), err)
 	}
 	r.set(err)
 	r.status("not ready: " + err.Error())
 }
 
-// close ends the watch.
+// close stops the timer.
 func (r *reports) close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
-// standing is readiness that follows reports, with what was logged and told to systemd.
+// standing is a report monitor with its captured log and systemd status.
 type standing struct {
 	reports
 	readiness *service.Readiness
@@ -30,7 +30,7 @@ func newStanding() *standing {
 	return s
 }
 
-// is compares readiness and systemd's status.
+// is checks the readiness and the systemd status.
 func (s *standing) is(t *testing.T, when string, ready bool, says string) {
 	t.Helper()
 	reasons := s.readiness.Reasons()
@@ -38,14 +38,13 @@ func (s *standing) is(t *testing.T, when string, ready bool, says string) {
 		t.Errorf("%s: reasons %v, systemd is told %q", when, reasons, s.told)
 	}
 	if !strings.Contains(s.told, says) || !ready && !strings.Contains(reasons[0].Reason, says) {
-		t.Errorf("%s: %q is not said: %v, %q", when, says, reasons, s.told)
+		t.Errorf("%s: %q is missing: %v, %q", when, says, reasons, s.told)
 	}
 }
 
 var errAway = errors.New("placement is away")
 
-// TestReadinessFollowsReports: not ready until a report was taken, not ready again after three periods without one,
-// and one line when that is over.
+// The agent is unready before the first success and after three intervals without one. Recovery is logged once.
 func TestReadinessFollowsReports(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -59,19 +58,19 @@ func TestReadinessFollowsReports(t *testing.T) {
 		for period := 1; period <= 2; period++ {
 			<-time.After(agent.DefaultInterval)
 			s.ended(errAway)
-			s.is(t, "periods without one are few", true, "")
+			s.is(t, "fewer than three failures", true, "")
 		}
 		<-time.After(agent.DefaultInterval)
 		s.ended(errAway)
 		<-time.After(agent.DefaultInterval / 2)
 		synctest.Wait()
 		s.is(t, "three periods without one", false, "placement is away")
-		if n := strings.Count(s.log.String(), "\n"); n != 1 || !strings.Contains(s.log.String(), "no report was taken since") {
+		if n := strings.Count(s.log.String(), "\n"); n != 1 || !strings.Contains(s.log.String(), "no report has succeeded since") {
 			t.Errorf("log:\n%s", s.log.String())
 		}
 		s.log.Reset()
 		s.ended(nil)
-		s.is(t, "it is over", true, "")
+		s.is(t, "recovered", true, "")
 		if n := strings.Count(s.log.String(), "\n"); n != 1 || !strings.Contains(s.log.String(), "condition recovered") {
 			t.Errorf("log:\n%s", s.log.String())
 		}
@@ -79,13 +78,13 @@ func TestReadinessFollowsReports(t *testing.T) {
 		s.ended(errAway)
 		s.ended(nil)
 		s.ended(nil)
-		if n := strings.Count(s.log.String(), "\n"); n != 1 || !strings.Contains(s.log.String(), "reports are taken again") {
+		if n := strings.Count(s.log.String(), "\n"); n != 1 || !strings.Contains(s.log.String(), "reporting recovered") {
 			t.Errorf("log after one failure:\n%s", s.log.String())
 		}
 	})
 }
 
-// TestReportThatNeverEnds: a pass that hangs is no report either.
+// A report that hangs never delivers an error, so only the timer can detect it.
 func TestReportThatNeverEnds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -94,11 +93,11 @@ func TestReportThatNeverEnds(t *testing.T) {
 		s.ended(nil)
 		<-time.After(4 * agent.DefaultInterval)
 		synctest.Wait()
-		s.is(t, "a pass hangs", false, "does not end")
+		s.is(t, "a pass hangs", false, "has not finished")
 	})
 }
 
-// TestWithheldForWantOfRules: systemd does not wait for an operator; the condition for the rules says what is wrong.
+// systemd must not wait for an operator. A separate condition reports the missing rules.
 func TestWithheldForWantOfRules(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -14,7 +14,7 @@ const (
 	unsafe = "[workarounds]\nallow_unsafe_devices = true\n"
 )
 
-// TestSSDDriverNeedsTheWorkaround: also on a host without any drive.
+// The workaround is required even on a host without drives.
 func TestSSDDriverNeedsTheWorkaround(t *testing.T) {
 	t.Parallel()
 	const ssds = "[agent]\nenabled_drivers = generic_ssd_driver\n"
@@ -27,8 +27,7 @@ func TestSSDDriverNeedsTheWorkaround(t *testing.T) {
 	}
 }
 
-// TestAdmittedDrivesAreWarnedOf: both drivers give the same warning for each drive, with its address, and say of it that it
-// keeps data.
+// Both drivers must log the same warning for each drive and report it as stateful.
 func TestAdmittedDrivesAreWarnedOf(t *testing.T) {
 	t.Parallel()
 	for driver, text := range map[string]string{
@@ -52,7 +51,7 @@ func TestAdmittedDrivesAreWarnedOf(t *testing.T) {
 	}
 }
 
-// TestWorkaroundBypassesTheClassGuardAlone: not the schema, the rules or the exclusions.
+// Schema validation, rules and exclusions must still apply.
 func TestWorkaroundBypassesTheClassGuardAlone(t *testing.T) {
 	t.Parallel()
 	host, _ := explained(t, drives, pciDriver+"device_spec = {\"vendor\": \"144d\"}\n"+unsafe)
@@ -70,7 +69,7 @@ func TestWorkaroundBypassesTheClassGuardAlone(t *testing.T) {
 	}
 }
 
-// TestNoOptionChangesTheClassGuard: its classes are no option of [pci], and the workaround stands in [workarounds] alone.
+// No [pci] option may configure the unsafe classes, and the workaround exists only in [workarounds].
 func TestNoOptionChangesTheClassGuard(t *testing.T) {
 	t.Parallel()
 	var pci, workaround []string

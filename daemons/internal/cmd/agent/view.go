@@ -24,7 +24,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci/sysfs"
 )
 
-// view collects what there is to say of the host: its functions, what the enabled drivers make of them, and who has them.
+// view collects the host's PCI functions, the drivers' decisions about them, and their allocations.
 func (d Daemon) view(ctx context.Context, cfg *config.Config) (_ *explain.Host, err error) {
 	copied := cfg.String(commandExplain, "sysfs")
 	d.Sysfs = cmp.Or(copied, d.Sysfs)
@@ -44,14 +44,14 @@ func (d Daemon) view(ctx context.Context, cfg *config.Config) (_ *explain.Host, 
 	made, err := drivers.Load(drivers.OptionsOf(cfg), host)
 	if err != nil {
 		for i := range h.Functions {
-			h.Functions[i].Reason = "not known while the configuration is wrong"
+			h.Functions[i].Reason = "unknown because the configuration is invalid"
 		}
 	}
 	var held map[pci.Address][]explain.Holder
 	if copied != "" {
-		h.Note = "A copy of the host was read: who has the devices is not known."
+		h.Note = "Device allocations are unknown because a copy of sysfs was read."
 	} else if held, err = holders(ctx, cfg, made); err != nil {
-		h.Note = "Who has the devices is not known: " + err.Error()
+		h.Note = "Device allocations are unknown: " + err.Error()
 	}
 	apply(ctx, made, at)
 	h.Problems = problems(cfg, host, copied == "")
@@ -66,19 +66,19 @@ func (d Daemon) view(ctx context.Context, cfg *config.Config) (_ *explain.Host, 
 	return h, nil
 }
 
-// scanned is a tree that was read once, so that all drivers speak of the same functions.
+// scanned caches one scan of a PCI tree, so that all drivers see the same functions.
 type scanned struct {
 	sysfs.FS
 	devices  []pci.Device
 	warnings []pci.Warning
 }
 
-// Scan gives what was read.
+// Scan returns the cached result.
 func (s scanned) Scan() ([]pci.Device, []pci.Warning, error) {
 	return slices.Clone(s.devices), s.warnings, nil
 }
 
-// problems are what keeps an agent from starting; services are left out for the copy of another host.
+// problems lists the errors that would prevent startup. It checks for missing services only if services is true.
 func problems(cfg *config.Config, host drivers.Host, services bool) []string {
 	err := check(cfg, host)
 	if services {
@@ -90,10 +90,10 @@ func problems(cfg *config.Config, host drivers.Host, services bool) []string {
 	return strings.Split(err.Error(), "\n")
 }
 
-// nobody is the reason of functions that no driver speaks of.
-const nobody = "no enabled driver takes it"
+// nobody is the reason given for a function that no driver selects.
+const nobody = "no enabled driver selects it"
 
-// functions are the facts of the host, without names where it has no pci.ids.
+// functions describes the host's PCI functions. Device names are omitted if pci.ids is missing.
 func functions(tree scanned, ids cards.Names) []explain.Function {
 	devices := tree.devices
 	names, err := ids.Find(devices)
@@ -126,15 +126,15 @@ func functions(tree scanned, ids cards.Names) []explain.Function {
 	return out
 }
 
-// apply adds what the drivers say of the functions: first the decisions of the one with rules, then what is reported,
-// since a function that the rules leave out may be another driver's.
+// apply adds the drivers' results to the functions. The decisions of pci_driver come first and the reports second,
+// because another driver may report a function that pci_driver excludes.
 func apply(ctx context.Context, made []agent.Driver, at map[pci.Address]*explain.Function) {
 	for _, driver := range made {
 		rules, ok := driver.(*pcidriver.Driver)
 		if !ok {
 			continue
 		}
-		selection, _ := rules.Select() // the host was read
+		selection, _ := rules.Select() // cannot fail: the scan is cached
 		for _, decision := range selection.Decisions {
 			decide(at[decision.Device.Address], decision)
 		}
@@ -143,7 +143,7 @@ func apply(ctx context.Context, made []agent.Driver, at map[pci.Address]*explain
 	for _, driver := range made {
 		found, err := driver.Discover(ctx)
 		_, noRules := errors.AsType[*agent.NoRulesError](err)
-		if err != nil && !noRules && !isConfig(err) { // the warnings say why
+		if err != nil && !noRules && !isConfig(err) { // the warnings already contain the error
 			failed = append(failed, driver.Name())
 		}
 		for _, device := range found {
@@ -167,7 +167,7 @@ func apply(ctx context.Context, made []agent.Driver, at map[pci.Address]*explain
 	}
 }
 
-// waiting says of the drives that the rules select and nobody is given why that is.
+// waiting marks selected but unschedulable NVMe drives as refused, with the reason.
 func waiting(drives *nvmedriver.Driver, at map[pci.Address]*explain.Function) {
 	for _, s := range drives.Drives() {
 		address, err := pci.ParseAddress(s.Address)
@@ -190,7 +190,7 @@ func decide(f *explain.Function, decision pci.Decision) {
 	}
 }
 
-// report adds what a report says of a device to the function of each of its handles.
+// report adds a reported device to the PCI function of each of its attach handles.
 func report(driver string, device *cyborg.DriverDevice, at map[pci.Address]*explain.Function) {
 	for _, deployable := range device.DeployableList.Or(nil) {
 		class := ""
@@ -207,15 +207,15 @@ func report(driver string, device *cyborg.DriverDevice, at map[pci.Address]*expl
 			}
 			if device.Stub.Or(false) {
 				if f.Verdict == explain.Unmatched {
-					f.Reason = driver + " takes it for no new device; one that is stored stays as it is"
+					f.Reason = driver + " reports it as a stub: it is not added, and an existing record is left unchanged"
 				}
 				continue
 			}
 			switch f.Verdict {
 			case explain.Unmatched:
-				f.Verdict, f.Reason = explain.Offered, "taken by "+driver
-			case explain.Excluded: // from the generic driver alone
-				f.Verdict, f.Reason = explain.Offered, "taken by "+driver+", though "+f.Reason
+				f.Verdict, f.Reason = explain.Offered, "selected by "+driver
+			case explain.Excluded: // exclude_list applies only to pci_driver
+				f.Verdict, f.Reason = explain.Offered, "selected by "+driver+", though "+f.Reason
 			}
 			if keepsData, _ := info.Stateful(); keepsData && f.Verdict == explain.Offered && driver != nvmedriver.Name {
 				f.Verdict = explain.Unsafe
@@ -227,7 +227,7 @@ func report(driver string, device *cyborg.DriverDevice, at map[pci.Address]*expl
 	}
 }
 
-// infoOf reads an attach_info; ok tells that it has an address.
+// infoOf parses an attach_info. ok reports whether it contains a PCI address.
 func infoOf(text string) (info arq.HandleInfo, address pci.Address, ok bool) {
 	info, err := arq.ParseHandleInfo(text)
 	if err == nil {
@@ -236,7 +236,7 @@ func infoOf(text string) (info arq.HandleInfo, address pci.Address, ok bool) {
 	return info, address, err == nil
 }
 
-// heard keeps the warnings that drivers log.
+// heard is a log handler that collects the drivers' warnings.
 type heard struct{ texts []string }
 
 // Enabled implements [slog.Handler].

@@ -25,23 +25,23 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 	m := &metrics{
 		rows: newRows(),
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "cyborg_placement_requests_total", Help: "Requests to Placement by status; code 0 is no answer.",
+			Name: "cyborg_placement_requests_total", Help: "Requests to Placement by status; code 0 means no response.",
 		}, []string{"code"}),
 		seconds: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "cyborg_placement_request_seconds", Help: "Time that requests to Placement took.", Buckets: prometheus.DefBuckets,
+			Name: "cyborg_placement_request_seconds", Help: "Duration of requests to Placement.", Buckets: prometheus.DefBuckets,
 		}),
 		moves: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "cyborg_arq_transition_seconds", Help: "Time that binds, unbinds and deletions of accelerator requests took, by the state they led to.",
+			Name: "cyborg_arq_transition_seconds", Help: "Duration of ARQ binds, unbinds and deletions, by resulting state.",
 			Buckets: append(slices.Clip(prometheus.DefBuckets), 30, 60),
 		}, []string{"to"}),
 		orphaned: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "cyborg_arq_orphaned", Help: "ARQs that hold a device which Placement does not allocate to their instance; each conductor counts all that it has found.",
 		}),
 		overdue: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "cyborg_nvme_cleanups_overdue", Help: "NVMe drives that have waited for their erase, or been erased, for an hour; every conductor counts all of them.",
+			Name: "cyborg_nvme_cleanups_overdue", Help: "NVMe drives whose erase has been pending or running for over an hour; every conductor counts all of them.",
 		}),
 		restored: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "cyborg_placement_reserved_mismatch_total", Help: "Reservations in Placement that somebody else had taken out and that were written again.",
+			Name: "cyborg_placement_reserved_mismatch_total", Help: "Reservations in Placement that were restored after another client removed them.",
 		}),
 	}
 	registry.MustRegister(m.rows, m.requests, m.seconds, m.moves, m.orphaned, m.overdue, m.restored)

@@ -23,7 +23,7 @@ func newRows() *rows {
 		devices: prometheus.NewDesc("cyborg_devices",
 			"Devices in the database by type and device_state; every conductor counts all of them.", []string{"type", "state"}, nil),
 		retained: prometheus.NewDesc("cyborg_devices_retained",
-			"Devices that their hosts do not report any more and that are kept because something holds them.", nil, nil),
+			"Devices that are no longer reported but are kept because they are in use.", nil, nil),
 	}
 }
 

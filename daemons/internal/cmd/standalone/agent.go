@@ -20,21 +20,20 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// AgentConfig says how an agent runs.
+// AgentConfig configures [Services.RunAgent].
 type AgentConfig struct {
 	Config    *config.Config
 	Sysfs     string        // root of the host's PCI tree
-	Transport rpc.Transport // nil is the bus
-	Interval  time.Duration // between reports; 0 is the agent's default
-	Ready     func()        // called when the start has succeeded; nil for nobody
+	Transport rpc.Transport // nil uses the in-process bus
+	Interval  time.Duration // time between reports; 0 uses the agent's default
+	Ready     func()        // optional; called after a successful startup
 	NoRules   func(error)   // as in [agent.Config]
-	// Host changes what the drivers see of the machine; nil leaves it as it is.
+	// Host, if not nil, modifies the drivers' view of the machine.
 	Host func(drivers.Host) drivers.Host
 }
 
-// RunAgent runs an agent against the services until ctx ends: the drivers of its configuration, an RPC client of
-// its own under the caps of [upgrade_levels], a server that is told of drives to be erased, and no way to the database.
-// It starts once the services serve, which [Services.Run] must see to, and returns why a start failed.
+// RunAgent runs an agent until ctx ends or its startup fails. The agent is assembled like cyborg-agent: it has its own
+// RPC client and server, and no database access. It waits until [Services.Run] has started the conductor.
 func (s *Services) RunAgent(ctx context.Context, a AgentConfig) (err error) {
 	limits, err := cyborgrpc.ParseLimits(a.Config.String("upgrade_levels", "conductor"), a.Config.String("upgrade_levels", "agent"))
 	if err != nil {
@@ -72,7 +71,7 @@ func (s *Services) RunAgent(ctx context.Context, a AgentConfig) (err error) {
 	return s.serveAgent(ctx, a.Transport, name, runner)
 }
 
-// serveAgent runs an agent once its server takes requests, until ctx ends or the start of the agent fails.
+// serveAgent starts the agent's RPC server and then runs the agent until ctx ends or its startup fails.
 func (s *Services) serveAgent(ctx context.Context, bus rpc.Transport, name string, runner *agent.Agent) error {
 	endpoint := rpc.NewEndpoint("", cyborgrpc.AgentVersion)
 	agentcmd.HandleCleanup(endpoint, runner.CleanupDevice)
@@ -97,7 +96,7 @@ func (s *Services) serveAgent(ctx context.Context, bus rpc.Transport, name strin
 	return group.Wait()
 }
 
-// wait returns when the services serve or ctx has ended.
+// wait blocks until the conductor accepts requests or ctx ends. It fails if the services have stopped.
 func (s *Services) wait(ctx context.Context) error {
 	select {
 	case <-s.serving:
@@ -112,8 +111,7 @@ func (s *Services) wait(ctx context.Context) error {
 	}
 }
 
-// Drivers makes the drivers that a configuration enables, over the PCI tree at root. They can be asked what they find, and
-// erase nothing.
+// Drivers loads the enabled drivers on the PCI tree at root. They can discover devices but cannot erase them.
 func (s *Services) Drivers(cfg *config.Config, root string) ([]agent.Driver, error) {
 	return s.drivers(cfg, hostOf(root))
 }
@@ -127,7 +125,7 @@ func (s *Services) drivers(cfg *config.Config, machine drivers.Host) ([]agent.Dr
 	return made, nil
 }
 
-// optionsOf are the options of all drivers. What outlasts the agent is below the state directory.
+// optionsOf returns the driver options, with the NVMe state placed in stateDir.
 func optionsOf(cfg *config.Config, stateDir string) drivers.Options {
 	o := drivers.OptionsOf(cfg)
 	o.NVMe.Folder = filepath.Join(stateDir, "nvme")
@@ -137,7 +135,7 @@ func optionsOf(cfg *config.Config, stateDir string) drivers.Options {
 	return o
 }
 
-// hostOf is what drivers see of the machine whose PCI tree is at root.
+// hostOf returns the drivers' view of the machine whose PCI tree is at root.
 func hostOf(root string) drivers.Host {
 	return drivers.Host{PCI: sysfs.New(root), Drives: nvmedriver.MachineOf(root)}
 }

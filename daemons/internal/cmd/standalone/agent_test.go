@@ -14,7 +14,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/standalone"
 )
 
-// TestDriverFails: what is stored of a driver's devices stays while the driver fails, and other drivers report.
+// The other drivers must continue to report.
 func TestDriverFails(t *testing.T) {
 	t.Parallel()
 	sysfs, file := host(t, goodPCI+"[agent]\nenabled_drivers = pci_driver,fake_driver\n")
@@ -22,10 +22,10 @@ func TestDriverFails(t *testing.T) {
 	report(t, services, sysfs, file)
 	before := stored(t, services.URL())
 	if len(before) != 2 {
-		t.Fatalf("stored are %v, want two", before)
+		t.Fatalf("stored devices: %v, want two", before)
 	}
 	if types := []string{before[0].Type, before[1].Type}; !slices.Contains(types, "GPU") || !slices.Contains(types, "FPGA") {
-		t.Fatalf("stored are %v", before)
+		t.Fatalf("stored devices: %v", before)
 	}
 	vendor := filepath.Join(sysfs, "bus", "pci", "devices", "0000:25:00.4", "vendor")
 	if err := os.Remove(vendor); err != nil {
@@ -40,7 +40,7 @@ func TestDriverFails(t *testing.T) {
 	}
 }
 
-// running are services for the host h until the test ends.
+// running runs the services, with a host named h, until the test ends.
 func running(t *testing.T) *standalone.Services {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -60,7 +60,7 @@ func running(t *testing.T) *standalone.Services {
 	return services
 }
 
-// report starts an agent, which stops when it has reported.
+// report runs an agent until it has sent its first report.
 func report(t *testing.T, services *standalone.Services, sysfs, file string) {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
@@ -70,7 +70,7 @@ func report(t *testing.T, services *standalone.Services, sysfs, file string) {
 	}
 }
 
-// device is what the REST API shows of one.
+// device is a device as listed by the REST API.
 type device struct{ UUID, Type, Model string }
 
 func stored(t *testing.T, base string) []device {

@@ -14,8 +14,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/standalone"
 )
 
-// TestOptionsOfTheAPI: links, health check and policy are as the configuration says, and a policy that nobody can read
-// ends the start.
+// Links, the health check and the policy follow the configuration, and an invalid policy prevents startup.
 func TestOptionsOfTheAPI(t *testing.T) {
 	t.Parallel()
 	sysfs, file := host(t, goodPCI)
@@ -53,7 +52,7 @@ func TestOptionsOfTheAPI(t *testing.T) {
 		t.Errorf("links: %d %s", status, body)
 	}
 	if status, body := get(t, base[1]+"/v2/devices"); status != http.StatusForbidden {
-		t.Errorf("the policy does not count: %d %s", status, body)
+		t.Errorf("the policy is not enforced: %d %s", status, body)
 	}
 	if status, _ := get(t, base[1]+"/healthcheck"); status != http.StatusOK {
 		t.Errorf("health: %d", status)

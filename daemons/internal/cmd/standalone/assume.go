@@ -14,13 +14,13 @@ import (
 // PCI base classes of accelerators.
 const (
 	classDisplay     = 0x03
-	classProcessor   = 0x0b // coprocessors are among them
+	classProcessor   = 0x0b // includes coprocessors
 	classAccelerator = 0x12 // processing accelerators
 )
 
-// assume says what a trial without any configuration serves: the accelerators of this machine, or a fake one where it has
-// none. It returns the text of a configuration file, and what to tell the user; both are empty when somebody has
-// configured something.
+// assume returns a default configuration that selects this machine's accelerators, and a message for the user. If there
+// are no accelerators, text is empty and the fake driver is used. Both results are empty if the user supplied a
+// configuration.
 func (f serveFlags) assume(ctx context.Context, call *cli.Call) (text, said string) {
 	cfg, err := call.LoadConfig(ctx)
 	if err != nil || len(cfg.Files()) > 0 || cfg.IsSet("agent", "enabled_drivers") || cfg.IsSet("pci", "device_spec") {
@@ -29,15 +29,15 @@ func (f serveFlags) assume(ctx context.Context, call *cli.Call) (text, said stri
 	const more = "write a configuration file to choose others (cyborg-agent sample-config)"
 	var rules []map[string]string
 	var names []string
-	devices, _, err := sysfs.New(f.sysfs).Scan() // an error is that of the start
+	devices, _, err := sysfs.New(f.sysfs).Scan() // startup reports any error
 	for i := range devices {
-		if d := &devices[i]; err == nil && d.Parent == nil && accelerates(d.Class) { // virtual functions are somebody's choice
+		if d := &devices[i]; err == nil && d.Parent == nil && accelerates(d.Class) { // virtual functions must be selected explicitly
 			rules = append(rules, map[string]string{"address": d.Address.String()})
 			names = append(names, d.Address.String())
 		}
 	}
 	if len(rules) == 0 {
-		return "", "no configuration file, and no accelerator on this machine: a fake one stands in; " + more
+		return "", "no configuration file, and no accelerator on this machine: using a fake device; " + more
 	}
 	spec, err := json.Marshal(rules)
 	if err != nil {
@@ -47,7 +47,7 @@ func (f serveFlags) assume(ctx context.Context, call *cli.Call) (text, said stri
 		fmt.Sprintf("no configuration file: serving the accelerators of this machine, %s; %s", strings.Join(names, ", "), more)
 }
 
-// accelerates reports whether functions of a class are what a user of accelerators looks for.
+// accelerates reports whether c is the class of a GPU, coprocessor or processing accelerator.
 func accelerates(c pci.Class) bool {
 	switch c.Code() >> 16 {
 	case classDisplay, classAccelerator:

@@ -17,8 +17,8 @@ func (s *Services) conductorAPI(client *rpc.Client, limits cyborgrpc.Limits) (*c
 	return cyborgrpc.NewConductorAPI(client, s.wire, through(s.cfg.Seams.Limits, limits))
 }
 
-// Objects are remotable methods that a caller behind t reaches through the conductor, under the caps of limits.
-// The caller closes the client.
+// Objects returns remotable methods that call the conductor over t, under the given version caps. The caller must close
+// the client.
 func (s *Services) Objects(t rpc.Transport, limits cyborgrpc.Limits) (cyborg.Objects, *rpc.Client, error) {
 	client := s.newClient(t)
 	conductor, err := s.conductorAPI(client, limits)

@@ -1,11 +1,9 @@
-// Package standalone runs Cyborg's services in one process with embedded defaults: SQLite for the database, an
-// in-process bus for RabbitMQ, an in-process Placement behind HTTP, and a notifier that records what Nova would
-// be told. It is for trying Cyborg out and for demonstrations; the REST API asks for no token, so it listens on
-// loopback addresses only.
+// Package standalone runs Cyborg's services in one process, for evaluation and demos. It uses SQLite, an in-process
+// message bus and an in-process Placement, and records Nova events instead of sending them. The REST API requires no
+// token, so it listens only on loopback addresses.
 //
-// Between the services everything is as in a deployment: objects cross the bus as oslo.versionedobjects
-// primitives in oslo.messaging envelopes, the conductor talks HTTP to Placement, the agent never sees the
-// database.
+// The services communicate as they do in production: objects cross the bus as oslo.versionedobjects primitives in
+// oslo.messaging envelopes, the conductor calls Placement over HTTP, and the agent has no database access.
 //
 //	services, err := standalone.Open(ctx, standalone.Config{StateDir: dir, Listen: "127.0.0.1:6666", Hosts: []string{"compute-1"}})
 //	go services.Run(ctx)

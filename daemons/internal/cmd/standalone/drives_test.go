@@ -11,8 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/standalone"
 )
 
-// TestDrivesOfACopy: a PCI tree that is not this machine's lists drives that nobody reaches. What is known of drives is kept
-// in the state directory.
+// Drives in a sysfs copy from another machine are inaccessible. Drive state must go to the state directory.
 func TestDrivesOfACopy(t *testing.T) {
 	t.Parallel()
 	sysfs, file := host(t, "[agent]\nenabled_drivers = nvme_driver\n[nvme]\ndevice_spec = {}\n")
@@ -26,7 +25,7 @@ func TestDrivesOfACopy(t *testing.T) {
 	select {
 	case <-said:
 	case <-ctx.Done():
-		t.Error("nobody says why the drive waits")
+		t.Error("the log does not explain why the drive is unschedulable")
 	}
 	cancel()
 	if c := <-code; c != 0 {
@@ -37,7 +36,7 @@ func TestDrivesOfACopy(t *testing.T) {
 	}
 }
 
-// TestDrivesAreOnOffer: API and agent of one process are of one release, so nobody is told to upgrade agents first.
+// The API and the agent are the same release, so no warning about version caps is needed.
 func TestDrivesAreOnOffer(t *testing.T) {
 	t.Parallel()
 	sysfs, file := host(t, "[agent]\nenabled_drivers = nvme_driver\n")

@@ -6,7 +6,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 )
 
-// TestLimits: the services tell agents of drives to be erased unless the configuration has a lower cap.
+// Agent RPC 1.1, which NVMe cleanup needs, is the default unless the configuration sets a lower cap.
 func TestLimits(t *testing.T) {
 	t.Parallel()
 	for environ, want := range map[string]string{

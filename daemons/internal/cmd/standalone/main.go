@@ -30,13 +30,13 @@ const (
 	defaultListen   = "127.0.0.1:6666"
 )
 
-// conditionRules is bad while a driver has no rules, as in cyborg-agent.
+// conditionRules is unmet while a driver has no device_spec, as in cyborg-agent.
 const conditionRules = "device rules"
 
-// serveFlags are the options that are this command's own; everything else is the daemons' command line.
+// serveFlags holds the flags that serve has in addition to those of all daemons.
 type serveFlags struct {
 	sysfs, stateDir, listen string
-	assumed                 string // what is served for want of a configuration
+	assumed                 string // message that describes the default configuration, if it is used
 }
 
 // Main runs the serve command with the given arguments and returns the exit code.
@@ -76,8 +76,8 @@ func describeDaemon(ctx context.Context, call *cli.Call) (service.Invocation, se
 	}, f.start
 }
 
-// check finds what no start could succeed with, before anything is written: options of the drivers, a PCI tree that
-// cannot be read, devices that may not be managed.
+// check reports errors that prevent startup, such as invalid options, an unreadable PCI tree or forbidden devices. It
+// writes nothing.
 func (f serveFlags) check(cfg *config.Config) error {
 	host := hostOf(f.sysfs)
 	made, problem := drivers.Load(optionsOf(cfg, f.stateDir), host)
@@ -100,7 +100,7 @@ func (f serveFlags) check(cfg *config.Config) error {
 func (f serveFlags) start(ctx context.Context, p *service.Process) ([]service.Part, error) {
 	log := p.Logger.Named("cyborg.standalone")
 	p.Readiness.Watch(conditionRules)
-	p.Readiness.Set(conditionRules, nil) // until a driver says otherwise
+	p.Readiness.Set(conditionRules, nil) // met until a driver reports missing rules
 	host := p.Config.String("agent", "resource_provider_name")
 	settings, err := api.Settings(p.Config)
 	if err != nil {
@@ -129,8 +129,8 @@ func (f serveFlags) start(ctx context.Context, p *service.Process) ([]service.Pa
 	}, nil
 }
 
-// limitsOf are the configured caps. One of calls to agents that is not set is left to [Config]: the default of a deployment
-// is for agents of earlier releases.
+// limitsOf returns the configured RPC version caps. An unset agent cap stays zero, because its usual default exists
+// only for agents of older releases.
 func limitsOf(cfg *config.Config) (cyborgrpc.Limits, error) {
 	limits, err := messaging.Limits(cfg)
 	if !cfg.IsSet("upgrade_levels", "agent") {
@@ -141,7 +141,7 @@ func limitsOf(cfg *config.Config) (cyborgrpc.Limits, error) {
 
 func (f serveFlags) agent(ctx context.Context, s *Services, p *service.Process, log *slog.Logger) error {
 	return s.RunAgent(ctx, AgentConfig{
-		Config: p.Config, Sysfs: f.sysfs, Ready: func() { log.Info("agent is ready") },
+		Config: p.Config, Sysfs: f.sysfs, Registry: p.Registry, Ready: func() { log.Info("agent is ready") },
 		NoRules: func(err error) { p.Readiness.Set(conditionRules, err) },
 	})
 }

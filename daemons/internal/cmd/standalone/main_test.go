@@ -22,7 +22,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// buffer is a bytes.Buffer for several goroutines that tells when a text has arrived.
+// buffer is a concurrency-safe bytes.Buffer that closes found when text has been written.
 type buffer struct {
 	mu    sync.Mutex
 	b     bytes.Buffer
@@ -81,7 +81,7 @@ func settings(t *testing.T, file string) *config.Config {
 	return cfg
 }
 
-// TestAgentWithoutServices: an agent does not wait for services that have ended.
+// RunAgent must fail instead of waiting forever.
 func TestAgentWithoutServices(t *testing.T) {
 	t.Parallel()
 	sysfs, file := host(t, goodPCI)
@@ -102,7 +102,7 @@ func TestAgentWithoutServices(t *testing.T) {
 
 const goodPCI = `device_spec = {"vendor_id": "10de"}` + "\n"
 
-// TestServe: the services come up, report, count that, and stop in order.
+// The services must start, process a report, export its metrics and shut down gracefully.
 func TestServe(t *testing.T) {
 	t.Parallel()
 	sysfs, file := host(t, goodPCI)
@@ -139,7 +139,7 @@ func TestServe(t *testing.T) {
 	}
 }
 
-// scrape gives the metrics page on a unix socket.
+// scrape fetches the metrics page from a Unix socket.
 func scrape(t *testing.T, socket string) string {
 	t.Helper()
 	client := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{
@@ -159,7 +159,7 @@ func scrape(t *testing.T, socket string) string {
 	return string(page)
 }
 
-// TestServeBadInput: one clear error that says what, where and what to do, exit code 1, nothing half-written.
+// Each case must exit with code 1, explain the problem and leave no state directory.
 func TestServeBadInput(t *testing.T) {
 	t.Parallel()
 	busy, err := net.Listen("tcp", "127.0.0.1:0")

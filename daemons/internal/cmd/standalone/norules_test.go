@@ -17,8 +17,8 @@ import (
 
 const bothDrivers = "[agent]\nenabled_drivers = pci_driver,fake_driver\n"
 
-// TestRulesAreLost restarts an agent with other rules: without any the devices on the bus stay what they were, a card
-// that vanished goes, and an empty list empties the host. The fake driver reports all the time.
+// Without rules, present devices are kept and unplugged ones are removed. An explicit empty list removes all devices.
+// The fake driver is unaffected.
 func TestRulesAreLost(t *testing.T) {
 	t.Parallel()
 	sysfs, _ := host(t, "")
@@ -41,7 +41,7 @@ func TestRulesAreLost(t *testing.T) {
 		want        []string
 	}{
 		{"no rules", "", false, []string{"25b6", "37c9", fake}},
-		{"a name that nobody knows", strings.Replace(rules, "device_spec", "whitelist", 1), false, []string{"25b6", "37c9", fake}},
+		{"unknown option name", strings.Replace(rules, "device_spec", "whitelist", 1), false, []string{"25b6", "37c9", fake}},
 		{"rules are back", rules, false, []string{"25b6", "37c9", fake}},
 		{"no rules, a card vanished", "", true, []string{"25b6", fake}},
 		{"empty list", "device_spec = []\n", false, []string{fake}},
@@ -58,7 +58,7 @@ func TestRulesAreLost(t *testing.T) {
 		for _, d := range stored(t, services.URL()) {
 			models = append(models, d.Model)
 			if !slices.Contains(before, d) {
-				t.Errorf("%s: %v is not what it was", step.name, d)
+				t.Errorf("%s: %v has changed", step.name, d)
 			}
 		}
 		slices.Sort(models)
@@ -68,7 +68,7 @@ func TestRulesAreLost(t *testing.T) {
 	}
 }
 
-// TestServeWithoutRules: check-config warns and accepts, serve comes up and says what is missing.
+// check-config and serve must both succeed, with a warning.
 func TestServeWithoutRules(t *testing.T) {
 	t.Parallel()
 	sysfs, file := host(t, "")

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Run serves until ctx ends, stops what it started and releases everything. It returns nil on a clean stop. Run it
-// once.
+// Run serves until ctx ends and then releases all resources. It returns nil after a graceful shutdown and must be
+// called only once.
 func (s *Services) Run(ctx context.Context) error {
 	defer close(s.ended)
 	group, running := errgroup.WithContext(ctx)
@@ -18,7 +18,8 @@ func (s *Services) Run(ctx context.Context) error {
 	return errors.Join(group.Wait(), s.rpc.Close(context.WithoutCancel(ctx)), s.release())
 }
 
-// release gives back what Open occupied. A listener that was served is closed already.
+// release closes the listeners and the database. Listeners that were served are already closed, so their errors are
+// ignored.
 func (s *Services) release() error {
 	var problems []error
 	if s.api != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Store is everything that the services need of the database.
+// Store lists the database operations that the services use.
 type Store interface {
 	conductor.Store
 	apicmd.Store
@@ -21,17 +21,17 @@ type Store interface {
 	cyborg.DriveRecordStore
 }
 
-// Seams decorate parts of the services. A nil seam leaves its part as it is. Tests use them to take one
-// mechanism away and see that its absence shows.
+// Seams holds optional wrappers for components of the services. Tests use them to disable one mechanism and check that
+// the demo detects it.
 type Seams struct {
 	Store     func(Store) Store
 	Placement func(reconcile.Placement) reconcile.Placement
 	Notifier  func(conductor.Notifier) conductor.Notifier
-	Handler   func(http.Handler) http.Handler         // of the REST API
-	Options   func(drivers.Options) drivers.Options   // of the agent's drivers
-	Inventory func(agent.Inventory) agent.Inventory   // as the agent sees persisted state
-	Limits    func(cyborgrpc.Limits) cyborgrpc.Limits // of every RPC client
-	Objects   func(cyborg.Objects) cyborg.Objects     // remotable methods of a caller
+	Handler   func(http.Handler) http.Handler         // wraps the REST API
+	Options   func(drivers.Options) drivers.Options   // modifies the driver options
+	Inventory func(agent.Inventory) agent.Inventory   // wraps the agent's view of stored objects
+	Limits    func(cyborgrpc.Limits) cyborgrpc.Limits // modifies the version caps of every RPC client
+	Objects   func(cyborg.Objects) cyborg.Objects     // wraps the result of [Services.Objects]
 }
 
 func through[T any](seam func(T) T, part T) T {

@@ -31,19 +31,19 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// Config is what the services are made of.
+// Config configures the services.
 type Config struct {
-	StateDir string             // the database lives here, and what is known of NVMe drives; it is created if missing
+	StateDir string             // directory for the database and the NVMe state; created if missing
 	Listen   string             // host:port of the REST API, loopback only
-	Hosts    []string           // compute hosts that Placement knows, as nova-compute would have told it
-	Logger   *slog.Logger       // nil discards
-	Metrics  *messaging.Metrics // nil counts nothing
-	API      api.Config         // from [api.Settings]; without a Policy the defaults count. Its seams are filled in here
-	Limits   cyborgrpc.Limits   // [upgrade_levels] for the clients of conductor and API; a zero cap is 1.1
+	Hosts    []string           // compute hosts to create in Placement, as nova-compute would
+	Logger   *slog.Logger       // nil disables logging
+	Metrics  *messaging.Metrics // nil disables RPC metrics
+	API      api.Config         // from [api.Settings]; Open adds the dependencies and a default Policy
+	Limits   cyborgrpc.Limits   // RPC version caps of the conductor and the API; a zero cap means 1.1
 	Seams    Seams
 }
 
-// Services are the running services. They are safe for concurrent use.
+// Services holds the API, the conductor and their embedded dependencies. It is safe for concurrent use.
 type Services struct {
 	cfg       Config
 	log       *slog.Logger
@@ -52,7 +52,7 @@ type Services struct {
 	bus       *memory.Bus
 	store     *store.Store
 	notified  *nova.Recorder
-	rpc       *rpc.Client // of conductor and API
+	rpc       *rpc.Client // shared by the conductor and the API
 	agents    *cyborgrpc.AgentAPI
 	client    *placement.Client
 	conductor *conductor.Manager
@@ -61,12 +61,12 @@ type Services struct {
 	placement net.Listener
 	parts     []service.Part
 
-	serving chan struct{} // closed once the conductor takes requests
+	serving chan struct{} // closed once the conductor accepts requests
 	ended   chan struct{} // closed at the end of Run
 }
 
-// Open makes the services and occupies their addresses; [Services.Run] serves them. What was opened is closed
-// again when it fails.
+// Open creates the services and opens their listeners; [Services.Run] serves them. On failure, Open releases everything
+// it opened.
 func Open(ctx context.Context, cfg Config) (_ *Services, err error) {
 	s := &Services{
 		cfg: cfg, log: cfg.Logger, bus: memory.New(), notified: &nova.Recorder{},
@@ -85,7 +85,7 @@ func Open(ctx context.Context, cfg Config) (_ *Services, err error) {
 		return nil, err
 	}
 	s.wire = cyborgrpc.NewWire(s.registry)
-	if err := s.listen(); err != nil { // first, so that a refused address leaves no database behind
+	if err := s.listen(); err != nil { // listen first, so that a bad address leaves no database behind
 		return nil, err
 	}
 	if err := s.openStore(ctx); err != nil {
@@ -102,7 +102,7 @@ func Open(ctx context.Context, cfg Config) (_ *Services, err error) {
 	return s, s.openAPI(db)
 }
 
-// openStore creates the database, or opens the one that an earlier run left.
+// openStore opens the database, creating or upgrading it as needed.
 func (s *Services) openStore(ctx context.Context) error {
 	if err := os.MkdirAll(s.cfg.StateDir, 0o750); err != nil {
 		return fmt.Errorf("state directory: %w; choose another with --state-dir", err)
@@ -121,17 +121,17 @@ func (s *Services) openStore(ctx context.Context) error {
 	return nil
 }
 
-// openPlacement makes the Placement that the hosts are in.
+// openPlacement creates the in-process Placement, with a resource provider for each host.
 func (s *Services) openPlacement() error {
 	handler := inventory.New(nil)
 	for _, host := range s.cfg.Hosts {
 		if _, err := handler.Placement.CreateProvider("", host, ""); err != nil {
-			return fmt.Errorf("host %s in Placement: %w", host, err)
+			return fmt.Errorf("create the resource provider of host %s: %w", host, err)
 		}
 	}
 	var err error
 	if s.placement, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
-		return fmt.Errorf("address for Placement: %w", err)
+		return fmt.Errorf("open the Placement listener: %w", err)
 	}
 	s.parts = append(s.parts, service.HTTP("placement", s.placement, handler, s.log))
 	return nil
@@ -173,11 +173,11 @@ func (s *Services) openConductor(db Store) (err error) {
 	return nil
 }
 
-// replyBudget lets a report wait for Placement, which is in the same process: once the agent is ready, what it
-// reported is offered.
+// replyBudget lets a report wait for the in-process Placement, so that its devices are schedulable by the time the
+// agent is ready.
 const replyBudget = 30 * time.Second
 
-// closes gives a server's Ready that closes c when the server begins to consume for the first time.
+// closes returns a Ready callback that closes c when the server first starts consuming.
 func closes(c chan struct{}) func(up bool) {
 	var once sync.Once
 	return func(up bool) {
@@ -187,7 +187,7 @@ func closes(c chan struct{}) func(up bool) {
 	}
 }
 
-// serveConductor answers requests until ctx ends, then waits for report runs that go on.
+// serveConductor serves requests until ctx ends and then waits for reports that are still being processed.
 func (s *Services) serveConductor(ctx context.Context) error {
 	return errors.Join(s.server.Run(ctx), s.conductor.Close(context.WithoutCancel(ctx)))
 }
@@ -211,12 +211,12 @@ func (s *Services) openAPI(db Store) error {
 		return err
 	}
 	s.parts = append(s.parts, service.HTTP("api", s.api, through[http.Handler](s.cfg.Seams.Handler, handler), s.log),
-		service.Part{Name: "leaving requests", Run: leaver.Run})
+		service.Part{Name: "ARQ teardown", Run: leaver.Run})
 	return nil
 }
 
-// limits are the caps of the services' own clients. The agents are of this release, too: by default they are told of drives
-// that have to be erased.
+// limits returns the version caps of the services' RPC clients. The agent is always of this release, so its default cap
+// allows cleanup_device.
 func (s *Services) limits() cyborgrpc.Limits {
 	limits := s.cfg.Limits
 	if limits.Agent.IsZero() {
@@ -225,7 +225,7 @@ func (s *Services) limits() cyborgrpc.Limits {
 	return limits
 }
 
-// listen occupies the address of the REST API.
+// listen opens the REST API's listener.
 func (s *Services) listen() (err error) {
 	if err := loopback(s.cfg.Listen); err != nil {
 		return err
@@ -234,30 +234,30 @@ func (s *Services) listen() (err error) {
 	return err
 }
 
-// loopback refuses addresses that others can reach: the API asks for no token.
+// loopback rejects non-loopback addresses, because the API requires no token.
 func loopback(address string) error {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
-		return fmt.Errorf("listen on %s: %w; write HOST:PORT", address, err)
+		return fmt.Errorf("listen on %s: %w; use HOST:PORT", address, err)
 	}
 	if ip := net.ParseIP(host); host != "localhost" && (ip == nil || !ip.IsLoopback()) {
-		return fmt.Errorf("listen on %s: the REST API asks for no token, so it serves loopback addresses only; use 127.0.0.1", address)
+		return fmt.Errorf("listen on %s: the REST API has no authentication, so it serves loopback addresses only; use 127.0.0.1", address)
 	}
 	return nil
 }
 
-// URL is the base of the REST API.
+// URL returns the base URL of the REST API.
 func (s *Services) URL() string { return baseURL(s.api) }
 
-// PlacementURL is the base of the in-process Placement.
+// PlacementURL returns the base URL of the in-process Placement.
 func (s *Services) PlacementURL() string { return baseURL(s.placement) }
 
 func baseURL(l net.Listener) string {
 	return (&url.URL{Scheme: "http", Host: l.Addr().String()}).String()
 }
 
-// Transport is the bus.
+// Transport returns the in-process message bus.
 func (s *Services) Transport() rpc.Transport { return s.bus }
 
-// Notified is what Nova would have been told so far.
+// Notified returns the Nova event requests recorded so far.
 func (s *Services) Notified() []nova.Body { return s.notified.Bodies() }

@@ -9,7 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
-// TestTrialByName: the program says that its parts are embedded, also where the file names real ones, and demands none.
+// The program must warn that its services are embedded, even if the configuration names real ones.
 func TestTrialByName(t *testing.T) {
 	t.Parallel()
 	sysfs, file := host(t, goodPCI)
@@ -30,7 +30,7 @@ func TestTrialByName(t *testing.T) {
 	}
 }
 
-// TestHelp has this command's own options beside those of the daemons.
+// The help must list both the command's own flags and the common ones.
 func TestHelp(t *testing.T) {
 	t.Parallel()
 	var out, problems strings.Builder
@@ -42,7 +42,7 @@ func TestHelp(t *testing.T) {
 	}
 }
 
-// TestWithoutConfiguration: serve takes this machine's accelerators, or a fake one, and says so.
+// serve must select this machine's accelerators, or the fake driver if there are none.
 func TestWithoutConfiguration(t *testing.T) {
 	t.Parallel()
 	accelerated, _ := host(t, goodPCI)

@@ -13,7 +13,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// inventory plays the first step: the driver of this configuration decides for every function of the host.
+// inventory shows which PCI functions the configuration selects, and why it skips the others.
 func (w *world) inventory(_ context.Context, d detail) error {
 	cfg, err := w.load(w.first)
 	if err != nil {
@@ -44,10 +44,10 @@ func (w *world) inventory(_ context.Context, d detail) error {
 	d["selected"], d["reasons"] = selected, reasons
 	claims := []claim{that(len(selected) > 0, "no device is selected")}
 	for _, address := range w.first.Exclude {
-		claims = append(claims, that(!slices.Contains(selected, address), "%s is in exclude_list and yet selected", address))
+		claims = append(claims, that(!slices.Contains(selected, address), "%s is selected despite exclude_list", address))
 	}
 	for address, reason := range reasons {
-		claims = append(claims, that(reason != "", "%s is not selected without a reason", address))
+		claims = append(claims, that(reason != "", "%s was skipped without a reason", address))
 	}
 	if w.recorded {
 		claims = append(claims, w.recordedClaims(selected, reasons)...)
@@ -62,8 +62,8 @@ func (w *world) inventory(_ context.Context, d detail) error {
 	return nil
 }
 
-// recordedClaims say exactly what is selected of the recorded host: the functions with the ids of the rule, but for
-// the excluded one.
+// recordedClaims checks the exact selection on the recorded host: all functions that match the rule, except the
+// excluded one.
 func (w *world) recordedClaims(selected []string, reasons map[string]string) []claim {
 	claims := []claim{
 		that(len(selected) == recordedCount, "%d devices are selected, want %d", len(selected), recordedCount),
@@ -76,7 +76,7 @@ func (w *world) recordedClaims(selected []string, reasons map[string]string) []c
 	return claims
 }
 
-// choose takes the device of the bind: the first virtual function, else the first device.
+// choose picks the device to bind: the first virtual function or, if there is none, the first device.
 func (w *world) choose() {
 	selected := w.selection.Selected()
 	w.bound = selected[0]
@@ -86,7 +86,7 @@ func (w *world) choose() {
 	w.rule = w.bound.Managed
 }
 
-// report plays the second step: the agent starts and reports; REST API, remotable lists and Placement agree.
+// report starts the agent and checks that the REST API, the remotable lists and Placement all reflect its report.
 func (w *world) report(ctx context.Context, d detail) error {
 	if err := w.restart(ctx, w.first); err != nil {
 		return err
@@ -115,7 +115,7 @@ func (w *world) report(ctx context.Context, d detail) error {
 	return w.providers(ctx, d)
 }
 
-// devices counts what the REST API lists, and keeps the answer in d.
+// devices counts the devices that the REST API lists and stores the response in d.
 func (w *world) devices(ctx context.Context, d detail) (int, error) {
 	a, err := w.api.want(ctx, http.StatusOK, http.MethodGet, "/v2/devices", nil)
 	if err != nil {

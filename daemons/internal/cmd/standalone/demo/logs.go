@@ -8,16 +8,16 @@ import (
 	"sync"
 )
 
-// logs keeps log records as text, so that the story can count what an operator would read.
+// logs collects log records as text, so that steps can check them.
 type logs struct {
 	mu    sync.Mutex
 	lines []string
 }
 
-// logger writes to l.
+// logger returns a logger that writes to l.
 func (l *logs) logger() *slog.Logger { return slog.New(logHandler{logs: l}) }
 
-// matching returns the lines that hold all of the words.
+// matching returns the lines that contain all of the words.
 func (l *logs) matching(words ...string) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -39,7 +39,7 @@ type logHandler struct {
 	attrs []slog.Attr
 }
 
-// Enabled implements [slog.Handler]: what an operator sees by default.
+// Enabled implements [slog.Handler] at the default level, INFO.
 func (logHandler) Enabled(_ context.Context, l slog.Level) bool { return l >= slog.LevelInfo }
 
 // Handle implements [slog.Handler].
@@ -66,5 +66,5 @@ func (h logHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return h
 }
 
-// WithGroup implements [slog.Handler]; nothing here groups.
+// WithGroup implements [slog.Handler]. Groups are ignored.
 func (h logHandler) WithGroup(string) slog.Handler { return h }

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// TestMainJSON: one object per step and line, nothing else on stdout.
+// Standard output must contain exactly one JSON line per step.
 func TestMainJSON(t *testing.T) {
 	t.Parallel()
 	var stdout, stderr bytes.Buffer
@@ -32,7 +32,7 @@ func TestMainJSON(t *testing.T) {
 	}
 }
 
-// TestMainTables: tables for people name every step.
+// The table output must list every step.
 func TestMainTables(t *testing.T) {
 	t.Parallel()
 	var stdout, stderr bytes.Buffer
@@ -46,7 +46,7 @@ func TestMainTables(t *testing.T) {
 	}
 }
 
-// TestPages: the README and the demonstration's own page show every step as the command prints it.
+// README.md and docs/demo.md must show each step exactly as the command prints it.
 func TestPages(t *testing.T) {
 	t.Parallel()
 	for _, page := range []string{"README.md", "docs/operator/demo.md"} {
@@ -62,7 +62,7 @@ func TestPages(t *testing.T) {
 	}
 }
 
-// TestMainBadInput: one clear error on stderr, exit code 1, nothing on stdout.
+// Each case must exit with code 1 and write only to standard error.
 func TestMainBadInput(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {

@@ -22,13 +22,13 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// The simulated drive, and the device profile that wants one.
+// The serial number of the simulated drive, and the device profile that requests it.
 const (
 	driveSerial  = "SIMULATED-1"
 	driveProfile = "demo-nvme"
 )
 
-// betweenGuests plays the tenth step: a guest leaves a drive with its data on it, and the next guest gets it without.
+// betweenGuests shows that the data one guest leaves on a drive is erased before the next guest gets the drive.
 func (w *world) betweenGuests(ctx context.Context, d detail) error {
 	address, err := w.plug(ctx)
 	if err != nil {
@@ -45,7 +45,7 @@ func (w *world) betweenGuests(ctx context.Context, d detail) error {
 	if err := errors.Join(w.drives.Assign(address, first), w.drives.Write(address, secret, 4096)); err != nil {
 		return err
 	}
-	// The request goes first, as with Nova: the drive waits as long as the guest still has it.
+	// Like Nova, delete the ARQ first. The erase must wait until the guest has released the drive.
 	if _, err := w.api.want(ctx, http.StatusNoContent, http.MethodDelete, "/v2/accelerator_requests?instance="+first, nil); err != nil {
 		return err
 	}
@@ -83,19 +83,19 @@ func (w *world) betweenGuests(ctx context.Context, d detail) error {
 	)
 }
 
-// plug puts a drive into a free slot, and restarts the agent with the driver that takes it. It returns when the drive is on
-// offer: it was looked at and erased once.
+// plug adds a simulated drive and restarts the agent with nvme_driver. It returns when the drive has had its initial
+// erase and is schedulable.
 func (w *world) plug(ctx context.Context) (address string, err error) {
 	address = w.freeSlot()
 	err = w.drives.Plug(address, nvmesim.Config{Model: "simulated drive", Serial: driveSerial, SanitizeCrypto: true})
 	if err != nil {
 		return "", err
 	}
-	s, err := w.first.withManaged(!w.rule) // as the guest of the bound device has it by now
+	s, err := w.first.withManaged(!w.rule) // keep the managed mode that the bound device now has
 	if err != nil {
 		return "", err
 	}
-	s = s.excluding(address) // whatever the rules of the generic driver select
+	s = s.excluding(address) // in case the rules of pci_driver match the drive
 	s.Drive = address
 	w.every = 200 * time.Millisecond
 	defer func() { w.every = 0 }()
@@ -106,7 +106,7 @@ func (w *world) plug(ctx context.Context) (address string, err error) {
 	return address, err
 }
 
-// freeSlot is the address of a slot in which the host has nothing.
+// freeSlot returns an unused PCI address.
 func (w *world) freeSlot() string {
 	for bus := 3; ; bus++ {
 		slot := fmt.Sprintf("%04x:%02x:00.", bus>>8, bus&0xff)
@@ -116,7 +116,7 @@ func (w *world) freeSlot() string {
 	}
 }
 
-// giveDrive binds a new request for a new instance to the drive.
+// giveDrive binds the drive to a new instance.
 func (w *world) giveDrive(ctx context.Context, address string) (instance string, shown answer, err error) {
 	instance = uuid.NewString()
 	request, err := w.createRequest(ctx, driveProfile)
@@ -136,19 +136,19 @@ func (w *world) giveDrive(ctx context.Context, address string) (instance string,
 	return instance, shown, holds(that(r.State == "Bound", "the request for the drive is %s, want Bound", r.State))
 }
 
-// driveName is the name of a drive's deployable.
+// driveName returns the name of a drive's deployable.
 func driveName(address string) string { return hostName + "_" + address }
 
 // patience is how long a drive may take to reach a state.
 const patience = 30 * time.Second
 
-// follow returns the states that a drive goes through until it has the wanted one. A drive that is not available is reserved
-// in Placement; one that is available counts from when it is on offer there.
+// follow polls a drive until it reaches the wanted state, and returns the states that it saw. It fails if an
+// unavailable drive is schedulable. For the state available, it also waits until the drive is schedulable.
 func (w *world) follow(ctx context.Context, address string, want cyborg.DeviceState) (seen []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for {
-		offered, err := w.offered(ctx, address) // before the state, which only moves towards available
+		offered, err := w.offered(ctx, address) // read Placement first: the state only moves towards available
 		if err != nil {
 			return seen, err
 		}
@@ -161,7 +161,7 @@ func (w *world) follow(ctx context.Context, address string, want cyborg.DeviceSt
 		}
 		switch {
 		case offered && state != cyborg.Available:
-			return seen, fmt.Errorf("the drive is %s and on offer in Placement", state)
+			return seen, fmt.Errorf("the drive is %s but schedulable in Placement", state)
 		case state == want && offered == (want == cyborg.Available):
 			return seen, nil
 		}
@@ -173,7 +173,7 @@ func (w *world) follow(ctx context.Context, address string, want cyborg.DeviceSt
 	}
 }
 
-// offered reports whether Placement gives the drive to anybody.
+// offered reports whether the drive has unreserved inventory in Placement.
 func (w *world) offered(ctx context.Context, address string) (bool, error) {
 	a, err := w.placement.call(ctx, http.MethodGet, "/resource_providers/"+reconcile.ProviderUUID(driveName(address))+"/inventories", nil,
 		"OpenStack-API-Version", placementVersion)
@@ -186,7 +186,7 @@ func (w *world) offered(ctx context.Context, address string) (bool, error) {
 	return inventory.Reserved < inventory.Total, err
 }
 
-// driveState is the stored state of the drive, "" while it is not stored.
+// driveState returns the drive's stored state, or "" if it is not stored yet.
 func (w *world) driveState(ctx context.Context) (cyborg.DeviceState, error) {
 	devices, err := w.objects.DeviceList.GetByHostname(ctx, hostName)
 	if err != nil {
@@ -200,8 +200,7 @@ func (w *world) driveState(ctx context.Context) (cyborg.DeviceState, error) {
 	return "", nil
 }
 
-// host is what the agent's drivers see: the PCI functions of the host and, among them, its simulated drives. No other drive
-// is reached.
+// host adds the simulated drives to the drivers' view of the host, and blocks access to real drives.
 func (w *world) host(h drivers.Host) drivers.Host {
 	h.PCI, h.Drives, h.Erased = withDrives{h.PCI, &w.drives}, &w.drives, w.erased.add
 	return h
@@ -225,7 +224,7 @@ func (t withDrives) Scan() ([]pci.Device, []pci.Warning, error) {
 	return devices, append(warnings, more...), err
 }
 
-// erasures are the records of the erases that have ended.
+// erasures collects the records of finished erases.
 type erasures struct {
 	mu      sync.Mutex
 	records []nvmedriver.Erasure
@@ -237,7 +236,7 @@ func (e *erasures) add(r nvmedriver.Erasure) {
 	e.records = append(e.records, r)
 }
 
-// last is the newest record; the zero value without one.
+// last returns the newest record, or the zero value if there is none.
 func (e *erasures) last() (r nvmedriver.Erasure) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

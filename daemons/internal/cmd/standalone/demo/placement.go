@@ -6,7 +6,7 @@ import (
 	"net/http"
 )
 
-// placementVersion is the microversion of the storyteller's own requests.
+// placementVersion is the microversion of the demo's own Placement requests.
 const placementVersion = "placement 1.26"
 
 // provider is a resource provider as Placement returns it.
@@ -17,7 +17,7 @@ type provider struct {
 	} `json:"inventories"`
 	Traits []string `json:"traits"`
 
-	inventories, traits json.RawMessage // the bodies
+	inventories, traits json.RawMessage // raw response bodies
 }
 
 // provider reads inventory and traits of one provider.

@@ -15,8 +15,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// flip restarts the agent with the other managed mode. before and after are the stored attach handle of the bound
-// device; refusal says why the start failed, nil when it did not.
+// flip restarts the agent with the opposite managed mode. It returns the bound device's attach handle before and after
+// the restart. refusal is the startup error, if any.
 func (w *world) flip(ctx context.Context) (before, after *cyborg.AttachHandle, refusal, err error) {
 	if before, err = w.handle(ctx); err != nil {
 		return nil, nil, nil, err
@@ -30,8 +30,8 @@ func (w *world) flip(ctx context.Context) (before, after *cyborg.AttachHandle, r
 	return before, after, refusal, err
 }
 
-// conflict plays the sixth step: the device is bound, so its managed mode may not change, and that of the free
-// devices neither as long as the start is refused.
+// conflict shows that changing the managed mode of a bound device prevents startup and modifies no attach handle, not
+// even those of free devices.
 func (w *world) conflict(ctx context.Context, d detail) error {
 	all, err := w.texts(ctx)
 	if err != nil {
@@ -50,15 +50,15 @@ func (w *world) conflict(ctx context.Context, d detail) error {
 	var config *agent.ConfigError
 	return holds(
 		named(refusal, hostName, w.bound.Device.Address.String(), strconv.FormatBool(w.rule), strconv.FormatBool(!w.rule)),
-		that(errors.As(refusal, &config), "the refusal is no configuration error: %v", refusal),
-		that(before.AttachInfo.Value() == after.AttachInfo.Value(), "the stored text changed"),
+		that(errors.As(refusal, &config), "the startup error is not a configuration error: %v", refusal),
+		that(before.AttachInfo.Value() == after.AttachInfo.Value(), "the stored attach_info changed"),
 		that(before.UUID.Value() == after.UUID.Value(), "the attach handle was replaced"),
 		that(maps.Equal(all, now), "attach handles of other devices changed: %v, before %v", now, all),
 		that(w.reports() == 0, "a report was sent"),
 	)
 }
 
-// texts are the attach_info of all stored attach handles by UUID.
+// texts returns the attach_info of all stored attach handles, by UUID.
 func (w *world) texts(ctx context.Context) (map[string]string, error) {
 	handles, err := w.objects.AttachHandleList.GetByHostname(ctx, hostName)
 	if err != nil {
@@ -71,7 +71,7 @@ func (w *world) texts(ctx context.Context) (map[string]string, error) {
 	return out, nil
 }
 
-// reportMethod is the method of a report.
+// reportMethod is the RPC method that carries a report.
 const reportMethod = "report_data"
 
 // reports counts the reports that the agent sent since its last start.
@@ -85,7 +85,7 @@ func (w *world) reports() int {
 	return n
 }
 
-// inPlace plays the seventh step: once the device is free, the same start changes the text and nothing else.
+// inPlace shows that, once the device is unbound, the same change updates attach_info and keeps the attach handle.
 func (w *world) inPlace(ctx context.Context, d detail) error {
 	if err := w.patch(ctx, "remove"); err != nil {
 		return err
@@ -102,8 +102,8 @@ func (w *world) inPlace(ctx context.Context, d detail) error {
 	want := pci.AttachInfo(w.bound.Device.Address, &managed)
 	return holds(
 		that(before.UUID.Value() == after.UUID.Value(), "the attach handle was replaced"),
-		that(after.AttachInfo.Value() == want, "the stored text is %s, want %s", after.AttachInfo.Value(), want),
-		that(before.AttachInfo.Value() != after.AttachInfo.Value(), "the stored text did not change"),
+		that(after.AttachInfo.Value() == want, "the stored attach_info is %s, want %s", after.AttachInfo.Value(), want),
+		that(before.AttachInfo.Value() != after.AttachInfo.Value(), "the stored attach_info did not change"),
 		that(updates > 0, "no update was requested before the report"),
 	)
 }
@@ -122,7 +122,7 @@ func (w *world) updates() int {
 	return n
 }
 
-// excludedWhileBound plays the eighth step: the operator excludes a device that a guest has.
+// excludedWhileBound shows that excluding a bound device keeps its binding and reserves it in Placement.
 func (w *world) excludedWhileBound(ctx context.Context, d detail) error {
 	if err := w.patch(ctx, "add"); err != nil {
 		return err
@@ -133,7 +133,7 @@ func (w *world) excludedWhileBound(ctx context.Context, d detail) error {
 	}
 	address := w.bound.Device.Address.String()
 	s := w.now.excluding(address)
-	for range 2 { // the second start's report finds it missing again, which is not said again
+	for range 2 { // the second report must not log the missing device again
 		if err := w.restart(ctx, s); err != nil {
 			return err
 		}
@@ -167,10 +167,10 @@ func (w *world) excludedWhileBound(ctx context.Context, d detail) error {
 	)
 }
 
-// nvmeClass is base class and subclass of an NVMe controller.
+// nvmeClass is the PCI base class and subclass of an NVMe controller.
 const nvmeClass = "0108"
 
-// classGuard plays the ninth step on the first NVMe controller.
+// classGuard shows that pci_driver rejects an NVMe controller unless allow_unsafe_devices is set.
 func (w *world) classGuard(ctx context.Context, d detail) error {
 	address := ""
 	for _, decision := range w.selection.Decisions {
@@ -206,7 +206,7 @@ func (w *world) classGuard(ctx context.Context, d detail) error {
 	)
 }
 
-// schema plays the last step: a misspelt key is refused, never ignored.
+// schema shows that a misspelled device_spec key prevents startup.
 func (w *world) schema(ctx context.Context, d detail) error {
 	s, key, err := w.first.withMisspelt()
 	if err != nil {

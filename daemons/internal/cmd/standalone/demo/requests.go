@@ -18,17 +18,17 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// profileName is the device profile of the story.
+// profileName is the name of the demo's GPU device profile.
 const profileName = "demo-gpu"
 
-// shownRequest is what the story reads of an accelerator request.
+// shownRequest holds the ARQ fields that the demo checks.
 type shownRequest struct {
 	UUID  string                     `json:"uuid"`
 	State string                     `json:"state"`
 	Info  map[string]json.RawMessage `json:"attach_handle_info"`
 }
 
-// bind plays the third step through the REST API, as Nova does.
+// bind creates and binds an ARQ through the REST API, as Nova does.
 func (w *world) bind(ctx context.Context, d detail) error {
 	if err := w.createProfile(ctx, profileName, pci.ResourceClass); err != nil {
 		return err
@@ -61,13 +61,13 @@ func (w *world) bind(ctx context.Context, d detail) error {
 		that(bytes.Equal(at24.Info["managed"], fmt.Append(nil, w.rule)), "at 2.4 managed is %s, want the JSON boolean %t", at24.Info["managed"], w.rule),
 		that(bytes.Equal(at23.Info["function"], function), "at 2.3 the function is %s, want %s", at23.Info["function"], function),
 		that(!known, "at 2.3 there is a key managed: %s", at23.Info["managed"]),
-		that(len(events) == 1, "Nova was told %d events, want one", len(events)),
+		that(len(events) == 1, "Nova received %d events, want one", len(events)),
 		that(events[0].Tag == w.request && events[0].ServerUUID == w.instance && events[0].Status == nova.StatusCompleted,
-			"Nova was told %s", compact(events[0])),
+			"Nova received %s", compact(events[0])),
 	)
 }
 
-// createProfile makes a device profile that wants one of a resource class.
+// createProfile creates a device profile that requests one unit of a resource class.
 func (w *world) createProfile(ctx context.Context, name, class string) error {
 	groups := []map[string]string{{"resources:" + class: "1"}}
 	_, err := w.api.want(ctx, http.StatusCreated, http.MethodPost, "/v2/device_profiles",
@@ -75,7 +75,7 @@ func (w *world) createProfile(ctx context.Context, name, class string) error {
 	return err
 }
 
-// createRequest makes the one request of a device profile.
+// createRequest creates the single ARQ of a device profile and returns its UUID.
 func (w *world) createRequest(ctx context.Context, profile string) (request string, err error) {
 	made, err := w.api.want(ctx, http.StatusCreated, http.MethodPost, "/v2/accelerator_requests",
 		map[string]any{"device_profile_name": profile})
@@ -94,12 +94,12 @@ func (w *world) createRequest(ctx context.Context, profile string) (request stri
 	return body.ARQs[0].UUID, nil
 }
 
-// patch binds ("add") or unbinds ("remove") the request of the bound device.
+// patch binds ("add") or unbinds ("remove") the demo's ARQ.
 func (w *world) patch(ctx context.Context, op string) error {
 	return w.patchRequest(ctx, op, w.request, w.deployable(), w.instance)
 }
 
-// patchRequest binds or unbinds a request: a deployable of the host for an instance.
+// patchRequest binds an ARQ to a deployable and an instance, or unbinds it.
 func (w *world) patchRequest(ctx context.Context, op, request, deployable, instance string) error {
 	var ops []map[string]any
 	for _, field := range [][2]string{{"/hostname", hostName}, {"/device_rp_uuid", reconcile.ProviderUUID(deployable)}, {"/instance_uuid", instance}} {
@@ -109,7 +109,7 @@ func (w *world) patchRequest(ctx context.Context, op, request, deployable, insta
 	return err
 }
 
-// show reads the request of the bound device at a microversion.
+// show fetches the demo's ARQ at the given microversion.
 func (w *world) show(ctx context.Context, version string) (answer, error) {
 	return w.showRequest(ctx, w.request, version)
 }
@@ -119,7 +119,7 @@ func (w *world) showRequest(ctx context.Context, request, version string) (answe
 		"OpenStack-API-Version", "accelerator "+version)
 }
 
-// state is the request's state now.
+// state returns the current state of the demo's ARQ.
 func (w *world) state(ctx context.Context) (string, error) {
 	shown, err := w.show(ctx, "2.4")
 	if err != nil {
@@ -129,7 +129,7 @@ func (w *world) state(ctx context.Context) (string, error) {
 	return r.State, errors.Join(shown.into(&r))
 }
 
-// events is everything that Nova was told so far.
+// events returns all Nova events recorded so far.
 func (w *world) events() []nova.Event {
 	var all []nova.Event
 	for _, b := range w.services.Notified() {
@@ -144,7 +144,7 @@ var agentReads = []string{
 	"DeployableList.get_by_hostname", "DeviceList.get_by_hostname",
 }
 
-// reads are the object operations that the agent sent before it reported, sorted.
+// reads returns the sorted object calls that the agent made before its report.
 func (w *world) reads() []string {
 	var calls []string
 	for _, r := range w.wire.requests() {
@@ -159,7 +159,7 @@ func (w *world) reads() []string {
 	return calls
 }
 
-// indirection plays the fourth step: what the agent's start sent, and one of its calls once more.
+// indirection checks the object calls that the agent made at startup, and repeats one to show its RPC envelope.
 func (w *world) indirection(ctx context.Context, d detail) error {
 	reads := w.reads()
 	d["agent_reads"] = reads
@@ -187,7 +187,8 @@ func (w *world) indirection(ctx context.Context, d detail) error {
 	)
 }
 
-// cap plays the fifth step: under cap 1.0 the call and the start that needs it are refused locally.
+// cap shows that with a version cap of 1.0, an object call and an agent that needs one both fail without sending
+// anything.
 func (w *world) cap(ctx context.Context, d detail) error {
 	capped, err := w.first.withManaged(w.rule)
 	if err != nil {
@@ -212,7 +213,7 @@ func (w *world) cap(ctx context.Context, d detail) error {
 	)
 }
 
-// limits are the caps of the settings.
+// limits returns the configured RPC version caps.
 func (s settings) limits() cyborgrpc.Limits {
 	limits, err := cyborgrpc.ParseLimits(s.Cap, "")
 	if err != nil {
@@ -221,14 +222,14 @@ func (s settings) limits() cyborgrpc.Limits {
 	return limits
 }
 
-// named claims that an error is there and names all of the words.
+// named asserts that err is not nil and contains all of the words.
 func named(err error, words ...string) claim {
 	if err == nil {
-		return that(false, "the start was accepted")
+		return that(false, "the agent started although it should have failed")
 	}
 	for _, word := range words {
 		if !strings.Contains(err.Error(), word) {
-			return that(false, "the refusal does not name %q: %v", word, err)
+			return that(false, "the error does not mention %q: %v", word, err)
 		}
 	}
 	return that(true, "")

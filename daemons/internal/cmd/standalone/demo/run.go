@@ -13,25 +13,25 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 )
 
-// Options say on which host the story is played.
+// Options configures the demo.
 type Options struct {
-	// Sysfs is the root of another PCI tree; "" is the recorded host.
+	// Sysfs is the root of a PCI tree. If it is empty, the recorded host is used.
 	Sysfs string
-	// DeviceSpec is the value of [pci] device_spec; "" is that of the recorded host, and then required with Sysfs.
+	// DeviceSpec is the value of [pci] device_spec. It is required if Sysfs is set.
 	DeviceSpec string
-	// Seams decorate the services; the zero value leaves them as they are.
+	// Seams optionally wraps components of the services.
 	Seams standalone.Seams
 }
 
-// Run plays the story and gives every result to show as it comes. ok says whether every step holds; an error is
-// about the stage, not about the story.
+// Run runs the demo and passes each result to show. ok reports whether all steps passed. An error means that the demo
+// itself could not run.
 func Run(ctx context.Context, o Options, show func(Result) error) (ok bool, err error) {
 	if o.Sysfs != "" && o.DeviceSpec == "" {
-		return false, errors.New("--sysfs needs --device-spec: say which devices of the tree are to be managed")
+		return false, errors.New("--sysfs needs --device-spec to select the devices to manage")
 	}
 	dir, err := os.MkdirTemp("", "cyborg-demo-")
 	if err != nil {
-		return false, fmt.Errorf("temporary directory of the demo: %w", err)
+		return false, fmt.Errorf("create the demo's temporary directory: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	first := settings{DeviceSpec: []string{recordedSpec}, Exclude: []string{recordedExclude}}
@@ -51,15 +51,15 @@ func Run(ctx context.Context, o Options, show func(Result) error) (ok bool, err 
 	return play(ctx, stage{dir: dir, sysfs: sysfs, recorded: recorded && o.DeviceSpec == "", first: first, seams: o.Seams}, show)
 }
 
-// stage is where the story is played.
+// stage holds the directories and initial settings of a demo run.
 type stage struct {
 	dir, sysfs string
-	recorded   bool // the built-in host with the built-in rules: exact expectations hold
+	recorded   bool // the built-in host and rules are used, so exact results are checked
 	first      settings
 	seams      standalone.Seams
 }
 
-// play starts the services, plays every step and stops the services.
+// play starts the services, runs every step and stops the services.
 func play(ctx context.Context, s stage, show func(Result) error) (ok bool, err error) {
 	records := &logs{}
 	services, err := standalone.Open(ctx, standalone.Config{
@@ -91,7 +91,7 @@ func play(ctx context.Context, s stage, show func(Result) error) (ok bool, err e
 	return ok, ctx.Err()
 }
 
-// newWorld opens the storyteller's own connections.
+// newWorld creates the demo's state and clients.
 func newWorld(s *standalone.Services, st stage, records *logs) (*world, error) {
 	objects, client, err := s.Objects(s.Transport(), cyborgrpc.DefaultLimits())
 	if err != nil {
@@ -102,6 +102,3 @@ func newWorld(s *standalone.Services, st stage, records *logs) (*world, error) {
 		instance: uuid.NewString(), api: rest{base: s.URL()}, placement: rest{base: s.PlacementURL()},
 	}, nil
 }
-
-// Discard shows nothing.
-func Discard(Result) error { return nil }

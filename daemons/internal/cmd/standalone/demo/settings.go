@@ -12,19 +12,19 @@ import (
 	"github.com/go-cyborg/cyborg/pci/sysfs"
 )
 
-// settings are what the operator of the story changes between two starts of the agent.
+// settings holds the options that the demo changes between agent restarts.
 type settings struct {
 	DeviceSpec  []string // values of [pci] device_spec
 	Exclude     []string
 	AllowUnsafe bool
-	Cap         string // [upgrade_levels] conductor; "" is the default
-	Drive       string // address in [nvme] device_spec, with nvme_driver enabled; "" is no drive
+	Cap         string // [upgrade_levels] conductor; empty uses the default
+	Drive       string // address for [nvme] device_spec; empty disables nvme_driver
 }
 
 // hostName is both [DEFAULT] host and the name of the host's resource provider.
 const hostName = "compute-1"
 
-// conf is the configuration file.
+// conf returns the text of the configuration file.
 func (s settings) conf() string {
 	var b strings.Builder
 	enabled := pcidriver.Name
@@ -45,7 +45,7 @@ func (s settings) conf() string {
 	return b.String()
 }
 
-// check finds what no step could play on: rules that are no JSON, a tree that cannot be read.
+// check returns an error if the rules are not JSON or the PCI tree is unreadable.
 func (s settings) check(root string) error {
 	for _, text := range s.DeviceSpec {
 		if _, _, err := rulesOf(text); err != nil {
@@ -90,7 +90,7 @@ func (s settings) selecting(address string) settings {
 	return s
 }
 
-// mapRules changes every rule of every value.
+// mapRules applies change to every device_spec rule.
 func (s settings) mapRules(change func(rule map[string]any)) (settings, error) {
 	out := s
 	out.DeviceSpec = nil
@@ -115,7 +115,7 @@ func (s settings) mapRules(change func(rule map[string]any)) (settings, error) {
 	return out, nil
 }
 
-// rulesOf reads a value: one rule, or a list of them.
+// rulesOf parses a device_spec value, which is one rule or a list of rules.
 func rulesOf(text string) (rules []map[string]any, list bool, err error) {
 	if json.Unmarshal([]byte(text), &rules) == nil {
 		return rules, true, nil

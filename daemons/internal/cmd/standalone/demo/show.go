@@ -10,14 +10,14 @@ import (
 	"text/tabwriter"
 )
 
-// Lines shows each result as one JSON object on a line of its own.
+// Lines returns a function that prints each result as one line of JSON.
 func Lines(out io.Writer) func(Result) error {
 	enc := json.NewEncoder(out)
 	enc.SetEscapeHTML(false)
 	return func(r Result) error { return enc.Encode(r) }
 }
 
-// Tables shows each result as a small table for people.
+// Tables returns a function that prints each result as a table.
 func Tables(out io.Writer) func(Result) error {
 	return func(r Result) error {
 		mark := "ok  "
@@ -41,13 +41,13 @@ func Tables(out io.Writer) func(Result) error {
 	}
 }
 
-// A value takes at most so many lines of so many columns.
+// Maximum width and height of a value in a table.
 const (
 	width = 150
 	lines = 4
 )
 
-// rows are the members of a detail, in order; a long value goes on over several lines.
+// rows returns the table rows of a detail, sorted by key. A long value spans several rows.
 func rows(d map[string]any) [][2]string {
 	var out [][2]string
 	for _, key := range slices.Sorted(maps.Keys(d)) {
@@ -61,7 +61,7 @@ func rows(d map[string]any) [][2]string {
 	return out
 }
 
-// text is a value for people.
+// text formats a value as lines for display.
 func text(v any) []string {
 	switch v := v.(type) {
 	case map[string]string:
@@ -80,7 +80,7 @@ func text(v any) []string {
 	return shorten(wrap(strings.SplitAfter(compact(v), ","), ""))
 }
 
-// gist is what an answer says of an attach handle, or all of it.
+// gist summarizes an ARQ response by its state and attach handle. Other responses are returned in full.
 func (a answer) gist() string {
 	var body struct {
 		State string          `json:"state"`
@@ -92,7 +92,7 @@ func (a answer) gist() string {
 	return fmt.Sprintf("%d  state %s, attach_handle_info %s", a.Status, body.State, body.Info)
 }
 
-// wrap puts pieces side by side until a line is full.
+// wrap joins pieces into lines of limited width.
 func wrap(pieces []string, separator string) []string {
 	var out []string
 	line := ""
@@ -108,7 +108,7 @@ func wrap(pieces []string, separator string) []string {
 	return append(out, line)
 }
 
-// shorten leaves out what goes beyond the lines of a value.
+// shorten truncates text to the maximum number of lines.
 func shorten(text []string) []string {
 	if len(text) > lines {
 		text = append(text[:lines-1:lines-1], "…")

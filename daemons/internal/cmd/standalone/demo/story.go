@@ -6,18 +6,18 @@ import (
 	"fmt"
 )
 
-// detail is the evidence of a step, by name.
+// detail holds the values that a step observed, by name.
 type detail map[string]any
 
-// step is one scene of the story. play fills d as it goes, so that a step that does not hold still shows what it
-// saw; it returns why the step does not hold.
+// step is one step of the demo. play returns an error if the step fails. It fills d as it runs, so that a failed step
+// still shows its observations.
 type step struct {
 	name  string
 	title string
 	play  func(w *world, ctx context.Context, d detail) error
 }
 
-// story is all of it, in order: later steps build on what earlier ones did.
+// story returns all steps in order. Later steps depend on earlier ones.
 func story() []step {
 	return []step{
 		{"inventory", "which devices of the host are managed, and why not the others", (*world).inventory},
@@ -43,7 +43,7 @@ type Result struct {
 	title string
 }
 
-// run plays one step.
+// run runs the step and returns its result.
 func (s step) run(ctx context.Context, w *world) Result {
 	d := detail{}
 	r := Result{Step: s.name, OK: true, Detail: d, title: s.title}
@@ -54,7 +54,7 @@ func (s step) run(ctx context.Context, w *world) Result {
 	return r
 }
 
-// holds is an error made of the first claim that is not true.
+// holds returns an error for the first assertion that failed.
 func holds(claims ...claim) error {
 	for _, c := range claims {
 		if !c.true {
@@ -73,7 +73,7 @@ func that(ok bool, format string, args ...any) claim {
 	return claim{true: ok, text: fmt.Sprintf(format, args...)}
 }
 
-// compact is JSON on one line; for messages.
+// compact formats v as one line of JSON, for use in messages.
 func compact(v any) string {
 	raw, err := json.Marshal(v)
 	if err != nil {

@@ -28,10 +28,10 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// errSeen ends a story whose rest nobody needs.
+// errSeen stops the demo early.
 var errSeen = errors.New("the step was seen")
 
-// collect plays the story as far as the last of its steps, or as one that is named, and returns every result by step.
+// collect runs the demo, stopping after a step named in last, and returns the results by step name.
 func collect(t *testing.T, o Options, last ...string) (results map[string]Result, ok bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -50,7 +50,7 @@ func collect(t *testing.T, o Options, last ...string) (results map[string]Result
 	return results, ok
 }
 
-// TestStory: every step holds, and has its fixed keys.
+// Each step must also produce its documented detail keys.
 func TestStory(t *testing.T) {
 	t.Parallel()
 	results, ok := collect(t, Options{})
@@ -82,7 +82,7 @@ func TestStory(t *testing.T) {
 	}
 }
 
-// TestStoryElsewhere plays on another tree with other rules: a whole card, managed.
+// The rules select managed network devices instead of the GPU.
 func TestStoryElsewhere(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -91,17 +91,17 @@ func TestStoryElsewhere(t *testing.T) {
 	}
 	results, ok := collect(t, Options{Sysfs: dir, DeviceSpec: `[{"vendor_id": "8086", "product_id": "10ca"}]`})
 	if !ok {
-		t.Errorf("the story does not hold: %s", compact(results))
+		t.Errorf("the demo failed: %s", compact(results))
 	}
 	if got := results["inventory"].Detail["selected"].([]string); len(got) != 5 {
 		t.Errorf("selected %v, want the five virtual functions of the network cards", got)
 	}
 }
 
-// TestCounter takes the one mechanism behind each step away: the step must not hold.
+// Each case disables the mechanism that one step demonstrates. That step must fail, and all earlier steps must pass.
 func TestCounter(t *testing.T) {
 	t.Parallel()
-	var db, own standalone.Store // of the cases that need them
+	var db, own standalone.Store // captured by the cases that bypass the conductor
 	for name, tt := range map[string]struct {
 		step  string
 		seams standalone.Seams
@@ -158,14 +158,14 @@ func TestCounter(t *testing.T) {
 			t.Parallel()
 			results, ok := collect(t, Options{Seams: tt.seams}, tt.step)
 			if ok || results[tt.step].OK {
-				t.Errorf("%s holds without its mechanism: %s", tt.step, compact(results[tt.step].Detail))
+				t.Errorf("%s passes without its mechanism: %s", tt.step, compact(results[tt.step].Detail))
 			}
 			for _, s := range story() {
 				if s.name == tt.step {
 					break
 				}
 				if !results[s.name].OK {
-					t.Errorf("%s does not hold either, before %s: %s", s.name, tt.step, compact(results[s.name].Detail))
+					t.Errorf("%s already fails before %s: %s", s.name, tt.step, compact(results[s.name].Detail))
 				}
 			}
 		})
@@ -213,7 +213,7 @@ func (b blind) AttachHandles(ctx context.Context, host string) (handles, referen
 	return handles, ovo.ListOf[cyborg.AttachHandleList]([]*cyborg.AttachHandle{}), nil
 }
 
-// trusting updates whatever the caller expected.
+// trusting bypasses the store's check that an attach handle is unallocated.
 type trusting struct{ standalone.Store }
 
 func (s trusting) UpdateAttachInfo(ctx context.Context, u cyborg.AttachInfoUpdate) (*cyborg.AttachHandleRow, error) {
@@ -221,7 +221,7 @@ func (s trusting) UpdateAttachInfo(ctx context.Context, u cyborg.AttachInfoUpdat
 	return s.Store.UpdateAttachInfo(ctx, u)
 }
 
-// frozen keeps the text of every attach handle and says that it changed.
+// frozen reports attach_info updates as successful without storing them.
 type frozen struct{ standalone.Store }
 
 func (s frozen) UpdateAttachInfo(_ context.Context, u cyborg.AttachInfoUpdate) (*cyborg.AttachHandleRow, error) {
@@ -240,14 +240,14 @@ func updated(u cyborg.AttachInfoUpdate) *cyborg.AttachHandleRow {
 	return &cyborg.AttachHandleRow{UUID: u.UUID, AttachType: u.Expected.AttachType, AttachInfo: u.AttachInfo}
 }
 
-// lazy says that it updated and did not.
+// lazy reports attach_info updates as successful without sending them.
 type lazy struct{ agent.Inventory }
 
 func (lazy) UpdateAttachInfo(_ context.Context, u cyborg.AttachInfoUpdate) (*cyborg.AttachHandle, error) {
 	return &cyborg.AttachHandle{UUID: ovo.Of(u.UUID), AttachInfo: ovo.Of(u.AttachInfo)}, nil
 }
 
-// withoutUnknownKeys drops what a schema would refuse.
+// withoutUnknownKeys removes the keys that schema validation would reject.
 func withoutUnknownKeys(o drivers.Options) drivers.Options {
 	known := []string{"address", "devname", "managed", "physical_network", "product_id", "vendor_id"}
 	o.DeviceSpec = slices.Clone(o.DeviceSpec)

@@ -13,15 +13,14 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// tap is a transport that keeps the envelope of every request it is given, and then sends it. It is safe for
-// concurrent use.
+// tap is a transport that records each request before sending it. It is safe for concurrent use.
 type tap struct {
 	rpc.Transport
 	mu   sync.Mutex
 	sent []request
 }
 
-// request is one request as it left: the evidence of what an RPC client sent.
+// request is a recorded RPC request.
 type request struct {
 	Method   string
 	Version  string
@@ -33,7 +32,7 @@ func newTap(t rpc.Transport) *tap { return &tap{Transport: t} }
 
 // Send implements [rpc.Transport].
 func (t *tap) Send(ctx context.Context, m rpc.Message, done func(error)) {
-	if m.To.Queue == "" { // an answer goes to a queue, a request to a topic
+	if m.To.Queue == "" { // replies go to a queue, requests to a topic
 		t.keep(m.Body)
 	}
 	t.Transport.Send(ctx, m, done)
@@ -63,14 +62,14 @@ func (t *tap) keep(body []byte) {
 	t.sent = append(t.sent, r)
 }
 
-// requests returns what was sent so far.
+// requests returns the requests recorded so far.
 func (t *tap) requests() []request {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Clone(t.sent)
 }
 
-// answer is a REST answer as it came.
+// answer is a raw REST response.
 type answer struct {
 	Status int             `json:"status"`
 	Body   json.RawMessage `json:"body,omitempty"`
@@ -79,15 +78,15 @@ type answer struct {
 // into decodes the body.
 func (a answer) into(v any) error {
 	if err := json.Unmarshal(a.Body, v); err != nil {
-		return fmt.Errorf("REST answer %d %q: %w", a.Status, a.Body, err)
+		return fmt.Errorf("decode REST response %d %q: %w", a.Status, a.Body, err)
 	}
 	return nil
 }
 
-// rest calls an HTTP API and keeps nothing but the answer.
+// rest is a minimal JSON HTTP client.
 type rest struct{ base string }
 
-// call sends one request; body is nil for none. Only a request that got no answer is an error.
+// call sends a request with an optional body. An HTTP error status is not an error.
 func (r rest) call(ctx context.Context, method, path string, body any, header ...string) (answer, error) {
 	var payload io.Reader
 	if body != nil {
@@ -123,7 +122,7 @@ func (r rest) call(ctx context.Context, method, path string, body any, header ..
 	return a, nil
 }
 
-// want calls and insists on a status.
+// want is like call but returns an error for an unexpected status.
 func (r rest) want(ctx context.Context, status int, method, path string, body any, header ...string) (answer, error) {
 	a, err := r.call(ctx, method, path, body, header...)
 	if err == nil && a.Status != status {

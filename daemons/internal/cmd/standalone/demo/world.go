@@ -16,44 +16,44 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// world is what the steps act on and what they have learnt.
+// world holds the services and the state that the steps share.
 type world struct {
 	services *standalone.Services
 	stage
-	now   settings // of the running agent, or of the last start
-	wire  *tap     // of the agent's RPC client, since the last start
+	now   settings // settings of the agent's last start
+	wire  *tap     // RPC requests since the agent's last start
 	agent *agentRun
 	logs  *logs
 
-	drives simhost.Host  // NVMe drives of the host, none before the step that needs one
-	erased erasures      // of these drives
-	every  time.Duration // between two reports of the agent; 0 is its default
+	drives simhost.Host  // simulated drives; empty until the nvme step
+	erased erasures      // erase records of the simulated drives
+	every  time.Duration // report interval; 0 uses the agent's default
 
 	api       rest // Cyborg's REST API
 	placement rest
-	objects   cyborg.Objects // remotable methods, called by the storyteller
+	objects   cyborg.Objects // remotable methods for the demo's own calls
 	client    *rpc.Client
 
-	selection pci.Selection // of the first step
-	bound     pci.Decision  // the device of the bind
-	rule      bool          // its managed mode as configured at first
+	selection pci.Selection // result of the inventory step
+	bound     pci.Decision  // the device that the demo binds
+	rule      bool          // the initial managed mode of that device
 	request   string        // UUID of the accelerator request
 	instance  string
 }
 
-// agentRun is one life of the agent's process.
+// agentRun is a running agent.
 type agentRun struct {
 	cancel context.CancelFunc
 	ended  chan error
 }
 
-// close stops the agent and the storyteller's own client.
+// close stops the agent and closes the demo's RPC client.
 func (w *world) close(ctx context.Context) error {
 	return errors.Join(w.stopAgent(), w.client.Close(ctx))
 }
 
-// restart stops the agent and starts it with other settings, as an operator does: configuration file, process,
-// phases. It returns when the agent is ready, or why its start failed.
+// restart stops the agent, rewrites its configuration file and starts it again. It waits until the agent is ready or
+// its startup fails.
 func (w *world) restart(ctx context.Context, s settings) error {
 	if err := w.stopAgent(); err != nil {
 		return err
@@ -107,7 +107,7 @@ func (w *world) load(s settings) (*config.Config, error) {
 	return config.Load(schema, config.Source{Program: "cyborg-agent", Args: []string{"--config-file", file}, Root: w.dir})
 }
 
-// handle is the stored attach handle of the bound device, read through remotable list objects.
+// handle reads the bound device's attach handle through the conductor.
 func (w *world) handle(ctx context.Context) (*cyborg.AttachHandle, error) {
 	deployables, err := w.objects.DeployableList.GetByHostname(ctx, hostName)
 	if err != nil {
@@ -130,5 +130,5 @@ func (w *world) handle(ctx context.Context) (*cyborg.AttachHandle, error) {
 	return nil, fmt.Errorf("no attach handle of deployable %s is stored", w.deployable())
 }
 
-// deployable is the name of the bound device's deployable, which is its provider's name.
+// deployable returns the name of the bound device's deployable and resource provider.
 func (w *world) deployable() string { return pci.NewReport(hostName, w.bound).DeployableName }
