@@ -47,7 +47,7 @@ type Daemon struct {
 }
 
 // Host returns the drivers' view of the machine. log may be nil.
-func (d Daemon) host(tree cards.Tree, log *slog.Logger) drivers.Host {
+func (d Daemon) Host(tree cards.Tree, log *slog.Logger) drivers.Host {
 	names := d.Names
 	if names == nil {
 		names = pciids.System()
@@ -63,7 +63,7 @@ func (d Daemon) host(tree cards.Tree, log *slog.Logger) drivers.Host {
 func (d Daemon) Main(ctx context.Context, v service.Invocation) int {
 	v.Program, v.Judge = Program, deployment.Agent
 	v.Commands = []cli.Command{d.explainCommand(), d.reportCommand(), d.nvmeCommand()}
-	v.Check = func(cfg *config.Config) error { return check(cfg, d.host(sysfs.New(d.Sysfs), nil)) }
+	v.Check = func(cfg *config.Config) error { return check(cfg, d.Host(sysfs.New(d.Sysfs), nil)) }
 	v.Advise = d.advise
 	return service.Main(ctx, v, d.start)
 }
@@ -138,15 +138,21 @@ func (d Daemon) start(ctx context.Context, p *service.Process) ([]service.Part, 
 	}
 	log := p.Logger.Named("cyborg.agent.manager")
 	follow := newReports(p, status, log)
-	runner, err := d.agent(p, conductor, agent.Config{
-		Hostname: names[0], OtherName: other(names), Logger: log, Reported: follow.ended,
-		NoRules: func(err error) { p.Readiness.Set(conditionRules, err) },
+	for _, text := range withheldDrives(p.Config) {
+		log.Warn(text)
+	}
+	runner, ep, err := d.Assemble(Assembly{
+		Config: p.Config, Options: drivers.OptionsOf(p.Config), Conductor: conductor, Registry: p.Registry,
+		Agent: agent.Config{
+			Hostname: names[0], OtherName: other(names), Inventory: conductor.Inventory(), Logger: log, Reported: follow.ended,
+			NoRules: func(err error) { p.Readiness.Set(conditionRules, err) },
+		},
 	})
 	if err != nil {
 		return nil, err
 	}
 	servers, err := newServers(p, bus, names, messaging.Service{
-		Topic: cyborgrpc.AgentTopic, Endpoint: endpoint(runner, names, imagesOf(p.Config)), Wire: cyborgrpc.NewWire(registry),
+		Topic: cyborgrpc.AgentTopic, Endpoint: ep, Wire: cyborgrpc.NewWire(registry),
 		Logger: p.Logger.Named("cyborg.agent"), Metrics: measured,
 	})
 	if err != nil {
@@ -191,24 +197,4 @@ func other(names []string) string {
 		return ""
 	}
 	return names[1]
-}
-
-// agent makes the agent of c with the drivers of the configuration.
-func (d Daemon) agent(p *service.Process, conductor *agent.Remote, c agent.Config) (*agent.Agent, error) {
-	for _, text := range slices.Concat(drivers.Deprecated(p.Config), drivers.WithoutDrives(p.Config), withheldDrives(p.Config)) {
-		c.Logger.Warn(text)
-	}
-	host := d.host(sysfs.New(d.Sysfs), c.Logger)
-	host.Cleanups, host.Records = conductor.Cleanups(), conductor.DriveRecords()
-	measured := newDriveMetrics(p.Registry)
-	host.Erased = measured.ended
-	made, err := drivers.Load(drivers.OptionsOf(p.Config), host)
-	if err != nil {
-		return nil, err
-	}
-	measured.watch(made)
-	c.Reported = d.withUdevCheck(c.Reported, made, c.Logger)
-	c.NUMANodes = p.Config.IsSet("upgrade_levels", "conductor") // written out: all conductors are upgraded
-	c.Drivers, c.Conductor, c.Inventory = made, conductor, conductor.Inventory()
-	return agent.New(c)
 }

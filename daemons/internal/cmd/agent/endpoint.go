@@ -67,14 +67,14 @@ func endpoint(h host, names []string, fetch images) *rpc.Endpoint {
 			return rpc.Null{}, refusal(err)
 		}
 	}
-	HandleCleanup(ep, h.CleanupDevice)
+	handleCleanup(ep, h.CleanupDevice)
 	cyborgrpc.CreateVGPUMdev.Handle(ep, mdev(h.CreateMdev))
 	cyborgrpc.RemoveVGPUMdev.Handle(ep, mdev(h.RemoveMdev))
 	return ep
 }
 
-// HandleCleanup registers clean as the handler of cleanup_device.
-func HandleCleanup(ep *rpc.Endpoint, clean func(ctx context.Context, device string) (answer string, err error)) {
+// handleCleanup registers clean as the handler of cleanup_device.
+func handleCleanup(ep *rpc.Endpoint, clean func(ctx context.Context, device string) (answer string, err error)) {
 	cyborgrpc.CleanupDevice.Handle(ep, func(ctx context.Context, a cyborgrpc.CleanupDeviceArgs) (string, error) {
 		if a.Device == nil {
 			return "", refusal(errors.New("cleanup_device: device is missing"))

@@ -65,7 +65,7 @@ func (d Daemon) withDrives(body func(nvmeTool, context.Context) error) func(cont
 			return fmt.Errorf("[agent] enabled_drivers does not name %s, which erases NVMe drives", nvmedriver.Name)
 		}
 		options.Enabled = []string{nvmedriver.Name}
-		host := d.host(sysfs.New(d.Sysfs), nil)
+		host := d.Host(sysfs.New(d.Sysfs), nil)
 		host.Cleanups.Doubt = func(ctx context.Context, device, reason string) error {
 			return ask(ctx, cfg, func(ctx context.Context, conductor *agent.Remote) error {
 				return conductor.Cleanups().Doubt(ctx, device, reason)

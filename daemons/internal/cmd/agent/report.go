@@ -42,7 +42,7 @@ func (d Daemon) reportOf(ctx context.Context, cfg *config.Config) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
-	made, err := drivers.Load(drivers.OptionsOf(cfg), d.host(sysfs.New(d.Sysfs), nil))
+	made, err := drivers.Load(drivers.OptionsOf(cfg), d.Host(sysfs.New(d.Sysfs), nil))
 	if err != nil {
 		return nil, err
 	}

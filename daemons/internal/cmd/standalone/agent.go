@@ -4,13 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"path/filepath"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/go-cyborg/cyborg/daemons/agent"
-	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver"
 	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
@@ -28,6 +29,8 @@ type AgentConfig struct {
 	Interval  time.Duration // time between reports; 0 uses the agent's default
 	Ready     func()        // optional; called after a successful startup
 	NoRules   func(error)   // as in [agent.Config]
+	// Registry, if not nil, receives the NVMe metrics.
+	Registry prometheus.Registerer
 	// Host, if not nil, modifies the drivers' view of the machine.
 	Host func(drivers.Host) drivers.Host
 }
@@ -50,31 +53,25 @@ func (s *Services) RunAgent(ctx context.Context, a AgentConfig) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, conductor.Close(context.WithoutCancel(ctx))) }()
-	machine := hostOf(a.Sysfs)
-	machine.Cleanups, machine.Records = conductor.Cleanups(), conductor.DriveRecords()
-	made, err := s.drivers(a.Config, through(a.Host, machine))
-	if err != nil {
-		return err
-	}
 	name := a.Config.String("agent", "resource_provider_name")
-	runner, err := agent.New(agent.Config{
-		Hostname: name, Drivers: made, Conductor: conductor,
-		Inventory: through(s.cfg.Seams.Inventory, conductor.Inventory()),
-		Interval:  a.Interval, Ready: a.Ready, NoRules: a.NoRules, Logger: s.log,
+	runner, endpoint, err := agentcmd.Daemon{Sysfs: a.Sysfs}.Assemble(agentcmd.Assembly{
+		Config: a.Config, Options: s.driverOptions(a.Config), Conductor: conductor, Registry: a.Registry, WrapHost: a.Host,
+		Agent: agent.Config{
+			Hostname: name, Inventory: through(s.cfg.Seams.Inventory, conductor.Inventory()),
+			Interval: a.Interval, Ready: a.Ready, NoRules: a.NoRules, Logger: s.log,
+		},
 	})
 	if err != nil {
-		return err
+		return fmt.Errorf("agent start: %w", err)
 	}
 	if err := s.wait(ctx); err != nil {
 		return err
 	}
-	return s.serveAgent(ctx, a.Transport, name, runner)
+	return s.serveAgent(ctx, a.Transport, name, runner, endpoint)
 }
 
 // serveAgent starts the agent's RPC server and then runs the agent until ctx ends or its startup fails.
-func (s *Services) serveAgent(ctx context.Context, bus rpc.Transport, name string, runner *agent.Agent) error {
-	endpoint := rpc.NewEndpoint("", cyborgrpc.AgentVersion)
-	agentcmd.HandleCleanup(endpoint, runner.CleanupDevice)
+func (s *Services) serveAgent(ctx context.Context, bus rpc.Transport, name string, runner *agent.Agent, endpoint *rpc.Endpoint) error {
 	serving := make(chan struct{})
 	server, err := rpc.NewServer(bus, rpc.ServerConfig{
 		Target:    rpc.Target{Topic: cyborgrpc.AgentTopic, Server: name},
@@ -113,16 +110,11 @@ func (s *Services) wait(ctx context.Context) error {
 
 // Drivers loads the enabled drivers on the PCI tree at root. They can discover devices but cannot erase them.
 func (s *Services) Drivers(cfg *config.Config, root string) ([]agent.Driver, error) {
-	return s.drivers(cfg, hostOf(root))
+	return drivers.Load(s.driverOptions(cfg), hostOf(root, s.log))
 }
 
-func (s *Services) drivers(cfg *config.Config, machine drivers.Host) ([]agent.Driver, error) {
-	machine.Logger = s.log
-	made, err := drivers.Load(through(s.cfg.Seams.Options, optionsOf(cfg, s.cfg.StateDir)), machine)
-	if err != nil {
-		return nil, fmt.Errorf("agent start: %w", err)
-	}
-	return made, nil
+func (s *Services) driverOptions(cfg *config.Config) drivers.Options {
+	return through(s.cfg.Seams.Options, optionsOf(cfg, s.cfg.StateDir))
 }
 
 // optionsOf returns the driver options, with the NVMe state placed in stateDir.
@@ -136,6 +128,6 @@ func optionsOf(cfg *config.Config, stateDir string) drivers.Options {
 }
 
 // hostOf returns the drivers' view of the machine whose PCI tree is at root.
-func hostOf(root string) drivers.Host {
-	return drivers.Host{PCI: sysfs.New(root), Drives: nvmedriver.MachineOf(root)}
+func hostOf(root string, log *slog.Logger) drivers.Host {
+	return agentcmd.Daemon{Sysfs: root}.Host(sysfs.New(root), log)
 }

@@ -69,9 +69,7 @@ func describeDaemon(ctx context.Context, call *cli.Call) (service.Invocation, se
 	return service.Invocation{
 		Program: program, Assumed: assumed, Stdout: call.Stdout, Stderr: call.Stderr, Check: f.check, Judge: deployment.Standalone,
 		Advise: func(cfg *config.Config, log *slog.Logger) {
-			host := hostOf(f.sysfs)
-			host.Logger = log
-			drivers.Advise(cfg, optionsOf(cfg, f.stateDir), host)
+			drivers.Advise(cfg, optionsOf(cfg, f.stateDir), hostOf(f.sysfs, log))
 		},
 	}, f.start
 }
@@ -79,7 +77,7 @@ func describeDaemon(ctx context.Context, call *cli.Call) (service.Invocation, se
 // check reports errors that prevent startup, such as invalid options, an unreadable PCI tree or forbidden devices. It
 // writes nothing.
 func (f serveFlags) check(cfg *config.Config) error {
-	host := hostOf(f.sysfs)
+	host := hostOf(f.sysfs, nil)
 	made, problem := drivers.Load(optionsOf(cfg, f.stateDir), host)
 	_, err := api.Settings(cfg)
 	_, limits := messaging.Limits(cfg)

@@ -1,0 +1,64 @@
+package agent
+
+import (
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/go-cyborg/cyborg/daemons/agent"
+	"github.com/go-cyborg/cyborg/daemons/internal/config"
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
+	"github.com/go-cyborg/cyborg/pci/sysfs"
+	"github.com/go-cyborg/cyborg/rpc"
+)
+
+// Assembly holds the inputs of [Daemon.Assemble].
+type Assembly struct {
+	Config    *config.Config
+	Options   drivers.Options
+	Conductor *agent.Remote
+	// Agent must set Hostname, Inventory and Logger. Assemble sets Drivers, Conductor and NUMANodes.
+	Agent agent.Config
+	// Registry, if not nil, receives the NVMe metrics.
+	Registry prometheus.Registerer
+	// WrapHost, if not nil, modifies the drivers' view of the machine.
+	WrapHost func(drivers.Host) drivers.Host
+}
+
+// Assemble loads the drivers and creates the agent and its RPC endpoint, without starting either. cyborg-agent and
+// cyborg-standalone both use it, so that their agents have the same features.
+func (d Daemon) Assemble(a Assembly) (*agent.Agent, *rpc.Endpoint, error) {
+	c := a.Agent
+	if c.Reported == nil {
+		c.Reported = func(error) {}
+	}
+	if a.Registry == nil {
+		a.Registry = prometheus.NewRegistry()
+	}
+	for _, text := range slices.Concat(drivers.Deprecated(a.Config), drivers.WithoutDrives(a.Config)) {
+		c.Logger.Warn(text)
+	}
+	metrics := newDriveMetrics(a.Registry)
+	host := d.Host(sysfs.New(d.Sysfs), c.Logger)
+	host.Cleanups, host.Records, host.Erased = a.Conductor.Cleanups(), a.Conductor.DriveRecords(), metrics.ended
+	if a.WrapHost != nil {
+		host = a.WrapHost(host)
+	}
+	loaded, err := drivers.Load(a.Options, host)
+	if err != nil {
+		return nil, nil, err
+	}
+	metrics.watch(loaded)
+	c.Drivers, c.Conductor = loaded, a.Conductor
+	c.Reported = d.withUdevCheck(c.Reported, loaded, c.Logger)
+	c.NUMANodes = a.Config.IsSet("upgrade_levels", "conductor") // an explicit cap confirms that all conductors are upgraded
+	runner, err := agent.New(c)
+	if err != nil {
+		return nil, nil, err
+	}
+	names := []string{c.Hostname}
+	if c.OtherName != "" {
+		names = append(names, c.OtherName)
+	}
+	return runner, endpoint(runner, names, imagesOf(a.Config)), nil
+}
