@@ -26,7 +26,7 @@ func (d Daemon) adviseDrivers(cfg *config.Config, tree cards.Tree, log *slog.Log
 	for _, text := range withheldDrives(cfg) {
 		log.Warn(text)
 	}
-	drivers.Advise(cfg, drivers.OptionsOf(cfg), d.Host(tree, log))
+	drivers.Advise(cfg, drivers.OptionsOf(cfg), d.host(tree, log))
 }
 
 // withheldDrives returns a warning if the agent version cap prevents binding NVMe drives. The cap that matters is set

@@ -8,7 +8,6 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/agent"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
-	"github.com/go-cyborg/cyborg/pci/sysfs"
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
@@ -39,7 +38,7 @@ func (d Daemon) Assemble(a Assembly) (*agent.Agent, *rpc.Endpoint, error) {
 		c.Logger.Warn(text)
 	}
 	metrics := newDriveMetrics(a.Registry)
-	host := d.Host(sysfs.New(d.Sysfs), c.Logger)
+	host := d.DriverHost(c.Logger)
 	host.Cleanups, host.Records, host.Erased = a.Conductor.Cleanups(), a.Conductor.DriveRecords(), metrics.ended
 	if a.WrapHost != nil {
 		host = a.WrapHost(host)

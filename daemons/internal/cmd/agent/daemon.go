@@ -46,8 +46,11 @@ type Daemon struct {
 	Drives nvmedriver.Machine
 }
 
-// Host returns the drivers' view of the machine. log may be nil.
-func (d Daemon) Host(tree cards.Tree, log *slog.Logger) drivers.Host {
+// DriverHost returns the drivers' view of the machine. log may be nil.
+func (d Daemon) DriverHost(log *slog.Logger) drivers.Host { return d.host(sysfs.New(d.Sysfs), log) }
+
+// host is like DriverHost but uses the given PCI tree.
+func (d Daemon) host(tree cards.Tree, log *slog.Logger) drivers.Host {
 	names := d.Names
 	if names == nil {
 		names = pciids.System()
@@ -63,7 +66,7 @@ func (d Daemon) Host(tree cards.Tree, log *slog.Logger) drivers.Host {
 func (d Daemon) Main(ctx context.Context, v service.Invocation) int {
 	v.Program, v.Judge = Program, deployment.Agent
 	v.Commands = []cli.Command{d.explainCommand(), d.reportCommand(), d.nvmeCommand()}
-	v.Check = func(cfg *config.Config) error { return check(cfg, d.Host(sysfs.New(d.Sysfs), nil)) }
+	v.Check = func(cfg *config.Config) error { return check(cfg, d.DriverHost(nil)) }
 	v.Advise = d.advise
 	return service.Main(ctx, v, d.start)
 }

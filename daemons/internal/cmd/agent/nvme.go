@@ -15,7 +15,6 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
 	"github.com/go-cyborg/cyborg/nvme"
-	"github.com/go-cyborg/cyborg/pci/sysfs"
 )
 
 // nvmeCommand returns the commands for the drives of nvme_driver on this host. They can run beside the agent.
@@ -65,7 +64,7 @@ func (d Daemon) withDrives(body func(nvmeTool, context.Context) error) func(cont
 			return fmt.Errorf("[agent] enabled_drivers does not name %s, which erases NVMe drives", nvmedriver.Name)
 		}
 		options.Enabled = []string{nvmedriver.Name}
-		host := d.Host(sysfs.New(d.Sysfs), nil)
+		host := d.DriverHost(nil)
 		host.Cleanups.Doubt = func(ctx context.Context, device, reason string) error {
 			return ask(ctx, cfg, func(ctx context.Context, conductor *agent.Remote) error {
 				return conductor.Cleanups().Doubt(ctx, device, reason)

@@ -10,7 +10,6 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
-	"github.com/go-cyborg/cyborg/pci/sysfs"
 )
 
 func (d Daemon) reportCommand() cli.Command {
@@ -42,7 +41,7 @@ func (d Daemon) reportOf(ctx context.Context, cfg *config.Config) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
-	made, err := drivers.Load(drivers.OptionsOf(cfg), d.Host(sysfs.New(d.Sysfs), nil))
+	made, err := drivers.Load(drivers.OptionsOf(cfg), d.DriverHost(nil))
 	if err != nil {
 		return nil, err
 	}

@@ -29,7 +29,7 @@ func (t nvmeTool) printUdevRules(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	filter := udevFilter{driver: t.drives, machine: t.daemon.Host(tree, nil).Drives, functions: functions, reported: listSerials(reported)}
+	filter := udevFilter{driver: t.drives, machine: t.daemon.host(tree, nil).Drives, functions: functions, reported: listSerials(reported)}
 	drives := t.drives.Drives()
 	var serials []string
 	for _, drive := range drives {

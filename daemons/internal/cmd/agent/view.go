@@ -32,7 +32,7 @@ func (d Daemon) view(ctx context.Context, cfg *config.Config) (_ *explain.Host, 
 	if tree.devices, tree.warnings, err = tree.FS.Scan(); err != nil {
 		return nil, err
 	}
-	devices, host := tree.devices, d.Host(tree, nil)
+	devices, host := tree.devices, d.host(tree, nil)
 	h := &explain.Host{Name: cfg.String("DEFAULT", "host"), At: time.Now().UTC().Truncate(time.Second), Functions: functions(tree, host.Names)}
 	at := make(map[pci.Address]*explain.Function, len(devices))
 	for i, device := range devices {

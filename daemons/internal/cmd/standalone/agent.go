@@ -17,7 +17,6 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
 	"github.com/go-cyborg/cyborg/nvme/pool"
-	"github.com/go-cyborg/cyborg/pci/sysfs"
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
@@ -129,5 +128,5 @@ func optionsOf(cfg *config.Config, stateDir string) drivers.Options {
 
 // hostOf returns the drivers' view of the machine whose PCI tree is at root.
 func hostOf(root string, log *slog.Logger) drivers.Host {
-	return agentcmd.Daemon{Sysfs: root}.Host(sysfs.New(root), log)
+	return agentcmd.Daemon{Sysfs: root}.DriverHost(log)
 }
