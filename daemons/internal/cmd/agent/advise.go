@@ -14,24 +14,24 @@ import (
 	"github.com/go-cyborg/cyborg/pci/sysfs"
 )
 
-// advise logs the warnings that the agent would log before its first report. It contacts no service.
-func (d Daemon) advise(cfg *config.Config, log *slog.Logger) {
+// logWarnings logs the warnings that the agent would log before its first report. It contacts no service.
+func (d Daemon) logWarnings(cfg *config.Config, log *slog.Logger) {
 	newLookup(cfg, log)
 	messaging.Advise(cfg, log)
-	d.adviseDrivers(cfg, sysfs.New(d.Sysfs), log)
+	d.logDriverWarnings(cfg, sysfs.New(d.Sysfs), log)
 }
 
-// adviseDrivers logs the drivers' warnings for the given PCI tree.
-func (d Daemon) adviseDrivers(cfg *config.Config, tree cards.Tree, log *slog.Logger) {
-	for _, text := range withheldDrives(cfg) {
+// logDriverWarnings logs the drivers' warnings for the given PCI tree.
+func (d Daemon) logDriverWarnings(cfg *config.Config, tree cards.Tree, log *slog.Logger) {
+	for _, text := range versionCapWarnings(cfg) {
 		log.Warn(text)
 	}
 	drivers.Advise(cfg, drivers.OptionsOf(cfg), d.host(tree, log))
 }
 
-// withheldDrives returns a warning if the agent version cap prevents binding NVMe drives. The cap that matters is set
+// versionCapWarnings returns a warning if the agent version cap prevents binding NVMe drives. The cap that matters is set
 // on the conductors and APIs, so the local value is only a hint.
-func withheldDrives(cfg *config.Config) []string {
+func versionCapWarnings(cfg *config.Config) []string {
 	limits, err := messaging.Limits(cfg)
 	needs := cyborgrpc.CleanupDevice.Version()
 	if err != nil || limits.Agent.Supports(needs) || !slices.Contains(cfg.List("agent", "enabled_drivers"), nvmedriver.Name) {

@@ -39,7 +39,7 @@ func (d Daemon) Assemble(a Assembly) (*agent.Agent, *rpc.Endpoint, error) {
 	}
 	metrics := newDriveMetrics(a.Registry)
 	host := d.DriverHost(c.Logger)
-	host.Cleanups, host.Records, host.Erased = a.Conductor.Cleanups(), a.Conductor.DriveRecords(), metrics.ended
+	host.Cleanups, host.Records, host.Erased = a.Conductor.Cleanups(), a.Conductor.DriveRecords(), metrics.recordErase
 	if a.WrapHost != nil {
 		host = a.WrapHost(host)
 	}
@@ -47,7 +47,7 @@ func (d Daemon) Assemble(a Assembly) (*agent.Agent, *rpc.Endpoint, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	metrics.watch(loaded)
+	metrics.watchDrivers(loaded)
 	c.Drivers, c.Conductor = loaded, a.Conductor
 	c.Reported = d.withUdevCheck(c.Reported, loaded, c.Logger)
 	c.NUMANodes = a.Config.IsSet("upgrade_levels", "conductor") // an explicit cap confirms that all conductors are upgraded
@@ -59,5 +59,5 @@ func (d Daemon) Assemble(a Assembly) (*agent.Agent, *rpc.Endpoint, error) {
 	if c.OtherName != "" {
 		names = append(names, c.OtherName)
 	}
-	return runner, endpoint(runner, names, imagesOf(a.Config)), nil
+	return runner, newEndpoint(runner, names, newImageFetcher(a.Config)), nil
 }

@@ -66,13 +66,13 @@ func (d Daemon) host(tree cards.Tree, log *slog.Logger) drivers.Host {
 func (d Daemon) Main(ctx context.Context, v service.Invocation) int {
 	v.Program, v.Judge = Program, deployment.Agent
 	v.Commands = []cli.Command{d.explainCommand(), d.reportCommand(), d.nvmeCommand()}
-	v.Check = func(cfg *config.Config) error { return check(cfg, d.DriverHost(nil)) }
-	v.Advise = d.advise
+	v.Check = func(cfg *config.Config) error { return checkConfig(cfg, d.DriverHost(nil)) }
+	v.Advise = d.logWarnings
 	return service.Main(ctx, v, d.start)
 }
 
-// check reports configuration errors that prevent startup, including those that the drivers find.
-func check(cfg *config.Config, host drivers.Host) error {
+// checkConfig reports configuration errors that prevent startup, including those that the drivers find.
+func checkConfig(cfg *config.Config, host drivers.Host) error {
 	limits, err := messaging.Limits(cfg)
 	if err != nil { // messaging.Check reports the error
 		limits = cyborgrpc.DefaultLimits()
@@ -80,32 +80,34 @@ func check(cfg *config.Config, host drivers.Host) error {
 	made, err := drivers.Load(drivers.OptionsOf(cfg), host)
 	problems := []error{messaging.Check(cfg), err}
 	for _, driver := range made {
-		if _, err := driver.InitHost(context.Background(), caps{limits.Conductor}); err != nil {
+		if _, err := driver.InitHost(context.Background(), staticCaps{limits.Conductor}); err != nil {
 			problems = append(problems, fmt.Errorf("%s: %w", driver.Name(), err))
 		}
 		// Selecting a forbidden device is fatal at startup. Other discovery errors are retried, so ignore them here.
-		if _, err := driver.Discover(context.Background()); isConfig(err) {
+		if _, err := driver.Discover(context.Background()); isConfigError(err) {
 			problems = append(problems, fmt.Errorf("%s: %w", driver.Name(), err))
 		}
 	}
 	return errors.Join(problems...)
 }
 
-func isConfig(err error) bool {
+func isConfigError(err error) bool {
 	_, ok := errors.AsType[*agent.ConfigError](err)
 	return ok
 }
 
-// caps provides the RPC version cap without an RPC client.
-type caps struct{ conductor rpc.Version }
+// staticCaps provides the RPC version cap without an RPC client.
+type staticCaps struct{ conductor rpc.Version }
 
-var _ agent.Caps = caps{}
+var _ agent.Caps = staticCaps{}
 
 // SupportsObjectIndirection implements [agent.Caps].
-func (c caps) SupportsObjectIndirection() bool { return c.conductor.Supports(agent.IndirectionVersion) }
+func (c staticCaps) SupportsObjectIndirection() bool {
+	return c.conductor.Supports(agent.IndirectionVersion)
+}
 
 // Cap implements [agent.Caps].
-func (c caps) Cap() rpc.Version { return c.conductor }
+func (c staticCaps) Cap() rpc.Version { return c.conductor }
 
 // start builds the daemon's parts. It connects to the conductor before it creates the drivers, which need object
 // indirection.
@@ -113,7 +115,7 @@ func (d Daemon) start(ctx context.Context, p *service.Process) ([]service.Part, 
 	p.Readiness.Require(conditionBus, conditionReports, conditionFirst)
 	p.Readiness.Watch(conditionRules)
 	p.Readiness.Set(conditionRules, nil) // met until a driver reports missing rules
-	status := func(text string) { p.Status(text, patience+messaging.Timeout(p.Config)) }
+	status := func(text string) { p.Status(text, maxReportAge+messaging.Timeout(p.Config)) }
 	status("starting")
 	names, err := providerNames(ctx, p, status)
 	if err != nil {
@@ -140,14 +142,14 @@ func (d Daemon) start(ctx context.Context, p *service.Process) ([]service.Part, 
 		return nil, err
 	}
 	log := p.Logger.Named("cyborg.agent.manager")
-	follow := newReports(p, status, log)
-	for _, text := range withheldDrives(p.Config) {
+	follow := newReportMonitor(p, status, log)
+	for _, text := range versionCapWarnings(p.Config) {
 		log.Warn(text)
 	}
 	runner, ep, err := d.Assemble(Assembly{
 		Config: p.Config, Options: drivers.OptionsOf(p.Config), Conductor: conductor, Registry: p.Registry,
 		Agent: agent.Config{
-			Hostname: names[0], OtherName: other(names), Inventory: conductor.Inventory(), Logger: log, Reported: follow.ended,
+			Hostname: names[0], OtherName: fallbackName(names), Inventory: conductor.Inventory(), Logger: log, Reported: follow.recordResult,
 			NoRules: func(err error) { p.Readiness.Set(conditionRules, err) },
 		},
 	})
@@ -194,8 +196,8 @@ func newServers(p *service.Process, bus rpc.Transport, names []string, s messagi
 	return parts, nil
 }
 
-// other returns the host's second name, or "" if it has only one.
-func other(names []string) string {
+// fallbackName returns the host's second name, or "" if it has only one.
+func fallbackName(names []string) string {
 	if len(names) < 2 {
 		return ""
 	}

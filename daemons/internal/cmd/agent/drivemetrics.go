@@ -45,8 +45,8 @@ func newDriveMetrics(registry prometheus.Registerer) *driveMetrics {
 	return m
 }
 
-// watch makes the NVMe driver, if enabled, the source of the gauges.
-func (m *driveMetrics) watch(made []agent.Driver) {
+// watchDrivers makes the NVMe driver, if enabled, the source of the gauges.
+func (m *driveMetrics) watchDrivers(made []agent.Driver) {
 	for _, d := range made {
 		if drives, ok := d.(*nvmedriver.Driver); ok {
 			m.driver.Store(drives)
@@ -54,8 +54,8 @@ func (m *driveMetrics) watch(made []agent.Driver) {
 	}
 }
 
-// ended records the result and duration of an erase attempt.
-func (m *driveMetrics) ended(e nvmedriver.Erasure) {
+// recordErase records the result and duration of an erase attempt.
+func (m *driveMetrics) recordErase(e nvmedriver.Erasure) {
 	m.total.WithLabelValues(e.Result, string(e.Method), e.Cause).Inc()
 	m.seconds.WithLabelValues(string(e.Method)).Observe(e.Finished.Sub(e.Started).Seconds())
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// host lists the agent operations that are exposed over RPC.
-type host interface {
+// agentOperations lists the agent operations that are exposed over RPC.
+type agentOperations interface {
 	Preview(ctx context.Context) ([]*cyborg.DriverDevice, error)
 	Program(ctx context.Context, driverName string, path agent.ControlPath, image string) (bool, error)
 	CreateMdev(ctx context.Context, parent pci.Address, kind, uuid string) error
@@ -26,19 +26,19 @@ type host interface {
 	CleanupDevice(ctx context.Context, device string) (answer string, err error)
 }
 
-// images downloads an FPGA image with the credentials in ctx. The caller must call remove afterwards.
-type images func(ctx context.Context, id string) (file string, remove func(), err error)
+// imageFetcher downloads an FPGA image with the credentials in ctx. The caller must call remove afterwards.
+type imageFetcher func(ctx context.Context, id string) (file string, remove func(), err error)
 
-// endpoint returns the agent's RPC endpoint. names lists the names of the agent's host.
-func endpoint(h host, names []string, fetch images) *rpc.Endpoint {
+// newEndpoint returns the agent's RPC endpoint. names lists the names of the agent's host.
+func newEndpoint(h agentOperations, names []string, fetch imageFetcher) *rpc.Endpoint {
 	ep := rpc.NewEndpoint("", cyborgrpc.AgentVersion)
 	cyborgrpc.PreviewReport.Handle(ep, func(ctx context.Context, a cyborgrpc.PreviewReportArgs) ([]cyborgrpc.ReportedDevice, error) {
 		if !slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, a.Hostname) }) {
-			return nil, refusal(fmt.Errorf("this agent reports the devices of %s, not those of %s", strings.Join(names, " or "), a.Hostname))
+			return nil, toRemoteError(fmt.Errorf("this agent reports the devices of %s, not those of %s", strings.Join(names, " or "), a.Hostname))
 		}
 		devices, err := h.Preview(ctx)
 		if err != nil {
-			return nil, refusal(err)
+			return nil, toRemoteError(err)
 		}
 		reported := make([]cyborgrpc.ReportedDevice, len(devices))
 		for i, d := range devices {
@@ -48,15 +48,15 @@ func endpoint(h host, names []string, fetch images) *rpc.Endpoint {
 	})
 	cyborgrpc.FPGAProgram.Handle(ep, func(ctx context.Context, a cyborgrpc.FPGAProgramArgs) (cyborgrpc.Truth, error) {
 		if uuid.Validate(a.BitstreamUUID) != nil {
-			return false, refusal(fmt.Errorf("expected a uuid but received %s", a.BitstreamUUID))
+			return false, toRemoteError(fmt.Errorf("expected a uuid but received %s", a.BitstreamUUID))
 		}
 		image, remove, err := fetch(ctx, a.BitstreamUUID)
 		if err != nil {
-			return false, refusal(err)
+			return false, toRemoteError(err)
 		}
 		defer remove()
 		done, err := h.Program(ctx, a.DriverName, agent.ControlPath{Type: a.ControlpathID.CpidType, Info: string(a.ControlpathID.CpidInfo)}, image)
-		return cyborgrpc.Truth(done), refusal(err)
+		return cyborgrpc.Truth(done), toRemoteError(err)
 	})
 	mdev := func(do func(ctx context.Context, parent pci.Address, kind, uuid string) error) func(context.Context, cyborgrpc.MdevArgs) (rpc.Null, error) {
 		return func(ctx context.Context, a cyborgrpc.MdevArgs) (rpc.Null, error) {
@@ -64,7 +64,7 @@ func endpoint(h host, names []string, fetch images) *rpc.Endpoint {
 			if err == nil {
 				err = do(ctx, parent, a.AskedType, a.AHUUID)
 			}
-			return rpc.Null{}, refusal(err)
+			return rpc.Null{}, toRemoteError(err)
 		}
 	}
 	handleCleanup(ep, h.CleanupDevice)
@@ -77,16 +77,16 @@ func endpoint(h host, names []string, fetch images) *rpc.Endpoint {
 func handleCleanup(ep *rpc.Endpoint, clean func(ctx context.Context, device string) (answer string, err error)) {
 	cyborgrpc.CleanupDevice.Handle(ep, func(ctx context.Context, a cyborgrpc.CleanupDeviceArgs) (string, error) {
 		if a.Device == nil {
-			return "", refusal(errors.New("cleanup_device: device is missing"))
+			return "", toRemoteError(errors.New("cleanup_device: device is missing"))
 		}
 		answer, err := clean(ctx, a.Device.UUID.Value())
-		return answer, refusal(err)
+		return answer, toRemoteError(err)
 	})
 }
 
-// refusal converts err to the remote exception that a Python agent would raise, keeping its message. It returns nil for
+// toRemoteError converts err to the remote exception that a Python agent would raise, keeping its message. It returns nil for
 // nil.
-func refusal(err error) error {
+func toRemoteError(err error) error {
 	class := rpc.Class{Module: "builtins", Name: "RuntimeError"}
 	switch {
 	case err == nil:

@@ -18,13 +18,13 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// previews is an agent that returns the fake driver's report, or err.
-type previews struct {
-	host
+// previewAgent is an agent that returns the fake driver's report, or err.
+type previewAgent struct {
+	agentOperations
 	err error
 }
 
-func (p previews) Preview(ctx context.Context) ([]*cyborg.DriverDevice, error) {
+func (p previewAgent) Preview(ctx context.Context) ([]*cyborg.DriverDevice, error) {
 	if p.err != nil {
 		return nil, p.err
 	}
@@ -40,9 +40,9 @@ func TestPreviewReport(t *testing.T) {
 		says     string // expected error text; empty for success
 		is       error
 	}{
-		"report":          {endpoint(previews{}, []string{"fqdn", "h"}, nil), "FQDN", "", nil},
-		"another host":    {endpoint(previews{}, []string{"fqdn", "h"}, nil), "other", "reports the devices of fqdn or h, not those of other", nil},
-		"no report":       {endpoint(previews{err: errors.New("pci_driver: write rules")}, []string{"fqdn"}, nil), "fqdn", "pci_driver: write rules", nil},
+		"report":          {newEndpoint(previewAgent{}, []string{"fqdn", "h"}, nil), "FQDN", "", nil},
+		"another host":    {newEndpoint(previewAgent{}, []string{"fqdn", "h"}, nil), "other", "reports the devices of fqdn or h, not those of other", nil},
+		"no report":       {newEndpoint(previewAgent{err: errors.New("pci_driver: write rules")}, []string{"fqdn"}, nil), "fqdn", "pci_driver: write rules", nil},
 		"agent of Python": {rpc.NewEndpoint("", "1.0"), "fqdn", "preview_report", rpc.ErrNoSuchMethod},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -99,34 +99,34 @@ func serve(t *testing.T, ep *rpc.Endpoint) *cyborgrpc.AgentAPI {
 	return agents
 }
 
-// able is an agent that records its calls.
-type able struct {
-	host
+// recordingAgent is an agent that records its calls.
+type recordingAgent struct {
+	agentOperations
 	asked []string
 	err   error
 }
 
-func (a *able) Program(_ context.Context, driverName string, path agent.ControlPath, image string) (bool, error) {
+func (a *recordingAgent) Program(_ context.Context, driverName string, path agent.ControlPath, image string) (bool, error) {
 	a.asked = append(a.asked, "program "+driverName+" "+path.Type+" "+path.Info+" with "+image)
 	return a.err == nil, a.err
 }
 
-func (a *able) CreateMdev(_ context.Context, parent pci.Address, kind, uuid string) error {
+func (a *recordingAgent) CreateMdev(_ context.Context, parent pci.Address, kind, uuid string) error {
 	a.asked = append(a.asked, "create "+parent.String()+" "+kind+" "+uuid)
 	return a.err
 }
 
-func (a *able) RemoveMdev(_ context.Context, parent pci.Address, kind, uuid string) error {
+func (a *recordingAgent) RemoveMdev(_ context.Context, parent pci.Address, kind, uuid string) error {
 	a.asked = append(a.asked, "remove "+parent.String()+" "+kind+" "+uuid)
 	return a.err
 }
 
 // The image must be downloaded for the call and removed afterwards. Driver errors must reach the caller.
-func TestWhatAnAgentIsAskedToDo(t *testing.T) {
+func TestRPCCallsReachTheDrivers(t *testing.T) {
 	t.Parallel()
 	const id = "2b8e3a5c-7d1f-4e0b-9c64-5a7f1e2d3c4b"
-	did, fetched, removed := &able{}, 0, 0
-	agents := serve(t, endpoint(did, []string{"h"}, func(_ context.Context, image string) (string, func(), error) {
+	did, fetched, removed := &recordingAgent{}, 0, 0
+	agents := serve(t, newEndpoint(did, []string{"h"}, func(_ context.Context, image string) (string, func(), error) {
 		fetched++
 		return "file of " + image, func() { removed++ }, nil
 	}))

@@ -26,7 +26,7 @@ func (d Daemon) explainHost(ctx context.Context, call *cli.Call) error {
 	if err != nil {
 		return err
 	}
-	host, err := d.view(ctx, cfg)
+	host, err := d.describeHost(ctx, cfg)
 	if err != nil {
 		return err
 	}

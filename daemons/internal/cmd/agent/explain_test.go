@@ -11,8 +11,8 @@ import (
 	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
-// copied writes a sysfs tree from a device table and returns its root.
-func copied(t *testing.T, table string) string {
+// writeSysfs writes a sysfs tree from a device table and returns its root.
+func writeSysfs(t *testing.T, table string) string {
 	t.Helper()
 	tree, err := recorded.ParseDevices(table)
 	if err != nil {
@@ -33,7 +33,7 @@ const gpuHost = "0000:25:00.0  10de  25b6  0302  nvidia  0  totalvfs=16 numvfs=2
 // Each function's verdict must agree with the report.
 func TestExplain(t *testing.T) {
 	t.Parallel()
-	dir := copied(t, gpuHost)
+	dir := writeSysfs(t, gpuHost)
 	rules := pciDriver + "device_spec = {\"vendor_id\": \"10de\", \"managed\": false}\nexclude_list = 0000:25:00.0\n"
 	code, stdout, stderr := run(t, rules, "explain", "--sysfs", dir, "-o", "json")
 	var host explain.Host
@@ -60,9 +60,9 @@ func TestExplain(t *testing.T) {
 }
 
 // The command must exit with code 1 and still list the functions.
-func TestExplainTellsWhatStopsAStart(t *testing.T) {
+func TestExplainShowsStartupErrors(t *testing.T) {
 	t.Parallel()
-	dir := copied(t, gpuHost)
+	dir := writeSysfs(t, gpuHost)
 	for rule, words := range map[string][]string{
 		`{"vendor_id": "144d"}`: {"refused", "excluded pci class: 0000:5e:00.0"},
 		`{"vendor": "144d"}`:    {"unknown because the configuration is invalid", "vendor"},
@@ -85,7 +85,7 @@ func TestExplainTellsWhatStopsAStart(t *testing.T) {
 // In sysfs, a function's directory is nested inside that of its upstream bridge.
 func TestExplainKnowsBridges(t *testing.T) {
 	t.Parallel()
-	dir := copied(t, "0000:24:00.0  10de  1000  0604  pcieport  0\n0000:25:00.0  10de  25b6  0302  nvidia  0\n")
+	dir := writeSysfs(t, "0000:24:00.0  10de  1000  0604  pcieport  0\n0000:25:00.0  10de  25b6  0302  nvidia  0\n")
 	link := filepath.Join(dir, "bus/pci/devices/0000:25:00.0")
 	target := "../../../devices/pci0000:24/0000:24:00.0/0000:25:00.0"
 	was, err := os.Readlink(link)
@@ -107,10 +107,10 @@ func TestExplainKnowsBridges(t *testing.T) {
 	}
 }
 
-// explained runs explain on a device table and decodes its output.
-func explained(t *testing.T, table, text string) (host explain.Host, at map[string]explain.Function) {
+// runExplain runs explain on a device table and decodes its output.
+func runExplain(t *testing.T, table, text string) (host explain.Host, at map[string]explain.Function) {
 	t.Helper()
-	_, stdout, stderr := run(t, text, "explain", "--sysfs", copied(t, table), "-o", "json")
+	_, stdout, stderr := run(t, text, "explain", "--sysfs", writeSysfs(t, table), "-o", "json")
 	if err := json.Unmarshal([]byte(stdout), &host); err != nil {
 		t.Fatalf("%v: %s", err, stderr)
 	}
@@ -126,7 +126,7 @@ func TestExplainSeveralDrivers(t *testing.T) {
 	t.Parallel()
 	const table = "0000:b1:00.0  8086  37c8  0b40  c6xx  1\n0000:b2:00.0  8086  37c8  0b40  c6xx  1\n0000:b3:00.0  8086  1533  0200  igb  1\n"
 	for _, enabled := range []string{"intel_qat_driver, pci_driver", "pci_driver, intel_qat_driver"} {
-		_, at := explained(t, table, "[agent]\nenabled_drivers = "+enabled+
+		_, at := runExplain(t, table, "[agent]\nenabled_drivers = "+enabled+
 			"\n[pci]\ndevice_spec = {\"vendor_id\": \"8086\", \"address\": \"0000:b2:00.0\"}\nexclude_list = 0000:b2:00.0\n")
 		for address, want := range map[string]string{
 			"0000:b1:00.0": "offered selected by intel_qat_driver",
@@ -143,7 +143,7 @@ func TestExplainSeveralDrivers(t *testing.T) {
 // The devices of a failed driver must be shown as unknown, and a warning must give the cause.
 func TestExplainDriverThatFails(t *testing.T) {
 	t.Parallel()
-	host, at := explained(t, gpuHost, "[agent]\nenabled_drivers = nvidia_gpu_driver\n[gpu_devices]\nenabled_vgpu_types = nvidia-35\n"+
+	host, at := runExplain(t, gpuHost, "[agent]\nenabled_drivers = nvidia_gpu_driver\n[gpu_devices]\nenabled_vgpu_types = nvidia-35\n"+
 		"[vgpu_nvidia-35]\ndevice_addresses = 0000:25:00.0\n")
 	if reason := at["0000:25:00.0"].Reason; reason != "not known: nvidia_gpu_driver failed, see the warnings" {
 		t.Errorf("reason: %s", reason)
@@ -156,7 +156,7 @@ func TestExplainDriverThatFails(t *testing.T) {
 // Missing rules must be distinguished from rules that match nothing.
 func TestExplainWithoutRules(t *testing.T) {
 	t.Parallel()
-	host, _ := explained(t, gpuHost, pciDriver)
+	host, _ := runExplain(t, gpuHost, pciDriver)
 	if text := strings.Join(host.Warnings, "\n"); !strings.Contains(text, "[pci] device_spec is not set") {
 		t.Errorf("warnings: %s", text)
 	}
@@ -165,7 +165,7 @@ func TestExplainWithoutRules(t *testing.T) {
 // A card without its kernel driver is reported as a stub, which conductors do not add.
 func TestExplainStub(t *testing.T) {
 	t.Parallel()
-	_, at := explained(t, "0000:3d:00.0  8086  09c4  1200  -  0  totalvfs=1\n", "[agent]\nenabled_drivers = intel_fpga_driver\n")
+	_, at := runExplain(t, "0000:3d:00.0  8086  09c4  1200  -  0  totalvfs=1\n", "[agent]\nenabled_drivers = intel_fpga_driver\n")
 	if f := at["0000:3d:00.0"]; f.Verdict != explain.Unmatched || f.Reports != nil || !strings.Contains(f.Reason, "intel_fpga_driver reports it as a stub") {
 		t.Errorf("%+v", f)
 	}

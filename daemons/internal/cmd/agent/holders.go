@@ -16,12 +16,12 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// conductorTime limits how long an interactive command waits for a conductor.
-const conductorTime = 5 * time.Second
+// conductorTimeout limits how long an interactive command waits for a conductor.
+const conductorTimeout = 5 * time.Second
 
-// ask connects to the conductor for an interactive command, calls question and disconnects.
-func ask(ctx context.Context, cfg *config.Config, question func(context.Context, *agent.Remote) error) (err error) {
-	ctx, cancel := context.WithTimeout(rpc.WithRequest(ctx, rpc.AdminContext()), conductorTime)
+// callConductor connects to the conductor for an interactive command, calls question and disconnects.
+func callConductor(ctx context.Context, cfg *config.Config, question func(context.Context, *agent.Remote) error) (err error) {
+	ctx, cancel := context.WithTimeout(rpc.WithRequest(ctx, rpc.AdminContext()), conductorTimeout)
 	defer cancel()
 	limits, err := messaging.Limits(cfg)
 	if err != nil {
@@ -32,7 +32,7 @@ func ask(ctx context.Context, cfg *config.Config, question func(context.Context,
 		return err
 	}
 	defer func() { err = errors.Join(err, bus.Close(context.WithoutCancel(ctx))) }()
-	conductor, err := agent.Connect(bus, agent.ConnectConfig{Cap: limits.Conductor, Timeout: conductorTime})
+	conductor, err := agent.Connect(bus, agent.ConnectConfig{Cap: limits.Conductor, Timeout: conductorTimeout})
 	if err != nil {
 		return err
 	}
@@ -46,9 +46,9 @@ func ask(ctx context.Context, cfg *config.Config, question func(context.Context,
 	return nil
 }
 
-// tellStored passes the conductor's inventory of this host to a driver that erases devices. The driver needs it to
+// loadStoredInventory passes the conductor's inventory of this host to a driver that erases devices. The driver needs it to
 // distinguish guests from other users of a device.
-func tellStored(ctx context.Context, cfg *config.Config, conductor *agent.Remote, driver agent.Custodian) error {
+func loadStoredInventory(ctx context.Context, cfg *config.Config, conductor *agent.Remote, driver agent.Custodian) error {
 	var all reconcile.Inventory
 	for _, host := range hostNames(cfg) {
 		have, err := agent.Stored(ctx, conductor.Inventory(), host)
@@ -61,21 +61,21 @@ func tellStored(ctx context.Context, cfg *config.Config, conductor *agent.Remote
 	return nil
 }
 
-// holders asks the conductor which PCI functions are allocated to guests. It also passes the stored inventory to
+// findHolders asks the conductor which PCI functions are allocated to guests. It also passes the stored inventory to
 // drivers that need it.
-func holders(ctx context.Context, cfg *config.Config, made []agent.Driver) (map[pci.Address][]explain.Holder, error) {
+func findHolders(ctx context.Context, cfg *config.Config, made []agent.Driver) (map[pci.Address][]explain.Holder, error) {
 	held := map[pci.Address][]explain.Holder{}
-	err := ask(ctx, cfg, func(ctx context.Context, conductor *agent.Remote) error {
+	err := callConductor(ctx, cfg, func(ctx context.Context, conductor *agent.Remote) error {
 		for _, host := range hostNames(cfg) {
 			handles, referenced, err := conductor.Inventory().AttachHandles(ctx, host)
 			if err != nil {
 				return err
 			}
-			allocated(held, handles.All(), referenced.All())
+			addHolders(held, handles.All(), referenced.All())
 		}
 		for _, driver := range made {
 			if c, ok := driver.(agent.Custodian); ok {
-				if err := tellStored(ctx, cfg, conductor, c); err != nil {
+				if err := loadStoredInventory(ctx, cfg, conductor, c); err != nil {
 					return err
 				}
 			}
@@ -88,14 +88,14 @@ func holders(ctx context.Context, cfg *config.Config, made []agent.Driver) (map[
 	return held, nil
 }
 
-// allocated adds to held each attach handle that is in use or referenced by an ARQ.
-func allocated(held map[pci.Address][]explain.Holder, handles, referenced []*cyborg.AttachHandle) {
+// addHolders adds to held each attach handle that is in use or referenced by an ARQ.
+func addHolders(held map[pci.Address][]explain.Holder, handles, referenced []*cyborg.AttachHandle) {
 	named := map[string]bool{}
 	for _, h := range referenced {
 		named[h.UUID.Or("")] = true
 	}
 	for _, h := range handles {
-		_, address, ok := infoOf(h.AttachInfo.Or(""))
+		_, address, ok := parseAttachInfo(h.AttachInfo.Or(""))
 		if !ok || !h.InUse.Or(false) && !named[h.UUID.Or("")] {
 			continue
 		}

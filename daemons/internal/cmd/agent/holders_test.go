@@ -10,7 +10,7 @@ import (
 )
 
 // A handle that an ARQ references is held even if in_use is false.
-func TestAllocated(t *testing.T) {
+func TestUsedAndReferencedHandlesAreHeld(t *testing.T) {
 	t.Parallel()
 	handle := func(function uint8, inUse bool) *cyborg.AttachHandle {
 		a := pci.Address{Bus: 0x25, Function: function}
@@ -20,7 +20,7 @@ func TestAllocated(t *testing.T) {
 	}
 	used, named, free := handle(0, true), handle(1, false), handle(2, false)
 	held := map[pci.Address][]explain.Holder{}
-	allocated(held, []*cyborg.AttachHandle{used, named, free}, []*cyborg.AttachHandle{named})
+	addHolders(held, []*cyborg.AttachHandle{used, named, free}, []*cyborg.AttachHandle{named})
 	if len(held) != 2 || held[pci.Address{Bus: 0x25}] == nil || held[pci.Address{Bus: 0x25, Function: 1}] == nil {
 		t.Errorf("held: %v", held)
 	}

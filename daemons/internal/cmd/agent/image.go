@@ -11,14 +11,14 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// imageTime limits the download of an image.
-const imageTime = 30 * time.Minute
+// imageTimeout limits the download of an image.
+const imageTimeout = 30 * time.Minute
 
-// imagesOf returns a function that downloads images with the RPC caller's token. It finds Glance through [glance]
+// newImageFetcher returns a function that downloads images with the RPC caller's token. It finds Glance through [glance]
 // endpoint_override or the caller's service catalog.
-func imagesOf(cfg *config.Config) images {
+func newImageFetcher(cfg *config.Config) imageFetcher {
 	return func(ctx context.Context, id string) (name string, remove func(), err error) {
-		ctx, cancel := context.WithTimeout(ctx, imageTime)
+		ctx, cancel := context.WithTimeout(ctx, imageTimeout)
 		defer cancel()
 		caller := rpc.RequestOf(ctx)
 		source, err := glance.SourceOf(caller.ServiceCatalog, cfg.String("placement", "region_name"), cfg.String("glance", "endpoint_override"), caller.AuthToken)

@@ -12,7 +12,7 @@ import (
 )
 
 // Silently ignoring a misspelled option could remove all of the host's devices.
-func TestMisspeltRules(t *testing.T) {
+func TestMisspelledRuleOptionsAreRejected(t *testing.T) {
 	t.Parallel()
 	const rule = ` = {"vendor_id": "10de", "product_id": "2236"}` + "\n"
 	for text, says := range map[string]string{
@@ -54,7 +54,7 @@ func TestWrongAddressInAnyFile(t *testing.T) {
 }
 
 // A pci_driver rule that selects an NVMe drive prevents startup, so check-config must report it.
-func TestDevicesThatMayNotBeManaged(t *testing.T) {
+func TestCheckConfigRejectsUnsafeDevices(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	tree, err := recorded.ParseDevices("0000:02:00.0  1b36  0010  010802  nvme  -1\n")

@@ -70,7 +70,7 @@ func TestReadyzWithoutRules(t *testing.T) {
 			go func() {
 				ended <- agentcmd.Daemon{Sysfs: dir}.Main(ctx, service.Invocation{Args: []string{"--config-file", file}, Stdout: io.Discard, Stderr: io.Discard})
 			}()
-			reasons := settled(t, socket)
+			reasons := waitForFirstReport(t, socket)
 			cancel()
 			if code := <-ended; code != 0 {
 				t.Errorf("exit code %d", code)
@@ -85,8 +85,8 @@ func TestReadyzWithoutRules(t *testing.T) {
 	}
 }
 
-// settled waits for the first report attempt and returns the /readyz reasons by condition.
-func settled(t *testing.T, socket string) map[string]string {
+// waitForFirstReport waits for the first report attempt and returns the /readyz reasons by condition.
+func waitForFirstReport(t *testing.T, socket string) map[string]string {
 	t.Helper()
 	client := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{
 		DialContext:       func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", socket) },

@@ -24,19 +24,19 @@ func (d Daemon) nvmeCommand() cli.Command {
 		Flags: append(cli.OutputFlags(), cli.StringFlag("serial", "serial number of the drive, to confirm that its data may be destroyed")),
 		Commands: []cli.Command{{
 			Use: "status", Short: "Show the state of each drive and why it is unschedulable",
-			Example: Program + " nvme status --json", Run: d.withDrives(nvmeTool.status),
+			Example: Program + " nvme status --json", Run: d.withDrives(nvmeTool.printStatus),
 		}, {
 			Use: "plan [ADDRESS]", Short: "Show, as JSON, how drives would be erased and what prevents it",
-			Example: Program + " nvme plan 0000:5e:00.0", MaxArgs: 1, Run: d.withDrives(nvmeTool.plan),
+			Example: Program + " nvme plan 0000:5e:00.0", MaxArgs: 1, Run: d.withDrives(nvmeTool.printPlans),
 		}, {
 			Use: "verify ADDRESS", Short: "Read samples from a drive and describe their content as JSON",
 			Example: Program + " nvme verify 0000:5e:00.0", MinArgs: 1, MaxArgs: 1, Run: d.withDrives(nvmeTool.sampleDrive),
 		}, {
 			Use: "adopt ADDRESS --serial SERIAL", Short: "Allow the agent to erase a drive that holds unknown data",
-			Example: Program + " nvme adopt 0000:5e:00.0 --serial S4CNNX0N800123", MinArgs: 1, MaxArgs: 1, Run: d.withDrives(nvmeTool.adopt),
+			Example: Program + " nvme adopt 0000:5e:00.0 --serial S4CNNX0N800123", MinArgs: 1, MaxArgs: 1, Run: d.withDrives(nvmeTool.adoptDrive),
 		}, {
 			Use: "erase ADDRESS --serial SERIAL", Short: "Erase an available drive again",
-			Example: Program + " nvme erase 0000:5e:00.0 --serial S4CNNX0N800123", MinArgs: 1, MaxArgs: 1, Run: d.withDrives(nvmeTool.erase),
+			Example: Program + " nvme erase 0000:5e:00.0 --serial S4CNNX0N800123", MinArgs: 1, MaxArgs: 1, Run: d.withDrives(nvmeTool.eraseDrive),
 		}, {
 			Use: "udev-rules", Short: "Print udev rules that stop the host from activating volumes on managed drives",
 			Example: udevRemedy, Run: d.withDrives(nvmeTool.printUdevRules),
@@ -66,7 +66,7 @@ func (d Daemon) withDrives(body func(nvmeTool, context.Context) error) func(cont
 		options.Enabled = []string{nvmedriver.Name}
 		host := d.DriverHost(nil)
 		host.Cleanups.Doubt = func(ctx context.Context, device, reason string) error {
-			return ask(ctx, cfg, func(ctx context.Context, conductor *agent.Remote) error {
+			return callConductor(ctx, cfg, func(ctx context.Context, conductor *agent.Remote) error {
 				return conductor.Cleanups().Doubt(ctx, device, reason)
 			})
 		}
@@ -86,8 +86,8 @@ func (t nvmeTool) sampleDrive(ctx context.Context) error {
 	return cli.WriteJSON(t.Stdout, samples)
 }
 
-// adopt allows a drive to be erased. It needs a conductor, which alone knows whether a guest has the drive.
-func (t nvmeTool) adopt(ctx context.Context) error {
+// adoptDrive allows a drive to be erased. It needs a conductor, which alone knows whether a guest has the drive.
+func (t nvmeTool) adoptDrive(ctx context.Context) error {
 	address, serial := t.Args[0], t.String("serial")
 	if serial == "" {
 		return cli.Usagef("--serial is required")
@@ -108,8 +108,8 @@ func (t nvmeTool) adopt(ctx context.Context) error {
 	return err
 }
 
-// erase moves an available drive to pending_cleaning. The running agent performs the erase.
-func (t nvmeTool) erase(ctx context.Context) error {
+// eraseDrive moves an available drive to pending_cleaning. The running agent performs the erase.
+func (t nvmeTool) eraseDrive(ctx context.Context) error {
 	address, serial := t.Args[0], t.String("serial")
 	if serial == "" {
 		return cli.Usagef("--serial is required")
@@ -126,13 +126,13 @@ func (t nvmeTool) erase(ctx context.Context) error {
 
 // stored passes the conductor's inventory of this host to the driver.
 func (t nvmeTool) stored(ctx context.Context) error {
-	return ask(ctx, t.cfg, func(ctx context.Context, conductor *agent.Remote) error {
-		return tellStored(ctx, t.cfg, conductor, t.drives)
+	return callConductor(ctx, t.cfg, func(ctx context.Context, conductor *agent.Remote) error {
+		return loadStoredInventory(ctx, t.cfg, conductor, t.drives)
 	})
 }
 
-// status prints the status of each drive. Without a conductor, the states are missing.
-func (t nvmeTool) status(ctx context.Context) error {
+// printStatus prints the status of each drive. Without a conductor, the states are missing.
+func (t nvmeTool) printStatus(ctx context.Context) error {
 	unknown := t.stored(ctx)
 	if _, err := t.drives.Discover(ctx); err != nil {
 		return err
@@ -153,8 +153,8 @@ func (t nvmeTool) status(ctx context.Context) error {
 		if !s.Since.IsZero() {
 			since = s.Since.UTC().Format(time.RFC3339)
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", s.Address, dash(s.Serial), dash(s.Model), dash(string(s.State)), dash(describeActivity(s)),
-			dash(since), dash(s.Reason))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", s.Address, orDash(s.Serial), orDash(s.Model), orDash(string(s.State)), orDash(describeActivity(s)),
+			orDash(since), orDash(s.Reason))
 	}
 	if err := table.Flush(); err != nil {
 		return err
@@ -177,7 +177,7 @@ func describeActivity(s nvmedriver.Standing) string {
 	return text
 }
 
-func dash(text string) string {
+func orDash(text string) string {
 	if text == "" {
 		return "-"
 	}
@@ -191,8 +191,8 @@ type drivePlan struct {
 	Refused string `json:"refused,omitempty"`
 }
 
-// plan prints how drives would be erased.
-func (t nvmeTool) plan(ctx context.Context) error {
+// printPlans prints how drives would be erased.
+func (t nvmeTool) printPlans(ctx context.Context) error {
 	addresses := t.Args
 	if len(addresses) == 0 {
 		all, err := t.drives.Addresses()

@@ -24,7 +24,7 @@ type driveHost struct {
 
 func newDriveHost(t *testing.T) *driveHost {
 	t.Helper()
-	dir := copied(t, "0000:5e:00.0  144d  a824  010802  nvme  0\n0000:5f:00.0  144d  a825  010802  nvme  0\n")
+	dir := writeSysfs(t, "0000:5e:00.0  144d  a824  010802  nvme  0\n0000:5f:00.0  144d  a825  010802  nvme  0\n")
 	h := &driveHost{drives: &simhost.Host{}, config: filepath.Join(t.TempDir(), "cyborg.conf")}
 	for address, drive := range map[string]nvmesim.Config{
 		"0000:5e:00.0": {Serial: "S1", Model: "one", SanitizeCrypto: true}, "0000:5f:00.0": {Serial: "S2", Model: "two", Format: true},
@@ -113,7 +113,7 @@ func TestNVMeExplained(t *testing.T) {
 }
 
 // Otherwise one driver would erase a drive that the other assigns to a guest.
-func TestTwoDriversOfOneDrive(t *testing.T) {
+func TestDriveSelectedByTwoDriversIsRejected(t *testing.T) {
 	t.Parallel()
 	for other, section := range map[string]string{"pci_driver": "pci", "generic_ssd_driver": "nvme"} {
 		h := newDriveHost(t)
@@ -139,7 +139,7 @@ func TestTwoDriversOfOneDrive(t *testing.T) {
 }
 
 // With the default agent version cap of 1.0, drives cannot be bound.
-func TestWithheldDrives(t *testing.T) {
+func TestAgentVersionCapWarnsAboutDrives(t *testing.T) {
 	t.Parallel()
 	h := newDriveHost(t)
 	const advice = "warning: nvme_driver: conductors and APIs will not bind NVMe drives until they have [upgrade_levels] agent = 1.1"

@@ -10,7 +10,7 @@ import (
 )
 
 // The error must list both host names and explain that nova-compute creates the provider.
-func TestNoProviderEndsTheStart(t *testing.T) {
+func TestMissingProviderPreventsStartup(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(placementtest.New(nil))
 	defer server.Close()

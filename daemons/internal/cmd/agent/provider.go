@@ -30,21 +30,21 @@ func providerNames(ctx context.Context, p *service.Process, status func(string))
 		return hostNames(p.Config), nil
 	}
 	l.status = status
-	return l.find(ctx)
+	return l.findNames(ctx)
 }
 
-// lookup finds the host's resource provider name at startup, as the Cyborg 17 agent does.
-type lookup struct {
-	names   []string
-	retries int                                 // [agent] resource_provider_startup_retries
-	ask     func(context.Context, string) error // returns a *[reconcile.NoRootError] if the provider does not exist
-	status  func(string)
-	log     *slog.Logger
+// providerLookup finds the host's resource provider name at startup, as the Cyborg 17 agent does.
+type providerLookup struct {
+	names       []string
+	retries     int                                 // [agent] resource_provider_startup_retries
+	getProvider func(context.Context, string) error // returns a *[reconcile.NoRootError] if the provider does not exist
+	status      func(string)
+	log         *slog.Logger
 }
 
 // newLookup creates a lookup with the [placement] credentials. It returns nil if they are missing or invalid, because
 // Placement is optional for the agent.
-func newLookup(cfg *config.Config, log *slog.Logger) *lookup {
+func newLookup(cfg *config.Config, log *slog.Logger) *providerLookup {
 	if !cfg.Sets("placement") {
 		return nil
 	}
@@ -55,20 +55,20 @@ func newLookup(cfg *config.Config, log *slog.Logger) *lookup {
 		return nil
 	}
 	client := placement.New(session.Service("placement"), placement.Config{Timeout: o.Timeout})
-	return &lookup{
+	return &providerLookup{
 		names: hostNames(cfg), retries: int(cfg.Int("agent", "resource_provider_startup_retries")), log: log,
-		ask: func(ctx context.Context, name string) error {
+		getProvider: func(ctx context.Context, name string) error {
 			_, err := client.Tree(ctx, name)
 			return err
 		},
 	}
 }
 
-// find returns the one name for which Placement has a provider. If the last attempt finds none, it returns a
+// findNames returns the one name for which Placement has a provider. If the last attempt finds none, it returns a
 // *[agent.NoProviderError]. If Placement is unreachable, it returns all names and leaves the choice to the conductor.
-func (l *lookup) find(ctx context.Context) ([]string, error) {
+func (l *providerLookup) findNames(ctx context.Context) ([]string, error) {
 	for try := 0; ; try++ {
-		name, err := l.once(ctx)
+		name, err := l.tryNames(ctx)
 		if err == nil {
 			if name != l.names[0] {
 				l.log.Warn("placement has no resource provider with the configured name; using [DEFAULT] host", "missing", l.names[0], "host", name)
@@ -97,12 +97,12 @@ func (l *lookup) find(ctx context.Context) ([]string, error) {
 	}
 }
 
-// once tries each name in order. It moves on only if Placement confirms that a name does not exist, so an outage cannot
+// tryNames tries each name in order. It moves on only if Placement confirms that a name does not exist, so an outage cannot
 // select the wrong name.
-func (l *lookup) once(ctx context.Context) (string, error) {
+func (l *providerLookup) tryNames(ctx context.Context) (string, error) {
 	var err error
 	for _, name := range l.names {
-		err = l.ask(ctx, name)
+		err = l.getProvider(ctx, name)
 		if err == nil {
 			return name, nil
 		}

@@ -18,15 +18,15 @@ import (
 // answer simulates one Placement response.
 type answer func(name string) error
 
-func none(name string) error { return &reconcile.NoRootError{Host: name} }
-func there(string) error     { return nil }
-func away(string) error {
+func notFound(name string) error { return &reconcile.NoRootError{Host: name} }
+func exists(string) error        { return nil }
+func unreachable(string) error {
 	return &reconcile.TransportError{Op: "GET /resource_providers", Err: errors.New("connection refused")}
 }
 
 // Retries wait 1, 2 and 4 seconds. Startup fails only if Placement confirms that no name exists, not if it is
 // unreachable.
-func TestLookup(t *testing.T) {
+func TestProviderLookupTriesBothNames(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		retries int
@@ -36,30 +36,30 @@ func TestLookup(t *testing.T) {
 		took    time.Duration
 		says    string // expected error text
 	}{
-		"configured":                 {3, []answer{there}, "fqdn", []string{"fqdn"}, 0, ""},
-		"host":                       {3, []answer{none, there}, "fqdn host", []string{"host"}, 0, ""},
-		"nova-compute comes later":   {3, []answer{none, none, none, none, there}, "fqdn host fqdn host fqdn", []string{"fqdn"}, 3 * time.Second, ""},
-		"neither":                    {3, []answer{none}, "fqdn host fqdn host fqdn host fqdn host", nil, 7 * time.Second, `"fqdn" or "host": nova-compute creates`},
-		"neither, no retries":        {0, []answer{none}, "fqdn host", nil, 0, `"fqdn" or "host": nova-compute creates`},
-		"away":                       {2, []answer{away}, "fqdn fqdn fqdn", []string{"fqdn", "host"}, 3 * time.Second, ""},
-		"away, then back":            {2, []answer{away, there}, "fqdn fqdn", []string{"fqdn"}, time.Second, ""},
-		"away for the second name":   {1, []answer{none, away, none, away}, "fqdn host fqdn host", []string{"fqdn", "host"}, time.Second, ""},
-		"away, and then has neither": {1, []answer{away, none}, "fqdn fqdn host", nil, time.Second, "nova-compute creates"},
+		"configured":                 {3, []answer{exists}, "fqdn", []string{"fqdn"}, 0, ""},
+		"host":                       {3, []answer{notFound, exists}, "fqdn host", []string{"host"}, 0, ""},
+		"nova-compute comes later":   {3, []answer{notFound, notFound, notFound, notFound, exists}, "fqdn host fqdn host fqdn", []string{"fqdn"}, 3 * time.Second, ""},
+		"neither":                    {3, []answer{notFound}, "fqdn host fqdn host fqdn host fqdn host", nil, 7 * time.Second, `"fqdn" or "host": nova-compute creates`},
+		"neither, no retries":        {0, []answer{notFound}, "fqdn host", nil, 0, `"fqdn" or "host": nova-compute creates`},
+		"away":                       {2, []answer{unreachable}, "fqdn fqdn fqdn", []string{"fqdn", "host"}, 3 * time.Second, ""},
+		"away, then back":            {2, []answer{unreachable, exists}, "fqdn fqdn", []string{"fqdn"}, time.Second, ""},
+		"away for the second name":   {1, []answer{notFound, unreachable, notFound, unreachable}, "fqdn host fqdn host", []string{"fqdn", "host"}, time.Second, ""},
+		"away, and then has neither": {1, []answer{unreachable, notFound}, "fqdn fqdn host", nil, time.Second, "nova-compute creates"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				var asked []string
-				l := lookup{
+				l := providerLookup{
 					names: []string{"fqdn", "host"}, retries: tt.retries, log: slog.New(slog.DiscardHandler), status: func(string) {},
-					ask: func(_ context.Context, name string) error {
+					getProvider: func(_ context.Context, name string) error {
 						say := tt.answers[min(len(asked), len(tt.answers)-1)]
 						asked = append(asked, name)
 						return say(name)
 					},
 				}
 				began := time.Now()
-				names, err := l.find(t.Context())
+				names, err := l.findNames(t.Context())
 				if got := strings.Join(asked, " "); got != tt.asked || time.Since(began) != tt.took {
 					t.Errorf("asked for %s in %s, want %s in %s", got, time.Since(began), tt.asked, tt.took)
 				}
@@ -80,12 +80,12 @@ func TestLookupStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second/2)
 		defer cancel()
-		l := lookup{
+		l := providerLookup{
 			names: []string{"h"}, retries: 9, log: slog.New(slog.DiscardHandler), status: func(string) {},
-			ask: func(_ context.Context, name string) error { return none(name) },
+			getProvider: func(_ context.Context, name string) error { return notFound(name) },
 		}
 		began := time.Now()
-		if _, err := l.find(ctx); !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != time.Second/2 {
+		if _, err := l.findNames(ctx); !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != time.Second/2 {
 			t.Errorf("find() = %v after %s", err, time.Since(began))
 		}
 	})

@@ -25,7 +25,7 @@ func (d Daemon) printReport(ctx context.Context, call *cli.Call) error {
 	if err != nil {
 		return err
 	}
-	text, err := d.reportOf(ctx, cfg)
+	text, err := d.buildReport(ctx, cfg)
 	if err != nil {
 		return err
 	}
@@ -36,7 +36,7 @@ func (d Daemon) printReport(ctx context.Context, call *cli.Call) error {
 	return err
 }
 
-func (d Daemon) reportOf(ctx context.Context, cfg *config.Config) ([]byte, error) {
+func (d Daemon) buildReport(ctx context.Context, cfg *config.Config) ([]byte, error) {
 	registry, err := cyborg.NewRegistry()
 	if err != nil {
 		return nil, err

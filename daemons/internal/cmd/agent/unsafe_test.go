@@ -18,11 +18,11 @@ const (
 func TestSSDDriverNeedsTheWorkaround(t *testing.T) {
 	t.Parallel()
 	const ssds = "[agent]\nenabled_drivers = generic_ssd_driver\n"
-	host, _ := explained(t, "0000:01:00.0  8086  1533  0200  igb  0\n", ssds)
+	host, _ := runExplain(t, "0000:01:00.0  8086  1533  0200  igb  0\n", ssds)
 	if text := strings.Join(host.Problems, "\n"); !strings.Contains(text, "generic_ssd_driver") || !strings.Contains(text, "allow_unsafe_devices = true") {
 		t.Errorf("without the workaround: %q", text)
 	}
-	if host, _ = explained(t, "0000:01:00.0  8086  1533  0200  igb  0\n", ssds+unsafe); host.Problems != nil {
+	if host, _ = runExplain(t, "0000:01:00.0  8086  1533  0200  igb  0\n", ssds+unsafe); host.Problems != nil {
 		t.Errorf("with the workaround: %q", host.Problems)
 	}
 }
@@ -36,7 +36,7 @@ func TestAdmittedDrivesAreWarnedOf(t *testing.T) {
 	} {
 		t.Run(driver, func(t *testing.T) {
 			t.Parallel()
-			host, at := explained(t, drives, text+unsafe)
+			host, at := runExplain(t, drives, text+unsafe)
 			for _, address := range []string{"0000:5e:00.0", "0000:5f:00.0"} {
 				if !slices.ContainsFunc(host.Warnings, func(w string) bool {
 					return strings.HasPrefix(w, address+": UNSAFE DEVICE admitted to the "+driver+" by [workarounds] allow_unsafe_devices: it is not cleaned")
@@ -54,7 +54,7 @@ func TestAdmittedDrivesAreWarnedOf(t *testing.T) {
 // Schema validation, rules and exclusions must still apply.
 func TestWorkaroundBypassesTheClassGuardAlone(t *testing.T) {
 	t.Parallel()
-	host, _ := explained(t, drives, pciDriver+"device_spec = {\"vendor\": \"144d\"}\n"+unsafe)
+	host, _ := runExplain(t, drives, pciDriver+"device_spec = {\"vendor\": \"144d\"}\n"+unsafe)
 	if text := strings.Join(host.Problems, "\n"); !strings.Contains(text, `unknown key "vendor"`) {
 		t.Errorf("a wrong key is accepted: %q", text)
 	}
@@ -62,7 +62,7 @@ func TestWorkaroundBypassesTheClassGuardAlone(t *testing.T) {
 		"device_spec = {\"vendor_id\": \"144d\"}\n":                         {explain.Unsafe, explain.Unmatched},
 		"device_spec = {\"address\": \"*\"}\nexclude_list = 0000:5e:00.0\n": {explain.Excluded, explain.Unsafe},
 	} {
-		_, at := explained(t, drives, pciDriver+rule+unsafe)
+		_, at := runExplain(t, drives, pciDriver+rule+unsafe)
 		if got := [2]explain.Verdict{at["0000:5e:00.0"].Verdict, at["0000:5f:00.0"].Verdict}; got != want {
 			t.Errorf("%s: %q, want %q", rule, got, want)
 		}

@@ -24,22 +24,22 @@ import (
 	"github.com/go-cyborg/cyborg/pci/sysfs"
 )
 
-// view collects the host's PCI functions, the drivers' decisions about them, and their allocations.
-func (d Daemon) view(ctx context.Context, cfg *config.Config) (_ *explain.Host, err error) {
+// describeHost collects the host's PCI functions, the drivers' decisions about them, and their allocations.
+func (d Daemon) describeHost(ctx context.Context, cfg *config.Config) (_ *explain.Host, err error) {
 	copied := cfg.String(commandExplain, "sysfs")
 	d.Sysfs = cmp.Or(copied, d.Sysfs)
-	tree := scanned{FS: sysfs.New(d.Sysfs)}
+	tree := cachedTree{FS: sysfs.New(d.Sysfs)}
 	if tree.devices, tree.warnings, err = tree.FS.Scan(); err != nil {
 		return nil, err
 	}
 	devices, host := tree.devices, d.host(tree, nil)
-	h := &explain.Host{Name: cfg.String("DEFAULT", "host"), At: time.Now().UTC().Truncate(time.Second), Functions: functions(tree, host.Names)}
+	h := &explain.Host{Name: cfg.String("DEFAULT", "host"), At: time.Now().UTC().Truncate(time.Second), Functions: describeFunctions(tree, host.Names)}
 	at := make(map[pci.Address]*explain.Function, len(devices))
 	for i, device := range devices {
 		at[device.Address] = &h.Functions[i]
 	}
-	warnings := &heard{}
-	d.adviseDrivers(cfg, tree, slog.New(warnings))
+	warnings := &warningCollector{}
+	d.logDriverWarnings(cfg, tree, slog.New(warnings))
 	h.Warnings = warnings.texts
 	made, err := drivers.Load(drivers.OptionsOf(cfg), host)
 	if err != nil {
@@ -50,11 +50,11 @@ func (d Daemon) view(ctx context.Context, cfg *config.Config) (_ *explain.Host, 
 	var held map[pci.Address][]explain.Holder
 	if copied != "" {
 		h.Note = "Device allocations are unknown because a copy of sysfs was read."
-	} else if held, err = holders(ctx, cfg, made); err != nil {
+	} else if held, err = findHolders(ctx, cfg, made); err != nil {
 		h.Note = "Device allocations are unknown: " + err.Error()
 	}
-	apply(ctx, made, at)
-	h.Problems = problems(cfg, host, copied == "")
+	applyDrivers(ctx, made, at)
+	h.Problems = listProblems(cfg, host, copied == "")
 	for address, list := range held {
 		if f := at[address]; f != nil {
 			f.Holders = list
@@ -66,21 +66,21 @@ func (d Daemon) view(ctx context.Context, cfg *config.Config) (_ *explain.Host, 
 	return h, nil
 }
 
-// scanned caches one scan of a PCI tree, so that all drivers see the same functions.
-type scanned struct {
+// cachedTree caches one scan of a PCI tree, so that all drivers see the same functions.
+type cachedTree struct {
 	sysfs.FS
 	devices  []pci.Device
 	warnings []pci.Warning
 }
 
 // Scan returns the cached result.
-func (s scanned) Scan() ([]pci.Device, []pci.Warning, error) {
+func (s cachedTree) Scan() ([]pci.Device, []pci.Warning, error) {
 	return slices.Clone(s.devices), s.warnings, nil
 }
 
-// problems lists the errors that would prevent startup. It checks for missing services only if services is true.
-func problems(cfg *config.Config, host drivers.Host, services bool) []string {
-	err := check(cfg, host)
+// listProblems lists the errors that would prevent startup. It checks for missing services only if services is true.
+func listProblems(cfg *config.Config, host drivers.Host, services bool) []string {
+	err := checkConfig(cfg, host)
 	if services {
 		err = errors.Join(err, deployment.Agent(cfg).Missing)
 	}
@@ -90,11 +90,11 @@ func problems(cfg *config.Config, host drivers.Host, services bool) []string {
 	return strings.Split(err.Error(), "\n")
 }
 
-// nobody is the reason given for a function that no driver selects.
-const nobody = "no enabled driver selects it"
+// reasonUnselected is the reason given for a function that no driver selects.
+const reasonUnselected = "no enabled driver selects it"
 
-// functions describes the host's PCI functions. Device names are omitted if pci.ids is missing.
-func functions(tree scanned, ids cards.Names) []explain.Function {
+// describeFunctions describes the host's PCI functions. Device names are omitted if pci.ids is missing.
+func describeFunctions(tree cachedTree, ids cards.Names) []explain.Function {
 	devices := tree.devices
 	names, err := ids.Find(devices)
 	if err != nil {
@@ -111,7 +111,7 @@ func functions(tree scanned, ids cards.Names) []explain.Function {
 		out[i] = explain.Function{
 			Address: device.Address.String(), IDs: device.VendorID + ":" + device.ProductID, Name: names.Device(device.VendorID, device.ProductID),
 			Class: names.Class(device.Class), Driver: device.Driver, IOMMUGroup: device.IOMMUGroup, NUMANode: device.NUMANode,
-			VFs: virtual[device.Address], Verdict: explain.Unmatched, Reason: nobody,
+			VFs: virtual[device.Address], Verdict: explain.Unmatched, Reason: reasonUnselected,
 		}
 		if err != nil {
 			out[i].Class = device.Class.String()
@@ -126,9 +126,9 @@ func functions(tree scanned, ids cards.Names) []explain.Function {
 	return out
 }
 
-// apply adds the drivers' results to the functions. The decisions of pci_driver come first and the reports second,
+// applyDrivers adds the drivers' results to the functions. The decisions of pci_driver come first and the reports second,
 // because another driver may report a function that pci_driver excludes.
-func apply(ctx context.Context, made []agent.Driver, at map[pci.Address]*explain.Function) {
+func applyDrivers(ctx context.Context, made []agent.Driver, at map[pci.Address]*explain.Function) {
 	for _, driver := range made {
 		rules, ok := driver.(*pcidriver.Driver)
 		if !ok {
@@ -136,21 +136,21 @@ func apply(ctx context.Context, made []agent.Driver, at map[pci.Address]*explain
 		}
 		selection, _ := rules.Select() // cannot fail: the scan is cached
 		for _, decision := range selection.Decisions {
-			decide(at[decision.Device.Address], decision)
+			applyDecision(at[decision.Device.Address], decision)
 		}
 	}
 	var failed []string
 	for _, driver := range made {
 		found, err := driver.Discover(ctx)
 		_, noRules := errors.AsType[*agent.NoRulesError](err)
-		if err != nil && !noRules && !isConfig(err) { // the warnings already contain the error
+		if err != nil && !noRules && !isConfigError(err) { // the warnings already contain the error
 			failed = append(failed, driver.Name())
 		}
 		for _, device := range found {
-			report(driver.Name(), device, at)
+			applyReport(driver.Name(), device, at)
 		}
 		if drives, ok := driver.(*nvmedriver.Driver); ok {
-			waiting(drives, at)
+			markWaitingDrives(drives, at)
 		}
 	}
 	if failed == nil {
@@ -159,7 +159,7 @@ func apply(ctx context.Context, made []agent.Driver, at map[pci.Address]*explain
 	unknown := strings.Join(failed, " and ") + " failed, see the warnings"
 	for _, f := range at {
 		switch {
-		case f.Reason == nobody:
+		case f.Reason == reasonUnselected:
 			f.Reason = "not known: " + unknown
 		case f.Verdict == explain.Unmatched:
 			f.Reason += "; " + unknown
@@ -167,8 +167,8 @@ func apply(ctx context.Context, made []agent.Driver, at map[pci.Address]*explain
 	}
 }
 
-// waiting marks selected but unschedulable NVMe drives as refused, with the reason.
-func waiting(drives *nvmedriver.Driver, at map[pci.Address]*explain.Function) {
+// markWaitingDrives marks selected but unschedulable NVMe drives as refused, with the reason.
+func markWaitingDrives(drives *nvmedriver.Driver, at map[pci.Address]*explain.Function) {
 	for _, s := range drives.Drives() {
 		address, err := pci.ParseAddress(s.Address)
 		if f := at[address]; err == nil && f != nil && s.Reason != "" && f.Verdict == explain.Unmatched {
@@ -177,7 +177,7 @@ func waiting(drives *nvmedriver.Driver, at map[pci.Address]*explain.Function) {
 	}
 }
 
-func decide(f *explain.Function, decision pci.Decision) {
+func applyDecision(f *explain.Function, decision pci.Decision) {
 	verdicts := map[pci.Verdict]explain.Verdict{
 		pci.Selected: explain.Offered, pci.Excluded: explain.Excluded, pci.Refused: explain.Refused, pci.Unmatched: explain.Unmatched,
 	}
@@ -190,8 +190,8 @@ func decide(f *explain.Function, decision pci.Decision) {
 	}
 }
 
-// report adds a reported device to the PCI function of each of its attach handles.
-func report(driver string, device *cyborg.DriverDevice, at map[pci.Address]*explain.Function) {
+// applyReport adds a reported device to the PCI function of each of its attach handles.
+func applyReport(driver string, device *cyborg.DriverDevice, at map[pci.Address]*explain.Function) {
 	for _, deployable := range device.DeployableList.Or(nil) {
 		class := ""
 		for _, attribute := range deployable.AttributeList.Or(nil) {
@@ -200,7 +200,7 @@ func report(driver string, device *cyborg.DriverDevice, at map[pci.Address]*expl
 			}
 		}
 		for _, handle := range deployable.AttachHandleList.Or(nil) {
-			info, address, ok := infoOf(handle.AttachInfo.Or(""))
+			info, address, ok := parseAttachInfo(handle.AttachInfo.Or(""))
 			f := at[address]
 			if !ok || f == nil {
 				continue
@@ -227,8 +227,8 @@ func report(driver string, device *cyborg.DriverDevice, at map[pci.Address]*expl
 	}
 }
 
-// infoOf parses an attach_info. ok reports whether it contains a PCI address.
-func infoOf(text string) (info arq.HandleInfo, address pci.Address, ok bool) {
+// parseAttachInfo parses an attach_info. ok reports whether it contains a PCI address.
+func parseAttachInfo(text string) (info arq.HandleInfo, address pci.Address, ok bool) {
 	info, err := arq.ParseHandleInfo(text)
 	if err == nil {
 		address, err = info.Address()
@@ -236,14 +236,16 @@ func infoOf(text string) (info arq.HandleInfo, address pci.Address, ok bool) {
 	return info, address, err == nil
 }
 
-// heard is a log handler that collects the drivers' warnings.
-type heard struct{ texts []string }
+// warningCollector is a log handler that collects the drivers' warnings.
+type warningCollector struct{ texts []string }
 
 // Enabled implements [slog.Handler].
-func (*heard) Enabled(_ context.Context, level slog.Level) bool { return level >= slog.LevelWarn }
+func (*warningCollector) Enabled(_ context.Context, level slog.Level) bool {
+	return level >= slog.LevelWarn
+}
 
 // Handle implements [slog.Handler].
-func (h *heard) Handle(_ context.Context, r slog.Record) error {
+func (h *warningCollector) Handle(_ context.Context, r slog.Record) error {
 	text := r.Message
 	r.Attrs(func(a slog.Attr) bool {
 		switch a.Key {
@@ -259,7 +261,7 @@ func (h *heard) Handle(_ context.Context, r slog.Record) error {
 }
 
 // WithAttrs implements [slog.Handler].
-func (h *heard) WithAttrs([]slog.Attr) slog.Handler { return h }
+func (h *warningCollector) WithAttrs([]slog.Attr) slog.Handler { return h }
 
 // WithGroup implements [slog.Handler].
-func (h *heard) WithGroup(string) slog.Handler { return h }
+func (h *warningCollector) WithGroup(string) slog.Handler { return h }

@@ -29,12 +29,12 @@ func TestInteropClients(t *testing.T) {
 		name string
 		test func(*cloud)
 	}{
-		{"Commands", commands},
-		{"SDK", sdk},
-		{"SideBySide", sideBySide},
-		{"Nova", novaSequence},
-		{"Inventory", inventory},
-		{"Tempest", tempest},
+		{"Commands", checkCommands},
+		{"SDK", checkSDK},
+		{"SideBySide", compareAPIs},
+		{"Nova", checkNovaSequence},
+		{"Inventory", checkInventory},
+		{"Tempest", runTempest},
 	} {
 		t.Run(part.name, func(t *testing.T) { part.test(&cloud{Stack: c.For(t), peer: c.peer, python: c.python}) })
 	}
@@ -63,7 +63,7 @@ func newCloud(t *testing.T) *cloud {
 		t.Fatalf("cyborg-dbsync: %d: %s", code, &errs)
 	}
 	s.PythonAPI()
-	c := &cloud{Stack: s, peer: stripping(t, s.URL("cyborg"))}
+	c := &cloud{Stack: s, peer: startStrippingProxy(t, s.URL("cyborg"))}
 	c.python = peerstack.StartPython(t, s.Root, clientsScript,
 		"OS_AUTH_URL="+s.URL("keystone")+"/v3", "OS_IDENTITY_API_VERSION=3", "OS_REGION_NAME=RegionOne",
 		"OS_USERNAME=admin", "OS_PASSWORD="+peerstack.Password, "OS_USER_DOMAIN_NAME=Default",
@@ -71,8 +71,8 @@ func newCloud(t *testing.T) *cloud {
 	return c
 }
 
-// stripping starts a proxy that removes /accelerator from request paths, and returns its URL.
-func stripping(t *testing.T, behind string) string {
+// startStrippingProxy starts a proxy that removes /accelerator from request paths, and returns its URL.
+func startStrippingProxy(t *testing.T, behind string) string {
 	t.Helper()
 	target, err := url.Parse(behind)
 	if err != nil {
@@ -120,11 +120,11 @@ var (
 	anyHost   = regexp.MustCompile(`127\.0\.0\.1:\d+`)
 )
 
-// nameless makes the output of two runs comparable. It numbers UUIDs in order of appearance and masks times, ports and
+// normalizer makes the output of two runs comparable. It numbers UUIDs in order of appearance and masks times, ports and
 // the choice of attach handle.
-type nameless map[string]string
+type normalizer map[string]string
 
-func (n nameless) text(text string) string {
+func (n normalizer) text(text string) string {
 	text = anyUUID.ReplaceAllStringFunc(text, func(id string) string {
 		if n[id] == "" {
 			n[id] = "uuid-" + strconv.Itoa(len(n)+1)

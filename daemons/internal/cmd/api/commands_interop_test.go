@@ -12,14 +12,14 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
-// commands checks that `openstack accelerator` prints the same output for both APIs, at their lowest and highest
+// checkCommands checks that `openstack accelerator` prints the same output for both APIs, at their lowest and highest
 // microversions.
-func commands(c *cloud) {
+func checkCommands(c *cloud) {
 	c.start("cyborg.conf")
 	all := 0
 	for _, version := range []struct{ ours, theirs string }{{"2.4", "2.3"}, {"2.0", "2.0"}} {
-		ours := c.shell("", version.ours)
-		theirs := c.shell(c.peer+"/accelerator/v2", version.theirs)
+		ours := c.runCommands("", version.ours)
+		theirs := c.runCommands(c.peer+"/accelerator/v2", version.theirs)
 		if diff := gocmp.Diff(theirs, ours); diff != "" {
 			c.T.Errorf("at %s: - Cyborg 17, + here\n%s", version.ours, diff)
 		}
@@ -31,9 +31,9 @@ func commands(c *cloud) {
 	fmt.Fprintf(os.Stdout, "interop clients: openstack accelerator: %d commands: failed %t\n", all, c.T.Failed())
 }
 
-// shell runs every command that Cyborg 17 supports and returns the output of each. An empty url uses the service
+// runCommands runs every command that Cyborg 17 supports and returns the output of each. An empty url uses the service
 // catalog.
-func (c *cloud) shell(url, version string) (printed []string) {
+func (c *cloud) runCommands(url, version string) (printed []string) {
 	c.T.Helper()
 	c.python.Ask([]string{"choose", url, version}, new(any))
 	run := func(ok bool, want string, command ...string) (first string) {
@@ -47,7 +47,7 @@ func (c *cloud) shell(url, version string) (printed []string) {
 		if !strings.Contains(text, want) || (r.Code == 0) != ok {
 			c.T.Errorf("at %s %s, want %q: %s", version, url, want, text)
 		}
-		printed = append(printed, nameless{}.text(text))
+		printed = append(printed, normalizer{}.text(text))
 		return anyUUID.FindString(r.Output)
 	}
 	const json = "-fjson"

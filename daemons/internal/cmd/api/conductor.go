@@ -12,13 +12,13 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// conductor implements [api.Conductor] with RPC calls.
-type conductor struct{ remote *cyborgrpc.ConductorAPI }
+// rpcConductor implements [api.Conductor] with RPC calls.
+type rpcConductor struct{ remote *cyborgrpc.ConductorAPI }
 
-var _ api.Conductor = conductor{}
+var _ api.Conductor = rpcConductor{}
 
 // CreateProfile implements [api.Conductor].
-func (c conductor) CreateProfile(ctx context.Context, p store.Profile) (string, error) {
+func (c rpcConductor) CreateProfile(ctx context.Context, p store.Profile) (string, error) {
 	groups, err := cyborgrpc.GroupDicts(p.Groups)
 	if err != nil {
 		return "", err
@@ -38,12 +38,12 @@ func (c conductor) CreateProfile(ctx context.Context, p store.Profile) (string, 
 }
 
 // DeleteProfile implements [api.Conductor].
-func (c conductor) DeleteProfile(ctx context.Context, p store.Profile) error {
+func (c rpcConductor) DeleteProfile(ctx context.Context, p store.Profile) error {
 	return c.remote.DeviceProfileDelete(ctx, &cyborg.DeviceProfile{UUID: ovo.Of(p.UUID), Name: ovo.Of(p.Name)})
 }
 
 // CreateRequest implements [api.Conductor].
-func (c conductor) CreateRequest(ctx context.Context, n arq.New) (arq.Request, error) {
+func (c rpcConductor) CreateRequest(ctx context.Context, n arq.New) (arq.Request, error) {
 	inner := &cyborg.ARQ{
 		DeviceProfileName: ovo.Of(n.ProfileName), DeviceProfileGroupID: ovo.Of(int64(n.GroupID)),
 		ProjectID: ovo.NullOf(n.ProjectID),
@@ -64,7 +64,7 @@ func (c conductor) CreateRequest(ctx context.Context, n arq.New) (arq.Request, e
 }
 
 // ApplyPatches implements [api.Conductor].
-func (c conductor) ApplyPatches(ctx context.Context, patches []api.Patch) error {
+func (c rpcConductor) ApplyPatches(ctx context.Context, patches []api.Patch) error {
 	wire := make(cyborgrpc.ARQPatches, len(patches))
 	valid := make(map[string]cyborgrpc.ARQFields, len(patches))
 	for i, p := range patches {

@@ -28,40 +28,40 @@ const Program = "cyborg-api"
 
 // Main runs the daemon and returns its exit code.
 func Main(ctx context.Context, v service.Invocation) int {
-	v.Program, v.Check, v.Judge, v.Commands = Program, check, deployment.API, []cli.Command{policyCommand()}
+	v.Program, v.Check, v.Judge, v.Commands = Program, checkConfig, deployment.API, []cli.Command{policyCommand()}
 	v.Advise = func(cfg *config.Config, log *slog.Logger) {
 		messaging.Advise(cfg, log)
 		storeconfig.Advise(cfg, log)
 		if settings, err := api.Settings(cfg); err == nil {
-			adviseAPI(cfg, settings.Policy, log)
+			logAPIWarnings(cfg, settings.Policy, log)
 		}
 	}
 	return service.Main(ctx, v, start)
 }
 
-// adviseAPI logs the startup warnings about the API's own options.
-func adviseAPI(cfg *config.Config, enforcer *policy.Enforcer, log *slog.Logger) {
+// logAPIWarnings logs the startup warnings about the API's own options.
+func logAPIWarnings(cfg *config.Config, enforcer *policy.Enforcer, log *slog.Logger) {
 	api.AdvisePolicy(cfg, enforcer, log)
 	if text := cfg.String("api", "public_endpoint"); text != "" && !strings.HasPrefix(text, "http://") && !strings.HasPrefix(text, "https://") {
 		log.Warn("[api] public_endpoint is not a URL, so clients cannot follow the links in responses: use https://HOST", "value", text)
 	}
 }
 
-// check reports configuration errors that prevent startup. Package deployment checks for missing services.
-func check(cfg *config.Config) error {
+// checkConfig reports configuration errors that prevent startup. Package deployment checks for missing services.
+func checkConfig(cfg *config.Config) error {
 	_, settings := api.Settings(cfg)
 	problems := []error{messaging.Check(cfg), storeconfig.Check(cfg), settings, checkListener(cfg)}
 	if !deployment.API(cfg).Trial {
 		problems = append(problems, keystone.OptionsOf(cfg, "placement").CheckFiles())
 	}
-	if asksForTokens(cfg) {
+	if needsTokens(cfg) {
 		problems = append(problems, authtoken.OptionsOf(cfg).Keystone.CheckFiles())
 	}
 	return errors.Join(problems...)
 }
 
-// asksForTokens reports whether callers need a token. Development mode serves only local callers and needs none.
-func asksForTokens(cfg *config.Config) bool {
+// needsTokens reports whether callers need a token. Development mode serves only local callers and needs none.
+func needsTokens(cfg *config.Config) bool {
 	return !deployment.API(cfg).Trial && cfg.String("api", "auth_strategy") != "noauth"
 }
 
@@ -71,7 +71,7 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 	if err != nil {
 		return nil, err
 	}
-	adviseAPI(p.Config, settings.Policy, log)
+	logAPIWarnings(p.Config, settings.Policy, log)
 	if settings.Authenticator, err = newAuthenticator(p); err != nil {
 		return nil, err
 	}
@@ -97,7 +97,7 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 			err = errors.Join(err, listener.Close())
 		}
 	}()
-	remote, err := connect(p)
+	remote, err := newRPCClients(p)
 	if err != nil {
 		return nil, err
 	}
@@ -114,20 +114,20 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 		{Name: "health", Run: newHealth(p, db.Ping, remote.bus.Impediment).run},
 		{Name: "ARQ teardown", Run: leaver.Run},
 		{Name: "policy", Run: func(ctx context.Context) error { return api.FollowPolicy(ctx, p.Config, settings.Policy, log) }},
-		serve(p.Config, listener, handler, log),
+		newServerPart(p.Config, listener, handler, log),
 	}, nil
 }
 
-// remotes holds the message bus connection and its RPC clients.
-type remotes struct {
+// rpcClients holds the message bus connection and its RPC clients.
+type rpcClients struct {
 	bus       *amqp.Transport
 	client    *rpc.Client
 	conductor *cyborgrpc.ConductorAPI
 	agents    *cyborgrpc.AgentAPI
 }
 
-// connect creates the RPC clients. It succeeds even if the message bus is unreachable.
-func connect(p *service.Process) (r remotes, err error) {
+// newRPCClients creates the RPC clients. It succeeds even if the message bus is unreachable.
+func newRPCClients(p *service.Process) (r rpcClients, err error) {
 	registry, err := cyborg.NewRegistry()
 	if err != nil {
 		return r, err
@@ -150,7 +150,7 @@ func connect(p *service.Process) (r remotes, err error) {
 }
 
 func newAuthenticator(p *service.Process) (api.Authenticator, error) {
-	if !asksForTokens(p.Config) {
+	if !needsTokens(p.Config) {
 		return api.NoAuth(), nil
 	}
 	o := authtoken.OptionsOf(p.Config)

@@ -130,7 +130,7 @@ func TestServesWithoutMessageBus(t *testing.T) {
 }
 
 // Closing a connection must free a slot for a new one.
-func TestSurplusConnections(t *testing.T) {
+func TestConnectionsBeyondLimitAreClosed(t *testing.T) {
 	d := newDaemon(t, "max_connections = 2", nil)
 	d.http.CloseIdleConnections()
 	dial := func() net.Conn {
@@ -165,7 +165,7 @@ func TestSurplusConnections(t *testing.T) {
 }
 
 // The error must identify the invalid option.
-func TestWrongListeners(t *testing.T) {
+func TestCheckConfigRejectsInvalidListener(t *testing.T) {
 	t.Parallel()
 	for api, want := range map[string]string{
 		"host_ip = 0.0.0.0":     "no loopback address",
@@ -183,8 +183,8 @@ func TestWrongListeners(t *testing.T) {
 	}
 }
 
-// certificate writes a certificate for 127.0.0.1 and its key.
-func certificate(t *testing.T, dir string) *x509.CertPool {
+// writeCertificate writes a certificate for 127.0.0.1 and its key.
+func writeCertificate(t *testing.T, dir string) *x509.CertPool {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -214,7 +214,7 @@ func certificate(t *testing.T, dir string) *x509.CertPool {
 // The certificate and key come from the [ssl] section.
 func TestTLS(t *testing.T) {
 	dir := t.TempDir()
-	roots := certificate(t, dir)
+	roots := writeCertificate(t, dir)
 	d := newDaemon(t, "enable_ssl_api = true\n[ssl]\ncert_file = "+dir+"/cert.pem\nkey_file = "+dir+"/key.pem",
 		&tls.Config{RootCAs: roots, ServerName: "127.0.0.1", MinVersion: tls.VersionTLS12})
 	if code, body := d.get(t, "/v2/devices"); code != 200 {

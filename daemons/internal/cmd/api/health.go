@@ -14,8 +14,8 @@ const (
 )
 
 const (
-	lookEvery = 15 * time.Second
-	lookFor   = 10 * time.Second // timeout of one check
+	healthInterval = 15 * time.Second
+	healthTimeout  = 10 * time.Second // timeout of one check
 )
 
 // health periodically checks the database and the message bus. Keystone is not polled; its outages appear in the log.
@@ -32,10 +32,10 @@ func newHealth(p *service.Process, database func(context.Context) error, bus fun
 }
 
 func (h *health) run(ctx context.Context) error {
-	ticker := time.NewTicker(lookEvery)
+	ticker := time.NewTicker(healthInterval)
 	defer ticker.Stop()
 	for {
-		look, cancel := context.WithTimeout(ctx, lookFor)
+		look, cancel := context.WithTimeout(ctx, healthTimeout)
 		err := h.database(look)
 		cancel()
 		if ctx.Err() == nil {

@@ -8,9 +8,9 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
-// inventory checks that enabling or disabling a device updates the real Placement immediately or, after an outage, with
+// checkInventory checks that enabling or disabling a device updates the real Placement immediately or, after an outage, with
 // the next report.
-func inventory(c *cloud) {
+func checkInventory(c *cloud) {
 	c.start("cyborg.conf")
 	reserved := map[string]float64{"disable": 16, "enable": 0}
 	for _, action := range []string{"disable", "enable"} {

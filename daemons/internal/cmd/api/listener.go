@@ -20,15 +20,15 @@ import (
 
 // Connection limits. Python Cyborg accepts header lines of 16 KiB, which a token with a large catalog can fill.
 const (
-	maxHeader   = 64 << 10
-	headerTime  = 10 * time.Second
-	requestTime = time.Minute // time to read the header and body
-	answerTime  = time.Minute // time for the client to read the response
-	idleTime    = 75 * time.Second
+	maxHeader       = 64 << 10
+	headerTimeout   = 10 * time.Second
+	requestTimeout  = time.Minute // time to read the header and body
+	responseTimeout = time.Minute // time for the client to read the response
+	idleTimeout     = 75 * time.Second
 )
 
-// address returns the API's address in the format of [service.Listen].
-func address(cfg *config.Config) string {
+// listenAddress returns the API's address in the format of [service.Listen].
+func listenAddress(cfg *config.Config) string {
 	if path := cfg.String("api", "unix_socket"); path != "" {
 		return "unix:" + path
 	}
@@ -41,17 +41,17 @@ func listen(cfg *config.Config) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	l, err := service.Listen(address(cfg))
+	l, err := service.Listen(listenAddress(cfg))
 	if err != nil {
 		return nil, err
 	}
-	if !asksForTokens(cfg) {
+	if !needsTokens(cfg) {
 		if err := api.CheckListener(api.NoAuth(), l.Addr()); err != nil {
 			return nil, errors.Join(err, l.Close())
 		}
 	}
 	if most := cfg.Int("api", "max_connections"); most > 0 {
-		l = &limited{Listener: l, free: make(chan struct{}, most)}
+		l = &limitedListener{Listener: l, slots: make(chan struct{}, most)}
 	}
 	if secure != nil {
 		l = tls.NewListener(l, secure)
@@ -63,7 +63,7 @@ func listen(cfg *config.Config) (net.Listener, error) {
 func checkListener(cfg *config.Config) error {
 	_, err := tlsConfig(cfg)
 	ip := net.ParseIP(cfg.String("api", "host_ip"))
-	if cfg.String("api", "unix_socket") == "" && ip != nil && !asksForTokens(cfg) {
+	if cfg.String("api", "unix_socket") == "" && ip != nil && !needsTokens(cfg) {
 		err = errors.Join(err, api.CheckListener(api.NoAuth(), &net.TCPAddr{IP: ip, Port: int(cfg.Int("api", "port"))}))
 	}
 	return err
@@ -96,59 +96,59 @@ func tlsConfig(cfg *config.Config) (*tls.Config, error) {
 	return out, nil
 }
 
-// limited immediately closes connections beyond a limit, so that clients try another server instead of waiting.
-type limited struct {
+// limitedListener immediately closes connections beyond a limit, so that clients try another server instead of waiting.
+type limitedListener struct {
 	net.Listener
-	free chan struct{} // one element per open connection
+	slots chan struct{} // one element per open connection
 }
 
 // Accept implements [net.Listener].
-func (l *limited) Accept() (net.Conn, error) {
+func (l *limitedListener) Accept() (net.Conn, error) {
 	for {
 		c, err := l.Listener.Accept()
 		if err != nil {
 			return nil, err
 		}
 		select {
-		case l.free <- struct{}{}:
-			return &counted{Conn: c, release: sync.OnceFunc(func() { <-l.free })}, nil
+		case l.slots <- struct{}{}:
+			return &countedConn{Conn: c, release: sync.OnceFunc(func() { <-l.slots })}, nil
 		default:
 			_ = c.Close()
 		}
 	}
 }
 
-type counted struct {
+type countedConn struct {
 	net.Conn
 	release func()
 }
 
 // Close implements [net.Conn].
-func (c *counted) Close() error {
+func (c *countedConn) Close() error {
 	defer c.release()
 	return c.Conn.Close()
 }
 
-// serve returns the part that serves the API. At shutdown it waits for requests in progress.
-func serve(cfg *config.Config, l net.Listener, handler http.Handler, log *slog.Logger) service.Part {
+// newServerPart returns the part that serves the API. At shutdown it waits for requests in progress.
+func newServerPart(cfg *config.Config, l net.Listener, handler http.Handler, log *slog.Logger) service.Part {
 	log.Info("serving the REST API", "address", l.Addr().String(), "tls", cfg.Bool("api", "enable_ssl_api"))
 	return service.Server("api", l, &http.Server{
-		Handler: patient(handler), MaxHeaderBytes: maxHeader, ReadHeaderTimeout: headerTime, ReadTimeout: requestTime, IdleTimeout: idleTime,
+		Handler: withResponseTimeout(handler), MaxHeaderBytes: maxHeader, ReadHeaderTimeout: headerTimeout, ReadTimeout: requestTimeout, IdleTimeout: idleTimeout,
 	}, log)
 }
 
-// patient limits the time a client may take to read the response. The deadline starts when the response does, because a
+// withResponseTimeout limits the time a client may take to read the response. The deadline starts when the response does, because a
 // handler that programs a device can run for a long time.
-func patient(next http.Handler) http.Handler {
+func withResponseTimeout(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		next.ServeHTTP(&bounded{ResponseWriter: w}, r)
+		next.ServeHTTP(&deadlineWriter{ResponseWriter: w}, r)
 	})
 }
 
-type bounded struct{ http.ResponseWriter }
+type deadlineWriter struct{ http.ResponseWriter }
 
 // WriteHeader implements [http.ResponseWriter].
-func (b *bounded) WriteHeader(status int) {
-	_ = http.NewResponseController(b.ResponseWriter).SetWriteDeadline(time.Now().Add(answerTime)) // test recorders do not support deadlines
+func (b *deadlineWriter) WriteHeader(status int) {
+	_ = http.NewResponseController(b.ResponseWriter).SetWriteDeadline(time.Now().Add(responseTimeout)) // test recorders do not support deadlines
 	b.ResponseWriter.WriteHeader(status)
 }

@@ -22,7 +22,7 @@ type metrics struct {
 // Observe configures the API to export metrics and to write one access log line per request.
 func Observe(settings *api.Config, registry prometheus.Registerer, access *slog.Logger) {
 	m := newMetrics(registry)
-	settings.Answered, settings.Happened = m.answered(access), m.happened
+	settings.Answered, settings.Happened = m.newAccessLogger(access), m.countEvent
 }
 
 func newMetrics(registry prometheus.Registerer) *metrics {
@@ -44,10 +44,10 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 	return m
 }
 
-func (m *metrics) happened(e api.Event) { m.events.WithLabelValues(string(e)).Inc() }
+func (m *metrics) countEvent(e api.Event) { m.events.WithLabelValues(string(e)).Inc() }
 
-// answered returns a callback that counts a request and logs it with its request ID and caller.
-func (m *metrics) answered(log *slog.Logger) func(context.Context, *http.Request, api.Answer) {
+// newAccessLogger returns a callback that counts a request and logs it with its request ID and caller.
+func (m *metrics) newAccessLogger(log *slog.Logger) func(context.Context, *http.Request, api.Answer) {
 	return func(ctx context.Context, r *http.Request, a api.Answer) {
 		method, resource := knownMethod(r.Method), cmp.Or(a.Resource, "other")
 		m.requests.WithLabelValues(method, resource, strconv.Itoa(a.Status)).Inc()

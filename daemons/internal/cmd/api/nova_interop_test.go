@@ -17,18 +17,18 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
-// novaSequence makes Nova's calls for an instance while conductors are restarted between calls and killed during them.
+// checkNovaSequence makes Nova's calls for an instance while conductors are restarted between calls and killed during them.
 // At the end, no ARQ may be bound and no attach handle in use.
-func novaSequence(c *cloud) {
+func checkNovaSequence(c *cloud) {
 	stop := c.Run("conductor", conductorcmd.Daemon{}.Main, "cyborg.conf")
 	c.report("cyborg.conf")
 	c.api("cyborg.conf")
 	n := &novaUser{cloud: c, api: c.Accelerators(c.URL("accelerator"))}
 	n.profile = n.api.Profile()
-	if failed := n.instance(func() {}); failed != "" {
+	if failed := n.runInstance(func() {}); failed != "" {
 		c.T.Errorf("without a restart: %s", failed)
 	}
-	if failed := n.instance(func() {
+	if failed := n.runInstance(func() {
 		stop()
 		stop = c.Run("conductor", conductorcmd.Daemon{}.Main, "cyborg.conf")
 	}); failed != "" {
@@ -43,8 +43,8 @@ func novaSequence(c *cloud) {
 	c.Write("nova.conf", strings.Replace(string(text), "[DEFAULT]\n", "[DEFAULT]\nrpc_response_timeout = 5\n", 1))
 	c.stopAPI()
 	c.api("nova.conf")
-	served, all := n.meanwhile()
-	n.nothingIsLeft()
+	served, all := n.runWhileKilling()
+	n.checkNoLeaks()
 	fmt.Fprintf(os.Stdout, "interop clients: Nova's sequence, with a restart before each step, and for %d of %d "+
 		"instances while conductors died: failed %t\n", served, all, c.T.Failed())
 }
@@ -56,9 +56,9 @@ type novaUser struct {
 	profile string
 }
 
-// instance creates, binds and deletes the ARQ of one instance, calling before ahead of each request. It returns a
+// runInstance creates, binds and deletes the ARQ of one instance, calling before ahead of each request. It returns a
 // description of the failure, or "".
-func (n *novaUser) instance(before func()) (failed string) {
+func (n *novaUser) runInstance(before func()) (failed string) {
 	id := uuid.NewString()
 	const requests = "/accelerator_requests"
 	step := func(method, path string, body any, want int) map[string]any {
@@ -101,9 +101,9 @@ func (n *novaUser) instance(before func()) (failed string) {
 	return failed
 }
 
-// meanwhile creates and deletes instances while conductors are killed one after another. Each conductor is killed after
+// runWhileKilling creates and deletes instances while conductors are killed one after another. Each conductor is killed after
 // it has served an instance, while it is sending an event to Nova.
-func (n *novaUser) meanwhile() (served, all int32) {
+func (n *novaUser) runWhileKilling() (served, all int32) {
 	kills := 2
 	if testing.Short() {
 		kills = 1
@@ -119,7 +119,7 @@ func (n *novaUser) meanwhile() (served, all int32) {
 					return
 				default:
 				}
-				if n.instance(func() {}) == "" {
+				if n.runInstance(func() {}) == "" {
 					good.Add(1)
 				}
 				ended.Add(1)
@@ -131,7 +131,7 @@ func (n *novaUser) meanwhile() (served, all int32) {
 		defer close(done)
 		for range kills {
 			before := good.Load()
-			kill, dead := n.mortal()
+			kill, dead := n.startKillableConductor()
 			n.Until("an instance is served", func() bool { return good.Load() > before }, n.GoLog("mortal"))
 			n.Nova.During(kill)
 			n.Until("the conductor dies", dead.Load, n.GoLog("mortal"))
@@ -141,8 +141,8 @@ func (n *novaUser) meanwhile() (served, all int32) {
 	return good.Load(), ended.Load()
 }
 
-// mortal starts a conductor that can be killed.
-func (n *novaUser) mortal() (kill func(), dead *atomic.Bool) {
+// startKillableConductor starts a conductor that can be killed.
+func (n *novaUser) startKillableConductor() (kill func(), dead *atomic.Bool) {
 	n.T.Helper()
 	cmd := exec.Command(os.Args[0], "--config-file", n.File("nova.conf"))
 	cmd.Env = append(os.Environ(), conductorEnv+"=1")
@@ -165,8 +165,8 @@ func (n *novaUser) mortal() (kill func(), dead *atomic.Bool) {
 	return kill, dead
 }
 
-// nothingIsLeft checks in the database that no ARQ is bound and no attach handle is in use.
-func (n *novaUser) nothingIsLeft() {
+// checkNoLeaks checks in the database that no ARQ is bound and no attach handle is in use.
+func (n *novaUser) checkNoLeaks() {
 	n.T.Helper()
 	db := n.MySQL(n.Name + "_cyborg")
 	for what, query := range map[string]string{

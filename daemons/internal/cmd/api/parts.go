@@ -37,7 +37,7 @@ type Parts struct {
 // teardown worker.
 func (p Parts) Handler(settings api.Config) (*api.Handler, *teardown.Leaver, error) {
 	leaver := &teardown.Leaver{Store: p.Store, Agents: p.Agents, Log: p.Log}
-	settings.Store, settings.Conductor, settings.Leaver, settings.Log = p.Store, conductor{p.Conductor}, leaver, p.Log
+	settings.Store, settings.Conductor, settings.Leaver, settings.Log = p.Store, rpcConductor{p.Conductor}, leaver, p.Log
 	settings.Programmer = &programmer{store: p.Store, agents: p.Agents, log: p.Log}
 	if p.Placement != nil {
 		settings.Inventories = api.DeviceInventories{Devices: p.Store, Placement: p.Placement}

@@ -48,7 +48,7 @@ func (p *programmer) Program(ctx context.Context, d store.Deployable, image stri
 	}
 	done := false
 	if err == nil {
-		done, err = p.ask(context.WithoutCancel(ctx), host, attempt, args) // the agent continues even if the client disconnects
+		done, err = p.callAgent(context.WithoutCancel(ctx), host, attempt, args) // the agent continues even if the client disconnects
 	}
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, rpc.ErrClosed) {
 		p.log.ErrorContext(ctx, "FPGA programming result is unknown; the attach handles stay reserved until you run cyborg-manage operation release",
@@ -64,8 +64,8 @@ func (p *programmer) Program(ctx context.Context, d store.Deployable, image stri
 	return errors.Join(err, p.store.EndStep(context.WithoutCancel(ctx), attempt, image))
 }
 
-// ask calls the agent and renews the operation's lease until the call returns.
-func (p *programmer) ask(ctx context.Context, host, attempt string, args cyborgrpc.FPGAProgramArgs) (bool, error) {
+// callAgent calls the agent and renews the operation's lease until the call returns.
+func (p *programmer) callAgent(ctx context.Context, host, attempt string, args cyborgrpc.FPGAProgramArgs) (bool, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	renewed := make(chan struct{})

@@ -10,11 +10,11 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// sdk checks that every openstacksdk method that works with Cyborg 17 returns the same result with this API.
-func sdk(c *cloud) {
+// checkSDK checks that every openstacksdk method that works with Cyborg 17 returns the same result with this API.
+func checkSDK(c *cloud) {
 	c.start("cyborg.conf")
-	ours, _ := c.proxy(c.URL("accelerator") + "/v2")
-	theirs, missed := c.proxy(c.peer + "/accelerator/v2")
+	ours, _ := c.callSDK(c.URL("accelerator") + "/v2")
+	theirs, missed := c.callSDK(c.peer + "/accelerator/v2")
 	working := 0
 	for method, want := range theirs {
 		if want == "" {
@@ -35,8 +35,8 @@ func sdk(c *cloud) {
 // deployableUpdate matches updated_at, which differs as documented in docs/operator/api.md.
 var deployableUpdate = regexp.MustCompile(`"updated_at": ?(null|"[^"]*")`)
 
-// proxy calls all SDK methods and returns their results. A failed call has an empty result.
-func (c *cloud) proxy(url string) (results map[string]string, missed []string) {
+// callSDK calls all SDK methods and returns their results. A failed call has an empty result.
+func (c *cloud) callSDK(url string) (results map[string]string, missed []string) {
 	c.T.Helper()
 	var answer struct {
 		Endpoint string
@@ -53,7 +53,7 @@ func (c *cloud) proxy(url string) (results map[string]string, missed []string) {
 	}
 	results = map[string]string{}
 	for i, call := range answer.Calls {
-		name, text := fmt.Sprintf("%02d %s", i, call.Method), nameless{}.text(string(call.Result))
+		name, text := fmt.Sprintf("%02d %s", i, call.Method), normalizer{}.text(string(call.Result))
 		if call.Failed {
 			text = ""
 		}

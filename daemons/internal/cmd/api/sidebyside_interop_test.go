@@ -16,12 +16,12 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
-// sideBySide sends the same requests to this API and the Cyborg 17 API, which share a database and message bus. The
+// compareAPIs sends the same requests to this API and the Cyborg 17 API, which share a database and message bus. The
 // responses must match, except for the differences listed in docs/operator/api.md.
-func sideBySide(c *cloud) {
+func compareAPIs(c *cloud) {
 	c.start("cyborg.conf")
 	c.setDevice("enable") // set updated_at before either API reads it
-	theirs, ours := c.tell(c.URL("cyborg")), c.tell(c.URL("accelerator"))
+	theirs, ours := c.recordExchanges(c.URL("cyborg")), c.recordExchanges(c.URL("accelerator"))
 	if len(theirs) != len(ours) {
 		c.T.Fatalf("%d answers of Cyborg 17, %d here", len(theirs), len(ours))
 	}
@@ -125,14 +125,14 @@ func firstLine(body string) string {
 	return line
 }
 
-// teller sends requests to one API and records the responses.
-type teller struct {
+// recordingClient sends requests to one API and records the responses.
+type recordingClient struct {
 	*cloud
-	url     string
-	version string // microversion header; empty omits it
-	user    string // the caller, usually a key of personas
-	service bool   // also send Nova's service token
-	told    []exchange
+	url       string
+	version   string // microversion header; empty omits it
+	user      string // the caller, usually a key of personas
+	service   bool   // also send Nova's service token
+	exchanges []exchange
 }
 
 // personas maps valid users to their projects. Any other user sends an invalid token or none.
@@ -141,7 +141,7 @@ func personas() map[string]string {
 }
 
 // send sends a request. headers holds alternating names and values.
-func (t *teller) send(method, path string, body any, headers ...string) (out map[string]any) {
+func (t *recordingClient) send(method, path string, body any, headers ...string) (out map[string]any) {
 	t.T.Helper()
 	text, raw := "", []byte(nil)
 	if body != nil {
@@ -180,8 +180,8 @@ func (t *teller) send(method, path string, body any, headers ...string) (out map
 	if err != nil {
 		t.T.Fatal(err)
 	}
-	names := nameless{}
-	t.told = append(t.told, exchange{
+	names := normalizer{}
+	t.exchanges = append(t.exchanges, exchange{
 		request: fmt.Sprintf("%s (service %t) %s %s%s", t.user, t.service, method, names.text(path), names.text(text)),
 		answer:  answer{resp.StatusCode, t.headers(resp), names.text(string(answered))},
 	})
@@ -191,7 +191,7 @@ func (t *teller) send(method, path string, body any, headers ...string) (out map
 
 // headers returns the response headers, without those that the HTTP server adds. Content-Length is omitted because the
 // bodies are compared.
-func (t *teller) headers(resp *http.Response) map[string]string {
+func (t *recordingClient) headers(resp *http.Response) map[string]string {
 	out := map[string]string{}
 	for name, values := range resp.Header {
 		switch name {
@@ -205,30 +205,30 @@ func (t *teller) headers(resp *http.Response) map[string]string {
 	return out
 }
 
-// tell sends all test requests to one API and returns the exchanges.
-func (c *cloud) tell(url string) []exchange {
+// recordExchanges sends all test requests to one API and returns the exchanges.
+func (c *cloud) recordExchanges(url string) []exchange {
 	c.T.Helper()
-	t := &teller{cloud: c, url: url}
+	t := &recordingClient{cloud: c, url: url}
 	for _, t.user = range []string{"", "none", "cyborg", "demo", "reader"} {
 		for _, t.service = range []bool{false, true} {
-			t.reads()
+			t.sendReads()
 			if personas()[t.user] != "" && !testing.Short() {
-				t.mistakes()
+				t.sendInvalidWrites()
 			}
 		}
 	}
 	t.service = false
-	t.versions()
+	t.sendVersionHeaders()
 	for _, t.version = range []string{"", "accelerator 2.3"} {
-		t.life()
+		t.runLifecycle()
 	}
-	return t.told
+	return t.exchanges
 }
 
-const nobody = "11111111-1111-4111-8111-111111111111"
+const unknownUUID = "11111111-1111-4111-8111-111111111111"
 
-// reads sends list and show requests for every collection.
-func (t *teller) reads() {
+// sendReads sends list and show requests for every collection.
+func (t *recordingClient) sendReads() {
 	t.T.Helper()
 	for _, path := range []string{"/", "/v2", "/v2/", "/v1", "/nothing", "/v2/nothing"} {
 		t.send(http.MethodGet, path, nil)
@@ -243,7 +243,7 @@ func (t *teller) reads() {
 	} {
 		path := "/v2/" + collection
 		answer := t.send(http.MethodGet, path, nil)
-		for _, id := range []string{"nothing", nobody} {
+		for _, id := range []string{"nothing", unknownUUID} {
 			t.send(http.MethodGet, path+"/"+id, nil)
 		}
 		if list, _ := answer[collection].([]any); len(list) > 0 {
@@ -256,17 +256,17 @@ func (t *teller) reads() {
 		"/v2/devices?filters.field=limit&filters.value=0", "/v2/devices?filters.field=sort_key&filters.value=x",
 		"/v2/attributes?deployable_id=x", "/v2/device_profiles?name=x",
 		"/v2/accelerator_requests?bind_state=resolved", "/v2/accelerator_requests?bind_state=x",
-		"/v2/accelerator_requests?instance=x", "/v2/accelerator_requests?instance=" + nobody,
+		"/v2/accelerator_requests?instance=x", "/v2/accelerator_requests?instance=" + unknownUUID,
 	} {
 		t.send(http.MethodGet, path, nil)
 	}
 }
 
-// mistakes sends write requests that must fail.
-func (t *teller) mistakes() {
+// sendInvalidWrites sends write requests that must fail.
+func (t *recordingClient) sendInvalidWrites() {
 	t.T.Helper()
 	type fields = map[string]any
-	add := func(path string) fields { return fields{"path": path, "op": "add", "value": nobody} }
+	add := func(path string) fields { return fields{"path": path, "op": "add", "value": unknownUUID} }
 	program := func(path string, value any) any { return []fields{{"path": path, "op": "replace", "value": value}} }
 	for _, r := range []struct {
 		method, path string
@@ -288,31 +288,31 @@ func (t *teller) mistakes() {
 		{"POST", "/accelerator_requests", fields{"device_profile_name": "none"}},
 		{"PATCH", "/accelerator_requests", nil},
 		{"PATCH", "/accelerator_requests", fields{}},
-		{"PATCH", "/accelerator_requests", fields{nobody: []fields{add("/hostname")}}},
-		{"PATCH", "/accelerator_requests", fields{nobody: []fields{add("/state")}}},
+		{"PATCH", "/accelerator_requests", fields{unknownUUID: []fields{add("/hostname")}}},
+		{"PATCH", "/accelerator_requests", fields{unknownUUID: []fields{add("/state")}}},
 		{"PATCH", "/accelerator_requests", fields{
-			nobody: []fields{add("/hostname"), add("/instance_uuid"), add("/device_rp_uuid")},
+			unknownUUID: []fields{add("/hostname"), add("/instance_uuid"), add("/device_rp_uuid")},
 		}},
-		{"PATCH", "/accelerator_requests", fields{nobody: []fields{{"path": "/hostname", "op": "remove"}}}},
+		{"PATCH", "/accelerator_requests", fields{unknownUUID: []fields{{"path": "/hostname", "op": "remove"}}}},
 		{"DELETE", "/accelerator_requests", nil},
-		{"DELETE", "/accelerator_requests?arqs=" + nobody, nil},
-		{"DELETE", "/accelerator_requests?instance=" + nobody, nil},
-		{"POST", "/devices/" + nobody + "/disable", nil},
-		{"POST", "/devices/" + nobody + "/nothing", nil},
-		{"DELETE", "/devices/" + nobody, nil},
-		{"PATCH", "/deployables/" + nobody, nil},
-		{"PATCH", "/deployables/" + nobody + "/program", program("/program", []fields{{"image_uuid": nobody}})},
-		{"PATCH", "/deployables/" + nobody + "/program", program("/name", "x")},
+		{"DELETE", "/accelerator_requests?arqs=" + unknownUUID, nil},
+		{"DELETE", "/accelerator_requests?instance=" + unknownUUID, nil},
+		{"POST", "/devices/" + unknownUUID + "/disable", nil},
+		{"POST", "/devices/" + unknownUUID + "/nothing", nil},
+		{"DELETE", "/devices/" + unknownUUID, nil},
+		{"PATCH", "/deployables/" + unknownUUID, nil},
+		{"PATCH", "/deployables/" + unknownUUID + "/program", program("/program", []fields{{"image_uuid": unknownUUID}})},
+		{"PATCH", "/deployables/" + unknownUUID + "/program", program("/name", "x")},
 		{"POST", "/attributes", nil},
 		{"POST", "/attributes", fields{"deployable_id": 99, "key": "a", "value": "b"}},
-		{"DELETE", "/attributes/" + nobody, nil},
+		{"DELETE", "/attributes/" + unknownUUID, nil},
 	} {
 		t.send(r.method, "/v2"+r.path, r.body)
 	}
 }
 
-// versions sends requests with various microversion and Accept headers.
-func (t *teller) versions() {
+// sendVersionHeaders sends requests with various microversion and Accept headers.
+func (t *recordingClient) sendVersionHeaders() {
 	t.T.Helper()
 	t.user = "demo"
 	for _, version := range []string{
@@ -331,8 +331,8 @@ func (t *teller) versions() {
 	t.send(http.MethodOptions, "/v2/devices", nil)
 }
 
-// life creates, uses and deletes one resource of each kind.
-func (t *teller) life() {
+// runLifecycle creates, uses and deletes one resource of each kind.
+func (t *recordingClient) runLifecycle() {
 	t.T.Helper()
 	as := func(user string, service bool) { t.user, t.service = user, service }
 	group := map[string]string{"resources:FPGA": "1", "trait:CUSTOM_FAKE_DEVICE": "required"}

@@ -15,13 +15,13 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
-// watched is a log writer that calls found when text appears.
-type watched struct {
+// watchedLog is a log writer that calls found when text appears.
+type watchedLog struct {
 	text  string
 	found func()
 }
 
-func (w *watched) Write(p []byte) (int, error) {
+func (w *watchedLog) Write(p []byte) (int, error) {
 	if strings.Contains(string(p), w.text) {
 		w.found()
 	}
@@ -29,7 +29,7 @@ func (w *watched) Write(p []byte) (int, error) {
 }
 
 // An accepted connection would hang until the database is reachable.
-func TestRefusesWhileItWaits(t *testing.T) {
+func TestAPIDoesNotListenUntilDatabaseIsUp(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	file, socket := filepath.Join(dir, "cyborg.conf"), filepath.Join(dir, "s")
@@ -41,7 +41,7 @@ func TestRefusesWhileItWaits(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	waits, code := make(chan struct{}), make(chan int)
-	log := &watched{text: "trying again", found: sync.OnceFunc(func() { close(waits) })}
+	log := &watchedLog{text: "trying again", found: sync.OnceFunc(func() { close(waits) })}
 	go func() {
 		code <- Main(ctx, service.Invocation{Args: []string{"--config-file", file}, Stdout: log, Stderr: log})
 	}()

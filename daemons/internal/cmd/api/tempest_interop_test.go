@@ -11,9 +11,9 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
-// tempest runs the API tests of cyborg-tempest-plugin, and then its SRBAC tests with the new policy defaults.
+// runTempest runs the API tests of cyborg-tempest-plugin, and then its SRBAC tests with the new policy defaults.
 // TEMPEST_PLUGIN names the plugin's source directory.
-func tempest(c *cloud) {
+func runTempest(c *cloud) {
 	plugin := os.Getenv("TEMPEST_PLUGIN")
 	if plugin == "" {
 		fmt.Fprintln(os.Stdout, "SKIPPED: TEMPEST_PLUGIN is not set")
@@ -31,7 +31,7 @@ func tempest(c *cloud) {
 		modules = append(modules, strings.TrimSuffix(filepath.Base(file), ".py"))
 	}
 	c.start("cyborg.conf")
-	all := c.plugin(false, modules...)
+	all := c.runPluginTests(false, modules...)
 	text, err := os.ReadFile(c.File("cyborg.conf"))
 	if err != nil {
 		c.T.Fatal(err)
@@ -39,14 +39,14 @@ func tempest(c *cloud) {
 	c.Write("defaults.conf", string(text)+"[oslo_policy]\nenforce_new_defaults = true\n")
 	c.stopAPI()
 	c.api("defaults.conf")
-	srbac := c.plugin(true, "test_srbac")
+	srbac := c.runPluginTests(true, "test_srbac")
 	fmt.Fprintf(os.Stdout, "interop clients: cyborg-tempest-plugin: %s; with new defaults: %s\n", all, srbac)
 }
 
 var ranTests = regexp.MustCompile(`Ran (\d+) tests? in`)
 
-// plugin runs the given test modules and reports how many tests passed.
-func (c *cloud) plugin(newDefaults bool, modules ...string) string {
+// runPluginTests runs the given test modules and reports how many tests passed.
+func (c *cloud) runPluginTests(newDefaults bool, modules ...string) string {
 	c.T.Helper()
 	dir := c.Dir + "/tempest"
 	c.Write("tempest/tempest.conf", fmt.Sprintf(`[auth]
@@ -74,7 +74,7 @@ enforce_new_defaults = %t
 [oslo_concurrency]
 lock_path = %s
 `, peerstack.Password, c.URL("keystone"), newDefaults, dir))
-	c.entryPoint()
+	c.writeEntryPoint()
 	args := []string{
 		c.Root, "env", "-C", dir, "LC_ALL=C.UTF-8", "PYTHONPATH=" + dir,
 		"TEMPEST_CONFIG_DIR=" + dir, "TEMPEST_CONFIG=tempest.conf",
@@ -91,8 +91,8 @@ lock_path = %s
 	return string(ran[1]) + " passed"
 }
 
-// entryPoint writes the package metadata that tempest needs to discover the plugin.
-func (c *cloud) entryPoint() {
+// writeEntryPoint writes the package metadata that tempest needs to discover the plugin.
+func (c *cloud) writeEntryPoint() {
 	c.T.Helper()
 	const info = "tempest/cyborg_tempest_plugin-1.0.dist-info"
 	if err := os.MkdirAll(c.File(info), 0o755); err != nil {

@@ -33,7 +33,7 @@ type Daemon struct {
 
 // Main runs the daemon and returns its exit code.
 func (d Daemon) Main(ctx context.Context, v service.Invocation) int {
-	v.Program, v.Check, v.Judge, v.Commands = Program, check, deployment.Conductor, manage.Tool{OpenBus: d.bus}.ConductorCommands()
+	v.Program, v.Check, v.Judge, v.Commands = Program, checkConfig, deployment.Conductor, manage.Tool{OpenBus: d.bus}.ConductorCommands()
 	v.Advise = func(cfg *config.Config, log *slog.Logger) {
 		messaging.Advise(cfg, log)
 		storeconfig.Advise(cfg, log)
@@ -41,8 +41,8 @@ func (d Daemon) Main(ctx context.Context, v service.Invocation) int {
 	return service.Main(ctx, v, start)
 }
 
-// check reports configuration errors that prevent startup. Package deployment checks for missing services.
-func check(cfg *config.Config) error {
+// checkConfig reports configuration errors that prevent startup. Package deployment checks for missing services.
+func checkConfig(cfg *config.Config) error {
 	return errors.Join(messaging.Check(cfg), storeconfig.Check(cfg), checkClients(cfg))
 }
 
@@ -77,7 +77,7 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 		return nil, err
 	}
 	own := newMetrics(p.Registry)
-	place, err := newPlacement(p.Config, own.placement())
+	place, err := newPlacement(p.Config, own.placementConfig())
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +94,7 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 		service.Held("database", func(context.Context) error { return db.Close() }),
 		service.Held("message bus", client.Close, bus.Close),
 		{Name: "health", Run: newHealth(p, db, place.Ping, own).run},
-		{Name: "heal", Run: func(ctx context.Context) error { return heal(ctx, p.Config, db, log) }},
+		{Name: "heal", Run: func(ctx context.Context) error { return migrateData(ctx, p.Config, db, log) }},
 		{Name: "erase gate", Run: gate.Run},
 		{Name: "sweep", Run: manager.Run},
 		{Name: "rpc server", Run: func(ctx context.Context) error {

@@ -8,12 +8,12 @@ import (
 )
 
 // The host failed before its drive was erased.
-func TestDriveOfADeadHost(t *testing.T) {
+func TestForgetHostRemovesUnerasedDrive(t *testing.T) {
 	t.Parallel()
 	for _, state := range []reconcile.DeviceState{reconcile.StatePendingCleaning, reconcile.StateCleaning, reconcile.StateError} {
 		t.Run(string(state), func(t *testing.T) {
 			t.Parallel()
-			w := newToolWorld(t)
+			w := newToolFixture(t)
 			w.configure("[DEFAULT]\nstate_path = " + t.TempDir() + "\n")
 			if _, err := w.store.Insert(t.Context(), toolHost, []reconcile.Device{{
 				Type: arq.DeviceTypeNVMe, State: state, Vendor: "144d", Model: "M",

@@ -90,7 +90,7 @@ func TestIntegrationDriveCheck(t *testing.T) {
 func TestInteropDriveCheck(t *testing.T) {
 	root := peerstack.Root(t)
 	file, bus := withDrive(t)
-	python := peerstack.StartPython(t, root, cyborg17Script, "conductor", bus, host, cloud(t))
+	python := peerstack.StartPython(t, root, cyborg17Script, "conductor", bus, host, startCloud(t))
 	python.Ready()
 	if code, details := checkDrives(t, file); code != 2 || !strings.Contains(details, "Stop every Python conductor") {
 		t.Errorf("with a Python conductor: %d: %s", code, details)

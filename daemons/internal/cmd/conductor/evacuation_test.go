@@ -28,7 +28,7 @@ type sharedBus struct{ rpc.Transport }
 
 func (sharedBus) Close(context.Context) error { return nil }
 
-func (w *toolWorld) wantManageOutput(code int, text string, args ...string) {
+func (w *toolFixture) wantManageOutput(code int, text string, args ...string) {
 	w.t.Helper()
 	var out bytes.Buffer
 	tool := manage.Tool{OpenBus: func(*config.Config) (messaging.Bus, error) { return sharedBus{w.bus}, nil }}
@@ -38,7 +38,7 @@ func (w *toolWorld) wantManageOutput(code int, text string, args ...string) {
 	}
 }
 
-func (w *toolWorld) requireNoError(err error) {
+func (w *toolFixture) requireNoError(err error) {
 	w.t.Helper()
 	if err != nil {
 		w.t.Fatal(err)
@@ -47,8 +47,8 @@ func (w *toolWorld) requireNoError(err error) {
 
 func TestAllowEraseNeedsAReasonAndIsAudited(t *testing.T) {
 	t.Parallel()
-	w := newToolWorld(t)
-	id, _ := w.drive()
+	w := newToolFixture(t)
+	id, _ := w.insertFailedDrive()
 	w.wantManageOutput(1, "pending_cleaning", "nvme", "allow-erase", id, "--reason", "ticket 7")
 	w.requireNoError(w.store.RetryCleanup(t.Context(), id))
 	w.requireNoError(w.store.SetEraseWait(t.Context(), id, strandedServer, "erase is waiting"))
@@ -60,7 +60,7 @@ func TestAllowEraseNeedsAReasonAndIsAudited(t *testing.T) {
 }
 
 // bindAndDeleteVGPU gives the stranded server a vGPU and deletes its ARQ. It returns the lease of the pending removal.
-func (w *toolWorld) bindAndDeleteVGPU(host string) (attempt string) {
+func (w *toolFixture) bindAndDeleteVGPU(host string) (attempt string) {
 	ctx := w.t.Context()
 	_, err := w.placement.CreateProvider("", host, "")
 	w.requireNoError(err)
@@ -89,7 +89,7 @@ func (w *toolWorld) bindAndDeleteVGPU(host string) (attempt string) {
 func TestRestoreRecreatesAMediatedDeviceAfterItsRemoval(t *testing.T) {
 	t.Parallel()
 	const host = "gpu-host"
-	w := newToolWorld(t)
+	w := newToolFixture(t)
 	nova := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(rw, `{"migrations": [{"status": "failed"}],
 			"server": {"id": %q, "tenant_id": "p", "user_id": "u", "OS-EXT-SRV-ATTR:host": %q}}`, strandedServer, host)
@@ -102,7 +102,7 @@ func TestRestoreRecreatesAMediatedDeviceAfterItsRemoval(t *testing.T) {
 		created.Add(1)
 		return rpc.Null{}, nil
 	})
-	onBus(t, w.bus, host, agent)
+	serveEndpoint(t, w.bus, host, agent)
 
 	removal := w.bindAndDeleteVGPU(host)
 	w.wantManageOutput(2, "not an instance UUID", "arq", "restore", "web-1")

@@ -10,10 +10,10 @@ import (
 
 // On returns a daemon whose sub-commands reach the agents through bus.
 func On(bus rpc.Transport) Daemon {
-	return Daemon{bus: func(*config.Config) (messaging.Bus, error) { return lasting{bus}, nil }}
+	return Daemon{bus: func(*config.Config) (messaging.Bus, error) { return sharedBus{bus}, nil }}
 }
 
-// lasting is a bus whose Close does nothing, so that several commands can use it.
-type lasting struct{ rpc.Transport }
+// sharedBus is a bus whose Close does nothing, so that several commands can use it.
+type sharedBus struct{ rpc.Transport }
 
-func (lasting) Close(context.Context) error { return nil }
+func (sharedBus) Close(context.Context) error { return nil }

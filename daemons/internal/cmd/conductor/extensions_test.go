@@ -26,8 +26,8 @@ func TestIntegrationServicesStartWithoutExtensionTablesAndListDisabledFeatures(t
 	for program, main := range map[string]func(context.Context, service.Invocation) int{
 		apicmd.Program: apicmd.Main, conductorcmd.Program: conductorcmd.Daemon{}.Main,
 	} {
-		log, stop := daemon(t, main, file)
-		until(t, time.Minute, program, func() bool { return strings.Contains(log.String(), "service is ready") })
+		log, stop := startDaemon(t, main, file)
+		waitUntil(t, time.Minute, program, func() bool { return strings.Contains(log.String(), "service is ready") })
 		if code := stop(); code != 0 {
 			t.Errorf("%s: exit code %d:\n%s", program, code, log)
 		}

@@ -9,9 +9,9 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// heal runs the online data migrations at startup, as the Python conductor does. Failures are only logged. It then
+// migrateData runs the online data migrations at startup, as the Python conductor does. Failures are only logged. It then
 // blocks until ctx ends, because a part that returns stops the daemon.
-func heal(ctx context.Context, cfg *config.Config, db *store.Store, log *slog.Logger) error {
+func migrateData(ctx context.Context, cfg *config.Config, db *store.Store, log *slog.Logger) error {
 	n, err := dbsync.HealProjects(ctx, db, func(ctx context.Context) (dbsync.Servers, error) { return dbsync.Nova(ctx, cfg) }, log)
 	if err != nil && ctx.Err() == nil {
 		log.Error("cannot backfill ARQ projects; run cyborg-dbsync online_data_migrations", "error", err)

@@ -14,9 +14,9 @@ import (
 )
 
 // Nova accepts the project lookup for an ARQ but never responds.
-func TestSweepBesideSilentNova(t *testing.T) {
+func TestUnresponsiveNovaBlocksNeitherSweepNorShutdown(t *testing.T) {
 	t.Parallel()
-	w := newToolWorld(t)
+	w := newToolFixture(t)
 	asked := make(chan struct{}, 16)
 	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body) // the server notices a disconnect only after the body is read
@@ -47,9 +47,9 @@ func TestSweepBesideSilentNova(t *testing.T) {
 	if err := file.Close(); err != nil {
 		t.Fatal(err)
 	}
-	log, stop := daemon(t, conductorcmd.Daemon{}.Main, w.file)
+	log, stop := startDaemon(t, conductorcmd.Daemon{}.Main, w.file)
 	<-asked
-	until(t, 10*time.Second, "the sweep", func() bool {
+	waitUntil(t, 10*time.Second, "the sweep", func() bool {
 		q, err := w.store.Request(t.Context(), made[0].UUID)
 		return err == nil && q.State == arq.BindFailed
 	})

@@ -17,8 +17,8 @@ const (
 )
 
 const (
-	lookEvery = 15 * time.Second
-	lookFor   = 10 * time.Second // timeout of one check
+	healthInterval = 15 * time.Second
+	healthTimeout  = 10 * time.Second // timeout of one check
 )
 
 // health periodically checks the database and Placement, and updates the row count metrics.
@@ -41,10 +41,10 @@ func newHealth(p *service.Process, db *store.Store, ping func(context.Context) e
 }
 
 func (h *health) run(ctx context.Context) error {
-	ticker := time.NewTicker(lookEvery)
+	ticker := time.NewTicker(healthInterval)
 	defer ticker.Stop()
 	for {
-		h.look(ctx)
+		h.checkOnce(ctx)
 		select {
 		case <-ctx.Done():
 			return nil
@@ -53,8 +53,8 @@ func (h *health) run(ctx context.Context) error {
 	}
 }
 
-func (h *health) look(ctx context.Context) {
-	look, cancel := context.WithTimeout(ctx, lookFor)
+func (h *health) checkOnce(ctx context.Context) {
+	look, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
 	counts, err := h.counts(look)
 	if ctx.Err() != nil {
@@ -62,14 +62,14 @@ func (h *health) look(ctx context.Context) {
 	}
 	h.readiness.Set(conditionDatabase, err)
 	if err == nil {
-		h.metrics.rows.count(&counts)
+		h.metrics.rows.setCounts(&counts)
 	} else {
-		h.metrics.rows.count(nil)
+		h.metrics.rows.setCounts(nil)
 	}
 	if h.placement == nil {
 		return
 	}
-	ping, cancel := context.WithTimeout(ctx, lookFor)
+	ping, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
 	if err := h.placement(ping); ctx.Err() == nil {
 		h.readiness.Set(conditionPlacement, err)

@@ -69,18 +69,18 @@ func TestHealth(t *testing.T) {
 		}
 		lines(7)
 		become(nil, errors.New("log in with [placement]: connection refused"))
-		<-time.After(lookEvery)
+		<-time.After(healthInterval)
 		if diff := cmp.Diff([]string{"placement: log in with [placement]: connection refused"}, reasons()); diff != "" {
 			t.Error(diff)
 		}
 		become(errors.New("gone"), nil)
-		<-time.After(lookEvery)
+		<-time.After(healthInterval)
 		if diff := cmp.Diff([]string{"database: gone"}, reasons()); diff != "" {
 			t.Error(diff)
 		}
 		lines(0)
 		become(nil, nil)
-		<-time.After(lookEvery)
+		<-time.After(healthInterval)
 		if got := reasons(); got != nil {
 			t.Errorf("not ready: %v", got)
 		}
@@ -97,15 +97,15 @@ func TestMetricsPage(t *testing.T) {
 	const golden = "testdata/metrics.golden"
 	registry := prometheus.NewRegistry()
 	m := newMetrics(registry)
-	m.rows.count(&store.Counts{Devices: map[store.DeviceKind]int{{Type: "GPU", State: reconcile.StateAvailable}: 1}})
-	m.rows.count(&store.Counts{
+	m.rows.setCounts(&store.Counts{Devices: map[store.DeviceKind]int{{Type: "GPU", State: reconcile.StateAvailable}: 1}})
+	m.rows.setCounts(&store.Counts{
 		Requests: map[arq.State]int{arq.Bound: 3, arq.BindFailed: 1},
 		Devices:  map[store.DeviceKind]int{{Type: "FPGA"}: 2, {Type: "NVME", State: reconcile.StateError}: 1},
 		Retained: 2,
 	})
 	m.moves.WithLabelValues("Bound").Observe(0.1)
-	m.placement().Observe("GET", "/", 200, 20*time.Millisecond)
-	m.placement().Observe("GET", "/", 0, 20*time.Second)
+	m.placementConfig().Observe("GET", "/", 200, 20*time.Millisecond)
+	m.placementConfig().Observe("GET", "/", 0, 20*time.Second)
 	w := httptest.NewRecorder()
 	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), "GET", "/metrics", nil))
 	got := w.Body.String()

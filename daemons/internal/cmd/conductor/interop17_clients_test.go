@@ -50,7 +50,7 @@ func TestInteropPythonClients(t *testing.T) {
 	if err != nil || len(stored) != 1 || stored[0].Vendor != "0xABCD" {
 		t.Errorf("stored devices %+v, %v", stored, err)
 	}
-	judgeMessages17(t, seen.requests())
+	checkMessages17(t, seen.requests())
 	fmt.Printf("interop: Cyborg 17.0.0 clients, go conductor and agent: failed %t\n", t.Failed())
 }
 

@@ -28,8 +28,8 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// cloud starts a fake Placement and Nova and returns their base URL.
-func cloud(t *testing.T) string {
+// startCloud starts a fake Placement and Nova and returns their base URL.
+func startCloud(t *testing.T) string {
 	t.Helper()
 	places := placementtest.New(nil)
 	if _, err := places.Placement.CreateProvider("", host, ""); err != nil {
@@ -70,7 +70,7 @@ func TestInteropGoClients(t *testing.T) {
 	messages := map[string][]request{}
 	for _, caps := range []string{"", "[upgrade_levels]\nconductor = 1.0\nagent = 1.0\n"} {
 		bus := peerstack.Vhost(t)
-		conductor := peerstack.StartPython(t, dir, cyborg17Script, "conductor", bus, host, cloud(t))
+		conductor := peerstack.StartPython(t, dir, cyborg17Script, "conductor", bus, host, startCloud(t))
 		agent := peerstack.StartPython(t, dir, cyborg17Script, "agent", bus, host)
 		conductor.Ready()
 		agent.Ready()
@@ -94,10 +94,10 @@ func TestInteropGoClients(t *testing.T) {
 		agent.Finish(&called)
 		agentWasCalled(t, called)
 	}
-	judgeMessages17(t, messages[""])
+	checkMessages17(t, messages[""])
 	var both [2][]string
 	for i, caps := range []string{"", "[upgrade_levels]\nconductor = 1.0\nagent = 1.0\n"} {
-		both[i] = anonymous(t, messages[caps])
+		both[i] = normalizeMessages(t, messages[caps])
 	}
 	if diff := cmp.Diff(both[0], both[1]); diff != "" {
 		t.Errorf("messages under caps of 1.0 differ from those under the defaults:\n%s", diff)
@@ -273,8 +273,8 @@ func refusesIndirection17(t *testing.T, p *peer) {
 // once.
 func agentReportsTo17(t *testing.T, file string) {
 	t.Helper()
-	log, stop := daemon(t, agentcmd.Daemon{Sysfs: t.TempDir()}.Main, file)
-	until(t, 30*time.Second, "the agent's report", func() bool { return strings.Contains(log.String(), "service is ready") })
+	log, stop := startDaemon(t, agentcmd.Daemon{Sysfs: t.TempDir()}.Main, file)
+	waitUntil(t, 30*time.Second, "the agent's report", func() bool { return strings.Contains(log.String(), "service is ready") })
 	if code := stop(); code != 0 {
 		t.Errorf("the agent ended with %d: %s", code, log)
 	}
@@ -283,8 +283,8 @@ func agentReportsTo17(t *testing.T, file string) {
 	}
 }
 
-// judgeMessages17 checks that every method was sent at RPC 1.0, with the object versions of 17.0.0.
-func judgeMessages17(t *testing.T, messages []request) {
+// checkMessages17 checks that every method was sent at RPC 1.0, with the object versions of 17.0.0.
+func checkMessages17(t *testing.T, messages []request) {
 	t.Helper()
 	released := cyborg.Release17Versions()
 	seen, objects := map[string]bool{}, map[string]bool{}
@@ -335,8 +335,8 @@ var (
 	anyTime = regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`)
 )
 
-// anonymous formats messages for comparison, numbering UUIDs in order of appearance and masking times.
-func anonymous(t *testing.T, messages []request) []string {
+// normalizeMessages formats messages for comparison, numbering UUIDs in order of appearance and masking times.
+func normalizeMessages(t *testing.T, messages []request) []string {
 	t.Helper()
 	names := map[string]string{}
 	out := make([]string, len(messages))

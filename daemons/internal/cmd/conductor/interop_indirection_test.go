@@ -66,8 +66,8 @@ func TestInteropPythonConductor(t *testing.T) {
 	file := configFile(t, bus, "")
 	p := newPeer(t, file)
 	pythonServes(t, p)
-	log, stop := daemon(t, agentcmd.Daemon{Sysfs: t.TempDir()}.Main, file)
-	until(t, 30*time.Second, "the agent's report", func() bool { return strings.Contains(log.String(), "service is ready") })
+	log, stop := startDaemon(t, agentcmd.Daemon{Sysfs: t.TempDir()}.Main, file)
+	waitUntil(t, 30*time.Second, "the agent's report", func() bool { return strings.Contains(log.String(), "service is ready") })
 	if code := stop(); code != 0 {
 		t.Errorf("the agent ended with %d: %s", code, log)
 	}

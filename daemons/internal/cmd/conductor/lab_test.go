@@ -129,12 +129,12 @@ func labLocal(db *store.Store) labObjects {
 				return ovo.ListOf[labCounterList](list), nil
 			},
 		},
-		ExtARQs: extARQLists{GetAll: func(ctx context.Context) (*extARQList, error) { return visible(ctx, db) }},
+		ExtARQs: extARQLists{GetAll: func(ctx context.Context) (*extARQList, error) { return listVisibleARQs(ctx, db) }},
 	}
 }
 
-// visible returns the ARQs of the caller's project, or all ARQs for an admin, as the conductor's own methods do.
-func visible(ctx context.Context, db *store.Store) (*extARQList, error) {
+// listVisibleARQs returns the ARQs of the caller's project, or all ARQs for an admin, as the conductor's own methods do.
+func listVisibleARQs(ctx context.Context, db *store.Store) (*extARQList, error) {
 	var filter store.RequestFilter
 	if caller := rpc.RequestOf(ctx); !caller.IsAdmin {
 		filter.Project = &caller.ProjectID
@@ -150,15 +150,15 @@ func visible(ctx context.Context, db *store.Store) (*extARQList, error) {
 	return ovo.ListOf[extARQList](list), nil
 }
 
-// records counts log records.
-type records struct{ n atomic.Int64 }
+// logCounter counts log records.
+type logCounter struct{ n atomic.Int64 }
 
-func (r *records) Enabled(context.Context, slog.Level) bool { return true }
+func (r *logCounter) Enabled(context.Context, slog.Level) bool { return true }
 
-func (r *records) Handle(context.Context, slog.Record) error { r.n.Add(1); return nil }
+func (r *logCounter) Handle(context.Context, slog.Record) error { r.n.Add(1); return nil }
 
-func (r *records) WithAttrs([]slog.Attr) slog.Handler { return r }
+func (r *logCounter) WithAttrs([]slog.Attr) slog.Handler { return r }
 
-func (r *records) WithGroup(string) slog.Handler { return r }
+func (r *logCounter) WithGroup(string) slog.Handler { return r }
 
-func (r *records) number() int64 { return r.n.Load() }
+func (r *logCounter) number() int64 { return r.n.Load() }

@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// statements is a MariaDB proxy that records SQL statements, including transaction control.
-type statements struct {
+// sqlProxy is a MariaDB proxy that records SQL statements, including transaction control.
+type sqlProxy struct {
 	port int
 
 	mu   sync.Mutex
@@ -21,13 +21,13 @@ type statements struct {
 }
 
 // countStatements starts a proxy that runs until the test ends.
-func countStatements(t *testing.T) *statements {
+func countStatements(t *testing.T) *sqlProxy {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &statements{port: l.Addr().(*net.TCPAddr).Port}
+	s := &sqlProxy{port: l.Addr().(*net.TCPAddr).Port}
 	var relays sync.WaitGroup
 	relays.Go(func() {
 		for {
@@ -46,7 +46,7 @@ func countStatements(t *testing.T) *statements {
 }
 
 // relay forwards one connection until either side closes it.
-func (s *statements) relay(client net.Conn) {
+func (s *sqlProxy) relay(client net.Conn) {
 	defer client.Close()
 	server, err := net.Dial("tcp", "127.0.0.1:3306")
 	if err != nil {
@@ -72,7 +72,7 @@ const (
 
 // copyCommands forwards client packets and records statements. A packet has a three-byte length, a sequence number (0
 // at the start of a command) and a payload.
-func (s *statements) copyCommands(to io.Writer, from *bufio.Reader) error {
+func (s *sqlProxy) copyCommands(to io.Writer, from *bufio.Reader) error {
 	for {
 		var head [4]byte
 		if _, err := io.ReadFull(from, head[:]); err != nil {
@@ -94,7 +94,7 @@ func (s *statements) copyCommands(to io.Writer, from *bufio.Reader) error {
 }
 
 // take returns the statements recorded since the last call.
-func (s *statements) take() []string {
+func (s *sqlProxy) take() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	out := s.seen
@@ -102,8 +102,8 @@ func (s *statements) take() []string {
 	return out
 }
 
-// kinds counts requests by method and last part of the path.
-func kinds(requests []string) string {
+// summarizeRequests counts requests by method and last part of the path.
+func summarizeRequests(requests []string) string {
 	counts := map[string]int{}
 	for _, r := range requests {
 		r, _, _ = strings.Cut(r, "?")

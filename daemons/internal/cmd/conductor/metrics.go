@@ -48,8 +48,8 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 	return m
 }
 
-// placement returns a Placement client configuration that updates the request metrics.
-func (m *metrics) placement() placement.Config {
+// placementConfig returns a Placement client configuration that updates the request metrics.
+func (m *metrics) placementConfig() placement.Config {
 	return placement.Config{Observe: func(_, _ string, status int, took time.Duration) {
 		m.requests.WithLabelValues(strconv.Itoa(status)).Inc()
 		m.seconds.Observe(took.Seconds())

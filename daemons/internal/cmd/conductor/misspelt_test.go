@@ -6,7 +6,7 @@ import (
 )
 
 // A typo must not make the conductor fall back to an embedded Placement or database.
-func TestMisspeltServices(t *testing.T) {
+func TestMisspelledServiceOptionsAreRejected(t *testing.T) {
 	t.Parallel()
 	for text, says := range map[string]string{
 		"[placment]\nauth_type = password\nauth_url = http://127.0.0.1:15990\n": "did you mean [placement]?",

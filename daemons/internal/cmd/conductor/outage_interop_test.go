@@ -17,12 +17,12 @@ import (
 // TestInteropOutage checks the messages that operators see when Keystone or Placement rejects the conductor's requests.
 func TestInteropOutage(t *testing.T) {
 	s := newStack(t)
-	s.tokenAlone()
+	s.checkTokenAuth()
 	s.Inside("cyborg-dbsync", "--config-file", s.Dir+"/cyborg.conf", "upgrade")
-	s.notReady()
+	s.checkNotReady()
 	stop := s.GoConductor("cyborg.conf")
-	s.agentIsTold()
-	s.outageIsSummed()
+	s.checkAgentLog()
+	s.checkOutageSummary()
 	stop()
 	fmt.Fprintln(os.Stdout, "interop: a token without a project, /readyz of a refused one, and the words of an outage")
 }
@@ -38,8 +38,8 @@ func (s *stack) placementClient(name, section string) *placement.Client {
 	return placement.New(session.Service("placement"), placement.Config{})
 }
 
-// tokenAlone checks that token authentication needs no project and rejects an invalid token.
-func (s *stack) tokenAlone() {
+// checkTokenAuth checks that token authentication needs no project and rejects an invalid token.
+func (s *stack) checkTokenAuth() {
 	s.T.Helper()
 	for _, plugin := range []string{"token", "v3token"} {
 		section := "[placement]\nauth_type = " + plugin + "\nauth_url = " + s.URL("keystone") + "\ntoken = "
@@ -54,8 +54,8 @@ func (s *stack) tokenAlone() {
 	}
 }
 
-// notReady checks /readyz when Keystone accepts the credentials but Placement denies access.
-func (s *stack) notReady() {
+// checkNotReady checks /readyz when Keystone accepts the credentials but Placement denies access.
+func (s *stack) checkNotReady() {
 	s.T.Helper()
 	text, err := os.ReadFile(s.File("cyborg.conf"))
 	if err != nil {
@@ -78,8 +78,8 @@ func (s *stack) notReady() {
 	}, s.GoLog("conductor"))
 }
 
-// agentIsTold checks that the Cyborg 17 agent logs why its report failed.
-func (s *stack) agentIsTold() {
+// checkAgentLog checks that the Cyborg 17 agent logs why its report failed.
+func (s *stack) checkAgentLog() {
 	s.T.Helper()
 	s.Front.Refuse(func(r *http.Request) bool {
 		return r.Header.Get("OpenStack-API-Version") == "placement "+placement.Microversion
@@ -94,8 +94,8 @@ func (s *stack) agentIsTold() {
 	s.Front.Refuse(nil)
 }
 
-// outageIsSummed checks that the conductor logs a single line when Placement fails after nine of 500 devices.
-func (s *stack) outageIsSummed() {
+// checkOutageSummary checks that the conductor logs a single line when Placement fails after nine of 500 devices.
+func (s *stack) checkOutageSummary() {
 	s.T.Helper()
 	const host = "peer-host-500"
 	s.AddHost(host)

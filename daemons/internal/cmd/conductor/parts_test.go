@@ -20,7 +20,7 @@ import (
 
 // The default is 10 seconds. The test is not parallel because it replaces http.DefaultTransport with the in-memory
 // connection that synctest needs.
-func TestPlacementTimeout(t *testing.T) {
+func TestPlacementTimeoutCanExceedDefault(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "cyborg.conf")
 	if err := os.WriteFile(file, []byte("[placement]\nauth_type = none\nendpoint_override = http://placement.invalid\ntimeout = 20\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -61,7 +61,7 @@ func TestPlacementTimeout(t *testing.T) {
 }
 
 // The error must not suggest a network address that does not exist.
-func TestTrialSaysWhere(t *testing.T) {
+func TestEmbeddedPlacementErrorSaysInProcess(t *testing.T) {
 	t.Parallel()
 	schema, err := config.NewSchema(config.Options(config.Facts{Hostname: "h"}))
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// previewed handles preview_report. A nil value simulates an agent without that method.
-type previewed func(context.Context, cyborgrpc.PreviewReportArgs) ([]cyborgrpc.ReportedDevice, error)
+// previewHandler handles preview_report. A nil value simulates an agent without that method.
+type previewHandler func(context.Context, cyborgrpc.PreviewReportArgs) ([]cyborgrpc.ReportedDevice, error)
 
 // reportOfFake returns the fake driver's report for the requested host.
 func reportOfFake(ctx context.Context, a cyborgrpc.PreviewReportArgs) ([]cyborgrpc.ReportedDevice, error) {
@@ -28,17 +28,17 @@ func reportOfFake(ctx context.Context, a cyborgrpc.PreviewReportArgs) ([]cyborgr
 }
 
 // servePreview runs an agent on the bus until the test ends.
-func servePreview(t *testing.T, bus *memory.Bus, host string, answer previewed) {
+func servePreview(t *testing.T, bus *memory.Bus, host string, answer previewHandler) {
 	t.Helper()
 	ep := rpc.NewEndpoint("", cyborgrpc.AgentVersion)
 	if answer != nil {
 		cyborgrpc.PreviewReport.Handle(ep, answer)
 	}
-	onBus(t, bus, host, ep)
+	serveEndpoint(t, bus, host, ep)
 }
 
-// onBus serves ep as the host's agent until the test ends.
-func onBus(t *testing.T, bus *memory.Bus, host string, ep *rpc.Endpoint) {
+// serveEndpoint serves ep as the host's agent until the test ends.
+func serveEndpoint(t *testing.T, bus *memory.Bus, host string, ep *rpc.Endpoint) {
 	t.Helper()
 	registry, err := cyborg.NewRegistry()
 	if err != nil {
@@ -73,7 +73,7 @@ func onBus(t *testing.T, bus *memory.Bus, host string, ep *rpc.Endpoint) {
 func TestPlanAsksTheAgent(t *testing.T) {
 	t.Parallel()
 	const file = "cyborg-agent --config-file /etc/cyborg/cyborg.conf report > FILE"
-	w := newToolWorld(t)
+	w := newToolFixture(t)
 	servePreview(t, w.bus, "short", reportOfFake)
 	servePreview(t, w.bus, "python", nil)
 	servePreview(t, w.bus, "ruleless", func(context.Context, cyborgrpc.PreviewReportArgs) ([]cyborgrpc.ReportedDevice, error) {
@@ -106,7 +106,7 @@ func TestPlanAsksTheAgent(t *testing.T) {
 // The command must name the missing option instead of contacting a default broker.
 func TestPlanWithoutBus(t *testing.T) {
 	t.Parallel()
-	w := newToolWorld(t)
+	w := newToolFixture(t)
 	var stderr bytes.Buffer
 	v := service.Invocation{Args: []string{"--config-file", w.file, "plan", "--hostname", toolHost}, Stdout: &stderr, Stderr: &stderr}
 	if code := (conductorcmd.Daemon{}).Main(t.Context(), v); code != 1 || !strings.Contains(stderr.String(), "[DEFAULT] transport_url is missing") || !strings.Contains(stderr.String(), "--report FILE") {

@@ -37,8 +37,8 @@ func (l *logBuffer) String() string {
 	return l.b.String()
 }
 
-// daemon starts a daemon. stop shuts it down and returns its exit code.
-func daemon(t *testing.T, main func(context.Context, service.Invocation) int, file string) (log *logBuffer, stop func() int) {
+// startDaemon starts a daemon. stop shuts it down and returns its exit code.
+func startDaemon(t *testing.T, main func(context.Context, service.Invocation) int, file string) (log *logBuffer, stop func() int) {
 	t.Helper()
 	log = &logBuffer{}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -95,11 +95,11 @@ func TestIntegrationDaemons(t *testing.T) {
 			bus := peerstack.Vhost(t)
 			sockets := t.TempDir()
 			operations := func(name string) string { return "[operations]\nlisten = unix:" + filepath.Join(sockets, name) + "\n" }
-			conductorLog, stopConductor := daemon(t, conductorcmd.Daemon{}.Main, configFile(t, bus, operations("c")))
-			until(t, 30*time.Second, "the conductor", func() bool { return strings.Contains(conductorLog.String(), "service is ready") })
+			conductorLog, stopConductor := startDaemon(t, conductorcmd.Daemon{}.Main, configFile(t, bus, operations("c")))
+			waitUntil(t, 30*time.Second, "the conductor", func() bool { return strings.Contains(conductorLog.String(), "service is ready") })
 			taps := tap(t, bus, "cyborg-conductor")
-			agentLog, stopAgent := daemon(t, agentcmd.Daemon{Sysfs: t.TempDir()}.Main, configFile(t, bus, operations("a")+tt.more))
-			until(t, 30*time.Second, "the first report", func() bool { return strings.Contains(agentLog.String(), "service is ready") })
+			agentLog, stopAgent := startDaemon(t, agentcmd.Daemon{Sysfs: t.TempDir()}.Main, configFile(t, bus, operations("a")+tt.more))
+			waitUntil(t, 30*time.Second, "the first report", func() bool { return strings.Contains(agentLog.String(), "service is ready") })
 			wantMetrics(t, filepath.Join(sockets, "c"), `cyborg_amqp_connected{link="publish"} 1`, `cyborg_amqp_connected{link="server"} 1`,
 				`oslo_messaging_rpc_server_invocation_end_total{endpoint="None",exchange="None",method="report_data",namespace="None",process="cyborg-conductor",server="compute-1",topic="cyborg-conductor",version="1.0"} 1`)
 			wantMetrics(t, filepath.Join(sockets, "a"), `cyborg_amqp_connected{link="replies"} 1`, `cyborg_rpc_events_total{event="stray"} 0`,

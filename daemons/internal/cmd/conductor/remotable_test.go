@@ -299,7 +299,7 @@ func TestIntegrationConductorPinnedToOneStillServesIndirection(t *testing.T) {
 func TestIntegrationBadCalls(t *testing.T) {
 	t.Parallel()
 	file := configFile(t, peerstack.Vhost(t), "")
-	log := &records{}
+	log := &logCounter{}
 	startLab(t, file, slog.New(log))
 	p := newPeer(t, file)
 	u := reportFake(t, p)

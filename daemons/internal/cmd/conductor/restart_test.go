@@ -51,8 +51,8 @@ func (p *process) kill() {
 	<-p.done
 }
 
-// onBroker counts the connections and channels of a virtual host.
-func onBroker(t *testing.T, busURL string) (connections, channels int) {
+// countOnBroker counts the connections and channels of a virtual host.
+func countOnBroker(t *testing.T, busURL string) (connections, channels int) {
 	t.Helper()
 	name := busURL[strings.LastIndexByte(busURL, '/')+1:]
 	for line := range strings.Lines(peerstack.RabbitMQ(t, "list_connections", "vhost")) {
@@ -68,8 +68,8 @@ func onBroker(t *testing.T, busURL string) (connections, channels int) {
 	return connections, channels
 }
 
-// load64 counts the call results of all agents.
-type load64 struct {
+// loadStats counts the call results of all agents.
+type loadStats struct {
 	answered, failed, crossed atomic.Int64
 	late                      atomic.Int64 // agents that got a reply after the last restart
 }
@@ -93,12 +93,12 @@ func TestIntegrationConductorKilledUnderLoad(t *testing.T) {
 		}
 	})
 	var connections, channels int
-	until(t, 10*time.Second, "the caller to leave the broker's lists", func() bool {
-		connections, channels = onBroker(t, bus)
+	waitUntil(t, 10*time.Second, "the caller to leave the broker's lists", func() bool {
+		connections, channels = countOnBroker(t, bus)
 		return connections == 2 && channels == 2
 	})
 
-	var total load64
+	var total loadStats
 	t.Run("load", func(t *testing.T) { // the subtest's cleanup closes the agents' connections
 		var restarted atomic.Bool
 		ctx, stop := context.WithTimeout(admin(t.Context()), run+10*time.Second)
@@ -124,14 +124,14 @@ func TestIntegrationConductorKilledUnderLoad(t *testing.T) {
 	if total.late.Load() != agents || total.answered.Load() < agents {
 		t.Errorf("%d agents were answered after the last restart, %d calls in all", total.late.Load(), total.answered.Load())
 	}
-	until(t, 20*time.Second, "the broker's lists to be as before", func() bool {
-		nowConnections, nowChannels := onBroker(t, bus)
+	waitUntil(t, 20*time.Second, "the broker's lists to be as before", func() bool {
+		nowConnections, nowChannels := countOnBroker(t, bus)
 		return nowConnections == connections && nowChannels == channels
 	})
 }
 
 // agent makes calls until finish has passed and one call has succeeded after the last restart.
-func (l *load64) agent(ctx context.Context, p *peer, i int, finish time.Time, restarted *atomic.Bool) {
+func (l *loadStats) agent(ctx context.Context, p *peer, i int, finish time.Time, restarted *atomic.Bool) {
 	answeredLate := false
 	for n := 0; ctx.Err() == nil && (time.Now().Before(finish) || !answeredLate); n++ {
 		late := restarted.Load()

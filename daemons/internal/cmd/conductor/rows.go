@@ -27,8 +27,8 @@ func newRows() *rows {
 	}
 }
 
-// count replaces the snapshot. A nil value clears it.
-func (r *rows) count(c *store.Counts) { r.last.Store(c) }
+// setCounts replaces the snapshot. A nil value clears it.
+func (r *rows) setCounts(c *store.Counts) { r.last.Store(c) }
 
 // Describe implements [prometheus.Collector].
 func (r *rows) Describe(to chan<- *prometheus.Desc) {

@@ -29,18 +29,18 @@ func TestInteropSpeed(t *testing.T) {
 	size := speedSize{devices: 128, rounds: 1, large: 256, budget: time.Second}
 	switch {
 	case testing.Short():
-		s.counts(t, 64)
+		s.checkCounts(t, 64)
 		return
 	case full:
 		size = speedSize{devices: 512, rounds: 3, large: 4096, budget: 5 * time.Second}
 	}
-	s.counts(t, size.devices)
-	s.answered(t, size)
+	s.checkCounts(t, size.devices)
+	s.checkReplyBudget(t, size)
 	s.RestartPlacement(placementProcesses)
 	c := s.sideBySide(t, size)
 	s.RestartPlacement(1)
 	s.oneProcess(t, c)
-	c.judge(t, full)
+	c.checkRatios(t, full)
 }
 
 // placementProcesses is the number of Placement workers during the comparison. A first report sends concurrent
@@ -120,14 +120,14 @@ func (s *speed) count(kind, query string) (n int) {
 	return n
 }
 
-func (s *speed) offered() int {
+func (s *speed) countSchedulable() int {
 	s.T.Helper()
 	return s.count("cyborg", "SELECT COUNT(*) FROM deployables WHERE rp_uuid IS NOT NULL")
 }
 
-// counts checks the number of SQL statements and Placement requests in a report of n devices. It uses the minimum of
+// checkCounts checks the number of SQL statements and Placement requests in a report of n devices. It uses the minimum of
 // several reports, because a periodic sweep can overlap with one.
-func (s *speed) counts(t *testing.T, n int) {
+func (s *speed) checkCounts(t *testing.T, n int) {
 	t.Helper()
 	const host = "speed-counts"
 	asks := countStatements(t)
@@ -140,18 +140,18 @@ func (s *speed) counts(t *testing.T, n int) {
 	s.Front.Take()
 	asks.take()
 	report(t, s.api, host, all)
-	first, requests := asks.take(), s.taken()
-	fmt.Fprintf(os.Stdout, "interop speed: %d devices first: %d SQL statements, %d requests to Placement (%s)\n", n, len(first), len(requests), kinds(requests))
+	first, requests := asks.take(), s.takeRequests()
+	fmt.Fprintf(os.Stdout, "interop speed: %d devices first: %d SQL statements, %d requests to Placement (%s)\n", n, len(first), len(requests), summarizeRequests(requests))
 	if len(requests) > 3*n+4 || len(requests) < 3*n {
 		t.Errorf("a first report of %d devices takes %d requests to Placement, want 3 for each and at most 4 more: the root, its tree, a class and a trait", n, len(requests))
 	}
-	if on := s.offered(); on != n {
+	if on := s.countSchedulable(); on != n {
 		t.Errorf("%d of %d devices are schedulable", on, n)
 	}
 	var least, asked []string
 	for i := range unchangedReports {
 		report(t, s.api, host, all)
-		statements, requests := asks.take(), s.taken()
+		statements, requests := asks.take(), s.takeRequests()
 		if i == 0 || len(statements) < len(least) {
 			least = statements
 		}
@@ -159,7 +159,7 @@ func (s *speed) counts(t *testing.T, n int) {
 			asked = requests
 		}
 	}
-	fmt.Fprintf(os.Stdout, "interop speed: %d devices unchanged: %d SQL statements, %d requests to Placement (%s)\n", n, len(least), len(asked), kinds(asked))
+	fmt.Fprintf(os.Stdout, "interop speed: %d devices unchanged: %d SQL statements, %d requests to Placement (%s)\n", n, len(least), len(asked), summarizeRequests(asked))
 	if len(least) == 0 || len(least) > 10 {
 		t.Errorf("an unchanged report takes %d SQL statements, want at most 10: %q", len(least), least)
 	}
@@ -168,16 +168,16 @@ func (s *speed) counts(t *testing.T, n int) {
 	}
 }
 
-// taken returns the recorded Placement requests, without those of the readiness check.
-func (s *speed) taken() []string {
+// takeRequests returns the recorded Placement requests, without those of the readiness check.
+func (s *speed) takeRequests() []string {
 	return slices.DeleteFunc(s.Front.Take(), func(r string) bool {
 		return strings.HasPrefix(r, "GET /resource_providers?uuid=00000000-")
 	})
 }
 
-// answered checks that a first report that exceeds its reply budget is answered on time and completes in the
+// checkReplyBudget checks that a first report that exceeds its reply budget is answered on time and completes in the
 // background.
-func (s *speed) answered(t *testing.T, size speedSize) {
+func (s *speed) checkReplyBudget(t *testing.T, size speedSize) {
 	t.Helper()
 	const host = "speed-large"
 	config := s.config("large.conf", fmt.Sprintf("[conductor]\nreport_reply_budget = %g\n", size.budget.Seconds()), s.direct()...)
@@ -189,8 +189,8 @@ func (s *speed) answered(t *testing.T, size speedSize) {
 	start := time.Now()
 	answer := report(t, s.api, host, all)
 	rows := s.count("cyborg", "SELECT COUNT(*) FROM devices")
-	left := size.large - s.offered()
-	s.UntilWithin(10*time.Minute, "every device is schedulable", func() bool { return s.offered() == size.large })
+	left := size.large - s.countSchedulable()
+	s.UntilWithin(10*time.Minute, "every device is schedulable", func() bool { return s.countSchedulable() == size.large })
 	done := time.Since(start)
 	unchanged := report(t, s.api, host, all)
 	fmt.Fprintf(os.Stdout, "interop speed: %d devices first: answered after %s (budget %s) with %d rows and %d devices not yet on offer, complete after %s; unchanged %s; load %s\n",
@@ -221,7 +221,7 @@ func (s *speed) turn(t *testing.T, f *figures, start func(string) func(), host s
 	defer stop()
 	all := speedDevices(host, n)
 	f.first = append(f.first, report(t, s.api, host, all))
-	if on := s.offered(); on != n {
+	if on := s.countSchedulable(); on != n {
 		t.Errorf("%s: %d of %d devices are schedulable", host, on, n)
 	}
 	for range again {
@@ -308,8 +308,8 @@ func byRound(a, b []time.Duration) float64 {
 	return median(ratios)
 }
 
-// judge prints the results and, in a full run, checks the promised ratios.
-func (c *comparison) judge(t *testing.T, full bool) {
+// checkRatios prints the results and, in a full run, checks the promised ratios.
+func (c *comparison) checkRatios(t *testing.T, full bool) {
 	t.Helper()
 	ours, theirs := c.ours, c.theirs
 	first, bare := byRound(theirs.first, ours.first), byRound(ours.first, c.bare)

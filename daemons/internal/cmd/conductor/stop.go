@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// closeWithin is the part of the shutdown timeout that is reserved for closing the message bus and the database.
-const closeWithin = 5 * time.Second
+// closeReserve is the part of the shutdown timeout that is reserved for closing the message bus and the database.
+const closeReserve = 5 * time.Second
 
 // serveThenFinish calls serve until ctx ends and then calls finish to drain background work. If limit, the shutdown
 // timeout, is not 0, finish is canceled early enough for the remaining parts to close. This is safe: a host's next
@@ -24,7 +24,7 @@ func serveThenFinish(ctx context.Context, limit time.Duration, log *slog.Logger,
 	closing := context.WithoutCancel(ctx)
 	if limit > 0 {
 		var cancel context.CancelFunc
-		closing, cancel = context.WithDeadline(closing, from.Add(max(limit-closeWithin, limit/2)))
+		closing, cancel = context.WithDeadline(closing, from.Add(max(limit-closeReserve, limit/2)))
 		defer cancel()
 	}
 	finished := finish(closing)

@@ -58,7 +58,7 @@ func TestStopLeavesTime(t *testing.T) {
 }
 
 // The server's error must be returned after the wait.
-func TestServerFails(t *testing.T) {
+func TestFailedServerWaitsForBackgroundWork(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		broken, start := errors.New("no queue"), time.Now()

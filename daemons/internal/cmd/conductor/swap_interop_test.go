@@ -204,13 +204,13 @@ func (s *stack) swapMariaDB(t *testing.T) {
 	s.agent("cyborg.conf")
 	s.report("cyborg.conf", "peer-host-2", 4, 1)
 	s.unchanged("Go after Python", db, second)
-	s.retained(arq, db)
+	s.checkRetention(arq, db)
 	stop()
 	fmt.Fprintln(os.Stdout, "interop: Go and Python conductors swapped on MariaDB, no row, UUID or provider changed")
 }
 
-// retained removes the device of a bound ARQ from the report and then restores it.
-func (s *stack) retained(arq string, db *sql.DB) {
+// checkRetention removes the device of a bound ARQ from the report and then restores it.
+func (s *stack) checkRetention(arq string, db *sql.DB) {
 	s.T.Helper()
 	holder, other := uuid.NewString(), uuid.NewString()
 	before := s.state(db)

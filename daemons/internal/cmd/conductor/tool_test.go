@@ -34,8 +34,8 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// toolWorld is a database and a Placement for the sub-commands.
-type toolWorld struct {
+// toolFixture is a database and a Placement for the sub-commands.
+type toolFixture struct {
 	created   time.Time // truncated to the precision of stored times
 	t         *testing.T
 	file      string
@@ -49,14 +49,14 @@ type toolWorld struct {
 
 const toolHost = "tool-host"
 
-func newToolWorld(t *testing.T) *toolWorld {
+func newToolFixture(t *testing.T) *toolFixture {
 	t.Helper()
 	handler := placementtest.New(nil)
 	if _, err := handler.Placement.CreateProvider("", toolHost, ""); err != nil {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	w := &toolWorld{t: t, file: filepath.Join(dir, "cyborg.conf"), placement: handler.Placement, bus: memory.New()}
+	w := &toolFixture{t: t, file: filepath.Join(dir, "cyborg.conf"), placement: handler.Placement, bus: memory.New()}
 	w.created = time.Now().Truncate(time.Second)
 	servePreview(t, w.bus, toolHost, reportOfFake)
 	server := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
@@ -87,7 +87,7 @@ func newToolWorld(t *testing.T) *toolWorld {
 	return w
 }
 
-func (w *toolWorld) run(args ...string) (code int, stdout, stderr string) {
+func (w *toolFixture) run(args ...string) (code int, stdout, stderr string) {
 	w.t.Helper()
 	var out, problems bytes.Buffer
 	v := service.Invocation{Args: append([]string{"--config-file", w.file}, args...), Stdout: &out, Stderr: &problems}
@@ -99,7 +99,7 @@ func (w *toolWorld) run(args ...string) (code int, stdout, stderr string) {
 }
 
 // report reconciles the fake driver's report.
-func (w *toolWorld) report() {
+func (w *toolFixture) report() {
 	w.t.Helper()
 	objects, err := fake.New(toolHost).Discover(w.t.Context())
 	if err != nil {
@@ -119,7 +119,7 @@ func (w *toolWorld) report() {
 	}
 }
 
-func (w *toolWorld) devices() int {
+func (w *toolFixture) devices() int {
 	w.t.Helper()
 	have, err := w.store.Inventory(w.t.Context(), toolHost)
 	if err != nil {
@@ -132,7 +132,7 @@ func (w *toolWorld) devices() int {
 // one.
 func TestPlan(t *testing.T) {
 	t.Parallel()
-	w := newToolWorld(t)
+	w := newToolFixture(t)
 	code, out, stderr := w.run("plan", "--hostname", toolHost)
 	if code != 0 || !strings.Contains(out, "add") || !strings.Contains(out, "sync provider "+toolHost+"_FakeDevice") {
 		t.Errorf("first plan: %d\n%s%s", code, out, stderr)
@@ -168,7 +168,7 @@ func TestPlan(t *testing.T) {
 }
 
 // rows returns the contents of Cyborg's tables.
-func (w *toolWorld) rows() (out []string) {
+func (w *toolFixture) rows() (out []string) {
 	w.t.Helper()
 	for _, table := range []string{"devices", "controlpath_ids", "deployables", "attributes", "attach_handles", "extended_accelerator_requests", "device_profiles", "alembic_version"} {
 		found, err := w.db.QueryContext(w.t.Context(), "SELECT * FROM "+table)
@@ -200,7 +200,7 @@ func (w *toolWorld) rows() (out []string) {
 // from Placement.
 func TestPlanWritesNothing(t *testing.T) {
 	t.Parallel()
-	w := newToolWorld(t)
+	w := newToolFixture(t)
 	w.report()
 	exec := func(query string) {
 		t.Helper()
@@ -252,7 +252,7 @@ func TestPlanWritesNothing(t *testing.T) {
 // The file has the wire format that agents send.
 func TestPlanOfFile(t *testing.T) {
 	t.Parallel()
-	w := newToolWorld(t)
+	w := newToolFixture(t)
 	registry, err := cyborg.NewRegistry()
 	if err != nil {
 		t.Fatal(err)
@@ -277,7 +277,7 @@ func TestPlanOfFile(t *testing.T) {
 // The command must refuse while a handle is held or a provider is allocated, and remove everything afterwards.
 func TestForgetHost(t *testing.T) {
 	t.Parallel()
-	w := newToolWorld(t)
+	w := newToolFixture(t)
 	w.report()
 	p, err := w.store.CreateProfile(t.Context(), store.Profile{Name: "p", Groups: []arq.Group{{{Key: "resources:FPGA", Value: "1"}}}})
 	if err != nil {
@@ -324,7 +324,7 @@ func TestForgetHost(t *testing.T) {
 // TestForgetHostWithoutProvider removes the rows of a host that Placement does not know any more.
 func TestForgetHostWithoutProvider(t *testing.T) {
 	t.Parallel()
-	w := newToolWorld(t)
+	w := newToolFixture(t)
 	w.report()
 	for _, p := range slices.Backward(w.placement.Providers("", "", "")) {
 		if err := w.placement.DeleteProvider(p.UUID); err != nil {
@@ -339,7 +339,7 @@ func TestForgetHostWithoutProvider(t *testing.T) {
 // Only the providers that plan lists as orphaned may be removed.
 func TestForgetOrphans(t *testing.T) {
 	t.Parallel()
-	w := newToolWorld(t)
+	w := newToolFixture(t)
 	w.report()
 	root := w.placement.Providers(toolHost, "", "")[0].UUID
 	for name, id := range map[string]string{"lost": reconcile.ProviderUUID("lost"), "foreign": ""} {
@@ -366,7 +366,7 @@ func TestForgetOrphans(t *testing.T) {
 // A wrong SQLite path must be reported, not created.
 func TestToolsMakeNoDatabase(t *testing.T) {
 	t.Parallel()
-	w := newToolWorld(t)
+	w := newToolFixture(t)
 	missing := filepath.Join(t.TempDir(), "wrong.sqlite")
 	text, err := os.ReadFile(w.file)
 	if err != nil {
@@ -388,7 +388,7 @@ func TestToolsMakeNoDatabase(t *testing.T) {
 
 func TestToolUsage(t *testing.T) {
 	t.Parallel()
-	w := newToolWorld(t)
+	w := newToolFixture(t)
 	for _, args := range [][]string{
 		{"plan"},
 		{"plan", "x", "--hostname", "h"},

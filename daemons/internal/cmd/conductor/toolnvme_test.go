@@ -20,8 +20,8 @@ import (
 
 const driveHost = "drive-host"
 
-// drive stores an NVMe drive whose erase failed, and points state_path at a temporary directory.
-func (w *toolWorld) drive() (id, statePath string) {
+// insertFailedDrive stores an NVMe drive whose erase failed, and points state_path at a temporary directory.
+func (w *toolFixture) insertFailedDrive() (id, statePath string) {
 	w.t.Helper()
 	statePath = w.t.TempDir()
 	w.configure("[DEFAULT]\nstate_path = " + statePath + "\n")
@@ -38,7 +38,7 @@ func (w *toolWorld) drive() (id, statePath string) {
 }
 
 // configure appends text to the configuration file.
-func (w *toolWorld) configure(more string) {
+func (w *toolFixture) configure(more string) {
 	w.t.Helper()
 	text, err := os.ReadFile(w.file)
 	if err == nil {
@@ -50,7 +50,7 @@ func (w *toolWorld) configure(more string) {
 }
 
 // state returns a drive's state and whether its handle is in use.
-func (w *toolWorld) state(id string) (reconcile.DeviceState, bool) {
+func (w *toolFixture) state(id string) (reconcile.DeviceState, bool) {
 	w.t.Helper()
 	d, _, err := w.store.Device(w.t.Context(), id)
 	if err != nil {
@@ -62,11 +62,11 @@ func (w *toolWorld) state(id string) (reconcile.DeviceState, bool) {
 // The list shows each drive's location, state and holder.
 func TestDriveList(t *testing.T) {
 	t.Parallel()
-	w := newToolWorld(t)
+	w := newToolFixture(t)
 	if code, out, stderr := w.run("nvme", "--json"); code != 0 || strings.TrimSpace(out) != "[]" {
 		t.Errorf("no drives: %d\n%s%s", code, out, stderr)
 	}
-	id, _ := w.drive()
+	id, _ := w.insertFailedDrive()
 	list := func(want map[string]string, row string) {
 		t.Helper()
 		var views []map[string]string
@@ -106,7 +106,7 @@ func TestDriveList(t *testing.T) {
 	}
 }
 
-func (w *toolWorld) handle(device string) string {
+func (w *toolFixture) handle(device string) string {
 	w.t.Helper()
 	d, _, err := w.store.Device(w.t.Context(), device)
 	if err != nil {
@@ -130,8 +130,8 @@ func TestRetryCleanup(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newToolWorld(t)
-			id, _ := w.drive()
+			w := newToolFixture(t)
+			id, _ := w.insertFailedDrive()
 			w.configure("[upgrade_levels]\nagent = " + tt.limit + "\n")
 			told := make(chan string, 2)
 			if tt.serves {
@@ -140,7 +140,7 @@ func TestRetryCleanup(t *testing.T) {
 					told <- a.Device.UUID.Value()
 					return "accepted", nil
 				})
-				onBus(t, w.bus, driveHost, ep)
+				serveEndpoint(t, w.bus, driveHost, ep)
 			}
 			if code, out, stderr := w.run("nvme", "retry", id); code != 0 || !strings.Contains(out, tt.says) {
 				t.Errorf("%d\n%s%s", code, out, stderr)
@@ -158,8 +158,8 @@ func TestRetryCleanup(t *testing.T) {
 // The user and the request must be recorded before the drive changes.
 func TestForceAvailable(t *testing.T) {
 	t.Parallel()
-	w := newToolWorld(t)
-	id, statePath := w.drive()
+	w := newToolFixture(t)
+	id, statePath := w.insertFailedDrive()
 	trail := filepath.Join(statePath, "nvme-forced-available.jsonl")
 	if code, _, stderr := w.run("nvme", "force-available", id); code != 1 || !strings.Contains(stderr, "--force") || !strings.Contains(stderr, "next guest can read") {
 		t.Errorf("without --force: %d %s", code, stderr)
@@ -217,8 +217,8 @@ func TestForceAvailable(t *testing.T) {
 // If the audit record cannot be written, the drive must stay unchanged.
 func TestForceAvailableUnrecorded(t *testing.T) {
 	t.Parallel()
-	w := newToolWorld(t)
-	id, statePath := w.drive()
+	w := newToolFixture(t)
+	id, statePath := w.insertFailedDrive()
 	w.configure("[DEFAULT]\nstate_path = " + filepath.Join(statePath, "missing") + "\n")
 	if code, _, stderr := w.run("nvme", "force-available", id, "--force"); code != 1 || !strings.Contains(stderr, "was not changed") || !strings.Contains(stderr, "state_path") {
 		t.Errorf("%d %s", code, stderr)

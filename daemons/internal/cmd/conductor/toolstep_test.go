@@ -10,8 +10,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// programming starts programming the fake device for an ARQ and then deletes the ARQ.
-func (w *toolWorld) programming() (handle string) {
+// startProgramming starts programming the fake device for an ARQ and then deletes the ARQ.
+func (w *toolFixture) startProgramming() (handle string) {
 	w.t.Helper()
 	w.report()
 	p, err := w.store.CreateProfile(w.t.Context(), store.Profile{Name: "p", Groups: []arq.Group{{{Key: "resources:FPGA", Value: "1"}}}})
@@ -40,13 +40,13 @@ func (w *toolWorld) programming() (handle string) {
 
 // release-step must refuse while the operation runs. forget-host must refuse until the handle is released, and explain
 // how to release it.
-func TestSteps(t *testing.T) {
+func TestRunningOperationBlocksReleaseAndForget(t *testing.T) {
 	t.Parallel()
-	w := newToolWorld(t)
+	w := newToolFixture(t)
 	if code, out, stderr := w.run("steps", "--json"); code != 0 || strings.TrimSpace(out) != "[]" {
 		t.Errorf("no steps: %d\n%s%s", code, out, stderr)
 	}
-	handle := w.programming()
+	handle := w.startProgramming()
 	list := func(state string) {
 		t.Helper()
 		var views []map[string]string
@@ -85,10 +85,10 @@ func TestSteps(t *testing.T) {
 }
 
 // The operation's lease has not expired.
-func TestReleaseRunningStep(t *testing.T) {
+func TestForceReleasesRunningOperation(t *testing.T) {
 	t.Parallel()
-	w := newToolWorld(t)
-	if code, _, stderr := w.run("release-step", w.programming(), "--force"); code != 0 {
+	w := newToolFixture(t)
+	if code, _, stderr := w.run("release-step", w.startProgramming(), "--force"); code != 0 {
 		t.Errorf("%d %s", code, stderr)
 	}
 	if left, err := w.store.Steps(t.Context()); err != nil || len(left) > 0 {

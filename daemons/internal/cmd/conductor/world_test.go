@@ -210,8 +210,8 @@ func newPeer(t testing.TB, file string) *peer {
 	return p
 }
 
-// until polls ok in real time, because synctest cannot simulate other processes.
-func until(t testing.TB, limit time.Duration, what string, ok func() bool) {
+// waitUntil polls ok in real time, because synctest cannot simulate other processes.
+func waitUntil(t testing.TB, limit time.Duration, what string, ok func() bool) {
 	t.Helper()
 	poll := time.NewTicker(50 * time.Millisecond)
 	defer poll.Stop()

@@ -70,14 +70,14 @@ func (s *session) restoreARQs(ctx context.Context) error {
 // creation can fail: the conductor retries a teardown.
 func (s *session) applyRestoreOnHosts(ctx context.Context, result evacuation.Result) (err error) {
 	mediated := slices.DeleteFunc(slices.Clone(result.Bound), func(q arq.Request) bool { return q.Handle.Type != arq.HandleMDEV })
-	agents, hangUp, err := s.agents(ctx)
+	agents, disconnect, err := s.connectAgents(ctx)
 	if err != nil && len(mediated) > 0 {
 		return err
 	}
 	if agents == nil {
 		return nil
 	}
-	defer func() { _ = hangUp() }() // all calls have returned
+	defer func() { _ = disconnect() }() // all calls have returned
 	(&teardown.Leaver{Store: s.store, Agents: agents}).NotifyHosts(ctx, result.Released...)
 	for _, q := range mediated {
 		args, err := teardown.MdevArgs(*q.Handle)

@@ -15,11 +15,11 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// trailName is the file in [DEFAULT] state_path that logs every use of force-available. Cyborg only appends to it.
-const trailName = "nvme-forced-available.jsonl"
+// forcedLogName is the file in [DEFAULT] state_path that logs every use of force-available. Cyborg only appends to it.
+const forcedLogName = "nvme-forced-available.jsonl"
 
-func trailFile(cfg *config.Config) string {
-	return filepath.Join(cfg.String("DEFAULT", "state_path"), trailName)
+func forcedLogPath(cfg *config.Config) string {
+	return filepath.Join(cfg.String("DEFAULT", "state_path"), forcedLogName)
 }
 
 // Outcomes of force-available, as stored in the file.
@@ -46,8 +46,8 @@ type forcedRecord struct {
 	Model     string    `json:"model"`
 }
 
-// recordOf returns the initial record for a device that the current user forces to be available.
-func (s *session) recordOf(d reconcile.Device, host string) forcedRecord {
+// newForcedRecord returns the initial record for a device that the current user forces to be available.
+func (s *session) newForcedRecord(d reconcile.Device, host string) forcedRecord {
 	r := forcedRecord{
 		Version: 1, Outcome: outcomeAsked, Assurance: "unverified",
 		Device: d.UUID, Host: host, Address: addressOf(d.ControlPath.Info), Serial: store.SerialOf(d.VendorBoardInfo), Model: d.Model,
@@ -56,8 +56,8 @@ func (s *session) recordOf(d reconcile.Device, host string) forcedRecord {
 	return r
 }
 
-// ended returns a copy of r with the outcome that corresponds to err.
-func (r forcedRecord) ended(err error) forcedRecord {
+// withOutcome returns a copy of r with the outcome that corresponds to err.
+func (r forcedRecord) withOutcome(err error) forcedRecord {
 	r.Outcome = outcomeAvailable
 	if err != nil {
 		r.Outcome, r.Reason = outcomeUnknown, err.Error()
@@ -86,13 +86,13 @@ func (a auditTrail) write(r forcedRecord) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	if !endsLine(f) { // the last record was truncated, for example by a full disk
+	if !endsWithNewline(f) { // the last record was truncated, for example by a full disk
 		text = append([]byte("\n"), text...)
 	}
 	if _, err := f.Write(append(text, '\n')); err != nil {
 		return err
 	}
-	if err := errors.Join(f.Sync(), syncFolder(a.file)); err != nil {
+	if err := errors.Join(f.Sync(), syncParentDir(a.file)); err != nil {
 		return err
 	}
 	a.log.Warn("operator ran force-available on an NVMe drive", "outcome", r.Outcome, "reason", r.Reason, "assurance", r.Assurance, "user", r.User,
@@ -100,8 +100,8 @@ func (a auditTrail) write(r forcedRecord) (err error) {
 	return nil
 }
 
-// endsLine reports whether the file is empty or ends with a newline.
-func endsLine(f *os.File) bool {
+// endsWithNewline reports whether the file is empty or ends with a newline.
+func endsWithNewline(f *os.File) bool {
 	size, err := f.Seek(0, io.SeekEnd)
 	if err != nil || size == 0 {
 		return true
@@ -111,8 +111,8 @@ func endsLine(f *os.File) bool {
 	return err != nil || last[0] == '\n'
 }
 
-// syncFolder syncs the file's directory, so that a new file survives a power failure.
-func syncFolder(file string) error {
+// syncParentDir syncs the file's directory, so that a new file survives a power failure.
+func syncParentDir(file string) error {
 	d, err := os.Open(filepath.Dir(file))
 	if err != nil {
 		return err

@@ -31,7 +31,7 @@ func (t Tool) hostPlanCommand() cli.Command {
 
 func (s *session) planHost(ctx context.Context) error {
 	host := s.Args[0]
-	reported, err := s.report(ctx, host)
+	reported, err := s.loadReport(ctx, host)
 	if err != nil {
 		return err
 	}
@@ -51,11 +51,11 @@ func (s *session) planHost(ctx context.Context) error {
 	return writePlan(s.Stdout, p)
 }
 
-// report reads the host's report from the --report file, or else requests it from the agent.
-func (s *session) report(ctx context.Context, host string) ([]cyborgrpc.ReportedDevice, error) {
+// loadReport reads the host's report from the --report file, or else requests it from the agent.
+func (s *session) loadReport(ctx context.Context, host string) ([]cyborgrpc.ReportedDevice, error) {
 	file := s.String("report")
 	if file == "" {
-		return s.ask(ctx, host)
+		return s.requestReport(ctx, host)
 	}
 	registry, err := cyborg.NewRegistry()
 	if err != nil {
@@ -72,34 +72,34 @@ func (s *session) report(ctx context.Context, host string) ([]cyborgrpc.Reported
 	return reported, nil
 }
 
-// byFile explains how to make a plan when the agent cannot be asked.
-const byFile = "run `cyborg-agent --config-file /etc/cyborg/cyborg.conf report > FILE` on the host" +
+// reportFileAdvice explains how to make a plan when the agent cannot be asked.
+const reportFileAdvice = "run `cyborg-agent --config-file /etc/cyborg/cyborg.conf report > FILE` on the host" +
 	"(it is read-only and safe while an agent runs) and pass --report FILE"
 
-// ask requests the report from the host's agent.
-func (s *session) ask(ctx context.Context, host string) (_ []cyborgrpc.ReportedDevice, err error) {
+// requestReport requests the report from the host's agent.
+func (s *session) requestReport(ctx context.Context, host string) (_ []cyborgrpc.ReportedDevice, err error) {
 	if !s.cfg.IsSet("DEFAULT", "transport_url") {
-		return nil, fmt.Errorf("cannot contact the agent of %s because [DEFAULT] transport_url is missing: set it, or %s", host, byFile)
+		return nil, fmt.Errorf("cannot contact the agent of %s because [DEFAULT] transport_url is missing: set it, or %s", host, reportFileAdvice)
 	}
-	agents, hangUp, err := s.agents(ctx)
+	agents, disconnect, err := s.connectAgents(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, hangUp()) }()
-	reported, err := preview(rpc.WithRequest(ctx, rpc.AdminContext()), agents, host)
+	defer func() { err = errors.Join(err, disconnect()) }()
+	reported, err := previewReport(rpc.WithRequest(ctx, rpc.AdminContext()), agents, host)
 	switch {
 	case errors.Is(err, rpc.ErrNoSuchMethod), errors.Is(err, rpc.ErrUnsupportedVersion):
-		return nil, fmt.Errorf("the agent of %s does not support report previews and is probably Cyborg 17: %s (%w)", host, byFile, err)
+		return nil, fmt.Errorf("the agent of %s does not support report previews and is probably Cyborg 17: %s (%w)", host, reportFileAdvice, err)
 	case errors.Is(err, rpc.ErrUndeliverable), errors.Is(err, context.DeadlineExceeded):
-		return nil, fmt.Errorf("the agent of %s does not respond: check that cyborg-agent runs there, or %s (%w)", host, byFile, err)
+		return nil, fmt.Errorf("the agent of %s does not respond: check that cyborg-agent runs there, or %s (%w)", host, reportFileAdvice, err)
 	case err != nil:
 		return nil, fmt.Errorf("the agent of %s cannot build a report: %w", host, err)
 	}
 	return reported, nil
 }
 
-// agents connects to the message bus and returns an agent client. hangUp closes the connection.
-func (s *session) agents(ctx context.Context) (_ *cyborgrpc.AgentAPI, hangUp func() error, err error) {
+// connectAgents connects to the message bus and returns an agent client. disconnect closes the connection.
+func (s *session) connectAgents(ctx context.Context) (_ *cyborgrpc.AgentAPI, disconnect func() error, err error) {
 	limits, err := messaging.Limits(s.cfg)
 	if err != nil {
 		return nil, nil, err
@@ -113,20 +113,20 @@ func (s *session) agents(ctx context.Context) (_ *cyborgrpc.AgentAPI, hangUp fun
 		return nil, nil, err
 	}
 	client := rpc.NewClient(bus, rpc.ClientConfig{Serializer: cyborgrpc.NewWire(registry), Exceptions: cyborgrpc.Exceptions(), Timeout: messaging.Timeout(s.cfg)})
-	hangUp = func() error {
+	disconnect = func() error {
 		ctx := context.WithoutCancel(ctx)
 		return errors.Join(client.Close(ctx), bus.Close(ctx))
 	}
 	agents, err := cyborgrpc.NewAgentAPI(client, limits)
 	if err != nil {
-		return nil, nil, errors.Join(err, hangUp())
+		return nil, nil, errors.Join(err, disconnect())
 	}
-	return agents, hangUp, nil
+	return agents, disconnect, nil
 }
 
-// preview requests a report preview under the host's Placement name and, if that is undeliverable, under its short
+// previewReport requests a report preview under the host's Placement name and, if that is undeliverable, under its short
 // name, which is the default of [DEFAULT] host. An agent answers only for its own host.
-func preview(ctx context.Context, agents *cyborgrpc.AgentAPI, host string) ([]cyborgrpc.ReportedDevice, error) {
+func previewReport(ctx context.Context, agents *cyborgrpc.AgentAPI, host string) ([]cyborgrpc.ReportedDevice, error) {
 	reported, err := agents.PreviewReport(ctx, host, host)
 	if short, _, long := strings.Cut(host, "."); long && errors.Is(err, rpc.ErrUndeliverable) {
 		return agents.PreviewReport(ctx, short, host)

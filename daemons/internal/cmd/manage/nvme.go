@@ -83,8 +83,8 @@ func addressOf(path string) string {
 	return address.String()
 }
 
-// holder describes the ARQ or erase that holds the drive.
-func (v driveView) holder() string {
+// describeHolder describes the ARQ or erase that holds the drive.
+func (v driveView) describeHolder() string {
 	switch {
 	case v.Request != "":
 		return "request " + cli.Printable(v.Request) + " of instance " + cmp.Or(v.Instance, "-")
@@ -108,12 +108,12 @@ func (s *session) listDrives(ctx context.Context) error {
 		views[i] = viewOfDrive(d)
 	}
 	return cli.WriteList(s.Call, views, []string{"HOST", "ADDRESS", "DEVICE", "STATE", "SINCE", "HELD BY"}, func(v driveView) []string {
-		return []string{v.Host, v.Address, v.Device, string(v.State), v.Since.Format(time.RFC3339), v.holder()}
+		return []string{v.Host, v.Address, v.Device, string(v.State), v.Since.Format(time.RFC3339), v.describeHolder()}
 	})
 }
 
-// drive loads the device named on the command line, and its host.
-func (s *session) drive(ctx context.Context, id string) (reconcile.Device, string, error) {
+// loadDrive loads the device named on the command line, and its host.
+func (s *session) loadDrive(ctx context.Context, id string) (reconcile.Device, string, error) {
 	d, host, err := s.store.Device(ctx, id)
 	if _, none := errors.AsType[*arq.NotFoundError](err); none {
 		return d, host, fmt.Errorf("no device %s is stored; see %s nvme list", cli.Printable(id), Program)
@@ -121,8 +121,8 @@ func (s *session) drive(ctx context.Context, id string) (reconcile.Device, strin
 	return d, host, err
 }
 
-// refusedDrive adds advice to the error for a drive that is in the wrong state.
-func refusedDrive(err error) error {
+// explainRefusal adds advice to the error for a drive that is in the wrong state.
+func explainRefusal(err error) error {
 	if _, refused := errors.AsType[*cyborg.CleanupError](err); refused {
 		return fmt.Errorf("%w; this command accepts only a drive in state %s, see %s nvme list", err, reconcile.StateError, Program)
 	}
@@ -131,15 +131,15 @@ func refusedDrive(err error) error {
 
 // retryCleanup schedules another erase of a drive whose erase failed.
 func (s *session) retryCleanup(ctx context.Context) error {
-	d, host, err := s.drive(ctx, s.Args[0])
+	d, host, err := s.loadDrive(ctx, s.Args[0])
 	if err != nil {
 		return err
 	}
 	if err := s.store.RetryCleanup(ctx, d.UUID); err != nil {
-		return refusedDrive(err)
+		return explainRefusal(err)
 	}
 	fmt.Fprintf(s.Stdout, "device %s on %s is scheduled for another erase\n", d.UUID, cli.Printable(host))
-	if answer, err := s.tellAgent(ctx, host, d); err != nil {
+	if answer, err := s.notifyAgent(ctx, host, d); err != nil {
 		fmt.Fprintf(s.Stdout, "cannot notify the agent, which will notice the change within a minute: %s\n", cli.Printable(err.Error()))
 	} else {
 		fmt.Fprintf(s.Stdout, "agent response: %s\n", cli.Printable(answer))
@@ -147,16 +147,16 @@ func (s *session) retryCleanup(ctx context.Context) error {
 	return nil
 }
 
-// tellAgent notifies the host's agent that a drive needs erasing.
-func (s *session) tellAgent(ctx context.Context, host string, d reconcile.Device) (answer string, err error) {
+// notifyAgent notifies the host's agent that a drive needs erasing.
+func (s *session) notifyAgent(ctx context.Context, host string, d reconcile.Device) (answer string, err error) {
 	if !s.cfg.IsSet("DEFAULT", "transport_url") {
 		return "", errors.New("[DEFAULT] transport_url is missing")
 	}
-	agents, hangUp, err := s.agents(ctx)
+	agents, disconnect, err := s.connectAgents(ctx)
 	if err != nil {
 		return "", err
 	}
-	defer func() { err = errors.Join(err, hangUp()) }()
+	defer func() { err = errors.Join(err, disconnect()) }()
 	if !agents.SupportsCleaning() {
 		return "", errors.New("[upgrade_levels] agent = 1.0 does not allow the cleanup_device call")
 	}
@@ -168,7 +168,7 @@ func (s *session) forceAvailable(ctx context.Context) (err error) {
 	if !s.Bool("force") {
 		return fmt.Errorf("force-available needs --force, because the drive is not known to be erased: %s", unerasedHelp)
 	}
-	d, host, err := s.drive(ctx, s.Args[0])
+	d, host, err := s.loadDrive(ctx, s.Args[0])
 	if err != nil {
 		return err
 	}
@@ -177,16 +177,16 @@ func (s *session) forceAvailable(ctx context.Context) (err error) {
 		return fmt.Errorf("device %s was not changed: %w", d.UUID, err)
 	}
 	defer func() { err = errors.Join(err, logger.Close()) }()
-	trail := auditTrail{file: trailFile(s.cfg), log: logger.Named("cyborg.conductor.audit")}
-	r := s.recordOf(d, host)
+	trail := auditTrail{file: forcedLogPath(s.cfg), log: logger.Named("cyborg.conductor.audit")}
+	r := s.newForcedRecord(d, host)
 	if err := trail.write(r); err != nil {
 		return fmt.Errorf("device %s was not changed, because the audit record cannot be written: %w; "+
 			"make [DEFAULT] state_path and the file writable for this user, or run the command as their owner", d.UUID, err)
 	}
 	refused := s.store.ForceAvailable(ctx, d.UUID)
-	unwritten := trail.write(r.ended(refused))
+	unwritten := trail.write(r.withOutcome(refused))
 	if refused != nil {
-		return errors.Join(refusedDrive(refused), unwritten)
+		return errors.Join(explainRefusal(refused), unwritten)
 	}
 	entry := s.newAuditEntry("nvme force-available", d.UUID, "serial number "+r.Serial+" on "+host)
 	if err := s.store.AppendAudit(ctx, entry); err != nil && !errors.Is(err, store.ErrNoExtensions) {

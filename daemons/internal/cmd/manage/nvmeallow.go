@@ -24,7 +24,7 @@ func (s *session) allowErase(ctx context.Context) error {
 	if detail == "" {
 		return cli.Usagef("--reason is required, because the erase destroys the data of an instance that may still exist")
 	}
-	d, host, err := s.drive(ctx, s.Args[0])
+	d, host, err := s.loadDrive(ctx, s.Args[0])
 	if err != nil {
 		return err
 	}

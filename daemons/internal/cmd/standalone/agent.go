@@ -45,7 +45,7 @@ func (s *Services) RunAgent(ctx context.Context, a AgentConfig) (err error) {
 		a.Transport = s.bus
 	}
 	conductor, err := agent.Connect(a.Transport, agent.ConnectConfig{
-		Cap: through(s.cfg.Seams.Limits, limits).Conductor, Logger: s.log,
+		Cap: applyWrapper(s.cfg.Seams.Limits, limits).Conductor, Logger: s.log,
 		Observe: s.cfg.Metrics.Observe, Interceptors: s.cfg.Metrics.Client(),
 	})
 	if err != nil {
@@ -56,14 +56,14 @@ func (s *Services) RunAgent(ctx context.Context, a AgentConfig) (err error) {
 	runner, endpoint, err := agentcmd.Daemon{Sysfs: a.Sysfs}.Assemble(agentcmd.Assembly{
 		Config: a.Config, Options: s.driverOptions(a.Config), Conductor: conductor, Registry: a.Registry, WrapHost: a.Host,
 		Agent: agent.Config{
-			Hostname: name, Inventory: through(s.cfg.Seams.Inventory, conductor.Inventory()),
+			Hostname: name, Inventory: applyWrapper(s.cfg.Seams.Inventory, conductor.Inventory()),
 			Interval: a.Interval, Ready: a.Ready, NoRules: a.NoRules, Logger: s.log,
 		},
 	})
 	if err != nil {
 		return fmt.Errorf("agent start: %w", err)
 	}
-	if err := s.wait(ctx); err != nil {
+	if err := s.waitUntilServing(ctx); err != nil {
 		return err
 	}
 	return s.serveAgent(ctx, a.Transport, name, runner, endpoint)
@@ -75,7 +75,7 @@ func (s *Services) serveAgent(ctx context.Context, bus rpc.Transport, name strin
 	server, err := rpc.NewServer(bus, rpc.ServerConfig{
 		Target:    rpc.Target{Topic: cyborgrpc.AgentTopic, Server: name},
 		Endpoints: []*rpc.Endpoint{endpoint}, Serializer: s.wire, Exceptions: cyborgrpc.Exceptions(), Logger: s.log,
-		Ready: closes(serving), Observe: s.cfg.Metrics.Observe, Interceptors: s.cfg.Metrics.Server(endpoint),
+		Ready: closeWhenReady(serving), Observe: s.cfg.Metrics.Observe, Interceptors: s.cfg.Metrics.Server(endpoint),
 	})
 	if err != nil {
 		return err
@@ -92,8 +92,8 @@ func (s *Services) serveAgent(ctx context.Context, bus rpc.Transport, name strin
 	return group.Wait()
 }
 
-// wait blocks until the conductor accepts requests or ctx ends. It fails if the services have stopped.
-func (s *Services) wait(ctx context.Context) error {
+// waitUntilServing blocks until the conductor accepts requests or ctx ends. It fails if the services have stopped.
+func (s *Services) waitUntilServing(ctx context.Context) error {
 	select {
 	case <-s.serving:
 	case <-s.ended:
@@ -113,7 +113,7 @@ func (s *Services) Drivers(cfg *config.Config, root string) ([]agent.Driver, err
 }
 
 func (s *Services) driverOptions(cfg *config.Config) drivers.Options {
-	return through(s.cfg.Seams.Options, optionsOf(cfg, s.cfg.StateDir))
+	return applyWrapper(s.cfg.Seams.Options, optionsOf(cfg, s.cfg.StateDir))
 }
 
 // optionsOf returns the driver options, with the NVMe state placed in stateDir.

@@ -15,12 +15,12 @@ import (
 )
 
 // The other drivers must continue to report.
-func TestDriverFails(t *testing.T) {
+func TestFailingDriverKeepsItsDevices(t *testing.T) {
 	t.Parallel()
-	sysfs, file := host(t, goodPCI+"[agent]\nenabled_drivers = pci_driver,fake_driver\n")
-	services := running(t)
-	report(t, services, sysfs, file)
-	before := stored(t, services.URL())
+	sysfs, file := writeHost(t, goodPCI+"[agent]\nenabled_drivers = pci_driver,fake_driver\n")
+	services := startServices(t)
+	reportOnce(t, services, sysfs, file)
+	before := listDevices(t, services.URL())
 	if len(before) != 2 {
 		t.Fatalf("stored devices: %v, want two", before)
 	}
@@ -34,14 +34,14 @@ func TestDriverFails(t *testing.T) {
 	if err := os.Mkdir(vendor, 0o750); err != nil {
 		t.Fatal(err)
 	}
-	report(t, services, sysfs, file)
-	if diff := cmp.Diff(before, stored(t, services.URL())); diff != "" {
+	reportOnce(t, services, sysfs, file)
+	if diff := cmp.Diff(before, listDevices(t, services.URL())); diff != "" {
 		t.Error(diff)
 	}
 }
 
-// running runs the services, with a host named h, until the test ends.
-func running(t *testing.T) *standalone.Services {
+// startServices runs the services, with a host named h, until the test ends.
+func startServices(t *testing.T) *standalone.Services {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	services, err := standalone.Open(ctx, standalone.Config{StateDir: t.TempDir(), Listen: "127.0.0.1:0", Hosts: []string{"h"}})
@@ -60,12 +60,12 @@ func running(t *testing.T) *standalone.Services {
 	return services
 }
 
-// report runs an agent until it has sent its first report.
-func report(t *testing.T, services *standalone.Services, sysfs, file string) {
+// reportOnce runs an agent until it has sent its first report.
+func reportOnce(t *testing.T, services *standalone.Services, sysfs, file string) {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	if err := services.RunAgent(ctx, standalone.AgentConfig{Config: settings(t, file), Sysfs: sysfs, Ready: stop}); err != nil {
+	if err := services.RunAgent(ctx, standalone.AgentConfig{Config: loadConfig(t, file), Sysfs: sysfs, Ready: stop}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -73,7 +73,7 @@ func report(t *testing.T, services *standalone.Services, sysfs, file string) {
 // device is a device as listed by the REST API.
 type device struct{ UUID, Type, Model string }
 
-func stored(t *testing.T, base string) []device {
+func listDevices(t *testing.T, base string) []device {
 	t.Helper()
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, base+"/v2/devices", nil)

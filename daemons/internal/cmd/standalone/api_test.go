@@ -17,7 +17,7 @@ import (
 // Links, the health check and the policy follow the configuration, and an invalid policy prevents startup.
 func TestOptionsOfTheAPI(t *testing.T) {
 	t.Parallel()
-	sysfs, file := host(t, goodPCI)
+	sysfs, file := writeHost(t, goodPCI)
 	dir := filepath.Dir(file)
 	add := func(path, text string) {
 		t.Helper()

@@ -14,7 +14,7 @@ func (s *Services) newClient(t rpc.Transport) *rpc.Client {
 }
 
 func (s *Services) conductorAPI(client *rpc.Client, limits cyborgrpc.Limits) (*cyborgrpc.ConductorAPI, error) {
-	return cyborgrpc.NewConductorAPI(client, s.wire, through(s.cfg.Seams.Limits, limits))
+	return cyborgrpc.NewConductorAPI(client, s.wire, applyWrapper(s.cfg.Seams.Limits, limits))
 }
 
 // Objects returns remotable methods that call the conductor over t, under the given version caps. The caller must close
@@ -26,5 +26,5 @@ func (s *Services) Objects(t rpc.Transport, limits cyborgrpc.Limits) (cyborg.Obj
 		return cyborg.Objects{}, nil, err
 	}
 	objects, err := cyborg.Remote(s.registry, conductor.Indirection())
-	return through(s.cfg.Seams.Objects, objects), client, err
+	return applyWrapper(s.cfg.Seams.Objects, objects), client, err
 }

@@ -12,9 +12,9 @@ import (
 )
 
 // Drives in a sysfs copy from another machine are inaccessible. Drive state must go to the state directory.
-func TestDrivesOfACopy(t *testing.T) {
+func TestDrivesInSysfsCopyAreUnschedulable(t *testing.T) {
 	t.Parallel()
-	sysfs, file := host(t, "[agent]\nenabled_drivers = nvme_driver\n[nvme]\ndevice_spec = {}\n")
+	sysfs, file := writeHost(t, "[agent]\nenabled_drivers = nvme_driver\n[nvme]\ndevice_spec = {}\n")
 	state := t.TempDir()
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
@@ -37,9 +37,9 @@ func TestDrivesOfACopy(t *testing.T) {
 }
 
 // The API and the agent are the same release, so no warning about version caps is needed.
-func TestDrivesAreOnOffer(t *testing.T) {
+func TestNVMeNeedsNoVersionCap(t *testing.T) {
 	t.Parallel()
-	sysfs, file := host(t, "[agent]\nenabled_drivers = nvme_driver\n")
+	sysfs, file := writeHost(t, "[agent]\nenabled_drivers = nvme_driver\n")
 	stderr := &buffer{}
 	code := standalone.Main(t.Context(), []string{"--sysfs", sysfs, "--config-file", file, "check-config"}, nil, &buffer{}, stderr)
 	if code != 0 || !strings.Contains(stderr.String(), "[nvme] device_spec is not set") || strings.Contains(stderr.String(), "upgrade_levels") {

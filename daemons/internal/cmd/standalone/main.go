@@ -65,18 +65,18 @@ func describeDaemon(ctx context.Context, call *cli.Call) (service.Invocation, se
 		listen:   cmp.Or(call.String("listen"), defaultListen),
 	}
 	var assumed string
-	assumed, f.assumed = f.assume(ctx, call)
+	assumed, f.assumed = f.defaultConfig(ctx, call)
 	return service.Invocation{
-		Program: program, Assumed: assumed, Stdout: call.Stdout, Stderr: call.Stderr, Check: f.check, Judge: deployment.Standalone,
+		Program: program, Assumed: assumed, Stdout: call.Stdout, Stderr: call.Stderr, Check: f.checkConfig, Judge: deployment.Standalone,
 		Advise: func(cfg *config.Config, log *slog.Logger) {
 			drivers.Advise(cfg, optionsOf(cfg, f.stateDir), hostOf(f.sysfs, log))
 		},
 	}, f.start
 }
 
-// check reports errors that prevent startup, such as invalid options, an unreadable PCI tree or forbidden devices. It
+// checkConfig reports errors that prevent startup, such as invalid options, an unreadable PCI tree or forbidden devices. It
 // writes nothing.
-func (f serveFlags) check(cfg *config.Config) error {
+func (f serveFlags) checkConfig(cfg *config.Config) error {
 	host := hostOf(f.sysfs, nil)
 	made, problem := drivers.Load(optionsOf(cfg, f.stateDir), host)
 	_, err := api.Settings(cfg)
@@ -123,7 +123,7 @@ func (f serveFlags) start(ctx context.Context, p *service.Process) ([]service.Pa
 	log.Info("serving", "api", services.URL(), "placement", services.PlacementURL(), "host", host)
 	return []service.Part{
 		{Name: "services", Run: services.Run},
-		{Name: "agent", Run: func(ctx context.Context) error { return f.agent(ctx, services, p, log) }},
+		{Name: "agent", Run: func(ctx context.Context) error { return f.runAgent(ctx, services, p, log) }},
 	}, nil
 }
 
@@ -137,7 +137,7 @@ func limitsOf(cfg *config.Config) (cyborgrpc.Limits, error) {
 	return limits, err
 }
 
-func (f serveFlags) agent(ctx context.Context, s *Services, p *service.Process, log *slog.Logger) error {
+func (f serveFlags) runAgent(ctx context.Context, s *Services, p *service.Process, log *slog.Logger) error {
 	return s.RunAgent(ctx, AgentConfig{
 		Config: p.Config, Sysfs: f.sysfs, Registry: p.Registry, Ready: func() { log.Info("agent is ready") },
 		NoRules: func(err error) { p.Readiness.Set(conditionRules, err) },

@@ -47,8 +47,8 @@ func (b *buffer) String() string {
 	return b.b.String()
 }
 
-// host writes a PCI tree and a configuration file.
-func host(t *testing.T, pciSection string) (sysfs, file string) {
+// writeHost writes a PCI tree and a configuration file.
+func writeHost(t *testing.T, pciSection string) (sysfs, file string) {
 	t.Helper()
 	dir := t.TempDir()
 	tree, err := recorded.ParseDevices("0000:25:00.4  10de  25b6  030200  vfio-pci  0\n0000:02:00.0  144d  a808  010802  nvme  0\n")
@@ -67,8 +67,8 @@ func host(t *testing.T, pciSection string) (sysfs, file string) {
 	return sysfs, file
 }
 
-// settings reads a configuration file as an agent does.
-func settings(t *testing.T, file string) *config.Config {
+// loadConfig reads a configuration file as an agent does.
+func loadConfig(t *testing.T, file string) *config.Config {
 	t.Helper()
 	schema, err := config.NewSchema(config.Options(config.Facts{Hostname: "h", FQDN: "h", Program: "cyborg-agent"}))
 	if err != nil {
@@ -84,7 +84,7 @@ func settings(t *testing.T, file string) *config.Config {
 // RunAgent must fail instead of waiting forever.
 func TestAgentWithoutServices(t *testing.T) {
 	t.Parallel()
-	sysfs, file := host(t, goodPCI)
+	sysfs, file := writeHost(t, goodPCI)
 	services, err := standalone.Open(t.Context(), standalone.Config{StateDir: t.TempDir(), Listen: "127.0.0.1:0", Hosts: []string{"h"}})
 	if err != nil {
 		t.Fatal(err)
@@ -94,7 +94,7 @@ func TestAgentWithoutServices(t *testing.T) {
 	if err := services.Run(ended); err != nil {
 		t.Fatal(err)
 	}
-	err = services.RunAgent(t.Context(), standalone.AgentConfig{Config: settings(t, file), Sysfs: sysfs})
+	err = services.RunAgent(t.Context(), standalone.AgentConfig{Config: loadConfig(t, file), Sysfs: sysfs})
 	if err == nil || !strings.Contains(err.Error(), "ended") {
 		t.Errorf("RunAgent() = %v", err)
 	}
@@ -105,7 +105,7 @@ const goodPCI = `device_spec = {"vendor_id": "10de"}` + "\n"
 // The services must start, process a report, export its metrics and shut down gracefully.
 func TestServe(t *testing.T) {
 	t.Parallel()
-	sysfs, file := host(t, goodPCI)
+	sysfs, file := writeHost(t, goodPCI)
 	socket := filepath.Join(t.TempDir(), "s")
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
@@ -194,7 +194,7 @@ func TestServeBadInput(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			sysfs, file := host(t, tt.pci)
+			sysfs, file := writeHost(t, tt.pci)
 			state := filepath.Join(t.TempDir(), "state")
 			args := append([]string{"--config-file", file, "--sysfs", sysfs, "--state-dir", state, "--listen", "127.0.0.1:0"}, tt.args...)
 			if tt.args != nil && tt.args[0] == "--config-file" {

@@ -19,9 +19,9 @@ const bothDrivers = "[agent]\nenabled_drivers = pci_driver,fake_driver\n"
 
 // Without rules, present devices are kept and unplugged ones are removed. An explicit empty list removes all devices.
 // The fake driver is unaffected.
-func TestRulesAreLost(t *testing.T) {
+func TestMissingRulesKeepStoredDevices(t *testing.T) {
 	t.Parallel()
-	sysfs, _ := host(t, "")
+	sysfs, _ := writeHost(t, "")
 	tree, err := recorded.ParseDevices("0000:42:00.0  8086  37c9  0b4000  -  0\n")
 	if err != nil {
 		t.Fatal(err)
@@ -29,12 +29,12 @@ func TestRulesAreLost(t *testing.T) {
 	if err := tree.Expand(sysfs); err != nil {
 		t.Fatal(err)
 	}
-	services := running(t)
+	services := startServices(t)
 	const rules = `device_spec = [{"vendor_id": "10de"}, {"vendor_id": "8086"}]` + "\n"
 	const fake = "miss model info"
-	_, file := host(t, rules+bothDrivers)
-	report(t, services, sysfs, file)
-	before := stored(t, services.URL())
+	_, file := writeHost(t, rules+bothDrivers)
+	reportOnce(t, services, sysfs, file)
+	before := listDevices(t, services.URL())
 	for _, step := range []struct {
 		name, rules string
 		unplug      bool
@@ -52,10 +52,10 @@ func TestRulesAreLost(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		_, file := host(t, step.rules+bothDrivers)
-		report(t, services, sysfs, file)
+		_, file := writeHost(t, step.rules+bothDrivers)
+		reportOnce(t, services, sysfs, file)
 		var models []string
-		for _, d := range stored(t, services.URL()) {
+		for _, d := range listDevices(t, services.URL()) {
 			models = append(models, d.Model)
 			if !slices.Contains(before, d) {
 				t.Errorf("%s: %v has changed", step.name, d)
@@ -71,7 +71,7 @@ func TestRulesAreLost(t *testing.T) {
 // check-config and serve must both succeed, with a warning.
 func TestServeWithoutRules(t *testing.T) {
 	t.Parallel()
-	sysfs, file := host(t, "")
+	sysfs, file := writeHost(t, "")
 	args := []string{"--config-file", file, "--sysfs", sysfs, "--state-dir=" + t.TempDir(), "--listen", "127.0.0.1:0"}
 	stderr := &buffer{}
 	if code := standalone.Main(t.Context(), append(slices.Clone(args), "check-config"), nil, &buffer{}, stderr); code != 0 ||

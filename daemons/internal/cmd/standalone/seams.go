@@ -34,7 +34,7 @@ type Seams struct {
 	Objects   func(cyborg.Objects) cyborg.Objects     // wraps the result of [Services.Objects]
 }
 
-func through[T any](seam func(T) T, part T) T {
+func applyWrapper[T any](seam func(T) T, part T) T {
 	if seam == nil {
 		return part
 	}

@@ -95,7 +95,7 @@ func Open(ctx context.Context, cfg Config) (_ *Services, err error) {
 		return nil, err
 	}
 	s.rpc = s.newClient(s.bus)
-	db := through[Store](cfg.Seams.Store, s.store)
+	db := applyWrapper[Store](cfg.Seams.Store, s.store)
 	if err := s.openConductor(db); err != nil {
 		return nil, err
 	}
@@ -140,7 +140,7 @@ func (s *Services) openPlacement() error {
 func (s *Services) openConductor(db Store) (err error) {
 	s.client = placement.NewNoAuth(s.PlacementURL(), nil, placement.Config{})
 	seams := s.cfg.Seams
-	if s.agents, err = cyborgrpc.NewAgentAPI(s.rpc, through(seams.Limits, s.limits())); err != nil {
+	if s.agents, err = cyborgrpc.NewAgentAPI(s.rpc, applyWrapper(seams.Limits, s.limits())); err != nil {
 		return err
 	}
 	dispatcher, err := cyborg.Local(s.addEraseGate(db)).Dispatcher(s.registry)
@@ -148,8 +148,8 @@ func (s *Services) openConductor(db Store) (err error) {
 		return err
 	}
 	s.conductor, err = conductor.New(conductor.Config{
-		Store: db, Placement: through[reconcile.Placement](seams.Placement, s.client),
-		Notifier: through[conductor.Notifier](seams.Notifier, s.notified),
+		Store: db, Placement: applyWrapper[reconcile.Placement](seams.Placement, s.client),
+		Notifier: applyWrapper[conductor.Notifier](seams.Notifier, s.notified),
 		Agents:   s.agents,
 		Registry: s.registry, Dispatcher: dispatcher, Logger: s.log,
 		ReplyBudget: replyBudget,
@@ -164,7 +164,7 @@ func (s *Services) openConductor(db Store) (err error) {
 	s.server, err = rpc.NewServer(s.bus, rpc.ServerConfig{
 		Target:    rpc.Target{Topic: cyborgrpc.ConductorTopic, Server: "standalone"},
 		Endpoints: []*rpc.Endpoint{endpoint}, Serializer: s.wire, Exceptions: cyborgrpc.Exceptions(), Logger: s.log,
-		Ready: closes(s.serving), Observe: s.cfg.Metrics.Observe, Interceptors: s.cfg.Metrics.Server(endpoint),
+		Ready: closeWhenReady(s.serving), Observe: s.cfg.Metrics.Observe, Interceptors: s.cfg.Metrics.Server(endpoint),
 	})
 	if err != nil {
 		return err
@@ -177,8 +177,8 @@ func (s *Services) openConductor(db Store) (err error) {
 // agent is ready.
 const replyBudget = 30 * time.Second
 
-// closes returns a Ready callback that closes c when the server first starts consuming.
-func closes(c chan struct{}) func(up bool) {
+// closeWhenReady returns a Ready callback that closes c when the server first starts consuming.
+func closeWhenReady(c chan struct{}) func(up bool) {
 	var once sync.Once
 	return func(up bool) {
 		if up {
@@ -205,12 +205,12 @@ func (s *Services) openAPI(db Store) error {
 	}
 	settings.Authenticator, settings.HostGuard = api.NoAuth(), s.newHostGuard()
 	handler, leaver, err := apicmd.Parts{
-		Store: db, Conductor: conductor, Agents: s.agents, Placement: through[reconcile.Placement](s.cfg.Seams.Placement, s.client), Log: s.log,
+		Store: db, Conductor: conductor, Agents: s.agents, Placement: applyWrapper[reconcile.Placement](s.cfg.Seams.Placement, s.client), Log: s.log,
 	}.Handler(settings)
 	if err != nil {
 		return err
 	}
-	s.parts = append(s.parts, service.HTTP("api", s.api, through[http.Handler](s.cfg.Seams.Handler, handler), s.log),
+	s.parts = append(s.parts, service.HTTP("api", s.api, applyWrapper[http.Handler](s.cfg.Seams.Handler, handler), s.log),
 		service.Part{Name: "ARQ teardown", Run: leaver.Run})
 	return nil
 }
@@ -227,15 +227,15 @@ func (s *Services) limits() cyborgrpc.Limits {
 
 // listen opens the REST API's listener.
 func (s *Services) listen() (err error) {
-	if err := loopback(s.cfg.Listen); err != nil {
+	if err := checkLoopback(s.cfg.Listen); err != nil {
 		return err
 	}
 	s.api, err = service.Listen(s.cfg.Listen)
 	return err
 }
 
-// loopback rejects non-loopback addresses, because the API requires no token.
-func loopback(address string) error {
+// checkLoopback rejects non-loopback addresses, because the API requires no token.
+func checkLoopback(address string) error {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
 		return fmt.Errorf("listen on %s: %w; use HOST:PORT", address, err)

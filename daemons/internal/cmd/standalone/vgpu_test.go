@@ -22,7 +22,7 @@ import (
 
 func TestBindCreatesVGPU(t *testing.T) {
 	t.Parallel()
-	sysfs, file := host(t, "[agent]\nenabled_drivers = nvidia_gpu_driver\n[gpu_devices]\nenabled_vgpu_types = nvidia-35\n"+
+	sysfs, file := writeHost(t, "[agent]\nenabled_drivers = nvidia_gpu_driver\n[gpu_devices]\nenabled_vgpu_types = nvidia-35\n"+
 		"[vgpu_nvidia-35]\ndevice_addresses = 0000:25:00.4\n")
 	mdevType := filepath.Join(sysfs, "bus/pci/devices/0000:25:00.4/mdev_supported_types/nvidia-35")
 	for name, content := range map[string]string{"name": "GRID A16-2B", "available_instances": "2", "create": ""} {
@@ -39,7 +39,7 @@ func TestBindCreatesVGPU(t *testing.T) {
 func TestAgentReportsNUMANode(t *testing.T) {
 	t.Parallel()
 	for options, want := range map[string]string{"[upgrade_levels]\nconductor = 1.1\n": "0", "": "null"} {
-		sysfs, file := host(t, goodPCI+options)
+		sysfs, file := writeHost(t, goodPCI+options)
 		if got := bindGPU(t, startAgent(t, sysfs, file), "CUSTOM_PCI").Info["numa_node"]; string(got) != want {
 			t.Errorf("with options %q, numa_node = %s, want %s", options, got, want)
 		}
@@ -61,9 +61,9 @@ func startAgent(t *testing.T, sysfs, file string) string {
 	t.Helper()
 	names := filepath.Join(t.TempDir(), "pci.ids")
 	writeFile(t, names, "10de  NVIDIA Corporation\n\t25b6  GA107GL\nC 03  Display controller\n\t02  3D controller\n")
-	services, ready, ended := running(t), make(chan struct{}), make(chan error, 1)
+	services, ready, ended := startServices(t), make(chan struct{}), make(chan error, 1)
 	cfg := standalone.AgentConfig{
-		Config: settings(t, file), Sysfs: sysfs, Ready: func() { close(ready) },
+		Config: loadConfig(t, file), Sysfs: sysfs, Ready: func() { close(ready) },
 		Host: func(h drivers.Host) drivers.Host { h.Names = pciids.Files{names}; return h },
 	}
 	go func() { ended <- services.RunAgent(t.Context(), cfg) }()

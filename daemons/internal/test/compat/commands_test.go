@@ -88,9 +88,9 @@ cyborg-standalone demo -o table --sysfs sys --device-spec {"vendor_id":"8086"}
 cyborg-standalone demo --nonsense
 `
 
-// commands runs commandLines and returns each exit code and the outline of any JSON output.
-func commands(t *testing.T) any {
-	dir, bin := commandFolder(t), programs(t)
+// describeCommands runs commandLines and returns each exit code and the outline of any JSON output.
+func describeCommands(t *testing.T) any {
+	dir, bin := createCommandDir(t), programs(t)
 	out := map[string]any{}
 	for line := range strings.Lines(strings.TrimSpace(commandLines)) {
 		args := strings.Fields(line)
@@ -102,7 +102,7 @@ func commands(t *testing.T) any {
 			t.Fatal(err)
 		}
 		answer := map[string]any{"exit code": cmd.ProcessState.ExitCode()}
-		if documents := outline(stdout.Bytes()); documents != nil {
+		if documents := outlineJSON(stdout.Bytes()); documents != nil {
 			answer["JSON"] = documents
 		}
 		if strings.HasSuffix(strings.TrimSpace(line), "trial.conf version") {
@@ -117,8 +117,8 @@ func commands(t *testing.T) any {
 	return out
 }
 
-// commandFolder creates the directory in which the command lines run.
-func commandFolder(t *testing.T) string {
+// createCommandDir creates the directory in which the command lines run.
+func createCommandDir(t *testing.T) string {
 	t.Helper()
 	handler := placementtest.New(nil)
 	if _, err := handler.Placement.CreateProvider("", "compute-1", ""); err != nil {
@@ -151,8 +151,8 @@ func commandFolder(t *testing.T) string {
 	return dir
 }
 
-// outline returns the structure of the JSON objects in raw, or nil if raw contains anything else.
-func outline(raw []byte) any {
+// outlineJSON returns the structure of the JSON objects in raw, or nil if raw contains anything else.
+func outlineJSON(raw []byte) any {
 	var documents []any
 	for in := json.NewDecoder(bytes.NewReader(raw)); ; {
 		var v any
@@ -168,17 +168,17 @@ func outline(raw []byte) any {
 	if len(documents) == 0 {
 		return nil
 	}
-	return keys(documents, "")
+	return outlineValue(documents, "")
 }
 
-// keys replaces JSON values by their types, treating null as a string. Identifying strings are kept because scripts
+// outlineValue replaces JSON values by their types, treating null as a string. Identifying strings are kept because scripts
 // match on them, and they become the keys of list elements.
-func keys(v any, key string) any {
+func outlineValue(v any, key string) any {
 	switch v := v.(type) {
 	case map[string]any:
 		out := map[string]any{}
 		for k, member := range v {
-			out[k] = keys(member, k)
+			out[k] = outlineValue(member, k)
 			if key == "detail" { // the content of the demo's details is not a stable interface
 				out[k] = "evidence"
 			}
@@ -187,7 +187,7 @@ func keys(v any, key string) any {
 	case []any:
 		out := map[string]any{}
 		for _, member := range v {
-			shown := keys(member, key)
+			shown := outlineValue(member, key)
 			name := nameOf(shown)
 			if both, ok := out[name].(map[string]any); ok {
 				maps.Copy(both, shown.(map[string]any))
@@ -201,19 +201,19 @@ func keys(v any, key string) any {
 	case bool:
 		return v
 	case string:
-		if slices.Contains(naming, key) {
+		if slices.Contains(identifyingKeys, key) {
 			return v
 		}
 	}
 	return "text"
 }
 
-// naming lists the keys whose values identify the enclosing object.
-var naming = []string{"check", "step", "verdict", "reason"}
+// identifyingKeys lists the keys whose values identify the enclosing object.
+var identifyingKeys = []string{"check", "step", "verdict", "reason"}
 
 func nameOf(shown any) string {
 	object, _ := shown.(map[string]any)
-	for _, key := range naming {
+	for _, key := range identifyingKeys {
 		if name, ok := object[key].(string); ok {
 			return name
 		}

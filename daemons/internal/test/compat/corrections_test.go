@@ -89,12 +89,12 @@ func (c *corrections) check(t *testing.T, release, kind string, lost []string) {
 	}
 }
 
-// unused fails the test for each entry that matched no loss.
-func (c *corrections) unused(t *testing.T) {
+// reportUnused fails the test for each entry that matched no loss.
+func (c *corrections) reportUnused(t *testing.T) {
 	t.Helper()
 	for loss, found := range c.found {
 		kind, _, _ := strings.Cut(loss, ": ")
-		_, known := offers[kind]
+		_, known := describers[kind]
 		known = known || kind == "exported" || kind == "stored"
 		if !found && (c.kinds[kind] || !known) {
 			t.Errorf("%s has an entry that matches nothing, remove it:\n%s", correctionsFile, loss)

@@ -17,9 +17,9 @@ const (
 	exportedFile = "exported.zip" // the output of `apidiff -m -w`, without internal packages
 )
 
-// exported uses apidiff to compare the exported names of all importable packages. Adding a method to an interface is a
+// checkExported uses apidiff to compare the exported names of all importable packages. Adding a method to an interface is a
 // loss, because it breaks external implementations.
-func exported(t *testing.T, known *corrections) {
+func checkExported(t *testing.T, known *corrections) {
 	t.Helper()
 	if *apidiff == "" {
 		t.Skip("make compat compares exported names")
@@ -29,7 +29,7 @@ func exported(t *testing.T, known *corrections) {
 		return
 	}
 	for _, release := range releases(t, exportedFile) {
-		known.check(t, release, "exported", thisModule.lost(t, filepath.Join(release, exportedFile)))
+		known.check(t, release, "exported", thisModule.findLosses(t, filepath.Join(release, exportedFile)))
 	}
 }
 
@@ -38,18 +38,18 @@ type tree string
 
 const thisModule tree = "."
 
-// lost returns the incompatible changes since the baseline in file.
-func (at tree) lost(t *testing.T, file string) []string {
+// findLosses returns the incompatible changes since the baseline in file.
+func (at tree) findLosses(t *testing.T, file string) []string {
 	t.Helper()
 	file, err := filepath.Abs(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return at.afterMoves(t, file, at.changes(t, "-m", file, module))
+	return at.afterMoves(t, file, at.listChanges(t, "-m", file, module))
 }
 
-// changes returns the incompatible changes that apidiff reports.
-func (at tree) changes(t *testing.T, args ...string) []string {
+// listChanges returns the incompatible changes that apidiff reports.
+func (at tree) listChanges(t *testing.T, args ...string) []string {
 	t.Helper()
 	var out []string
 	for line := range strings.Lines(at.apidiff(t, append([]string{"-incompatible"}, args...)...)) {
@@ -133,7 +133,7 @@ func Parse() *Tree { return nil }
 func Gone()        {}
 `)
 	in.recordExported(t, file)
-	if lost := in.lost(t, file); len(lost) != 0 {
+	if lost := in.findLosses(t, file); len(lost) != 0 {
 		t.Errorf("lost although nothing changed: %q", lost)
 	}
 	write("things/things.go", `package things
@@ -149,7 +149,7 @@ func Added()             {}
 `)
 	write("moved/moved.go", "package moved\n\ntype Tree struct{ Root string }\n\nfunc (Tree) Expand() {}\n")
 	want := []string{"./things.Driver.New: added", "./things.Gone: removed", "things in " + module + "/moved: Tree.Shrink: removed"}
-	if lost := in.lost(t, file); !slices.Equal(lost, want) {
+	if lost := in.findLosses(t, file); !slices.Equal(lost, want) {
 		t.Errorf("lost %q, want %q", lost, want)
 	}
 }

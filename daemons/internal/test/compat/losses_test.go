@@ -19,16 +19,16 @@ var limits = map[string]func(released, now any) bool{
 	"min":        func(released, now any) bool { return released != nil && now.(float64) <= released.(float64) },
 	"max":        func(released, now any) bool { return released != nil && now.(float64) >= released.(float64) },
 	"max_length": func(released, now any) bool { return released != nil && now.(float64) >= released.(float64) },
-	"choices":    func(released, now any) bool { return released != nil && len(missing(released, now)) == 0 },
-	"required":   func(released, now any) bool { return len(missing(now, released)) == 0 },
+	"choices":    func(released, now any) bool { return released != nil && len(findMissing(released, now)) == 0 },
+	"required":   func(released, now any) bool { return len(findMissing(now, released)) == 0 },
 	"pattern":    func(released, now any) bool { return released == now },
 	"rule":       func(released, now any) bool { return released == now },
 	"inert":      func(released, now any) bool { return released == now },
 }
 
-// losses returns one line for each item of released that is missing or different in now. Objects may gain keys and
+// findLosses returns one line for each item of released that is missing or different in now. Objects may gain keys and
 // string lists may gain elements; other lists are compared element by element.
-func losses(released, now any) []string {
+func findLosses(released, now any) []string {
 	switch was := released.(type) {
 	case map[string]any:
 		is, ok := now.(map[string]any)
@@ -41,8 +41,8 @@ func losses(released, now any) []string {
 		if !ok {
 			break
 		}
-		if words(was) {
-			return missing(was, is)
+		if isStringList(was) {
+			return findMissing(was, is)
 		}
 		var out []string
 		for i := range was {
@@ -50,7 +50,7 @@ func losses(released, now any) []string {
 				out = append(out, fmt.Sprintf("%d: is gone", i))
 				continue
 			}
-			out = append(out, below(strconv.Itoa(i), losses(was[i], is[i]))...)
+			out = append(out, prefixLines(strconv.Itoa(i), findLosses(was[i], is[i]))...)
 		}
 		if len(is) > len(was) {
 			out = append(out, fmt.Sprintf("has %d members, had %d", len(is), len(was)))
@@ -60,7 +60,7 @@ func losses(released, now any) []string {
 	if cmp.Equal(released, now) {
 		return nil
 	}
-	return []string{fmt.Sprintf("was %s, is %s", text(released), text(now))}
+	return []string{fmt.Sprintf("was %s, is %s", formatJSON(released), formatJSON(now))}
 }
 
 func lostKeys(was, is map[string]any) []string {
@@ -70,33 +70,33 @@ func lostKeys(was, is map[string]any) []string {
 		allowed, limit := limits[key]
 		switch {
 		case !there && limit, there && limit && allowed(was[key], value):
-		case there && key == "fingerprint" && newer(was[key].(string), value.(string)):
+		case there && key == "fingerprint" && isNewer(was[key].(string), value.(string)):
 		case !there:
 			out = append(out, key+": is gone")
 		case limit:
-			out = append(out, fmt.Sprintf("%s: was %s, is %s", key, text(was[key]), text(value)))
+			out = append(out, fmt.Sprintf("%s: was %s, is %s", key, formatJSON(was[key]), formatJSON(value)))
 		default:
-			out = append(out, below(key, losses(was[key], value))...)
+			out = append(out, prefixLines(key, findLosses(was[key], value))...)
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(is)) {
 		_, known := was[key]
 		if allowed, limit := limits[key]; limit && !known && !allowed(nil, is[key]) {
-			out = append(out, key+": is new and restricts: "+text(is[key]))
+			out = append(out, key+": is new and restricts: "+formatJSON(is[key]))
 		}
 	}
 	return out
 }
 
-func below(key string, lines []string) []string {
+func prefixLines(key string, lines []string) []string {
 	for i := range lines {
 		lines[i] = key + ": " + lines[i]
 	}
 	return lines
 }
 
-// missing returns one line for each string that is in the first list but not in the second.
-func missing(was, is any) []string {
+// findMissing returns one line for each string that is in the first list but not in the second.
+func findMissing(was, is any) []string {
 	have, _ := is.([]any)
 	all, _ := was.([]any)
 	var out []string
@@ -108,12 +108,12 @@ func missing(was, is any) []string {
 	return out
 }
 
-func words(list []any) bool {
+func isStringList(list []any) bool {
 	return len(list) > 0 && !slices.ContainsFunc(list, func(v any) bool { _, ok := v.(string); return !ok })
 }
 
-// newer reports whether the second fingerprint (VERSION-HASH) has a higher version than the first.
-func newer(was, is string) bool {
+// isNewer reports whether the second fingerprint (VERSION-HASH) has a higher version than the first.
+func isNewer(was, is string) bool {
 	number := func(fingerprint string) (n int) {
 		version, _, _ := strings.Cut(fingerprint, "-")
 		major, minor, _ := strings.Cut(version, ".")
@@ -124,7 +124,7 @@ func newer(was, is string) bool {
 	return number(is) > number(was)
 }
 
-func text(v any) string {
+func formatJSON(v any) string {
 	raw, err := json.Marshal(v)
 	if err != nil {
 		return err.Error()
@@ -163,7 +163,7 @@ func TestLosses(t *testing.T) {
 			if err := json.Unmarshal([]byte(c.now), &now); err != nil {
 				t.Fatal(err)
 			}
-			if got := strings.Join(losses(released, now), "\n"); got != c.want {
+			if got := strings.Join(findLosses(released, now), "\n"); got != c.want {
 				t.Errorf("got  %s\nwant %s", got, c.want)
 			}
 		})
@@ -171,7 +171,7 @@ func TestLosses(t *testing.T) {
 }
 
 // The test removes one item of each kind and expects the comparison with the release to report it.
-func TestEachKindIsMissed(t *testing.T) {
+func TestRemovalOfEachKindIsDetected(t *testing.T) {
 	t.Parallel()
 	for kind, name := range map[string]string{
 		"options":  "[pci] passthrough_whitelist", // a former name
@@ -183,7 +183,7 @@ func TestEachKindIsMissed(t *testing.T) {
 	} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			now := plain(t, offers[kind](t))
+			now := roundTripJSON(t, describers[kind](t))
 			parent := now.(map[string]any)
 			path := strings.Split(name, ": ")
 			for _, step := range path[:len(path)-1] {
@@ -191,7 +191,7 @@ func TestEachKindIsMissed(t *testing.T) {
 			}
 			delete(parent, path[len(path)-1])
 			file := kind + ".json"
-			lost := losses(readJSON(t, filepath.Join(releases(t, file)[0], file)), now)
+			lost := findLosses(readJSON(t, filepath.Join(releases(t, file)[0], file)), now)
 			if want := name + ": is gone"; !slices.Contains(lost, want) {
 				t.Errorf("got %q, want %q", lost, want)
 			}

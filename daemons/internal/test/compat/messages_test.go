@@ -14,9 +14,9 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// messages describes the RPC methods and exceptions of the conductor and the agent. A compile error here means that a
+// describeMessages describes the RPC methods and exceptions of the conductor and the agent. A compile error here means that a
 // released method was removed and must be restored.
-func messages(t *testing.T) any {
+func describeMessages(t *testing.T) any {
 	on, err := cyborgrpc.ObjectMethods()
 	if err != nil {
 		t.Fatal(err)
@@ -29,10 +29,10 @@ func messages(t *testing.T) any {
 	for _, class := range cyborgrpc.Exceptions().Classes() {
 		exceptions[class.Module+"."+class.Name] = true
 	}
-	served := methods(
-		method(cyborgrpc.ReportData), method(cyborgrpc.DeviceProfileCreate), method(cyborgrpc.DeviceProfileDelete),
-		method(cyborgrpc.ARQCreate), method(cyborgrpc.ARQDeleteByUUID), method(cyborgrpc.ARQDeleteByInstanceUUID),
-		method(cyborgrpc.ARQApplyPatch), method(on.ClassAction), method(on.Action), method(on.Backport))
+	served := indexMethods(
+		describeMethod(cyborgrpc.ReportData), describeMethod(cyborgrpc.DeviceProfileCreate), describeMethod(cyborgrpc.DeviceProfileDelete),
+		describeMethod(cyborgrpc.ARQCreate), describeMethod(cyborgrpc.ARQDeleteByUUID), describeMethod(cyborgrpc.ARQDeleteByInstanceUUID),
+		describeMethod(cyborgrpc.ARQApplyPatch), describeMethod(on.ClassAction), describeMethod(on.Action), describeMethod(on.Backport))
 	for name, m := range served {
 		m := m.(map[string]any)
 		version, err := rpc.ParseVersion(m["version"].(string))
@@ -40,8 +40,8 @@ func messages(t *testing.T) any {
 	}
 	return map[string]any{
 		cyborgrpc.ConductorTopic: served,
-		cyborgrpc.AgentTopic: methods(
-			method(cyborgrpc.FPGAProgram), method(cyborgrpc.CreateVGPUMdev), method(cyborgrpc.RemoveVGPUMdev)),
+		cyborgrpc.AgentTopic: indexMethods(
+			describeMethod(cyborgrpc.FPGAProgram), describeMethod(cyborgrpc.CreateVGPUMdev), describeMethod(cyborgrpc.RemoveVGPUMdev)),
 		"caps": map[string]any{
 			"conductor": upgradelevels.Conductor().Allowed,
 			"agent":     upgradelevels.Agent().Allowed,
@@ -50,7 +50,7 @@ func messages(t *testing.T) any {
 	}
 }
 
-func methods(list ...map[string]any) map[string]any {
+func indexMethods(list ...map[string]any) map[string]any {
 	out := map[string]any{}
 	for _, m := range list {
 		out[m["name"].(string)] = m
@@ -58,10 +58,10 @@ func methods(list ...map[string]any) map[string]any {
 	return out
 }
 
-func method[A, R any](m *rpc.Method[A, R]) map[string]any {
+func describeMethod[A, R any](m *rpc.Method[A, R]) map[string]any {
 	arguments := reflect.TypeFor[A]()
 	out := map[string]any{
-		"name": m.Name(), "version": m.Version().String(), "result": shape(reflect.TypeFor[R]()), "arguments": shape(arguments),
+		"name": m.Name(), "version": m.Version().String(), "result": describeType(reflect.TypeFor[R]()), "arguments": describeType(arguments),
 	}
 	required := []string{}
 	for field := range arguments.Fields() {
@@ -73,12 +73,12 @@ func method[A, R any](m *rpc.Method[A, R]) map[string]any {
 	return out
 }
 
-// shape describes the JSON encoding of a type. A type with its own marshaler is described by its name.
-func shape(t reflect.Type) any {
+// describeType describes the JSON encoding of a type. A type with its own marshaler is described by its name.
+func describeType(t reflect.Type) any {
 	own := reflect.TypeFor[json.Marshaler]()
 	switch {
 	case t.Kind() == reflect.Pointer && t.Elem().Kind() == reflect.Struct:
-		return shape(t.Elem())
+		return describeType(t.Elem())
 	case t == reflect.TypeFor[json.RawMessage]():
 		return "any"
 	case t.Implements(own), reflect.PointerTo(t).Implements(own):
@@ -86,16 +86,16 @@ func shape(t reflect.Type) any {
 	}
 	switch t.Kind() {
 	case reflect.Pointer:
-		return []any{shape(t.Elem()), nil}
+		return []any{describeType(t.Elem()), nil}
 	case reflect.Slice:
-		return map[string]any{"list of": shape(t.Elem())}
+		return map[string]any{"list of": describeType(t.Elem())}
 	case reflect.Map:
-		return map[string]any{"by " + t.Key().Kind().String(): shape(t.Elem())}
+		return map[string]any{"by " + t.Key().Kind().String(): describeType(t.Elem())}
 	case reflect.Struct:
 		fields := map[string]any{}
 		for field := range t.Fields() {
 			if name, _, _ := strings.Cut(field.Tag.Get("json"), ","); name != "" {
-				fields[name] = shape(field.Type)
+				fields[name] = describeType(field.Type)
 			}
 		}
 		if len(fields) == 0 { // a versioned object or an empty struct
@@ -106,8 +106,8 @@ func shape(t reflect.Type) any {
 	return t.Kind().String()
 }
 
-// objects describes the versioned objects of both registries, with all supported versions.
-func objects(t *testing.T) any {
+// describeObjects describes the versioned objects of both registries, with all supported versions.
+func describeObjects(t *testing.T) any {
 	out := map[string]any{}
 	for name, catalogue := range map[string]func() (*ovo.Registry, error){"17.0.0": cyborg.NewRelease17, "current": cyborg.NewRegistry} {
 		r, err := catalogue()

@@ -16,10 +16,10 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 )
 
-// metrics returns the names and labels of all metrics. Most are read from the source code, because they have no series
+// describeMetrics returns the names and labels of all metrics. Most are read from the source code, because they have no series
 // until an event occurs. Message bus metrics are named at run time, so they are read from a registry.
-func metrics(t *testing.T) any {
-	names := described{}
+func describeMetrics(t *testing.T) any {
+	names := metricRecorder{}
 	messaging.NewMetrics(names, "program")
 	eachFile(t, func(path string, file *ast.File) {
 		if strings.Contains(path, "messaging") {
@@ -27,7 +27,7 @@ func metrics(t *testing.T) any {
 		}
 		ast.Inspect(file, func(n ast.Node) bool {
 			if call, ok := n.(*ast.CallExpr); ok && isPrometheus(call.Fun) {
-				name, labels := metric(call)
+				name, labels := parseMetric(call)
 				if len(name) != 1 {
 					t.Errorf("%s: metric names must be string literals for this check to find them", path)
 					return true
@@ -40,14 +40,14 @@ func metrics(t *testing.T) any {
 	return names
 }
 
-// conditions returns the /readyz condition names: the values of all constants whose names start with "condition".
-func conditions(t *testing.T) any {
+// describeConditions returns the /readyz condition names: the values of all constants whose names start with "condition".
+func describeConditions(t *testing.T) any {
 	names := map[string]any{}
 	eachFile(t, func(_ string, file *ast.File) {
 		ast.Inspect(file, func(n ast.Node) bool {
 			if c, ok := n.(*ast.ValueSpec); ok && strings.HasPrefix(c.Names[0].Name, "condition") {
 				for _, value := range c.Values {
-					for _, name := range literals(value) {
+					for _, name := range stringLiterals(value) {
 						names[name] = true
 					}
 				}
@@ -87,29 +87,29 @@ func isPrometheus(f ast.Expr) bool {
 	return ok && x.Name == "prometheus"
 }
 
-// metric extracts the name (the first argument or its Name field) and the label list from a constructor call.
-func metric(call *ast.CallExpr) (name, labels []string) {
+// parseMetric extracts the name (the first argument or its Name field) and the label list from a constructor call.
+func parseMetric(call *ast.CallExpr) (name, labels []string) {
 	if len(call.Args) == 0 {
 		return nil, nil
 	}
-	name, labels = literals(call.Args[0]), []string{}
+	name, labels = stringLiterals(call.Args[0]), []string{}
 	if options, ok := call.Args[0].(*ast.CompositeLit); ok {
 		name = nil
 		for _, e := range options.Elts {
 			if pair, ok := e.(*ast.KeyValueExpr); ok && pair.Key.(*ast.Ident).Name == "Name" {
-				name = literals(pair.Value)
+				name = stringLiterals(pair.Value)
 			}
 		}
 	}
 	for _, a := range call.Args[1:] {
 		if list, ok := a.(*ast.CompositeLit); ok {
-			labels = append(labels, literals(list)...)
+			labels = append(labels, stringLiterals(list)...)
 		}
 	}
 	return name, labels
 }
 
-func literals(e ast.Expr) []string {
+func stringLiterals(e ast.Expr) []string {
 	var out []string
 	ast.Inspect(e, func(n ast.Node) bool {
 		if l, ok := n.(*ast.BasicLit); ok && l.Kind == token.STRING {
@@ -121,12 +121,12 @@ func literals(e ast.Expr) []string {
 	return out
 }
 
-// described is a Prometheus registerer that records metric names and labels.
-type described map[string]any
+// metricRecorder is a Prometheus registerer that records metric names and labels.
+type metricRecorder map[string]any
 
 var description = regexp.MustCompile(`fqName: "([^"]+)".*variableLabels: \{([^}]*)\}`)
 
-func (d described) Register(c prometheus.Collector) error {
+func (d metricRecorder) Register(c prometheus.Collector) error {
 	descriptions := make(chan *prometheus.Desc)
 	go func() {
 		c.Describe(descriptions)
@@ -139,10 +139,10 @@ func (d described) Register(c prometheus.Collector) error {
 	return nil
 }
 
-func (d described) MustRegister(all ...prometheus.Collector) {
+func (d metricRecorder) MustRegister(all ...prometheus.Collector) {
 	for _, c := range all {
 		_ = d.Register(c)
 	}
 }
 
-func (described) Unregister(prometheus.Collector) bool { return false }
+func (metricRecorder) Unregister(prometheus.Collector) bool { return false }

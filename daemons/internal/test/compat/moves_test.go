@@ -41,7 +41,7 @@ func (at tree) afterMoves(t *testing.T, file string, lost []string) []string {
 			continue
 		}
 		seen[pair] = true
-		for _, line := range at.changes(t, unzip(t, file, m.from), m.to) {
+		for _, line := range at.listChanges(t, unzip(t, file, m.from), m.to) {
 			for _, other := range moves {
 				if other.from == m.from && other.to == m.to && subject.FindStringSubmatch(line)[1] == other.name {
 					rest = append(rest, strings.TrimPrefix(m.from, module+"/")+" in "+m.to+": "+line)

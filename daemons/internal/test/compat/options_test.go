@@ -9,30 +9,30 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 )
 
-// options describes all configuration options and flags, with their types, defaults and limits. Deprecated names are
+// describeOptions describes all configuration options and flags, with their types, defaults and limits. Deprecated names are
 // listed as separate options, so a rename is compatible as long as the old name is still accepted.
-func options(*testing.T) any {
+func describeOptions(*testing.T) any {
 	all := config.Options(config.Facts{Hostname: "HOSTNAME", FQDN: "FQDN", Program: "PROGRAM"})
 	out := map[string]any{}
 	for _, o := range all {
-		out[place(o.Group, o.Name)] = option(o)
+		out[qualifiedName(o.Group, o.Name)] = describeOption(o)
 	}
 	for _, o := range all {
 		for _, former := range o.Deprecated {
-			name := place(cmp.Or(former.Group, o.Group), cmp.Or(former.Option, o.Name))
+			name := qualifiedName(cmp.Or(former.Group, o.Group), cmp.Or(former.Option, o.Name))
 			if out[name] == nil {
-				out[name] = option(o)
+				out[name] = describeOption(o)
 			}
 		}
 	}
 	return out
 }
 
-func place(group, name string) string {
+func qualifiedName(group, name string) string {
 	return "[" + cmp.Or(group, "DEFAULT") + "] " + strings.ReplaceAll(name, "-", "_")
 }
 
-func option(o config.Option) map[string]any {
+func describeOption(o config.Option) map[string]any {
 	kind := o.Kind
 	if kind == "" {
 		kind = config.Str
@@ -65,8 +65,8 @@ func option(o config.Option) map[string]any {
 	return value
 }
 
-// policies describes the rules that a policy file may override.
-func policies(*testing.T) any {
+// describePolicies describes the rules that a policy file may override.
+func describePolicies(*testing.T) any {
 	out := map[string]any{}
 	for _, r := range policy.Defaults() {
 		out[r.Name] = map[string]any{"check": r.Check, "predecessor": r.Deprecated, "project scope": r.ProjectScope}

@@ -25,7 +25,7 @@ func recordState(t *testing.T) string {
 	recordOnce.Do(func() {
 		state := t.TempDir()
 		serveProgram(t, state, func(t *testing.T, c client) {
-			tellStory(t, c)
+			createSampleData(t, c)
 			writeJSON(t, filepath.Join(*record, "answers.json"), answersOf(t, c))
 		})
 		files, err := os.ReadDir(state)
@@ -89,8 +89,8 @@ func serveProgram(t *testing.T, state string, use func(*testing.T, client)) {
 	}
 }
 
-// tellStory creates two device profiles, a bound ARQ and an unbound ARQ, and disables a device.
-func tellStory(t *testing.T, c client) {
+// createSampleData creates two device profiles, a bound ARQ and an unbound ARQ, and disables a device.
+func createSampleData(t *testing.T, c client) {
 	t.Helper()
 	for name, class := range map[string]string{"gpu": "CUSTOM_PCI", "fpga": "FPGA"} {
 		c.must(t, http.StatusCreated, http.MethodPost, "/v2/device_profiles", []any{map[string]any{

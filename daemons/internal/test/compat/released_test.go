@@ -14,17 +14,17 @@ var (
 	apidiff = flag.String("apidiff", "", "path of apidiff; without it, exported names and command lines are not compared")
 )
 
-// offers maps each kind of public interface, which is also the name of its baseline file, to the function that
+// describers maps each kind of public interface, which is also the name of its baseline file, to the function that
 // describes it.
-var offers = map[string]func(*testing.T) any{
-	"options":  options,
-	"policies": policies,
-	"messages": messages,
-	"objects":  objects,
-	"metrics":  metrics,
-	"readyz":   conditions,
-	"commands": commands,
-	"routes":   routes,
+var describers = map[string]func(*testing.T) any{
+	"options":  describeOptions,
+	"policies": describePolicies,
+	"messages": describeMessages,
+	"objects":  describeObjects,
+	"metrics":  describeMetrics,
+	"readyz":   describeConditions,
+	"commands": describeCommands,
+	"routes":   describeRoutes,
 }
 
 // TestReleased compares the interfaces and stored data of every release with the current tree.
@@ -32,32 +32,32 @@ func TestReleased(t *testing.T) {
 	t.Parallel()
 	known := readCorrections(t)
 	t.Run("of", func(t *testing.T) { // waits for all parallel subtests
-		for name, offer := range offers {
+		for name, offer := range describers {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
 				if name == "commands" && *apidiff == "" {
 					t.Skip("make compat builds and runs all programs")
 				}
-				now := plain(t, offer(t))
+				now := roundTripJSON(t, offer(t))
 				if *record != "" {
 					writeJSON(t, filepath.Join(*record, name+".json"), now)
 					return
 				}
 				for _, release := range releases(t, name+".json") {
-					known.check(t, release, name, losses(readJSON(t, filepath.Join(release, name+".json")), now))
+					known.check(t, release, name, findLosses(readJSON(t, filepath.Join(release, name+".json")), now))
 				}
 			})
 		}
 		t.Run("exported", func(t *testing.T) {
 			t.Parallel()
-			exported(t, known)
+			checkExported(t, known)
 		})
 		t.Run("stored", func(t *testing.T) {
 			t.Parallel()
-			stored(t, known)
+			checkStored(t, known)
 		})
 	})
-	known.unused(t)
+	known.reportUnused(t)
 }
 
 // releases returns the baseline directories that contain file. Some baselines contain only stored data.
@@ -73,8 +73,8 @@ func releases(t *testing.T, file string) []string {
 	return found
 }
 
-// plain returns v after a JSON round trip.
-func plain(t *testing.T, v any) any {
+// roundTripJSON returns v after a JSON round trip.
+func roundTripJSON(t *testing.T, v any) any {
 	t.Helper()
 	raw, err := json.Marshal(v)
 	if err != nil {

@@ -14,13 +14,13 @@ var collections = map[string][]string{
 	"device_profiles": nil, "accelerator_requests": nil, "devices": {"/disable", "/enable"}, "deployables": {"/program"}, "attributes": nil,
 }
 
-// nobody matches no row, so write requests that use it change nothing.
-const nobody = "00000000-0000-4000-8000-000000000000"
+// unknownUUID matches no row, so write requests that use it change nothing.
+const unknownUUID = "00000000-0000-4000-8000-000000000000"
 
-// routes returns each method and path that has a handler, with the microversions that support it. The status code for
+// describeRoutes returns each method and path that has a handler, with the microversions that support it. The status code for
 // an invalid body is not part of the compatibility promise.
-func routes(t *testing.T) any {
-	s := serve(t, unpack(t, oneState(t)))
+func describeRoutes(t *testing.T) any {
+	s := serve(t, unpack(t, findStateBaseline(t)))
 	paths := map[string]string{"/": "/", "/v2": "/v2", "/healthcheck": "/healthcheck"}
 	for name, below := range collections {
 		member := firstOf(t, s.client, name)
@@ -38,14 +38,14 @@ func routes(t *testing.T) any {
 			if method != http.MethodGet {
 				parts := strings.Split(path, "/")
 				if len(parts) > 3 && parts[1] == "v2" {
-					parts[3] = nobody
+					parts[3] = unknownUUID
 				}
 				path, body = strings.Join(parts, "/"), map[string]any{}
 			}
 			served := []string{}
 			for _, version := range microversions {
 				status, answer := s.call(t, method, path, version, body)
-				if !unrouted(answer) && (body != nil || status == http.StatusOK) {
+				if !isUnrouted(answer) && (body != nil || status == http.StatusOK) {
 					served = append(served, version)
 				}
 			}
@@ -57,15 +57,15 @@ func routes(t *testing.T) any {
 	return out
 }
 
-// unrouted reports whether answer is the router's response to an unknown path or method.
-func unrouted(answer any) bool {
+// isUnrouted reports whether answer is the router's response to an unknown path or method.
+func isUnrouted(answer any) bool {
 	page, _ := answer.(map[string]any)
 	message, _ := page["error_message"].(string)
 	return strings.HasPrefix(message, "404 Not Found") || strings.HasPrefix(message, "405 ")
 }
 
-// members returns the items of a list response.
-func members(answer any) []any {
+// listItems returns the items of a list response.
+func listItems(answer any) []any {
 	page, _ := answer.(map[string]any)
 	for _, list := range page {
 		if list, ok := list.([]any); ok {
@@ -79,8 +79,8 @@ func members(answer any) []any {
 func firstOf(t *testing.T, c client, collection string) string {
 	t.Helper()
 	_, answer := c.call(t, http.MethodGet, "/v2/"+collection, "2.4", nil)
-	if all := members(answer); len(all) > 0 {
+	if all := listItems(answer); len(all) > 0 {
 		return all[0].(map[string]any)["uuid"].(string)
 	}
-	return nobody
+	return unknownUUID
 }

@@ -136,7 +136,7 @@ func (c client) must(t *testing.T, want int, method, path string, body any) any 
 	t.Helper()
 	status, answer := c.call(t, method, path, "2.4", body)
 	if status != want {
-		t.Fatalf("%s %s: %d, want %d: %s", method, path, status, want, text(answer))
+		t.Fatalf("%s %s: %d, want %d: %s", method, path, status, want, formatJSON(answer))
 	}
 	return answer
 }

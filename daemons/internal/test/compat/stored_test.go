@@ -16,8 +16,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// oneState returns a baseline directory that contains a database. With -record, it returns the new baseline.
-func oneState(t *testing.T) string {
+// findStateBaseline returns a baseline directory that contains a database. With -record, it returns the new baseline.
+func findStateBaseline(t *testing.T) string {
 	t.Helper()
 	if *record != "" {
 		return recordState(t)
@@ -25,9 +25,9 @@ func oneState(t *testing.T) string {
 	return releases(t, stateFile+".gz")[0]
 }
 
-// stored opens each release's database with the current code. It checks that all rows and API responses are unchanged
+// checkStored opens each release's database with the current code. It checks that all rows and API responses are unchanged
 // and that the stored objects can still be modified.
-func stored(t *testing.T, known *corrections) {
+func checkStored(t *testing.T, known *corrections) {
 	t.Helper()
 	if *record != "" {
 		recordState(t)
@@ -53,10 +53,10 @@ func stored(t *testing.T, known *corrections) {
 		s := serve(t, state)
 		same("after cyborg-standalone opened it")
 		released := readJSON(t, filepath.Join(release, "answers.json"))
-		known.check(t, release, "stored", losses(released, plain(t, answersOf(t, s.client))))
+		known.check(t, release, "stored", findLosses(released, roundTripJSON(t, answersOf(t, s.client))))
 		s.report(t)
 		same("after a report of the same host", "updated_at") // synchronizing with Placement updates this column
-		s.goesOn(t)
+		s.modifyStoredObjects(t)
 	}
 }
 
@@ -88,7 +88,7 @@ func lostRows(t *testing.T, release, connection string, mayChange []string) []st
 			maps.DeleteFunc(row.(map[string]any), func(column string, _ any) bool { return slices.Contains(mayChange, column) })
 		}
 	}
-	return losses(released, plain(t, rowsOf(t, connection)))
+	return findLosses(released, roundTripJSON(t, rowsOf(t, connection)))
 }
 
 // rowsOf returns all rows of a SQLite file, by table and ID.
@@ -167,7 +167,7 @@ func answersOf(t *testing.T, c client) map[string]any {
 	}
 	for _, query := range queries {
 		_, answer := c.call(t, http.MethodGet, "/v2/"+query, "2.4", nil)
-		out["GET /v2/"+query] = len(members(answer))
+		out["GET /v2/"+query] = len(listItems(answer))
 	}
 	return out
 }
@@ -184,8 +184,8 @@ var queries = []string{
 	"attributes?key=nothing",
 }
 
-// goesOn unbinds the stored request, binds it again and enables the stored device.
-func (s site) goesOn(t *testing.T) {
+// modifyStoredObjects unbinds the stored request, binds it again and enables the stored device.
+func (s site) modifyStoredObjects(t *testing.T) {
 	t.Helper()
 	bound := requestInState(t, s.client, "Bound")
 	patch := func(op string) {
@@ -196,15 +196,15 @@ func (s site) goesOn(t *testing.T) {
 		}})
 	}
 	patch("remove")
-	if free := requestInState(t, s.client, "Unbound"); free["uuid"] != bound["uuid"] || text(free["attach_handle_info"]) != "{}" {
-		t.Errorf("after the unbind: %s", text(free))
+	if free := requestInState(t, s.client, "Unbound"); free["uuid"] != bound["uuid"] || formatJSON(free["attach_handle_info"]) != "{}" {
+		t.Errorf("after the unbind: %s", formatJSON(free))
 	}
 	patch("add")
 	again := requestInState(t, s.client, "Bound")
-	if text(again["attach_handle_info"]) != text(bound["attach_handle_info"]) {
-		t.Errorf("bound again to %s, before to %s", text(again["attach_handle_info"]), text(bound["attach_handle_info"]))
+	if formatJSON(again["attach_handle_info"]) != formatJSON(bound["attach_handle_info"]) {
+		t.Errorf("bound again to %s, before to %s", formatJSON(again["attach_handle_info"]), formatJSON(bound["attach_handle_info"]))
 	}
-	device := disabled(t, s.client)
+	device := findDisabledDevice(t, s.client)
 	s.must(t, http.StatusNoContent, http.MethodPost, "/v2/devices/"+device+"/enable", nil)
 }
 
@@ -216,11 +216,11 @@ func requestInState(t *testing.T, c client, state string) map[string]any {
 			return r
 		}
 	}
-	t.Fatalf("no request is %s: %s", state, text(list))
+	t.Fatalf("no request is %s: %s", state, formatJSON(list))
 	return nil
 }
 
-func disabled(t *testing.T, c client) string {
+func findDisabledDevice(t *testing.T, c client) string {
 	t.Helper()
 	list := c.must(t, http.StatusOK, http.MethodGet, "/v2/devices", nil).(map[string]any)["devices"].([]any)
 	for _, d := range list {
@@ -228,6 +228,6 @@ func disabled(t *testing.T, c client) string {
 			return d["uuid"].(string)
 		}
 	}
-	t.Fatalf("no device is disabled: %s", text(list))
+	t.Fatalf("no device is disabled: %s", formatJSON(list))
 	return ""
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// inventory shows which PCI functions the configuration selects, and why it skips the others.
-func (w *world) inventory(_ context.Context, d detail) error {
+// showInventory shows which PCI functions the configuration selects, and why it skips the others.
+func (w *scenario) showInventory(_ context.Context, d detail) error {
 	cfg, err := w.load(w.first)
 	if err != nil {
 		return err
@@ -42,42 +42,42 @@ func (w *world) inventory(_ context.Context, d detail) error {
 		}
 	}
 	d["selected"], d["reasons"] = selected, reasons
-	claims := []claim{that(len(selected) > 0, "no device is selected")}
+	claims := []assertion{expect(len(selected) > 0, "no device is selected")}
 	for _, address := range w.first.Exclude {
-		claims = append(claims, that(!slices.Contains(selected, address), "%s is selected despite exclude_list", address))
+		claims = append(claims, expect(!slices.Contains(selected, address), "%s is selected despite exclude_list", address))
 	}
 	for address, reason := range reasons {
-		claims = append(claims, that(reason != "", "%s was skipped without a reason", address))
+		claims = append(claims, expect(reason != "", "%s was skipped without a reason", address))
 	}
 	if w.recorded {
-		claims = append(claims, w.recordedClaims(selected, reasons)...)
+		claims = append(claims, w.recordedAssertions(selected, reasons)...)
 	}
-	if err := holds(claims...); err != nil {
+	if err := checkAll(claims...); err != nil {
 		return err
 	}
 	if err := w.selection.Err(); err != nil {
 		return err
 	}
-	w.choose()
+	w.chooseDevice()
 	return nil
 }
 
-// recordedClaims checks the exact selection on the recorded host: all functions that match the rule, except the
+// recordedAssertions checks the exact selection on the recorded host: all functions that match the rule, except the
 // excluded one.
-func (w *world) recordedClaims(selected []string, reasons map[string]string) []claim {
-	claims := []claim{
-		that(len(selected) == recordedCount, "%d devices are selected, want %d", len(selected), recordedCount),
-		that(strings.Contains(reasons[recordedExclude], "exclude_list"), "%s is left out because: %s", recordedExclude, reasons[recordedExclude]),
+func (w *scenario) recordedAssertions(selected []string, reasons map[string]string) []assertion {
+	claims := []assertion{
+		expect(len(selected) == recordedCount, "%d devices are selected, want %d", len(selected), recordedCount),
+		expect(strings.Contains(reasons[recordedExclude], "exclude_list"), "%s is left out because: %s", recordedExclude, reasons[recordedExclude]),
 	}
 	for _, d := range w.selection.Selected() {
 		ids := d.Device.VendorID + ":" + d.Device.ProductID
-		claims = append(claims, that(ids == recordedIDs, "%s with ids %s is selected", d.Device.Address, ids))
+		claims = append(claims, expect(ids == recordedIDs, "%s with ids %s is selected", d.Device.Address, ids))
 	}
 	return claims
 }
 
-// choose picks the device to bind: the first virtual function or, if there is none, the first device.
-func (w *world) choose() {
+// chooseDevice picks the device to bind: the first virtual function or, if there is none, the first device.
+func (w *scenario) chooseDevice() {
 	selected := w.selection.Selected()
 	w.bound = selected[0]
 	if at := slices.IndexFunc(selected, func(d pci.Decision) bool { return d.Device.Parent != nil }); at >= 0 {
@@ -86,12 +86,12 @@ func (w *world) choose() {
 	w.rule = w.bound.Managed
 }
 
-// report starts the agent and checks that the REST API, the remotable lists and Placement all reflect its report.
-func (w *world) report(ctx context.Context, d detail) error {
+// showReport starts the agent and checks that the REST API, the remotable lists and Placement all reflect its report.
+func (w *scenario) showReport(ctx context.Context, d detail) error {
 	if err := w.restart(ctx, w.first); err != nil {
 		return err
 	}
-	devices, err := w.devices(ctx, d)
+	devices, err := w.countDevices(ctx, d)
 	if err != nil {
 		return err
 	}
@@ -105,18 +105,18 @@ func (w *world) report(ctx context.Context, d detail) error {
 	}
 	want := len(w.selection.Selected())
 	d["devices"], d["deployables"], d["attach_handles"] = devices, deployables.Len(), handles.Len()
-	if err := holds(
-		that(devices == want, "GET /v2/devices shows %d devices, want %d", devices, want),
-		that(deployables.Len() == want, "%d deployables are stored, want %d", deployables.Len(), want),
-		that(handles.Len() == want, "%d attach handles are stored, want %d", handles.Len(), want),
+	if err := checkAll(
+		expect(devices == want, "GET /v2/devices shows %d devices, want %d", devices, want),
+		expect(deployables.Len() == want, "%d deployables are stored, want %d", deployables.Len(), want),
+		expect(handles.Len() == want, "%d attach handles are stored, want %d", handles.Len(), want),
 	); err != nil {
 		return err
 	}
-	return w.providers(ctx, d)
+	return w.checkProviders(ctx, d)
 }
 
-// devices counts the devices that the REST API lists and stores the response in d.
-func (w *world) devices(ctx context.Context, d detail) (int, error) {
+// countDevices counts the devices that the REST API lists and stores the response in d.
+func (w *scenario) countDevices(ctx context.Context, d detail) (int, error) {
 	a, err := w.api.want(ctx, http.StatusOK, http.MethodGet, "/v2/devices", nil)
 	if err != nil {
 		return 0, err
@@ -127,12 +127,12 @@ func (w *world) devices(ctx context.Context, d detail) (int, error) {
 			UUID string `json:"uuid"`
 		} `json:"devices"`
 	}
-	err = a.into(&listed)
+	err = a.decode(&listed)
 	return len(listed.Devices), err
 }
 
-// providers checks every selected device's resource provider in Placement.
-func (w *world) providers(ctx context.Context, d detail) error {
+// checkProviders checks every selected device's resource provider in Placement.
+func (w *scenario) checkProviders(ctx context.Context, d detail) error {
 	sample := map[string]any{}
 	for _, decision := range w.selection.Selected() {
 		r := pci.NewReport(hostName, decision)
@@ -143,10 +143,10 @@ func (w *world) providers(ctx context.Context, d detail) error {
 		}
 		want := traitsOf(r)
 		inventory := p.Inventories[pci.ResourceClass]
-		if err := holds(
-			that(inventory.Total == 1 && inventory.Reserved == 0, "provider %s: inventory %s, want total 1, reserved 0", r.DeployableName, compact(p.Inventories)),
-			that(len(want) > 0, "deployable %s has no traits", r.DeployableName),
-			that(slices.Equal(slices.Sorted(slices.Values(p.Traits)), want), "provider %s: traits %v, want %v", r.DeployableName, p.Traits, want),
+		if err := checkAll(
+			expect(inventory.Total == 1 && inventory.Reserved == 0, "provider %s: inventory %s, want total 1, reserved 0", r.DeployableName, compactJSON(p.Inventories)),
+			expect(len(want) > 0, "deployable %s has no traits", r.DeployableName),
+			expect(slices.Equal(slices.Sorted(slices.Values(p.Traits)), want), "provider %s: traits %v, want %v", r.DeployableName, p.Traits, want),
 		); err != nil {
 			return err
 		}

@@ -18,15 +18,15 @@ func TestMainJSON(t *testing.T) {
 		t.Fatalf("exit code %d: %s", code, stderr.String())
 	}
 	lines := strings.Split(strings.TrimSuffix(stdout.String(), "\n"), "\n")
-	if len(lines) != len(story()) {
-		t.Fatalf("%d lines, want %d", len(lines), len(story()))
+	if len(lines) != len(allSteps()) {
+		t.Fatalf("%d lines, want %d", len(lines), len(allSteps()))
 	}
 	for i, line := range lines {
 		var r map[string]json.RawMessage
 		if err := json.Unmarshal([]byte(line), &r); err != nil {
 			t.Fatalf("line %d: %v", i+1, err)
 		}
-		if len(r) != 3 || string(r["step"]) != `"`+story()[i].name+`"` || string(r["ok"]) != "true" || r["detail"][0] != '{' {
+		if len(r) != 3 || string(r["step"]) != `"`+allSteps()[i].name+`"` || string(r["ok"]) != "true" || r["detail"][0] != '{' {
 			t.Errorf("line %d is %s", i+1, line)
 		}
 	}
@@ -39,22 +39,22 @@ func TestMainTables(t *testing.T) {
 	if code := Main(context.Background(), nil, &stdout, &stderr); code != 0 {
 		t.Fatalf("exit code %d: %s", code, stderr.String())
 	}
-	for _, s := range story() {
+	for _, s := range allSteps() {
 		if !strings.Contains(stdout.String(), "ok    "+s.name+":") {
 			t.Errorf("no line says that %s is ok", s.name)
 		}
 	}
 }
 
-// README.md and docs/demo.md must show each step exactly as the command prints it.
-func TestPages(t *testing.T) {
+// README.md and docs/operator/demo.md must show each step exactly as the command prints it.
+func TestDocsShowEveryStep(t *testing.T) {
 	t.Parallel()
 	for _, page := range []string{"README.md", "docs/operator/demo.md"} {
 		text, err := os.ReadFile(filepath.Join("../../../../..", page))
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, s := range story() {
+		for _, s := range allSteps() {
 			if n := strings.Count(string(text), "ok    "+s.name+": "+s.title+"\n"); n != 1 {
 				t.Errorf("%s shows %s %d times, want it once", page, s.name, n)
 			}

@@ -28,16 +28,16 @@ const (
 	driveProfile = "demo-nvme"
 )
 
-// betweenGuests shows that the data one guest leaves on a drive is erased before the next guest gets the drive.
-func (w *world) betweenGuests(ctx context.Context, d detail) error {
-	address, err := w.plug(ctx)
+// showNVMeErase shows that the data one guest leaves on a drive is erased before the next guest gets the drive.
+func (w *scenario) showNVMeErase(ctx context.Context, d detail) error {
+	address, err := w.plugDrive(ctx)
 	if err != nil {
 		return err
 	}
 	if err := w.createProfile(ctx, driveProfile, nvmedriver.ResourceClass); err != nil {
 		return err
 	}
-	first, _, err := w.giveDrive(ctx, address)
+	first, _, err := w.bindDrive(ctx, address)
 	if err != nil {
 		return err
 	}
@@ -49,7 +49,7 @@ func (w *world) betweenGuests(ctx context.Context, d detail) error {
 	if _, err := w.api.want(ctx, http.StatusNoContent, http.MethodDelete, "/v2/accelerator_requests?instance="+first, nil); err != nil {
 		return err
 	}
-	waiting, err := w.follow(ctx, address, cyborg.PendingCleaning)
+	waiting, err := w.waitForState(ctx, address, cyborg.PendingCleaning)
 	if err != nil {
 		return err
 	}
@@ -60,12 +60,12 @@ func (w *world) betweenGuests(ctx context.Context, d detail) error {
 	d["inventories"] = p.inventories
 	found := w.drives.Holds(address, secret)
 	w.drives.Leave(address)
-	cleaned, err := w.follow(ctx, address, cyborg.Available)
+	cleaned, err := w.waitForState(ctx, address, cyborg.Available)
 	d["states"] = slices.Compact(append(waiting, cleaned...))
 	if err != nil {
 		return err
 	}
-	second, shown, err := w.giveDrive(ctx, address)
+	second, shown, err := w.bindDrive(ctx, address)
 	if err != nil {
 		return err
 	}
@@ -75,17 +75,17 @@ func (w *world) betweenGuests(ctx context.Context, d detail) error {
 	record := w.erased.last()
 	d["record"], d["verification"] = record, record.Verification
 	d["method"], d["assurance"] = string(record.Method), string(record.Assurance)
-	return holds(
-		that(found, "the drive was erased while a guest had it"),
-		that(!left, "the next guest can read what the first one wrote"),
-		that(record.Result == nvme.ResultClean && record.Verification.Patterns > 0, "the record of the erase is %s", compact(record)),
-		that(len(w.drives.Wrong()) == 0, "a drive in use was touched: %v", w.drives.Wrong()),
+	return checkAll(
+		expect(found, "the drive was erased while a guest had it"),
+		expect(!left, "the next guest can read what the first one wrote"),
+		expect(record.Result == nvme.ResultClean && record.Verification.Patterns > 0, "the record of the erase is %s", compactJSON(record)),
+		expect(len(w.drives.Wrong()) == 0, "a drive in use was touched: %v", w.drives.Wrong()),
 	)
 }
 
-// plug adds a simulated drive and restarts the agent with nvme_driver. It returns when the drive has had its initial
+// plugDrive adds a simulated drive and restarts the agent with nvme_driver. It returns when the drive has had its initial
 // erase and is schedulable.
-func (w *world) plug(ctx context.Context) (address string, err error) {
+func (w *scenario) plugDrive(ctx context.Context) (address string, err error) {
 	address = w.freeSlot()
 	err = w.drives.Plug(address, nvmesim.Config{Model: "simulated drive", Serial: driveSerial, SanitizeCrypto: true})
 	if err != nil {
@@ -97,17 +97,17 @@ func (w *world) plug(ctx context.Context) (address string, err error) {
 	}
 	s = s.excluding(address) // in case the rules of pci_driver match the drive
 	s.Drive = address
-	w.every = 200 * time.Millisecond
-	defer func() { w.every = 0 }()
+	w.interval = 200 * time.Millisecond
+	defer func() { w.interval = 0 }()
 	if err := w.restart(ctx, s); err != nil {
 		return "", err
 	}
-	_, err = w.follow(ctx, address, cyborg.Available)
+	_, err = w.waitForState(ctx, address, cyborg.Available)
 	return address, err
 }
 
 // freeSlot returns an unused PCI address.
-func (w *world) freeSlot() string {
+func (w *scenario) freeSlot() string {
 	for bus := 3; ; bus++ {
 		slot := fmt.Sprintf("%04x:%02x:00.", bus>>8, bus&0xff)
 		if !slices.ContainsFunc(w.selection.Decisions, func(d pci.Decision) bool { return strings.HasPrefix(d.Device.Address.String(), slot) }) {
@@ -116,8 +116,8 @@ func (w *world) freeSlot() string {
 	}
 }
 
-// giveDrive binds the drive to a new instance.
-func (w *world) giveDrive(ctx context.Context, address string) (instance string, shown answer, err error) {
+// bindDrive binds the drive to a new instance.
+func (w *scenario) bindDrive(ctx context.Context, address string) (instance string, shown answer, err error) {
 	instance = uuid.NewString()
 	request, err := w.createRequest(ctx, driveProfile)
 	if err != nil {
@@ -126,29 +126,29 @@ func (w *world) giveDrive(ctx context.Context, address string) (instance string,
 	if err := w.patchRequest(ctx, "add", request, driveName(address), instance); err != nil {
 		return "", answer{}, err
 	}
-	if shown, err = w.showRequest(ctx, request, "2.4"); err != nil {
+	if shown, err = w.getARQ(ctx, request, "2.4"); err != nil {
 		return "", answer{}, err
 	}
 	var r shownRequest
-	if err := shown.into(&r); err != nil {
+	if err := shown.decode(&r); err != nil {
 		return "", answer{}, err
 	}
-	return instance, shown, holds(that(r.State == "Bound", "the request for the drive is %s, want Bound", r.State))
+	return instance, shown, checkAll(expect(r.State == "Bound", "the request for the drive is %s, want Bound", r.State))
 }
 
 // driveName returns the name of a drive's deployable.
 func driveName(address string) string { return hostName + "_" + address }
 
-// patience is how long a drive may take to reach a state.
-const patience = 30 * time.Second
+// stateTimeout is how long a drive may take to reach a state.
+const stateTimeout = 30 * time.Second
 
-// follow polls a drive until it reaches the wanted state, and returns the states that it saw. It fails if an
+// waitForState polls a drive until it reaches the wanted state, and returns the states that it saw. It fails if an
 // unavailable drive is schedulable. For the state available, it also waits until the drive is schedulable.
-func (w *world) follow(ctx context.Context, address string, want cyborg.DeviceState) (seen []string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (w *scenario) waitForState(ctx context.Context, address string, want cyborg.DeviceState) (seen []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, stateTimeout)
 	defer cancel()
 	for {
-		offered, err := w.offered(ctx, address) // read Placement first: the state only moves towards available
+		offered, err := w.isSchedulable(ctx, address) // read Placement first: the state only moves towards available
 		if err != nil {
 			return seen, err
 		}
@@ -167,27 +167,27 @@ func (w *world) follow(ctx context.Context, address string, want cyborg.DeviceSt
 		}
 		select {
 		case <-ctx.Done():
-			return seen, fmt.Errorf("the drive is %q after %s, want %s: %w", state, patience, want, ctx.Err())
+			return seen, fmt.Errorf("the drive is %q after %s, want %s: %w", state, stateTimeout, want, ctx.Err())
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }
 
-// offered reports whether the drive has unreserved inventory in Placement.
-func (w *world) offered(ctx context.Context, address string) (bool, error) {
+// isSchedulable reports whether the drive has unreserved inventory in Placement.
+func (w *scenario) isSchedulable(ctx context.Context, address string) (bool, error) {
 	a, err := w.placement.call(ctx, http.MethodGet, "/resource_providers/"+reconcile.ProviderUUID(driveName(address))+"/inventories", nil,
 		"OpenStack-API-Version", placementVersion)
 	if err != nil || a.Status == http.StatusNotFound {
 		return false, err
 	}
 	var p provider
-	err = a.into(&p)
+	err = a.decode(&p)
 	inventory := p.Inventories[nvmedriver.ResourceClass]
 	return inventory.Reserved < inventory.Total, err
 }
 
 // driveState returns the drive's stored state, or "" if it is not stored yet.
-func (w *world) driveState(ctx context.Context) (cyborg.DeviceState, error) {
+func (w *scenario) driveState(ctx context.Context) (cyborg.DeviceState, error) {
 	devices, err := w.objects.DeviceList.GetByHostname(ctx, hostName)
 	if err != nil {
 		return "", err
@@ -200,8 +200,8 @@ func (w *world) driveState(ctx context.Context) (cyborg.DeviceState, error) {
 	return "", nil
 }
 
-// host adds the simulated drives to the drivers' view of the host, and blocks access to real drives.
-func (w *world) host(h drivers.Host) drivers.Host {
+// addSimulatedDrives adds the simulated drives to the drivers' view of the host, and blocks access to real drives.
+func (w *scenario) addSimulatedDrives(h drivers.Host) drivers.Host {
 	h.PCI, h.Drives, h.Erased = withDrives{h.PCI, &w.drives}, &w.drives, w.erased.add
 	return h
 }

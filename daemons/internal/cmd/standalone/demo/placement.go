@@ -21,7 +21,7 @@ type provider struct {
 }
 
 // provider reads inventory and traits of one provider.
-func (w *world) provider(ctx context.Context, id string) (provider, error) {
+func (w *scenario) provider(ctx context.Context, id string) (provider, error) {
 	var p provider
 	inventories, err := w.askPlacement(ctx, http.StatusOK, http.MethodGet, "/resource_providers/"+id+"/inventories", nil)
 	if err != nil {
@@ -32,12 +32,12 @@ func (w *world) provider(ctx context.Context, id string) (provider, error) {
 		return p, err
 	}
 	p.inventories, p.traits = inventories.Body, traits.Body
-	if err := inventories.into(&p); err != nil {
+	if err := inventories.decode(&p); err != nil {
 		return p, err
 	}
-	return p, traits.into(&p)
+	return p, traits.decode(&p)
 }
 
-func (w *world) askPlacement(ctx context.Context, status int, method, path string, body any) (answer, error) {
+func (w *scenario) askPlacement(ctx context.Context, status int, method, path string, body any) (answer, error) {
 	return w.placement.want(ctx, status, method, path, body, "OpenStack-API-Version", placementVersion)
 }

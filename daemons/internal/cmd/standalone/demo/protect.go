@@ -15,10 +15,10 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// flip restarts the agent with the opposite managed mode. It returns the bound device's attach handle before and after
+// toggleManaged restarts the agent with the opposite managed mode. It returns the bound device's attach handle before and after
 // the restart. refusal is the startup error, if any.
-func (w *world) flip(ctx context.Context) (before, after *cyborg.AttachHandle, refusal, err error) {
-	if before, err = w.handle(ctx); err != nil {
+func (w *scenario) toggleManaged(ctx context.Context) (before, after *cyborg.AttachHandle, refusal, err error) {
+	if before, err = w.readHandle(ctx); err != nil {
 		return nil, nil, nil, err
 	}
 	s, err := w.first.withManaged(!w.rule)
@@ -26,40 +26,40 @@ func (w *world) flip(ctx context.Context) (before, after *cyborg.AttachHandle, r
 		return nil, nil, nil, err
 	}
 	refusal = w.restart(ctx, s)
-	after, err = w.handle(ctx)
+	after, err = w.readHandle(ctx)
 	return before, after, refusal, err
 }
 
-// conflict shows that changing the managed mode of a bound device prevents startup and modifies no attach handle, not
+// showConflict shows that changing the managed mode of a bound device prevents startup and modifies no attach handle, not
 // even those of free devices.
-func (w *world) conflict(ctx context.Context, d detail) error {
-	all, err := w.texts(ctx)
+func (w *scenario) showConflict(ctx context.Context, d detail) error {
+	all, err := w.readAttachInfos(ctx)
 	if err != nil {
 		return err
 	}
-	before, after, refusal, err := w.flip(ctx)
+	before, after, refusal, err := w.toggleManaged(ctx)
 	if err != nil {
 		return err
 	}
-	now, err := w.texts(ctx)
+	now, err := w.readAttachInfos(ctx)
 	if err != nil {
 		return err
 	}
-	d["error"], d["sent_reports"] = said(refusal), w.reports()
+	d["error"], d["sent_reports"] = errorText(refusal), w.countReports()
 	d["info_before"], d["info_after"] = before.AttachInfo.Value(), after.AttachInfo.Value()
 	var config *agent.ConfigError
-	return holds(
-		named(refusal, hostName, w.bound.Device.Address.String(), strconv.FormatBool(w.rule), strconv.FormatBool(!w.rule)),
-		that(errors.As(refusal, &config), "the startup error is not a configuration error: %v", refusal),
-		that(before.AttachInfo.Value() == after.AttachInfo.Value(), "the stored attach_info changed"),
-		that(before.UUID.Value() == after.UUID.Value(), "the attach handle was replaced"),
-		that(maps.Equal(all, now), "attach handles of other devices changed: %v, before %v", now, all),
-		that(w.reports() == 0, "a report was sent"),
+	return checkAll(
+		expectError(refusal, hostName, w.bound.Device.Address.String(), strconv.FormatBool(w.rule), strconv.FormatBool(!w.rule)),
+		expect(errors.As(refusal, &config), "the startup error is not a configuration error: %v", refusal),
+		expect(before.AttachInfo.Value() == after.AttachInfo.Value(), "the stored attach_info changed"),
+		expect(before.UUID.Value() == after.UUID.Value(), "the attach handle was replaced"),
+		expect(maps.Equal(all, now), "attach handles of other devices changed: %v, before %v", now, all),
+		expect(w.countReports() == 0, "a report was sent"),
 	)
 }
 
-// texts returns the attach_info of all stored attach handles, by UUID.
-func (w *world) texts(ctx context.Context) (map[string]string, error) {
+// readAttachInfos returns the attach_info of all stored attach handles, by UUID.
+func (w *scenario) readAttachInfos(ctx context.Context) (map[string]string, error) {
 	handles, err := w.objects.AttachHandleList.GetByHostname(ctx, hostName)
 	if err != nil {
 		return nil, err
@@ -74,8 +74,8 @@ func (w *world) texts(ctx context.Context) (map[string]string, error) {
 // reportMethod is the RPC method that carries a report.
 const reportMethod = "report_data"
 
-// reports counts the reports that the agent sent since its last start.
-func (w *world) reports() int {
+// countReports counts the reports that the agent sent since its last start.
+func (w *scenario) countReports() int {
 	n := 0
 	for _, r := range w.wire.requests() {
 		if r.Method == reportMethod {
@@ -85,31 +85,31 @@ func (w *world) reports() int {
 	return n
 }
 
-// inPlace shows that, once the device is unbound, the same change updates attach_info and keeps the attach handle.
-func (w *world) inPlace(ctx context.Context, d detail) error {
+// showInPlaceUpdate shows that, once the device is unbound, the same change updates attach_info and keeps the attach handle.
+func (w *scenario) showInPlaceUpdate(ctx context.Context, d detail) error {
 	if err := w.patch(ctx, "remove"); err != nil {
 		return err
 	}
-	before, after, refusal, err := w.flip(ctx)
+	before, after, refusal, err := w.toggleManaged(ctx)
 	if err := errors.Join(err, refusal); err != nil {
 		return err
 	}
-	updates := w.updates()
+	updates := w.countUpdates()
 	d["updates"] = updates
 	d["uuid_before"], d["uuid_after"] = before.UUID.Value(), after.UUID.Value()
 	d["info_before"], d["info_after"] = before.AttachInfo.Value(), after.AttachInfo.Value()
 	managed := !w.rule
 	want := pci.AttachInfo(w.bound.Device.Address, &managed)
-	return holds(
-		that(before.UUID.Value() == after.UUID.Value(), "the attach handle was replaced"),
-		that(after.AttachInfo.Value() == want, "the stored attach_info is %s, want %s", after.AttachInfo.Value(), want),
-		that(before.AttachInfo.Value() != after.AttachInfo.Value(), "the stored attach_info did not change"),
-		that(updates > 0, "no update was requested before the report"),
+	return checkAll(
+		expect(before.UUID.Value() == after.UUID.Value(), "the attach handle was replaced"),
+		expect(after.AttachInfo.Value() == want, "the stored attach_info is %s, want %s", after.AttachInfo.Value(), want),
+		expect(before.AttachInfo.Value() != after.AttachInfo.Value(), "the stored attach_info did not change"),
+		expect(updates > 0, "no update was requested before the report"),
 	)
 }
 
-// updates counts the in-place updates that the agent requested before it reported.
-func (w *world) updates() int {
+// countUpdates counts the in-place updates that the agent requested before it reported.
+func (w *scenario) countUpdates() int {
 	n := 0
 	for _, r := range w.wire.requests() {
 		if r.Method == reportMethod {
@@ -122,12 +122,12 @@ func (w *world) updates() int {
 	return n
 }
 
-// excludedWhileBound shows that excluding a bound device keeps its binding and reserves it in Placement.
-func (w *world) excludedWhileBound(ctx context.Context, d detail) error {
+// showExclusion shows that excluding a bound device keeps its binding and reserves it in Placement.
+func (w *scenario) showExclusion(ctx context.Context, d detail) error {
 	if err := w.patch(ctx, "add"); err != nil {
 		return err
 	}
-	before, err := w.handle(ctx)
+	before, err := w.readHandle(ctx)
 	if err != nil {
 		return err
 	}
@@ -138,7 +138,7 @@ func (w *world) excludedWhileBound(ctx context.Context, d detail) error {
 			return err
 		}
 	}
-	after, err := w.handle(ctx)
+	after, err := w.readHandle(ctx)
 	if err != nil {
 		return err
 	}
@@ -146,7 +146,7 @@ func (w *world) excludedWhileBound(ctx context.Context, d detail) error {
 	if err != nil {
 		return err
 	}
-	devices, err := w.devices(ctx, detail{})
+	devices, err := w.countDevices(ctx, detail{})
 	if err != nil {
 		return err
 	}
@@ -158,20 +158,20 @@ func (w *world) excludedWhileBound(ctx context.Context, d detail) error {
 	absences := w.logs.matching(string(reconcile.ReasonMissing), pci.CPIDInfo(w.bound.Device.Address))
 	d["total"], d["reserved"], d["inventories"] = inventory.Total, inventory.Reserved, p.inventories
 	d["arq_state"], d["absence_logged"], d["devices"] = state, absences, devices
-	return holds(
-		that(inventory.Total > 0 && inventory.Reserved == inventory.Total, "%d of %d are reserved, want all", inventory.Reserved, inventory.Total),
-		that(before.UUID.Value() == after.UUID.Value() && before.AttachInfo.Value() == after.AttachInfo.Value(), "the attach handle changed"),
-		that(state == "Bound", "the request is %s, want Bound", state),
-		that(devices == len(w.selection.Selected()), "%d devices are stored, want %d", devices, len(w.selection.Selected())),
-		that(len(absences) == 1, "the absence was logged %d times, want once", len(absences)),
+	return checkAll(
+		expect(inventory.Total > 0 && inventory.Reserved == inventory.Total, "%d of %d are reserved, want all", inventory.Reserved, inventory.Total),
+		expect(before.UUID.Value() == after.UUID.Value() && before.AttachInfo.Value() == after.AttachInfo.Value(), "the attach handle changed"),
+		expect(state == "Bound", "the request is %s, want Bound", state),
+		expect(devices == len(w.selection.Selected()), "%d devices are stored, want %d", devices, len(w.selection.Selected())),
+		expect(len(absences) == 1, "the absence was logged %d times, want once", len(absences)),
 	)
 }
 
 // nvmeClass is the PCI base class and subclass of an NVMe controller.
 const nvmeClass = "0108"
 
-// classGuard shows that pci_driver rejects an NVMe controller unless allow_unsafe_devices is set.
-func (w *world) classGuard(ctx context.Context, d detail) error {
+// showClassGuard shows that pci_driver rejects an NVMe controller unless allow_unsafe_devices is set.
+func (w *scenario) showClassGuard(ctx context.Context, d detail) error {
 	address := ""
 	for _, decision := range w.selection.Decisions {
 		if strings.HasPrefix(decision.Device.Class.String(), "0x"+nvmeClass) {
@@ -181,12 +181,12 @@ func (w *world) classGuard(ctx context.Context, d detail) error {
 	}
 	if address == "" {
 		d["skipped"] = "the host has no NVMe controller"
-		return holds(that(!w.recorded, "the recorded host has no NVMe controller"))
+		return checkAll(expect(!w.recorded, "the recorded host has no NVMe controller"))
 	}
 	guarded := w.now.selecting(address)
 	refusal := w.restart(ctx, guarded)
 	sent := len(w.wire.requests())
-	d["error"], d["sent"] = said(refusal), sent
+	d["error"], d["sent"] = errorText(refusal), sent
 	guarded.AllowUnsafe = true
 	if err := w.restart(ctx, guarded); err != nil {
 		return err
@@ -198,21 +198,21 @@ func (w *world) classGuard(ctx context.Context, d detail) error {
 		return err
 	}
 	admitted := slices.ContainsFunc(deployables.All(), func(d *cyborg.Deployable) bool { return d.Name.Value() == hostName+"_"+address })
-	return holds(
-		named(refusal, address, nvmeClass, "pci driver"),
-		that(sent == 0, "%d messages were sent, want none", sent),
-		that(admitted, "the workaround did not admit the device"),
-		that(len(warnings) > 0, "the device was admitted without a warning"),
+	return checkAll(
+		expectError(refusal, address, nvmeClass, "pci driver"),
+		expect(sent == 0, "%d messages were sent, want none", sent),
+		expect(admitted, "the workaround did not admit the device"),
+		expect(len(warnings) > 0, "the device was admitted without a warning"),
 	)
 }
 
-// schema shows that a misspelled device_spec key prevents startup.
-func (w *world) schema(ctx context.Context, d detail) error {
+// showSchemaCheck shows that a misspelled device_spec key prevents startup.
+func (w *scenario) showSchemaCheck(ctx context.Context, d detail) error {
 	s, key, err := w.first.withMisspelt()
 	if err != nil {
 		return err
 	}
 	refusal := w.restart(ctx, s)
-	d["error"], d["key"] = said(refusal), key
-	return holds(named(refusal, "device_spec", "value 1", key))
+	d["error"], d["key"] = errorText(refusal), key
+	return checkAll(expectError(refusal, "device_spec", "value 1", key))
 }

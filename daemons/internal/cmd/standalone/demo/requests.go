@@ -28,8 +28,8 @@ type shownRequest struct {
 	Info  map[string]json.RawMessage `json:"attach_handle_info"`
 }
 
-// bind creates and binds an ARQ through the REST API, as Nova does.
-func (w *world) bind(ctx context.Context, d detail) error {
+// showBind creates and binds an ARQ through the REST API, as Nova does.
+func (w *scenario) showBind(ctx context.Context, d detail) error {
 	if err := w.createProfile(ctx, profileName, pci.ResourceClass); err != nil {
 		return err
 	}
@@ -40,35 +40,35 @@ func (w *world) bind(ctx context.Context, d detail) error {
 	if err := w.patch(ctx, "add"); err != nil {
 		return err
 	}
-	new24, err := w.show(ctx, "2.4")
+	new24, err := w.getBoundARQ(ctx, "2.4")
 	if err != nil {
 		return err
 	}
-	old23, err := w.show(ctx, "2.3")
+	old23, err := w.getBoundARQ(ctx, "2.3")
 	if err != nil {
 		return err
 	}
 	events := w.events()
 	d["v2_4"], d["v2_3"], d["events"] = new24, old23, events
 	var at24, at23 shownRequest
-	if err := errors.Join(new24.into(&at24), old23.into(&at23)); err != nil {
+	if err := errors.Join(new24.decode(&at24), old23.decode(&at23)); err != nil {
 		return err
 	}
 	_, known := at23.Info["managed"]
 	function := fmt.Appendf(nil, "%q", strconv.Itoa(int(w.bound.Device.Address.Function)))
-	return holds(
-		that(at24.State == "Bound", "the request is %s, want Bound", at24.State),
-		that(bytes.Equal(at24.Info["managed"], fmt.Append(nil, w.rule)), "at 2.4 managed is %s, want the JSON boolean %t", at24.Info["managed"], w.rule),
-		that(bytes.Equal(at23.Info["function"], function), "at 2.3 the function is %s, want %s", at23.Info["function"], function),
-		that(!known, "at 2.3 there is a key managed: %s", at23.Info["managed"]),
-		that(len(events) == 1, "Nova received %d events, want one", len(events)),
-		that(events[0].Tag == w.request && events[0].ServerUUID == w.instance && events[0].Status == nova.StatusCompleted,
-			"Nova received %s", compact(events[0])),
+	return checkAll(
+		expect(at24.State == "Bound", "the request is %s, want Bound", at24.State),
+		expect(bytes.Equal(at24.Info["managed"], fmt.Append(nil, w.rule)), "at 2.4 managed is %s, want the JSON boolean %t", at24.Info["managed"], w.rule),
+		expect(bytes.Equal(at23.Info["function"], function), "at 2.3 the function is %s, want %s", at23.Info["function"], function),
+		expect(!known, "at 2.3 there is a key managed: %s", at23.Info["managed"]),
+		expect(len(events) == 1, "Nova received %d events, want one", len(events)),
+		expect(events[0].Tag == w.request && events[0].ServerUUID == w.instance && events[0].Status == nova.StatusCompleted,
+			"Nova received %s", compactJSON(events[0])),
 	)
 }
 
 // createProfile creates a device profile that requests one unit of a resource class.
-func (w *world) createProfile(ctx context.Context, name, class string) error {
+func (w *scenario) createProfile(ctx context.Context, name, class string) error {
 	groups := []map[string]string{{"resources:" + class: "1"}}
 	_, err := w.api.want(ctx, http.StatusCreated, http.MethodPost, "/v2/device_profiles",
 		[]any{map[string]any{"name": name, "groups": groups}})
@@ -76,7 +76,7 @@ func (w *world) createProfile(ctx context.Context, name, class string) error {
 }
 
 // createRequest creates the single ARQ of a device profile and returns its UUID.
-func (w *world) createRequest(ctx context.Context, profile string) (request string, err error) {
+func (w *scenario) createRequest(ctx context.Context, profile string) (request string, err error) {
 	made, err := w.api.want(ctx, http.StatusCreated, http.MethodPost, "/v2/accelerator_requests",
 		map[string]any{"device_profile_name": profile})
 	if err != nil {
@@ -85,7 +85,7 @@ func (w *world) createRequest(ctx context.Context, profile string) (request stri
 	var body struct {
 		ARQs []shownRequest `json:"arqs"`
 	}
-	if err := made.into(&body); err != nil {
+	if err := made.decode(&body); err != nil {
 		return "", err
 	}
 	if len(body.ARQs) != 1 {
@@ -95,12 +95,12 @@ func (w *world) createRequest(ctx context.Context, profile string) (request stri
 }
 
 // patch binds ("add") or unbinds ("remove") the demo's ARQ.
-func (w *world) patch(ctx context.Context, op string) error {
+func (w *scenario) patch(ctx context.Context, op string) error {
 	return w.patchRequest(ctx, op, w.request, w.deployable(), w.instance)
 }
 
 // patchRequest binds an ARQ to a deployable and an instance, or unbinds it.
-func (w *world) patchRequest(ctx context.Context, op, request, deployable, instance string) error {
+func (w *scenario) patchRequest(ctx context.Context, op, request, deployable, instance string) error {
 	var ops []map[string]any
 	for _, field := range [][2]string{{"/hostname", hostName}, {"/device_rp_uuid", reconcile.ProviderUUID(deployable)}, {"/instance_uuid", instance}} {
 		ops = append(ops, map[string]any{"path": field[0], "op": op, "value": field[1]})
@@ -109,28 +109,28 @@ func (w *world) patchRequest(ctx context.Context, op, request, deployable, insta
 	return err
 }
 
-// show fetches the demo's ARQ at the given microversion.
-func (w *world) show(ctx context.Context, version string) (answer, error) {
-	return w.showRequest(ctx, w.request, version)
+// getBoundARQ fetches the demo's ARQ at the given microversion.
+func (w *scenario) getBoundARQ(ctx context.Context, version string) (answer, error) {
+	return w.getARQ(ctx, w.request, version)
 }
 
-func (w *world) showRequest(ctx context.Context, request, version string) (answer, error) {
+func (w *scenario) getARQ(ctx context.Context, request, version string) (answer, error) {
 	return w.api.want(ctx, http.StatusOK, http.MethodGet, "/v2/accelerator_requests/"+request, nil,
 		"OpenStack-API-Version", "accelerator "+version)
 }
 
 // state returns the current state of the demo's ARQ.
-func (w *world) state(ctx context.Context) (string, error) {
-	shown, err := w.show(ctx, "2.4")
+func (w *scenario) state(ctx context.Context) (string, error) {
+	shown, err := w.getBoundARQ(ctx, "2.4")
 	if err != nil {
 		return "", err
 	}
 	var r shownRequest
-	return r.State, errors.Join(shown.into(&r))
+	return r.State, errors.Join(shown.decode(&r))
 }
 
 // events returns all Nova events recorded so far.
-func (w *world) events() []nova.Event {
+func (w *scenario) events() []nova.Event {
 	var all []nova.Event
 	for _, b := range w.services.Notified() {
 		all = append(all, b.Events...)
@@ -144,8 +144,8 @@ var agentReads = []string{
 	"DeployableList.get_by_hostname", "DeviceList.get_by_hostname",
 }
 
-// reads returns the sorted object calls that the agent made before its report.
-func (w *world) reads() []string {
+// listReads returns the sorted object calls that the agent made before its report.
+func (w *scenario) listReads() []string {
 	var calls []string
 	for _, r := range w.wire.requests() {
 		if r.Method == reportMethod {
@@ -159,9 +159,9 @@ func (w *world) reads() []string {
 	return calls
 }
 
-// indirection checks the object calls that the agent made at startup, and repeats one to show its RPC envelope.
-func (w *world) indirection(ctx context.Context, d detail) error {
-	reads := w.reads()
+// showIndirection checks the object calls that the agent made at startup, and repeats one to show its RPC envelope.
+func (w *scenario) showIndirection(ctx context.Context, d detail) error {
+	reads := w.listReads()
 	d["agent_reads"] = reads
 	before := len(w.wire.requests())
 	objects, client, err := w.services.Objects(w.wire, w.now.limits())
@@ -179,17 +179,17 @@ func (w *world) indirection(ctx context.Context, d detail) error {
 		return fmt.Errorf("the call sent %d requests, want one", len(sent))
 	}
 	d["method"], d["version"], d["envelope"] = sent[0].Method, sent[0].Version, sent[0].Envelope
-	return holds(
-		that(slices.Equal(reads, agentReads), "before its report the agent sent %v, want %v", reads, agentReads),
-		that(sent[0].Method == "object_class_action_versions", "the request is %s", sent[0].Method),
-		that(sent[0].Version == "1.1", "the request's version is %s, want 1.1", sent[0].Version),
-		that(devices.Len() == len(w.selection.Selected()), "the list has %d devices, want %d", devices.Len(), len(w.selection.Selected())),
+	return checkAll(
+		expect(slices.Equal(reads, agentReads), "before its report the agent sent %v, want %v", reads, agentReads),
+		expect(sent[0].Method == "object_class_action_versions", "the request is %s", sent[0].Method),
+		expect(sent[0].Version == "1.1", "the request's version is %s, want 1.1", sent[0].Version),
+		expect(devices.Len() == len(w.selection.Selected()), "the list has %d devices, want %d", devices.Len(), len(w.selection.Selected())),
 	)
 }
 
-// cap shows that with a version cap of 1.0, an object call and an agent that needs one both fail without sending
+// showVersionCap shows that with a version cap of 1.0, an object call and an agent that needs one both fail without sending
 // anything.
-func (w *world) cap(ctx context.Context, d detail) error {
+func (w *scenario) showVersionCap(ctx context.Context, d detail) error {
 	capped, err := w.first.withManaged(w.rule)
 	if err != nil {
 		return err
@@ -202,14 +202,14 @@ func (w *world) cap(ctx context.Context, d detail) error {
 	}
 	defer func() { _ = client.Close(context.WithoutCancel(ctx)) }()
 	_, callErr := objects.DeviceList.GetByHostname(ctx, hostName)
-	d["call_error"], d["sent"] = said(callErr), len(wire.requests())
+	d["call_error"], d["sent"] = errorText(callErr), len(wire.requests())
 	startErr := w.restart(ctx, capped)
-	d["error"], d["sent"] = said(startErr), len(wire.requests())+len(w.wire.requests())
+	d["error"], d["sent"] = errorText(startErr), len(wire.requests())+len(w.wire.requests())
 	var refused *rpc.VersionCapError
-	return holds(
-		that(errors.As(callErr, &refused), "the call was not refused by the cap: %v", callErr),
-		that(d["sent"] == 0, "%d messages were sent, want none", d["sent"]),
-		named(startErr, "managed", "1.1", "1.0", "[upgrade_levels] conductor"),
+	return checkAll(
+		expect(errors.As(callErr, &refused), "the call was not refused by the cap: %v", callErr),
+		expect(d["sent"] == 0, "%d messages were sent, want none", d["sent"]),
+		expectError(startErr, "managed", "1.1", "1.0", "[upgrade_levels] conductor"),
 	)
 }
 
@@ -222,20 +222,20 @@ func (s settings) limits() cyborgrpc.Limits {
 	return limits
 }
 
-// named asserts that err is not nil and contains all of the words.
-func named(err error, words ...string) claim {
+// expectError asserts that err is not nil and contains all of the words.
+func expectError(err error, words ...string) assertion {
 	if err == nil {
-		return that(false, "the agent started although it should have failed")
+		return expect(false, "the agent started although it should have failed")
 	}
 	for _, word := range words {
 		if !strings.Contains(err.Error(), word) {
-			return that(false, "the error does not mention %q: %v", word, err)
+			return expect(false, "the error does not mention %q: %v", word, err)
 		}
 	}
-	return that(true, "")
+	return expect(true, "")
 }
 
-func said(err error) string {
+func errorText(err error) string {
 	if err == nil {
 		return ""
 	}

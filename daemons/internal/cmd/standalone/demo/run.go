@@ -48,7 +48,7 @@ func Run(ctx context.Context, o Options, show func(Result) error) (ok bool, err 
 	if err := first.check(sysfs); err != nil {
 		return false, err
 	}
-	return play(ctx, stage{dir: dir, sysfs: sysfs, recorded: recorded && o.DeviceSpec == "", first: first, seams: o.Seams}, show)
+	return runSteps(ctx, stage{dir: dir, sysfs: sysfs, recorded: recorded && o.DeviceSpec == "", first: first, seams: o.Seams}, show)
 }
 
 // stage holds the directories and initial settings of a demo run.
@@ -59,8 +59,8 @@ type stage struct {
 	seams      standalone.Seams
 }
 
-// play starts the services, runs every step and stops the services.
-func play(ctx context.Context, s stage, show func(Result) error) (ok bool, err error) {
+// runSteps starts the services, runs every step and stops the services.
+func runSteps(ctx context.Context, s stage, show func(Result) error) (ok bool, err error) {
 	records := &logs{}
 	services, err := standalone.Open(ctx, standalone.Config{
 		StateDir: s.dir, Listen: "127.0.0.1:0", Hosts: []string{hostName}, Logger: records.logger(), Seams: s.seams,
@@ -75,13 +75,13 @@ func play(ctx context.Context, s stage, show func(Result) error) (ok bool, err e
 		stop()
 		err = errors.Join(err, <-ended)
 	}()
-	w, err := newWorld(services, s, records)
+	w, err := newScenario(services, s, records)
 	if err != nil {
 		return false, err
 	}
 	defer func() { err = errors.Join(err, w.close(context.WithoutCancel(ctx))) }()
 	ok = true
-	for _, step := range story() {
+	for _, step := range allSteps() {
 		r := step.run(ctx, w)
 		ok = ok && r.OK
 		if err := show(r); err != nil {
@@ -91,13 +91,13 @@ func play(ctx context.Context, s stage, show func(Result) error) (ok bool, err e
 	return ok, ctx.Err()
 }
 
-// newWorld creates the demo's state and clients.
-func newWorld(s *standalone.Services, st stage, records *logs) (*world, error) {
+// newScenario creates the demo's state and clients.
+func newScenario(s *standalone.Services, st stage, records *logs) (*scenario, error) {
 	objects, client, err := s.Objects(s.Transport(), cyborgrpc.DefaultLimits())
 	if err != nil {
 		return nil, err
 	}
-	return &world{
+	return &scenario{
 		services: s, stage: st, now: st.first, logs: records, objects: objects, client: client,
 		instance: uuid.NewString(), api: rest{base: s.URL()}, placement: rest{base: s.PlacementURL()},
 	}, nil

@@ -48,7 +48,7 @@ func (s settings) conf() string {
 // check returns an error if the rules are not JSON or the PCI tree is unreadable.
 func (s settings) check(root string) error {
 	for _, text := range s.DeviceSpec {
-		if _, _, err := rulesOf(text); err != nil {
+		if _, _, err := parseRules(text); err != nil {
 			return err
 		}
 	}
@@ -95,7 +95,7 @@ func (s settings) mapRules(change func(rule map[string]any)) (settings, error) {
 	out := s
 	out.DeviceSpec = nil
 	for _, text := range s.DeviceSpec {
-		rules, list, err := rulesOf(text)
+		rules, list, err := parseRules(text)
 		if err != nil {
 			return s, err
 		}
@@ -115,8 +115,8 @@ func (s settings) mapRules(change func(rule map[string]any)) (settings, error) {
 	return out, nil
 }
 
-// rulesOf parses a device_spec value, which is one rule or a list of rules.
-func rulesOf(text string) (rules []map[string]any, list bool, err error) {
+// parseRules parses a device_spec value, which is one rule or a list of rules.
+func parseRules(text string) (rules []map[string]any, list bool, err error) {
 	if json.Unmarshal([]byte(text), &rules) == nil {
 		return rules, true, nil
 	}

@@ -28,7 +28,7 @@ func Tables(out io.Writer) func(Result) error {
 			return err
 		}
 		table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-		for _, row := range rows(r.Detail) {
+		for _, row := range formatRows(r.Detail) {
 			if _, err := fmt.Fprintf(table, "        %s\t%s\n", row[0], row[1]); err != nil {
 				return err
 			}
@@ -47,11 +47,11 @@ const (
 	lines = 4
 )
 
-// rows returns the table rows of a detail, sorted by key. A long value spans several rows.
-func rows(d map[string]any) [][2]string {
+// formatRows returns the table rows of a detail, sorted by key. A long value spans several rows.
+func formatRows(d map[string]any) [][2]string {
 	var out [][2]string
 	for _, key := range slices.Sorted(maps.Keys(d)) {
-		for i, line := range text(d[key]) {
+		for i, line := range formatValue(d[key]) {
 			if i > 0 {
 				key = ""
 			}
@@ -61,8 +61,8 @@ func rows(d map[string]any) [][2]string {
 	return out
 }
 
-// text formats a value as lines for display.
-func text(v any) []string {
+// formatValue formats a value as lines for display.
+func formatValue(v any) []string {
 	switch v := v.(type) {
 	case map[string]string:
 		var out []string
@@ -75,19 +75,19 @@ func text(v any) []string {
 	case string:
 		return wrap(strings.Fields(v), " ")
 	case answer:
-		return shorten(wrap(strings.SplitAfter(v.gist(), ","), ""))
+		return shorten(wrap(strings.SplitAfter(v.summarize(), ","), ""))
 	}
-	return shorten(wrap(strings.SplitAfter(compact(v), ","), ""))
+	return shorten(wrap(strings.SplitAfter(compactJSON(v), ","), ""))
 }
 
-// gist summarizes an ARQ response by its state and attach handle. Other responses are returned in full.
-func (a answer) gist() string {
+// summarize summarizes an ARQ response by its state and attach handle. Other responses are returned in full.
+func (a answer) summarize() string {
 	var body struct {
 		State string          `json:"state"`
 		Info  json.RawMessage `json:"attach_handle_info"`
 	}
 	if json.Unmarshal(a.Body, &body) != nil || body.Info == nil {
-		return compact(a)
+		return compactJSON(a)
 	}
 	return fmt.Sprintf("%d  state %s, attach_handle_info %s", a.Status, body.State, body.Info)
 }

@@ -33,12 +33,12 @@ func newTap(t rpc.Transport) *tap { return &tap{Transport: t} }
 // Send implements [rpc.Transport].
 func (t *tap) Send(ctx context.Context, m rpc.Message, done func(error)) {
 	if m.To.Queue == "" { // replies go to a queue, requests to a topic
-		t.keep(m.Body)
+		t.record(m.Body)
 	}
 	t.Transport.Send(ctx, m, done)
 }
 
-func (t *tap) keep(body []byte) {
+func (t *tap) record(body []byte) {
 	r := request{Envelope: bytes.Clone(body)}
 	var outer struct {
 		Message string `json:"oslo.message"`
@@ -75,8 +75,8 @@ type answer struct {
 	Body   json.RawMessage `json:"body,omitempty"`
 }
 
-// into decodes the body.
-func (a answer) into(v any) error {
+// decode decodes the body.
+func (a answer) decode(v any) error {
 	if err := json.Unmarshal(a.Body, v); err != nil {
 		return fmt.Errorf("decode REST response %d %q: %w", a.Status, a.Body, err)
 	}

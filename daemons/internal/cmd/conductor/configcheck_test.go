@@ -51,7 +51,7 @@ var mistakes = map[string][]struct{ name, text, says string }{
 }
 
 // Each message must appear exactly once, in the same words.
-func TestOneJudge(t *testing.T) {
+func TestCheckConfigReloadAndStartReportTheSameProblems(t *testing.T) {
 	t.Parallel()
 	server, _ := quietBroker(t)
 	for program, table := range mistakes {
@@ -74,14 +74,14 @@ func TestOneJudge(t *testing.T) {
 				}
 			}
 			write("")
-			reload := reloads(t, program, dir, file)
+			reload := startReloader(t, program, dir, file)
 			for _, m := range table {
 				write(m.text)
 				var out, problems strings.Builder
 				code := mainOf(program, dir)(t.Context(), service.Invocation{
 					Args: []string{"--config-file", file, "check-config"}, Stdout: &out, Stderr: &problems,
 				})
-				said := judged(problems.String())
+				said := parseProblems(problems.String())
 				if !strings.Contains(strings.Join(said, "\n"), m.says) {
 					t.Errorf("%s: check-config does not say %q:\n%s", m.name, m.says, &problems)
 				}
@@ -89,15 +89,15 @@ func TestOneJudge(t *testing.T) {
 				if strings.Contains(reloaded, "nothing was changed") != (code == 1) {
 					t.Errorf("%s: check-config ends with %d, and a reload says:\n%s", m.name, code, reloaded)
 				}
-				sameWords(t, m.name+": a reload", said, reloaded)
-				sameWords(t, m.name+": a start", said, started(t, mainOf(program, dir), file, said, code == 1))
+				checkLoggedOnce(t, m.name+": a reload", said, reloaded)
+				checkLoggedOnce(t, m.name+": a start", said, captureStartupLog(t, mainOf(program, dir), file, said, code == 1))
 			}
 		})
 	}
 }
 
-// judged returns the errors that check-config printed, or its warnings if there were no errors.
-func judged(problems string) []string {
+// parseProblems returns the errors that check-config printed, or its warnings if there were no errors.
+func parseProblems(problems string) []string {
 	words := map[string][]string{}
 	for line := range strings.Lines(unquoted(problems)) {
 		weight, text, _ := strings.Cut(strings.TrimSpace(line), ": ")
@@ -114,7 +114,7 @@ func unquoted(log string) string {
 	return strings.NewReplacer(`\\`, `\`, `\"`, `"`, `\n`, "\n").Replace(log)
 }
 
-func sameWords(t *testing.T, who string, said []string, log string) {
+func checkLoggedOnce(t *testing.T, who string, said []string, log string) {
 	t.Helper()
 	for _, text := range said {
 		if n := strings.Count(log, text); n != 1 {
@@ -123,8 +123,8 @@ func sameWords(t *testing.T, who string, said []string, log string) {
 	}
 }
 
-// reloads starts a daemon process. The returned function sends it HUP and returns the new log output.
-func reloads(t *testing.T, program, dir, file string) func() string {
+// startReloader starts a daemon process. The returned function sends it HUP and returns the new log output.
+func startReloader(t *testing.T, program, dir, file string) func() string {
 	t.Helper()
 	socket := filepath.Join(dir, "s")
 	log := &logBuffer{}
@@ -134,14 +134,14 @@ func reloads(t *testing.T, program, dir, file string) func() string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
-	until(t, 20*time.Second, program, func() bool { _, err := os.Stat(socket); return err == nil })
+	waitUntil(t, 20*time.Second, program, func() bool { _, err := os.Stat(socket); return err == nil })
 	return func() string {
 		before := len(log.String())
 		if err := cmd.Process.Signal(syscall.SIGHUP); err != nil {
 			t.Fatal(err, log)
 		}
 		var said string
-		until(t, 20*time.Second, "a reload", func() bool {
+		waitUntil(t, 20*time.Second, "a reload", func() bool {
 			said = log.String()[before:]
 			return strings.Contains(said, "nothing was changed") || strings.Contains(said, "configuration reloaded")
 		})
@@ -149,10 +149,10 @@ func reloads(t *testing.T, program, dir, file string) func() string {
 	}
 }
 
-// started runs a daemon until it fails or has logged all expected messages, and returns its log.
-func started(t *testing.T, main func(context.Context, service.Invocation) int, file string, said []string, refused bool) string {
+// captureStartupLog runs a daemon until it fails or has logged all expected messages, and returns its log.
+func captureStartupLog(t *testing.T, main func(context.Context, service.Invocation) int, file string, said []string, refused bool) string {
 	t.Helper()
-	log, stop := daemon(t, main, file)
+	log, stop := startDaemon(t, main, file)
 	missing := func(text string) bool { return !strings.Contains(unquoted(log.String()), text) }
 	limit := time.Now().Add(10 * time.Second)
 	for !refused && slices.ContainsFunc(said, missing) && time.Now().Before(limit) {

@@ -16,8 +16,8 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// world holds the services and the state that the steps share.
-type world struct {
+// scenario holds the services and the state that the steps share.
+type scenario struct {
 	services *standalone.Services
 	stage
 	now   settings // settings of the agent's last start
@@ -25,9 +25,9 @@ type world struct {
 	agent *agentRun
 	logs  *logs
 
-	drives simhost.Host  // simulated drives; empty until the nvme step
-	erased erasures      // erase records of the simulated drives
-	every  time.Duration // report interval; 0 uses the agent's default
+	drives   simhost.Host  // simulated drives; empty until the nvme step
+	erased   erasures      // erase records of the simulated drives
+	interval time.Duration // report interval; 0 uses the agent's default
 
 	api       rest // Cyborg's REST API
 	placement rest
@@ -48,13 +48,13 @@ type agentRun struct {
 }
 
 // close stops the agent and closes the demo's RPC client.
-func (w *world) close(ctx context.Context) error {
+func (w *scenario) close(ctx context.Context) error {
 	return errors.Join(w.stopAgent(), w.client.Close(ctx))
 }
 
 // restart stops the agent, rewrites its configuration file and starts it again. It waits until the agent is ready or
 // its startup fails.
-func (w *world) restart(ctx context.Context, s settings) error {
+func (w *scenario) restart(ctx context.Context, s settings) error {
 	if err := w.stopAgent(); err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func (w *world) restart(ctx context.Context, s settings) error {
 	ready, ended := make(chan struct{}), make(chan error, 1)
 	go func() {
 		ended <- w.services.RunAgent(run, standalone.AgentConfig{
-			Config: cfg, Sysfs: w.sysfs, Transport: w.wire, Interval: w.every, Ready: func() { close(ready) }, Host: w.host,
+			Config: cfg, Sysfs: w.sysfs, Transport: w.wire, Interval: w.interval, Ready: func() { close(ready) }, Host: w.addSimulatedDrives,
 		})
 	}()
 	select {
@@ -84,7 +84,7 @@ func (w *world) restart(ctx context.Context, s settings) error {
 	}
 }
 
-func (w *world) stopAgent() error {
+func (w *scenario) stopAgent() error {
 	if w.agent == nil {
 		return nil
 	}
@@ -95,7 +95,7 @@ func (w *world) stopAgent() error {
 }
 
 // load writes the configuration file and reads it as the agent's process would.
-func (w *world) load(s settings) (*config.Config, error) {
+func (w *scenario) load(s settings) (*config.Config, error) {
 	file := filepath.Join(w.dir, "cyborg.conf")
 	if err := os.WriteFile(file, []byte(s.conf()), 0o600); err != nil {
 		return nil, err
@@ -107,8 +107,8 @@ func (w *world) load(s settings) (*config.Config, error) {
 	return config.Load(schema, config.Source{Program: "cyborg-agent", Args: []string{"--config-file", file}, Root: w.dir})
 }
 
-// handle reads the bound device's attach handle through the conductor.
-func (w *world) handle(ctx context.Context) (*cyborg.AttachHandle, error) {
+// readHandle reads the bound device's attach handle through the conductor.
+func (w *scenario) readHandle(ctx context.Context) (*cyborg.AttachHandle, error) {
 	deployables, err := w.objects.DeployableList.GetByHostname(ctx, hostName)
 	if err != nil {
 		return nil, err
@@ -131,4 +131,4 @@ func (w *world) handle(ctx context.Context) (*cyborg.AttachHandle, error) {
 }
 
 // deployable returns the name of the bound device's deployable and resource provider.
-func (w *world) deployable() string { return pci.NewReport(hostName, w.bound).DeployableName }
+func (w *scenario) deployable() string { return pci.NewReport(hostName, w.bound).DeployableName }

@@ -10,9 +10,9 @@ import (
 )
 
 // The program must warn that its services are embedded, even if the configuration names real ones.
-func TestTrialByName(t *testing.T) {
+func TestStandaloneAlwaysUsesDevelopmentMode(t *testing.T) {
 	t.Parallel()
-	sysfs, file := host(t, goodPCI)
+	sysfs, file := writeHost(t, goodPCI)
 	f, err := os.OpenFile(file, os.O_APPEND|os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -45,7 +45,7 @@ func TestHelp(t *testing.T) {
 // serve must select this machine's accelerators, or the fake driver if there are none.
 func TestWithoutConfiguration(t *testing.T) {
 	t.Parallel()
-	accelerated, _ := host(t, goodPCI)
+	accelerated, _ := writeHost(t, goodPCI)
 	tree, err := recorded.ParseDevices("0000:00:02.0  8086  1533  0200  igb  0")
 	if err != nil {
 		t.Fatal(err)

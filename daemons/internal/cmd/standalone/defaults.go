@@ -18,10 +18,10 @@ const (
 	classAccelerator = 0x12 // processing accelerators
 )
 
-// assume returns a default configuration that selects this machine's accelerators, and a message for the user. If there
+// defaultConfig returns a default configuration that selects this machine's accelerators, and a message for the user. If there
 // are no accelerators, text is empty and the fake driver is used. Both results are empty if the user supplied a
 // configuration.
-func (f serveFlags) assume(ctx context.Context, call *cli.Call) (text, said string) {
+func (f serveFlags) defaultConfig(ctx context.Context, call *cli.Call) (text, said string) {
 	cfg, err := call.LoadConfig(ctx)
 	if err != nil || len(cfg.Files()) > 0 || cfg.IsSet("agent", "enabled_drivers") || cfg.IsSet("pci", "device_spec") {
 		return "", ""
@@ -31,7 +31,7 @@ func (f serveFlags) assume(ctx context.Context, call *cli.Call) (text, said stri
 	var names []string
 	devices, _, err := sysfs.New(f.sysfs).Scan() // startup reports any error
 	for i := range devices {
-		if d := &devices[i]; err == nil && d.Parent == nil && accelerates(d.Class) { // virtual functions must be selected explicitly
+		if d := &devices[i]; err == nil && d.Parent == nil && isAccelerator(d.Class) { // virtual functions must be selected explicitly
 			rules = append(rules, map[string]string{"address": d.Address.String()})
 			names = append(names, d.Address.String())
 		}
@@ -47,8 +47,8 @@ func (f serveFlags) assume(ctx context.Context, call *cli.Call) (text, said stri
 		fmt.Sprintf("no configuration file: serving the accelerators of this machine, %s; %s", strings.Join(names, ", "), more)
 }
 
-// accelerates reports whether c is the class of a GPU, coprocessor or processing accelerator.
-func accelerates(c pci.Class) bool {
+// isAccelerator reports whether c is the class of a GPU, coprocessor or processing accelerator.
+func isAccelerator(c pci.Class) bool {
 	switch c.Code() >> 16 {
 	case classDisplay, classAccelerator:
 		return c.Known()

@@ -96,14 +96,14 @@ func names(reasons []service.Reason) (out []string) {
 	return out
 }
 
-// readyOnce polls /readyz until exactly the given conditions are unmet.
-func readyOnce(t *testing.T, socket string, want ...string) (page readiness) {
+// waitForConditions polls /readyz until exactly the given conditions are unmet.
+func waitForConditions(t *testing.T, socket string, want ...string) (page readiness) {
 	t.Helper()
 	client := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{
 		DialContext:       func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", socket) },
 		DisableKeepAlives: true,
 	}}
-	until(t, 20*time.Second, "readiness without "+strings.Join(want, ", "), func() bool {
+	waitUntil(t, 20*time.Second, "readiness without "+strings.Join(want, ", "), func() bool {
 		answer, err := client.Get("http://process/readyz")
 		if err != nil {
 			return false
@@ -116,7 +116,7 @@ func readyOnce(t *testing.T, socket string, want ...string) (page readiness) {
 }
 
 // Each embedded service causes a warning in the log and in /readyz, but does not affect readiness.
-func TestTrialWarns(t *testing.T) {
+func TestDevelopmentModeWarns(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	broker, _ := quietBroker(t)
@@ -125,8 +125,8 @@ func TestTrialWarns(t *testing.T) {
 	if err := os.WriteFile(file, []byte(text+"[operations]\nlisten = unix:"+socket+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	log, stop := daemon(t, conductorcmd.Daemon{}.Main, file)
-	page := readyOnce(t, socket, "message bus")
+	log, stop := startDaemon(t, conductorcmd.Daemon{}.Main, file)
+	page := waitForConditions(t, socket, "message bus")
 	if diff := cmp.Diff([]string{"database", "nova", "placement"}, names(page.Warnings)); diff != "" {
 		t.Error(diff)
 	}
@@ -153,8 +153,8 @@ func TestMissingNova(t *testing.T) {
 	if code, stderr := run(t, dir, text, "check-config"); code != 0 || !strings.Contains(stderr, "[nova]") {
 		t.Errorf("check-config: %d\n%s", code, stderr)
 	}
-	log, stop := daemon(t, conductorcmd.Daemon{}.Main, file)
-	page := readyOnce(t, socket, "message bus", "nova")
+	log, stop := startDaemon(t, conductorcmd.Daemon{}.Main, file)
+	page := waitForConditions(t, socket, "message bus", "nova")
 	i := slices.IndexFunc(page.Reasons, func(r service.Reason) bool { return r.Condition == "nova" })
 	if page.status != http.StatusServiceUnavailable || page.Ready || !strings.Contains(page.Reasons[i].Reason, "[nova] is missing") {
 		t.Errorf("%+v", page)
@@ -165,7 +165,7 @@ func TestMissingNova(t *testing.T) {
 }
 
 // Startup must list all missing options, as check-config does, without creating a file or opening a connection.
-func TestRefusedDeployment(t *testing.T) {
+func TestIncompleteProductionConfigIsRejected(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	address, taken := quietBroker(t)

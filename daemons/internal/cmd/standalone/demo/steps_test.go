@@ -39,7 +39,7 @@ func collect(t *testing.T, o Options, last ...string) (results map[string]Result
 	results = map[string]Result{}
 	ok, err := Run(ctx, o, func(r Result) error {
 		results[r.Step] = r
-		if slices.Contains(last, r.Step) && len(results) < len(story()) {
+		if slices.Contains(last, r.Step) && len(results) < len(allSteps()) {
 			return errSeen
 		}
 		return nil
@@ -51,7 +51,7 @@ func collect(t *testing.T, o Options, last ...string) (results map[string]Result
 }
 
 // Each step must also produce its documented detail keys.
-func TestStory(t *testing.T) {
+func TestAllStepsPass(t *testing.T) {
 	t.Parallel()
 	results, ok := collect(t, Options{})
 	for step, keys := range map[string][]string{
@@ -69,21 +69,21 @@ func TestStory(t *testing.T) {
 	} {
 		r, played := results[step]
 		if !played || !r.OK {
-			t.Errorf("%s: played %t, ok %t: %s", step, played, r.OK, compact(r.Detail))
+			t.Errorf("%s: played %t, ok %t: %s", step, played, r.OK, compactJSON(r.Detail))
 		}
 		for _, key := range keys {
 			if _, there := r.Detail[key]; !there {
-				t.Errorf("%s: the detail has no %s: %s", step, key, compact(r.Detail))
+				t.Errorf("%s: the detail has no %s: %s", step, key, compactJSON(r.Detail))
 			}
 		}
 	}
-	if !ok || len(results) != len(story()) {
-		t.Errorf("Run() = %t after %d of %d steps", ok, len(results), len(story()))
+	if !ok || len(results) != len(allSteps()) {
+		t.Errorf("Run() = %t after %d of %d steps", ok, len(results), len(allSteps()))
 	}
 }
 
 // The rules select managed network devices instead of the GPU.
-func TestStoryElsewhere(t *testing.T) {
+func TestStepsPassWithOtherRules(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	if err := expandHost(dir); err != nil {
@@ -91,7 +91,7 @@ func TestStoryElsewhere(t *testing.T) {
 	}
 	results, ok := collect(t, Options{Sysfs: dir, DeviceSpec: `[{"vendor_id": "8086", "product_id": "10ca"}]`})
 	if !ok {
-		t.Errorf("the demo failed: %s", compact(results))
+		t.Errorf("the demo failed: %s", compactJSON(results))
 	}
 	if got := results["inventory"].Detail["selected"].([]string); len(got) != 5 {
 		t.Errorf("selected %v, want the five virtual functions of the network cards", got)
@@ -99,7 +99,7 @@ func TestStoryElsewhere(t *testing.T) {
 }
 
 // Each case disables the mechanism that one step demonstrates. That step must fail, and all earlier steps must pass.
-func TestCounter(t *testing.T) {
+func TestStepFailsWithoutItsMechanism(t *testing.T) {
 	t.Parallel()
 	var db, own standalone.Store // captured by the cases that bypass the conductor
 	for name, tt := range map[string]struct {
@@ -158,14 +158,14 @@ func TestCounter(t *testing.T) {
 			t.Parallel()
 			results, ok := collect(t, Options{Seams: tt.seams}, tt.step)
 			if ok || results[tt.step].OK {
-				t.Errorf("%s passes without its mechanism: %s", tt.step, compact(results[tt.step].Detail))
+				t.Errorf("%s passes without its mechanism: %s", tt.step, compactJSON(results[tt.step].Detail))
 			}
-			for _, s := range story() {
+			for _, s := range allSteps() {
 				if s.name == tt.step {
 					break
 				}
 				if !results[s.name].OK {
-					t.Errorf("%s already fails before %s: %s", s.name, tt.step, compact(results[s.name].Detail))
+					t.Errorf("%s already fails before %s: %s", s.name, tt.step, compactJSON(results[s.name].Detail))
 				}
 			}
 		})
@@ -252,7 +252,7 @@ func withoutUnknownKeys(o drivers.Options) drivers.Options {
 	known := []string{"address", "devname", "managed", "physical_network", "product_id", "vendor_id"}
 	o.DeviceSpec = slices.Clone(o.DeviceSpec)
 	for i, v := range o.DeviceSpec {
-		rules, _, err := rulesOf(v.Text)
+		rules, _, err := parseRules(v.Text)
 		if err != nil {
 			continue
 		}

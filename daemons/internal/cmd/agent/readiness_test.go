@@ -12,26 +12,26 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
-// standing is a report monitor with its captured log and systemd status.
-type standing struct {
-	reports
+// monitorFixture is a report monitor with its captured log and systemd status.
+type monitorFixture struct {
+	reportMonitor
 	readiness *service.Readiness
 	log       strings.Builder
 	told      string
 }
 
-func newStanding() *standing {
-	s := &standing{}
+func newMonitorFixture() *monitorFixture {
+	s := &monitorFixture{}
 	log := slog.New(slog.NewTextHandler(&s.log, nil))
 	s.readiness = service.NewReadiness(log)
 	s.readiness.Require(conditionReports)
-	s.reports.log, s.reports.set = log, func(err error) { s.readiness.Set(conditionReports, err) }
-	s.reports.status = func(text string) { s.told = text }
+	s.reportMonitor.log, s.reportMonitor.set = log, func(err error) { s.readiness.Set(conditionReports, err) }
+	s.reportMonitor.status = func(text string) { s.told = text }
 	return s
 }
 
-// is checks the readiness and the systemd status.
-func (s *standing) is(t *testing.T, when string, ready bool, says string) {
+// expect checks the readiness and the systemd status.
+func (s *monitorFixture) expect(t *testing.T, when string, ready bool, says string) {
 	t.Helper()
 	reasons := s.readiness.Reasons()
 	if (len(reasons) == 0) != ready || strings.HasPrefix(s.told, "ready") != ready {
@@ -48,36 +48,36 @@ var errAway = errors.New("placement is away")
 func TestReadinessFollowsReports(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := newStanding()
+		s := newMonitorFixture()
 		defer s.close()
-		s.ended(errAway)
-		s.is(t, "the first one failed", false, "placement is away")
-		s.ended(nil)
-		s.is(t, "the first one was taken", true, "")
+		s.recordResult(errAway)
+		s.expect(t, "the first one failed", false, "placement is away")
+		s.recordResult(nil)
+		s.expect(t, "the first one was taken", true, "")
 		s.log.Reset()
 		for period := 1; period <= 2; period++ {
 			<-time.After(agent.DefaultInterval)
-			s.ended(errAway)
-			s.is(t, "fewer than three failures", true, "")
+			s.recordResult(errAway)
+			s.expect(t, "fewer than three failures", true, "")
 		}
 		<-time.After(agent.DefaultInterval)
-		s.ended(errAway)
+		s.recordResult(errAway)
 		<-time.After(agent.DefaultInterval / 2)
 		synctest.Wait()
-		s.is(t, "three periods without one", false, "placement is away")
+		s.expect(t, "three periods without one", false, "placement is away")
 		if n := strings.Count(s.log.String(), "\n"); n != 1 || !strings.Contains(s.log.String(), "no report has succeeded since") {
 			t.Errorf("log:\n%s", s.log.String())
 		}
 		s.log.Reset()
-		s.ended(nil)
-		s.is(t, "recovered", true, "")
+		s.recordResult(nil)
+		s.expect(t, "recovered", true, "")
 		if n := strings.Count(s.log.String(), "\n"); n != 1 || !strings.Contains(s.log.String(), "condition recovered") {
 			t.Errorf("log:\n%s", s.log.String())
 		}
 		s.log.Reset()
-		s.ended(errAway)
-		s.ended(nil)
-		s.ended(nil)
+		s.recordResult(errAway)
+		s.recordResult(nil)
+		s.recordResult(nil)
 		if n := strings.Count(s.log.String(), "\n"); n != 1 || !strings.Contains(s.log.String(), "reporting recovered") {
 			t.Errorf("log after one failure:\n%s", s.log.String())
 		}
@@ -85,25 +85,25 @@ func TestReadinessFollowsReports(t *testing.T) {
 }
 
 // A report that hangs never delivers an error, so only the timer can detect it.
-func TestReportThatNeverEnds(t *testing.T) {
+func TestHangingReportMakesAgentUnready(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := newStanding()
+		s := newMonitorFixture()
 		defer s.close()
-		s.ended(nil)
+		s.recordResult(nil)
 		<-time.After(4 * agent.DefaultInterval)
 		synctest.Wait()
-		s.is(t, "a pass hangs", false, "has not finished")
+		s.expect(t, "a pass hangs", false, "has not finished")
 	})
 }
 
 // systemd must not wait for an operator. A separate condition reports the missing rules.
-func TestWithheldForWantOfRules(t *testing.T) {
+func TestMissingRulesAreNotAReportFailure(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := newStanding()
+		s := newMonitorFixture()
 		defer s.close()
-		s.ended(&agent.NoRulesError{Reason: "write rules"})
+		s.recordResult(&agent.NoRulesError{Reason: "write rules"})
 		if reasons := s.readiness.Reasons(); len(reasons) != 0 || !strings.Contains(s.told, "nothing is reported: write rules") {
 			t.Errorf("reasons %v, systemd is told %q", reasons, s.told)
 		}

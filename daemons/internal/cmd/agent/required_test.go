@@ -8,7 +8,7 @@ import (
 
 // [placement], [nova] and [database] are optional, and an invalid [placement] only causes a warning. Production mode
 // requires an explicit transport_url.
-func TestAgentDemandsItsBusAlone(t *testing.T) {
+func TestAgentRequiresOnlyTheMessageBus(t *testing.T) {
 	t.Parallel()
 	const incomplete = "[keystone_authtoken]\n[placement]\nauth_type = password\nauth_url = keystone:5000\n[nova]\n"
 	if code, _, stderr := run(t, "[DEFAULT]\ntransport_url = rabbit://u:p@controller/\n"+incomplete, "check-config"); code != 0 ||
