@@ -26,26 +26,30 @@ import (
 // Program is the daemon's name.
 const Program = "cyborg-agent"
 
-// What the daemon needs to be ready.
+// Readiness conditions that systemd waits for.
 const (
 	conditionBus     = "message bus"
 	conditionReports = "reports"
-	// conditionFirst is good once a report was taken; alerts of the first release know it.
+	// conditionFirst is met once a report has been accepted. It is kept for alerts written for the first release.
 	conditionFirst = "first report"
 )
 
-// conditionRules is bad while a driver has no rules. The daemon serves all the same, so systemd does not wait for it.
+// conditionRules is unmet while a driver has no device_spec. The daemon still runs, so systemd does not wait for it.
 const conditionRules = "device rules"
 
 // Daemon is cyborg-agent.
 type Daemon struct {
 	Sysfs string       // root of the host's PCI tree, usually /sys
-	Names pciids.Files // where names of devices are looked up; nil is the system's pci.ids
-	// Drives reaches the NVMe drives; nil is this machine, or nobody where Sysfs is another one's.
+	Names pciids.Files // device name database; nil uses the system's pci.ids
+	// Drives gives access to the NVMe drives. If it is nil, the local drives are used, unless Sysfs is a copy from
+	// another host.
 	Drives nvmedriver.Machine
 }
 
-// host is what the drivers see of the machine. log may be nil.
+// DriverHost returns the drivers' view of the machine. log may be nil.
+func (d Daemon) DriverHost(log *slog.Logger) drivers.Host { return d.host(sysfs.New(d.Sysfs), log) }
+
+// host is like DriverHost but uses the given PCI tree.
 func (d Daemon) host(tree cards.Tree, log *slog.Logger) drivers.Host {
 	names := d.Names
 	if names == nil {
@@ -62,54 +66,56 @@ func (d Daemon) host(tree cards.Tree, log *slog.Logger) drivers.Host {
 func (d Daemon) Main(ctx context.Context, v service.Invocation) int {
 	v.Program, v.Judge = Program, deployment.Agent
 	v.Commands = []cli.Command{d.explainCommand(), d.reportCommand(), d.nvmeCommand()}
-	v.Check = func(cfg *config.Config) error { return check(cfg, d.host(sysfs.New(d.Sysfs), nil)) }
-	v.Advise = d.advise
+	v.Check = func(cfg *config.Config) error { return checkConfig(cfg, d.DriverHost(nil)) }
+	v.Advise = d.logWarnings
 	return service.Main(ctx, v, d.start)
 }
 
-// check finds what no start could succeed with, the drivers' own validation included.
-func check(cfg *config.Config, host drivers.Host) error {
+// checkConfig reports configuration errors that prevent startup, including those that the drivers find.
+func checkConfig(cfg *config.Config, host drivers.Host) error {
 	limits, err := messaging.Limits(cfg)
-	if err != nil { // Check reports it
+	if err != nil { // messaging.Check reports the error
 		limits = cyborgrpc.DefaultLimits()
 	}
 	made, err := drivers.Load(drivers.OptionsOf(cfg), host)
 	problems := []error{messaging.Check(cfg), err}
 	for _, driver := range made {
-		if _, err := driver.InitHost(context.Background(), caps{limits.Conductor}); err != nil {
+		if _, err := driver.InitHost(context.Background(), staticCaps{limits.Conductor}); err != nil {
 			problems = append(problems, fmt.Errorf("%s: %w", driver.Name(), err))
 		}
-		// The first report ends a start for devices that may not be managed; it is repeated when the host cannot be
-		// read.
-		if _, err := driver.Discover(context.Background()); isConfig(err) {
+		// Selecting a forbidden device is fatal at startup. Other discovery errors are retried, so ignore them here.
+		if _, err := driver.Discover(context.Background()); isConfigError(err) {
 			problems = append(problems, fmt.Errorf("%s: %w", driver.Name(), err))
 		}
 	}
 	return errors.Join(problems...)
 }
 
-func isConfig(err error) bool {
+func isConfigError(err error) bool {
 	_, ok := errors.AsType[*agent.ConfigError](err)
 	return ok
 }
 
-// caps are those of a client that is not made yet.
-type caps struct{ conductor rpc.Version }
+// staticCaps provides the RPC version cap without an RPC client.
+type staticCaps struct{ conductor rpc.Version }
 
-var _ agent.Caps = caps{}
+var _ agent.Caps = staticCaps{}
 
 // SupportsObjectIndirection implements [agent.Caps].
-func (c caps) SupportsObjectIndirection() bool { return c.conductor.Supports(agent.IndirectionVersion) }
+func (c staticCaps) SupportsObjectIndirection() bool {
+	return c.conductor.Supports(agent.IndirectionVersion)
+}
 
 // Cap implements [agent.Caps].
-func (c caps) Cap() rpc.Version { return c.conductor }
+func (c staticCaps) Cap() rpc.Version { return c.conductor }
 
-// start wires the agent: indirection first, so that no object operation can run without it.
+// start builds the daemon's parts. It connects to the conductor before it creates the drivers, which need object
+// indirection.
 func (d Daemon) start(ctx context.Context, p *service.Process) ([]service.Part, error) {
 	p.Readiness.Require(conditionBus, conditionReports, conditionFirst)
 	p.Readiness.Watch(conditionRules)
-	p.Readiness.Set(conditionRules, nil) // until a driver says otherwise
-	status := func(text string) { p.Status(text, patience+messaging.Timeout(p.Config)) }
+	p.Readiness.Set(conditionRules, nil) // met until a driver reports missing rules
+	status := func(text string) { p.Status(text, maxReportAge+messaging.Timeout(p.Config)) }
 	status("starting")
 	names, err := providerNames(ctx, p, status)
 	if err != nil {
@@ -136,16 +142,22 @@ func (d Daemon) start(ctx context.Context, p *service.Process) ([]service.Part, 
 		return nil, err
 	}
 	log := p.Logger.Named("cyborg.agent.manager")
-	follow := newReports(p, status, log)
-	runner, err := d.agent(p, conductor, agent.Config{
-		Hostname: names[0], OtherName: other(names), Logger: log, Reported: follow.ended,
-		NoRules: func(err error) { p.Readiness.Set(conditionRules, err) },
+	follow := newReportMonitor(p, status, log)
+	for _, text := range versionCapWarnings(p.Config) {
+		log.Warn(text)
+	}
+	runner, ep, err := d.Assemble(Assembly{
+		Config: p.Config, Options: drivers.OptionsOf(p.Config), Conductor: conductor, Registry: p.Registry,
+		Agent: agent.Config{
+			Hostname: names[0], OtherName: fallbackName(names), Inventory: conductor.Inventory(), Logger: log, Reported: follow.recordResult,
+			NoRules: func(err error) { p.Readiness.Set(conditionRules, err) },
+		},
 	})
 	if err != nil {
 		return nil, err
 	}
 	servers, err := newServers(p, bus, names, messaging.Service{
-		Topic: cyborgrpc.AgentTopic, Endpoint: endpoint(runner, names, imagesOf(p.Config)), Wire: cyborgrpc.NewWire(registry),
+		Topic: cyborgrpc.AgentTopic, Endpoint: ep, Wire: cyborgrpc.NewWire(registry),
 		Logger: p.Logger.Named("cyborg.agent"), Metrics: measured,
 	})
 	if err != nil {
@@ -161,8 +173,8 @@ func (d Daemon) start(ctx context.Context, p *service.Process) ([]service.Part, 
 	), nil
 }
 
-// newServers makes the RPC server of [DEFAULT] host, and one of the provider's name where that is another: conductors
-// call the host that Nova named in a bind, which is the provider's.
+// newServers creates an RPC server for [DEFAULT] host and one for each different resource provider name. Conductors
+// address the agent by the host in Nova's bind request, which is the provider name.
 func newServers(p *service.Process, bus rpc.Transport, names []string, s messaging.Service) ([]service.Part, error) {
 	s.Ready = func(up bool) { p.Readiness.Set(conditionBus, messaging.Consuming(up)) }
 	server, err := messaging.NewServer(p.Config, bus, s)
@@ -184,31 +196,10 @@ func newServers(p *service.Process, bus rpc.Transport, names []string, s messagi
 	return parts, nil
 }
 
-// other is the second of the host's names, "" where there is one only.
-func other(names []string) string {
+// fallbackName returns the host's second name, or "" if it has only one.
+func fallbackName(names []string) string {
 	if len(names) < 2 {
 		return ""
 	}
 	return names[1]
-}
-
-// agent makes the agent of c with the drivers of the configuration.
-func (d Daemon) agent(p *service.Process, conductor *agent.Remote, c agent.Config) (*agent.Agent, error) {
-	for _, text := range slices.Concat(drivers.Deprecated(p.Config), drivers.WithoutDrives(p.Config), withheldDrives(p.Config)) {
-		c.Logger.Warn(text)
-	}
-	host := d.host(sysfs.New(d.Sysfs), c.Logger)
-	host.Cleanups, host.Records = conductor.Cleanups(), conductor.DriveRecords()
-	measured := newDriveMetrics(p.Registry)
-	host.Erased = measured.ended
-	made, err := drivers.Load(drivers.OptionsOf(p.Config), host)
-	if err != nil {
-		return nil, err
-	}
-	measured.watch(made)
-	c.Reported = d.withUdevCheck(c.Reported, made, c.Logger)
-	c.NUMANodes = p.Config.IsSet("upgrade_levels", "conductor") // written out: all conductors are upgraded
-	c.Drivers, c.Conductor, c.Inventory = made, conductor, conductor.Inventory()
-	c.PCI = host.PCI
-	return agent.New(c)
 }

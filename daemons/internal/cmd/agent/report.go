@@ -10,7 +10,6 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
-	"github.com/go-cyborg/cyborg/pci/sysfs"
 )
 
 func (d Daemon) reportCommand() cli.Command {
@@ -26,7 +25,7 @@ func (d Daemon) printReport(ctx context.Context, call *cli.Call) error {
 	if err != nil {
 		return err
 	}
-	text, err := d.reportOf(ctx, cfg)
+	text, err := d.buildReport(ctx, cfg)
 	if err != nil {
 		return err
 	}
@@ -37,12 +36,12 @@ func (d Daemon) printReport(ctx context.Context, call *cli.Call) error {
 	return err
 }
 
-func (d Daemon) reportOf(ctx context.Context, cfg *config.Config) ([]byte, error) {
+func (d Daemon) buildReport(ctx context.Context, cfg *config.Config) ([]byte, error) {
 	registry, err := cyborg.NewRegistry()
 	if err != nil {
 		return nil, err
 	}
-	made, err := drivers.Load(drivers.OptionsOf(cfg), d.host(sysfs.New(d.Sysfs), nil))
+	made, err := drivers.Load(drivers.OptionsOf(cfg), d.DriverHost(nil))
 	if err != nil {
 		return nil, err
 	}

@@ -15,21 +15,21 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
-// watched is a log that notices a text.
-type watched struct {
+// watchedLog is a log writer that calls found when text appears.
+type watchedLog struct {
 	text  string
 	found func()
 }
 
-func (w *watched) Write(p []byte) (int, error) {
+func (w *watchedLog) Write(p []byte) (int, error) {
 	if strings.Contains(string(p), w.text) {
 		w.found()
 	}
 	return len(p), nil
 }
 
-// TestRefusesWhileItWaits: a start that waits for the database takes no connection, which would hang until then.
-func TestRefusesWhileItWaits(t *testing.T) {
+// An accepted connection would hang until the database is reachable.
+func TestAPIDoesNotListenUntilDatabaseIsUp(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	file, socket := filepath.Join(dir, "cyborg.conf"), filepath.Join(dir, "s")
@@ -41,7 +41,7 @@ func TestRefusesWhileItWaits(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	waits, code := make(chan struct{}), make(chan int)
-	log := &watched{text: "trying again", found: sync.OnceFunc(func() { close(waits) })}
+	log := &watchedLog{text: "trying again", found: sync.OnceFunc(func() { close(waits) })}
 	go func() {
 		code <- Main(ctx, service.Invocation{Args: []string{"--config-file", file}, Stdout: log, Stderr: log})
 	}()
@@ -52,13 +52,13 @@ func TestRefusesWhileItWaits(t *testing.T) {
 	}
 	if c, err := net.Dial("unix", socket); err == nil {
 		_ = c.Close()
-		t.Error("a connection was taken")
+		t.Error("a connection was accepted")
 	}
 	cancel()
 	<-code
 }
 
-// TestEventsAreCounted: what no answer tells is a number that operators can watch.
+// Events are invisible in responses, so operators rely on the counter.
 func TestEventsAreCounted(t *testing.T) {
 	t.Parallel()
 	var settings api.Config

@@ -24,7 +24,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite golden files")
 
-// TestHealth: database and Placement are looked at every 15 s, each by itself.
+// The database and Placement are checked independently every 15 seconds.
 func TestHealth(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -64,23 +64,23 @@ func TestHealth(t *testing.T) {
 			to := make(chan prometheus.Metric, 16)
 			h.metrics.rows.Collect(to)
 			if len(to) != want {
-				t.Errorf("%d lines of what the database holds, want %d", len(to), want)
+				t.Errorf("got %d row count metrics, want %d", len(to), want)
 			}
 		}
 		lines(7)
 		become(nil, errors.New("log in with [placement]: connection refused"))
-		<-time.After(lookEvery)
+		<-time.After(healthInterval)
 		if diff := cmp.Diff([]string{"placement: log in with [placement]: connection refused"}, reasons()); diff != "" {
 			t.Error(diff)
 		}
 		become(errors.New("gone"), nil)
-		<-time.After(lookEvery)
+		<-time.After(healthInterval)
 		if diff := cmp.Diff([]string{"database: gone"}, reasons()); diff != "" {
 			t.Error(diff)
 		}
 		lines(0)
 		become(nil, nil)
-		<-time.After(lookEvery)
+		<-time.After(healthInterval)
 		if got := reasons(); got != nil {
 			t.Errorf("not ready: %v", got)
 		}
@@ -91,21 +91,21 @@ func TestHealth(t *testing.T) {
 	})
 }
 
-// TestMetricsPage: dashboards break when one of these goes.
+// Dashboards depend on these metrics.
 func TestMetricsPage(t *testing.T) {
 	t.Parallel()
 	const golden = "testdata/metrics.golden"
 	registry := prometheus.NewRegistry()
 	m := newMetrics(registry)
-	m.rows.count(&store.Counts{Devices: map[store.DeviceKind]int{{Type: "GPU", State: reconcile.StateAvailable}: 1}})
-	m.rows.count(&store.Counts{
+	m.rows.setCounts(&store.Counts{Devices: map[store.DeviceKind]int{{Type: "GPU", State: reconcile.StateAvailable}: 1}})
+	m.rows.setCounts(&store.Counts{
 		Requests: map[arq.State]int{arq.Bound: 3, arq.BindFailed: 1},
 		Devices:  map[store.DeviceKind]int{{Type: "FPGA"}: 2, {Type: "NVME", State: reconcile.StateError}: 1},
 		Retained: 2,
 	})
 	m.moves.WithLabelValues("Bound").Observe(0.1)
-	m.placement().Observe("GET", "/", 200, 20*time.Millisecond)
-	m.placement().Observe("GET", "/", 0, 20*time.Second)
+	m.placementConfig().Observe("GET", "/", 200, 20*time.Millisecond)
+	m.placementConfig().Observe("GET", "/", 0, 20*time.Second)
 	w := httptest.NewRecorder()
 	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), "GET", "/metrics", nil))
 	got := w.Body.String()

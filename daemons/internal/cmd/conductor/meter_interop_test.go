@@ -12,22 +12,22 @@ import (
 	"testing"
 )
 
-// statements is a MariaDB relay that counts what is asked on the wire, transaction control included.
-type statements struct {
+// sqlProxy is a MariaDB proxy that records SQL statements, including transaction control.
+type sqlProxy struct {
 	port int
 
 	mu   sync.Mutex
 	seen []string
 }
 
-// countStatements relays to MariaDB until the test ends.
-func countStatements(t *testing.T) *statements {
+// countStatements starts a proxy that runs until the test ends.
+func countStatements(t *testing.T) *sqlProxy {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &statements{port: l.Addr().(*net.TCPAddr).Port}
+	s := &sqlProxy{port: l.Addr().(*net.TCPAddr).Port}
 	var relays sync.WaitGroup
 	relays.Go(func() {
 		for {
@@ -45,8 +45,8 @@ func countStatements(t *testing.T) *statements {
 	return s
 }
 
-// relay ends when either side does.
-func (s *statements) relay(client net.Conn) {
+// relay forwards one connection until either side closes it.
+func (s *sqlProxy) relay(client net.Conn) {
 	defer client.Close()
 	server, err := net.Dial("tcp", "127.0.0.1:3306")
 	if err != nil {
@@ -63,15 +63,16 @@ func (s *statements) relay(client net.Conn) {
 	back.Wait()
 }
 
-// Commands of the protocol that run a statement: COM_QUERY, COM_STMT_PREPARE, COM_STMT_EXECUTE.
+// MySQL protocol commands that count as statements: COM_QUERY, COM_STMT_PREPARE and COM_STMT_EXECUTE.
 const (
 	comQuery   = 0x03
 	comPrepare = 0x16
 	comExecute = 0x17
 )
 
-// copyCommands copies packets: three bytes of length, a sequence number that is 0 where a command starts, the payload.
-func (s *statements) copyCommands(to io.Writer, from *bufio.Reader) error {
+// copyCommands forwards client packets and records statements. A packet has a three-byte length, a sequence number (0
+// at the start of a command) and a payload.
+func (s *sqlProxy) copyCommands(to io.Writer, from *bufio.Reader) error {
 	for {
 		var head [4]byte
 		if _, err := io.ReadFull(from, head[:]); err != nil {
@@ -92,8 +93,8 @@ func (s *statements) copyCommands(to io.Writer, from *bufio.Reader) error {
 	}
 }
 
-// take gives the statements since the last call.
-func (s *statements) take() []string {
+// take returns the statements recorded since the last call.
+func (s *sqlProxy) take() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	out := s.seen
@@ -101,8 +102,8 @@ func (s *statements) take() []string {
 	return out
 }
 
-// kinds counts requests by method and last part of the path.
-func kinds(requests []string) string {
+// summarizeRequests counts requests by method and last part of the path.
+func summarizeRequests(requests []string) string {
 	counts := map[string]int{}
 	for _, r := range requests {
 		r, _, _ = strings.Cut(r, "?")
@@ -121,7 +122,7 @@ func kinds(requests []string) string {
 	return strings.Join(out, ", ")
 }
 
-// machineLoad is the machine's load average of the last minute.
+// machineLoad returns the one-minute load average.
 func machineLoad() string {
 	text, err := os.ReadFile("/proc/loadavg")
 	if err != nil {

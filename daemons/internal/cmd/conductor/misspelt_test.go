@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestMisspeltServices: no conductor runs on a Placement of its own or on a database of its own because of one letter.
-func TestMisspeltServices(t *testing.T) {
+// A typo must not make the conductor fall back to an embedded Placement or database.
+func TestMisspelledServiceOptionsAreRejected(t *testing.T) {
 	t.Parallel()
 	for text, says := range map[string]string{
 		"[placment]\nauth_type = password\nauth_url = http://127.0.0.1:15990\n": "did you mean [placement]?",

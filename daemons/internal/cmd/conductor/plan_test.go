@@ -15,10 +15,10 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// previewed is how an agent answers preview_report; nil for one that does not know it.
-type previewed func(context.Context, cyborgrpc.PreviewReportArgs) ([]cyborgrpc.ReportedDevice, error)
+// previewHandler handles preview_report. A nil value simulates an agent without that method.
+type previewHandler func(context.Context, cyborgrpc.PreviewReportArgs) ([]cyborgrpc.ReportedDevice, error)
 
-// reportOfFake is what the fake driver finds on the host that is asked for.
+// reportOfFake returns the fake driver's report for the requested host.
 func reportOfFake(ctx context.Context, a cyborgrpc.PreviewReportArgs) ([]cyborgrpc.ReportedDevice, error) {
 	found, err := fake.New(a.Hostname).Discover(ctx)
 	if err != nil {
@@ -28,17 +28,17 @@ func reportOfFake(ctx context.Context, a cyborgrpc.PreviewReportArgs) ([]cyborgr
 }
 
 // servePreview runs an agent on the bus until the test ends.
-func servePreview(t *testing.T, bus *memory.Bus, host string, answer previewed) {
+func servePreview(t *testing.T, bus *memory.Bus, host string, answer previewHandler) {
 	t.Helper()
 	ep := rpc.NewEndpoint("", cyborgrpc.AgentVersion)
 	if answer != nil {
 		cyborgrpc.PreviewReport.Handle(ep, answer)
 	}
-	onBus(t, bus, host, ep)
+	serveEndpoint(t, bus, host, ep)
 }
 
-// onBus is the agent of a host until the test ends.
-func onBus(t *testing.T, bus *memory.Bus, host string, ep *rpc.Endpoint) {
+// serveEndpoint serves ep as the host's agent until the test ends.
+func serveEndpoint(t *testing.T, bus *memory.Bus, host string, ep *rpc.Endpoint) {
 	t.Helper()
 	registry, err := cyborg.NewRegistry()
 	if err != nil {
@@ -68,12 +68,12 @@ func onBus(t *testing.T, bus *memory.Bus, host string, ep *rpc.Endpoint) {
 	<-up
 }
 
-// TestPlanAsksTheAgent: under the host's name in Placement, else under the first part of it; a host whose agent cannot
-// answer is told how to get the report otherwise.
+// The command tries the host's Placement name and then its short name. If no agent can answer, the error explains how
+// to use a report file.
 func TestPlanAsksTheAgent(t *testing.T) {
 	t.Parallel()
 	const file = "cyborg-agent --config-file /etc/cyborg/cyborg.conf report > FILE"
-	w := newToolWorld(t)
+	w := newToolFixture(t)
 	servePreview(t, w.bus, "short", reportOfFake)
 	servePreview(t, w.bus, "python", nil)
 	servePreview(t, w.bus, "ruleless", func(context.Context, cyborgrpc.PreviewReportArgs) ([]cyborgrpc.ReportedDevice, error) {
@@ -87,9 +87,9 @@ func TestPlanAsksTheAgent(t *testing.T) {
 	for host, says := range map[string][]string{
 		toolHost:              {"sync provider " + toolHost + "_FakeDevice"},
 		"short.example.org":   {"sync provider short_example_org_FakeDevice"},
-		"python":              {"as that of Cyborg 17", "--report FILE", file},
-		"ruleless":            {"would report nothing", "write rules"},
-		"nowhere.example.org": {"no agent of nowhere.example.org answers", "--report FILE", file},
+		"python":              {"is probably Cyborg 17", "--report FILE", file},
+		"ruleless":            {"cannot build a report", "write rules"},
+		"nowhere.example.org": {"the agent of nowhere.example.org does not respond", "--report FILE", file},
 	} {
 		code, out, stderr := w.run("plan", "--hostname", host)
 		if planned := strings.HasPrefix(says[0], "sync"); planned != (code == 0) {
@@ -97,16 +97,16 @@ func TestPlanAsksTheAgent(t *testing.T) {
 		}
 		for _, words := range says {
 			if !strings.Contains(out+stderr, words) {
-				t.Errorf("%s: %q is not said:\n%s%s", host, words, out, stderr)
+				t.Errorf("%s: the output lacks %q:\n%s%s", host, words, out, stderr)
 			}
 		}
 	}
 }
 
-// TestPlanWithoutBus: no default broker is asked; the message says what to write.
+// The command must name the missing option instead of contacting a default broker.
 func TestPlanWithoutBus(t *testing.T) {
 	t.Parallel()
-	w := newToolWorld(t)
+	w := newToolFixture(t)
 	var stderr bytes.Buffer
 	v := service.Invocation{Args: []string{"--config-file", w.file, "plan", "--hostname", toolHost}, Stdout: &stderr, Stderr: &stderr}
 	if code := (conductorcmd.Daemon{}).Main(t.Context(), v); code != 1 || !strings.Contains(stderr.String(), "[DEFAULT] transport_url is missing") || !strings.Contains(stderr.String(), "--report FILE") {

@@ -10,8 +10,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// programming begins to program the card of the fake driver for a request that is deleted then.
-func (w *toolWorld) programming() (handle string) {
+// startProgramming starts programming the fake device for an ARQ and then deletes the ARQ.
+func (w *toolFixture) startProgramming() (handle string) {
 	w.t.Helper()
 	w.report()
 	p, err := w.store.CreateProfile(w.t.Context(), store.Profile{Name: "p", Groups: []arq.Group{{{Key: "resources:FPGA", Value: "1"}}}})
@@ -38,15 +38,15 @@ func (w *toolWorld) programming() (handle string) {
 	return q.Handle.UUID
 }
 
-// TestSteps: steps names what has a handle, release-step refuses while it runs, and forget-host refuses until it is
-// released and says how. None of them needs Placement but the last.
-func TestSteps(t *testing.T) {
+// release-step must refuse while the operation runs. forget-host must refuse until the handle is released, and explain
+// how to release it.
+func TestRunningOperationBlocksReleaseAndForget(t *testing.T) {
 	t.Parallel()
-	w := newToolWorld(t)
+	w := newToolFixture(t)
 	if code, out, stderr := w.run("steps", "--json"); code != 0 || strings.TrimSpace(out) != "[]" {
 		t.Errorf("no steps: %d\n%s%s", code, out, stderr)
 	}
-	handle := w.programming()
+	handle := w.startProgramming()
 	list := func(state string) {
 		t.Helper()
 		var views []map[string]string
@@ -84,11 +84,11 @@ func TestSteps(t *testing.T) {
 	}
 }
 
-// TestReleaseRunningStep: --force releases what is still renewed.
-func TestReleaseRunningStep(t *testing.T) {
+// The operation's lease has not expired.
+func TestForceReleasesRunningOperation(t *testing.T) {
 	t.Parallel()
-	w := newToolWorld(t)
-	if code, _, stderr := w.run("release-step", w.programming(), "--force"); code != 0 {
+	w := newToolFixture(t)
+	if code, _, stderr := w.run("release-step", w.startProgramming(), "--force"); code != 0 {
 		t.Errorf("%d %s", code, stderr)
 	}
 	if left, err := w.store.Steps(t.Context()); err != nil || len(left) > 0 {

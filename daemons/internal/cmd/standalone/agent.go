@@ -4,37 +4,38 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"path/filepath"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/go-cyborg/cyborg/daemons/agent"
-	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver"
 	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
 	"github.com/go-cyborg/cyborg/nvme/pool"
-	"github.com/go-cyborg/cyborg/pci/sysfs"
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// AgentConfig says how an agent runs.
+// AgentConfig configures [Services.RunAgent].
 type AgentConfig struct {
 	Config    *config.Config
 	Sysfs     string        // root of the host's PCI tree
-	Transport rpc.Transport // nil is the bus
-	Interval  time.Duration // between reports; 0 is the agent's default
-	Ready     func()        // called when the start has succeeded; nil for nobody
+	Transport rpc.Transport // nil uses the in-process bus
+	Interval  time.Duration // time between reports; 0 uses the agent's default
+	Ready     func()        // optional; called after a successful startup
 	NoRules   func(error)   // as in [agent.Config]
-	// Host changes what the drivers see of the machine; nil leaves it as it is.
+	// Registry, if not nil, receives the NVMe metrics.
+	Registry prometheus.Registerer
+	// Host, if not nil, modifies the drivers' view of the machine.
 	Host func(drivers.Host) drivers.Host
 }
 
-// RunAgent runs an agent against the services until ctx ends: the drivers of its configuration, an RPC client of
-// its own under the caps of [upgrade_levels], a server that is told of drives to be erased, and no way to the database.
-// It starts once the services serve, which [Services.Run] must see to, and returns why a start failed.
+// RunAgent runs an agent until ctx ends or its startup fails. The agent is assembled like cyborg-agent: it has its own
+// RPC client and server, and no database access. It waits until [Services.Run] has started the conductor.
 func (s *Services) RunAgent(ctx context.Context, a AgentConfig) (err error) {
 	limits, err := cyborgrpc.ParseLimits(a.Config.String("upgrade_levels", "conductor"), a.Config.String("upgrade_levels", "agent"))
 	if err != nil {
@@ -44,44 +45,37 @@ func (s *Services) RunAgent(ctx context.Context, a AgentConfig) (err error) {
 		a.Transport = s.bus
 	}
 	conductor, err := agent.Connect(a.Transport, agent.ConnectConfig{
-		Cap: through(s.cfg.Seams.Limits, limits).Conductor, Logger: s.log,
+		Cap: applyWrapper(s.cfg.Seams.Limits, limits).Conductor, Logger: s.log,
 		Observe: s.cfg.Metrics.Observe, Interceptors: s.cfg.Metrics.Client(),
 	})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, conductor.Close(context.WithoutCancel(ctx))) }()
-	machine := hostOf(a.Sysfs)
-	machine.Cleanups, machine.Records = conductor.Cleanups(), conductor.DriveRecords()
-	machine = through(a.Host, machine)
-	made, err := s.drivers(a.Config, machine)
-	if err != nil {
-		return err
-	}
 	name := a.Config.String("agent", "resource_provider_name")
-	runner, err := agent.New(agent.Config{
-		Hostname: name, Drivers: made, Conductor: conductor, PCI: machine.PCI,
-		Inventory: through(s.cfg.Seams.Inventory, conductor.Inventory()),
-		Interval:  a.Interval, Ready: a.Ready, NoRules: a.NoRules, Logger: s.log,
+	runner, endpoint, err := agentcmd.Daemon{Sysfs: a.Sysfs}.Assemble(agentcmd.Assembly{
+		Config: a.Config, Options: s.driverOptions(a.Config), Conductor: conductor, Registry: a.Registry, WrapHost: a.Host,
+		Agent: agent.Config{
+			Hostname: name, Inventory: applyWrapper(s.cfg.Seams.Inventory, conductor.Inventory()),
+			Interval: a.Interval, Ready: a.Ready, NoRules: a.NoRules, Logger: s.log,
+		},
 	})
 	if err != nil {
+		return fmt.Errorf("agent start: %w", err)
+	}
+	if err := s.waitUntilServing(ctx); err != nil {
 		return err
 	}
-	if err := s.wait(ctx); err != nil {
-		return err
-	}
-	return s.serveAgent(ctx, a.Transport, name, runner)
+	return s.serveAgent(ctx, a.Transport, name, runner, endpoint)
 }
 
-// serveAgent runs an agent once its server takes requests, until ctx ends or the start of the agent fails.
-func (s *Services) serveAgent(ctx context.Context, bus rpc.Transport, name string, runner *agent.Agent) error {
-	endpoint := rpc.NewEndpoint("", cyborgrpc.AgentVersion)
-	agentcmd.HandleCleanup(endpoint, runner.CleanupDevice)
+// serveAgent starts the agent's RPC server and then runs the agent until ctx ends or its startup fails.
+func (s *Services) serveAgent(ctx context.Context, bus rpc.Transport, name string, runner *agent.Agent, endpoint *rpc.Endpoint) error {
 	serving := make(chan struct{})
 	server, err := rpc.NewServer(bus, rpc.ServerConfig{
 		Target:    rpc.Target{Topic: cyborgrpc.AgentTopic, Server: name},
 		Endpoints: []*rpc.Endpoint{endpoint}, Serializer: s.wire, Exceptions: cyborgrpc.Exceptions(), Logger: s.log,
-		Ready: closes(serving), Observe: s.cfg.Metrics.Observe, Interceptors: s.cfg.Metrics.Server(endpoint),
+		Ready: closeWhenReady(serving), Observe: s.cfg.Metrics.Observe, Interceptors: s.cfg.Metrics.Server(endpoint),
 	})
 	if err != nil {
 		return err
@@ -98,8 +92,8 @@ func (s *Services) serveAgent(ctx context.Context, bus rpc.Transport, name strin
 	return group.Wait()
 }
 
-// wait returns when the services serve or ctx has ended.
-func (s *Services) wait(ctx context.Context) error {
+// waitUntilServing blocks until the conductor accepts requests or ctx ends. It fails if the services have stopped.
+func (s *Services) waitUntilServing(ctx context.Context) error {
 	select {
 	case <-s.serving:
 	case <-s.ended:
@@ -113,22 +107,16 @@ func (s *Services) wait(ctx context.Context) error {
 	}
 }
 
-// Drivers makes the drivers that a configuration enables, over the PCI tree at root. They can be asked what they find, and
-// erase nothing.
+// Drivers loads the enabled drivers on the PCI tree at root. They can discover devices but cannot erase them.
 func (s *Services) Drivers(cfg *config.Config, root string) ([]agent.Driver, error) {
-	return s.drivers(cfg, hostOf(root))
+	return drivers.Load(s.driverOptions(cfg), hostOf(root, s.log))
 }
 
-func (s *Services) drivers(cfg *config.Config, machine drivers.Host) ([]agent.Driver, error) {
-	machine.Logger = s.log
-	made, err := drivers.Load(through(s.cfg.Seams.Options, optionsOf(cfg, s.cfg.StateDir)), machine)
-	if err != nil {
-		return nil, fmt.Errorf("agent start: %w", err)
-	}
-	return made, nil
+func (s *Services) driverOptions(cfg *config.Config) drivers.Options {
+	return applyWrapper(s.cfg.Seams.Options, optionsOf(cfg, s.cfg.StateDir))
 }
 
-// optionsOf are the options of all drivers. What outlasts the agent is below the state directory.
+// optionsOf returns the driver options, with the NVMe state placed in stateDir.
 func optionsOf(cfg *config.Config, stateDir string) drivers.Options {
 	o := drivers.OptionsOf(cfg)
 	o.NVMe.Folder = filepath.Join(stateDir, "nvme")
@@ -138,7 +126,7 @@ func optionsOf(cfg *config.Config, stateDir string) drivers.Options {
 	return o
 }
 
-// hostOf is what drivers see of the machine whose PCI tree is at root.
-func hostOf(root string) drivers.Host {
-	return drivers.Host{PCI: sysfs.New(root), Drives: nvmedriver.MachineOf(root)}
+// hostOf returns the drivers' view of the machine whose PCI tree is at root.
+func hostOf(root string, log *slog.Logger) drivers.Host {
+	return agentcmd.Daemon{Sysfs: root}.DriverHost(log)
 }

@@ -30,13 +30,13 @@ const (
 	defaultListen   = "127.0.0.1:6666"
 )
 
-// conditionRules is bad while a driver has no rules, as in cyborg-agent.
+// conditionRules is unmet while a driver has no device_spec, as in cyborg-agent.
 const conditionRules = "device rules"
 
-// serveFlags are the options that are this command's own; everything else is the daemons' command line.
+// serveFlags holds the flags that serve has in addition to those of all daemons.
 type serveFlags struct {
 	sysfs, stateDir, listen string
-	assumed                 string // what is served for want of a configuration
+	assumed                 string // message that describes the default configuration, if it is used
 }
 
 // Main runs the serve command with the given arguments and returns the exit code.
@@ -65,21 +65,19 @@ func describeDaemon(ctx context.Context, call *cli.Call) (service.Invocation, se
 		listen:   cmp.Or(call.String("listen"), defaultListen),
 	}
 	var assumed string
-	assumed, f.assumed = f.assume(ctx, call)
+	assumed, f.assumed = f.defaultConfig(ctx, call)
 	return service.Invocation{
-		Program: program, Assumed: assumed, Stdout: call.Stdout, Stderr: call.Stderr, Check: f.check, Judge: deployment.Standalone,
+		Program: program, Assumed: assumed, Stdout: call.Stdout, Stderr: call.Stderr, Check: f.checkConfig, Judge: deployment.Standalone,
 		Advise: func(cfg *config.Config, log *slog.Logger) {
-			host := hostOf(f.sysfs)
-			host.Logger = log
-			drivers.Advise(cfg, optionsOf(cfg, f.stateDir), host)
+			drivers.Advise(cfg, optionsOf(cfg, f.stateDir), hostOf(f.sysfs, log))
 		},
 	}, f.start
 }
 
-// check finds what no start could succeed with, before anything is written: options of the drivers, a PCI tree that
-// cannot be read, devices that may not be managed.
-func (f serveFlags) check(cfg *config.Config) error {
-	host := hostOf(f.sysfs)
+// checkConfig reports errors that prevent startup, such as invalid options, an unreadable PCI tree or forbidden devices. It
+// writes nothing.
+func (f serveFlags) checkConfig(cfg *config.Config) error {
+	host := hostOf(f.sysfs, nil)
 	made, problem := drivers.Load(optionsOf(cfg, f.stateDir), host)
 	_, err := api.Settings(cfg)
 	_, limits := messaging.Limits(cfg)
@@ -100,7 +98,7 @@ func (f serveFlags) check(cfg *config.Config) error {
 func (f serveFlags) start(ctx context.Context, p *service.Process) ([]service.Part, error) {
 	log := p.Logger.Named("cyborg.standalone")
 	p.Readiness.Watch(conditionRules)
-	p.Readiness.Set(conditionRules, nil) // until a driver says otherwise
+	p.Readiness.Set(conditionRules, nil) // met until a driver reports missing rules
 	host := p.Config.String("agent", "resource_provider_name")
 	settings, err := api.Settings(p.Config)
 	if err != nil {
@@ -125,12 +123,12 @@ func (f serveFlags) start(ctx context.Context, p *service.Process) ([]service.Pa
 	log.Info("serving", "api", services.URL(), "placement", services.PlacementURL(), "host", host)
 	return []service.Part{
 		{Name: "services", Run: services.Run},
-		{Name: "agent", Run: func(ctx context.Context) error { return f.agent(ctx, services, p, log) }},
+		{Name: "agent", Run: func(ctx context.Context) error { return f.runAgent(ctx, services, p, log) }},
 	}, nil
 }
 
-// limitsOf are the configured caps. One of calls to agents that is not set is left to [Config]: the default of a deployment
-// is for agents of earlier releases.
+// limitsOf returns the configured RPC version caps. An unset agent cap stays zero, because its usual default exists
+// only for agents of older releases.
 func limitsOf(cfg *config.Config) (cyborgrpc.Limits, error) {
 	limits, err := messaging.Limits(cfg)
 	if !cfg.IsSet("upgrade_levels", "agent") {
@@ -139,9 +137,9 @@ func limitsOf(cfg *config.Config) (cyborgrpc.Limits, error) {
 	return limits, err
 }
 
-func (f serveFlags) agent(ctx context.Context, s *Services, p *service.Process, log *slog.Logger) error {
+func (f serveFlags) runAgent(ctx context.Context, s *Services, p *service.Process, log *slog.Logger) error {
 	return s.RunAgent(ctx, AgentConfig{
-		Config: p.Config, Sysfs: f.sysfs, Ready: func() { log.Info("agent is ready") },
+		Config: p.Config, Sysfs: f.sysfs, Registry: p.Registry, Ready: func() { log.Info("agent is ready") },
 		NoRules: func(err error) { p.Readiness.Set(conditionRules, err) },
 	})
 }

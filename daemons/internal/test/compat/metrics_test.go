@@ -16,11 +16,10 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 )
 
-// metrics are the names and labels of what the daemons count. Those of the message bus have names that are put together
-// at run time, so they are asked for; the others are read from the source, since most of them have no series before
-// something happens.
-func metrics(t *testing.T) any {
-	names := described{}
+// describeMetrics returns the names and labels of all metrics. Most are read from the source code, because they have no series
+// until an event occurs. Message bus metrics are named at run time, so they are read from a registry.
+func describeMetrics(t *testing.T) any {
+	names := metricRecorder{}
 	messaging.NewMetrics(names, "program")
 	eachFile(t, func(path string, file *ast.File) {
 		if strings.Contains(path, "messaging") {
@@ -28,9 +27,9 @@ func metrics(t *testing.T) any {
 		}
 		ast.Inspect(file, func(n ast.Node) bool {
 			if call, ok := n.(*ast.CallExpr); ok && isPrometheus(call.Fun) {
-				name, labels := metric(call)
+				name, labels := parseMetric(call)
 				if len(name) != 1 {
-					t.Errorf("%s: a metric whose name is no literal is not seen by this check", path)
+					t.Errorf("%s: metric names must be string literals for this check to find them", path)
 					return true
 				}
 				names[name[0]] = map[string]any{"labels": labels}
@@ -41,14 +40,14 @@ func metrics(t *testing.T) any {
 	return names
 }
 
-// conditions are the names that /readyz gives to what a daemon waits for: constants called condition….
-func conditions(t *testing.T) any {
+// describeConditions returns the /readyz condition names: the values of all constants whose names start with "condition".
+func describeConditions(t *testing.T) any {
 	names := map[string]any{}
 	eachFile(t, func(_ string, file *ast.File) {
 		ast.Inspect(file, func(n ast.Node) bool {
 			if c, ok := n.(*ast.ValueSpec); ok && strings.HasPrefix(c.Names[0].Name, "condition") {
 				for _, value := range c.Values {
-					for _, name := range literals(value) {
+					for _, name := range stringLiterals(value) {
 						names[name] = true
 					}
 				}
@@ -59,7 +58,7 @@ func conditions(t *testing.T) any {
 	return names
 }
 
-// eachFile hands over the source of the daemons.
+// eachFile calls a function for each non-test source file of the daemons.
 func eachFile(t *testing.T, look func(path string, file *ast.File)) {
 	t.Helper()
 	err := filepath.WalkDir(filepath.Join("..", "..", ".."), func(path string, _ fs.DirEntry, err error) error {
@@ -78,7 +77,7 @@ func eachFile(t *testing.T, look func(path string, file *ast.File)) {
 	}
 }
 
-// isPrometheus tells the calls of prometheus.New… that make a metric.
+// isPrometheus reports whether f is a prometheus.New* function that creates a metric.
 func isPrometheus(f ast.Expr) bool {
 	s, ok := f.(*ast.SelectorExpr)
 	if !ok || !strings.HasPrefix(s.Sel.Name, "New") || s.Sel.Name == "NewRegistry" {
@@ -88,29 +87,29 @@ func isPrometheus(f ast.Expr) bool {
 	return ok && x.Name == "prometheus"
 }
 
-// metric takes the name from the first argument (its member Name, or itself) and the labels that stand in a list.
-func metric(call *ast.CallExpr) (name, labels []string) {
+// parseMetric extracts the name (the first argument or its Name field) and the label list from a constructor call.
+func parseMetric(call *ast.CallExpr) (name, labels []string) {
 	if len(call.Args) == 0 {
 		return nil, nil
 	}
-	name, labels = literals(call.Args[0]), []string{}
+	name, labels = stringLiterals(call.Args[0]), []string{}
 	if options, ok := call.Args[0].(*ast.CompositeLit); ok {
 		name = nil
 		for _, e := range options.Elts {
 			if pair, ok := e.(*ast.KeyValueExpr); ok && pair.Key.(*ast.Ident).Name == "Name" {
-				name = literals(pair.Value)
+				name = stringLiterals(pair.Value)
 			}
 		}
 	}
 	for _, a := range call.Args[1:] {
 		if list, ok := a.(*ast.CompositeLit); ok {
-			labels = append(labels, literals(list)...)
+			labels = append(labels, stringLiterals(list)...)
 		}
 	}
 	return name, labels
 }
 
-func literals(e ast.Expr) []string {
+func stringLiterals(e ast.Expr) []string {
 	var out []string
 	ast.Inspect(e, func(n ast.Node) bool {
 		if l, ok := n.(*ast.BasicLit); ok && l.Kind == token.STRING {
@@ -122,12 +121,12 @@ func literals(e ast.Expr) []string {
 	return out
 }
 
-// described is a registry that notes what metrics say of themselves.
-type described map[string]any
+// metricRecorder is a Prometheus registerer that records metric names and labels.
+type metricRecorder map[string]any
 
 var description = regexp.MustCompile(`fqName: "([^"]+)".*variableLabels: \{([^}]*)\}`)
 
-func (d described) Register(c prometheus.Collector) error {
+func (d metricRecorder) Register(c prometheus.Collector) error {
 	descriptions := make(chan *prometheus.Desc)
 	go func() {
 		c.Describe(descriptions)
@@ -140,10 +139,10 @@ func (d described) Register(c prometheus.Collector) error {
 	return nil
 }
 
-func (d described) MustRegister(all ...prometheus.Collector) {
+func (d metricRecorder) MustRegister(all ...prometheus.Collector) {
 	for _, c := range all {
 		_ = d.Register(c)
 	}
 }
 
-func (described) Unregister(prometheus.Collector) bool { return false }
+func (metricRecorder) Unregister(prometheus.Collector) bool { return false }

@@ -16,45 +16,45 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// world is what the steps act on and what they have learnt.
-type world struct {
+// scenario holds the services and the state that the steps share.
+type scenario struct {
 	services *standalone.Services
 	stage
-	now   settings // of the running agent, or of the last start
-	wire  *tap     // of the agent's RPC client, since the last start
+	now   settings // settings of the agent's last start
+	wire  *tap     // RPC requests since the agent's last start
 	agent *agentRun
 	logs  *logs
 
-	drives simhost.Host  // NVMe drives of the host, none before the step that needs one
-	erased erasures      // of these drives
-	every  time.Duration // between two reports of the agent; 0 is its default
+	drives   simhost.Host  // simulated drives; empty until the nvme step
+	erased   erasures      // erase records of the simulated drives
+	interval time.Duration // report interval; 0 uses the agent's default
 
 	api       rest // Cyborg's REST API
 	placement rest
-	objects   cyborg.Objects // remotable methods, called by the storyteller
+	objects   cyborg.Objects // remotable methods for the demo's own calls
 	client    *rpc.Client
 
-	selection pci.Selection // of the first step
-	bound     pci.Decision  // the device of the bind
-	rule      bool          // its managed mode as configured at first
+	selection pci.Selection // result of the inventory step
+	bound     pci.Decision  // the device that the demo binds
+	rule      bool          // the initial managed mode of that device
 	request   string        // UUID of the accelerator request
 	instance  string
 }
 
-// agentRun is one life of the agent's process.
+// agentRun is a running agent.
 type agentRun struct {
 	cancel context.CancelFunc
 	ended  chan error
 }
 
-// close stops the agent and the storyteller's own client.
-func (w *world) close(ctx context.Context) error {
+// close stops the agent and closes the demo's RPC client.
+func (w *scenario) close(ctx context.Context) error {
 	return errors.Join(w.stopAgent(), w.client.Close(ctx))
 }
 
-// restart stops the agent and starts it with other settings, as an operator does: configuration file, process,
-// phases. It returns when the agent is ready, or why its start failed.
-func (w *world) restart(ctx context.Context, s settings) error {
+// restart stops the agent, rewrites its configuration file and starts it again. It waits until the agent is ready or
+// its startup fails.
+func (w *scenario) restart(ctx context.Context, s settings) error {
 	if err := w.stopAgent(); err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func (w *world) restart(ctx context.Context, s settings) error {
 	ready, ended := make(chan struct{}), make(chan error, 1)
 	go func() {
 		ended <- w.services.RunAgent(run, standalone.AgentConfig{
-			Config: cfg, Sysfs: w.sysfs, Transport: w.wire, Interval: w.every, Ready: func() { close(ready) }, Host: w.host,
+			Config: cfg, Sysfs: w.sysfs, Transport: w.wire, Interval: w.interval, Ready: func() { close(ready) }, Host: w.addSimulatedDrives,
 		})
 	}()
 	select {
@@ -84,7 +84,7 @@ func (w *world) restart(ctx context.Context, s settings) error {
 	}
 }
 
-func (w *world) stopAgent() error {
+func (w *scenario) stopAgent() error {
 	if w.agent == nil {
 		return nil
 	}
@@ -95,7 +95,7 @@ func (w *world) stopAgent() error {
 }
 
 // load writes the configuration file and reads it as the agent's process would.
-func (w *world) load(s settings) (*config.Config, error) {
+func (w *scenario) load(s settings) (*config.Config, error) {
 	file := filepath.Join(w.dir, "cyborg.conf")
 	if err := os.WriteFile(file, []byte(s.conf()), 0o600); err != nil {
 		return nil, err
@@ -107,8 +107,8 @@ func (w *world) load(s settings) (*config.Config, error) {
 	return config.Load(schema, config.Source{Program: "cyborg-agent", Args: []string{"--config-file", file}, Root: w.dir})
 }
 
-// handle is the stored attach handle of the bound device, read through remotable list objects.
-func (w *world) handle(ctx context.Context) (*cyborg.AttachHandle, error) {
+// readHandle reads the bound device's attach handle through the conductor.
+func (w *scenario) readHandle(ctx context.Context) (*cyborg.AttachHandle, error) {
 	deployables, err := w.objects.DeployableList.GetByHostname(ctx, hostName)
 	if err != nil {
 		return nil, err
@@ -130,5 +130,5 @@ func (w *world) handle(ctx context.Context) (*cyborg.AttachHandle, error) {
 	return nil, fmt.Errorf("no attach handle of deployable %s is stored", w.deployable())
 }
 
-// deployable is the name of the bound device's deployable, which is its provider's name.
-func (w *world) deployable() string { return pci.NewReport(hostName, w.bound).DeployableName }
+// deployable returns the name of the bound device's deployable and resource provider.
+func (w *scenario) deployable() string { return pci.NewReport(hostName, w.bound).DeployableName }

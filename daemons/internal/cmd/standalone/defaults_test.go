@@ -9,10 +9,10 @@ import (
 	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
 
-// TestTrialByName: the program says that its parts are embedded, also where the file names real ones, and demands none.
-func TestTrialByName(t *testing.T) {
+// The program must warn that its services are embedded, even if the configuration names real ones.
+func TestStandaloneAlwaysUsesDevelopmentMode(t *testing.T) {
 	t.Parallel()
-	sysfs, file := host(t, goodPCI)
+	sysfs, file := writeHost(t, goodPCI)
 	f, err := os.OpenFile(file, os.O_APPEND|os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -30,7 +30,7 @@ func TestTrialByName(t *testing.T) {
 	}
 }
 
-// TestHelp has this command's own options beside those of the daemons.
+// The help must list both the command's own flags and the common ones.
 func TestHelp(t *testing.T) {
 	t.Parallel()
 	var out, problems strings.Builder
@@ -42,10 +42,10 @@ func TestHelp(t *testing.T) {
 	}
 }
 
-// TestWithoutConfiguration: serve takes this machine's accelerators, or a fake one, and says so.
+// serve must select this machine's accelerators, or the fake driver if there are none.
 func TestWithoutConfiguration(t *testing.T) {
 	t.Parallel()
-	accelerated, _ := host(t, goodPCI)
+	accelerated, _ := writeHost(t, goodPCI)
 	tree, err := recorded.ParseDevices("0000:00:02.0  8086  1533  0200  igb  0")
 	if err != nil {
 		t.Fatal(err)

@@ -23,7 +23,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )
 
-// readme is the configuration file that README.md gives newcomers.
+// readme returns the sample configuration in README.md.
 func readme(t *testing.T) string {
 	t.Helper()
 	page, err := os.ReadFile("../../../../README.md")
@@ -38,7 +38,7 @@ func readme(t *testing.T) string {
 	return text
 }
 
-// quietBroker takes connections and never says anything; it counts them.
+// quietBroker accepts and counts connections but never responds.
 func quietBroker(t *testing.T) (address string, taken *atomic.Int64) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -62,7 +62,7 @@ func quietBroker(t *testing.T) (address string, taken *atomic.Int64) {
 	return l.Addr().String(), taken
 }
 
-// TestReadmeFile: the file in the README is a trial's for both daemons, as it stands there.
+// Both daemons must accept the README's sample unchanged, in development mode.
 func TestReadmeFile(t *testing.T) {
 	t.Parallel()
 	code, stderr := run(t, t.TempDir(), readme(t), "check-config")
@@ -80,7 +80,7 @@ func TestReadmeFile(t *testing.T) {
 	}
 }
 
-// readiness is the page /readyz.
+// readiness is the response of /readyz.
 type readiness struct {
 	status   int
 	Ready    bool
@@ -96,14 +96,14 @@ func names(reasons []service.Reason) (out []string) {
 	return out
 }
 
-// readyOnce asks for /readyz until the daemon waits for nothing but these conditions.
-func readyOnce(t *testing.T, socket string, want ...string) (page readiness) {
+// waitForConditions polls /readyz until exactly the given conditions are unmet.
+func waitForConditions(t *testing.T, socket string, want ...string) (page readiness) {
 	t.Helper()
 	client := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{
 		DialContext:       func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", socket) },
 		DisableKeepAlives: true,
 	}}
-	until(t, 20*time.Second, "readiness without "+strings.Join(want, ", "), func() bool {
+	waitUntil(t, 20*time.Second, "readiness without "+strings.Join(want, ", "), func() bool {
 		answer, err := client.Get("http://process/readyz")
 		if err != nil {
 			return false
@@ -115,9 +115,8 @@ func readyOnce(t *testing.T, socket string, want ...string) (page readiness) {
 	return page
 }
 
-// TestTrialWarns: each embedded part has a WARNING at the start, which also stands in /readyz, and keeps nobody from
-// being ready.
-func TestTrialWarns(t *testing.T) {
+// Each embedded service causes a warning in the log and in /readyz, but does not affect readiness.
+func TestDevelopmentModeWarns(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	broker, _ := quietBroker(t)
@@ -126,8 +125,8 @@ func TestTrialWarns(t *testing.T) {
 	if err := os.WriteFile(file, []byte(text+"[operations]\nlisten = unix:"+socket+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	log, stop := daemon(t, conductorcmd.Daemon{}.Main, file)
-	page := readyOnce(t, socket, "message bus")
+	log, stop := startDaemon(t, conductorcmd.Daemon{}.Main, file)
+	page := waitForConditions(t, socket, "message bus")
 	if diff := cmp.Diff([]string{"database", "nova", "placement"}, names(page.Warnings)); diff != "" {
 		t.Error(diff)
 	}
@@ -141,7 +140,7 @@ func TestTrialWarns(t *testing.T) {
 	}
 }
 
-// TestMissingNova: beside a real Placement the conductor serves without [nova], with an ERROR, and is not ready.
+// In production mode without [nova], the conductor starts, logs an error and is not ready.
 func TestMissingNova(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -154,8 +153,8 @@ func TestMissingNova(t *testing.T) {
 	if code, stderr := run(t, dir, text, "check-config"); code != 0 || !strings.Contains(stderr, "[nova]") {
 		t.Errorf("check-config: %d\n%s", code, stderr)
 	}
-	log, stop := daemon(t, conductorcmd.Daemon{}.Main, file)
-	page := readyOnce(t, socket, "message bus", "nova")
+	log, stop := startDaemon(t, conductorcmd.Daemon{}.Main, file)
+	page := waitForConditions(t, socket, "message bus", "nova")
 	i := slices.IndexFunc(page.Reasons, func(r service.Reason) bool { return r.Condition == "nova" })
 	if page.status != http.StatusServiceUnavailable || page.Ready || !strings.Contains(page.Reasons[i].Reason, "[nova] is missing") {
 		t.Errorf("%+v", page)
@@ -165,8 +164,8 @@ func TestMissingNova(t *testing.T) {
 	}
 }
 
-// TestRefusedDeployment: a start lists all that is missing, as check-config does, makes nothing and sends nothing.
-func TestRefusedDeployment(t *testing.T) {
+// Startup must list all missing options, as check-config does, without creating a file or opening a connection.
+func TestIncompleteProductionConfigIsRejected(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	address, taken := quietBroker(t)
@@ -182,7 +181,7 @@ func TestRefusedDeployment(t *testing.T) {
 			"cyborg.conf:8: [nova] auth_type", "cyborg.conf:9: [nova] auth_url", "production mode",
 		} {
 			if strings.Count(stderr, word) != 1 {
-				t.Errorf("%v: %q does not stand there once:\n%s", args, word, stderr)
+				t.Errorf("%v: %q does not appear exactly once:\n%s", args, word, stderr)
 			}
 		}
 	}
