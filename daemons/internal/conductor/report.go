@@ -27,7 +27,8 @@ type reportRun struct {
 	log    *slog.Logger
 	busy   *inFlight
 	// restored is [Config.Restored].
-	restored func(n int)
+	restored  func(n int)
+	conflicts Conflicts
 }
 
 func (r *reportRun) applyReport(ctx context.Context, host string, reported []cyborgrpc.ReportedDevice, durable func()) error {
@@ -37,6 +38,7 @@ func (r *reportRun) applyReport(ctx context.Context, host string, reported []cyb
 		return err
 	}
 	result := r.runner.ApplyThen(ctx, plan, durable)
+	r.updateConflicts(ctx, host)
 	level, changed := slog.LevelInfo, len(result.Devices)-result.Standing
 	if changed == 0 {
 		level = slog.LevelDebug

@@ -108,6 +108,7 @@ func (m *Manager) arqApplyPatch(ctx context.Context, a cyborgrpc.ARQApplyPatchAr
 		r, err := m.applyPatch(ctx, patch, binds[patch.UUID])
 		switch {
 		case err != nil:
+			m.reserveConflicts(ctx, bound)
 			if needsProgramming { // complete the earlier binds without notifying Nova
 				m.jobs.start(ctx, func(ctx context.Context) { m.programEach(ctx, bound) })
 			}
@@ -117,6 +118,7 @@ func (m *Manager) arqApplyPatch(ctx context.Context, a cyborgrpc.ARQApplyPatchAr
 			needsProgramming = needsProgramming || r.State == arq.BindStarted
 		}
 	}
+	m.reserveConflicts(ctx, bound)
 	switch {
 	case bound == nil:
 		return nil

@@ -5,6 +5,7 @@
 //
 //   - moves an ARQ to its instance's project;
 //   - reserves the unit of an orphan, an ARQ that holds a device which Placement does not allocate to its instance;
+//   - reserves the units that conflict with held ones, until the holder's ARQ, allocation and cleanup are gone;
 //   - deletes an ARQ if Nova lists its instance as DELETED and the instance has no allocation.
 //
 // Placement cannot list the allocations of many consumers at once. A sweep finds suspects with two batched queries

@@ -30,6 +30,7 @@ const (
 type sweep struct {
 	*Tracker
 	exposed      map[string]string // device UUID by provider, for providers with a bound unit that is schedulable
+	conflicts    map[string]int    // units in conflict with held ones, by provider
 	checked      map[*instance]bool
 	novaFailures int // consecutive
 	novaErr      error
@@ -42,10 +43,11 @@ func (t *Tracker) Sweep(ctx context.Context) error {
 		return err
 	}
 	t.trackInstances(bindings)
-	s := &sweep{Tracker: t, exposed: map[string]string{}, checked: map[*instance]bool{}}
+	s := &sweep{Tracker: t, exposed: map[string]string{}, conflicts: map[string]int{}, checked: map[*instance]bool{}}
 	s.markDeleted(ctx)
 	err = errors.Join(
 		forEach(ctx, s.pickInstances(maxDeleted, func(i *instance) bool { return i.deleted }), 0, s.checkInstance),
+		ignoreMissingTables(s.updateConflicts(ctx)),
 		s.findExposed(ctx),
 		forEach(ctx, s.pickInstances(maxSuspects, s.isSuspect), 0, s.checkInstance),
 		ignoreMissingTables(s.updateReservations(ctx)),

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
@@ -31,10 +32,13 @@ type Config struct {
 	Logger    *slog.Logger      // nil discards
 }
 
-// Tracker compares ARQs with their instances. Project is safe for concurrent use; calls of Sweep must not overlap.
+// Tracker compares ARQs with their instances. It is safe for concurrent use, but calls of Sweep must not overlap.
 type Tracker struct {
 	cfg Config
 	log *slog.Logger
+
+	hostsMu sync.Mutex
+	hosts   map[string]*hostCache
 
 	// The sweeps' state only decides the order of work, and is safe to lose.
 	instances   map[string]*instance // by UUID as stored
@@ -56,7 +60,7 @@ type instance struct {
 // New returns a tracker. It starts nothing.
 func New(cfg Config) *Tracker {
 	cfg.Interval = cmp.Or(cfg.Interval, time.Minute)
-	return &Tracker{cfg: cfg, log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))}
+	return &Tracker{cfg: cfg, hosts: map[string]*hostCache{}, log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))}
 }
 
 // Project returns an instance's project with one request to Placement. It returns "" if the instance has no allocation

@@ -69,11 +69,13 @@ func (s *sweep) updateReservations(ctx context.Context) error {
 		orphans[b.Provider]++
 	}
 	for provider, w := range stored {
-		devices[provider] = w.Device
+		if w.Units != s.conflicts[provider] { // otherwise updateConflicts covers it
+			devices[provider] = w.Device
+		}
 	}
 	var urgent, others []string
 	for provider := range devices { // random order gives every provider its turn
-		if s.exposed[provider] != "" || orphans[provider] < stored[provider].Units {
+		if s.exposed[provider] != "" || orphans[provider]+s.conflicts[provider] < stored[provider].Units {
 			urgent = append(urgent, provider)
 		} else {
 			others = append(others, provider)
@@ -82,37 +84,68 @@ func (s *sweep) updateReservations(ctx context.Context) error {
 	providers := slices.Concat(urgent, others)[:min(maxProviders, len(devices))]
 	return forEach(ctx, providers, 0, func(ctx context.Context, provider string) error {
 		w := cmp.Or(stored[provider], store.Withholding{Provider: provider, Device: devices[provider]})
-		err := s.updateReservation(ctx, w)
+		err := s.updateProvider(ctx, w)
 		if errors.Is(err, errRemoved) {
 			w.Units = 0
 			_, err = s.cfg.Store.SaveWithholding(ctx, w)
 		}
-		if err == nil || errors.Is(err, reconcile.ErrStale) || placement.IsConflict(err) {
+		if err == nil || isLostRace(err) || errors.Is(err, errReportsOwn) {
 			return nil // after a conflict, the next sweep starts again
 		}
 		return fmt.Errorf("update reservation of provider %s: %w", provider, err)
 	})
 }
 
-// updateReservation makes a provider's reservation cover its current orphans. Reports take the extra units for an
-// operator's reservation and keep them.
-func (s *sweep) updateReservation(ctx context.Context, w store.Withholding) error {
-	p, _, err := s.readRequired(ctx, w)
+func isLostRace(err error) bool {
+	return errors.Is(err, reconcile.ErrStale) || placement.IsConflict(err)
+}
+
+// updateProvider makes a provider's reservation cover its current orphans and conflicts.
+func (s *sweep) updateProvider(ctx context.Context, w store.Withholding) error {
+	host, err := s.cfg.Store.DeviceHost(ctx, w.Device)
 	if err != nil {
 		return err
 	}
-	have, err := s.cfg.Placement.Reservation(ctx, w.Provider, p.Class())
-	if err != nil || have.Total == 0 {
+	return s.withHost(ctx, host, func(cache *hostCache) error {
+		wrote, err := s.updateReservation(ctx, w, func() (int, error) {
+			v, err := s.readHost(ctx, host, cache)
+			if err != nil {
+				return 0, err
+			}
+			orphans, err := s.findOrphans(ctx, w.Provider)
+			for _, b := range orphans {
+				if i := s.instances[b.Instance]; i != nil {
+					i.suspected = true // once its unit is reserved, findExposed no longer finds it
+				}
+			}
+			return len(orphans) + v.conflicts[w.Provider], err
+		})
+		if wrote {
+			err = cmp.Or(s.settleHost(ctx, host, cache), err)
+		}
 		return err
+	})
+}
+
+// updateReservation makes a provider's reservation cover the units that count returns. Reports take the extra units for
+// an operator's reservation and keep them.
+func (t *Tracker) updateReservation(ctx context.Context, w store.Withholding, count func() (int, error)) (wrote bool, err error) {
+	p, _, err := t.readRequired(ctx, w)
+	if err != nil {
+		return false, err
+	}
+	have, err := t.cfg.Placement.Reservation(ctx, w.Provider, p.Class())
+	if err != nil || have.Total == 0 {
+		return false, err
 	}
 	// Everything that decides the write is read after the provider's generation, so a concurrent change causes a conflict.
-	units, err := s.countOrphans(ctx, w.Provider)
+	units, err := count()
 	if err != nil {
-		return err
+		return false, err
 	}
-	p, required, err := s.readRequired(ctx, w)
+	p, required, err := t.readRequired(ctx, w)
 	if err != nil {
-		return err
+		return false, err
 	}
 	for _, h := range p.Handles {
 		if h.Step == string(arq.StepRemove) { // a released orphan whose mdev still exists
@@ -122,28 +155,31 @@ func (s *sweep) updateReservation(ctx context.Context, w store.Withholding) erro
 	current := reconcile.Withholding{Units: w.Units, Manual: w.Manual}
 	next, reserved := current.Next(units, have.Total, have.Reserved, required)
 	if units+w.Units == 0 || next == current && reserved == have.Reserved {
-		return nil
+		return false, nil
 	}
 	w.Units, w.Manual = max(w.Units, units), next.Manual
-	if w.Version, err = s.cfg.Store.SaveWithholding(ctx, w); err != nil {
-		return err
+	if w.Version, err = t.cfg.Store.SaveWithholding(ctx, w); err != nil {
+		return false, err
 	}
 	// Write even an unchanged value: the new generation stops the pending write of another conductor.
-	if err := s.cfg.Placement.SetReserved(ctx, have, reserved); err != nil {
-		return err
+	if err := t.cfg.Placement.SetReserved(ctx, have, reserved); err != nil {
+		return false, err
 	}
-	s.log.Info("updated the reservation for orphaned ARQs", "provider", w.Provider, "orphans", units, "reserved", reserved)
+	t.log.Info("updated the reservation for orphaned ARQs and conflicts", "provider", w.Provider, "units", units, "reserved", reserved)
 	w.Units = units
-	_, err = s.cfg.Store.SaveWithholding(ctx, w)
-	return err
+	_, err = t.cfg.Store.SaveWithholding(ctx, w)
+	return true, err
 }
 
-var errRemoved = errors.New("the deployable was removed")
+var (
+	errRemoved    = errors.New("the deployable was removed")
+	errReportsOwn = errors.New("reports own the inventory")
+)
 
 // readRequired returns w's deployable and the reservation that its state requires. It returns
-// [reconcile.ErrStale] while the deployable is withdrawn or fully reserved, because reports own its inventory then.
-func (s *sweep) readRequired(ctx context.Context, w store.Withholding) (_ *reconcile.Deployable, required int, err error) {
-	d, _, err := s.cfg.Store.Device(ctx, w.Device)
+// errReportsOwn while the deployable is withdrawn or fully reserved, because reports own its inventory then.
+func (t *Tracker) readRequired(ctx context.Context, w store.Withholding) (_ *reconcile.Deployable, required int, err error) {
+	d, _, err := t.cfg.Store.Device(ctx, w.Device)
 	if _, missing := errors.AsType[*arq.NotFoundError](err); err != nil && !missing {
 		return nil, 0, err
 	}
@@ -156,25 +192,19 @@ func (s *sweep) readRequired(ctx context.Context, w store.Withholding) (_ *recon
 	p := &d.Deployables[at]
 	total, required := reconcile.DesiredReserved(&d, p, true, max(0, len(p.Handles)-p.NumAccelerators))
 	if p.Offer == "" || required == total {
-		return nil, 0, reconcile.ErrStale
+		return nil, 0, errReportsOwn
 	}
 	return p, required, nil
 }
 
-func (s *sweep) countOrphans(ctx context.Context, provider string) (n int, err error) {
-	settled := s.settledBefore()
-	consumers, err := s.cfg.Placement.ProviderAllocations(ctx, provider)
+func (t *Tracker) findOrphans(ctx context.Context, provider string) ([]store.Binding, error) {
+	settled := t.settledBefore()
+	consumers, err := t.cfg.Placement.ProviderAllocations(ctx, provider)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
-	bindings, err := s.cfg.Store.Bindings(ctx, store.BindingFilter{Provider: provider})
-	for _, b := range bindings {
-		if isOrphan(b, len(consumers[strings.ToLower(b.Instance)]) > 0, settled) {
-			n++
-			if i := s.instances[b.Instance]; i != nil {
-				i.suspected = true // once its unit is reserved, findExposed no longer finds it
-			}
-		}
-	}
-	return n, err
+	bindings, err := t.cfg.Store.Bindings(ctx, store.BindingFilter{Provider: provider})
+	return slices.DeleteFunc(bindings, func(b store.Binding) bool {
+		return !isOrphan(b, len(consumers[strings.ToLower(b.Instance)]) > 0, settled)
+	}), err
 }

@@ -101,3 +101,12 @@ func (s *Store) TopologyHosts(ctx context.Context) (hosts []string, err error) {
 	})
 	return hosts, err
 }
+
+// DeviceHost returns the host of a device, or "" if the device does not exist.
+func (s *Store) DeviceHost(ctx context.Context, device string) (host string, err error) {
+	err = s.readWithoutTx(ctx, "DeviceHost", func(t *tx) error {
+		_, err := t.selectOne(ctx, &host, "SELECT hostname FROM devices WHERE uuid = ?", device)
+		return err
+	})
+	return host, err
+}

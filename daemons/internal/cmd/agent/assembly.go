@@ -51,6 +51,7 @@ func (d Daemon) Assemble(a Assembly) (*agent.Agent, *rpc.Endpoint, error) {
 	c.Drivers, c.Conductor = loaded, a.Conductor
 	c.Reported = d.withUdevCheck(c.Reported, loaded, c.Logger)
 	c.NUMANodes = a.Config.IsSet("upgrade_levels", "conductor") // an explicit cap confirms that all conductors are upgraded
+	c.PCI = host.PCI
 	runner, err := agent.New(c)
 	if err != nil {
 		return nil, nil, err

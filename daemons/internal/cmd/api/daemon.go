@@ -15,6 +15,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/keystone"
+	"github.com/go-cyborg/cyborg/daemons/internal/ownership"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/daemons/internal/store/storeconfig"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
@@ -103,6 +104,9 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 	}
 	settings.HostGuard = newHostGuard(p.Config, db, place, log)
 	parts := Parts{Store: db, Conductor: remote.conductor, Agents: remote.agents, Placement: place, Log: log}
+	if client, ok := place.(*placement.Client); ok {
+		parts.Conflicts = ownership.New(ownership.Config{Store: db, Placement: client, Logger: log})
+	}
 	Observe(&settings, p.Registry, p.Logger.Named("cyborg.api.access"))
 	handler, leaver, err := parts.Handler(settings)
 	if err != nil {

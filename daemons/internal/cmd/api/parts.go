@@ -6,6 +6,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
+	"github.com/go-cyborg/cyborg/daemons/internal/ownership"
 	"github.com/go-cyborg/cyborg/daemons/internal/teardown"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -29,7 +30,8 @@ type Parts struct {
 	Store     Store
 	Conductor *cyborgrpc.ConductorAPI
 	Agents    Agents
-	Placement api.Reserver // nil disables Placement updates
+	Placement api.Reserver       // nil disables Placement updates
+	Conflicts *ownership.Tracker // nil leaves the reservation of conflicting units to the next report
 	Log       *slog.Logger
 }
 
@@ -41,6 +43,9 @@ func (p Parts) Handler(settings api.Config) (*api.Handler, *teardown.Leaver, err
 	settings.Programmer = &programmer{store: p.Store, agents: p.Agents, log: p.Log}
 	if p.Placement != nil {
 		settings.Inventories = api.DeviceInventories{Devices: p.Store, Placement: p.Placement}
+		if p.Conflicts != nil {
+			settings.Inventories = conflictInventories{settings.Inventories, p.Conflicts}
+		}
 	}
 	handler, err := api.New(settings)
 	return handler, leaver, err

@@ -117,6 +117,7 @@ func newManager(cfg *config.Config, db gatedStore, place *placement.Client, regi
 	if err != nil {
 		return nil, err
 	}
+	tracker := newTracker(cfg, db.Store, place, notifier, measured, log)
 	return conductor.New(conductor.Config{
 		Store: db, Placement: place, Providers: place, Notifier: notifier, Images: images, Agents: agents,
 		Registry: registry, Dispatcher: dispatcher, Logger: log,
@@ -124,7 +125,7 @@ func newManager(cfg *config.Config, db gatedStore, place *placement.Client, regi
 		BindTimeout: cfg.Seconds("DEFAULT", "bind_timeout"), BindWorkers: int(cfg.Int("DEFAULT", "thread_pool_size")),
 		StepTimeout: cfg.Seconds("DEFAULT", "rpc_response_timeout"),
 		Moved:       func(to string, took time.Duration) { measured.moves.WithLabelValues(to).Observe(took.Seconds()) },
-		Instances:   newTracker(cfg, db.Store, place, notifier, measured, log), SweepInterval: cfg.Seconds("conductor", "sweep_interval"),
+		Instances:   tracker, Conflicts: tracker, SweepInterval: cfg.Seconds("conductor", "sweep_interval"),
 		Overdue:  func(n int) { measured.overdue.Set(float64(n)) },
 		Restored: func(n int) { measured.restored.Add(float64(n)) },
 	})

@@ -20,6 +20,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
+	"github.com/go-cyborg/cyborg/daemons/internal/ownership"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/ovo"
@@ -55,6 +56,7 @@ type Services struct {
 	rpc       *rpc.Client // shared by the conductor and the API
 	agents    *cyborgrpc.AgentAPI
 	client    *placement.Client
+	conflicts *ownership.Tracker
 	conductor *conductor.Manager
 	server    *rpc.Server
 	api       net.Listener
@@ -139,6 +141,7 @@ func (s *Services) openPlacement() error {
 
 func (s *Services) openConductor(db Store) (err error) {
 	s.client = placement.NewNoAuth(s.PlacementURL(), nil, placement.Config{})
+	s.conflicts = ownership.New(ownership.Config{Store: s.store, Placement: s.client, Logger: s.log})
 	seams := s.cfg.Seams
 	if s.agents, err = cyborgrpc.NewAgentAPI(s.rpc, applyWrapper(seams.Limits, s.limits())); err != nil {
 		return err
@@ -152,7 +155,7 @@ func (s *Services) openConductor(db Store) (err error) {
 		Notifier: applyWrapper[conductor.Notifier](seams.Notifier, s.notified),
 		Agents:   s.agents,
 		Registry: s.registry, Dispatcher: dispatcher, Logger: s.log,
-		ReplyBudget: replyBudget,
+		ReplyBudget: replyBudget, Conflicts: s.conflicts,
 	})
 	if err != nil {
 		return err
@@ -206,6 +209,7 @@ func (s *Services) openAPI(db Store) error {
 	settings.Authenticator, settings.HostGuard = api.NoAuth(), s.newHostGuard()
 	handler, leaver, err := apicmd.Parts{
 		Store: db, Conductor: conductor, Agents: s.agents, Placement: applyWrapper[reconcile.Placement](s.cfg.Seams.Placement, s.client), Log: s.log,
+		Conflicts: s.conflicts,
 	}.Handler(settings)
 	if err != nil {
 		return err

@@ -1,0 +1,57 @@
+package conductor
+
+import (
+	"context"
+	"time"
+
+	"github.com/go-cyborg/cyborg/arq"
+)
+
+// conflictWait bounds the delay that the reservation of conflicting units adds to a bind.
+const conflictWait = 3 * time.Second
+
+const conflictsFailed = "cannot update the reservations of conflicting devices; will retry"
+
+// Conflicts keeps the units that conflict with held ones reserved in Placement.
+type Conflicts interface {
+	UpdateConflicts(ctx context.Context, host string) error
+	// UpdateDeviceConflicts updates the host of a device.
+	UpdateDeviceConflicts(ctx context.Context, device string) error
+}
+
+// reserveConflicts reserves the units that new binds exclude. A failure does not fail the binds, because the store
+// refuses conflicting ones anyway.
+func (m *Manager) reserveConflicts(ctx context.Context, bound []arq.Request) {
+	if m.cfg.Conflicts == nil || len(bound) == 0 {
+		return
+	}
+	devices := map[string]string{} // one for each host
+	for _, r := range bound {
+		devices[r.Hostname] = r.Device.UUID
+	}
+	waiting, done := context.WithTimeout(ctx, conflictWait)
+	defer done()
+	started := m.jobs.start(ctx, func(ctx context.Context) {
+		defer done()
+		ctx, cancel := context.WithTimeout(ctx, m.cfg.StepTimeout)
+		defer cancel()
+		for host, device := range devices {
+			if err := m.cfg.Conflicts.UpdateDeviceConflicts(ctx, device); err != nil {
+				m.log.WarnContext(ctx, conflictsFailed, "host", host, "error", err)
+			}
+		}
+	})
+	if started {
+		<-waiting.Done()
+	}
+}
+
+// updateConflicts follows every report, which may have published a conflicting unit or rewritten its inventory.
+func (r *reportRun) updateConflicts(ctx context.Context, host string) {
+	if r.conflicts == nil {
+		return
+	}
+	if err := r.conflicts.UpdateConflicts(ctx, host); err != nil && ctx.Err() == nil {
+		r.log.WarnContext(ctx, conflictsFailed, "host", host, "error", err)
+	}
+}
