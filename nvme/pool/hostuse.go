@@ -52,7 +52,7 @@ func (m *Manager) findHostUsers(ctx context.Context, o *observation, mode scanMo
 		return users
 	}
 	users, _ := m.findUsers(ctx, o)
-	if len(users) > 0 && !o.isOnHost() && o.isFree() && m.hasLeftAvailable(ctx, o) {
+	if len(users) > 0 && mode == freshSnapshot && o.isFree() && m.hasLeftAvailable(ctx, o) {
 		return nil
 	}
 	return users

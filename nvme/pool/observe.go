@@ -21,6 +21,7 @@ type observation struct {
 	entry      Entry      // zero if the address is not in the ledger
 
 	isBusy      bool // a job owns the checkpoint, so saved may be out of date
+	isOutdated  bool // the ledger entry changed during the pass
 	isStateLost bool // the drive is in the ledger, but its checkpoint is missing
 	isRestored  bool // saved comes from the archive and has not been written yet
 	isStale     bool // the ledger says free, but the drive was used on the host or at another address since its erase

@@ -29,7 +29,7 @@ func (m *Manager) Reconcile(ctx context.Context, snapshot Snapshot) error {
 		return nil
 	}
 	for _, o := range drives {
-		if !o.isBusy && !m.awaitsArchive(o) {
+		if !o.isBusy && !o.isOutdated && !m.awaitsArchive(o) {
 			m.reconcileDrive(ctx, o)
 		}
 	}

@@ -64,9 +64,10 @@ func (m *Manager) markDirty(ctx context.Context, o *observation, next checkpoint
 	if errors.Is(err, errors.ErrUnsupported) {
 		err = m.ledger.MarkDirty(ctx, o.entry.Device, reason)
 	}
-	if isError[*RefusedError](err) {
+	if refused, ok := errors.AsType[*RefusedError](err); ok {
 		m.log.Warn("nvme drive was assigned before it could be taken out of service", "address", next.Address, "reason", reason, "error", err)
 		m.saveOrLog(o.saved)
+		m.correctSnapshot(o, refused.State)
 		return false
 	}
 	o.saved = next
@@ -74,21 +75,31 @@ func (m *Manager) markDirty(ctx context.Context, o *observation, next checkpoint
 		m.log.Warn("taking an nvme drive out of service failed; will retry", "address", next.Address, "reason", reason, "error", err)
 		return false
 	}
-	o.entry.State, o.entry.Held = nvme.PendingCleaning, true
-	m.updateDrive(o.address, func(d *driveState) { // for Discover in the same pass
+	m.correctSnapshot(o, nvme.PendingCleaning)
+	return true
+}
+
+// correctSnapshot tells the rest of the pass that a drive is no longer free, and requests a fresh snapshot.
+func (m *Manager) correctSnapshot(o *observation, state nvme.State) {
+	o.entry.State, o.entry.Held = state, true
+	m.updateDrive(o.address, func(d *driveState) {
 		d.applyEntry(o.entry)
 		m.snapshot.Entries = maps.Clone(m.snapshot.Entries)
 		m.snapshot.Entries[o.address] = o.entry
 	})
 	m.requestPass()
-	return true
 }
 
-// hasLeftAvailable reports whether the snapshot of a free drive is out of date. An owner may have come, and even gone,
-// since it was taken; signs of use are then that owner's.
+// hasLeftAvailable reports whether the snapshot of a free drive is out of date, and corrects it. An owner may have come,
+// and even gone, since it was taken; signs of use are then that owner's.
 func (m *Manager) hasLeftAvailable(ctx context.Context, o *observation) bool {
 	state, err := m.ledger.State(ctx, o.entry.Device)
-	return err == nil && state != nvme.Available
+	if err != nil || state == nvme.Available {
+		return false
+	}
+	o.isOutdated = true // the rest of the entry, such as the owner, is out of date too
+	m.correctSnapshot(o, state)
+	return true
 }
 
 // withhold is the fallback if the state directory cannot be written. Moving the drive to pending would then get it erased,

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver/simhost"
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/rpc"
@@ -109,18 +110,23 @@ func TestGuestThatComesAndGoesWithinOnePassCausesNoWithdrawal(t *testing.T) {
 }
 
 func TestGuestThatStartsDuringAPassIsNotHostUse(t *testing.T) {
-	withDrive(t, nvmesim.Config{}, func(w *world) {
-		w.agent.end()
-		w.beforeList = sync.OnceFunc(func() {
-			w.bind()
-			w.check(w.host.Assign(slotOne, "a guest"))
+	t.Parallel()
+	for user, use := range map[string]func(*simhost.Host, string, string) error{"guest": (*simhost.Host).Assign, "md0": (*simhost.Host).Activate} {
+		t.Run(user, func(t *testing.T) {
+			withDrive(t, nvmesim.Config{}, func(w *world) {
+				w.agent.end()
+				w.beforeList = sync.OnceFunc(func() {
+					w.bind()
+					w.check(use(w.host, slotOne, user))
+				})
+				w.startAgent()
+				pass(time.Second)
+				if reason := w.drives.Drives()[0].Reason; reason != "" {
+					w.t.Errorf("got reason %q, want none", reason)
+				}
+			})
 		})
-		w.startAgent()
-		pass(time.Second)
-		if reason := w.drives.Drives()[0].Reason; reason != "" {
-			w.t.Errorf("got reason %q, want none", reason)
-		}
-	})
+	}
 }
 
 func TestEraseCommandAndBindExcludeEachOther(t *testing.T) {
