@@ -30,6 +30,11 @@
 // By default, reasons, warnings and errors refer to Cyborg's options (device_spec, exclude_list). Use [Names] to
 // substitute another program's option names.
 //
+// # Conflicts
+//
+// A [Topology] holds the SR-IOV and IOMMU relations of a host. [Topology.Conflict] tells whether two assignments ([Use])
+// exclude each other.
+//
 // # Side effects
 //
 // The package reads no files, clock or environment, keeps no state and logs nothing. The caller supplies the devices

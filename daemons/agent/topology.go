@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strconv"
 
@@ -37,7 +38,11 @@ func (a *Agent) sendTopology(ctx context.Context, devices []*cyborg.DriverDevice
 		return nil
 	}
 	topology, err := a.readTopology(uses)
-	if err != nil { // a custom driver may work without sysfs
+	hasNoBus := errors.Is(err, fs.ErrNotExist) || errors.Is(err, sysfs.ErrNoDevices)
+	if hasNoBus && a.cfg.PCI == nil { // a custom driver may simulate its devices
+		return nil
+	}
+	if err != nil {
 		a.warnOnce("cannot read the PCI topology; conflicts between new devices are not detected", "error", err)
 	}
 	if topology.IsEmpty() {

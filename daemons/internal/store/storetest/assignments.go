@@ -23,6 +23,9 @@ func RunAssignments(t *testing.T, target Target) {
 		{"a taken handle is not restored and its record is pruned", restoreTakenHandle},
 		{"an override ends with the binding", overrideEndsWithBinding},
 		{"bindings of older conductors are recorded", backfillOlderBindings},
+		{"a handle in conflict is not restored", restoreRefusesConflict},
+		{"drives that await cleanup hold their IOMMU group", uncleanDrivesHoldTheirGroup},
+		{"a bind prefers the IOMMU group of its instance", bindPrefersOwnGroup},
 		{"drive holders are kept without the extension tables", holdersWithoutExtensions},
 	} {
 		t.Run(target.Engine+"/"+c.name, func(t *testing.T) { c.run(t, target) })

@@ -1,0 +1,85 @@
+package storetest
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/google/uuid"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// saveGroups spreads the handles of each device over n IOMMU groups.
+func (f *fixture) saveGroups(n int, devices ...reconcile.Device) {
+	f.Helper()
+	var scan []pci.Device
+	for _, d := range devices {
+		for i, h := range d.Deployables[0].Handles {
+			use, _ := arq.UseOf(h.Type, h.Info, "")
+			scan = append(scan, pci.Device{Address: use.Address, IOMMUGroup: new(i % n)})
+		}
+	}
+	f.ok(f.SaveTopology(f.ctx, f.host, pci.NewTopology(scan)))
+}
+
+func (f *fixture) wantConflict(d reconcile.Device) {
+	f.Helper()
+	q, err := f.Begin(f.ctx, f.bindTo(f.requests(1)[0], d.Deployables[0]))
+	if q.State != arq.BindFailed || err == nil || !strings.Contains(err.Error(), string(pci.ConflictGroup)) {
+		f.Fatalf("bind: %s, %v; want a conflict", q.State, err)
+	}
+}
+
+func restoreRefusesConflict(t *testing.T, target Target) {
+	f, instance, other := newFixture(t, target, nil), uuid.NewString(), uuid.NewString()
+	ds := f.insert(f.device(1, 1), f.device(2, 1))
+	f.saveGroups(1, ds...)
+	held := f.bindInstance(instance, ds[0])
+	f.deleteAll(held)
+	blocking := f.bindInstance(other, ds[1])
+	f.wantRestoreRefused(instance, "held by instance "+other)
+	handles, err := cyborg.Local(f.Store).HostFact.Handles(f.ctx, f.host)
+	if f.ok(err); handles[0].Held || !strings.Contains(handles[0].Conflict, other) || handles[1].Instance != other || handles[1].Conflict != "" {
+		t.Errorf("handles: %+v", handles)
+	}
+	f.deleteAll(blocking)
+	f.wantRestored(held)
+	f.wantConflict(ds[1])
+}
+
+func uncleanDrivesHoldTheirGroup(t *testing.T, target Target) {
+	f := newFixture(t, target, nil)
+	ds := f.insert(f.nvmeDevice(1), f.nvmeDevice(2), f.device(3, 1))
+	f.saveGroups(1, ds...)
+	held := f.bindInstance(uuid.NewString(), ds[0], ds[1])
+	f.deleteAll(held)
+	f.wantConflict(ds[2])
+	for _, q := range f.wantRestored(held) { // as a Python API deletes
+		f.raw("DELETE FROM extended_accelerator_requests WHERE id = %d", q.ID)
+		f.raw("UPDATE attach_handles SET in_use = FALSE WHERE id = %d", q.Handle.ID)
+	}
+	f.wantConflict(ds[2])
+}
+
+func bindPrefersOwnGroup(t *testing.T, target Target) {
+	f := newFixture(t, target, nil)
+	d := f.insert(f.device(1, 6))[0]
+	f.saveGroups(2, d)
+	f.bindInstance(uuid.NewString(), d, d, d)
+	f.bindInstance(uuid.NewString(), d)
+	f.wantConflict(d)
+
+	facts := cyborg.Local(f.Store).HostFact
+	if err := facts.Save(f.ctx, f.host, cyborg.FactTopology, `[{"functions": ["x"]}]`); !errors.As(err, new(*cyborg.InvalidArgumentError)) {
+		t.Errorf("invalid topology: %v", err)
+	}
+	if err := facts.Save(f.ctx, f.host, "later", "1"); !cyborg.IsHostFactsUnsupported(err) {
+		t.Errorf("unknown kind: %v", err)
+	}
+	f.ok(f.RenameHost(f.ctx, f.host, f.host+"-new"))
+	f.wantConflict(d)
+}
