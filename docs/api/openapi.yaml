@@ -5,22 +5,21 @@ info:
   version: "2.4" # the highest microversion
   license: {name: Apache-2.0, identifier: Apache-2.0}
   description: |
-    Version 2 of the accelerator API. An operator describes what can be asked for in **device profiles**. A consumer
-    (Nova, on behalf of a user) makes **accelerator requests** (ARQs) from a profile and binds them to an instance.
-    The agents of the compute hosts report **devices**; each has **deployables**, which are what Placement counts, and
-    these have **attributes**: traits and the resource class.
+    Version 2 of the accelerator API. An operator defines **device profiles**, which describe the accelerators that
+    users can request. A consumer (Nova, on behalf of a user) creates **accelerator requests** (ARQs) from a profile
+    and binds them to an instance. Agents on the compute hosts report **devices**. Each device has **deployables**,
+    which are resource providers in Placement, and each deployable has **attributes**: its traits and resource class.
 
     ## Paths
 
-    The service answers below `/v2` and below `/accelerator/v2`, where the links of its answers point. A trailing
-    slash and the suffix `.json` are accepted, and `/devices` means `/v2/devices`. Any other path is 404, any other
-    method of a path 405 with the header `Allow`; both have a `Message` as body. `OPTIONS` is 200 everywhere, without
-    a body.
+    The API is served under `/v2` and `/accelerator/v2`; links use the latter. A trailing slash and the suffix `.json`
+    are accepted, and `/devices` means `/v2/devices`. An unknown path returns 404, and an unsupported method returns
+    405 with an `Allow` header; both have a `Message` body. `OPTIONS` returns an empty 200 on every path.
 
     ## Microversions
 
-    The header `OpenStack-API-Version: accelerator 2.4` chooses one; without it, 2.0 answers. Properties marked
-    `x-openstack: {min-ver: "2.3"}` are left out below that version.
+    Select a microversion with the header `OpenStack-API-Version: accelerator 2.4`. The default is 2.0. Properties
+    marked `x-openstack: {min-ver: "2.3"}` are omitted in earlier versions.
 
     | microversion | adds |
     |---|---|
@@ -31,21 +30,21 @@ info:
 
     ## Errors
 
-    The text to show to a person is in `faultstring`, inside of the JSON text `error_message`; 401 has a form of its
-    own. Some mistakes of callers are 500 where 400 would be expected, such as a missing name: read `faultstring`
-    before you try again.
+    `error_message` is a string containing JSON, whose `faultstring` is the human-readable message. 401 responses have
+    their own format. Some client errors, such as a missing name, return 500 instead of 400, so read `faultstring`
+    before you retry.
 
     ## Request ids
 
-    Each answer has one in `x-openstack-request-id`. The id `req-UUID` that a caller sends in the same header is
-    logged beside it and passed on to other services.
+    Every response has a request ID in `x-openstack-request-id`. If the caller sends a `req-UUID` in the same header,
+    that ID is also logged and passed on to other services.
 
     ## Values
 
-    UUIDs are written in lower case with hyphens; in their place, rows that an API of Cyborg 17 wrote may hold any
-    text. Times are written as `2026-11-29T13:49:41+00:00`. An unknown query parameter is 400; unknown members of a
-    body are ignored unless an operation says otherwise. Leave a query parameter out rather than give it an empty
-    value, and give none but the filters twice.
+    UUIDs are lower case with hyphens, but rows written by Cyborg 17 may hold any string instead. Times have the
+    format `2026-11-29T13:49:41+00:00`. An unknown query parameter returns 400; unknown body members are ignored
+    unless an operation says otherwise. Omit a query parameter rather than leave it empty. Only filter parameters may
+    be repeated.
 servers:
   - url: "{endpoint}"
     variables:
@@ -55,10 +54,10 @@ servers:
 security:
   - token: []
 tags:
-  - {name: versions, description: What the service is and whether it works. No token is needed.}
-  - {name: device profiles, description: What can be asked for.}
+  - {name: versions, description: Version discovery and health check. No token is needed.}
+  - {name: device profiles, description: Named sets of accelerators that users can request.}
   - {name: accelerator requests, description: "ARQs: one device, or part of one, for one instance."}
-  - {name: devices, description: "What the hosts report. Operators take devices out of service here."}
+  - {name: devices, description: Devices reported by the compute hosts. Operators can disable them.}
   - {name: deployables, description: "Parts of a device that can be handed out, each a resource provider in Placement."}
   - {name: attributes, description: Traits and resource classes of deployables.}
 
@@ -67,8 +66,8 @@ paths:
     get:
       operationId: listVersions
       tags: [versions]
-      summary: The versions of the API
-      description: Looks at no microversion.
+      summary: List API versions
+      description: Ignores the microversion header.
       security: []
       responses:
         "200":
@@ -90,11 +89,11 @@ paths:
     get:
       operationId: showVersion
       tags: [versions]
-      summary: The range of microversions
+      summary: Show the supported microversions
       security: []
       responses:
         "200":
-          description: The version document. Clients of the SDK go on at its link.
+          description: The version document. SDK clients follow its link.
           headers: &answered
             x-openstack-request-id: {$ref: "#/components/headers/RequestID"}
             OpenStack-API-Version: {$ref: "#/components/headers/Version"}
@@ -109,16 +108,16 @@ paths:
         "406": {$ref: "#/components/responses/NotAcceptable"}
 
   /healthcheck:
-    servers: [{url: "http://127.0.0.1:6666", description: "The service itself: there is none below `/accelerator`."}]
+    servers: [{url: "http://127.0.0.1:6666", description: "Not served under `/accelerator`."}]
     get:
       operationId: checkHealth
       tags: [versions]
-      summary: Whether the service is to be used
+      summary: Check service health
       description: For load balancers. `Accept` decides between text and JSON.
       security: []
       responses:
         "200":
-          description: It is.
+          description: The service is healthy.
           content: &health
             text/plain:
               schema: {type: string, enum: [OK, DISABLED BY FILE]}
@@ -132,16 +131,16 @@ paths:
                   reasons: {type: array, items: {enum: [OK, DISABLED BY FILE]}}
               example: {detailed: false, reasons: [OK]}
         "503":
-          description: The operator took it out of service, by the file `[healthcheck] disable_by_file_path`.
+          description: The file named by `[healthcheck] disable_by_file_path` exists.
           content: *health
     head:
       operationId: checkHealthStatus
       tags: [versions]
-      summary: The same without a body
+      summary: Check service health without a response body
       security: []
       responses:
-        "204": {description: It is to be used.}
-        "503": {description: The operator took it out of service.}
+        "204": {description: The service is healthy.}
+        "503": {description: An operator has disabled the service.}
 
   /v2/device_profiles:
     parameters: [{$ref: "#/components/parameters/Microversion"}]
@@ -213,8 +212,8 @@ paths:
       tags: [device profiles]
       summary: Delete device profiles
       description: |
-        Policy `cyborg:device_profile:delete`, for administrators. Profiles are deleted one after the other: those
-        before one that is missing are gone. A profile that an ARQ was made from cannot be deleted (500).
+        Policy `cyborg:device_profile:delete`, for administrators. Profiles are deleted in order; a missing profile
+        does not undo earlier deletions. A profile that an ARQ uses cannot be deleted (500).
       parameters:
         - name: value
           in: query
@@ -245,10 +244,10 @@ paths:
       operationId: showDeviceProfile
       tags: [device profiles]
       summary: Show a device profile
-      description: Policy `cyborg:device_profile:get_one`. A name is found from microversion 2.2 on; below, it is 406.
+      description: Policy `cyborg:device_profile:get_one`. Lookup by name needs microversion 2.2 (otherwise 406).
       responses:
         "200":
-          description: The profile, inside of an object and with times in another form than in lists.
+          description: The profile, wrapped in an object. The time format differs from lists.
           headers: *answered
           content:
             application/json:
@@ -280,7 +279,7 @@ paths:
       deprecated: true
       tags: [device profiles]
       summary: Create a device profile
-      description: The same as `POST /v2/device_profiles`, whatever the path ends in.
+      description: The same as `POST /v2/device_profiles`; the last path segment is ignored.
       requestBody: {$ref: "#/components/requestBodies/NewDeviceProfile"}
       responses: *profileCreated
     delete:
@@ -299,22 +298,25 @@ paths:
       tags: [accelerator requests]
       summary: List ARQs
       description: |
-        Policy `cyborg:arq:get_all`. Administrators see all ARQs, others those of their project. To wait for a bind,
-        ask for `instance` and `bind_state=resolved` until the answer is no longer 423.
+        Policy `cyborg:arq:get_all`. Administrators see all ARQs; other users see their project's. To wait for a bind,
+        poll with `instance` and `bind_state=resolved` until the status is no longer 423.
 
-        From microversion 2.4 on, an ARQ whose `managed`, `stateful` or `numa_node` is stored with a wrong type is
-        left out; with `instance`, and by itself, it is an error (500).
+        From microversion 2.4, an ARQ whose stored `managed`, `stateful` or `numa_node` has the wrong type is omitted.
+        Requesting it by `instance` or by UUID returns 500.
+
+        With `instance`, the status is 409 if the ARQs are bound on a host that the instance is not on, usually after
+        a failed evacuation, and 503 if Nova and Placement cannot confirm the host.
       parameters:
         - name: instance
           in: query
-          description: Only ARQs that are bound to this instance, or on their way to it.
+          description: Only ARQs that are bound or being bound to this instance.
           schema: {type: string, format: uuid}
           example: 8a2f7d1e-6c1b-4d4e-8f0e-3b6f2d9c1a55
         - name: bind_state
           in: query
           description: |
-            Only ARQs whose bind has ended, well or not. Together with `instance` the answer is 423 while one of its
-            ARQs is still being bound.
+            Only ARQs whose bind has succeeded or failed. With `instance`, the status is 423 while any of the
+            instance's ARQs is still being bound.
           schema: {type: string, enum: [resolved]}
       responses:
         "200":
@@ -351,8 +353,9 @@ paths:
         "401": {$ref: "#/components/responses/Unauthorized"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "406": {$ref: "#/components/responses/NotAcceptable"}
+        "409": {$ref: "#/components/responses/Conflict"}
         "423":
-          description: An ARQ of the instance is still being bound. Ask again.
+          description: An ARQ of the instance is still being bound. Retry later.
           headers: *answered
           content:
             application/json:
@@ -365,9 +368,9 @@ paths:
       tags: [accelerator requests]
       summary: Create the ARQs of a device profile
       description: |
-        Policy `cyborg:arq:create`. Each group of the profile makes as many ARQs as its resources add up to, and twice
-        as many with the trait `CUSTOM_FPGA_XILINX`. They belong to the caller's project and start in state `Initial`.
-        They are made one after the other: an error in the middle leaves the first ones.
+        Policy `cyborg:arq:create`. Creates one ARQ per resource unit in each group of the profile, or two with the
+        trait `CUSTOM_FPGA_XILINX`. They belong to the caller's project and start in state `Initial`. An error does
+        not remove ARQs that were already created.
       requestBody: {$ref: "#/components/requestBodies/NewAcceleratorRequests"}
       responses: &requested
         "201":
@@ -412,20 +415,19 @@ paths:
       tags: [accelerator requests]
       summary: Bind or unbind ARQs
       description: |
-        Policy `cyborg:arq:update`, and a service token: users' ARQs are bound by Nova.
+        Policy `cyborg:arq:update`. Needs a service token, because Nova binds ARQs on behalf of users.
 
-        The body is an object from UUIDs of ARQs to operations. `add` binds; it needs `/hostname`, `/device_rp_uuid`
-        and `/instance_uuid` in one list. `remove` unbinds, whichever paths are given. The ARQs are worked off in the
-        order of the body: an error leaves those before it bound. Nova is told of a bind by the event
-        `accelerator-request-bound`.
+        The body maps ARQ UUIDs to lists of operations. `add` binds and needs `/hostname`, `/device_rp_uuid` and
+        `/instance_uuid` in one list. `remove` unbinds, regardless of the paths. ARQs are processed in order, and an
+        error can leave earlier ones bound. Nova is notified of a bind by the event `accelerator-request-bound`.
 
-        An instance that has ARQs gets no more (400). An ARQ can be bound in the states `Initial` and `Unbound` (else
-        500).
+        Binding to an instance that already has ARQs returns 400. Binding an ARQ that is not `Initial` or `Unbound`
+        returns 500.
       security: [{token: [], serviceToken: []}]
       requestBody: {$ref: "#/components/requestBodies/Patches"}
       responses: &patched
         "202":
-          description: The ARQs are bound, on their way to it, or unbound.
+          description: The ARQs are bound, being bound, or unbound.
           headers: *answered
         "400": {$ref: "#/components/responses/BadRequest"}
         "401": {$ref: "#/components/responses/Unauthorized"}
@@ -452,7 +454,7 @@ paths:
           example: 2636043f-592b-43fe-be9f-809cdbc65823,122e7c97-d031-4f18-9ee6-e10f50e0efc5
         - name: instance
           in: query
-          description: All ARQs of this instance. It is no error if there are none.
+          description: All ARQs of this instance. Succeeds even if there are none.
           schema: {type: string, format: uuid}
       responses: *deleted
 
@@ -485,14 +487,14 @@ paths:
       deprecated: true
       tags: [accelerator requests]
       summary: Create the ARQs of a device profile
-      description: The same as `POST /v2/accelerator_requests`, whatever the path ends in.
+      description: The same as `POST /v2/accelerator_requests`; the last path segment is ignored.
       requestBody: {$ref: "#/components/requestBodies/NewAcceleratorRequests"}
       responses: *requested
     patch:
       operationId: patchAcceleratorRequest
       tags: [accelerator requests]
       summary: Bind or unbind ARQs
-      description: The same as `PATCH /v2/accelerator_requests`, for the SDK. The UUID in the path does not count.
+      description: The same as `PATCH /v2/accelerator_requests`, for the SDK. The UUID in the path is ignored.
       security: [{token: [], serviceToken: []}]
       requestBody: {$ref: "#/components/requestBodies/Patches"}
       responses: *patched
@@ -587,7 +589,7 @@ paths:
       description: |
         Policy `cyborg:device:disable`, for administrators. The status becomes `maintaining` and the device's
         inventory in Placement is reserved, so that nothing new is scheduled to it. Instances that have it keep it.
-        The status is saved even if Placement cannot be told (500): the next report of the host does that.
+        If Placement cannot be updated (500), the status is still saved and the host's next report updates it.
       requestBody: &nothing
         required: false
         description: Nothing, or an empty object.
@@ -596,7 +598,7 @@ paths:
             schema: {type: object, maxProperties: 0}
             example: {}
       responses: &switched
-        "204": {description: Done; also when it was so before., headers: *answered}
+        "204": {description: The device has the requested status. The call is idempotent., headers: *answered}
         "400": {$ref: "#/components/responses/BadRequest"}
         "401": {$ref: "#/components/responses/Unauthorized"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -615,9 +617,8 @@ paths:
       tags: [devices]
       summary: Put a device back into service
       description: |
-        Policy `cyborg:device:enable`, for administrators. The status becomes `enabled` and Placement offers the
-        device again. The status is saved even if Placement cannot be told (500): the next report of the host does
-        that.
+        Policy `cyborg:device:enable`, for administrators. The status becomes `enabled` and the device is schedulable
+        again. If Placement cannot be updated (500), the status is still saved and the host's next report updates it.
       requestBody: *nothing
       responses: *switched
 
@@ -703,9 +704,9 @@ paths:
       tags: [deployables]
       summary: Program an FPGA
       description: |
-        Policy `cyborg:deployable:program`, for administrators. Loads an image of the image service onto the device
-        and answers when that has ended. Only the first operation counts, and of it only the image. Unknown members of
-        an operation are 400.
+        Policy `cyborg:deployable:program`, for administrators. Loads a Glance image onto the device and responds when
+        programming has finished. Only the image of the first operation is used. Unknown members in an operation
+        return 400.
       requestBody:
         required: true
         content:
@@ -765,7 +766,7 @@ paths:
       parameters:
         - name: deployable_id
           in: query
-          description: Only attributes of this deployable, by its number in the database.
+          description: Only attributes of this deployable, by its database ID.
           schema: {type: integer}
           example: 1
         - {name: key, in: query, description: Only attributes with this key., schema: {type: string}, example: rc}
@@ -803,9 +804,9 @@ paths:
       tags: [attributes]
       summary: Create an attribute
       description: |
-        Policy `cyborg:attribute:create`, for administrators. Placement is not told, and the next report of the
-        device's host deletes what its driver does not report. A missing or wrong member is 500. The object may come
-        inside of another one, as its member `attribute`: so the `openstack` command sends it.
+        Policy `cyborg:attribute:create`, for administrators. Placement is not updated, and the host's next report
+        deletes attributes that its driver does not report. A missing or invalid member returns 500. The object may be
+        wrapped in a member named `attribute`, as the `openstack` command does.
       requestBody: {$ref: "#/components/requestBodies/NewAttribute"}
       responses: &attributeCreated
         "201":
@@ -861,7 +862,7 @@ paths:
       deprecated: true
       tags: [attributes]
       summary: Create an attribute
-      description: The same as `POST /v2/attributes`, whatever the path ends in.
+      description: The same as `POST /v2/attributes`; the last path segment is ignored.
       requestBody: {$ref: "#/components/requestBodies/NewAttribute"}
       responses: *attributeCreated
     delete:
@@ -869,8 +870,8 @@ paths:
       tags: [attributes]
       summary: Delete an attribute
       description: |
-        Policy `cyborg:attribute:delete`, for administrators. The next report of the device's host brings back what
-        its driver reports.
+        Policy `cyborg:attribute:delete`, for administrators. The host's next report restores attributes that its
+        driver reports.
       responses: *deleted
 
 components:
@@ -879,7 +880,7 @@ components:
       type: apiKey
       in: header
       name: X-Auth-Token
-      description: A token of Keystone with a project scope. A service without authentication needs none.
+      description: A project-scoped Keystone token. Not needed if authentication is disabled.
     serviceToken:
       type: apiKey
       in: header
@@ -890,22 +891,22 @@ components:
     Microversion:
       name: OpenStack-API-Version
       in: header
-      description: The microversion that answers; `accelerator latest` is the highest. Without it, 2.0 answers.
+      description: The requested microversion; `accelerator latest` selects the highest. The default is 2.0.
       schema: {type: string}
       example: accelerator 2.4
     UUID:
       name: uuid
       in: path
       required: true
-      description: The UUID of what is meant.
+      description: The UUID of the resource.
       schema: {type: string, format: uuid}
       example: 2636043f-592b-43fe-be9f-809cdbc65823
     FilterField:
       name: filters.field
       in: query
       description: |
-        How to filter or order the list: `limit` (the most elements, from 0), `sort_key` (a property), `sort_dir`
-        (`asc` or `desc`), `name` (of deployables). The others change nothing. May be repeated, each with its own
+        The filter to apply: `limit` (maximum number of results, 0 or more), `sort_key` (a property), `sort_dir`
+        (`asc` or `desc`) or `name` (deployables only). Other fields are ignored. May be repeated, each with its own
         `filters.value`.
       schema:
         type: array
@@ -924,12 +925,12 @@ components:
   headers:
     RequestID:
       required: true
-      description: Names this request in the logs of the service.
+      description: Identifies this request in the service's logs.
       schema: {type: string, pattern: "^req-[0-9a-f-]{36}$"}
       example: req-6b2f3c0e-7a44-4a0e-9d0d-0a4b1f0d9a77
     Version:
       required: true
-      description: The microversion that answered.
+      description: The microversion of the response.
       schema: {type: string, pattern: '^accelerator 2\.\d+$'}
       example: accelerator 2.4
     MinimumVersion:
@@ -1009,10 +1010,10 @@ components:
             type: object
             required: [deployable_id, key, value]
             properties:
-              deployable_id: {type: integer, description: The deployable's number in the database.}
+              deployable_id: {type: integer, description: The deployable's database ID.}
               key: {type: string}
               value: {type: string}
-              uuid: {type: string, format: uuid, description: "Left out, the service chooses one."}
+              uuid: {type: string, format: uuid, description: Generated if omitted.}
           example: {deployable_id: 1, key: trait7, value: CUSTOM_FAST}
 
   responses:
@@ -1039,7 +1040,7 @@ components:
           example:
             error: {code: 401, title: Unauthorized, message: The request you have made requires authentication.}
     Forbidden:
-      description: The policy does not allow it to the caller, or a service token is needed.
+      description: The policy denies the request, or a service token is needed.
       headers: *answered
       content:
         application/json:
@@ -1049,7 +1050,7 @@ components:
               {"faultcode": "Client", "faultstring":
               "Access was denied to the following resource: cyborg:device:disable", "debuginfo": null}
     NotFound:
-      description: What the path, the query or the body names does not exist, or belongs to another project.
+      description: The resource does not exist or belongs to another project.
       headers: *answered
       content:
         application/json:
@@ -1060,8 +1061,8 @@ components:
               "debuginfo": null}
     NotAcceptable:
       description: |
-        The microversion is not served or is too low for what is asked, or the header `Accept` leaves out JSON. The
-        headers of microversions come with it where the version could be read.
+        The microversion is unsupported or too low for the request, or `Accept` excludes JSON. The response has the
+        microversion headers if the requested version was well-formed.
       headers: {x-openstack-request-id: {$ref: "#/components/headers/RequestID"}}
       content:
         application/json:
@@ -1071,7 +1072,7 @@ components:
               {"faultcode": "Client", "faultstring":
               "Request not acceptable. The minimal required API version should be 2.2", "debuginfo": null}
     Conflict:
-      description: The name is taken, or the device is in use.
+      description: The name is taken, the device is in use, or the instance is not on the host of its ARQs.
       headers: *answered
       content:
         application/json:
@@ -1100,8 +1101,8 @@ components:
             error_message: '{"faultcode": "Client", "faultstring": "Unknown mimetype: text/plain", "debuginfo": null}'
     ServerError:
       description: |
-        The service failed, or the caller did something that has no status of its own: a missing name, a body of
-        another JSON type, an ARQ in the wrong state. `faultstring` says which.
+        A server error, or a client error without its own status, such as a missing name, a body of the wrong JSON
+        type or an ARQ in the wrong state. See `faultstring`.
       headers: *answered
       content:
         application/json:
@@ -1109,7 +1110,7 @@ components:
           example:
             error_message: '{"faultcode": "Server", "faultstring": "DeviceProfile name needed.", "debuginfo": null}'
     Unavailable:
-      description: The database or the identity service is away. Try again.
+      description: The database or the identity service is unavailable. Retry later.
       headers: {x-openstack-request-id: {$ref: "#/components/headers/RequestID"}}
       content:
         application/json:
@@ -1142,7 +1143,7 @@ components:
       type: object
       required: [id, status, max_version, min_version, links]
       properties:
-        id: {type: string, enum: [v2, v2.0], description: "`v2` in the list of versions, `v2.0` by itself."}
+        id: {type: string, enum: [v2, v2.0], description: "`v2` in the list of versions, `v2.0` in the version document."}
         status: {const: CURRENT}
         max_version: {type: string, description: The highest microversion.}
         min_version: {type: string, description: The lowest microversion.}
@@ -1150,8 +1151,8 @@ components:
 
     Group:
       description: |
-        What one resource provider must have: `resources:CLASS` with an amount, `trait:CUSTOM_NAME` with `required` or
-        `forbidden`, and `accel:KEY` with what a driver wants to know.
+        Requirements for one resource provider: `resources:CLASS` with an amount, `trait:CUSTOM_NAME` with `required`
+        or `forbidden`, and driver-specific `accel:KEY` values.
       type: object
       propertyNames: {pattern: "^(resources|trait|accel):"}
       additionalProperties: {type: string}
@@ -1171,7 +1172,7 @@ components:
             type: object
             propertyNames: {pattern: "^(resources|trait|accel):"}
             additionalProperties: {type: [string, integer]}
-        uuid: {type: string, format: uuid, description: "Left out, the service chooses one."}
+        uuid: {type: string, format: uuid, description: Generated if omitted.}
     DeviceProfile:
       type: object
       required: [uuid, name, description, groups, created_at, updated_at, links]
@@ -1184,7 +1185,7 @@ components:
         updated_at: {$ref: "#/components/schemas/Time"}
         links: {$ref: "#/components/schemas/Links"}
     DeviceProfileDetail:
-      description: A device profile by itself.
+      description: The representation of a single device profile.
       type: object
       required: [name, description, uuid, groups, created_at, updated_at, links]
       properties:
@@ -1195,7 +1196,7 @@ components:
         created_at: &loose
           type: string
           pattern: '^(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\+00:00|None)$'
-          description: A blank stands between date and time, and the word `None` for never.
+          description: Date and time separated by a space, or `None` if unset.
         updated_at: *loose
         links: {$ref: "#/components/schemas/Links"}
 
@@ -1210,7 +1211,7 @@ components:
           enum: [Initial, BindStarted, Bound, Unbound, BindFailed, Deleting]
           description: |
             `Initial` until the first bind. A bind ends in `Bound` or `BindFailed`, and is `BindStarted` while a host
-            prepares the device. An unbind ends in `Unbound`. `Deleting` is known from old services.
+            prepares the device. An unbind ends in `Unbound`. `Deleting` is written only by old services.
         device_profile_name: {type: string}
         device_profile_group_id: {type: integer, description: The index of the profile's group.}
         hostname: {type: [string, "null"], description: The compute host of the instance.}
@@ -1221,31 +1222,31 @@ components:
           type: string
           enum: [PCI, MDEV, TEST_PCI, ""]
           description: |
-            What the device is for the hypervisor: a PCI function, a mediated device with the UUID
-            `attach_handle_uuid`, or an invention of the fake driver. Empty unless the state is `Bound`.
+            How the hypervisor attaches the device: as a PCI function, as the mediated device `attach_handle_uuid`, or
+            as a test device of the fake driver. Empty unless the state is `Bound`.
         attach_handle_uuid: {type: [string, "null"], format: uuid}
         attach_handle_info: {$ref: "#/components/schemas/AttachHandleInfo"}
         links: {$ref: "#/components/schemas/Links"}
         created_at: {$ref: "#/components/schemas/Time"}
         updated_at: {$ref: "#/components/schemas/Time"}
     AttachHandleInfo:
-      description: How to attach the device. Drivers may add texts of their own. Empty unless the state is `Bound`.
+      description: How to attach the device. Drivers may add their own string properties. Empty unless the state is `Bound`.
       type: object
       properties:
-        domain: {type: string, description: "Part of the PCI address, in hexadecimal as all of it."}
+        domain: {type: string, description: The PCI domain. All address fields are hexadecimal.}
         bus: {type: string}
         device: {type: string, description: The slot.}
         function: {type: string}
-        physical_network: {type: string, description: Of network cards.}
-        asked_type: {type: string, description: Of mediated devices.}
-        vgpu_mark: {type: string, description: Of mediated devices.}
+        physical_network: {type: string, description: Network cards only.}
+        asked_type: {type: string, description: Mediated devices only.}
+        vgpu_mark: {type: string, description: Mediated devices only.}
         managed:
           type: boolean
           x-openstack: {min-ver: "2.4"}
           description: |
-            For `PCI` only. `true`: the hypervisor takes the device from its host driver and gives it back afterwards.
-            `false`: it must leave the driver as the operator has bound it. Older microversions do not tell, so a
-            hypervisor driver has to ask for 2.4.
+            For `PCI` only. If `true`, the hypervisor unbinds the host driver and rebinds it afterwards. If `false`,
+            it must leave the driver bound. Older microversions omit this property, so a hypervisor driver must
+            request 2.4.
         stateful:
           type: boolean
           x-openstack: {min-ver: "2.4"}
@@ -1263,10 +1264,10 @@ components:
           type: string
           pattern: "^/*(hostname|device_rp_uuid|instance_uuid|project_id)$"
           description: |
-            `/project_id` makes the ARQ that project's, from microversion 2.1 on and for administrators; without it, a
-            bind makes it the caller's.
-        op: {type: string, enum: [add, remove], description: The same in the whole list.}
-        value: {type: string, description: "For `add`; a UUID, but for `/hostname`."}
+            `/project_id` sets the ARQ's project (administrators only, from microversion 2.1). Without it, the ARQ
+            belongs to the instance's project if Placement knows it, and otherwise to the caller's.
+        op: {type: string, enum: [add, remove], description: Must be the same throughout the list.}
+        value: {type: string, description: For `add`. A UUID except for `/hostname`.}
 
     Device:
       type: object
@@ -1296,11 +1297,11 @@ components:
         parent_id: {type: [integer, "null"]}
         root_id: {type: [integer, "null"]}
         name: {type: string}
-        num_accelerators: {type: integer, description: How many instances can have a part of it.}
-        device_id: {type: integer, description: The device's number in the database.}
+        num_accelerators: {type: integer, description: The number of units that can be allocated.}
+        device_id: {type: integer, description: The device's database ID.}
         attributes_list:
           type: string
-          description: The attributes as a JSON text.
+          description: The attributes as a JSON-encoded string.
           contentMediaType: application/json
           contentSchema: {type: array, items: {type: object, additionalProperties: {type: string}}}
         rp_uuid: {type: [string, "null"], format: uuid, description: The resource provider in Placement.}
@@ -1314,7 +1315,7 @@ components:
       required: [uuid, deployable_id, key, value, created_at, updated_at, links]
       properties:
         uuid: {type: string, format: uuid}
-        deployable_id: {type: integer, description: The deployable's number in the database.}
+        deployable_id: {type: integer, description: The deployable's database ID.}
         key: {type: string, description: "`rc` for the resource class; keys of traits start with `trait`."}
         value: {type: string}
         created_at: {$ref: "#/components/schemas/Time"}
@@ -1322,7 +1323,7 @@ components:
         links: {$ref: "#/components/schemas/Links"}
 
     Fault:
-      description: An error. What there is to say about it stands in a JSON text inside of the text.
+      description: An error whose details are JSON-encoded in `error_message`.
       type: object
       required: [error_message]
       properties:
@@ -1334,7 +1335,7 @@ components:
             required: [faultcode, faultstring, debuginfo]
             properties:
               faultcode: {type: string, enum: [Client, Server]}
-              faultstring: {type: string, description: What is wrong.}
+              faultstring: {type: string, description: The error message.}
               debuginfo: {type: "null"}
     Message:
       description: An error whose text is either plain or the JSON text of a `Fault`.

@@ -42,12 +42,12 @@ func (c *call) attributeView(a store.Attribute) attributeView {
 }
 
 func (c *call) listAttributes() (int, any, error) {
-	args, err := c.enter("cyborg:attribute:get_all", "deployable_id", "key")
+	args, err := c.authorizeWithQuery("cyborg:attribute:get_all", "deployable_id", "key")
 	if err != nil {
 		return 0, nil, err
 	}
 	var f store.AttributeFilter
-	if text, given := args.typed("deployable_id"); given {
+	if text, given := args.lookupTyped("deployable_id"); given {
 		id, err := pytext.ParseInt(text)
 		if len(args["deployable_id"]) > 1 {
 			err = errors.New("int() argument must be a string, a bytes-like object or a real number, not 'list'")
@@ -58,7 +58,7 @@ func (c *call) listAttributes() (int, any, error) {
 		}
 		if number := id.Int64(); !id.IsInt64() {
 			return http.StatusOK, attributesView{[]attributeView{}}, nil
-		} else if number != 0 { // 0 is no filter to the peer
+		} else if number != 0 { // the Python API treats 0 as no filter
 			f.DeployableID = &number
 		}
 	}
@@ -68,7 +68,7 @@ func (c *call) listAttributes() (int, any, error) {
 	}
 	views := make([]attributeView, 0, len(rows))
 	for _, a := range rows {
-		// The peer's MariaDB finds keys in any spelling.
+		// Match keys case-insensitively, like the Python API on MariaDB.
 		if key := args.text("key"); key == "" || strings.EqualFold(a.Key, key) {
 			views = append(views, c.attributeView(a))
 		}
@@ -77,7 +77,7 @@ func (c *call) listAttributes() (int, any, error) {
 }
 
 func (c *call) showAttribute() (int, any, error) {
-	if _, err := c.enter("cyborg:attribute:get_one"); err != nil {
+	if _, err := c.authorizeWithQuery("cyborg:attribute:get_one"); err != nil {
 		return 0, nil, err
 	}
 	if err := checkUUID("uuid", c.path[0]); err != nil {
@@ -91,7 +91,7 @@ func (c *call) showAttribute() (int, any, error) {
 }
 
 func (c *call) createAttribute() (int, any, error) {
-	body, err := c.enterWithBody("cyborg:attribute:create", "req_attr")
+	body, err := c.authorizeWithBody("cyborg:attribute:create", "req_attr")
 	if err != nil {
 		return 0, nil, err
 	}
@@ -101,14 +101,14 @@ func (c *call) createAttribute() (int, any, error) {
 	}
 	a, err = c.Store.CreateAttribute(c.request.Context(), a)
 	if engine, ok := errors.AsType[*store.Error](err); ok && engine.Kind == store.Referenced {
-		return 0, nil, wrongType("no deployable has the id that deployable_id names")
+		return 0, nil, wrongType("deployable_id does not refer to an existing deployable")
 	}
 	if err != nil {
 		return 0, nil, err
 	}
 	view := c.attributeView(a)
 	if a.CreatedAt != nil {
-		// The peer answers with its own clock, fractions included.
+		// The Python API includes fractional seconds in this response.
 		precise := a.CreatedAt.UTC().Format("2006-01-02T15:04:05.000000-07:00")
 		if a.CreatedAt.Nanosecond() >= int(time.Microsecond) {
 			view.CreatedAt = &precise
@@ -117,8 +117,7 @@ func (c *call) createAttribute() (int, any, error) {
 	return http.StatusCreated, view, nil
 }
 
-// parseAttribute reads the body of POST; whatever is wrong with it is 500, as in the
-// peer.
+// parseAttribute parses the POST body. As in the Python API, a missing or mistyped member results in 500.
 func parseAttribute(body json.RawMessage) (store.Attribute, error) {
 	var a store.Attribute
 	var object map[string]json.RawMessage
@@ -143,16 +142,16 @@ func parseAttribute(body json.RawMessage) (store.Attribute, error) {
 	for name, target := range map[string]*string{"key": &a.Key, "value": &a.Value} {
 		text := scalarText(object[name])
 		if text == nil || jsonKind(object[name]) == "list" || jsonKind(object[name]) == "dict" {
-			return a, wrongType("%s is missing or no string", name)
+			return a, wrongType("%s is missing or not a string", name)
 		}
 		*target = *text
 	}
-	a.UUID, err = ownUUID(object)
+	a.UUID, err = requestedUUID(object)
 	return a, err
 }
 
 func (c *call) deleteAttribute() (int, any, error) {
-	args, err := c.enter("cyborg:attribute:delete", "uuid")
+	args, err := c.authorizeWithQuery("cyborg:attribute:delete", "uuid")
 	if err != nil {
 		return 0, nil, err
 	}

@@ -8,12 +8,11 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// ErrUnauthorized says that a request carries no valid token, or an invalid
+// ErrUnauthorized reports that a request carries no valid token, or an invalid
 // service token.
 var ErrUnauthorized = errors.New("the request needs a valid token")
 
-// NoAuth makes every caller an administrator whose requests count as those of a
-// service. It is for loopback addresses only.
+// NoAuth treats every caller as an administrator with a service token. Use it only on loopback addresses.
 func NoAuth() Authenticator { return noAuth{} }
 
 type noAuth struct{}
@@ -28,8 +27,8 @@ func (noAuth) Authenticate(*http.Request) (Caller, error) {
 	}, nil
 }
 
-// credentials and target are what policy rules see, as Cyborg hands them over: the
-// target is the caller's own project and user.
+// credentials and target return the inputs of policy rules. As in Python Cyborg, the target is the caller's own project
+// and user.
 func (c *Caller) credentials() policy.Values {
 	return policy.Values{
 		"user_id": optional(c.Context.User), "user_domain_id": optional(c.Context.UserDomain),
@@ -43,13 +42,13 @@ func (c *Caller) target() policy.Values {
 	return policy.Values{"project_id": optional(c.Context.ProjectID), "user_id": optional(c.Context.User)}
 }
 
-// Ask says what a rule of the policy makes of the caller, and why.
+// Ask evaluates a policy rule for the caller and explains the result.
 func (c *Caller) Ask(e *policy.Enforcer, rule string) policy.Answer {
 	return e.Explain(rule, c.target(), c.credentials())
 }
 
-// scope is the only project whose requests the caller sees; nil sees all.
-func (c *Caller) scope() *string {
+// projectScope returns the project whose requests the caller may see, or nil for all projects.
+func (c *Caller) projectScope() *string {
 	if c.Context.IsAdmin {
 		return nil
 	}

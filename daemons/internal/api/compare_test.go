@@ -12,13 +12,13 @@ import (
 	"testing"
 )
 
-// pairs are the UUIDs that services chose, recorded → ours.
+// pairs maps recorded UUIDs to the ones our services generated.
 type pairs map[string]string
 
 var (
 	uuidForm = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}`)
 	timeForm = regexp.MustCompile(`^\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d(\.\d{6})?\+00:00$`)
-	// pythonText matches texts that show the inside of a Python program.
+	// pythonText matches messages that expose Python internals.
 	pythonText = regexp.MustCompile(`A string is required|object has no attribute|has no len\(\)|argument must be|is not iterable|` +
 		`argument after|invalid literal|expected string|string indices must be|DBReferenceError|DBDataError|` +
 		`IntegrityError|pymysql|` +
@@ -78,7 +78,8 @@ func (p pairs) compareBody(t *testing.T, recorded, ours []byte) {
 	}
 }
 
-// comparePrinted checks what a client printed of an answer: columns that the client knows, empty where it does not.
+// comparePrinted compares our response with a client's recorded output. Columns that the client does not know are
+// empty.
 func (p pairs) comparePrinted(t *testing.T, printed, ours []byte) {
 	t.Helper()
 	var want any
@@ -161,7 +162,7 @@ func (p pairs) sameObject(place string, want map[string]any, got any) string {
 
 func (p pairs) sameText(place, want, got string) bool {
 	if strings.Contains(place, ".attach_handle_info.") {
-		return got != "" // which of the free handles is taken is not fixed
+		return got != "" // any free handle may be chosen
 	}
 	if strings.HasSuffix(place, "attach_handle_uuid") && uuidForm.MatchString(want) {
 		return uuidForm.MatchString(got)
@@ -170,7 +171,7 @@ func (p pairs) sameText(place, want, got string) bool {
 		return p.sameError(want, got)
 	}
 	if timeForm.MatchString(want) {
-		// Our row has the database's second where the peer answers with its clock.
+		// Our timestamps have whole seconds; the Python API's may have fractions.
 		return timeForm.MatchString(got) && want[10] == got[10]
 	}
 	if uuidForm.MatchString(want) && len(want) == len(got) && want != got {
@@ -188,8 +189,7 @@ func (p pairs) sameText(place, want, got string) bool {
 	return p.translate(want) == got
 }
 
-// sameError compares the texts of errors: without tracebacks, and without those that show the inside of a Python
-// program.
+// sameError compares error messages, ignoring tracebacks and Python internals.
 func (p pairs) sameError(want, got string) bool {
 	recorded, ours := fault{}, fault{}
 	if json.Unmarshal([]byte(want), &recorded) != nil || recorded.Code == "" {
@@ -202,7 +202,7 @@ func (p pairs) sameError(want, got string) bool {
 	if recorded.Code == "Server" && pythonText.MatchString(text) {
 		return true
 	}
-	// A set in no fixed order, and Python's way of writing an object.
+	// These messages end in an unordered set or a Python repr.
 	for _, open := range []string{"Value should be one of: ", "field/attribute program_info. Value: "} {
 		if before, _, found := strings.Cut(text, open); found {
 			return strings.HasPrefix(ours.Text, before+open)
@@ -255,7 +255,7 @@ func compareHeaders(t *testing.T, s *step, got http.Header, length int) {
 	}
 }
 
-// fixedLength: bodies whose texts are ours to choose have no length to compare.
+// fixedLength reports whether Content-Length is comparable, which it is not if our message may differ.
 func fixedLength(body json.RawMessage) bool {
 	free := regexp.MustCompile(`\\"Server\\"|Value should be one of|\+00:00|not a valid list`)
 	return !free.Match(body)

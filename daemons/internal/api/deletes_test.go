@@ -10,13 +10,13 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// meanwhile is a store where something happens right after requests were read for the first time.
-type meanwhile struct {
+// hookedStore is a store that runs a hook after the first read of requests.
+type hookedStore struct {
 	Store
 	do func()
 }
 
-func (s *meanwhile) Requests(ctx context.Context, f store.RequestFilter) ([]arq.Request, error) {
+func (s *hookedStore) Requests(ctx context.Context, f store.RequestFilter) ([]arq.Request, error) {
 	rows, err := s.Store.Requests(ctx, f)
 	if do := s.do; do != nil {
 		s.do = nil
@@ -25,7 +25,7 @@ func (s *meanwhile) Requests(ctx context.Context, f store.RequestFilter) ([]arq.
 	return rows, err
 }
 
-// TestBoundWhileItIsDeleted: Nova binds a request that its owner deletes. Only Nova may end what is bound.
+// Nova binds a request while its owner deletes it. Only Nova may delete a bound request.
 func TestBoundWhileItIsDeleted(t *testing.T) {
 	t.Parallel()
 	owner, nova := []string{"X-Auth-Token", "demo"}, []string{"X-Auth-Token", "demo", "X-Service-Token", "nova"}
@@ -38,7 +38,7 @@ func TestBoundWhileItIsDeleted(t *testing.T) {
 	} {
 		w := newWorld(t, Config{Authenticator: recordedPersonas(nil)}, policy.Config{})
 		id := w.newRequest(t, owner...)
-		w.Store = &meanwhile{w.Store, func() { w.must(t, http.StatusAccepted, "PATCH", "/v2/accelerator_requests", bindBody(id), nova...) }}
+		w.Store = &hookedStore{w.Store, func() { w.must(t, http.StatusAccepted, "PATCH", "/v2/accelerator_requests", bindBody(id), nova...) }}
 		w.must(t, tc.deleted, "DELETE", "/v2/accelerator_requests?arqs="+id, "", tc.caller...)
 		w.must(t, tc.there, "GET", "/v2/accelerator_requests/"+id, "", owner...)
 	}

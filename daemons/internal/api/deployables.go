@@ -28,7 +28,7 @@ func deployableResource() resource {
 	}
 }
 
-// deployableView is a deployable. attributes_list is a JSON text.
+// deployableView is the REST form of a deployable. attributes_list is a string containing JSON.
 type deployableView struct {
 	UUID            string     `json:"uuid"`
 	ParentID        *int64     `json:"parent_id"`
@@ -56,20 +56,20 @@ func (c *call) deployableView(d store.Deployable) (deployableView, error) {
 	}
 	attributes, err := encode(list)
 	if d.UpdatedAt == nil && d.RPUUID != nil {
-		d.UpdatedAt = d.CreatedAt // the peer writes the provider into a row that is there already
+		d.UpdatedAt = d.CreatedAt // Python Cyborg sets rp_uuid with an update after the insert
 	}
 	return deployableView{
 		UUID: d.UUID, ParentID: d.ParentID, RootID: d.RootID, Name: d.Name,
 		NumAccelerators: d.NumAccelerators, DeviceID: d.DeviceID, AttributesList: string(attributes),
 		RPUUID: d.RPUUID, DriverName: d.DriverName, BitstreamID: d.BitstreamID,
 		Links: append(c.selfLinks(deployableCollection, d.UUID),
-			arq.Link{Href: c.public() + "/accelerator/" + deployableCollection + "/" + d.UUID, Rel: "bookmark"}),
+			arq.Link{Href: c.baseURL() + "/accelerator/" + deployableCollection + "/" + d.UUID, Rel: "bookmark"}),
 		CreatedAt: timestampOf(d.CreatedAt), UpdatedAt: timestampOf(d.UpdatedAt),
 	}, err
 }
 
 func (c *call) listDeployables() (int, any, error) {
-	args, err := c.enter("cyborg:deployable:get_all", filterArguments()...)
+	args, err := c.authorizeWithQuery("cyborg:deployable:get_all", filterArguments()...)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -81,12 +81,12 @@ func (c *call) listDeployables() (int, any, error) {
 	if f.Order, err = filters.order(); err != nil {
 		return 0, nil, err
 	}
-	f.Order = c.atMost(f.Order)
+	f.Order = c.capLimit(f.Order)
 	if name, given := filters["name"]; given {
 		switch {
 		case name == nil:
 			return 0, nil, wrongType("the filter name has no value")
-		case *name == "": // the store takes it for no filter
+		case *name == "": // the store would treat an empty name as no filter
 			return http.StatusOK, deployablesView{[]deployableView{}}, nil
 		}
 		f.Name = *name
@@ -100,7 +100,7 @@ func (c *call) listDeployables() (int, any, error) {
 }
 
 func (c *call) showDeployable() (int, any, error) {
-	if _, err := c.enter("cyborg:deployable:get_one"); err != nil {
+	if _, err := c.authorizeWithQuery("cyborg:deployable:get_one"); err != nil {
 		return 0, nil, err
 	}
 	if err := checkUUID("uuid", c.path[0]); err != nil {

@@ -20,11 +20,10 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
 )
 
-// nobody is a UUID that no row has.
-const nobody = "00000000-0000-4000-8000-000000000000"
+// unknownUUID is a UUID that no row has.
+const unknownUUID = "00000000-0000-4000-8000-000000000000"
 
-// TestRoutesAreDescribed tries every word of this package's source as a part of a path: what answers is described, and
-// nothing else is.
+// Every word in this package's source is tried as a path segment. The served routes must equal the documented ones.
 func TestRoutesAreDescribed(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{}, policy.Config{})
@@ -52,9 +51,9 @@ func TestRoutesAreDescribed(t *testing.T) {
 			}
 			continue
 		}
-		try("/v2/" + word + "/" + nobody)
+		try("/v2/" + word + "/" + unknownUUID)
 		for _, action := range words {
-			try("/v2/" + word + "/" + nobody + "/" + action)
+			try("/v2/" + word + "/" + unknownUUID + "/" + action)
 		}
 	}
 	described := map[string]bool{}
@@ -93,7 +92,7 @@ func sourceWords(t *testing.T) []string {
 	return slices.Sorted(maps.Keys(words))
 }
 
-// TestTokensAreDescribed: without a token those operations answer that are said to need none.
+// Exactly the operations documented as public work without a token.
 func TestTokensAreDescribed(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{Authenticator: recordedPersonas(nil)}, policy.Config{})
@@ -121,7 +120,7 @@ func TestAnswersAreDescribed(t *testing.T) {
 				return
 			}
 			collection, _, _ := strings.Cut(strings.TrimPrefix(path, "/v2/"), "/")
-			path = strings.Replace(path, nobody, ids[collection], 1)
+			path = strings.Replace(path, unknownUUID, ids[collection], 1)
 			answer := w.send(t, method, path, "", headerVersion, version.String())
 			if err := d.CheckAnswer(method, path, answer.Code, answer.Header(), answer.Body.Bytes()); err != nil {
 				t.Errorf("%s at %s: %v", path, version, err)
@@ -133,7 +132,7 @@ func TestAnswersAreDescribed(t *testing.T) {
 	}
 }
 
-// TestDescriptionExamples: examples are what they are examples of, every body has one, and the version is the highest.
+// Every body has an example that matches its schema, and the document has the highest microversion.
 func TestDescriptionExamples(t *testing.T) {
 	t.Parallel()
 	d := ReadDescription(t)
@@ -181,8 +180,8 @@ func TestDescriptionExamples(t *testing.T) {
 	walk("", d.root)
 }
 
-// TestDescriptionNotices: what is not described is noticed.
-func TestDescriptionNotices(t *testing.T) {
+// The checker rejects undocumented requests and responses.
+func TestDescriptionRejectsUndocumentedExchanges(t *testing.T) {
 	t.Parallel()
 	d := ReadDescription(t)
 	w := newWorld(t, Config{}, policy.Config{})

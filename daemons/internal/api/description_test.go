@@ -23,7 +23,7 @@ import (
 // object is an object of the description.
 type object = map[string]any
 
-// Description is the OpenAPI document, with what it says about requests and answers as checks.
+// Description validates requests and responses against the OpenAPI document.
 type Description struct {
 	root     object
 	compiled map[string]*jsonschema.Schema // by their text
@@ -47,7 +47,7 @@ func ReadDescription(t *testing.T) *Description {
 	return d
 }
 
-// at is the object under a key; a reference is followed.
+// at returns the object under a key, following a $ref.
 func (d *Description) at(o object, key string) object {
 	found, _ := o[key].(object)
 	return d.follow(found)
@@ -71,18 +71,17 @@ func (d *Description) operations(f func(method, path string, operation object)) 
 	for path, item := range d.at(d.root, "paths") {
 		for method, operation := range item.(object) {
 			if method != "parameters" && method != "servers" {
-				f(strings.ToUpper(method), regexp.MustCompile(`\{\w+\}`).ReplaceAllString(path, nobody), operation.(object))
+				f(strings.ToUpper(method), regexp.MustCompile(`\{\w+\}`).ReplaceAllString(path, unknownUUID), operation.(object))
 			}
 		}
 	}
 }
 
-// operation is what the description says of a method of a path, with the values of the parameters in the path; nil when
-// it has no such operation.
+// operation returns the documented operation and the values of its path parameters, or nil if there is none.
 func (d *Description) operation(method, target string) (item, operation object, values map[string]string) {
 	path, _, _ := strings.Cut(target, "?")
 	if path == "/.json" {
-		return nil, nil, nil // the suffix belongs to names
+		return nil, nil, nil // here the suffix is part of a name
 	}
 	parts := splitPath(path)
 	if len(parts) > 0 && parts[0] != "v2" && path != healthPath {
@@ -114,11 +113,11 @@ func match(template, path []string) map[string]string {
 	return values
 }
 
-// CheckRequest says how a request breaks the description.
+// CheckRequest validates a request against the document.
 func (d *Description) CheckRequest(method, target string, body []byte) error {
 	item, operation, values := d.operation(method, target)
 	if method == http.MethodOptions {
-		return nil // everywhere, says the introduction
+		return nil // the introduction allows this method on every path
 	}
 	if operation == nil {
 		return errors.New("there is no such operation")
@@ -178,11 +177,11 @@ func (d *Description) checkParameter(p object, path map[string]string, query url
 
 var refusedBy = regexp.MustCompile(`resource: (cyborg:[a-z_:]+)`)
 
-// CheckAnswer says how an answer breaks the description. Who is refused by a policy must find its rule there.
+// CheckAnswer validates a response against the document. A policy refusal must name a documented rule.
 func (d *Description) CheckAnswer(method, path string, status int, header http.Header, body []byte) error {
 	sent := header
 	header = http.Header{}
-	for name, values := range sent { // they need not be spelt as Go does
+	for name, values := range sent { // the names may not be in Go's canonical form
 		header[http.CanonicalHeaderKey(name)] = values
 	}
 	_, operation, _ := d.operation(method, path)
@@ -219,7 +218,7 @@ func (d *Description) CheckAnswer(method, path string, status int, header http.H
 	return d.check(d.at(content, "schema"), body, answered(header))
 }
 
-// elsewhere is what the introduction says of answers to anything that is no operation.
+// elsewhere returns the response that the introduction specifies for undocumented paths and methods.
 func (d *Description) elsewhere(method string, status int, header http.Header) object {
 	message := object{"content": object{"application/json": object{"schema": object{"$ref": "#/components/schemas/Message"}}}}
 	switch {
@@ -233,14 +232,14 @@ func (d *Description) elsewhere(method string, status int, header http.Header) o
 	return nil
 }
 
-// answered is the microversion of an answer.
+// answered returns the microversion of a response.
 func answered(header http.Header) *arq.Microversion {
 	_, minor, _ := parseVersion(versionText(header.Get(headerVersion)))
 	version := arq.Microversion(minor)
 	return &version
 }
 
-// checkText validates a value that stands in a path, a query or a header.
+// checkText validates a value from a path, a query or a header.
 func (d *Description) checkText(schema object, value string) error {
 	text, err := json.Marshal(value)
 	if err != nil {

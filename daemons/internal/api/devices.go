@@ -23,7 +23,7 @@ const (
 
 func deviceResource() resource {
 	return resource{
-		methods: []string{http.MethodGet}, // the peer does not count the actions
+		methods: []string{http.MethodGet}, // the Python API omits the actions' methods from Allow
 		route: func(method string, path []string) (action, bool) {
 			switch {
 			case method == http.MethodPost && len(path) == 2 && path[1] == "disable":
@@ -70,7 +70,7 @@ func (c *call) deviceView(d cyborg.DeviceRow) deviceView {
 }
 
 func (c *call) listDevices() (int, any, error) {
-	args, err := c.enter("cyborg:device:get_all", append(filterArguments(), "type", "vendor", "hostname")...)
+	args, err := c.authorizeWithQuery("cyborg:device:get_all", append(filterArguments(), "type", "vendor", "hostname")...)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -78,13 +78,13 @@ func (c *call) listDevices() (int, any, error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	// Types are in capitals, and the peer's MariaDB finds them in any spelling.
+	// Types are stored in upper case; the Python API on MariaDB matches them case-insensitively.
 	f := store.DeviceFilter{Type: strings.ToUpper(args.text("type")), Vendor: args.text("vendor"), Hostname: args.text("hostname")}
 	if f.Order, err = filters.order(); err != nil {
 		return 0, nil, err
 	}
 	f.Newest = f.Newest || f.Type != "" || f.Vendor != "" || f.Hostname != ""
-	f.Order = c.atMost(f.Order)
+	f.Order = c.capLimit(f.Order)
 	rows, err := c.Store.Devices(c.request.Context(), f)
 	if err != nil {
 		return 0, nil, err
@@ -99,7 +99,7 @@ func (c *call) listDevices() (int, any, error) {
 }
 
 func (c *call) showDevice() (int, any, error) {
-	if _, err := c.enter("cyborg:device:get_one"); err != nil {
+	if _, err := c.authorizeWithQuery("cyborg:device:get_one"); err != nil {
 		return 0, nil, err
 	}
 	d, err := c.Store.DeviceByUUID(c.request.Context(), c.path[0])
@@ -117,13 +117,12 @@ func (c *call) enableDevice() (int, any, error) {
 	return c.setDeviceStatus("cyborg:device:enable", statusEnabled)
 }
 
-// setDeviceStatus saves the status first. When Placement cannot be told, the next
-// report of the device's host does it.
+// setDeviceStatus saves the status, then updates Placement. If that fails, the host's next report updates it.
 func (c *call) setDeviceStatus(rule, status string) (int, any, error) {
-	if err := c.allow(rule); err != nil {
+	if err := c.authorize(rule); err != nil {
 		return 0, nil, err
 	}
-	if err := c.noBody(); err != nil {
+	if err := c.checkNoBody(); err != nil {
 		return 0, nil, err
 	}
 	withdrawn, err := c.Store.SetDeviceStatus(c.request.Context(), c.path[0], status)
@@ -133,7 +132,7 @@ func (c *call) setDeviceStatus(rule, status string) (int, any, error) {
 	if err := c.Inventories.SyncDevice(c.request.Context(), c.path[0], withdrawn); err != nil {
 		return 0, nil, &fault{
 			status: http.StatusInternalServerError, err: err,
-			text: fmt.Sprintf("Device %s is %s, but Placement could not be told: the next report of its host does that.", c.path[0], status),
+			text: fmt.Sprintf("Device %s is %s, but Placement could not be updated. The next report of its host will update it.", c.path[0], status),
 		}
 	}
 	return http.StatusNoContent, nil, nil

@@ -19,15 +19,15 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// difference is something that we do otherwise than the peer, on purpose.
+// difference is an intentional deviation from the Python API.
 type difference struct {
 	// what is its row of the table in docs/operator/api.md, which gives the reason.
 	what string
-	// of tells whether a step shows it.
+	// of reports whether the difference applies to a step.
 	of func(r *replay, s *step) bool
-	// check says what is wrong with our answer, "" for nothing; nil where the answer is the recorded one.
+	// check returns a failure message, or "". It is nil if our response should equal the recording.
 	check func(r *replay, s *step, ours *httptest.ResponseRecorder) string
-	// then, if set, writes what the peer has written, which later steps build on.
+	// then, if set, writes the rows that the Python API wrote, because later steps depend on them.
 	then func(t *testing.T, r *replay, s *step)
 }
 
@@ -136,28 +136,28 @@ var (
 	listedName = regexp.MustCompile(`:\[("[^"]*")\]`)
 )
 
-// is tells the method, collection and answer of a step.
+// is reports whether the step has this method, collection and status.
 func (s *step) is(method, collection string, status int) bool {
 	of, _, _ := s.target()
 	return s.Request.Method == method && of == collection && s.Response.Status == status
 }
 
-// fails tells how the text of a recorded error begins.
+// fails reports whether the recorded error starts with text.
 func (s *step) fails(text string) bool { return strings.HasPrefix(faultOf(s.Response.Body).Text, text) }
 
-// findsNoDeployable tells of a bind to a provider that nobody offers.
+// findsNoDeployable reports whether the step binds to an unknown provider.
 func (s *step) findsNoDeployable() bool {
 	return s.is(http.MethodPatch, "accelerator_requests", http.StatusNotFound) && s.fails("Deployable not found")
 }
 
-// stayStarted leaves requests as the peer does when it finds no deployable.
+// stayStarted leaves requests as the Python API does when it finds no deployable.
 func (r *replay) stayStarted(t *testing.T) {
 	t.Helper()
 	r.exec(t, "UPDATE extended_accelerator_requests SET state = 'BindStarted' "+
 		"WHERE state = 'BindFailed' AND attach_handle_id IS NULL")
 }
 
-// bindsToNoUUID tells that a bind names something by another text than a UUID.
+// bindsToNoUUID reports whether the step is a bind with a malformed UUID.
 func (s *step) bindsToNoUUID() bool {
 	var patches cyborgrpc.ARQPatches
 	if json.Unmarshal(s.Request.Body, &patches) != nil {
@@ -177,7 +177,7 @@ func (s *step) bindsToNoUUID() bool {
 	return false
 }
 
-// prefixed tells that a front end took /accelerator off the paths.
+// prefixed reports whether a proxy stripped /accelerator from the recorded paths.
 func (r *recording) prefixed() bool {
 	for _, s := range r.Steps {
 		if strings.Trim(s.Request.Path, "/") == "accelerator/v2" && s.Response.Status == http.StatusOK {
@@ -201,7 +201,7 @@ func want(status int, text string) func(*replay, *step, *httptest.ResponseRecord
 	}
 }
 
-// sameWithoutPrefix wants a path below the prefix to lead where it leads without.
+// sameWithoutPrefix checks that a path behaves the same with and without the prefix.
 func sameWithoutPrefix(r *replay, s *step, ours *httptest.ResponseRecorder) string {
 	if s.Request.Method != http.MethodGet {
 		return ""
@@ -214,8 +214,7 @@ func sameWithoutPrefix(r *replay, s *step, ours *httptest.ResponseRecorder) stri
 	return ""
 }
 
-// storeProfile writes the device profile of a request as the peer's API does, which asks the conductor before it looks
-// at everything.
+// storeProfile stores a profile like the Python API, which calls the conductor before it finishes validating.
 func storeProfile(t *testing.T, r *replay, s *step) {
 	t.Helper()
 	var body []struct {
@@ -246,7 +245,7 @@ func storeProfile(t *testing.T, r *replay, s *step) {
 	}
 }
 
-// applyPatches binds and unbinds as the peer's API does, which leaves the ids to the conductor.
+// applyPatches binds and unbinds like the Python API, without validating IDs.
 func applyPatches(t *testing.T, r *replay, s *step) {
 	t.Helper()
 	var patches cyborgrpc.ARQPatches

@@ -1,15 +1,13 @@
-// Package api is the REST API of the accelerator service, version 2, as clients of
-// Cyborg 17.0.0 know it: paths, microversions, bodies, headers, error shapes and
-// status codes, the odd ones included.
+// Package api implements version 2 of the accelerator REST API. It matches Cyborg 17.0.0 in paths, microversions,
+// bodies, headers, error formats and status codes, including their quirks.
 //
-// [New] builds an http.Handler over three seams: [Store] reads (and deletes in this
-// process, as the peer does), [Conductor] writes by RPC, [Authenticator] says who
-// calls. [NoAuth] makes everybody an administrator; such an API must listen on a
-// loopback address only.
+// [New] builds an http.Handler from a few interfaces: [Store] reads the database, [Leaver] deletes requests in this
+// process as the Python API does, [Conductor] writes by RPC, and [Authenticator] identifies the caller. [NoAuth] makes
+// every caller an administrator and may be used only on a loopback address.
 //
 //	handler, err := api.New(api.Config{Store: db, Conductor: conductor, Authenticator: api.NoAuth(), Policy: enforcer})
 //
-// # Order of judgement
+// # Order of checks
 //
 // OPTIONS, token (401), microversion (406), path (404), method (405), Accept (406),
 // policy (403), query and body (400, 415), then the resource itself. The root and
@@ -21,11 +19,10 @@
 // profiles by name, 2.3 shows the status of devices, 2.4 shows managed, stateful and
 // numa_node of attach handles with their JSON types.
 //
-// # Differences from the peer
+// # Differences from the Python API
 //
-// docs/operator/api.md lists them with their reasons, and the replay of recorded exchanges
-// holds the handler to that list. Answers carry no traceback and no SQL text, and
-// nothing is stored that later reads fail on.
+// docs/operator/api.md lists the differences and their reasons, and the replay tests enforce that list. Responses never
+// contain tracebacks or SQL, and values that would break later reads are rejected.
 //
 // A [Handler] is safe for concurrent use.
 package api

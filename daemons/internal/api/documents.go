@@ -7,7 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// versionInfo is a version in the root document; its keys stand in the peer's order.
+// versionInfo is a version in the root document, with keys in the Python API's order.
 type versionInfo struct {
 	ID      string     `json:"id"`
 	Status  string     `json:"status"`
@@ -32,8 +32,7 @@ type versionDocument struct {
 	Status  string     `json:"status"`
 }
 
-// serveRoot answers the root document, which looks at no version header and carries
-// none.
+// serveRoot serves the root document. It neither reads nor sends version headers.
 func (c *call) serveRoot(w http.ResponseWriter) {
 	switch {
 	case c.request.URL.Path == "/.json":
@@ -49,7 +48,7 @@ func (c *call) serveRoot(w http.ResponseWriter) {
 	}
 	v2 := versionInfo{
 		ID: "v2", Status: "CURRENT", Maximum: c.Highest.String(), Minimum: arq.MicroversionMin.String(),
-		Links: []arq.Link{{Href: c.public() + "/accelerator/v2", Rel: "self"}},
+		Links: []arq.Link{{Href: c.baseURL() + "/accelerator/v2", Rel: "self"}},
 	}
 	body, err := encode(rootDocument{
 		Name: "OpenStack Cyborg API",
@@ -61,18 +60,18 @@ func (c *call) serveRoot(w http.ResponseWriter) {
 		writeFault(w, asFault(err))
 		return
 	}
-	write(w, http.StatusOK, body)
+	writeJSON(w, http.StatusOK, body)
 }
 
 func (c *call) serveVersion() (int, any, error) {
 	return http.StatusOK, versionDocument{
 		ID: "v2.0", Status: "CURRENT", Maximum: c.Highest.String(), Minimum: arq.MicroversionMin.String(),
-		Links: []arq.Link{{Href: c.public() + "/accelerator/v2/", Rel: "self"}},
+		Links: []arq.Link{{Href: c.baseURL() + "/accelerator/v2/", Rel: "self"}},
 	}, nil
 }
 
-// public is the base of links.
-func (c *call) public() string {
+// baseURL returns the base URL for links.
+func (c *call) baseURL() string {
 	if c.PublicEndpoint != "" {
 		return strings.TrimSuffix(c.PublicEndpoint, "/")
 	}
@@ -86,11 +85,11 @@ func (c *call) public() string {
 	return scheme + "://" + c.request.Host
 }
 
-// self is the href of a resource's own link.
-func (c *call) self(collection, id string) string {
-	return c.public() + "/accelerator/v2/" + collection + "/" + id
+// resourceURL returns the URL of a resource.
+func (c *call) resourceURL(collection, id string) string {
+	return c.baseURL() + "/accelerator/v2/" + collection + "/" + id
 }
 
 func (c *call) selfLinks(collection, id string) []arq.Link {
-	return []arq.Link{{Href: c.self(collection, id), Rel: "self"}}
+	return []arq.Link{{Href: c.resourceURL(collection, id), Rel: "self"}}
 }

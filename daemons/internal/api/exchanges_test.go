@@ -12,7 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
 )
 
-// TestDescriptionVectors holds docs/api/openapi.yaml against the recorded exchanges of the peer.
+// TestDescriptionVectors checks docs/api/openapi.yaml against the recorded exchanges of the Python API.
 func TestDescriptionVectors(t *testing.T) {
 	t.Parallel()
 	d := api.ReadDescription(t)
@@ -23,7 +23,7 @@ func TestDescriptionVectors(t *testing.T) {
 		for k := range r.Steps {
 			s := &r.Steps[k]
 			if strings.HasPrefix(s.Request.Path, "/accelerator") && !r.prefixed() {
-				skipped++ // the peer does not serve these
+				skipped++ // the Python API does not serve these
 				continue
 			}
 			if err := errors.Join(requestDescribed(d, s), answerDescribed(d, s)); err != nil {
@@ -53,7 +53,7 @@ func requestDescribed(d *api.Description, s *step) error {
 }
 
 func answerDescribed(d *api.Description, s *step) error {
-	if s.Bare || s.Note == "it can be read by name" { // a profile whose UUID is none; here it cannot be created
+	if s.Bare || s.Note == "it can be read by name" { // our API cannot create this profile, whose UUID is malformed
 		return nil
 	}
 	header, body := http.Header{}, s.Response.Body

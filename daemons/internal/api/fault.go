@@ -12,13 +12,13 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// fault is an error of a resource: shape B of the peer's answers.
+// fault is an error response from a resource handler.
 type fault struct {
 	status int
 	text   string
-	// mistake says that the caller is to blame, whatever the status.
-	mistake bool
-	err     error // for the log alone; nil when the text says all
+	// isClientError marks a client error, even if the status is 500.
+	isClientError bool
+	err           error // optional cause, logged but not sent
 }
 
 func (f *fault) Error() string { return f.text }
@@ -26,17 +26,16 @@ func (f *fault) Error() string { return f.text }
 func (f *fault) Unwrap() error { return f.err }
 
 func refuse(status int, format string, args ...any) error {
-	return &fault{status: status, text: fmt.Sprintf(format, args...), mistake: status < http.StatusInternalServerError}
+	return &fault{status: status, text: fmt.Sprintf(format, args...), isClientError: status < http.StatusInternalServerError}
 }
 
 func badRequest(format string, args ...any) error {
 	return refuse(http.StatusBadRequest, format, args...)
 }
 
-// wrongType is a body of a JSON type that the peer trips over: it answers 500 with a
-// text of Python's.
+// wrongType returns the fault for invalid input that raises an exception in the Python API, and so has status 500.
 func wrongType(format string, args ...any) error {
-	return &fault{status: http.StatusInternalServerError, text: fmt.Sprintf(format, args...), mistake: true}
+	return &fault{status: http.StatusInternalServerError, text: fmt.Sprintf(format, args...), isClientError: true}
 }
 
 func unknownArgument(name string) error { return badRequest(`Unknown argument: "%s"`, name) }
@@ -47,9 +46,8 @@ func needsVersion(v arq.Microversion) error {
 	return refuse(http.StatusNotAcceptable, "Request not acceptable. The minimal required API version should be %s", v)
 }
 
-// asFault says with which status and text an error is answered. The peer's habit is
-// kept: what carries no 4xx status of its own is 500, even when the caller is to
-// blame. Texts of engines and tracebacks stay in the log.
+// asFault maps an error to a status and message. As in the Python API, an error without its own 4xx status is 500, even
+// if the client caused it. Database messages and tracebacks are only logged.
 func asFault(err error) *fault {
 	var (
 		own       *fault
@@ -72,11 +70,11 @@ func asFault(err error) *fault {
 	case errors.As(err, &missing):
 		return &fault{status: http.StatusNotFound, text: missing.Error()}
 	case errors.As(err, &state):
-		return &fault{status: http.StatusInternalServerError, text: state.Error(), mistake: true}
+		return &fault{status: http.StatusInternalServerError, text: state.Error(), isClientError: true}
 	case errors.As(err, &group) && !group.WrongType:
 		return &fault{status: http.StatusBadRequest, text: group.Error()}
 	case errors.As(err, &group):
-		return &fault{status: http.StatusInternalServerError, text: group.Error(), mistake: true}
+		return &fault{status: http.StatusInternalServerError, text: group.Error(), isClientError: true}
 	case errors.As(err, &info):
 		return &fault{status: http.StatusInternalServerError, text: info.Error()}
 	case errors.As(err, &duplicate):
@@ -97,16 +95,16 @@ func duplicateFault(e *store.DuplicateError) *fault {
 	if e.Key == "name" {
 		return &fault{status: http.StatusConflict, text: fmt.Sprintf("A device_profile with name %s already exists.", e.Value)}
 	}
-	return &fault{status: http.StatusInternalServerError, text: fmt.Sprintf("%s with uuid %s already exists.", strings.ReplaceAll(e.Resource, " ", ""), e.Value), mistake: true}
+	return &fault{status: http.StatusInternalServerError, text: fmt.Sprintf("%s with uuid %s already exists.", strings.ReplaceAll(e.Resource, " ", ""), e.Value), isClientError: true}
 }
 
-// remoteFault keeps class and status of Cyborg's own exceptions; any other class is
-// 500 and says so. Only the first line is passed on: the rest is a traceback.
+// remoteFault maps an RPC error. Cyborg exceptions keep their status; any other class becomes a 500 that names it. Only
+// the first line is sent, because the rest is a traceback.
 func remoteFault(e *rpc.RemoteError) *fault {
 	message, _, _ := strings.Cut(e.Message, "\n")
 	var detail string
 	if e.Class.Name == "InvalidAPIResponse" && e.Kwarg("msg", &detail) && detail != "" {
-		// Our conductor adds where the other service is, which is none of the caller's business.
+		// Strip the other service's address, which our conductor appends.
 		before, _, _ := strings.Cut(message, detail)
 		message = before + detail
 	}
@@ -115,11 +113,11 @@ func remoteFault(e *rpc.RemoteError) *fault {
 		if status < 400 || status > 599 {
 			status = http.StatusInternalServerError
 		}
-		return &fault{status: status, text: message, mistake: e.Class.Name == "ARQBadState"}
+		return &fault{status: status, text: message, isClientError: e.Class.Name == "ARQBadState"}
 	}
 	return &fault{
 		status: http.StatusInternalServerError, text: fmt.Sprintf("Remote error: %s %s", e.Class.Name, message),
-		mistake: e.Class.Name == "DBDataError",
+		isClientError: e.Class.Name == "DBDataError",
 	}
 }
 
@@ -130,11 +128,11 @@ func generalFault(err error) *fault {
 	case errors.As(err, &engine) && engine.Kind == store.Unavailable:
 		return &fault{status: http.StatusServiceUnavailable, text: "The database is not available."}
 	case errors.As(err, &engine):
-		return &fault{status: http.StatusInternalServerError, text: fmt.Sprintf("Database error: %s.", engine.Kind), mistake: engine.Kind == store.Invalid}
+		return &fault{status: http.StatusInternalServerError, text: fmt.Sprintf("Database error: %s.", engine.Kind), isClientError: engine.Kind == store.Invalid}
 	case errors.As(err, &timeout):
-		return &fault{status: http.StatusInternalServerError, text: "Timed out waiting for a reply of the conductor"}
+		return &fault{status: http.StatusInternalServerError, text: "Timed out waiting for a reply from the conductor"}
 	}
-	return &fault{status: http.StatusInternalServerError, text: "Internal error; the log of the API names it by this request's id."}
+	return &fault{status: http.StatusInternalServerError, text: "Internal error; search the API log for this request's ID."}
 }
 
 // faultCode is Client for 4xx, else Server.

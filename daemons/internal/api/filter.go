@@ -9,7 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
-// filterFields are the fields of a filter, those that do nothing included.
+// filterFields returns the accepted filter fields, including those without effect.
 func filterFields() []string {
 	return []string{
 		"parent_uuid", "root_uuid", "board", "availability", "interface_type", "instance_uuid",
@@ -17,11 +17,11 @@ func filterFields() []string {
 	}
 }
 
-// filterArguments are the spellings of filters in a query.
+// filterArguments returns the names of the filter query parameters.
 func filterArguments() []string { return []string{"filters", "filters.field", "filters.value"} }
 
-// filters are the values of filters.field and filters.value by field; nil is a field without a value. The map is nil
-// where there is no filter at all: any one, even without effect, turns a list round.
+// filters maps each filters.field to its filters.value, or to nil if it has none. A nil map means no filter; any
+// filter, even one without effect, reverses the list order.
 type filters map[string]*string
 
 // parseFilters pairs the n-th field with the n-th value.
@@ -54,15 +54,15 @@ func parseFilters(args arguments) (filters, error) {
 	return out, nil
 }
 
-// atMost bounds the length of a list.
-func (c *call) atMost(o store.Order) store.Order {
+// capLimit caps the limit of a list at MaxLimit.
+func (c *call) capLimit(o store.Order) store.Order {
 	if c.MaxLimit > 0 && (o.Limit == nil || *o.Limit > c.MaxLimit) {
 		o.Limit = &c.MaxLimit
 	}
 	return o
 }
 
-// order is what filters do to a list: newest first, unless they say otherwise.
+// order returns the sort order and limit. A filtered list defaults to newest first.
 func (f filters) order() (store.Order, error) {
 	o := store.Order{Newest: f != nil}
 	if text, given := f["limit"]; given {
@@ -71,7 +71,7 @@ func (f filters) order() (store.Order, error) {
 		}
 		n, err := pytext.ParseInt(*text)
 		if err != nil || n.Sign() < 0 {
-			return o, wrongType("the limit %q is not a number from 0", *text)
+			return o, wrongType("the limit %q is not a non-negative integer", *text)
 		}
 		if n.IsInt64() && n.Int64() < math.MaxInt32 {
 			limit := int(n.Int64())

@@ -8,7 +8,7 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// Whatever a client sends as a body is read or refused with a status.
+// Every body is either parsed or rejected with an HTTP status.
 func FuzzBodies(f *testing.F) {
 	for _, s := range []string{
 		`[{"name": "a", "groups": [{"resources:FPGA": "1"}]}]`, `{"u": [{"op": "add", "path": "/hostname", "value": 1}]}`,
@@ -45,7 +45,7 @@ func FuzzBodies(f *testing.F) {
 	})
 }
 
-// No header makes the negotiation leave the range it serves.
+// Negotiation never returns an unsupported version.
 func FuzzNegotiate(f *testing.F) {
 	f.Add("accelerator 2.4, compute 2.90")
 	f.Add("latest")
@@ -57,7 +57,7 @@ func FuzzNegotiate(f *testing.F) {
 	})
 }
 
-// The blanks and escapes change nothing but the form.
+// Python-style formatting preserves the encoded value.
 func FuzzEncode(f *testing.F) {
 	f.Add("a\"b\\c: ,é😀<>")
 	f.Fuzz(func(t *testing.T, text string) {

@@ -17,7 +17,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// Config is what an API needs. Store, Conductor, Leaver, Authenticator and Policy
+// Config configures a [Handler]. Store, Conductor, Leaver, Authenticator and Policy
 // are required.
 type Config struct {
 	Store         Store
@@ -25,14 +25,13 @@ type Config struct {
 	Leaver        Leaver
 	Authenticator Authenticator
 	Policy        *policy.Enforcer
-	// Inventories follows the status of devices in Placement; nil leaves it.
+	// Inventories, if set, updates Placement when a device's status changes.
 	Inventories Inventories
 	// HostGuard checks the listing of an instance's ARQs; nil allows every listing.
 	HostGuard HostGuard
-	// Programmer loads images; nil answers 501.
+	// Programmer programs FPGAs. If it is nil, such requests get 501.
 	Programmer Programmer
-	// PublicEndpoint is the base of links; empty takes scheme and Host of the
-	// request.
+	// PublicEndpoint is the base URL for links. The default is the request's scheme and Host.
 	PublicEndpoint string
 	// KeystoneURL is named in the WWW-Authenticate header of a 401.
 	KeystoneURL string
@@ -47,18 +46,17 @@ type Config struct {
 	TrustForwardedProto bool
 	// DisableByFile is a file whose existence makes /healthcheck answer 503.
 	DisableByFile string
-	// Answered, if set, is told of every answer. The caller's request context is in
-	// ctx where the caller is known.
+	// Answered, if set, is called after every response. ctx holds the caller's request context, if known.
 	Answered func(ctx context.Context, r *http.Request, a Answer)
-	// Happened, if set, is told of every [Event], from several goroutines.
+	// Happened, if set, is called for every [Event]. It must be safe for concurrent use.
 	Happened func(Event)
-	// Log takes errors, those of callers at level Info; nil discards.
+	// Log receives errors; client errors are logged at level Info. Nil discards them.
 	Log *slog.Logger
 }
 
-// Answer is how a request was answered.
+// Answer summarizes a response.
 type Answer struct {
-	// Resource is the collection that was asked for, or "" when there is none such.
+	// Resource is the requested collection, or "" if the path names none.
 	Resource string
 	Status   int
 	Bytes    int // of the body
@@ -68,8 +66,8 @@ type Answer struct {
 // Handler is the API. It is safe for concurrent use.
 type Handler struct {
 	Config
-	routes  map[string]resource
-	unaware users // services that were told of [ManagedUnseen]
+	routes      map[string]resource
+	warnedUsers userSet // service users already logged for [ManagedUnseen]
 }
 
 // New checks the configuration and builds the API. The error joins everything that
@@ -98,7 +96,7 @@ func New(c Config) (*Handler, error) {
 	return h, nil
 }
 
-// call is one request on its way to a resource.
+// call holds the state of one request.
 type call struct {
 	*Handler
 	request *http.Request
@@ -109,14 +107,14 @@ type call struct {
 
 // ServeHTTP answers one request.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	r, done := detach(inASCII(r))
+	r, done := detach(escapeQuery(r))
 	defer done()
 	if h.Answered == nil {
 		h.serve(w, r)
 		return
 	}
 	start := time.Now()
-	note := &notes{ResponseWriter: w}
+	note := &responseRecorder{ResponseWriter: w}
 	ctx := h.serve(note, r)
 	a := Answer{Status: note.status, Bytes: note.bytes, Took: time.Since(start)}
 	path := splitPath(r.URL.Path)
@@ -129,20 +127,20 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Answered(ctx, r, a)
 }
 
-// notes remembers what was answered.
-type notes struct {
+// responseRecorder records the status and size of a response.
+type responseRecorder struct {
 	http.ResponseWriter
 	status, bytes int
 }
 
 // WriteHeader implements [http.ResponseWriter].
-func (n *notes) WriteHeader(status int) {
+func (n *responseRecorder) WriteHeader(status int) {
 	n.status = status
 	n.ResponseWriter.WriteHeader(status)
 }
 
 // Write implements [http.ResponseWriter].
-func (n *notes) Write(b []byte) (int, error) {
+func (n *responseRecorder) Write(b []byte) (int, error) {
 	written, err := n.ResponseWriter.Write(b)
 	n.bytes += written
 	return written, err
@@ -151,7 +149,7 @@ func (n *notes) Write(b []byte) (int, error) {
 // serve answers a request and returns its context, with the caller when it is known.
 func (h *Handler) serve(w http.ResponseWriter, r *http.Request) context.Context {
 	if r.Method == http.MethodOptions {
-		write(w, http.StatusOK, nil)
+		writeJSON(w, http.StatusOK, nil)
 		return r.Context()
 	}
 	if r.URL.Path == healthPath {
@@ -170,9 +168,9 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) context.Context 
 	return ctx
 }
 
-// authenticate finds out who calls; ok is false when the answer was sent.
+// authenticate identifies the caller. If ok is false, it has already sent an error response.
 func (h *Handler) authenticate(w http.ResponseWriter, r *http.Request, path []string, id string) (caller Caller, ok bool) {
-	if !public(path) {
+	if !isPublicPath(path) {
 		var err error
 		caller, err = h.Authenticator.Authenticate(r)
 		caller.Context.RequestID = id
@@ -181,7 +179,7 @@ func (h *Handler) authenticate(w http.ResponseWriter, r *http.Request, path []st
 			writeUnauthorized(w, h.KeystoneURL)
 			return caller, false
 		case err != nil:
-			h.Log.DebugContext(r.Context(), "tokens cannot be checked", "error", err, "request_id", id) // whoever asks says it once
+			h.Log.DebugContext(r.Context(), "token validation failed", "error", err, "request_id", id) // the authenticator logs the outage once
 			writeFault(w, &fault{status: http.StatusServiceUnavailable, text: "The identity service is not available."})
 			return caller, false
 		}
@@ -193,12 +191,11 @@ func (h *Handler) authenticate(w http.ResponseWriter, r *http.Request, path []st
 	return caller, true
 }
 
-// globalID is the form in which a caller's request id is passed on.
+// globalID matches the caller-supplied request IDs that are propagated.
 var globalID = regexp.MustCompile(`^req-[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}$`)
 
-// public paths need no token: the root and the version document, in the spellings
-// the peer lets through.
-func public(path []string) bool {
+// isPublicPath reports whether a path needs no token: the root and the version document.
+func isPublicPath(path []string) bool {
 	return len(path) == 0 || len(path) == 1 && path[0] == "v2"
 }
 
@@ -209,7 +206,7 @@ func (c *call) serve(w http.ResponseWriter) {
 	}
 	version, err := negotiate(c.request.Header, c.Highest)
 	if unsupported, ok := errors.AsType[*versionError](err); ok {
-		if unsupported.inRange {
+		if unsupported.isWellFormed {
 			setVersionHeaders(w.Header(), c.Highest)
 		}
 		acceptPage(c.request.Header.Get("Accept"), unsupported.text).write(w, c.request)
@@ -228,12 +225,12 @@ func (c *call) serve(w http.ResponseWriter) {
 	default:
 		setVersionHeaders(w.Header(), c.Highest)
 		w.Header()[headerVersion] = []string{serviceType + " " + version.String()}
-		c.answer(w, handle)
+		c.runAction(w, handle)
 	}
 }
 
-// answer runs the resource and sends what it returns.
-func (c *call) answer(w http.ResponseWriter, handle action) {
+// runAction runs the action and sends its response.
+func (c *call) runAction(w http.ResponseWriter, handle action) {
 	status, value, err := handle(c)
 	var body []byte
 	if err == nil && value != nil {
@@ -243,11 +240,11 @@ func (c *call) answer(w http.ResponseWriter, handle action) {
 		f := asFault(err)
 		if f.status >= http.StatusInternalServerError {
 			level, text := slog.LevelError, "request failed"
-			if f.mistake {
-				level, text = slog.LevelInfo, "request refused: the caller's mistake"
+			if f.isClientError {
+				level, text = slog.LevelInfo, "request refused: client error"
 			}
 			c.Log.Log(c.request.Context(), level, text, "method", c.request.Method, "path", c.request.URL.EscapedPath(),
-				"status", f.status, "error", printable(reason(f, err).Error()))
+				"status", f.status, "error", escapeForLog(loggedError(f, err).Error()))
 		}
 		writeFault(w, f)
 		return
@@ -256,18 +253,18 @@ func (c *call) answer(w http.ResponseWriter, handle action) {
 		writeMessage(w, status, "null")
 		return
 	}
-	write(w, status, body)
+	writeJSON(w, status, body)
 }
 
-// reason is what the log says of a fault.
-func reason(f *fault, err error) error {
+// loggedError returns the error to log for a fault.
+func loggedError(f *fault, err error) error {
 	if f.err != nil {
 		return f.err
 	}
 	return err
 }
 
-// acceptsJSON reports whether JSON is among what the client takes.
+// acceptsJSON reports whether the Accept header allows JSON.
 func acceptsJSON(accept string) bool {
 	if strings.TrimSpace(accept) == "" {
 		return true

@@ -32,12 +32,12 @@ func (w *world) send(t *testing.T, method, path, body string, headers ...string)
 	return out
 }
 
-// headerValue reads a header by the spelling that is sent, which is not Go's.
+// headerValue reads a header by its exact, non-canonical name.
 func headerValue(r *httptest.ResponseRecorder, name string) string {
 	return strings.Join(r.Header()[name], ", ")
 }
 
-// must sends and wants a status.
+// must sends a request and checks its status.
 func (w *world) must(t *testing.T, status int, method, path, body string, headers ...string) string {
 	t.Helper()
 	out := w.send(t, method, path, body, headers...)
@@ -66,7 +66,7 @@ func bindBody(id string) string {
 		{"path": "/instance_uuid", "op": "add", "value": "%s"}]}`, id, recordedHost, recordedProvider, theInstance)
 }
 
-// Case 090: with and without the service type; the header sent twice.
+// The header may omit the service type and may be sent twice.
 func TestVersionHeader(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{}, policy.Config{})
@@ -107,8 +107,7 @@ func TestVersionHeader(t *testing.T) {
 	}
 }
 
-// Case 091: six callers and what they may do to an unbound and a bound request of
-// project demo.
+// Six kinds of caller act on an unbound and a bound request of project demo.
 func TestBoundRequestsNeedAServiceToken(t *testing.T) {
 	t.Parallel()
 	callers := map[string][]string{
@@ -160,7 +159,7 @@ func TestBoundRequestsNeedAServiceToken(t *testing.T) {
 	}
 }
 
-// Case 097: the deployable is recorded, and the forms of DELETE differ.
+// The deployable is recorded, and the forms of DELETE differ.
 func TestDeleteForms(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{}, policy.Config{})
@@ -208,7 +207,7 @@ func TestErrorsByOrigin(t *testing.T) {
 			Kwargs: map[string]json.RawMessage{"code": json.RawMessage("400"), "msg": json.RawMessage(`"no"`)},
 		}, 400, "Bad API response. Details: no"},
 		{&rpc.RemoteError{Class: rpc.Class{Module: "builtins", Name: "ValueError"}, Message: "bad\nsecret"}, 500, "Remote error: ValueError bad"},
-		{errors.New("secret"), 500, "Internal error; the log of the API names it by this request's id."},
+		{errors.New("secret"), 500, "Internal error; search the API log for this request's ID."},
 	} {
 		f := asFault(fmt.Errorf("wrapped: %w", tc.err))
 		if f.status != tc.status || f.text != tc.text {
@@ -227,8 +226,8 @@ func TestProfileInUse(t *testing.T) {
 		t.Error(got)
 	}
 	remote := &rpc.RemoteError{Class: rpc.Class{Module: "oslo_db.exception", Name: "DBReferenceError"}}
-	if !inUse(fmt.Errorf("call: %w", remote)) || inUse(nil) || inUse(&rpc.RemoteError{}) {
-		t.Error("the error of a conductor is not told from others")
+	if !isReferenced(fmt.Errorf("call: %w", remote)) || isReferenced(nil) || isReferenced(&rpc.RemoteError{}) {
+		t.Error("the error of a conductor is not recognized")
 	}
 }
 
@@ -263,7 +262,7 @@ func TestOddBodies(t *testing.T) {
 			t.Errorf("%s %s: %s, want %s", tc.path, tc.body, got, tc.want)
 		}
 	}
-	// An argument of the query counts, not the one of the path.
+	// The query parameter overrides the path.
 	w.must(t, 404, "DELETE", "/v2/device_profiles/one?value=none", "")
 	w.must(t, 404, "DELETE", "/v2/attributes/x?uuid=none", "")
 }
@@ -319,7 +318,7 @@ func TestLinksFollowTheRequest(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{}, policy.Config{})
 	if got := w.must(t, 200, "GET", "/v2", "", "X-Forwarded-Proto", "https"); !strings.Contains(got, `"http://api.example/accelerator/v2/"`) {
-		t.Errorf("an untrusted header is believed: %s", got)
+		t.Errorf("an untrusted header is used: %s", got)
 	}
 	w = newWorld(t, Config{PublicEndpoint: "https://cloud.example:6666/"}, policy.Config{})
 	if got := w.must(t, 200, "GET", "/", ""); !strings.Contains(got, `"https://cloud.example:6666/accelerator/v2"`) {

@@ -29,7 +29,7 @@ func (h *Handler) serveHealth(w http.ResponseWriter, r *http.Request) {
 			Reasons  []string `json:"reasons"`
 		}{false, []string{reason}})
 		if err == nil {
-			write(w, status, body)
+			writeJSON(w, status, body)
 		}
 		return
 	}

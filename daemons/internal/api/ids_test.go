@@ -7,7 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
 )
 
-// A bind with an id that is no UUID is refused by its field, and nothing is stored.
+// A bind with a malformed UUID is rejected with the field's name, and nothing is stored.
 func TestBindWantsUUIDs(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{Authenticator: recordedPersonas(nil)}, policy.Config{})
@@ -26,14 +26,14 @@ func TestBindWantsUUIDs(t *testing.T) {
 		}
 	}
 	body := strings.ReplaceAll(bindBody(id), theInstance, "x")
-	w.must(t, 403, "PATCH", "/v2/accelerator_requests", body, "X-Auth-Token", "admin") // who may not bind hears that first
+	w.must(t, 403, "PATCH", "/v2/accelerator_requests", body, "X-Auth-Token", "admin") // authorization is checked before the IDs
 	if got := w.must(t, 200, "GET", "/v2/accelerator_requests/"+id, "", admin...); !strings.Contains(got, `"state": "Initial"`) {
 		t.Error(got)
 	}
-	w.must(t, 202, "PATCH", "/v2/accelerator_requests", project(""), admin...) // none: the caller's own
+	w.must(t, 202, "PATCH", "/v2/accelerator_requests", project(""), admin...) // defaults to the caller's project
 }
 
-// What a Python API has stored is shown as it is, and costs nobody a list.
+// Malformed rows from the Python API are shown unchanged or omitted, and do not fail a list.
 func TestRowsOfAPythonAPI(t *testing.T) {
 	t.Parallel()
 	left := 0
@@ -56,7 +56,7 @@ func TestRowsOfAPythonAPI(t *testing.T) {
 	if !strings.Contains(got, `"uuid": "xyz"`) || !strings.Contains(got, `"name": "one"`) || strings.Contains(got, "broken") || left != 1 {
 		t.Errorf("%d rows left out of %s", left, got)
 	}
-	// Who names the broken one hears what is wrong.
+	// Requesting the broken row by name returns its error.
 	for _, path := range []string{"?name=broken", "/broken"} {
 		if got := w.must(t, 500, "GET", "/v2/device_profiles"+path, "", headerVersion, "2.2"); !strings.Contains(got, "device profile broken (abc)") {
 			t.Errorf("%s: %s", path, got)

@@ -13,26 +13,26 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
-// enter asks the policy, then reads the query: the peer judges in this order.
-func (c *call) enter(rule string, names ...string) (arguments, error) {
-	if err := c.allow(rule); err != nil {
+// authorizeWithQuery checks the policy, then parses the query, in the same order as the Python API.
+func (c *call) authorizeWithQuery(rule string, names ...string) (arguments, error) {
+	if err := c.authorize(rule); err != nil {
 		return nil, err
 	}
-	return c.arguments(names...)
+	return c.parseQuery(names...)
 }
 
-// enterWithBody asks the policy, then reads the body.
-func (c *call) enterWithBody(rule, name string) (json.RawMessage, error) {
-	if err := c.allow(rule); err != nil {
+// authorizeWithBody checks the policy, then reads the body.
+func (c *call) authorizeWithBody(rule, name string) (json.RawMessage, error) {
+	if err := c.authorize(rule); err != nil {
 		return nil, err
 	}
-	return c.body(name)
+	return c.readJSONBody(name)
 }
 
-// arguments are those of a query by name, repeated ones in their order.
+// arguments holds the query parameters by name. Repeated values keep their order.
 type arguments map[string][]string
 
-// lookup returns an argument that is text: of a repeated one the last value counts.
+// lookup returns a string parameter. If it is repeated, the last value wins.
 func (a arguments) lookup(name string) (value string, given bool) {
 	values := a[name]
 	if len(values) == 0 {
@@ -46,8 +46,9 @@ func (a arguments) text(name string) string {
 	return value
 }
 
-// typed returns an argument that is to be converted. A repeated one is a list there, which no type takes.
-func (a arguments) typed(name string) (value string, given bool) {
+// lookupTyped returns a parameter that will be converted to another type. A repeated one is formatted as a Python list, so
+// the conversion fails as it does in the Python API.
+func (a arguments) lookupTyped(name string) (value string, given bool) {
 	values := a[name]
 	if len(values) < 2 {
 		return a.lookup(name)
@@ -59,8 +60,8 @@ func (a arguments) typed(name string) (value string, given bool) {
 	return "[" + strings.Join(quoted, ", ") + "]", true
 }
 
-// arguments reads the query. An argument not in names is refused.
-func (c *call) arguments(names ...string) (arguments, error) {
+// parseQuery reads the query. An argument not in names is refused.
+func (c *call) parseQuery(names ...string) (arguments, error) {
 	out := arguments{}
 	var unknown []string
 	for pair := range strings.SplitSeq(c.request.URL.RawQuery, "&") {
@@ -87,12 +88,12 @@ func (c *call) arguments(names ...string) (arguments, error) {
 	return out, nil
 }
 
-// body reads a JSON body that is the argument called name.
-func (c *call) body(name string) (json.RawMessage, error) {
-	if _, err := c.arguments(); err != nil {
+// readJSONBody reads a JSON body. name is the argument name used in the error for a missing body.
+func (c *call) readJSONBody(name string) (json.RawMessage, error) {
+	if _, err := c.parseQuery(); err != nil {
 		return nil, err
 	}
-	content, err := c.content()
+	content, err := c.readBody()
 	if err != nil {
 		return nil, err
 	}
@@ -108,12 +109,12 @@ func (c *call) body(name string) (json.RawMessage, error) {
 	return content, checkJSON(content)
 }
 
-// noBody accepts no body or an empty object, for actions that take no argument.
-func (c *call) noBody() error {
-	if _, err := c.arguments(); err != nil {
+// checkNoBody accepts no body or an empty object, for actions that take no argument.
+func (c *call) checkNoBody() error {
+	if _, err := c.parseQuery(); err != nil {
 		return err
 	}
-	content, err := c.content()
+	content, err := c.readBody()
 	if err != nil || len(content) == 0 {
 		return err
 	}
@@ -130,8 +131,7 @@ func (c *call) noBody() error {
 	return nil
 }
 
-// formArgument is what the peer makes of a form: its first key is an argument
-// nobody knows.
+// formArgument rejects a form body like the Python API, which reports its first key as an unknown argument.
 func formArgument(content []byte) error {
 	first, _, _ := strings.Cut(string(content), "&")
 	key, _, _ := strings.Cut(first, "=")
@@ -141,7 +141,7 @@ func formArgument(content []byte) error {
 	return unknownArgument(key)
 }
 
-// jsonKind is the Python type of a JSON text.
+// jsonKind returns the Python type name of a JSON value.
 func jsonKind(raw json.RawMessage) string {
 	text := strings.TrimSpace(string(raw))
 	switch {
@@ -161,8 +161,8 @@ func jsonKind(raw json.RawMessage) string {
 	return "int"
 }
 
-// falsy is Python's idea of an empty value.
-func falsy(raw json.RawMessage) bool {
+// isFalsy reports whether a JSON value is false in Python.
+func isFalsy(raw json.RawMessage) bool {
 	switch strings.Join(strings.Fields(string(raw)), "") {
 	case "", "null", "false", "0", "0.0", "-0", `""`, "[]", "{}":
 		return true
@@ -170,8 +170,7 @@ func falsy(raw json.RawMessage) bool {
 	return false
 }
 
-// checkUUID refuses a text that is no UUID, in the words for the argument called
-// name.
+// checkUUID returns a 400 fault for the named argument if text is not a UUID.
 func checkUUID(name, text string) error {
 	if isUUID(text) {
 		return nil
@@ -181,19 +180,19 @@ func checkUUID(name, text string) error {
 
 // isUUID accepts what oslo.utils does: hyphens anywhere or nowhere, braces, a urn
 // prefix, any case.
-func isUUID(text string) bool { return digits(text) != "" }
+func isUUID(text string) bool { return uuidDigits(text) != "" }
 
-// plainUUID writes a UUID as it is stored and looked for; one of the usual length, and what is none, stays as it is.
-func plainUUID(text string) string {
-	d := digits(text)
+// normalizeUUID converts a UUID to its stored form. Non-UUIDs and UUIDs of the standard length are returned unchanged.
+func normalizeUUID(text string) string {
+	d := uuidDigits(text)
 	if d == "" || len(text) == len("00000000-0000-0000-0000-000000000000") {
 		return text
 	}
 	return d[:8] + "-" + d[8:12] + "-" + d[12:16] + "-" + d[16:20] + "-" + d[20:]
 }
 
-// digits are the 32 of a UUID in any spelling, "" for anything else.
-func digits(text string) string {
+// uuidDigits returns the 32 hex digits of a UUID, or "" if text is not a UUID.
+func uuidDigits(text string) string {
 	text = strings.ReplaceAll(strings.ReplaceAll(text, "urn:", ""), "uuid:", "")
 	text = strings.ReplaceAll(strings.Trim(text, "{}"), "-", "")
 	if text = strings.ToLower(text); len(text) != 32 || strings.Trim(text, "0123456789abcdef") != "" {

@@ -8,8 +8,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// DeviceOffers reads one device with its deployables and handles, and its host, and
-// puts deployables on offer where the claim still holds.
+// DeviceOffers reads a device with its deployables, handles and host, and publishes deployables whose claim is still
+// valid.
 type DeviceOffers interface {
 	Device(ctx context.Context, id string) (d reconcile.Device, host string, err error)
 	Offer(ctx context.Context, claims []reconcile.Claim) (lost []reconcile.Claim, err error)
@@ -20,16 +20,15 @@ type Reserver interface {
 	Reserve(ctx context.Context, p reconcile.ProviderState) (generation int, err error)
 }
 
-// DeviceInventories is [Inventories] over a store and Placement: every deployable on
-// offer gets the inventory that its rows ask for, and so does every one that was
-// withdrawn for it. The others belong to a report under way or to a missing device
-// and stay reserved, and a device that is not clean stays off offer.
+// DeviceInventories implements [Inventories]. It writes the inventory of each deployable that is published or was
+// withdrawn for this status change. Other deployables belong to a running report or a missing device and stay reserved.
+// A device that needs cleanup stays withdrawn.
 type DeviceInventories struct {
 	Devices   DeviceOffers
 	Placement Reserver
 }
 
-// SyncDevice writes the inventories of a device. It may be repeated.
+// SyncDevice writes the inventories of a device. It is idempotent.
 func (i DeviceInventories) SyncDevice(ctx context.Context, device string, withdrawn []reconcile.Claim) error {
 	d, _, err := i.Devices.Device(ctx, device)
 	if err != nil {
@@ -46,7 +45,7 @@ func (i DeviceInventories) SyncDevice(ctx context.Context, device string, withdr
 			_, err = i.Placement.Reserve(ctx, state)
 		}
 		switch {
-		case errors.Is(err, reconcile.ErrStale): // somebody else writes it
+		case errors.Is(err, reconcile.ErrStale): // another writer has claimed the deployable
 		case err != nil:
 			return err
 		case claim != nil:
@@ -56,11 +55,11 @@ func (i DeviceInventories) SyncDevice(ctx context.Context, device string, withdr
 	if !reconcile.Offered(&d, true) {
 		return nil
 	}
-	_, err = i.Devices.Offer(ctx, written) // a lost claim is a report's
+	_, err = i.Devices.Offer(ctx, written) // a lost claim means that a report took over
 	return err
 }
 
-// refresh reads the rows again after somebody else wrote the provider: the status
+// refresh reads the rows again after another process wrote the provider: the status
 // may have changed, or a report may have taken the deployable over.
 func (i DeviceInventories) refresh(ctx context.Context, device string, deployable int64, withdrawn []reconcile.Claim) (reconcile.ProviderState, error) {
 	d, _, err := i.Devices.Device(ctx, device)
@@ -71,10 +70,9 @@ func (i DeviceInventories) refresh(ctx context.Context, device string, deployabl
 	return state, err
 }
 
-// providerState is what Placement shall hold of a deployable that is on offer, or that
-// was withdrawn for this write and that nobody has claimed since: then it comes with
-// its claim. Any other is [reconcile.ErrStale]. Handles beyond num_accelerators are
-// those that a report no longer names while a guest holds them.
+// providerState returns the desired provider state of a published deployable. For one that this change withdrew and
+// still claims, it also returns the claim. For any other it returns [reconcile.ErrStale]. Handles beyond
+// num_accelerators are held by guests but no longer reported.
 func providerState(d *reconcile.Device, deployable int64, withdrawn []reconcile.Claim) (reconcile.ProviderState, *reconcile.Claim, error) {
 	at := slices.IndexFunc(d.Deployables, func(p reconcile.Deployable) bool { return p.ID == deployable })
 	if at < 0 {

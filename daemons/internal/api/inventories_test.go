@@ -12,7 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// reserver notes what is written; meanwhile runs before each write.
+// reserver records writes; meanwhile runs before each write.
 type reserver struct {
 	written   []reconcile.ProviderState
 	meanwhile func()
@@ -59,7 +59,7 @@ func TestStatusIsReadAgainAfterAConflict(t *testing.T) {
 	}}
 	w.Inventories = DeviceInventories{Devices: w.store, Placement: &r}
 	w.must(t, 204, "POST", "/v2/devices/"+recordedDevice+"/disable", "")
-	if len(r.written) != 0 { // who enabled it writes
+	if len(r.written) != 0 { // the request that enabled the device does the write
 		t.Errorf("written %+v", r.written)
 	}
 }
@@ -90,9 +90,8 @@ func TestStatusStaysWhenPlacementFails(t *testing.T) {
 	}
 }
 
-// An enabled device is off offer from the moment that its status says so until Placement agrees. When that cannot be
-// told, the next report finds the deployable withdrawn and offers it anew.
-func TestEnabledDeviceIsOfferedAnew(t *testing.T) {
+// An enabled device stays withdrawn until Placement is updated. If the update fails, the next report publishes it.
+func TestEnabledDeviceIsPublishedAgain(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{}, policy.Config{})
 	offer := func() string {
@@ -117,11 +116,11 @@ func TestEnabledDeviceIsOfferedAnew(t *testing.T) {
 	w.must(t, 500, "POST", "/v2/devices/"+recordedDevice+"/disable", "")
 	w.must(t, 500, "POST", "/v2/devices/"+recordedDevice+"/enable", "")
 	if offer() != "" {
-		t.Error("the device is on offer although Placement shows it reserved")
+		t.Error("the device is published although Placement shows it reserved")
 	}
 }
 
-// Enabling a device that is not clean gives nothing away.
+// Enabling a device that needs cleanup does not make it schedulable.
 func TestUncleanDeviceStaysReserved(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{}, policy.Config{})

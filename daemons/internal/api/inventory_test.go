@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// inventory is what the peer's database held of devices during some steps, as far as their answers show it.
+// inventory is the Python service's device inventory during some steps, reconstructed from its responses.
 type inventory struct {
 	Devices     []*seenDevice
 	Deployables []*seenDeployable
@@ -57,14 +57,13 @@ type times struct {
 	Updated *string `json:"updated_at"`
 }
 
-// inventories are the inventories by the step before which they came about: the first by what the scenario found,
-// each later one by reports. A whole list that holds other rows than the one before tells of a report, unless clients
-// made or deleted them.
+// inventories returns the reconstructed inventories, keyed by the first step that sees each. A change in a complete
+// listing implies an agent report, unless a client caused it.
 func (r *recording) inventories() map[int]*inventory {
 	now := &inventory{}
 	all := map[int]*inventory{0: now}
 	var mine []string               // rows that clients made, changed or deleted
-	listed := map[string][]string{} // by collection, what the last whole list held
+	listed := map[string][]string{} // rows of the last complete listing, by collection
 	for i := range r.Steps {
 		s := &r.Steps[i]
 		collection, objects, whole := s.shown()
@@ -95,12 +94,12 @@ func (r *recording) inventories() map[int]*inventory {
 	return all
 }
 
-// reported tells that the rows of a collection come from agents.
+// reported reports whether the rows of a collection come from agents.
 func reported(collection string) bool {
 	return collection == "devices" || collection == "deployables" || collection == "attributes"
 }
 
-// same compares two lists but for some elements.
+// same compares two lists, ignoring the elements of but.
 func same(a, b, but []string) bool {
 	rest := func(list []string) []string {
 		return slices.DeleteFunc(slices.Clone(list), func(id string) bool { return slices.Contains(but, id) })
@@ -133,7 +132,7 @@ func (s *step) written() []string {
 	return nil
 }
 
-// learn takes up an object that was not seen before. Of one that a client changed only the rest is as it was.
+// learn adds a newly seen object. If a client changed it, only its other fields are original.
 func (v *inventory) learn(collection string, object json.RawMessage, changed bool) {
 	switch collection {
 	case "devices":
@@ -198,7 +197,7 @@ func (v *inventory) bindings(r *recording) {
 	}
 }
 
-// handles are all that requests showed.
+// handles returns the attach handles that appear in the recorded ARQs.
 func (r *recording) handles() (out []seenHandle) {
 	for i := range r.Steps {
 		collection, objects, _ := r.Steps[i].shown()
@@ -213,8 +212,7 @@ func (r *recording) handles() (out []seenHandle) {
 	return out
 }
 
-// capacity is the number of handles of a deployable that did not show it: those that requests had when there were no
-// more, or as many as the fake driver's device has.
+// capacity infers a deployable's handle count: the number bound when it ran out, or else the fake driver's count.
 func (r *recording) capacity(p *seenDeployable) int64 {
 	if slices.ContainsFunc(r.Steps, func(s step) bool { return exhausted.Match(s.Response.Body) }) {
 		return int64(len(p.handles(&inventory{Handles: r.handles()})))
@@ -222,7 +220,7 @@ func (r *recording) capacity(p *seenDeployable) int64 {
 	return 16
 }
 
-// complete adds the rows that there must have been beside those that were seen, and gives all of them ids.
+// complete adds the rows implied by those seen, and assigns IDs.
 func (v *inventory) complete(before *inventory) {
 	var devices, deployables []int64
 	for _, p := range v.Deployables {
@@ -258,7 +256,7 @@ func (v *inventory) complete(before *inventory) {
 	}
 }
 
-// of is the deployable of a device, nil where none is known.
+// of returns a device's deployable, or nil.
 func (v *inventory) of(d *seenDevice) *seenDeployable {
 	for _, p := range v.Deployables {
 		if p.DeviceID == d.ID {
@@ -268,7 +266,7 @@ func (v *inventory) of(d *seenDevice) *seenDeployable {
 	return nil
 }
 
-// row is what all rows have.
+// row holds the columns common to all tables.
 type row struct {
 	ID   int64 `json:"-"`
 	UUID string
@@ -277,8 +275,7 @@ type row struct {
 
 func (r *row) self() *row { return r }
 
-// number gives rows the ids that they had before, the first ones that others refer to, or new ones: they are listed in
-// the order of their ids.
+// number assigns each row its previous ID, an ID that other rows reference, or a new one. Rows are listed in ID order.
 func number[T interface{ self() *row }](rows, before []T, referred []int64) {
 	used := []int64{0}
 	for _, r := range rows {

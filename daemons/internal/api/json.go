@@ -7,8 +7,8 @@ import (
 	"unicode/utf8"
 )
 
-// encode writes JSON as Python's json.dumps does, blanks and \u escapes included:
-// lengths and bytes are then those of the peer.
+// encode formats JSON like Python's json.dumps, including spaces and \u escapes, so that responses match the Python API
+// byte for byte.
 func encode(v any) ([]byte, error) {
 	var compact bytes.Buffer
 	encoder := json.NewEncoder(&compact)
@@ -19,8 +19,7 @@ func encode(v any) ([]byte, error) {
 	return respace(bytes.TrimSuffix(compact.Bytes(), []byte("\n"))), nil
 }
 
-// respace puts a blank behind commas and colons outside strings and escapes what is
-// not ASCII inside them.
+// respace adds a space after commas and colons outside strings, and escapes non-ASCII characters.
 func respace(compact []byte) []byte {
 	out := make([]byte, 0, len(compact)+len(compact)/8)
 	inString := false

@@ -12,15 +12,15 @@ import (
 	"unicode/utf8"
 )
 
-// The limits of what clients send and hear.
+// Size limits of requests and error messages.
 const (
 	maxBody    = 1 << 20 // bytes of a request's body
-	maxNesting = 100     // lists and objects in each other; no request needs more than 4
-	maxText    = 4 << 10 // bytes of an error's text: many repeat what was sent
+	maxNesting = 100     // nesting depth of JSON; valid requests need at most 4
+	maxText    = 4 << 10 // bytes of an error message, which may echo the input
 )
 
-// content reads the request's body. One that says that it is too large is not read at all.
-func (c *call) content() ([]byte, error) {
+// readBody reads the request body. It reads nothing if Content-Length exceeds the limit.
+func (c *call) readBody() ([]byte, error) {
 	large := refuse(http.StatusRequestEntityTooLarge, "The request body is larger than %d bytes.", maxBody)
 	if c.request.ContentLength > maxBody {
 		return nil, large
@@ -35,7 +35,7 @@ func (c *call) content() ([]byte, error) {
 	return content, nil
 }
 
-// checkJSON refuses a text that is no JSON, or too deeply nested.
+// checkJSON rejects invalid or too deeply nested JSON.
 func checkJSON(text []byte) error {
 	depth, inString := 0, false
 	for i := 0; i < len(text); i++ {
@@ -59,7 +59,7 @@ func checkJSON(text []byte) error {
 	return nil
 }
 
-// shorten cuts a text at a character.
+// shorten truncates text to maxText bytes at a character boundary.
 func shorten(text string) string {
 	if len(text) <= maxText {
 		return text
@@ -71,8 +71,8 @@ func shorten(text string) string {
 	return text[:end] + "…"
 }
 
-// printable is a text for the log: what could end its line or steer a terminal is escaped.
-func printable(text string) string {
+// escapeForLog truncates text and escapes newlines and control characters for the log.
+func escapeForLog(text string) string {
 	text = shorten(text)
 	if strings.IndexFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) < 0 {
 		return text
@@ -88,8 +88,8 @@ func printable(text string) string {
 	return b.String()
 }
 
-// inASCII returns the request with a query in ASCII, as RFC 3986 has it: whoever logs the address writes no other bytes.
-func inASCII(r *http.Request) *http.Request {
+// escapeQuery percent-encodes non-ASCII bytes in the query, as RFC 3986 requires, so that logged URLs are ASCII.
+func escapeQuery(r *http.Request) *http.Request {
 	foreign := func(c rune) bool { return c >= utf8.RuneSelf }
 	if strings.IndexFunc(r.URL.RawQuery, foreign) < 0 {
 		return r

@@ -15,7 +15,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
 )
 
-// counted is a body that goes on for ever and tells how much was read of it.
+// counted is an endless body that counts the bytes read.
 type counted struct{ read int }
 
 func (c *counted) Read(p []byte) (int, error) {
@@ -26,7 +26,7 @@ func (c *counted) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// A body that says how large it is need not be read, and of any other not more than the limit is.
+// A body with an excessive Content-Length is not read. Any other is read only up to the limit.
 func TestLargeBodyIsRefused(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{}, policy.Config{})
@@ -64,8 +64,8 @@ func TestNesting(t *testing.T) {
 	}
 }
 
-// A text of a caller ends no line of the log and steers no terminal, and a long one is cut.
-func TestTextsOfCallersStayText(t *testing.T) {
+// Client input cannot inject newlines or control characters into the log, and long input is truncated.
+func TestClientInputIsEscapedInLog(t *testing.T) {
 	t.Parallel()
 	var log bytes.Buffer
 	address := ""

@@ -12,7 +12,7 @@ func CheckListener(a Authenticator, address net.Addr) error {
 		return nil
 	}
 	if tcp, ok := address.(*net.TCPAddr); ok && !tcp.IP.IsLoopback() {
-		return fmt.Errorf("[api] auth_strategy = noauth makes every caller an administrator: %s is no loopback address; "+
+		return fmt.Errorf("[api] auth_strategy = noauth makes every caller an administrator: %s is not a loopback address; "+
 			"listen on 127.0.0.1 or set auth_strategy = keystone", address)
 	}
 	return nil

@@ -8,7 +8,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
 )
 
-// The type of a device is found in any spelling.
+// The device type filter is case-insensitive.
 func TestDeviceTypeWithoutCase(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{}, policy.Config{})
@@ -19,7 +19,7 @@ func TestDeviceTypeWithoutCase(t *testing.T) {
 	}
 }
 
-// A deployable on offer has been updated: its provider came after the row.
+// A published deployable always has updated_at, as in Python Cyborg.
 func TestOfferedDeployableWasUpdated(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{}, policy.Config{})
@@ -36,7 +36,7 @@ func TestOfferedDeployableWasUpdated(t *testing.T) {
 	}
 }
 
-// Filters order and cut lists; the answers are those of Cyborg 17.0.0.
+// Filters sort and limit lists as in Cyborg 17.0.0.
 func TestFilters(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{}, policy.Config{})
@@ -73,7 +73,7 @@ func TestFilters(t *testing.T) {
 		{"filters.field=limit", "limit has no value", 500},
 		{"filters.field=limit&filters.value=0", "", 200},
 		{"filters.field=limit&filters.value=99999999999999999999", "c a b", 200},
-		{"filters.field=limit&filters.value=-1", "is not a number from 0", 500},
+		{"filters.field=limit&filters.value=-1", "is not a non-negative integer", 500},
 		{"filters.field=name&filters.value=a&filters.value=b", "list index out of range", 500},
 		{"filters.field=&filters.value=a", "Value should be one of", 400},
 		{"filters.fieldx=a&name=b", "filters.fieldx, name", 400},
@@ -92,7 +92,7 @@ func TestFilters(t *testing.T) {
 	}
 }
 
-// A value that is to be converted may stand there once; of texts the last counts.
+// A typed parameter may not be repeated. For a string parameter the last value wins.
 func TestRepeatedArguments(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{}, policy.Config{})

@@ -7,25 +7,25 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// Event is something that operators should know of and no answer tells.
+// Event is a condition that matters to operators but is not visible in responses.
 type Event string
 
 // The events.
 const (
-	// RowLeftOut: a list is without a row that cannot be shown, such as a request with an invalid attach handle.
+	// RowLeftOut: an invalid row, such as a request with a corrupt attach handle, was omitted from a list.
 	RowLeftOut Event = "row_left_out"
-	// ManagedUnseen: a service has read an attach handle with managed = false at a microversion that does not show it.
-	// Such a Nova has the hypervisor rebind the device's driver.
+	// ManagedUnseen: a service read an attach handle with managed = false at a microversion that hides the flag. Nova
+	// then lets the hypervisor rebind the device's driver.
 	ManagedUnseen Event = "managed_unseen"
 )
 
-func (h *Handler) happened(e Event) {
+func (h *Handler) emitEvent(e Event) {
 	if h.Happened != nil {
 		h.Happened(e)
 	}
 }
 
-// watchManaged notices a service that reads what it does not understand.
+// watchManaged reports [ManagedUnseen] if it applies to any of the rows.
 func (c *call) watchManaged(rows []arq.Request) {
 	if c.version >= arq.MicroversionMetadata || !c.caller.Service && !slices.Contains(c.caller.Context.Roles, serviceRole) {
 		return
@@ -40,8 +40,8 @@ func (c *call) watchManaged(rows []arq.Request) {
 	if i < 0 {
 		return
 	}
-	c.happened(ManagedUnseen)
-	if c.unaware.first(c.caller.Context.User) {
+	c.emitEvent(ManagedUnseen)
+	if c.warnedUsers.addIfNew(c.caller.Context.User) {
 		c.Log.WarnContext(c.request.Context(), "a service reads devices with managed = false below microversion 2.4: it does "+
 			"not see that their host driver must stay; upgrade Nova before such devices are used",
 			"user", c.caller.Context.User, "microversion", c.version.String(), "arq", rows[i].UUID)
@@ -50,23 +50,23 @@ func (c *call) watchManaged(rows []arq.Request) {
 
 const serviceRole = "service"
 
-// users remembers who was named in the log. It is safe for concurrent use.
-type users struct {
+// userSet is the set of users already logged. It is safe for concurrent use.
+type userSet struct {
 	mu   sync.Mutex
 	seen map[string]bool
 }
 
-// mostUsers bounds what is remembered; who is forgotten is named once more.
-const mostUsers = 10_000
+// maxUsers bounds the set. When it is full it is cleared, and users are logged again.
+const maxUsers = 10_000
 
-// first reports whether a user was not seen before.
-func (u *users) first(id string) bool {
+// addIfNew reports whether a user was not seen before.
+func (u *userSet) addIfNew(id string) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.seen[id] {
 		return false
 	}
-	if u.seen == nil || len(u.seen) >= mostUsers {
+	if u.seen == nil || len(u.seen) >= maxUsers {
 		u.seen = map[string]bool{}
 	}
 	u.seen[id] = true

@@ -18,20 +18,20 @@ func (w *world) newHandle(t *testing.T, kind, info string) (arq string) {
 		t.Fatal(err)
 	}
 	w.must(t, 202, "PATCH", "/v2/accelerator_requests", bindBody(arq), "X-Auth-Token", "admin", "X-Service-Token", "nova")
-	// The agent's part of the bind of an mdev is not played here.
+	// Skip the agent's part of an mdev bind.
 	if _, err := w.db.ExecContext(t.Context(), "UPDATE extended_accelerator_requests SET state = 'Bound' WHERE uuid = ?", arq); err != nil {
 		t.Fatal(err)
 	}
 	return arq
 }
 
-// Case 096: managed is a JSON boolean from 2.4 on, absent below, and the row stays as it is.
+// managed is a JSON boolean from 2.4 on, absent below, and the row stays as it is.
 func TestManagedByMicroversion(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		kind, info string
-		want       string // after the address; empty: it cannot be shown
-		key        string // that is to blame, with its value
+		want       string // output after the address; empty if the handle is invalid
+		key        string // offending key and its value
 	}{
 		{"PCI", `{"bus": "25"}`, `"managed": true, "stateful": false, "numa_node": null`, ""},
 		{"PCI", `{"bus": "25", "managed": true, "numa_node": 0}`, `"managed": true, "stateful": false, "numa_node": 0`, ""},
@@ -92,8 +92,7 @@ func TestManagedByMicroversion(t *testing.T) {
 	}
 }
 
-// A service that reads below 2.4 does not see that a driver must stay: the log names each user once, and every such
-// read counts.
+// A service that reads below 2.4 cannot see managed = false. Each user is logged once, and every read is counted.
 func TestServiceThatDoesNotSeeManaged(t *testing.T) {
 	t.Parallel()
 	var log bytes.Buffer
@@ -134,17 +133,17 @@ func TestServiceThatDoesNotSeeManaged(t *testing.T) {
 	before := seen
 	w.must(t, 200, "GET", "/v2/accelerator_requests", "", "X-Auth-Token", "cyborg")
 	if seen != before {
-		t.Error("a value that is none counts")
+		t.Error("an invalid value was counted")
 	}
 }
 
-func TestUsersAreForgotten(t *testing.T) {
+func TestLoggedUserSetIsBounded(t *testing.T) {
 	t.Parallel()
-	var u users
-	for i := range mostUsers {
-		u.first(string(rune(i)) + "x")
+	var u userSet
+	for i := range maxUsers {
+		u.addIfNew(string(rune(i)) + "x")
 	}
-	if !u.first("new") || u.first("new") || len(u.seen) > mostUsers {
+	if !u.addIfNew("new") || u.addIfNew("new") || len(u.seen) > maxUsers {
 		t.Errorf("%d users are remembered", len(u.seen))
 	}
 }

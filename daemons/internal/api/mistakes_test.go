@@ -12,19 +12,19 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// TestCallersMistakes: values that no database takes are no failure of the service, whoever notices them.
-func TestCallersMistakes(t *testing.T) {
+// Values that the database rejects are client errors, whichever service detects them.
+func TestRejectedValuesAreClientErrors(t *testing.T) {
 	t.Parallel()
 	for _, err := range []error{
 		&store.Error{Op: "DeviceByUUID", Kind: store.Invalid, Err: errors.New("0x00")},
 		&rpc.RemoteError{Class: rpc.Class{Module: "oslo_db.exception", Name: "DBDataError"}, Message: "too long"},
 	} {
-		if f := asFault(err); !f.mistake || f.status != 500 {
+		if f := asFault(err); !f.isClientError || f.status != 500 {
 			t.Errorf("%v: %+v", err, f)
 		}
 	}
-	if asFault(&store.Error{Op: "X", Kind: store.Full, Err: errors.New("disk")}).mistake {
-		t.Error("a full disk is no mistake of a caller")
+	if asFault(&store.Error{Op: "X", Kind: store.Full, Err: errors.New("disk")}).isClientError {
+		t.Error("a full disk was classified as a client error")
 	}
 	var log bytes.Buffer
 	w := newWorld(t, Config{Log: slog.New(slog.NewTextHandler(&log, nil))}, policy.Config{})

@@ -22,12 +22,11 @@ const patchProject arq.Microversion = 1
 
 // Patch binds or unbinds one accelerator request.
 type Patch struct {
-	// UUID is the request's.
+	// UUID identifies the request.
 	UUID string
-	// Operations are those of the body, in order; all add or all remove.
+	// Operations are in body order. They are either all add or all remove.
 	Operations []Operation
-	// Fields are what a bind sets; a nil field is not set. An unbind clears
-	// everything.
+	// Fields holds the values to bind; nil fields are not set. An unbind clears all of them.
 	Fields Fields
 }
 
@@ -50,10 +49,10 @@ type Fields struct {
 func (p Patch) Bind() bool { return len(p.Operations) > 0 && p.Operations[0].Op == opAdd }
 
 func (c *call) patchRequests() (int, any, error) {
-	if err := c.allow("cyborg:arq:update"); err != nil {
+	if err := c.authorize("cyborg:arq:update"); err != nil {
 		return 0, nil, err
 	}
-	body, err := c.body("patch_list")
+	body, err := c.readJSONBody("patch_list")
 	if err != nil {
 		return 0, nil, err
 	}
@@ -68,7 +67,7 @@ func (c *call) patchRequests() (int, any, error) {
 		return 0, nil, err
 	}
 	if patches[0].Bind() {
-		if err := c.refuseTaken(*patches[0].Fields.InstanceUUID); err != nil {
+		if err := c.checkInstanceUnbound(*patches[0].Fields.InstanceUUID); err != nil {
 			return 0, nil, err
 		}
 	}
@@ -88,11 +87,11 @@ func (c *call) checkPatchedExist(patches []Patch) error {
 	for i, p := range patches {
 		ids[i] = p.UUID
 	}
-	_, err := c.visible(ids)
+	_, err := c.findVisibleRequests(ids)
 	return err
 }
 
-// checkIDs refuses ids that are no UUIDs. The peer stores them, and its reads of such a request fail from then on.
+// checkIDs rejects IDs that are not UUIDs. The Python API stores them and then fails to read the request.
 func checkIDs(patches []Patch) error {
 	for _, p := range patches {
 		for _, o := range p.Operations {
@@ -108,10 +107,10 @@ func checkIDs(patches []Patch) error {
 	return nil
 }
 
-// refuseTaken refuses to bind more requests to an instance that has some: only the
-// first patch's instance is looked at, as in the peer.
-func (c *call) refuseTaken(instance string) error {
-	rows, err := c.Store.Requests(c.request.Context(), store.RequestFilter{Instance: instance, Project: c.caller.scope()})
+// checkInstanceUnbound rejects a bind to an instance that already has requests. As in the Python API, only the first patch's
+// instance is checked.
+func (c *call) checkInstanceUnbound(instance string) error {
+	rows, err := c.Store.Requests(c.request.Context(), store.RequestFilter{Instance: instance, Project: c.caller.projectScope()})
 	if err != nil {
 		return err
 	}
@@ -125,8 +124,8 @@ func patchError(format string, args ...any) error {
 	return badRequest("Couldn't apply patch. Reason: %s", fmt.Sprintf(format, args...))
 }
 
-// parsePatches reads the object from ARQ UUID to list of operations, keeping its
-// order: the first patch decides for the whole request, and they are applied in it.
+// parsePatches parses the object that maps ARQ UUIDs to operations. It preserves their order, because patches are
+// applied in order and the first determines the kind of request.
 func (c *call) parsePatches(body json.RawMessage) ([]Patch, error) {
 	d := json.NewDecoder(bytes.NewReader(body))
 	if start, err := d.Token(); err != nil || start != json.Delim('{') {
@@ -161,13 +160,13 @@ func (c *call) parsePatches(body json.RawMessage) ([]Patch, error) {
 	return patches, nil
 }
 
-// parsePatch reads and checks the operations on one ARQ in the peer's order.
+// parsePatch reads and checks the operations on one ARQ in the Python API's order.
 func (c *call) parsePatch(list json.RawMessage) (Patch, error) {
 	var raw []map[string]json.RawMessage
 	if err := json.Unmarshal(list, &raw); err != nil || jsonKind(list) != "list" {
 		return Patch{}, wrongType("a patch is not a list of objects")
 	}
-	if err := uniform(raw); err != nil {
+	if err := checkUniformOps(raw); err != nil {
 		return Patch{}, err
 	}
 	var patch Patch
@@ -184,11 +183,11 @@ func (c *call) parsePatch(list json.RawMessage) (Patch, error) {
 	if len(raw) == 0 {
 		return Patch{}, wrongType("list index out of range")
 	}
-	return patch, c.complete(&patch)
+	return patch, c.completeBind(&patch)
 }
 
-// uniform wants every operation to be add, or every one to be remove.
-func uniform(raw []map[string]json.RawMessage) error {
+// checkUniformOps checks that the operations are all add or all remove.
+func checkUniformOps(raw []map[string]json.RawMessage) error {
 	for _, want := range []string{opAdd, opRemove} {
 		same := true
 		for _, members := range raw {
@@ -239,7 +238,7 @@ func (c *call) parseOperation(members map[string]json.RawMessage) (Operation, er
 	default:
 		op.Value = scalarText(value)
 		if field := op.field(); op.Value != nil && (field == "instance_uuid" || field == "device_rp_uuid") {
-			*op.Value = plainUUID(*op.Value)
+			*op.Value = normalizeUUID(*op.Value)
 		}
 	}
 	return op, nil
@@ -248,7 +247,7 @@ func (c *call) parseOperation(members map[string]json.RawMessage) (Operation, er
 // field is the path without its leading slashes, which are optional.
 func (o Operation) field() string { return strings.TrimLeft(o.Path, "/") }
 
-// set records what an operation sets.
+// set applies an operation to p.Fields.
 func (p *Patch) set(o Operation) error {
 	var target **string
 	switch o.field() {
@@ -269,8 +268,8 @@ func (p *Patch) set(o Operation) error {
 	return nil
 }
 
-// complete fills in the owner of a bind and wants its three fields.
-func (c *call) complete(p *Patch) error {
+// completeBind defaults the project of a bind to the caller's and checks the three required fields.
+func (c *call) completeBind(p *Patch) error {
 	if !p.Bind() {
 		return nil
 	}

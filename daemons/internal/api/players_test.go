@@ -22,8 +22,8 @@ import (
 type novaPlayer struct {
 	mu     sync.Mutex
 	status int
-	codes  []int  // of the events, the last for all further ones
-	text   string // of an answer without events
+	codes  []int  // status for each event; the last one repeats
+	text   string // body of a response without events
 }
 
 var (
@@ -31,7 +31,7 @@ var (
 	novaCode   = regexp.MustCompile(`Unexpected event code (\d{3})`)
 )
 
-// follow takes the answer from what the peer said of it, and from the note where nothing was wrong.
+// follow derives Nova's response from the recorded error, or from the step's note if there was none.
 func (n *novaPlayer) follow(s *step) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -80,7 +80,7 @@ func (n *novaPlayer) RoundTrip(r *http.Request) (*http.Response, error) {
 	}, err
 }
 
-// agentPlayer stands for the hosts: it does what it is asked for, or fails as the recorded one did.
+// agentPlayer is a fake agent that succeeds or fails as the recorded one did.
 type agentPlayer struct {
 	mu  sync.Mutex
 	err error

@@ -17,11 +17,11 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 )
 
-// policyPeriod is how soon a changed file counts. The peer looks at each request.
+// policyPeriod is the interval for polling the policy files. The Python API checks them on every request.
 const policyPeriod = 2 * time.Second
 
-// FollowPolicy keeps an enforcer as the operator's files say until ctx ends. Files that cannot be read or understood change
-// nothing, and the log says why.
+// FollowPolicy reloads e whenever the policy files change, until ctx ends. If they are unreadable or invalid, it logs
+// the error and keeps the current policy.
 func FollowPolicy(ctx context.Context, c *config.Config, e *policy.Enforcer, log *slog.Logger) error {
 	ticker := time.NewTicker(policyPeriod)
 	defer ticker.Stop()
@@ -38,20 +38,20 @@ func FollowPolicy(ctx context.Context, c *config.Config, e *policy.Enforcer, log
 		last = now
 		changed, err := loadPolicy(c)
 		if err != nil {
-			log.Error("the policy stays as it was: its files changed and cannot be used", "error", err)
+			log.Error("policy reload failed; keeping the current policy", "error", err)
 			continue
 		}
 		e.Replace(changed)
-		log.Info("the policy was read again")
+		log.Info("policy reloaded")
 		AdvisePolicy(c, changed, log)
 	}
 }
 
-// AdvisePolicy logs what in the operator's files has no effect, or not the one that they want.
+// AdvisePolicy warns about policy settings that have no effect or probably an unintended one.
 func AdvisePolicy(c *config.Config, e *policy.Enforcer, log *slog.Logger) {
 	if path := c.String("oslo_policy", "policy_file"); c.IsSet("oslo_policy", "policy_file") {
-		if _, ok := beside(c, path); !ok {
-			log.Warn("[oslo_policy] policy_file does not exist: the defaults count", "file", path)
+		if _, ok := findConfigPath(c, path); !ok {
+			log.Warn("[oslo_policy] policy_file does not exist; using the default policy", "file", path)
 		}
 	}
 	for _, text := range e.Warnings() {
@@ -59,7 +59,7 @@ func AdvisePolicy(c *config.Config, e *policy.Enforcer, log *slog.Logger) {
 	}
 }
 
-// policyState changes when a file of the policy does.
+// policyState returns a string that changes whenever a policy file changes.
 func policyState(c *config.Config) string {
 	files, err := policyFiles(c)
 	var b strings.Builder
@@ -103,11 +103,11 @@ func loadPolicy(c *config.Config) (*policy.Enforcer, error) {
 }
 
 func policyFiles(c *config.Config) (out []string, err error) {
-	if path, ok := beside(c, c.String("oslo_policy", "policy_file")); ok {
+	if path, ok := findConfigPath(c, c.String("oslo_policy", "policy_file")); ok {
 		out = append(out, path)
 	}
 	for _, dir := range c.List("oslo_policy", "policy_dirs") {
-		path, ok := beside(c, dir)
+		path, ok := findConfigPath(c, dir)
 		if !ok {
 			continue
 		}
@@ -124,9 +124,9 @@ func policyFiles(c *config.Config) (out []string, err error) {
 	return out, err
 }
 
-// beside finds a relative path in the directories of the configuration files, the
+// findConfigPath finds a relative path in the directories of the configuration files, the
 // last one first.
-func beside(c *config.Config, path string) (string, bool) {
+func findConfigPath(c *config.Config, path string) (string, bool) {
 	if path == "" {
 		return "", false
 	}

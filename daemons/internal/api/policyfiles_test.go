@@ -14,7 +14,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 )
 
-// log keeps what several goroutines write.
+// savedLog collects log output from several goroutines.
 type savedLog struct {
 	mu   sync.Mutex
 	text strings.Builder
@@ -26,7 +26,7 @@ func (l *savedLog) Write(p []byte) (int, error) {
 	return l.text.Write(p)
 }
 
-// TestFollowPolicy: a changed file counts without a restart, and a broken one changes nothing.
+// TestFollowPolicy: a changed file takes effect without a restart, and a broken one changes nothing.
 func TestFollowPolicy(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -63,15 +63,15 @@ func TestFollowPolicy(t *testing.T) {
 		}
 		write("policy.yaml", `"`+rule+`": "!"`)
 		if allowed() {
-			t.Error("a new file does not count")
+			t.Error("a new file had no effect")
 		}
 		write("policy.yaml", `"`+rule+`": [`)
 		if allowed() || !strings.Contains(log.text.String(), "policy.yaml") {
-			t.Errorf("a broken file counts, or is not named: %s", &log.text)
+			t.Errorf("a broken file took effect or was not logged: %s", &log.text)
 		}
 		write("policy.yaml", `"`+rule+`": "@"`)
 		if !allowed() {
-			t.Error("the mended file does not count")
+			t.Error("the corrected file had no effect")
 		}
 		cancel()
 		synctest.Wait()

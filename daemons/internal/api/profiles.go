@@ -34,8 +34,7 @@ type profileView struct {
 	Links       []arq.Link  `json:"links"`
 }
 
-// profileDetail is a device profile by itself: other keys' order and other
-// timestamps.
+// profileDetail is the body for a single profile. Its key order and time format differ from profileView.
 type profileDetail struct {
 	Name        string      `json:"name"`
 	Description *string     `json:"description"`
@@ -51,7 +50,7 @@ type profilesView struct {
 }
 
 func (c *call) profileView(p store.Profile) (profileView, error) {
-	if err := unreadable(p); err != nil {
+	if err := checkReadable(p); err != nil {
 		return profileView{}, err
 	}
 	return profileView{
@@ -62,7 +61,7 @@ func (c *call) profileView(p store.Profile) (profileView, error) {
 }
 
 func (c *call) listProfiles() (int, any, error) {
-	args, err := c.enter("cyborg:device_profile:get_all", "name")
+	args, err := c.authorizeWithQuery("cyborg:device_profile:get_all", "name")
 	if err != nil {
 		return 0, nil, err
 	}
@@ -72,16 +71,16 @@ func (c *call) listProfiles() (int, any, error) {
 	}
 	wanted, given := args.lookup("name")
 	if !given {
-		return http.StatusOK, profilesView{readable(c, rows, c.profileView)}, nil
+		return http.StatusOK, profilesView{validViews(c, rows, c.profileView)}, nil
 	}
 	names := strings.Split(wanted, ",")
 	rows = slices.DeleteFunc(rows, func(p store.Profile) bool { return !slices.Contains(names, p.Name) })
-	list, err := views(rows, c.profileView) // who names a profile is to hear what is wrong with it
+	list, err := views(rows, c.profileView) // a corrupt profile is an error when requested by name
 	return http.StatusOK, profilesView{list}, err
 }
 
-// unreadable says why a profile cannot be shown, nil when it can.
-func unreadable(p store.Profile) error {
+// checkReadable returns a fault if the profile's stored groups are invalid.
+func checkReadable(p store.Profile) error {
 	if p.GroupsErr == nil {
 		return nil
 	}
@@ -90,7 +89,7 @@ func unreadable(p store.Profile) error {
 }
 
 func (c *call) showProfile() (int, any, error) {
-	if _, err := c.enter("cyborg:device_profile:get_one"); err != nil {
+	if _, err := c.authorizeWithQuery("cyborg:device_profile:get_one"); err != nil {
 		return 0, nil, err
 	}
 	if !isUUID(c.path[0]) && c.version < profileByName {
@@ -98,7 +97,7 @@ func (c *call) showProfile() (int, any, error) {
 	}
 	p, err := c.findProfile(c.path[0])
 	if err == nil {
-		err = unreadable(p)
+		err = checkReadable(p)
 	}
 	if err != nil {
 		return 0, nil, err
@@ -112,7 +111,7 @@ func (c *call) showProfile() (int, any, error) {
 	}}, nil
 }
 
-// findProfile looks up by UUID or name; the text of the 404 is the peer's.
+// findProfile looks up a profile by UUID or name.
 func (c *call) findProfile(id string) (store.Profile, error) {
 	key, find := "name", c.Store.ProfileByName
 	if isUUID(id) {
@@ -122,7 +121,7 @@ func (c *call) findProfile(id string) (store.Profile, error) {
 	return p, renameMissing(err, key, id)
 }
 
-// renameMissing gives a missing profile the text of the peer's 404.
+// renameMissing rewrites a not-found error to match the Python API's 404.
 func renameMissing(err error, key, id string) error {
 	if _, missing := errors.AsType[*arq.NotFoundError](err); missing {
 		return &arq.NotFoundError{Resource: "Device Profile", Msg: "with " + key + "=" + id}
@@ -131,7 +130,7 @@ func renameMissing(err error, key, id string) error {
 }
 
 func (c *call) createProfile() (int, any, error) {
-	body, err := c.enterWithBody("cyborg:device_profile:create", "req_devprof_list")
+	body, err := c.authorizeWithBody("cyborg:device_profile:create", "req_devprof_list")
 	if err != nil {
 		return 0, nil, err
 	}
@@ -154,15 +153,15 @@ func (c *call) createProfile() (int, any, error) {
 // maxName is the size of the name column, in characters.
 const maxName = 255
 
-// parseProfile applies the checks of POST in the peer's order, and that of the UUID,
-// which the peer makes too late.
+// parseProfile validates a POST body in the same order as the Python API. Unlike that API, it checks the UUID before
+// the profile is stored.
 func parseProfile(body json.RawMessage) (store.Profile, error) {
 	var p store.Profile
 	object, err := onlyObject(body)
 	if err != nil {
 		return p, err
 	}
-	if falsy(object["name"]) {
+	if isFalsy(object["name"]) {
 		return p, wrongType("DeviceProfile name needed.")
 	}
 	if err := json.Unmarshal(object["name"], &p.Name); err != nil {
@@ -174,7 +173,7 @@ func parseProfile(body json.RawMessage) (store.Profile, error) {
 	if len(p.Name) > maxName {
 		return p, wrongType("the name is longer than %d characters", maxName)
 	}
-	if falsy(object["groups"]) {
+	if isFalsy(object["groups"]) {
 		return p, wrongType("DeviceProfile needs groups field.")
 	}
 	groups, err := arq.ParseGroups(object["groups"])
@@ -188,12 +187,12 @@ func parseProfile(body json.RawMessage) (store.Profile, error) {
 		return p, wrongType("A string is required in field description, not a %s", kind)
 	}
 	p.Description = scalarText(object["description"])
-	p.UUID, err = ownUUID(object)
+	p.UUID, err = requestedUUID(object)
 	return p, err
 }
 
-// ownUUID is the one that a caller chose for a new row, "" for none.
-func ownUUID(object map[string]json.RawMessage) (string, error) {
+// requestedUUID returns the UUID that the caller chose for a new row, or "".
+func requestedUUID(object map[string]json.RawMessage) (string, error) {
 	id := scalarText(object["uuid"])
 	if id == nil || *id == "" {
 		return "", nil
@@ -204,7 +203,7 @@ func ownUUID(object map[string]json.RawMessage) (string, error) {
 	return *id, nil
 }
 
-// onlyObject takes the one object out of the list that the body must be.
+// onlyObject parses a body that must be a list of exactly one object.
 func onlyObject(body json.RawMessage) (map[string]json.RawMessage, error) {
 	var list []json.RawMessage
 	var members map[string]json.RawMessage
@@ -229,7 +228,7 @@ func onlyObject(body json.RawMessage) (map[string]json.RawMessage, error) {
 }
 
 func (c *call) deleteProfiles() (int, any, error) {
-	args, err := c.enter("cyborg:device_profile:delete", "value")
+	args, err := c.authorizeWithQuery("cyborg:device_profile:delete", "value")
 	if err != nil {
 		return 0, nil, err
 	}
@@ -244,14 +243,14 @@ func (c *call) deleteProfiles() (int, any, error) {
 	if !isUUID(value) {
 		names = strings.Split(value, ",")
 	}
-	// One after the other, as the peer does: those before a missing one are gone.
+	// Delete one at a time, like the Python API. A missing profile does not undo earlier deletions.
 	for _, name := range names {
 		p, err := c.findProfile(name)
 		if err != nil {
 			return 0, nil, err
 		}
 		err = c.Conductor.DeleteProfile(c.request.Context(), p)
-		if inUse(err) {
+		if isReferenced(err) {
 			return 0, nil, wrongType("Device profile %s is in use by accelerator requests and cannot be deleted.", p.Name)
 		}
 		if err != nil {
@@ -261,8 +260,8 @@ func (c *call) deleteProfiles() (int, any, error) {
 	return http.StatusNoContent, nil, nil
 }
 
-// inUse reports whether a row was kept because others refer to it.
-func inUse(err error) bool {
+// isReferenced reports whether a delete failed because other rows reference the row.
+func isReferenced(err error) bool {
 	engine, ours := errors.AsType[*store.Error](err)
 	remote, theirs := errors.AsType[*rpc.RemoteError](err)
 	return ours && engine.Kind == store.Referenced || theirs && remote.Class.Name == "DBReferenceError"

@@ -10,8 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// programOperation is one operation of PATCH …/program. Unlike other bodies it is
-// typed: what it does not know is refused.
+// programOperation is one operation of PATCH …/program. Unlike other bodies, it rejects unknown members.
 type programOperation struct {
 	path, op string
 	value    json.RawMessage
@@ -22,7 +21,7 @@ var (
 	programOps  = []string{"add", "replace", "remove"}
 )
 
-// internalPaths are attributes of a deployable that nobody may set.
+// internalPaths returns the read-only attributes of a deployable.
 func internalPaths() []string {
 	return []string{"/uuid", "/id", "/links", "/created_at", "/updated_at", "/name", "/num_accelerators"}
 }
@@ -30,13 +29,13 @@ func internalPaths() []string {
 // programDeployable loads an image onto a deployable; the path of the operation is
 // not interpreted.
 func (c *call) programDeployable() (int, any, error) {
-	if err := c.allow("cyborg:deployable:program"); err != nil {
+	if err := c.authorize("cyborg:deployable:program"); err != nil {
 		return 0, nil, err
 	}
 	if err := checkUUID("uuid", c.path[0]); err != nil {
 		return 0, nil, err
 	}
-	body, err := c.body("program_info")
+	body, err := c.readJSONBody("program_info")
 	if err != nil {
 		return 0, nil, err
 	}

@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-// recording is a file of exchanges with the peer, to be played in order.
+// recording is a file of exchanges with the Python API, to be played in order.
 type recording struct {
 	Name  string `json:"-"`
 	About string
@@ -48,14 +48,14 @@ type step struct {
 		Headers map[string]string
 		Body    json.RawMessage
 	}
-	// Bare tells that of the answer only the status was recorded. Printed is then what the client made of it, after
-	// its last request.
+	// Bare means that only the response status was recorded. Printed then holds the client's output after its last
+	// request.
 	Bare    bool            `json:"-"`
 	Printed json.RawMessage `json:"-"`
 }
 
-// readRecordings reads those of $VECTORS_DIR, or the ones that came with the tests. One that cannot be read fails, and
-// the others are played.
+// readRecordings reads the recordings in $VECTORS_DIR, or the bundled ones. An unreadable file fails the test, but the
+// others are still returned.
 func readRecordings(t *testing.T) (all []recording, failed int) {
 	t.Helper()
 	dir := cmp.Or(os.Getenv("VECTORS_DIR"), filepath.Join("testdata", "vectors"))
@@ -94,7 +94,7 @@ func compact(text json.RawMessage) json.RawMessage {
 	return out.Bytes()
 }
 
-// sent are the requests of the commands.
+// sent returns the requests of the commands.
 func (r *recording) sent() (steps []step) {
 	for i, c := range r.Commands {
 		for k, q := range c.Requests {
@@ -110,12 +110,12 @@ func (r *recording) sent() (steps []step) {
 	return steps
 }
 
-// newDefaults tells that the peer ran with [oslo_policy] enforce_new_defaults.
+// newDefaults reports whether the Python API ran with [oslo_policy] enforce_new_defaults.
 func (r *recording) newDefaults() bool {
 	return strings.Contains(r.About, "enforce_new_defaults true") || strings.HasPrefix(r.Name, "03b")
 }
 
-// keystone is the address that the peer's 401s name.
+// keystone is the address that the Python API's 401s name.
 func (r *recording) keystone() string {
 	for _, s := range r.Steps {
 		if _, uri, ok := strings.Cut(s.Response.Headers["WWW-Authenticate"], `uri="`); ok {
@@ -127,7 +127,7 @@ func (r *recording) keystone() string {
 
 var hrefForm = regexp.MustCompile(`"href":"https?://([^/"]+)/`)
 
-// host is the one that the peer was asked under.
+// host returns the host name that the recorded requests were sent to.
 func (r *recording) host() string {
 	for _, s := range r.Steps {
 		if m := hrefForm.FindSubmatch(s.Response.Body); m != nil && s.Request.Headers["Host"] == "" {
@@ -177,7 +177,7 @@ func (s *step) target() (collection string, below []string, query url.Values) {
 	return parts[0], parts[1:], query
 }
 
-// shown are the objects of a collection that the answer to a GET showed; whole tells that they were all.
+// shown returns the objects in a GET response. whole reports whether they are the complete collection.
 func (s *step) shown() (collection string, objects []json.RawMessage, whole bool) {
 	collection, below, query := s.target()
 	body := s.Response.Body

@@ -14,9 +14,9 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// hold brings rows and providers to what an inventory says: every host reports its devices. The rows then get the ids
-// of the recorded ones and, at the beginning, what had become of them before: times and status.
-func (s *stack) hold(t *testing.T, v *inventory, beginning bool) {
+// loadInventory loads an inventory by having every host report its devices. It then gives the rows their recorded IDs and, for
+// the first inventory, their recorded times and status.
+func (s *stack) loadInventory(t *testing.T, v *inventory, beginning bool) {
 	t.Helper()
 	hosts := s.column(t, "SELECT DISTINCT hostname FROM devices")
 	for _, d := range v.Devices {
@@ -26,7 +26,7 @@ func (s *stack) hold(t *testing.T, v *inventory, beginning bool) {
 	}
 	admin := rpc.WithRequest(t.Context(), &rpc.RequestContext{IsAdmin: true, IsAdminProject: true})
 	for _, host := range hosts {
-		_, _ = s.placement.Placement.CreateProvider("", host, "") // it is there from the second report on
+		_, _ = s.placement.Placement.CreateProvider("", host, "") // already exists after the first report
 		var devices []*cyborg.DriverDevice
 		for _, d := range v.Devices {
 			if d.Hostname == host {
@@ -42,7 +42,7 @@ func (s *stack) hold(t *testing.T, v *inventory, beginning bool) {
 
 var addressForm = regexp.MustCompile(`([0-9a-fA-F]{4,}):([0-9a-fA-F]{2}):([0-9a-fA-F]{2})\.([0-7])$`)
 
-// path is where the host reaches a device: the address that a deployable is named for, or one of its own.
+// path returns the device's control path: the address in its deployable's name, or a generated one.
 func (d *seenDevice) path(v *inventory) string {
 	const form = `{"domain": "%s", "bus": "%s", "device": "%s", "function": "%s"}`
 	if m := addressForm.FindStringSubmatch(v.of(d).Name); m != nil {
@@ -116,13 +116,13 @@ func (p *seenDeployable) handles(v *inventory) []seenHandle {
 	return slices.DeleteFunc(slices.Clone(v.Handles), func(h seenHandle) bool { return h.Provider != p.Provider })
 }
 
-// identify gives the rows of reports what the recorded ones were known by.
+// identify gives reported rows their recorded IDs and UUIDs.
 func (s *stack) identify(t *testing.T, v *inventory, beginning bool) {
 	t.Helper()
 	for _, d := range v.Devices {
 		at := s.id(t, "SELECT device_id FROM controlpath_ids WHERE cpid_info = ?", d.path(v))
 		s.renumber(t, at, d.ID, "devices.id", "controlpath_ids.device_id", "deployables.device_id")
-		s.know(t, "devices", d.ID, d.UUID, d.times, true)
+		s.setIdentity(t, "devices", d.ID, d.UUID, d.times, true)
 		if beginning && d.Status != "" {
 			s.exec(t, "UPDATE devices SET status = ? WHERE id = ?", d.Status, d.ID)
 		}
@@ -131,13 +131,13 @@ func (s *stack) identify(t *testing.T, v *inventory, beginning bool) {
 		at := s.id(t, "SELECT id FROM deployables WHERE name = ? AND device_id = ?", p.Name, p.DeviceID)
 		s.renumber(t, at, p.ID, "deployables.id", "attributes.deployable_id", "attach_handles.deployable_id",
 			"extended_accelerator_requests.deployable_id")
-		s.know(t, "deployables", p.ID, p.UUID, p.times, beginning)
+		s.setIdentity(t, "deployables", p.ID, p.UUID, p.times, beginning)
 		if p.Provider != "" {
 			s.exec(t, "UPDATE deployables SET rp_uuid = ? WHERE id = ?", p.Provider, p.ID)
 		}
 		for _, a := range p.attributes(v) {
 			at := s.id(t, "SELECT id FROM attributes WHERE deployable_id = ? AND key = ? AND value = ?", p.ID, a.Key, a.Value)
-			s.know(t, "attributes", at, a.UUID, a.times, beginning)
+			s.setIdentity(t, "attributes", at, a.UUID, a.times, beginning)
 		}
 		first := s.id(t, "SELECT min(id) FROM attach_handles WHERE deployable_id = ?", p.ID)
 		for i, h := range p.handles(v) {
@@ -146,8 +146,8 @@ func (s *stack) identify(t *testing.T, v *inventory, beginning bool) {
 	}
 }
 
-// know gives a row its UUID and, where they are older than the report, its times.
-func (s *stack) know(t *testing.T, table string, id int64, uuid string, at times, older bool) {
+// setIdentity gives a row its UUID and, where they are older than the report, its times.
+func (s *stack) setIdentity(t *testing.T, table string, id int64, uuid string, at times, older bool) {
 	t.Helper()
 	if uuid != "" {
 		s.exec(t, "UPDATE "+table+" SET uuid = ? WHERE id = ?", uuid, id)
@@ -158,7 +158,7 @@ func (s *stack) know(t *testing.T, table string, id int64, uuid string, at times
 	}
 }
 
-// stored is a time of an answer as SQLite holds it.
+// stored converts a response timestamp to SQLite's format.
 func stored(at *string) any {
 	if at == nil || len(*at) < len("2026-11-29T13:49:41") {
 		return nil
@@ -175,12 +175,12 @@ func (s *stack) renumber(t *testing.T, from, to int64, columns ...string) {
 	for _, column := range columns {
 		table, column, _ := strings.Cut(column, ".")
 		query := "UPDATE " + table + " SET " + column + " = ? WHERE " + column + " = ?"
-		s.exec(t, query, to+moved, to) // whoever has the id has a turn of its own
+		s.exec(t, query, to+moved, to) // move the row that has the ID aside; it is renumbered later
 		s.exec(t, query, to, from)
 	}
 }
 
-// moved is where a row waits for its id.
+// moved is the offset of temporary IDs during renumbering.
 const moved = 1000
 
 func (s *stack) exec(t *testing.T, query string, args ...any) {

@@ -14,7 +14,7 @@ import (
 
 const requestCollection = "accelerator_requests"
 
-// needsService is the refusal of what only Nova may do on a user's behalf.
+// needsService is the 403 message for operations that only Nova may perform.
 const needsService = "This operation requires a service token. Use the Compute API to manage instance accelerators."
 
 func requestResource() resource {
@@ -26,7 +26,7 @@ func requestResource() resource {
 				return nil, false
 			case method == http.MethodPost:
 				return (*call).createRequests, true
-			case method == http.MethodPatch: // the SDK sends it to one ARQ
+			case method == http.MethodPatch: // the SDK puts an ARQ UUID in the path
 				return (*call).patchRequests, true
 			case method == http.MethodDelete:
 				return (*call).deleteRequests, true
@@ -50,9 +50,10 @@ func (c *call) requestsView(rows []arq.Request) (requestsView, error) {
 	return requestsView{list}, err
 }
 
-// requestView shows a row as it is, ids that are no UUIDs included: a Python API stores any text.
+// requestView returns the REST form of a row. It does not validate IDs, because the Python API stores arbitrary
+// strings.
 func (c *call) requestView(r arq.Request) (arq.View, error) {
-	view, err := r.View(c.version, c.self(requestCollection, r.UUID))
+	view, err := r.View(c.version, c.resourceURL(requestCollection, r.UUID))
 	if err != nil {
 		err = fmt.Errorf("ARQ %s: %w", r.UUID, err)
 		return view, &fault{status: http.StatusInternalServerError, text: err.Error(), err: err}
@@ -61,12 +62,12 @@ func (c *call) requestView(r arq.Request) (arq.View, error) {
 }
 
 func (c *call) listRequests() (int, any, error) {
-	args, err := c.enter("cyborg:arq:get_all", "bind_state", "instance")
+	args, err := c.authorizeWithQuery("cyborg:arq:get_all", "bind_state", "instance")
 	if err != nil {
 		return 0, nil, err
 	}
 	state := args.text("bind_state")
-	instance, one := args.typed("instance")
+	instance, one := args.lookupTyped("instance")
 	if one {
 		if err := checkUUID("instance", instance); err != nil {
 			return 0, nil, err
@@ -75,7 +76,7 @@ func (c *call) listRequests() (int, any, error) {
 	if state != "" && state != "resolved" {
 		return 0, nil, wrongType("Bad state: %s for ARQ: None. Expected state(s): ['resolved']", state)
 	}
-	rows, err := c.Store.Requests(c.request.Context(), store.RequestFilter{Instance: instance, Project: c.caller.scope()})
+	rows, err := c.Store.Requests(c.request.Context(), store.RequestFilter{Instance: instance, Project: c.caller.projectScope()})
 	if err != nil {
 		return 0, nil, err
 	}
@@ -88,29 +89,29 @@ func (c *call) listRequests() (int, any, error) {
 	}
 	c.watchManaged(rows)
 	if !one {
-		return http.StatusOK, requestsView{readable(c, rows, c.requestView)}, nil
+		return http.StatusOK, requestsView{validViews(c, rows, c.requestView)}, nil
 	}
 	if err := c.checkHost(instance, rows); err != nil {
 		return 0, nil, err
 	}
-	// Nova attaches what it gets: a part of an instance's devices is worse than none.
+	// Fail rather than omit an invalid ARQ, or Nova would boot the guest with devices missing.
 	view, err := c.requestsView(rows)
 	return http.StatusOK, view, err
 }
 
-// isResolved: the bind has come to an end, one way or the other.
+// isResolved reports whether the bind has finished, successfully or not.
 func isResolved(s arq.State) bool {
 	return s == arq.Bound || s == arq.BindFailed || s == arq.Deleting
 }
 
 func (c *call) showRequest() (int, any, error) {
-	if _, err := c.enter("cyborg:arq:get_one"); err != nil {
+	if _, err := c.authorizeWithQuery("cyborg:arq:get_one"); err != nil {
 		return 0, nil, err
 	}
 	if err := checkUUID("uuid", c.path[0]); err != nil {
 		return 0, nil, err
 	}
-	rows, err := c.visible([]string{c.path[0]})
+	rows, err := c.findVisibleRequests([]string{c.path[0]})
 	if err != nil {
 		return 0, nil, err
 	}
@@ -119,10 +120,10 @@ func (c *call) showRequest() (int, any, error) {
 	return http.StatusOK, view, err
 }
 
-// visible returns the requests of the UUIDs in their order; the first that is
-// missing, or belongs to another project, is an error.
-func (c *call) visible(ids []string) ([]arq.Request, error) {
-	rows, err := c.Store.Requests(c.request.Context(), store.RequestFilter{UUIDs: ids, Project: c.caller.scope()})
+// findVisibleRequests returns the requests with the given UUIDs, in order. It fails if one is missing or belongs to another
+// project.
+func (c *call) findVisibleRequests(ids []string) ([]arq.Request, error) {
+	rows, err := c.Store.Requests(c.request.Context(), store.RequestFilter{UUIDs: ids, Project: c.caller.projectScope()})
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +139,7 @@ func (c *call) visible(ids []string) ([]arq.Request, error) {
 }
 
 func (c *call) createRequests() (int, any, error) {
-	body, err := c.enterWithBody("cyborg:arq:create", "req")
+	body, err := c.authorizeWithBody("cyborg:arq:create", "req")
 	if err != nil {
 		return 0, nil, err
 	}
@@ -166,13 +167,13 @@ func (c *call) createRequests() (int, any, error) {
 func (c *call) profileNamed(name string) (store.Profile, error) {
 	p, err := c.Store.ProfileByName(c.request.Context(), name)
 	if err == nil {
-		err = unreadable(p)
+		err = checkReadable(p)
 	}
 	return p, renameMissing(err, "name", name)
 }
 
-// createFor asks for the requests of each group, one conductor call each: a failure
-// in the middle leaves the earlier ones, as in the peer.
+// createFor creates a profile's requests with one conductor call each. As in the Python API, a failure does not undo
+// earlier ones.
 func (c *call) createFor(p store.Profile) ([]arq.Request, error) {
 	rows := []arq.Request{}
 	for group, properties := range p.Groups {
@@ -194,12 +195,12 @@ func (c *call) createFor(p store.Profile) ([]arq.Request, error) {
 }
 
 func (c *call) deleteRequests() (int, any, error) {
-	args, err := c.enter("cyborg:arq:delete", "arqs", "instance")
+	args, err := c.authorizeWithQuery("cyborg:arq:delete", "arqs", "instance")
 	if err != nil {
 		return 0, nil, err
 	}
 	list, given := args.lookup("arqs")
-	instance, one := args.typed("instance")
+	instance, one := args.lookupTyped("instance")
 	if !given && len(c.path) == 1 {
 		list = c.path[0]
 	}
@@ -211,11 +212,11 @@ func (c *call) deleteRequests() (int, any, error) {
 	if (list == "") == (instance == "") {
 		return 0, nil, wrongType("Object action delete failed because: Provide either an ARQ uuid list or an instance UUID")
 	}
-	rows, err := c.deletable(list, instance)
+	rows, err := c.findDeletableRequests(list, instance)
 	if err != nil {
 		return 0, nil, err
 	}
-	remove := c.Leaver.DeleteUnbound // Nova may bind one right now
+	remove := c.Leaver.DeleteUnbound // guards against a concurrent bind by Nova
 	if c.caller.Service {
 		remove = c.Leaver.Delete
 	}
@@ -230,16 +231,16 @@ func boundTo(id, instance string) error {
 	return refuse(http.StatusForbidden, "ARQ %s is bound to instance %s. Use the Compute API to manage instance accelerators.", id, instance)
 }
 
-// deletable returns the requests to delete. What is bound to an instance may go only
-// with a service token, whoever asks; nothing goes when one is missing.
-func (c *call) deletable(list, instance string) ([]arq.Request, error) {
+// findDeletableRequests returns the requests to delete, and fails if any is missing. Deleting a bound request needs a service
+// token, even for administrators.
+func (c *call) findDeletableRequests(list, instance string) ([]arq.Request, error) {
 	if instance != "" {
 		if !c.caller.Service {
 			return nil, refuse(http.StatusForbidden, needsService)
 		}
-		return c.Store.Requests(c.request.Context(), store.RequestFilter{Instance: instance, Project: c.caller.scope()})
+		return c.Store.Requests(c.request.Context(), store.RequestFilter{Instance: instance, Project: c.caller.projectScope()})
 	}
-	rows, err := c.visible(strings.Split(list, ","))
+	rows, err := c.findVisibleRequests(strings.Split(list, ","))
 	if err != nil {
 		return nil, err
 	}

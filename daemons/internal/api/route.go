@@ -6,16 +6,15 @@ import (
 	"strings"
 )
 
-// action answers a request: a status, the body to encode (nil for none), or an
-// error.
+// action handles a request. It returns a status and a body to encode (nil for none), or an error.
 type action func(*call) (status int, body any, err error)
 
-// resource is a collection with what can be done to it.
+// resource is a REST collection and its routes.
 type resource struct {
-	// methods are those of the Allow header.
+	// methods is the value of the Allow header.
 	methods []string
-	// route finds the action for a method and the path below the collection; nil
-	// when there is none. exists tells a wrong method from an unknown path.
+	// route returns the action for a method and a path within the collection, or nil. exists distinguishes a wrong
+	// method from an unknown path.
 	route func(method string, path []string) (a action, exists bool)
 }
 
@@ -52,8 +51,8 @@ func crud(list, show, create, remove action) resource {
 	}
 }
 
-// route finds what answers the call. No action and no methods is an unknown path,
-// methods alone are those that the path allows.
+// route returns the action for the call. For a wrong method it returns only the allowed methods, and for an unknown
+// path neither.
 func (c *call) route() (action, []string) {
 	path := c.path
 	if path[0] == "v2" {
@@ -77,8 +76,8 @@ func (c *call) route() (action, []string) {
 	return a, nil
 }
 
-// splitPath takes a path apart. The prefix /accelerator, under which the catalogue
-// publishes the service, a trailing slash and the suffix .json are accepted.
+// splitPath splits a path into segments. It ignores the service catalog's /accelerator prefix, a trailing slash and a
+// .json suffix.
 func splitPath(path string) []string {
 	path = strings.TrimSuffix(strings.Trim(path, "/"), ".json")
 	parts := slices.DeleteFunc(strings.Split(path, "/"), func(s string) bool { return s == "" })

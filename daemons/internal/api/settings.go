@@ -4,8 +4,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 )
 
-// Settings fills in what the configuration says: links, health check, 401's address
-// and the policy with the operator's files. The seams are left to the caller.
+// Settings builds a Config from the configuration and policy files. The caller fills in the interfaces.
 func Settings(c *config.Config) (Config, error) {
 	enforcer, err := loadPolicy(c)
 	if err != nil {

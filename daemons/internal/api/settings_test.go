@@ -71,7 +71,7 @@ func TestBadPolicyFileNamesFileAndRule(t *testing.T) {
 	}
 }
 
-// A caller without authentication passes every rule that anybody passes.
+// The noauth caller passes every rule that any user can pass.
 func TestNoAuthPassesEveryRule(t *testing.T) {
 	t.Parallel()
 	for _, strict := range []bool{false, true} {

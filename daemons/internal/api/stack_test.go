@@ -24,11 +24,11 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// stack is the API with what stands behind it: a conductor that is reached over the message bus, their database, and a
-// Placement. Only Nova and the hosts are played.
+// stack is the API with a real conductor on a message bus, a database and a Placement. Only Nova and the agents are
+// faked.
 type stack struct {
 	*api.Handler
-	db        *sql.DB // rows as a peer writes them
+	db        *sql.DB // for writing rows as Python Cyborg would
 	conductor *cyborgrpc.ConductorAPI
 	placement *placementmemory.Handler
 	nova      *novaPlayer
@@ -109,7 +109,7 @@ func serve(t *testing.T, manager *conductor.Manager, wire cyborgrpc.Wire) *cybor
 	return out
 }
 
-// openCaseless makes a database that compares texts without case, as the peer's MariaDB does.
+// openCaseless makes a database that compares texts without case, as the Python API's MariaDB does.
 func openCaseless(t *testing.T, file string) *store.Store {
 	t.Helper()
 	open := func() *store.Store {

@@ -7,12 +7,12 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
-// allow asks the policy.
-func (c *call) allow(rule string) error {
+// authorize checks a policy rule for the caller.
+func (c *call) authorize(rule string) error {
 	return c.Policy.Authorize(rule, c.caller.target(), c.caller.credentials())
 }
 
-// timestamp is how the API writes times; zero is null.
+// timestamp formats a time for a response. The zero time is null.
 func timestamp(t time.Time) *string {
 	if t.IsZero() {
 		return nil
@@ -28,8 +28,7 @@ func timestampOf(t *time.Time) *string {
 	return timestamp(*t)
 }
 
-// scalarText turns a JSON value into text as the peer's string fields do: null and
-// absent are nil, numbers become their text.
+// scalarText converts a JSON value to a string like a Python string field. It returns nil for null or an absent value.
 func scalarText(raw json.RawMessage) *string {
 	var text string
 	switch jsonKind(raw) {
@@ -52,14 +51,14 @@ func scalarText(raw json.RawMessage) *string {
 	return &text
 }
 
-// readable is [views] without the rows that cannot be shown: one of them must not cost everybody the list.
-func readable[R, V any](c *call, rows []R, view func(R) (V, error)) []V {
+// validViews is like [views], but omits invalid rows so that one of them does not fail the whole list.
+func validViews[R, V any](c *call, rows []R, view func(R) (V, error)) []V {
 	out := make([]V, 0, len(rows))
 	for _, r := range rows {
 		v, err := view(r)
 		if err != nil {
-			c.Log.ErrorContext(c.request.Context(), "a list is without a row that cannot be shown", "error", printable(err.Error()))
-			c.happened(RowLeftOut)
+			c.Log.ErrorContext(c.request.Context(), "invalid row omitted from list", "error", escapeForLog(err.Error()))
+			c.emitEvent(RowLeftOut)
 			continue
 		}
 		out = append(out, v)
@@ -67,7 +66,7 @@ func readable[R, V any](c *call, rows []R, view func(R) (V, error)) []V {
 	return out
 }
 
-// views turns rows into what is shown of them.
+// views converts rows to their REST form.
 func views[R, V any](rows []R, view func(R) (V, error)) ([]V, error) {
 	out := make([]V, len(rows))
 	for i, r := range rows {

@@ -2,7 +2,7 @@ package api
 
 import "testing"
 
-// TestScalarText has what the peer's string fields make of the values of a body: str() of what its json module reads.
+// scalarText matches Python's str(json.loads(value)).
 func TestScalarText(t *testing.T) {
 	t.Parallel()
 	for value, want := range map[string]string{

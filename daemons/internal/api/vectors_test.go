@@ -15,11 +15,11 @@ import (
 	"github.com/go-cyborg/cyborg/internal/recorded"
 )
 
-// recordedHighest is the highest microversion of the recorded peer.
+// recordedHighest is the highest microversion of the recorded Python API.
 const recordedHighest arq.Microversion = 3
 
-// TestVectors sends the recorded requests to our API and compares the answers. What is answered otherwise on purpose
-// ([differences]) counts as skipped, and is checked, too.
+// TestVectors replays the recorded requests and compares the responses. Intentional [differences] are checked
+// separately and counted as skipped.
 func TestVectors(t *testing.T) {
 	recordings, failed := readRecordings(t)
 	passed, skipped := 0, 0
@@ -53,7 +53,7 @@ type replay struct {
 	recording   *recording
 	inventories map[int]*inventory
 	host        string
-	created     string // the first UUID of what our last answer created
+	created     string // first UUID created by our last response
 }
 
 func newReplay(t *testing.T, r *recording) *replay {
@@ -69,14 +69,14 @@ func newReplay(t *testing.T, r *recording) *replay {
 	}
 }
 
-// play sends one step and checks the answer; different names what it showed of [differences].
+// play sends one step and checks the response. It returns the entry of [differences] that applied, if any.
 func (r *replay) play(t *testing.T, at int) (different string) {
 	t.Helper()
 	if r.inventories == nil {
 		r.inventories = r.recording.inventories()
 	}
 	if v, changed := r.inventories[at]; changed {
-		r.hold(t, v, at == 0)
+		r.loadInventory(t, v, at == 0)
 	}
 	s := &r.recording.Steps[at]
 	r.nova.follow(s)
@@ -102,8 +102,8 @@ func (r *replay) play(t *testing.T, at int) (different string) {
 	return different
 }
 
-// pairCreated pairs the first new UUID that a client asks for with that of what it had just created: of the answers to
-// clients only the status was recorded.
+// pairCreated maps the first new UUID that a client requests to the object it just created. Client recordings lack the
+// response bodies that would show it.
 func (r *replay) pairCreated(s *step) {
 	if id := uuidForm.FindString(s.Request.Path); s.Bare && r.created != "" && id != "" && r.pairs[id] == "" {
 		r.pairs[id] = r.created

@@ -9,8 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// Spellings of the headers on the wire. Names are compared without case, but
-// clients and recordings show these.
+// Header names as spelled on the wire. They are case-insensitive, but clients and recordings show these spellings.
 const (
 	headerVersion   = "OpenStack-API-Version"
 	headerMinimum   = "OpenStack-API-Minimum-Version"
@@ -23,12 +22,11 @@ const serviceType = "accelerator"
 
 const majorVersion = 2
 
-// versionError is a version that is not served.
+// versionError reports an invalid or unsupported microversion.
 type versionError struct {
 	text string
-	// inRange tells that the header could be read: the answer then names the
-	// range in its headers.
-	inRange bool
+	// isWellFormed is set if the header was well-formed. The response then includes the supported range.
+	isWellFormed bool
 }
 
 func (e *versionError) Error() string { return e.text }
@@ -48,17 +46,17 @@ func negotiate(header http.Header, highest arq.Microversion) (arq.Microversion, 
 	case !ok:
 		return 0, &versionError{text: "Invalid value for OpenStack-API-Version header"}
 	case major != majorVersion:
-		return 0, &versionError{inRange: true, text: fmt.Sprintf("Mutually exclusive versions requested. "+
+		return 0, &versionError{isWellFormed: true, text: fmt.Sprintf("Mutually exclusive versions requested. "+
 			"Version %d.%d requested but not supported by this service. The supported version range is: [2.0, %s].", major, minor, highest)}
 	case minor < 0 || arq.Microversion(minor) > highest:
-		return 0, &versionError{inRange: true, text: fmt.Sprintf("Version %d.%d was requested but the minor version is not "+
+		return 0, &versionError{isWellFormed: true, text: fmt.Sprintf("Version %d.%d was requested but the minor version is not "+
 			"supported by this service. The supported version range is: [2.0, %s].", major, minor, highest)}
 	}
 	return arq.Microversion(minor), nil
 }
 
-// versionText is the version of the last item of this service; without one the
-// whole value is taken for a bare version, as old clients send it.
+// versionText returns the last version that the header gives for this service. If there is none it returns the whole
+// value, because old clients send a bare version.
 func versionText(value string) string {
 	text := value
 	for item := range strings.SplitSeq(value, ",") {
@@ -78,7 +76,7 @@ func parseVersion(text string) (major, minor int, ok bool) {
 	return major, minor, found && err1 == nil && err2 == nil
 }
 
-// setVersionHeaders says which version answered.
+// setVersionHeaders sets Vary and the supported version range.
 func setVersionHeaders(h http.Header, highest arq.Microversion) {
 	// The map is written directly to keep the spelling.
 	h["Vary"] = []string{headerVersion}

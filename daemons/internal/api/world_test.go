@@ -18,7 +18,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// What the recorded service held: one fake device with sixteen handles.
+// The recorded inventory: one fake device with sixteen handles.
 const (
 	recordedHost       = "peer-host-1"
 	recordedDevice     = "ffb4f391-ee15-49c0-b1db-3065a47a6f6b"
@@ -98,7 +98,7 @@ func newWorld(t *testing.T, c Config, p policy.Config) *world {
 	return &world{Handler: h, store: s, db: db}
 }
 
-// conductor does what the conductor does with its database.
+// conductor performs only the conductor's database writes.
 type conductor struct{ *store.Store }
 
 func (c conductor) CreateProfile(ctx context.Context, p store.Profile) (string, error) {
@@ -151,7 +151,7 @@ func (c conductor) ApplyPatches(ctx context.Context, patches []Patch) error {
 // personas stands in for Keystone: a token names its persona.
 type personas map[string]Caller
 
-// recordedPersonas are those of the recordings. projects gives some their own project ids, by the project's name.
+// recordedPersonas returns the users of the recordings. projects overrides project IDs by name.
 func recordedPersonas(projects map[string]string) personas {
 	admin, demo := cmp.Or(projects["admin"], "6de23dc9ed2642a480308484077cd549"), cmp.Or(projects["demo"], "70eefba7ab9243a8a55391d46209c7d8")
 	alt, service := cmp.Or(projects["alt"], "ff277bfd75ea41b6880072ac6fe255c9"), cmp.Or(projects["service"], "e3382a5d58ab4102ada8fd2ff4531e7e")
@@ -199,7 +199,7 @@ func persona(token string) string {
 	return strings.TrimSuffix(strings.TrimPrefix(token, "<token of "), ">")
 }
 
-// broken is an identity service that cannot be asked.
+// broken is an unreachable identity service.
 type broken struct{}
 
 func (broken) Authenticate(*http.Request) (Caller, error) {

@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// Store is what the API reads, and the few rows it writes itself.
+// Store is the API's direct access to the database: all reads and a few writes.
 type Store interface {
 	Profiles
 	Requests
@@ -36,7 +36,7 @@ type Requests interface {
 type Devices interface {
 	Devices(ctx context.Context, f store.DeviceFilter) ([]cyborg.DeviceRow, error)
 	DeviceByUUID(ctx context.Context, id string) (cyborg.DeviceRow, error)
-	// SetDeviceStatus returns the deployables that it took off offer.
+	// SetDeviceStatus returns the deployables that it withdrew.
 	SetDeviceStatus(ctx context.Context, id, status string) (withdrawn []reconcile.Claim, err error)
 }
 
@@ -54,8 +54,8 @@ type Attributes interface {
 	DeleteAttribute(ctx context.Context, id string) error
 }
 
-// Conductor is what the API has the conductor do. The caller's request context is
-// in ctx ([rpc.WithRequest]).
+// Conductor performs the writes that the API delegates to the conductor. ctx holds the caller's request context
+// ([rpc.WithRequest]).
 type Conductor interface {
 	// CreateProfile stores a profile and returns its UUID.
 	CreateProfile(ctx context.Context, p store.Profile) (uuid string, err error)
@@ -66,38 +66,36 @@ type Conductor interface {
 	ApplyPatches(ctx context.Context, patches []Patch) error
 }
 
-// Leaver deletes requests, in this process: what they owe on a compute host may be
-// done later.
+// Leaver deletes requests in this process. Their teardown on the compute host may finish later.
 type Leaver interface {
 	Delete(ctx context.Context, requests ...arq.Request) error
 	// DeleteUnbound refuses a request that was bound since it was read, with a *[store.BoundError].
 	DeleteUnbound(ctx context.Context, requests ...arq.Request) error
 }
 
-// Inventories brings what Placement holds of a device in line with its row, after
-// its status changed, and puts deployables back on offer that this had withdrawn.
+// Inventories updates Placement after a device's status changed, and republishes the deployables that the change
+// withdrew.
 type Inventories interface {
 	SyncDevice(ctx context.Context, device string, withdrawn []reconcile.Claim) error
 }
 
-// Programmer loads an image onto a deployable through the agent of its host and waits
-// for the end.
+// Programmer has a host's agent load an image onto a deployable, and waits for completion.
 type Programmer interface {
 	Program(ctx context.Context, d store.Deployable, image string) error
 }
 
-// Authenticator says who makes a request. [ErrUnauthorized] is answered with 401,
+// Authenticator identifies the caller. [ErrUnauthorized] is answered with 401,
 // any other error with 503.
 type Authenticator interface {
 	Authenticate(r *http.Request) (Caller, error)
 }
 
-// Caller is who makes a request.
+// Caller is the authenticated sender of a request.
 type Caller struct {
 	// Context travels with every RPC; its RequestID and GlobalRequestID are
 	// filled in by the handler.
 	Context rpc.RequestContext
-	// Service tells that a valid service token came with the request: it is made
-	// by another service (Nova) on the user's behalf.
+	// Service is set if the request has a valid service token, meaning that another service (Nova) sent it on the
+	// user's behalf.
 	Service bool
 }

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// write sends a JSON body; a nil body sends none.
-func write(w http.ResponseWriter, status int, body []byte) {
+// writeJSON sends a JSON body; a nil body sends none.
+func writeJSON(w http.ResponseWriter, status int, body []byte) {
 	if body == nil {
 		if status != http.StatusNoContent {
 			w.Header()["Content-Length"] = []string{"0"}
@@ -20,7 +20,7 @@ func write(w http.ResponseWriter, status int, body []byte) {
 	w.Header()["Content-Type"] = []string{"application/json"}
 	w.Header()["Content-Length"] = []string{strconv.Itoa(len(body))}
 	w.WriteHeader(status)
-	_, _ = w.Write(body) // a client that is gone needs no answer
+	_, _ = w.Write(body) // fails only if the client has disconnected
 }
 
 // errorMessage is the envelope of every error but 401.
@@ -28,7 +28,7 @@ type errorMessage struct {
 	Message string `json:"error_message"`
 }
 
-// writeFault sends shape B: a JSON text inside a JSON string.
+// writeFault sends a fault, encoded as JSON inside the error_message string.
 func writeFault(w http.ResponseWriter, f *fault) {
 	inner, err := encode(struct {
 		Code  string  `json:"faultcode"`
@@ -41,16 +41,16 @@ func writeFault(w http.ResponseWriter, f *fault) {
 	writeMessage(w, f.status, string(inner))
 }
 
-// writeUnauthorized sends shape A.
+// writeUnauthorized sends a 401 in keystonemiddleware's format.
 func writeUnauthorized(w http.ResponseWriter, keystone string) {
 	w.Header()["WWW-Authenticate"] = []string{fmt.Sprintf("Keystone uri=%q", keystone)}
-	write(w, http.StatusUnauthorized, []byte(`{"error": {"code": 401, "title": "Unauthorized", "message": "The request you have made requires authentication."}}`))
+	writeJSON(w, http.StatusUnauthorized, []byte(`{"error": {"code": 401, "title": "Unauthorized", "message": "The request you have made requires authentication."}}`))
 }
 
-// page is a routing error: shape C, text or HTML by the Accept header.
+// page is a routing error. The Accept header selects plain text or HTML.
 type page struct {
 	status      int
-	explanation string // with the words of the peer's framework
+	explanation string // worded as in the Python API
 	detail      string
 	html        string // explanation and detail as HTML
 }
@@ -70,8 +70,8 @@ func methodPage(method string) page {
 	}
 }
 
-// acceptPage has the peer's unexpanded variable when there is no Accept header, and
-// its parenthesis that never closes.
+// acceptPage returns the 406 page. It reproduces the Python API's unclosed parenthesis and, without an Accept header,
+// its unexpanded variable.
 func acceptPage(accept, detail string) page {
 	if accept == "" {
 		accept = "${HTTP_ACCEPT}"
@@ -99,5 +99,5 @@ func writeMessage(w http.ResponseWriter, status int, text string) {
 	if err != nil {
 		body = []byte(`{"error_message": ""}`)
 	}
-	write(w, status, body)
+	writeJSON(w, status, body)
 }
