@@ -32,7 +32,7 @@ linters:
             - {pkg: github.com/go-sql-driver/mysql, desc: databases belong to daemons/internal/store}
             - {pkg: modernc.org/sqlite, desc: databases belong to daemons/internal/store}
             - {pkg: github.com/prometheus, desc: metrics belong to daemons; libraries offer hooks}
-            - {pkg: github.com/go-cyborg/cyborg/daemons, desc: nothing below imports the daemons}
+            - {pkg: github.com/go-cyborg/cyborg/daemons, desc: libraries must not import the daemons}
             - {pkg: os/exec, desc: libraries do not shell out}
         amqp:
           list-mode: lax
@@ -85,9 +85,9 @@ linters:
     rules:
       - path: _test\.go
         linters: [funlen, revive, godot, errcheck]
-      - path: (names|misspelt|mistakes)_test\.go # what people misspell is their subject
+      - path: (names|misspelt|mistakes)_test\.go # these tests contain deliberate misspellings
         linters: [misspell]
-      - path: rpc/vectors_topology_test\.go # what was released is tested until it goes
+      - path: rpc/vectors_topology_test\.go # deprecated APIs are tested until they are removed
         linters: [staticcheck]
         text: "SA1019: .*rpc/amqp.* is deprecated"
       - linters: [errcheck]

@@ -19,9 +19,9 @@ const (
 	version = "v0.1.0" // of the copy that the test publishes
 )
 
-// TestConsumers builds and runs the programs as somebody else's module: the files of this checkout are committed to a
-// repository of their own and fetched from its URL, then from the zip that the go command made of them. Git may only
-// use files; other modules come from the module cache and the usual proxy.
+// TestConsumers builds and runs the examples from an external module. It commits this checkout to a temporary
+// repository and fetches it first by URL, then from the module zip. Git is restricted to local files; other modules
+// come from the module cache and the usual proxy.
 func TestConsumers(t *testing.T) {
 	t.Parallel()
 	if !*consumers {
@@ -33,7 +33,7 @@ func TestConsumers(t *testing.T) {
 
 	cache := t.TempDir()
 	t.Run("git", func(t *testing.T) {
-		outside(t, append(clean(),
+		runAsExternalModule(t, append(cleanEnv(),
 			"GOMODCACHE="+cache, "GOPROXY="+others, "GOPRIVATE="+module, "GIT_ALLOW_PROTOCOL=file",
 			"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://"+published+".insteadOf", "GIT_CONFIG_VALUE_0=https://"+module))
 	})
@@ -44,13 +44,13 @@ func TestConsumers(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Logf("the module's zip has %.1f MB", float64(zip.Size())/1e6)
-		outside(t, append(clean(),
+		runAsExternalModule(t, append(cleanEnv(),
 			"GOMODCACHE="+t.TempDir(), "GOPROXY=file://"+filepath.ToSlash(packaged)+","+others, "GONOSUMDB="+module, "GIT_ALLOW_PROTOCOL=file"))
 	})
 }
 
-// outside makes a module with the programs, fetches ours and compares what the programs print.
-func outside(t *testing.T, env []string) {
+// runAsExternalModule creates a module containing the examples, fetches ours and checks their output.
+func runAsExternalModule(t *testing.T, env []string) {
 	t.Helper()
 	dir, want := t.TempDir(), programs(t)
 	for name := range want {
@@ -60,7 +60,7 @@ func outside(t *testing.T, env []string) {
 		}
 		write(t, filepath.Join(dir, name, "main.go"), source)
 	}
-	sums, err := os.ReadFile(filepath.Join("..", "go.sum")) // of the other modules, so that no checksum database is asked
+	sums, err := os.ReadFile(filepath.Join("..", "go.sum")) // avoids checksum database lookups for the dependencies
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,15 +68,15 @@ func outside(t *testing.T, env []string) {
 	run(t, dir, env, "go", "mod", "init", "example.org/consumer")
 	run(t, dir, env, "go", "get", module+"@"+version)
 	run(t, dir, env, "go", "mod", "tidy")
-	same(t, dir, env, want)
+	checkOutputs(t, dir, env, want)
 }
 
 // publish commits the files of this checkout, changes included, to a new repository.
 func publish(t *testing.T) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	root := strings.TrimSpace(run(t, ".", clean(), "git", "rev-parse", "--show-toplevel"))
-	for name := range strings.SplitSeq(run(t, root, clean(), "git", "ls-files", "-co", "--exclude-standard", "-z"), "\x00") {
+	root := strings.TrimSpace(run(t, ".", cleanEnv(), "git", "rev-parse", "--show-toplevel"))
+	for name := range strings.SplitSeq(run(t, root, cleanEnv(), "git", "ls-files", "-co", "--exclude-standard", "-z"), "\x00") {
 		content, err := os.ReadFile(filepath.Join(root, name))
 		if name == "" || errors.Is(err, fs.ErrNotExist) {
 			continue // deleted and not committed yet
@@ -86,10 +86,10 @@ func publish(t *testing.T) (dir string) {
 		}
 		write(t, filepath.Join(dir, name), content)
 	}
-	run(t, dir, clean(), "git", "init", "-q")
-	run(t, dir, clean(), "git", "add", "-A")
-	run(t, dir, clean(), "git", "-c", "user.name=test", "-c", "user.email=test@example.org", "commit", "-q", "-m", "all")
-	run(t, dir, clean(), "git", "tag", version)
+	run(t, dir, cleanEnv(), "git", "init", "-q")
+	run(t, dir, cleanEnv(), "git", "add", "-A")
+	run(t, dir, cleanEnv(), "git", "-c", "user.name=test", "-c", "user.email=test@example.org", "commit", "-q", "-m", "all")
+	run(t, dir, cleanEnv(), "git", "tag", version)
 	return dir
 }
 
@@ -100,8 +100,8 @@ func write(t *testing.T, name string, content []byte) {
 	}
 }
 
-// clean is the environment without what would make git and go look elsewhere.
-func clean() []string {
+// cleanEnv returns the environment without the variables that would redirect git or go.
+func cleanEnv() []string {
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool {
 		return strings.HasPrefix(v, "GIT_") || strings.HasPrefix(v, "GOFLAGS=") || strings.HasPrefix(v, "GOWORK=")
 	})

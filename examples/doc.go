@@ -1,16 +1,16 @@
-// Package examples has one whole program a folder, each on one screen:
+// Package examples contains short, complete programs, one per directory:
 //
 //	pci-selection    which PCI functions of a host are selected, and why not the others
 //	object-versions  a versioned object with a field that older peers do not know
 //	rpc-pair         a server and a client that exchange versioned objects
-//	inventory-diff   what is stored of a host against what is found there
+//	inventory-diff   compare a host's stored and discovered devices
 //	nvme-plan        how a drive is erased, and the erase, on a simulated drive
 //	nvmectl          erase the drives of this host
-//	custom-agent     an agent with a driver of its own beside the generic PCI driver
+//	custom-agent     an agent with a custom driver and the generic PCI driver
 //	libvirt-hostdev  the domain XML that gives an instance its accelerators
 //	remotable        objects whose methods run here or in another service
 //	rpc-server, rpc-client  a server and a client over RabbitMQ; either may be replaced by one in Python
 //
-// Run one with go run ./examples/NAME. Those with an output.txt print what it says. make consumers builds and runs them
-// as a module of somebody else does.
+// Run one with go run ./examples/NAME. Where present, output.txt holds the expected output. make consumers builds and
+// runs them from an external module.
 package examples

@@ -11,10 +11,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// most is the number of lines that a screen shows, more or less.
-const most = 70
+// maxLines is the maximum length of an example, about one screen.
+const maxLines = 70
 
-// programs are the folders whose program prints what their output.txt says.
+// programs returns the expected output of each example that has an output.txt.
 func programs(t *testing.T) map[string]string {
 	t.Helper()
 	files, err := filepath.Glob("*/output.txt")
@@ -35,11 +35,11 @@ func programs(t *testing.T) map[string]string {
 // TestPrograms runs each program and compares its output.
 func TestPrograms(t *testing.T) {
 	t.Parallel()
-	same(t, ".", os.Environ(), programs(t))
+	checkOutputs(t, ".", os.Environ(), programs(t))
 }
 
-// same builds the programs below dir and compares what they print.
-func same(t *testing.T, dir string, env []string, want map[string]string) {
+// checkOutputs builds and runs the programs in dir and checks their output.
+func checkOutputs(t *testing.T, dir string, env []string, want map[string]string) {
 	t.Helper()
 	bin := t.TempDir()
 	build := []string{"build", "-o", bin + string(filepath.Separator)}
@@ -49,12 +49,12 @@ func same(t *testing.T, dir string, env []string, want map[string]string) {
 	run(t, dir, env, "go", build...)
 	for name, text := range want {
 		if diff := cmp.Diff(text, run(t, dir, env, filepath.Join(bin, name))); diff != "" {
-			t.Errorf("%s prints something else than its output.txt: %s", name, diff)
+			t.Errorf("%s differs from its output.txt: %s", name, diff)
 		}
 	}
 }
 
-// run gives what a command prints.
+// run runs a command and returns its output.
 func run(t *testing.T, dir string, env []string, name string, args ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), name, args...)
@@ -76,8 +76,8 @@ func TestOneScreen(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if n := bytes.Count(source, []byte("\n")); n > most {
-			t.Errorf("%s has %d lines, more than %d", name, n, most)
+		if n := bytes.Count(source, []byte("\n")); n > maxLines {
+			t.Errorf("%s has %d lines, more than %d", name, n, maxLines)
 		}
 		if files, _ := filepath.Glob(filepath.Join(name, "*.go")); len(files) != 1 {
 			t.Errorf("%s has several files: %v", name, files)

@@ -7,8 +7,8 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// TestAllocations holds the promise of at most one allocation for each set field, reading and writing together. It
-// counts, so it does not run in parallel.
+// Decoding and encoding together allocate at most once per set field. The test counts allocations, so it is not
+// parallel.
 func TestAllocations(t *testing.T) {
 	c, err := newCodec()
 	if err != nil {
@@ -32,7 +32,7 @@ func TestAllocations(t *testing.T) {
 	}
 }
 
-// TestChangeTrackingAllocates holds that marks cost nothing: neither setting fields nor writing what changed.
+// Change tracking allocates nothing, either when setting fields or when encoding the changes.
 func TestChangeTrackingAllocates(t *testing.T) {
 	r, err := cyborg.NewRelease17()
 	if err != nil {

@@ -42,7 +42,7 @@ func attribute(key, value string) *cyborg.DriverAttribute {
 	return &cyborg.DriverAttribute{Key: ovo.Of(key), Value: ovo.Of(value)}
 }
 
-// setFields counts the set fields of an object and of those in it.
+// setFields counts the set fields of an object and its nested objects.
 func setFields(r *ovo.Registry, v any) (int, error) {
 	switch v := v.(type) {
 	case ovo.Object:

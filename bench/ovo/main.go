@@ -10,7 +10,7 @@ import (
 )
 
 func main() {
-	peer := flag.String("peer", "", "chroot with Python's oslo.versionedobjects; empty = leave Python out")
+	peer := flag.String("peer", "", "chroot with Python's oslo.versionedobjects; empty to skip Python")
 	rounds := flag.Int("rounds", 7, "rounds; medians are reported")
 	seconds := flag.Float64("seconds", 1, "seconds of one measurement")
 	flag.Parse()
@@ -26,7 +26,7 @@ type sample struct {
 	allocations int
 }
 
-// competitor is one column of the table.
+// competitor is one implementation being measured.
 type competitor struct {
 	name    string
 	measure func(time.Duration) (sample, error)
@@ -111,5 +111,5 @@ func report(table []*competitor, rounds, fields, bytes, plainBytes int) {
 		ratio := float64(m.each) / float64(ours.each)
 		fmt.Printf("| %s | %.2f ms | %.2f | %.1f | %s | %s |\n", c.name, float64(m.each)/1e6, 1/ratio, ratio, allocations, perField)
 	}
-	fmt.Println("\nPromised: at most 0.8 of encoding/json's time on plain structs that hold the data alone, 40 times as fast as Python, one allocation a set field.")
+	fmt.Println("\nPromised: at most 0.8 of encoding/json's time on plain structs that hold the data alone, 40 times as fast as Python, one allocation per set field.")
 }

@@ -5,15 +5,14 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// codec decodes and encodes the report with this project's library. The buffer is the writer's to keep, as it is in a
-// client that sends one message after the other.
+// codec decodes and encodes the report with package ovo. It reuses its buffer, as a long-running client would.
 type codec struct {
 	registry *ovo.Registry
 	body     []byte
 	buffer   []byte
 }
 
-// newCodec makes the report as it goes over the wire.
+// newCodec prepares the wire form of the report.
 func newCodec() (*codec, error) {
 	r, err := cyborg.NewRelease17()
 	if err != nil {

@@ -6,8 +6,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// The plain structs hold what the objects hold and nothing else: neither names, versions and changes on the wire nor
-// presence in memory.
+// The plain structs hold only the objects' data, without class names, versions, change tracking or field presence.
 type (
 	plainDevice struct {
 		Vendor          string            `json:"vendor"`

@@ -23,7 +23,7 @@ type python struct {
 	out *bufio.Reader
 }
 
-// newPython starts the script in the chroot, hands it the report and checks that its classes have the contract of ours.
+// newPython starts the script in the chroot, sends it the report and checks that its class fingerprints match ours.
 func newPython(chroot string, r *ovo.Registry, body []byte) (*python, error) {
 	cmd := exec.Command("chroot", chroot, "python3", "-W", "ignore", "-c", peerScript)
 	cmd.Stderr = os.Stderr
@@ -56,11 +56,11 @@ func newPython(chroot string, r *ovo.Registry, body []byte) (*python, error) {
 
 func (p *python) ask(question, answer any) error {
 	if err := json.NewEncoder(p.in).Encode(question); err != nil {
-		return fmt.Errorf("ask python: %w", err)
+		return fmt.Errorf("write to Python: %w", err)
 	}
 	line, err := p.out.ReadBytes('\n')
 	if err != nil {
-		return fmt.Errorf("python says no more: %w", err)
+		return fmt.Errorf("read from Python: %w", err)
 	}
 	return json.Unmarshal(line, answer)
 }

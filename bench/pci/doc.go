@@ -1,5 +1,5 @@
-// Command pci times how a host with thousands of PCI functions is read and decided on, beside a bare loop over the same
-// files and beside lspci.
+// Command pci times scanning and selecting on a host with thousands of PCI functions, compared with lspci and with a
+// bare loop over the same files.
 //
 // Usage:
 //

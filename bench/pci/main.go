@@ -27,7 +27,7 @@ func main() {
 	}
 }
 
-// competitor is somebody who reads the host.
+// competitor is one way to scan the host.
 type competitor struct {
 	name string
 	read func(dir string) (functions int, err error)
@@ -39,7 +39,7 @@ func run(rounds, cards int) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	if err := host(dir, cards); err != nil {
+	if err := writeSysfs(dir, cards); err != nil {
 		return err
 	}
 	competitors := []competitor{{"scan and select", ours}, {"bare loop over the same files", bare}}
@@ -74,8 +74,8 @@ func run(rounds, cards int) (err error) {
 	return nil
 }
 
-// host writes the tree of a host: cards with virtual functions, each card in a domain of its own.
-func host(dir string, cards int) error {
+// writeSysfs writes a sysfs tree of cards with virtual functions, one card per PCI domain.
+func writeSysfs(dir string, cards int) error {
 	var table strings.Builder
 	for domain := range cards {
 		for n := range 256 {
@@ -117,7 +117,7 @@ func ours(dir string) (int, error) {
 	return len(selection.Selected()), selection.Err()
 }
 
-// bare reads what a scan reads, and does nothing with it.
+// bare reads the same files as a scan and discards the content.
 func bare(dir string) (int, error) {
 	root := filepath.Join(dir, "bus/pci/devices")
 	entries, err := os.ReadDir(root)

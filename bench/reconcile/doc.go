@@ -6,6 +6,6 @@
 //	reconcile [-rounds 5] [-largest 100000]
 //
 // Devices have one deployable with one attach handle and four attributes. Every figure is the median of the rounds.
-// What real databases and a real Placement add is measured beside the store and by the side-by-side test of
-// daemons/internal/cmd/conductor. Output is a section of docs/benchmarks.md.
+// bench/store and the side-by-side test in daemons/internal/cmd/conductor measure real databases and a real Placement.
+// Output is a section of docs/benchmarks.md.
 package main

@@ -30,14 +30,14 @@ func main() {
 }
 
 func run(rounds, largest int) error {
-	fmt.Print("## Reconciliation: decisions and whole runs, no service\n\n| handles | Diff, unchanged | Diff, all new | managed-mode check |\n|---|---|---|---|\n")
+	fmt.Print("## Reconciliation: planning and whole runs, in memory\n\n| handles | Diff, unchanged | Diff, all new | managed-mode check |\n|---|---|---|---|\n")
 	var sizes []int
 	for n := 1000; n <= largest; n *= 10 {
 		sizes = append(sizes, n)
 	}
 	var diffs []float64
 	for _, n := range sizes {
-		d, err := decisions(rounds, n, largest/n)
+		d, err := timeDecisions(rounds, n, largest/n)
 		if err != nil {
 			return err
 		}
@@ -49,7 +49,7 @@ func run(rounds, largest int) error {
 	}
 	fmt.Print("\n| devices | first report | unchanged report |\n|---|---|---|\n")
 	for _, n := range []int{512, 4096} {
-		first, again, err := runs(rounds, n)
+		first, again, err := timeRuns(rounds, n)
 		if err != nil {
 			return err
 		}
@@ -59,9 +59,9 @@ func run(rounds, largest int) error {
 	return nil
 }
 
-// decisions times Diff of an unchanged report, of a first one, and the managed-mode check, of several hosts with n
-// devices each; the medians for one host.
-func decisions(rounds, n, hosts int) (out [3]time.Duration, err error) {
+// timeDecisions returns the median time per host of an unchanged Diff, a first Diff and the managed-mode check, for hosts
+// with n devices each.
+func timeDecisions(rounds, n, hosts int) (out [3]time.Duration, err error) {
 	type scene struct {
 		have reconcile.Inventory
 		want []reconcile.Device
@@ -103,8 +103,8 @@ func decisions(rounds, n, hosts int) (out [3]time.Duration, err error) {
 	return out, err
 }
 
-// runs times a first and an unchanged report of n devices on the in-memory store and Placement.
-func runs(rounds, n int) (first, again time.Duration, err error) {
+// timeRuns times a first and an unchanged report of n devices on the in-memory store and Placement.
+func timeRuns(rounds, n int) (first, again time.Duration, err error) {
 	ctx := context.Background()
 	var firsts, repeats []time.Duration
 	for range rounds {
@@ -116,7 +116,7 @@ func runs(rounds, n int) (first, again time.Duration, err error) {
 		for _, into := range []*[]time.Duration{&firsts, &repeats} {
 			want := report(n)
 			var failed error
-			*into = append(*into, timed(func() { failed = do(ctx, runner, want) }))
+			*into = append(*into, timed(func() { failed = runReport(ctx, runner, want) }))
 			if failed != nil {
 				return 0, 0, failed
 			}
@@ -127,7 +127,7 @@ func runs(rounds, n int) (first, again time.Duration, err error) {
 	return firsts[rounds/2], repeats[rounds/2], nil
 }
 
-// stored are the rows of a report and what Placement shows of them; no text is shared with another report.
+// stored returns the rows and provider tree for a report. They share no strings with other reports.
 func stored(reported []reconcile.Device) (reconcile.Inventory, reconcile.Tree) {
 	inv := reconcile.Inventory{Host: host, Devices: reported}
 	tree := reconcile.Tree{Root: "root", Providers: []reconcile.Provider{{UUID: "root", Name: host}}}
@@ -141,7 +141,7 @@ func stored(reported []reconcile.Device) (reconcile.Inventory, reconcile.Tree) {
 	return inv, tree
 }
 
-func do(ctx context.Context, r *reconcile.Runner, want []reconcile.Device) error {
+func runReport(ctx context.Context, r *reconcile.Runner, want []reconcile.Device) error {
 	result, err := r.Run(ctx, host, want)
 	if err == nil && len(result.Problems) > 0 {
 		err = errors.New(result.Problems[0].String())
@@ -156,7 +156,7 @@ func timed(f func()) time.Duration {
 	return time.Since(start)
 }
 
-// report is what a host with n devices reports; no text is shared between two reports.
+// report returns a report of n devices. Reports share no strings.
 func report(n int) []reconcile.Device {
 	out := make([]reconcile.Device, n)
 	for i := range out {
@@ -182,7 +182,7 @@ func report(n int) []reconcile.Device {
 
 func ms(d time.Duration) string { return fmt.Sprintf("%.2f ms", float64(d)/1e6) }
 
-// exponent is the slope of a straight line through the logarithms.
+// exponent returns the slope of a log-log least-squares fit.
 func exponent(sizes []int, times []float64) float64 {
 	var sx, sy, sxx, sxy float64
 	n := float64(len(sizes))

@@ -16,10 +16,10 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/amqp"
 )
 
-// limit is the promised ratio of a remotable call to an ordinary one.
+// limit is the target ratio of a remotable call to an ordinary one.
 const limit = 1.3
 
-// sizes are the members of the list that the calls answer with.
+// sizes are the lengths of the returned lists.
 var sizes = []int{1, 10, 100}
 
 func main() {
@@ -33,9 +33,9 @@ func main() {
 }
 
 func run(ctx context.Context, url string, rounds int) error {
-	fmt.Println("## Remotable call over RabbitMQ, beside calls with the same answer")
+	fmt.Println("## Remotable call over RabbitMQ, compared with plain RPC calls")
 	fmt.Println()
-	fmt.Println("Ordinary: a method made for the purpose, structs through encoding/json. Ready bytes: nothing is encoded or decoded at all.")
+	fmt.Println("Ordinary: a purpose-built method that passes structs through encoding/json. Ready bytes: nothing is encoded or decoded at all.")
 	fmt.Println()
 	fmt.Printf("| members | answer, bytes | remotable, µs | ordinary, µs | remotable ÷ ordinary (promised ≤ %.1f) | ready bytes, µs | remotable ÷ ready bytes |\n", limit)
 	fmt.Println("|---|---|---|---|---|---|---|")
@@ -55,7 +55,7 @@ func run(ctx context.Context, url string, rounds int) error {
 	return nil
 }
 
-// competitors is all kinds of call to one server.
+// competitors makes the three kinds of call to one server.
 type competitors struct {
 	answer  json.RawMessage
 	remote  rpc.Remote
@@ -131,8 +131,8 @@ func (p *competitors) connect(ctx context.Context, url string, ep *rpc.Endpoint)
 	return nil
 }
 
-// measure gives the median microseconds of a remotable, an ordinary and a ready call, after a tenth of the rounds to
-// warm up.
+// measure returns the median microseconds of a remotable, an ordinary and a pre-encoded call, after a warm-up of
+// rounds/10.
 func (p *competitors) measure(ctx context.Context, rounds int) (medians [3]float64, err error) {
 	calls := [3]func() error{
 		func() error { _, err := p.objects.GetByHostname(ctx, "h"); return err },
@@ -158,7 +158,7 @@ func (p *competitors) measure(ctx context.Context, rounds int) (medians [3]float
 	return medians, nil
 }
 
-// handles is a store that has so many attach handles for every host.
+// handles is a fake store that returns this many attach handles for every host.
 type handles int
 
 func (n handles) AttachHandlesByHostname(context.Context, string) ([]cyborg.AttachHandleRow, error) {

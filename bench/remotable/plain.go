@@ -14,14 +14,14 @@ type plainArgs struct {
 	Hostname string `json:"hostname"`
 }
 
-// ready answers with bytes that were made beforehand; its caller does not read them. ordinary is what a method made for
-// the purpose would be: rows into structs, structs into JSON, and back at the caller.
+// ready returns pre-encoded bytes that the caller does not decode. ordinary is a purpose-built method that passes
+// structs through encoding/json.
 var (
 	ready    = rpc.NewMethod[plainArgs, json.RawMessage]("ready", "1.1")
 	ordinary = rpc.NewMethod[plainArgs, primitive[members]]("ordinary", "1.1")
 )
 
-// primitive has the members of an object on the wire, so that the answers are of the same size.
+// primitive mirrors the wire form of a versioned object, so that the replies have the same size.
 type primitive[T any] struct {
 	Name      string `json:"cyborg_object.name"`
 	Namespace string `json:"cyborg_object.namespace"`

@@ -11,7 +11,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 )
 
-// bareEnd is one end of the bare competitor: a connection to publish and one to consume, as ours.
+// bareEnd is a bare AMQP client or server. Like rpc/amqp, it publishes and consumes on separate connections.
 type bareEnd struct {
 	publish, consume *amqp091.Connection
 	out              *amqp091.Channel
@@ -44,7 +44,7 @@ func newBareEnd(url string) (*bareEnd, *amqp091.Channel, error) {
 	return e, in, err
 }
 
-// send publishes with confirm and mandatory; the confirm is not waited for, since the reply says more.
+// send publishes with confirm and mandatory. It does not wait for the confirm, because the reply proves delivery.
 func (e *bareEnd) send(exchange, key, replyTo, id string, body []byte) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -59,7 +59,7 @@ func (e *bareEnd) close() {
 	_ = e.consume.Close()
 }
 
-// newBare is what amqp091-go alone can do: no codec, no dispatch, no context, no failure handling.
+// newBare returns the baseline: amqp091-go without codec, dispatch, context or error handling.
 func newBare(url string) ([]competitor, error) {
 	url = "amqp://" + strings.TrimPrefix(url, "rabbit://")
 	server, in, err := newBareEnd(url)

@@ -13,7 +13,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// reportArgs is what is sent within the process: there the text is short and the rest of the message counts.
+// reportArgs is the in-process payload. It is small, so that the envelope dominates the cost.
 type reportArgs struct {
 	Hostname string   `json:"hostname"`
 	Devices  []string `json:"devices"`
@@ -21,8 +21,8 @@ type reportArgs struct {
 
 var report3 = reportArgs{Hostname: "compute-1", Devices: []string{"a", "b", "c"}}
 
-// newInProcess gives the two competitors without a broker: rpc/memory, and the same messages by encoding/json through
-// two channels, without time-outs, duplicates, failures or anything else. Each is also measured on one processor.
+// newInProcess returns the implementations that need no broker: rpc/memory, and encoding/json over two channels without
+// timeouts, deduplication or error handling. Each is also measured on one processor.
 func newInProcess(ctx context.Context) ([]competitor, error) {
 	ours, err := newMemory(ctx)
 	if err != nil {
@@ -38,8 +38,8 @@ func newInProcess(ctx context.Context) ([]competitor, error) {
 	}, nil
 }
 
-// onOneProcessor measures the work alone. With an idle processor beside it, each hand-over between goroutines also
-// wakes that one up, in vain because one caller gives it nothing to do; a virtual machine takes microseconds for it.
+// onOneProcessor measures with GOMAXPROCS=1. Otherwise each goroutine handoff wakes an idle processor, which costs
+// microseconds in a virtual machine.
 func onOneProcessor(measure measurement) measurement {
 	return func(ctx context.Context, n int, d time.Duration) (result, error) {
 		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
@@ -161,7 +161,7 @@ func openPlain(body []byte, message any) error {
 // newPlain serves one caller.
 func newPlain() caller {
 	requests, replies := make(chan []byte), make(chan []byte)
-	go func() { // ends with requests
+	go func() { // exits when requests is closed
 		for body := range requests {
 			var q plainRequest
 			if err := openPlain(body, &q); err != nil {

@@ -22,7 +22,7 @@ type competitor struct {
 // callerCounts are the numbers of concurrent callers measured.
 var callerCounts = []int{1, 16, 64}
 
-// payload is about what report and ARQ messages carry: 1.2 kB there, 0.4 kB back.
+// The payloads approximate report and ARQ messages: a 1.2 kB request and a 0.4 kB reply.
 var (
 	requestText = strings.Repeat("x", 550)
 	replyText   = strings.Repeat("y", 250)
@@ -30,7 +30,7 @@ var (
 
 func main() {
 	url := flag.String("url", "rabbit://guest:guest@127.0.0.1:5672/", "transport_url of a real RabbitMQ")
-	chroot := flag.String("peer", "", "chroot with Python's oslo.messaging; empty = leave Python out")
+	chroot := flag.String("peer", "", "chroot with Python's oslo.messaging; empty to skip Python")
 	rounds := flag.Int("rounds", 9, "rounds; medians are reported")
 	seconds := flag.Float64("seconds", 1.2, "seconds of one measurement")
 	flag.Parse()
@@ -58,7 +58,7 @@ func run(url, chroot string, rounds int, d time.Duration) error {
 	)
 }
 
-// compete lets competitors take turns, first once unmeasured: connections, declarations, threads.
+// compete warms up each implementation, then measures them in alternating rounds.
 func compete(ctx context.Context, out *json.Encoder, callers []int, rounds int, d time.Duration, start ...func() ([]competitor, error)) error {
 	var all []competitor
 	defer func() {

@@ -19,7 +19,7 @@ from oslo_config import cfg
 import oslo_messaging as messaging
 
 
-# What Cyborg's RequestContext.to_dict() gives without a user: every client of this benchmark sends these 21 keys.
+# The result of Cyborg's RequestContext.to_dict() without a user: every client of this benchmark sends these 21 keys.
 CONTEXT = dict.fromkeys((
     'user', 'user_id', 'user_name', 'project', 'project_id', 'project_name', 'domain', 'user_domain', 'project_domain', 'system_scope',
     'auth_token', 'global_request_id', 'resource_uuid'))

@@ -17,14 +17,14 @@ import (
 //go:embed peer.py
 var peerScript string
 
-// peer is a Python process that answers lines.
+// peer is a Python process controlled through a line-based protocol.
 type peer struct {
 	cmd *exec.Cmd
 	in  io.WriteCloser
 	out *bufio.Reader
 }
 
-// peerCount is what a Python process says of itself.
+// peerCount holds the statistics that a Python process reports.
 type peerCount struct {
 	Calls   int     `json:"calls"`
 	Seconds float64 `json:"seconds"`
@@ -77,8 +77,8 @@ func (p *peer) close() {
 	}
 }
 
-// newPython starts a Python server and the two competitors that call it: a Python client and this project's. They
-// call one process, in turns, so that neither meets a server of another mood.
+// newPython starts a Python server, a Python client and a Go client. Both clients call the same server process, so
+// their results are comparable.
 func newPython(ctx context.Context, url, chroot string) ([]competitor, error) {
 	const topic = "bench-python"
 	server, err := startPeer(ctx, chroot, "server", url, exchange, topic)
@@ -106,7 +106,7 @@ func newPython(ctx context.Context, url, chroot string) ([]competitor, error) {
 	}, nil
 }
 
-// withServer adds what a call costs the Python server.
+// withServer adds the Python server's CPU time per call to a measurement.
 func withServer(server *peer, measure measurement) measurement {
 	return func(ctx context.Context, n int, d time.Duration) (result, error) {
 		before, err := server.ask("")

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// result is one line of output: calls per second, and CPU microseconds per call of the client's process, which in Go
-// is the server's too, and of a Python server's.
+// result is one line of output. CPU times are microseconds per call. ClientCPU includes a Go server, which runs in the
+// same process; ServerCPU is set for a Python server.
 type result struct {
 	Name      string  `json:"name"`
 	Callers   int     `json:"callers"`

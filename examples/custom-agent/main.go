@@ -1,4 +1,4 @@
-// Custom-agent runs a driver of its own beside Cyborg's generic PCI driver, and prints what it would report. With
+// Custom-agent runs a custom driver alongside Cyborg's generic PCI driver, and prints what it would report. With
 // amqp.Open in place of memory.New, and Run in place of Preview, it reports to a conductor.
 package main
 
@@ -25,7 +25,7 @@ func (npu) Name() string { return "npu_driver" }
 func (npu) InitHost(context.Context, agent.Caps) (agent.Needs, error) { return agent.Needs{}, nil }
 
 func (npu) Discover(context.Context) ([]*cyborg.DriverDevice, error) {
-	at := pci.Address{Bus: 0x81} // where a real driver looks
+	at := pci.Address{Bus: 0x81} // a real driver would discover this address
 	return []*cyborg.DriverDevice{{
 		Vendor: ovo.Of("19e5"), Model: ovo.Of("d100"), Type: ovo.Of(cyborg.AICHIP),
 		StdBoardInfo: ovo.NullOf("{}"), VendorBoardInfo: ovo.NullFrom[string](nil),
@@ -38,7 +38,7 @@ func (npu) Discover(context.Context) ([]*cyborg.DriverDevice, error) {
 	}}, nil
 }
 
-// slots is what the PCI driver finds; without a Scanner it reads this machine.
+// slots is a fake PCI scanner. Without a Scanner, the PCI driver scans this machine.
 type slots []pci.Device
 
 func (s slots) Scan() ([]pci.Device, []pci.Warning, error) { return s, nil, nil }

@@ -1,4 +1,4 @@
-// Inventory-diff compares what is stored of a host with what a rule selects on it now, and says what has to be done.
+// Inventory-diff compares a host's stored devices with those that a rule selects now, and prints the plan.
 package main
 
 import (
@@ -9,7 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// selected gives the GPUs on these buses as they are reported.
+// selected returns a report with one GPU on each bus.
 func selected(buses ...uint8) []reconcile.Device {
 	var devices []pci.Device
 	for _, bus := range buses {

@@ -1,7 +1,7 @@
 // Libvirt-hostdev writes the elements of libvirt's domain XML that give an instance its accelerators.
 //
-//	go run ./examples/libvirt-hostdev              the answer of the REST API written down below
-//	go run ./examples/libvirt-hostdev answer.json  one of your own
+//	go run ./examples/libvirt-hostdev              use the built-in API response
+//	go run ./examples/libvirt-hostdev answer.json  read a response from a file
 package main
 
 import (
@@ -13,9 +13,8 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// answer is part of what GET /v2/accelerator_requests?instance=UUID says with the header
-// OpenStack-API-Version: accelerator 2.4. Older microversions leave managed out, which means true: libvirt would take
-// its driver from a device that has to keep it.
+// answer is an excerpt of the response to GET /v2/accelerator_requests?instance=UUID at microversion 2.4. Older
+// versions omit managed, which defaults to true, so libvirt would unbind a driver that must stay bound.
 const answer = `{"arqs": [
   {"uuid": "5f0f2e7c-53a1-4b6c-8d5e-0d8c1c1b7a01", "state": "Bound",
    "attach_handle_type": "PCI", "attach_handle_uuid": "a3c1c7de-2f55-4f43-9a3e-5f4f6a1d0b01",
@@ -48,7 +47,7 @@ func main() {
 		info, err := arq.ParseHandleInfo(string(r.Info))
 		check(err)
 		device, err := arq.Handle{Type: r.Type, UUID: r.HandleUUID, Info: info}.HostdevXML()
-		if err != nil { // a virt driver does not start the guest
+		if err != nil { // a real virt driver would refuse to start the guest
 			device = fmt.Sprintf("request %s: %v", r.UUID, err)
 		}
 		fmt.Println(device)

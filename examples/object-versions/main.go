@@ -9,7 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo"
 )
 
-// Volume is the object. Versions: 1.1 size.
+// Volume is a versioned object. Version 1.1 added size.
 type Volume struct {
 	ovo.Base
 	Name ovo.Field[string] `ovo:"name"`
@@ -27,7 +27,7 @@ func main() {
 
 	today, err := registry.Append(nil, volume)
 	check(err)
-	fmt.Printf("for a peer of today:\n  %s\n", today)
+	fmt.Printf("for a current peer:\n  %s\n", today)
 	earlier, err := registry.AppendAt(nil, volume, "1.0", nil)
 	check(err)
 	fmt.Printf("for a peer at 1.0:\n  %s\n", earlier)
@@ -35,7 +35,7 @@ func main() {
 	received, err := ovo.Decode[Volume](registry, earlier)
 	check(err)
 	_, sized := received.Size.Get()
-	fmt.Printf("back from it: %s at version %s, size known: %t\n", received.Name.Value(), ovo.VersionOf(received), sized)
+	fmt.Printf("decoded: %s at version %s, size known: %t\n", received.Name.Value(), ovo.VersionOf(received), sized)
 }
 
 func check(err error) {

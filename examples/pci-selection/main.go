@@ -1,6 +1,6 @@
 // Pci-selection says which PCI functions of a host a rule selects, and why the others are left out.
 //
-//	go run ./examples/pci-selection       the host written down below
+//	go run ./examples/pci-selection       a built-in example host
 //	go run ./examples/pci-selection /sys  this machine
 package main
 
@@ -27,7 +27,7 @@ func main() {
 	}
 	spec, err := pci.ParseDeviceSpec([]pci.OptionValue{{Text: `{"vendor_id": "10de", "product_id": "25b6", "managed": false}`}}, nil)
 	check(err)
-	exclude, err := pci.ParseExcludeList([]string{"0000:25:00.0"}, "") // the card itself, which has the ids of its functions
+	exclude, err := pci.ParseExcludeList([]string{"0000:25:00.0"}, "") // the physical function, which has the same IDs as its VFs
 	check(err)
 
 	selection := pci.Selector{Spec: spec, Exclude: exclude}.Select(devices)

@@ -7,14 +7,14 @@ import (
 	"github.com/go-cyborg/cyborg/ovo"
 )
 
-// Object holds what every object of this program has. Embedded fields come last on the wire.
+// Object holds the fields common to all objects. Embedded fields come last on the wire.
 type Object struct {
 	ovo.Base
 	CreatedAt ovo.Null[time.Time] `ovo:"created_at"`
 	UpdatedAt ovo.Null[time.Time] `ovo:"updated_at"`
 }
 
-// DeviceState is where a device is in its life between two users.
+// DeviceState is the cleanup state of a device.
 type DeviceState string
 
 // The device states.
@@ -39,8 +39,7 @@ type Device struct {
 
 // Devices are the remotable methods of [Device].
 type Devices struct {
-	// CompleteCleaning records the outcome of a cleaning in the device and in the store, and says whether the state
-	// moved.
+	// CompleteCleaning records the outcome in the device and the store, and reports whether the state changed.
 	CompleteCleaning func(ctx context.Context, d *Device, outcome DeviceState) (bool, error) `ovo:"complete_cleaning(self, outcome)"`
 }
 

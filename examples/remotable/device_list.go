@@ -6,7 +6,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo"
 )
 
-// DeviceList is the devices of one look-up.
+// DeviceList is a list of devices.
 //
 // Versions: 1.0 get_by_hostname, members Device 1.0.
 type DeviceList struct {

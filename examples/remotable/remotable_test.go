@@ -20,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// TestRun checks that the caller gets the same from both.
+// Local and remote calls give the same results.
 func TestRun(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
@@ -36,7 +36,7 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// TestInstanceMethod looks at what a remote instance method does to the caller's object and to the store.
+// A remote instance method updates both the caller's object and the store.
 func TestInstanceMethod(t *testing.T) {
 	t.Parallel()
 	db := newStore()
@@ -88,8 +88,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// TestListClassIsShort holds the promise that a class with a method and its registration is 30 lines, blank ones,
-// comments and imports aside.
+// A class with one method and its registration fits in 30 lines, excluding blank lines, comments and imports.
 func TestListClassIsShort(t *testing.T) {
 	t.Parallel()
 	const file, most = "device_list.go", 30
@@ -105,7 +104,7 @@ func TestListClassIsShort(t *testing.T) {
 	}
 }
 
-// codeLines counts the lines on which code stands.
+// codeLines counts the lines that contain code.
 func codeLines(t *testing.T, name string, source []byte) int {
 	t.Helper()
 	fset := token.NewFileSet()

@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// topic is what the service listens to.
+// topic is the service's RPC topic.
 const topic = "inventory"
 
 // methods are all remotable methods of the program.
@@ -19,29 +19,29 @@ type methods struct {
 	DeviceList DeviceLists
 }
 
-// localMethods fills the methods with their bodies.
+// localMethods returns the local implementations.
 func localMethods(db Store) methods {
 	return methods{Device: localDevices(db), DeviceList: localDeviceLists(db)}
 }
 
-// exceptions are the errors of the methods that cross the wire. Service and callers use the same table, so that
-// errors.As gives a caller what it gives the service.
+// exceptions maps errors to and from the wire. The service and its callers share the table, so errors.As works the same
+// on both sides.
 func exceptions() rpc.Exceptions {
 	return rpc.Exceptions{rpc.MapException("example.exception", "UnknownDevice",
 		func(e *UnknownDeviceError) map[string]any { return map[string]any{"uuid": e.UUID} },
 		func(r *rpc.RemoteError) *UnknownDeviceError {
 			e := &UnknownDeviceError{}
-			_ = json.Unmarshal(r.Kwargs["uuid"], &e.UUID) // a peer that sends none leaves it empty
+			_ = json.Unmarshal(r.Kwargs["uuid"], &e.UUID) // stays empty if the sender omits it
 			return e
 		})}
 }
 
-// newRegistry ties the classes together. Service and callers may be at different versions of it.
+// newRegistry registers the classes. The service and its callers may have different class versions.
 func newRegistry() (*ovo.Registry, error) {
 	return ovo.NewRegistry(ovo.Namespace{Prefix: "example_object", Project: "example"}, deviceClass(), deviceListClass())
 }
 
-// newServer makes the service: the bodies behind an rpc server. ready is called when it can be reached.
+// newServer serves the local methods over RPC. It calls ready once the server accepts calls.
 func newServer(t rpc.Transport, r *ovo.Registry, db Store, ready func()) (*rpc.Server, error) {
 	objects, err := ovorpc.NewMethods(ovorpc.DefaultNames())
 	if err != nil {
@@ -64,7 +64,7 @@ func newServer(t rpc.Transport, r *ovo.Registry, db Store, ready func()) (*rpc.S
 	})
 }
 
-// remoteMethods fills the methods with calls to the service.
+// remoteMethods returns stubs that call the service.
 func remoteMethods(client *rpc.Client, r *ovo.Registry) (methods, error) {
 	objects, err := ovorpc.NewMethods(ovorpc.DefaultNames())
 	if err != nil {
@@ -76,7 +76,7 @@ func remoteMethods(client *rpc.Client, r *ovo.Registry) (methods, error) {
 	return m, err
 }
 
-// connected runs use with the methods of a service on a transport, and ends the service afterwards.
+// connected starts the service, calls use with stubs for it, and stops the service.
 func connected(ctx context.Context, t rpc.Transport, db Store, use func(methods) error) (err error) {
 	r, err := newRegistry()
 	if err != nil {

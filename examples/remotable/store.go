@@ -7,7 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo"
 )
 
-// Store is what the bodies of the methods need.
+// Store is the storage that the local methods use.
 type Store interface {
 	DevicesByHostname(ctx context.Context, hostname string) ([]*Device, error)
 	SetState(ctx context.Context, uuid string, state DeviceState) error
