@@ -6,13 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )
 
 // The error must list both host names and explain that nova-compute creates the provider.
 func TestMissingProviderPreventsStartup(t *testing.T) {
 	t.Parallel()
-	server := httptest.NewServer(placementtest.New(nil))
+	server := httptest.NewServer(memory.New(nil))
 	defer server.Close()
 	code, _, stderr := run(t, fmt.Sprintf("[DEFAULT]\nhost = short\ntransport_url = rabbit://u:p@127.0.0.1:1/\n[agent]\nenabled_drivers = fake_driver\n"+
 		"resource_provider_name = long.example\nresource_provider_startup_retries = 0\n[placement]\nauth_type = none\nendpoint_override = %s\n", server.URL))

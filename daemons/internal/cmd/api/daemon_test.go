@@ -168,7 +168,7 @@ func TestConnectionsBeyondLimitAreClosed(t *testing.T) {
 func TestCheckConfigRejectsInvalidListener(t *testing.T) {
 	t.Parallel()
 	for api, want := range map[string]string{
-		"host_ip = 0.0.0.0":     "no loopback address",
+		"host_ip = 0.0.0.0":     "not a loopback address",
 		"enable_ssl_api = true": "[ssl] cert_file and key_file",
 		"enable_ssl_api = true\n[ssl]\ncert_file = /none\nkey_file = /none": "[ssl] cert_file /none",
 		"auth_strategy = basic": "auth_strategy",

@@ -24,14 +24,14 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 	"github.com/go-cyborg/cyborg/ovo"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
-	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
 // startCloud starts a fake Placement and Nova and returns their base URL.
 func startCloud(t *testing.T) string {
 	t.Helper()
-	places := placementtest.New(nil)
+	places := memory.New(nil)
 	if _, err := places.Placement.CreateProvider("", host, ""); err != nil {
 		t.Fatal(err)
 	}

@@ -29,7 +29,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/reconcile/placement"
-	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+	placementmemory "github.com/go-cyborg/cyborg/reconcile/placement/memory"
 	"github.com/go-cyborg/cyborg/reconcile/reconciletest"
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
@@ -51,7 +51,7 @@ const toolHost = "tool-host"
 
 func newToolFixture(t *testing.T) *toolFixture {
 	t.Helper()
-	handler := placementtest.New(nil)
+	handler := placementmemory.New(nil)
 	if _, err := handler.Placement.CreateProvider("", toolHost, ""); err != nil {
 		t.Fatal(err)
 	}

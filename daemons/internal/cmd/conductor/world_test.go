@@ -18,7 +18,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile/placement"
-	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
@@ -100,13 +100,13 @@ func newLab(ctx context.Context, cfg *config.Config, log *slog.Logger, ready fun
 	if err != nil {
 		return nil, err
 	}
-	service := placementtest.New(nil)
+	service := memory.New(nil)
 	if _, err := service.Placement.CreateProvider("", host, ""); err != nil {
 		return nil, err
 	}
 	manager, err := conductor.New(conductor.Config{
 		Store: l.db, Notifier: &nova.Recorder{}, Agents: agents,
-		Placement: placement.NewNoAuth("http://placement.invalid", placementtest.Client(service), placement.Config{}),
+		Placement: placement.NewNoAuth("http://placement.invalid", memory.Client(service), placement.Config{}),
 		Registry:  registry, Dispatcher: dispatcher, Logger: log,
 	})
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )
 
 // commandLines covers every released sub-command and flag; flags that all programs share appear only once. The lines
@@ -120,7 +120,7 @@ func describeCommands(t *testing.T) any {
 // createCommandDir creates the directory in which the command lines run.
 func createCommandDir(t *testing.T) string {
 	t.Helper()
-	handler := placementtest.New(nil)
+	handler := memory.New(nil)
 	if _, err := handler.Placement.CreateProvider("", "compute-1", ""); err != nil {
 		t.Fatal(err)
 	}
