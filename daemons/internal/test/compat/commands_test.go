@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"os/exec"
@@ -124,7 +125,12 @@ func createCommandDir(t *testing.T) string {
 	if _, err := handler.Placement.CreateProvider("", "compute-1", ""); err != nil {
 		t.Fatal(err)
 	}
-	server := httptest.NewServer(handler)
+	mux := http.NewServeMux()
+	mux.Handle("/", handler)
+	mux.HandleFunc("GET /servers/detail", func(w http.ResponseWriter, _ *http.Request) { // Nova, for cyborg-status
+		_, _ = io.WriteString(w, `{"servers": []}`)
+	})
+	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
 	bus := server.Listener.Addr().String() // never contacted: none of these commands uses the message bus
 	dir := t.TempDir()
