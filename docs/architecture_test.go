@@ -21,8 +21,8 @@ type listed struct {
 	Imports    []string
 }
 
-// packages returns what `go list` knows of this module, by path below the module ("" is not a package).
-func packages(t *testing.T) map[string]listed {
+// listPackages returns the packages of this module, keyed by module-relative path.
+func listPackages(t *testing.T) map[string]listed {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "go", "list", "-json=ImportPath,Imports", "./...")
 	cmd.Dir = ".."
@@ -47,8 +47,8 @@ func packages(t *testing.T) map[string]listed {
 	}
 }
 
-// table returns the rows of the Markdown table that follows heading, cells trimmed, without header and rule.
-func table(t *testing.T, heading string) [][]string {
+// readTable returns the rows of the Markdown table that follows heading, cells trimmed, without header and rule.
+func readTable(t *testing.T, heading string) [][]string {
 	t.Helper()
 	text, err := os.ReadFile("architecture.md")
 	if err != nil {
@@ -79,8 +79,8 @@ func table(t *testing.T, heading string) [][]string {
 	return rows[2:]
 }
 
-// names splits a cell into its code-quoted names; "–" is none.
-func names(cell string) []string {
+// parseNames splits a cell into its code-quoted names; "–" is none.
+func parseNames(cell string) []string {
 	var out []string
 	for i, part := range strings.Split(cell, "`") {
 		if i%2 == 1 {
@@ -90,7 +90,7 @@ func names(cell string) []string {
 	return out
 }
 
-func allowed(patterns []string, name string) bool {
+func isAllowed(patterns []string, name string) bool {
 	for _, p := range patterns {
 		if p == "any" || p == name {
 			return true
@@ -105,11 +105,11 @@ func allowed(patterns []string, name string) bool {
 	return false
 }
 
-func TestRoomsAreListed(t *testing.T) {
+func TestEveryPackageIsListed(t *testing.T) {
 	t.Parallel()
-	found, rows := packages(t), map[string]bool{}
-	for _, row := range table(t, "Rooms") {
-		name := names(row[0])[0]
+	found, rows := listPackages(t), map[string]bool{}
+	for _, row := range readTable(t, "Packages") {
+		name := parseNames(row[0])[0]
 		if len(row) != 5 {
 			t.Errorf("row %s has %d cells, want 5", name, len(row))
 		}
@@ -128,26 +128,26 @@ func TestRoomsAreListed(t *testing.T) {
 	}
 }
 
-func TestImportsFollowTheArrows(t *testing.T) {
+func TestPackagesImportOnlyAllowedPackages(t *testing.T) {
 	t.Parallel()
-	found := packages(t)
-	for _, row := range table(t, "Rooms") {
-		name := names(row[0])[0]
-		may := names(row[4])
+	found := listPackages(t)
+	for _, row := range readTable(t, "Packages") {
+		name := parseNames(row[0])[0]
+		may := parseNames(row[4])
 		for _, imported := range found[name].Imports {
-			if other, ok := strings.CutPrefix(imported, module+"/"); ok && !allowed(may, other) {
+			if other, ok := strings.CutPrefix(imported, module+"/"); ok && !isAllowed(may, other) {
 				t.Errorf("%s imports %s; architecture.md allows %s", name, other, row[4])
 			}
 		}
 	}
 }
 
-func TestModulesStayInTheirRooms(t *testing.T) {
+func TestModulesAreImportedOnlyWhereAllowed(t *testing.T) {
 	t.Parallel()
-	found := packages(t)
-	rooms := map[string][]string{}
-	for _, row := range table(t, "Modules") {
-		rooms[names(row[0])[0]] = names(row[1])
+	found := listPackages(t)
+	importers := map[string][]string{}
+	for _, row := range readTable(t, "Modules") {
+		importers[parseNames(row[0])[0]] = parseNames(row[1])
 	}
 	used := map[string]bool{}
 	for name, p := range found {
@@ -156,18 +156,18 @@ func TestModulesStayInTheirRooms(t *testing.T) {
 			if !strings.Contains(first, ".") || strings.HasPrefix(imported, module) {
 				continue
 			}
-			mod := longestPrefix(rooms, imported)
+			mod := longestPrefix(importers, imported)
 			switch {
 			case mod == "":
 				t.Errorf("%s imports %s, whose module has no row in architecture.md", name, imported)
-			case !allowed(rooms[mod], name):
-				t.Errorf("%s imports %s, which architecture.md keeps to %v", name, imported, rooms[mod])
+			case !isAllowed(importers[mod], name):
+				t.Errorf("%s imports %s, which architecture.md restricts to %v", name, imported, importers[mod])
 			}
 			used[mod] = true
 		}
 	}
 	unused := []string{}
-	for mod := range rooms {
+	for mod := range importers {
 		if !used[mod] {
 			unused = append(unused, mod)
 		}
@@ -178,29 +178,29 @@ func TestModulesStayInTheirRooms(t *testing.T) {
 	}
 }
 
-// TestWhatAnImportBrings compares the modules behind a package with the table, in both directions.
-func TestWhatAnImportBrings(t *testing.T) {
+// TestTransitiveDependenciesMatchTable fails on both missing and surplus modules.
+func TestTransitiveDependenciesMatchTable(t *testing.T) {
 	t.Parallel()
-	for _, row := range table(t, "What an import brings") {
-		name := names(row[0])[0]
+	for _, row := range readTable(t, "Transitive dependencies") {
+		name := parseNames(row[0])[0]
 		cmd := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", "{{with .Module}}{{if not .Main}}{{.Path}}{{end}}{{end}}", "./"+name)
 		cmd.Dir = ".."
 		out, err := cmd.Output()
 		if err != nil {
 			t.Fatalf("go list -deps: %v", err)
 		}
-		brought, want := strings.Fields(string(out)), names(row[1])
-		slices.Sort(brought)
+		linked, want := strings.Fields(string(out)), parseNames(row[1])
+		slices.Sort(linked)
 		slices.Sort(want)
-		if brought = slices.Compact(brought); !slices.Equal(brought, want) {
-			t.Errorf("%s brings %v; architecture.md says %v", name, brought, want)
+		if linked = slices.Compact(linked); !slices.Equal(linked, want) {
+			t.Errorf("%s links %v; architecture.md says %v", name, linked, want)
 		}
 	}
 }
 
-func longestPrefix(rooms map[string][]string, imported string) string {
+func longestPrefix(importers map[string][]string, imported string) string {
 	best := ""
-	for mod := range rooms {
+	for mod := range importers {
 		if (imported == mod || strings.HasPrefix(imported, mod+"/")) && len(mod) > len(best) {
 			best = mod
 		}
@@ -208,8 +208,8 @@ func longestPrefix(rooms map[string][]string, imported string) string {
 	return best
 }
 
-// agentFree names what the agent must not link: it has no access to a database.
-var agentFree = []string{
+// databasePackages must not be linked into the agent, which has no database access.
+var databasePackages = []string{
 	module + "/daemons/internal/store", "github.com/jmoiron/sqlx", "github.com/lib/pq",
 	"github.com/go-sql-driver/mysql", "modernc.org/sqlite",
 }
@@ -223,7 +223,7 @@ func TestAgentLinksNoDatabase(t *testing.T) {
 		t.Fatalf("go list -deps: %v", err)
 	}
 	for dep := range strings.Lines(string(out)) {
-		for _, banned := range agentFree {
+		for _, banned := range databasePackages {
 			if dep = strings.TrimSpace(dep); dep == banned || strings.HasPrefix(dep, banned+"/") {
 				t.Errorf("the agent links %s", dep)
 			}
@@ -231,14 +231,14 @@ func TestAgentLinksNoDatabase(t *testing.T) {
 	}
 }
 
-// hostReaders look at the machine they run on; a conductor's or an API's is not the one that it decides about.
+// hostReaders inspect the local machine. The conductor and API manage other machines and must not link them.
 var hostReaders = []string{module + "/pci/sysfs", module + "/nvme/linux", module + "/daemons/internal/drivers", module + "/daemons/agent"}
 
-// TestOnlyAgentsReadTheHost: what conductor and API know of devices comes from reports.
+// TestOnlyAgentsReadTheHost checks that the conductor and API learn about devices only from reports.
 func TestOnlyAgentsReadTheHost(t *testing.T) {
 	t.Parallel()
 	services := []string{"./daemons/cyborg-conductor", "./daemons/internal/conductor", "./daemons/internal/api"}
-	if _, ok := packages(t)["daemons/cyborg-api"]; ok {
+	if _, ok := listPackages(t)["daemons/cyborg-api"]; ok {
 		services = append(services, "./daemons/cyborg-api")
 	}
 	cmd := exec.CommandContext(t.Context(), "go", append([]string{"list", "-deps"}, services...)...)
@@ -256,8 +256,7 @@ func TestOnlyAgentsReadTheHost(t *testing.T) {
 	}
 }
 
-// TestCrossCoversTheAgent: authors of drivers import the agent and its drivers, on any system, so make cross vets
-// them with the libraries.
+// TestCrossCoversTheAgent checks that make cross vets the agent packages, which driver authors import on any OS.
 func TestCrossCoversTheAgent(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile(filepath.Join("..", "Makefile"))

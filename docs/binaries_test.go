@@ -6,11 +6,11 @@ import (
 	"testing"
 )
 
-// TestDaemonsLinkNoTestPackage: what a daemon falls back on is a part of the product, never something made for tests.
+// TestDaemonsLinkNoTestPackage checks that no test double ends up in a product binary.
 func TestDaemonsLinkNoTestPackage(t *testing.T) {
 	t.Parallel()
 	mains := 0
-	for name := range packages(t) {
+	for name := range listPackages(t) {
 		if !strings.HasPrefix(name, "daemons/cyborg-") {
 			continue
 		}
@@ -23,7 +23,7 @@ func TestDaemonsLinkNoTestPackage(t *testing.T) {
 		}
 		for line := range strings.Lines(string(out)) {
 			dep := strings.Fields(line)
-			if problem := forTests(dep[0] == "true", dep[1], dep[2]); problem != "" {
+			if problem := testOnlyReason(dep[0] == "true", dep[1], dep[2]); problem != "" {
 				t.Errorf("%s links %s, %s", name, dep[2], problem)
 			}
 		}
@@ -33,13 +33,13 @@ func TestDaemonsLinkNoTestPackage(t *testing.T) {
 	}
 }
 
-// forTests says why a package is one for tests.
-func forTests(standard bool, name, path string) string {
+// testOnlyReason explains why a package is test-only, or returns "" if it is not.
+func testOnlyReason(standard bool, name, path string) string {
 	switch {
 	case path == "testing" || strings.HasPrefix(path, "testing/"):
 		return "which only tests may import"
 	case !standard && strings.HasSuffix(name, "test"):
-		return "which is named for tests"
+		return "which has the name of a test package"
 	}
 	return ""
 }

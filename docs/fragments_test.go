@@ -7,7 +7,7 @@ const (
 	aRegistry = "var registry *ovo.Registry; var conductor ovo.Indirection;"
 )
 
-// fragments declares, by file, what the reader of a snippet already has and the snippet therefore leaves out.
+// fragments declares, per file, the variables and types that its snippets use without declaring them.
 var fragments = map[string]string{
 	"arq/doc.go":                                 "var request arq.Request",
 	"daemons/agent/doc.go":                       aContext + "var transport rpc.Transport; var mine agent.Driver",

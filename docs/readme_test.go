@@ -17,27 +17,24 @@ func read(t *testing.T, name string) string {
 	return string(text)
 }
 
-// TestReadmeLeadsEverywhere: the README names the Go version that go.mod asks for, and links every page of this folder.
-func TestReadmeLeadsEverywhere(t *testing.T) {
+// TestReadmeNamesGoVersionAndLinksEveryPage checks the README against go.mod and the pages under docs.
+func TestReadmeNamesGoVersionAndLinksEveryPage(t *testing.T) {
 	t.Parallel()
 	readme := read(t, "../README.md")
 	version := regexp.MustCompile(`(?m)^go (\S+)$`).FindStringSubmatch(read(t, "../go.mod"))
 	if version == nil || !strings.Contains(readme, "Go "+version[1]+" or newer") {
 		t.Errorf("README.md does not say \"Go %s or newer\"", version[1:])
 	}
-	names, err := filepath.Glob("*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range names {
-		if !strings.Contains(readme, "](docs/"+name+")") {
+	for _, name := range pages(t) {
+		name = filepath.ToSlash(name)
+		if !strings.HasPrefix(name, "../") && !strings.Contains(readme, "](docs/"+name+")") {
 			t.Errorf("README.md has no link to docs/%s", name)
 		}
 	}
 }
 
-// TestLinksLeadSomewhere: every relative link of a page names a file or folder, and a heading that is there.
-func TestLinksLeadSomewhere(t *testing.T) {
+// TestRelativeLinksResolve checks that the file and heading of every relative link exist.
+func TestRelativeLinksResolve(t *testing.T) {
 	t.Parallel()
 	link := regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	for _, page := range pages(t) {
@@ -59,7 +56,7 @@ func TestLinksLeadSomewhere(t *testing.T) {
 	}
 }
 
-// anchors are the names that GitHub gives to the headings of a page.
+// anchors returns the anchors that GitHub generates for the headings of a page.
 func anchors(text string) map[string]bool {
 	found := map[string]bool{}
 	dropped := regexp.MustCompile(`[^\p{L}\p{N} _-]`)
@@ -67,4 +64,39 @@ func anchors(text string) map[string]bool {
 		found[strings.ReplaceAll(dropped.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-")] = true
 	}
 	return found
+}
+
+// TestPagePathsInSourceResolve checks the pages and headings that Go code, scripts and other pages name by path.
+func TestPagePathsInSourceResolve(t *testing.T) {
+	t.Parallel()
+	files := pages(t)
+	goFiles(t, func(name string) { files = append(files, name) })
+	for _, pattern := range []string{"../Makefile", "../bench/run", "../bench/*/report", "../daemons/*.sample", "../daemons/systemd/*.service"} {
+		names, err := filepath.Glob(pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, names...)
+	}
+	reference := regexp.MustCompile(`docs/([\w/-]+\.(?:md|yaml|png))(?:#([\w-]+))?`)
+	for _, file := range files {
+		for _, m := range reference.FindAllStringSubmatch(read(t, file), -1) {
+			if text, err := os.ReadFile(m[1]); err != nil {
+				t.Errorf("%s refers to %s: %v", file, m[0], err)
+			} else if m[2] != "" && !anchors(string(text))[m[2]] {
+				t.Errorf("%s refers to %s: no such heading", file, m[0])
+			}
+		}
+	}
+}
+
+// TestBenchmarksIncludeRecordedFigures checks that regenerating benchmarks.md keeps the separate measurements.
+func TestBenchmarksIncludeRecordedFigures(t *testing.T) {
+	t.Parallel()
+	if !strings.HasSuffix(read(t, "benchmarks.md"), read(t, "../bench/recorded.md")) {
+		t.Error("benchmarks.md must end with the content of bench/recorded.md")
+	}
+	if !strings.Contains(read(t, "../bench/run"), "cat bench/recorded.md") {
+		t.Error("bench/run does not append bench/recorded.md")
+	}
 }

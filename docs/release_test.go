@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// TestRecordedDataIsNoDownload: recorded data is more than half of the repository. A go.mod of its own keeps a folder
-// out of the module that importers download.
-func TestRecordedDataIsNoDownload(t *testing.T) {
+// TestRecordedDataIsExcludedFromModule checks that each directory of recordings has its own go.mod. Recordings make up
+// much of the repository, and the go.mod keeps them out of the module that importers download.
+func TestRecordedDataIsExcludedFromModule(t *testing.T) {
 	t.Parallel()
 	found := 0
 	err := filepath.WalkDir("..", func(name string, d fs.DirEntry, err error) error {

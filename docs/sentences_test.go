@@ -4,7 +4,6 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -13,20 +12,18 @@ import (
 
 var namedTest = regexp.MustCompile("`([a-z0-9/]+)` (Test\\w+)")
 
-// TestSentences holds the tables at the end of the pages that follow a specification: each sentence of its Testing section
-// has a test, and every test exists.
-func TestSentences(t *testing.T) {
+// TestSpecificationSentencesHaveTests checks that each sentence quoted in conformance.md names existing tests, or
+// explains why it has none.
+func TestSpecificationSentencesHaveTests(t *testing.T) {
 	t.Parallel()
-	for page, sentences := range map[string]int{"library/indirection.md": 22, "operator/pci.md": 32} {
-		t.Run(page, func(t *testing.T) {
+	for heading, sentences := range map[string]int{"Object indirection": 22, "PCI selection and managed mode": 32} {
+		t.Run(heading, func(t *testing.T) {
 			t.Parallel()
-			text, err := os.ReadFile(page)
-			if err != nil {
-				t.Fatal(err)
-			}
-			_, table, ok := strings.Cut(string(text), "| sentence | tests |\n|---|---|\n")
+			_, section, _ := strings.Cut(read(t, "conformance.md"), "\n## "+heading+"\n")
+			section, _, _ = strings.Cut(section, "\n## ")
+			_, table, ok := strings.Cut(section, "| sentence | tests |\n|---|---|\n")
 			if !ok {
-				t.Fatal("the table is gone")
+				t.Fatal("the table is missing")
 			}
 			rows := strings.Split(strings.TrimSpace(table), "\n")
 			if len(rows) != sentences {
@@ -34,14 +31,14 @@ func TestSentences(t *testing.T) {
 			}
 			tests := map[string]map[string]bool{}
 			for _, row := range rows {
-				sentence(t, row, tests)
+				checkSentence(t, row, tests)
 			}
 		})
 	}
 }
 
-// sentence checks a row; tests are those of the packages that were read.
-func sentence(t *testing.T, row string, tests map[string]map[string]bool) {
+// checkSentence checks one table row. The tests map caches the test names of each package.
+func checkSentence(t *testing.T, row string, tests map[string]map[string]bool) {
 	t.Helper()
 	cells := strings.Split(strings.Trim(row, "| "), " | ")
 	if len(cells) != 2 {
@@ -54,7 +51,7 @@ func sentence(t *testing.T, row string, tests map[string]map[string]bool) {
 	}
 	for _, m := range found {
 		if tests[m[1]] == nil {
-			tests[m[1]] = testsOf(t, m[1])
+			tests[m[1]] = listTests(t, m[1])
 		}
 		if !tests[m[1]][m[2]] {
 			t.Errorf("%s has no %s, named for: %s", m[1], m[2], cells[0])
@@ -62,8 +59,8 @@ func sentence(t *testing.T, row string, tests map[string]map[string]bool) {
 	}
 }
 
-// testsOf lists the test functions of a package.
-func testsOf(t *testing.T, dir string) map[string]bool {
+// listTests lists the test functions of a package.
+func listTests(t *testing.T, dir string) map[string]bool {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join("..", filepath.FromSlash(dir), "*_test.go"))
 	if err != nil {
@@ -82,4 +79,24 @@ func testsOf(t *testing.T, dir string) map[string]bool {
 		}
 	}
 	return found
+}
+
+// TestTestsNamedInPagesExist checks every test name that a page writes as code.
+func TestTestsNamedInPagesExist(t *testing.T) {
+	t.Parallel()
+	declaration := regexp.MustCompile(`\nfunc ((?:Test|Fuzz)\w+)\(`)
+	exists := map[string]bool{}
+	goFiles(t, func(name string) {
+		for _, m := range declaration.FindAllStringSubmatch(read(t, name), -1) {
+			exists[m[1]] = true
+		}
+	})
+	mention := regexp.MustCompile("`((?:Test|Fuzz)\\w+)[`/]")
+	for _, page := range pages(t) {
+		for _, m := range mention.FindAllStringSubmatch(read(t, page), -1) {
+			if !exists[m[1]] {
+				t.Errorf("%s names %s, which does not exist", page, m[1])
+			}
+		}
+	}
 }

@@ -24,9 +24,9 @@ import (
 
 // TestSnippets type-checks every Go snippet of a doc comment (indented) and of a page (a fenced block marked go).
 //
-// A snippet is the statements of a function or, with a func or an import of its own, a file without its package clause.
-// Imports are found by name. In braces or on a line of its own, … stands for what is left out. What else the reader
-// already has, and the snippet does not declare, is declared in [fragments].
+// A snippet is a function body or, if it contains a func or import declaration, a file without its package clause.
+// Imports are resolved by package name. An ellipsis (…) in braces or on its own line marks omitted code. Names that a
+// snippet uses without declaring them are declared in [fragments].
 func TestSnippets(t *testing.T) {
 	t.Parallel()
 	c := newCompiler(t)
@@ -40,16 +40,16 @@ func TestSnippets(t *testing.T) {
 		"nvme.NewPlan(":        "expected",
 	} {
 		if err := c.check("nvme", "var given nvme.Controller", text); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("this compiles, or fails for another reason than %q: %v\n%s", want, err, text)
+			t.Errorf("want an error containing %q, got %v\n%s", want, err, text)
 		}
 	}
-	with := map[string]bool{}
+	hasSnippet := map[string]bool{}
 	check := func(name string, texts []string) {
 		name = path.Join("docs", filepath.ToSlash(name))
 		for _, text := range texts {
-			with[name] = true
+			hasSnippet[name] = true
 			if err := c.check(path.Dir(name), fragments[name], text); err != nil {
-				t.Errorf("%s: %v\n%s(declare what a fragment leaves out in docs/fragments_test.go)\n", name, err, text)
+				t.Errorf("%s: %v\n%s(declare missing names in docs/fragments_test.go)\n", name, err, text)
 			}
 		}
 	}
@@ -58,13 +58,13 @@ func TestSnippets(t *testing.T) {
 		check(name, pageSnippets(t, name))
 	}
 	for name := range fragments {
-		if !with[name] {
-			t.Errorf("fragments has %s, where no snippet is", name)
+		if !hasSnippet[name] {
+			t.Errorf("fragments has %s, which contains no snippet", name)
 		}
 	}
 }
 
-// isGo tells Go from command lines and tables: a short declaration, a qualified call, a declaration.
+// isGo distinguishes Go code from command lines and tables by looking for a declaration or a qualified call.
 var isGo = regexp.MustCompile(`(?m):=|\w\.\w+[\[(]|^(type|var|func|const|import) `)
 
 // docSnippets returns the indented Go code of the doc comments of a file.
@@ -88,7 +88,7 @@ func docSnippets(t *testing.T, name string) []string {
 	return found
 }
 
-// isDoc reports whether a comment stands outside of function bodies.
+// isDoc reports whether a comment is outside all function bodies.
 func isDoc(file *ast.File, group *ast.CommentGroup) bool {
 	for _, d := range file.Decls {
 		if f, ok := d.(*ast.FuncDecl); ok && f.Body != nil && f.Body.Pos() < group.Pos() && group.End() < f.Body.End() {
@@ -98,7 +98,7 @@ func isDoc(file *ast.File, group *ast.CommentGroup) bool {
 	return true
 }
 
-// pages names the Markdown files of the repository.
+// pages returns the Markdown files of the repository.
 func pages(t *testing.T) []string {
 	t.Helper()
 	var found []string
@@ -127,7 +127,7 @@ func pageSnippets(t *testing.T, name string) []string {
 	return found
 }
 
-// compiler type-checks snippets against the compiled packages of the repository and everything that these import.
+// compiler type-checks snippets against the compiled packages of the repository and their dependencies.
 type compiler struct {
 	paths    map[string][]string // import paths by package name
 	files    *token.FileSet
@@ -155,11 +155,11 @@ func newCompiler(t *testing.T) *compiler {
 	return c
 }
 
-// check compiles a snippet that stands in a folder of the repository, beside the declarations that complete it.
-func (c *compiler) check(folder, completion, text string) error {
-	given, err := c.parse(folder, "package p; %s"+completion, "", nil)
+// check type-checks a snippet from directory dir together with the declarations in completion.
+func (c *compiler) check(dir, completion, text string) error {
+	given, err := c.parse(dir, "package p; %s"+completion, "", nil)
 	if err != nil {
-		return fmt.Errorf("its fragments: %w", err)
+		return fmt.Errorf("parse fragments: %w", err)
 	}
 	left := strings.NewReplacer("{…}", "{}", "{ … }", `{ panic("…") }`, "{ ... }", `{ panic("…") }`)
 	text = omitted.ReplaceAllString(left.Replace(text), "")
@@ -167,7 +167,7 @@ func (c *compiler) check(folder, completion, text string) error {
 	if atTop.MatchString(text) {
 		form = "package p; %s\n"
 	}
-	snippet, err := c.parse(folder, form, text, declared(given))
+	snippet, err := c.parse(dir, form, text, declared(given))
 	if err != nil {
 		return err
 	}
@@ -177,7 +177,7 @@ func (c *compiler) check(folder, completion, text string) error {
 			problems = append(problems, err)
 		}
 	}}
-	_, _ = config.Check("p", c.files, []*ast.File{snippet, given}, nil) // its error is the first one that Error was given
+	_, _ = config.Check("p", c.files, []*ast.File{snippet, given}, nil) // config.Error collects every error
 	return errors.Join(problems...)
 }
 
@@ -187,15 +187,15 @@ var (
 	harmless = regexp.MustCompile(`declared and not used|imported and not used|is not used$|(too many|not enough) return values`)
 )
 
-// parse reads a text in a form, and once more with the imports that it needs: packages whose name is not a known one.
-func (c *compiler) parse(folder, form, text string, known map[string]bool) (*ast.File, error) {
+// parse inserts text into the template form and parses it, adding an import for each unresolved name not in known.
+func (c *compiler) parse(dir, form, text string, known map[string]bool) (*ast.File, error) {
 	file, err := parser.ParseFile(c.files, "snippet", fmt.Sprintf(form, text), 0)
 	if err != nil {
 		return nil, err
 	}
 	var imports strings.Builder
 	for _, name := range slices.Compact(slices.Sorted(unresolved(file))) {
-		if path := c.find(name, folder); path != "" && !known[name] {
+		if path := c.find(name, dir); path != "" && !known[name] {
 			fmt.Fprintf(&imports, "import %s %q; ", name, path)
 		}
 	}
@@ -203,7 +203,7 @@ func (c *compiler) parse(folder, form, text string, known map[string]bool) (*ast
 	return parser.ParseFile(c.files, "snippet", fmt.Sprintf(form, text), 0)
 }
 
-// declared holds the names of the types, variables and constants that a file declares.
+// declared returns the names of the types, variables and constants that a file declares.
 func declared(file *ast.File) map[string]bool {
 	names := map[string]bool{}
 	ast.Inspect(file, func(n ast.Node) bool {
@@ -230,15 +230,15 @@ func unresolved(file *ast.File) iter.Seq[string] {
 	}
 }
 
-// find is the import path that a reader in this folder means by a package name: the folder's own, else one of the
-// repository, else the shortest.
-func (c *compiler) find(name, folder string) string {
+// find resolves a package name to an import path. It prefers the package in dir, then a package of this module,
+// then the shortest path.
+func (c *compiler) find(name, dir string) string {
 	best, rank := "", 0
 	for _, path := range c.paths[name] {
 		value := 1000 - len(path)
 		if own, ok := strings.CutPrefix(path, module+"/"); ok {
 			value += 1000
-			if own == folder {
+			if own == dir {
 				value += 1000
 			}
 		}

@@ -46,7 +46,7 @@ func isCall(n ast.Node, pkg, name string) bool {
 	return ok && x.Name == pkg
 }
 
-// TestNoTestSleeps holds tests to synthetic time: time.Sleep stands only inside a synctest bubble.
+// TestNoTestSleeps checks that tests call time.Sleep only inside a synctest bubble.
 func TestNoTestSleeps(t *testing.T) {
 	t.Parallel()
 	goFiles(t, func(path string) {
@@ -70,10 +70,10 @@ func TestNoTestSleeps(t *testing.T) {
 	})
 }
 
-// mainLines is what a main package may have, comments and blank lines included.
+// mainLines is the maximum length of a main package, comments and blank lines included.
 const mainLines = 60
 
-func TestMainPackagesAreAScreenful(t *testing.T) {
+func TestMainPackagesAreShort(t *testing.T) {
 	t.Parallel()
 	lines := map[string]int{}
 	goFiles(t, func(path string) {
@@ -97,7 +97,7 @@ func TestMainPackagesAreAScreenful(t *testing.T) {
 	}
 }
 
-// TestNoWorkAtPackageStart: no init function, and no package variable that a function literal makes.
+// TestNoWorkAtPackageStart forbids init functions and package variables initialized by calling a function literal.
 func TestNoWorkAtPackageStart(t *testing.T) {
 	t.Parallel()
 	goFiles(t, func(path string) {
@@ -111,7 +111,7 @@ func TestNoWorkAtPackageStart(t *testing.T) {
 		}
 		for _, d := range parsed.Decls {
 			if f, ok := d.(*ast.FuncDecl); ok && f.Recv == nil && f.Name.Name == "init" {
-				t.Errorf("%s: work at package start", files.Position(f.Pos()))
+				t.Errorf("%s: code runs during package initialization", files.Position(f.Pos()))
 			}
 			variables, ok := d.(*ast.GenDecl)
 			if !ok || variables.Tok != token.VAR {
@@ -120,7 +120,7 @@ func TestNoWorkAtPackageStart(t *testing.T) {
 			ast.Inspect(variables, func(n ast.Node) bool {
 				if call, ok := n.(*ast.CallExpr); ok {
 					if _, literal := call.Fun.(*ast.FuncLit); literal {
-						t.Errorf("%s: work at package start", files.Position(call.Pos()))
+						t.Errorf("%s: code runs during package initialization", files.Position(call.Pos()))
 					}
 				}
 				_, body := n.(*ast.FuncLit)
