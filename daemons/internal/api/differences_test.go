@@ -101,7 +101,7 @@ func differences() []difference {
 			},
 		},
 		{
-			what: "a bind with an id that is no UUID",
+			what: "a bind with an ID that is not a UUID",
 			of: func(_ *replay, s *step) bool {
 				bound := s.is(http.MethodPatch, "accelerator_requests", http.StatusAccepted)
 				return (bound || s.findsNoDeployable()) && s.bindsToNoUUID()
@@ -110,7 +110,7 @@ func differences() []difference {
 			then:  applyPatches,
 		},
 		{
-			what: "a stored UUID that is none",
+			what: "a malformed UUID in the database",
 			of: func(_ *replay, s *step) bool {
 				return s.Response.Status == http.StatusBadRequest && s.fails("Expected a uuid") &&
 					(s.Request.Method == http.MethodGet || s.Request.Method == http.MethodDelete)

@@ -86,7 +86,7 @@ func differences() []difference {
 			return theirs.Status == ours.Status && firstLine(theirs.Body) != "" &&
 				(firstLine(theirs.Body) == firstLine(ours.Body) || theirs.Status == http.StatusInternalServerError)
 		}},
-		{"`updated_at` of a deployable on offer", func(theirs, ours exchange) bool {
+		{"`updated_at` of a published deployable", func(theirs, ours exchange) bool {
 			return strings.Contains(theirs.request, "/deployables") &&
 				strings.Replace(ours.Body, `"updated_at": "timeT+00:00"`, `"updated_at": null`, 1) == theirs.Body
 		}},
