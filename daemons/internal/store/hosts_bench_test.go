@@ -66,7 +66,7 @@ func TestHostsBench(t *testing.T) {
 			}
 		}
 	}
-	fmt.Printf("## Database: an unchanged report of %d devices beside others' rows, on MariaDB\n\n", benchDevices)
+	fmt.Printf("## Database: an unchanged report of %d devices as the number of hosts grows, on MariaDB\n\n", benchDevices)
 	fmt.Printf("Medians of %d alternating rounds of %d reports.\n\n| hosts stored | report | database CPU |\n|---|---|---|\n", benchRounds, benchReports)
 	for i, c := range clouds {
 		fmt.Printf("| %d | %s | %s |\n", sizes[i], milliseconds(median(c.times)), milliseconds(median(c.cpu)))

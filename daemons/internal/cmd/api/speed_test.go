@@ -96,9 +96,9 @@ func TestSpeedBesidePython(t *testing.T) {
 	alone.name, alone.callers, alone.requests, alone.promised = "create, 1 caller", 1, 40, 3
 	together.name, together.callers, together.requests, together.promised = "create, 32 callers", 32, 160, 10
 	show := "/accelerator_requests/" + one
-	fmt.Println("## REST API: this one and that of Cyborg 17 on one database with 1,000 accelerator requests")
+	fmt.Println("## REST API: Go and Cyborg 17 on the same database with 1,000 accelerator requests")
 	fmt.Println()
-	fmt.Println("| request | ours, a second | Python, a second | ours ÷ Python | promised |")
+	fmt.Println("| request | ours, requests/s | Python, requests/s | ours ÷ Python | promised |")
 	fmt.Println("|---|---|---|---|---|")
 	for _, l := range []load{
 		{name: "list, 1 caller", callers: 1, requests: 8, method: http.MethodGet, path: "/accelerator_requests", promised: 50},
