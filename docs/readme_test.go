@@ -96,4 +96,7 @@ func TestBenchmarksIncludeRecordedFigures(t *testing.T) {
 	if !strings.HasSuffix(read(t, "benchmarks.md"), read(t, "../bench/recorded.md")) {
 		t.Error("benchmarks.md must end with the content of bench/recorded.md")
 	}
+	if !strings.Contains(read(t, "../bench/run"), "cat bench/recorded.md") {
+		t.Error("bench/run does not append bench/recorded.md")
+	}
 }
