@@ -15,7 +15,7 @@ import (
 
 // Errors of the lookups. Any other error means that Nova gave no usable answer.
 var (
-	// ErrNotFound is a 404. It does not prove a deletion: Nova also hides the servers of other projects this way.
+	// ErrNotFound is a 404 from Nova itself. It does not prove a deletion: Nova also hides other projects' servers this way.
 	ErrNotFound = errors.New("not found in Nova")
 	// ErrForbidden means that Nova's policy denies the request, or hides the server's host.
 	ErrForbidden = errors.New("the [nova] credentials lack the permission")
@@ -122,14 +122,20 @@ func (c *Client) getJSON(ctx context.Context, path string, body any) error {
 	}
 	if code, ok := errors.AsType[gophercloud.ErrUnexpectedResponseCode](err); ok && code.Method == http.MethodGet && strings.HasSuffix(code.URL, path) {
 		// The condition excludes responses of Keystone, which say nothing about the server.
-		switch code.Actual {
-		case http.StatusNotFound:
+		switch {
+		case code.Actual == http.StatusNotFound && isItemNotFound(code.Body):
 			err = ErrNotFound
-		case http.StatusForbidden:
+		case code.Actual == http.StatusForbidden:
 			err = ErrForbidden
 		default:
 			err = fmt.Errorf("HTTP %d", code.Actual)
 		}
 	}
 	return fmt.Errorf("nova GET /%s: %w", path, err)
+}
+
+// isItemNotFound reports whether a 404 has Nova's fault body. A proxy without a route to Nova also answers 404.
+func isItemNotFound(body []byte) bool {
+	var faults map[string]json.RawMessage
+	return json.Unmarshal(body, &faults) == nil && faults["itemNotFound"] != nil
 }

@@ -29,7 +29,8 @@ func TestServerWithoutEvidenceOfItsHostIsAnError(t *testing.T) {
 		body                string
 		notFound, forbidden bool
 	}{
-		"404":         {404, `{}`, true, false},
+		"404":         {404, `{"itemNotFound":{"code":404}}`, true, false},
+		"proxy 404":   {404, `{}`, false, false},
 		"403":         {403, `{}`, false, true},
 		"500":         {500, `{}`, false, false},
 		"empty body":  {200, `{}`, false, false},

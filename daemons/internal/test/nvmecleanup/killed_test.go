@@ -145,7 +145,9 @@ func newProcesses(t testing.TB, plug func(func(address string, drive nvmesim.Con
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/placement/", http.StripPrefix("/placement", memory.New(c.placement)))
-	mux.HandleFunc("GET /nova/", http.NotFound) // Nova knows no server
+	mux.HandleFunc("GET /nova/", func(w http.ResponseWriter, _ *http.Request) { // Nova knows no server
+		http.Error(w, `{"itemNotFound": {"code": 404}}`, http.StatusNotFound)
+	})
 	mux.HandleFunc("POST /nova/", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(`{"events": []}`)) })
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
