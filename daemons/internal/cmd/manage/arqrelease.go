@@ -79,8 +79,13 @@ func (s *session) checkInstanceGone(ctx context.Context, instance string) (evide
 	if err != nil {
 		return "", err
 	}
-	switch server, err := nova.New(credentials.Service("compute")).Server(ctx, instance); {
+	client := nova.New(credentials.Service("compute"))
+	switch server, err := client.Server(ctx, instance); {
 	case errors.Is(err, nova.ErrNotFound):
+		// Unprivileged credentials get the same answer for a running server of another project.
+		if err := client.CheckReadServers(ctx); err != nil {
+			return "", err
+		}
 		return "no allocation; not found in Nova", nil
 	case err != nil:
 		return "", err

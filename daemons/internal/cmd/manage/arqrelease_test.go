@@ -24,18 +24,29 @@ import (
 // hostFixture is host cn1 with a database, a Placement and a Nova that answers every lookup with novaStatus.
 type hostFixture struct {
 	*testing.T
-	config     string
-	store      *store.Store
-	placement  memory.Placement
-	root       memory.ResourceProvider
-	novaStatus atomic.Int32
+	config       string
+	store        *store.Store
+	placement    memory.Placement
+	root         memory.ResourceProvider
+	novaStatus   atomic.Int32
+	unprivileged atomic.Bool // Nova refuses to list the servers of all projects
 }
 
 func newHostFixture(t *testing.T) *hostFixture {
 	f := &hostFixture{T: t, config: filepath.Join(t.TempDir(), "cyborg.conf")}
 	mux := http.NewServeMux()
 	mux.Handle("/", memory.New(&f.placement))
+	mux.HandleFunc("/v2.1/servers/detail", func(w http.ResponseWriter, _ *http.Request) {
+		if f.unprivileged.Load() {
+			w.WriteHeader(http.StatusForbidden)
+		}
+		fmt.Fprint(w, `{"servers": []}`)
+	})
 	mux.HandleFunc("/v2.1/servers/{id}", func(w http.ResponseWriter, r *http.Request) {
+		if f.novaStatus.Load() == http.StatusNotFound {
+			http.Error(w, `{"itemNotFound": {"code": 404}}`, http.StatusNotFound)
+			return
+		}
 		w.WriteHeader(int(f.novaStatus.Load()))
 		fmt.Fprintf(w, `{"server": {"id": %q, "status": "ACTIVE", "OS-EXT-SRV-ATTR:host": "cn1"}}`, r.PathValue("id"))
 	})
@@ -113,6 +124,9 @@ func TestARQReleaseNeedsEvidenceOrForce(t *testing.T) {
 		f.run("arq release "+orphan.UUID, 1, reason)
 	}
 	f.novaStatus.Store(404)
+	f.unprivileged.Store(true) // Nova hides the servers of other projects with a 404
+	f.run("arq release "+orphan.UUID, 1, "permission")
+	f.unprivileged.Store(false)
 	f.run("arq release "+healthy.UUID, 1, "still has an allocation")
 	f.run("arq release --dry-run "+orphan.UUID, 0, "would release")
 	f.run("arq release "+orphan.UUID, 0, "not found in Nova")
