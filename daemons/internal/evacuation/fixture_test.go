@@ -2,6 +2,7 @@ package evacuation_test
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -54,6 +55,7 @@ func (n *fakeNova) LastEvacuation(context.Context, string) (nova.Evacuation, err
 // fixture has two hosts with one drive each, and a server that holds the drive of the source.
 type fixture struct {
 	*testing.T
+	file           string
 	db             *store.Store
 	service        *memory.Placement
 	nova           fakeNova
@@ -76,8 +78,8 @@ func must[T any](v T, err error) T {
 func newFixture(t *testing.T) *fixture {
 	handler := memory.New(nil)
 	f := &fixture{T: t, service: handler.Placement, drives: map[string]string{}, roots: map[string]string{}}
-	f.db = must(store.Connect(t.Context(), store.Config{URL: "sqlite:///" + filepath.Join(t.TempDir(), "db"), Unsynced: true}))
-	t.Cleanup(func() { f.check(f.db.Close()) })
+	f.file = filepath.Join(t.TempDir(), "db")
+	f.db = f.openStore()
 	f.check(f.db.Upgrade(t.Context(), store.Head))
 	client := memory.Client(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if f.calls.Add(1); f.placementDown {
@@ -107,18 +109,35 @@ func (f *fixture) check(err error) {
 	}
 }
 
+func (f *fixture) openStore() *store.Store {
+	db := must(store.Connect(f.Context(), store.Config{URL: "sqlite:///" + f.file, Unsynced: true}))
+	f.Cleanup(func() { f.check(db.Close()) })
+	return db
+}
+
+func (f *fixture) exec(query string) {
+	db := must(sql.Open("sqlite", f.file))
+	must(db.ExecContext(f.Context(), query))
+	f.check(db.Close())
+}
+
 func (f *fixture) addHost(host string) {
 	f.roots[host] = must(f.service.CreateProvider("", host, "")).UUID
-	must(f.service.CreateProvider(providerOf(host), host+"_drive", f.roots[host]))
 	f.setInventory(f.roots[host], "MEMORY_MB", 1024, 0)
-	f.setInventory(providerOf(host), class, 1, 0)
-	info := fmt.Sprintf(`{"bus": "%02x", "device": "00", "domain": "0000", "function": "0"}`, len(f.roots))
+	f.addDevice(host, host, arq.DeviceTypeNVMe)
+}
+
+// addDevice adds a device whose provider is providerOf(name). A host's first drive has the name of the host.
+func (f *fixture) addDevice(host, name, deviceType string) {
+	must(f.service.CreateProvider(providerOf(name), name+"_drive", f.roots[host]))
+	f.setInventory(providerOf(name), class, 1, 0)
+	info := fmt.Sprintf(`{"bus": "%02x", "device": "00", "domain": "0000", "function": "0"}`, len(f.drives))
 	d := must(f.db.Insert(f.Context(), host, []reconcile.Device{{
-		Type: arq.DeviceTypeNVMe, State: reconcile.StateAvailable, Vendor: "v", Model: "m", ControlPath: reconcile.ControlPath{Type: "PCI", Info: info},
-		Deployables: []reconcile.Deployable{{Name: host + "_drive", NumAccelerators: 1, Handles: []reconcile.Handle{{Type: arq.HandlePCI, Info: info}}}},
+		Type: deviceType, State: reconcile.StateAvailable, Vendor: "v", Model: "m", ControlPath: reconcile.ControlPath{Type: "PCI", Info: info},
+		Deployables: []reconcile.Deployable{{Name: name + "_drive", NumAccelerators: 1, Handles: []reconcile.Handle{{Type: arq.HandlePCI, Info: info}}}},
 	}}))[0]
-	f.drives[host] = d.UUID
-	must(f.db.Offer(f.Context(), []reconcile.Claim{{ID: d.Deployables[0].ID, UpdatedAt: d.Deployables[0].UpdatedAt, Offer: providerOf(host)}}))
+	f.drives[name] = d.UUID
+	must(f.db.Offer(f.Context(), []reconcile.Claim{{ID: d.Deployables[0].ID, UpdatedAt: d.Deployables[0].UpdatedAt, Offer: providerOf(name)}}))
 }
 
 func (f *fixture) setInventory(provider, class string, total, reserved int) {
@@ -144,10 +163,15 @@ func (f *fixture) allocate(hosts ...string) {
 	f.check(f.cloud.Placement.SetAllocations(f.Context(), instance, a))
 }
 
-func (f *fixture) bind(host string) {
+func (f *fixture) bind(host string) { f.bindDevice(host, host) }
+
+func (f *fixture) bindDevice(host, name string) {
 	q := must(f.db.CreateARQs(f.Context(), []arq.New{{ProfileName: "nvme"}}))[0]
-	q = must(f.db.Begin(f.Context(), arq.Bind{UUID: q.UUID, Hostname: host, DeviceRPUUID: providerOf(host), InstanceUUID: instance}))
-	f.setInventory(providerOf(host), class, 1, 1)
+	q = must(f.db.Begin(f.Context(), arq.Bind{UUID: q.UUID, Hostname: host, DeviceRPUUID: providerOf(name), InstanceUUID: instance}))
+	if q.State == arq.Bound {
+		return
+	}
+	f.setInventory(providerOf(name), class, 1, 1)
 	must(f.db.Finish(f.Context(), q, arq.Outcome{Event: arq.EventStepDone}))
 }
 

@@ -21,6 +21,8 @@ type GateStore interface {
 	SetEraseWait(ctx context.Context, device, instance, reason string) error
 	Requests(ctx context.Context, f store.RequestFilter) ([]arq.Request, error)
 	Assignments(ctx context.Context, instance string) ([]store.Assignment, error)
+	ReleasedDrives(ctx context.Context) ([]store.OwedCleanup, error)
+	OweCleanup(ctx context.Context, device string) (owed bool, err error)
 	BackfillAssignments(ctx context.Context) error
 	PruneAssignments(ctx context.Context, before time.Time) error
 }
@@ -158,7 +160,19 @@ func (g *Gate) hasNewerRequests(ctx context.Context, holder store.Assignment, no
 	if !slices.Contains(store.LastSet(history, holder.Hostname), holder) {
 		return true, nil
 	}
+	if g.isAllocatedWithout(ctx, holder, bound) {
+		return true, nil
+	}
 	// The drive belongs to the last set on its host, so only ARQs on another host are newer.
 	tree, err := g.Cloud.Placement.Tree(ctx, node)
 	return err == nil && !strings.EqualFold(holder.Hostname, node) && !hasProvider(tree, holder.ProviderUUID), nil
+}
+
+// isAllocatedWithout reports whether Placement allocates the devices of all bound ARQs to the instance, but not the
+// holder's drive. Nova drops the allocations on a host together, so it has scheduled the instance again since. This
+// separates the sets where the history cannot, as without the extension tables.
+func (g *Gate) isAllocatedWithout(ctx context.Context, holder store.Assignment, bound []arq.Request) bool {
+	allocations, err := g.Cloud.Placement.Allocations(ctx, holder.InstanceUUID)
+	isMissing := func(q arq.Request) bool { return !allocations.Has(q.DeviceRPUUID) }
+	return err == nil && !allocations.Has(holder.ProviderUUID) && !slices.ContainsFunc(bound, isMissing)
 }

@@ -23,13 +23,15 @@ const (
 	olderPerPoll  = 1
 	pollWorkers   = 8
 
+	releasedInterval = 5 * time.Second
 	backfillInterval = time.Minute
 	pruneInterval    = time.Hour
 	historyRetention = 30 * 24 * time.Hour
 )
 
-// Run polls the waiting drives and maintains the assignment history until ctx ends. The list of waiting drives need
-// not survive a restart: a starting conductor notifies the agents, which then ask again.
+// Run polls the waiting drives, finds those that a Python API has released, and maintains the assignment history until
+// ctx ends. The list of waiting drives need not survive a restart: a starting conductor notifies the agents, which then
+// ask again.
 func (g *Gate) Run(ctx context.Context) error {
 	var tasks sync.WaitGroup
 	repeat := func(interval time.Duration, name string, task func(context.Context) error) {
@@ -48,6 +50,8 @@ func (g *Gate) Run(ctx context.Context) error {
 	prune := func(ctx context.Context) error {
 		return g.Store.PruneAssignments(ctx, time.Now().Add(-historyRetention))
 	}
+	schedule := func(ctx context.Context) error { return g.scheduleReleased(ctx, &tasks) }
+	tasks.Go(func() { repeat(releasedInterval, "find released drives", schedule) })
 	tasks.Go(func() { repeat(backfillInterval, "record assignments", g.Store.BackfillAssignments) })
 	tasks.Go(func() { repeat(pruneInterval, "prune assignments", prune) })
 	repeat(pollInterval, "poll waiting drives", func(ctx context.Context) error {
@@ -60,6 +64,19 @@ func (g *Gate) Run(ctx context.Context) error {
 	})
 	tasks.Wait()
 	return nil
+}
+
+// scheduleReleased schedules the erase of drives whose ARQ a Python API has deleted. That API notifies no other service.
+func (g *Gate) scheduleReleased(ctx context.Context, tasks *sync.WaitGroup) error {
+	drives, failed := g.Store.ReleasedDrives(ctx)
+	for _, d := range drives {
+		scheduled, err := g.Store.OweCleanup(ctx, d.UUID)
+		if failed = errors.Join(failed, err); err == nil && scheduled {
+			g.Log.InfoContext(ctx, "allocated drive has no ARQ; erase scheduled", "device", d.UUID, "host", d.Host)
+			tasks.Go(func() { g.Notify(ctx, d.Host, arq.Device{UUID: d.UUID, Type: arq.DeviceTypeNVMe}) })
+		}
+	}
+	return failed
 }
 
 // pollDrive checks a waiting drive again. The notification runs in tasks, so that a dead agent delays no other drive.

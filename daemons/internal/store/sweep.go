@@ -47,6 +47,18 @@ func (s *Store) OwedCleanups(ctx context.Context, before time.Time) (out []OwedC
 	return out, err
 }
 
+// ReleasedDrives returns the allocated NVMe devices whose request and attach handle a Python API has released. Unlike
+// [Store.OwedCleanups] it needs no grace period, because a bind in progress holds the handle.
+func (s *Store) ReleasedDrives(ctx context.Context) (out []OwedCleanup, err error) {
+	err = s.readWithoutTx(ctx, "ReleasedDrives", func(t *tx) error {
+		out = nil
+		return t.selectAll(ctx, &out, "SELECT d.uuid, d.hostname, d.device_state, d.updated_at FROM devices d"+
+			" JOIN deployables dp ON dp.device_id = d.id JOIN attach_handles ah ON ah.deployable_id = dp.id"+
+			" WHERE d.`type` = 'NVME' AND d.device_state = ? AND ah.in_use = FALSE AND "+hasNoRequest+" ORDER BY d.id", string(nvme.Allocated))
+	})
+	return out, err
+}
+
 // Drives counts the NVMe devices, whatever their state.
 func (s *Store) Drives(ctx context.Context) (n int, err error) {
 	err = s.read(ctx, "Drives", func(t *tx) error {

@@ -52,6 +52,9 @@ func sweeps(t *testing.T, target Target) {
 	if !owes(cleanups, ds[2].UUID, reconcile.StateAllocated) {
 		t.Errorf("owed cleanups: %+v", cleanups)
 	}
+	if released, err := f.ReleasedDrives(f.ctx); !owes(released, ds[2].UUID, reconcile.StateAllocated) {
+		t.Errorf("ReleasedDrives() = %+v, %v", released, err)
+	}
 	owed, err := f.OweCleanup(f.ctx, ds[2].UUID)
 	f.ok(err)
 	d := f.inventory()[2]
