@@ -7,9 +7,10 @@
 //   - reserves the unit of an orphan, an ARQ that holds a device which Placement does not allocate to its instance;
 //   - deletes an ARQ if Nova lists its instance as DELETED and the instance has no allocation.
 //
-// Placement cannot list the allocations of many consumers at once. A sweep finds suspects with two batched queries
-// instead (Nova's recently deleted servers, and providers with more capacity than their ARQs leave), and checks a
-// fixed number of other instances in turn. Its cost does not grow with the number of healthy ARQs.
+// Placement cannot list the allocations of many consumers at once. A sweep finds suspects with three batched queries
+// instead (Nova's recently deleted servers, providers with more capacity than their ARQs leave, and projects with less
+// usage than their ARQs hold), and checks a fixed number of other instances in turn. Its cost does not grow with the
+// number of healthy ARQs.
 //
 // All writes are conditional, so several conductors can sweep at the same time.
 package ownership

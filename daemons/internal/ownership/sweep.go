@@ -12,16 +12,18 @@ import (
 	"github.com/go-cyborg/cyborg/internal/backoff"
 )
 
-// Limits of one sweep. A healthy deployment uses only maxProbes and maxRoutine, at one request each.
+// Limits of one sweep. A healthy deployment uses only maxProbes, maxProjects and maxRoutine, at one request each.
 const (
 	maxProbes    = 12  // capacity queries
+	maxProjects  = 20  // usage queries
+	maxSearched  = 100 // instances of projects whose usage does not cover their ARQs
 	maxRoutine   = 45  // instances checked in turn, including maxRecent
 	maxRecent    = 15  // recently bound instances checked out of turn
 	maxSuspects  = 30  // instances with a known or suspected orphan
 	maxDeleted   = 200 // instances that Nova lists as deleted
 	maxProviders = 60  // providers whose reservation is checked
 	maxFailures  = 3   // consecutive failures that end a phase
-	// pacesPerInterval spaces probes and routine checks: four per second at the default interval.
+	// pacesPerInterval spaces all but urgent requests: four per second at the default interval.
 	pacesPerInterval = 240
 	recentIntervals  = 10 // age up to which a bind is recent
 )
@@ -49,6 +51,7 @@ func (t *Tracker) Sweep(ctx context.Context) error {
 		s.findExposed(ctx),
 		forEach(ctx, s.pickInstances(maxSuspects, s.isSuspect), 0, s.checkInstance),
 		ignoreMissingTables(s.updateReservations(ctx)),
+		s.searchProjects(ctx),
 		s.checkRoutinely(ctx),
 		ignoreMissingTables(t.cfg.Store.PruneProjectPins(ctx)),
 	)

@@ -209,6 +209,48 @@ func TestRequestRateWithTenThousandARQs(t *testing.T) {
 	}
 }
 
+// Reserved providers hide their orphans from the capacity queries, and Nova's listings omit old deletions.
+func TestProjectUsageRevealsFaultsAmongThousandsOfARQs(t *testing.T) {
+	withCloud(t, func(c *cloud) {
+		const devices, units = 100, 40
+		instances := c.fillDevices(devices, units)
+		const move = "UPDATE extended_accelerator_requests SET project_id = ? WHERE instance_uuid = ?"
+		for device := range 5 {
+			leaked := instances[providerOf(device)]
+			c.exec(move, "other", leaked)
+			c.setReserved(device, units)
+			c.ok(c.placement.DeleteAllocations(leaked))
+			c.deleted = append(c.deleted, deletedServer{ID: leaked, Status: "DELETED"})
+			c.exec(move, "admin", instances[providerOf(device+5)])
+		}
+		c.ok(c.sweep(1))
+		c.wantLogged("moved ARQ", 5)
+		c.wantARQs(devices*units - 5)
+	})
+}
+
+func TestLastingShortfallIsSearchedOnlyOnce(t *testing.T) {
+	withCloud(t, func(c *cloud) {
+		orphan := c.fillDevices(20, 20)[providerOf(0)] // unknown to Nova
+		c.setReserved(0, 20)
+		c.ok(c.placement.DeleteAllocations(orphan))
+		c.ok(c.sweep(4))
+		c.requests = nil
+		if c.ok(c.sweep(1)); c.orphans != 1 || len(c.requests) > 60 {
+			c.Errorf("%d orphans and %d requests, want 1 and at most 60", c.orphans, len(c.requests))
+		}
+	})
+}
+
+func TestDeniedProjectUsageDoesNotFailTheSweep(t *testing.T) {
+	withCloud(t, func(c *cloud) {
+		c.fillDevices(5, 20)
+		c.failPath("/usages", http.StatusForbidden)
+		c.ok(c.sweep(3))
+		c.wantLogged("cannot read project usage", 1)
+	})
+}
+
 // fillDevices binds and allocates every unit to its own instance. It returns one instance per provider.
 func (c *cloud) fillDevices(devices, units int) map[string]string {
 	c.report(devices, units)

@@ -41,6 +41,9 @@ type Tracker struct {
 	listedAt    time.Time            // start of the last successful DeletedSince
 	novaFailing bool                 // the failure has been logged
 	nextProbe   int
+
+	projects     map[string]*project // by ID
+	usageFailing bool                // the failure has been logged
 }
 
 // instance is the sweeps' record of an instance that has ARQs.

@@ -26,7 +26,7 @@ type Binding struct {
 func (b Binding) IsOlderThan(t time.Time) bool { return utc(b.UpdatedAt).Before(t) }
 
 // BindingFilter selects bindings. An empty field matches all.
-type BindingFilter struct{ Instance, Provider string }
+type BindingFilter struct{ Instance, Provider, Project string }
 
 // Bindings returns the bindings that match f, oldest ARQ first, with one statement.
 func (s *Store) Bindings(ctx context.Context, f BindingFilter) (bindings []Binding, err error) {
@@ -42,6 +42,9 @@ func (s *Store) Bindings(ctx context.Context, f BindingFilter) (bindings []Bindi
 	}
 	if f.Provider != "" {
 		query, args = query+" AND e.device_rp_uuid = ?", append(args, f.Provider)
+	}
+	if f.Project != "" {
+		query, args = query+" AND e.project_id = ?", append(args, f.Project)
 	}
 	err = s.readWithoutTx(ctx, "Bindings", func(t *tx) error {
 		bindings = nil

@@ -54,6 +54,7 @@ func New(p *Placement) *Handler {
 		"PUT /allocations/{consumer}":    h.putAllocations,
 		"DELETE /allocations/{consumer}": h.deleteAllocations,
 		"POST /allocations":              h.postAllocations,
+		"GET /usages":                    h.projectUsages,
 		"POST /reshaper":                 h.reshape,
 		"GET /allocation_candidates":     h.candidates,
 	} {
