@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * A VFIO variant driver for the virtual functions of QEMU's igb network card. It adds nothing to vfio-pci-core; what
- * counts is its name, which no rule and no program can know beforehand. Built by .ci/vm, used by nothing else.
+ * A VFIO variant driver for the virtual functions of QEMU's igb network card. It adds nothing to vfio-pci-core. The
+ * tests only need a variant driver whose name the agent cannot know in advance. Built and used only by .ci/vm.
  */
 #include <linux/module.h>
 #include <linux/pci.h>
