@@ -129,5 +129,5 @@ func (f udevFilter) checkSameSerial(ctx context.Context, drive nvmedriver.Standi
 
 // isManaged reports whether the conductor has stored a drive, and the drive was not withdrawn after a write by the host.
 func isManaged(drive nvmedriver.Standing) bool {
-	return drive.Device != "" && drive.Serial != "" && !strings.HasPrefix(drive.Reason, "withdrawn:")
+	return drive.Device != "" && drive.Serial != "" && !drive.Withdrawn
 }
