@@ -85,7 +85,7 @@ integration: ## Tests against real RabbitMQ, MariaDB and PostgreSQL.
 interop: ## Tests against the real Python services (debootstrap, root).
 	@.ci/interop
 
-vm: ## Managed mode and the erase of drives on a real Linux kernel, emulated by QEMU.
+vm: ## Test managed mode and NVMe cleanup on real Linux kernels in QEMU. RUN=regexp selects tests.
 	@.ci/vm
 
 release-check: ## Run everything at full length, vet for arm64 and check that builds are reproducible.

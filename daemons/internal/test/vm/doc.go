@@ -1,4 +1,10 @@
-// Package vm is the story of managed mode, and that of NVMe drives between two guests, on a real Linux kernel: make vm
-// plays its tests. A machine that QEMU emulates is the compute host, with SR-IOV network cards on two NUMA nodes, NVMe
-// drives and an IOMMU; the static cyborg-agent runs in it. Broker, conductor and API are outside.
+// Package vm tests the agent on a real Linux kernel. Run the tests with make vm, or some of them with make vm RUN=regexp.
+//
+// QEMU emulates the compute host; the broker, the conductor and the API run outside. There are two kinds of machine:
+//
+//   - TestVM boots a minimal system with SR-IOV devices on two NUMA nodes, for managed mode and the erase commands.
+//   - The other tests boot Debian with systemd, udev, LVM, mdadm and multipathd, and run the agent under the shipped
+//     unit. Each of their subtests can run alone.
+//
+// Every subtest names the drives that it may change, and fails if a byte of any other drive changes.
 package vm

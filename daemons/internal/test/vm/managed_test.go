@@ -1,189 +1,62 @@
 package vm_test
 
 import (
-	"bytes"
-	"context"
-	"database/sql"
 	"encoding/json"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
-	"time"
-
-	"github.com/google/uuid"
-	_ "modernc.org/sqlite" // the conductor's database is read to compare bytes
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/agent/explain"
-	apicmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/api"
-	conductorcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/conductor"
-	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
-const host = "vm"
+// PCI addresses of the devices of the SR-IOV machine. QEMU assigns them deterministically.
+const (
+	nearCard = "0000:01:00.0" // a network card with an unknown NUMA node
+	farCard  = "0000:81:00.0" // the same card on node 1; its virtual functions are 0000:81:10.0, .2 and .4
+	drive    = "0000:02:00.0" // an NVMe drive
+	broken   = "0000:03:00.0" // a drive that fails Write Zeroes
 
-// cloud is what is outside the machine: conductor and API, with a Placement of the conductor's own.
-type cloud struct {
-	t        *testing.T
-	api      string
-	database *sql.DB
-}
+	virtualCard = "0000:82:00.0" // a drive that shares its namespace with its virtual functions
+)
 
-func newCloud(t *testing.T) *cloud {
+// bootSRIOVMachine boots a minimal machine with two NUMA nodes, SR-IOV devices and the guest program as init.
+func bootSRIOVMachine(t *testing.T) *machine {
 	t.Helper()
-	dir := t.TempDir()
-	port := freePort(t)
-	file, database := filepath.Join(dir, "cyborg.conf"), filepath.Join(dir, "cyborg.sqlite")
-	text := fmt.Sprintf("[DEFAULT]\nhost = outside\ntransport_url = %s\n[database]\nconnection = sqlite:///%s\n[api]\nhost_ip = 127.0.0.1\nport = %d\n[upgrade_levels]\nagent = 1.1\n",
-		fmt.Sprintf(os.Getenv("CYBORG_VM_BUS"), "127.0.0.1"), database, port)
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	c := &cloud{t: t, api: fmt.Sprintf("http://127.0.0.1:%d/v2", port)}
-	c.daemon("conductor", conductorcmd.Daemon{}.Main, file)
-	until(t, 30*time.Second, "the database", func() bool { _, err := os.Stat(database); return err == nil })
-	c.daemon("API", apicmd.Main, file)
-	until(t, 30*time.Second, "the API", func() bool {
-		answer, err := http.Get(c.api)
-		if err == nil {
-			_ = answer.Body.Close()
-		}
-		return err == nil
-	})
-	var err error
-	if c.database, err = sql.Open("sqlite", "file:"+database+"?mode=ro"); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.database.Close() })
-	return c
+	m := newMachine(t)
+	args := strings.Fields(`-cpu max -m 640 -smp 2
+ -object memory-backend-ram,id=m0,size=384M -object memory-backend-ram,id=m1,size=256M
+ -numa node,nodeid=0,cpus=0,memdev=m0 -numa node,nodeid=1,cpus=1,memdev=m1
+ -device intel-iommu,intremap=on,caching-mode=on
+ -device pcie-root-port,id=rp0,bus=pcie.0,addr=4,chassis=1,slot=1
+ -device pcie-root-port,id=rp1,bus=pcie.0,addr=5,chassis=2,slot=2
+ -device pxb-pcie,id=px1,bus=pcie.0,addr=6,bus_nr=128,numa_node=1
+ -device pcie-root-port,id=rp2,bus=px1,addr=0,chassis=3,slot=3
+ -device pcie-root-port,id=rp3,bus=px1,addr=1,chassis=4,slot=4
+ -device nvme-subsys,id=sub0,nqn=sub0
+ -device nvme,id=pf,serial=pf0,subsys=sub0,bus=rp3,addr=0,max_ioqpairs=8,sriov_max_vfs=2,sriov_vq_flexible=4,sriov_vi_flexible=2,sriov_max_vq_per_vf=2,sriov_max_vi_per_vf=2
+ -device nvme-ns,drive=shared,nsid=1,shared=on,bus=pf
+ -device igb,bus=rp0,addr=0,mac=52:54:00:00:00:01,romfile=
+ -device igb,bus=rp2,addr=0,mac=52:54:00:00:00:02,romfile=
+ -device nvme,serial=plain0,bus=rp1,addr=0,drive=disk
+ -device e1000,netdev=out,bus=pcie.0,addr=9,romfile=
+ -device pcie-root-port,id=rp4,bus=pcie.0,addr=a,chassis=5,slot=5
+ -device nvme,serial=broken0,bus=rp4,addr=0,drive=broken -no-reboot`)
+	args = append(args,
+		"-drive", "if=none,id=disk,format=raw,file="+m.createImage("plain0"),
+		"-drive", "if=none,id=shared,format=raw,file="+m.createImage("pf0"),
+		"-blockdev", fmt.Sprintf(`{"driver": "raw", "node-name": "broken", "file": {"driver": "blkdebug", "image": {"driver": "file", "filename": %q},`+
+			` "inject-error": [{"event": "none", "iotype": "write-zeroes", "errno": 5}]}}`, m.createImage("broken0")),
+		"-kernel", os.Getenv("CYBORG_VM_KERNEL"), "-initrd", os.Getenv("CYBORG_VM_INITRD"),
+		"-append", "console=ttyS0 rdinit=/init panic=-1 intel_iommu=on net.ifnames=0 quiet no_timer_check")
+	m.fillImage("pf0")
+	m.fillImage("broken0")
+	m.startQEMU(args)
+	return m
 }
 
-// lines is a log that several goroutines write.
-type lines struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (l *lines) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(p)
-}
-
-func (c *cloud) daemon(name string, main func(context.Context, service.Invocation) int, file string) {
-	ctx, cancel := context.WithCancel(context.WithoutCancel(c.t.Context()))
-	log, ended := &lines{}, make(chan int, 1)
-	go func() {
-		ended <- main(ctx, service.Invocation{Args: []string{"--config-file", file}, Stdout: log, Stderr: log})
-	}()
-	c.t.Cleanup(func() {
-		cancel()
-		if code := <-ended; code != 0 || c.t.Failed() {
-			c.t.Logf("%s ended with %d:\n%s", name, code, &log.b)
-		}
-	})
-}
-
-// call sends a request at microversion 2.4.
-func (c *cloud) call(method, path string, body any) (status int, answer map[string]any) {
-	c.t.Helper()
-	text, err := json.Marshal(body)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	request, err := http.NewRequestWithContext(c.t.Context(), method, c.api+path, bytes.NewReader(text))
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	request.Header.Set("Content-Type", "application/json")
-	request.Header.Set("OpenStack-API-Version", "accelerator 2.4")
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	defer func() { _ = response.Body.Close() }()
-	content, err := io.ReadAll(response.Body)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	_ = json.Unmarshal(content, &answer) // some have none
-	return response.StatusCode, answer
-}
-
-// provider is a device's resource provider, "" for one that is not offered yet.
-func (c *cloud) provider(address string) (id string) {
-	c.t.Helper()
-	row := c.database.QueryRowContext(c.t.Context(), "SELECT COALESCE(rp_uuid, '') FROM deployables WHERE name = ?", host+"_"+address)
-	if err := row.Scan(&id); err != nil {
-		c.t.Fatal(err)
-	}
-	return id
-}
-
-// bind gives a device to an instance. class is its resource class, answer what the API says of the request then.
-func (c *cloud) bind(address, class string) (request string, answer map[string]any) {
-	c.t.Helper()
-	profile := uuid.NewString()
-	status, answer := c.call(http.MethodPost, "/device_profiles", []map[string]any{{"name": profile, "groups": []map[string]string{{"resources:" + class: "1"}}}})
-	if status != http.StatusCreated {
-		c.t.Fatalf("device profile: %d %v", status, answer)
-	}
-	if status, answer = c.call(http.MethodPost, "/accelerator_requests", map[string]string{"device_profile_name": profile}); status != http.StatusCreated {
-		c.t.Fatalf("request: %d %v", status, answer)
-	}
-	request = answer["arqs"].([]any)[0].(map[string]any)["uuid"].(string)
-	add := func(path, value string) map[string]string {
-		return map[string]string{"path": path, "op": "add", "value": value}
-	}
-	status, answer = c.call(http.MethodPatch, "/accelerator_requests", map[string]any{request: []any{
-		add("/hostname", host), add("/device_rp_uuid", c.provider(address)), add("/instance_uuid", uuid.NewString()),
-	}})
-	if status != http.StatusAccepted {
-		c.t.Fatalf("bind: %d %v", status, answer)
-	}
-	until(c.t, 20*time.Second, "the bind", func() bool {
-		_, answer = c.call(http.MethodGet, "/accelerator_requests/"+request, nil)
-		return answer["state"] == "Bound"
-	})
-	return request, answer
-}
-
-// delete deletes a request, as Nova does once its instance is gone.
-func (c *cloud) delete(request string) {
-	c.t.Helper()
-	if status, answer := c.call(http.MethodDelete, "/accelerator_requests?arqs="+request, nil); status != http.StatusNoContent {
-		c.t.Fatalf("release: %d %v", status, answer)
-	}
-}
-
-// handles are the stored attach handles by the address of their function: UUID and attach_info.
-func (c *cloud) handles() map[string][2]string {
-	c.t.Helper()
-	rows, err := c.database.QueryContext(c.t.Context(), "SELECT d.name, h.uuid, h.attach_info FROM attach_handles h JOIN deployables d ON d.id = h.deployable_id")
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	defer func() { _ = rows.Close() }()
-	out := map[string][2]string{}
-	for rows.Next() {
-		var name, id, info string
-		if err := rows.Scan(&name, &id, &info); err != nil {
-			c.t.Fatal(err)
-		}
-		out[strings.TrimPrefix(name, host+"_")] = [2]string{id, info}
-	}
-	if err := rows.Err(); err != nil {
-		c.t.Fatal(err)
-	}
-	return out
-}
-
-func addresses(handles map[string][2]string) string {
+func joinAddresses(handles map[string][2]string) string {
 	out := make([]string, 0, len(handles))
 	for address := range handles {
 		out = append(out, address)
@@ -195,18 +68,18 @@ func addresses(handles map[string][2]string) string {
 // configure writes the agent's rules for pci_driver.
 func (m *machine) configure(pci string) {
 	m.t.Helper()
-	m.drivers("pci_driver", "[pci]\n"+pci)
+	m.configureDrivers("pci_driver", "[pci]\n"+pci)
 }
 
-// drivers writes which drivers the agent has, and their options.
-func (m *machine) drivers(names, options string) {
+// configureDrivers writes the agent's configuration with the given drivers and options.
+func (m *machine) configureDrivers(names, options string) {
 	m.t.Helper()
 	m.write("/tmp/cyborg.conf", fmt.Sprintf("[DEFAULT]\nhost = %[1]s\ntransport_url = %[2]s\nstate_path = /tmp\n[agent]\nresource_provider_name = %[1]s\nenabled_drivers = %[3]s\n%[4]s",
-		host, fmt.Sprintf(os.Getenv("CYBORG_VM_BUS"), "10.0.2.2"), names, options))
+		host, m.cloud.guestBus(), names, options))
 }
 
-// connections counts those that the machine has opened since it started.
-func (m *machine) connections() string {
+// countConnections returns the number of TCP connections that the machine has opened since boot.
+func (m *machine) countConnections() string {
 	m.t.Helper()
 	for line := range strings.Lines(m.read("/proc/net/snmp")) {
 		if fields := strings.Fields(line); len(fields) > 5 && fields[0] == "Tcp:" && fields[5] != "ActiveOpens" {
@@ -222,44 +95,41 @@ const (
 	managed = "device_spec = {\"vendor_id\": \"8086\", \"address\": \"0000:81:*.*\", \"managed\": true}\nexclude_list = " + farCard + "\n"
 )
 
-// TestVM plays the story in its order; each part needs those before it.
+// TestVM covers managed mode and the erase commands on the SR-IOV machine. Each subtest depends on the earlier ones.
 func TestVM(t *testing.T) {
-	m := boot(t)
-	outside := newCloud(t)
-	m.virtual(farCard, 3)
+	t.Parallel()
+	m := bootSRIOVMachine(t)
+	outside := m.cloud
+	m.enableVFs(farCard, 3)
 	m.bind("0000:81:10.0", "vfio-pci")
 	m.bind("0000:81:10.2", "guest-vfio-pci")
 
-	part := func(name string, play func(t *testing.T)) {
+	part := func(name string, test func(t *testing.T), targets ...string) {
 		if !t.Failed() {
-			t.Run(name, func(t *testing.T) {
-				m.t, outside.t = t, t
-				play(t)
-			})
-			m.t, outside.t = t, t
+			m.runCase(name, targets, test)
 		}
 	}
 	part("the class guard refuses a drive and nothing is sent", func(t *testing.T) {
 		m.configure("device_spec = {\"address\": \"" + drive + "\"}\n")
-		before := m.connections()
-		log, code := m.agent()
+		before := m.countConnections()
+		log, code := m.runAgent()
 		if code != 1 || !strings.Contains(log, "refuses devices of an excluded pci class: "+drive) {
 			t.Errorf("exit code %d: %s", code, log)
 		}
-		if after := m.connections(); after != before {
+		if after := m.countConnections(); after != before {
 			t.Errorf("%s connections were opened before, %s after", before, after)
 		}
 	})
-	part("facts of the host", func(t *testing.T) { facts(t, m) })
-	part("virtual functions appear and vanish while the host is read", func(t *testing.T) { churn(t, m) })
+	part("explain describes the host", func(t *testing.T) { testExplain(t, m) })
+	part("virtual functions appear and vanish while the host is read", func(t *testing.T) { testScanDuringVFChanges(t, m) })
 	part("the physical function is excluded and its virtual ones are reported", func(t *testing.T) {
 		m.configure(variant)
 		m.start()
-		until(t, 30*time.Second, "the report", func() bool { return len(outside.handles()) > 0 })
-		m.end()
+		waitFor(t, "the report", func() bool { return len(outside.handles()) > 0 })
+		m.stopCleanly()
 		stored := outside.handles()
-		if got := addresses(stored); got != "0000:81:10.0 0000:81:10.2 0000:81:10.4" {
-			t.Errorf("stored are %s", got)
+		if got := joinAddresses(stored); got != "0000:81:10.0 0000:81:10.2 0000:81:10.4" {
+			t.Errorf("stored handles: %s", got)
 		}
 		for address, handle := range stored {
 			if !strings.Contains(handle[1], `"managed": false`) {
@@ -267,21 +137,22 @@ func TestVM(t *testing.T) {
 			}
 		}
 	})
-	part("a drive is erased", func(t *testing.T) { eraseDrive(t, m) })
-	part("a drive in use is left alone", func(t *testing.T) { driveInUse(t, m) })
-	part("a drive with data is taken once it is adopted", func(t *testing.T) { adopted(t, m, outside) })
-	part("a drive is not erased while its guest has it", func(t *testing.T) { guestStays(t, m, outside) })
-	part("a killed agent goes on with an erase", func(t *testing.T) { killed(t, m, outside) })
-	part("a drive that fails is not clean", func(t *testing.T) { brokenDrive(t, m) })
-	part("a sanitize through the kernel", func(t *testing.T) { sanitize(t, m) })
-	part("a virtual function of a shared drive", func(t *testing.T) { virtualDrive(t, m) })
-	part("a held function keeps its managed mode until it is released", func(t *testing.T) { held(t, m, outside) })
+	part("a drive is erased", func(t *testing.T) { testEraseMethods(t, m) }, "plain0")
+	part("a drive in use is not erased", func(t *testing.T) { testDriveInUse(t, m) }, "plain0")
+	part("a drive with data is erased once it is adopted", func(t *testing.T) { testAdoption(t, m, outside) }, "plain0")
+	part("a drive is not erased while its guest has it", func(t *testing.T) { testEraseAfterGuestExits(t, m, outside) }, "plain0")
+	part("a killed agent resumes its erase", func(t *testing.T) { testResumeAfterKill(t, m, outside) }, "plain0")
+	part("a drive that fails is not clean", func(t *testing.T) { testFailingDrive(t, m) }, "broken0")
+	part("sanitize works through the kernel", func(t *testing.T) { testSanitize(t, m) })
+	part("shrunk and deleted namespaces are recreated", func(t *testing.T) { testNamespaceRecreation(t, m) })
+	part("a virtual function of a shared drive is not erased", func(t *testing.T) { testSharedVirtualFunction(t, m) })
+	part("a held function keeps its managed mode until it is released", func(t *testing.T) { testManagedModeOfBoundFunction(t, m, outside) })
 }
 
-// facts compares what explain says of the functions with the machine that QEMU was told to be.
-func facts(t *testing.T, m *machine) {
+// testExplain compares the output of cyborg-agent explain with the QEMU configuration.
+func testExplain(t *testing.T, m *machine) {
 	m.configure(variant)
-	text, code := m.agent("explain", "-o", "json")
+	text, code := m.runAgent("explain", "-o", "json")
 	var h explain.Host
 	if err := json.Unmarshal([]byte(text), &h); err != nil || code != 0 {
 		t.Fatalf("exit code %d, %v: %s", code, err, text)
@@ -315,12 +186,12 @@ func facts(t *testing.T, m *machine) {
 		}
 	}
 	if len(h.Warnings) != 1 || !strings.HasPrefix(h.Warnings[0], "0000:81:10.4: ") {
-		t.Errorf("only the function without a driver is to be warned of: %q", h.Warnings)
+		t.Errorf("want one warning, for the function without a driver; got %q", h.Warnings)
 	}
 }
 
-// churn switches virtual functions on and off while the agent reads the host again and again.
-func churn(t *testing.T, m *machine) {
+// testScanDuringVFChanges enables and disables virtual functions while the agent repeatedly scans the host.
+func testScanDuringVFChanges(t *testing.T, m *machine) {
 	m.configure("device_spec = {\"vendor_id\": \"8086\", \"product_id\": \"10ca\"}\n")
 	end, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -330,13 +201,13 @@ func churn(t *testing.T, m *machine) {
 			case <-end:
 				return
 			default:
-				m.virtual(nearCard, n)
+				m.enableVFs(nearCard, n)
 			}
 		}
 	}()
 	seen := map[int]int{}
 	for range 25 {
-		text, code := m.agent("report")
+		text, code := m.runAgent("report")
 		if code != 0 {
 			t.Errorf("exit code %d: %s", code, text)
 		}
@@ -348,15 +219,15 @@ func churn(t *testing.T, m *machine) {
 	}
 	close(end)
 	<-stopped
-	m.virtual(nearCard, 0)
+	m.enableVFs(nearCard, 0)
 	t.Logf("reports by their number of devices: %v", seen)
 	if len(seen) < 2 {
 		t.Error("nothing changed while the host was read")
 	}
 }
 
-// held binds a function to an instance, changes its rule, and releases it.
-func held(t *testing.T, m *machine, outside *cloud) {
+// testManagedModeOfBoundFunction binds a function to an instance, changes its rule, and releases it.
+func testManagedModeOfBoundFunction(t *testing.T, m *machine, outside *cloud) {
 	const address = "0000:81:10.0"
 	was := outside.handles()[address]
 	request, answer := outside.bind(address, "CUSTOM_PCI")
@@ -365,7 +236,7 @@ func held(t *testing.T, m *machine, outside *cloud) {
 	}
 
 	m.configure(managed)
-	if log, code := m.agent(); code != 1 || !strings.Contains(log, address) {
+	if log, code := m.runAgent(); code != 1 || !strings.Contains(log, address) {
 		t.Errorf("the start with another managed mode: exit code %d: %s", code, log)
 	}
 	if now := outside.handles()[address]; now != was {
@@ -374,8 +245,8 @@ func held(t *testing.T, m *machine, outside *cloud) {
 
 	outside.delete(request)
 	m.start()
-	until(t, 30*time.Second, "the new managed mode", func() bool { return strings.Contains(outside.handles()[address][1], `"managed": true`) })
-	m.end()
+	waitFor(t, "the new managed mode", func() bool { return strings.Contains(outside.handles()[address][1], `"managed": true`) })
+	m.stopCleanly()
 	if now := outside.handles()[address]; now[0] != was[0] {
 		t.Errorf("the handle %s was replaced by %s", was[0], now[0])
 	}

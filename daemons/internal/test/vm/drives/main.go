@@ -1,7 +1,9 @@
-// Command drives does in the machine of make vm what nvmectl does not.
+//go:build vmguest
+
+// Command drives runs in the test VM and performs the NVMe operations that nvmectl does not offer.
 //
-//	drives erase CONTROL NAMESPACE SERIAL TIMEOUT   erase a drive over the network, which no PCI address names
-//	drives online CONTROL ID                        give a virtual function what it needs to work
+//	drives erase CONTROL NAMESPACE SERIAL TIMEOUT [BASELINE]   erase an NVMe/TCP drive, which has no PCI address
+//	drives online CONTROL ID                                   bring the controller of a virtual function online
 package main
 
 import (
@@ -18,15 +20,15 @@ import (
 )
 
 func main() {
-	run := map[string]func(context.Context, []string) error{"erase": erase, "online": online}[os.Args[1]]
+	run := map[string]func(context.Context, []string) error{"erase": erase, "online": bringOnline}[os.Args[1]]
 	if err := run(context.Background(), os.Args[2:]); err != nil {
 		fmt.Println(err)
 		os.Exit(1)
 	}
 }
 
-// online assigns queues and interrupts to a secondary controller and switches it on.
-func online(ctx context.Context, args []string) error {
+// bringOnline assigns queues and interrupts to a secondary controller and sets it online.
+func bringOnline(ctx context.Context, args []string) error {
 	id, err := strconv.ParseUint(args[1], 10, 16)
 	if err != nil {
 		return err
@@ -60,15 +62,21 @@ func erase(ctx context.Context, args []string) error {
 		return err
 	}
 	defer func() { _ = transport.Close() }()
-	record, err := nvme.Erase(ctx, transport, idle{}, nvme.Options{Serial: args[2], Timeout: limit, Progress: func(p nvme.Progress) {
+	var baseline *nvme.Baseline
+	if len(args) > 4 {
+		if err := json.Unmarshal([]byte(args[4]), &baseline); err != nil {
+			return err
+		}
+	}
+	record, err := nvme.Erase(ctx, transport, idleHost{}, nvme.Options{Serial: args[2], Timeout: limit, Baseline: baseline, Progress: func(p nvme.Progress) {
 		fmt.Printf("%s %.0f %%\n", p.Method, 100*p.Done)
 	}})
 	return errors.Join(err, json.NewEncoder(os.Stdout).Encode(record))
 }
 
-// idle is a host on which nobody else has the drive: opening it was exclusive.
-type idle struct{}
+// idleHost is an nvme.Host that reports no users. The exclusive open has already ruled them out.
+type idleHost struct{}
 
-func (idle) Users(context.Context, string) ([]string, error) { return nil, nil }
-func (idle) Driver(context.Context, string) (string, error)  { return "", nil }
-func (idle) Bind(context.Context, string, string) error      { return nil }
+func (idleHost) Users(context.Context, string) ([]string, error) { return nil, nil }
+func (idleHost) Driver(context.Context, string) (string, error)  { return "", nil }
+func (idleHost) Bind(context.Context, string, string) error      { return nil }

@@ -1,16 +1,16 @@
-//go:build linux
+//go:build linux && vmguest
 
-// Command guest is the first process of the machine that make vm emulates. It loads the kernel's modules, gives the first
-// network interface its address, and does over HTTP what the test outside asks for:
+// Command guest lets the tests control a VM over HTTP. It runs as init in the SR-IOV machine and as a systemd service
+// in the Debian machine. It configures the network and then serves:
 //
-//	GET  /file?path=P       what P holds
+//	GET  /file?path=P       read P
 //	PUT  /file?path=P       write the body to P
-//	POST /run?arg=A&arg=B   run a program to its end: its output, and its exit code in the header Exit-Code
+//	POST /run?arg=A&arg=B   run a program and return its output, with the exit code in the Exit-Code header
 //	POST /start?arg=A&...   run it in the background, with its output in /tmp/out
-//	POST /stop              end that program, with its exit code as above
-//	POST /kill?path=P&has=T end it with SIGKILL once the text T is in P
-//	GET  /log               what the kernel said
-//	POST /hold?path=P       open P, for nobody else, until /release
+//	POST /stop              stop that program and return its output and exit code
+//	POST /kill?path=P&has=T send it SIGKILL as soon as P contains T
+//	GET  /log               read the kernel log
+//	POST /hold?path=P       open P exclusively until /release
 package main
 
 import (
@@ -30,12 +30,16 @@ import (
 )
 
 func main() {
-	if err := boot(); err != nil {
+	var err error
+	if os.Getpid() == 1 {
+		err = boot()
+	}
+	if err := errors.Join(err, bringUp("lo", nil), bringUp("eth0", []byte{10, 0, 2, 15})); err != nil {
 		fmt.Println("guest:", err)
 	}
 	g := &guest{}
-	http.HandleFunc("/file", file)
-	http.HandleFunc("GET /log", kernelLog)
+	http.HandleFunc("/file", serveFile)
+	http.HandleFunc("GET /log", serveKernelLog)
 	http.HandleFunc("POST /run", g.run)
 	http.HandleFunc("POST /start", g.start)
 	http.HandleFunc("POST /stop", g.stop)
@@ -47,7 +51,7 @@ func main() {
 	_ = unix.Reboot(unix.LINUX_REBOOT_CMD_POWER_OFF)
 }
 
-// boot makes the machine usable.
+// boot mounts the kernel file systems and loads the modules. It is needed only when the program runs as init.
 func boot() error {
 	var problems []error
 	for _, m := range [][2]string{{"proc", "/proc"}, {"sysfs", "/sys"}, {"devtmpfs", "/dev"}} {
@@ -55,16 +59,16 @@ func boot() error {
 	}
 	modules, err := filepath.Glob("/modules/*")
 	problems = append(problems, err)
-	for _, path := range modules { // in the order of their names
-		if err := load(path); err != nil {
+	for _, path := range modules { // the names sort in dependency order
+		if err := loadModule(path); err != nil {
 			problems = append(problems, fmt.Errorf("%s: %w", path, err))
 		}
 	}
-	problems = append(problems, os.Setenv("PATH", "/bin"), unix.Sethostname([]byte("vm.test")), up("lo", nil), up("eth0", []byte{10, 0, 2, 15}))
+	problems = append(problems, os.Setenv("PATH", "/bin"), unix.Sethostname([]byte("vm.test")))
 	return errors.Join(problems...)
 }
 
-func load(path string) error {
+func loadModule(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -73,8 +77,8 @@ func load(path string) error {
 	return unix.FinitModule(int(f.Fd()), "", 0)
 }
 
-// up switches an interface on, with an address in a network of 24 bits.
-func up(name string, address []byte) error {
+// bringUp enables a network interface and, unless address is nil, assigns it a /24 address.
+func bringUp(name string, address []byte) error {
 	socket, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM, 0)
 	if err != nil {
 		return err
@@ -102,7 +106,7 @@ func up(name string, address []byte) error {
 	return unix.IoctlIfreq(socket, unix.SIOCSIFFLAGS, r)
 }
 
-func kernelLog(w http.ResponseWriter, _ *http.Request) {
+func serveKernelLog(w http.ResponseWriter, _ *http.Request) {
 	const readAll = 3
 	text := make([]byte, 256<<10)
 	n, err := unix.Klogctl(readAll, text)
@@ -113,7 +117,7 @@ func kernelLog(w http.ResponseWriter, _ *http.Request) {
 	_, _ = w.Write(text[:n])
 }
 
-func file(w http.ResponseWriter, r *http.Request) {
+func serveFile(w http.ResponseWriter, r *http.Request) {
 	path := r.FormValue("path")
 	if r.Method == http.MethodPut {
 		content, err := io.ReadAll(r.Body)
@@ -133,7 +137,7 @@ func file(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(content)
 }
 
-// guest runs programs, one of them in the background, and holds a file.
+// guest tracks the background program and the exclusively opened file.
 type guest struct {
 	mu      sync.Mutex
 	running *exec.Cmd
@@ -160,7 +164,7 @@ func (g *guest) release(http.ResponseWriter, *http.Request) {
 func (g *guest) run(w http.ResponseWriter, r *http.Request) {
 	args := r.URL.Query()["arg"]
 	out, err := exec.CommandContext(r.Context(), args[0], args[1:]...).CombinedOutput()
-	answer(w, out, err)
+	writeResult(w, out, err)
 }
 
 func (g *guest) start(w http.ResponseWriter, r *http.Request) {
@@ -180,13 +184,13 @@ func (g *guest) start(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (g *guest) stop(w http.ResponseWriter, _ *http.Request) { g.end(w, unix.SIGTERM) }
+func (g *guest) stop(w http.ResponseWriter, _ *http.Request) { g.signalAndWait(w, unix.SIGTERM) }
 
-// kill looks at the file so often that what the program does next has hardly begun.
+// kill polls the file every millisecond, so that the signal arrives right after the write.
 func (g *guest) kill(w http.ResponseWriter, r *http.Request) {
 	for {
 		if content, _ := os.ReadFile(r.FormValue("path")); bytes.Contains(content, []byte(r.FormValue("has"))) {
-			g.end(w, unix.SIGKILL)
+			g.signalAndWait(w, unix.SIGKILL)
 			return
 		}
 		select {
@@ -197,16 +201,16 @@ func (g *guest) kill(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (g *guest) end(w http.ResponseWriter, signal os.Signal) {
+func (g *guest) signalAndWait(w http.ResponseWriter, signal os.Signal) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	_ = g.running.Process.Signal(signal)
 	err := g.running.Wait()
 	out, _ := os.ReadFile("/tmp/out")
-	answer(w, out, err)
+	writeResult(w, out, err)
 }
 
-func answer(w http.ResponseWriter, out []byte, err error) {
+func writeResult(w http.ResponseWriter, out []byte, err error) {
 	code := 0
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		code = exit.ExitCode()

@@ -1,0 +1,176 @@
+package vm_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// driveSpec describes an emulated NVMe drive.
+type driveSpec struct {
+	serial     string
+	controller string // extra options of QEMU's nvme device, each with a leading comma
+	namespace  string // the same for nvme-ns
+	filled     bool   // holds data at boot
+	dualPort   bool   // has a second controller, named serial+secondPort
+	split      bool   // has a second namespace, whose image is named serial+secondNamespace
+	huge       bool   // 30.72 TB of zeroes, without an image file
+}
+
+const (
+	secondPort      = "/port2"
+	secondNamespace = "/ns2"
+	blocks4K        = ",logical_block_size=4096,physical_block_size=4096"
+
+	// hostData is a drive of every Debian machine. It holds data and is never adopted, so nothing may write to it.
+	hostData = "HOSTDATA"
+)
+
+// debian is a machine that runs Debian with systemd, udev, LVM, mdadm and multipathd. Its methods identify drives by
+// serial number.
+type debian struct {
+	*machine
+	address map[string]string // PCI addresses
+}
+
+// bootDebian boots a machine with the given drives and hostData. It does not start the agent.
+func bootDebian(t *testing.T, drives ...driveSpec) *debian {
+	t.Helper()
+	d := &debian{machine: newMachine(t), address: map[string]string{}}
+	system := os.Getenv("CYBORG_VM_DEBIAN")
+	args := append(strings.Fields(`-cpu qemu64 -m 768 -smp 1 -device intel-iommu -device virtio-net-pci,netdev=out,addr=2,romfile=
+ -device virtio-blk-pci,drive=root,addr=3 -device virtio-blk-pci,drive=programs,addr=4`),
+		"-drive", "if=none,id=root,format=raw,snapshot=on,file="+filepath.Join(system, "root.img"),
+		"-drive", "if=none,id=programs,format=raw,readonly=on,file="+os.Getenv("CYBORG_VM_PROGRAMS"),
+		"-kernel", filepath.Join(system, "vmlinuz"), "-initrd", filepath.Join(system, "initrd"),
+		"-append", "console=ttyS0 rw quiet intel_iommu=on iommu=pt net.ifnames=0 mitigations=off no_timer_check nowatchdog norandmaps "+
+			"tsc=reliable nokaslr init_on_alloc=0 audit=0 cryptomgr.notests vfio_iommu_type1.allow_unsafe_interrupts=1")
+	var filled []string
+	for i, drive := range append(slices.Clone(drives), driveSpec{serial: hostData, filled: true}) {
+		args = append(args, d.addDrive(fmt.Sprint("d", i), drive)...)
+		if drive.filled {
+			d.fillImage(drive.serial)
+			filled = append(filled, drive.serial)
+		}
+	}
+	t.Cleanup(d.snapshot(filled...))
+	d.startQEMU(args)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("end of the agent's log:\n%s", tail(d.tryGet("/file?path="+agentLog), 12000))
+		}
+	})
+	d.waitForSystem()
+	return d
+}
+
+// addDrive creates the images of a drive and returns its QEMU arguments.
+func (d *debian) addDrive(id string, drive driveSpec) []string {
+	args := []string{"-device", fmt.Sprintf("nvme-subsys,id=%[1]s,nqn=%[1]s", id)}
+	ports, images := []string{drive.serial}, []string{drive.serial}
+	if drive.dualPort {
+		ports = append(ports, drive.serial+secondPort)
+	}
+	if drive.split {
+		images = append(images, drive.serial+secondNamespace)
+	}
+	for i, port := range ports {
+		bus := len(d.address) + 1
+		d.address[port] = fmt.Sprintf("0000:%02x:00.0", bus)
+		args = append(args, "-device", fmt.Sprintf("pcie-root-port,id=p%[1]d,chassis=%[1]d,addr=%x", bus, bus+4),
+			"-device", fmt.Sprintf("nvme,id=%[1]sc%[2]d,subsys=%[1]s,bus=p%[3]d,serial=%s%s", id, i, bus, drive.serial, drive.controller))
+	}
+	for i, image := range images {
+		backend := "driver=null-co,size=30720000000000,read-zeroes=on"
+		if !drive.huge {
+			backend = "driver=file,cache.no-flush=on,discard=unmap,filename=" + d.createImage(image)
+		}
+		args = append(args, "-blockdev", fmt.Sprintf("node-name=%sn%d,%s", id, i, backend),
+			"-device", fmt.Sprintf("nvme-ns,bus=%[1]sc0,drive=%[1]sn%d%s", id, i, drive.namespace))
+	}
+	return args
+}
+
+// sh runs a formatted bash script in the machine and returns its trimmed output. The test stops if a command fails.
+func (d *debian) sh(format string, args ...any) string {
+	d.t.Helper()
+	script := fmt.Sprintf(format, args...)
+	out, code := d.run("/bin/bash", "-e", "-O", "nullglob", "-c", script)
+	if code != 0 {
+		d.t.Fatalf("%s\nexit code %d: %s", script, code, out)
+	}
+	return strings.TrimSpace(out)
+}
+
+// waitForSystem waits until the storage services run and all drives are probed.
+func (d *debian) waitForSystem() {
+	d.t.Helper()
+	d.sh("systemctl start multi-user.target; udevadm settle -t 240; systemctl is-active multipathd")
+	for serial := range d.address {
+		d.blockDevice(serial)
+	}
+	d.settle()
+}
+
+// settle waits for udev and for the LVM activations that it has started.
+func (d *debian) settle() {
+	d.t.Helper()
+	d.sh(`udevadm settle -t 240; while compgen -G '/run/systemd/transient/lvm-activate-*'; do sleep 0.5; done`)
+}
+
+// cutPower resets the machine without stopping services or flushing the page cache, and waits for the next boot.
+func (d *debian) cutPower() {
+	d.t.Helper()
+	previous := d.read(bootIDFile)
+	d.sh("(sleep 2; echo b >/proc/sysrq-trigger) &>/dev/null &")
+	d.waitForBoot(previous)
+	d.waitForSystem()
+}
+
+// controller returns the character device of a drive.
+func (d *debian) controller(serial string) string {
+	d.t.Helper()
+	return "/dev/" + filepath.Base(d.sh("echo %s", sysfsPath(d.address[serial], "nvme/*")))
+}
+
+// blockDevice waits for the first block device of a drive and returns its path.
+func (d *debian) blockDevice(serial string) (path string) {
+	d.t.Helper()
+	waitFor(d.t, "the block device of "+serial, func() bool {
+		// With native multipath, the controller has the hidden path nvme1c0n1 to the device nvme1n1.
+		path = d.sh(`for n in %s; do n=${n##*/}; n=/dev/${n/c*n/n}; if [ -b $n ]; then echo $n; break; fi; done`,
+			sysfsPath(d.address[serial], "nvme/*/nvme*n*"))
+		return path != ""
+	})
+	return path
+}
+
+// startGuest binds drives to vfio-pci, as libvirt does when an instance starts.
+func (d *debian) startGuest(serials ...string) {
+	d.t.Helper()
+	for _, serial := range serials {
+		d.rebind(d.address[serial], "vfio-pci")
+	}
+}
+
+// stopGuest binds drives to nvme in the given order, as libvirt does when an instance stops.
+func (d *debian) stopGuest(serials ...string) {
+	d.t.Helper()
+	for _, serial := range serials {
+		d.rebind(d.address[serial], "nvme")
+		d.blockDevice(serial)
+	}
+	d.settle()
+}
+
+// listHolders returns the device-mapper and md devices that are built on the drives or their partitions.
+func (d *debian) listHolders(serials ...string) (holders []string) {
+	d.t.Helper()
+	for _, serial := range serials {
+		holders = append(holders, strings.Fields(d.sh("echo /sys/class/block/%s{,p*}/holders/*", filepath.Base(d.blockDevice(serial))))...)
+	}
+	return holders
+}
