@@ -3,6 +3,7 @@ package nvme
 import (
 	"context"
 	"crypto/rand"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -60,6 +61,9 @@ type eraser struct {
 	idlePorts  []Port // the controllers of Options.Idle that were seen in this host
 	attempt    Attempt
 	record     Record
+
+	totalCapacity    uint64 // TNVMCAP; 0 if not reported
+	hasAllocatedList bool   // namespaces includes those of other controllers
 }
 
 // namespace is an allocated namespace.
@@ -243,7 +247,7 @@ func (e *eraser) checkTarget(ctx context.Context) error {
 	if c.Serial != strings.TrimSpace(e.o.Serial) {
 		return &IdentityError{Want: e.o.Serial, Have: c.Serial}
 	}
-	e.controller = c
+	e.controller, e.totalCapacity = c, binary.LittleEndian.Uint64(e.page[280:])
 	if h, ok := e.h.(Identifier); ok {
 		there, err := h.Serial(ctx, e.o.Address)
 		if err != nil {

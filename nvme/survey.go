@@ -32,7 +32,7 @@ func (e *eraser) readNamespaces(ctx context.Context) error {
 	} else if err != nil {
 		return fmt.Errorf("namespaces of the drive: %w", err)
 	}
-	e.unlisted = err != nil && e.controller.NamespaceMgmt
+	e.unlisted, e.hasAllocatedList = err != nil && e.controller.NamespaceMgmt, err == nil
 	ids := slices.Compact(slices.Sorted(slices.Values(append(slices.Clone(active), allocated...))))
 	e.namespaces = make([]namespace, 0, len(ids))
 	for _, id := range ids {

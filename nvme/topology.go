@@ -74,7 +74,19 @@ func (e *eraser) readTopology(ctx context.Context) (Topology, error) {
 			return t, err
 		}
 	}
+	if len(e.idlePorts) > 0 && e.mayHaveUnseenNamespaces() { // they would hold the other port's data
+		t.Exclusive = false
+	}
 	return t, nil
+}
+
+// mayHaveUnseenNamespaces reports whether neither a list nor the drive's capacity rules out further namespaces.
+func (e *eraser) mayHaveUnseenNamespaces() bool {
+	seen := e.controller.FreeCapacity
+	for _, s := range e.namespaces {
+		seen += s.Size * (uint64(s.BlockSize) + uint64(s.MetadataSize))
+	}
+	return !e.hasAllocatedList && (e.totalCapacity == 0 || seen < e.totalCapacity)
 }
 
 // checkOwnership fails if a namespace is attached to a controller that is not idle. It also fails if only an idle port has

@@ -89,6 +89,11 @@ func (d *Drive) describeController(page []byte) {
 	if len(d.controllerIDs()) > 1 {
 		page[76] = 1 << 1
 	}
+	total := len(d.free)
+	for _, s := range d.spaces {
+		total += len(s.data)
+	}
+	binary.LittleEndian.PutUint64(page[280:], uint64(total))
 	binary.LittleEndian.PutUint64(page[296:], uint64(len(d.free)))
 	var sanicap uint32
 	if d.config.SanitizeCrypto {
