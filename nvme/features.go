@@ -20,31 +20,52 @@ func (e *eraser) restoreFeatures(ctx context.Context) error {
 			id = FeatureWriteCache
 		}
 		// A drive need not support a feature, so only a failure to deliver the command is an error.
-		if err := e.restoreFeature(ctx, t, id, s.ID); err != nil && statusOf(err) == StatusSuccess {
+		if err := e.restoreFeature(ctx, t, id, s.ID, 0); err != nil && statusOf(err) == StatusSuccess {
 			return fmt.Errorf("restore feature 0x%02x: %w", id, err)
 		}
 	}
 	return nil
 }
 
-// restoreFeature sets one feature to its default and records the value that it reads back.
-func (e *eraser) restoreFeature(ctx context.Context, t Resulter, id uint8, nsid uint32) error {
-	was, err := e.queryResult(ctx, t, GetFeature(id, nsid, false))
+// restoreThresholds resets the upper and lower threshold of each temperature sensor. A guest can set one so that the drive
+// reports a critical warning at any temperature.
+func (e *eraser) restoreThresholds(ctx context.Context) error {
+	const featureThreshold, sensors = 0x04, 9 // the composite temperature and eight sensors
+	t, ok := e.t.(Resulter)
+	if !ok {
+		return nil
+	}
+	for sensor := range uint32(sensors) {
+		for kind := range uint32(2) {
+			if err := e.restoreFeature(ctx, t, featureThreshold, 0, sensor<<16|kind<<20); isFatal(err) { // TMPSEL, THSEL
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// restoreFeature sets one feature to its default and records the value that it reads back. The selector bits of dword 11
+// choose among several values of one feature.
+func (e *eraser) restoreFeature(ctx context.Context, t Resulter, id uint8, nsid, selector uint32) error {
+	getCurrent, getDefault := GetFeature(id, nsid, false), GetFeature(id, nsid, true)
+	getCurrent.CDW11, getDefault.CDW11 = selector, selector
+	was, err := e.queryResult(ctx, t, getCurrent)
 	if err != nil {
 		return err
 	}
-	want, err := e.queryResult(ctx, t, GetFeature(id, nsid, true))
+	want, err := e.queryResult(ctx, t, getDefault)
 	if err != nil || was == want {
 		return err
 	}
 	caveat := ""
-	if err = e.sendChange(ctx, SetFeature(id, nsid, want, true), nil); statusOf(err) != StatusSuccess {
+	if err = e.sendChange(ctx, SetFeature(id, nsid, want|selector, true), nil); statusOf(err) != StatusSuccess {
 		caveat = "; the drive refused to save it"
-		err = e.sendChange(ctx, SetFeature(id, nsid, want, false), nil)
+		err = e.sendChange(ctx, SetFeature(id, nsid, want|selector, false), nil)
 	}
 	now := was
 	if err == nil {
-		now, err = e.queryResult(ctx, t, GetFeature(id, nsid, false))
+		now, err = e.queryResult(ctx, t, getCurrent)
 	}
 	switch name := fmt.Sprintf("feature 0x%02x of namespace %d", id, nsid); {
 	case err != nil:

@@ -27,6 +27,10 @@ func (e *eraser) checkHealth(ctx context.Context) error {
 			return nil
 		case page[0] != hot || try == maxWaits:
 			return &ChangedError{fmt.Sprintf("it is unhealthy (critical warning 0x%02x)", page[0])}
+		case try == 0:
+			if err := e.restoreThresholds(ctx); err != nil {
+				return err
+			}
 		}
 		if err := e.o.Clock.Sleep(ctx, time.Minute); err != nil {
 			return err
