@@ -197,10 +197,16 @@ func (e *eraser) probeNamespace(ctx context.Context, s namespace) error {
 	return err
 }
 
-// extentsToVerify returns disjoint ranges: the whole namespace for VerifyFull, otherwise the fixed samples and random ones.
+// extentsToVerify returns disjoint ranges: the fixed samples and random ones. It returns the whole namespace for VerifyFull,
+// and for a small drive on which no mark has shown that the erase works.
 func (e *eraser) extentsToVerify(s namespace) iter.Seq[extent] {
-	if e.o.Verify == VerifyFull {
+	found := e.record.Verification
+	hasNoMarks := found.Patterns+found.Hashes == 0
+	if e.o.Verify == VerifyFull || hasNoMarks && found.BytesTotal <= quickReadLimit {
 		return allExtents(s.Namespace)
+	}
+	if hasNoMarks {
+		e.addNote("the drive took no canaries and no sample held old data, so the verification could have missed sparse data")
 	}
 	fixed := fixedExtents(s.Namespace)
 	out := slices.Clone(fixed)
