@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/go-cyborg/cyborg/nvme"
 )
@@ -34,6 +35,9 @@ type Record struct {
 	Host    string `json:"host"`
 	// Cause classifies a failure in one word. It is "" after a successful erase.
 	Cause string `json:"cause,omitempty"`
+	// IsRepeat marks the erase of a drive that already counted as clean after Owner, such as a withdrawn one. It is not
+	// set for [Manager.Erase], which the running process cannot tell from a release.
+	IsRepeat bool `json:"repeat,omitempty"`
 	// Owner last had the drive. It is zero if the drive had no owner or the owner is unknown.
 	Owner
 	// Record must stay the last field: the legacy hash covers the line from its first key on.
@@ -72,7 +76,29 @@ func (r Record) IsChainStart() bool { return r.Previous == "" && r.PreviousLine 
 
 // Follows reports whether the record names the given line as its predecessor.
 func (r Record) Follows(previous []byte) bool {
-	return r.Previous == legacyHash(previous) && (r.IsLegacy() || r.PreviousLine == HashLine(previous))
+	if r.IsLegacy() {
+		return slices.Contains(LegacyHashes(previous), r.Previous)
+	}
+	return r.Previous == legacyHash(previous) && r.PreviousLine == HashLine(previous)
+}
+
+// LegacyHashes returns the values of [nvme.Record.Previous] by which a legacy record can refer to line. A sealed line has
+// two, because after a rollback the older release hashes only the fields that it knows.
+func LegacyHashes(line []byte) []string {
+	hashes := []string{legacyHash(line)}
+	r, err := ParseRecord(line)
+	if err != nil || r.IsLegacy() {
+		return hashes
+	}
+	v := r.Verification
+	r.Verification = nvme.Verified{Mode: v.Mode, Patterns: v.Patterns, Hashes: v.Hashes, Unreadable: v.Unreadable}
+	for i := range r.Namespaces {
+		r.Namespaces[i].MetadataMode = ""
+	}
+	if hash, err := r.Hash(); err == nil {
+		hashes = append(hashes, hash)
+	}
+	return hashes
 }
 
 // HashLine returns the hexadecimal SHA-256 of a line without surrounding white space, or "" for an empty line.
@@ -125,7 +151,7 @@ func VerifyLink(previous, line []byte) error {
 // matchesLine reports whether line, from which r was parsed, has the hash that it claims.
 func (r Record) matchesLine(line []byte) bool {
 	if r.IsLegacy() {
-		return r.PreviousLine == "" && r.Owner == Owner{}
+		return r.PreviousLine == "" && !r.IsRepeat && r.Owner == Owner{}
 	}
 	rest, ok := bytes.CutPrefix(bytes.TrimSpace(line), sealPrefix(r.LineHash))
 	return ok && HashLine(append([]byte("{"), rest...)) == r.LineHash

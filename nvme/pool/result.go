@@ -13,6 +13,7 @@ import (
 // ledger be told.
 func (j *job) recordResult(ctx context.Context, erased nvme.Record, eraseErr error) bool {
 	c, a := &j.saved, j.saved.Attempt
+	isRepeat := !c.CleanedAt.IsZero() && c.DirtiedAt.After(c.CleanedAt)
 	if eraseErr == nil {
 		a.Result = nvme.ResultClean
 		if c.Baseline == nil {
@@ -31,7 +32,9 @@ func (j *job) recordResult(ctx context.Context, erased nvme.Record, eraseErr err
 			Started: a.Began, Finished: time.Now().UTC(), Result: a.Result, Reason: a.Reason,
 		}
 	}
-	record, err := j.saveResult(Record{Attempt: a.ID, Device: j.device, Host: j.cfg.Host, Cause: classify(eraseErr), Owner: a.Owner, Record: erased})
+	record, err := j.saveResult(Record{
+		Attempt: a.ID, Device: j.device, Host: j.cfg.Host, Cause: classify(eraseErr), IsRepeat: isRepeat, Owner: a.Owner, Record: erased,
+	})
 	if err != nil {
 		j.setReason(j.address, "cannot save the result of its erase, which will be repeated in an hour: "+err.Error())
 		j.pauseFor(pauseDuration)

@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/nvme"
+	"github.com/go-cyborg/cyborg/nvme/pool"
 )
 
 const certificateScope = "This document covers one erase of one drive, as reported by the agent on the drive's host. " +
@@ -19,8 +21,8 @@ const certificateScope = "This document covers one erase of one drive, as report
 func (t Tool) nvmeCertificateCommand() cli.Command {
 	return cli.Command{
 		Use: "certificate [ATTEMPT]", Short: "Print the erasure certificate of each selected drive",
-		Long: "Uses the newest selected record of each drive. Exits with code 1 if that erase failed, its chain is broken,\n" +
-			"or the instance had a drive that has no erase record yet.",
+		Long: "Uses the newest selected record of each drive. Exits with code 1 if that erase failed or read nothing back,\n" +
+			"its chain is broken, or the instance had a drive that has no erase record yet.",
 		Example: Program + " nvme certificate --instance " + exampleUUID + " -o html", MaxArgs: 1,
 		Flags: recordFlags("text", "json", "html"), Run: t.withStore((*session).printCertificates),
 	}
@@ -28,7 +30,7 @@ func (t Tool) nvmeCertificateCommand() cli.Command {
 
 // certificate describes one erase of one drive.
 type certificate struct {
-	// Valid is true if the erase succeeded and the drive's chain is intact.
+	// Valid is true if the erase succeeded, its verification read the drive, and the drive's chain is intact.
 	Valid  bool          `json:"valid"`
 	Scope  string        `json:"scope"`
 	Record checkedRecord `json:"record"`
@@ -41,20 +43,39 @@ func buildCertificates(selected, history []checkedRecord) []certificate {
 	for _, r := range history {
 		bySerial[r.Serial] = append(bySerial[r.Serial], r)
 	}
+	hasSuccessor := map[string]bool{} // the chain outranks the host's clock
+	for _, r := range selected {
+		hasSuccessor[r.PreviousLine] = true
+	}
 	var certificates []certificate
-	done := map[[2]string]bool{}
+	done := map[[3]string]bool{}
 	for _, r := range slices.Backward(selected) {
-		drive := [2]string{r.Device, r.Serial} // the virtual functions of a drive share its serial number
-		if done[drive] {
+		drive := [3]string{r.Host, r.Address, r.Serial} // the virtual functions of a drive share its serial number
+		if done[drive] || hasSuccessor[r.SHA256] && r.ChainProblem == "" {
 			continue
 		}
 		done[drive] = true
 		chain := summarizeChains(bySerial[r.Serial])
 		certificates = append(certificates, certificate{
-			Valid: r.Result == nvme.ResultClean && len(chain.Problems) == 0, Scope: certificateScope, Record: r, Chain: chain,
+			Valid: r.isVerifiedClean() && len(chain.Problems) == 0, Scope: certificateScope, Record: r, Chain: chain,
 		})
 	}
 	return certificates
+}
+
+// isVerifiedClean reports whether the erase succeeded with evidence. A legacy record can say "clean" without any.
+func (r checkedRecord) isVerifiedClean() bool {
+	v := r.Verification
+	return r.Result == nvme.ResultClean && v.Patterns+v.Hashes+v.Samples > 0
+}
+
+// dropRepeats removes the erases that followed the successful erase of the same owner's data.
+func dropRepeats(records []checkedRecord) []checkedRecord {
+	return slices.DeleteFunc(slices.Clone(records), func(r checkedRecord) bool {
+		return r.IsRepeat && slices.ContainsFunc(records, func(first checkedRecord) bool {
+			return !first.IsRepeat && first.Owner == r.Owner && first.Device == r.Device && first.isVerifiedClean()
+		})
+	})
 }
 
 func (s *session) printCertificates(ctx context.Context) error {
@@ -69,12 +90,15 @@ func (s *session) printCertificates(ctx context.Context) error {
 	if len(selected) == 0 {
 		return errors.Join(errNoRecords, problems[0])
 	}
+	if s.recordFilter().Instance != "" {
+		selected = dropRepeats(selected)
+	}
 	certificates := buildCertificates(selected, history)
 	var pages []page
 	for _, c := range certificates {
 		pages = append(pages, c.buildPage())
 		if !c.Valid {
-			problems = append(problems, fmt.Errorf("drive %q has no valid certificate: its erase failed or its chain is broken", c.Record.Serial))
+			problems = append(problems, fmt.Errorf("drive %q has no valid certificate: its erase failed or read nothing back, or its chain is broken", c.Record.Serial))
 		}
 	}
 	switch s.Format() {
@@ -103,20 +127,45 @@ func (s *session) checkInstanceDrives(ctx context.Context, records []checkedReco
 	if err != nil {
 		return err
 	}
-	var problems []error
-	for _, drive := range drives {
-		var lastARQ string
-		for _, a := range assignments {
-			if a.DeviceUUID == drive.UUID {
-				lastARQ = a.ARQUUID
-			}
-		}
-		recorded := slices.ContainsFunc(records, func(r checkedRecord) bool { return r.ARQ == lastARQ })
-		if strings.EqualFold(drive.Instance, filter.Instance) || lastARQ != "" && !recorded {
-			problems = append(problems, fmt.Errorf("the instance's drive %s on %q (%s) has no erase record yet", drive.UUID, drive.Host, drive.State))
+	unrecorded := map[string]store.Assignment{} // by device
+	for _, a := range assignments {
+		unrecorded[a.DeviceUUID] = a
+		if slices.ContainsFunc(records, func(r checkedRecord) bool { return r.ARQ == a.ARQUUID && r.Device == a.DeviceUUID }) {
+			delete(unrecorded, a.DeviceUUID)
 		}
 	}
+	var problems []error
+	for _, drive := range drives {
+		if _, isUnrecorded := unrecorded[drive.UUID]; isUnrecorded || strings.EqualFold(drive.Instance, filter.Instance) {
+			problems = append(problems, fmt.Errorf("the instance's drive %s on %q (%s) has no erase record yet", drive.UUID, drive.Host, drive.State))
+		}
+		delete(unrecorded, drive.UUID)
+	}
+	for _, device := range slices.Sorted(maps.Keys(unrecorded)) {
+		problems = append(problems, s.checkRemovedDevice(ctx, unrecorded[device], records))
+	}
 	return errors.Join(problems...)
+}
+
+// checkRemovedDevice reports an assigned drive that was removed without an erase, unless records show its erase as a new
+// device. Its earlier records tell a drive from other devices.
+func (s *session) checkRemovedDevice(ctx context.Context, a store.Assignment, records []checkedRecord) error {
+	stored, err := s.store.EraseRecords(ctx, store.EraseFilter{Host: a.Hostname})
+	if err != nil {
+		return err
+	}
+	for _, record := range slices.Backward(stored) {
+		earlier, err := pool.ParseRecord(record.Line)
+		if err != nil || earlier.Device != a.DeviceUUID {
+			continue
+		}
+		if slices.ContainsFunc(records, func(r checkedRecord) bool { return r.ARQ == a.ARQUUID && r.Serial == earlier.Serial }) {
+			return nil
+		}
+		return fmt.Errorf("the instance's drive %s on %q was removed and has no erase record for the instance; see %s nvme records --serial %q",
+			a.DeviceUUID, a.Hostname, Program, earlier.Serial)
+	}
+	return nil
 }
 
 func (c certificate) buildPage() page {
@@ -124,7 +173,7 @@ func (c certificate) buildPage() page {
 	r, v := c.Record, c.Record.Verification
 	p := page{Title: "Certificate of NVMe erasure", Notes: []string{c.Scope, chainProves, chainDoesNotProve}}
 	if !c.Valid {
-		p.Title, p.Invalid = "NOT A CERTIFICATE: the erase failed or its record cannot be verified", true
+		p.Title, p.Invalid = "NOT A CERTIFICATE: the erase failed, or it or its record cannot be verified", true
 	}
 	add := func(label, value string) {
 		if value != "" {

@@ -33,8 +33,8 @@ func checkRecords(stored []store.EraseRecord) []checkedRecord {
 		parsed, _ := pool.ParseRecord(s.Line) // VerifyLink reports the error below
 		records[i] = checkedRecord{Record: parsed, SHA256: pool.HashLine(s.Line), Stored: s.Stored.UTC()}
 		lines[records[i].SHA256] = s.Line
-		if legacyHash, err := parsed.Hash(); err == nil {
-			lines[legacyHash] = s.Line
+		for _, hash := range pool.LegacyHashes(s.Line) {
+			lines[hash] = s.Line
 		}
 	}
 	for i, r := range records {

@@ -1,6 +1,7 @@
 package manage_test
 
 import (
+	"database/sql"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -26,6 +27,7 @@ func eraseHistory(t *testing.T) []string {
 	for i := range 5 {
 		r := pool.Record{Attempt: fmt.Sprint("a", i), Device: "d", Host: "cn1", Record: nvme.Record{
 			Version: 1, Serial: "S1", Model: "<b>\x1b[2J", Result: nvme.ResultClean, Finished: time.Unix(int64(i), 0).UTC(), Previous: legacyHash,
+			Verification: nvme.Verified{Patterns: 64},
 		}}
 		if i == 4 {
 			r.Result, r.Reason = nvme.ResultError, "old data is still readable"
@@ -49,6 +51,12 @@ func eraseHistory(t *testing.T) []string {
 // toolWithRecords stores the lines and returns a function that runs cyborg-manage on them.
 func toolWithRecords(t *testing.T, lines ...string) func(args string) (int, string) {
 	t.Helper()
+	return toolWithRows(t, "SELECT 1", lines...)
+}
+
+// toolWithRows is toolWithRecords with an SQL statement that adds other rows.
+func toolWithRows(t *testing.T, statement string, lines ...string) func(args string) (int, string) {
+	t.Helper()
 	dir := t.TempDir()
 	url, file := "sqlite:///"+filepath.Join(dir, "cyborg.sqlite"), filepath.Join(dir, "cyborg.conf")
 	if err := os.WriteFile(file, []byte("[database]\nconnection = "+url+"\n"), 0o600); err != nil {
@@ -60,6 +68,14 @@ func toolWithRecords(t *testing.T, lines ...string) func(args string) (int, stri
 	}
 	defer db.Close()
 	if err := db.Upgrade(t.Context(), ""); err != nil {
+		t.Fatal(err)
+	}
+	raw, err := sql.Open("sqlite", filepath.Join(dir, "cyborg.sqlite"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer raw.Close()
+	if _, err := raw.ExecContext(t.Context(), statement); err != nil {
 		t.Fatal(err)
 	}
 	for _, line := range lines {
