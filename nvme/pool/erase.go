@@ -53,6 +53,9 @@ func (j *job) erase(ctx context.Context) {
 func (j *job) prepareAttempt(ctx context.Context) bool {
 	c := &j.saved
 	if c.Attempt != nil {
+		if c.Attempt.Result == nvme.ResultClean { // the owner's data is gone, so the release covers no data found now
+			c.DirtiedAt = timeAfter(c.CleanedAt)
+		}
 		c.Attempt.Result, c.Attempt.Reason = "", ""
 		return true
 	}

@@ -63,11 +63,16 @@ func (p *Pool) List() []Status { return p.manager.listOwnStatus() }
 
 // Assign checks the fingerprint of a clean drive once more and gives the drive to owner, which must be unique to this use.
 // Repeating the call for the current owner succeeds. For a drive that is not assignable it returns a [*RefusedError].
+//
+// A drive on another driver than nvme cannot be read, so its last check counts. Call Assign before binding it to vfio-pci.
 func (p *Pool) Assign(ctx context.Context, address string, owner Owner) error {
 	if owner == (Owner{}) {
 		return errors.New("assign a drive: the owner is empty")
 	}
 	return p.changeDrive(ctx, address, func(at pci.Address) error {
+		if driver, err := p.manager.cfg.Machine.Driver(ctx, at.String()); err == nil && driver == hostDriver {
+			p.manager.updateDrive(at, func(d *driveState) { d.isVerified = false }) // the pass may skip the check
+		}
 		if err := cmp.Or(p.runPass(ctx), ctx.Err()); err != nil {
 			return err
 		}

@@ -114,7 +114,13 @@ func (m *Manager) applyProbe(ctx context.Context, o *observation, r probeResult)
 // confirmClean saves the fingerprint, whose counters a power loss may have lowered, and any firmware that the operator has staged.
 func (m *Manager) confirmClean(o *observation, r probeResult) {
 	c := &o.saved
+	if m.dir.isAdopted(c.location()) { // an unused adoption must not cover later data
+		if err := m.dir.removeAdoptionBefore(c.location(), o.observedAt); err != nil {
+			m.log.Warn("cannot remove adoption marker", "address", c.Address, "error", err)
+		}
+	}
 	before := c.archivedForm()
+	c.DirtiedAt = time.Time{}
 	c.Fingerprint, c.AwaitsFingerprint, c.Owner = new(m.reliablePart(o, r.fingerprint)), false, nil
 	if b := c.Baseline; b != nil {
 		b.Firmware, b.Next = cmp.Or(b.Firmware, o.current.Firmware), *cmp.Or(r.nextFirmware, &b.Next)
