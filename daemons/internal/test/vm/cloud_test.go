@@ -132,8 +132,22 @@ func (c *cloud) provider(address string) (id string) {
 // representation.
 func (c *cloud) bind(address, class string) (request string, answer map[string]any) {
 	c.t.Helper()
+	request, status, answer := c.startBind(address, class)
+	if status != http.StatusAccepted {
+		c.t.Fatalf("bind: %d %v", status, answer)
+	}
+	waitFor(c.t, "the bind", func() bool {
+		_, answer = c.call(http.MethodGet, "/accelerator_requests/"+request, nil)
+		return answer["state"] == "Bound"
+	})
+	return request, answer
+}
+
+// startBind creates a request for a new instance and returns the response to its PATCH.
+func (c *cloud) startBind(address, class string) (request string, status int, answer map[string]any) {
+	c.t.Helper()
 	profile := uuid.NewString()
-	status, answer := c.call(http.MethodPost, "/device_profiles", []map[string]any{{"name": profile, "groups": []map[string]string{{"resources:" + class: "1"}}}})
+	status, answer = c.call(http.MethodPost, "/device_profiles", []map[string]any{{"name": profile, "groups": []map[string]string{{"resources:" + class: "1"}}}})
 	if status != http.StatusCreated {
 		c.t.Fatalf("device profile: %d %v", status, answer)
 	}
@@ -147,14 +161,7 @@ func (c *cloud) bind(address, class string) (request string, answer map[string]a
 	status, answer = c.call(http.MethodPatch, "/accelerator_requests", map[string]any{request: []any{
 		add("/hostname", host), add("/device_rp_uuid", c.provider(address)), add("/instance_uuid", uuid.NewString()),
 	}})
-	if status != http.StatusAccepted {
-		c.t.Fatalf("bind: %d %v", status, answer)
-	}
-	waitFor(c.t, "the bind", func() bool {
-		_, answer = c.call(http.MethodGet, "/accelerator_requests/"+request, nil)
-		return answer["state"] == "Bound"
-	})
-	return request, answer
+	return request, status, answer
 }
 
 // delete deletes a request, as Nova does once its instance is gone.

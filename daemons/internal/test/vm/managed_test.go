@@ -147,6 +147,7 @@ func TestVM(t *testing.T) {
 	part("shrunk and deleted namespaces are recreated", func(t *testing.T) { testNamespaceRecreation(t, m) })
 	part("a virtual function of a shared drive is not erased", func(t *testing.T) { testSharedVirtualFunction(t, m) })
 	part("a held function keeps its managed mode until it is released", func(t *testing.T) { testManagedModeOfBoundFunction(t, m, outside) })
+	part("a physical function conflicts with its virtual one", func(t *testing.T) { testParentConflict(t, m, outside) })
 }
 
 // testExplain compares the output of cyborg-agent explain with the QEMU configuration.
