@@ -46,9 +46,9 @@ linters:
             - {pkg: github.com/kaptinlin/jsonschema, desc: only pci/specschema validates schemas}
         gophercloud:
           list-mode: lax
-          files: ["!**/reconcile/placement/**", "!**/daemons/**", "!**/bench/**"]
+          files: ["!**/reconcile/placement/**", "!**/client/**", "!**/daemons/**", "!**/bench/**"]
           deny:
-            - {pkg: github.com/gophercloud/gophercloud, desc: only reconcile/placement and the daemons are OpenStack clients}
+            - {pkg: github.com/gophercloud/gophercloud, desc: only client, reconcile/placement and the daemons are OpenStack clients}
         agent:
           list-mode: lax
           files: ["**/daemons/agent/**", "**/daemons/internal/drivers/**"]

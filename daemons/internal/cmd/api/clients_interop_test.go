@@ -32,6 +32,7 @@ func TestInteropClients(t *testing.T) {
 		{"Commands", commands},
 		{"SDK", sdk},
 		{"SideBySide", sideBySide},
+		{"GoClient", testGoClient},
 		{"Nova", novaSequence},
 		{"Inventory", inventory},
 		{"Tempest", tempest},

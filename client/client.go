@@ -1,0 +1,121 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/gophercloud/gophercloud/v2"
+
+	"github.com/go-cyborg/cyborg/arq"
+)
+
+const serviceType = "accelerator"
+
+// Client calls the Cyborg API. It is immutable and safe for concurrent use.
+type Client struct {
+	provider    *gophercloud.ProviderClient
+	serviceUser *gophercloud.ProviderClient // nil sends no service token
+	base        string                      // ends with /v2
+	version     arq.Microversion
+}
+
+// New returns a client for the accelerator service in the catalog of an authenticated provider.
+func New(provider *gophercloud.ProviderClient, opts gophercloud.EndpointOpts) (*Client, error) {
+	if provider == nil || provider.EndpointLocator == nil {
+		return nil, fmt.Errorf("find the %s endpoint: the provider has no service catalog; authenticate it or use NewAt", serviceType)
+	}
+	opts.ApplyDefaults(serviceType)
+	endpoint, err := provider.EndpointLocator(opts)
+	if err != nil {
+		return nil, fmt.Errorf("find the %s endpoint: %w", serviceType, err)
+	}
+	return NewAt(provider, endpoint), nil
+}
+
+// NewAt returns a client for the API at endpoint, which may end with /v2. A nil provider sends no token, which suits
+// cyborg-standalone.
+func NewAt(provider *gophercloud.ProviderClient, endpoint string) *Client {
+	if provider == nil {
+		provider = &gophercloud.ProviderClient{}
+	}
+	return &Client{provider: provider, base: strings.TrimSuffix(strings.TrimRight(endpoint, "/"), "/v2") + "/v2"}
+}
+
+// WithServiceUser returns a copy that also sends the token of user, who needs the service role, as X-Service-Token. An
+// expired token is renewed if user was authenticated with AllowReauth.
+func (c *Client) WithServiceUser(user *gophercloud.ProviderClient) *Client {
+	clone := *c
+	clone.serviceUser = user
+	return &clone
+}
+
+// WithMicroversion returns a copy that requests the microversion.
+func (c *Client) WithMicroversion(v arq.Microversion) *Client {
+	clone := *c
+	clone.version = v
+	return &clone
+}
+
+// Microversion returns the microversion that the client requests.
+func (c *Client) Microversion() arq.Microversion { return c.version }
+
+// Negotiate returns a copy that uses the highest microversion that both the server and this package support. If
+// different releases serve one endpoint, use [Client.WithMicroversion] with the oldest one's maximum instead.
+func (c *Client) Negotiate(ctx context.Context) (*Client, error) {
+	var document struct {
+		Max string `json:"max_version"`
+	}
+	if err := c.WithMicroversion(arq.MicroversionMin).sendRequest(ctx, http.MethodGet, "", nil, &document); err != nil {
+		return nil, err
+	}
+	var highest arq.Microversion
+	if _, err := fmt.Sscanf(document.Max, "2.%d", &highest); err != nil {
+		return nil, fmt.Errorf("%s is not a Cyborg v2 endpoint: max_version is %q", c.base, document.Max)
+	}
+	return c.WithMicroversion(min(highest, arq.MicroversionMax)), nil
+}
+
+// sendRequest sends body as JSON to a path below /v2 and decodes the response into result. Both may be nil.
+func (c *Client) sendRequest(ctx context.Context, method, path string, body, result any) error {
+	for renewed := false; ; renewed = true {
+		headers := map[string]string{"OpenStack-API-Version": serviceType + " " + c.version.String()}
+		if c.serviceUser != nil {
+			headers["X-Service-Token"] = c.serviceUser.Token()
+		}
+		_, err := c.provider.Request(ctx, method, c.base+path, &gophercloud.RequestOpts{
+			JSONBody: body, JSONResponse: result, MoreHeaders: headers,
+			OkCodes: []int{http.StatusOK, http.StatusCreated, http.StatusAccepted, http.StatusNoContent},
+		})
+		err = convertError(err)
+		canRenew := !renewed && c.serviceUser != nil && c.serviceUser.ReauthFunc != nil
+		if !canRenew || !gophercloud.ResponseCodeIs(err, http.StatusUnauthorized) {
+			return err
+		}
+		if err := c.serviceUser.Reauthenticate(ctx, headers["X-Service-Token"]); err != nil {
+			return fmt.Errorf("renew the service token: %w", err)
+		}
+	}
+}
+
+// sendToMember is sendRequest for one member of a collection. pattern has one %s for the member's ID.
+func (c *Client) sendToMember(ctx context.Context, method, pattern, id string, result any) error {
+	// The API would read these as the whole collection, another path or a list of members.
+	if strings.Trim(id, ".") == "" || strings.ContainsAny(id, ",/") {
+		return fmt.Errorf("%s %s: %q is not a UUID or name", method, fmt.Sprintf(pattern, "ID"), id)
+	}
+	return c.sendRequest(ctx, method, fmt.Sprintf(pattern, url.PathEscape(id)), nil, result)
+}
+
+// withQuery appends the non-empty parameters to a path.
+func withQuery(path string, parameters map[string]string) string {
+	query := url.Values{}
+	for key, value := range parameters {
+		if value != "" {
+			query.Set(key, value)
+		}
+	}
+	return strings.TrimSuffix(path+"?"+query.Encode(), "?")
+}

@@ -1,0 +1,63 @@
+package client
+
+import (
+	"context"
+	"net/http"
+)
+
+// Device is a physical accelerator.
+type Device struct {
+	UUID            string `json:"uuid"`
+	Type            string `json:"type"`
+	Vendor          string `json:"vendor"`
+	Model           string `json:"model"`
+	Hostname        string `json:"hostname"`
+	StdBoardInfo    string `json:"std_board_info"`
+	VendorBoardInfo string `json:"vendor_board_info"`
+	// Status is "enabled" or "maintaining". It is empty below microversion 2.3.
+	Status string `json:"status"`
+}
+
+// DeviceFilter selects the devices that match all of its non-empty fields.
+type DeviceFilter struct{ Type, Vendor, Hostname string }
+
+// Deployable is the part of a device that Placement knows as one resource provider.
+type Deployable struct {
+	UUID            string `json:"uuid"`
+	Name            string `json:"name"`
+	NumAccelerators int    `json:"num_accelerators"`
+	ProviderUUID    string `json:"rp_uuid"` // empty while the deployable is withdrawn from Placement
+	DriverName      string `json:"driver_name"`
+	BitstreamID     string `json:"bitstream_id"`
+}
+
+// ListDevices returns the matching devices.
+func (c *Client) ListDevices(ctx context.Context, f DeviceFilter) ([]Device, error) {
+	var body struct{ Devices []Device }
+	path := withQuery("/devices", map[string]string{"type": f.Type, "vendor": f.Vendor, "hostname": f.Hostname})
+	err := c.sendRequest(ctx, http.MethodGet, path, nil, &body)
+	return body.Devices, err
+}
+
+// GetDevice returns one device.
+func (c *Client) GetDevice(ctx context.Context, uuid string) (device Device, err error) {
+	err = c.sendToMember(ctx, http.MethodGet, "/devices/%s", uuid, &device)
+	return device, err
+}
+
+// DisableDevice makes a device unschedulable. Existing guests keep it.
+func (c *Client) DisableDevice(ctx context.Context, uuid string) error {
+	return c.sendToMember(ctx, http.MethodPost, "/devices/%s/disable", uuid, nil)
+}
+
+// EnableDevice reverses [Client.DisableDevice].
+func (c *Client) EnableDevice(ctx context.Context, uuid string) error {
+	return c.sendToMember(ctx, http.MethodPost, "/devices/%s/enable", uuid, nil)
+}
+
+// ListDeployables returns all deployables.
+func (c *Client) ListDeployables(ctx context.Context) ([]Deployable, error) {
+	var body struct{ Deployables []Deployable }
+	err := c.sendRequest(ctx, http.MethodGet, "/deployables", nil, &body)
+	return body.Deployables, err
+}

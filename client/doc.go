@@ -1,0 +1,11 @@
+// Package client is a client for the REST API of OpenStack Cyborg, built on gophercloud. It works with Python Cyborg 17
+// and with cyborg-api.
+//
+// [New] finds the service in the catalog of an authenticated provider; [NewAt] takes its URL. Requests use microversion
+// 2.0 unless you call [Client.Negotiate] or [Client.WithMicroversion].
+//
+// Under Keystone, binding, unbinding and deleting the accelerator requests (ARQs) of an instance need a service token; see
+// [Client.WithServiceUser].
+//
+// An error response is an *[Error]. The client repeats a request only after status 401, with a new token.
+package client
