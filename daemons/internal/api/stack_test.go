@@ -19,25 +19,25 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile/placement"
-	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+	placementmemory "github.com/go-cyborg/cyborg/reconcile/placement/memory"
 	"github.com/go-cyborg/cyborg/rpc"
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// stack is the API with what stands behind it: a conductor that is reached over the message bus, their database, and a
-// Placement. Only Nova and the hosts are played.
+// stack is the API with a real conductor on a message bus, a database and a Placement. Only Nova and the agents are
+// faked.
 type stack struct {
 	*api.Handler
-	db        *sql.DB // rows as a peer writes them
+	db        *sql.DB // for writing rows as Python Cyborg would
 	conductor *cyborgrpc.ConductorAPI
-	placement *placementtest.Handler
+	placement *placementmemory.Handler
 	nova      *novaPlayer
 	agents    *agentPlayer
 }
 
 func newStack(t *testing.T, settings api.Config, p policy.Config) *stack {
 	t.Helper()
-	s := &stack{placement: placementtest.New(nil), nova: &novaPlayer{}, agents: &agentPlayer{}}
+	s := &stack{placement: placementmemory.New(nil), nova: &novaPlayer{}, agents: &agentPlayer{}}
 	file := filepath.Join(t.TempDir(), "cyborg.sqlite")
 	database := openCaseless(t, file)
 	s.db = openRows(t, file)
@@ -49,7 +49,7 @@ func newStack(t *testing.T, settings api.Config, p policy.Config) *stack {
 	if err != nil {
 		t.Fatal(err)
 	}
-	provider := placement.NewNoAuth("http://placement.invalid", placementtest.Client(s.placement), placement.Config{})
+	provider := placement.NewNoAuth("http://placement.invalid", placementmemory.Client(s.placement), placement.Config{})
 	manager, err := conductor.New(conductor.Config{
 		Store: database, Placement: provider, Providers: provider, Agents: s.agents,
 		Registry: registry, Dispatcher: dispatcher,
@@ -109,7 +109,7 @@ func serve(t *testing.T, manager *conductor.Manager, wire cyborgrpc.Wire) *cybor
 	return out
 }
 
-// openCaseless makes a database that compares texts without case, as the peer's MariaDB does.
+// openCaseless makes a database that compares texts without case, as the Python API's MariaDB does.
 func openCaseless(t *testing.T, file string) *store.Store {
 	t.Helper()
 	open := func() *store.Store {

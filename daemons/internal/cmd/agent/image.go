@@ -11,14 +11,14 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// imageTime is how long the content of an image may take.
-const imageTime = 30 * time.Minute
+// imageTimeout limits the download of an image.
+const imageTimeout = 30 * time.Minute
 
-// imagesOf fetches images from the image service of the caller's catalog, or of [glance] endpoint_override, with the
-// caller's token.
-func imagesOf(cfg *config.Config) images {
+// newImageFetcher returns a function that downloads images with the RPC caller's token. It finds Glance through [glance]
+// endpoint_override or the caller's service catalog.
+func newImageFetcher(cfg *config.Config) imageFetcher {
 	return func(ctx context.Context, id string) (name string, remove func(), err error) {
-		ctx, cancel := context.WithTimeout(ctx, imageTime)
+		ctx, cancel := context.WithTimeout(ctx, imageTimeout)
 		defer cancel()
 		caller := rpc.RequestOf(ctx)
 		source, err := glance.SourceOf(caller.ServiceCatalog, cfg.String("placement", "region_name"), cfg.String("glance", "endpoint_override"), caller.AuthToken)

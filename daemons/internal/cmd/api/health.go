@@ -7,18 +7,18 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
-// What /readyz shows. Lists are answered without the message bus.
+// Readiness conditions. Read requests work without the message bus.
 const (
 	conditionDatabase = "database"
 	conditionBus      = "message bus"
 )
 
 const (
-	lookEvery = 15 * time.Second
-	lookFor   = 10 * time.Second // the longest a look may take
+	healthInterval = 15 * time.Second
+	healthTimeout  = 10 * time.Second // timeout of one check
 )
 
-// health looks at what the API depends on. Whether Keystone answers shows in its log: asking it costs a request.
+// health periodically checks the database and the message bus. Keystone is not polled; its outages appear in the log.
 type health struct {
 	readiness *service.Readiness
 	database  func(context.Context) error
@@ -32,10 +32,10 @@ func newHealth(p *service.Process, database func(context.Context) error, bus fun
 }
 
 func (h *health) run(ctx context.Context) error {
-	ticker := time.NewTicker(lookEvery)
+	ticker := time.NewTicker(healthInterval)
 	defer ticker.Stop()
 	for {
-		look, cancel := context.WithTimeout(ctx, lookFor)
+		look, cancel := context.WithTimeout(ctx, healthTimeout)
 		err := h.database(look)
 		cancel()
 		if ctx.Err() == nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
-// load is a kind of request, with the ratio that is promised for it.
+// load describes a benchmark workload and its promised speedup over Python.
 type load struct {
 	name     string
 	callers  int
@@ -27,7 +27,7 @@ type load struct {
 	promised float64
 }
 
-// perSecond sends the requests of a load, and gives how many a second were answered.
+// perSecond runs a workload and returns its throughput in requests per second.
 func perSecond(t *testing.T, client *http.Client, url, token string, l load) float64 {
 	t.Helper()
 	var next atomic.Int64
@@ -61,8 +61,8 @@ func perSecond(t *testing.T, client *http.Client, url, token string, l load) flo
 	return float64(l.requests) / time.Since(start).Seconds()
 }
 
-// TestSpeedBesidePython prints the section of docs/benchmarks.md on the REST API: this one and that of Cyborg 17 on one
-// database with 1,000 requests, with one valid token, in turns.
+// TestSpeedBesidePython prints the REST API section of docs/benchmarks.md. It alternates between this API and the
+// Cyborg 17 API, using one valid token and one database with 1,000 ARQs.
 func TestSpeedBesidePython(t *testing.T) {
 	if os.Getenv("CYBORG_BENCH") == "" {
 		t.Skip("CYBORG_BENCH is not set: bench/run sets it")
@@ -96,9 +96,9 @@ func TestSpeedBesidePython(t *testing.T) {
 	alone.name, alone.callers, alone.requests, alone.promised = "create, 1 caller", 1, 40, 3
 	together.name, together.callers, together.requests, together.promised = "create, 32 callers", 32, 160, 10
 	show := "/accelerator_requests/" + one
-	fmt.Println("## REST API: this one and that of Cyborg 17 on one database with 1,000 accelerator requests")
+	fmt.Println("## REST API: Go and Cyborg 17 on the same database with 1,000 accelerator requests")
 	fmt.Println()
-	fmt.Println("| request | ours, a second | Python, a second | ours ÷ Python | promised |")
+	fmt.Println("| request | ours, requests/s | Python, requests/s | ours ÷ Python | promised |")
 	fmt.Println("|---|---|---|---|---|")
 	for _, l := range []load{
 		{name: "list, 1 caller", callers: 1, requests: 8, method: http.MethodGet, path: "/accelerator_requests", promised: 50},

@@ -9,27 +9,27 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// What /readyz shows beside the message bus. systemd does not wait for these: the conductor takes calls without them
-// and says what is wrong.
+// Additional /readyz conditions. systemd does not wait for them: the conductor accepts calls during an outage and
+// returns errors.
 const (
 	conditionDatabase  = "database"
-	conditionPlacement = "placement" // and Keystone, without which there is no Placement
+	conditionPlacement = "placement" // includes Keystone, which Placement requests need
 )
 
 const (
-	lookEvery = 15 * time.Second
-	lookFor   = 10 * time.Second // the longest a look may take
+	healthInterval = 15 * time.Second
+	healthTimeout  = 10 * time.Second // timeout of one check
 )
 
-// health looks at what the conductor depends on, and counts what the database holds.
+// health periodically checks the database and Placement, and updates the row count metrics.
 type health struct {
 	readiness *service.Readiness
 	counts    func(context.Context) (store.Counts, error)
-	placement func(context.Context) error // nil: there is no other service
+	placement func(context.Context) error // nil in development mode
 	metrics   *metrics
 }
 
-// newHealth says what readiness depends on.
+// newHealth creates the health checker and registers its readiness conditions.
 func newHealth(p *service.Process, db *store.Store, ping func(context.Context) error, m *metrics) *health {
 	h := &health{readiness: p.Readiness, counts: db.Counts, metrics: m}
 	p.Readiness.Watch(conditionDatabase)
@@ -41,10 +41,10 @@ func newHealth(p *service.Process, db *store.Store, ping func(context.Context) e
 }
 
 func (h *health) run(ctx context.Context) error {
-	ticker := time.NewTicker(lookEvery)
+	ticker := time.NewTicker(healthInterval)
 	defer ticker.Stop()
 	for {
-		h.look(ctx)
+		h.checkOnce(ctx)
 		select {
 		case <-ctx.Done():
 			return nil
@@ -53,8 +53,8 @@ func (h *health) run(ctx context.Context) error {
 	}
 }
 
-func (h *health) look(ctx context.Context) {
-	look, cancel := context.WithTimeout(ctx, lookFor)
+func (h *health) checkOnce(ctx context.Context) {
+	look, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
 	counts, err := h.counts(look)
 	if ctx.Err() != nil {
@@ -62,14 +62,14 @@ func (h *health) look(ctx context.Context) {
 	}
 	h.readiness.Set(conditionDatabase, err)
 	if err == nil {
-		h.metrics.rows.count(&counts)
+		h.metrics.rows.setCounts(&counts)
 	} else {
-		h.metrics.rows.count(nil)
+		h.metrics.rows.setCounts(nil)
 	}
 	if h.placement == nil {
 		return
 	}
-	ping, cancel := context.WithTimeout(ctx, lookFor)
+	ping, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
 	if err := h.placement(ping); ctx.Err() == nil {
 		h.readiness.Set(conditionPlacement, err)

@@ -14,20 +14,20 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
 
-// TestInteropOutage: what operators are told when Keystone and Placement do not serve the conductor.
+// TestInteropOutage checks the messages that operators see when Keystone or Placement rejects the conductor's requests.
 func TestInteropOutage(t *testing.T) {
 	s := newStack(t)
-	s.tokenAlone()
+	s.checkTokenAuth()
 	s.Inside("cyborg-dbsync", "--config-file", s.Dir+"/cyborg.conf", "upgrade")
-	s.notReady()
+	s.checkNotReady()
 	stop := s.GoConductor("cyborg.conf")
-	s.agentIsTold()
-	s.outageIsSummed()
+	s.checkAgentLog()
+	s.checkOutageSummary()
 	stop()
 	fmt.Fprintln(os.Stdout, "interop: a token without a project, /readyz of a refused one, and the words of an outage")
 }
 
-// placementClient logs in with the [placement] section of a text.
+// placementClient returns a client configured by the given [placement] section.
 func (s *stack) placementClient(name, section string) *placement.Client {
 	s.T.Helper()
 	session, err := keystone.New(keystone.OptionsOf(mustLoad(s.T, filepath.Join(s.Root, s.Write(name, section))), "placement"))
@@ -38,8 +38,8 @@ func (s *stack) placementClient(name, section string) *placement.Client {
 	return placement.New(session.Service("placement"), placement.Config{})
 }
 
-// tokenAlone: a token is enough, and one that is none is not.
-func (s *stack) tokenAlone() {
+// checkTokenAuth checks that token authentication needs no project and rejects an invalid token.
+func (s *stack) checkTokenAuth() {
 	s.T.Helper()
 	for _, plugin := range []string{"token", "v3token"} {
 		section := "[placement]\nauth_type = " + plugin + "\nauth_url = " + s.URL("keystone") + "\ntoken = "
@@ -49,13 +49,13 @@ func (s *stack) tokenAlone() {
 		}
 		err := s.placementClient("token.conf", section+"none\n").Ping(s.T.Context())
 		if err == nil || !strings.Contains(err.Error(), "keystone answered 404 to POST "+s.URL("keystone")+"/v3/auth/tokens") {
-			s.T.Errorf("%s: a token that is none gives %v", plugin, err)
+			s.T.Errorf("%s: an invalid token gives %v", plugin, err)
 		}
 	}
 }
 
-// notReady: Keystone takes the credentials, but Placement does not serve them.
-func (s *stack) notReady() {
+// checkNotReady checks /readyz when Keystone accepts the credentials but Placement denies access.
+func (s *stack) checkNotReady() {
 	s.T.Helper()
 	text, err := os.ReadFile(s.File("cyborg.conf"))
 	if err != nil {
@@ -78,8 +78,8 @@ func (s *stack) notReady() {
 	}, s.GoLog("conductor"))
 }
 
-// agentIsTold: the log of Cyborg 17's agent says why its report failed.
-func (s *stack) agentIsTold() {
+// checkAgentLog checks that the Cyborg 17 agent logs why its report failed.
+func (s *stack) checkAgentLog() {
 	s.T.Helper()
 	s.Front.Refuse(func(r *http.Request) bool {
 		return r.Header.Get("OpenStack-API-Version") == "placement "+placement.Microversion
@@ -94,8 +94,8 @@ func (s *stack) agentIsTold() {
 	s.Front.Refuse(nil)
 }
 
-// outageIsSummed: Placement fails after nine of 500 devices.
-func (s *stack) outageIsSummed() {
+// checkOutageSummary checks that the conductor logs a single line when Placement fails after nine of 500 devices.
+func (s *stack) checkOutageSummary() {
 	s.T.Helper()
 	const host = "peer-host-500"
 	s.AddHost(host)

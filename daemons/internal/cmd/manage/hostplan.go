@@ -31,7 +31,7 @@ func (t Tool) hostPlanCommand() cli.Command {
 
 func (s *session) planHost(ctx context.Context) error {
 	host := s.Args[0]
-	reported, err := s.report(ctx, host)
+	reported, err := s.loadReport(ctx, host)
 	if err != nil {
 		return err
 	}
@@ -51,11 +51,11 @@ func (s *session) planHost(ctx context.Context) error {
 	return writePlan(s.Stdout, p)
 }
 
-// report reads the report from a file, or asks the agent of the host for it.
-func (s *session) report(ctx context.Context, host string) ([]cyborgrpc.ReportedDevice, error) {
+// loadReport reads the host's report from the --report file, or else requests it from the agent.
+func (s *session) loadReport(ctx context.Context, host string) ([]cyborgrpc.ReportedDevice, error) {
 	file := s.String("report")
 	if file == "" {
-		return s.ask(ctx, host)
+		return s.requestReport(ctx, host)
 	}
 	registry, err := cyborg.NewRegistry()
 	if err != nil {
@@ -72,34 +72,34 @@ func (s *session) report(ctx context.Context, host string) ([]cyborgrpc.Reported
 	return reported, nil
 }
 
-// byFile says how a plan is made where no agent answers.
-const byFile = "write what the host would report into a file with `cyborg-agent --config-file /etc/cyborg/cyborg.conf report > FILE` there, " +
-	"which sends nothing and may run beside any agent, and give it with --report FILE"
+// reportFileAdvice explains how to make a plan when the agent cannot be asked.
+const reportFileAdvice = "run `cyborg-agent --config-file /etc/cyborg/cyborg.conf report > FILE` on the host" +
+	"(it is read-only and safe while an agent runs) and pass --report FILE"
 
-// ask gets the report from the agent of a host.
-func (s *session) ask(ctx context.Context, host string) (_ []cyborgrpc.ReportedDevice, err error) {
+// requestReport requests the report from the host's agent.
+func (s *session) requestReport(ctx context.Context, host string) (_ []cyborgrpc.ReportedDevice, err error) {
 	if !s.cfg.IsSet("DEFAULT", "transport_url") {
-		return nil, fmt.Errorf("the agent of %s is asked over the message bus, and [DEFAULT] transport_url is missing: write it, or %s", host, byFile)
+		return nil, fmt.Errorf("cannot contact the agent of %s because [DEFAULT] transport_url is missing: set it, or %s", host, reportFileAdvice)
 	}
-	agents, hangUp, err := s.agents(ctx)
+	agents, disconnect, err := s.connectAgents(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, hangUp()) }()
-	reported, err := preview(rpc.WithRequest(ctx, rpc.AdminContext()), agents, host)
+	defer func() { err = errors.Join(err, disconnect()) }()
+	reported, err := previewReport(rpc.WithRequest(ctx, rpc.AdminContext()), agents, host)
 	switch {
 	case errors.Is(err, rpc.ErrNoSuchMethod), errors.Is(err, rpc.ErrUnsupportedVersion):
-		return nil, fmt.Errorf("the agent of %s cannot say what it would report, as that of Cyborg 17 cannot: %s (%w)", host, byFile, err)
+		return nil, fmt.Errorf("the agent of %s does not support report previews and is probably Cyborg 17: %s (%w)", host, reportFileAdvice, err)
 	case errors.Is(err, rpc.ErrUndeliverable), errors.Is(err, context.DeadlineExceeded):
-		return nil, fmt.Errorf("no agent of %s answers: see that cyborg-agent runs there, or %s (%w)", host, byFile, err)
+		return nil, fmt.Errorf("the agent of %s does not respond: check that cyborg-agent runs there, or %s (%w)", host, reportFileAdvice, err)
 	case err != nil:
-		return nil, fmt.Errorf("the agent of %s would report nothing: %w", host, err)
+		return nil, fmt.Errorf("the agent of %s cannot build a report: %w", host, err)
 	}
 	return reported, nil
 }
 
-// agents is a client of the agents with a connection of its own to the message bus. hangUp ends that.
-func (s *session) agents(ctx context.Context) (_ *cyborgrpc.AgentAPI, hangUp func() error, err error) {
+// connectAgents connects to the message bus and returns an agent client. disconnect closes the connection.
+func (s *session) connectAgents(ctx context.Context) (_ *cyborgrpc.AgentAPI, disconnect func() error, err error) {
 	limits, err := messaging.Limits(s.cfg)
 	if err != nil {
 		return nil, nil, err
@@ -113,20 +113,20 @@ func (s *session) agents(ctx context.Context) (_ *cyborgrpc.AgentAPI, hangUp fun
 		return nil, nil, err
 	}
 	client := rpc.NewClient(bus, rpc.ClientConfig{Serializer: cyborgrpc.NewWire(registry), Exceptions: cyborgrpc.Exceptions(), Timeout: messaging.Timeout(s.cfg)})
-	hangUp = func() error {
+	disconnect = func() error {
 		ctx := context.WithoutCancel(ctx)
 		return errors.Join(client.Close(ctx), bus.Close(ctx))
 	}
 	agents, err := cyborgrpc.NewAgentAPI(client, limits)
 	if err != nil {
-		return nil, nil, errors.Join(err, hangUp())
+		return nil, nil, errors.Join(err, disconnect())
 	}
-	return agents, hangUp, nil
+	return agents, disconnect, nil
 }
 
-// preview asks the agent that serves under the host's name in Placement, else the one under the first part of that: an
-// agent serves as [DEFAULT] host, which is the short name unless it is set. Only the agent of the host answers.
-func preview(ctx context.Context, agents *cyborgrpc.AgentAPI, host string) ([]cyborgrpc.ReportedDevice, error) {
+// previewReport requests a report preview under the host's Placement name and, if that is undeliverable, under its short
+// name, which is the default of [DEFAULT] host. An agent answers only for its own host.
+func previewReport(ctx context.Context, agents *cyborgrpc.AgentAPI, host string) ([]cyborgrpc.ReportedDevice, error) {
 	reported, err := agents.PreviewReport(ctx, host, host)
 	if short, _, long := strings.Cut(host, "."); long && errors.Is(err, rpc.ErrUndeliverable) {
 		return agents.PreviewReport(ctx, short, host)
@@ -134,7 +134,7 @@ func preview(ctx context.Context, agents *cyborgrpc.AgentAPI, host string) ([]cy
 	return reported, err
 }
 
-// writePlan writes one row for each step and each problem.
+// writePlan prints one row for each change and each problem.
 func writePlan(w io.Writer, p reconcile.Plan) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(table, "VERDICT\tDEVICE\tSTEP\n")

@@ -11,11 +11,10 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/standalone"
 )
 
-// TestDrivesOfACopy: a PCI tree that is not this machine's lists drives that nobody reaches. What is known of drives is kept
-// in the state directory.
-func TestDrivesOfACopy(t *testing.T) {
+// Drives in a sysfs copy from another machine are inaccessible. Drive state must go to the state directory.
+func TestDrivesInSysfsCopyAreUnschedulable(t *testing.T) {
 	t.Parallel()
-	sysfs, file := host(t, "[agent]\nenabled_drivers = nvme_driver\n[nvme]\ndevice_spec = {}\n")
+	sysfs, file := writeHost(t, "[agent]\nenabled_drivers = nvme_driver\n[nvme]\ndevice_spec = {}\n")
 	state := t.TempDir()
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
@@ -26,7 +25,7 @@ func TestDrivesOfACopy(t *testing.T) {
 	select {
 	case <-said:
 	case <-ctx.Done():
-		t.Error("nobody says why the drive waits")
+		t.Error("the log does not explain why the drive is unschedulable")
 	}
 	cancel()
 	if c := <-code; c != 0 {
@@ -37,10 +36,10 @@ func TestDrivesOfACopy(t *testing.T) {
 	}
 }
 
-// TestDrivesAreOnOffer: API and agent of one process are of one release, so nobody is told to upgrade agents first.
-func TestDrivesAreOnOffer(t *testing.T) {
+// The API and the agent are the same release, so no warning about version caps is needed.
+func TestNVMeNeedsNoVersionCap(t *testing.T) {
 	t.Parallel()
-	sysfs, file := host(t, "[agent]\nenabled_drivers = nvme_driver\n")
+	sysfs, file := writeHost(t, "[agent]\nenabled_drivers = nvme_driver\n")
 	stderr := &buffer{}
 	code := standalone.Main(t.Context(), []string{"--sysfs", sysfs, "--config-file", file, "check-config"}, nil, &buffer{}, stderr)
 	if code != 0 || !strings.Contains(stderr.String(), "[nvme] device_spec is not set") || strings.Contains(stderr.String(), "upgrade_levels") {

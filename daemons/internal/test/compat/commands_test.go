@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"os/exec"
@@ -14,12 +15,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )
 
-// commandLines are run in this order in a folder with a PCI tree, a report, a Placement and four configurations: trial.conf
-// names a database that does not exist yet, tools.conf the Placement too, deployment.conf everything; misspelt.conf is
-// trial.conf with a wrong letter. They hold every sub-command and every flag once; flags of options may stand at any program.
+// commandLines covers every released sub-command and flag; flags that all programs share appear only once. The lines
+// run in order, in a directory with a PCI tree, a report and several configurations: trial.conf names a database that
+// does not exist yet, tools.conf adds Placement, deployment.conf adds all other services, and misspelt.conf is
+// trial.conf with a typo.
 const commandLines = `
 cyborg-dbsync --version
 cyborg-dbsync --help
@@ -87,9 +89,9 @@ cyborg-standalone demo -o table --sysfs sys --device-spec {"vendor_id":"8086"}
 cyborg-standalone demo --nonsense
 `
 
-// commands is what the command lines answer: the exit code, and of JSON the keys and what names things in it.
-func commands(t *testing.T) any {
-	dir, bin := commandFolder(t), programs(t)
+// describeCommands runs commandLines and returns each exit code and the outline of any JSON output.
+func describeCommands(t *testing.T) any {
+	dir, bin := createCommandDir(t), programs(t)
 	out := map[string]any{}
 	for line := range strings.Lines(strings.TrimSpace(commandLines)) {
 		args := strings.Fields(line)
@@ -101,14 +103,14 @@ func commands(t *testing.T) any {
 			t.Fatal(err)
 		}
 		answer := map[string]any{"exit code": cmd.ProcessState.ExitCode()}
-		if documents := outline(stdout.Bytes()); documents != nil {
+		if documents := outlineJSON(stdout.Bytes()); documents != nil {
 			answer["JSON"] = documents
 		}
 		if strings.HasSuffix(strings.TrimSpace(line), "trial.conf version") {
 			answer["prints"] = strings.TrimSpace(stdout.String())
 		}
 		key := strings.TrimSpace(line)
-		for out[key] != nil { // the same line again, later in the story
+		for out[key] != nil { // a repeated command line needs its own key
 			key += " (again)"
 		}
 		out[key] = answer
@@ -116,16 +118,21 @@ func commands(t *testing.T) any {
 	return out
 }
 
-// commandFolder is where the command lines run.
-func commandFolder(t *testing.T) string {
+// createCommandDir creates the directory in which the command lines run.
+func createCommandDir(t *testing.T) string {
 	t.Helper()
-	handler := placementtest.New(nil)
+	handler := memory.New(nil)
 	if _, err := handler.Placement.CreateProvider("", "compute-1", ""); err != nil {
 		t.Fatal(err)
 	}
-	server := httptest.NewServer(handler)
+	mux := http.NewServeMux()
+	mux.Handle("/", handler)
+	mux.HandleFunc("GET /servers/detail", func(w http.ResponseWriter, _ *http.Request) { // Nova, for cyborg-status
+		_, _ = io.WriteString(w, `{"servers": []}`)
+	})
+	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
-	bus := server.Listener.Addr().String() // nothing is said to it: no command here needs the message bus
+	bus := server.Listener.Addr().String() // never contacted: none of these commands uses the message bus
 	dir := t.TempDir()
 	write := func(name, text string) error { return os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644) }
 	trial := "[database]\nconnection = sqlite:///" + filepath.Join(dir, "cyborg.sqlite") +
@@ -150,8 +157,8 @@ func commandFolder(t *testing.T) string {
 	return dir
 }
 
-// outline is the keys of the JSON objects in raw; nil if it is something else.
-func outline(raw []byte) any {
+// outlineJSON returns the structure of the JSON objects in raw, or nil if raw contains anything else.
+func outlineJSON(raw []byte) any {
 	var documents []any
 	for in := json.NewDecoder(bytes.NewReader(raw)); ; {
 		var v any
@@ -167,18 +174,18 @@ func outline(raw []byte) any {
 	if len(documents) == 0 {
 		return nil
 	}
-	return keys(documents, "")
+	return outlineValue(documents, "")
 }
 
-// keys replaces values by their types; null stands for a text that is missing. Texts that name something stay, since
-// scripts look for them, and name the members of their list.
-func keys(v any, key string) any {
+// outlineValue replaces JSON values by their types, treating null as a string. Identifying strings are kept because scripts
+// match on them, and they become the keys of list elements.
+func outlineValue(v any, key string) any {
 	switch v := v.(type) {
 	case map[string]any:
 		out := map[string]any{}
 		for k, member := range v {
-			out[k] = keys(member, k)
-			if key == "detail" { // evidence of the demo: its names count
+			out[k] = outlineValue(member, k)
+			if key == "detail" { // the content of the demo's details is not a stable interface
 				out[k] = "evidence"
 			}
 		}
@@ -186,7 +193,7 @@ func keys(v any, key string) any {
 	case []any:
 		out := map[string]any{}
 		for _, member := range v {
-			shown := keys(member, key)
+			shown := outlineValue(member, key)
 			name := nameOf(shown)
 			if both, ok := out[name].(map[string]any); ok {
 				maps.Copy(both, shown.(map[string]any))
@@ -200,19 +207,19 @@ func keys(v any, key string) any {
 	case bool:
 		return v
 	case string:
-		if slices.Contains(naming, key) {
+		if slices.Contains(identifyingKeys, key) {
 			return v
 		}
 	}
 	return "text"
 }
 
-// naming are the keys whose texts name what they stand in.
-var naming = []string{"check", "step", "verdict", "reason"}
+// identifyingKeys lists the keys whose values identify the enclosing object.
+var identifyingKeys = []string{"check", "step", "verdict", "reason"}
 
 func nameOf(shown any) string {
 	object, _ := shown.(map[string]any)
-	for _, key := range naming {
+	for _, key := range identifyingKeys {
 		if name, ok := object[key].(string); ok {
 			return name
 		}

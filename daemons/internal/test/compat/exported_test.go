@@ -14,12 +14,12 @@ import (
 
 const (
 	module       = "github.com/go-cyborg/cyborg"
-	exportedFile = "exported.zip" // as `apidiff -m -w` writes it, without internal packages
+	exportedFile = "exported.zip" // the output of `apidiff -m -w`, without internal packages
 )
 
-// exported compares the exported names of all packages that other modules can import, with apidiff. A method that an
-// interface gains is a loss: implementations elsewhere lack it.
-func exported(t *testing.T, known *corrections) {
+// checkExported uses apidiff to compare the exported names of all importable packages. Adding a method to an interface is a
+// loss, because it breaks external implementations.
+func checkExported(t *testing.T, known *corrections) {
 	t.Helper()
 	if *apidiff == "" {
 		t.Skip("make compat compares exported names")
@@ -29,27 +29,27 @@ func exported(t *testing.T, known *corrections) {
 		return
 	}
 	for _, release := range releases(t, exportedFile) {
-		known.check(t, release, "exported", thisModule.lost(t, filepath.Join(release, exportedFile)))
+		known.check(t, release, "exported", thisModule.findLosses(t, filepath.Join(release, exportedFile)))
 	}
 }
 
-// tree is a folder of the module that apidiff looks at.
+// tree is the directory in which apidiff runs.
 type tree string
 
 const thisModule tree = "."
 
-// lost is what other modules can no longer use, or no longer implement.
-func (at tree) lost(t *testing.T, file string) []string {
+// findLosses returns the incompatible changes since the baseline in file.
+func (at tree) findLosses(t *testing.T, file string) []string {
 	t.Helper()
 	file, err := filepath.Abs(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return at.afterMoves(t, file, at.changes(t, "-m", file, module))
+	return at.afterMoves(t, file, at.listChanges(t, "-m", file, module))
 }
 
-// changes are the lines of apidiff's report on what is incompatible.
-func (at tree) changes(t *testing.T, args ...string) []string {
+// listChanges returns the incompatible changes that apidiff reports.
+func (at tree) listChanges(t *testing.T, args ...string) []string {
 	t.Helper()
 	var out []string
 	for line := range strings.Lines(at.apidiff(t, append([]string{"-incompatible"}, args...)...)) {
@@ -60,7 +60,7 @@ func (at tree) changes(t *testing.T, args ...string) []string {
 	return out
 }
 
-// apidiff runs it for the system that the baselines were written on: some packages differ between systems.
+// apidiff runs apidiff for the platform of the baselines, because some packages differ between platforms.
 func (at tree) apidiff(t *testing.T, args ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), *apidiff, args...)
@@ -105,8 +105,8 @@ func (at tree) recordExported(t *testing.T, file string) {
 	}
 }
 
-// TestExported: a function that is gone and a method that an interface gained are losses, at the new place of a package
-// too; a type that moved and left its name behind is none, nor is what mentions it.
+// Removed functions and added interface methods are losses, even for a moved type. Moving a type and leaving an alias
+// is compatible, as are signatures that use the moved type.
 func TestExported(t *testing.T) {
 	t.Parallel()
 	if *apidiff == "" {
@@ -133,7 +133,7 @@ func Parse() *Tree { return nil }
 func Gone()        {}
 `)
 	in.recordExported(t, file)
-	if lost := in.lost(t, file); len(lost) != 0 {
+	if lost := in.findLosses(t, file); len(lost) != 0 {
 		t.Errorf("lost although nothing changed: %q", lost)
 	}
 	write("things/things.go", `package things
@@ -149,7 +149,7 @@ func Added()             {}
 `)
 	write("moved/moved.go", "package moved\n\ntype Tree struct{ Root string }\n\nfunc (Tree) Expand() {}\n")
 	want := []string{"./things.Driver.New: added", "./things.Gone: removed", "things in " + module + "/moved: Tree.Shrink: removed"}
-	if lost := in.lost(t, file); !slices.Equal(lost, want) {
+	if lost := in.findLosses(t, file); !slices.Equal(lost, want) {
 		t.Errorf("lost %q, want %q", lost, want)
 	}
 }

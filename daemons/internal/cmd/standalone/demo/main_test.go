@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// TestMainJSON: one object per step and line, nothing else on stdout.
+// Standard output must contain exactly one JSON line per step.
 func TestMainJSON(t *testing.T) {
 	t.Parallel()
 	var stdout, stderr bytes.Buffer
@@ -18,43 +18,43 @@ func TestMainJSON(t *testing.T) {
 		t.Fatalf("exit code %d: %s", code, stderr.String())
 	}
 	lines := strings.Split(strings.TrimSuffix(stdout.String(), "\n"), "\n")
-	if len(lines) != len(story()) {
-		t.Fatalf("%d lines, want %d", len(lines), len(story()))
+	if len(lines) != len(allSteps()) {
+		t.Fatalf("%d lines, want %d", len(lines), len(allSteps()))
 	}
 	for i, line := range lines {
 		var r map[string]json.RawMessage
 		if err := json.Unmarshal([]byte(line), &r); err != nil {
 			t.Fatalf("line %d: %v", i+1, err)
 		}
-		if len(r) != 3 || string(r["step"]) != `"`+story()[i].name+`"` || string(r["ok"]) != "true" || r["detail"][0] != '{' {
+		if len(r) != 3 || string(r["step"]) != `"`+allSteps()[i].name+`"` || string(r["ok"]) != "true" || r["detail"][0] != '{' {
 			t.Errorf("line %d is %s", i+1, line)
 		}
 	}
 }
 
-// TestMainTables: tables for people name every step.
+// The table output must list every step.
 func TestMainTables(t *testing.T) {
 	t.Parallel()
 	var stdout, stderr bytes.Buffer
 	if code := Main(context.Background(), nil, &stdout, &stderr); code != 0 {
 		t.Fatalf("exit code %d: %s", code, stderr.String())
 	}
-	for _, s := range story() {
+	for _, s := range allSteps() {
 		if !strings.Contains(stdout.String(), "ok    "+s.name+":") {
 			t.Errorf("no line says that %s is ok", s.name)
 		}
 	}
 }
 
-// TestPages: the README and the demonstration's own page show every step as the command prints it.
-func TestPages(t *testing.T) {
+// README.md and docs/operator/demo.md must show each step exactly as the command prints it.
+func TestDocsShowEveryStep(t *testing.T) {
 	t.Parallel()
 	for _, page := range []string{"README.md", "docs/operator/demo.md"} {
 		text, err := os.ReadFile(filepath.Join("../../../../..", page))
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, s := range story() {
+		for _, s := range allSteps() {
 			if n := strings.Count(string(text), "ok    "+s.name+": "+s.title+"\n"); n != 1 {
 				t.Errorf("%s shows %s %d times, want it once", page, s.name, n)
 			}
@@ -62,7 +62,7 @@ func TestPages(t *testing.T) {
 	}
 }
 
-// TestMainBadInput: one clear error on stderr, exit code 1, nothing on stdout.
+// Each case must exit with code 1 and write only to standard error.
 func TestMainBadInput(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {

@@ -6,7 +6,7 @@ import (
 	"net/http"
 )
 
-// placementVersion is the microversion of the storyteller's own requests.
+// placementVersion is the microversion of the demo's own Placement requests.
 const placementVersion = "placement 1.26"
 
 // provider is a resource provider as Placement returns it.
@@ -17,11 +17,11 @@ type provider struct {
 	} `json:"inventories"`
 	Traits []string `json:"traits"`
 
-	inventories, traits json.RawMessage // the bodies
+	inventories, traits json.RawMessage // raw response bodies
 }
 
 // provider reads inventory and traits of one provider.
-func (w *world) provider(ctx context.Context, id string) (provider, error) {
+func (w *scenario) provider(ctx context.Context, id string) (provider, error) {
 	var p provider
 	inventories, err := w.askPlacement(ctx, http.StatusOK, http.MethodGet, "/resource_providers/"+id+"/inventories", nil)
 	if err != nil {
@@ -32,12 +32,12 @@ func (w *world) provider(ctx context.Context, id string) (provider, error) {
 		return p, err
 	}
 	p.inventories, p.traits = inventories.Body, traits.Body
-	if err := inventories.into(&p); err != nil {
+	if err := inventories.decode(&p); err != nil {
 		return p, err
 	}
-	return p, traits.into(&p)
+	return p, traits.decode(&p)
 }
 
-func (w *world) askPlacement(ctx context.Context, status int, method, path string, body any) (answer, error) {
+func (w *scenario) askPlacement(ctx context.Context, status int, method, path string, body any) (answer, error) {
 	return w.placement.want(ctx, status, method, path, body, "OpenStack-API-Version", placementVersion)
 }

@@ -1,0 +1,101 @@
+package api
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/reconcile"
+	"github.com/go-cyborg/cyborg/rpc"
+)
+
+// Store is the API's direct access to the database: all reads and a few writes.
+type Store interface {
+	Profiles
+	Requests
+	Devices
+	Deployables
+	Attributes
+}
+
+// Profiles reads device profiles.
+type Profiles interface {
+	Profiles(ctx context.Context) ([]store.Profile, error)
+	ProfileByUUID(ctx context.Context, id string) (store.Profile, error)
+	ProfileByName(ctx context.Context, name string) (store.Profile, error)
+}
+
+// Requests reads accelerator requests.
+type Requests interface {
+	Requests(ctx context.Context, f store.RequestFilter) ([]arq.Request, error)
+}
+
+// Devices reads devices and sets their status.
+type Devices interface {
+	Devices(ctx context.Context, f store.DeviceFilter) ([]cyborg.DeviceRow, error)
+	DeviceByUUID(ctx context.Context, id string) (cyborg.DeviceRow, error)
+	// SetDeviceStatus returns the deployables that it withdrew.
+	SetDeviceStatus(ctx context.Context, id, status string) (withdrawn []reconcile.Claim, err error)
+}
+
+// Deployables reads deployables.
+type Deployables interface {
+	Deployables(ctx context.Context, f store.DeployableFilter) ([]store.Deployable, error)
+	DeployableByUUID(ctx context.Context, id string) (store.Deployable, error)
+}
+
+// Attributes reads and writes attributes of deployables.
+type Attributes interface {
+	Attributes(ctx context.Context, f store.AttributeFilter) ([]store.Attribute, error)
+	AttributeByUUID(ctx context.Context, id string) (store.Attribute, error)
+	CreateAttribute(ctx context.Context, a store.Attribute) (store.Attribute, error)
+	DeleteAttribute(ctx context.Context, id string) error
+}
+
+// Conductor performs the writes that the API delegates to the conductor. ctx holds the caller's request context
+// ([rpc.WithRequest]).
+type Conductor interface {
+	// CreateProfile stores a profile and returns its UUID.
+	CreateProfile(ctx context.Context, p store.Profile) (uuid string, err error)
+	DeleteProfile(ctx context.Context, p store.Profile) error
+	// CreateRequest stores one accelerator request and returns it.
+	CreateRequest(ctx context.Context, n arq.New) (arq.Request, error)
+	// ApplyPatches binds and unbinds in the order given.
+	ApplyPatches(ctx context.Context, patches []Patch) error
+}
+
+// Leaver deletes requests in this process. Their teardown on the compute host may finish later.
+type Leaver interface {
+	Delete(ctx context.Context, requests ...arq.Request) error
+	// DeleteUnbound refuses a request that was bound since it was read, with a *[store.BoundError].
+	DeleteUnbound(ctx context.Context, requests ...arq.Request) error
+}
+
+// Inventories updates Placement after a device's status changed, and republishes the deployables that the change
+// withdrew.
+type Inventories interface {
+	SyncDevice(ctx context.Context, device string, withdrawn []reconcile.Claim) error
+}
+
+// Programmer has a host's agent load an image onto a deployable, and waits for completion.
+type Programmer interface {
+	Program(ctx context.Context, d store.Deployable, image string) error
+}
+
+// Authenticator identifies the caller. [ErrUnauthorized] is answered with 401,
+// any other error with 503.
+type Authenticator interface {
+	Authenticate(r *http.Request) (Caller, error)
+}
+
+// Caller is the authenticated sender of a request.
+type Caller struct {
+	// Context travels with every RPC; its RequestID and GlobalRequestID are
+	// filled in by the handler.
+	Context rpc.RequestContext
+	// Service is set if the request has a valid service token, meaning that another service (Nova) sent it on the
+	// user's behalf.
+	Service bool
+}

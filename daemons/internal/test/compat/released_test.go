@@ -1,0 +1,118 @@
+package compat_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"flag"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+var (
+	record  = flag.String("record", "", "record a release baseline of this tree in the given directory")
+	apidiff = flag.String("apidiff", "", "path of apidiff; without it, exported names and command lines are not compared")
+)
+
+// describers maps each kind of public interface, which is also the name of its baseline file, to the function that
+// describes it.
+var describers = map[string]func(*testing.T) any{
+	"options":  describeOptions,
+	"policies": describePolicies,
+	"messages": describeMessages,
+	"objects":  describeObjects,
+	"metrics":  describeMetrics,
+	"readyz":   describeConditions,
+	"commands": describeCommands,
+	"routes":   describeRoutes,
+}
+
+// TestReleased compares the interfaces and stored data of every release with the current tree.
+func TestReleased(t *testing.T) {
+	t.Parallel()
+	known := readCorrections(t)
+	t.Run("of", func(t *testing.T) { // waits for all parallel subtests
+		for name, offer := range describers {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				if name == "commands" && *apidiff == "" {
+					t.Skip("make compat builds and runs all programs")
+				}
+				now := roundTripJSON(t, offer(t))
+				if *record != "" {
+					writeJSON(t, filepath.Join(*record, name+".json"), now)
+					return
+				}
+				for _, release := range releases(t, name+".json") {
+					known.check(t, release, name, findLosses(readJSON(t, filepath.Join(release, name+".json")), now))
+				}
+			})
+		}
+		t.Run("exported", func(t *testing.T) {
+			t.Parallel()
+			checkExported(t, known)
+		})
+		t.Run("stored", func(t *testing.T) {
+			t.Parallel()
+			checkStored(t, known)
+		})
+	})
+	known.reportUnused(t)
+}
+
+// releases returns the baseline directories that contain file. Some baselines contain only stored data.
+func releases(t *testing.T, file string) []string {
+	t.Helper()
+	found, err := filepath.Glob(filepath.Join("testdata", "releases", "*", file))
+	if err != nil || len(found) == 0 {
+		t.Fatalf("no baseline in testdata/releases has %s: %v", file, err)
+	}
+	for i := range found {
+		found[i] = filepath.Dir(found[i])
+	}
+	return found
+}
+
+// roundTripJSON returns v after a JSON round trip.
+func roundTripJSON(t *testing.T, v any) any {
+	t.Helper()
+	raw, err := json.Marshal(v)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out any
+	if err := json.Unmarshal(raw, &out); err != nil {
+		t.Fatal(err)
+	}
+	return out
+}
+
+func readJSON(t *testing.T, file string) any {
+	t.Helper()
+	raw, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var v any
+	if err := json.Unmarshal(raw, &v); err != nil {
+		t.Fatalf("%s: %v", file, err)
+	}
+	return v
+}
+
+func writeJSON(t *testing.T, file string, v any) {
+	t.Helper()
+	var b bytes.Buffer
+	out := json.NewEncoder(&b)
+	out.SetEscapeHTML(false)
+	out.SetIndent("", " ")
+	if err := out.Encode(v); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(file, b.Bytes(), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,177 @@
+package reconcile
+
+import (
+	"fmt"
+	"slices"
+)
+
+// origin is the phase in which a problem occurred.
+type origin int
+
+const (
+	comparing origin = iota // [Diff] found it
+	reading                 // the device could not be read
+	applying                // the plan could not be carried out
+)
+
+// diffProblems compares a host's problems with those of the previous run and returns the current, new and solved ones. A
+// problem whose device was skipped or failed in this run stays current, unless a new problem replaced it. planned is
+// the number of leading entries of res.Problems that come from the plan.
+func diffProblems(before map[Problem]origin, res *Result, plan *Plan, planned int) (now map[Problem]origin, fresh, solved []Problem) {
+	now = make(map[Problem]origin, len(res.Problems))
+	type place struct {
+		device string
+		origin origin
+	}
+	other := map[place]bool{} // where a fresh problem came up
+	for i, p := range res.Problems {
+		from := comparing
+		switch {
+		case i >= planned:
+			from = applying
+		case i >= planned-len(plan.refused):
+			from = reading
+		}
+		if _, twice := now[p]; !twice {
+			if _, known := before[p]; !known {
+				fresh = append(fresh, p)
+				other[place{p.Device, from}] = true
+			}
+		}
+		now[p] = from
+	}
+	failed := map[string]bool{} // devices
+	for _, o := range res.Devices {
+		if o.Err != nil {
+			failed[o.Device] = true
+		}
+	}
+	for p, from := range before {
+		_, still := now[p]
+		switch {
+		case still, from != comparing && other[place{p.Device, from}]:
+		case plan.frozen[p.Device], from == applying && failed[p.Device]:
+			now[p] = from
+		default:
+			solved = append(solved, p)
+		}
+	}
+	return now, fresh, solved
+}
+
+// isNoOp reports whether the task changed nothing: all its steps only verified state that Placement already had.
+func (t *task) isNoOp() bool {
+	sure := map[int64]bool{}
+	for _, s := range t.plan.Steps {
+		switch s := s.(type) {
+		case Reserve:
+			sure[s.Deployable] = s.repeated
+		case SyncProvider:
+			sure[s.Deployable] = s.repeated
+		case Hold:
+			sure[s.Deployable] = true
+		}
+	}
+	return !t.changed && !slices.ContainsFunc(t.plan.Steps, func(s Step) bool {
+		switch s := s.(type) {
+		case Reserve:
+			return !sure[s.Deployable]
+		case SyncProvider:
+			return !sure[s.Deployable]
+		case Withdraw: // only temporary, around a provider write
+			return !sure[s.Deployable]
+		case Hold:
+			return false
+		}
+		return true
+	})
+}
+
+// recordNoOp records whether the task changed nothing. A later round overwrites the entry.
+func (u *run) recordNoOp(t *task) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.noOps == nil {
+		u.noOps = map[key]bool{}
+	}
+	u.noOps[t.plan.key()] = t.isNoOp()
+}
+
+// logProblems logs what changed in a host's problems since the last run.
+func (r *Runner) logProblems(res *Result, plan *Plan, planned int) {
+	r.mu.Lock()
+	now, fresh, solved := diffProblems(r.problems[res.Host], res, plan, planned)
+	if r.problems == nil {
+		r.problems = map[string]map[Problem]origin{}
+	}
+	r.problems[res.Host] = now
+	r.mu.Unlock()
+	if r.Log == nil {
+		return
+	}
+	fresh, outages := groupOutages(fresh)
+	for _, p := range fresh {
+		r.Log.Warn("inventory problem", "host", p.Host, "reason", string(p.Reason), "device", p.Device, "problem", p.String())
+	}
+	for _, o := range outages {
+		r.Log.Warn("inventory problem", "host", o.Host, "reason", string(o.Reason), "devices", o.devices, "problem", o.String())
+	}
+	solved, outages = groupOutages(solved)
+	for _, p := range solved {
+		r.Log.Info("inventory problem solved", "host", p.Host, "reason", string(p.Reason), "device", p.Device)
+	}
+	for _, o := range outages {
+		r.Log.Info("inventory problem solved", "host", o.Host, "reason", string(o.Reason), "devices", o.devices)
+	}
+}
+
+// fewDevices is the largest number of devices with a common failure that are logged individually.
+const fewDevices = 5
+
+// outage summarizes a failure shared by many devices, such as an unreachable service.
+type outage struct {
+	Problem
+	devices int
+}
+
+// String formats the outage on one line.
+func (o outage) String() string {
+	return fmt.Sprintf("%s: host %s, %d devices wait for the next report: %s", o.Reason, o.Host, o.devices, o.Detail)
+}
+
+// groupOutages groups problems shared by many devices into outages and returns the rest in own.
+func groupOutages(ps []Problem) (own []Problem, outages []outage) {
+	cause := func(p Problem) (c Problem, shared bool) {
+		switch p.Reason {
+		case ReasonUnreachable: // group regardless of which request failed
+			return Problem{Host: p.Host, Reason: p.Reason}, true
+		case ReasonDatabase, ReasonRefused, ReasonBusy:
+			return Problem{Host: p.Host, Reason: p.Reason, Field: p.Field, Detail: p.Detail}, true
+		}
+		return Problem{}, false
+	}
+	count := map[Problem]int{}
+	for _, p := range ps {
+		if c, shared := cause(p); shared {
+			count[c]++
+		}
+	}
+	at := map[Problem]int{}
+	for _, p := range ps {
+		c, _ := cause(p)
+		if count[c] <= fewDevices {
+			own = append(own, p)
+			continue
+		}
+		i, known := at[c]
+		if !known {
+			i = len(outages)
+			at[c] = i
+			outages = append(outages, outage{p, count[c]})
+		}
+		if outages[i].Detail == errCircuit.Error() { // prefer the underlying cause
+			outages[i].Detail = p.Detail
+		}
+	}
+	return own, outages
+}
