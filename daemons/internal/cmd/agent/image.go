@@ -8,6 +8,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/glance"
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/keystone"
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
@@ -20,11 +21,15 @@ func newImageFetcher(cfg *config.Config) imageFetcher {
 	return func(ctx context.Context, id string) (name string, remove func(), err error) {
 		ctx, cancel := context.WithTimeout(ctx, imageTimeout)
 		defer cancel()
-		caller := rpc.RequestOf(ctx)
-		source, err := glance.SourceOf(caller.ServiceCatalog, cfg.String("placement", "region_name"), cfg.String("glance", "endpoint_override"), caller.AuthToken)
+		caller, o := rpc.RequestOf(ctx), keystone.ImageOptions(cfg)
+		source, err := glance.SourceOf(caller.ServiceCatalog, o.Region, o.EndpointOverride, caller.AuthToken, o.Interfaces...)
 		if err != nil {
 			return "", nil, err
 		}
+		if source.HTTP, err = o.NewHTTPClient(); err != nil {
+			return "", nil, err
+		}
+		defer source.HTTP.CloseIdleConnections()
 		file, err := os.CreateTemp("", id+"-*.gbs")
 		if err != nil {
 			return "", nil, err

@@ -57,7 +57,7 @@ func newImages(cfg *config.Config) (conductor.Images, error) {
 	if deployment.Conductor(cfg).Trial {
 		return nil, nil
 	}
-	o := imageOptions(cfg)
+	o := keystone.ImageSessionOptions(cfg)
 	if o.AuthType == "none" && o.EndpointOverride == "" {
 		return nil, nil
 	}
@@ -66,10 +66,6 @@ func newImages(cfg *config.Config) (conductor.Images, error) {
 		return nil, err
 	}
 	return glance.New(session.Service("image")), nil
-}
-
-func imageOptions(cfg *config.Config) keystone.Options {
-	return keystone.OptionsOf(cfg, "placement").For("image", "glance", cfg.String("glance", "endpoint_override"))
 }
 
 // checkClients reports problems other than missing credentials, such as an unreadable CA file, that prevent creating

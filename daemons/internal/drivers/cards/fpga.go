@@ -76,7 +76,9 @@ func fpgaconf(a pci.Address, image string) []string {
 	return []string{"/usr/bin/fpgaconf", "--bus", "0x" + bus, "--device", "0x" + device, "--function", "0x" + function, image}
 }
 
-// xbmgmt returns the command that programs a Xilinx card. The tool expects a colon before the function number.
+// xbmgmt returns the Python driver's command for a Xilinx card. XRT rejects its address, which has a colon before the
+// function number. Do not correct the address alone: the command would then write a tenant's image to the card's flash, or
+// succeed without loading it. See docs/operator/drivers.md.
 func xbmgmt(a pci.Address, image string) []string {
 	domain, bus, device, function := splitAddress(a)
 	return []string{"/opt/xilinx/xrt/bin/xbmgmt", "program", "--device", domain + ":" + bus + ":" + device + ":" + function, "--base", "--image", image}

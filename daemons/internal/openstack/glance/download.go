@@ -25,8 +25,11 @@ type Source struct {
 }
 
 // SourceOf finds the image service in a request context's catalog, which is in Keystone v2 format. A non-empty endpoint
-// overrides the catalog.
-func SourceOf(catalog []json.RawMessage, region, endpoint, token string) (Source, error) {
+// overrides the catalog. interfaces lists the acceptable interfaces in order of preference; the default is internal, public.
+func SourceOf(catalog []json.RawMessage, region, endpoint, token string, interfaces ...string) (Source, error) {
+	if len(interfaces) == 0 {
+		interfaces = []string{"internal", "public"}
+	}
 	s := Source{Endpoint: endpoint, Token: token}
 	for _, raw := range catalog {
 		var entry struct {
@@ -36,25 +39,19 @@ func SourceOf(catalog []json.RawMessage, region, endpoint, token string) (Source
 		if json.Unmarshal(raw, &entry) != nil || entry.Type != "image" {
 			continue
 		}
-		for _, e := range entry.Endpoints {
-			if s.Endpoint == "" && (region == "" || e["region"] == region) {
-				s.Endpoint = firstNonEmpty(e["internalURL"], e["publicURL"])
+		for _, name := range interfaces {
+			for _, e := range entry.Endpoints {
+				if s.Endpoint == "" && (region == "" || e["region"] == region) {
+					s.Endpoint = e[strings.TrimSuffix(name, "URL")+"URL"]
+				}
 			}
 		}
 	}
 	if s.Endpoint == "" {
-		return s, errors.New("the caller's catalog has no image service: set [glance] endpoint_override")
+		return s, fmt.Errorf("the caller's catalog has no %s endpoint of the image service: check [glance] valid_interfaces and region_name,"+
+			" or set [glance] endpoint_override", strings.Join(interfaces, " or "))
 	}
 	return s, nil
-}
-
-func firstNonEmpty(texts ...string) string {
-	for _, t := range texts {
-		if t != "" {
-			return t
-		}
-	}
-	return ""
 }
 
 // versionSuffix matches an API version at the end of an endpoint.

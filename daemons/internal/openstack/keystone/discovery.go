@@ -169,7 +169,7 @@ func (s *service) getDocument(ctx context.Context, at *url.URL, token string) (*
 		return nil, err
 	}
 	r.Header.Set("Accept", "application/json")
-	client := *s.bare
+	client := *s.serviceHTTP
 	if token != "" {
 		r.Header.Set("X-Auth-Token", token)
 		client.CheckRedirect = refuseRedirect // do not leak the token through a redirect

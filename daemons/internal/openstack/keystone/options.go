@@ -33,6 +33,7 @@ type Options struct {
 	// Timeout limits a request, including any login. Zero means 10 s.
 	Timeout time.Duration
 
+	serviceTLS  *Options                            // TLS options for the service, if they differ from those for the login
 	credentials string                              // the section of auth_type and Auth; "" is Section
 	override    string                              // the section of EndpointOverride; "" is Section
 	place       func(section, option string) string // formats an option's source position; may be nil

@@ -72,7 +72,7 @@ func (s *service) send(r *http.Request, base *url.URL, token string, again bool)
 		if token != "" {
 			out.Header.Set("X-Auth-Token", token)
 		}
-		resp, err := s.bare.Transport.RoundTrip(out)
+		resp, err := s.serviceHTTP.Transport.RoundTrip(out)
 		if err != nil || n == maxRedirects || r.Body != nil && r.GetBody == nil {
 			return resp, err
 		}

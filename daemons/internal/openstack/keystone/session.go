@@ -17,8 +17,9 @@ const renewalMargin = 30 * time.Second
 
 // Session maintains a Keystone login for one configuration section.
 type Session struct {
-	options Options
-	bare    *http.Client // does not add the token
+	options     Options
+	bare        *http.Client // does not add the token
+	serviceHTTP *http.Client // like bare, with the TLS options of the service
 
 	mu    sync.Mutex
 	login *login // nil: not logged in
@@ -36,7 +37,15 @@ func New(o Options) (*Session, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Session{options: o, bare: &http.Client{Transport: t, Timeout: o.Timeout}}, nil
+	s := &Session{options: o, bare: &http.Client{Transport: t, Timeout: o.Timeout}}
+	s.serviceHTTP = s.bare
+	if o.serviceTLS != nil {
+		if s.serviceHTTP, err = o.serviceTLS.NewHTTPClient(); err != nil {
+			return nil, err
+		}
+		s.serviceHTTP.Timeout = o.Timeout
+	}
+	return s, nil
 }
 
 // Service returns a client that logs in on demand. kind is gophercloud's service type; it selects the microversion
@@ -74,4 +83,7 @@ func (s *Session) invalidateLogin(l *login) {
 }
 
 // Close closes idle connections; requests after it open new ones.
-func (s *Session) Close() { s.bare.CloseIdleConnections() }
+func (s *Session) Close() {
+	s.bare.CloseIdleConnections()
+	s.serviceHTTP.CloseIdleConnections()
+}
