@@ -32,6 +32,7 @@ func TestInteropClients(t *testing.T) {
 		{"Commands", checkCommands},
 		{"SDK", checkSDK},
 		{"SideBySide", compareAPIs},
+		{"GoClient", testGoClient},
 		{"Nova", checkNovaSequence},
 		{"Inventory", checkInventory},
 		{"Tempest", runTempest},
