@@ -7,7 +7,7 @@ const (
 	aRegistry = "var registry *ovo.Registry; var conductor ovo.Indirection;"
 )
 
-// fragments declares, by file, what the reader of a snippet already has and the snippet therefore leaves out.
+// fragments declares, per file, the variables and types that its snippets use without declaring them.
 var fragments = map[string]string{
 	"arq/doc.go":                                 "var request arq.Request",
 	"daemons/agent/doc.go":                       aContext + "var transport rpc.Transport; var mine agent.Driver",
@@ -31,11 +31,11 @@ var fragments = map[string]string{
 	"daemons/internal/config/textfile/doc.go":    "var content []byte",
 	"docs/library/indirection.md":                "type DeviceList struct{ ovo.Base }",
 	"docs/library/ovo.md":                        "const NVME = `NVME`; var undo func(*ovo.Data) error",
-	"docs/operator/nvme.md":                      aDrive,
 	"docs/library/nvme-library.md":               aContext,
 	"nvme/doc.go":                                aDrive + "var controller nvme.Controller",
 	"nvme/linux/doc.go":                          aContext,
 	"nvme/nvmesim/tcp/doc.go":                    aContext + "var listener net.Listener; var drive *nvmesim.Drive",
+	"nvme/pool/doc.go":                           aContext + "var publish func([]pool.Status); var owner pool.Owner",
 	"ovo/bind.go":                                aRegistry + "var objs struct{ Volume, VolumeList struct{} }",
 	"ovo/cyborg/doc.go":                          aContext + aRegistry,
 	"ovo/doc.go":                                 "type (Status string; Part struct{ ovo.Base }; Volume struct{ ovo.Base }); const Lost Status = `lost`",

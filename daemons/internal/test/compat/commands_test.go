@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"os/exec"
@@ -14,7 +15,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/go-cyborg/cyborg/reconcile/placement/placementtest"
+	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )
 
 // commandLines covers every released sub-command and flag; flags that all programs share appear only once. The lines
@@ -120,11 +121,16 @@ func describeCommands(t *testing.T) any {
 // createCommandDir creates the directory in which the command lines run.
 func createCommandDir(t *testing.T) string {
 	t.Helper()
-	handler := placementtest.New(nil)
+	handler := memory.New(nil)
 	if _, err := handler.Placement.CreateProvider("", "compute-1", ""); err != nil {
 		t.Fatal(err)
 	}
-	server := httptest.NewServer(handler)
+	mux := http.NewServeMux()
+	mux.Handle("/", handler)
+	mux.HandleFunc("GET /servers/detail", func(w http.ResponseWriter, _ *http.Request) { // Nova, for cyborg-status
+		_, _ = io.WriteString(w, `{"servers": []}`)
+	})
+	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
 	bus := server.Listener.Addr().String() // never contacted: none of these commands uses the message bus
 	dir := t.TempDir()
