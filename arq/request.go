@@ -41,9 +41,11 @@ type Device struct {
 	UUID  string
 	Type  string // NVME, GPU, ...
 	State string // device_state; "" is NULL
+	// HasCleaner means that the device's driver cleans it between guests; see [Device.NeedsCleanup].
+	HasCleaner bool
 }
 
-// DeviceTypeNVMe is the device type whose handles are cleaned before reuse.
+// DeviceTypeNVMe is the device type that always needs cleanup.
 const DeviceTypeNVMe = "NVME"
 
 // HandleType is the attach_type of an attach handle.
@@ -84,7 +86,7 @@ type Bind struct {
 	// Refused means that the profile cannot be satisfied. Once the deployable is found, the request is recorded as
 	// BindFailed without taking a handle.
 	Refused bool
-	// Uncleaned means that NVMe cleanup is unavailable, so binding an NVMe device fails.
+	// Uncleaned means that cleanup is unavailable, so binding a device that needs it fails.
 	Uncleaned bool
 	// Pin, if set, keeps ProjectID from being corrected to the instance's project later.
 	Pin Pin
@@ -134,11 +136,11 @@ type NotFoundError struct {
 
 func (e *NotFoundError) Error() string { return e.Resource + " not found " + e.Msg }
 
-// UncleanedError reports that an NVMe device was not bound because it could not be erased after use.
+// UncleanedError reports that a device was not bound because it could not be erased after use.
 type UncleanedError struct {
 	Device string // uuid
 }
 
 func (e *UncleanedError) Error() string {
-	return "device " + e.Device + " is an NVMe drive that could not be erased after use"
+	return "device " + e.Device + " could not be erased after use"
 }

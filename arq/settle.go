@@ -24,10 +24,15 @@ const (
 // an NVMe device whose request reached Bound can hold guest data. Releasing a request never frees a device that is
 // quarantined or already in cleanup.
 func Settle(deviceType string, s State, deviceState string) Settlement {
-	if deviceType != DeviceTypeNVMe {
+	return Device{Type: deviceType, State: deviceState}.Settle(s)
+}
+
+// Settle is like the function [Settle], but covers every device that needs cleanup.
+func (d Device) Settle(s State) Settlement {
+	if !d.NeedsCleanup() {
 		return SettleFree
 	}
-	owed := deviceState != "" && !nvme.State(deviceState).InService()
+	owed := d.State != "" && !nvme.State(d.State).InService()
 	if owed || s == Bound || s == Deleting {
 		return SettleClean
 	}

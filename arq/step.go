@@ -21,7 +21,7 @@ const (
 // Step returns the pending host operation of a request in state [BindStarted].
 func (r Request) Step() Step {
 	switch {
-	case r.Device.Type == DeviceTypeNVMe:
+	case r.Device.Type == DeviceTypeNVMe, r.Device.HasCleaner && !r.needsImage():
 		return StepReserve
 	case r.Handle != nil && r.Handle.Type == HandleMDEV:
 		return StepMdev

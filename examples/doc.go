@@ -7,6 +7,7 @@
 //	nvme-plan        how a drive is erased, and the erase, on a simulated drive
 //	nvmectl          erase the drives of this host
 //	custom-agent     an agent with a custom driver and the generic PCI driver
+//	gpu-cleanup-agent  a complete agent that cleans GPUs between tenants
 //	libvirt-hostdev  the domain XML that gives an instance its accelerators
 //	remotable        objects whose methods run here or in another service
 //	rpc-server, rpc-client  a server and a client over RabbitMQ; either may be replaced by one in Python

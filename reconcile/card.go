@@ -16,6 +16,9 @@ func identifyCards(h, w *Device) (have, want card) {
 	if have.product == "" || want.product == "" {
 		have.product, want.product = h.Model, w.Model
 	}
+	if have == want && h.NeedsCleanup() && !w.NeedsCleanup() { // the new driver would skip the pending cleanup
+		want.product += " without cleanup"
+	}
 	return have, want
 }
 

@@ -3,8 +3,6 @@ package reconcile
 import (
 	"slices"
 	"strings"
-
-	"github.com/go-cyborg/cyborg/arq"
 )
 
 // change compares one stored device with its report.
@@ -148,7 +146,7 @@ func (c *change) hasUnreadableHeldHandle(q *Deployable, m handleMatch) bool {
 
 // needsErase reports whether new handles of the device must not be handed out.
 func (c *change) needsErase() bool {
-	return c.w.Type == arq.DeviceTypeNVMe && c.h.State != StateAvailable
+	return c.w.NeedsCleanup() && c.h.State != StateAvailable
 }
 
 // planMissing plans a stored deployable that is not reported.

@@ -292,7 +292,7 @@ func (d *differ) planReportedDevice(j int, w *Device) {
 		return
 	}
 	p, ok := validateDevice(w)
-	if ok && (h.Held() || h.Status == StatusMaintaining && w.Type == arq.DeviceTypeNVMe) {
+	if ok && (h.Held() || h.Status == StatusMaintaining && w.NeedsCleanup()) {
 		if have, want := identifyCards(h, w); have != want {
 			d.planChangedCard(h, have, want)
 			return

@@ -2,16 +2,14 @@ package reconcile
 
 import (
 	"slices"
-
-	"github.com/go-cyborg/cyborg/arq"
 )
 
-// planAdd plans a new device. An NVMe device without a reported state may contain data, so it starts as pending_cleaning
+// planAdd plans a new device. One that needs cleanup and has no reported state may contain data, so it starts as pending_cleaning
 // with its handles in use.
 func (d *differ) planAdd(w *Device) DevicePlan {
 	fresh := *w
 	fresh.UUID = DeviceUUID(d.have.Host, w.ControlPath)
-	if w.Type == arq.DeviceTypeNVMe {
+	if w.NeedsCleanup() {
 		if fresh.State == StateUnset {
 			fresh.State = StatePendingCleaning
 		}

@@ -98,10 +98,10 @@ const (
 	StatusMaintaining = "maintaining"
 )
 
-// Held reports whether any handle of the device is held, or the device is
-// NVMe and not available.
+// Held reports whether any handle of the device is held, or the device needs
+// cleanup and is not available.
 func (d *Device) Held() bool {
-	if d.Type == arq.DeviceTypeNVMe && d.State != StateAvailable {
+	if d.NeedsCleanup() && d.State != StateAvailable {
 		return true
 	}
 	for i := range d.Deployables {

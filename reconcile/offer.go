@@ -14,12 +14,12 @@ const (
 )
 
 // Offered reports whether the deployables of d should be published. The device must be reported, have no host operation
-// that outlived its request and, if it is NVMe, be in service.
+// that outlived its request and, if it needs cleanup, be in service.
 func Offered(d *Device, reported bool) bool {
 	if !reported || d.hasOrphanedOperation() {
 		return false
 	}
-	return d.Type != arq.DeviceTypeNVMe || nvme.State(d.State).InService()
+	return !d.NeedsCleanup() || nvme.State(d.State).InService()
 }
 
 // DesiredReserved returns the Placement inventory for a deployable; every inventory write uses it. retained is the
@@ -27,11 +27,11 @@ func Offered(d *Device, reported bool) bool {
 // have allocations, and in reserved so that they are not scheduled again.
 //
 // All units are reserved while the device is missing or disabled, has a host operation that outlived its request, or is
-// an NVMe device that is not available. An NVMe device is reserved at bind so that it is never schedulable between
+// unavailable and needs cleanup. Such a device is reserved at bind so that it is never schedulable between
 // release and erase.
 func DesiredReserved(d *Device, p *Deployable, reported bool, retained int) (total, reserved int) {
 	total = p.NumAccelerators + retained
-	if !reported || d.Status == StatusMaintaining || d.Type == arq.DeviceTypeNVMe && !nvme.State(d.State).Usable() || d.hasOrphanedOperation() {
+	if !reported || d.Status == StatusMaintaining || d.NeedsCleanup() && !nvme.State(d.State).Usable() || d.hasOrphanedOperation() {
 		return total, total
 	}
 	return total, retained

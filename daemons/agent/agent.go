@@ -22,6 +22,8 @@ type Agent struct {
 
 	resync chan struct{} // requests an early report
 
+	cleanups cleanupJobs
+
 	driverMu sync.Mutex // serializes driver calls
 
 	mu   sync.Mutex

@@ -39,6 +39,11 @@ type Config struct {
 	// NUMANodes adds each device's NUMA node to its attach handles. Cyborg 17 conductors would replace such handles, so
 	// set it only after all conductors are permanently upgraded.
 	NUMANodes bool
+	// StateDir is a private directory in which the agent records running [Cleaner] calls, so that it can repeat them
+	// immediately after a crash. If it is empty, the agent first waits 90 s for their leases to expire.
+	StateDir string
+	// Sysfs is where the agent checks that no guest has a [Cleaner]'s device open; empty means /sys.
+	Sysfs string
 	// Interval is the time between two reports; 0 means [DefaultInterval].
 	Interval time.Duration
 	// Ready, if not nil, is called once after the first report attempt, unless that failed with a ConfigError.

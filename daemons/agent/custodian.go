@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Custodian is an optional interface for a [Driver] that erases its devices between guests.
+// Custodian is an optional interface for a [Driver] that erases its devices between guests and manages their
+// state itself. Most drivers should implement [Cleaner] instead, whose limits on devices also apply here.
 type Custodian interface {
 	// Start launches the driver's background work, which runs until ctx is done; wait blocks until the work has
 	// stopped. Start is called before the first report, and an error aborts startup. The driver can call resync to
@@ -33,7 +35,11 @@ func (a *Agent) custodians() (out []Custodian) {
 
 // startCustodians starts every [Custodian]. wait blocks until all have stopped.
 func (a *Agent) startCustodians(ctx context.Context) (wait func(), err error) {
-	var waits []func()
+	stopCleaners, err := a.startCleaners(ctx)
+	if err != nil {
+		return func() {}, err
+	}
+	waits := []func(){stopCleaners}
 	var problems []error
 	for _, c := range a.custodians() {
 		w, err := c.Start(ctx, a.requestResync)
@@ -61,25 +67,42 @@ func (a *Agent) requestResync() {
 // syncCustodians passes the stored inventory to every [Custodian]. If it cannot be read, the report must be skipped,
 // because known drives would look new.
 func (a *Agent) syncCustodians(ctx context.Context, store *storedState) error {
-	custodians := a.custodians()
-	if len(custodians) == 0 {
+	if !slices.ContainsFunc(a.cfg.Drivers, CleansDevices) {
 		return nil
 	}
-	have, err := store.Inventory(ctx, a.hostname())
+	a.cleanups.removeFinished()
+	have, err := a.readStored(ctx, store)
+	if isConductorTooOld(err) {
+		a.warnOnce(warnUnenforced, "error", err)
+		if a.feature == "" {
+			return nil // applyCleanup reports the devices as stubs
+		}
+	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", cmp.Or(a.feature, featureStubs), err)
 	}
 	store.fresh = true
-	for _, c := range custodians {
+	for _, c := range a.custodians() {
 		c.Stored(ctx, have)
 	}
 	return nil
 }
 
-// CleanupDevice forwards an erase request to the first [Custodian]. Other custodians learn about pending erases from
-// the stored inventory.
+// CleanupDevice forwards an erase request to the device's [Custodian] or, if that is unknown, to the first one. Other
+// drivers learn about pending erases from the stored inventory.
 func (a *Agent) CleanupDevice(ctx context.Context, device string) (answer string, err error) {
 	custodians := a.custodians()
+	hasCleaner := slices.ContainsFunc(a.cfg.Drivers, isCleaner)
+	if hasCleaner || len(custodians) > 1 { // the conductor sends one reminder for all devices of a host
+		a.requestResync()
+	}
+	owner := a.cleanups.findOwner(device)
+	if c, ok := owner.(Custodian); ok {
+		return c.Clean(ctx, device), nil
+	}
+	if owner != nil || hasCleaner && len(custodians) == 0 {
+		return "accepted", nil
+	}
 	if len(custodians) == 0 {
 		return "", fmt.Errorf("erase device %s: %w", device, ErrUnable)
 	}

@@ -13,6 +13,7 @@ import (
 
 // discovery is the combined result of one Discover call on each driver.
 type discovery struct {
+	owners  map[deviceKey]Driver // drivers of the devices that need cleanup
 	devices []*cyborg.DriverDevice
 	failed  error              // joined transient errors; the state of those drivers' devices is unknown
 	noRules error              // joined *[NoRulesError] values
@@ -32,6 +33,7 @@ func (a *Agent) discover(ctx context.Context) (discovery, error) {
 	for _, d := range a.cfg.Drivers {
 		found, err := a.discoverDriver(ctx, d)
 		all.devices = append(all.devices, found...)
+		all.noteOwner(d, found)
 		if err == nil {
 			continue
 		}

@@ -12,6 +12,9 @@ import (
 func (a *Agent) Preview(ctx context.Context) ([]*cyborg.DriverDevice, error) {
 	found, err := a.discover(ctx)
 	removeAttachInfoKeys(found.devices, a.unsupportedKeys()...)
+	if err == nil {
+		err = a.previewCleanup(ctx, &found)
+	}
 	if err != nil || !found.isIncomplete() {
 		return found.devices, err
 	}

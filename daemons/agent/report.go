@@ -40,6 +40,9 @@ func (a *Agent) reportOnce(ctx context.Context) error {
 	if found.failed != nil {
 		a.log.Error("discovery failed; undiscovered devices are left unchanged in the database", "error", found.failed)
 	}
+	if err := a.applyCleanup(ctx, store.last, &found); err != nil {
+		return err
+	}
 	if err := a.sendTopology(ctx, found.devices); err != nil {
 		return err
 	}

@@ -7,13 +7,9 @@ import (
 	"context"
 	"os"
 
-	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
-	"github.com/go-cyborg/cyborg/daemons/internal/service"
+	"github.com/go-cyborg/cyborg/daemons/agent/agentmain"
 )
 
 func main() {
-	home, _ := os.UserHomeDir() // without a home directory, only /etc is searched
-	os.Exit(agentcmd.Daemon{Sysfs: "/sys"}.Main(context.Background(), service.Invocation{
-		Args: os.Args[1:], Environ: os.Environ(), Home: home, Stdout: os.Stdout, Stderr: os.Stderr,
-	}))
+	os.Exit(agentmain.Run(context.Background(), agentmain.Config{}))
 }

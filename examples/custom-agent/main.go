@@ -1,5 +1,5 @@
-// Custom-agent runs a custom driver alongside Cyborg's generic PCI driver, and prints what it would report. With
-// amqp.Open in place of memory.New, and Run in place of Preview, it reports to a conductor.
+// Custom-agent runs a custom driver alongside Cyborg's generic PCI driver, and prints what it would report. For a
+// complete daemon, see gpu-cleanup-agent.
 package main
 
 import (

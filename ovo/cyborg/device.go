@@ -73,7 +73,8 @@ type Device struct {
 	DeviceState     ovo.Null[DeviceState]   `ovo:"device_state"`
 }
 
-// SupportsCleaning reports whether the device is cleaned between users.
+// SupportsCleaning reports whether the device's type is always cleaned between users, as in Python. For devices of
+// other types, see arq.HasCleanerMark.
 func (d *Device) SupportsCleaning() bool { return d.Type.Value() == NVME }
 
 func deviceHistory() ovo.History {

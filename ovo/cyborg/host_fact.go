@@ -21,6 +21,8 @@ const (
 	FactTopology = "topology"
 	// FactHandles is a list of [HandleStatus]. It is read-only.
 	FactHandles = "handles"
+	// FactCleanup is true if the conductor enforces cleanup for devices of any type. It is read-only.
+	FactCleanup = "cleanup"
 )
 
 // MaxHostFactSize is the maximum size in bytes of a saved fact.

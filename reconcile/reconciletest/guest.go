@@ -3,7 +3,6 @@ package reconciletest
 import (
 	"slices"
 
-	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -21,7 +20,7 @@ func (s *Store) Bind(provider, request string) (handle reconcile.Handle, ok bool
 	defer s.mu.Unlock()
 	for i := range s.devices {
 		d := &s.devices[i].device
-		if d.Type == arq.DeviceTypeNVMe && d.State != reconcile.StateAvailable {
+		if d.NeedsCleanup() && d.State != reconcile.StateAvailable {
 			continue
 		}
 		for k := range d.Deployables {
@@ -34,7 +33,7 @@ func (s *Store) Bind(provider, request string) (handle reconcile.Handle, ok bool
 					continue
 				}
 				h.InUse, h.ARQs = true, []string{request}
-				if d.Type == arq.DeviceTypeNVMe {
+				if d.NeedsCleanup() {
 					d.State = reconcile.StateAllocated
 				}
 				return *h, true

@@ -127,7 +127,7 @@ func (f Forgetter) removeUnerasedDrives(ctx context.Context, host string, out *F
 
 // isHeldOnlyForErase reports whether a device is a drive that only its pending erase holds.
 func isHeldOnlyForErase(d *reconcile.Device) bool {
-	if d.Type != arq.DeviceTypeNVMe || nvme.State(d.State).InService() {
+	if !d.NeedsCleanup() || nvme.State(d.State).InService() {
 		return false
 	}
 	for i := range d.Deployables {

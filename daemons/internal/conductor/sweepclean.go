@@ -8,7 +8,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
-	"github.com/go-cyborg/cyborg/reconcile"
+	"github.com/go-cyborg/cyborg/nvme"
 )
 
 // agentCap explains why conductors cannot have drives erased, and the remedy.
@@ -27,7 +27,7 @@ func (m *Manager) sweepCleanups(ctx context.Context) error {
 	notified := map[string]bool{}
 	m.logOverdueErases(pending)
 	for _, d := range pending {
-		if d.State == reconcile.StateAllocated {
+		if nvme.State(d.State).InService() {
 			marked, err := m.cfg.Store.OweCleanup(ctx, d.UUID)
 			if marked {
 				m.log.Warn("allocated drive has no ARQ; erase scheduled", "device", d.UUID, "host", d.Host)
@@ -51,7 +51,7 @@ const overdueAfter = time.Hour
 func (m *Manager) logOverdueErases(pending []store.OwedCleanup) {
 	late := map[string]bool{}
 	for _, d := range pending {
-		if d.State == reconcile.StateAllocated || d.Since == nil || m.now().Sub(*d.Since) < overdueAfter {
+		if nvme.State(d.State).InService() || d.Since == nil || m.now().Sub(*d.Since) < overdueAfter {
 			continue
 		}
 		late[d.UUID] = true

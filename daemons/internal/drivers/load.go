@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -57,10 +58,13 @@ type Host struct {
 	Records cyborg.DriveRecords
 	// Erased, if not nil, is called after each erase ends.
 	Erased func(nvmedriver.Erasure)
+	// Custom holds additional drivers by name.
+	Custom map[string]Factory
 }
 
 // Options are the options of all drivers.
 type Options struct {
+	Config        *config.Config    // for custom drivers
 	Enabled       []string          // [agent] enabled_drivers
 	Host          string            // [DEFAULT] host
 	DeviceSpec    []pci.OptionValue // [pci] device_spec
@@ -83,7 +87,7 @@ const nicSection = "x710_static"
 // OptionsOf reads the options of a configuration.
 func OptionsOf(cfg *config.Config) Options {
 	o := Options{
-		Host: cfg.String("DEFAULT", "host"), DeviceSpec: deviceSpec(cfg, "pci"),
+		Config: cfg, Host: cfg.String("DEFAULT", "host"), DeviceSpec: deviceSpec(cfg, "pci"),
 		NVMe: nvmedriver.Config{
 			DeviceSpec: deviceSpec(cfg, "nvme"), Timeout: cfg.Seconds("nvme", "cleanup_timeout"),
 			AdoptNonempty: cfg.Bool("nvme", "adopt_nonempty"), Folder: filepath.Join(cfg.String("DEFAULT", "state_path"), "nvme"),
@@ -140,7 +144,7 @@ func Load(o Options, host Host) ([]agent.Driver, error) {
 	if err := errors.Join(problems...); err != nil {
 		return nil, &agent.ConfigError{Err: err}
 	}
-	if len(made) < 2 || host.Logger == nil && !slices.ContainsFunc(made, erasesDevices) {
+	if len(made) < 2 || host.Logger == nil && !slices.ContainsFunc(made, agent.CleansDevices) {
 		return made, nil
 	}
 	for _, s := range findOverlaps(context.Background(), made) {
@@ -158,6 +162,9 @@ func Load(o Options, host Host) ([]agent.Driver, error) {
 }
 
 func newDriver(name string, o Options, host Host) (agent.Driver, error) {
+	if _, ok := host.Custom[name]; ok {
+		return newCustomDriver(name, o, host)
+	}
 	switch name {
 	case pcidriver.Name:
 		return pcidriver.New(pcidriver.Config{
@@ -173,7 +180,9 @@ func newDriver(name string, o Options, host Host) (agent.Driver, error) {
 		return nvmedriver.New(c)
 	}
 	if !slices.Contains(cards.Known(), name) {
-		return nil, o.unknownError(name)
+		err := o.unknownError(name)
+		err.Known = append(err.Known, slices.Sorted(maps.Keys(host.Custom))...)
+		return nil, err
 	}
 	if host.Names == nil {
 		host.Names = pciids.System()

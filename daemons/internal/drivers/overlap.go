@@ -19,9 +19,6 @@ type overlap struct {
 	fatal bool // one driver would erase devices that the other assigns to guests
 }
 
-// erasesDevices reports whether a driver erases its devices.
-func erasesDevices(d agent.Driver) bool { return d.Name() == nvmedriver.Name }
-
 // findOverlaps describes the functions that two drivers both report, with a suggested fix. The conductor stores only
 // the first entry for a device.
 func findOverlaps(ctx context.Context, made []agent.Driver) []overlap {
@@ -44,13 +41,15 @@ func findOverlaps(ctx context.Context, made []agent.Driver) []overlap {
 	}
 	out := make([]overlap, len(pairs))
 	for i, pair := range pairs {
-		out[i].fatal = slices.Contains(pair[:], nvmedriver.Name)
+		out[i].fatal = slices.ContainsFunc(made, func(d agent.Driver) bool { return agent.CleansDevices(d) && slices.Contains(pair[:], d.Name()) })
 		remedy := "list the preferred driver first, or disable one"
 		switch {
 		case slices.Contains(pair[:], pcidriver.Name):
 			remedy = "leave them out of [pci] device_spec, or disable the other driver"
-		case out[i].fatal:
+		case slices.Contains(pair[:], nvmedriver.Name):
 			remedy = "leave them out of [nvme] device_spec, or disable the other driver"
+		case out[i].fatal:
+			remedy = "disable one of them"
 		}
 		fault := fmt.Sprintf("report %s; the conductor uses the report of %s", formatAddresses(functions[pair]), pair[0])
 		if out[i].fatal {

@@ -47,7 +47,7 @@ func (t *tx) findUnrecorded(ctx context.Context, extended bool) ([]arq.Request, 
 	if err != nil {
 		return nil, err
 	}
-	bound = slices.DeleteFunc(bound, func(q arq.Request) bool { return !extended && q.Device.Type != arq.DeviceTypeNVMe })
+	bound = slices.DeleteFunc(bound, func(q arq.Request) bool { return !extended && !q.Device.NeedsCleanup() })
 	histories := map[string][]Assignment{}
 	for _, q := range bound {
 		histories[q.InstanceUUID] = nil

@@ -112,7 +112,7 @@ func (t *tx) recordAssignment(ctx context.Context, q arq.Request) error {
 		return nil
 	}
 	extended, err := t.hasExtensions(ctx)
-	if err != nil || !extended && q.Device.Type != arq.DeviceTypeNVMe {
+	if err != nil || !extended && !q.Device.NeedsCleanup() {
 		return err
 	}
 	a := Assignment{

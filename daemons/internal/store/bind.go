@@ -23,6 +23,7 @@ type bindTarget struct {
 	DeviceUUID  string     `db:"d_uuid"`
 	DeviceType  string     `db:"d_type"`
 	DeviceState *string    `db:"d_state"`
+	HasCleaner  bool       `db:"d_cleaner"`
 	Hostname    string     `db:"hostname"`
 }
 
@@ -39,7 +40,7 @@ const maxCandidates = 32
 //
 // A handle is not free while it conflicts with a held one; see [Usage.FindBlocker].
 //
-// An NVMe device must be enabled and available. It becomes allocated, and its deployable is withdrawn until
+// A device that needs cleanup must be enabled and available. It becomes allocated, and its deployable is withdrawn until
 // [Store.Finish].
 func (s *Store) Begin(ctx context.Context, b arq.Bind) (arq.Request, error) {
 	var q arq.Request
@@ -116,7 +117,8 @@ func (t *tx) bindHandle(ctx context.Context, q *arq.Request, b arq.Bind, p *bind
 		before = q.UpdatedAt
 	}
 	at := t.s.nextVersion(before) // also distinguishes this bind from earlier binds of the request
-	drive := p.DeviceType == arq.DeviceTypeNVMe
+	device := arq.Device{ID: p.DeviceID, UUID: p.DeviceUUID, Type: p.DeviceType, State: value(p.DeviceState), HasCleaner: p.HasCleaner}
+	drive := device.NeedsCleanup()
 	if drive && b.Uncleaned {
 		return &arq.UncleanedError{Device: p.DeviceUUID}, t.failBind(ctx, q)
 	}
@@ -145,7 +147,7 @@ func (t *tx) bindHandle(ctx context.Context, q *arq.Request, b arq.Bind, p *bind
 	}
 	q.State, _ = q.State.Next(event)
 	q.Handle, q.DeployableID, q.DeployableUUID = h, p.ID, p.UUID
-	q.Device = arq.Device{ID: p.DeviceID, UUID: p.DeviceUUID, Type: p.DeviceType, State: value(p.DeviceState)}
+	q.Device = device
 	if drive {
 		q.Device.State = string(nvme.Allocated)
 	}
@@ -162,6 +164,11 @@ func (t *tx) bindHandle(ctx context.Context, q *arq.Request, b arq.Bind, p *bind
 // which [Store.Finish] uses as its claim to publish the deployable. ok is false if the device is not available or a
 // report has withdrawn the deployable.
 func (t *tx) reserveDrive(ctx context.Context, p *bindTarget, provider string, at time.Time) (ok bool, err error) {
+	if p.HasCleaner {
+		if isDirty, err := t.markDirtyIfUsed(ctx, p.DeviceID); err != nil || isDirty {
+			return false, err
+		}
+	}
 	taken, err := t.tryEvent(ctx, p.DeviceID, nvme.EventBind, t.s.d.time(at), " AND status = 'enabled'")
 	if err != nil || !taken {
 		return false, err
@@ -187,8 +194,8 @@ func (t *tx) unreserveDrive(ctx context.Context, p *bindTarget) error {
 // the request's host, then the newest row.
 func (t *tx) findBindTarget(ctx context.Context, b arq.Bind) (*bindTarget, error) {
 	var ps []bindTarget
-	err := t.selectAll(ctx, &ps, "SELECT p.id, p.uuid, p.bitstream_id, p.updated_at, d.id AS d_id, d.uuid AS d_uuid, d.`type` AS d_type, d.device_state AS d_state, d.hostname"+
-		" FROM deployables p JOIN devices d ON d.id = p.device_id WHERE p.rp_uuid = ? ORDER BY p.id DESC", b.DeviceRPUUID)
+	err := t.selectAll(ctx, &ps, "SELECT p.id, p.uuid, p.bitstream_id, p.updated_at, d.id AS d_id, d.uuid AS d_uuid, d.`type` AS d_type, d.device_state AS d_state, d.hostname, "+
+		hasCleaner+" AS d_cleaner FROM deployables p JOIN devices d ON d.id = p.device_id WHERE p.rp_uuid = ? ORDER BY p.id DESC", b.DeviceRPUUID)
 	if err != nil || len(ps) == 0 {
 		return nil, err
 	}

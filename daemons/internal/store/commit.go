@@ -39,6 +39,9 @@ func (s *Store) Commit(ctx context.Context, p reconcile.DevicePlan) (reconcile.D
 		if err := t.advanceVersions(ctx, now, p.Touched()); err != nil {
 			return err
 		}
+		if err := t.applyCleanerChange(ctx, now, p.Steps); err != nil {
+			return err
+		}
 		read, err := t.readDevice(ctx, now.ID, "")
 		if err == nil {
 			after = *read

@@ -10,7 +10,7 @@ import (
 
 // awaitsCleanup is true for a device d that may hold a guest's data. Its handles alone do not show that, because a
 // Python service frees them with the ARQ.
-const awaitsCleanup = "(d.`type` = 'NVME' AND COALESCE(d.device_state, 'available') <> 'available')"
+const awaitsCleanup = "(" + needsCleanup + " AND COALESCE(d.device_state, 'available') <> 'available')"
 
 // findCompatibleHandles locks the host against other binds and returns free handles of a deployable that an instance can
 // take without a conflict. refused is set if there are none. Both are nil if the host has no topology.

@@ -58,7 +58,7 @@ func (s *Store) Counts(ctx context.Context) (Counts, error) {
 // countRetained returns the query for [Counts.Retained]. It excludes devices that are withdrawn only because a host
 // operation still has a lease.
 func countRetained() string {
-	return "SELECT COUNT(*) FROM devices d WHERE (d.`type` <> 'NVME' OR d.device_state IN " + inServiceStates() + ")" +
+	return "SELECT COUNT(*) FROM devices d WHERE (NOT " + needsCleanup + " OR d.device_state IN " + inServiceStates() + ")" +
 		" AND EXISTS (SELECT 1 FROM deployables p WHERE p.device_id = d.id)" +
 		" AND NOT EXISTS (SELECT 1 FROM deployables p WHERE p.device_id = d.id AND p.rp_uuid IS NOT NULL)" +
 		" AND (d.status = 'maintaining' OR EXISTS (SELECT 1 FROM deployables p JOIN attach_handles h ON h.deployable_id = p.id" +

@@ -36,7 +36,7 @@ func (s *Store) PrepareDowngrade(ctx context.Context) (changed int, err error) {
 	err = s.write(ctx, "PrepareDowngrade", func(t *tx) error {
 		changed = 0
 		refused := &DowngradeError{}
-		if err := t.selectAll(ctx, &refused.Drives, "SELECT d.uuid FROM devices d WHERE d.`type` = 'NVME' ORDER BY d.id"); err != nil {
+		if err := t.selectAll(ctx, &refused.Drives, "SELECT d.uuid FROM devices d WHERE "+needsCleanup+" ORDER BY d.id"); err != nil {
 			return err
 		}
 		var rows []struct {

@@ -34,7 +34,7 @@ type driveHolder struct {
 	Updated  *time.Time `db:"updated_at"`
 }
 
-// DriveList lists the NVMe devices, whatever their state, by host and address.
+// DriveList lists the devices that need cleanup, whatever their state, by host and address.
 func (s *Store) DriveList(ctx context.Context) (out []Drive, err error) {
 	err = s.read(ctx, "DriveList", func(t *tx) error {
 		var rows []struct {
@@ -48,7 +48,7 @@ func (s *Store) DriveList(ctx context.Context) (out []Drive, err error) {
 		}
 		if err := t.selectAll(ctx, &rows, "SELECT d.id, d.uuid, d.hostname, d.device_state, d.created_at, d.updated_at,"+
 			" (SELECT MIN(c.cpid_info) FROM controlpath_ids c WHERE c.device_id = d.id) AS path"+
-			" FROM devices d WHERE d.`type` = 'NVME' ORDER BY d.hostname, path, d.id"); err != nil {
+			" FROM devices d WHERE "+needsCleanup+" ORDER BY d.hostname, path, d.id"); err != nil {
 			return err
 		}
 		out = make([]Drive, len(rows))
@@ -66,7 +66,7 @@ func (s *Store) DriveList(ctx context.Context) (out []Drive, err error) {
 }
 
 func (t *tx) addDriveHolders(ctx context.Context, at map[int64]*Drive) error {
-	const ofDrives = " JOIN deployables p ON p.id = h.deployable_id JOIN devices d ON d.id = p.device_id WHERE d.`type` = 'NVME'"
+	const ofDrives = " JOIN deployables p ON p.id = h.deployable_id JOIN devices d ON d.id = p.device_id WHERE " + needsCleanup
 	var attempts, requests []driveHolder
 	if err := t.selectAll(ctx, &attempts, t.s.d.selectEraseLeases(ofDrives)); err != nil {
 		return err

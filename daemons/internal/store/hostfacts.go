@@ -40,6 +40,8 @@ func (s *Store) HostFact(ctx context.Context, host, kind string) (string, error)
 		switch kind {
 		case cyborg.FactTopology:
 			fact, _, err = t.readTopology(ctx, host)
+		case cyborg.FactCleanup:
+			fact = true
 		case cyborg.FactHandles:
 			fact, err = t.readHandleStatus(ctx, host)
 		default:

@@ -6,7 +6,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -69,7 +68,7 @@ func prepareDevices(host string, ds []reconcile.Device) []reconcile.Device {
 		d.UUID = orDefault(d.UUID, reconcile.DeviceUUID(host, d.ControlPath))
 		d.ControlPath.UUID = uuid.NewString()
 		d.Status = reconcile.StatusEnabled
-		dirty := d.Type == arq.DeviceTypeNVMe && d.State != reconcile.StateAvailable
+		dirty := d.NeedsCleanup() && d.State != reconcile.StateAvailable
 		switch {
 		case d.State != reconcile.StateUnset:
 		case dirty:

@@ -9,7 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// BeginCleanup moves an NVMe device from pending_cleaning to cleaning and gives the attempt a lease. Calling it again
+// BeginCleanup moves a device from pending_cleaning to cleaning and gives the attempt a lease. Calling it again
 // renews the lease; after [StepExpiry], another attempt may take it over.
 //
 // It returns a *[cyborg.CleanupError] and changes nothing if an ARQ holds the device, the state is wrong, or the same
@@ -185,7 +185,7 @@ func (d lockedDrive) refuse(reason string) error {
 	return &cyborg.CleanupError{UUID: d.UUID, State: string(d.State), Reason: reason}
 }
 
-// withLockedDrive locks an NVMe device and calls change in the same transaction.
+// withLockedDrive locks a device and calls change in the same transaction.
 func (s *Store) withLockedDrive(ctx context.Context, op, device, attempt string, change func(*tx, lockedDrive) error) error {
 	err := s.write(ctx, op, func(t *tx) error {
 		d, err := t.lockDrive(ctx, device)
@@ -200,22 +200,23 @@ func (s *Store) withLockedDrive(ctx context.Context, op, device, attempt string,
 	return err
 }
 
-// lockDrive locks an NVMe device's row and reads its state and holders.
+// lockDrive locks a device's row and reads its state and holders.
 func (t *tx) lockDrive(ctx context.Context, device string) (lockedDrive, error) {
 	var row struct {
-		ID    int64   `db:"id"`
-		Type  string  `db:"type"`
-		State *string `db:"device_state"`
+		ID           int64   `db:"id"`
+		Type         string  `db:"type"`
+		State        *string `db:"device_state"`
+		NeedsCleanup bool    `db:"needs_cleanup"`
 	}
-	found, err := t.selectOne(ctx, &row, "SELECT id, `type`, device_state FROM devices WHERE uuid = ?"+t.s.d.forUpdate, device)
+	found, err := t.selectOne(ctx, &row, "SELECT id, `type`, device_state, "+needsCleanup+" AS needs_cleanup FROM devices d WHERE uuid = ?"+t.s.d.forUpdate, device)
 	d := lockedDrive{ID: row.ID, UUID: device, State: nvme.State(value(row.State))}
 	switch {
 	case err != nil:
 		return lockedDrive{}, err
 	case !found:
 		return lockedDrive{}, notFound("Device", "uuid", device)
-	case row.Type != arq.DeviceTypeNVMe:
-		return lockedDrive{}, d.refuse("devices of type " + row.Type + " are never cleaned")
+	case !row.NeedsCleanup:
+		return lockedDrive{}, d.refuse("devices of type " + row.Type + " are never cleaned unless their driver has a cleaner")
 	}
 	handles, err := t.readDriveHandles(ctx, d.ID)
 	if err != nil {
@@ -265,6 +266,9 @@ func (t *tx) freeDevice(ctx context.Context, d lockedDrive) error {
 		" (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = attach_handles.id)", t.now(), d.ID); err != nil {
 		return err
 	}
+	if err := t.stampClean(ctx, d.ID); err != nil {
+		return err
+	}
 	_, err := t.withdrawDevice(ctx, d.ID)
 	return err
 }
@@ -285,7 +289,7 @@ func (t *tx) tryEvent(ctx context.Context, device int64, e nvme.Event, at any, a
 	return false, nil
 }
 
-// inServiceStates returns the SQL list of the states in which an NVMe device is free or allocated.
+// inServiceStates returns the SQL list of the states in which a device is free or allocated.
 func inServiceStates() string {
 	var list []string
 	for _, s := range nvme.States() {

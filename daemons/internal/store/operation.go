@@ -130,10 +130,10 @@ func (s *Store) EndStep(ctx context.Context, attempt, bitstream string) error {
 	})
 }
 
-// freeUnreferenced frees a handle that no request references. Handles of NVMe devices stay in use until the erase.
+// freeUnreferenced frees a handle that no request references. If its device needs cleanup, it stays in use until then.
 func (t *tx) freeUnreferenced(ctx context.Context, handle int64) error {
 	_, err := t.exec(ctx, "UPDATE attach_handles SET in_use = FALSE, updated_at = ? WHERE id = ? AND in_use = TRUE AND NOT EXISTS"+
 		" (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = attach_handles.id) AND NOT EXISTS"+
-		" (SELECT 1 FROM deployables p JOIN devices d ON d.id = p.device_id WHERE p.id = attach_handles.deployable_id AND d.`type` = 'NVME')", t.now(), handle)
+		" (SELECT 1 FROM deployables p JOIN devices d ON d.id = p.device_id WHERE p.id = attach_handles.deployable_id AND "+needsCleanup+")", t.now(), handle)
 	return err
 }

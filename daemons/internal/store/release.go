@@ -58,7 +58,7 @@ func (t *tx) finishBind(ctx context.Context, q *arq.Request, o arq.Outcome) erro
 			return err
 		}
 	}
-	if q.State == arq.Bound && q.Device.Type == arq.DeviceTypeNVMe {
+	if q.State == arq.Bound && q.Device.NeedsCleanup() {
 		if _, err := t.exec(ctx, "UPDATE deployables SET rp_uuid = ? WHERE id = ? AND rp_uuid IS NULL AND updated_at = ?",
 			q.DeviceRPUUID, q.DeployableID, t.s.d.time(claimed)); err != nil {
 			return err
@@ -193,7 +193,7 @@ func (t *tx) release(ctx context.Context, q arq.Request, how arq.Leave) (arq.Rel
 
 // releaseHandle frees the handle of a released request, or keeps it for a pending erase or removal.
 func (t *tx) releaseHandle(ctx context.Context, q *arq.Request, leave arq.Leave) (arq.Settlement, error) {
-	if q.Device.Type == arq.DeviceTypeNVMe {
+	if q.Device.NeedsCleanup() {
 		// device_state decides, so it is read again under the row's lock.
 		var state *string
 		if _, err := t.selectOne(ctx, &state, "SELECT device_state FROM devices WHERE id = ?"+t.s.d.forUpdate, q.Device.ID); err != nil {
@@ -201,7 +201,7 @@ func (t *tx) releaseHandle(ctx context.Context, q *arq.Request, leave arq.Leave)
 		}
 		q.Device.State = value(state)
 	}
-	how := arq.Settle(q.Device.Type, q.State, q.Device.State)
+	how := q.Device.Settle(q.State)
 	switch {
 	case how != arq.SettleFree:
 		return how, t.markPendingCleanup(ctx, q.Device.ID)
@@ -226,7 +226,7 @@ func (t *tx) freeHandle(ctx context.Context, q *arq.Request) error {
 	if q.Handle == nil {
 		return nil
 	}
-	if q.Device.Type == arq.DeviceTypeNVMe {
+	if q.Device.NeedsCleanup() {
 		undone, err := t.tryEvent(ctx, q.Device.ID, nvme.EventBindUndone, t.now(), "")
 		if undone {
 			_, err = t.withdrawDevice(ctx, q.Device.ID)

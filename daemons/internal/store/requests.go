@@ -35,13 +35,14 @@ type requestRow struct {
 	DeviceUUID     *string    `db:"d_uuid"`
 	DeviceType     *string    `db:"d_type"`
 	DeviceState    *string    `db:"d_state"`
+	HasCleaner     bool       `db:"d_cleaner"`
 }
 
 const (
 	requestColumns = "e.id, e.uuid, e.state, e.project_id, e.hostname, e.device_rp_uuid, e.instance_uuid, e.device_profile_id," +
 		" e.device_profile_group_id, e.attach_handle_id, e.deployable_id, e.created_at, e.updated_at"
 	selectRequests = "SELECT " + requestColumns + ", h.uuid AS h_uuid, h.attach_type AS h_type, h.attach_info AS h_info," +
-		" p.uuid AS p_uuid, d.id AS d_id, d.uuid AS d_uuid, d.`type` AS d_type, d.device_state AS d_state" +
+		" p.uuid AS p_uuid, d.id AS d_id, d.uuid AS d_uuid, d.`type` AS d_type, d.device_state AS d_state, " + hasCleaner + " AS d_cleaner" +
 		" FROM extended_accelerator_requests e LEFT JOIN attach_handles h ON h.id = e.attach_handle_id" +
 		" LEFT JOIN deployables p ON p.id = COALESCE(e.deployable_id, h.deployable_id) LEFT JOIN devices d ON d.id = p.device_id"
 )
@@ -88,7 +89,7 @@ func (r requestRow) request(p *Profile) arq.Request {
 		}
 	}
 	if r.DeviceID != nil {
-		q.Device = arq.Device{ID: *r.DeviceID, UUID: value(r.DeviceUUID), Type: value(r.DeviceType), State: value(r.DeviceState)}
+		q.Device = arq.Device{ID: *r.DeviceID, UUID: value(r.DeviceUUID), Type: value(r.DeviceType), State: value(r.DeviceState), HasCleaner: r.HasCleaner}
 	}
 	if r.HandleID != nil {
 		q.Handle = &arq.Handle{ID: *r.HandleID, UUID: value(r.HandleUUID), Type: arq.HandleType(value(r.HandleType)), Info: handleInfo(value(r.HandleInfo))}

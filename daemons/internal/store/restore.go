@@ -111,14 +111,14 @@ type formerHandle struct {
 	DeployableID int64  `db:"deployable_id"`
 	Hostname     string `db:"hostname"`
 	BitstreamID  string `db:"bitstream_id"`
-	DeviceType   string `db:"d_type"`
+	NeedsCleanup bool   `db:"needs_cleanup"`
 	Profiles     int    `db:"profiles"` // 0 if the assignment's device profile was deleted
 }
 
 // rebind creates a bound ARQ for a former assignment.
 func (t *tx) rebind(ctx context.Context, r Restoration, a Assignment) error {
 	var h formerHandle
-	found, err := t.selectOne(ctx, &h, "SELECT h.id, h.deployable_id, d.hostname, COALESCE(p.bitstream_id, '') AS bitstream_id, d.`type` AS d_type,"+
+	found, err := t.selectOne(ctx, &h, "SELECT h.id, h.deployable_id, d.hostname, COALESCE(p.bitstream_id, '') AS bitstream_id, "+needsCleanup+" AS needs_cleanup,"+
 		" (SELECT COUNT(*) FROM device_profiles WHERE id = ?) AS profiles FROM attach_handles h"+
 		" JOIN deployables p ON p.id = h.deployable_id JOIN devices d ON d.id = p.device_id WHERE h.uuid = ?", a.ProfileID, a.HandleUUID)
 	switch {
@@ -130,7 +130,7 @@ func (t *tx) rebind(ctx context.Context, r Restoration, a Assignment) error {
 		return refuseRestore(a, "was requested with a device profile that has been deleted")
 	case a.BitstreamID != "" && h.BitstreamID != a.BitstreamID:
 		return refuseRestore(a, "has been reprogrammed; it carried image "+a.BitstreamID)
-	case h.DeviceType == arq.DeviceTypeNVMe:
+	case h.NeedsCleanup:
 		err = t.reclaimDrive(ctx, a, h)
 	default:
 		h.ID, err = t.reclaimHandle(ctx, a, h)

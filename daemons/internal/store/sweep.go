@@ -35,13 +35,14 @@ type OwedCleanup struct {
 const hasNoRequest = "NOT EXISTS (SELECT 1 FROM deployables p JOIN attach_handles h ON h.deployable_id = p.id" +
 	" JOIN extended_accelerator_requests e ON e.attach_handle_id = h.id WHERE p.device_id = d.id)"
 
-// OwedCleanups returns the NVMe devices whose erase is pending or running. It also returns devices allocated before the
-// given time whose request a Python service has deleted; pass those to [Store.OweCleanup].
+// OwedCleanups returns the devices whose erase is pending or running. It also returns devices allocated before the
+// given time whose request a Python service has deleted, and available ones that an older conductor has handed out;
+// pass those to [Store.OweCleanup].
 func (s *Store) OwedCleanups(ctx context.Context, before time.Time) (out []OwedCleanup, err error) {
 	err = s.read(ctx, "OwedCleanups", func(t *tx) error {
 		out = nil
-		return t.selectAll(ctx, &out, "SELECT d.uuid, d.hostname, d.device_state, d.updated_at FROM devices d WHERE d.`type` = 'NVME'"+
-			" AND (d.device_state IN (?, ?) OR d.device_state = ? AND (d.updated_at IS NULL OR d.updated_at < ?)"+
+		return t.selectAll(ctx, &out, "SELECT d.uuid, d.hostname, d.device_state, d.updated_at FROM devices d WHERE "+needsCleanup+
+			" AND (d.device_state IN (?, ?) OR "+isUsedUnrecorded+" OR d.device_state = ? AND (d.updated_at IS NULL OR d.updated_at < ?)"+
 			" AND "+hasNoRequest+") ORDER BY d.id", string(nvme.PendingCleaning), string(nvme.Cleaning), string(nvme.Allocated), s.d.time(before))
 	})
 	return out, err
@@ -59,22 +60,23 @@ func (s *Store) ReleasedDrives(ctx context.Context) (out []OwedCleanup, err erro
 	return out, err
 }
 
-// Drives counts the NVMe devices, whatever their state.
+// Drives counts the devices that need cleanup, whatever their state.
 func (s *Store) Drives(ctx context.Context) (n int, err error) {
 	err = s.read(ctx, "Drives", func(t *tx) error {
-		_, err := t.selectOne(ctx, &n, "SELECT COUNT(*) FROM devices WHERE `type` = 'NVME'")
+		_, err := t.selectOne(ctx, &n, "SELECT COUNT(*) FROM devices d WHERE "+needsCleanup)
 		return err
 	})
 	return n, err
 }
 
-// OweCleanup moves an allocated NVMe device without a request to pending_cleaning and withdraws it. It reports whether
+// OweCleanup moves a used device without a request to pending_cleaning and withdraws it. It reports whether
 // it did.
 func (s *Store) OweCleanup(ctx context.Context, device string) (owed bool, err error) {
 	err = s.withLockedDrive(ctx, "OweCleanup", device, "", func(t *tx, d lockedDrive) error {
 		owed = d.State == nvme.Allocated && !d.Request
 		if !owed {
-			return nil
+			owed, err = t.markDirtyIfUsed(ctx, d.ID)
+			return err
 		}
 		return t.markPendingCleanup(ctx, d.ID)
 	})
@@ -94,7 +96,7 @@ func (s *Store) LeakedHandles(ctx context.Context, before time.Time) (out []Leak
 	err = s.read(ctx, "LeakedHandles", func(t *tx) error {
 		out = nil
 		return t.selectAll(ctx, &out, "SELECT h.uuid, d.hostname, p.name FROM attach_handles h JOIN deployables p ON p.id = h.deployable_id"+
-			" JOIN devices d ON d.id = p.device_id WHERE d.`type` <> 'NVME' AND "+isLeaked+" ORDER BY h.id", s.d.time(before))
+			" JOIN devices d ON d.id = p.device_id WHERE NOT "+needsCleanup+" AND "+isLeaked+" ORDER BY h.id", s.d.time(before))
 	})
 	return out, err
 }

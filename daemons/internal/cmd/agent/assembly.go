@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"path/filepath"
 	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -52,6 +53,7 @@ func (d Daemon) Assemble(a Assembly) (*agent.Agent, *rpc.Endpoint, error) {
 	c.Reported = d.withUdevCheck(c.Reported, loaded, c.Logger)
 	c.NUMANodes = a.Config.IsSet("upgrade_levels", "conductor") // an explicit cap confirms that all conductors are upgraded
 	c.PCI = host.PCI
+	c.Sysfs, c.StateDir = d.Sysfs, filepath.Join(a.Config.String("DEFAULT", "state_path"), "cleanup")
 	runner, err := agent.New(c)
 	if err != nil {
 		return nil, nil, err

@@ -44,6 +44,8 @@ type Daemon struct {
 	// Drives gives access to the NVMe drives. If it is nil, the local drives are used, unless Sysfs is a copy from
 	// another host.
 	Drives nvmedriver.Machine
+	// Custom holds the drivers that can be enabled besides the built-in ones.
+	Custom map[string]drivers.Factory
 }
 
 // DriverHost returns the drivers' view of the machine. log may be nil.
@@ -59,7 +61,7 @@ func (d Daemon) host(tree cards.Tree, log *slog.Logger) drivers.Host {
 	if machine == nil {
 		machine = nvmedriver.MachineOf(d.Sysfs)
 	}
-	return drivers.Host{PCI: tree, Names: names, Logger: log, Drives: machine}
+	return drivers.Host{PCI: tree, Names: names, Logger: log, Drives: machine, Custom: d.Custom}
 }
 
 // Main runs the daemon and returns its exit code.

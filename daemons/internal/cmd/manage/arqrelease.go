@@ -55,6 +55,8 @@ func (s *session) releaseARQ(ctx context.Context) error {
 	fmt.Fprintf(s.Stdout, "%s ARQ %s: %s\n", verb, q.UUID, cli.Printable(detail))
 	if q.Device.Type == arq.DeviceTypeNVMe {
 		fmt.Fprintf(s.Stdout, "the NVMe drive %s be erased\n", tense)
+	} else if q.Device.NeedsCleanup() {
+		fmt.Fprintf(s.Stdout, "the device %s be cleaned\n", tense)
 	}
 	return nil
 }

@@ -1,0 +1,54 @@
+package agent
+
+import (
+	"context"
+
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/pci"
+)
+
+// Cleaner is an optional interface for a [Driver] whose devices keep a guest's data. No guest gets such a device until
+// CleanDevice has succeeded: once when the device is new, and again after every guest.
+//
+// A device is cleaned as a whole, so it must have one accelerator and no mediated devices; others are withheld. If the
+// driver is also a [Custodian], the agent does not call CleanDevice.
+type Cleaner interface {
+	// CleanDevice removes all guest data from a device. The agent calls it after the conductor has confirmed that the
+	// last instance has left, and only while no guest has the device open. After five failures, the device is
+	// quarantined.
+	//
+	// CleanDevice must be safe to repeat after an interruption, and must return when ctx ends, which it does after an
+	// hour. It runs concurrently with the driver's other methods and with calls for other devices.
+	CleanDevice(ctx context.Context, device CleanupTarget) error
+}
+
+// UseDetector is an optional interface for a [Cleaner] whose devices can have users that VFIO does not show.
+type UseDetector interface {
+	// IsInUse reports whether the cleanup must wait. An error also makes it wait.
+	IsInUse(ctx context.Context, device CleanupTarget) (bool, error)
+}
+
+// CleanupTarget identifies a device to clean.
+type CleanupTarget struct {
+	UUID    string
+	Address pci.Address // of the control path
+}
+
+// CleanupConductor is an optional interface of a [Conductor]. Without it, a [Cleaner]'s devices are never cleaned and
+// therefore never bound. [Remote] implements it.
+type CleanupConductor interface {
+	Cleanups() cyborg.DeviceCleanups
+}
+
+// CleansDevices reports whether d is a [Cleaner] or a [Custodian].
+func CleansDevices(d Driver) bool {
+	_, isCustodian := d.(Custodian)
+	return isCustodian || isCleaner(d)
+}
+
+// isCleaner reports whether the agent manages the cleanup of d's devices.
+func isCleaner(d Driver) bool {
+	_, isCustodian := d.(Custodian)
+	_, ok := d.(Cleaner)
+	return ok && !isCustodian
+}

@@ -1,0 +1,166 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/internal/backoff"
+	"github.com/go-cyborg/cyborg/internal/statedir"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/pci/sysfs"
+)
+
+const (
+	cleanupTries   = 5
+	cleanupTimeout = time.Hour        // per call of CleanDevice
+	leaseRenewal   = 20 * time.Second // leases expire after 90 s
+)
+
+func cleanupBackoff() backoff.Policy {
+	return backoff.Policy{Initial: 2 * time.Second, Max: 30 * time.Second}
+}
+
+// cleanupJob is one attempt to clean a device.
+type cleanupJob struct {
+	cleaner   Cleaner
+	conductor cyborg.DeviceCleanups
+	target    CleanupTarget
+	functions []pci.Address // that a guest could have open
+	isResumed bool          // an earlier attempt was interrupted
+	stateDir  string
+	sysfs     string
+	log       *slog.Logger
+}
+
+// run cleans the device and records success or failure in the conductor. An error means that neither was recorded; the
+// device stays unavailable, and a later report starts another job.
+func (j *cleanupJob) run(ctx context.Context) error {
+	if err := j.waitUntilUnused(ctx); err != nil {
+		return err
+	}
+	attempt := j.chooseAttempt()
+	if err := j.conductor.Begin(ctx, j.target.UUID, attempt); err != nil {
+		return err
+	}
+	j.log.Info("device cleanup started", "resumed", j.isResumed)
+	leased, cancel := context.WithCancelCause(ctx)
+	var renewal sync.WaitGroup
+	renewal.Go(func() { cancel(j.renewLease(leased, attempt)) })
+	failure, err := j.cleanWithRetries(leased)
+	cancel(nil)
+	renewal.Wait()
+	switch {
+	case err != nil:
+		return err
+	case failure != nil:
+		j.log.Error("device cleanup failed; device quarantined", "error", failure, "retry", "cyborg-manage nvme retry "+j.target.UUID)
+		return j.recordOutcome(ctx, attempt, cyborg.Error, failure.Error())
+	}
+	j.log.Info("device cleanup succeeded")
+	return j.recordOutcome(ctx, attempt, cyborg.Available, "")
+}
+
+// cleanWithRetries returns the cleaner's last error as failure, or err if the cleanup was interrupted.
+func (j *cleanupJob) cleanWithRetries(ctx context.Context) (failure, err error) {
+	for try := 0; ; try++ {
+		if err := j.waitUntilUnused(ctx); err != nil {
+			return nil, err
+		}
+		bounded, cancel := context.WithTimeout(ctx, cleanupTimeout)
+		failure = cmp.Or(j.cleaner.CleanDevice(bounded, j.target), bounded.Err()) // an interrupted call proves nothing
+		cancel()
+		if failure == nil || try == cleanupTries-1 || ctx.Err() != nil {
+			return failure, context.Cause(ctx)
+		}
+		j.log.Warn("device cleanup failed; will retry", "try", try+1, "of", cleanupTries, "error", failure)
+		if err := cleanupBackoff().Wait(ctx, try); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// waitUntilUnused waits for half a minute, which covers a guest's shutdown. A longer wait continues in a later job,
+// because the device may return to its instance meanwhile.
+func (j *cleanupJob) waitUntilUnused(ctx context.Context) error {
+	for try := 0; ; try++ {
+		err := j.checkUnused(ctx)
+		if err == nil || try == cleanupTries-1 || cleanupBackoff().Wait(ctx, try) != nil {
+			return err
+		}
+	}
+}
+
+func (j *cleanupJob) checkUnused(ctx context.Context) error {
+	for _, address := range j.functions {
+		if isOpen, err := sysfs.IsOpenInVFIO(j.sysfs, address); err != nil {
+			return fmt.Errorf("check whether a guest has %s open: %w", address, err)
+		} else if isOpen {
+			return fmt.Errorf("a guest has %s open", address)
+		}
+	}
+	if detector, ok := j.cleaner.(UseDetector); ok {
+		if isUsed, err := detector.IsInUse(ctx, j.target); err != nil {
+			return fmt.Errorf("check whether the device is in use: %w", err)
+		} else if isUsed {
+			return errors.New("the driver reports that the device is in use")
+		}
+	}
+	return nil
+}
+
+// chooseAttempt returns the token of the interrupted attempt, or saves a new one. A lost token only delays recovery
+// until the lease expires.
+func (j *cleanupJob) chooseAttempt() string {
+	attempt := uuid.NewString()
+	if j.stateDir == "" {
+		return attempt
+	}
+	file := filepath.Join(j.stateDir, j.target.Address.String()+".attempt")
+	if saved, err := os.ReadFile(file); err == nil && j.isResumed && uuid.Validate(string(saved)) == nil {
+		return string(saved)
+	}
+	if err := statedir.WriteFile(file, []byte(attempt)); err != nil {
+		j.log.Warn("cannot save the cleanup attempt; recovery from a crash will be slower", "error", err)
+	}
+	return attempt
+}
+
+// renewLease returns when ctx ends or the attempt has lost its lease.
+func (j *cleanupJob) renewLease(ctx context.Context, attempt string) error {
+	for backoff.Sleep(ctx, leaseRenewal) == nil {
+		if err := j.conductor.Begin(ctx, j.target.UUID, attempt); isCleanupRefused(err) {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// recordOutcome retries until the conductor answers.
+func (j *cleanupJob) recordOutcome(ctx context.Context, attempt string, outcome cyborg.DeviceState, reason string) error {
+	for try := 0; ; try++ {
+		err := j.conductor.Finish(ctx, j.target.UUID, attempt, outcome, reason)
+		if err == nil || isCleanupRefused(err) || cleanupBackoff().Wait(ctx, try) != nil {
+			return err
+		}
+		if try == 0 {
+			j.log.Warn("cannot record the result of a device cleanup; will retry", "error", err)
+		}
+	}
+}
+
+func isCleanupRefused(err error) bool {
+	_, isRefused := errors.AsType[*cyborg.CleanupError](err)
+	_, isGone := errors.AsType[*arq.NotFoundError](err)
+	return isRefused || isGone
+}

@@ -1,0 +1,184 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
+	"github.com/go-cyborg/cyborg/ovo"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+const (
+	featureCleanup = "device cleanup"
+	warnUnenforced = "the conductor cannot enforce cleanup: new devices that need it are withheld, but stored ones can reach " +
+		"the next guest uncleaned; disable them, or upgrade the conductors and raise [upgrade_levels] conductor"
+)
+
+// Reasons for withholding a device.
+const (
+	reasonOldConductor = "the conductor cannot enforce its cleanup; upgrade the conductors"
+	reasonShared       = "a device that needs cleanup must have a PCI address, one accelerator and no mediated devices"
+)
+
+func reportedKey(d *cyborg.DriverDevice) deviceKey {
+	return deviceKeyOf(d.ControlpathID.Value().CpidInfo.Value())
+}
+
+// noteOwner records the devices of a driver that cleans them.
+func (d *discovery) noteOwner(driver Driver, devices []*cyborg.DriverDevice) {
+	if !CleansDevices(driver) {
+		return
+	}
+	if d.owners == nil {
+		d.owners = map[deviceKey]Driver{}
+	}
+	for _, device := range devices {
+		if !device.Stub.Value() {
+			d.owners[reportedKey(device)] = driver
+		}
+	}
+}
+
+// needsMark reports whether a device needs cleanup that its type does not imply.
+func (d *discovery) needsMark(device *cyborg.DriverDevice) bool {
+	return len(d.owners) > 0 && device.Type.Value() != cyborg.NVME && d.owners[reportedKey(device)] != nil
+}
+
+// applyCleanup marks or withholds the devices that need cleanup, and starts pending cleanups. have is nil if the
+// conductor has no object operations.
+func (a *Agent) applyCleanup(ctx context.Context, have *reconcile.Inventory, found *discovery) error {
+	if len(found.owners) == 0 {
+		return nil
+	}
+	stored := indexDevices(have)
+	withheld, err := a.markDevices(ctx, stored, found)
+	if err != nil {
+		return err
+	}
+	for _, d := range found.devices {
+		key := reportedKey(d)
+		switch row, owner := stored[key], found.owners[key]; {
+		case owner == nil:
+		case withheld[key] != "":
+			if have != nil && a.cleanups.noteStatus(key, withheld[key]) {
+				a.log.Warn("device withheld from new guests", "driver", owner.Name(), "address", key.pci.String(), "reason", withheld[key])
+			}
+		case row != nil && row.NeedsCleanup() && row.Type == string(d.Type.Value()):
+			a.startPendingCleanup(owner, row)
+		case isCleaner(owner) && a.cleanups.noteStatus(key, "new"):
+			a.requestResync() // this report stores the device, and the next one starts its cleanup
+		}
+	}
+	return nil
+}
+
+// previewCleanup changes the devices as applyCleanup does, without side effects.
+func (a *Agent) previewCleanup(ctx context.Context, found *discovery) error {
+	if !slices.ContainsFunc(found.devices, found.needsMark) {
+		return nil
+	}
+	store := &storedState{agent: a}
+	if _, err := a.readStored(ctx, store); err != nil && !isConductorTooOld(err) {
+		return err
+	}
+	_, err := a.markDevices(ctx, indexDevices(store.last), found)
+	return err
+}
+
+// markDevices adds [arq.CleanerMark] to the devices that need it. If their cleanup is not guaranteed, it withholds them
+// instead and returns the reasons. stored is nil if the conductor has no object operations.
+func (a *Agent) markDevices(ctx context.Context, stored map[deviceKey]*reconcile.Device, found *discovery) (withheld map[deviceKey]string, err error) {
+	var isEnforced bool
+	if stored != nil && slices.ContainsFunc(found.devices, found.needsMark) {
+		if isEnforced, err = a.isCleanupEnforced(ctx); err != nil {
+			return nil, err
+		}
+	}
+	withheld = map[deviceKey]string{}
+	for i, d := range found.devices {
+		switch key := reportedKey(d); {
+		case found.owners[key] == nil, stored != nil && !found.needsMark(d):
+		case !isEnforced:
+			found.devices[i], withheld[key] = withholdDevice(*d, stored[key] != nil), reasonOldConductor
+		case key.text != "" || isShared(d):
+			found.devices[i], withheld[key] = withholdDevice(*d, stored[key] != nil), reasonShared
+		default:
+			marked := *d // the driver may return d again
+			marked.StdBoardInfo = ovo.NullOf(arq.AddCleanerMark(d.StdBoardInfo.Value()))
+			found.devices[i] = &marked
+		}
+	}
+	return withheld, nil
+}
+
+// isCleanupEnforced asks whether the conductor honors [arq.CleanerMark].
+func (a *Agent) isCleanupEnforced(ctx context.Context) (bool, error) {
+	conductor, ok := a.cfg.Conductor.(FactConductor)
+	if !ok {
+		return false, nil
+	}
+	answer, err := conductor.HostFacts().Read(ctx, a.hostname(), cyborg.FactCleanup)
+	if err != nil && !cyborg.IsHostFactsUnsupported(err) {
+		return false, fmt.Errorf("ask whether the conductor enforces cleanup: %w", err)
+	}
+	return answer == "true", nil
+}
+
+// withholdDevice returns a report entry that gives the device to no new guest. A stored device is reported without
+// capacity; the conductor keeps a handle that is in use. Any other becomes a stub, which a conductor neither adds nor
+// removes.
+func withholdDevice(d cyborg.DriverDevice, isStored bool) *cyborg.DriverDevice {
+	deployables := []*cyborg.DriverDeployable{}
+	for _, p := range d.DeployableList.Value() {
+		empty := *p
+		empty.NumAccelerators, empty.AttachHandleList = ovo.Of[int64](0), ovo.NullOf([]*cyborg.DriverAttachHandle{})
+		deployables = append(deployables, &empty)
+	}
+	d.Stub, d.DeployableList = ovo.Of(!isStored), ovo.Of(deployables)
+	return &d
+}
+
+// isShared reports whether several guests can use the device at once.
+func isShared(d *cyborg.DriverDevice) bool {
+	var units int64
+	for _, p := range d.DeployableList.Value() {
+		units += p.NumAccelerators.Value()
+		for _, h := range p.AttachHandleList.Value() {
+			if arq.HandleType(h.AttachType.Value()) == arq.HandleMDEV {
+				return true
+			}
+		}
+	}
+	return units > 1
+}
+
+// indexDevices returns the stored devices by control path, or nil if have is nil.
+func indexDevices(have *reconcile.Inventory) map[deviceKey]*reconcile.Device {
+	if have == nil {
+		return nil
+	}
+	index := make(map[deviceKey]*reconcile.Device, len(have.Devices))
+	for i := range have.Devices {
+		index[deviceKeyOf(have.Devices[i].ControlPath.Info)] = &have.Devices[i]
+	}
+	return index
+}
+
+// readStored reads the host's inventory if the RPC version cap allows it.
+func (a *Agent) readStored(ctx context.Context, store *storedState) (reconcile.Inventory, error) {
+	if !a.cfg.Conductor.SupportsObjectIndirection() {
+		return reconcile.Inventory{}, &IndirectionError{Feature: featureCleanup, Required: IndirectionVersion, Cap: a.cfg.Conductor.Cap()}
+	}
+	return store.Inventory(ctx, a.hostname())
+}
+
+func isConductorTooOld(err error) bool {
+	_, isCapped := errors.AsType[*IndirectionError](err)
+	_, isOld := errors.AsType[*cyborgrpc.TooOldError](err)
+	return isCapped || isOld
+}

@@ -1,0 +1,117 @@
+package driverkit_test
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/google/uuid"
+
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+func TestIntegrationExampleCleansGPUBetweenTenantsAcrossSIGKILL(t *testing.T) {
+	t.Parallel()
+	c := newCloud(t)
+	for command, want := range map[string]string{"check-config": "10de:25b6", "report": gpu, "explain": "scrubbed_gpu"} {
+		if out := c.run(c.command(example, command)); !strings.Contains(out, want) {
+			t.Errorf("%s does not print %q:\n%s", command, want, out)
+		}
+	}
+	c.write(gpu, "data from before the first report")
+	listen := "127.0.0.1:" + c.findFreePort()
+	kill := c.start(example, "OS_OPERATIONS__LISTEN="+listen)
+	for _, url := range []string{c.api + "/devices", "http://" + listen + "/readyz", "http://" + listen + "/metrics"} {
+		c.waitFor(url, func() bool { return c.call("GET", url, "", nil) == http.StatusOK })
+	}
+	c.call("POST", c.api+"/device_profiles", `[{"name": "gpu", "groups": [{"resources:PGPU": "1"}]}]`, new(any))
+
+	// The data stays while Nova still has the instance on the host.
+	first := c.runTenant()
+	c.deleteARQs(first)
+	c.waitFor("the erase gate", func() bool {
+		_, rest, _ := strings.Cut(c.read("log"), "device cleanup postponed")
+		return strings.Contains(rest, first)
+	})
+	c.wantWithheld(first)
+	c.servers.Delete(first)
+
+	// The agent is killed during a cleanup.
+	second := c.runTenant()
+	c.write("stall", "")
+	c.write("started", "")
+	c.servers.Delete(second)
+	c.deleteARQs(second)
+	c.waitFor("the tool to start", func() bool { return c.read("started") != "" })
+	kill()
+	c.check(os.Remove(c.path("stall")))
+	c.wantWithheld(second)
+	kill = c.start(example)
+
+	// The agent is dead when the tenant leaves.
+	third := c.runTenant()
+	kill()
+	c.servers.Delete(third)
+	c.deleteARQs(third)
+	c.wantWithheld(third)
+	c.start(example)
+	c.runTenant()
+}
+
+// runTenant binds the GPU to a new instance, checks that its memory is empty and writes the instance's UUID to it.
+func (c *cloud) runTenant() (instance string) {
+	c.Helper()
+	instance = uuid.NewString()
+	c.servers.Store(instance, true)
+	c.waitFor("a successful bind", func() bool { return c.isSchedulable() && c.tryBind(instance) })
+	if data := c.read(gpu); data != "" {
+		c.Fatalf("a new tenant read %q", data)
+	}
+	c.write(gpu, instance)
+	return instance
+}
+
+// wantWithheld checks that the GPU still has an instance's data and that no other instance can get it.
+func (c *cloud) wantWithheld(instance string) {
+	c.Helper()
+	if data, isSchedulable, isBound := c.read(gpu), c.isSchedulable(), c.tryBind(uuid.NewString()); data != instance || isSchedulable || isBound {
+		c.Fatalf("data %q, schedulable %t, bound %t; want %q, false, false", data, isSchedulable, isBound, instance)
+	}
+}
+
+func (c *cloud) isSchedulable() bool {
+	inventories, _, err := c.placement.Inventories(reconcile.ProviderUUID(host + "_" + gpu))
+	return err == nil && inventories["PGPU"].Total > inventories["PGPU"].Reserved
+}
+
+func (c *cloud) tryBind(instance string) bool {
+	var created struct {
+		ARQs []struct {
+			UUID  string `json:"uuid"`
+			State string `json:"state"`
+		} `json:"arqs"`
+	}
+	url := c.api + "/accelerator_requests"
+	c.call("POST", url, `{"device_profile_name": "gpu"}`, &created)
+	q := &created.ARQs[0]
+	c.call("PATCH", url, fmt.Sprintf(`{%q: [{"op": "add", "path": "/hostname", "value": %q},
+		{"op": "add", "path": "/device_rp_uuid", "value": %q}, {"op": "add", "path": "/instance_uuid", "value": %q}]}`,
+		q.UUID, host, reconcile.ProviderUUID(host+"_"+gpu), instance), nil)
+	c.waitFor("the result of a bind", func() bool {
+		c.call("GET", url+"/"+q.UUID, "", q)
+		return q.State == "Bound" || q.State == "BindFailed"
+	})
+	if q.State != "Bound" {
+		c.deleteARQs(instance)
+	}
+	return q.State == "Bound"
+}
+
+func (c *cloud) deleteARQs(instance string) {
+	c.Helper()
+	if status := c.call("DELETE", c.api+"/accelerator_requests?instance="+instance, "", nil); status != http.StatusNoContent {
+		c.Fatalf("delete the ARQs of %s: status %d", instance, status)
+	}
+}

@@ -1,0 +1,160 @@
+package nvmecleanup_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/agent"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/reconcile"
+	"github.com/go-cyborg/cyborg/rpc"
+)
+
+func TestCardOfAnyTypeIsCleanedBetweenGuests(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []cyborg.DeviceType{cyborg.NVME, cyborg.GPU, cyborg.SSD, cyborg.AICHIP} {
+		t.Run(string(kind), func(t *testing.T) {
+			withCard(t, func(w *world, c *card) {
+				c.kind = kind
+				for _, d := range []agent.Driver{cardCustodian{c}, cardCleaner{c}} {
+					c.restartAgent(d)
+					for range 2 {
+						pass(2 * time.Minute)
+						w.unbind(c.runGuest())
+						c.wantUnbindable()
+					}
+				}
+				c.wantCalls(4)
+			})
+		})
+	}
+}
+
+func TestCardIsQuarantinedAfterFiveFailures(t *testing.T) {
+	withCard(t, func(w *world, c *card) {
+		c.failures.Store(7)
+		c.restartAgent(cardCleaner{c})
+		pass(3 * time.Minute)
+		w.want(reconcile.StateError, 1)
+		c.wantCalls(5)
+		c.wantUnbindable()
+		w.check(w.store.RetryCleanup(t.Context(), w.device(slotOne).UUID))
+		pass(2 * time.Minute)
+		c.runGuest()
+	})
+}
+
+func TestCardIsNotCleanedWhileOpen(t *testing.T) {
+	withCard(t, func(w *world, c *card) {
+		c.isOpen.Store(true)
+		c.restartAgent(cardCleaner{c})
+		pass(3 * time.Minute)
+		w.want(reconcile.StatePendingCleaning, 1)
+		c.wantCalls(0)
+		c.isOpen.Store(false)
+		pass(time.Minute)
+		c.runGuest()
+	})
+}
+
+func TestCardCleanupSurvivesRestartsAndOutage(t *testing.T) {
+	withCard(t, func(w *world, c *card) {
+		c.minutes.Store(5)
+		c.restartAgent(cardCleaner{c})
+		pass(3 * time.Minute)
+		c.restartAgent(cardCleaner{c})
+		c.wantCalls(2)
+		c.restartAgent(cardCleaner{c}, func(cfg *agent.Config) { cfg.StateDir = "" })
+		c.wantCalls(2) // the lease has not expired
+		pass(3 * time.Minute)
+		w.down.Store(true)
+		pass(6 * time.Minute)
+		c.wantUnbindable()
+		w.down.Store(false)
+		pass(time.Minute)
+		c.wantCalls(3)
+		c.runGuest()
+	})
+}
+
+func TestCardKeepsItsCleanupAcrossDriverChanges(t *testing.T) {
+	withCard(t, func(w *world, c *card) {
+		c.restartAgent(c)
+		request := w.bind()
+		c.restartAgent(cardCleaner{c})
+		pass(2 * time.Minute)
+		w.want(reconcile.StateAllocated, 1)
+		c.wantCalls(0)
+
+		c.restartAgent(c)
+		w.unbind(request)
+		pass(2 * time.Minute)
+		w.want(reconcile.StatePendingCleaning, 1)
+		c.wantUnbindable()
+
+		c.restartAgent(cardCleaner{c})
+		c.restartAgent(c) // a clean card may lose its cleaner
+		w.unbind(w.bind())
+		w.unbind(w.bind())
+		c.isClean.Store(false)
+		c.restartAgent(cardCleaner{c})
+		c.runGuest()
+	})
+}
+
+func TestCardIsWithheldFromAnOlderConductor(t *testing.T) {
+	withCard(t, func(w *world, c *card) {
+		c.restartAgent(cardCleaner{c}, withoutFacts)
+		if d := w.device(slotOne); d.ID != 0 {
+			t.Errorf("a new card was stored: %+v", d)
+		}
+		c.restartAgent(c)
+		before := w.device(slotOne).Deployables[0].UUID
+		c.restartAgent(cardCleaner{c}, withoutFacts)
+		c.wantUnbindable()
+		c.restartAgent(cardCleaner{c})
+		c.runGuest()
+		if after := w.device(slotOne).Deployables[0].UUID; after != before {
+			t.Errorf("the deployable changed from %s to %s", before, after)
+		}
+	})
+}
+
+func TestCardIsNeitherAddedNorRemovedWithoutObjectOperations(t *testing.T) {
+	withCard(t, func(w *world, c *card) {
+		c.cap = rpc.Version{Major: 1}
+		mustReport := func(cfg *agent.Config) { cfg.Inventory, cfg.Reported = nil, w.check }
+		c.restartAgent(cardCleaner{c}, mustReport)
+		c.wantUnbindable()
+		c.restartAgent(c)
+		c.restartAgent(cardCleaner{c}, mustReport)
+		w.want(reconcile.StateAvailable, 0)
+	})
+}
+
+func TestCardUsedThroughAnOlderConductorIsCleaned(t *testing.T) {
+	withCard(t, func(w *world, c *card) {
+		c.restartAgent(cardCleaner{c})
+		for _, isFoundByBind := range []bool{true, false} {
+			c.isClean.Store(false)
+			_, err := w.db.ExecContext(t.Context(), "UPDATE attach_handles SET updated_at = datetime('now')") // the only trace of a guest
+			w.check(err)
+			if isFoundByBind {
+				c.wantUnbindable()
+			}
+			pass(3 * time.Minute)
+		}
+		c.wantCalls(3)
+		c.runGuest()
+	})
+}
+
+func TestCardWithMediatedDevicesIsWithheld(t *testing.T) {
+	withCard(t, func(w *world, c *card) {
+		c.handle = "MDEV"
+		c.restartAgent(cardCleaner{c}, func(cfg *agent.Config) { cfg.Reported = w.check })
+		if d := w.device(slotOne); d.ID != 0 {
+			t.Errorf("the card was stored: %+v", d)
+		}
+	})
+}

@@ -1,0 +1,45 @@
+package sysfs
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/go-cyborg/cyborg/pci"
+)
+
+// IsOpenInVFIO reports whether a process, such as a guest, has a function's VFIO group open. root is the mount point of
+// sysfs; the group files are expected in dev/vfio beside it. An error means that the answer is unknown.
+//
+// A group can be opened only once, and the check briefly opens it. Do not check a function whose guest may be starting.
+func IsOpenInVFIO(root string, a pci.Address) (bool, error) {
+	devices := filepath.Join(root, "bus", "pci", "devices")
+	target, err := os.Readlink(filepath.Join(devices, a.String(), "driver"))
+	switch driver := filepath.Base(target); {
+	case errors.Is(err, fs.ErrNotExist): // the kernel does not unbind or remove a function while it is open
+		_, err = os.Stat(devices)
+		return false, err
+	case err != nil:
+		return false, err
+	case strings.Contains(driver, "uio"):
+		return false, fmt.Errorf("the driver %s does not reveal the users of %s; unbind it once the device is unused", driver, a)
+	case !strings.Contains(driver, "vfio"):
+		return false, nil
+	}
+	group, err := os.Readlink(filepath.Join(devices, a.String(), "iommu_group"))
+	if err != nil {
+		return false, err
+	}
+	f, err := os.OpenFile(filepath.Join(root, "..", "dev", "vfio", filepath.Base(group)), os.O_RDWR, 0)
+	if errors.Is(err, syscall.EBUSY) {
+		return true, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	return false, f.Close()
+}
