@@ -14,7 +14,7 @@ func TestCardOfAnyTypeIsCleanedBetweenGuests(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []cyborg.DeviceType{cyborg.NVME, cyborg.GPU, cyborg.SSD, cyborg.AICHIP} {
 		t.Run(string(kind), func(t *testing.T) {
-			withCard(t, func(w *world, c *card) {
+			withCard(t, func(w *world, c *cardDriver) {
 				c.kind = kind
 				for _, d := range []agent.Driver{cardCustodian{c}, cardCleaner{c}} {
 					c.restartAgent(d)
@@ -31,21 +31,21 @@ func TestCardOfAnyTypeIsCleanedBetweenGuests(t *testing.T) {
 }
 
 func TestCardIsQuarantinedAfterFiveFailures(t *testing.T) {
-	withCard(t, func(w *world, c *card) {
+	withCard(t, func(w *world, c *cardDriver) {
 		c.failures.Store(7)
 		c.restartAgent(cardCleaner{c})
 		pass(3 * time.Minute)
 		w.want(reconcile.StateError, 1)
 		c.wantCalls(5)
 		c.wantUnbindable()
-		w.check(w.store.RetryCleanup(t.Context(), w.device(slotOne).UUID))
+		w.check(w.store.RetryCleanup(w.t.Context(), w.device(slotOne).UUID))
 		pass(2 * time.Minute)
 		c.runGuest()
 	})
 }
 
 func TestCardIsNotCleanedWhileOpen(t *testing.T) {
-	withCard(t, func(w *world, c *card) {
+	withCard(t, func(w *world, c *cardDriver) {
 		c.isOpen.Store(true)
 		c.restartAgent(cardCleaner{c})
 		pass(3 * time.Minute)
@@ -58,7 +58,7 @@ func TestCardIsNotCleanedWhileOpen(t *testing.T) {
 }
 
 func TestCardCleanupSurvivesRestartsAndOutage(t *testing.T) {
-	withCard(t, func(w *world, c *card) {
+	withCard(t, func(w *world, c *cardDriver) {
 		c.minutes.Store(5)
 		c.restartAgent(cardCleaner{c})
 		pass(3 * time.Minute)
@@ -78,7 +78,7 @@ func TestCardCleanupSurvivesRestartsAndOutage(t *testing.T) {
 }
 
 func TestCardKeepsItsCleanupAcrossDriverChanges(t *testing.T) {
-	withCard(t, func(w *world, c *card) {
+	withCard(t, func(w *world, c *cardDriver) {
 		c.restartAgent(c)
 		request := w.bind()
 		c.restartAgent(cardCleaner{c})
@@ -103,7 +103,7 @@ func TestCardKeepsItsCleanupAcrossDriverChanges(t *testing.T) {
 }
 
 func TestCardIsWithheldFromAnOlderConductor(t *testing.T) {
-	withCard(t, func(w *world, c *card) {
+	withCard(t, func(w *world, c *cardDriver) {
 		c.restartAgent(cardCleaner{c}, withoutFacts)
 		if d := w.device(slotOne); d.ID != 0 {
 			t.Errorf("a new card was stored: %+v", d)
@@ -121,7 +121,7 @@ func TestCardIsWithheldFromAnOlderConductor(t *testing.T) {
 }
 
 func TestCardIsNeitherAddedNorRemovedWithoutObjectOperations(t *testing.T) {
-	withCard(t, func(w *world, c *card) {
+	withCard(t, func(w *world, c *cardDriver) {
 		c.cap = rpc.Version{Major: 1}
 		mustReport := func(cfg *agent.Config) { cfg.Inventory, cfg.Reported = nil, w.check }
 		c.restartAgent(cardCleaner{c}, mustReport)
@@ -133,11 +133,11 @@ func TestCardIsNeitherAddedNorRemovedWithoutObjectOperations(t *testing.T) {
 }
 
 func TestCardUsedThroughAnOlderConductorIsCleaned(t *testing.T) {
-	withCard(t, func(w *world, c *card) {
+	withCard(t, func(w *world, c *cardDriver) {
 		c.restartAgent(cardCleaner{c})
 		for _, isFoundByBind := range []bool{true, false} {
 			c.isClean.Store(false)
-			_, err := w.db.ExecContext(t.Context(), "UPDATE attach_handles SET updated_at = datetime('now')") // the only trace of a guest
+			_, err := w.db.ExecContext(w.t.Context(), "UPDATE attach_handles SET updated_at = datetime('now')") // the only trace of a guest
 			w.check(err)
 			if isFoundByBind {
 				c.wantUnbindable()
@@ -150,7 +150,7 @@ func TestCardUsedThroughAnOlderConductorIsCleaned(t *testing.T) {
 }
 
 func TestCardWithMediatedDevicesIsWithheld(t *testing.T) {
-	withCard(t, func(w *world, c *card) {
+	withCard(t, func(w *world, c *cardDriver) {
 		c.handle = "MDEV"
 		c.restartAgent(cardCleaner{c}, func(cfg *agent.Config) { cfg.Reported = w.check })
 		if d := w.device(slotOne); d.ID != 0 {

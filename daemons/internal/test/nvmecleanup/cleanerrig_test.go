@@ -22,8 +22,8 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// card is a driver without cleanup for one simulated card at slotOne.
-type card struct {
+// cardDriver is a driver without cleanup for one simulated card at slotOne.
+type cardDriver struct {
 	w               *world
 	kind            cyborg.DeviceType
 	handle          string
@@ -34,11 +34,11 @@ type card struct {
 	minutes         atomic.Int64 // duration of a cleanup
 }
 
-func (*card) Name() string { return "card" }
+func (*cardDriver) Name() string { return "card" }
 
-func (*card) InitHost(context.Context, agent.Caps) (agent.Needs, error) { return agent.Needs{}, nil }
+func (*cardDriver) InitHost(context.Context, agent.Caps) (agent.Needs, error) { return agent.Needs{}, nil }
 
-func (c *card) Discover(context.Context) ([]*cyborg.DriverDevice, error) {
+func (c *cardDriver) Discover(context.Context) ([]*cyborg.DriverDevice, error) {
 	at := pci.Address{Bus: 1}
 	return []*cyborg.DriverDevice{{
 		Vendor: ovo.Of("10de"), Model: ovo.Of("25b6"), Type: ovo.Of(c.kind), StdBoardInfo: ovo.NullOf("{}"), VendorBoardInfo: ovo.NullOf("{}"),
@@ -52,7 +52,7 @@ func (c *card) Discover(context.Context) ([]*cyborg.DriverDevice, error) {
 }
 
 // cardCleaner adds [agent.Cleaner] to a card.
-type cardCleaner struct{ *card }
+type cardCleaner struct{ *cardDriver }
 
 func (c cardCleaner) IsInUse(context.Context, agent.CleanupTarget) (bool, error) {
 	return c.isOpen.Load(), nil
@@ -68,7 +68,7 @@ func (c cardCleaner) CleanDevice(ctx context.Context, _ agent.CleanupTarget) err
 }
 
 // cardCustodian adds [agent.Custodian] to a card.
-type cardCustodian struct{ *card }
+type cardCustodian struct{ *cardDriver }
 
 func (cardCustodian) Start(context.Context, func()) (func(), error) { return func() {}, nil }
 
@@ -84,11 +84,11 @@ func (c cardCustodian) Stored(ctx context.Context, have reconcile.Inventory) {
 	}
 }
 
-func withCard(t *testing.T, play func(*world, *card)) {
+func withCard(t *testing.T, play func(*world, *cardDriver)) {
 	t.Helper()
 	inWorld(t, func(w *world) {
 		w.startConductor()
-		play(w, &card{w: w, kind: cyborg.GPU, handle: "PCI"})
+		play(w, &cardDriver{w: w, kind: cyborg.GPU, handle: "PCI"})
 	})
 }
 
@@ -96,7 +96,7 @@ func withCard(t *testing.T, play func(*world, *card)) {
 func withoutFacts(cfg *agent.Config) { cfg.Conductor = struct{ agent.Conductor }{cfg.Conductor} }
 
 // restartAgent replaces the agent with one that runs d, and lets it report.
-func (c *card) restartAgent(d agent.Driver, options ...func(*agent.Config)) {
+func (c *cardDriver) restartAgent(d agent.Driver, options ...func(*agent.Config)) {
 	w := c.w
 	w.agent.end()
 	remote, err := agent.Connect(w.bus, agent.ConnectConfig{Cap: c.cap, RouteWait: time.Second, Interceptors: []rpc.Interceptor{w.outage}})
@@ -124,7 +124,7 @@ func (c *card) restartAgent(d agent.Driver, options ...func(*agent.Config)) {
 }
 
 // runGuest binds the card, checks that it is clean and makes it dirty.
-func (c *card) runGuest() (request string) {
+func (c *cardDriver) runGuest() (request string) {
 	c.w.t.Helper()
 	c.w.want(reconcile.StateAvailable, 0)
 	request = c.w.bind()
@@ -135,14 +135,14 @@ func (c *card) runGuest() (request string) {
 	return request
 }
 
-func (c *card) wantUnbindable() {
+func (c *cardDriver) wantUnbindable() {
 	c.w.t.Helper()
 	if _, state := c.w.bindOn(hostname, slotOne); state != arq.BindFailed {
 		c.w.t.Fatalf("the bind is %s, want BindFailed", state)
 	}
 }
 
-func (c *card) wantCalls(want int64) {
+func (c *cardDriver) wantCalls(want int64) {
 	c.w.t.Helper()
 	if got := c.calls.Load(); got != want {
 		c.w.t.Errorf("%d cleanups, want %d", got, want)
