@@ -59,12 +59,17 @@ func TestIntegrationCustomMediatorIsCalledOverRPC(t *testing.T) {
 	})
 	bus, err := amqp.Open(amqp.Config{URL: url, ControlExchange: "test"})
 	check(err)
-	client := rpc.NewClient(bus, rpc.ClientConfig{RouteWait: time.Minute})
+	client := rpc.NewClient(bus, rpc.ClientConfig{})
 	agents, err := cyborgrpc.NewAgentAPI(client, cyborgrpc.DefaultLimits())
 	check(err)
-	err = agents.CreateVGPUMdev(rpc.WithRequest(t.Context(), rpc.AdminContext()), "h", cyborgrpc.MdevArgs{
-		PCIAddr: "0000:81:00.0", AskedType: "npu-1", AHUUID: "11111111-1111-4111-8111-111111111111",
-	})
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); <-time.After(50 * time.Millisecond) {
+		err = agents.CreateVGPUMdev(rpc.WithRequest(t.Context(), rpc.AdminContext()), "h", cyborgrpc.MdevArgs{
+			PCIAddr: "0000:81:00.0", AskedType: "npu-1", AHUUID: "11111111-1111-4111-8111-111111111111",
+		})
+		if !strings.Contains(fmt.Sprint(err), "no queue") { // the agent has started
+			break
+		}
+	}
 	if err == nil || !strings.Contains(err.Error(), "0000:81:00.0 has no free npu-1") {
 		t.Errorf("CreateVGPUMdev() = %v, want the driver's error", err)
 	}
