@@ -188,11 +188,18 @@ func (c *change) diffDeployable(p, q *Deployable) {
 	}
 	var m handleMatch
 	if !sameHandles(p.Handles, q.Handles) {
-		if m = matchHandles(p.Handles, q.Handles); !c.mayCreate(p, q, m) {
+		m = matchHandles(p.Handles, q.Handles)
+		canCreate := c.mayCreate(p, q, m)
+		if c.hasChangedKind(p, q, m) {
+			c.withholdDeployable(p)
+			return
+		}
+		if !canCreate {
 			c.providers = append(c.providers, c.holdSteps(c.h, p)...)
 			return
 		}
 	}
+	rows, problems := len(c.rows), len(c.plan.Problems)
 	class, traits := c.diffAttributes(p, q)
 	if p.NumAccelerators != q.NumAccelerators {
 		c.rows = append(c.rows, SetNumAccelerators{Deployable: p.ID, From: p.NumAccelerators, To: q.NumAccelerators})
@@ -201,6 +208,11 @@ func (c *change) diffDeployable(p, q *Deployable) {
 		c.rows = append(c.rows, SetDriverName{Deployable: p.ID, To: *q.DriverName})
 	}
 	missing, removed := c.diffHandles(p, q, m)
+	if slices.ContainsFunc(c.plan.Problems[problems:], isChangeUnderGuest) {
+		c.rows = c.rows[:rows]
+		c.withholdDeployable(p)
+		return
+	}
 	retained := countExtraUnits(q, missing)
 
 	known := c.inTree(p)

@@ -257,7 +257,9 @@ func (d *differ) planStoredDevices() {
 		h := &d.have.Devices[j]
 		i := d.found[j]
 		switch {
-		case d.stub[j], d.twin[j] == twinFrozen && d.isGroupReported(j):
+		case d.stub[j]:
+			d.planStub(j)
+		case d.twin[j] == twinFrozen && d.isGroupReported(j):
 			d.planSkippedDevice(j)
 		case d.twin[j] == twinDrop:
 			d.planRemove(j)

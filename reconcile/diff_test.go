@@ -187,7 +187,7 @@ var diffTests = []struct {
 	},
 	{
 		name: "another class while held", have: []device{row(0, used)}, want: []device{reported(0, attribute("rc", "PGPU"))},
-		plan: []string{"problem class_change_while_held attribute rc CUSTOM_PCI PGPU", "unchanged 1"},
+		plan: []string{"update", "  withdraw P0", "  reserve provider P0: CUSTOM_PCI total=1 reserved=1", "problem class_change_while_held attribute rc CUSTOM_PCI PGPU"},
 	},
 	{
 		name: "an attribute that Placement does not see", have: []device{row(0)}, want: []device{reported(0, attribute("note", "x"))},
@@ -222,7 +222,7 @@ var diffTests = []struct {
 	},
 	{
 		name: "another network of a held handle", have: []device{row(0, used)}, want: []device{reported(0, more(`"physical_network": "a"`))},
-		plan: []string{`problem handle_change_while_held attach_info ` + vf(0).ControlPath.Info + ` {"bus": "00", "device": "00", "domain": "0000", "function": "0", "physical_network": "a"}`, "unchanged 1"},
+		plan: []string{"update", "  withdraw P0", "  reserve provider P0: CUSTOM_PCI total=1 reserved=1", `problem handle_change_while_held attach_info ` + vf(0).ControlPath.Info + ` {"bus": "00", "device": "00", "domain": "0000", "function": "0", "physical_network": "a"}`},
 	},
 	{
 		name: "stored managed is no boolean", have: []device{row(0, more(`"managed": "no"`))}, want: []device{reported(0)},

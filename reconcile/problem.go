@@ -46,15 +46,17 @@ const (
 	ReasonMissing ProblemReason = "missing_but_held"
 	// ReasonDisabled: a disabled device is not reported; it is retained until it is enabled or the host is forgotten.
 	ReasonDisabled ProblemReason = "missing_but_disabled"
+	// ReasonFaulty: the agent cannot read or describe the device; it is retained, reserved in full.
+	ReasonFaulty ProblemReason = "device_faulty"
 	// ReasonManaged: the reported managed mode differs from the stored one, which is kept. Only the agent's in-place
 	// update changes it.
 	ReasonManaged ProblemReason = "managed_conflict"
 	// ReasonInfo: a stored attach_info is invalid; it is left unchanged.
 	ReasonInfo ProblemReason = "invalid_attach_info"
-	// ReasonHandleHeld: the report would change a held handle; it stays.
+	// ReasonHandleHeld: the report would change a held handle; its deployable stays, reserved in full.
 	ReasonHandleHeld ProblemReason = "handle_change_while_held"
 	// ReasonClassHeld: the resource class of a deployable may not change while
-	// something is allocated from it; the old class stays.
+	// something is allocated from it; the old class stays. A held deployable is reserved in full.
 	ReasonClassHeld ProblemReason = "class_change_while_held"
 	// ReasonNoClass: a stored deployable has no resource class, so its
 	// inventory cannot be reserved.

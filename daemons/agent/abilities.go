@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/go-cyborg/cyborg/pci"
 )
 
 // Programmer is an optional interface for a [Driver] that can load images onto its cards. The agent never calls it
-// concurrently with discovery or a [Mediator] method.
+// concurrently with the driver's other methods, unless the driver is a [ConcurrentDriver].
 type Programmer interface {
 	// Programs reports whether the driver's deployables have this driver name.
 	Programs(driverName string) bool
@@ -31,16 +32,25 @@ type Mediator interface {
 	RemoveMdev(ctx context.Context, parent pci.Address, kind, uuid string) error
 }
 
+// ConcurrentDriver is an optional interface for a [Programmer] or [Mediator]. Without it, one slow card delays all cards of
+// the driver.
+type ConcurrentDriver interface {
+	// IsConcurrent reports whether operations on different cards may overlap each other and Discover.
+	IsConcurrent() bool
+}
+
 // ErrUnable means that no enabled driver supports the requested operation.
 var ErrUnable = errors.New("no enabled driver supports this operation")
 
 // Program loads an image onto a device, using the [Programmer] that handles driverName.
-func (a *Agent) Program(ctx context.Context, driverName string, path ControlPath, image string) (bool, error) {
-	a.driverMu.Lock()
-	defer a.driverMu.Unlock()
-	for _, d := range a.cfg.Drivers {
+func (a *Agent) Program(ctx context.Context, driverName string, path ControlPath, image string) (isLoaded bool, err error) {
+	for i, d := range a.cfg.Drivers {
 		if p, ok := d.(Programmer); ok && p.Programs(driverName) {
-			return p.Program(ctx, path, image)
+			err = a.runOperation(ctx, i, deviceKeyOf(path.Info), programLimit, func() (err error) {
+				isLoaded, err = p.Program(ctx, path, image)
+				return err
+			})
+			return isLoaded, err
 		}
 	}
 	return false, fmt.Errorf("program a device of driver %q: %w", driverName, ErrUnable)
@@ -48,21 +58,33 @@ func (a *Agent) Program(ctx context.Context, driverName string, path ControlPath
 
 // CreateMdev creates a mediated device, using the first driver that is a [Mediator].
 func (a *Agent) CreateMdev(ctx context.Context, parent pci.Address, kind, uuid string) error {
-	return a.withMediator(func(m Mediator) error { return m.CreateMdev(ctx, parent, kind, uuid) })
+	a.requestedMdevs.Store(uuid, true)
+	return a.withMediator(ctx, parent, nil, func(m Mediator) error { return m.CreateMdev(ctx, parent, kind, uuid) })
 }
 
-// RemoveMdev removes a mediated device, using the first driver that is a [Mediator].
+// RemoveMdev removes a mediated device, using the first driver that is a [Mediator] or else Config.FallbackMediator.
 func (a *Agent) RemoveMdev(ctx context.Context, parent pci.Address, kind, uuid string) error {
-	return a.withMediator(func(m Mediator) error { return m.RemoveMdev(ctx, parent, kind, uuid) })
+	a.requestedMdevs.Store(uuid, true)
+	return a.withMediator(ctx, parent, a.cfg.FallbackMediator, func(m Mediator) error { return m.RemoveMdev(ctx, parent, kind, uuid) })
 }
 
-func (a *Agent) withMediator(do func(Mediator) error) error {
-	a.driverMu.Lock()
-	defer a.driverMu.Unlock()
-	for _, d := range a.cfg.Drivers {
+func (a *Agent) withMediator(ctx context.Context, parent pci.Address, fallback Mediator, do func(Mediator) error) error {
+	card := deviceKey{pci: parent}
+	for i, d := range a.cfg.Drivers {
 		if m, ok := d.(Mediator); ok {
-			return do(m)
+			return a.runOperation(ctx, i, card, mdevLimit, func() error { return do(m) })
 		}
 	}
-	return fmt.Errorf("mediated devices: %w", ErrUnable)
+	if fallback == nil {
+		return fmt.Errorf("mediated devices: %w", ErrUnable)
+	}
+	return a.cardLocks.run(ctx, card, mdevLimit, func() error { return do(fallback) })
+}
+
+// runOperation runs an operation of the driver with the given index. It locks only the card if the driver allows that.
+func (a *Agent) runOperation(ctx context.Context, driver int, card deviceKey, limit time.Duration, do func() error) error {
+	if d, ok := a.cfg.Drivers[driver].(ConcurrentDriver); ok && d.IsConcurrent() {
+		return a.cardLocks.run(ctx, card, limit, do)
+	}
+	return a.driverLocks.run(ctx, driver, limit, do)
 }

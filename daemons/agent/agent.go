@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/ovo"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/reconcile"
 )
 
 // Agent discovers and reports the accelerators of one host. Call [Agent.Run] at most once.
@@ -24,10 +25,16 @@ type Agent struct {
 
 	cleanups cleanupJobs
 
-	driverMu sync.Mutex // serializes driver calls
+	driverLocks lockTable[int] // by index in cfg.Drivers
+	cardLocks   lockTable[deviceKey]
 
-	mu   sync.Mutex
-	name string // name of the host's resource provider in Placement
+	restoredHost   string               // host name under which missingMdevs was read
+	missingMdevs   map[string]boundMdev // still to be recreated, by UUID
+	requestedMdevs sync.Map             // set of the UUIDs passed to CreateMdev or RemoveMdev
+
+	mu        sync.Mutex
+	name      string                    // name of the host's resource provider in Placement
+	lastPaths [][]reconcile.ControlPath // result of each driver's last discovery
 }
 
 // New returns an agent that is not yet running. The error lists all problems in cfg.
@@ -46,6 +53,7 @@ func New(cfg Config) (*Agent, error) {
 		return nil, err
 	}
 	a := &Agent{cfg: cfg, warned: map[string]bool{}, objects: objects, resync: make(chan struct{}, 1)}
+	a.lastPaths = make([][]reconcile.ControlPath, len(cfg.Drivers))
 	a.setHostname(cfg.Hostname)
 	return a, nil
 }

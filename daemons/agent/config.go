@@ -36,6 +36,9 @@ type Config struct {
 	Inventory Inventory
 	// PCI shows which reported functions exclude each other; see [pci.Topology]. If nil, the agent reads /sys.
 	PCI PCITree
+	// FallbackMediator, if not nil, removes and recreates the mediated devices of existing guests when no driver is a
+	// [Mediator]. It may be called concurrently for different cards.
+	FallbackMediator Mediator
 	// NUMANodes adds each device's NUMA node to its attach handles. Cyborg 17 conductors would replace such handles, so
 	// set it only after all conductors are permanently upgraded.
 	NUMANodes bool
@@ -51,6 +54,8 @@ type Config struct {
 	// NoRules, if not nil, is called on every report with an error that wraps the drivers' *[NoRulesError] values, or
 	// with nil if all drivers have rules.
 	NoRules func(error)
+	// Discovered, if not nil, is called before every report with the devices by driver name. It must not modify them.
+	Discovered func(map[string][]*cyborg.DriverDevice)
 	// Reported, if not nil, is called with the result of every report, including the first.
 	Reported func(error)
 	// Logger receives state changes and problems. If nil, logs are discarded.

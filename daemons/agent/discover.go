@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/go-cyborg/cyborg/arq"
-	"github.com/go-cyborg/cyborg/daemons/internal/inventory"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/reconcile"
 )
 
 // discovery is the combined result of one Discover call on each driver.
@@ -18,6 +19,8 @@ type discovery struct {
 	failed  error              // joined transient errors; the state of those drivers' devices is unknown
 	noRules error              // joined *[NoRulesError] values
 	present map[deviceKey]bool // functions on the bus, as seen by drivers without rules
+
+	byDriver map[string][]*cyborg.DriverDevice
 }
 
 // isIncomplete reports whether the host may have stored devices that no driver reported.
@@ -25,13 +28,13 @@ func (d *discovery) isIncomplete() bool { return d.failed != nil || d.noRules !=
 
 // discover runs discovery on every driver. It fails if all drivers fail or if any returns a ConfigError.
 func (a *Agent) discover(ctx context.Context) (discovery, error) {
-	a.driverMu.Lock()
-	defer a.driverMu.Unlock()
-	all := discovery{present: map[deviceKey]bool{}}
+	start := time.Now()
+	all := discovery{present: map[deviceKey]bool{}, byDriver: map[string][]*cyborg.DriverDevice{}}
 	var failures, noRules []error
 	silent := 0 // number of drivers that failed and returned no devices
-	for _, d := range a.cfg.Drivers {
-		found, err := a.discoverDriver(ctx, d)
+	for i, d := range a.cfg.Drivers {
+		found, err := a.discoverIsolated(ctx, i)
+		all.byDriver[d.Name()] = found
 		all.devices = append(all.devices, found...)
 		all.noteOwner(d, found)
 		if err == nil {
@@ -57,6 +60,7 @@ func (a *Agent) discover(ctx context.Context) (discovery, error) {
 	if silent == len(a.cfg.Drivers) {
 		return discovery{}, all.failed
 	}
+	a.stubUnsettledCards(&all, start)
 	return all, nil
 }
 
@@ -88,12 +92,14 @@ func (a *Agent) addStubs(ctx context.Context, store *storedState, found *discove
 	for _, d := range found.devices {
 		reported[deviceKeyOf(d.ControlpathID.Value().CpidInfo.Value())] = true
 	}
+	var unreported []reconcile.Device
 	for _, d := range store.last.Devices {
 		at := deviceKeyOf(d.ControlPath.Info)
 		if !reported[at] && (found.failed != nil || found.present[at]) {
-			found.devices = append(found.devices, inventory.Stub(d))
+			unreported = append(unreported, d)
 		}
 	}
+	found.devices = append(found.devices, a.newStoredStubs(unreported)...)
 	return nil
 }
 

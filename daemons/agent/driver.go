@@ -33,7 +33,8 @@ type Driver interface {
 	InitHost(ctx context.Context, conductor Caps) (Needs, error)
 	// Discover lists the host's devices. A *[ConfigError] aborts startup or, later, withholds the report. A
 	// *[NoRulesError] means that no selection rules are configured. Any other error is transient and leaves stored
-	// devices unchanged. If the host cannot be read, Discover must return an error, not an empty list.
+	// devices unchanged. If the host cannot be read, Discover must return an error, not an empty list. For a single bad
+	// card, list a [FaultyDevice] instead. After a minute, the agent reports without the driver, unless it is a [Custodian].
 	Discover(ctx context.Context) ([]*cyborg.DriverDevice, error)
 }
 

@@ -33,7 +33,11 @@ func (a *Agent) reportOnce(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if a.cfg.Discovered != nil {
+		a.cfg.Discovered(found.byDriver)
+	}
 	err = a.prepareReport(ctx, store, &found)
+	a.restoreMdevs(ctx, store.last)
 	if err := a.handleNoRules(&found, err); err != nil {
 		return err
 	}

@@ -12,12 +12,7 @@ import (
 // Attribute reads a sysfs file of a PCI function, such as "nvidia/current_vgpu_type", and trims surrounding white
 // space. Use it for files that [FS.Scan] does not read. If the file is missing, the error matches [io/fs.ErrNotExist].
 func (f FS) Attribute(a pci.Address, name string) (string, error) {
-	root, err := f.open(f.root)
-	if err != nil {
-		return "", fmt.Errorf("read %s of %s: %w", name, a, err)
-	}
-	defer func() { _ = root.close() }()
-	data, err := root.read(path.Join(devicesDir, a.String(), name))
+	data, err := readFunction(f, a, func(root directory) ([]byte, error) { return root.read(path.Join(devicesDir, a.String(), name)) })
 	if err != nil {
 		return "", fmt.Errorf("read %s of %s: %w", name, a, err)
 	}
@@ -27,12 +22,7 @@ func (f FS) Attribute(a pci.Address, name string) (string, error) {
 // Entries returns the sorted names in a subdirectory of a PCI function. If the directory is missing, the error matches
 // [io/fs.ErrNotExist].
 func (f FS) Entries(a pci.Address, name string) ([]string, error) {
-	root, err := f.open(f.root)
-	if err != nil {
-		return nil, fmt.Errorf("list %s of %s: %w", name, a, err)
-	}
-	defer func() { _ = root.close() }()
-	names, err := root.list(path.Join(devicesDir, a.String(), name))
+	names, err := readFunction(f, a, func(root directory) ([]string, error) { return root.list(path.Join(devicesDir, a.String(), name)) })
 	if err != nil {
 		return nil, fmt.Errorf("list %s of %s: %w", name, a, err)
 	}

@@ -25,8 +25,9 @@ var ErrUnreadable = errors.New("no listed pci device can be read")
 
 // FS is a sysfs tree. It holds no open file and is safe for concurrent use.
 type FS struct {
-	root string
-	open func(path string) (directory, error)
+	root  string
+	open  func(path string) (directory, error)
+	guard *guard // nil unless the tree is isolated
 }
 
 // New returns the sysfs tree at root, which is "/sys" or a directory with the same layout. It opens no files.
@@ -62,13 +63,13 @@ func (f FS) scan() ([]pci.Device, []pci.Warning, error) {
 		wide     []string
 	)
 	slices.Sort(names)
-	for i, f := range readAll(root, names) {
+	for i, f := range f.readAll(root, names) {
 		name := names[i]
 		warnings = append(warnings, f.warnings...)
 		switch {
 		case errors.Is(f.err, pci.ErrWideDomain):
 			wide = append(wide, name)
-		case f.noAddress:
+		case f.noAddress, f.isFaulty:
 			text := strconv.Quote(name) // escape terminal control characters
 			warnings = append(warnings, pci.Warning{Code: pci.WarnUnreadable, Where: text[1 : len(text)-1], Message: "left out: " + f.err.Error()})
 		case isGone(f.err):
@@ -91,6 +92,7 @@ type scanResult struct {
 	device    pci.Device
 	warnings  []pci.Warning
 	err       error
+	isFaulty  bool // err concerns only this function
 	noAddress bool // the entry's name is not a PCI address
 }
 
@@ -98,14 +100,14 @@ type scanResult struct {
 const maxReaders = 8
 
 // readAll reads the named entries in parallel and returns the results in the same order.
-func readAll(root directory, names []string) []scanResult {
+func (f FS) readAll(root directory, names []string) []scanResult {
 	out := make([]scanResult, len(names))
 	var next atomic.Int64
 	var group sync.WaitGroup
 	for range min(maxReaders, runtime.GOMAXPROCS(0), len(names)) {
 		group.Go(func() {
 			for i := next.Add(1) - 1; i < int64(len(names)); i = next.Add(1) - 1 {
-				out[i] = readOne(root, names[i])
+				out[i] = f.readOne(root, names[i])
 			}
 		})
 	}
@@ -113,13 +115,16 @@ func readAll(root directory, names []string) []scanResult {
 	return out
 }
 
-func readOne(root directory, name string) (f scanResult) {
+func (f FS) readOne(root directory, name string) (r scanResult) {
 	address, err := pci.ParseAddress(name)
 	if err != nil {
 		return scanResult{err: err, noAddress: true}
 	}
-	f.device, f.warnings, f.err = readDevice(root, devicesDir+"/"+name, address)
-	return f
+	if f.guard != nil {
+		return f.scanIsolated(name, address)
+	}
+	r.device, r.warnings, r.err = readDevice(root, devicesDir+"/"+name, address)
+	return r
 }
 
 func wideWarning(names []string) []pci.Warning {

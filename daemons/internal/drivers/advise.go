@@ -10,6 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver"
 	"github.com/go-cyborg/cyborg/daemons/agent/pcidriver"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
 // Advise logs the warnings that the drivers in o would produce up to the first report. It runs discovery locally and
@@ -19,13 +20,18 @@ func Advise(cfg *config.Config, o Options, host Host) {
 		host.Logger.Warn(text)
 	}
 	made, _ := Load(o, host) // the configuration check reports this error
+	reported := map[string][]*cyborg.DriverDevice{}
 	for _, driver := range made {
-		_, err := driver.Discover(context.Background())
+		found, err := driver.Discover(context.Background())
+		reported[driver.Name()] = found
 		_, noRules := errors.AsType[*agent.NoRulesError](err)
 		_, refused := errors.AsType[*agent.ConfigError](err)
 		if err != nil && !noRules && !refused {
 			host.Logger.Warn(fmt.Sprintf("%s: %v", driver.Name(), err))
 		}
+	}
+	if len(made) > 0 {
+		(&HostCheck{Options: o, Host: host}).LogWarnings(reported)
 	}
 }
 

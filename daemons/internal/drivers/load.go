@@ -70,6 +70,7 @@ type Options struct {
 	DeviceSpec    []pci.OptionValue // [pci] device_spec
 	ExcludeList   []string          // [pci] exclude_list
 	ExcludePlaces []string          // source position of each ExcludeList element
+	NovaFiles     []string          // [agent] nova_config_files
 	AllowUnsafe   bool              // [workarounds] allow_unsafe_devices
 	VGPUTypes     []cards.VGPUType  // [gpu_devices] enabled_vgpu_types with their sections
 	SkipVFs       bool              // [gpu_devices] filter_sriov_vfs
@@ -101,6 +102,7 @@ func OptionsOf(cfg *config.Config) Options {
 		}
 		return cfg.List(section, option)
 	}
+	o.NovaFiles = cfg.List("agent", "nova_config_files")
 	o.Enabled = list("agent", "enabled_drivers")
 	for _, name := range list("gpu_devices", "enabled_vgpu_types") {
 		o.VGPUTypes = append(o.VGPUTypes, cards.VGPUType{Name: name, Addresses: list("vgpu_"+name, "device_addresses")})

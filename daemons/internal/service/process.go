@@ -58,6 +58,8 @@ type Process struct {
 	ticks      <-chan time.Time
 	reload     *reloadMetrics
 	invocation Invocation
+
+	startLimit <-chan time.Time // see LimitStartWait
 }
 
 // runningPart is a started part.
@@ -115,6 +117,11 @@ func (p *Process) serve(ctx context.Context, parts []*runningPart, ended <-chan 
 			ready = nil
 			p.notify(notifyReady)
 			p.log.Info("service is ready")
+		case <-p.startLimit:
+			if ready != nil {
+				p.notify(notifyReady)
+				p.log.Warn("still not ready; startup continues in the background")
+			}
 		case <-p.ticks:
 			if allAlive(parts) {
 				p.notify(notifyWatchdog)

@@ -22,3 +22,7 @@ func (r *Readiness) hasBeenReady() bool {
 	defer r.mu.Unlock()
 	return r.wasReady
 }
+
+// LimitStartWait ends systemd's wait for the start after d, even if the daemon is not ready. /readyz is not affected. Call
+// it before the parts run.
+func (p *Process) LimitStartWait(d time.Duration) { p.startLimit = time.After(d) }

@@ -32,3 +32,23 @@ func TestStatusExtendsStartTimeoutUntilReady(t *testing.T) {
 		}
 	})
 }
+
+func TestStartWaitEndsWithoutReadiness(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, told := newTestProcess(t, ""), make(chan string, 9)
+		b.notify = func(state string) { told <- state }
+		b.Readiness.Require("reports")
+		b.LimitStartWait(time.Minute)
+		ctx, cancel := context.WithCancel(t.Context())
+		start, done := time.Now(), make(chan error)
+		var r recorder
+		go func() { done <- b.Run(ctx, r.part("x", 0)) }()
+		if got := <-told; got != "READY=1" || time.Since(start) != time.Minute || len(b.Readiness.Reasons()) != 1 {
+			t.Errorf("systemd was told %q after %s; unmet conditions: %v", got, time.Since(start), b.Readiness.Reasons())
+		}
+		cancel()
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
+}

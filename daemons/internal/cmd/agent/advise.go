@@ -11,14 +11,13 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/cards"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
-	"github.com/go-cyborg/cyborg/pci/sysfs"
 )
 
 // logWarnings logs the warnings that the agent would log before its first report. It contacts no service.
 func (d Daemon) logWarnings(cfg *config.Config, log *slog.Logger) {
 	newLookup(cfg, log)
 	messaging.Advise(cfg, log)
-	d.logDriverWarnings(cfg, sysfs.New(d.Sysfs), log)
+	d.logDriverWarnings(cfg, d.newTree(), log)
 }
 
 // logDriverWarnings logs the drivers' warnings for the given PCI tree.

@@ -9,6 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/agent"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers/cards"
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
@@ -49,6 +50,8 @@ func (d Daemon) Assemble(a Assembly) (*agent.Agent, *rpc.Endpoint, error) {
 		return nil, nil, err
 	}
 	metrics.watchDrivers(loaded)
+	c.FallbackMediator = cards.NewMediator(host.PCI)
+	c.Discovered = (&drivers.HostCheck{Options: a.Options, Host: host}).LogWarnings
 	c.Drivers, c.Conductor = loaded, a.Conductor
 	c.Reported = d.withUdevCheck(c.Reported, loaded, c.Logger)
 	c.NUMANodes = a.Config.IsSet("upgrade_levels", "conductor") // an explicit cap confirms that all conductors are upgraded

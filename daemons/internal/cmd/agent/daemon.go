@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/agent"
 	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver"
@@ -37,6 +38,13 @@ const (
 // conditionRules is unmet while a driver has no device_spec. The daemon still runs, so systemd does not wait for it.
 const conditionRules = "device rules"
 
+const (
+	// cardReadTimeout is the time after which a card whose sysfs read has not returned counts as hung.
+	cardReadTimeout = 10 * time.Second
+	// maxStartWait limits how long systemd waits for the first report, so that the host finishes booting.
+	maxStartWait = time.Minute
+)
+
 // Daemon is cyborg-agent.
 type Daemon struct {
 	Sysfs string       // root of the host's PCI tree, usually /sys
@@ -49,7 +57,9 @@ type Daemon struct {
 }
 
 // DriverHost returns the drivers' view of the machine. log may be nil.
-func (d Daemon) DriverHost(log *slog.Logger) drivers.Host { return d.host(sysfs.New(d.Sysfs), log) }
+func (d Daemon) DriverHost(log *slog.Logger) drivers.Host { return d.host(d.newTree(), log) }
+
+func (d Daemon) newTree() sysfs.FS { return sysfs.New(d.Sysfs).Isolated(cardReadTimeout) }
 
 // host is like DriverHost but uses the given PCI tree.
 func (d Daemon) host(tree cards.Tree, log *slog.Logger) drivers.Host {
@@ -118,6 +128,7 @@ func (d Daemon) start(ctx context.Context, p *service.Process) ([]service.Part, 
 	p.Readiness.Watch(conditionRules)
 	p.Readiness.Set(conditionRules, nil) // met until a driver reports missing rules
 	status := func(text string) { p.Status(text, maxReportAge+messaging.Timeout(p.Config)) }
+	p.LimitStartWait(maxStartWait)
 	status("starting")
 	names, err := providerNames(ctx, p, status)
 	if err != nil {

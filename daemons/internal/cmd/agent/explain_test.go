@@ -110,7 +110,12 @@ func TestExplainKnowsBridges(t *testing.T) {
 // runExplain runs explain on a device table and decodes its output.
 func runExplain(t *testing.T, table, text string) (host explain.Host, at map[string]explain.Function) {
 	t.Helper()
-	_, stdout, stderr := run(t, text, "explain", "--sysfs", writeSysfs(t, table), "-o", "json")
+	return explainTree(t, writeSysfs(t, table), text)
+}
+
+func explainTree(t *testing.T, dir, text string) (host explain.Host, at map[string]explain.Function) {
+	t.Helper()
+	_, stdout, stderr := run(t, text, "explain", "--sysfs", dir, "-o", "json")
 	if err := json.Unmarshal([]byte(stdout), &host); err != nil {
 		t.Fatalf("%v: %s", err, stderr)
 	}
@@ -140,15 +145,13 @@ func TestExplainSeveralDrivers(t *testing.T) {
 	}
 }
 
-// The devices of a failed driver must be shown as unknown, and a warning must give the cause.
-func TestExplainDriverThatFails(t *testing.T) {
+func TestExplainMarksOnlyTheMisconfiguredCard(t *testing.T) {
 	t.Parallel()
-	host, at := runExplain(t, gpuHost, "[agent]\nenabled_drivers = nvidia_gpu_driver\n[gpu_devices]\nenabled_vgpu_types = nvidia-35\n"+
-		"[vgpu_nvidia-35]\ndevice_addresses = 0000:25:00.0\n")
-	if reason := at["0000:25:00.0"].Reason; reason != "not known: nvidia_gpu_driver failed, see the warnings" {
-		t.Errorf("reason: %s", reason)
+	host, at := explainTree(t, writeSysfs(t, gpuHost), nvidiaDriver+vgpuOptions)
+	if f := at["0000:25:00.0"]; f.Verdict != explain.Faulty || at["0000:25:00.4"].Verdict != explain.Offered {
+		t.Errorf("functions: %+v", at)
 	}
-	if text := strings.Join(host.Warnings, "\n"); !strings.Contains(text, "nvidia_gpu_driver: ") {
+	if text := strings.Join(host.Warnings, "\n"); !strings.Contains(text, "offers no mediated devices") {
 		t.Errorf("warnings: %s", text)
 	}
 }

@@ -61,31 +61,49 @@ func loadStoredInventory(ctx context.Context, cfg *config.Config, conductor *age
 	return nil
 }
 
-// findHolders asks the conductor which PCI functions are allocated to guests. It also passes the stored inventory to
-// drivers that need it.
-func findHolders(ctx context.Context, cfg *config.Config, made []agent.Driver) (map[pci.Address][]explain.Holder, error) {
-	held := map[pci.Address][]explain.Holder{}
+// readHostState asks the conductor for the state of the host's devices. It also passes the stored inventory to drivers
+// that need it.
+func readHostState(ctx context.Context, cfg *config.Config, made []agent.Driver) (hostState, error) {
+	state := hostState{holders: map[pci.Address][]explain.Holder{}, statuses: map[string]cyborg.HandleStatus{}}
 	err := callConductor(ctx, cfg, func(ctx context.Context, conductor *agent.Remote) error {
 		for _, host := range hostNames(cfg) {
-			handles, referenced, err := conductor.Inventory().AttachHandles(ctx, host)
-			if err != nil {
+			if err := state.addHost(ctx, conductor, host); err != nil {
 				return err
 			}
-			addHolders(held, handles.All(), referenced.All())
 		}
 		for _, driver := range made {
 			if c, ok := driver.(agent.Custodian); ok {
-				if err := loadStoredInventory(ctx, cfg, conductor, c); err != nil {
-					return err
-				}
+				c.Stored(ctx, reconcile.Inventory{Devices: state.devices})
 			}
 		}
 		return nil
 	})
 	if err != nil {
-		return nil, err
+		return hostState{}, err
 	}
-	return held, nil
+	return state, nil
+}
+
+// addHost adds the state that is stored under one of the host's names.
+func (s *hostState) addHost(ctx context.Context, conductor *agent.Remote, host string) error {
+	have, err := agent.Stored(ctx, conductor.Inventory(), host)
+	if err != nil || len(have.Devices) == 0 {
+		return err
+	}
+	s.devices = append(s.devices, have.Devices...)
+	handles, referenced, err := conductor.Inventory().AttachHandles(ctx, host)
+	if err != nil {
+		return err
+	}
+	addHolders(s.holders, handles.All(), referenced.All())
+	statuses, err := conductor.HostFacts().Handles(ctx, host)
+	if cyborg.IsHostFactsUnsupported(err) {
+		return nil
+	}
+	for _, status := range statuses {
+		s.statuses[status.Handle] = status
+	}
+	return err
 }
 
 // addHolders adds to held each attach handle that is in use or referenced by an ARQ.

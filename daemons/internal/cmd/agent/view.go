@@ -28,7 +28,7 @@ import (
 func (d Daemon) describeHost(ctx context.Context, cfg *config.Config) (_ *explain.Host, err error) {
 	copied := cfg.String(commandExplain, "sysfs")
 	d.Sysfs = cmp.Or(copied, d.Sysfs)
-	tree := cachedTree{FS: sysfs.New(d.Sysfs)}
+	tree := cachedTree{FS: d.newTree()}
 	if tree.devices, tree.warnings, err = tree.FS.Scan(); err != nil {
 		return nil, err
 	}
@@ -47,20 +47,19 @@ func (d Daemon) describeHost(ctx context.Context, cfg *config.Config) (_ *explai
 			h.Functions[i].Reason = "unknown because the configuration is invalid"
 		}
 	}
-	var held map[pci.Address][]explain.Holder
+	var state hostState
 	if copied != "" {
 		h.Note = "Device allocations are unknown because a copy of sysfs was read."
-	} else if held, err = findHolders(ctx, cfg, made); err != nil {
+	} else if state, err = readHostState(ctx, cfg, made); err != nil {
 		h.Note = "Device allocations are unknown: " + err.Error()
 	}
 	applyDrivers(ctx, made, at)
 	h.Problems = listProblems(cfg, host, copied == "")
-	for address, list := range held {
-		if f := at[address]; f != nil {
-			f.Holders = list
-			if f.Verdict == explain.Offered {
-				f.Verdict = explain.Held
-			}
+	addSkippedFunctions(h, tree)
+	state.apply(h)
+	if h.Note == "" {
+		if err := applyReservations(ctx, cfg, h); err != nil {
+			h.Note = "Reservations in Placement are unknown: " + err.Error()
 		}
 	}
 	return h, nil
@@ -148,6 +147,7 @@ func applyDrivers(ctx context.Context, made []agent.Driver, at map[pci.Address]*
 		}
 		for _, device := range found {
 			applyReport(driver.Name(), device, at)
+			applyUnusableDevice(driver.Name(), device, at)
 		}
 		if drives, ok := driver.(*nvmedriver.Driver); ok {
 			markWaitingDrives(drives, at)

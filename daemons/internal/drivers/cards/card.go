@@ -20,6 +20,7 @@ type card struct {
 	stub               bool // leave the stored device unchanged, and do not create a new one
 	deployables        []deployable
 	warning            string // "" for none
+	fault              error  // why the card cannot be described; only address is then valid
 }
 
 // deployable is one resource provider.

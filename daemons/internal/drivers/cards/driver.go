@@ -114,6 +114,9 @@ func New(name string, cfg Config) (agent.Driver, error) {
 // Name implements [agent.Driver].
 func (d *Driver) Name() string { return d.name }
 
+// IsConcurrent implements [agent.ConcurrentDriver]. Operations do not change the driver's state.
+func (*Driver) IsConcurrent() bool { return true }
+
 // InitHost implements [agent.Driver]. These drivers have no requirements on the conductor.
 func (d *Driver) InitHost(context.Context, agent.Caps) (agent.Needs, error) {
 	return agent.Needs{}, nil
@@ -121,7 +124,7 @@ func (d *Driver) InitHost(context.Context, agent.Caps) (agent.Needs, error) {
 
 // Discover implements [agent.Driver].
 func (d *Driver) Discover(context.Context) ([]*cyborg.DriverDevice, error) {
-	all, _, err := d.cfg.PCI.Scan() // the generic PCI driver logs the warnings about skipped functions
+	all, _, err := d.cfg.PCI.Scan() // the host check logs the warnings about skipped functions
 	if err != nil {
 		return nil, agent.Unreadable(fmt.Errorf("discover pci devices: %w", err))
 	}
@@ -139,6 +142,12 @@ func (d *Driver) Discover(context.Context) ([]*cyborg.DriverDevice, error) {
 	}
 	out := make([]*cyborg.DriverDevice, len(found))
 	for i := range found {
+		if err := found[i].fault; err != nil {
+			d.warnOnce("cannot use the card; it gets no new guests unless the conductor is too old to withhold it",
+				"driver", d.name, "device", found[i].address.String(), "error", err)
+			out[i] = agent.FaultyDevice(found[i].address, err)
+			continue
+		}
 		if w := found[i].warning; w != "" {
 			d.warnOnce(w, "driver", d.name, "device", found[i].address.String())
 		}

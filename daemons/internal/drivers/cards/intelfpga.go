@@ -17,7 +17,8 @@ func findIntelFPGA(c *Config, all []pci.Device) ([]card, error) {
 	for _, d := range filterDevices(all, func(d *pci.Device) bool { return d.VendorID == intel && d.ProductID == "09c4" && d.TotalVFs > 0 }) {
 		traits, loaded, err := c.readFPGATraits(d.Address)
 		if err != nil {
-			return nil, err
+			out = append(out, card{address: d.Address, fault: err})
+			continue
 		}
 		found := newUnnamedCard(&d, cyborg.FPGA)
 		found.stub = !loaded
@@ -31,7 +32,8 @@ func findIntelFPGA(c *Config, all []pci.Device) ([]card, error) {
 			for _, f := range functions {
 				of, _, err := c.readFPGATraits(f.Address)
 				if err != nil {
-					return nil, err
+					found.fault = err
+					break
 				}
 				p.name = c.Machine + "_" + f.Address.String() // named after the last virtual function
 				p.handles = append(p.handles, pciHandle(&f))

@@ -40,6 +40,9 @@ func (m mdevDriver) InitHost(context.Context, agent.Caps) (agent.Needs, error) {
 	return agent.Needs{}, nil
 }
 
+// NewMediator returns a mediator that needs no enabled driver.
+func NewMediator(tree Tree) agent.Mediator { return mdevDriver{&Driver{cfg: Config{PCI: tree}}} }
+
 // CreateMdev implements [agent.Mediator].
 func (m mdevDriver) CreateMdev(_ context.Context, parent pci.Address, kind, uuid string) error {
 	if err := checkPathElements(kind, uuid); err != nil {

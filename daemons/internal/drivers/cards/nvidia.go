@@ -90,7 +90,8 @@ func findNVIDIA(c *Config, all []pci.Device) ([]card, error) {
 			}
 			n, name, err := c.readVGPUType(found[i].Address, t.Name)
 			if err != nil {
-				return nil, err
+				out[i].fault = err
+				break
 			}
 			p.accelerators, p.attributes, p.handles = n, newAttributes("VGPU", ownerTrait, product+"_"+sanitizeTrait(name)), nil
 			for k := range n {

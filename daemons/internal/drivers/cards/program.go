@@ -56,7 +56,7 @@ func (p fpgaDriver) Program(ctx context.Context, path agent.ControlPath, image s
 	return true, nil
 }
 
-// toolTimeout limits a vendor tool, because reports are blocked while it runs. childWaitDelay limits the wait for child
+// toolTimeout limits a vendor tool, because the card is locked while it runs. childWaitDelay limits the wait for child
 // processes that outlive the tool.
 const (
 	toolTimeout    = 10 * time.Minute

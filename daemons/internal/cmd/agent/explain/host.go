@@ -6,13 +6,19 @@ import (
 	"time"
 )
 
-// Verdict is the outcome of discovery for a PCI function.
+// Verdict is the state of a PCI function.
 type Verdict string
 
 // The verdicts, in display order.
 const (
 	Offered   Verdict = "offered"   // reported and not known to be allocated
 	Held      Verdict = "held"      // reported and allocated to a guest
+	Full      Verdict = "full"      // no unit is free
+	Reserved  Verdict = "reserved"  // kept from the scheduler
+	Conflict  Verdict = "conflict"  // excluded by a held function
+	Disabled  Verdict = "disabled"  // disabled by an operator
+	Faulty    Verdict = "faulty"    // misconfigured, unreadable or hung
+	OffBus    Verdict = "off-bus"   // missing or not answering
 	Unsafe    Verdict = "unsafe"    // reported only because of allow_unsafe_devices; retains data between tenants
 	Excluded  Verdict = "excluded"  // selected by a rule, and excluded by its address
 	Refused   Verdict = "refused"   // selected by a rule, and refused by the class guard
@@ -20,7 +26,9 @@ const (
 )
 
 // Verdicts returns all verdicts in display order.
-func Verdicts() []Verdict { return []Verdict{Offered, Held, Unsafe, Excluded, Refused, Unmatched} }
+func Verdicts() []Verdict {
+	return []Verdict{Offered, Held, Full, Reserved, Conflict, Disabled, Faulty, OffBus, Unsafe, Excluded, Refused, Unmatched}
+}
 
 // Meaning describes the verdict for the page's legend.
 func (v Verdict) Meaning() string {
@@ -29,6 +37,18 @@ func (v Verdict) Meaning() string {
 		return "reported, free for the next guest"
 	case Held:
 		return "reported, allocated to a guest"
+	case Full:
+		return "no unit is free"
+	case Reserved:
+		return "kept from the scheduler"
+	case Conflict:
+		return "excluded by a held function"
+	case Disabled:
+		return "disabled by an operator"
+	case Faulty:
+		return "misconfigured, unreadable or hung"
+	case OffBus:
+		return "missing or not answering"
 	case Unsafe:
 		return "reported, but not erased between tenants"
 	case Excluded:
@@ -76,11 +96,18 @@ type Function struct {
 type Holder struct {
 	Handle string    `json:"attach_handle"` // attach handle UUID; "openstack accelerator arq list" shows the guest
 	Since  time.Time `json:"since"`
+	// Instance and ARQ are empty during cleanup and with an older conductor.
+	Instance string `json:"instance_uuid,omitempty"`
+	ARQ      string `json:"arq_uuid,omitempty"`
 }
 
 // String describes the allocation for display.
 func (h Holder) String() string {
-	return "held at least since " + h.Since.Format("2006-01-02 15:04 UTC") + " (attach handle " + h.Handle + ")"
+	text := "held at least since " + h.Since.Format("2006-01-02 15:04 UTC") + " (attach handle " + h.Handle + ")"
+	if h.ARQ != "" {
+		text += " by instance " + h.Instance + " with ARQ " + h.ARQ
+	}
+	return text
 }
 
 // Report describes how a driver reports a function.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"html/template"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 )
@@ -20,9 +22,11 @@ func Page(w io.Writer, h *Host) error {
 	if err != nil {
 		return err
 	}
-	view := pageView{Host: h}
+	view := pageView{Host: h, SharedGroups: h.findSharedGroups()}
 	for _, v := range Verdicts() {
-		view.Legend = append(view.Legend, legend{v, v.Meaning(), h.Count(v)})
+		if n := h.Count(v); n > 0 {
+			view.Legend = append(view.Legend, legend{v, v.Meaning(), n})
+		}
 	}
 	for _, n := range h.groupByNUMANode() {
 		s := socket{Title: fmt.Sprintf("NUMA node %d", n.Number)}
@@ -43,8 +47,23 @@ func Page(w io.Writer, h *Host) error {
 
 type pageView struct {
 	*Host
-	Legend  []legend
-	Sockets []socket
+	Legend       []legend
+	Sockets      []socket
+	SharedGroups map[int][]*Function
+}
+
+// findSharedGroups returns the members of each IOMMU group in which a matched function is not alone.
+func (h *Host) findSharedGroups() map[int][]*Function {
+	groups := map[int][]*Function{}
+	for i := range h.Functions {
+		if f := &h.Functions[i]; f.IOMMUGroup != nil {
+			groups[*f.IOMMUGroup] = append(groups[*f.IOMMUGroup], f)
+		}
+	}
+	maps.DeleteFunc(groups, func(_ int, members []*Function) bool {
+		return len(members) < 2 || !slices.ContainsFunc(members, func(f *Function) bool { return f.Verdict != Unmatched })
+	})
+	return groups
 }
 
 type legend struct {

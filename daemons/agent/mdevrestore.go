@@ -1,0 +1,77 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"maps"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// boundMdev is the mediated device of an attach handle that an ARQ references.
+type boundMdev struct {
+	parent pci.Address
+	kind   string
+}
+
+// listBoundMdevs returns the bound mediated devices by handle UUID.
+func listBoundMdevs(have *reconcile.Inventory) map[string]boundMdev {
+	bound := map[string]boundMdev{}
+	for _, d := range have.Devices {
+		for _, p := range d.Deployables {
+			for _, h := range p.Handles {
+				if h.Type != arq.HandleMDEV || len(h.ARQs) == 0 {
+					continue
+				}
+				info, infoErr := arq.ParseHandleInfo(h.Info)
+				parent, addressErr := info.Address()
+				if kind, err := info.Text("asked_type"); errors.Join(infoErr, addressErr, err) == nil {
+					bound[h.UUID] = boundMdev{parent, kind}
+				}
+			}
+		}
+	}
+	return bound
+}
+
+// restoreMdevs recreates the mediated devices that were bound when the agent started, because they do not survive a
+// reboot. Each report retries failures, since the vGPU driver may load late. Later binds create their own devices.
+// have is nil if the stored state could not be read.
+func (a *Agent) restoreMdevs(ctx context.Context, have *reconcile.Inventory) {
+	if have == nil {
+		return
+	}
+	bound := listBoundMdevs(have)
+	if host := a.hostname(); a.restoredHost != host {
+		a.restoredHost, a.missingMdevs = host, bound
+	}
+	maps.DeleteFunc(a.missingMdevs, func(uuid string, m boundMdev) bool {
+		return bound[uuid] != m || a.restoreMdev(ctx, uuid, m)
+	})
+}
+
+func (a *Agent) restoreMdev(ctx context.Context, uuid string, m boundMdev) (isDone bool) {
+	isCreated, err := callWithin(mdevLimit, func() (isCreated bool, err error) {
+		err = a.withMediator(ctx, m.parent, a.cfg.FallbackMediator, func(mediator Mediator) error {
+			if _, ok := a.requestedMdevs.Load(uuid); ok { // a bind or teardown is newer than the stored state
+				return nil
+			}
+			isCreated = true
+			return mediator.CreateMdev(ctx, m.parent, m.kind, uuid)
+		})
+		return isCreated, err
+	})
+	log := a.log.With("handle", uuid, "device", m.parent.String(), "type", m.kind)
+	switch {
+	case errors.Is(err, fs.ErrExist):
+	case err != nil:
+		log.Error("cannot recreate the mediated device of a bound ARQ; its guest cannot start; will retry", "error", err)
+		return false
+	case isCreated:
+		log.Info("recreated the mediated device of a bound ARQ")
+	}
+	return true
+}

@@ -1,0 +1,55 @@
+package agent
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/agent/explain"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+func TestStoredStateDecidesVerdict(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		want                              explain.Verdict
+		holders                           int
+		status, conflict                  string
+		isWithheld, isWithdrawn, isAbsent bool
+	}{
+		{want: explain.Offered},
+		{want: explain.Held, holders: 1},
+		{want: explain.Full, holders: 2},
+		{want: explain.Disabled, status: reconcile.StatusMaintaining},
+		{want: explain.Conflict, conflict: "its parent", isWithheld: true},
+		{want: explain.Reserved, isWithheld: true},
+		{want: explain.Reserved, isWithdrawn: true, holders: 1},
+		{want: explain.OffBus, isAbsent: true, holders: 1},
+	} {
+		address, p, h := pci.Address{Bus: 1}, reconcile.Deployable{}, &explain.Host{}
+		s := hostState{holders: map[pci.Address][]explain.Holder{}, statuses: map[string]cyborg.HandleStatus{}}
+		for i := range 2 {
+			id := strconv.Itoa(i)
+			p.Handles = append(p.Handles, reconcile.Handle{UUID: id, Type: arq.HandleMDEV, Info: pci.CPIDInfo(address)})
+			s.statuses[id] = cyborg.HandleStatus{Instance: "i", ARQ: "q", Conflict: tt.conflict, Withheld: tt.isWithheld}
+			if i < tt.holders {
+				s.holders[address] = append(s.holders[address], explain.Holder{Handle: id})
+			}
+		}
+		if !tt.isWithdrawn {
+			p.Offer = "provider"
+		}
+		if !tt.isAbsent {
+			h.Functions = []explain.Function{{Address: address.String(), Verdict: explain.Offered}}
+		}
+		s.devices = []reconcile.Device{{Status: tt.status, Deployables: []reconcile.Deployable{p}}}
+		s.apply(h)
+		var table strings.Builder
+		if err := explain.Table(&table, h); err != nil || h.Count(tt.want) != 1 || strings.Count(table.String(), "instance i with ARQ q") != tt.holders {
+			t.Errorf("%+v: %v\n%s", tt, err, &table)
+		}
+	}
+}

@@ -1,0 +1,124 @@
+package drivers
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver"
+	"github.com/go-cyborg/cyborg/daemons/agent/pcidriver"
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers/cards"
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers/fake"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/pci"
+)
+
+// Codes of the warnings that need more than a PCI scan.
+const (
+	warnExcluded    pci.WarningCode = "excluded_but_reported"
+	warnNoVGPUType  pci.WarningCode = "no_vgpu_type"
+	warnUnsupported pci.WarningCode = "unsupported"
+	warnNova        pci.WarningCode = "nova_passthrough"
+)
+
+// HostCheck warns about problems of the reported functions, whichever driver reports them.
+type HostCheck struct {
+	Options Options
+	Host    Host // Logger is required
+
+	last []pci.Warning
+}
+
+// LogWarnings logs the warnings that the previous call did not have. reported holds the devices by driver name.
+func (c *HostCheck) LogWarnings(reported map[string][]*cyborg.DriverDevice) {
+	if slices.Equal(c.Options.Enabled, []string{fake.Name}) {
+		return
+	}
+	present, warnings, err := c.Host.PCI.Scan()
+	if err != nil { // the drivers report this error
+		return
+	}
+	if slices.ContainsFunc(c.Options.Enabled, usesSelector) {
+		warnings = nil
+	}
+	uses, owners := listUses(reported)
+	warnings = slices.Concat(warnings, checkTopology(present, uses, owners), c.checkFunctions(present, owners),
+		checkNova(c.Options.NovaFiles, present, uses))
+	for _, w := range pci.NewWarnings(warnings, c.last) {
+		c.Host.Logger.Warn(w.Message, "where", w.Where, "code", string(w.Code))
+	}
+	c.last = warnings
+}
+
+// usesSelector reports whether a driver logs the warnings of its scans and of its [pci.Selector] itself.
+func usesSelector(driver string) bool { return driver == pcidriver.Name || driver == nvmedriver.Name }
+
+// listUses returns the reported functions and their drivers.
+func listUses(reported map[string][]*cyborg.DriverDevice) (uses []pci.Use, owners map[pci.Address]string) {
+	owners = map[pci.Address]string{}
+	for _, driver := range slices.Sorted(maps.Keys(reported)) {
+		for _, d := range reported[driver] {
+			if d == nil || d.Stub.Value() {
+				continue
+			}
+			for _, p := range d.DeployableList.Value() {
+				for _, h := range p.AttachHandleList.Value() {
+					use, ok := arq.UseOf(arq.HandleType(h.AttachType.Value()), h.AttachInfo.Value(), "")
+					if ok && owners[use.Address] == "" {
+						uses, owners[use.Address] = append(uses, use), driver
+					}
+				}
+			}
+		}
+	}
+	return uses, owners
+}
+
+// checkTopology returns the warnings about IOMMU groups and virtual functions that no selector has logged.
+func checkTopology(present []pci.Device, uses []pci.Use, owners map[pci.Address]string) []pci.Warning {
+	selected := slices.DeleteFunc(slices.Clone(uses), func(u pci.Use) bool { return !usesSelector(owners[u.Address]) })
+	return pci.NewWarnings(pci.UseWarnings(present, uses), pci.UseWarnings(present, selected))
+}
+
+func (c *HostCheck) checkFunctions(present []pci.Device, owners map[pci.Address]string) (warnings []pci.Warning) {
+	excluded, err := pci.ParseExcludeLines(c.Options.ExcludeList, c.Options.ExcludePlaces)
+	if err != nil {
+		warnings = append(warnings, pci.Warning{Code: warnExcluded, Where: "[pci] exclude_list", Message: err.Error()})
+	}
+	isInUse := map[pci.Address]bool{} // physical functions of reported functions
+	for _, d := range present {
+		if d.Parent != nil && owners[d.Address] != "" {
+			isInUse[*d.Parent] = true
+		}
+	}
+	for _, d := range present {
+		warn := func(code pci.WarningCode, format string, args ...any) {
+			warnings = append(warnings, pci.Warning{Code: code, Where: d.Address.String(), Message: fmt.Sprintf(format, args...)})
+		}
+		owner := owners[d.Address]
+		if owner == "" {
+			if driver, card := cards.FindUnsupported(d); slices.Contains(c.Options.Enabled, driver) && !isInUse[d.Address] {
+				warn(warnUnsupported, "%s does not support this %s (%s:%s); select it with pci_driver to pass it through", driver, card, d.VendorID, d.ProductID)
+			}
+			continue
+		}
+		if excluded.Contains(d.Address) {
+			warn(warnExcluded, "%s reports the function although it is in [pci] exclude_list, which applies only to pci_driver; "+
+				"disable the device to keep it from guests", owner)
+		}
+		if c.lacksVGPUType(d) {
+			warn(warnNoVGPUType, "the virtual function has no vGPU type, so a guest cannot start with it; "+
+				"write a type from nvidia/creatable_vgpu_types to nvidia/current_vgpu_type")
+		}
+	}
+	return warnings
+}
+
+func (c *HostCheck) lacksVGPUType(d pci.Device) bool {
+	if d.Parent == nil || d.VendorID != "10de" {
+		return false
+	}
+	kind, err := c.Host.PCI.Attribute(d.Address, "nvidia/current_vgpu_type")
+	return err == nil && kind == "0"
+}
