@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 
 	"github.com/go-cyborg/cyborg/daemons/agent"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -35,6 +36,16 @@ func (c *custodian) Stored(_ context.Context, have reconcile.Inventory) {
 
 func (c *custodian) Clean(_ context.Context, device string) string { return "accepted " + device }
 
+// enforcingConductor is a conductor that enforces cleanup for every device type.
+type enforcingConductor struct{ *conductor }
+
+func (enforcingConductor) HostFacts() cyborg.HostFacts {
+	return cyborg.HostFacts{
+		Save: func(context.Context, string, string, string) error { return nil },
+		Read: func(context.Context, string, string) (string, error) { return "true", nil },
+	}
+}
+
 // TestCustodianLifecycle checks that a Custodian starts before the first report, receives the stored inventory without
 // an extra read, can request a report, and stops with the agent.
 func TestCustodianLifecycle(t *testing.T) {
@@ -44,7 +55,7 @@ func TestCustodianLifecycle(t *testing.T) {
 		c := &conductor{minor: 1, info: unmanaged, cpid: cpid}
 		log := &lines{}
 		a, err := agent.New(agent.Config{
-			Hostname: "h", Drivers: []agent.Driver{d}, Conductor: c, Inventory: c, Logger: slog.New(slog.NewTextHandler(log, nil)),
+			Hostname: "h", Drivers: []agent.Driver{d}, Conductor: enforcingConductor{c}, Inventory: c, Logger: slog.New(slog.NewTextHandler(log, nil)),
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -38,7 +38,7 @@ func TestOptionsOf(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := drivers.Options{
-		Enabled: []string{"pci_driver", "fake_driver"}, Host: "h", AllowUnsafe: true,
+		Config: cfg, Enabled: []string{"pci_driver", "fake_driver"}, Host: "h", AllowUnsafe: true,
 		DeviceSpec: []pci.OptionValue{
 			{Option: "passthrough_whitelist", Text: `{"vendor_id": "8086"}`, Place: file + ":7"},
 			{Option: "device_spec", Text: `{"vendor_id": "10de"}`, Place: file + ":6"},
@@ -47,7 +47,7 @@ func TestOptionsOf(t *testing.T) {
 		ExcludeList: []string{"0000:01:00.0", "0000:02:00.0"}, ExcludePlaces: []string{file + ":8", file + ":8"},
 		NVMe: nvmedriver.Config{DeviceSpec: []pci.OptionValue{}, Timeout: 15 * time.Minute, Folder: "/var/lib/cyborg/nvme"},
 	}
-	if diff := cmp.Diff(want, drivers.OptionsOf(cfg)); diff != "" {
+	if diff := cmp.Diff(want, drivers.OptionsOf(cfg), cmp.Comparer(func(a, b *config.Config) bool { return a == b })); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -20,6 +20,11 @@ func TestIntegrationExampleCleansGPUBetweenTenantsAcrossSIGKILL(t *testing.T) {
 			t.Errorf("%s does not print %q:\n%s", command, want, out)
 		}
 	}
+	overlap := c.command(example, "check-config")
+	overlap.Env = append(overlap.Env, "OS_AGENT__ENABLED_DRIVERS=pci_driver,scrubbed_gpu", `OS_PCI__DEVICE_SPEC={"vendor_id": "10de"}`)
+	if out, err := overlap.CombinedOutput(); err == nil || !strings.Contains(string(out), "both select "+gpu) {
+		t.Errorf("check-config with two drivers for the GPU: %v\n%s", err, out)
+	}
 	c.write(gpu, "data from before the first report")
 	listen := "127.0.0.1:" + c.findFreePort()
 	kill := c.start(example, "OS_OPERATIONS__LISTEN="+listen)
