@@ -20,8 +20,8 @@ func TestIntegrationExampleCleansGPUBetweenTenantsAcrossSIGKILL(t *testing.T) {
 			t.Errorf("%s does not print %q:\n%s", command, want, out)
 		}
 	}
-	overlap := c.command(example, "check-config")
-	overlap.Env = append(overlap.Env, "OS_AGENT__ENABLED_DRIVERS=pci_driver,scrubbed_gpu", `OS_PCI__DEVICE_SPEC={"vendor_id": "10de"}`)
+	c.write("overlap.conf", "[agent]\nenabled_drivers = pci_driver, scrubbed_gpu\n[pci]\ndevice_spec = {\"vendor_id\": \"10de\"}\n")
+	overlap := c.command(example, "--config-file", c.path("overlap.conf"), "check-config")
 	if out, err := overlap.CombinedOutput(); err == nil || !strings.Contains(string(out), "both select "+gpu) {
 		t.Errorf("check-config with two drivers for the GPU: %v\n%s", err, out)
 	}
