@@ -1,0 +1,40 @@
+package realnova_test
+
+import (
+	"testing"
+	"time"
+)
+
+func TestInteropNova(t *testing.T) {
+	start := time.Now()
+	c := newCloud(t)
+	report("the stack started in %.0f s", time.Since(start).Seconds())
+
+	c.runCase("CreateBindsAndDeleteErases", testCreateAndDelete)
+	c.runCase("RefusedBindFreesDevices", testRefusedBind)
+	c.runCase("FailedSpawnMovesToSecondHost", testFailedSpawn)
+	c.runCase("MultiCreateBindsEachServer", testMultiCreate)
+	c.runCase("ActionsKeepData", testActions)
+	c.runCase("ShelveErasesAndUnshelveBinds", testShelve)
+	c.runCase("TimedOffloadKeepsData", testTimedOffload)
+	c.runCase("DeleteDuringSpawnFreesDevices", testDeleteDuringSpawn)
+	c.runCase("DeleteWhileComputeIsDownWaitsForGuest", testDeleteWhileComputeIsDown)
+	c.runCase("HostRestartKeepsData", testHostRestart)
+	c.runCase("RecreatedComputeServiceGetsProvidersBack", testRecreatedService)
+	c.runCase("RemovedDeviceLeavesHostWorking", testRemovedDevice)
+	c.runCase("PruneRemovesEmptyProvider", testPrune)
+	c.runCase("EvacuationFreesSourceAndKeepsOwner", testEvacuation)
+	c.subtest("FailedEvacuation", testFailedEvacuations)
+	c.subtest("Ownership", func(c cloud) {
+		c.runCase("UnshelveByAdminKeepsOwner", testUnshelveByAdmin)
+		c.runCase("StoredProjectIsRepaired", testStoredProjectIsRepaired)
+		c.runCase("OtherTenantIsRefused", testOtherTenantIsRefused)
+	})
+	c.subtest("Orphans", func(c cloud) {
+		c.runCase("DeleteBeforeClaimIsReleased", testDeleteBeforeClaim)
+		c.runCase("SoftDeleteIsReleasedAfterReclaim", testReclaim)
+		c.runCase("DeleteWhileAPIIsDownIsReleased", testDeleteWhileAPIIsDown)
+		c.runCase("DisabledReleaseWaitsForOperator", testManualRelease)
+	})
+	c.runCase("RandomSequenceLosesAndLeaksNothing", testRandomSequence)
+}

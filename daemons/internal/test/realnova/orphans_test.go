@@ -1,0 +1,101 @@
+package realnova_test
+
+import (
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/gophercloud/gophercloud/v2"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
+)
+
+// expectAutomaticRelease waits until the conductor has released the devices of a server whose delete never reached
+// Cyborg.
+func (c cloud) expectAutomaticRelease() {
+	c.T.Helper()
+	start := time.Now()
+	c.eventuallyWithin(longTimeout, "the orphaned ARQs are released", c.compareAll)
+	report("orphaned devices were free after %.0f s, with a sweep every %d s", time.Since(start).Seconds(), sweepSeconds)
+
+	// With so few ARQs the conductor checks each in turn, which would hide a listing that misses the server.
+	listed, err := nova.New(&gophercloud.ServiceClient{
+		ProviderClient: &gophercloud.ProviderClient{TokenID: c.Token("cyborg", "service")},
+		Endpoint:       loopbackURL(c.novaPort) + "/v2.1/", Type: "compute",
+	}).DeletedSince(c.T.Context(), start.Add(-*waitTimeout))
+	c.must(err)
+	for _, s := range c.servers {
+		c.must(errorUnless(slices.Contains(listed, s.id), "recently deleted servers = %v, want %s among them", listed, s.id))
+	}
+}
+
+func testDeleteBeforeClaim(c cloud) {
+	c.expectCalls("profile create bind", func() {
+		c.whilePaused(c.cn1.name, func() {
+			s := c.requestServer(alice, "nvme", object{"host": c.cn1.name})
+			c.eventually("the ARQ is bound", func() error { return errorUnless(len(c.boundDevices(s)) == 1, "no device yet") })
+			c.delete(s, alice)
+		})
+		c.expectAutomaticRelease()
+	})
+}
+
+func testReclaim(c cloud) {
+	const option = "reclaim_instance_interval = 1"
+	s := c.create(alice, "mixed", c.cn1)
+	c.startNovaAPI("[DEFAULT]\n" + option)
+	defer c.startNovaAPI("")
+	c.mustCallNova(alice, http.MethodDelete, "/servers/"+s.id, nil)
+	s.state = softDeleted
+	c.waitForNova(s)
+	c.waitForSweeps()
+	c.verify()
+
+	defer c.startCompute(c.cn1)
+	s.expect(deleted, nil)
+	c.expectCalls("", func() { c.startComputeWith(c.cn1, option, "_reclaim_queued_deletes") })
+	c.expectAutomaticRelease()
+}
+
+// waitForSweeps gives the conductor time to do something that it must not do.
+func (c cloud) waitForSweeps() {
+	select {
+	case <-c.interrupted:
+	case <-time.After(3 * sweepSeconds * time.Second):
+	}
+}
+
+func (c cloud) deleteWhileAPIIsDown(s *server, user string) {
+	c.stopDaemon("api")
+	c.delete(s, user)
+	c.startAPI("")
+}
+
+func testDeleteWhileAPIIsDown(c cloud) {
+	c.deleteWhileAPIIsDown(c.create(alice, "mixed", c.cn1), alice)
+	c.expectAutomaticRelease()
+}
+
+func testManualRelease(c cloud) {
+	c.startConductor("[conductor]\nrelease_orphaned_arqs = false\n")
+	defer c.startConductor("")
+	s := c.create(alice, "pci", c.cn1)
+	device := s.devices[0]
+	_, arqs, _ := c.listARQs(s, alice)
+	c.deleteWhileAPIIsDown(s, alice)
+	c.releaseOrphan(arqs[0].UUID, device)
+}
+
+// releaseOrphan checks that the conductor withholds an orphaned ARQ's device, and runs the remedy that it logs.
+func (c cloud) releaseOrphan(arqID, device string) {
+	c.eventuallyWithin(longTimeout, "the device is withheld from the scheduler", func() error {
+		return compareLists("reserved devices", c.inventories("reserved > 0"), []string{device})
+	})
+	c.waitForLog("conductor", arqID, "cyborg-manage arq release")
+	c.expectText(c.manage("arq", "list", "--orphaned"), arqID)
+	c.manage("arq", "release", arqID, "--dry-run")
+	c.must(compareLists("ARQs after a dry run", c.column(arqDevices), []string{device}))
+	c.manage("arq", "release", arqID)
+	c.verify()
+	c.expectText(c.manage("audit-log"), arqID)
+}

@@ -1,0 +1,160 @@
+package realnova_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path"
+	"strconv"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
+)
+
+// novaProcess describes a Nova program to testdata/launcher.py.
+type novaProcess struct {
+	Name    string            `json:"name"`
+	Program string            `json:"program"`
+	Configs []string          `json:"configs"`
+	Args    []string          `json:"args"`
+	Env     map[string]string `json:"env"`
+}
+
+func (c cloud) transportURL() string { return "rabbit://guest:guest@127.0.0.1:5672/" + c.Name }
+
+// startLauncher configures Nova and starts the process that forks its programs.
+func (c cloud) startLauncher() {
+	for _, name := range []string{"nova_api", "nova", "nova_cell0"} {
+		c.CreateDatabase(name)
+	}
+	stub := httptest.NewServer(http.HandlerFunc(serveGlanceAndNeutron))
+	c.T.Cleanup(stub.Close)
+	c.must(os.CopyFS(c.File(""), os.DirFS("testdata")))
+	c.Append("nova.conf", fmt.Sprintf(`[DEFAULT]
+transport_url = %[1]s
+state_path = %[2]s
+[oslo_concurrency]
+lock_path = %[2]s
+[api_database]
+connection = %[3]s
+[database]
+connection = %[4]s
+[glance]
+endpoint_override = %[5]s
+[neutron]
+endpoint_override = %[5]s
+`, c.transportURL(), c.Dir, c.DatabaseURL("nova_api"), c.DatabaseURL("nova"), stub.URL))
+	for _, section := range []string{"neutron", "keystone_authtoken", "placement", "service_user"} {
+		c.Append("nova.conf", c.Auth(section, "nova"))
+	}
+	c.launcherPort = peerstack.FreePort(c.T)
+	c.Start("launcher", "OS_NOVA_DISABLE_EVENTLET_PATCHING=true",
+		"python3", "-u", "-W", "ignore", c.Dir+"/launcher.py", strconv.Itoa(c.launcherPort), c.Dir)
+}
+
+// startNova creates Nova's schemas and starts all its services.
+func (c cloud) startNova() {
+	c.waitForPort(c.launcherPort, "launcher.out")
+	schemas := map[string]string{"nova_api": "api_db sync", "nova": "db sync --local_cell", "nova_cell0": "db sync --local_cell"}
+	for name, command := range schemas {
+		c.launch(novaProcess{Name: name, Program: "manage", Args: strings.Fields(command)},
+			"[database]\nconnection = "+c.DatabaseURL(name))
+	}
+	for name := range schemas {
+		if code := c.control("wait", name); code != 0.0 {
+			c.T.Fatalf("nova-manage exited with code %v: %s", code, c.readLogTail("nova-"+name+".log"))
+		}
+	}
+	// These are the rows of "nova-manage cell_v2 map_cell0" and "create_cell".
+	c.query(`INSERT INTO $nova_api.cell_mappings (uuid, name, transport_url, database_connection, disabled)
+		VALUES (?, 'cell0', 'none:///', ?, 0), (?, 'cell1', ?, ?, 0)`,
+		uuid.Nil.String(), c.DatabaseURL("nova_cell0"), uuid.NewString(), c.transportURL(), c.DatabaseURL("nova"))
+	for _, program := range []string{"conductor", "scheduler"} {
+		c.launch(novaProcess{Name: program, Program: program}, "")
+	}
+	c.startNovaAPI("")
+	for _, h := range c.hosts() {
+		c.startCompute(h)
+		c.mapHost(h)
+	}
+}
+
+// mapHost writes the row of "nova-manage cell_v2 discover_hosts".
+func (c cloud) mapHost(h *host) {
+	c.query(`INSERT INTO $nova_api.host_mappings (cell_id, host)
+		SELECT id, ? FROM $nova_api.cell_mappings WHERE name = 'cell1'`, h.name)
+}
+
+// launch starts or restarts a Nova program with nova.conf followed by extraConfig.
+func (c cloud) launch(p novaProcess, extraConfig string) {
+	c.T.Helper()
+	c.control("kill", p.Name)
+	p.Configs = []string{c.Dir + "/nova.conf", c.Write("nova-"+p.Name+".conf", extraConfig+"\n")}
+	c.Call("", http.MethodPost, loopbackURL(c.launcherPort)+"/start", p)
+}
+
+// control applies "kill", "pause", "resume" or "wait" to a Nova process. "wait" returns the exit code.
+func (c cloud) control(operation, name string) any {
+	c.T.Helper()
+	_, _, response := c.Call("", http.MethodPost, loopbackURL(c.launcherPort)+"/"+operation, object{"name": name})
+	return response["result"]
+}
+
+// whilePaused runs f while a Nova process is stopped by SIGSTOP.
+func (c cloud) whilePaused(name string, f func()) {
+	c.control("pause", name)
+	defer c.control("resume", name)
+	f()
+}
+
+func (c cloud) startNovaAPI(extraConfig string) {
+	c.launch(novaProcess{Name: "api", Program: "api", Env: map[string]string{"PORT": strconv.Itoa(c.novaPort)}}, extraConfig)
+	c.waitForPort(c.novaPort, "nova-api.log")
+}
+
+func (c cloud) waitForPort(port int, log string) {
+	c.T.Helper()
+	c.eventually("the service listens", func() error {
+		conn, err := net.Dial("tcp", "127.0.0.1:"+strconv.Itoa(port))
+		if err != nil {
+			return fmt.Errorf("%w\n%s", err, c.readLogTail(log))
+		}
+		return conn.Close()
+	})
+}
+
+func (c cloud) readLogTail(name string) string {
+	text, err := os.ReadFile(c.File(name))
+	if err != nil {
+		return err.Error()
+	}
+	return string(text[max(0, len(text)-3000):])
+}
+
+// serveGlanceAndNeutron is enough for servers without a network: every image exists and every list is empty.
+func serveGlanceAndNeutron(w http.ResponseWriter, r *http.Request) {
+	last := path.Base(r.URL.Path)
+	image := object{
+		"id": imageID, "name": "blank", "status": "active", "visibility": "public", "disk_format": "raw",
+		"container_format": "bare", "size": 1024, "min_ram": 0, "min_disk": 0, "checksum": nil, "owner": nil,
+		"tags": []string{}, "protected": false, "created_at": "2026-01-01T00:00:00Z", "updated_at": "2026-01-01T00:00:00Z",
+	}
+	response := object{strings.ReplaceAll(last, "-", "_"): []string{}}
+	switch {
+	case strings.HasPrefix(r.URL.Path, "/v2/schemas"):
+		for key := range image {
+			image[key] = object{}
+		}
+		response = object{"name": "image", "properties": image, "additionalProperties": object{}}
+	case strings.HasPrefix(r.URL.Path, "/v2/images"):
+		response = image
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("X-Openstack-Request-Id", "req-"+uuid.NewString())
+	json.NewEncoder(w).Encode(response)
+}

@@ -1,0 +1,49 @@
+"""Connects Nova's fake virt driver to the test's hypervisor, which keeps guests across restarts as libvirt does."""
+import inspect
+import json
+import urllib.request
+
+from nova import context, manager
+from nova.compute import power_state
+from nova.virt import fake
+
+
+def install(url, periodic_task):
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+    def call(operation, **body):
+        with opener.open(f'{url}/{operation}', json.dumps(body).encode()) as response:
+            return json.load(response)
+
+    def load_guests(driver, guests):
+        driver.instances = {
+            uuid: fake.FakeInstance(uuid, power_state.RUNNING if running else power_state.SHUTDOWN, uuid)
+            for uuid, running in guests.items()}
+
+    def forward(operation):
+        signature = inspect.signature(getattr(fake.FakeDriver, operation))
+
+        def method(driver, *args, **kwargs):
+            named = signature.bind(driver, *args, **kwargs).arguments
+            uuid = named['instance'].uuid
+            call(operation, guest=uuid, arqs=named.get('accel_info'))
+            if operation == 'destroy':
+                driver.instances.pop(uuid, None)
+            else:
+                state = power_state.SHUTDOWN if operation == 'power_off' else power_state.RUNNING
+                driver.instances[uuid] = fake.FakeInstance(uuid, state, uuid)
+        return method
+
+    def init_host(driver, host):
+        fake.FakeDriver.init_host(driver, host)
+        load_guests(driver, call('list'))
+
+    def post_start_hook(compute):
+        if periodic_task:  # with the context that Nova's timer passes, which has no token
+            getattr(compute, periodic_task)(context.get_admin_context())
+        call('ready')
+
+    for name in ('spawn', 'reboot', 'power_on', 'power_off', 'destroy'):
+        setattr(fake.FakeDriverWithoutFakeNodes, name, forward(name))
+    fake.FakeDriverWithoutFakeNodes.init_host = init_host
+    manager.Manager.post_start_hook = post_start_hook
