@@ -18,7 +18,7 @@ var (
 	cardAddresses  = []string{"0000:25:00.0", "0000:26:00.0", "0000:27:00.0", "0000:28:00.0"}
 )
 
-// host is a compute host with NVMe drives, PCI cards and the fake driver's FPGA.
+// host is a compute host with NVMe drives, PCI cards, a GPU and the fake driver's FPGA.
 type host struct {
 	*hypervisor
 	url        string // of the hypervisor
@@ -40,9 +40,12 @@ func (c cloud) newHost(name string) *host {
 	for i, address := range cardAddresses {
 		fmt.Fprintf(&table, "%s  1002  740f  038000  vfio-pci  -  iommu=%d\n", address, i+20)
 	}
+	fmt.Fprintf(&table, "%s  10de  1eb8  030200  nvidia  -  iommu=30\n", gpuAddress)
 	tree, err := recorded.ParseDevices(table.String())
 	c.must(err)
 	c.must(tree.Expand(h.sysfs))
+	c.resetMdevs(h)
+	c.must(os.WriteFile(h.sysfs+"/pci.ids", []byte("10de  NVIDIA Corporation\n"), 0o600))
 	c.must(os.Mkdir(c.File(name), 0o755))
 	listener := httptest.NewServer(h.hypervisor)
 	c.T.Cleanup(listener.Close)
@@ -59,9 +62,11 @@ func (c cloud) otherHost(h *host) *host {
 	return c.cn1
 }
 
-func (h *host) firstCard() string   { return h.name + "_" + cardAddresses[0] }
-func (h *host) agentName() string   { return "agent-" + h.name }
-func (h *host) agentMain() mainFunc { return agentcmd.Daemon{Sysfs: h.sysfs, Drives: &h.drives}.Main }
+func (h *host) firstCard() string { return h.name + "_" + cardAddresses[0] }
+func (h *host) agentName() string { return "agent-" + h.name }
+func (h *host) agentMain() mainFunc {
+	return agentcmd.Daemon{Sysfs: h.sysfs, Drives: &h.drives, Names: []string{h.sysfs + "/pci.ids"}}.Main
+}
 
 // startAgent starts or restarts the cyborg-agent of a host.
 func (c cloud) startAgent(h *host) {
@@ -70,12 +75,16 @@ host = %[1]s
 state_path = %[2]s
 [agent]
 resource_provider_name = %[1]s
-enabled_drivers = fake_driver, pci_driver, nvme_driver
+enabled_drivers = fake_driver, pci_driver, nvme_driver, nvidia_gpu_driver
+[gpu_devices]
+enabled_vgpu_types = nvidia-230
+[vgpu_nvidia-230]
+device_addresses = %[3]s
 [pci]
 passthrough_whitelist = {"vendor_id": "1002"}
 [nvme]
 device_spec = {"vendor_id": "144d"}
-`, h.name, h.agentState))
+`, h.name, h.agentState, gpuAddress))
 }
 
 // startCompute starts or restarts the nova-compute of a host. Guests keep running.
@@ -107,6 +116,7 @@ func (c cloud) crashHost(h *host) {
 	c.control("kill", h.name)
 	c.stopDaemon(h.agentName())
 	h.powerCycle()
+	c.resetMdevs(h)
 	c.setForcedDown(h, true)
 	for _, s := range c.servers {
 		if s.host == h {

@@ -190,9 +190,10 @@ func (c cloud) expectEraseDeferred(h *host, data *secret) {
 }
 
 func testHostRestart(c cloud) {
-	s := c.create(alice, "mixed", c.cn1)
+	s, withVGPU := c.create(alice, "mixed", c.cn1), c.create(bob, "vgpu", c.cn1)
 	c.crashHost(c.cn1)
 	c.recoverHost(c.cn1)
+	c.waitForMdev(withVGPU)
 	c.verify()
 	c.expectCalls("get", func() { c.hardReboot(s, alice) })
 	c.verify()

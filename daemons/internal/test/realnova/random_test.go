@@ -57,7 +57,7 @@ func (c cloud) waitForCapacity(hosts ...*host) {
 			free := c.query("SELECT DISTINCT resource_class_id FROM $placement.inventories"+onChildProviders+
 				" AND total - reserved > (SELECT COUNT(*) FROM $placement.allocations a WHERE a.resource_provider_id = p.id)"+
 				" AND name LIKE ?", h.name+"%")
-			return errorUnless(len(free) == len(flavors["mixed"]), "free classes: %v", free)
+			return errorUnless(len(free) == len(flavors["mixed"])+len(flavors["vgpu"]), "free classes: %v", free)
 		})
 	}
 }

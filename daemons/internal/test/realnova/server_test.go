@@ -25,6 +25,7 @@ var flavors = map[string][]string{
 	"plain": nil,
 	"nvme":  {"CUSTOM_NVME"},
 	"pci":   {"CUSTOM_PCI"},
+	"vgpu":  {"VGPU"},
 	"mixed": {"CUSTOM_NVME", "CUSTOM_PCI", "FPGA"},
 }
 

@@ -115,7 +115,7 @@ func (c cloud) compareDevices() error {
 	for _, data := range c.ledger.survivingSecrets() {
 		written = append(written, data.device())
 	}
-	inventories, wantInventories := c.inventories("total > 0"), 2*(len(driveAddresses)+len(cardAddresses)+1)
+	inventories, wantInventories := c.inventories("total > 0"), 2*(len(driveAddresses)+len(cardAddresses)+2)
 	const drivesInState = "SELECT name FROM devices v JOIN deployables ON v.id = device_id WHERE type = 'NVME' AND device_state "
 	return errors.Join(
 		errorUnless(len(inventories) == wantInventories, "inventories = %v, want %d", inventories, wantInventories),
