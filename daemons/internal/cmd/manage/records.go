@@ -58,6 +58,11 @@ func (s *session) loadRecords(ctx context.Context) (selected, history []checkedR
 		return nil, nil, err
 	}
 	matches := len(stored)
+	if matches == 0 && filter.Host != "" {
+		if err := s.requireStoredHost(ctx, filter.Host); err != nil {
+			return nil, nil, err
+		}
+	}
 	if filter != (store.EraseFilter{}) {
 		if stored, err = s.appendDriveHistories(ctx, stored); err != nil {
 			return nil, nil, err
@@ -67,6 +72,17 @@ func (s *session) loadRecords(ctx context.Context) (selected, history []checkedR
 	selected = slices.Clone(history[:matches])
 	slices.SortStableFunc(selected, func(a, b checkedRecord) int { return a.Finished.Compare(b.Finished) })
 	return selected, history, nil
+}
+
+// requireStoredHost fails if a host has neither devices nor erase records. A forgotten host keeps its records.
+func (s *session) requireStoredHost(ctx context.Context, host string) error {
+	if devices, err := s.store.DevicesByHostname(ctx, host); err != nil || len(devices) > 0 {
+		return err
+	}
+	if records, err := s.store.EraseRecords(ctx, store.EraseFilter{Host: host}); err != nil || len(records) > 0 {
+		return err
+	}
+	return fmt.Errorf("unknown host %q: it has no devices and no erase records; see %s nvme list", host, Program)
 }
 
 // appendDriveHistories appends the remaining records of each drive that appears in records.

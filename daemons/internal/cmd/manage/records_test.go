@@ -102,6 +102,8 @@ func TestRecordCommandsSelectAndFormatRecords(t *testing.T) {
 		{"nvme records --instance I2", 0, "a2", "a3"},
 		{"nvme records --host cn1 --json", 0, `"instance_uuid": "i3"`, "chain_problem"},
 		{"nvme records --serial other -o json", 0, "[]", "S1"},
+		{"nvme records --host cn1 --serial other --json", 0, "[]", "S1"},
+		{"nvme records --host typo --json", 1, `unknown host "typo"`, "[]"},
 		{"nvme records -o html", 0, "<td>a4</td>", "missing"},
 		{"nvme verify-chain", 0, "intact (records: 5, chains: 1)", "BROKEN"},
 		{"nvme verify-chain --serial other", 1, "no erase record", "intact"},
