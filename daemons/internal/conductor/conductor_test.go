@@ -392,9 +392,10 @@ func TestTransitionsAreObserved(t *testing.T) {
 		manager.WriteInFlight(&b)
 		working <- b.String()
 	}
+	start := time.Now()
 	w.configure = func(c *conductor.Config) {
 		c.Moved = func(to string, took time.Duration) {
-			if took <= 0 || took > time.Minute {
+			if took <= 0 || took > time.Since(start) {
 				t.Errorf("%s took %s", to, took)
 			}
 			told = append(told, to)

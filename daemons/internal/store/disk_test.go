@@ -18,8 +18,10 @@ import (
 func smallDisk(t *testing.T, size string) string {
 	t.Helper()
 	dir := t.TempDir()
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size="+size); err != nil {
-		t.Skipf("no file system of this test's own: %v", err)
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size="+size); errors.Is(err, os.ErrPermission) {
+		t.Skipf("mounting a tmpfs requires root: %v", err)
+	} else if err != nil {
+		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		if err := syscall.Unmount(dir, syscall.MNT_DETACH); err != nil { // a server may still be shutting down
@@ -91,7 +93,7 @@ func TestUpgradeResumesAfterFullDiskIntegration(t *testing.T) {
 	upgrade(t, s)
 }
 
-// TestReadOnlyDiskIntegration opens a database, and makes one, where nothing can be written.
+// TestReadOnlyDiskIntegration tries to open and to create a database on a read-only file system.
 func TestReadOnlyDiskIntegration(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()

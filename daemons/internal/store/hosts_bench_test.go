@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	benchDevices  = 8   // of each host
+	benchDevices  = 8   // devices per host
 	benchReporter = 10  // hosts whose reports are measured
 	benchReports  = 200 // in one round
 	benchRounds   = 7
@@ -31,7 +31,7 @@ const (
 type cloud struct {
 	*store.Store
 	reporters []reporting
-	times     []time.Duration // of one report, by round
+	times     []time.Duration // duration of one report in each round
 	cpu       []time.Duration // server CPU per report, by round
 }
 
@@ -72,7 +72,7 @@ func TestHostsBench(t *testing.T) {
 		fmt.Printf("| %d | %s | %s |\n", sizes[i], milliseconds(median(c.times)), milliseconds(median(c.cpu)))
 	}
 	spent, cpu := ratio(clouds, func(c *cloud) []time.Duration { return c.times }), ratio(clouds, func(c *cloud) []time.Duration { return c.cpu })
-	fmt.Printf("\nTen times the hosts cost %.2f times the time and %.2f times the CPU. Promised: at most %.1f of both.\n", spent, cpu, benchRatio)
+	fmt.Printf("\nTen times the hosts cost %.2f times the time and %.2f times the CPU. Target: at most %.1f of both.\n", spent, cpu, benchRatio)
 	if spent > benchRatio || cpu > benchRatio {
 		t.Error("the cost ratio exceeds the limit")
 	}
@@ -150,7 +150,7 @@ func serverCPU(t *testing.T, s *ownServer) time.Duration {
 	t.Helper()
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", s.process.Process.Pid))
 	if err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
 	user, err1 := strconv.Atoi(fields[11])

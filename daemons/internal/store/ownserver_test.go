@@ -23,7 +23,7 @@ import (
 type ownServer struct {
 	*testing.T
 	url          string // SQLAlchemy's, of the database cyborg
-	driver, dsn  string // of the database that every server has
+	driver, dsn  string // connection to the server's built-in database
 	command      func() *exec.Cmd
 	process      *exec.Cmd
 	ended        chan struct{}
@@ -150,7 +150,7 @@ func ordinaryUser(t *testing.T) *syscall.Credential {
 	}
 	u, err := user.Lookup("postgres")
 	if err != nil {
-		t.Skip("PostgreSQL does not run as root and there is no user for it: ", err)
+		t.Fatal("PostgreSQL cannot run as root, and the postgres user is missing: ", err)
 	}
 	uid, _ := strconv.ParseUint(u.Uid, 10, 32)
 	gid, _ := strconv.ParseUint(u.Gid, 10, 32)
@@ -221,8 +221,10 @@ func (s *ownServer) signal(sig syscall.Signal) {
 	s.Helper()
 	pid := s.process.Process.Pid
 	children, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", pid, pid))
-	if err != nil {
-		s.Skip(err)
+	if _, unsupported := os.Stat("/proc/thread-self/children"); unsupported != nil {
+		s.Skip("this kernel does not list child processes: ", unsupported)
+	} else if err != nil {
+		s.Fatal(err)
 	}
 	for _, text := range append(strings.Fields(string(children)), strconv.Itoa(pid)) {
 		if n, err := strconv.Atoi(text); err == nil {

@@ -81,7 +81,7 @@ func TestRecordedAnswers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			text, err := os.ReadFile(filepath.Join(dir, "placement", name+".json"))
-			if errors.Is(err, os.ErrNotExist) {
+			if os.Getenv("VECTORS_DIR") != "" && errors.Is(err, os.ErrNotExist) {
 				t.Skip(err)
 			}
 			var file struct{ Exchanges []*exchange }

@@ -1,8 +1,6 @@
 package storetest
 
 import (
-	"testing"
-
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
@@ -15,7 +13,7 @@ func renameHost(f *rows) {
 	t := f.TB
 	store, ok := f.Store.(reconcile.Renamer)
 	if !ok {
-		t.(*testing.T).Skip("the store cannot rename hosts")
+		t.Fatal("the store cannot rename hosts")
 	}
 	first := f.device(1, 2)
 	first.UUID = reconcile.DeviceUUID(f.host, first.ControlPath)
