@@ -111,5 +111,5 @@ func report(table []*competitor, rounds, fields, bytes, plainBytes int) {
 		ratio := float64(m.each) / float64(ours.each)
 		fmt.Printf("| %s | %.2f ms | %.2f | %.1f | %s | %s |\n", c.name, float64(m.each)/1e6, 1/ratio, ratio, allocations, perField)
 	}
-	fmt.Println("\nPromised: at most 0.8 of encoding/json's time on plain structs that hold the data alone, 40 times as fast as Python, one allocation per set field.")
+	fmt.Println("\nTargets: at least a fifth less time than encoding/json needs for the same data in plain structs; 40 times as fast as Python; one allocation per set field.")
 }

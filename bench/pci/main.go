@@ -70,7 +70,7 @@ func run(rounds, cards int) (err error) {
 		took := slices.Sorted(slices.Values(times[i][1:]))[rounds/2]
 		fmt.Printf("| %s | %.1f ms | %.2f |\n", c.name, float64(took)/float64(time.Millisecond), ratios[rounds/2])
 	}
-	fmt.Println("\nPromised: at most 1.5 times the bare loop, and faster than lspci.")
+	fmt.Println("\nTarget: at most 1.5 times the bare loop, and faster than lspci.")
 	return nil
 }
 

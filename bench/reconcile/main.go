@@ -55,7 +55,7 @@ func run(rounds, largest int) error {
 		}
 		fmt.Printf("| %d | %s | %s |\n", n, ms(first), ms(again))
 	}
-	fmt.Println("\nPromised: Diff of 100,000 unchanged handles in at most 150 ms, exponent at most 1.1.")
+	fmt.Println("\nTarget: Diff of 100,000 unchanged handles in at most 150 ms, exponent at most 1.1.")
 	return nil
 }
 
