@@ -30,7 +30,7 @@ type Group []Property
 // GroupError reports an invalid device profile.
 type GroupError struct {
 	Group  int    // index; -1 when it is not about one group
-	Key    string // of the property; may be empty
+	Key    string // property key; may be empty
 	Reason string // same message as in Python Cyborg
 	// WrongType is set for a JSON value of the wrong type, for which Cyborg 17 returns status 500 instead of 400.
 	WrongType bool

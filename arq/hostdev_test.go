@@ -94,7 +94,7 @@ func TestHostdevXML(t *testing.T) {
 	}
 }
 
-// TestIntegrationLibvirtSchema: libvirt's own schema accepts a domain with each element.
+// Each generated element must be valid under libvirt's domain schema.
 func TestIntegrationLibvirtSchema(t *testing.T) {
 	t.Parallel()
 	for _, program := range []string{"virt-xml-validate", "xmllint"} {

@@ -36,7 +36,7 @@ type member struct {
 type InfoError struct {
 	Text   string // the whole text
 	Key    string // the offending key; empty when the text is not a JSON object
-	Value  string // its JSON text; empty when the key is missing
+	Value  string // JSON value; empty if the key is missing
 	Reason string
 }
 

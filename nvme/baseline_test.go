@@ -120,7 +120,7 @@ func (standing) Admin(_ context.Context, c nvme.Command, buf []byte) error {
 	return nil
 }
 
-// TestPollingAllocatesNothing: an agent follows dozens of drives for hours.
+// Polling must not allocate, because an agent polls dozens of drives for hours.
 func TestPollingAllocatesNothing(t *testing.T) {
 	follow := func(hours int) (polls int, garbage uint64) {
 		var before, after runtime.MemStats

@@ -136,9 +136,9 @@ func DeleteNamespace(namespace uint32) Command {
 
 // Features that a guest can change and that would affect the next guest.
 const (
-	FeatureErrorRecovery uint8 = 0x05 // of a namespace
+	FeatureErrorRecovery uint8 = 0x05 // set per namespace
 	FeatureWriteCache    uint8 = 0x06
-	FeatureWriteProtect  uint8 = 0x84 // of a namespace
+	FeatureWriteProtect  uint8 = 0x84 // set per namespace
 )
 
 // GetFeature asks for the current value of a feature, or for its default. The value is the result of the command.

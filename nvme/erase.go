@@ -172,7 +172,7 @@ func (e *eraser) erase(ctx context.Context) error {
 	if err := e.prepareNamespaces(ctx, plan.Attempts[0]); err != nil {
 		return err
 	}
-	if err := e.clearWriteProtection(ctx); err != nil { // of namespaces that were detached
+	if err := e.clearWriteProtection(ctx); err != nil { // covers namespaces that were detached until now
 		return err
 	}
 	if err := e.placeMarks(ctx); err != nil {
@@ -218,12 +218,12 @@ func (e *eraser) beginErase(ctx context.Context) error {
 	if e.o.Journal != nil {
 		var err error
 		if attempt, err = e.o.Journal.Load(); err != nil {
-			return fmt.Errorf("journal of the erase: %w", err)
+			return fmt.Errorf("load the erase journal: %w", err)
 		}
 	}
 	if attempt.Serial == e.o.Serial {
 		if err := attempt.Marks.validate(); err != nil {
-			return fmt.Errorf("journal of the erase: %w", err)
+			return fmt.Errorf("invalid erase journal: %w", err)
 		}
 		e.attempt = attempt
 	}
@@ -273,7 +273,7 @@ func (e *eraser) finishRecord(err error) (Record, error) {
 	r.Finished, r.Result = e.o.Clock.Now().UTC(), ResultClean
 	if err == nil && e.o.Journal != nil {
 		if err = e.o.Journal.Clear(); err != nil {
-			err = fmt.Errorf("journal of the erase: %w", err)
+			err = fmt.Errorf("clear the erase journal: %w", err)
 		}
 	}
 	if err != nil {
@@ -287,7 +287,7 @@ func (e *eraser) saveJournal() error {
 		return nil
 	}
 	if err := e.o.Journal.Save(e.attempt); err != nil {
-		return fmt.Errorf("journal of the erase: %w", err)
+		return fmt.Errorf("save the erase journal: %w", err)
 	}
 	return nil
 }

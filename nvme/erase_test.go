@@ -128,7 +128,7 @@ func TestHiddenNamespaceWithoutFormat(t *testing.T) {
 	}
 }
 
-// TestNothingIsSentToADriveThatMustNotBeErased: another serial number, a user, a policy that the drive cannot follow.
+// An erase is refused if the serial number differs, the drive is in use, or the drive cannot satisfy the policy.
 func TestNothingIsSentToADriveThatMustNotBeErased(t *testing.T) {
 	t.Parallel()
 	able := nvmesim.Config{Serial: serial, SanitizeBlock: true, Format: true}
@@ -281,7 +281,7 @@ func leftSanitizing() *nvmesim.Drive {
 	}})
 }
 
-// TestRunningSanitizeIsAdopted: another process follows the sanitize of the one before it.
+// A new process waits for the sanitize that its predecessor started.
 func TestRunningSanitizeIsAdopted(t *testing.T) {
 	t.Parallel()
 	d, j := leftSanitizing(), &journal{}
@@ -297,7 +297,7 @@ func TestRunningSanitizeIsAdopted(t *testing.T) {
 	}
 }
 
-// TestRecordsAreAChain: the hash of a record changes with it and with the one before.
+// A record's hash depends on its own content and on the previous record.
 func TestRecordsAreAChain(t *testing.T) {
 	t.Parallel()
 	first, err := erase(t, nvmesim.New(nvmesim.Config{Serial: serial, Format: true}), nil)

@@ -277,7 +277,7 @@ func TestBlockEraseRepairsDriveWithoutNamespaces(t *testing.T) {
 	}
 }
 
-// TestEraseOfOneNamespaceAtATime: a drive may format all at once and erase only the one that is named.
+// On some drives Format applies to all namespaces, but its secure erase applies only to the named one.
 func TestEraseOfOneNamespaceAtATime(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, Format: true, Namespaces: 2})

@@ -24,13 +24,13 @@ const (
 func (e *eraser) readNamespaces(ctx context.Context) error {
 	active, err := e.listNamespaces(ctx, cnsActive)
 	if err != nil {
-		return fmt.Errorf("namespaces of the drive: %w", err)
+		return fmt.Errorf("list active namespaces: %w", err)
 	}
 	allocated, err := e.listNamespaces(ctx, cnsAllocated)
 	if _, answered := errors.AsType[*StatusError](err); answered {
 		allocated = nil // a drive without namespace management has no such list and no detached namespaces
 	} else if err != nil {
-		return fmt.Errorf("namespaces of the drive: %w", err)
+		return fmt.Errorf("list allocated namespaces: %w", err)
 	}
 	e.unlisted, e.hasAllocatedList = err != nil && e.controller.NamespaceMgmt, err == nil
 	ids := slices.Compact(slices.Sorted(slices.Values(append(slices.Clone(active), allocated...))))

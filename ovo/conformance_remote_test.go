@@ -93,7 +93,7 @@ func (call *remoteCall) method() (*Class, *method) {
 	return c, c.remote.byName[text(call.c, "method")]
 }
 
-// send makes the call through an indirection: exactly what a bound function does after it has encoded its arguments.
+// send passes the encoded call to an indirection, as a bound function would.
 func (call *remoteCall) send(via Indirection) (any, error) {
 	c, m := call.method()
 	if m == nil {

@@ -43,8 +43,8 @@ func (t *listType) stringify(at location, v any) (string, error) {
 	return joinTexts(at, &t.element, "[", v.([]any), "]")
 }
 
-// setType is Set, the type of SetOfStringsField and SetOfIntegersField. It accepts sets only. The wire has a list in any
-// order.
+// setType is Set, the type of SetOfStringsField and SetOfIntegersField. It accepts sets only. A set is sent as an
+// unordered list.
 type setType struct{ element fieldRule }
 
 func (*setType) Name() string { return "Set" }

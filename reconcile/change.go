@@ -11,7 +11,7 @@ import (
 type change struct {
 	*differ
 	h, w   *Device
-	number int // of the device, as in [differ.claimNames]
+	number int // device number, as in [differ.claimNames]
 
 	withdraw, inserts, providers, rows []Step
 }

@@ -58,7 +58,7 @@ type differ struct {
 	have Inventory
 	want []Device
 	tree Tree
-	find finder // of tree
+	find finder // looks up providers in tree
 
 	match []int // want -> have, -1 new, -2 repeated
 	found []int // have -> want, -1 not reported

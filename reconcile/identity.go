@@ -45,7 +45,7 @@ func DeviceUUID(host string, p ControlPath) string {
 // key is the canonical, comparable identity of a control path or handle. Equivalent spellings have equal keys.
 type key struct {
 	kind    string // "pci", "json" or "text"
-	typ     string // of a control path
+	typ     string // control path type
 	address pci.Address
 	text    string
 }

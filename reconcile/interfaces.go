@@ -52,7 +52,7 @@ type Version struct {
 // Claim is the right to publish a deployable. It is valid while the row's rp_uuid is NULL and its updated_at equals
 // UpdatedAt.
 type Claim struct {
-	ID        int64     // of the deployable
+	ID        int64     // deployable ID
 	UpdatedAt time.Time // zero (NULL) for a newly inserted row
 	Offer     string    // provider uuid to be set
 }
@@ -152,7 +152,7 @@ func (e *NoRootError) Error() string {
 // InUseError reports that Placement refused to delete a provider, or to drop its
 // resource class, because something is allocated from it.
 type InUseError struct {
-	UUID       string // of the provider
+	UUID       string // provider UUID
 	Generation int    // provider generation after the writes that succeeded
 	Detail     string // Placement's message
 }

@@ -266,7 +266,7 @@ func (v *managedVectors) single(i int) string {
 	return cmp.Diff(want, got)
 }
 
-// orRefreshed gives the expected text, or what the last read showed.
+// orRefreshed returns the expected string, replacing the placeholder asRead with the last value read.
 func orRefreshed(s *string, store *handleStore) string {
 	if s != nil && *s == asRead {
 		return store.refreshed

@@ -12,7 +12,7 @@ import (
 type deviceFacts struct {
 	device       int64 // row
 	disabled     bool
-	vendor, kind string // of a held device
+	vendor, kind string // vendor and type of a held device
 }
 
 // recordFacts records the disabled and held devices.

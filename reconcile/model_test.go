@@ -244,7 +244,7 @@ func unique(inv reconcile.Inventory) error {
 	return nil
 }
 
-// address0 is the bus and function of a text, whatever its spelling.
+// address0 extracts "bus.function" from a JSON address, ignoring case and spaces.
 func address0(info string) string {
 	info = strings.ToLower(strings.ReplaceAll(info, " ", ""))
 	_, bus, _ := strings.Cut(info, `"bus":"`)

@@ -7,7 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// umlauts is a text of n characters in twice as many bytes: limits are counted in characters.
+// umlauts returns n two-byte characters, to check that limits count characters and not bytes.
 func umlauts(n int) string { return strings.Repeat("ü", n) }
 
 // Values that the database or Placement would reject are refused with the field's name. Values at the limit are

@@ -136,7 +136,7 @@ func (o *outgoing) encode() error {
 	r := wire.Request{Method: o.method.rawName, Args: o.args, Version: o.method.rawVersion, UniqueID: wire.NewID()}
 	if t.Namespace != "" {
 		if r.Namespace, err = json.Marshal(t.Namespace); err != nil {
-			return fmt.Errorf("namespace of %s: %w", o.method.name, err)
+			return fmt.Errorf("encode the namespace of %s: %w", o.method.name, err)
 		}
 	}
 	m := Message{

@@ -116,7 +116,7 @@ func (m *Method[A, R]) Call(ctx context.Context, to Remote, args A) (R, error) {
 		return result, nil
 	}
 	if err := to.Client.serializer.Deserialize(ctx, raw, &result); err != nil {
-		return result, fmt.Errorf("result of %s: %w", m.name, err)
+		return result, fmt.Errorf("decode the result of %s: %w", m.name, err)
 	}
 	return result, nil
 }
@@ -156,7 +156,7 @@ func (m *Method[A, R]) send(ctx context.Context, kind Kind, to Remote, args A) (
 	ctx, rc := ensureRequest(ctx)
 	encoded, err := m.arguments.encode(ctx, c.serializer, reflect.ValueOf(&args).Elem())
 	if err != nil {
-		return nil, fmt.Errorf("arguments of %s: %w", m.name, err)
+		return nil, fmt.Errorf("encode the arguments of %s: %w", m.name, err)
 	}
 	call := &outgoing{method: &m.methodInfo, kind: kind, to: to, args: encoded, request: rc, started: time.Now()}
 	return call.runIntercepted(ctx)

@@ -32,7 +32,7 @@ func (a *Agent) handleNoRules(found *discovery, err error) error {
 	switch {
 	case missing == nil:
 	case found.failed == nil && (capped || tooOld):
-		missing = fmt.Errorf("%w; until then nothing is reported: %w", missing, err)
+		missing = fmt.Errorf("%w; nothing is reported until this is fixed: %w", missing, err)
 		err = missing
 		a.warnOnce("report withheld: a driver has no rules, and stored devices cannot be read from the conductor", "error", err)
 	default:

@@ -8,7 +8,7 @@ import (
 	"github.com/go-cyborg/cyborg/nvme/linux"
 )
 
-// FuzzJournal: a file that was cut off or changed is an error or an attempt, never a panic.
+// FuzzJournal checks that a truncated or corrupt journal never causes a panic.
 func FuzzJournal(f *testing.F) {
 	f.Add([]byte(`{"serial": "S1", "method": "zero", "marks": {"patterns": [{"nsid": 1, "offset": 4096, "length": 4096}]}}`))
 	f.Add([]byte(`{"serial": 1}`))

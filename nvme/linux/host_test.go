@@ -57,7 +57,7 @@ func drives() map[string]string {
 	}
 }
 
-// TestFind goes from the address to controller and namespaces, whatever their names.
+// Find resolves a PCI address to its controller and namespaces, regardless of their device names.
 func TestFind(t *testing.T) {
 	t.Parallel()
 	h := machine(t, drives())
@@ -121,7 +121,7 @@ func TestUsers(t *testing.T) {
 	}
 }
 
-// TestSerial is how an erase notices that its address is another drive's.
+// An erase uses the serial number to detect that another drive is at its address.
 func TestSerial(t *testing.T) {
 	t.Parallel()
 	h := machine(t, drives())

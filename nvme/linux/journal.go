@@ -26,7 +26,7 @@ func (j Journal) Load() (a nvme.Attempt, err error) {
 		return a, err
 	}
 	if err := json.Unmarshal(text, &a); err != nil {
-		return a, fmt.Errorf("%s is damaged; without the file the drive is erased from the beginning: %w", j.Path, err)
+		return a, fmt.Errorf("%s is damaged; delete it to restart the erase: %w", j.Path, err)
 	}
 	return a, nil
 }

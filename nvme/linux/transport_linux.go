@@ -42,7 +42,7 @@ const (
 	cnsActive     = 2
 )
 
-const alignment = 4096 // of buffers for direct I/O
+const alignment = 4096 // buffer alignment for direct I/O
 
 // Transport is one controller. It implements [nvme.Transport] and is not safe for concurrent use.
 type Transport struct {
@@ -50,7 +50,7 @@ type Transport struct {
 	address    string // PCI address; "" if the controller was opened by name
 	claim      bool   // namespaces are opened exclusively and for writing
 	dir        string // sysfs directory of the controller
-	serial     string // of the drive that was first opened at address
+	serial     string // serial number of the drive that was first opened at address
 	control    *os.File
 	gone       bool // the kernel has removed the controller
 	namespaces map[uint32]*blockNode
@@ -170,7 +170,7 @@ func (t *Transport) Unreserve(ctx context.Context, namespace uint32) error {
 		arg     unsafe.Pointer
 	}{{ioctlRegister, unsafe.Pointer(&registration)}, {ioctlClear, unsafe.Pointer(&clearance)}} {
 		if _, _, errno := unix.Syscall(unix.SYS_IOCTL, f.Fd(), call.request, uintptr(call.arg)); errno != 0 {
-			return fmt.Errorf("reservation of namespace %d: %w", namespace, errno)
+			return fmt.Errorf("clear the reservation of namespace %d: %w", namespace, errno)
 		}
 	}
 	return nil

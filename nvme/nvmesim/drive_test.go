@@ -81,7 +81,7 @@ func TestExpiredCommandIsNotSent(t *testing.T) {
 	}
 }
 
-// TestWholeBlocks: a drive reads and writes whole logical blocks, and nothing of a range that it refuses.
+// A drive transfers only whole logical blocks, and transfers nothing if it rejects the range.
 func TestWholeBlocks(t *testing.T) {
 	t.Parallel()
 	d, secret := nvmesim.New(nvmesim.Config{NamespaceSize: 4096}), []byte("a tenant's secret")

@@ -13,7 +13,7 @@ func TestInvalidRulesAreReportedWithTheirLocation(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]struct {
 		policy nvme.Policy
-		says   string // of the error; "" for none
+		says   string // expected part of the error; "" for none
 	}{
 		`{}`:                      {},
 		`{"vendor_id": "144D"}`:   {},

@@ -24,7 +24,7 @@ type Status struct {
 
 	Activity Activity      `json:"activity,omitempty"`
 	Method   nvme.Method   `json:"method,omitempty"`
-	Progress float64       `json:"progress"`          // of the activity, from 0 to 1
+	Progress float64       `json:"progress"`          // completed fraction of the activity, from 0 to 1
 	Left     time.Duration `json:"left_ns,omitempty"` // estimated; 0 if unknown
 	Stalled  bool          `json:"stalled,omitempty"`
 

@@ -39,7 +39,7 @@ func NewMethods(n Names) (Methods, error) {
 		return Methods{}, fmt.Errorf("names of object operations must not be empty: %+v", n)
 	}
 	if _, err := rpc.ParseVersion(n.Version); err != nil {
-		return Methods{}, fmt.Errorf("version of object operations: %w", err)
+		return Methods{}, fmt.Errorf("invalid RPC version for object operations: %w", err)
 	}
 	return Methods{
 		ClassAction: rpc.NewMethod[ClassActionArgs, json.RawMessage](n.ClassAction, n.Version),

@@ -169,7 +169,7 @@ func TestDescriptionExamples(t *testing.T) {
 			}
 		}
 		for key, value := range o {
-			if value == nil { // a comma without quotes makes a key of what follows
+			if value == nil { // YAML reads the text after an unquoted comma as another key
 				t.Errorf("%s has %q without a value", at, key)
 			}
 			if key != "example" && key != "examples" {

@@ -21,7 +21,7 @@ import (
 
 // difference is an intentional deviation from the Python API.
 type difference struct {
-	// what is its row of the table in docs/operator/api.md, which gives the reason.
+	// what names the row in docs/operator/api.md that explains this difference.
 	what string
 	// of reports whether the difference applies to a step.
 	of func(r *replay, s *step) bool

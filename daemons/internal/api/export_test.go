@@ -1,6 +1,6 @@
 package api
 
-// Personas stand in for Keystone: a token <token of NAME> is that of a persona.
+// Personas is a fake Keystone. The token "<token of NAME>" authenticates the persona NAME.
 type Personas = personas
 
 // RecordedPersonas returns the users of the recordings. projects overrides project IDs by name.

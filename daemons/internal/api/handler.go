@@ -59,7 +59,7 @@ type Answer struct {
 	// Resource is the requested collection, or "" if the path names none.
 	Resource string
 	Status   int
-	Bytes    int // of the body
+	Bytes    int // size of the response body
 	Took     time.Duration
 }
 

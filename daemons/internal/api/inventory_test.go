@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// inventory is the Python service's device inventory during some steps, reconstructed from its responses.
+// inventory holds the devices that Python Cyborg had during part of a recording, reconstructed from its responses.
 type inventory struct {
 	Devices     []*seenDevice
 	Deployables []*seenDeployable

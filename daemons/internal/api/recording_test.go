@@ -85,7 +85,7 @@ func readRecordings(t *testing.T) (all []recording, failed int) {
 	return all, failed
 }
 
-// compact takes the blanks out of a JSON text.
+// compact removes insignificant white space from JSON.
 func compact(text json.RawMessage) json.RawMessage {
 	var out bytes.Buffer
 	if json.Compact(&out, text) != nil {
@@ -166,7 +166,7 @@ func (r *recording) projects() map[string]string {
 	return out
 }
 
-// target takes a path apart: the collection, what follows it, and the query.
+// target splits the request URL into the collection, the remaining path segments and the query.
 func (s *step) target() (collection string, below []string, query url.Values) {
 	path, raw, _ := strings.Cut(s.Request.Path, "?")
 	query, _ = url.ParseQuery(raw)

@@ -15,7 +15,7 @@ type Call struct {
 	Source         config.Source
 	Stdout, Stderr io.Writer
 
-	options []config.Option     // beside those that all programs share
+	options []config.Option     // options in addition to those that all programs share
 	values  map[string][]string // by flag name
 }
 

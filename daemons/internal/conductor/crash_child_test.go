@@ -30,8 +30,8 @@ const crashVariable = "CONDUCTOR_TEST_CHILD"
 
 // crashJob is the child's task: a report or a list of patches.
 type crashJob struct {
-	File    string // of the database
-	URL     string // of the scene's services
+	File    string // database file
+	URL     string // base URL of the fake services
 	Patches [][]crashBind
 	// Point is the write point at which the child kills itself; a negative value means never.
 	Point int

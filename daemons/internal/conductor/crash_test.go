@@ -60,7 +60,7 @@ func TestKilledBindIsRecovered(t *testing.T) {
 // crashes is a job that is killed at every write point and at random times.
 type crashes struct {
 	points int           // write points of the undisturbed job
-	took   time.Duration // of the undisturbed job
+	took   time.Duration // duration of the job when it is not killed
 	least  int           // minimum number of write points
 	first  int           // first write point to kill at
 	skip   int           // write points between two kills

@@ -280,7 +280,7 @@ func TestOverdueEraseIsLoggedOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.sweepFor(t, 3*time.Hour)
-		if n := w.log.count("has not been erased for an hour"); n != 1 || overdue != 1 {
+		if n := w.log.count("has waited an hour for its erase"); n != 1 || overdue != 1 {
 			t.Errorf("logged %d times, and %d drives are counted", n, overdue)
 		}
 		drive := w.drive(t).UUID

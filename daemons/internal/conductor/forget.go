@@ -170,7 +170,7 @@ func (f Forgetter) checkUnused(ctx context.Context, host string, ours func(deplo
 			}
 			used, err := f.Providers.InUse(ctx, reconcile.ProviderUUID(name))
 			if err != nil {
-				return fmt.Errorf("allocations of %s: %w", name, err)
+				return fmt.Errorf("read the allocations of %s: %w", name, err)
 			}
 			if used {
 				e.Holds = append(e.Holds, "an allocation of provider "+name)

@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// agentCap explains why conductors cannot have drives erased, and the remedy.
+// agentCap is the message for an agent RPC cap that is too low to request an erase.
 const agentCap = "[upgrade_levels] agent = 1.0 prevents conductors from requesting an erase; upgrade all agents, then set agent = 1.1 for conductors and APIs"
 
 // sweepCleanups schedules the erase of drives whose ARQ a Python service deleted. It also reminds the agents of pending
@@ -56,7 +56,7 @@ func (m *Manager) logOverdueErases(pending []store.OwedCleanup) {
 		}
 		late[d.UUID] = true
 		if !m.overdue[d.UUID] {
-			m.log.Warn("nvme drive has not been erased for an hour; check cyborg-manage nvme list and the agent, or remove a dead host with cyborg-manage host forget",
+			m.log.Warn("nvme drive has waited an hour for its erase; check cyborg-manage nvme list and the agent, or remove a dead host with cyborg-manage host forget",
 				"device", d.UUID, "host", d.Host, "state", d.State, "since", *d.Since)
 		}
 	}

@@ -180,7 +180,7 @@ func declare(o Option) (declared, error) {
 	}
 	re, err := regexp.Compile(expr)
 	if err != nil {
-		return d, fmt.Errorf("pattern of option %s: %w", d.name, err)
+		return d, fmt.Errorf("compile the pattern of option %s: %w", d.name, err)
 	}
 	d.pattern = re
 	return d, nil

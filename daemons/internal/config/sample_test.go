@@ -55,7 +55,7 @@ func TestSampleSetsTheDefaults(t *testing.T) {
 		switch r := c.resolved[i]; {
 		case d.Inert || d.Foreign:
 			if len(r.found) > 0 {
-				t.Errorf("%s has no effect and stands in the file", d.name)
+				t.Errorf("%s has no effect but appears in the file", d.name)
 			}
 		case len(r.found) == 0:
 			t.Errorf("%s is missing", d.name)

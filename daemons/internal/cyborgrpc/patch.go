@@ -64,29 +64,29 @@ func (p ARQPatches) MarshalJSON() ([]byte, error) {
 func (p *ARQPatches) UnmarshalJSON(raw []byte) error {
 	d := json.NewDecoder(bytes.NewReader(raw))
 	if t, err := d.Token(); err != nil || t != json.Delim('{') {
-		return errors.New("patches of ARQs: not an object")
+		return errors.New("decode ARQ patches: not an object")
 	}
 	patches, seen := ARQPatches{}, map[string]bool{}
 	for d.More() {
 		key, err := d.Token()
 		if err != nil {
-			return fmt.Errorf("patches of ARQs: %w", err)
+			return fmt.Errorf("decode ARQ patches: %w", err)
 		}
 		patch := ARQPatch{UUID: key.(string)} // a key of an object is always a string
 		if seen[patch.UUID] {
-			return fmt.Errorf("patches of ARQs: %s occurs twice", patch.UUID)
+			return fmt.Errorf("decode ARQ patches: %s occurs twice", patch.UUID)
 		}
 		seen[patch.UUID] = true
 		if err := d.Decode(&patch.Ops); err != nil {
-			return fmt.Errorf("patch of ARQ %s: %w", patch.UUID, err)
+			return fmt.Errorf("decode the patch of ARQ %s: %w", patch.UUID, err)
 		}
 		patches = append(patches, patch)
 	}
 	if _, err := d.Token(); err != nil {
-		return fmt.Errorf("patches of ARQs: %w", err)
+		return fmt.Errorf("decode ARQ patches: %w", err)
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return errors.New("patches of ARQs: data after the object")
+		return errors.New("decode ARQ patches: data after the object")
 	}
 	*p = patches
 	return nil

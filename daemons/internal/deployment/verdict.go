@@ -120,7 +120,7 @@ type verdictBuilder struct {
 func (j *verdictBuilder) checkAddress(part Part, option config.Name) {
 	switch {
 	case !j.Trial && isUnset(j.cfg, option):
-		j.absent = append(j.absent, fmt.Errorf("%s is missing: write %s", option, exampleURLs[part]))
+		j.absent = append(j.absent, fmt.Errorf("%s is missing: set it to a URL such as %s", option, exampleURLs[part]))
 	case part == Database && usesSQLite(j.cfg):
 		j.Embedded = append(j.Embedded, Finding{part, embeddedWarnings[part]})
 	}

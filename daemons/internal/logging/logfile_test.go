@@ -224,7 +224,7 @@ func TestNextRotation(t *testing.T) {
 		{"minutes", 5, "2026-12-30 15:09:05"},
 		{"days", 1, "2026-12-31 15:04:05"},
 		{"Midnight", 7, "2026-12-31 00:00:00"},
-		{"weekday", 2, "2026-12-31 00:00:00"}, // today is the last day
+		{"weekday", 2, "2026-12-31 00:00:00"}, // weekday 2 is today, so the file rotates tonight
 		{"weekday", 6, "2027-01-04 00:00:00"},
 		{"weekday", 0, "2027-01-05 00:00:00"},
 	} {

@@ -22,7 +22,7 @@ import (
 // peer is Cyborg 17.0.0 in a chroot, with a database to work on.
 type peer struct {
 	*testing.T
-	root string // of the chroot
+	root string // chroot directory
 	dir  string // inside it
 }
 

@@ -37,7 +37,7 @@ const (
 	selectBindLease = "SELECT 1 FROM quota_usages u WHERE u.reserved = e.attach_handle_id AND u.until_refresh = e.id AND " + isLease
 	hasBindLease    = "EXISTS (" + selectBindLease + ")"
 
-	// selectLeaseReferences has the columns of type reference.
+	// selectLeaseReferences selects each lease as a row that scans into a [reference].
 	selectLeaseReferences = "SELECT 0, '', u.reserved, u.resource FROM quota_usages u WHERE " + isLease
 )
 

@@ -75,7 +75,7 @@ func (s *Store) upgradeTables(ctx context.Context, target string) error {
 	case from > 0:
 		return &SchemaError{st.revision, "only MySQL databases can be upgraded from it"}
 	case target != Head:
-		return fmt.Errorf("upgrade: on %s only %s can be created", s.d.name, Head)
+		return fmt.Errorf("upgrade: %s databases can be created only at revision %s", s.d.name, Head)
 	}
 	if err := s.createTables(ctx); err != nil {
 		return err

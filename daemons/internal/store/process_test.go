@@ -140,7 +140,7 @@ func TestKilledAtEveryPointIntegration(t *testing.T) {
 	}
 }
 
-// killedAt reports whether the rows had changed.
+// killedAt runs a child process that is killed at job.Point, and reports whether the database changed.
 func killedAt(t *testing.T, s *store.Store, job childJob) bool {
 	t.Helper()
 	ctx := context.Background()

@@ -92,7 +92,7 @@ func killAmongBinds(t *testing.T, server *ownServer, s *store.Store, fault *atom
 	<-back
 	t.Logf("%d calls were told that the server is unreachable", refused.Load())
 	if away > 0 && refused.Load() == 0 {
-		t.Error("nobody noticed")
+		t.Error("the restart went unnoticed")
 	}
 	wantAnswers(t, s, binds[0].Hostname, answers)
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// TestRevisionNamed: names as alembic resolves them; an error says what to write.
+// Revision names resolve as in alembic, and an error suggests a valid name.
 func TestRevisionNamed(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]string{

@@ -18,11 +18,11 @@ func ParseDevices(table string) (Tree, error) {
 		}
 		fields := columns.Split(line, -1)
 		if len(fields) < 6 {
-			return nil, fmt.Errorf("table of devices, line %d: want at least six columns, got %d", i+1, len(fields))
+			return nil, fmt.Errorf("parse the device table, line %d: want at least six columns, got %d", i+1, len(fields))
 		}
 		row, err := newRow(fields)
 		if err != nil {
-			return nil, fmt.Errorf("table of devices, line %d: %w", i+1, err)
+			return nil, fmt.Errorf("parse the device table, line %d: %w", i+1, err)
 		}
 		row.add(t)
 	}

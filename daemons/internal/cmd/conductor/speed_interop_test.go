@@ -193,7 +193,7 @@ func (s *speed) checkReplyBudget(t *testing.T, size speedSize) {
 	s.UntilWithin(10*time.Minute, "every device is schedulable", func() bool { return s.countSchedulable() == size.large })
 	done := time.Since(start)
 	unchanged := report(t, s.api, host, all)
-	fmt.Fprintf(os.Stdout, "interop speed: %d devices first: answered after %s (budget %s) with %d rows and %d devices not yet on offer, complete after %s; unchanged %s; load %s\n",
+	fmt.Fprintf(os.Stdout, "interop speed: %d devices first: answered after %s (budget %s) with %d rows and %d devices not yet schedulable, complete after %s; unchanged %s; load %s\n",
 		size.large, answer.Round(time.Millisecond), size.budget, rows, left, done.Round(time.Millisecond), unchanged.Round(time.Millisecond), machineLoad())
 	if rows != size.large || left == 0 {
 		t.Errorf("at the answer: %d rows, %d devices unschedulable, want %d rows and some", rows, left, size.large)

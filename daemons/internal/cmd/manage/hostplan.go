@@ -73,7 +73,7 @@ func (s *session) loadReport(ctx context.Context, host string) ([]cyborgrpc.Repo
 }
 
 // reportFileAdvice explains how to make a plan when the agent cannot be asked.
-const reportFileAdvice = "run `cyborg-agent --config-file /etc/cyborg/cyborg.conf report > FILE` on the host" +
+const reportFileAdvice = "run `cyborg-agent --config-file /etc/cyborg/cyborg.conf report > FILE` on the host " +
 	"(it is read-only and safe while an agent runs) and pass --report FILE"
 
 // requestReport requests the report from the host's agent.

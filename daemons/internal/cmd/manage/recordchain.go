@@ -19,7 +19,7 @@ const (
 // checkedRecord is a stored erase record with the result of the chain check.
 type checkedRecord struct {
 	pool.Record
-	SHA256       string    `json:"sha256"` // of the stored line
+	SHA256       string    `json:"sha256"` // hash of the stored line
 	Stored       time.Time `json:"stored"`
 	ChainProblem string    `json:"chain_problem,omitempty"`
 }

@@ -2,7 +2,7 @@ package glance
 
 import (
 	"context"
-	"crypto/md5" //nolint:gosec // what older images have is compared, not trusted
+	"crypto/md5" //nolint:gosec // older images have only an MD5 checksum, which detects corruption
 	"crypto/sha256"
 	"crypto/sha512"
 	"encoding/hex"

@@ -18,7 +18,7 @@ import (
 type Target struct {
 	// Engine is its name: mysql, postgres or sqlite.
 	Engine string
-	// Open opens a store on it, closed when the test ends. change may be nil.
+	// Open opens a store that is closed when the test ends. If change is not nil, it edits the configuration first.
 	Open func(t testing.TB, change func(*store.Config)) *store.Store
 	// Raw returns a store's connections, for simulating writes by Python Cyborg.
 	Raw func(*store.Store) *sql.DB

@@ -43,14 +43,14 @@ func sweeps(t *testing.T, target Target) {
 	_, err = f.Finish(f.ctx, q, arq.Outcome{Event: arq.EventStepDone})
 	f.ok(err)
 	if owed, err := f.OweCleanup(f.ctx, ds[2].UUID); err != nil || owed {
-		t.Errorf("a device with a guest owes nothing: %v, %v", owed, err)
+		t.Errorf("a cleanup was scheduled for a device with a guest: %v, %v", owed, err)
 	}
 	f.raw("UPDATE attach_handles SET in_use = FALSE WHERE id = %d", q.Handle.ID)
 	f.raw("DELETE FROM extended_accelerator_requests WHERE uuid = '%s'", q.UUID)
 	cleanups, err := f.OwedCleanups(f.ctx, future)
 	f.ok(err)
 	if !owes(cleanups, ds[2].UUID, reconcile.StateAllocated) {
-		t.Errorf("owed cleanups: %+v", cleanups)
+		t.Errorf("pending cleanups: %+v", cleanups)
 	}
 	if released, err := f.ReleasedDrives(f.ctx); !owes(released, ds[2].UUID, reconcile.StateAllocated) {
 		t.Errorf("ReleasedDrives() = %+v, %v", released, err)
@@ -63,7 +63,7 @@ func sweeps(t *testing.T, target Target) {
 	}
 	cleanups, err = f.OwedCleanups(f.ctx, past)
 	if f.ok(err); !owes(cleanups, ds[2].UUID, reconcile.StatePendingCleaning) {
-		t.Errorf("owed cleanups: %+v", cleanups)
+		t.Errorf("pending cleanups: %+v", cleanups)
 	}
 	f.leaks(bound, past, future)
 }
@@ -164,7 +164,7 @@ func healing(t *testing.T, target Target) {
 	}
 }
 
-// halfMade: a Python conductor died while it created a device.
+// halfMade simulates a Python conductor that died while creating a device.
 func halfMade(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	whole := f.insert(f.device(1, 1))[0]

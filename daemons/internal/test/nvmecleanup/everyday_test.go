@@ -98,7 +98,7 @@ func TestConcurrentReleasesEraseEachDriveOnce(t *testing.T) {
 func TestRoutineOperationsKeepADriveInService(t *testing.T) {
 	t.Parallel()
 	for name, play := range map[string]func(*world){
-		"a guest after the folder was lost": func(w *world) {
+		"a guest after the state directory was lost": func(w *world) {
 			w.agent.end()
 			w.check(os.RemoveAll(w.folder))
 			w.startAgent()

@@ -20,8 +20,8 @@ func TestNewDriveIsAdmittedOnlyIfEmptyUnusedAndErasable(t *testing.T) {
 		data      int64 // offset of the data; 0 for none
 		adopt     bool
 		mount     bool
-		secretive bool   // the host does not say who uses it
-		bound     string // to this driver instead of nvme
+		secretive bool   // the host cannot list the drive's users
+		bound     string // driver to bind instead of nvme
 		reason    string // expected reason; "" if the drive is admitted
 	}{
 		"zeroes":                  {drive: good},

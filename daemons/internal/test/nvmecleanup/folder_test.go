@@ -74,7 +74,7 @@ func TestUnwritableStateDirectoryCausesNoEraseLoop(t *testing.T) {
 				}}))
 				path := filepath.Join(w.folder, blocked)
 				w.check(os.MkdirAll(filepath.Dir(path), 0o700))
-				w.check(os.WriteFile(path, nil, 0o600)) // a file where a folder should be, or the other way round
+				w.check(os.WriteFile(path, nil, 0o600)) // put a file in place of a directory, or vice versa
 				w.startConductor()
 				w.startAgent()
 				pass(30 * time.Second)

@@ -17,7 +17,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// sweeps is enough for two sweeps of a conductor and an erase. The first sweep leaves a device alone that was allocated less
+// sweeps is long enough for two conductor sweeps and an erase. The first sweep skips a device that was allocated less
 // than a minute ago.
 const sweeps = 150 * time.Second
 
@@ -26,14 +26,14 @@ type cloud struct {
 	*peerstack.Stack
 	host     *simhost.Host
 	api      peerstack.Accelerators
-	profile  string // asks for a drive
-	provider string // uuid, in Placement
+	profile  string // device profile that requests a drive
+	provider string // UUID of the drive's resource provider
 }
 
 func newCloud(t *testing.T) *cloud {
 	t.Helper()
 	s := peerstack.New(t, peerstack.Config{})
-	s.Append("cyborg.conf", "[upgrade_levels]\nagent = 1.1\n") // or no request gets a drive
+	s.Append("cyborg.conf", "[upgrade_levels]\nagent = 1.1\n") // binding a drive requires agent RPC 1.1
 	var problems bytes.Buffer
 	upgrade := dbsync.Program{Invocation: service.Invocation{
 		Program: "cyborg-dbsync", Args: []string{"--config-file", s.File("cyborg.conf"), "upgrade"}, Stdout: &problems, Stderr: &problems,
@@ -73,7 +73,7 @@ func (c *cloud) logs() []string {
 	return []string{c.GoLog("conductor"), c.GoLog("agent"), c.File("api.log")}
 }
 
-// bind has an instance ask for the drive. The request is Bound, or BindFailed.
+// bind requests the drive for an instance. The returned state is Bound or BindFailed.
 func (c *cloud) bind(instance string) (request, state string) {
 	c.T.Helper()
 	request = c.api.Request(c.profile)
@@ -88,7 +88,7 @@ func (c *cloud) bind(instance string) (request, state string) {
 	return request, state
 }
 
-// use has a guest write to the drive and end.
+// use simulates a guest that writes to the drive and stops.
 func (c *cloud) use(guest string, secret []byte) {
 	c.T.Helper()
 	if err := errors.Join(c.host.Assign(slotOne, guest), c.host.Write(slotOne, secret, 4096)); err != nil {
@@ -114,5 +114,5 @@ func (c *cloud) reserved() int {
 // offered waits until the drive is schedulable.
 func (c *cloud) offered() {
 	c.T.Helper()
-	c.Until("the drive is on offer", func() bool { return c.reserved() == 0 }, c.logs()...)
+	c.Until("the drive is schedulable", func() bool { return c.reserved() == 0 }, c.logs()...)
 }

@@ -46,7 +46,7 @@ func (r *trail) run(statement string) {
 	}
 }
 
-// steps are all changes so far.
+// steps returns the changes recorded so far.
 func (r *trail) steps() (out []string) {
 	r.t.Helper()
 	rows, err := r.db.Query("SELECT step FROM trail ORDER BY id")
@@ -72,7 +72,7 @@ func (r *trail) has(step string) bool {
 	return slices.Contains(r.steps(), step)
 }
 
-// calls are the requests to the conductor and to the agent, each as its method; one to an object is "CLASS.METHOD".
+// calls records the names of RPCs to the conductor and the agent. Object methods appear as "CLASS.METHOD".
 type calls struct {
 	mu   sync.Mutex
 	seen []string

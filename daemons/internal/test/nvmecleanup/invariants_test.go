@@ -136,7 +136,7 @@ type simulation struct {
 // disk is the expected state of a drive.
 type disk struct {
 	secrets  [][]byte
-	freed    bool // by a Python service, since its last erase
+	freed    bool // a Python service has freed the handle since the last erase
 	good     bool // the drive is not faulty
 	held     bool // the host has activated a volume on it
 	config   nvmesim.Config

@@ -58,7 +58,7 @@ func beDaemon() {
 	os.Exit(agentcmd.Daemon{Sysfs: os.Getenv(treeVariable), Drives: remoteMachine{client}}.Main(context.Background(), v))
 }
 
-// processes are conductor and agent as processes, on a real RabbitMQ.
+// processes runs the conductor and the agent as separate processes, on a real RabbitMQ.
 type processes struct {
 	testing.TB
 	folder    string
@@ -70,8 +70,8 @@ type processes struct {
 	logs      map[string]*bytes.Buffer
 }
 
-// TestIntegrationKilled kills agent, conductor or both with SIGKILL while a drive goes from one guest to the next. The next
-// guest never reads what the last one wrote, and the drive is offered again.
+// TestIntegrationKilled sends SIGKILL to the agent, the conductor or both while a drive passes between guests. The
+// drive must become schedulable again, without the previous guest's data.
 func TestIntegrationKilled(t *testing.T) {
 	t.Parallel()
 	rounds := 20
@@ -206,7 +206,7 @@ func (c *processes) kill(name string) {
 	if err := c.daemons[name].Process.Kill(); err != nil {
 		c.Errorf("%s had ended: %v: %s", name, err, c.logs[name])
 	}
-	_ = c.daemons[name].Wait() // killed
+	_ = c.daemons[name].Wait() // always fails, because the process was killed
 }
 
 // device returns the only stored device, or the zero value.
@@ -222,7 +222,7 @@ func (c *processes) device() reconcile.Device {
 	return have.Devices[0]
 }
 
-// available waits until the drive is offered.
+// available waits until the drive is schedulable.
 func (c *processes) available() {
 	c.Helper()
 	for deadline := time.Now().Add(100 * time.Second); ; <-time.After(50 * time.Millisecond) {

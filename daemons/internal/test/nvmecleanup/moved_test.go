@@ -46,7 +46,7 @@ func TestMovedAllocatedDriveKeepsItsData(t *testing.T) {
 	for name, tt := range map[string]struct {
 		second bool              // another drive is there as well
 		to     map[string]string // where the drives are afterwards
-		bound  string            // the driver that has them; "" for nvme
+		bound  string            // driver that the drives are bound to; "" for nvme
 		named  string            // new host name; "" keeps it
 		gone   bool              // the former provider is deleted
 		reason string
@@ -103,7 +103,7 @@ func TestMovedAllocatedDriveKeepsItsData(t *testing.T) {
 }
 
 func TestRepeatedlyMovedDriveIsErasedAfterEachGuest(t *testing.T) {
-	for _, late := range []bool{false, true} { // the request is deleted once the drive is back
+	for _, late := range []bool{false, true} { // if late, the ARQ is deleted after the drive returns
 		t.Run(fmt.Sprint(late), func(t *testing.T) {
 			skipIfSlow(t)
 			withDrive(t, nvmesim.Config{}, func(w *world) {
@@ -216,8 +216,8 @@ func TestRetrySparesADriveAllocatedInAnotherSlot(t *testing.T) {
 func TestDriveRegisteredOnTwoHostsLeaksNoData(t *testing.T) {
 	t.Parallel()
 	const other = "compute-1.example.org"
-	for _, deleted := range []bool{false, true} { // the request, before the drive comes back
-		for _, lent := range []bool{false, true} { // the agent there has another folder
+	for _, deleted := range []bool{false, true} { // whether the ARQ is deleted before the drive returns
+		for _, lent := range []bool{false, true} { // whether the other host's agent has its own state directory
 			t.Run(fmt.Sprintf("request deleted: %t, in another machine: %t", deleted, lent), func(t *testing.T) {
 				withDrive(t, nvmesim.Config{}, func(w *world) {
 					first := w.folder

@@ -20,10 +20,10 @@ func TestChangedMissingOrBusyDriveEndsInError(t *testing.T) {
 	other.Serial = "S2"
 	plug := func(c nvmesim.Config) func(*world) { return func(w *world) { w.check(w.host.Plug(slotOne, c)) } }
 	for name, tt := range map[string]struct {
-		during func(*world) // while a guest has the drive, right before it leaves
-		after  func(*world) // once its request is gone; nil for nothing
+		during func(*world) // runs just before the guest releases the drive
+		after  func(*world) // runs after the ARQ is deleted; may be nil
 		early  reconcile.DeviceState
-		late   reconcile.DeviceState // an hour and a half later
+		late   reconcile.DeviceState // expected state 90 minutes later
 		reason string
 	}{
 		"nothing odd":                   {late: reconcile.StateAvailable},

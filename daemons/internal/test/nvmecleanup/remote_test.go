@@ -44,7 +44,7 @@ type Machine struct {
 	open []drive
 }
 
-// serveMachine answers the processes that come to a listener.
+// serveMachine serves the simulated machine on each connection to l.
 func serveMachine(l net.Listener, host *simhost.Host) {
 	for {
 		c, err := l.Accept()

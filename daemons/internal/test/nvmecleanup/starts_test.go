@@ -18,7 +18,7 @@ func TestAgentRecoversFromEveryStoredState(t *testing.T) {
 		rows    []string      // SQL to run while the agent is down
 		killed  time.Duration // how long an agent erases before it is killed; 0 for none
 		away    time.Duration
-		erases  int // sanitizes from then on; -1 for one or two
+		erases  int // expected number of further sanitizes; -1 allows one or two
 		state   reconcile.DeviceState
 		unclean bool // the row says available, and a request has the device
 	}{
@@ -96,7 +96,7 @@ func TestLateEraseResultDoesNotFreeAnAllocatedDrive(t *testing.T) {
 		if _, err := w.db.Exec("UPDATE devices SET device_state = 'allocated'"); err != nil {
 			w.t.Fatal(err)
 		}
-		pass(50 * time.Second) // less than a sweep needs to find that no request has it
+		pass(50 * time.Second) // too short for a sweep to notice that the drive has no ARQ
 		w.want(reconcile.StateAllocated, 1)
 	})
 }

@@ -58,7 +58,7 @@ func (w *world) ask(ctx context.Context, provider, host, guest string) (request 
 	}
 	request = made[0].UUID
 	_ = w.api.ARQApplyPatch(ctx, cyborgrpc.ARQPatches{{UUID: request, Ops: []cyborgrpc.PatchOp{{Op: cyborgrpc.OpAdd, Path: "/hostname"}}}},
-		map[string]cyborgrpc.ARQFields{request: {Hostname: &host, DeviceRPUUID: &provider, InstanceUUID: &guest}}) // the row says how it ended
+		map[string]cyborgrpc.ARQFields{request: {Hostname: &host, DeviceRPUUID: &provider, InstanceUUID: &guest}}) // the outcome is read from the database
 	q, err := w.store.Request(context.WithoutCancel(ctx), request)
 	if err != nil {
 		w.t.Fatal(err)

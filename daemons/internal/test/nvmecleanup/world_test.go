@@ -49,7 +49,7 @@ type world struct {
 	placement *reconciletest.Placement
 	bus       *memory.Bus
 	store     *store.Store
-	rows      *store.Store // the conductor's
+	rows      *store.Store // the conductor's store
 	db        *sql.DB      // a Python service's view of the rows
 	profile   int64
 	log       *slog.Logger
