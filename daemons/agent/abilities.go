@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/reconcile"
 )
 
 // Programmer is an optional interface for a [Driver] that can load images onto its cards. The agent never calls it
@@ -56,13 +58,13 @@ func (a *Agent) Program(ctx context.Context, driverName string, path ControlPath
 	return false, fmt.Errorf("program a device of driver %q: %w", driverName, ErrUnable)
 }
 
-// CreateMdev creates a mediated device, using the first driver that is a [Mediator].
+// CreateMdev creates a mediated device, using the [Mediator] that reports the parent, or else the first one.
 func (a *Agent) CreateMdev(ctx context.Context, parent pci.Address, kind, uuid string) error {
 	a.requestedMdevs.Store(uuid, true)
 	return a.withMediator(ctx, parent, nil, func(m Mediator) error { return m.CreateMdev(ctx, parent, kind, uuid) })
 }
 
-// RemoveMdev removes a mediated device, using the first driver that is a [Mediator] or else Config.FallbackMediator.
+// RemoveMdev removes a mediated device, using the same driver as CreateMdev or else Config.FallbackMediator.
 func (a *Agent) RemoveMdev(ctx context.Context, parent pci.Address, kind, uuid string) error {
 	a.requestedMdevs.Store(uuid, true)
 	return a.withMediator(ctx, parent, a.cfg.FallbackMediator, func(m Mediator) error { return m.RemoveMdev(ctx, parent, kind, uuid) })
@@ -70,15 +72,27 @@ func (a *Agent) RemoveMdev(ctx context.Context, parent pci.Address, kind, uuid s
 
 func (a *Agent) withMediator(ctx context.Context, parent pci.Address, fallback Mediator, do func(Mediator) error) error {
 	card := deviceKey{pci: parent}
-	for i, d := range a.cfg.Drivers {
-		if m, ok := d.(Mediator); ok {
-			return a.runOperation(ctx, i, card, mdevLimit, func() error { return do(m) })
-		}
+	if i := a.findMediator(card); i >= 0 {
+		m, _ := a.cfg.Drivers[i].(Mediator)
+		return a.runOperation(ctx, i, card, mdevLimit, func() error { return do(m) })
 	}
 	if fallback == nil {
 		return fmt.Errorf("mediated devices: %w", ErrUnable)
 	}
 	return a.cardLocks.run(ctx, card, mdevLimit, func() error { return do(fallback) })
+}
+
+// findMediator returns the index of the [Mediator] that reports a card, else of the first one, else -1.
+func (a *Agent) findMediator(card deviceKey) int {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	isMediator := func(d Driver) bool { _, ok := d.(Mediator); return ok }
+	for i, d := range a.cfg.Drivers {
+		if isMediator(d) && slices.ContainsFunc(a.lastPaths[i], func(p reconcile.ControlPath) bool { return deviceKeyOf(p.Info) == card }) {
+			return i
+		}
+	}
+	return slices.IndexFunc(a.cfg.Drivers, isMediator)
 }
 
 // runOperation runs an operation of the driver with the given index. It locks only the card if the driver allows that.

@@ -103,3 +103,15 @@ func TestHungDriverAffectsOnlyItsCards(t *testing.T) {
 		wantStubs(t, a)
 	})
 }
+
+func TestMdevCallGoesToTheDriverOfItsCard(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // a call to the first driver would deadlock
+		second := stuckMediator{&driver{discover: discoverCards(healthyCard)}, make(chan struct{})}
+		close(second.release)
+		a := newAgentWith(t, stuckMediator{driver: &driver{discover: discoverCards(stuckCard)}}, second)
+		wantStubs(t, a)
+		if err := a.RemoveMdev(t.Context(), healthyCard, "type", "a"); err != nil {
+			t.Error(err)
+		}
+	})
+}

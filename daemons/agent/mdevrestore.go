@@ -22,6 +22,9 @@ func listBoundMdevs(have *reconcile.Inventory) map[string]boundMdev {
 	bound := map[string]boundMdev{}
 	for _, d := range have.Devices {
 		for _, p := range d.Deployables {
+			if p.DriverName != nil && *p.DriverName == "mdev" { // Nova creates these devices
+				continue
+			}
 			for _, h := range p.Handles {
 				if h.Type != arq.HandleMDEV || len(h.ARQs) == 0 {
 					continue
@@ -51,6 +54,18 @@ func (a *Agent) restoreMdevs(ctx context.Context, have *reconcile.Inventory) {
 	maps.DeleteFunc(a.missingMdevs, func(uuid string, m boundMdev) bool {
 		return bound[uuid] != m || a.restoreMdev(ctx, uuid, m)
 	})
+}
+
+// restoreWithoutReport recreates mediated devices after discovery failed with cause, unless that is a configuration error.
+func (a *Agent) restoreWithoutReport(ctx context.Context, store *storedState, cause error) {
+	_, isFatal := errors.AsType[*ConfigError](cause)
+	hasMediator := a.cfg.FallbackMediator != nil || a.findMediator(deviceKey{}) >= 0
+	if isFatal || !hasMediator {
+		return
+	}
+	if have, err := a.readStored(ctx, store); err == nil { // otherwise the next report retries
+		a.restoreMdevs(ctx, &have)
+	}
 }
 
 func (a *Agent) restoreMdev(ctx context.Context, uuid string, m boundMdev) (isDone bool) {

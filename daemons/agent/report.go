@@ -31,6 +31,7 @@ func (a *Agent) reportOnce(ctx context.Context) error {
 	}
 	found, err := a.discover(ctx)
 	if err != nil {
+		a.restoreWithoutReport(ctx, store, err)
 		return err
 	}
 	if a.cfg.Discovered != nil {

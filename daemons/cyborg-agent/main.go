@@ -11,5 +11,5 @@ import (
 )
 
 func main() {
-	os.Exit(agentmain.Run(context.Background(), agentmain.Config{}))
+	os.Exit(agentmain.Run(context.Background(), agentmain.Config{Sysfs: "/sys"}))
 }

@@ -173,3 +173,13 @@ func TestGuestKeepsItsMdevAcrossRebootAndReconfiguration(t *testing.T) {
 		})
 	}
 }
+
+func TestGuestKeepsItsMdevWhileDiscoveryFails(t *testing.T) {
+	t.Parallel()
+	r := newGPURig(t)
+	bound := bindGPU(t, r.services.URL(), "VGPU")
+	r.must(os.Remove(filepath.Join(r.dir, "pci.ids")))
+	r.loadVGPUDriver()
+	r.restart(vgpuDriver("a"))
+	r.wantFile(mdevTypes+"a/create", bound.Handle)
+}
