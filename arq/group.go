@@ -108,8 +108,8 @@ func checkProperty(p Property) (Property, *GroupError) {
 
 func checkTrait(p Property) (Property, *GroupError) {
 	name := strings.Trim(p.Key[len(prefixTrait):], " ")
-	if !strings.HasPrefix(name, "CUSTOM_") {
-		return p, &GroupError{Reason: fmt.Sprintf("Unsupported trait name format %s, should start with CUSTOM_", name)}
+	if name == "" {
+		return p, &GroupError{Reason: "Unsupported trait name format: the name is empty"}
 	}
 	if p.Null || p.Value != "required" && p.Value != "forbidden" {
 		v := p.Value

@@ -38,7 +38,7 @@ func TestCheckGroups(t *testing.T) {
 		{"a list of texts", `["x"]`, "", "not a JSON object", true},
 		{"nested", `[{"accel:x": {}}]`, "", "accel:x: want a string, number, boolean or null", true},
 		{"unknown prefix", `[{"resource:FPGA": "1"}]`, "", "Device profile group keys must be of the form ^(resources:|trait:|accel:)", false},
-		{"standard trait", `[{"trait:HW_X": "required"}]`, "", "Unsupported trait name format HW_X, should start with CUSTOM_", false},
+		{"empty trait", `[{"trait: ": "required"}]`, "", "Unsupported trait name format: the name is empty", false},
 		{"trait value", `[{"trait:CUSTOM_X": "maybe"}]`, "", "Unsupported trait value maybe, the value must be one among ['required', 'forbidden']", false},
 		{"no trait value", `[{"trait:CUSTOM_X": null}]`, "", "Unsupported trait value None, the value must be one among ['required', 'forbidden']", false},
 		{"class", `[{"resources:VCPU": "1"}]`, "", "Unsupported resource class VCPU", false},

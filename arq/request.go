@@ -33,7 +33,15 @@ type Handle struct {
 	UUID string
 	Type HandleType
 	Info HandleInfo
+	// ConsumerCreated is true if Nova, not the agent, creates and removes the mediated device. See [MdevDriverName].
+	ConsumerCreated bool
 }
+
+// MdevDriverName is the driver_name of the generic mdev driver's deployables. Their handles have no host operation.
+const MdevDriverName = "mdev"
+
+// HasAgentMdev reports whether the agent creates a mediated device when the handle is bound and removes it afterwards.
+func (h Handle) HasAgentMdev() bool { return h.Type == HandleMDEV && !h.ConsumerCreated }
 
 // Device describes the device that a request's handle belongs to.
 type Device struct {

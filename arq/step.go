@@ -23,7 +23,7 @@ func (r Request) Step() Step {
 	switch {
 	case r.Device.Type == DeviceTypeNVMe:
 		return StepReserve
-	case r.Handle != nil && r.Handle.Type == HandleMDEV:
+	case r.Handle != nil && r.Handle.HasAgentMdev():
 		return StepMdev
 	}
 	return StepProgram

@@ -83,6 +83,7 @@ func TestStrategyTable(t *testing.T) {
 		{nvme.ActionSanitize, nvme.StrategyAuto, methods{sc, sb}, nil, nil},
 		{nvme.ActionSanitize, nvme.StrategyCrypto, methods{sc}, nil, nil},
 		{nvme.ActionSanitize, nvme.StrategyBlock, methods{sb}, nil, nil},
+		{nvme.ActionZero, nvme.StrategyBlock, methods{zero}, methods{zero}, methods{zero}},
 		{nvme.ActionZero, nvme.StrategyAuto, methods{zero}, methods{zero}, methods{zero}},
 	} {
 		for missing := range 16 { // each set of commands that a drive lacks
@@ -96,6 +97,9 @@ func TestStrategyTable(t *testing.T) {
 			}{"alone": {true, false, row.alone}, "siblings in use": {false, false, row.shared}, "and format reaches them": {false, true, row.reach}} {
 				c.EraseAll = cell.reaches
 				want := slices.DeleteFunc(slices.Clone(cell.want), func(m nvme.Method) bool { return !has[m] })
+				if len(want) == 0 && row.action == nvme.ActionAuto && row.strategy == nvme.StrategyBlock {
+					want = methods{zero}
+				}
 				plan, err := nvme.NewPlan(c, nvme.Topology{Exclusive: cell.exclusive, Writable: true}, nvme.Policy{Action: row.action, Strategy: row.strategy})
 				_, refused := errors.AsType[*nvme.RefusedError](err)
 				if !slices.Equal(plan.Attempts, want) || refused != (len(want) == 0) {

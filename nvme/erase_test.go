@@ -144,7 +144,7 @@ func TestNothingIsSentToADriveThatMustNotBeErased(t *testing.T) {
 		"no crypto erase":   {able, host{}, serial, nvme.Policy{Strategy: nvme.StrategyCrypto}, "the drive has no such sanitize"},
 		"no serial number":  {able, host{}, "", nvme.Policy{}, "needs the serial number"},
 		"no host":           {able, nil, serial, nvme.Policy{}, "a Host that reports its users"},
-		"invalid policy":    {able, host{}, serial, nvme.Policy{Action: nvme.ActionZero, Strategy: nvme.StrategyBlock}, "has no meaning"},
+		"invalid policy":    {able, host{}, serial, nvme.Policy{Action: nvme.ActionZero, Strategy: nvme.StrategyCrypto}, "has no meaning"},
 		"known not to work": {nvmesim.Config{Serial: serial, Model: "INTEL SSDPEKNW512G8", SanitizeBlock: true}, host{}, serial, nvme.Policy{Action: nvme.ActionSanitize}, "stalls for days"},
 	} {
 		t.Run(name, func(t *testing.T) {

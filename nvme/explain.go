@@ -15,6 +15,16 @@ type Explanation struct {
 	Namespaces []Layout `json:"namespaces"`
 	Users      []string `json:"users,omitempty"` // current users, which prevent an erase
 	Steps      []Step   `json:"steps"`           // in order; a step runs only if the previous one is rejected
+
+	// Capabilities do not depend on the policy.
+	Capabilities EraseCapabilities `json:"-"`
+}
+
+// EraseCapabilities lists optional erase commands that a controller advertises.
+type EraseCapabilities struct {
+	SanitizeCrypto bool `json:"sanitize_crypto,omitempty"`
+	SanitizeBlock  bool `json:"sanitize_block,omitempty"`
+	WriteZeroes    bool `json:"write_zeroes,omitempty"`
 }
 
 // Step is an erase method with its assurance level and estimated duration.
@@ -32,6 +42,7 @@ func Explain(ctx context.Context, t Transport, h Host, o Options) (Explanation, 
 		return Explanation{}, err
 	}
 	out := Explanation{Serial: e.controller.Serial, Model: e.controller.Model, Firmware: e.controller.FW, Namespaces: toLayouts(e.namespaces)}
+	out.Capabilities = EraseCapabilities{e.controller.SanitizeCrypto, e.controller.SanitizeBlock, e.controller.WriteZeroes}
 	if out.Users, err = e.listUsers(ctx, h); err != nil {
 		return Explanation{}, err
 	}

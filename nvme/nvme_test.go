@@ -59,7 +59,7 @@ func TestNewPlan(t *testing.T) {
 func TestPolicyValidate(t *testing.T) {
 	t.Parallel()
 	for _, p := range []nvme.Policy{
-		{Action: "shred"}, {Strategy: "Crypto"}, {Action: nvme.ActionZero, Strategy: nvme.StrategyBlock},
+		{Action: "shred"}, {Strategy: "Crypto"}, {Action: nvme.ActionZero, Strategy: nvme.StrategyCrypto},
 	} {
 		if _, ok := errors.AsType[*nvme.PolicyError](p.Validate()); !ok {
 			t.Errorf("%+v was accepted", p)

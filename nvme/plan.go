@@ -81,6 +81,9 @@ func NewPlan(c Controller, t Topology, p Policy) (Plan, error) {
 	var plan Plan
 	var obstacles []string
 	for _, m := range allowedMethods(p) {
+		if m == MethodZero && p.Strategy == StrategyBlock && len(plan.Attempts) > 0 {
+			break // zeroing replaces a block erase only on drives that have none
+		}
 		reason := quirk.reasonAgainst(m)
 		if reason == "" {
 			reason = findObstacle(m, c, t)
@@ -111,7 +114,7 @@ func allowedMethods(p Policy) []Method {
 	case p.Strategy == StrategyCrypto:
 		return []Method{MethodSanitizeCrypto, MethodFormatCrypto}
 	case p.Strategy == StrategyBlock:
-		return []Method{MethodSanitizeBlock, MethodFormatUser}
+		return []Method{MethodSanitizeBlock, MethodFormatUser, MethodZero}
 	}
 	return []Method{MethodSanitizeCrypto, MethodSanitizeBlock, MethodFormatCrypto, MethodFormatUser, MethodZero}
 }

@@ -38,7 +38,7 @@ func (p Policy) Validate() error {
 	default:
 		return &PolicyError{Key: "clear_strategy", Value: string(p.Strategy), Reason: "use auto, crypto or block"}
 	}
-	if p.Action == ActionZero && p.Strategy != StrategyAuto {
+	if p.Action == ActionZero && p.Strategy == StrategyCrypto {
 		return &PolicyError{Key: "clear_strategy", Value: string(p.Strategy), Reason: "has no meaning with clear_action zero"}
 	}
 	return nil

@@ -3,6 +3,7 @@ package pci
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // hostFacts holds the host-wide data needed to evaluate rules, and the messages shared by all devices.
@@ -51,6 +52,7 @@ func (s Selector) decide(d Device, matching []*Rule, facts *hostFacts) Decision 
 	}
 	out.Verdict = Selected
 	out.Unsafe = guarded
+	out.ResourceClass, out.Traits = first.class, slices.Collect(strings.FieldsSeq(first.traits))
 	out.Reason = "selected by " + first.Location.String()
 	for _, other := range facts.blockingDevices(d) {
 		out.BlockedBy = append(out.BlockedBy, other.Address)

@@ -18,6 +18,9 @@ const (
 	keyDevname         = "devname"
 	keyPhysicalNetwork = "physical_network"
 	keyManaged         = "managed"
+	keyResourceClass   = "resource_class"
+	keyTraits          = "traits"
+	keyVGPUType        = "vgpu_type"
 )
 
 // entryDecoder converts one JSON object to a rule. It rejects unknown keys and invalid values even if the schema
@@ -88,6 +91,12 @@ func (d *entryDecoder) decodeMember(key string, value any) {
 		}
 	case keyManaged:
 		d.decodeManaged(value)
+	case keyResourceClass:
+		d.decodeClass(value)
+	case keyTraits:
+		d.decodeTraits(value)
+	case keyVGPUType:
+		d.decodeVGPUType(value)
 	default:
 		d.addViolation("", "additionalProperties")
 	}

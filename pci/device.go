@@ -31,6 +31,8 @@ type Device struct {
 	VFIODev string
 	// NetDevs are the names of the function's network interfaces.
 	NetDevs []string
+	// VGPUType is the current vGPU type of an NVIDIA virtual function, as set by sysfs.ReadVGPUTypes.
+	VGPUType int
 }
 
 // PhysicalFunction reports whether the device supports SR-IOV virtual functions.

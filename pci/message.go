@@ -14,10 +14,10 @@ import (
 // entryKeys lists the valid keys of an entry. novaKeys lists the keys that only Nova's device_spec accepts. Both are
 // read-only.
 var (
-	entryKeys = []string{keyAddress, keyDevname, keyManaged, keyPhysicalNetwork, keyProduct, keyVendor}
+	entryKeys = []string{keyAddress, keyDevname, keyManaged, keyPhysicalNetwork, keyProduct, keyResourceClass, keyTraits, keyVendor, keyVGPUType}
 	novaKeys  = []string{
 		"device_type", "live_migratable", "numa_policy", "one_time_use",
-		"remote_managed", "resource_class", "traits", "trusted",
+		"remote_managed", "trusted",
 	}
 )
 
@@ -53,6 +53,12 @@ func (v Violation) allowedValues() string {
 		return "the name of a network interface"
 	case "/" + keyPhysicalNetwork:
 		return "a string or null"
+	case "/" + keyResourceClass:
+		return "a string"
+	case "/" + keyTraits:
+		return "a string of comma-separated names, or a list of strings"
+	case "/" + keyVGPUType:
+		return "the positive number in the function's nvidia/current_vgpu_type"
 	case "/" + keyManaged:
 		return "true or false (Nova's yes/no and on/off are not accepted here)"
 	}

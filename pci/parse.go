@@ -21,6 +21,7 @@ const (
 	reasonNotHex    = "not_hex"
 	reasonTooLarge  = "too_large"
 	reasonRegex     = "regex"
+	reasonName      = "name"
 	reasonSchema    = "schema:"
 )
 
@@ -125,6 +126,11 @@ func (p *specParser) addWarnings(where Location, text string, object map[string]
 	if r.matchesAll() {
 		p.spec.Warnings = append(p.spec.Warnings, Warning{
 			WarnMatchesAll, where.String(), "the rule restricts nothing and matches every pci device of the host",
+		})
+	}
+	if hasWord(otherClasses, r.class) {
+		p.spec.Warnings = append(p.spec.Warnings, Warning{
+			WarnForeignClass, where.String(), "device profiles cannot request the class " + r.class + "; use PGPU, VGPU, FPGA or a custom class",
 		})
 	}
 	for _, pointer := range duplicateKeys(text) {

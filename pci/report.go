@@ -10,7 +10,7 @@ const (
 	// DeviceType is the device type of every PCI device that the generic
 	// driver reports, although a type PCI exists.
 	DeviceType = "GPU"
-	// ResourceClass is the Placement resource class of the generic driver.
+	// ResourceClass is the default Placement resource class of the generic driver.
 	ResourceClass = "CUSTOM_PCI"
 	// HandleType is both the control path type and the attach handle type.
 	HandleType = "PCI"
@@ -56,7 +56,7 @@ func NewReport(host string, d Decision) Report {
 		CPIDInfo:        CPIDInfo(d.Device.Address),
 		DeployableName:  host + "_" + d.Device.Address.String(),
 		DriverName:      strings.ToUpper(driver),
-		Attributes:      attributes(vendor, d.Device.ProductID),
+		Attributes:      d.Attributes(ResourceClass, defaultTraits(vendor, d.Device.ProductID)...),
 		AttachInfo:      AttachInfo(d.Device.Address, managed),
 	}
 }
@@ -99,17 +99,12 @@ func vendorName(id string) string {
 	return ""
 }
 
-// attributes returns resource class and traits in the order of the Python
+// defaultTraits returns the traits in the order of the Python
 // driver: an unknown vendor has no vendor trait.
-func attributes(vendor, productID string) []Attribute {
+func defaultTraits(vendor, productID string) []string {
 	traits := []string{ownerTrait}
 	if vendor != "" {
 		traits = append(traits, "CUSTOM_PCI_"+strings.ToUpper(vendor))
 	}
-	traits = append(traits, "CUSTOM_PCI_PRODUCT_ID_"+strings.ToUpper(productID))
-	out := []Attribute{{Key: "rc", Value: ResourceClass}}
-	for i, t := range traits {
-		out = append(out, Attribute{Key: "trait" + strconv.Itoa(i), Value: t})
-	}
-	return out
+	return append(traits, "CUSTOM_PCI_PRODUCT_ID_"+strings.ToUpper(productID))
 }

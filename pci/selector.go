@@ -41,6 +41,9 @@ type Decision struct {
 	BlockedBy []Address
 	// Reason explains the verdict to an operator.
 	Reason string
+	// ResourceClass and Traits are the normalized names that the rule of a selected device sets, if any.
+	ResourceClass string
+	Traits        []string
 }
 
 // Selector decides which devices may be managed. The zero value selects

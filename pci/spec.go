@@ -2,7 +2,8 @@ package pci
 
 // DeviceSpec is the value of [pci] device_spec: inclusion rules in
 // configuration order. A device is included when any rule matches it, and the
-// first that does decides its managed mode. The zero value includes nothing.
+// first that does decides its managed mode, resource class and traits.
+// The zero value includes nothing.
 type DeviceSpec struct {
 	// Rules are in configuration order.
 	Rules []Rule
@@ -33,6 +34,10 @@ type Rule struct {
 	vendor, product string // "" matches any
 	address         addressPattern
 	devname         string // "" when not given
+	vgpuType        int    // 0 matches any
+
+	class  string // "" selects the driver's default
+	traits string // separated by spaces, which keeps Rule comparable
 }
 
 // isManaged returns the rule's managed mode, which defaults to true.
@@ -40,18 +45,26 @@ func (r *Rule) isManaged() bool { return r.Managed == nil || *r.Managed }
 
 // matchesAll reports whether the rule restricts nothing.
 func (r *Rule) matchesAll() bool {
-	return r.vendor == "" && r.product == "" && r.devname == "" && r.address.matchesAll()
+	return r.vendor == "" && r.matchesWholeVendor()
 }
 
 // isVendorOnly reports whether the rule restricts only the vendor.
 func (r *Rule) isVendorOnly() bool {
-	return r.vendor != "" && r.product == "" && r.devname == "" && r.address.matchesAll()
+	return r.vendor != "" && r.matchesWholeVendor()
+}
+
+// matchesWholeVendor reports whether the rule restricts at most the vendor.
+func (r *Rule) matchesWholeVendor() bool {
+	return r.product == "" && r.devname == "" && r.vgpuType == 0 && r.address.matchesAll()
 }
 
 // matches reports whether d satisfies all properties of the rule. With withParent, the exact address of a physical
 // function also matches its virtual functions.
 func (r *Rule) matches(d Device, facts *hostFacts, withParent bool) bool {
 	if r.vendor != "" && r.vendor != d.VendorID || r.product != "" && r.product != d.ProductID {
+		return false
+	}
+	if r.vgpuType != 0 && r.vgpuType != d.VGPUType {
 		return false
 	}
 	concrete := r.address.concrete

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -146,6 +147,14 @@ func places(t *testing.T, err error) []string {
 	return out
 }
 
+// usesAddedKey identifies the recorded rules that the reference schema rejects for resource_class or traits. They are
+// valid here, and must select the same devices as in Python.
+func usesAddedKey(entries []string) bool {
+	return len(entries) == 1 && addedKey.MatchString(entries[0])
+}
+
+var addedKey = regexp.MustCompile(`^\{("vendor_id": "\w+", )?"(resource_class|traits)": "[\w,]+"\}$`)
+
 func TestVectorsMatch(t *testing.T) {
 	t.Parallel()
 	var file matchFile
@@ -157,7 +166,7 @@ func TestVectorsMatch(t *testing.T) {
 		vector(t, c.ID, func(t *testing.T) {
 			spec, err := parse(t, c.Entries...)
 			var refused []place
-			if json.Unmarshal(c.Strict, &refused) == nil {
+			if json.Unmarshal(c.Strict, &refused) == nil && !usesAddedKey(c.Entries) {
 				var want []string
 				for _, p := range refused {
 					want = append(want, p.String())

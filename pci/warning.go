@@ -15,6 +15,8 @@ const (
 	WarnDuplicateKey WarningCode = "duplicate_key"
 	// WarnUnusedKey: an accepted key without effect (physical_network).
 	WarnUnusedKey WarningCode = "unused_key"
+	// WarnForeignClass: a rule sets a standard resource class that device profiles cannot request.
+	WarnForeignClass WarningCode = "foreign_class"
 	// WarnManagedDiffers: a later matching rule sets a different managed value; the first rule wins.
 	WarnManagedDiffers WarningCode = "managed_differs"
 	// WarnNotAssignable: managed=false on a function that is not bound to an

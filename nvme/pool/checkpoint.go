@@ -24,6 +24,8 @@ type checkpoint struct {
 	Driver string `json:"driver"` // the host driver to restore after an erase
 	// Baseline is the firmware and layout that each owner receives.
 	Baseline *nvme.Baseline `json:"baseline,omitempty"`
+	// Capabilities are saved because a drive cannot be queried while it has an owner.
+	Capabilities nvme.EraseCapabilities `json:"capabilities,omitzero"`
 	// Admission says why the drive may be erased. If it is empty, WaitReason says why not.
 	Admission  admission `json:"seen,omitempty"`
 	WaitReason string    `json:"waits,omitempty"`

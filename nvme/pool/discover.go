@@ -48,7 +48,7 @@ func (m *Manager) Discover(ctx context.Context) ([]Candidate, error) {
 
 // candidate keeps the ledger's identity for a held drive, because that is the firmware that the owner received.
 func (o *observation) candidate() Candidate {
-	c := Candidate{Decision: o.decision, Drive: cmp.Or(o.current, o.saved.Drive), Withdrawn: o.saved.Withdrawal != ""}
+	c := Candidate{Decision: o.decision, Drive: cmp.Or(o.current, o.saved.Drive), Withdrawn: o.saved.Withdrawal != "", Capabilities: o.saved.Capabilities}
 	if o.entry.Held {
 		c.Drive = o.entry.Drive
 	}

@@ -76,6 +76,8 @@ type Entry struct {
 type Candidate struct {
 	Decision pci.Decision
 	Drive    Drive
+	// Capabilities is zero until the drive has been examined on the host.
+	Capabilities nvme.EraseCapabilities
 	// Withdrawn is true for a drive that waits for adoption. A ledger that stores the flag protects the drive's data even
 	// if the state directory is lost.
 	Withdrawn bool

@@ -20,7 +20,7 @@ func (m *Manager) planErase(ctx context.Context, o *observation) error {
 	case err != nil:
 		return err
 	default:
-		c.Refusal = m.checkDuration(plan)
+		c.Refusal, c.Capabilities = m.checkDuration(plan), plan.Capabilities
 		if c.Baseline == nil {
 			c.Baseline = &nvme.Baseline{Firmware: plan.Firmware, Namespaces: plan.Namespaces}
 		}

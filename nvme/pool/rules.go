@@ -27,7 +27,7 @@ const (
 const maxControllerID = 0xffef
 
 func ruleKeys() []string {
-	return []string{"address", keyAction, keyStrategy, keyExcludeSerial, "product_id", keySerial, keyUnusedControllers, "vendor_id"}
+	return []string{"address", keyAction, keyStrategy, keyExcludeSerial, "product_id", "resource_class", keySerial, "traits", keyUnusedControllers, "vendor_id"}
 }
 
 // rules select drives and say how each is erased.

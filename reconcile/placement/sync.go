@@ -22,6 +22,7 @@ const (
 // Sync implements [reconcile.Placement]. It creates the provider if needed, then writes the traits and finally the
 // inventory, so that the provider is never schedulable without its traits. Each write uses the generation from the
 // previous one. Traits set by other writers are preserved.
+// OWNER_CYBORG and HW_NVME_* are omitted if Placement does not know them.
 //
 // It returns a *[reconcile.InUseError] if a class to be removed has allocations, and a *[reconcile.NoRootError] if the
 // host's provider was deleted. Other errors are *[reconcile.UnknownNameError], *[reconcile.ForeignProviderError],
@@ -181,10 +182,12 @@ func (c *Client) syncTraits(ctx context.Context, s *reconcile.ProviderState, fre
 func (c *Client) putTraits(ctx context.Context, s *reconcile.ProviderState, want []string) error {
 	var answer providerTraits
 	err := c.withCustomNames(ctx, "traits", s.Traits, func() error {
-		return c.do(ctx, request{
-			method: http.MethodPut, route: "/resource_providers/{uuid}/traits", path: "resource_providers/" + s.UUID + "/traits",
-			body:   providerTraits{Traits: want, Generation: &s.Generation},
-			answer: &answer, ok: []int{http.StatusOK}, isValid: func() bool { return answer.isValid() && sameNames(slices.Sorted(slices.Values(want)), answer.Traits) },
+		return sendKnownTraits(want, func(want []string) error {
+			return c.do(ctx, request{
+				method: http.MethodPut, route: "/resource_providers/{uuid}/traits", path: "resource_providers/" + s.UUID + "/traits",
+				body:   providerTraits{Traits: want, Generation: &s.Generation},
+				answer: &answer, ok: []int{http.StatusOK}, isValid: func() bool { return answer.isValid() && sameNames(slices.Sorted(slices.Values(want)), answer.Traits) },
+			})
 		})
 	})
 	if err == nil {

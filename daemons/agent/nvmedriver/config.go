@@ -12,7 +12,7 @@ import (
 // Name is the driver's name in [agent] enabled_drivers, and the driver_name of its deployables.
 const Name = "nvme_driver"
 
-// ResourceClass is the Placement resource class of the drives.
+// ResourceClass is the default Placement resource class of the drives.
 const ResourceClass = "CUSTOM_NVME"
 
 // deviceSpecOption names the rules in messages.
@@ -28,6 +28,8 @@ type Config struct {
 	Timeout time.Duration
 	// AdoptNonempty is [nvme] adopt_nonempty: new drives are erased even if they hold data.
 	AdoptNonempty bool
+	// ClassPerProduct is [nvme] resource_class_per_product: the default class is CUSTOM_NVME_<VENDOR>_<PRODUCT>.
+	ClassPerProduct bool
 	// Folder is the state directory, which must survive restarts and reboots. [Driver.Start] requires it.
 	Folder string
 	// Cleanups changes device states in the conductor. [Driver.Start] and [Driver.Erase] require it.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"slices"
-	"strings"
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/nvme"
@@ -78,13 +77,12 @@ func otherDriver(device *reconcile.Device) string {
 }
 
 // reportedDevice converts a drive into the object that the agent reports.
-func reportedDevice(host string, c pool.Candidate) *cyborg.DriverDevice {
+func reportedDevice(cfg Config, c pool.Candidate) *cyborg.DriverDevice {
 	board, _ := json.Marshal(boardInfo{c.Drive.Serial, c.Drive.Firmware, c.Withdrawn}) // cannot fail
-	function, report := c.Decision.Device, pci.NewReport(host, c.Decision)
-	attributes := []*cyborg.DriverAttribute{
-		{Key: ovo.Of("rc"), Value: ovo.Of(ResourceClass)},
-		{Key: ovo.Of("trait0"), Value: ovo.Of("CUSTOM_NVME_" + strings.ToUpper(function.VendorID))},
-		{Key: ovo.Of("trait1"), Value: ovo.Of("CUSTOM_NVME_PRODUCT_ID_" + strings.ToUpper(function.ProductID))},
+	function, report := c.Decision.Device, pci.NewReport(cfg.Host, c.Decision)
+	var attributes []*cyborg.DriverAttribute
+	for _, a := range cfg.attributes(c) {
+		attributes = append(attributes, &cyborg.DriverAttribute{Key: ovo.Of(a.Key), Value: ovo.Of(a.Value)})
 	}
 	return &cyborg.DriverDevice{
 		Vendor: ovo.Of(report.Vendor), Model: ovo.Of(cmp.Or(c.Drive.Model, report.Model)), Type: ovo.Of(cyborg.NVME),

@@ -86,7 +86,7 @@ func (d *Driver) Discover(ctx context.Context) ([]*cyborg.DriverDevice, error) {
 	}
 	var devices []*cyborg.DriverDevice
 	for _, c := range candidates {
-		devices = append(devices, reportedDevice(d.cfg.Host, c))
+		devices = append(devices, reportedDevice(d.cfg, c))
 	}
 	return devices, nil
 }

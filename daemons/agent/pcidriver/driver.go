@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/agent"
@@ -22,6 +23,7 @@ const NoRules = "[pci] device_spec is not set, so devices reported earlier stay 
 	"device, or remove pci_driver from [agent] enabled_drivers (the last two remove the devices that nobody uses)"
 
 // Scanner reads the host's PCI functions. If the host cannot be read, Scan must return an error, not an empty list.
+// For rules with vgpu_type, it must set [pci.Device.VGPUType] or implement [sysfs.AttributeReader].
 type Scanner interface {
 	Scan() ([]pci.Device, []pci.Warning, error)
 }
@@ -168,6 +170,11 @@ func (d *Driver) Select() (pci.Selection, error) {
 	if err != nil {
 		d.logWarnings(uncounted)
 		return pci.Selection{}, agent.Unreadable(fmt.Errorf("discover pci devices: %w", err))
+	}
+	if tree, ok := d.scanner.(sysfs.AttributeReader); ok && d.selector.Spec.NeedsVGPUTypes() {
+		var unreadable []pci.Warning
+		found, unreadable = sysfs.ReadVGPUTypes(tree, found)
+		warnings = slices.Concat(warnings, unreadable)
 	}
 	selection := d.selector.Select(found)
 	d.logWarnings(d.newScanWarnings(warnings))

@@ -57,6 +57,13 @@ func differences() []difference {
 			then:  storeProfile,
 		},
 		{
+			what: "a standard trait in a device profile",
+			of: func(_ *replay, s *step) bool {
+				return s.is(http.MethodPost, "device_profiles", http.StatusBadRequest) && s.fails("should start with CUSTOM_")
+			},
+			check: wantProfileThenDelete,
+		},
+		{
 			what: "`created_at` of a new device profile",
 			of: func(_ *replay, s *step) bool {
 				return s.is(http.MethodPost, "device_profiles", http.StatusCreated) &&
@@ -291,4 +298,18 @@ func TestDifferencesHaveTheirReasons(t *testing.T) {
 			t.Errorf("docs/operator/api.md has no row %q among the differences", d.what)
 		}
 	}
+}
+
+// wantProfileThenDelete expects a new profile. It deletes the profile, because the later steps were recorded without it.
+func wantProfileThenDelete(r *replay, s *step, ours *httptest.ResponseRecorder) string {
+	if wrong := want(http.StatusCreated, `"trait:`)(r, s, ours); wrong != "" {
+		return wrong
+	}
+	var profile struct{ UUID string }
+	if err := json.Unmarshal(ours.Body.Bytes(), &profile); err != nil {
+		return err.Error()
+	}
+	undo := *s
+	undo.Request.Method, undo.Request.Path, undo.Request.Body = http.MethodDelete, s.Request.Path+"/"+profile.UUID, nil
+	return want(http.StatusNoContent, "")(r, &undo, r.send(&undo))
 }

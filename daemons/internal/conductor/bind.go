@@ -58,7 +58,7 @@ func (m *Manager) releaseRequest(ctx context.Context, current arq.Request, how a
 	if how == arq.LeaveDelete {
 		return m.leaver.Delete(ctx, current)
 	}
-	if h := current.Handle; h != nil && h.Type == arq.HandleMDEV {
+	if h := current.Handle; h != nil && h.HasAgentMdev() {
 		if released, err := m.cfg.Store.ReleaseToStep(ctx, current.UUID, how); err != nil || released {
 			return err
 		}

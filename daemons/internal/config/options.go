@@ -29,6 +29,7 @@ func Options(f Facts) []Option {
 		policyOptions(),
 		middlewareOptions(),
 		pciOptions(),
+		mdevOptions(),
 		adapterOptions("placement", "placement"),
 		inert(serviceUserOptions()),
 		upgradeLevelOptions(),

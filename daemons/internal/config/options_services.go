@@ -52,12 +52,20 @@ func nicOptions() []Option {
 	})
 }
 
+// mdevOptions declares the options of mdev_driver, which upstream added after Cyborg 17.0.0.
+func mdevOptions() []Option {
+	return group("mdev", []Option{
+		{Name: "device_spec", Kind: MultiStr, Ours: true, Help: "JSON object or list of objects selecting mediated device types of mdev_driver (address, mdev_type, max_instances, resource_class, traits)"},
+	})
+}
+
 // nvmeOptions declares the options of nvme_driver.
 func nvmeOptions() []Option {
 	return group("nvme", []Option{
 		{Name: "adopt_nonempty", Kind: Bool, Default: false, Ours: true, Help: "erase newly discovered drives that contain data, without operator confirmation"},
 		{Name: "cleanup_timeout", Kind: Int, Default: 900, Min: new(60.0), Help: "seconds allowed for erasing a drive between guests"},
-		{Name: "device_spec", Kind: MultiStr, Help: "JSON object selecting NVMe drives of nvme_driver (vendor_id, product_id, address, serial, exclude_serial) and saying how they are erased (clear_action auto, sanitize or zero; clear_strategy auto, crypto or block; unused_controllers)"},
+		{Name: "device_spec", Kind: MultiStr, Help: "JSON object selecting NVMe drives of nvme_driver (vendor_id, product_id, address, serial, exclude_serial) and saying how they are erased (clear_action auto, sanitize or zero; clear_strategy auto, crypto or block; unused_controllers) and scheduled (resource_class, traits)"},
+		{Name: "resource_class_per_product", Kind: Bool, Default: false, Ours: true, Help: "use the resource class CUSTOM_NVME_<VENDOR>_<PRODUCT>, as upstream Cyborg specifies, instead of CUSTOM_NVME"},
 	})
 }
 

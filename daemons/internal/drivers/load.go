@@ -70,6 +70,7 @@ type Options struct {
 	VGPUTypes     []cards.VGPUType  // [gpu_devices] enabled_vgpu_types with their sections
 	SkipVFs       bool              // [gpu_devices] filter_sriov_vfs
 	NIC           *cards.NICOptions // [x710_static], if listed in [nic_devices] enabled_nic_types
+	MdevSpec      []pci.OptionValue // [mdev] device_spec
 	NVMe          nvmedriver.Config // [nvme] options and the state directory
 	Places        map[string]string // source positions, keyed by "[section] option"
 }
@@ -87,7 +88,9 @@ func OptionsOf(cfg *config.Config) Options {
 		NVMe: nvmedriver.Config{
 			DeviceSpec: deviceSpec(cfg, "nvme"), Timeout: cfg.Seconds("nvme", "cleanup_timeout"),
 			AdoptNonempty: cfg.Bool("nvme", "adopt_nonempty"), Folder: filepath.Join(cfg.String("DEFAULT", "state_path"), "nvme"),
+			ClassPerProduct: cfg.Bool("nvme", "resource_class_per_product"),
 		},
+		MdevSpec:    deviceSpec(cfg, "mdev"),
 		AllowUnsafe: cfg.Bool("workarounds", "allow_unsafe_devices"), SkipVFs: cfg.Bool("gpu_devices", "filter_sriov_vfs"),
 		Places: map[string]string{},
 	}
@@ -183,7 +186,7 @@ func newDriver(name string, o Options, host Host) (agent.Driver, error) {
 	}
 	return cards.New(name, cards.Config{
 		Host: o.Host, Machine: host.Machine, PCI: host.PCI, Names: host.Names, AllowUnsafe: o.AllowUnsafe,
-		VGPUTypes: o.VGPUTypes, SkipVFs: o.SkipVFs, NIC: o.NIC, Places: o.Places, Logger: host.Logger,
+		VGPUTypes: o.VGPUTypes, SkipVFs: o.SkipVFs, NIC: o.NIC, MdevSpec: o.MdevSpec, Places: o.Places, Logger: host.Logger,
 	})
 }
 

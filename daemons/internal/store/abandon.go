@@ -60,7 +60,7 @@ func (t *tx) resolveAbandonedBind(ctx context.Context, q arq.Request) (arq.Event
 	case leased && lease.Asked == 0:
 		_, err := t.deleteLeases(ctx, lease.Attempt)
 		return arq.EventStepFailed, err
-	case leased, q.Handle.Type == arq.HandleMDEV:
+	case leased, q.Handle.HasAgentMdev():
 		return arq.EventStepTimedOut, nil
 	}
 	return arq.EventStepFailed, nil

@@ -18,6 +18,7 @@ type bindTarget struct {
 	ID          int64      `db:"id"`
 	UUID        string     `db:"uuid"`
 	BitstreamID *string    `db:"bitstream_id"`
+	DriverName  *string    `db:"driver_name"`
 	UpdatedAt   *time.Time `db:"updated_at"`
 	DeviceID    int64      `db:"d_id"`
 	DeviceUUID  string     `db:"d_uuid"`
@@ -139,8 +140,9 @@ func (t *tx) bindHandle(ctx context.Context, q *arq.Request, b arq.Bind, p *bind
 		}
 		return none, t.failBind(ctx, q)
 	}
+	h.ConsumerCreated = value(p.DriverName) == arq.MdevDriverName
 	event := arq.EventBind
-	if drive || h.Type == arq.HandleMDEV || b.Program.Needed(value(p.BitstreamID)) {
+	if drive || h.HasAgentMdev() || b.Program.Needed(value(p.BitstreamID)) {
 		event = arq.EventBindStep
 	}
 	q.State, _ = q.State.Next(event)
@@ -187,7 +189,7 @@ func (t *tx) unreserveDrive(ctx context.Context, p *bindTarget) error {
 // the request's host, then the newest row.
 func (t *tx) findBindTarget(ctx context.Context, b arq.Bind) (*bindTarget, error) {
 	var ps []bindTarget
-	err := t.selectAll(ctx, &ps, "SELECT p.id, p.uuid, p.bitstream_id, p.updated_at, d.id AS d_id, d.uuid AS d_uuid, d.`type` AS d_type, d.device_state AS d_state, d.hostname"+
+	err := t.selectAll(ctx, &ps, "SELECT p.id, p.uuid, p.bitstream_id, p.driver_name, p.updated_at, d.id AS d_id, d.uuid AS d_uuid, d.`type` AS d_type, d.device_state AS d_state, d.hostname"+
 		" FROM deployables p JOIN devices d ON d.id = p.device_id WHERE p.rp_uuid = ? ORDER BY p.id DESC", b.DeviceRPUUID)
 	if err != nil || len(ps) == 0 {
 		return nil, err

@@ -205,7 +205,7 @@ func (t *tx) releaseHandle(ctx context.Context, q *arq.Request, leave arq.Leave)
 	switch {
 	case how != arq.SettleFree:
 		return how, t.markPendingCleanup(ctx, q.Device.ID)
-	case leave == arq.LeaveDelete && q.Handle.Type == arq.HandleMDEV && q.Hostname != "":
+	case leave == arq.LeaveDelete && q.Handle.HasAgentMdev() && q.Hostname != "":
 		has, err := t.isLeased(ctx, q.Handle)
 		if err != nil {
 			return "", err

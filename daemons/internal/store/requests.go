@@ -31,6 +31,7 @@ type requestRow struct {
 	HandleType     *string    `db:"h_type"`
 	HandleInfo     *string    `db:"h_info"`
 	DeployableUUID *string    `db:"p_uuid"`
+	DriverName     *string    `db:"p_driver"`
 	DeviceID       *int64     `db:"d_id"`
 	DeviceUUID     *string    `db:"d_uuid"`
 	DeviceType     *string    `db:"d_type"`
@@ -41,7 +42,7 @@ const (
 	requestColumns = "e.id, e.uuid, e.state, e.project_id, e.hostname, e.device_rp_uuid, e.instance_uuid, e.device_profile_id," +
 		" e.device_profile_group_id, e.attach_handle_id, e.deployable_id, e.created_at, e.updated_at"
 	selectRequests = "SELECT " + requestColumns + ", h.uuid AS h_uuid, h.attach_type AS h_type, h.attach_info AS h_info," +
-		" p.uuid AS p_uuid, d.id AS d_id, d.uuid AS d_uuid, d.`type` AS d_type, d.device_state AS d_state" +
+		" p.uuid AS p_uuid, p.driver_name AS p_driver, d.id AS d_id, d.uuid AS d_uuid, d.`type` AS d_type, d.device_state AS d_state" +
 		" FROM extended_accelerator_requests e LEFT JOIN attach_handles h ON h.id = e.attach_handle_id" +
 		" LEFT JOIN deployables p ON p.id = COALESCE(e.deployable_id, h.deployable_id) LEFT JOIN devices d ON d.id = p.device_id"
 )
@@ -92,6 +93,7 @@ func (r requestRow) request(p *Profile) arq.Request {
 	}
 	if r.HandleID != nil {
 		q.Handle = &arq.Handle{ID: *r.HandleID, UUID: value(r.HandleUUID), Type: arq.HandleType(value(r.HandleType)), Info: handleInfo(value(r.HandleInfo))}
+		q.Handle.ConsumerCreated = value(r.DriverName) == arq.MdevDriverName
 	}
 	return q
 }

@@ -69,7 +69,7 @@ func (s *session) restoreARQs(ctx context.Context) error {
 // applyRestoreOnHosts creates the mediated devices of restored ARQs and starts the teardown of released ones. Only the
 // creation can fail: the conductor retries a teardown.
 func (s *session) applyRestoreOnHosts(ctx context.Context, result evacuation.Result) (err error) {
-	mediated := slices.DeleteFunc(slices.Clone(result.Bound), func(q arq.Request) bool { return q.Handle.Type != arq.HandleMDEV })
+	mediated := slices.DeleteFunc(slices.Clone(result.Bound), func(q arq.Request) bool { return !q.Handle.HasAgentMdev() })
 	agents, disconnect, err := s.connectAgents(ctx)
 	if err != nil && len(mediated) > 0 {
 		return err

@@ -1,0 +1,37 @@
+package sysfs
+
+import (
+	"errors"
+	"io/fs"
+	"slices"
+	"strconv"
+
+	"github.com/go-cyborg/cyborg/pci"
+)
+
+// AttributeReader reads a sysfs file of a PCI function. [FS] implements it.
+type AttributeReader interface {
+	Attribute(a pci.Address, name string) (string, error)
+}
+
+// ReadVGPUTypes returns a copy of devices with VGPUType set on NVIDIA virtual functions, and a warning for each type
+// that cannot be read. [FS.Scan] omits the types, because reading one calls into the vendor's driver.
+func ReadVGPUTypes(tree AttributeReader, devices []pci.Device) ([]pci.Device, []pci.Warning) {
+	var warnings []pci.Warning
+	devices = slices.Clone(devices)
+	for i, d := range devices {
+		if d.VendorID != "10de" || d.Parent == nil {
+			continue
+		}
+		text, err := tree.Attribute(d.Address, "nvidia/current_vgpu_type")
+		if err == nil {
+			devices[i].VGPUType, err = strconv.Atoi(text)
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			warnings = append(warnings, pci.Warning{
+				Code: pci.WarnUnreadable, Where: d.Address.String(), Message: "cannot read the vGPU type, so no rule with vgpu_type matches: " + err.Error(),
+			})
+		}
+	}
+	return devices, warnings
+}
