@@ -1151,7 +1151,7 @@ components:
 
     Group:
       description: |
-        Requirements for one resource provider: `resources:CLASS` with an amount, `trait:CUSTOM_NAME` with `required`
+        Requirements for one resource provider: `resources:CLASS` with an amount, `trait:NAME` with `required`
         or `forbidden`, and driver-specific `accel:KEY` values.
       type: object
       propertyNames: {pattern: "^(resources|trait|accel):"}

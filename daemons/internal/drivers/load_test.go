@@ -45,7 +45,8 @@ func TestOptionsOf(t *testing.T) {
 		},
 		Places:      map[string]string{"[agent] enabled_drivers": file + ":4"},
 		ExcludeList: []string{"0000:01:00.0", "0000:02:00.0"}, ExcludePlaces: []string{file + ":8", file + ":8"},
-		NVMe: nvmedriver.Config{DeviceSpec: []pci.OptionValue{}, Timeout: 15 * time.Minute, Folder: "/var/lib/cyborg/nvme"},
+		MdevSpec: []pci.OptionValue{},
+		NVMe:     nvmedriver.Config{DeviceSpec: []pci.OptionValue{}, Timeout: 15 * time.Minute, Folder: "/var/lib/cyborg/nvme"},
 	}
 	if diff := cmp.Diff(want, drivers.OptionsOf(cfg)); diff != "" {
 		t.Error(diff)

@@ -42,6 +42,8 @@ type Config struct {
 	VGPUTypes []VGPUType
 	// SkipVFs is [gpu_devices] filter_sriov_vfs.
 	SkipVFs bool
+	// MdevSpec is [mdev] device_spec.
+	MdevSpec []pci.OptionValue
 	// NIC is [x710_static]; nil where [nic_devices] enabled_nic_types does not name it.
 	NIC *NICOptions
 	// Places holds the source positions of options, keyed by "[section] option". It may be nil.

@@ -42,6 +42,7 @@ func kinds() map[string]kind {
 		"huawei_ascend_driver":   {selects: "19e5:d100", find: findAscend},
 		"inspur_nvme_ssd_driver": {selects: "vendor 1bd4, class 0108", check: checkSSD, find: findInspurSSD, replacement: nvmeDriver},
 		"generic_ssd_driver":     {selects: "class 0108", check: checkSSD, find: findSSD, replacement: nvmeDriver},
+		"mdev_driver":            genericMdevKind(),
 	}
 }
 

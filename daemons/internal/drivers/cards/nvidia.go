@@ -92,7 +92,7 @@ func findNVIDIA(c *Config, all []pci.Device) ([]card, error) {
 			if err != nil {
 				return nil, err
 			}
-			p.accelerators, p.attributes, p.handles = n, newAttributes("VGPU", ownerTrait, product+"_"+sanitizeTrait(name)), nil
+			p.accelerators, p.attributes, p.handles = n, newAttributes("VGPU", vgpuTraits(product, name)...), nil
 			for k := range n {
 				p.handles = append(p.handles, handle{
 					cyborg.AttachMDEV, arq.Describe(mdevInfo(found[i].Address, t.Name, t.Name+"_"+strconv.Itoa(k)), false, found[i].NUMANode),
@@ -103,8 +103,7 @@ func findNVIDIA(c *Config, all []pci.Device) ([]card, error) {
 	return out, nil
 }
 
-// readVGPUType returns a card's capacity for a mediated device type, including existing devices, and the type's short
-// name ("T4-2B" for "GRID T4-2B").
+// readVGPUType returns a card's capacity for a mediated device type, including existing devices, and the type's name.
 func (c *Config) readVGPUType(a pci.Address, kind string) (n int, name string, err error) {
 	types, err := c.PCI.Entries(a, mdevTypes)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -134,9 +133,6 @@ func (c *Config) readVGPUType(a pci.Address, kind string) (n int, name string, e
 	}
 	if text, err = c.PCI.Attribute(a, dir+"name"); err != nil {
 		return 0, "", err
-	}
-	if words := strings.Fields(text); len(words) > 1 {
-		text = words[1]
 	}
 	return n + len(made), text, nil
 }

@@ -73,3 +73,21 @@ func removalKeepsHandle(t *testing.T, target Target) {
 		t.Errorf("unbound: %s", out.Settlement)
 	}
 }
+
+// genericMdevHasNoOperation checks that a handle of mdev_driver is bound and freed at once.
+func genericMdevHasNoOperation(t *testing.T, target Target) {
+	f := newFixture(t, target, nil)
+	d := f.device(1, 1)
+	d.Type, d.Deployables[0].DriverName, d.Deployables[0].Handles[0].Type = "MDEV", new(arq.MdevDriverName), arq.HandleMDEV
+	p := f.insert(d)[0].Deployables[0]
+	for _, how := range []arq.Leave{arq.LeaveDelete, arq.LeaveUnbind} {
+		q, err := f.Begin(f.ctx, f.bindTo(f.requests(1)[0], p))
+		if f.ok(err); q.State != arq.Bound {
+			t.Fatalf("state %s after the bind", q.State)
+		}
+		out, err := f.Release(f.ctx, q.UUID, how)
+		if f.ok(err); out.Before.Handle.HasAgentMdev() || handleOf(f.inventory(), q.Handle.ID).Held() {
+			t.Errorf("%s waits for the host: %+v", how, out)
+		}
+	}
+}

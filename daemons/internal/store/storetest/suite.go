@@ -59,6 +59,7 @@ var cases = []testCase{
 	{"bind and unbind", bindAndUnbind},
 	{"bind refusals", bindRefusals},
 	{"bind with a host operation", bindSteps},
+	{"generic mdev has no host operation", genericMdevHasNoOperation},
 	{"programming", programming},
 	{"a superseded bind cannot finish", supersededBind},
 	{"nvme life", nvmeLife},

@@ -36,7 +36,9 @@ type cardDriver struct {
 
 func (*cardDriver) Name() string { return "card" }
 
-func (*cardDriver) InitHost(context.Context, agent.Caps) (agent.Needs, error) { return agent.Needs{}, nil }
+func (*cardDriver) InitHost(context.Context, agent.Caps) (agent.Needs, error) {
+	return agent.Needs{}, nil
+}
 
 func (c *cardDriver) Discover(context.Context) ([]*cyborg.DriverDevice, error) {
 	at := pci.Address{Bus: 1}
