@@ -18,13 +18,13 @@ import (
 )
 
 // mixedGPUs has a card with four vGPU functions, and two cards for mediated devices.
-const mixedGPUs = `0000:01:00.0 10de 26b9 030200 nvidia -1
-0000:01:00.1 10de 26b9 030200 nvidia -1 physfn=0000:01:00.0 vf=0 vgpu=1145
-0000:01:00.2 10de 26b9 030200 nvidia -1 physfn=0000:01:00.0 vf=1 vgpu=1150
-0000:01:00.3 10de 26b9 030200 nvidia -1 physfn=0000:01:00.0 vf=2 vgpu=0
-0000:01:00.4 10de 26b9 030200 nvidia -1 physfn=0000:01:00.0 vf=3 vgpu=garbage
-0000:0a:00.0 10de 2bb5 030200 nvidia -1
-0000:0b:00.0 10de 2bb5 030200 nvidia -1
+const mixedGPUs = `0000:01:00.0  10de  26b9  030200  nvidia  -1
+0000:01:00.1  10de  26b9  030200  nvidia  -1  physfn=0000:01:00.0 vf=0 vgpu=1145
+0000:01:00.2  10de  26b9  030200  nvidia  -1  physfn=0000:01:00.0 vf=1 vgpu=1150
+0000:01:00.3  10de  26b9  030200  nvidia  -1  physfn=0000:01:00.0 vf=2 vgpu=0
+0000:01:00.4  10de  26b9  030200  nvidia  -1  physfn=0000:01:00.0 vf=3 vgpu=garbage
+0000:0a:00.0  10de  2bb5  030200  nvidia  -1
+0000:0b:00.0  10de  2bb5  030200  nvidia  -1
 `
 
 func TestRulesDetermineClassesAndTraits(t *testing.T) {
