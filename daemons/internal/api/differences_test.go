@@ -59,7 +59,7 @@ func differences() []difference {
 		{
 			what: "a standard trait in a device profile",
 			of: func(_ *replay, s *step) bool {
-				return s.is(http.MethodPost, "device_profiles", http.StatusBadRequest) && s.fails("should start with CUSTOM_")
+				return s.is(http.MethodPost, "device_profiles", http.StatusBadRequest) && s.fails("Unsupported trait name format")
 			},
 			check: wantProfileThenDelete,
 		},
