@@ -16,6 +16,8 @@ func TestExplain(t *testing.T) {
 	o := nvme.Options{Serial: serial}
 	got, err := nvme.Explain(t.Context(), d, host{"a guest"}, o)
 	want := nvme.Explanation{
+		Capabilities: nvme.EraseCapabilities{WriteZeroes: true},
+
 		Serial: serial, Model: "M", Firmware: "1.0", Namespaces: []nvme.Layout{{ID: 1, Blocks: 2048, BlockSize: 512, Attached: true}}, Users: []string{"a guest"},
 		Steps: []nvme.Step{{Method: nvme.MethodFormatUser, Assurance: nvme.Clear}, {Method: nvme.MethodZero, Assurance: nvme.Clear}},
 	}
