@@ -22,7 +22,7 @@ func listBoundMdevs(have *reconcile.Inventory) map[string]boundMdev {
 	bound := map[string]boundMdev{}
 	for _, d := range have.Devices {
 		for _, p := range d.Deployables {
-			if p.DriverName != nil && *p.DriverName == "mdev" { // Nova creates these devices
+			if p.DriverName != nil && *p.DriverName == arq.MdevDriverName { // Nova creates these devices
 				continue
 			}
 			for _, h := range p.Handles {

@@ -38,7 +38,10 @@ func findMdevParents(c *Config, all []pci.Device) ([]card, error) {
 			address: d.Address, kind: cyborg.MDEV, vendor: d.VendorID, model: d.ProductID,
 			board: `{"pci_address": "` + d.Address.String() + `"}`,
 		}
-		types, _ := c.readMdevTypes(d.Address, rules)
+		types, err := c.readMdevTypes(d.Address, rules)
+		if err != nil && len(types) == 0 {
+			out = append(out, card{address: d.Address, fault: err})
+		}
 		for _, t := range types {
 			parent.deployables = append(parent.deployables, t.deployable(c.Host, d))
 		}
