@@ -16,7 +16,7 @@ var consumers = flag.Bool("consumers", false, "build the programs outside of thi
 
 const (
 	module  = "github.com/go-cyborg/cyborg"
-	version = "v0.1.0" // of the copy that the test publishes
+	version = "v0.1.0" // version of the temporary module copy that the test publishes
 )
 
 // TestConsumers builds and runs the examples from an external module. It commits this checkout to a temporary
@@ -49,7 +49,8 @@ func TestConsumers(t *testing.T) {
 	})
 }
 
-// runAsExternalModule creates a module containing the examples, fetches ours and checks their output.
+// runAsExternalModule copies the examples into a new module that depends on this one, runs them and checks their
+// output.
 func runAsExternalModule(t *testing.T, env []string) {
 	t.Helper()
 	dir, want := t.TempDir(), programs(t)
@@ -71,7 +72,7 @@ func runAsExternalModule(t *testing.T, env []string) {
 	checkOutputs(t, dir, env, want)
 }
 
-// publish commits the files of this checkout, changes included, to a new repository.
+// publish commits the files of this checkout, including uncommitted changes, to a new repository.
 func publish(t *testing.T) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
@@ -79,7 +80,7 @@ func publish(t *testing.T) (dir string) {
 	for name := range strings.SplitSeq(run(t, root, cleanEnv(), "git", "ls-files", "-co", "--exclude-standard", "-z"), "\x00") {
 		content, err := os.ReadFile(filepath.Join(root, name))
 		if name == "" || errors.Is(err, fs.ErrNotExist) {
-			continue // deleted and not committed yet
+			continue // the file was deleted, but the deletion is not committed yet
 		}
 		if err != nil {
 			t.Fatal(err)

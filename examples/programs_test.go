@@ -68,7 +68,7 @@ func run(t *testing.T, dir string, env []string, name string, args ...string) st
 	return string(out)
 }
 
-// TestOneScreen: a program is one file that can be read at a glance.
+// TestOneScreen checks that each example is a single file of at most maxLines lines.
 func TestOneScreen(t *testing.T) {
 	t.Parallel()
 	for name := range programs(t) {

@@ -15,7 +15,7 @@ type argCodec interface {
 	encode(e *encoder, v reflect.Value) error
 	// decode reads the next value into v, which is settable and zero.
 	decode(d *decoder, v reflect.Value) error
-	// assign stores a parameter's default, given in the value model, in v.
+	// assign stores a parameter's default value in v. The default has one of the types listed in value.go.
 	assign(v reflect.Value, value any) error
 }
 
@@ -49,7 +49,8 @@ func (r *Registry) newArgCodec(t reflect.Type) (argCodec, error) {
 	return &typedArgCodec{reg: r, typ: typ, codec: c, inner: inner, nullable: nullable}, nil
 }
 
-// modelArgCodec handles value model types. It accepts any JSON and decodes objects at any depth.
+// modelArgCodec handles the Go types that represent Python values (see value.go). It accepts any JSON and decodes
+// versioned objects at any depth.
 type modelArgCodec struct{ goType reflect.Type }
 
 func (modelArgCodec) encode(e *encoder, v reflect.Value) error {

@@ -305,7 +305,7 @@ func (r *Registry) newStructArgCodec(t reflect.Type) (argCodec, error) {
 		case tag == "-", inNamed, !f.IsExported():
 			continue
 		case f.Anonymous && name == "" && f.Type.Kind() == reflect.Struct && !isOvoType(f.Type):
-			continue // its fields come next
+			continue // the embedded struct's fields are visited next
 		case f.Anonymous && name == "":
 			return nil, &TypeError{fmt.Sprintf("%s embeds a %s, which is not supported in a struct with versioned objects: embed it by value or name the field", t, f.Type)}
 		case f.Anonymous:

@@ -6,9 +6,10 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pyjson"
 )
 
-// AppendAt appends the primitive of o, converted for a peer with an older version, like Python's
-// obj_to_primitive(target, manifest). target is the version for o itself; "" means its current version. m sets the
-// versions of nested objects. If m is nil, they follow the class histories; an empty m is different and lists no class.
+// AppendAt serializes o for a peer with an older version and appends the result, like Python's obj_to_primitive(target,
+// manifest). target is the version for o itself; "" means its current version. The manifest m gives the versions of
+// nested objects. If m is nil, those versions come from the class histories. An empty, non-nil m is treated as a
+// manifest that lists no classes.
 //
 // AppendAt returns an [*InvalidTargetError] if target is newer than the object or not in its class's history. It
 // returns an [*ActionError] if the target version cannot represent a value or there is no rule for a nested object.
@@ -47,8 +48,9 @@ func (e *encoder) writeObjectAt(c *Class, o slot, target string, m Manifest) err
 	return e.convert(c, o, conversion{label: target, target: targetTuple, manifest: m, top: true})
 }
 
-// writeObjectFor writes an object at the version that readers lists for its class, or at its own version if that entry
-// is newer or missing. Nested objects always follow the manifest.
+// writeObjectFor writes an object at the version that the manifest readers lists for its class. If that version is
+// missing or newer than the object, the object keeps its own version. Nested objects always use the versions in the
+// manifest.
 func (e *encoder) writeObjectFor(c *Class, o slot, readers Manifest) error {
 	own, target := c.versionOf(o), readers[c.name]
 	if target != "" {
@@ -68,7 +70,7 @@ type conversion struct {
 	label    string // version string to write in the primitive
 	target   versionTuple
 	manifest Manifest
-	top      bool // outermost object; dropped fields are also removed from its changes
+	top      bool // true for the outermost object, whose dropped fields are also removed from its list of changes
 }
 
 // rule is a history change that must be undone when converting to an earlier version.
@@ -150,8 +152,8 @@ func (c *Class) childVersion(f *field, to conversion) (childVersion, error) {
 	return pickChildVersion(pairs, to.target), nil
 }
 
-// memberVersion is like childVersion for the members of a list object. The list's own table takes precedence over the
-// manifest. Without any rule, members are converted to 1.0.
+// memberVersion is like childVersion, but for the members of a list object. Member versions declared by the list class
+// take precedence over the manifest. If neither gives a version, members are converted to 1.0.
 func (c *Class) memberVersion(f *field, to conversion) childVersion {
 	pairs := c.children
 	if len(pairs) == 0 && to.manifest != nil {
@@ -167,8 +169,8 @@ func (c *Class) memberVersion(f *field, to conversion) childVersion {
 	return pickChildVersion(pairs, to.target)
 }
 
-// pickChildVersion returns the child version that applies at target. Between two entries the older one applies; Python
-// raises an error in that case for a list object's own table.
+// pickChildVersion returns the version of a nested object when its parent has version target. If target lies between
+// two table entries, the older entry applies. (For list objects, Python raises an error instead.)
 func pickChildVersion(pairs []versionPair, target versionTuple) childVersion {
 	for i, p := range pairs {
 		switch d := target.compare(p.tuple); {

@@ -106,7 +106,7 @@ func TestUnknownTarget(t *testing.T) {
 		target  string
 		m       ovo.Manifest
 		want    string
-		invalid bool // an InvalidTargetError, else a ValueError
+		invalid bool // true to expect an InvalidTargetError, false to expect a ValueError
 	}{
 		"before the first": {in, "0.9", nil, `Inner 1.2 cannot be written at version "0.9", only at 1.0, 1.1, 1.2: `, true},
 		"half a version":   {in, "1", nil, `Inner 1.2 cannot be written at version "1", only at 1.0, 1.1, 1.2: `, true},
@@ -125,7 +125,7 @@ func TestUnknownTarget(t *testing.T) {
 			t.Errorf("%s: %v has the wrong error type", name, err)
 		}
 	}
-	for _, target := range []string{"1.1", "1.1.4"} { // a revision never changes the wire
+	for _, target := range []string{"1.1", "1.1.4"} { // the third version component never affects the wire format
 		if got, err := r.AppendAt(nil, in, target, nil); err != nil || !strings.Contains(string(got), `"`+target+`"`) {
 			t.Errorf("%s: %s, %v", target, got, err)
 		}
@@ -174,7 +174,7 @@ func TestListMembersFollowTheManifest(t *testing.T) {
 	if strings.Contains(string(got), `"extra":`) {
 		t.Errorf("a field of 1.3 in %s", got)
 	}
-	// Without a table of its own and without a manifest, Python's default is 1.0.
+	// If neither the list class nor a manifest gives a member version, Python uses 1.0.
 	r = newRegistry(t, innerClass(), outerClass(), ovo.NewClass[outerList]("OuterList", ovo.History{ovo.V("1.0"), ovo.V("1.1")}))
 	got, err = r.AppendAt(nil, list, "1.0", nil)
 	if err != nil || !strings.Contains(string(got), `"Outer", "cyborg_object.namespace": "cyborg", "cyborg_object.version": "1.0"`) {
@@ -182,7 +182,7 @@ func TestListMembersFollowTheManifest(t *testing.T) {
 	}
 }
 
-// Rewrites sees the data after all newer versions were undone.
+// A Rewrites function receives the data after the changes of all newer versions have been undone.
 func TestRewrites(t *testing.T) {
 	t.Parallel()
 	var seen []any

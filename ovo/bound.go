@@ -13,13 +13,13 @@ type bound struct {
 	reg    *Registry
 	keys   *envelopeKeys
 	text   *classText
-	remote *methodSet // nil without methods
+	remote *methodSet // nil if the class has no remotable methods
 }
 
 // classText caches the JSON fragments common to a class's primitives, and the last changes list read and written.
 type classText struct {
-	envelope string // everything up to the opening brace of the data, at the class's own version
-	head     string // everything up to the version
+	envelope string // JSON prefix up to the opening brace of the data, for the class's current version
+	head     string // JSON prefix up to the version string
 	read     atomic.Pointer[changesText]
 	written  atomic.Pointer[changesText]
 }
@@ -30,7 +30,7 @@ type changesText struct {
 	mask uint64
 }
 
-// envelopeKeys are the keys of the envelope in one namespace.
+// envelopeKeys holds one namespace's keys for the envelope, the JSON object that wraps an object's data.
 type envelopeKeys struct {
 	name, namespace, version, data, changes string
 	dataOpen                                string // `, "….data": {`
@@ -141,5 +141,5 @@ func quote(s string) string {
 	return string(b)
 }
 
-// quoteKey returns s as the key of a member, with the separator after it.
+// quoteKey returns s as a JSON object key, followed by a colon and a space.
 func quoteKey(s string) string { return quote(s) + ": " }

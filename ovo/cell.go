@@ -6,13 +6,14 @@ import "reflect"
 type state uint8
 
 const (
-	stateSet     state = 1 << iota // has a value, which may be null
-	stateNull                      // that value is null
+	stateSet     state = 1 << iota // the field has a value, which may be null
+	stateNull                      // the field's value is null
 	stateChanged                   // assigned since the last reset
 )
 
-// Field is the cell of a non-nullable field. It is either unset or holds a value; the zero Field is unset. Copying a
-// cell copies its value and flags. A cell allows concurrent readers or a single writer.
+// Field is a cell (a value with set and changed flags) for a non-nullable field. It is either unset or holds a value;
+// the zero Field is unset. Copying a cell copies its value and flags. A cell allows concurrent readers or a single
+// writer.
 type Field[T any] struct {
 	v T
 	s state
@@ -27,7 +28,7 @@ func Stored[T any](v T) Field[T] { return Field[T]{v, stateSet} }
 // Get returns the value; ok is false when the field is unset.
 func (f *Field[T]) Get() (v T, ok bool) { return f.v, f.s&stateSet != 0 }
 
-// Value returns the value, the zero value of T when the field is unset.
+// Value returns the value, or the zero value of T when the field is unset.
 func (f *Field[T]) Value() T { return f.v }
 
 // Or returns the value, or def when the field is unset.
@@ -56,8 +57,8 @@ func (f *Field[T]) Changed() bool { return f.s&stateChanged != 0 }
 
 func (*Field[T]) cell() cellInfo { return cellInfo{value: reflect.TypeFor[T]()} }
 
-// Null is the cell of a nullable field: unset, null, or a value. Unset and null are different things, also on the
-// wire. The zero Null is unset.
+// Null holds a nullable field, which is either unset, null or set to a value. Unset and null are distinct states and
+// are serialized differently. The zero Null is unset.
 type Null[T any] struct {
 	v T
 	s state
@@ -66,7 +67,7 @@ type Null[T any] struct {
 // NullOf returns a cell that holds v and is marked changed.
 func NullOf[T any](v T) Null[T] { return Null[T]{v, stateSet | stateChanged} }
 
-// NullFrom returns a cell that holds *p, null when p is nil, and is marked changed.
+// NullFrom returns a cell that holds *p, or null if p is nil. The cell is marked changed.
 func NullFrom[T any](p *T) Null[T] {
 	n := NullStored(p)
 	n.s |= stateChanged
@@ -84,7 +85,7 @@ func NullStored[T any](p *T) Null[T] {
 // Get returns the value; ok is false when the field is unset or null.
 func (n *Null[T]) Get() (v T, ok bool) { return n.v, n.s&(stateSet|stateNull) == stateSet }
 
-// Value returns the value, the zero value of T when the field is unset or null.
+// Value returns the value, or the zero value of T when the field is unset or null.
 func (n *Null[T]) Value() T { return n.v }
 
 // Or returns the value, or def when the field is unset or null.
@@ -95,7 +96,7 @@ func (n *Null[T]) Or(def T) T {
 	return def
 }
 
-// Ptr returns a pointer to a copy of the value, nil when the field is unset or null.
+// Ptr returns a pointer to a copy of the value, or nil when the field is unset or null.
 func (n *Null[T]) Ptr() *T {
 	v, ok := n.Get()
 	if !ok {

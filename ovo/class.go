@@ -17,16 +17,16 @@ const maxFields = 64
 type Class struct {
 	name            string
 	version         string
-	hasOwnNamespace bool // namespace was given by In
+	hasOwnNamespace bool // the In option overrode the registry's namespace
 	namespace       Namespace
 	history         History
 	hasFullHistory  bool // the history lists every version of the class
 	versions        []versionTuple
 	bases           []string // base class names, matched by fields that accept subclasses
 	isList          bool
-	iterable        bool // iterates over its set fields
+	iterable        bool // iterating over an object yields the names of its set fields
 	relations       map[string][]versionPair
-	children        []versionPair // child_versions
+	children        []versionPair // versions of a list object's members (Python's child_versions)
 	rules           []rule
 	fields          []field
 	byName          map[string]int
@@ -43,7 +43,8 @@ type Class struct {
 	bound // set by the registry
 }
 
-// versionPair records that a nested object has version child starting with version own of its parent.
+// versionPair maps a parent version (own) to the version of a nested object (child). It also applies to later parent
+// versions, until the next pair.
 type versionPair struct {
 	own   string
 	tuple versionTuple
@@ -66,7 +67,7 @@ type field struct {
 	state    uintptr // offset of the cell's state in the object's storage
 
 	codec codec
-	key   string // `"name": `
+	key   string // the field's encoded JSON key, such as `"name": `
 }
 
 // fieldKind indicates whether conversion and change tracking descend into a field.
@@ -131,7 +132,7 @@ func (c *Class) addError(format string, args ...any) {
 	c.errs = append(c.errs, fmt.Errorf(format, args...))
 }
 
-// addField adds the field of a cell.
+// addField adds the field declared by one struct member to the class.
 func (c *Class) addField(d declaration) {
 	spec, err := goSpec(d.value, &d.tag)
 	if err != nil {

@@ -20,9 +20,9 @@ type codec interface {
 	decode(d *decoder, s slot) error
 	// encode writes the value at s.
 	encode(e *encoder, s slot) error
-	// load returns the value at s in the value model.
+	// load returns the value at s as one of the types listed in value.go.
 	load(s slot) any
-	// store puts a coerced value of the value model at s.
+	// store writes a value to s. The field's Type must already have validated and converted the value.
 	store(s slot, v any) error
 }
 
@@ -151,7 +151,7 @@ func (c *enumCodec) encode(e *encoder, s slot) error {
 	if slices.Contains(c.valid, v) {
 		return c.stringCodec.encode(e, s)
 	}
-	// Either a Go type conversion produced an invalid value, or this is a substring enum.
+	// The value is not in the list. It is either invalid or belongs to an enum declared with SubstringOf.
 	if _, err := c.typ.coerce(location{}, v); err != nil {
 		return err
 	}

@@ -272,7 +272,7 @@ func (c *mapCodec) store(s slot, v any) error {
 	return nil
 }
 
-// setCodec handles sets: maps to struct{}.
+// setCodec handles sets, which are represented as map[T]struct{}.
 type setCodec struct {
 	goType  reflect.Type
 	element element

@@ -180,7 +180,7 @@ func (c *pointersCodec) visit(_ *Registry, s slot, f func(*Class, slot) error) e
 	return nil
 }
 
-// anyObjectCodec handles Object: any class that the field's type accepts.
+// anyObjectCodec handles fields of the interface type Object. They can hold any class that the field accepts.
 type anyObjectCodec struct{}
 
 func (anyObjectCodec) decode(*decoder, slot) error { return errSlow }

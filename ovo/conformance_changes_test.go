@@ -66,8 +66,8 @@ func (r *changesRun) step(step any) string {
 	return r.difference("value", got, r.withoutExtra(do[0].(string), at(step, "value")))
 }
 
-// deviation handles steps that use Python-only features: plain attributes and extra fields, which are methods and
-// struct fields in Go, and unsetting the members of a list object.
+// deviation handles recorded steps that have no Go equivalent. These steps access plain attributes or extra fields, or
+// unset the members of a list object.
 func (r *changesRun) deviation(op string, args []any, step any) (string, bool) {
 	if r.v.c.isList && op == "del" && args[0] == objectsField {
 		r.broken = true
@@ -209,7 +209,7 @@ func (r *changesRun) do(op string, args []any) (any, error) {
 	return r.container(op, args)
 }
 
-// get loads lazily, as the recorded class does.
+// get returns a field's value, loading it on demand as the recorded Python class does.
 func (r *changesRun) get(name string) (any, error) {
 	if value, lazy := r.lazy.Get(name); lazy {
 		if set, _ := r.v.IsSet(name); !set {
@@ -240,7 +240,7 @@ func (r *changesRun) equal(other any) (bool, error) {
 	return bytes.Equal(a, b), errors.Join(errA, errB)
 }
 
-// dictLike is Python's dict-like access.
+// dictLike emulates Python's dict-style access to an object's fields.
 func (r *changesRun) dictLike(op string) (any, error, bool) {
 	var names, pairs, values, all []any
 	d := &Dict{}

@@ -115,7 +115,7 @@ func vectorChange(def, rule any) (*Change, error) {
 	switch text(rule, "op") {
 	case "pop":
 		if !hasField(def, field) {
-			return nil, nil // a rule for a field of a later version of the class
+			return nil, nil // the rule's field exists only in a later version of the class
 		}
 		c = Adds(field)
 	case "rename":
@@ -197,7 +197,7 @@ func vectorMethods(def any) (reflect.Type, error) {
 	return reflect.StructOf(fields), nil
 }
 
-// signatureLine writes the def line of a recorded method.
+// signatureLine returns the Python signature of a recorded method.
 func signatureLine(m any) string {
 	var parts []string
 	ann := at2dict(at(m, "annotations_repr"))

@@ -9,7 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
-// errorCase runs a case of errors.json: the text of an exception, or a mistake in a definition.
+// errorCase runs a case from errors.json. Each case checks either an exception message or an invalid class definition.
 func (s *vectorRegistry) errorCase(c any) string {
 	switch {
 	case has(c, "class_definition_error"):
@@ -53,7 +53,7 @@ func sampleErrors(sample any) map[string]error {
 	}
 }
 
-// unknownException accepts the exceptions that have no Go error type because a Go program cannot cause them.
+// unknownException passes the cases for exceptions that a Go program cannot cause. They have no Go error type.
 func unknownException(class string) string {
 	if slices.Contains([]string{"VersionedObjectsException", "ObjectFieldInvalid", "EnumFieldInvalid", "EnumFieldUnset", "EnumValidValuesInvalidError", "TargetBeforeSubobjectExistedException"}, class) {
 		return ""

@@ -11,7 +11,7 @@ import (
 // vectorRegistry is a registry of recorded classes. It also tracks the context that each Python object would hold.
 type vectorRegistry struct {
 	*Registry
-	defs     map[string]*Dict // by class name, highest version
+	defs     map[string]*Dict // the newest definition of each class, keyed by class name
 	contexts map[Object]string
 }
 
@@ -174,7 +174,7 @@ func (s *vectorRegistry) differentJSON(what string, got []byte, want any) string
 	return ""
 }
 
-// plainDicts replaces the content of a $obj by the primitive of such an object.
+// plainDicts replaces each recorded object (tagged $obj) with its serialized form.
 func plainDicts(s *vectorRegistry, v any) any {
 	switch v := v.(type) {
 	case []any:

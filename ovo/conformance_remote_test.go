@@ -80,7 +80,7 @@ func plainContexts(v any) any {
 	return v
 }
 
-// method finds the method on the caller's side.
+// method looks up the called method in the caller's registry.
 func (call *remoteCall) method() (*Class, *method) {
 	name := text(call.c, "class")
 	if call.self != nil {
@@ -93,7 +93,7 @@ func (call *remoteCall) method() (*Class, *method) {
 	return c, c.remote.byName[text(call.c, "method")]
 }
 
-// send passes the encoded call to an indirection, as a bound function would.
+// send sends the encoded call through via, like the client stubs that Registry.Bind creates.
 func (call *remoteCall) send(via Indirection) (any, error) {
 	c, m := call.method()
 	if m == nil {
@@ -164,7 +164,7 @@ func remotableDeviation(call *remoteCall, err error) (string, bool) {
 	return "", false
 }
 
-// compareOutcome compares result or error, and the object afterwards.
+// compareOutcome compares the call's result or error, and the object's final state, with the recording.
 func (s *vectorRegistry) compareOutcome(call *remoteCall, got any, err error) string {
 	if want := at(call.c, "error"); want != nil {
 		if problem := wrongError(err, want); problem != "" {
@@ -205,7 +205,7 @@ func knownChanges(o Object, want any) any {
 	return d
 }
 
-// loopCase runs a case of conductor_loop.json: the client's registry against a dispatcher with the server's.
+// loopCase runs a case from conductor_loop.json, in which the client and the server have separate registries.
 func (s *vectorRegistry) loopCase(c any, server *vectorRegistry, d *Dispatcher) string {
 	if text(c, "kind") == "direct" {
 		return server.directCase(c, d)

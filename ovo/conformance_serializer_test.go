@@ -10,7 +10,7 @@ import (
 type recorder struct {
 	s        *vectorRegistry
 	calls    []*Dict
-	answer   any   // nil with a dispatcher
+	answer   any   // the fixed reply; nil if a dispatcher produces the reply
 	err      error // if set, returned instead of the answer
 	conduct  *Dispatcher
 	answered []json.RawMessage
@@ -102,7 +102,7 @@ func anyOf(calls []*Dict) []any {
 	return list
 }
 
-// pythonError is an error of a recorded class.
+// pythonError is an error whose Python exception class comes from a recording.
 type pythonError struct{ class, message string }
 
 func (e *pythonError) Error() string       { return e.message }

@@ -9,7 +9,8 @@ import (
 	"github.com/go-cyborg/cyborg/internal/recorded"
 )
 
-// TestVectors runs every recorded case of oslo.versionedobjects, or those in $VECTORS_DIR/ovo, and prints one line.
+// TestVectors runs every case recorded from oslo.versionedobjects and prints a one-line summary. If VECTORS_DIR is set,
+// the cases are read from $VECTORS_DIR/ovo.
 func TestVectors(t *testing.T) {
 	t.Parallel()
 	var count tally

@@ -38,7 +38,7 @@ func (s *vectorRegistry) primitiveCase(c any) string {
 		_, err := s.Decode(data)
 		return wrongError(err, at(c, "from_json_error"))
 	}
-	// Python reads with the prefix of the object's own class here.
+	// In this case, Python decodes with the key prefix of the object's own class.
 	class, err := s.classOf(o)
 	if err != nil {
 		return err.Error()
@@ -79,7 +79,7 @@ func (s *vectorRegistry) readBack(data []byte, o Object) string {
 	return ""
 }
 
-// objectCase checks state and clone of an object.
+// objectCase compares an object's state and its clone with the recording.
 func (s *vectorRegistry) objectCase(o Object, c any) string {
 	if problem := s.difference("state", o, at(c, "state")); problem != "" {
 		return problem

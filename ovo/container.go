@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// listType is List, the type of ListOfStringsField, ListOfIntegersField, ListOfUUIDField, ListOfEnumField,
+// listType implements the Python type List, used by ListOfStringsField, ListOfIntegersField, ListOfUUIDField, ListOfEnumField,
 // ListOfListsOfStringsField, ListOfSetsOfIntegersField, ListOfDictOfNullableStringsField and ListOfObjectsField. It
 // takes lists, tuples, sets and objects that can be iterated.
 type listType struct{ element fieldRule }
@@ -43,7 +43,7 @@ func (t *listType) stringify(at location, v any) (string, error) {
 	return joinTexts(at, &t.element, "[", v.([]any), "]")
 }
 
-// setType is Set, the type of SetOfStringsField and SetOfIntegersField. It accepts sets only. A set is sent as an
+// setType implements the Python type Set, used by SetOfStringsField and SetOfIntegersField. It accepts sets only. A set is sent as an
 // unordered list.
 type setType struct{ element fieldRule }
 
@@ -92,7 +92,7 @@ func (t *setType) stringify(at location, v any) (string, error) {
 	return joinTexts(at, &t.element, "set([", v.(*Set).items, "])")
 }
 
-// dictType is Dict, the type of DictOfStringsField, DictOfNullableStringsField, DictOfIntegersField,
+// dictType implements the Python type Dict, used by DictOfStringsField, DictOfNullableStringsField, DictOfIntegersField,
 // DictOfListOfStringsField and DictOfSetOfIntegersField. It accepts dicts with string keys.
 type dictType struct{ element fieldRule }
 

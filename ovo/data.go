@@ -30,8 +30,8 @@ func (d *Data) isSet(f *field) bool {
 	return f.alwaysSet || *as[state](d.st.plus(f.state))&stateSet != 0
 }
 
-// find returns the index of the field or extra value that currently has the given name. The other index is negative;
-// both are if there is no match.
+// find looks up a name among the fields and the extra values, and returns an index into each. An index is negative if
+// the name was not found there.
 func (d *Data) find(name string) (field, extra int) {
 	if i := slices.IndexFunc(d.extra, func(x extraValue) bool { return x.name == name }); i >= 0 {
 		return -1, i
@@ -161,7 +161,7 @@ func (d *Data) checkDropped() error {
 	return nil
 }
 
-// firstError returns the first conversion error of a nested object, which takes precedence, or else err.
+// firstError returns the first error from converting a nested object. If there is none, it returns err.
 func (d *Data) firstError(err error) error {
 	for _, c := range d.children {
 		if first := d.checkPart(c); first != nil {
@@ -177,8 +177,8 @@ func (d *Data) checkPart(c childConversion) error {
 	return d.writeField(&unwanted, &d.c.fields[c.field])
 }
 
-// write writes the members: fields in their order, then renamed ones and extra values, as they would come in a Python
-// dict.
+// write writes the data in the same order as Python: first the fields in class order, then renamed fields and extra
+// values.
 func (d *Data) write() error {
 	e, first := d.e, true
 	key := func(key string) {

@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
-// dateTimeType is DateTime, the type of DateTimeField. It accepts times and ISO 8601 strings. A zone-aware field treats
+// dateTimeType implements the Python type DateTime, used by DateTimeField. It accepts times and ISO 8601 strings. A zone-aware field treats
 // a time without a zone as UTC and keeps any other zone. A naive field drops the zone and keeps the clock reading.
 // Times are sent with whole seconds.
 type dateTimeType struct{ naive bool }
@@ -60,9 +60,9 @@ func formatTime(t time.Time) (string, error) {
 	return string(b), err
 }
 
-// appendTime appends t in wire format: whole seconds, followed by Z for UTC and naive times, or else the offset. A zone
-// named by its offset keeps that spelling, so +00:00 stays +00:00. Python writes the zone's name instead, which can be
-// parsed only if it is an offset. A year outside Python's range returns a *ValueError.
+// appendTime appends t in wire format, with whole seconds. UTC times and times without a zone end in Z; other times end
+// in their offset. A zone named "+00:00" is written as +00:00, not Z. (Python writes the zone's name, which peers can
+// parse only if it is an offset.) appendTime returns a *ValueError if the year is outside Python's range.
 func appendTime(b []byte, t time.Time) ([]byte, error) {
 	name, offset := t.Zone()
 	if offset%60 != 0 {

@@ -33,7 +33,7 @@ func withClassName(c *Class, err error) error {
 	return err
 }
 
-// Decode reads the primitive of an object whose struct is X.
+// Decode decodes a serialized object into a new struct of type X.
 func Decode[X any, P interface {
 	*X
 	Object
@@ -53,7 +53,7 @@ func Decode[X any, P interface {
 	return as[X](o), nil
 }
 
-// DecodeList reads a JSON list of primitives of objects whose struct is X.
+// DecodeList decodes a JSON list of serialized objects into structs of type X.
 func DecodeList[X any, P interface {
 	*X
 	Object

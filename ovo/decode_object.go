@@ -58,7 +58,7 @@ type envelope struct {
 	got                      uint8
 	name, namespace, version string
 	data, changes            pyjson.Reader // positions of members whose decoding is deferred
-	late                     bool          // the changes member is deferred
+	late                     bool          // decoding of the changes list was postponed
 	class                    *Class
 	renamed                  renamings // field names at the object's version
 	o                        slot

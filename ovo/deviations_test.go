@@ -24,8 +24,8 @@ import (
 //	13  old names of renamed fields                  comparer.hasOldNames; no recorded case has one
 //	14  versions that a class never had              comparer.outcome; recorded classes may have had any
 
-// deviationGap checks that a target between two member version entries uses the earlier one. Python raises a TypeError
-// because of a bug.
+// deviationGap checks a target version that lies between two entries of child_versions. Go uses the earlier entry,
+// whereas Python raises a TypeError because of a bug.
 func (s *vectorRegistry) deviationGap(c any, o Object, got []byte, err error) string {
 	if err != nil {
 		return err.Error()
@@ -78,8 +78,8 @@ func (s *vectorRegistry) deviationOlder(object, got []byte, err error) string {
 	return s.differentText(got, object, false)
 }
 
-// deviationUnknownName checks that the manifest of an unknown class is an UnsupportedObjectError. Python raises
-// IndexError, then and on every later lookup of the name.
+// deviationUnknownName checks that requesting the manifest of an unknown class returns an UnsupportedObjectError.
+// Python raises IndexError for that request and for every later lookup of the name.
 func deviationUnknownName(err error) string {
 	if _, ok := errors.AsType[*UnsupportedObjectError](err); !ok {
 		return fmt.Sprintf("want an UnsupportedObjectError, got %v", err)

@@ -149,7 +149,7 @@ func (d *Dispatcher) Action(ctx context.Context, object json.RawMessage, method 
 	return append(e.b, ']'), nil
 }
 
-// writeUpdates writes the fields of v that differ from before, in class order, followed by the list of changed fields.
+// writeUpdates writes the fields of v that differ from the earlier copy, in class order, followed by the list of changed fields.
 // It uses the field names of the object's version. Values are compared as in Python, where an object never equals its
 // copy.
 func (e *encoder) writeUpdates(before, v View) error {

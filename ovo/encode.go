@@ -264,8 +264,8 @@ func (c *Class) changedWithin(st slot, depth int) (mask uint64) {
 	return mask
 }
 
-// writeValue writes a value model value as Python's JSON library would. Objects are written as primitives and nil
-// pointers as null.
+// writeValue writes a value of one of the types listed in value.go, as Python's JSON library would. Versioned objects
+// are serialized, and nil pointers become null.
 func (e *encoder) writeValue(v any) (err error) {
 	if isNil(v) {
 		e.b = append(e.b, "null"...)

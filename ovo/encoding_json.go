@@ -51,7 +51,7 @@ func (d *Dict) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// String is the dict as Python prints it.
+// String formats the dict as Python prints it.
 func (d Dict) String() string { return pyRepr(&d) }
 
 // MarshalJSON encodes the set as a list in unspecified order. It fails if the set contains a versioned object.
@@ -74,10 +74,10 @@ func (s *Set) UnmarshalJSON(data []byte) error {
 	return err
 }
 
-// String is the set as Python prints it.
+// String formats the set as Python prints it.
 func (s Set) String() string { return pyRepr(&s) }
 
-// modelJSON writes a value of the value model that holds no objects.
+// modelJSON encodes a value as JSON. The value must not contain versioned objects.
 func modelJSON(v any) ([]byte, error) {
 	e := encoder{}
 	err := e.writeValue(v)

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// Values is the list of valid values of an enum, in the form that its fingerprint prints.
+// Values lists the valid values of an enum. It also records their Python type (tuple, list or string), which affects
+// the class fingerprint.
 type Values struct{ list any }
 
 // OneOf returns values that print as a Python tuple: ('a', 'b').
@@ -58,7 +59,8 @@ func (v Values) check() error {
 	return nil
 }
 
-// has is Python's `x in values`: equality for a tuple or list, substring for a plain string.
+// has implements Python's `x in values`. It searches a tuple or list for an equal element, and a string for a
+// substring.
 func (v Values) has(x any) (bool, error) {
 	if list, ok := v.list.(string); ok {
 		s, ok := x.(string)
@@ -75,7 +77,7 @@ func (v Values) has(x any) (bool, error) {
 	return false, nil
 }
 
-// enumType is Enum, the type of EnumField and of subclasses of BaseEnumField, which may give it a name of their own. A
+// enumType implements the Python type Enum, used by EnumField and of subclasses of BaseEnumField, which may give it a name of their own. A
 // value must be equal to a valid one and is then treated as a String.
 type enumType struct {
 	stringType

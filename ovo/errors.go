@@ -25,7 +25,7 @@ func (e *FieldError) Error() string { return e.Path + ": " + e.Err.Error() }
 // Unwrap returns Err.
 func (e *FieldError) Unwrap() error { return e.Err }
 
-// PythonClass returns the class of the inner error, "Exception" if that has none.
+// PythonClass returns the Python class of the inner error, or "Exception" if it has none.
 func (e *FieldError) PythonClass() string { return pythonClass(e.Err) }
 
 func pythonClass(err error) string {
@@ -62,7 +62,7 @@ type KeyTypeError struct {
 	Key, Type string
 }
 
-// Error names the key and its type.
+// Error returns a message that includes the key and its type.
 func (e *KeyTypeError) Error() string {
 	return fmt.Sprintf("Key %s must be of type str not %s", e.Key, e.Type)
 }
@@ -73,7 +73,8 @@ func (*KeyTypeError) PythonClass() string { return "KeyTypeError" }
 // Unwrap returns the equivalent TypeError.
 func (e *KeyTypeError) Unwrap() error { return &TypeError{e.Error()} }
 
-// KeyError is Python's KeyError: a missing key of a primitive, a missing argument, an unknown field name.
+// KeyError corresponds to Python's KeyError. It reports a missing key in a serialized object, a missing argument or an
+// unknown field name.
 type KeyError struct{ Key string }
 
 // Error returns the key quoted as Python does.
@@ -82,7 +83,8 @@ func (e *KeyError) Error() string { return pytext.Repr(e.Key) }
 // PythonClass returns "KeyError".
 func (*KeyError) PythonClass() string { return "KeyError" }
 
-// AttributeError is Python's AttributeError: a name that an object does not have.
+// AttributeError corresponds to Python's AttributeError. It reports that an object has no attribute with the given
+// name.
 type AttributeError struct{ Message string }
 
 // Error returns the message.
@@ -124,7 +126,8 @@ func (e *OverflowError) Error() string { return e.Message }
 // PythonClass returns "OverflowError".
 func (*OverflowError) PythonClass() string { return "OverflowError" }
 
-// NotImplementedError is Python's NotImplementedError: reading an unset field of an object that cannot load it.
+// NotImplementedError corresponds to Python's NotImplementedError. It reports that an unset field was read and the
+// object cannot load it.
 type NotImplementedError struct{ Message string }
 
 // Error returns the message.
@@ -136,7 +139,7 @@ func (*NotImplementedError) PythonClass() string { return "NotImplementedError" 
 // ReadOnlyError reports an attempt to change a read-only field.
 type ReadOnlyError struct{ Field string }
 
-// Error names the field.
+// Error returns a message that includes the field.
 func (e *ReadOnlyError) Error() string { return "Cannot modify readonly field " + e.Field }
 
 // PythonClass returns "ReadOnlyFieldError".
@@ -148,7 +151,7 @@ type UnsupportedObjectError struct {
 	Object string
 }
 
-// Error names the class.
+// Error returns a message that includes the class.
 func (e *UnsupportedObjectError) Error() string { return "Unsupported object type " + e.Object }
 
 // PythonClass returns "UnsupportedObjectError".
@@ -156,11 +159,11 @@ func (*UnsupportedObjectError) PythonClass() string { return "UnsupportedObjectE
 
 // IncompatibleVersionError reports that no registered version of a class supports the requested version.
 type IncompatibleVersionError struct {
-	// Object is the class name, Got the version asked for, Supported the highest registered one.
+	// Object is the class name. Got is the requested version, and Supported is the highest registered version.
 	Object, Got, Supported string
 }
 
-// Error names the class and both versions.
+// Error returns a message that includes the class and both versions.
 func (e *IncompatibleVersionError) Error() string {
 	return fmt.Sprintf("Version %s of %s is not supported, supported version is %s", e.Got, e.Object, e.Supported)
 }
@@ -171,7 +174,7 @@ func (*IncompatibleVersionError) PythonClass() string { return "IncompatibleObje
 // InvalidTargetError reports a conversion to a version that is newer than the object or not in its class's history.
 type InvalidTargetError struct{ Version string }
 
-// Error names the target.
+// Error returns a message that includes the target.
 func (e *InvalidTargetError) Error() string { return "Invalid target version " + e.Version }
 
 // PythonClass returns "InvalidTargetVersion".
@@ -193,7 +196,7 @@ func (e *InvalidVersionError) Unwrap() error { return &ValueError{e.Error()} }
 // older version.
 type ActionError struct{ Action, Reason string }
 
-// Error names action and reason.
+// Error returns a message that includes action and reason.
 func (e *ActionError) Error() string {
 	return fmt.Sprintf("Object action %s failed because: %s", e.Action, e.Reason)
 }
@@ -204,7 +207,7 @@ func (*ActionError) PythonClass() string { return "ObjectActionError" }
 // OrphanedObjectError reports that a remotable method was called without a context.
 type OrphanedObjectError struct{ Object, Method string }
 
-// Error names the method and the class.
+// Error returns a message that includes the method and the class.
 func (e *OrphanedObjectError) Error() string {
 	return fmt.Sprintf("Cannot call %s on orphaned %s object", e.Method, e.Object)
 }
@@ -215,7 +218,7 @@ func (*OrphanedObjectError) PythonClass() string { return "OrphanedObjectError" 
 // UnregisteredChildError reports that a class refers to an unregistered class.
 type UnregisteredChildError struct{ Child, Parent string }
 
-// Error names both classes.
+// Error returns a message that includes both classes.
 func (e *UnregisteredChildError) Error() string {
 	return fmt.Sprintf("%s is referenced by %s but is not registered", e.Child, e.Parent)
 }

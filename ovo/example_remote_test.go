@@ -12,7 +12,7 @@ import (
 type Volumes struct {
 	// Get returns a volume.
 	Get func(ctx context.Context, name string) (*Volume, error) `ovo:"get(cls, context, name)"`
-	// Grow adds to the size of a volume and returns it.
+	// Grow increases the size of a volume and returns the new size.
 	Grow func(ctx context.Context, v *Volume, by int64) (int64, error) `ovo:"grow(self, by=1)"`
 }
 
@@ -29,7 +29,7 @@ func localVolumes() Volumes {
 	}
 }
 
-// wire carries the calls of this example; package ovorpc does it over RPC.
+// wire passes calls directly to a dispatcher. A real program would use package ovorpc to send them over RPC.
 type wire struct{ *ovo.Dispatcher }
 
 func (w wire) ObjectClassActionVersions(ctx context.Context, object, method string, m ovo.Manifest, args, kwargs json.RawMessage) (json.RawMessage, error) {

@@ -18,7 +18,8 @@ func ExampleNewType() {
 	// Enum fields require a list of valid_values
 }
 
-// The three ways of listing an enum's values differ in the fingerprint, so a port has to use the one Python uses.
+// An enum's values can be declared in three ways, each with a different fingerprint. A Go class must declare them in
+// the same way as the Python class.
 func ExampleOneOf() {
 	fmt.Println(ovo.OneOf("PCI", "MDEV"))
 	fmt.Println(ovo.ListedOneOf("PCI", "MDEV"))

@@ -19,8 +19,8 @@ func (r *Registry) Fingerprints() map[string]string {
 	return prints
 }
 
-// Fingerprint returns the version and the MD5 of the [Class.Contract], with a hyphen between them. It changes
-// whenever the contract with peers does.
+// Fingerprint returns "<version>-<hash>", where the hash is the MD5 of [Class.Contract]. It changes whenever the
+// class's fields or remotable methods change.
 func (c *Class) Fingerprint(extra ...any) string {
 	sum := md5.Sum([]byte(c.Contract(extra...))) //nolint:gosec // see the import
 	return c.version + "-" + hex.EncodeToString(sum[:])

@@ -20,7 +20,7 @@ var (
 	prefixTypes  = []string{"IPNetwork", "IPV4Network", "IPV6Network"}
 )
 
-// anyType is the name of the wire type of raw values, which only elements of containers can have.
+// anyType names the wire type that accepts any value unchanged. Only container elements may have this type.
 const anyType = "any"
 
 // goSpec derives a cell's wire type from its Go type and tag. For a container, the tag's wire type and the enum values
@@ -74,8 +74,8 @@ func enumValues(t reflect.Type) (Values, bool) {
 	return e.Values(), true
 }
 
-// enumSpec returns the spec of an enum. Its name in the fingerprint is the tag's wire type if there is one, the Go
-// type's name for a plain enum, and "Enum" otherwise.
+// enumSpec returns the spec of an enum. If the tag names a wire type, the fingerprint uses that name. Otherwise it uses
+// the Go type's name if the tag has the "plain" option, and "Enum" if not.
 func enumSpec(t reflect.Type, values Values, tag *tag) TypeSpec {
 	spec := TypeSpec{Name: "Enum", Values: values}
 	switch {
@@ -128,7 +128,7 @@ func suggestType(t reflect.Type) string {
 	return ": use " + use
 }
 
-// scalarTypes lists the wire types of a Go type that is neither enum, object nor container; nil if there are none.
+// scalarTypes returns the wire types allowed for a scalar Go type, or nil if there are none.
 func scalarTypes(t reflect.Type) []string {
 	switch t {
 	case reflect.TypeFor[*big.Int]():

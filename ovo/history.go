@@ -29,8 +29,8 @@ func (e Entry) Adds(field string) bool {
 // Change is one change made in a version.
 type Change struct {
 	kind   changeKind
-	name   string   // field or method
-	names  []string // fields of addsFields
+	name   string   // name of the affected field or method
+	names  []string // names of the added fields, for addsFields
 	to     string   // new field name, or version of a nested object
 	values []string // enum values
 	fn     func(*Data) error
@@ -66,8 +66,9 @@ func AddsValue[T ~string](field string, values ...T) Change {
 // the method exists.
 func AddsMethod(name string) Change { return Change{kind: addsMethod, name: name} }
 
-// SameFields declares that the version changed no fields, so older peers get the same data. Without it, package ovotest
-// reports an entry that is empty or has only [Part] and [Members] as a forgotten rule.
+// SameFields declares that the version changed no fields, so older peers get the same data. Use it in an entry that is
+// otherwise empty or has only [Part] and [Members]. Package ovotest reports such entries as incomplete unless they
+// include SameFields.
 func SameFields() Change { return Change{kind: sameFields} }
 
 // Renames declares that the version renamed a field. The old name is used whenever an object is read or written at an

@@ -11,8 +11,8 @@ type Manifest map[string]string
 // Namespace identifies a project in its primitives. It holds the prefix of the envelope keys ("cyborg_object" in
 // "cyborg_object.name") and the value of the namespace key.
 type Namespace struct {
-	Prefix  string // serial namespace
-	Project string // project namespace
+	Prefix  string // prefix of the JSON keys (Python's OBJ_SERIAL_NAMESPACE)
+	Project string // value of the namespace key (Python's OBJ_PROJECT_NAMESPACE)
 }
 
 // DefaultNamespace returns the default namespace of oslo.versionedobjects.

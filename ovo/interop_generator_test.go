@@ -17,7 +17,7 @@ type generator struct {
 	lines   [][]string     // method signatures per definition
 	reg     *Registry
 	hasSets bool
-	narrow  bool // integers fit into 64 bits
+	narrow  bool // generate only integers that fit in 64 bits
 }
 
 // compatRule is a conversion rule in the peer's format.
@@ -289,7 +289,7 @@ func (w *generator) methods(d *Definition) []string {
 	return lines
 }
 
-// methodType is the Go function of a signature whose parameters are all any.
+// methodType returns the Go function type for a signature. Every parameter has type any.
 func methodType(sig *signature) reflect.Type {
 	in := []reflect.Type{reflect.TypeFor[context.Context]()}
 	if !sig.isClassMethod() {

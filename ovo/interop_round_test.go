@@ -32,7 +32,7 @@ type backlevelTarget struct {
 	Manifest Manifest `json:"manifest"`
 }
 
-// reading is a primitive to decode and a version to convert the result to.
+// reading describes a decoding test: a serialized object, and the version to convert it to after decoding.
 type reading struct {
 	Text string `json:"text"`
 	backlevelTarget

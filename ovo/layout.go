@@ -13,7 +13,7 @@ import (
 // slot is the address of an object or of a value inside it.
 type slot struct{ p unsafe.Pointer }
 
-// slotOf returns the address that p holds.
+// slotOf converts the pointer p to a slot.
 func slotOf[T any](p *T) slot { return slot{unsafe.Pointer(p)} }
 
 // slotOfValue returns the address of an addressable value.
@@ -31,7 +31,7 @@ func (s slot) minus(offset uintptr) slot { return slot{unsafe.Add(s.p, -int(offs
 // pointee follows the pointer that is stored at s.
 func (s slot) pointee() slot { return slot{*(*unsafe.Pointer)(s.p)} }
 
-// setPointer stores the pointer to at s.
+// setPointer writes the given pointer to the address s.
 func (s slot) setPointer(to slot) { *(*unsafe.Pointer)(s.p) = to.p }
 
 // isNil reports whether s is a nil address.

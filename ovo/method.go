@@ -7,7 +7,7 @@ import (
 	"reflect"
 )
 
-// methodSet is the remotable methods of a class: a struct of functions.
+// methodSet describes a class's remotable methods, which are declared as a struct of functions.
 type methodSet struct {
 	class   *Class
 	goType  reflect.Type
@@ -15,7 +15,7 @@ type methodSet struct {
 	byName  map[string]*method
 }
 
-// method is one function of the set with its Python signature.
+// method describes one remotable method: its Go function and its Python signature.
 type method struct {
 	set      *methodSet
 	sig      *signature

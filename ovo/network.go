@@ -13,7 +13,7 @@ import (
 
 // ipAddressType is IPAddress, IPV4Address, IPV6Address or IPV4AndV6Address, the types of IPAddressField,
 // IPV4AddressField, IPV6AddressField and IPV4AndV6AddressField. It accepts text without a prefix length, integers and
-// networks, whose address it uses. The wire has the canonical text.
+// networks (using the network's address). Addresses are serialized as canonical strings.
 type ipAddressType struct {
 	plainText
 	name    string
@@ -44,7 +44,7 @@ func ipVersion(a netip.Addr) int {
 	return 6
 }
 
-// toAddr is netaddr's IPAddress(v).
+// toAddr converts v to an IP address, like Python's netaddr.IPAddress(v).
 func toAddr(v any) (netip.Addr, error) {
 	switch v := v.(type) {
 	case netip.Addr:

@@ -25,5 +25,5 @@ func parseFloat(text string) (any, error) {
 	return f, nil
 }
 
-// addrInt is Python's int() of an IPAddress.
+// addrInt converts an IP address to an integer, as Python's int() does.
 func addrInt(a netip.Addr) any { return normInt(new(big.Int).SetBytes(a.AsSlice())) }

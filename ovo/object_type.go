@@ -1,6 +1,6 @@
 package ovo
 
-// objectType is Object, the type of ObjectField. It accepts objects of the named class, and optionally of its
+// objectType implements the Python type Object, used by ObjectField. It accepts objects of the named class, and optionally of its
 // subclasses. They are sent as primitives.
 type objectType struct {
 	class      string

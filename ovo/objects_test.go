@@ -27,7 +27,7 @@ type stamped struct {
 	CreatedAt ovo.Null[time.Time] `ovo:"created_at"`
 }
 
-// inner gained state in 1.1 and the color blue in 1.2.
+// inner is a nested test object. Version 1.1 added the field "state", and 1.2 added the color blue.
 type inner struct {
 	stamped
 	Name  ovo.Field[string] `ovo:"name"`
@@ -35,7 +35,7 @@ type inner struct {
 	Color ovo.Null[color]   `ovo:"color"`
 }
 
-// outer gained when in 1.1 and extra in 1.3. Version 1.2 renamed number to id.
+// outer is a test object. Version 1.1 added the field "when", 1.2 renamed "number" to "id", and 1.3 added "extra".
 type outer struct {
 	stamped
 	ID     ovo.Field[int64]    `ovo:"id"`
@@ -50,7 +50,7 @@ type outerList struct {
 	stamped
 }
 
-// everything has a cell of each kind.
+// everything is a test object with one field of each supported kind.
 type everything struct {
 	ovo.Base
 	Big    ovo.Field[*big.Int]                     `ovo:"big"`

@@ -7,7 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
-// versionPredicateType is VersionPredicate, the type of VersionPredicateField: conditions on a version, separated by
+// versionPredicateType implements the Python type VersionPredicate, used by VersionPredicateField: conditions on a version, separated by
 // commas, such as ">=1.0, <2.0". It accepts text only and keeps it as it is.
 type versionPredicateType struct {
 	asIs

@@ -12,7 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
-// pyStr is Python's str() of a value.
+// pyStr returns Python's str() of a value.
 func pyStr(v any) string {
 	switch v := v.(type) {
 	case string:
@@ -133,7 +133,8 @@ func reprZoneName(name string) string {
 	return ", " + pytext.Repr(name)
 }
 
-// isoFormat is Python's datetime.isoformat(sep): microseconds when there are any, the offset when aware.
+// isoFormat implements Python's datetime.isoformat(sep). It includes microseconds if they are non-zero, and the offset
+// if the time has a zone.
 func isoFormat(t time.Time, sep byte) string {
 	b := t.AppendFormat(nil, "2006-01-02")
 	b = t.AppendFormat(append(b, sep), "15:04:05")
@@ -147,7 +148,7 @@ func isoFormat(t time.Time, sep byte) string {
 	return string(b)
 }
 
-// appendOffset writes seconds east of UTC as ±HH:MM, with :SS when there are any.
+// appendOffset appends a UTC offset as ±HH:MM, or as ±HH:MM:SS if it is not a whole number of minutes.
 func appendOffset(b []byte, seconds int) []byte {
 	sign := byte('+')
 	if seconds < 0 {

@@ -2,7 +2,7 @@ package ovo
 
 import "reflect"
 
-// ReadOnly is the cell of a write-once field. While it is set, it accepts only an equal value.
+// ReadOnly holds a write-once field. Once the field is set, assigning a different value is an error.
 type ReadOnly[T any] struct {
 	v T
 	s state
@@ -14,7 +14,7 @@ func ReadOnlyOf[T any](v T) ReadOnly[T] { return ReadOnly[T]{v, stateSet | state
 // Get returns the value; ok is false when the field is unset.
 func (r *ReadOnly[T]) Get() (v T, ok bool) { return r.v, r.s&stateSet != 0 }
 
-// Value returns the value, the zero value of T when the field is unset.
+// Value returns the value, or the zero value of T when the field is unset.
 func (r *ReadOnly[T]) Value() T { return r.v }
 
 // Set assigns v to an unset field and marks it changed. If the field is already set, an equal value is a no-op and a

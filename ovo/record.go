@@ -33,7 +33,7 @@ type Definition struct {
 	// ChildVersions lists the versions of a list object's members, in the order in which Python searches them. It
 	// supplements the Members entries in History.
 	ChildVersions []VersionPair
-	// Methods is a struct of functions, the remotable methods; nil for none.
+	// Methods is the struct of functions that declares the remotable methods, or nil if there are none.
 	Methods reflect.Type
 	// Signatures lists the Python signatures of remotable methods that have no Go function. They affect the fingerprint
 	// but cannot be called.
@@ -47,7 +47,7 @@ type FieldDefinition struct {
 	Nullable   bool
 	ReadOnly   bool
 	HasDefault bool
-	Default    any // a value of the value model, coerced on each use
+	Default    any // the default value; it is converted to the field's type on each use
 	// Plain leaves the values of an enum out of the fingerprint.
 	Plain bool
 	// Opaque excludes an object field from conversion, manifests and recursive resets, like a plain Field in Python.
@@ -55,7 +55,8 @@ type FieldDefinition struct {
 	Opaque bool
 }
 
-// VersionPair records that a nested object has version Child starting with version Own of its parent.
+// VersionPair maps a parent version (Own) to the version of a nested object (Child). It also applies to later parent
+// versions, until the next pair.
 type VersionPair struct{ Own, Child string }
 
 // Class declares the class that the definition describes.
@@ -213,7 +214,7 @@ func recordCodec(f *field) codec {
 	return any
 }
 
-// anyCodec stores value model values unchanged and always encodes and decodes through the Type.
+// anyCodec stores values unchanged. It has no fast path and always encodes and decodes through the field's Type.
 type anyCodec struct{ typ Type }
 
 func (anyCodec) decode(*decoder, slot) error { return errSlow }

@@ -164,7 +164,7 @@ func TestNilContextIsOrphanedObjectError(t *testing.T) {
 	}
 }
 
-// old is outer at version 1.2.
+// old is version 1.2 of the test class outer.
 type old struct {
 	stamped
 	ID     ovo.Field[int64]       `ovo:"id"`
@@ -194,7 +194,7 @@ func oldRegistry(t *testing.T) *ovo.Registry {
 		ovo.NewClass[old]("Outer", ovo.History{ovo.V("1.2")}, ovo.Methods[oldMethods]()))
 }
 
-// An old client gets results that it can read, members of lists included, in one call.
+// An old client needs only one call, because the result and its list members arrive at versions that it supports.
 func TestOldClient(t *testing.T) {
 	t.Parallel()
 	d, err := newRegistry(t).Dispatcher(localOuter())

@@ -37,7 +37,7 @@ func (rawType) Name() string { return "FieldType" }
 
 func (rawType) coerce(_ location, v any) (any, error) { return v, nil }
 
-// stringType is String, the type of StringField. It accepts strings and converts numbers and times with Python's str().
+// stringType implements the Python type String, used by StringField. It accepts strings and converts numbers and times with Python's str().
 // Other values cause a *ValueError.
 type stringType struct {
 	asIs
@@ -67,7 +67,7 @@ func formatBigInt(i *big.Int) (string, error) {
 	return s, nil
 }
 
-// uuidType is UUID, the type of UUIDField. It converts any value with Python's str() and does not validate or normalize
+// uuidType implements the Python type UUID, used by UUIDField. It converts any value with Python's str() and does not validate or normalize
 // it, because Python peers also accept invalid UUIDs.
 type uuidType struct {
 	asIs
@@ -86,7 +86,7 @@ func (uuidType) coerce(at location, v any) (any, error) {
 	return pyStr(v), nil
 }
 
-// macAddressType is MACAddress, the type of MACAddressField: six groups of two hexadecimal digits, in lower case and
+// macAddressType implements the Python type MACAddress, used by MACAddressField: six groups of two hexadecimal digits, in lower case and
 // with colons; hyphens become colons.
 type macAddressType struct {
 	asIs
@@ -110,7 +110,7 @@ func (macAddressType) coerce(at location, v any) (any, error) {
 	return nil, &ValueError{"Malformed MAC " + at.text(v)}
 }
 
-// pciAddressType is PCIAddress, the type of PCIAddressField: domain:bus:device.function in lower case, with a
+// pciAddressType implements the Python type PCIAddress, used by PCIAddressField: domain:bus:device.function in lower case, with a
 // four-digit domain. As in Python, any character is accepted in place of the dot.
 type pciAddressType struct {
 	asIs
@@ -128,7 +128,7 @@ func (pciAddressType) coerce(at location, v any) (any, error) {
 	return nil, &ValueError{"Malformed PCI address " + at.text(v)}
 }
 
-// integerType is Integer, the type of IntegerField: Python's int() of numbers and text. Floats lose their fraction;
+// integerType implements the Python type Integer, used by IntegerField: Python's int() of numbers and text. Floats lose their fraction;
 // there is no limit of size.
 type integerType struct {
 	asIs
@@ -171,7 +171,7 @@ func truncate(f float64) (any, error) {
 	return normInt(i), nil
 }
 
-// nonNegativeIntegerType is NonNegativeInteger, the type of NonNegativeIntegerField: Integer, not below zero.
+// nonNegativeIntegerType implements the Python type NonNegativeInteger, used by NonNegativeIntegerField: Integer, not below zero.
 type nonNegativeIntegerType struct{ integerType }
 
 func (nonNegativeIntegerType) Name() string { return "NonNegativeInteger" }
@@ -192,7 +192,7 @@ func negativeValueError(at location) error {
 	return &ValueError{"Value must be >= 0 for field " + at.String()}
 }
 
-// floatType is Float, the type of FloatField: Python's float() of numbers and text, NaN and infinities included.
+// floatType implements the Python type Float, used by FloatField: Python's float() of numbers and text, NaN and infinities included.
 type floatType struct {
 	asIs
 	plainText
@@ -229,7 +229,7 @@ func bigFloat(i *big.Int) (any, error) {
 	return f, nil
 }
 
-// nonNegativeFloatType is NonNegativeFloat, the type of NonNegativeFloatField: Float, not below zero; -0.0 and NaN
+// nonNegativeFloatType implements the Python type NonNegativeFloat, used by NonNegativeFloatField: Float, not below zero; -0.0 and NaN
 // pass.
 type nonNegativeFloatType struct{ floatType }
 
@@ -243,7 +243,7 @@ func (t nonNegativeFloatType) coerce(at location, v any) (any, error) {
 	return f, err
 }
 
-// booleanType is Boolean, the type of BooleanField. It applies Python's truthiness, so the string "false" is true.
+// booleanType implements the Python type Boolean, used by BooleanField. It applies Python's truthiness, so the string "false" is true.
 type booleanType struct {
 	asIs
 	plainText
@@ -253,7 +253,7 @@ func (booleanType) Name() string { return "Boolean" }
 
 func (booleanType) coerce(at location, v any) (any, error) { return at.truth(v), nil }
 
-// flexibleBooleanType is FlexibleBoolean, the type of FlexibleBooleanField. The case-insensitive values 1, t, true, on,
+// flexibleBooleanType implements the Python type FlexibleBoolean, used by FlexibleBooleanField. The case-insensitive values 1, t, true, on,
 // y and yes are true; everything else is false.
 type flexibleBooleanType struct{ booleanType }
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// sensitiveStringType is SensitiveString, the type of SensitiveStringField. Passwords are masked when the value is
+// sensitiveStringType implements the Python type SensitiveString, used by SensitiveStringField. Passwords are masked when the value is
 // printed, but not on the wire.
 type sensitiveStringType struct{ stringType }
 

@@ -65,7 +65,8 @@ func parseSignature(line string) (*signature, error) {
 	return s, nil
 }
 
-// orderAnnotations puts the annotated names into Python's order: return, positional, *args, keyword-only, **kw.
+// orderAnnotations sorts the annotated names as Python does: the return value, positional parameters, *args,
+// keyword-only parameters, and **kw.
 func (s *signature) orderAnnotations(annotated []string) {
 	if _, ok := s.ann["return"]; ok {
 		s.annKeys = append(s.annKeys, "return")
@@ -97,7 +98,7 @@ func (s *signature) parseReturn(text string) error {
 	return nil
 }
 
-// parseItem reads one item of the parameter list and returns the parameter's name, "" for the markers / and *.
+// parseItem parses one item of the parameter list. It returns the parameter's name, or "" for the markers / and *.
 func (s *signature) parseItem(text string, keyword *bool) (string, error) {
 	text = strings.TrimSpace(text)
 	switch {
@@ -192,7 +193,7 @@ func splitItems(text string) (items []string, rest string, err error) {
 	return items, rest, nil
 }
 
-// cutOutside is strings.Cut at the first sep outside brackets and quotes.
+// cutOutside is like strings.Cut, but ignores separators inside brackets and quotes.
 func cutOutside(text string, sep byte) (before, after string, found bool) {
 	i := scanOutside(text, sep)
 	if i < 0 {
@@ -228,7 +229,7 @@ func scanOutside(text string, stop byte) int {
 	return -1
 }
 
-// annotationRepr is the repr of an annotation, which for a class differs from its name.
+// annotationRepr returns Python's repr() of a type annotation, for example "<class 'int'>" for int.
 func annotationRepr(text string) string {
 	switch text {
 	case "int", "str", "float", "bool", "bytes", "list", "dict", "set", "frozenset", "tuple", "object", "type", "complex", "bytearray":

@@ -13,7 +13,7 @@ type tag struct {
 	wire       string // wire type name; "" means the default for the Go type
 	plain      bool   // omit the enum's values from the fingerprint
 	naive      bool   // a DateTime that drops the zone
-	of         string // class of an Object cell
+	of         string // name of the class that a field of type Object accepts
 	hasDefault bool
 	def        string // Python's str() of the default; may hold commas
 }
@@ -72,7 +72,7 @@ type declaration struct {
 	tag
 	cellInfo
 	offset, state uintptr // offset of the cell in the struct, and of the state in the cell
-	list          bool    // the objects of an embedded List
+	list          bool    // true for the "objects" field of an embedded List
 }
 
 // findCells returns the cells of struct type t in wire order: its own first, then those of embedded structs. As in

@@ -112,12 +112,13 @@ func (p *location) truth(v any) bool {
 	return true
 }
 
-// fieldRule is Python's Field: a type with the rules for null, default and read-only.
+// fieldRule corresponds to Python's Field. It holds a field's type and default, and whether the field is nullable or
+// read-only.
 type fieldRule struct {
 	typ        Type
 	nullable   bool
 	hasDefault bool
-	def        any // as given, coerced on each use
+	def        any // the declared default; it is converted to the field's type on each use
 	readOnly   bool
 	plain      bool // an enum whose values are not part of the fingerprint
 }
@@ -162,7 +163,7 @@ func (r *fieldRule) stringify(at location, v any) (string, error) {
 	return r.typ.stringify(at, v)
 }
 
-// contract returns the text of the field in a fingerprint.
+// contract returns the description of the field that is hashed into the class fingerprint.
 func (r *fieldRule) contract() string {
 	def := "<class 'oslo_versionedobjects.fields.UnspecifiedDefault'>"
 	if r.hasDefault {

@@ -28,7 +28,7 @@ func (c *tally) add(d tally) {
 	c.skipped += d.skipped
 }
 
-// record counts a case: an empty problem is a pass.
+// record counts the result of one case. The case passed if problem is empty.
 func (c *tally) record(t *testing.T, name, problem string) {
 	t.Helper()
 	if problem == "" {
@@ -335,7 +335,7 @@ func wrongError(err error, want any) string {
 		return fmt.Sprintf("want %s (%s), got %s (%v)", text(want, "class"), text(want, "message"), got, err)
 	}
 	msg := text(want, "message")
-	if strings.Contains(msg, "{") { // may show a set, which has no order
+	if strings.Contains(msg, "{") { // the message may contain a set, whose order is undefined
 		return ""
 	}
 	if libraryText.MatchString(msg) && !strings.Contains(err.Error(), msg) {

@@ -89,14 +89,14 @@ type release struct {
 	epoch   *big.Int
 	numbers []*big.Int // without trailing zeros
 	major   *big.Int
-	pre     []*big.Int // stage and number; nil for none
+	pre     []*big.Int // pre-release stage and number; nil if this is not a pre-release
 	post    *big.Int
 	dev     *big.Int
 	local   []localPart
 }
 
 type localPart struct {
-	number *big.Int // nil for text
+	number *big.Int // nil if the part is not numeric
 	text   string
 }
 
@@ -201,7 +201,7 @@ func (r *release) compare(o *release) int {
 	return compareLocal(r.local, o.local)
 }
 
-// preRank puts a bare development release before pre-releases, and those before everything else.
+// preRank returns a sort key. Plain development releases sort first, then pre-releases, then all other releases.
 func (r *release) preRank() int {
 	switch {
 	case r.pre != nil:

@@ -26,7 +26,7 @@ var ErrWideDomain = errors.New("pci domain above ffff")
 type Address struct {
 	Domain   uint16
 	Bus      uint8
-	Slot     uint8 // at most 1f; "device" in attach_info
+	Slot     uint8 // at most 0x1f; attach_info calls this field "device"
 	Function uint8 // at most 7
 }
 
@@ -90,7 +90,7 @@ func parseFields(fields [4]string, exact [4]bool) (Address, string) {
 		case len(f) > width[i], exact[i] && len(f) != width[i]:
 			return Address{}, "width"
 		}
-		v[i], _ = strconv.ParseUint(f, 16, 16) // hexadecimal and at most four digits
+		v[i], _ = strconv.ParseUint(f, 16, 16) // cannot fail: f has at most four hexadecimal digits
 	}
 	switch {
 	case v[2] > maxSlot:
@@ -142,8 +142,7 @@ func isHexDigit(r rune) bool {
 	return r >= '0' && r <= '9' || r >= 'a' && r <= 'f' || r >= 'A' && r <= 'F'
 }
 
-// String returns the canonical form: four, two, two and one lower-case digits,
-// as the kernel names the function in /sys/bus/pci/devices.
+// String formats the address as the kernel does in /sys/bus/pci/devices, for example "0000:af:1f.7".
 func (a Address) String() string {
 	return fmt.Sprintf("%04x:%02x:%02x.%x", a.Domain, a.Bus, a.Slot, a.Function)
 }

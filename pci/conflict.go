@@ -7,22 +7,24 @@ type Use struct {
 	Address Address
 	// Mediated means that the guest gets a mediated device of the function instead of the function itself.
 	Mediated bool
-	// Instance identifies the guest. The empty string differs from every instance, including itself. It stands for an
-	// unknown or future guest, or for the host while it cleans the function.
+	// Instance identifies the guest. It is empty for an unknown or future guest, and while the host cleans the
+	// function. Two uses with an empty Instance are treated as belonging to different guests.
 	Instance string
 }
 
-// Conflict is the reason why two uses exclude each other. The zero value means that they do not.
+// Conflict is the reason why two uses cannot exist at the same time. The zero value means no conflict.
 type Conflict string
 
 // The kinds of conflicts.
 const (
-	// ConflictFunction: a function that is assigned whole cannot be assigned again or provide mediated devices.
+	// ConflictFunction means that both uses need the same PCI function. A function that is passed through to a guest
+	// cannot be assigned again or provide mediated devices.
 	ConflictFunction Conflict = "same function"
-	// ConflictParent: a physical function that is assigned whole excludes its virtual functions and their mediated
-	// devices, even within one instance.
+	// ConflictParent means that one use passes through a physical function and the other needs one of its virtual
+	// functions, directly or as a mediated device. This is a conflict even within one instance.
 	ConflictParent Conflict = "physical function and its virtual function"
-	// ConflictGroup: the functions of an IOMMU group go to at most one instance. Mediated devices have their own groups.
+	// ConflictGroup means that different instances would use functions in the same IOMMU group. It does not apply to
+	// mediated devices, which have their own groups.
 	ConflictGroup Conflict = "same IOMMU group"
 )
 
@@ -43,8 +45,8 @@ func (t Topology) Conflict(a, b Use) Conflict {
 	return ""
 }
 
-// FirstConflict returns the index of the first use in others that excludes u, and the reason. It returns -1 and "" if
-// there is none.
+// FirstConflict searches others for the first use that conflicts with u, and returns its index and the reason. It
+// returns -1 and "" if there is none.
 func (t Topology) FirstConflict(u Use, others []Use) (int, Conflict) {
 	for i, other := range others {
 		if conflict := t.Conflict(u, other); conflict != "" {

@@ -21,7 +21,8 @@ func inGroup(bus uint8, group int) pci.Device {
 	return pci.Device{Address: pci.Address{Bus: bus}, IOMMUGroup: &group}
 }
 
-// sampleTopology has a PF on bus 1 with VFs on 2 and 3, a group of 4 and 5, and no IOMMU for 6 and 7.
+// sampleTopology returns a host with a physical function on bus 1 and its virtual functions on buses 2 and 3. The
+// devices on buses 4 and 5 share an IOMMU group. The devices on buses 6 and 7 have no group.
 func sampleTopology() pci.Topology {
 	d := []pci.Device{inGroup(1, 1), inGroup(2, 2), inGroup(3, 3), inGroup(5, 0), inGroup(4, 0), {Address: pci.Address{Bus: 6}}, {Address: pci.Address{Bus: 7}}}
 	d[1].Parent, d[2].Parent = &d[0].Address, &d[0].Address
@@ -66,7 +67,7 @@ func TestMergeKeepsGroupUntilBothAreSeenApart(t *testing.T) {
 	var topology pci.Topology
 	scans := [][]pci.Device{
 		{inGroup(1, 7), inGroup(2, 7)},
-		{inGroup(1, 8), inGroup(3, 7)}, // another function gets the number
+		{inGroup(1, 8), inGroup(3, 7)}, // the group number is reused for another function
 		{inGroup(2, 9)},
 		{{Address: pci.Address{Bus: 1}}, {Address: pci.Address{Bus: 2}}},
 		{inGroup(1, 7), inGroup(2, 8)},

@@ -12,7 +12,7 @@ type Device struct {
 	// VendorID and ProductID are four lower-case hexadecimal digits. They are compared with rules without
 	// normalization.
 	VendorID, ProductID string
-	// Class is the PCI class code. The zero value means unknown, and the class guard refuses such a device.
+	// Class is the PCI class code. The zero value means unknown; by default, a [Selector] refuses such a device.
 	Class Class
 	// Driver is the name of the bound kernel driver, "" when none is bound.
 	Driver string
@@ -24,7 +24,8 @@ type Device struct {
 	// Parent is the physical function of a virtual function, nil otherwise.
 	// The parent itself may be gone from the host.
 	Parent *Address
-	// TotalVFs is sriov_totalvfs: above zero on a physical function.
+	// TotalVFs is the maximum number of virtual functions (sriov_totalvfs). It is positive only for a physical
+	// function.
 	TotalVFs int
 	// VFIODev is the name of the function's VFIO character device, such as vfio0, or "" if it has none. Its presence
 	// shows that the bound driver supports assignment to guests.
@@ -60,7 +61,7 @@ func ParseClass(text string) (Class, error) {
 // Known reports whether the class could be read.
 func (c Class) Known() bool { return c.known }
 
-// Code returns the 24 bits, zero when the class is unknown.
+// Code returns the 24-bit class code, or zero if the class is unknown.
 func (c Class) Code() uint32 { return c.code }
 
 // String returns the sysfs text 0xCCSSPP, or "unknown".

@@ -9,12 +9,12 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// TestParseExcludeListAsSplit reads elements as oslo.config splits the option.
+// TestParseExcludeListAsSplit checks the parsing of elements in the form that oslo.config produces from a list option.
 func TestParseExcludeListAsSplit(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		elements []string
-		want     []string // nil when refused
+		want     []string // nil if the input must be rejected
 		bad      []string // parts of the error text
 	}{
 		"empty":        {nil, []string{}, nil},

@@ -79,7 +79,7 @@ func (d *entryDecoder) decodeGlobAddress(text string) {
 	values, concrete := [4]uint64{}, true
 	for _, i := range []int{3, 0, 1, 2} {
 		field := pytext.TrimSpace(fields[i])
-		blankFunction := i == 3 && field == "" && function != "" // Python rejects white space only in this field
+		blankFunction := i == 3 && field == "" && function != "" // Python rejects a blank function field, but accepts blanks in the other fields
 		if (field == "" || field == "*") && !blankFunction {
 			concrete = false
 			continue

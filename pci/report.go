@@ -7,8 +7,8 @@ import (
 
 // Constants that must match the Python generic PCI driver.
 const (
-	// DeviceType is the device type of every PCI device that the generic
-	// driver reports, although a type PCI exists.
+	// DeviceType is the type that the generic driver reports for every device. As in Python, it is not "PCI", although
+	// Cyborg defines that type.
 	DeviceType = "GPU"
 	// ResourceClass is the Placement resource class of the generic driver.
 	ResourceClass = "CUSTOM_PCI"

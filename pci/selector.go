@@ -12,14 +12,14 @@ type Verdict string
 
 // The verdicts.
 const (
-	// Selected: report the device.
+	// Selected means that the device should be reported.
 	Selected Verdict = "selected"
-	// Unmatched: no rule matches the device.
+	// Unmatched means that no rule matches the device.
 	Unmatched Verdict = "unmatched"
-	// Excluded: a rule matches, and exclude_list names the address.
+	// Excluded means that a rule matches the device, but its address is in exclude_list.
 	Excluded Verdict = "excluded"
-	// Refused: a rule matches, and the class guard refuses the device. No
-	// report may be sent while any device is refused.
+	// Refused means that a rule matches the device, but its PCI class is unsafe or unknown. No report may be sent while
+	// any device is refused.
 	Refused Verdict = "refused"
 )
 

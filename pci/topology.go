@@ -70,8 +70,9 @@ func (t Topology) Group(a Address) []Address {
 	return []Address{a}
 }
 
-// Merge returns t with the relations of the functions that only the older topology has, so that conflicts persist while
-// a function is absent. Two functions stop sharing a group only when t shows both in different groups.
+// Merge returns a copy of t that also includes the functions found only in the older topology. This preserves conflicts
+// while a function is absent. Two functions that shared an IOMMU group stay together unless t lists both of them in
+// different groups.
 func (t Topology) Merge(older Topology) Topology {
 	merged := Topology{map[Address]relatives{}}
 	maps.Copy(merged.functions, older.functions)

@@ -6,11 +6,11 @@ import (
 	"slices"
 )
 
-// topologyEntry is the JSON form of all functions that have the same relatives.
+// topologyEntry is the JSON form of a set of functions that have the same parent and IOMMU group.
 type topologyEntry struct {
 	Functions []textAddress `json:"functions"`
 	Parent    *textAddress  `json:"parent,omitempty"`
-	Group     []textAddress `json:"group,omitzero"` // [] if each function is alone, missing if unknown
+	Group     []textAddress `json:"group,omitzero"` // empty if each function has its own IOMMU group; omitted if the group is unknown
 }
 
 type textAddress Address

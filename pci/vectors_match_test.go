@@ -32,7 +32,7 @@ func TestVectorsRegex(t *testing.T) {
 			}
 			spec, err := parse(t, fmt.Sprintf(`{"address":{%q:%s}}`, p.Field, pattern))
 			var want []string
-			if json.Unmarshal(p.Python, &want) != nil { // "error"
+			if json.Unmarshal(p.Python, &want) != nil { // the recording holds the string "error" instead of a result
 				if err == nil {
 					t.Errorf("%q is accepted, Python refuses it", p.Pattern)
 				}
@@ -59,7 +59,7 @@ func TestVectorsRegex(t *testing.T) {
 	}
 }
 
-// matchFile is match.json.
+// matchFile holds the contents of match.json.
 type matchFile struct {
 	SysFS struct {
 		Netdevs map[string]struct {

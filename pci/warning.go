@@ -7,32 +7,32 @@ type WarningCode string
 
 // The kinds of warnings.
 const (
-	// WarnMatchesAll: a rule without any property selects every device.
+	// WarnMatchesAll is reported when a rule without any property selects every device.
 	WarnMatchesAll WarningCode = "matches_all"
-	// WarnBridge: a vendor-only rule selected a bridge.
+	// WarnBridge is reported when a vendor-only rule selected a bridge.
 	WarnBridge WarningCode = "bridge"
-	// WarnDuplicateKey: a JSON key occurs twice in an object; the last value is used.
+	// WarnDuplicateKey is reported when a JSON key occurs twice in an object; the last value is used.
 	WarnDuplicateKey WarningCode = "duplicate_key"
-	// WarnUnusedKey: an accepted key without effect (physical_network).
+	// WarnUnusedKey is reported when a key is accepted but has no effect (physical_network).
 	WarnUnusedKey WarningCode = "unused_key"
-	// WarnManagedDiffers: a later matching rule sets a different managed value; the first rule wins.
+	// WarnManagedDiffers is reported when a later matching rule sets a different managed value; the first rule wins.
 	WarnManagedDiffers WarningCode = "managed_differs"
-	// WarnNotAssignable: managed=false on a function that is not bound to an
+	// WarnNotAssignable is reported when managed=false is set for a function that is not bound to an
 	// assignment-capable driver.
 	WarnNotAssignable WarningCode = "not_assignable"
-	// WarnBlocked: the device cannot be assigned because another function in its IOMMU group is bound to a host driver.
+	// WarnBlocked is reported when the device cannot be assigned because another function in its IOMMU group is bound to a host driver.
 	WarnBlocked WarningCode = "blocked"
-	// WarnParentWithVFs: a physical function is selected together with virtual
+	// WarnParentWithVFs is reported when a physical function is selected together with virtual
 	// functions of its own; assigning it destroys them.
 	WarnParentWithVFs WarningCode = "parent_with_vfs"
-	// WarnUnsafe: a device of an excluded class was admitted by the
+	// WarnUnsafe is reported when a device of an excluded class was admitted by the
 	// workaround. The text is prominent on purpose.
 	WarnUnsafe WarningCode = "unsafe"
-	// WarnGone: a device vanished while it was read; it is left out.
+	// WarnGone is reported when a device vanished while it was read; it is left out.
 	WarnGone WarningCode = "gone"
-	// WarnWideDomain: devices in PCI domains above ffff are left out.
+	// WarnWideDomain is reported when devices in PCI domains above ffff are left out.
 	WarnWideDomain WarningCode = "wide_domain"
-	// WarnUnreadable: an optional attribute could not be read.
+	// WarnUnreadable is reported when an optional attribute could not be read.
 	WarnUnreadable WarningCode = "unreadable"
 )
 

@@ -23,7 +23,7 @@ type argumentPlan struct {
 
 type argument struct {
 	name     string
-	key      []byte // `"name": `
+	key      []byte // the argument's encoded JSON key, such as `"name": `
 	optional func(reflect.Value) bool
 }
 

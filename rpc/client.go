@@ -8,7 +8,8 @@ import (
 
 const (
 	defaultTimeout = 60 * time.Second
-	// defaultRepeat is longer than a read-only call takes, but allows several resends within defaultTimeout.
+	// defaultRepeat is the default delay before an unanswered idempotent call is resent. It is longer than a typical
+	// read-only call, but allows several resends within defaultTimeout.
 	defaultRepeat = 8 * time.Second
 	// routeRetry is the delay before an undeliverable request is sent again.
 	routeRetry = 250 * time.Millisecond
@@ -33,7 +34,7 @@ type ClientConfig struct {
 	// resend, and all copies expire with the call. 0 means 8 s; a negative value disables these resends.
 	// [Method.RepeatAfter] and [Method.Watched] override it per method.
 	Repeat time.Duration
-	// Interceptors run around every call, the first outermost.
+	// Interceptors wrap every call. The first interceptor is the outermost.
 	Interceptors []Interceptor
 	// Logger logs invalid and unexpected replies; nil disables logging.
 	Logger *slog.Logger

@@ -44,7 +44,7 @@ func (o *outgoing) runIntercepted(ctx context.Context) (json.RawMessage, error) 
 	}
 	var used atomic.Bool
 	var running atomic.Int32
-	var last atomic.Pointer[json.RawMessage] // atomic because an interceptor may return before next does
+	var last atomic.Pointer[json.RawMessage] // atomic because an interceptor may return while the call is still running
 	err := runInterceptors(ctx, c.cfg.Interceptors, CallInfo{
 		Side: SideClient, Kind: o.kind, Target: target, Method: o.method.name, Version: o.method.version,
 		MessageID: o.id, RequestID: o.request.request().RequestID,

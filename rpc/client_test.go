@@ -30,7 +30,7 @@ func decodeRequest(t *testing.T, body []byte) *wire.Request {
 	return r
 }
 
-// serveMemory runs a server on a fresh bus until the test ends, and gives a remote for it.
+// serveMemory runs a server on a new in-memory bus until the test ends, and returns a Remote that calls it.
 func serveMemory(t *testing.T, s rpc.ServerConfig, c rpc.ClientConfig) rpc.Remote {
 	t.Helper()
 	bus := memory.New()
@@ -73,7 +73,7 @@ func reply(id, rest string) rpc.Delivery {
 	return rpc.Delivery{Body: fmt.Appendf(nil, `{%s, "_msg_id": "%s"}`, rest, id)}
 }
 
-// startCall starts a call over a tap. It returns the request and a function that waits for the result.
+// startCall starts a call over a fake transport. It returns the request and a function that waits for the result.
 func startCall(t *testing.T, ctx context.Context, bus *tap, to rpc.Remote) (*wire.Request, func() (string, error)) {
 	t.Helper()
 	var (
@@ -388,6 +388,6 @@ func TestCloseFailsPendingAndLaterCalls(t *testing.T) {
 			t.Errorf("a call afterwards ended with %v", err)
 		}
 		closeClient(t, to)
-		closeClient(t, remoteOf(bus)) // never used
+		closeClient(t, remoteOf(bus)) // close a client that never made a call
 	})
 }

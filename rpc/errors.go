@@ -98,7 +98,7 @@ type TimeoutError struct {
 	Cause error
 }
 
-// Error names the method, the message id and how far the call got.
+// Error returns a message that includes the method, the message id and how far the call got.
 func (e *TimeoutError) Error() string {
 	reached := e.Reached
 	switch {
@@ -134,7 +134,7 @@ const (
 // UndeliverableError is an [ErrUndeliverable] that names the exchange and routing key.
 type UndeliverableError struct{ Exchange, RoutingKey string }
 
-// Error names the exchange and the routing key.
+// Error returns a message that includes the exchange and the routing key.
 func (e *UndeliverableError) Error() string {
 	return fmt.Sprintf("no queue for messages to %q of exchange %q: is the service running there?", e.RoutingKey, e.Exchange)
 }
@@ -146,7 +146,7 @@ func (e *UndeliverableError) Is(target error) bool { return target == ErrUndeliv
 // broker rejected the message, the returned error also matches [ErrNacked].
 type TooLargeError struct{ Size, Limit int } // bytes
 
-// Error names both sizes.
+// Error returns a message that includes both sizes.
 func (e *TooLargeError) Error() string {
 	return fmt.Sprintf("message of %d bytes, no more than %d are admitted", e.Size, e.Limit)
 }
@@ -157,7 +157,7 @@ type VersionCapError struct {
 	Version, Cap Version
 }
 
-// Error names the method, its version and the cap.
+// Error returns a message that includes the method, its version and the cap.
 func (e *VersionCapError) Error() string {
 	version := e.Version.String()
 	if version == "" {

@@ -77,9 +77,9 @@ func (m *Method[A, R]) Idempotent() *Method[A, R] {
 	return &c
 }
 
-// RepeatAfter returns a copy of m that uses silence instead of [ClientConfig.Repeat]. A negative value disables these
-// resends. Use that for an idempotent method whose second run returns a different result, such as a deletion: the
-// second run's "not found" could reach the caller first.
+// RepeatAfter returns a copy of m that is resent after the given time without a response, overriding
+// [ClientConfig.Repeat]. A negative value disables these resends. Disable them if a second run returns a different
+// result. For example, a repeated deletion returns "not found", and that reply could reach the caller first.
 func (m *Method[A, R]) RepeatAfter(silence time.Duration) *Method[A, R] {
 	c := *m
 	c.repeat, c.watched = silence, false
@@ -94,7 +94,8 @@ func (m *Method[A, R]) Watched(silence time.Duration) *Method[A, R] {
 	return &c
 }
 
-// Allowed returns nil or the [*VersionCapError] that a call would fail with. It sends nothing.
+// Allowed returns a [*VersionCapError] if the remote's version cap forbids the method, and nil otherwise. It sends
+// nothing.
 func (m *Method[A, R]) Allowed(to Remote) error {
 	if to.CanSendVersion(m.version) {
 		return nil

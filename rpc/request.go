@@ -13,7 +13,7 @@ import (
 type RequestContext struct {
 	User, UserName                    string
 	ProjectID, ProjectName            string
-	Domain, UserDomain, ProjectDomain string // ids
+	Domain, UserDomain, ProjectDomain string // Keystone domain IDs
 	SystemScope                       string // "all" for system tokens
 	AuthToken                         string // the caller's Keystone token: never log it
 	RequestID, GlobalRequestID        string // "req-" and a UUID
@@ -22,8 +22,8 @@ type RequestContext struct {
 	IsAdminProject                    bool // true unless Keystone says otherwise; a missing key reads as true
 	ReadOnly, ShowDeleted             bool
 	Roles                             []string
-	// ServiceCatalog holds objects. Entries without a string "type" are not sent: they make a Python server fail the
-	// call.
+	// ServiceCatalog holds the Keystone catalog entries as JSON objects. Entries without a string "type" are not sent,
+	// because a Python server would fail the call.
 	ServiceCatalog []json.RawMessage
 	// Extra holds unknown keys, and known keys that were received with an unexpected type. Its values are sent
 	// unchanged and override the corresponding fields.

@@ -17,7 +17,7 @@ type contextKey struct {
 	text    func(*RequestContext) *string
 	flag    func(*RequestContext) *bool
 	list    func(*RequestContext, []byte) []byte // appends the raw value
-	derived func(*RequestContext) string         // written, but never read
+	derived func(*RequestContext) string         // computes a value that is sent, but ignored when received
 }
 
 // contextKeys lists the 21 keys in the order in which Python Cyborg writes them. It is read-only.
@@ -258,7 +258,8 @@ type textPart struct {
 	end int
 }
 
-// add decodes raw and reports whether it is a string. A later call to store sets *to to that string, or else to "".
+// add decodes raw and reports whether it is a string. A later call to store writes the string to the destination, or ""
+// if raw was not a string.
 func (t *texts) add(to *string, raw []byte) (ok bool) {
 	if t.parts == nil {
 		t.all, t.parts = make([]byte, 0, 512), make([]textPart, 0, len(contextKeys))

@@ -30,7 +30,7 @@ type ServerConfig struct {
 	Serializer Serializer
 	// Exceptions maps handler errors to Python classes. Unmapped errors are sent as RuntimeError.
 	Exceptions Exceptions
-	// Interceptors run around every handler, the first outermost.
+	// Interceptors wrap every handler. The first interceptor is the outermost.
 	Interceptors []Interceptor
 	// Logger logs handler failures and invalid messages; nil disables logging.
 	Logger *slog.Logger

@@ -37,7 +37,7 @@ func TestDuplicateRequestRunsOnce(t *testing.T) {
 	})
 }
 
-// reconnectingTap is a tap that simulates a reconnect on request.
+// reconnectingTap is a fake transport that lets the test simulate a reconnect.
 type reconnectingTap struct {
 	*tap
 	lose chan struct{}

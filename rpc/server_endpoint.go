@@ -56,10 +56,10 @@ type dispatch struct {
 	method      string
 	hasMethod   bool
 	namespace   string
-	noNamespace bool // the namespace is absent; an empty namespace differs and matches no endpoint
+	noNamespace bool // the request has no namespace member; an explicit empty namespace matches no endpoint
 	version     Version
 	versionText string // the version as Python prints it
-	malformed   bool   // text does not parse
+	malformed   bool   // the version string cannot be parsed
 }
 
 var (

@@ -125,7 +125,8 @@ func (s *replySender) noteReconnect() {
 	s.mu.Unlock()
 }
 
-// send sends a reply for which space is reserved and caches it under the unique id of its request.
+// send sends a reply and caches it under the unique id of its request. The caller must have reserved buffer space for
+// it.
 func (s *replySender) send(unique string, x answer) {
 	p := &pendingReply{sender: s, queue: x.queue, id: x.id, body: x.body, counted: len(x.body)}
 	s.mu.Lock()

@@ -15,7 +15,8 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// undeliverableIf returns a tap outcome that fails messages to the queues selected by gone.
+// undeliverableIf returns a send function for the fake transport. A message fails as undeliverable if gone returns true
+// for its queue.
 func undeliverableIf(gone func(queue string) bool) func(rpc.Message) error {
 	return func(m rpc.Message) error {
 		if gone(m.To.Queue) {

@@ -74,10 +74,11 @@ func (q *incoming) releaseRef() {
 // errAnswered is returned when an interceptor calls next after the request has been answered.
 var errAnswered = errors.New("rpc: the request has been answered already")
 
-// largeMessage is the argument size, in bytes, from which freeLargeMessage drops a message.
+// largeMessage is the size in bytes at which a request's arguments are considered large. See freeLargeMessage.
 const largeMessage = 64 << 10
 
-// freeLargeMessage drops a large message so that a context retained by the handler does not keep it in memory.
+// freeLargeMessage releases the memory of a large request. Otherwise a handler that keeps its context would also keep
+// the whole message alive.
 func (q *incoming) freeLargeMessage() {
 	if len(q.wire.Args) < largeMessage {
 		return

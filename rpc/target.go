@@ -2,7 +2,7 @@ package rpc
 
 import "time"
 
-// Target addresses requests. Topic is always required; a [Server] needs Server too.
+// Target is the address of a request. Topic is always required. The Server field is also required to run a [Server].
 type Target struct {
 	// Exchange is the control exchange; "" means the transport's default.
 	Exchange string
@@ -29,7 +29,7 @@ type Remote struct {
 	Monitor time.Duration
 }
 
-// On returns the remote for one server of the topic.
+// On returns a copy of the Remote that calls one specific server of the topic.
 func (r Remote) On(server string) Remote {
 	r.Target.Server = server
 	return r

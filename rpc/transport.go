@@ -70,7 +70,7 @@ func (p *Progress) sinceSent() time.Duration {
 type Address struct {
 	Exchange, Topic, Server string
 	Fanout                  bool
-	// Queue, if set, is a reply queue and the only field in use.
+	// Queue is the name of a reply queue. If it is set, the other fields are ignored.
 	Queue string
 }
 

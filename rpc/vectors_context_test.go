@@ -111,7 +111,7 @@ func (v *vectors) contexts(t *testing.T) {
 					return
 				}
 				got := known.show(rc)
-				if c.Case == "empty" { // the request id is a fresh one
+				if c.Case == "empty" { // the request id is randomly generated in this case
 					got = strings.Replace(got, rc.RequestID, c.Outcome[strings.Index(c.Outcome, "req-"):][:len(rc.RequestID)], 1)
 				}
 				checkEqual(t, "outcome", c.Outcome, got)

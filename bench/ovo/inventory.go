@@ -9,7 +9,7 @@ import (
 
 const devices = 512
 
-// inventory is the report of a host with 512 NVMe devices.
+// inventory returns the report of a host with 512 NVMe devices.
 func inventory() []*cyborg.DriverDevice {
 	list := make([]*cyborg.DriverDevice, devices)
 	for i := range list {

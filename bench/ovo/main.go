@@ -78,7 +78,7 @@ func run(peer string, rounds int, d time.Duration) error {
 	return nil
 }
 
-// measure repeats work for about d.
+// measure runs work repeatedly for about the duration d.
 func measure(work func() error) func(time.Duration) (sample, error) {
 	return func(d time.Duration) (sample, error) {
 		runtime.GC()
@@ -97,7 +97,7 @@ func measure(work func() error) func(time.Duration) (sample, error) {
 	}
 }
 
-// report prints the section of docs/benchmarks.md.
+// report prints the results as a section of docs/benchmarks.md.
 func report(table []*competitor, rounds, fields, bytes, plainBytes int) {
 	fmt.Printf("## Versioned objects: decode and encode a report of %d devices (%d set fields, %.2f MB; data alone %.2f MB)\n\n",
 		devices, fields, float64(bytes)/1e6, float64(plainBytes)/1e6)

@@ -16,7 +16,7 @@ import (
 //go:embed peer.py
 var peerScript string
 
-// python is the Python process. It is idle while others are measured.
+// python controls the Python process. The process is idle while the other implementations are measured.
 type python struct {
 	cmd *exec.Cmd
 	in  io.WriteCloser
@@ -48,7 +48,7 @@ func newPython(chroot string, r *ovo.Registry, body []byte) (*python, error) {
 	}
 	for name, theirs := range hello.Fingerprints {
 		if ours := r.Highest(name).Fingerprint(); ours != theirs {
-			return nil, fmt.Errorf("python's %s is %s, ours %s", name, theirs, ours)
+			return nil, fmt.Errorf("class %s has fingerprint %s in Python but %s in Go", name, theirs, ours)
 		}
 	}
 	return p, nil
@@ -65,7 +65,7 @@ func (p *python) ask(question, answer any) error {
 	return json.Unmarshal(line, answer)
 }
 
-// measure is [measure] in the Python process.
+// measure asks the Python process to time its own decoding and encoding, as [measure] does for Go.
 func (p *python) measure(d time.Duration) (sample, error) {
 	var answer struct {
 		Each   float64 `json:"each"`

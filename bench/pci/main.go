@@ -47,12 +47,12 @@ func run(rounds, cards int) (err error) {
 		competitors = append(competitors, competitor{"lspci -nn -D", lspci})
 	}
 	times := make([][]time.Duration, len(competitors))
-	for range rounds + 1 { // the first one warms the caches
+	for range rounds + 1 { // the extra first round warms the caches
 		for i, c := range competitors {
 			start := time.Now()
 			n, err := c.read(dir)
 			if err == nil && n != cards*256 {
-				err = fmt.Errorf("%d functions, want %d", n, cards*256)
+				err = fmt.Errorf("scan found %d PCI functions, want %d", n, cards*256)
 			}
 			if err != nil {
 				return fmt.Errorf("%s: %w", c.name, err)

@@ -59,8 +59,8 @@ func run(rounds, largest int) error {
 	return nil
 }
 
-// timeDecisions returns the median time per host of an unchanged Diff, a first Diff and the managed-mode check, for hosts
-// with n devices each.
+// timeDecisions times three operations for hosts with n devices each: Diff for an unchanged host, Diff for a new host,
+// and the managed-mode check. It returns the median time per host for each operation.
 func timeDecisions(rounds, n, hosts int) (out [3]time.Duration, err error) {
 	type scene struct {
 		have reconcile.Inventory
@@ -77,14 +77,14 @@ func timeDecisions(rounds, n, hosts int) (out [3]time.Duration, err error) {
 		samples[0] = append(samples[0], timed(func() {
 			for i := range scenes {
 				if p := reconcile.Diff(scenes[i].have, scenes[i].want, scenes[i].tree); p.Unchanged != n {
-					err = fmt.Errorf("%d of %d devices unchanged", p.Unchanged, n)
+					err = fmt.Errorf("only %d of %d devices are unchanged, want all", p.Unchanged, n)
 				}
 			}
 		}))
 		samples[1] = append(samples[1], timed(func() {
 			for i := range scenes {
 				if p := reconcile.Diff(reconcile.Inventory{Host: host}, scenes[i].want, reconcile.Tree{Root: "root"}); len(p.Devices) != n {
-					err = fmt.Errorf("%d of %d devices new", len(p.Devices), n)
+					err = fmt.Errorf("only %d of %d devices are new, want all", len(p.Devices), n)
 				}
 			}
 		}))
@@ -103,7 +103,8 @@ func timeDecisions(rounds, n, hosts int) (out [3]time.Duration, err error) {
 	return out, err
 }
 
-// timeRuns times a first and an unchanged report of n devices on the in-memory store and Placement.
+// timeRuns times how long it takes to reconcile a report of n devices, first for a new host and then again with no
+// changes. It uses the in-memory store and Placement.
 func timeRuns(rounds, n int) (first, again time.Duration, err error) {
 	ctx := context.Background()
 	var firsts, repeats []time.Duration

@@ -16,7 +16,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/amqp"
 )
 
-// limit is the target ratio of a remotable call to an ordinary one.
+// limit is the highest acceptable ratio of a remotable call's duration to an ordinary call's duration.
 const limit = 1.3
 
 // sizes are the lengths of the returned lists.
@@ -158,7 +158,7 @@ func (p *competitors) measure(ctx context.Context, rounds int) (medians [3]float
 	return medians, nil
 }
 
-// handles is a fake store that returns this many attach handles for every host.
+// handles is a fake store. Its value is the number of attach handles that it returns for every host.
 type handles int
 
 func (n handles) AttachHandlesByHostname(context.Context, string) ([]cyborg.AttachHandleRow, error) {

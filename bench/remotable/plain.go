@@ -14,8 +14,8 @@ type plainArgs struct {
 	Hostname string `json:"hostname"`
 }
 
-// ready returns pre-encoded bytes that the caller does not decode. ordinary is a purpose-built method that passes
-// structs through encoding/json.
+// These RPC methods are the baselines. The method ready returns pre-encoded bytes that the caller does not decode. The
+// method ordinary encodes and decodes plain structs with encoding/json.
 var (
 	ready    = rpc.NewMethod[plainArgs, json.RawMessage]("ready", "1.1")
 	ordinary = rpc.NewMethod[plainArgs, primitive[members]]("ordinary", "1.1")

@@ -44,7 +44,8 @@ func newBareEnd(url string) (*bareEnd, *amqp091.Channel, error) {
 	return e, in, err
 }
 
-// send publishes with confirm and mandatory. It does not wait for the confirm, because the reply proves delivery.
+// send publishes a message with publisher confirms and the mandatory flag. It does not wait for the broker's
+// confirmation, because the reply proves delivery.
 func (e *bareEnd) send(exchange, key, replyTo, id string, body []byte) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -64,14 +65,14 @@ func newBare(url string) ([]competitor, error) {
 	url = "amqp://" + strings.TrimPrefix(url, "rabbit://")
 	server, in, err := newBareEnd(url)
 	if err != nil {
-		return nil, fmt.Errorf("bare server: %w", err)
+		return nil, fmt.Errorf("set up the baseline AMQP server: %w", err)
 	}
 	if err := serveBare(server, in); err != nil {
-		return nil, fmt.Errorf("bare server: %w", err)
+		return nil, fmt.Errorf("set up the baseline AMQP server: %w", err)
 	}
 	client, replies, err := newBareEnd(url)
 	if err != nil {
-		return nil, fmt.Errorf("bare client: %w", err)
+		return nil, fmt.Errorf("set up the baseline AMQP client: %w", err)
 	}
 	var waiters sync.Map
 	queue, err := replies.QueueDeclare("bench-bare-reply", false, true, false, false, nil)

@@ -90,7 +90,7 @@ func newMemory(ctx context.Context) (caller, error) {
 	}, nil
 }
 
-// plainRequest is a request with the 21 keys of a context.
+// plainRequest is a request for the encoding/json baseline. Like a real request, it has 21 context keys.
 type plainRequest struct {
 	Method   string     `json:"method"`
 	Args     reportArgs `json:"args"`
@@ -158,7 +158,7 @@ func openPlain(body []byte, message any) error {
 	return json.Unmarshal([]byte(e.Message), message)
 }
 
-// newPlain serves one caller.
+// newPlain starts the encoding/json baseline, which supports only one caller at a time.
 func newPlain() caller {
 	requests, replies := make(chan []byte), make(chan []byte)
 	go func() { // exits when requests is closed
@@ -193,7 +193,7 @@ func newPlain() caller {
 				return err
 			}
 			if r.MsgID != q.MsgID {
-				return fmt.Errorf("answer to %s, want %s", r.MsgID, q.MsgID)
+				return fmt.Errorf("received a reply to message %s, want %s", r.MsgID, q.MsgID)
 			}
 			return nil
 		},

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// measurement calls for d with n concurrent callers.
+// measurement is a function that makes RPC calls from n concurrent callers for the duration d.
 type measurement func(ctx context.Context, n int, d time.Duration) (result, error)
 
 // competitor is one way to make a round trip.

@@ -50,7 +50,7 @@ func startPeer(ctx context.Context, chroot string, args ...string) (*peer, error
 	}
 	if line, err := p.out.ReadString('\n'); err != nil || strings.TrimSpace(line) != "ready" {
 		p.close()
-		return nil, fmt.Errorf("python %s said %q: %w", args[0], line, err)
+		return nil, fmt.Errorf("unexpected output from the Python %s: %q: %w", args[0], line, err)
 	}
 	return p, nil
 }
@@ -58,14 +58,14 @@ func startPeer(ctx context.Context, chroot string, args ...string) (*peer, error
 func (p *peer) ask(question string) (peerCount, error) {
 	var count peerCount
 	if _, err := io.WriteString(p.in, question+"\n"); err != nil {
-		return count, fmt.Errorf("python peer: %w", err)
+		return count, fmt.Errorf("write to the Python process: %w", err)
 	}
 	line, err := p.out.ReadBytes('\n')
 	if err != nil {
-		return count, fmt.Errorf("python peer said %q: %w", line, err)
+		return count, fmt.Errorf("cannot read the Python process's output after %q: %w", line, err)
 	}
 	if err := json.Unmarshal(line, &count); err != nil {
-		return count, fmt.Errorf("python peer said %q: %w", line, err)
+		return count, fmt.Errorf("cannot parse the Python process's output %q: %w", line, err)
 	}
 	return count, nil
 }

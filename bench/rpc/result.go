@@ -30,7 +30,7 @@ type caller struct {
 	close func()
 }
 
-// measure is a [measurement].
+// measure implements [measurement] for a caller in this process.
 func (c caller) measure(ctx context.Context, n int, d time.Duration) (result, error) {
 	ctx, cancel := context.WithTimeout(ctx, d+30*time.Second)
 	defer cancel()

@@ -17,7 +17,7 @@ import (
 
 const host = "compute-1"
 
-// npu is the driver.
+// npu is an example driver for a neural processing unit.
 type npu struct{}
 
 func (npu) Name() string { return "npu_driver" }

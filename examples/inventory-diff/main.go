@@ -26,7 +26,7 @@ func selected(buses ...uint8) []reconcile.Device {
 
 func main() {
 	stored := reconcile.Inventory{Host: "compute-1", Devices: selected(0x25, 0x42, 0x5e)}
-	stored.Devices[1].Deployables[0].Handles[0].InUse = true // a guest has it
+	stored.Devices[1].Deployables[0].Handles[0].InUse = true // the device is assigned to a guest
 
 	for _, device := range reconcile.DiffInventory(stored, selected(0x5e, 0x81)).Devices {
 		fmt.Println(device.Verdict, device.Device())

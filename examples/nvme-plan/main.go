@@ -17,7 +17,7 @@ func main() {
 	check(drive.Write(1, secret, 4096))
 
 	page := make([]byte, nvme.PageSize)
-	check(drive.Admin(ctx, nvme.Identify(1, 0), page)) // 1 is the controller itself
+	check(drive.Admin(ctx, nvme.Identify(1, 0), page)) // 1 selects the Identify Controller data
 	controller, err := nvme.DecodeController(page)
 	check(err)
 	here := nvme.Topology{Exclusive: true, Writable: true} // the drive is unused
@@ -29,7 +29,7 @@ func main() {
 		fmt.Println(method, "is a", method.Assurance())
 	}
 
-	sanitize := nvme.Sanitize(nvme.SanitizeBlock) // the first attempt
+	sanitize := nvme.Sanitize(nvme.SanitizeBlock) // the first erase method in the plan
 	check(drive.Admin(ctx, sanitize, nil))
 	for done := false; !done; {
 		check(drive.Admin(ctx, nvme.GetLog(0x81, 512), page[:512]))

@@ -29,7 +29,7 @@ func (DeviceState) Values() ovo.Values { return ovo.OneOf(Available, Cleaning, E
 
 // Device is an accelerator of one compute host.
 //
-// Versions: 1.0 complete_cleaning.
+// Version 1.0 has the method complete_cleaning.
 type Device struct {
 	Object
 	UUID     ovo.Field[string]     `ovo:"uuid,UUID"`
@@ -37,7 +37,7 @@ type Device struct {
 	State    ovo.Null[DeviceState] `ovo:"state"`
 }
 
-// Devices are the remotable methods of [Device].
+// Devices holds the remotable methods of [Device].
 type Devices struct {
 	// CompleteCleaning records the outcome in the device and the store, and reports whether the state changed.
 	CompleteCleaning func(ctx context.Context, d *Device, outcome DeviceState) (bool, error) `ovo:"complete_cleaning(self, outcome)"`

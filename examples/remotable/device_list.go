@@ -8,15 +8,15 @@ import (
 
 // DeviceList is a list of devices.
 //
-// Versions: 1.0 get_by_hostname, members Device 1.0.
+// Version 1.0 has the method get_by_hostname and contains Device objects of version 1.0.
 type DeviceList struct {
 	ovo.List[Device]
 	Object
 }
 
-// DeviceLists are the remotable methods of [DeviceList].
+// DeviceLists holds the remotable methods of [DeviceList].
 type DeviceLists struct {
-	// GetByHostname returns the devices of one compute host, none if it is unknown.
+	// GetByHostname returns the devices of one compute host, or an empty list if the host is unknown.
 	GetByHostname func(ctx context.Context, hostname string) (*DeviceList, error) `ovo:"get_by_hostname(cls, context, hostname)"`
 }
 

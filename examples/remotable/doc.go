@@ -1,5 +1,5 @@
-// Command remotable shows objects with remotable methods: the same methods run locally, against a store, and in
-// another service, over any transport of package rpc (here the one within the process).
+// Command remotable demonstrates objects with remotable methods. Such a method can run either locally, against a store,
+// or in another service. Remote calls work over any rpc transport; this example uses the in-process transport.
 //
 // device_list.go is the smallest complete case: a list object with one class method. device.go adds an instance method
 // that changes a field and returns a value. serve.go connects the service and its caller. The program makes the same

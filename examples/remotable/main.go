@@ -34,7 +34,7 @@ func newStore() *memoryStore {
 	}}
 }
 
-// clean completes the cleaning of the devices of a host. It does not know where the methods run.
+// clean marks the devices of a host as cleaned. It works with both local and remote methods.
 func clean(ctx context.Context, out io.Writer, m methods) error {
 	list, err := m.DeviceList.GetByHostname(ctx, "compute-1")
 	if err != nil {

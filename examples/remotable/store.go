@@ -16,7 +16,7 @@ type Store interface {
 // UnknownDeviceError says that the store has no such device.
 type UnknownDeviceError struct{ UUID string }
 
-// Error names the device.
+// Error returns a message that includes the device.
 func (e *UnknownDeviceError) Error() string { return "no device " + e.UUID }
 
 // row is a stored device.

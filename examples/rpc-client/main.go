@@ -1,4 +1,4 @@
-// Rpc-client calls "greet" of rpc-server, or of a Python server with such a method.
+// Rpc-client calls the method "greet" on the rpc-server example or on an equivalent Python server.
 package main
 
 import (

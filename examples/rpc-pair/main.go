@@ -12,7 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// Volume travels in both directions.
+// Volume is both the argument and the result of the call.
 type Volume struct {
 	ovo.Base
 	Name ovo.Field[string] `ovo:"name"`
@@ -30,7 +30,7 @@ func main() {
 	ctx, bus := context.Background(), memory.New()
 	registry, err := ovo.NewRegistry(ovo.DefaultNamespace(), ovo.NewClass[Volume]("Volume", ovo.History{ovo.V("1.0")}))
 	check(err)
-	objects := ovo.Serializer{Registry: registry} // on both sides
+	objects := ovo.Serializer{Registry: registry} // used by both the client and the server
 
 	endpoint := rpc.NewEndpoint("", "1.0")
 	grow.Handle(endpoint, func(_ context.Context, a growArgs) (*Volume, error) {

@@ -6,8 +6,9 @@ import "strings"
 // letters.
 func Near(a, b string) bool { return editDistance(fold(a), fold(b)) <= 1 }
 
-// Meant returns the known name that is most likely intended by name, or "" if none is similar. It prefers a name within
-// one edit, then a prefix match in either direction, then, for long names, a name two edits away.
+// Meant returns the known name that the user most likely meant, or "" if none is similar. It first looks for a name
+// that is one edit away, and then for a match where one name is a prefix of the other. For long names, it finally
+// allows two edits.
 func Meant(name string, known []string) string {
 	name = fold(name)
 	likenesses := []func(string) bool{

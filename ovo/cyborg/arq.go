@@ -37,9 +37,9 @@ type ARQ struct {
 	DeviceRPUUID         ovo.Null[string]         `ovo:"device_rp_uuid"`
 	InstanceUUID         ovo.Null[string]         `ovo:"instance_uuid"`
 	ProjectID            ovo.Null[string]         `ovo:"project_id"`
-	AttachHandleType     ovo.Null[string]         `ovo:"attach_handle_type"` // "" unless Bound
+	AttachHandleType     ovo.Null[string]         `ovo:"attach_handle_type"` // empty unless the ARQ is bound
 	AttachHandleUUID     ovo.Null[string]         `ovo:"attach_handle_uuid"`
-	AttachHandleInfo     ovo.Null[map[string]any] `ovo:"attach_handle_info"` // {} unless Bound
+	AttachHandleInfo     ovo.Null[map[string]any] `ovo:"attach_handle_info"` // empty unless the ARQ is bound
 }
 
 func arqClass() *ovo.Class {

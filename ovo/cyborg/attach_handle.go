@@ -35,10 +35,12 @@ type AttachHandle struct {
 
 // AttachHandles holds the remotable methods of [AttachHandle].
 type AttachHandles struct {
-	// UpdateAttachInfo replaces the attach_info of a handle if the handle still matches expected, and returns the
-	// updated handle. Build expected with [HandleExpectation.Dict]. If the handle changed, or is allocated and
-	// requireUnallocated is set, it writes nothing and returns a [*StaleHandleError]. It returns a
-	// [*HandleNotFoundError] for an unknown handle and an [*InvalidArgumentError] if expected is malformed.
+	// UpdateAttachInfo replaces the attach_info of a handle and returns the updated handle. The argument expected is
+	// the state that the caller last read; build it with [HandleExpectation.Dict].
+	//
+	// If the handle has changed since then, nothing is written and the error is a [*StaleHandleError]. The same happens
+	// if requireUnallocated is set and the handle is allocated. An unknown handle causes a [*HandleNotFoundError], and
+	// a malformed expected argument causes an [*InvalidArgumentError].
 	UpdateAttachInfo func(ctx context.Context, uuid string, expected map[string]any, attachInfo string, requireUnallocated bool) (*AttachHandle, error) `ovo:"update_attach_info(cls, context, uuid, expected, attach_info, require_unallocated)"`
 }
 

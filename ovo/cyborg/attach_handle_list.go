@@ -8,7 +8,8 @@ import (
 
 // AttachHandleList is a list of attach handles.
 //
-// Version 1.0 has get_by_hostname and get_referenced_by_hostname and holds AttachHandle 1.1.
+// Version 1.0 has the methods get_by_hostname and get_referenced_by_hostname. Its members are AttachHandle objects of
+// version 1.1.
 type AttachHandleList struct {
 	ovo.List[AttachHandle]
 	Object

@@ -2,14 +2,14 @@ package cyborg
 
 import "github.com/go-cyborg/cyborg/ovo"
 
-// ControlpathType is the kind of a control path. Python declares its values as the bare string "PCI", so its
-// check is a substring test; only PCI is ever used.
+// ControlpathType is the kind of a control path. Only "PCI" is used. Python declares the valid values as a string
+// instead of a list, so it also accepts any substring of "PCI".
 type ControlpathType string
 
 // ControlpathPCI is the control path of a PCI function.
 const ControlpathPCI ControlpathType = "PCI"
 
-// Values returns the substring enum that Python declares.
+// Values returns the valid values, which as in Python are all substrings of "PCI".
 func (ControlpathType) Values() ovo.Values { return ovo.SubstringOf("PCI") }
 
 // ControlpathID is the persisted address through which a device is managed.

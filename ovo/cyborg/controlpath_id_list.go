@@ -8,7 +8,7 @@ import (
 
 // ControlpathIDList is a list of control paths.
 //
-// Version 1.0 has get_by_hostname and holds ControlpathID 1.1.
+// Version 1.0 has the method get_by_hostname. Its members are ControlpathID objects of version 1.1.
 type ControlpathIDList struct {
 	ovo.List[ControlpathID]
 	Object

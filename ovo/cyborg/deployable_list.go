@@ -8,7 +8,7 @@ import (
 
 // DeployableList is a list of deployables.
 //
-// Version 1.0 has get_by_hostname and holds Deployable 1.1.
+// Version 1.0 has the method get_by_hostname. Its members are Deployable objects of version 1.1.
 type DeployableList struct {
 	ovo.List[Deployable]
 	Object

@@ -32,7 +32,7 @@ type DeviceStatus string
 // The device statuses.
 const (
 	Enabled     DeviceStatus = "enabled"
-	Maintaining DeviceStatus = "maintaining" // inventory reserved in full, no new binds
+	Maintaining DeviceStatus = "maintaining" // the whole inventory is reserved in Placement, so no new ARQ can be bound
 )
 
 // Values lists the device statuses.

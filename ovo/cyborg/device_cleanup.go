@@ -16,10 +16,12 @@ type DeviceCleanup struct{ Object }
 // DeviceCleanups holds the remotable methods of [DeviceCleanup]. attempt is a private token that the agent generates
 // for one erase; only its holder can end the cleanup. An invalid state transition returns a [*CleanupError].
 type DeviceCleanups struct {
-	// Begin claims a device that is pending cleaning for an attempt. The agent erases nothing until Begin succeeds, and
-	// repeats the call during the erase. An attempt that is not renewed for 90 s may be taken over.
+	// Begin claims a device for one erase attempt. The device must be pending cleaning. The agent erases nothing until
+	// Begin succeeds, and calls it again during the erase to renew the claim. Another attempt may take over a claim
+	// that is not renewed for 90 s.
 	Begin func(ctx context.Context, device, attempt string) error `ovo:"begin(cls, context, device_uuid, attempt)"`
-	// Finish records how an attempt ended: available, or error with the reason.
+	// Finish records the result of an erase attempt. The device becomes available, or enters the error state with the
+	// given reason.
 	Finish func(ctx context.Context, device, attempt string, outcome DeviceState, reason string) error `ovo:"finish(cls, context, device_uuid, attempt, outcome, reason)"`
 	// Release gives up the claim on a device that the attempt has not modified.
 	Release func(ctx context.Context, device, attempt string) error `ovo:"release(cls, context, device_uuid, attempt)"`

@@ -8,7 +8,7 @@ import (
 
 // DeviceList is a list of devices.
 //
-// Version 1.0 has get_by_hostname and holds Device 1.5.
+// Version 1.0 has the method get_by_hostname. Its members are Device objects of version 1.5.
 type DeviceList struct {
 	ovo.List[Device]
 	Object
@@ -16,7 +16,8 @@ type DeviceList struct {
 
 // DeviceLists holds the remotable methods of [DeviceList].
 type DeviceLists struct {
-	// GetByHostname returns the devices of one compute host, none if it is unknown. It has no side effects.
+	// GetByHostname returns the devices of one compute host, or an empty list if the host is unknown. It has no side
+	// effects.
 	GetByHostname func(ctx context.Context, hostname string) (*DeviceList, error) `ovo:"get_by_hostname(cls, context, hostname)" reads:"only"`
 }
 

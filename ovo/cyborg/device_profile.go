@@ -8,7 +8,7 @@ import "github.com/go-cyborg/cyborg/ovo"
 type DeviceProfile struct {
 	Object
 	ID   ovo.Field[int64]  `ovo:"id"`
-	UUID ovo.Field[string] `ovo:"uuid"` // a plain string, unlike every other uuid
+	UUID ovo.Field[string] `ovo:"uuid"` // declared as a plain string; other classes use the UUID type
 	Name ovo.Field[string] `ovo:"name"`
 	// Groups holds flat dicts of strings and nulls, with keys that start with resources:, trait: or accel:. Each is an
 	// [*ovo.Dict] because order matters: a group's first resources key determines how its requests are bound.

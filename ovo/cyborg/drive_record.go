@@ -12,21 +12,21 @@ import (
 // DriveRecord is the class through which an agent stores erase records and drive state in the conductor, so that both
 // survive the loss of the host's state directory. It has no fields.
 //
-// Versions: 1.0 list, save_state, withdraw, add.
+// Version 1.0 has the methods list, save_state, withdraw and add.
 type DriveRecord struct{ Object }
 
 // MaxDriveRecordSize is the maximum size in bytes of one erase record or one saved drive state.
 const MaxDriveRecordSize = 1 << 20
 
-// DriveRecords are the remotable methods of [DriveRecord]. All are idempotent. Use [IsDriveRecordsUnsupported] to tell a
-// conductor that does not offer them from a temporary failure.
+// DriveRecords holds the remotable methods of [DriveRecord]. All are idempotent. If a call fails,
+// [IsDriveRecordsUnsupported] reports whether the conductor lacks support for it.
 type DriveRecords struct {
-	// ListJSON is the wire form of [DriveRecords.List].
+	// ListJSON returns the result of [DriveRecords.List] as JSON.
 	ListJSON func(ctx context.Context, host string) (string, error) `ovo:"list(cls, context, hostname)" reads:"only"`
 	// SaveState replaces the saved state of a device. The conductor does not interpret the state.
 	SaveState func(ctx context.Context, device, state string) error `ovo:"save_state(cls, context, device_uuid, state)"`
-	// Withdraw runs [DeviceCleanups].Doubt and SaveState in one transaction. If the device was bound first, it changes
-	// nothing and returns a *[CleanupError].
+	// Withdraw marks a device as dirty (see [DeviceCleanups].Doubt) and saves its state in one transaction. If the
+	// device has already been bound, Withdraw changes nothing and returns a *[CleanupError].
 	Withdraw func(ctx context.Context, device, reason, state string) error `ovo:"withdraw(cls, context, device_uuid, reason, state)"`
 	// Add stores one erase record, a JSON object, byte for byte. The device need not exist any more.
 	Add func(ctx context.Context, device, record string) error `ovo:"add(cls, context, device_uuid, record)"`
@@ -86,7 +86,7 @@ func localDriveRecords(db any) DriveRecords {
 				return err
 			}
 		}
-		return &ovo.UnsupportedObjectError{Object: NameDriveRecord} // the answer of a conductor without the class
+		return &ovo.UnsupportedObjectError{Object: NameDriveRecord} // the same error that an older conductor returns
 	}
 	return DriveRecords{
 		ListJSON: func(ctx context.Context, host string) (string, error) {

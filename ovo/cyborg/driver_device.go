@@ -5,8 +5,9 @@ import "github.com/go-cyborg/cyborg/ovo"
 // DriverDevice is a device and its deployables as a driver reports them. It is sent in report_data and is not stored
 // directly.
 //
-// Version 1.1 added the type AICHIP, 1.2 the types MDEV and PCI, 1.3 the type NVME, and 1.4 device_state. Python needs
-// a manifest to convert it; this class declares its child versions and does not.
+// Version 1.1 added the type AICHIP, 1.2 added MDEV and PCI, and 1.3 added NVME. Version 1.4 added the field
+// device_state. Unlike the Python class, this class declares the versions of its nested objects, so it can be converted
+// without a manifest.
 type DriverDevice struct {
 	Object
 	Vendor          ovo.Field[string]               `ovo:"vendor"`

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Keys of the expected argument of AttachHandle.update_attach_info. Missing and unknown keys are errors, so a peer
+// Keys of the "expected" argument of AttachHandle.update_attach_info. Missing and unknown keys are errors, so a peer
 // cannot disable a check by omitting its key.
 const (
 	keyDeployableID   = "deployable_id"
@@ -20,7 +20,7 @@ const (
 	keyReferenced     = "referenced"
 )
 
-// Dict returns x as the expected argument of AttachHandle.update_attach_info.
+// Dict encodes x for the "expected" argument of AttachHandle.update_attach_info.
 func (x HandleExpectation) Dict() map[string]any {
 	return map[string]any{
 		keyDeployableID: x.DeployableID, keyDeployableName: x.DeployableName,
@@ -31,7 +31,8 @@ func (x HandleExpectation) Dict() map[string]any {
 	}
 }
 
-// Differs returns the first key whose value differs between x and now, or "" if they are equal.
+// Differs compares x with the current state, now. It returns the first key whose value differs, or "" if they are
+// equal.
 func (x HandleExpectation) Differs(now HandleExpectation) string {
 	want, have := x.Dict(), now.Dict()
 	for _, key := range expectationKeys(want) {
@@ -51,7 +52,8 @@ func expectationKeys(d map[string]any) []string {
 	return keys
 }
 
-// parseExpectation parses a peer's expected dict or returns an *InvalidArgumentError.
+// parseExpectation parses the "expected" argument sent by a peer. It returns an *InvalidArgumentError if the argument
+// is malformed.
 func parseExpectation(dict map[string]any) (HandleExpectation, error) {
 	r := dictReader{dict: dict, left: len(dict)}
 	x := HandleExpectation{

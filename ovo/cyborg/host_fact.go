@@ -9,10 +9,10 @@ import (
 	"github.com/go-cyborg/cyborg/ovo"
 )
 
-// HostFact is the class through which an agent and the conductor exchange data that has no place in a report. Reports
-// therefore stay the same for conductors that lack the class. It has no fields.
+// HostFact lets an agent and the conductor exchange host data outside the inventory report. This keeps the report
+// format unchanged for older conductors. The class has no fields.
 //
-// Versions: 1.0 save, read.
+// Version 1.0 has the methods save and read.
 type HostFact struct{ Object }
 
 // Kinds of host facts.
@@ -28,8 +28,8 @@ const (
 // MaxHostFactSize is the maximum size in bytes of a saved fact.
 const MaxHostFactSize = 1 << 20
 
-// HostFacts are the remotable methods of [HostFact]. Values are JSON. Use [IsHostFactsUnsupported] to tell a conductor
-// that does not support a kind from a temporary failure.
+// HostFacts holds the remotable methods of [HostFact]. Facts are encoded as JSON. If a call fails,
+// [IsHostFactsUnsupported] reports whether the conductor lacks support for that kind of fact.
 type HostFacts struct {
 	// Save stores a fact. It is idempotent, and the host need not have stored devices.
 	Save func(ctx context.Context, host, kind, value string) error `ovo:"save(cls, context, hostname, kind, value)"`
@@ -45,7 +45,8 @@ type HandleStatus struct {
 	Held     bool   `json:"held"`
 	Instance string `json:"instance_uuid"`
 	ARQ      string `json:"arq_uuid"`
-	// Conflict names a held function that excludes this one, with the reason and the holder.
+	// Conflict describes another PCI function whose use prevents this handle from being assigned. It includes the
+	// reason and the user of that function.
 	Conflict string `json:"conflict"`
 	// Withheld means that units of the handle's provider are reserved because of conflicts or orphaned ARQs.
 	Withheld bool `json:"withheld"`
@@ -67,8 +68,8 @@ type HostFactStore interface {
 	HostFact(ctx context.Context, host, kind string) (string, error)
 }
 
-// IsHostFactsUnsupported reports whether an error of [HostFacts] means that the conductor lacks object operations, the
-// class, the kind or the tables. Another conductor, or the same one later, may support the call.
+// IsHostFactsUnsupported reports whether an error from [HostFacts] means that the conductor does not support the call,
+// because it is too old or its database lacks the required tables. The call may succeed later or on another conductor.
 func IsHostFactsUnsupported(err error) bool {
 	unsupported, ok := errors.AsType[*ovo.UnsupportedObjectError](err)
 	return ok && unsupported.Object == NameHostFact || errors.Is(err, errors.ErrUnsupported)
@@ -82,7 +83,7 @@ func localHostFacts(db any) HostFacts {
 				return err
 			}
 		}
-		return &ovo.UnsupportedObjectError{Object: NameHostFact} // the answer of a conductor without the class
+		return &ovo.UnsupportedObjectError{Object: NameHostFact} // the same error that an older conductor returns
 	}
 	return HostFacts{
 		Save: func(ctx context.Context, host, kind, value string) error {

@@ -30,8 +30,9 @@ func Local(db Store) Objects {
 	}
 }
 
-// Remote returns methods that call through via, as in an agent. Remote itself sends nothing. The methods return via's
-// errors, such as version cap errors, remote failures and timeouts.
+// Remote returns methods that forward each call to the conductor, for use in an agent. Nothing is sent until a method
+// is called. Errors from the indirection, such as version cap errors, remote failures and timeouts, are returned to the
+// caller.
 func Remote(r *ovo.Registry, via ovo.Indirection) (Objects, error) {
 	var o Objects
 	err := r.Bind(via, &o.DeviceList, &o.ControlpathIDList, &o.DeployableList, &o.AttachHandle, &o.AttachHandleList, &o.DeviceCleanup,

@@ -4,7 +4,7 @@ import "context"
 
 // DeviceReader reads devices for [DeviceLists].
 type DeviceReader interface {
-	// DevicesByHostname returns the devices of one compute host in id order, none if the host is unknown.
+	// DevicesByHostname returns the devices of one compute host in id order, or no rows if the host is unknown.
 	DevicesByHostname(ctx context.Context, hostname string) ([]DeviceRow, error)
 }
 

@@ -10,10 +10,10 @@ import (
 
 // Names holds the RPC method names and version of the three operations.
 type Names struct {
-	ClassAction string // a class method
-	Action      string // an instance method
-	Backport    string // conversion to older versions
-	Version     string // the interface version that introduced them, for example "1.1"
+	ClassAction string // RPC method that calls a class method
+	Action      string // RPC method that calls an instance method
+	Backport    string // RPC method that converts an object to an older version
+	Version     string // RPC version that introduced these methods, for example "1.1"
 }
 
 // DefaultNames returns the names that Nova and Cyborg use, at version 1.1 as in Cyborg's conductor.

@@ -12,14 +12,15 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// part is nested in thing. Version 1.1 added colour.
+// part is a test object that is nested in the class thing. Version 1.1 added the field "colour".
 type part struct {
 	ovo.Base
 	Name   ovo.Field[string] `ovo:"name"`
 	Colour ovo.Null[string]  `ovo:"colour"`
 }
 
-// thing has class and instance methods. Version 1.1 added note and moved to part 1.1.
+// thing is a test object with class and instance methods. Version 1.1 added the field "note" and uses version 1.1 of
+// the nested part.
 type thing struct {
 	ovo.Base
 	ID    ovo.Field[int64] `ovo:"id"`

@@ -20,7 +20,8 @@ func notBumped(r *ovo.Registry, name, got, want string) string {
 	return fmt.Sprintf("the contract of %s changed, but its version is still %s: %s. Add ovo.V(%s, %s) to the history of %s", name, d.Version, what, quoted(nextVersion(d.Version)), line, name)
 }
 
-// describeMissingRules describes the fields that were added since fingerprint want but have no Adds entry.
+// describeMissingRules describes new fields that have no Adds entry in the history. It identifies them from the
+// expected fingerprint.
 func describeMissingRules(r *ovo.Registry, name, want string) string {
 	d := r.Highest(name).Definition()
 	history := d.History
@@ -41,7 +42,7 @@ type guess struct {
 	undo       func(*ovo.Definition)
 }
 
-// explainChange describes the change from fingerprint want to d and suggests a history entry for it.
+// explainChange describes how d differs from the class that had the expected fingerprint, and suggests a history entry.
 func explainChange(ns ovo.Namespace, d ovo.Definition, want string) (what, line string) {
 	d.History = nil // the history is not part of the fingerprint
 	var whats, lines []string
@@ -51,7 +52,8 @@ func explainChange(ns ovo.Namespace, d ovo.Definition, want string) (what, line 
 	return strings.Join(whats, " and "), strings.Join(lines, ", ")
 }
 
-// findChanges returns one or two changes that yield fingerprint want when undone, or nil.
+// findChanges searches for one or two changes whose reversal restores the expected fingerprint. It returns nil if it
+// finds none.
 func findChanges(ns ovo.Namespace, d ovo.Definition, want string) []guess {
 	guesses := guessesOf(d)
 	for i, g := range guesses {

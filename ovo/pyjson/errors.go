@@ -44,7 +44,7 @@ type DuplicateKeyError struct {
 	Key string
 }
 
-// Error names the key.
+// Error returns a message that includes the key.
 func (e *DuplicateKeyError) Error() string { return fmt.Sprintf("duplicate key %q", e.Key) }
 
 // PythonClass returns the closest Python exception. Python itself accepts duplicate keys.

@@ -55,7 +55,7 @@ func (r *Reader) Slice(from, to int) []byte { return r.data[from:to:to] }
 // Rewind goes back (or forward) to an offset that [Reader.Offset] returned at the same nesting level.
 func (r *Reader) Rewind(offset int) { r.pos = offset }
 
-// skipSpace skips white space and returns the byte after it, 0 at the end of the document.
+// skipSpace skips white space and returns the next byte, or 0 at the end of the document.
 func (r *Reader) skipSpace() byte {
 	for r.pos < len(r.data) {
 		c := r.data[r.pos]

@@ -45,8 +45,9 @@ func (r *Reader) ReadText(buf []byte) ([]byte, error) {
 	return unescape(buf, body, s.start)
 }
 
-// readEscaped is a one-pass fast path for ASCII strings with one-letter escapes, such as JSON nested in JSON. The
-// string starts at from and has its first backslash at i. For any other string it consumes nothing and returns false.
+// readEscaped is a fast path for ASCII strings with one-letter escapes, such as JSON nested in JSON. The parameter from
+// is the offset of the string, and i is the offset of its first backslash. For any other kind of string, readEscaped
+// consumes nothing and returns false.
 func (r *Reader) readEscaped(buf []byte, from, i int) ([]byte, bool) {
 	data := r.data
 	for {

@@ -100,5 +100,5 @@ func digitValue(r rune) rune {
 // trimmed from numbers.
 func IsSpace(r rune) bool { return unicode.IsSpace(r) || r >= 0x1c && r <= 0x1f }
 
-// TrimSpace is text.strip().
+// TrimSpace removes leading and trailing white space, like Python's str.strip().
 func TrimSpace(text string) string { return strings.TrimFunc(text, IsSpace) }

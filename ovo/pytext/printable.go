@@ -1,8 +1,8 @@
 package pytext
 
-// nonPrintable holds the code points above U+007E that repr() escapes, as first and last of each range: the categories
-// Other and Separator of Unicode 16.0, the version of Python 3.14. Go's unicode tables follow the Go release, so they
-// cannot be used: a fingerprint must not change with the compiler.
+// nonPrintable lists the ranges of code points above U+007E that repr() escapes, as (first, last) pairs. These are the
+// categories Other and Separator in Unicode 16.0, which Python 3.14 uses. Go's unicode tables are not used because they
+// change between Go releases, and fingerprints must stay the same.
 var nonPrintable = []rune{
 	0x7f, 0xa0, 0xad, 0xad, 0x378, 0x379, 0x380, 0x383, 0x38b, 0x38b, 0x38d, 0x38d, 0x3a2, 0x3a2, 0x530, 0x530,
 	0x557, 0x558, 0x58b, 0x58c, 0x590, 0x590, 0x5c8, 0x5cf, 0x5eb, 0x5ee, 0x5f5, 0x605, 0x61c, 0x61c, 0x6dd, 0x6dd,

@@ -88,7 +88,7 @@ func readOptional[T any](r *reader, read func(string) (T, error), name string) (
 	return value, err == nil
 }
 
-// readID reads vendor or device: 0x and four digits.
+// readID reads the sysfs file "vendor" or "device", which holds "0x" and four hexadecimal digits.
 func (r *reader) readID(name string) string {
 	text := r.readRequired(name)
 	if r.err != nil {
@@ -191,7 +191,7 @@ func (r *reader) readIOMMUGroup() *int {
 	return &n
 }
 
-// readParent returns the physical function, which may be gone.
+// readParent returns the address of a virtual function's physical function. That device may no longer exist.
 func (r *reader) readParent() *pci.Address {
 	target, ok := readOptional(r, r.dir.link, "physfn")
 	if !ok {

@@ -14,8 +14,8 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 )
 
-// conn is one connection with its one channel. It is torn down by closing the socket; the library's own close may
-// wait for a lock that a blocked write holds.
+// conn is an AMQP connection and its main channel. To abort it, close the socket directly: the AMQP library's Close can
+// hang on a lock held by a blocked write.
 type conn struct {
 	broker  string
 	timeout time.Duration
@@ -193,7 +193,7 @@ func explainLogin(err error, c *resolvedConfig, host Host) error {
 	if !ok {
 		return err
 	}
-	if errors.Is(err, amqp091.ErrVhost) { // only the library's guess after a closed socket; a real refusal has a reason
+	if errors.Is(err, amqp091.ErrVhost) { // the library reports ErrVhost when the socket closes; a real refusal carries the broker's reason
 		return fmt.Errorf("open virtual host %q: %w", c.url.VHost, errLost)
 	}
 	user, option := fmt.Sprintf("user %q", host.User), "transport_url"

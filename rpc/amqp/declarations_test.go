@@ -123,7 +123,7 @@ func TestIntegrationExchangeOfOtherDurability(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 	must(t, ch.ExchangeDelete(exchange, false, false))
-	if <-r.up || !<-r.up { // both within the next tick
+	if <-r.up || !<-r.up { // the listener must go down and come back up at the next periodic declaration
 		t.Fatal("not listening again")
 	}
 	must(t, sendTo(t, tr, rpc.Message{To: rpc.Address{Topic: topic}, Body: []byte(`"y"`), Resend: true}))

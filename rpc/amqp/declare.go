@@ -5,9 +5,9 @@ import "fmt"
 // stuckAfter is the number of consecutive failed declarations after which a queue is considered stuck.
 const stuckAfter = 2
 
-// declareAll declares the listener's exchanges, queues and bindings. It is repeated periodically with again set,
-// because the broker does not announce a deleted exchange or binding or a crashed queue. Repeats skip shared queues,
-// which another service may now declare with different properties.
+// declareAll declares the listener's exchanges, queues and bindings. It is also called periodically, with again = true,
+// because the broker does not announce a deleted exchange, a deleted binding or a crashed queue. The periodic calls
+// skip shared queues, which another service may have redeclared with different properties.
 func (k *consumer) declareAll(again bool) error {
 	for _, q := range k.queues {
 		if err := k.deleteIfStuck(q); err != nil {

@@ -16,10 +16,10 @@ func hasType(q queue) bool {
 	return typed
 }
 
-// flipDurability handles a refused queue declaration that may succeed with the opposite durability: either the queue
-// already exists that way, or it was non-durable only to match the exchange and the broker forbids that. It returns an
-// error that ends the session, so that the next session retries. It returns nil if flipping cannot help or was already
-// tried.
+// flipDurability decides whether to retry a refused queue declaration with the opposite durability. A retry helps in
+// two cases: the queue already exists with the opposite durability, or the broker forbids a queue that was made
+// non-durable to match its exchange. To request the retry, flipDurability returns an error that ends the session. It
+// returns nil if a retry cannot help or was already made.
 func (k *consumer) flipDurability(q queue, err error) error {
 	mismatch := asMismatch(err)
 	helps := mismatch != nil && mismatch.Field == "durable" || isTransientQueueRefusal(err) && q.Durable

@@ -37,7 +37,7 @@ const (
 	heartbeat     = 4 * time.Second
 )
 
-// rig is a client and a server, each with a transport of its own, both behind a relay.
+// rig holds a client and a server. Each has its own transport and reaches the broker through a TCP proxy.
 type rig struct {
 	t      *testing.T
 	node   *node
@@ -322,7 +322,7 @@ func (r *rig) answersWithin(limit time.Duration) {
 // checkNoLeaks compares broker resources and the goroutine count with a baseline, which the first call records.
 func (n *node) checkNoLeaks(t *testing.T, before *string, goroutines *int) {
 	t.Helper()
-	forget := func(lists string) string { // the shared queues stay, without a consumer, as oslo.messaging's do
+	forget := func(lists string) string { // as in oslo.messaging, shared queues remain after their consumers stop
 		var kept []string
 		for line := range strings.Lines(lists) {
 			if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "list_queues "+faultTopic) {

@@ -16,7 +16,8 @@ var (
 	errConnecting = errors.New("connecting to the broker")
 )
 
-// stableUptime is the uptime after which a lost connection is reopened immediately, to the same host.
+// stableUptime is how long a connection must last to count as stable. If a stable connection is lost, the link
+// reconnects immediately to the same host.
 const stableUptime = 2 * time.Second
 
 // shutdownTimeout is how long a link may take to shut down. Its cleanup is optional, and an unresponsive broker must

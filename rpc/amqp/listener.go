@@ -24,7 +24,7 @@ type listener struct {
 	queues   []queue
 	prefetch int
 	receiver rpc.Receiver
-	batch    int            // acknowledgement batch size, 0 for none; used for replies, whose redelivery is harmless
+	batch    int            // number of messages per acknowledgement; 0 disables batching, which is safe only for replies
 	offset   int64          // next offset in the fanout stream; 0 means its last message
 	failed   map[string]int // consecutive failed declarations, by queue
 	// flipped holds the queues whose durability [consumer.flipDurability] has inverted.

@@ -15,7 +15,7 @@ type Options struct {
 	Durable             bool // amqp_durable_queues: topic exchange and topic queues survive a broker restart
 	AutoDelete          bool // amqp_auto_delete: topic exchange and topic queues disappear with their last user
 	Quorum              bool // rabbit_quorum_queue: topic queues are quorum queues
-	TransientQuorum     bool // rabbit_transient_quorum_queue: reply and fanout queues too
+	TransientQuorum     bool // rabbit_transient_quorum_queue: reply and fanout queues are quorum queues
 	QuorumDeliveryLimit int  // rabbit_quorum_delivery_limit; 0 = none
 	QuorumMaxLength     int  // rabbit_quorum_max_memory_length, messages; 0 = no limit
 	QuorumMaxBytes      int  // rabbit_quorum_max_memory_bytes; 0 = no limit
@@ -78,7 +78,7 @@ func (o *Options) Set(name, text string) error {
 // OptionError is an option of [oslo_messaging_rabbit] that cannot be used as given.
 type OptionError struct{ Option, Value, Reason string }
 
-// Error names option, value and reason.
+// Error returns a message that includes option, value and reason.
 func (e *OptionError) Error() string {
 	return fmt.Sprintf("[oslo_messaging_rabbit] %s = %q: %s", e.Option, e.Value, e.Reason)
 }

@@ -68,8 +68,9 @@ func TestIntegrationOverTheBrokersLimit(t *testing.T) {
 		}
 	}
 	tooLarge("alone")
-	// With concurrent publishers, one sees the closed channel before the reason is known. None may fail: the broker
-	// processed every message before the large request and none after it.
+	// With concurrent senders, one of them sees the closed channel before the broker's reason arrives. The other
+	// messages must still succeed: those before the large request were processed, and those after it can safely be
+	// resent.
 	busy, idle := context.WithCancel(t.Context())
 	var others sync.WaitGroup
 	for range 16 {

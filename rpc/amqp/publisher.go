@@ -19,7 +19,8 @@ const maxUnconfirmed = 1024
 // maxName is the maximum length of an AMQP name in bytes. A client may send a longer reply queue name.
 const maxName = 255
 
-// publisher sends everything over one link. The link's goroutine writes; a settler waits for confirms and returns.
+// publisher sends all messages over one connection. The link's goroutine writes them, and a second goroutine (the
+// settler) waits for the broker to confirm or return them.
 type publisher struct {
 	link   *link
 	outbox *outbox
@@ -224,7 +225,8 @@ func (w *writer) setBlocked(b amqp091.Blocking) {
 	w.link.config.Observe(rpc.Event{Kind: kind, Link: w.link.name, Err: err})
 }
 
-// send publishes an item and hands it to the settler. On an error the item was not delivered and is kept as the head.
+// send publishes an item and passes it to the settler. If send fails, the item was not delivered and is sent first on
+// the next connection.
 func (w *writer) send(ctx context.Context, i *item) error {
 	if i.ctx.Err() != nil {
 		i.done(i.cancelError())

@@ -47,8 +47,9 @@ func (p *publisher) requeueUnconfirmed(unsettled []*item, cause error) {
 	p.resend = append(p.resend, again...)
 }
 
-// firstUndelivered returns the index from which the broker definitely delivered no items. This is the first item larger
-// than limit, or else the last item sent to exchange. If there is neither, it returns len(items).
+// firstUndelivered returns the index of the first item that is known to be undelivered; all later items are undelivered
+// too. That is the first item larger than limit, or else the last item sent to exchange. If there is no such item, it
+// returns len(items).
 func (p *publisher) firstUndelivered(items []*item, limit int, exchange string) int {
 	for n, i := range items {
 		if limit > 0 && len(i.wire) > limit {

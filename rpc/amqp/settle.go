@@ -14,8 +14,9 @@ type pendingConfirm struct {
 	exchange, key string
 }
 
-// settler completes published messages in order. The broker sends a message's return before its confirmation, and the
-// library delivers both from one goroutine. Any return is therefore available once the confirmation arrives.
+// settler reports the outcome of published messages in order. For an unroutable message, the broker sends basic.return
+// before the confirmation, and the library preserves that order. When a confirmation arrives, the settler therefore
+// already knows whether the message was returned.
 type settler struct {
 	conn     *conn
 	returns  chan amqp091.Return
@@ -56,11 +57,12 @@ func (s *settler) run() {
 		s.settle(w)
 		s.releaseSlot()
 	}
-	// The library closes returns with the channel. Any remaining returns belong to messages already treated as lost.
+	// The library closes the returns channel when the AMQP channel closes. Any entries left in it belong to messages
+	// that were already treated as lost.
 }
 
-// awaitConfirm waits for a message's confirmation. It receives returns meanwhile, so that the library's reader never
-// blocks.
+// awaitConfirm waits for a message's confirmation. While waiting, it collects returned messages, so that the library's
+// reader never blocks.
 func (s *settler) awaitConfirm(w pendingConfirm) {
 	for {
 		select {

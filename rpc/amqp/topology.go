@@ -14,19 +14,19 @@ const (
 	streamOffset = "x-stream-offset"
 )
 
-// exchange is an exchange as this transport declares it.
+// exchange holds the properties with which an exchange is declared.
 type exchange struct {
 	Name, Kind          string
 	Durable, AutoDelete bool
 }
 
-// queue is a queue as this transport declares and consumes it.
+// queue holds the properties with which a queue is declared and consumed.
 type queue struct {
 	Name                string
 	Durable, AutoDelete bool
 	// Arguments of queue.declare. Integers are int32 where they fit, as py-amqp sends them.
 	Arguments map[string]any
-	// Consume are the arguments of basic.consume.
+	// Consume holds the arguments of basic.consume.
 	Consume map[string]any
 	// Exchange is declared before the queue, which is bound to it with Key; nil for reply queues.
 	Exchange *exchange

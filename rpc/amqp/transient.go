@@ -18,7 +18,7 @@ type TransientQueueError struct {
 	Err     error // the broker's error
 }
 
-// Error names the queue and what to do.
+// Error returns a message that includes the queue and what to do.
 func (e *TransientQueueError) Error() string {
 	return fmt.Sprintf("the broker refuses queue '%s', which is neither durable nor exclusive, as RabbitMQ does from 4.3 on: "+
 		"set [oslo_messaging_rabbit] %s for all services; or, until RabbitMQ drops such queues, "+

@@ -26,7 +26,7 @@ type URL struct {
 // Host is one broker of a [URL]. Credentials belong to one host and are not inherited.
 type Host struct {
 	Name           string
-	Port           int // 0 = 5672, also with TLS
+	Port           int // 0 means 5672, even if TLS is enabled
 	User, Password string
 }
 
@@ -36,7 +36,7 @@ const DefaultPort = 5672
 // URLError is a transport_url that cannot be read. It never shows the password.
 type URLError struct{ Reason string }
 
-// Error names the reason.
+// Error returns a message that includes the reason.
 func (e *URLError) Error() string { return "transport_url: " + e.Reason }
 
 // ParseURL parses a transport_url as oslo.messaging does. Hosts are separated by commas. In each host, the last "@"

@@ -94,7 +94,7 @@ type listener struct {
 	consumers []*consumer
 	inbox     []*delivery
 	own       *queue // private queue, deleted when Listen returns
-	fanout    string // the topic that own is bound to, "" for a reply queue
+	fanout    string // fanout topic of the private queue; "" for a reply queue
 }
 
 func (l *listener) consume(q *queue, limit int) {

@@ -53,7 +53,7 @@ func (p *probe) Deliver(ctx context.Context, d rpc.Delivery) {
 	}
 }
 
-// startProbe starts a probe and returns when it consumes.
+// startProbe starts a test receiver and waits until it is consuming messages.
 func startProbe(t *testing.T, tr rpc.Transport, s rpc.Source, p *probe) *probe {
 	t.Helper()
 	p.up, p.bodies = make(chan bool, 64), make(chan string, 4096)

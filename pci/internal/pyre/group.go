@@ -113,7 +113,7 @@ func (p *parser) newBackref(id int) *term {
 	return &term{op: opBackref, group: id}
 }
 
-// checkBehind refuses references inside a lookbehind to its own groups.
+// checkBehind rejects a reference inside a lookbehind if it refers to a group defined in the same lookbehind.
 func (p *parser) checkBehind(id int) {
 	if p.behind < 0 {
 		return
@@ -238,7 +238,8 @@ func (p *parser) parseFlagGroup(first string, flags flagSet, start int, mayBeGlo
 
 const allFlags = "iLmsxau"
 
-// parseFlagLetters reads flag letters up to a terminator from ends, and returns both.
+// parseFlagLetters reads flag letters until it reaches one of the characters in ends. It returns the letters and that
+// character.
 func (p *parser) parseFlagLetters(first, ends, missing string) (letters, end string) {
 	letters = first
 	for {

@@ -21,7 +21,7 @@ type Matcher struct {
 	ends    []int
 	steps   int // remaining budget, shared by all subjects
 	depth   int
-	failed  bool // a bound was hit
+	failed  bool // the step or recursion limit was exceeded
 }
 
 // NewMatcher returns a matcher with a step budget for the given number of subjects. It is not safe for concurrent use.
@@ -97,7 +97,7 @@ func (m *Matcher) matchNode(n *term, pos int, next func(int) bool) bool {
 	case opEnd:
 		return pos == len(m.subject) && next(pos)
 	case opBoundary:
-		// subjects are not empty and consist of word characters
+		// The input is never empty and has only word characters, so its start and end are the only word boundaries.
 		return (pos == 0 || pos == len(m.subject)) != n.negate && next(pos)
 	case opGroup:
 		return m.matchGroup(n, pos, next)

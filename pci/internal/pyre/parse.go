@@ -22,8 +22,7 @@ type parser struct {
 	// widths holds each group's width, which is valid once the group is closed.
 	widths []width
 	closed []bool
-	// behind is the number of groups that existed when the outermost open
-	// lookbehind began, -1 outside of one.
+	// behind is the number of groups defined before the outermost enclosing lookbehind. It is -1 outside a lookbehind.
 	behind int
 	// conditions maps each group number used by a conditional to its position in the pattern.
 	conditions map[int]int
@@ -62,7 +61,7 @@ func Parse(pattern string) (re *Pattern, err error) {
 	return &Pattern{body: body, groups: len(p.widths) - 1}, nil
 }
 
-// fail aborts parsing with an error located back characters before the current position.
+// fail aborts parsing with an error. The error position is the current position minus back.
 func (p *parser) fail(back int, format string, args ...any) {
 	panic(&Error{fmt.Sprintf(format, args...), p.tokens.pos() - back})
 }
@@ -128,7 +127,7 @@ func (p *parser) parseSequence(flags flagSet, first bool) sequence {
 	}
 }
 
-// skipComment reads to the end of the line, under the flag x.
+// skipComment skips a comment in verbose mode (flag x), up to the end of the line.
 func (p *parser) skipComment() {
 	token := p.tokens.get()
 	for token != "" && token != "\n" {

@@ -9,10 +9,10 @@ import (
 type opcode uint8
 
 const (
-	opSet         opcode = iota // one digit of mask
+	opSet         opcode = iota // matches one of the digits in mask
 	opBegin                     // ^ and \A
 	opEnd                       // $, \Z and \z
-	opBoundary                  // \b, or \B when negate
+	opBoundary                  // \b, or \B if negate is set
 	opFail                      // never matches
 	opGroup                     // subs[0], captured when group > 0
 	opBranch                    // one of subs
@@ -20,7 +20,7 @@ const (
 	opLazy                      // like opGreedy, fewest repetitions first
 	opPossessive                // like opGreedy, without backtracking
 	opAtomic                    // subs[0] without backtracking
-	opLook                      // lookaround of subs[0], behind and negate
+	opLook                      // lookahead or lookbehind for subs[0]; the fields behind and negate select the kind
 	opBackref                   // backreference to group
 	opConditional               // subs[0] if group matched, else subs[1]
 )
@@ -38,7 +38,7 @@ type term struct {
 	subs   []sequence
 }
 
-// sequence is a concatenation.
+// sequence is a list of terms that must match one after another.
 type sequence []term
 
 const (
@@ -47,7 +47,7 @@ const (
 	// widthLimit caps computed widths. It exceeds the width of any valid lookbehind.
 	widthLimit = 1 << 33
 	maskAll    = 0xffff
-	// maxNesting bounds the depth of groups; Python's own bound is its stack.
+	// maxNesting limits the nesting depth of groups. Python is limited only by its stack size.
 	maxNesting = 500
 )
 
@@ -60,7 +60,7 @@ type Pattern struct {
 // Error says why Python would refuse a pattern.
 type Error struct {
 	msg string
-	pos int // in code points
+	pos int // position in the pattern, in code points
 }
 
 func (e *Error) Error() string { return fmt.Sprintf("%s at position %d", e.msg, e.pos) }
@@ -85,8 +85,7 @@ func (w width) or(v width) width {
 	return width{min(w.lo, v.lo), max(w.hi, v.hi)}
 }
 
-// times cannot overflow: widths are at most 2^33, counts at most 2^32, and the
-// products are capped before they are added.
+// times multiplies a width by a repeat count. The product is capped, so that sums of widths cannot overflow.
 func (w width) times(lo, hi uint64) width {
 	mul := func(a, b uint64) uint64 {
 		if a != 0 && b > widthLimit/a {

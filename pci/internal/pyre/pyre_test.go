@@ -165,7 +165,7 @@ func TestPathologicalPatternsTerminate(t *testing.T) {
 	}
 }
 
-// pattern draws a pattern of the constructs that Python and Go read alike.
+// pattern generates a random pattern, using only syntax that has the same meaning in Python and Go.
 func pattern(depth int) *rapid.Generator[string] {
 	return rapid.Custom(func(t *rapid.T) string {
 		if depth == 0 {

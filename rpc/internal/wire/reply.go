@@ -2,8 +2,8 @@ package wire
 
 // Reply is the response to a call. A Reply without Result, Failure and Ending is a heartbeat.
 type Reply struct {
-	Result  []byte // raw; nil or null for none
-	Failure []byte // raw; nil or null for none, else a string that [Failure.Decode] reads
+	Result  []byte // raw JSON; nil or null if there is no result
+	Failure []byte // raw JSON string for [Failure.Decode]; nil or null if the call did not fail
 	Ending  bool   // this is the final reply
 	MsgID   string // message id of the request
 }
@@ -35,7 +35,7 @@ func orNull(raw []byte) []byte {
 	return raw
 }
 
-// Decode reads a body. After an error the id is set if it could be found.
+// Decode decodes a reply body. Even on error, it sets MsgID if the id can be recovered.
 func (r *Reply) Decode(body []byte) error {
 	*r = Reply{}
 	message, err := unwrapEnvelope(body)

@@ -10,11 +10,11 @@ const contextPrefix = "_context_"
 
 // Request is a call or cast message. A raw value is nil if the member is absent.
 type Request struct {
-	Method    []byte // raw, a string
-	Args      []byte // raw, an object
-	Namespace []byte // raw, a string
-	Version   []byte // raw, a string
-	Timeout   []byte // raw, a number or null: the call-monitor timeout
+	Method    []byte // raw JSON string
+	Args      []byte // raw JSON object
+	Namespace []byte // raw JSON string
+	Version   []byte // raw JSON string
+	Timeout   []byte // call monitor timeout, as a raw JSON number or null
 	// MsgID and ReplyQueue are set only for calls; UniqueID is always set. A member that is not a string or exceeds the
 	// AMQP name limit is treated as absent.
 	MsgID, ReplyQueue, UniqueID string
@@ -81,7 +81,8 @@ func EscapeContext(members []byte) ([]byte, error) {
 	return dst[1 : len(dst)-1], nil
 }
 
-// Decode reads a body. After an error the ids are set if they could be found, so that the sender can be answered.
+// Decode decodes a request body. Even on error, it sets MsgID and ReplyQueue if they can be recovered, so that the
+// server can send an error reply.
 func (r *Request) Decode(body []byte) error {
 	*r = Request{}
 	message, err := unwrapEnvelope(body)

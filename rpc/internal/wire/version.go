@@ -49,7 +49,7 @@ func comparePart(a, b []string, i int) (int, error) {
 	return x.Cmp(y), nil
 }
 
-// pythonInt is int(parts[i]).
+// pythonInt evaluates the Python expression int(parts[i]), including its errors.
 func pythonInt(parts []string, i int) (*big.Int, error) {
 	if i >= len(parts) {
 		return nil, &PythonError{"IndexError", "list index out of range"}
