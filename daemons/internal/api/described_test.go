@@ -63,7 +63,7 @@ func TestRoutesAreDescribed(t *testing.T) {
 	}
 }
 
-// sourceWords are the texts in this package's source that can be a part of a path.
+// sourceWords returns the strings in this package's source that could be a path segment.
 func sourceWords(t *testing.T) []string {
 	t.Helper()
 	files, err := filepath.Glob("*.go")

@@ -20,13 +20,13 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// object is an object of the description.
+// object is a JSON object in the OpenAPI document.
 type object = map[string]any
 
 // Description validates requests and responses against the OpenAPI document.
 type Description struct {
 	root     object
-	compiled map[string]*jsonschema.Schema // by their text
+	compiled map[string]*jsonschema.Schema // keyed by the schema's JSON
 }
 
 // ReadDescription reads docs/api/openapi.yaml.
@@ -66,7 +66,7 @@ func (d *Description) follow(o object) object {
 	return o
 }
 
-// operations calls f for each operation, with a UUID that no row has in its path.
+// operations calls f for each operation. Path parameters are filled with a UUID that matches no row.
 func (d *Description) operations(f func(method, path string, operation object)) {
 	for path, item := range d.at(d.root, "paths") {
 		for method, operation := range item.(object) {
@@ -150,7 +150,7 @@ func (d *Description) CheckRequest(method, target string, body []byte) error {
 	return nil
 }
 
-// checkParameter takes the parameter out of the query.
+// checkParameter validates a parameter and removes it from the query.
 func (d *Description) checkParameter(p object, path map[string]string, query url.Values) error {
 	name, schema := p["name"].(string), d.at(p, "schema")
 	values := []string{path[name]}
@@ -251,7 +251,7 @@ func (d *Description) checkText(schema object, value string) error {
 	return d.check(schema, text, nil)
 }
 
-// check validates a JSON text. At a microversion, objects have no other properties than those described for it.
+// check validates JSON against a schema. If a microversion is given, properties that it does not define are errors.
 func (d *Description) check(schema object, text []byte, version *arq.Microversion) error {
 	whole := maps.Clone(d.rewrite(schema, version).(object))
 	source, err := json.Marshal(whole)
@@ -276,8 +276,8 @@ func (d *Description) check(schema object, text []byte, version *arq.Microversio
 	return nil
 }
 
-// rewrite makes a JSON Schema of a part of the description: references lead to $defs, and at a microversion objects are
-// closed and lack the properties of later ones.
+// rewrite converts a part of the OpenAPI document to a JSON Schema whose references point to $defs. If a microversion
+// is given, the schema rejects unknown properties and those added in later microversions.
 func (d *Description) rewrite(part any, version *arq.Microversion) any {
 	switch part := part.(type) {
 	case []any:
@@ -304,7 +304,7 @@ func (d *Description) rewrite(part any, version *arq.Microversion) any {
 	return part
 }
 
-// later reports whether a property came with a microversion after this one.
+// later reports whether a property was added after the given microversion.
 func later(property any, version arq.Microversion) bool {
 	schema, _ := property.(object)
 	since, _ := schema["x-openstack"].(object)

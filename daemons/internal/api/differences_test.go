@@ -150,7 +150,7 @@ func (s *step) findsNoDeployable() bool {
 	return s.is(http.MethodPatch, "accelerator_requests", http.StatusNotFound) && s.fails("Deployable not found")
 }
 
-// stayStarted leaves requests as the Python API does when it finds no deployable.
+// stayStarted puts requests in the state in which the Python API leaves them when it finds no deployable.
 func (r *replay) stayStarted(t *testing.T) {
 	t.Helper()
 	r.exec(t, "UPDATE extended_accelerator_requests SET state = 'BindStarted' "+
@@ -278,7 +278,7 @@ func applyPatches(t *testing.T, r *replay, s *step) {
 	r.stayStarted(t)
 }
 
-// TestDifferencesHaveTheirReasons: every difference that the recordings may show has its row in the manual.
+// TestDifferencesHaveTheirReasons checks that the manual explains every intentional difference from the Python API.
 func TestDifferencesHaveTheirReasons(t *testing.T) {
 	t.Parallel()
 	manual, err := os.ReadFile("../../../docs/operator/api.md")

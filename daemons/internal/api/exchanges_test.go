@@ -37,10 +37,10 @@ func TestDescriptionVectors(t *testing.T) {
 	fmt.Fprintf(os.Stdout, "openapi vectors: %d passed, %d failed, %d skipped\n", passed, failed, skipped)
 }
 
-// tolerated are the notes of accepted requests with values that are turned into text.
+// tolerated identifies, by their notes, the recorded requests whose mistyped values the API converts to strings.
 var tolerated = regexp.MustCompile(`^(description is a number|amount as a JSON float|name is a list|numbers)$`)
 
-// requestDescribed checks a request that was accepted; a refused one may be wrong.
+// requestDescribed validates an accepted request against the OpenAPI document. Rejected requests need not be valid.
 func requestDescribed(d *api.Description, s *step) error {
 	if s.Response.Status >= http.StatusBadRequest || tolerated.MatchString(s.Note) {
 		return nil

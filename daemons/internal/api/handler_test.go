@@ -47,7 +47,7 @@ func (w *world) must(t *testing.T, status int, method, path, body string, header
 	return out.Body.String()
 }
 
-// newRequest creates a profile and one request of it; the caller is in headers.
+// newRequest creates a device profile and one ARQ for it. The headers identify the caller.
 func (w *world) newRequest(t *testing.T, headers ...string) string {
 	t.Helper()
 	w.send(t, "POST", "/v2/device_profiles", `[{"name": "one", "groups": [{"resources:FPGA": "1"}]}]`, "X-Auth-Token", "admin")
@@ -216,7 +216,7 @@ func TestErrorsByOrigin(t *testing.T) {
 	}
 }
 
-// A profile that requests refer to is named in the refusal.
+// Deleting a profile that ARQs still use fails with an error that names the profile.
 func TestProfileInUse(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{}, policy.Config{})

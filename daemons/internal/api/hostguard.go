@@ -10,7 +10,7 @@ import (
 
 // HostGuard decides whether the ARQs of an instance are on the host that the instance is on or moving to.
 type HostGuard interface {
-	// Check returns an error only to explain [arq.AttachUnverified].
+	// Check returns an error only together with [arq.AttachUnverified], to give its cause.
 	Check(ctx context.Context, instance string, requests []arq.Request) (arq.AttachDecision, error)
 }
 

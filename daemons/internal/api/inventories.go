@@ -20,9 +20,9 @@ type Reserver interface {
 	Reserve(ctx context.Context, p reconcile.ProviderState) (generation int, err error)
 }
 
-// DeviceInventories implements [Inventories]. It writes the inventory of each deployable that is published or was
-// withdrawn for this status change. Other deployables belong to a running report or a missing device and stay reserved.
-// A device that needs cleanup stays withdrawn.
+// DeviceInventories implements [Inventories]. It writes the Placement inventory of each deployable that is published,
+// or that this status change withdrew. The other deployables stay reserved, because a report is updating them or their
+// device is missing. A device that needs cleanup stays withdrawn.
 type DeviceInventories struct {
 	Devices   DeviceOffers
 	Placement Reserver
@@ -55,7 +55,7 @@ func (i DeviceInventories) SyncDevice(ctx context.Context, device string, withdr
 	if !reconcile.Offered(&d, true) {
 		return nil
 	}
-	_, err = i.Devices.Offer(ctx, written) // a lost claim means that a report took over
+	_, err = i.Devices.Offer(ctx, written) // if a claim was lost, a report is now responsible for that deployable
 	return err
 }
 
@@ -70,9 +70,9 @@ func (i DeviceInventories) refresh(ctx context.Context, device string, deployabl
 	return state, err
 }
 
-// providerState returns the desired provider state of a published deployable. For one that this change withdrew and
-// still claims, it also returns the claim. For any other it returns [reconcile.ErrStale]. Handles beyond
-// num_accelerators are held by guests but no longer reported.
+// providerState returns the desired state of a deployable's resource provider. The deployable must be published, or
+// still claimed by this status change, in which case the claim is returned too. Otherwise the error is
+// [reconcile.ErrStale]. Handles beyond num_accelerators are held by guests but no longer reported by the agent.
 func providerState(d *reconcile.Device, deployable int64, withdrawn []reconcile.Claim) (reconcile.ProviderState, *reconcile.Claim, error) {
 	at := slices.IndexFunc(d.Deployables, func(p reconcile.Deployable) bool { return p.ID == deployable })
 	if at < 0 {

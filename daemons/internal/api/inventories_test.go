@@ -48,7 +48,7 @@ func TestStatusOfADeviceReachesPlacement(t *testing.T) {
 	}
 }
 
-// A conflict is resolved from the rows as they are then.
+// After a write conflict in Placement, the rows are read again and the retry uses their current state.
 func TestStatusIsReadAgainAfterAConflict(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{}, policy.Config{})

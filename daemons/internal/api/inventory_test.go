@@ -99,7 +99,7 @@ func reported(collection string) bool {
 	return collection == "devices" || collection == "deployables" || collection == "attributes"
 }
 
-// same compares two lists, ignoring the elements of but.
+// same reports whether two lists are equal, ignoring the elements listed in the parameter "but".
 func same(a, b, but []string) bool {
 	rest := func(list []string) []string {
 		return slices.DeleteFunc(slices.Clone(list), func(id string) bool { return slices.Contains(but, id) })
@@ -118,7 +118,7 @@ func uuidsOf(objects []json.RawMessage) []string {
 	return out
 }
 
-// written are the rows of the inventory that the request of a step made, changed or deleted.
+// written returns the inventory rows that a step's request created, changed or deleted.
 func (s *step) written() []string {
 	collection, below, _ := s.target()
 	switch {
@@ -165,7 +165,7 @@ func add[T interface{ self() *row }](rows []T, r T) []T {
 
 var exhausted = regexp.MustCompile(`AttachHandle not found Matching deployable_id (\d+)`)
 
-// bindings adds the deployables that are known by binds alone.
+// bindings adds the deployables that appear only in the recorded bind requests.
 func (v *inventory) bindings(r *recording) {
 	for _, s := range r.Steps {
 		body := string(s.Response.Body)

@@ -25,7 +25,7 @@ func (w *world) newHandle(t *testing.T, kind, info string) (arq string) {
 	return arq
 }
 
-// managed is a JSON boolean from 2.4 on, absent below, and the row stays as it is.
+// The managed flag is a JSON boolean from microversion 2.4 on and is hidden before. Reading does not change the row.
 func TestManagedByMicroversion(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -111,7 +111,7 @@ func TestServiceThatDoesNotSeeManaged(t *testing.T) {
 		caller  []string
 		more    int
 	}{
-		{"2.3", []string{"X-Auth-Token", "admin"}, 0}, // no service
+		{"2.3", []string{"X-Auth-Token", "admin"}, 0}, // the caller is not a service
 		{"2.4", []string{"X-Auth-Token", "admin", "X-Service-Token", "nova"}, 0},
 		{"2.3", []string{"X-Auth-Token", "admin", "X-Service-Token", "nova"}, 2},
 		{"2.0", []string{"X-Auth-Token", "cyborg"}, 2}, // the role is enough

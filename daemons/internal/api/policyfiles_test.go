@@ -26,7 +26,8 @@ func (l *savedLog) Write(p []byte) (int, error) {
 	return l.text.Write(p)
 }
 
-// TestFollowPolicy: a changed file takes effect without a restart, and a broken one changes nothing.
+// TestFollowPolicy checks that a changed policy file takes effect without a restart, and that an invalid one is
+// ignored.
 func TestFollowPolicy(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -90,7 +90,7 @@ func (p *seenDeployable) report(v *inventory) *cyborg.DriverDeployable {
 	}
 }
 
-// attributes are those that were listed, or those that the deployable showed.
+// attributes returns a deployable's attributes, from the recorded attribute list or from the deployable's own response.
 func (p *seenDeployable) attributes(v *inventory) (out []*seenAttribute) {
 	for _, a := range v.Attributes {
 		if a.DeployableID == p.ID {
@@ -166,7 +166,7 @@ func stored(at *string) any {
 	return (*at)[:10] + " " + (*at)[11:19] + ".000000"
 }
 
-// renumber gives a row another id, in the columns that refer to it as well.
+// renumber changes the ID of a row and updates the columns that reference it.
 func (s *stack) renumber(t *testing.T, from, to int64, columns ...string) {
 	t.Helper()
 	if from == to {

@@ -51,8 +51,8 @@ func crud(list, show, create, remove action) resource {
 	}
 }
 
-// route returns the action for the call. For a wrong method it returns only the allowed methods, and for an unknown
-// path neither.
+// route returns the action for the call. If the method is not allowed, it returns only the allowed methods. If the path
+// is unknown, it returns neither an action nor methods.
 func (c *call) route() (action, []string) {
 	path := c.path
 	if path[0] == "v2" {

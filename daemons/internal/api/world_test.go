@@ -58,8 +58,7 @@ func seed(t *testing.T, db *sql.DB) {
 	}
 }
 
-// world is the API over a real store, with a conductor that does the database's part
-// of its work in this process.
+// world is a test fixture: the API with a real store and a fake conductor that only writes to the database.
 type world struct {
 	*Handler
 	store *store.Store
@@ -148,7 +147,7 @@ func (c conductor) ApplyPatches(ctx context.Context, patches []Patch) error {
 	return nil
 }
 
-// personas stands in for Keystone: a token names its persona.
+// personas is a fake Keystone in which each token is the name of a test user.
 type personas map[string]Caller
 
 // recordedPersonas returns the users of the recordings. projects overrides project IDs by name.

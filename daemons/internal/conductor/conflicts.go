@@ -12,20 +12,21 @@ const conflictWait = 3 * time.Second
 
 const conflictsFailed = "cannot update the reservations of conflicting devices; will retry"
 
-// Conflicts keeps the units that conflict with held ones reserved in Placement.
+// Conflicts reserves in Placement the devices that cannot be used while a related device, such as one in the same IOMMU
+// group, is in use.
 type Conflicts interface {
 	UpdateConflicts(ctx context.Context, host string) error
-	// UpdateDeviceConflicts updates the host of a device.
+	// UpdateDeviceConflicts updates these reservations for the host that has the device.
 	UpdateDeviceConflicts(ctx context.Context, device string) error
 }
 
-// reserveConflicts reserves the units that new binds exclude. A failure does not fail the binds, because the store
-// refuses conflicting ones anyway.
+// reserveConflicts reserves the devices that conflict with newly bound ones. A failure does not fail the binds, because
+// the store refuses conflicting binds anyway.
 func (m *Manager) reserveConflicts(ctx context.Context, bound []arq.Request) {
 	if m.cfg.Conflicts == nil || len(bound) == 0 {
 		return
 	}
-	devices := map[string]string{} // one for each host
+	devices := map[string]string{} // one device UUID for each host
 	for _, r := range bound {
 		devices[r.Hostname] = r.Device.UUID
 	}
@@ -46,7 +47,7 @@ func (m *Manager) reserveConflicts(ctx context.Context, bound []arq.Request) {
 	}
 }
 
-// updateConflicts follows every report, which may have published a conflicting unit or rewritten its inventory.
+// updateConflicts runs after every report, because a report may publish a conflicting device or rewrite its inventory.
 func (r *reportRun) updateConflicts(ctx context.Context, host string) {
 	if r.conflicts == nil {
 		return

@@ -72,7 +72,7 @@ type recovery int
 
 const (
 	sweepFirst  recovery = iota // after the sweep that ends abandoned binds
-	reportFirst                 // before it, and once more after
+	reportFirst                 // before that sweep, and again after it
 )
 
 func (r recovery) String() string {
@@ -120,7 +120,7 @@ func (s *crashScene) operate(t *testing.T, c *crashConductor) {
 	}
 }
 
-// repeat retries like the caller of the patches: it unbinds and rebinds the requests that are not bound.
+// repeat retries the binds as a client would: it unbinds and rebinds each request that is not bound.
 func (s *crashScene) repeat(t *testing.T) []string {
 	t.Helper()
 	c := s.start(t)

@@ -45,8 +45,8 @@ func crashBefore() []*cyborg.DriverDevice {
 	}
 }
 
-// crashAfter changes a trait of the plain device and the number of units of device 2, leaves out the free device 3 and
-// the held one, and adds two.
+// crashAfter is the report under test. Compared with crashBefore, it changes a trait of the plain device, changes the
+// capacity of device 2, omits the free device 3 and the held device, and adds two new devices.
 func crashAfter() []*cyborg.DriverDevice {
 	plain := device(hostname, crashPlain, 1)
 	plain.DeployableList.Value()[0].AttributeList.Value()[2].Value = ovo.Of("CUSTOM_PCI_PRODUCT_ID_CAFE")

@@ -104,7 +104,8 @@ func (u *pendingEvents) noteUnavailable(instance string) {
 	u.last = instance
 }
 
-// rotateInstances rotates instances so that the one that last failed comes last. Its cell may be the only one that hangs.
+// rotateInstances moves the instance whose notification failed most recently to the end of the list by rotating it.
+// That instance's Nova cell may be the only one that hangs.
 func (u *pendingEvents) rotateInstances(instances [][]arq.Request) [][]arq.Request {
 	u.mu.Lock()
 	defer u.mu.Unlock()

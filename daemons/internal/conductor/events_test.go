@@ -129,7 +129,8 @@ func TestHangingCellDoesNotStarveOtherEvents(t *testing.T) {
 	}
 }
 
-// owing returns a conductor with pending events for two instances; the first is the odd one.
+// owing returns a conductor with pending events for two instances. The fake Nova gives its special answer for the
+// first.
 func owing(t *testing.T, n *unreachable) (*conductor.Manager, []string) {
 	t.Helper()
 	n.down.Store(true)

@@ -125,7 +125,7 @@ func (f Forgetter) removeUnerasedDrives(ctx context.Context, host string, out *F
 	return nil
 }
 
-// isHeldOnlyForErase reports whether a device is a drive that only its pending erase holds.
+// isHeldOnlyForErase reports whether a device is a drive that counts as in use only because its erase is pending.
 func isHeldOnlyForErase(d *reconcile.Device) bool {
 	if !d.NeedsCleanup() || nvme.State(d.State).InService() {
 		return false
@@ -151,7 +151,7 @@ func (f Forgetter) removeIncompleteDevices(ctx context.Context, host string, out
 }
 
 // checkUnused returns a *[HeldError] if a device is in use according to the database or Placement. It checks only the
-// providers selected by ours, because another host may have a deployable of the same name.
+// providers accepted by the parameter "ours", because another host may have a deployable of the same name.
 func (f Forgetter) checkUnused(ctx context.Context, host string, ours func(deployable string) bool) error {
 	have, err := f.Store.Inventory(ctx, host)
 	if err != nil {

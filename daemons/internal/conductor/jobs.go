@@ -46,8 +46,8 @@ func (m *Manager) programEach(ctx context.Context, requests []arq.Request) {
 	group.Wait()
 }
 
-// notifyCommitted sends the stored states of requests to Nova. It skips a request that no longer belongs to its
-// instance, and an unfinished one, whose event a sweep sends later.
+// notifyCommitted sends the stored states of requests to Nova. It skips requests that no longer belong to their
+// instance. It also skips unfinished binds; a sweep sends their events later.
 func (m *Manager) notifyCommitted(ctx context.Context, requests []arq.Request) error {
 	uuids := make([]string, len(requests))
 	for i, r := range requests {

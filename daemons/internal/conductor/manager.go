@@ -42,7 +42,7 @@ type Requests interface {
 type Steps interface {
 	// AskHost records that the host is about to be called. After an error, the host must not be called.
 	AskHost(ctx context.Context, attempt string) error
-	// StartProgramming is AskHost for an FPGA, and also marks the loaded image as unknown. It returns a
+	// StartProgramming is like AskHost, but also marks the loaded image as unknown. It returns a
 	// *[store.DeviceBusyError] while another operation programs the device.
 	StartProgramming(ctx context.Context, started arq.Request) error
 	// RenewSteps renews leases and returns the attempts that have lost theirs.

@@ -13,12 +13,13 @@ import (
 // errClosing rejects work that arrives during shutdown. The agent repeats its report to another conductor.
 var errClosing = errors.New("conductor is stopping: report again")
 
-// applyFunc applies one report. It calls durable once the database holds enough for the next report to repair a crash.
+// applyFunc applies one report. It calls durable as soon as enough is stored that, after a crash, the next report could
+// finish the work.
 type applyFunc func(ctx context.Context, host string, reported []cyborgrpc.ReportedDevice, durable func()) error
 
-// reportQueue serializes the reports of each host within this process. A report that equals the running one joins it; a
-// different one waits. A newer report replaces a waiting one, and both callers get the newer one's result. The store
-// handles overlapping runs of different processes.
+// reportQueue applies the reports of each host one at a time within this process. A report that equals the running one
+// shares its result; a different report waits. A newer report replaces a waiting one, and both callers get the newer
+// report's result. The store handles concurrent reports in different processes.
 type reportQueue struct {
 	apply      applyFunc
 	background background // the runs of all hosts
@@ -45,8 +46,8 @@ func newRun(reported []cyborgrpc.ReportedDevice) *run {
 	return r
 }
 
-// submit queues a report and waits for its run. It returns early, while the run continues, once the budget is spent and
-// the run is durable.
+// submit queues a report and waits until it is applied. It returns early if the reply budget has elapsed and the report
+// has called durable; the work then continues in the background.
 func (s *reportQueue) submit(ctx context.Context, host string, reported []cyborgrpc.ReportedDevice, budget time.Duration) error {
 	r, err := s.join(ctx, host, reported)
 	if err != nil {

@@ -41,8 +41,8 @@ func (m *Manager) reserveDrive(ctx context.Context, r arq.Request) error {
 	return err
 }
 
-// readReservation returns the inventory that the row of a started bind's deployable requires. It returns
-// [reconcile.ErrStale] if the bind has lost its claim.
+// readReservation returns the Placement inventory that the deployable of a started bind should have. It returns
+// [reconcile.ErrStale] if another writer has claimed the deployable.
 func (m *Manager) readReservation(ctx context.Context, r arq.Request) (reconcile.ProviderState, error) {
 	d, _, err := m.cfg.Store.Device(ctx, r.Device.UUID)
 	if err != nil {

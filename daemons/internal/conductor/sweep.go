@@ -27,7 +27,8 @@ type Sweeps interface {
 
 const (
 	sweepEvery = time.Minute
-	// leakedAfter exceeds the gap between Python Cyborg's two writes of a bind, which includes a 60 s mdev call.
+	// leakedAfter is how long a handle must be in use without an ARQ to count as leaked. Python Cyborg writes the
+	// handle and the ARQ separately, and may spend 60 s creating an mdev in between.
 	leakedAfter = 600 * time.Second
 	// stuckMargin is added to the bind timeout to allow for database writes and clock skew.
 	stuckMargin = 30 * time.Second

@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
-// agentCap is the message for an agent RPC cap that is too low to request an erase.
+// agentCap is the message shown when [upgrade_levels] agent is too low for the conductor to request an erase.
 const agentCap = "[upgrade_levels] agent = 1.0 prevents conductors from requesting an erase; upgrade all agents, then set agent = 1.1 for conductors and APIs"
 
 // sweepCleanups schedules the erase of drives whose ARQ a Python service deleted. It also reminds the agents of pending

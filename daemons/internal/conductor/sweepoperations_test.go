@@ -12,8 +12,8 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// An abandoned bind fails and Nova is notified. The lease decides, by the database's clock, whether a bind is
-// abandoned; only the binds of Python conductors have none. Any mediated device is removed, and the request keeps its
+// An abandoned bind fails and Nova is notified. A bind is abandoned when its lease has expired by the database's clock;
+// only binds started by Python conductors have no lease. Any mediated device is removed, and the request keeps its
 // handle.
 func TestSweepFailsStuckBind(t *testing.T) {
 	t.Parallel()
@@ -24,7 +24,7 @@ func TestSweepFailsStuckBind(t *testing.T) {
 	for name, tt := range map[string]struct {
 		later  time.Duration
 		device *cyborg.DriverDevice
-		mark   string // asked, expired, none
+		mark   string // state of the lease: asked, expired or none
 		state  arq.State
 		keeps  bool
 	}{

@@ -235,7 +235,7 @@ func TestUnreadableRecordedStepsFailAlone(t *testing.T) {
 	}
 }
 
-// difference lists the surplus lines of each side: "- " for Python Cyborg and "+ " for ours.
+// difference lists the lines that only one side has, prefixed with "- " for Python Cyborg and "+ " for this conductor.
 func difference(want, got []string) (diff []string) {
 	more := map[string]int{} // Python Cyborg's count of each line minus ours
 	for _, line := range want {

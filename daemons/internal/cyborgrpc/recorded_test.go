@@ -16,7 +16,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/memory"
 )
 
-// unreadable are the recorded requests whose objects 17.0.0 itself refused.
+// unreadable lists the recorded requests whose objects even Cyborg 17.0.0 rejected.
 var unreadable = []string{"report_data_bad_namespace", "report_data_newer_object_version", "report_data_unknown_object"}
 
 // The fpga_program recordings use a made-up string as controlpath_id, whereas Cyborg sends a database row.

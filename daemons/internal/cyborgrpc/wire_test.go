@@ -128,7 +128,7 @@ func received(t *testing.T, r *ovo.Registry, version string, m ovo.Manifest) *cy
 	return o
 }
 
-// TestMalformedDeviceLeavesTheOthers checks that one device that cannot be read does not refuse the report.
+// TestMalformedDeviceLeavesTheOthers checks that one malformed device does not cause the whole report to be rejected.
 func TestMalformedDeviceLeavesTheOthers(t *testing.T) {
 	t.Parallel()
 	wire := cyborgrpc.NewWire(registry(t))

@@ -27,14 +27,15 @@ type Nova interface {
 type Cloud struct {
 	Placement *placement.Client
 	Nova      Nova // nil if [nova] is not configured
-	// Standalone is set if there is no Nova at all, so that no consumer is a server.
+	// Standalone is set if the deployment has no Nova, so Placement consumers are not Nova servers.
 	Standalone bool
 }
 
 // novaTimeout leaves time to ask Placement when Nova hangs.
 const novaTimeout = 10 * time.Second
 
-// findInstance looks an instance up in Nova. The result is always usable; an error explains [arq.NovaUnreachable].
+// findInstance looks up an instance in Nova. The result is valid even with an error, which gives the cause of
+// [arq.NovaUnreachable].
 func (c Cloud) findInstance(ctx context.Context, id string) (arq.Instance, error) {
 	switch {
 	case c.Standalone:
@@ -49,7 +50,7 @@ func (c Cloud) findInstance(ctx context.Context, id string) (arq.Instance, error
 		return arq.Instance{Presence: arq.ServerExists, Host: nodeOf(server), Task: server.Task}, nil
 	}
 	var deleted bool
-	if errors.Is(err, nova.ErrNotFound) { // also the answer to unprivileged credentials, which the listing refuses
+	if errors.Is(err, nova.ErrNotFound) { // Nova also returns 404 to unprivileged credentials; the listing detects that case
 		deleted, err = c.Nova.IsDeleted(ctx, id)
 	}
 	switch {
@@ -65,8 +66,8 @@ func (c Cloud) findInstance(ctx context.Context, id string) (arq.Instance, error
 
 func nodeOf(s nova.Server) string { return cmp.Or(s.Node, s.Host) }
 
-// areOnHost reports whether all ARQs are bound on a compute node. Renaming an agent changes the hostname of its ARQs,
-// so the name at bind time and the node's provider tree also count.
+// areOnHost reports whether all ARQs are bound on the given compute node. Renaming an agent changes the hostname of its
+// ARQs, so an ARQ also matches by its hostname at bind time, or if its provider is in the node's provider tree.
 func (c Cloud) areOnHost(ctx context.Context, bound []arq.Request, history []store.Assignment, node string) bool {
 	others := slices.DeleteFunc(slices.Clone(bound), func(q arq.Request) bool {
 		return strings.EqualFold(q.Hostname, node) ||

@@ -42,14 +42,14 @@ type Gate struct {
 // evidenceTimeout keeps a check well within the agent's RPC timeout.
 const evidenceTimeout = 20 * time.Second
 
-// ruling is a decision about one drive.
+// ruling is the decision whether a drive may be erased.
 type ruling struct {
 	decision arq.EraseDecision
 	instance string // empty if unknown
 	cause    error  // why Nova or Placement did not answer
 }
 
-// reason is the text that operators see for a drive that waits.
+// reason returns the message that tells operators why the erase is delayed.
 func (r ruling) reason(device string) string {
 	if r.instance == "" {
 		return "erase is waiting: " + string(r.decision)
@@ -81,7 +81,7 @@ func (g *Gate) Check(ctx context.Context, device string) error {
 	return &cyborg.CleanupError{UUID: device, State: string(c.State), Reason: r.reason(device)}
 }
 
-// noteWait watches a drive and stores the reason for its wait. It logs the reason when that changes.
+// noteWait adds a drive to the watch list and stores why its erase is delayed. It logs the reason whenever it changes.
 func (g *Gate) noteWait(ctx context.Context, device, host string, r ruling) {
 	reason := r.reason(device)
 	if g.waiting.add(device, reason, time.Now()) {
@@ -126,7 +126,8 @@ func (g *Gate) decide(ctx context.Context, c store.EraseCandidate) (ruling, erro
 	return ruling{decision: arq.EraseNow}, nil
 }
 
-// decideForHolder decides about a drive that Placement no longer allocates.
+// decideForHolder decides whether the last instance of a drive has left it, once Placement has no allocation for the
+// drive.
 func (g *Gate) decideForHolder(ctx context.Context, holder store.Assignment) (r ruling, err error) {
 	ctx, cancel := context.WithTimeout(ctx, evidenceTimeout)
 	defer cancel()
@@ -163,14 +164,14 @@ func (g *Gate) hasNewerRequests(ctx context.Context, holder store.Assignment, no
 	if g.isAllocatedWithout(ctx, holder, bound) {
 		return true, nil
 	}
-	// The drive belongs to the last set on its host, so only ARQs on another host are newer.
+	// The drive was among the instance's most recent devices on this host, so only ARQs on another host can be newer.
 	tree, err := g.Cloud.Placement.Tree(ctx, node)
 	return err == nil && !strings.EqualFold(holder.Hostname, node) && !hasProvider(tree, holder.ProviderUUID), nil
 }
 
-// isAllocatedWithout reports whether Placement allocates the devices of all bound ARQs to the instance, but not the
-// holder's drive. Nova drops the allocations on a host together, so it has scheduled the instance again since. This
-// separates the sets where the history cannot, as without the extension tables.
+// isAllocatedWithout reports whether Placement allocates the devices of all bound ARQs to the instance, but not its
+// former drive. Nova drops all allocations on a host at once, so this proves that the instance was scheduled again. The
+// check tells old ARQs from new ones when the assignment history cannot, for example without the extension tables.
 func (g *Gate) isAllocatedWithout(ctx context.Context, holder store.Assignment, bound []arq.Request) bool {
 	allocations, err := g.Cloud.Placement.Allocations(ctx, holder.InstanceUUID)
 	isMissing := func(q arq.Request) bool { return !allocations.Has(q.DeviceRPUUID) }

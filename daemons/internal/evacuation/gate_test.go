@@ -52,7 +52,8 @@ func TestDeleteThroughPythonAPIStartsEraseWithinSeconds(t *testing.T) {
 	})
 }
 
-// Without the extension tables the history has only drives, so it cannot separate the sets of a mixed profile.
+// Without the extension tables, only drives have an assignment history. If a profile also has other devices, the
+// history cannot tell an instance's old ARQs from its new ones.
 func TestReplacedDriveOnSameHostIsErasedWithoutExtensionTables(t *testing.T) {
 	f := newFixture(t)
 	f.deleteARQs()

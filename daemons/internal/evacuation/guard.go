@@ -25,7 +25,8 @@ type Guard struct {
 	Cloud Cloud
 }
 
-// Check decides whether the ARQs of an instance may be listed. The error explains [arq.AttachUnverified].
+// Check decides whether the ARQs of an instance may be listed. If the decision is [arq.AttachUnverified], the error
+// gives the cause.
 func (g Guard) Check(ctx context.Context, instance string, requests []arq.Request) (arq.AttachDecision, error) {
 	bound := filterBound(requests)
 	if len(bound) == 0 {
@@ -71,8 +72,9 @@ func (g Guard) Check(ctx context.Context, instance string, requests []arq.Reques
 	return decision, fmt.Errorf("locate instance %s: %w", instance, errors.Join(novaErr, placementErr))
 }
 
-// isEvacuating reports whether a server in a rebuild task is being evacuated to the host of its ARQs. If Nova denies
-// its records, the allocation decides: Nova removes it from the target when an evacuation fails.
+// isEvacuating reports whether a server that is being rebuilt is being evacuated to the host of its ARQs. If Nova
+// denies access to its records, the Placement allocation is used instead: Nova removes it from the target when an
+// evacuation fails.
 func (g Guard) isEvacuating(ctx context.Context, instance string, bound []arq.Request) (bool, error) {
 	inPlace, actionsErr := g.Cloud.Nova.IsRebuiltInPlace(ctx, instance)
 	last, recordErr := g.Cloud.Nova.LastEvacuation(ctx, instance)
@@ -104,7 +106,8 @@ func (g Guard) locateAllocations(ctx context.Context, instance string, bound []a
 		if allocations.Has(q.DeviceRPUUID) {
 			continue
 		}
-		// The device is not allocated. Only another allocation on its host can still place the instance there.
+		// The device is not allocated. The instance can be on the device's host only if it has another allocation
+		// there.
 		if tree, err := g.Cloud.Placement.Tree(ctx, q.Hostname); err != nil || !slices.ContainsFunc(tree.Providers, isAllocated) {
 			return arq.AllocatedElsewhere, err
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
 
-// Restorer binds a server again to the devices that it last held on the host that Nova names.
+// Restorer rebinds a server to the devices that it last held on its current host, as reported by Nova.
 type Restorer struct {
 	Store *store.Store
 	Cloud Cloud
@@ -58,7 +58,8 @@ func (r Restorer) Restore(ctx context.Context, instance string, audit store.Audi
 	if err != nil || dryRun {
 		return out, err
 	}
-	// An evacuation that starts after this check changes the consumer's generation or its ARQs, and both are guarded.
+	// An evacuation that starts after this check changes the consumer generation or the ARQs. The writes below detect
+	// both.
 	if now, _, err := r.readIdleServer(ctx, instance); err != nil {
 		return out, err
 	} else if nodeOf(now) != out.Host {
@@ -77,7 +78,8 @@ func (r Restorer) readIdleServer(ctx context.Context, instance string) (server n
 	if r.Cloud.Nova == nil {
 		return server, nil, errors.New("[nova] is missing: the server's host cannot be looked up")
 	}
-	// Nova clears the task, then sets the new host, then closes the record. Reading the record first cannot miss all three.
+	// When an evacuation ends, Nova clears the task state, sets the new host and closes the migration record, in that
+	// order. Read the record before the server, so that an evacuation that is just ending is not missed.
 	last, err := r.Cloud.Nova.LastEvacuation(ctx, instance)
 	if isOutage(err) {
 		return server, nil, err
@@ -134,7 +136,8 @@ func (r Restorer) planRestoration(ctx context.Context, server nova.Server, tree 
 	return plan, nil
 }
 
-// writeAllocation tries an ordinary write first, because taking reserved units needs the service role.
+// writeAllocation writes the server's allocation. It tries an ordinary write first, because allocating reserved units
+// requires the service role.
 func (r Restorer) writeAllocation(ctx context.Context, instance string, repair allocationRepair) error {
 	if !repair.isChange {
 		return nil

@@ -15,7 +15,8 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// Only drives that wait are polled. After an ordinary deletion the wait lasts seconds, so recent waits get most polls.
+// Only drives whose erase is delayed are polled. After an ordinary deletion the delay lasts seconds, so drives that
+// have just started waiting are polled most often.
 const (
 	pollInterval  = 2 * time.Second
 	recentFor     = 2 * time.Minute

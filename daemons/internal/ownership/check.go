@@ -13,12 +13,12 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// checkInstance compares an instance's ARQs with its allocations. It releases them, or corrects their project and
-// records the orphans among them.
+// checkInstance compares an instance's ARQs with its Placement allocations. If the instance is deleted, it releases the
+// ARQs. Otherwise it corrects their project and records those that have no allocation (orphans).
 func (s *sweep) checkInstance(ctx context.Context, i *instance) error {
 	i.checkedAt = time.Now()
 	if uuid.Validate(i.uuid) != nil {
-		return nil // a Python API stores any string
+		return nil // the Python API accepts instance IDs that are not UUIDs
 	}
 	settled := s.settledBefore()
 	allocations, err := s.cfg.Placement.Allocations(ctx, strings.ToLower(i.uuid))

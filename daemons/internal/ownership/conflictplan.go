@@ -12,7 +12,7 @@ type allocatedFunc func(provider, instance string) int
 
 func nothingAllocated(string, string) int { return 0 }
 
-// conflictPlan finds the free units of a host that holders keep from new instances.
+// conflictPlan finds the free units of a host that new instances cannot use because they conflict with units in use.
 type conflictPlan struct {
 	usage     store.Usage
 	allocated allocatedFunc
@@ -33,7 +33,7 @@ func countConflicts(usage store.Usage, allocated allocatedFunc) map[string]int {
 		case !u.IsFunction, p.isHeld[u.ID], at < 0:
 			unblocked[u.Provider]++
 		case conflict == pci.ConflictGroup && p.hasUnboundAllocation(u, p.holders[at].Instance):
-			p.addHolder(u, p.holders[at].Instance) // the holder is about to bind this member of its group too
+			p.addHolder(u, p.holders[at].Instance) // the same instance is about to bind this member of the IOMMU group too
 			unblocked[u.Provider]++
 		default:
 			capacity[u.Provider] = u.Capacity

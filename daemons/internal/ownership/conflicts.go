@@ -13,11 +13,11 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// maxPasses bounds the update of a host that other writers keep changing.
+// maxPasses limits how often the update of a host is repeated while other writers keep changing the host.
 const maxPasses = 8
 
-// UpdateConflicts reserves the units of a host that conflict with held ones, and lifts the reservations that have no
-// holder any more.
+// UpdateConflicts reserves in Placement the units of a host that conflict with units in use. It removes such a
+// reservation when the conflict has ended.
 func (t *Tracker) UpdateConflicts(ctx context.Context, host string) error {
 	return t.withHost(ctx, host, func(cache *hostCache) error { return t.settleHost(ctx, host, cache) })
 }
@@ -31,8 +31,8 @@ func (t *Tracker) UpdateDeviceConflicts(ctx context.Context, device string) erro
 	return t.UpdateConflicts(ctx, host)
 }
 
-// settleHost repeats until a pass writes nothing. The last pass corrects a reservation that was lifted while another
-// conductor bound a new holder and found the reservation still in place.
+// settleHost updates a host's reservations repeatedly until a pass writes nothing. Repeating fixes a race: this
+// conductor may remove a reservation just after another conductor has bound a device and relied on that reservation.
 func (t *Tracker) settleHost(ctx context.Context, host string, cache *hostCache) error {
 	cache.settled = false
 	for pass := 0; pass < maxPasses && !cache.settled; pass++ {
@@ -50,7 +50,7 @@ func (t *Tracker) settleHost(ctx context.Context, host string, cache *hostCache)
 	return nil
 }
 
-// reserveConflicts does one pass over the providers that have or need a withholding.
+// reserveConflicts updates each provider that has or needs an extra reservation (a withholding) once.
 func (t *Tracker) reserveConflicts(ctx context.Context, v *hostView) (settled bool, err error) {
 	units := slices.CompactFunc(slices.Clone(v.usage.Units), func(a, b store.Unit) bool { return a.Provider == b.Provider })
 	units = slices.DeleteFunc(units, func(u store.Unit) bool { return v.conflicts[u.Provider]+v.usage.Withholdings[u.Provider].Units == 0 })
@@ -81,8 +81,8 @@ func (t *Tracker) reserveConflicts(ctx context.Context, v *hostView) (settled bo
 	return settled && err == nil, err
 }
 
-// updateConflicts updates the hosts whose withholdings differ from the conflicts of their held units. For other hosts it
-// reads only the database; their reports verify Placement.
+// updateConflicts updates the hosts whose stored reservations no longer match their conflicts. For the other hosts it
+// reads only the database, because Placement is checked after each of their reports.
 func (s *sweep) updateConflicts(ctx context.Context) error {
 	hosts, err := s.cfg.Store.TopologyHosts(ctx)
 	rand.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })

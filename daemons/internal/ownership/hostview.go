@@ -7,7 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
 
-// hostCache saves Placement requests for providers whose generation has not changed. It is safe to lose.
+// hostCache avoids Placement requests for providers whose generation has not changed. Losing it only costs requests.
 type hostCache struct {
 	lock      chan struct{} // guards the other fields
 	consumers map[string]consumers
@@ -45,7 +45,8 @@ func (t *Tracker) withHost(ctx context.Context, host string, f func(*hostCache) 
 	}
 }
 
-// hostView is one reading of a host's conflicts. It contacts Placement only if the host can have any.
+// hostView is a snapshot of a host's device conflicts. It contacts Placement only if conflicts are possible on the
+// host.
 type hostView struct {
 	*hostCache
 	host        string
@@ -71,7 +72,7 @@ func (t *Tracker) readHost(ctx context.Context, host string, cache *hostCache) (
 	return v, err
 }
 
-// readGeneration returns found == false for a provider that is not in the host's tree.
+// readGeneration returns the generation of a provider. found is false if the provider is not in the host's tree.
 func (v *hostView) readGeneration(ctx context.Context, provider string) (generation int, found bool, err error) {
 	if v.generations == nil {
 		tree, err := v.client.Tree(ctx, v.host)
@@ -84,7 +85,7 @@ func (v *hostView) readGeneration(ctx context.Context, provider string) (generat
 		}
 	}
 	generation, found = v.generations[provider]
-	if !found { // a new provider with this UUID would repeat the generations
+	if !found { // a recreated provider with this UUID would reuse the cached generation numbers
 		delete(v.consumers, provider)
 		delete(v.verified, provider)
 	}

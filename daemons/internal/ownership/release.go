@@ -12,9 +12,10 @@ import (
 )
 
 const (
-	// listOverlap covers clock skew, slow deletions and short cell outages between two listings of deleted servers.
+	// listOverlap is how far consecutive listings of deleted servers overlap, to allow for clock skew, slow deletions
+	// and short cell outages.
 	listOverlap = 10 * time.Minute
-	// maxLookBack bounds the first listing after a start or an outage.
+	// maxLookBack limits how far into the past the first listing after a start or an outage reaches.
 	maxLookBack = 24 * time.Hour
 )
 
@@ -54,7 +55,7 @@ func (s *sweep) noteNovaResult(err error) {
 	s.novaErr = err
 }
 
-// logNovaStatus logs the first of a series of sweeps in which Nova failed.
+// logNovaStatus logs a Nova failure once, not in every sweep while the failure lasts.
 func (s *sweep) logNovaStatus() {
 	if s.novaErr != nil && !s.novaFailing {
 		s.log.Warn("cannot list deleted servers in Nova; their ARQs stay bound; check the [nova] credentials with cyborg-status upgrade check",

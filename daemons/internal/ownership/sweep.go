@@ -17,15 +17,15 @@ const (
 	maxProbes    = 12  // capacity queries
 	maxProjects  = 20  // usage queries
 	maxSearched  = 100 // instances of projects whose usage does not cover their ARQs
-	maxRoutine   = 45  // instances checked in turn, including maxRecent
-	maxRecent    = 15  // recently bound instances checked out of turn
+	maxRoutine   = 45  // instances checked in rotation, including maxRecent
+	maxRecent    = 15  // recently bound instances checked ahead of the rotation
 	maxSuspects  = 30  // instances with a known or suspected orphan
 	maxDeleted   = 200 // instances that Nova lists as deleted
 	maxProviders = 60  // providers whose reservation is checked
 	maxFailures  = 3   // consecutive failures that end a phase
-	// pacesPerInterval spaces all but urgent requests: four per second at the default interval.
+	// pacesPerInterval limits the rate of non-urgent requests. It allows four per second at the default interval.
 	pacesPerInterval = 240
-	recentIntervals  = 10 // age up to which a bind is recent
+	recentIntervals  = 10 // number of sweep intervals for which a bind counts as recent
 )
 
 // sweep is one call of [Tracker.Sweep].
@@ -34,7 +34,7 @@ type sweep struct {
 	exposed      map[string]string // device UUID by provider, for providers with a bound unit that is schedulable
 	conflicts    map[string]int    // units in conflict with held ones, by provider
 	checked      map[*instance]bool
-	novaFailures int // consecutive
+	novaFailures int // number of consecutive failures
 	novaErr      error
 }
 

@@ -93,7 +93,7 @@ func TestReleaseKeepsUnusableUnitReserved(t *testing.T) {
 	}
 }
 
-// Before each request of a sweep in turn, the orphan is deleted and a second conductor sweeps.
+// The orphan is deleted and a second conductor sweeps in the middle of a sweep. This is tried before each HTTP request.
 func TestOverlappingSweepsLeakNoReservation(t *testing.T) {
 	withCloud(t, func(c *cloud) {
 		c.report(1, 2)
@@ -192,7 +192,7 @@ func TestRequestRateWithTenThousandARQs(t *testing.T) {
 				c.deleteServer(instances[providerOf(0)])
 				c.deleted = append(c.deleted,
 					deletedServer{ID: instances[providerOf(1)], Status: "DELETED", vmState: "building", Created: start},
-					deletedServer{ID: instances[providerOf(2)], Status: "DELETED"}) // long ago
+					deletedServer{ID: instances[providerOf(2)], Status: "DELETED"}) // deleted long ago
 				for device := range 4 { // Nova does not know the fourth
 					c.ok(c.placement.DeleteAllocations(instances[providerOf(device)]))
 				}

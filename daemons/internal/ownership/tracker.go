@@ -16,9 +16,9 @@ const projectTimeout = 3 * time.Second
 
 // Servers finds deleted servers in Nova.
 type Servers interface {
-	// DeletedSince returns candidates, in lower case; the list may be incomplete.
+	// DeletedSince returns the lower-case IDs of recently deleted servers. The list may be incomplete.
 	DeletedSince(ctx context.Context, since time.Time) ([]string, error)
-	// IsDeleted returns true only on positive evidence.
+	// IsDeleted returns true only if Nova confirms that the server is deleted.
 	IsDeleted(ctx context.Context, id string) (bool, error)
 }
 
@@ -56,7 +56,7 @@ type instance struct {
 	bindings  []store.Binding
 	orphans   map[string]bool // by ARQ UUID, as of the last check
 	checkedAt time.Time       // zero before the first check
-	suspected bool            // a provider of its ARQs lacked its allocation since the last check
+	suspected bool            // since the last check, a provider of its ARQs was found without an allocation for it
 	deleted   bool            // DeletedSince has returned the instance
 }
 

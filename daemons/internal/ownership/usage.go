@@ -11,12 +11,12 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
 
-// project is the sweeps' record of a project whose ARQs hold devices. An ARQ that is orphaned or stored under the wrong
-// project is missing from the project's usage in Placement, so one request shows whether its instances need a search.
+// project tracks a project whose ARQs hold devices. The project's usage in Placement omits ARQs that are orphaned or
+// stored under the wrong project, so one usage request shows whether its instances must be checked individually.
 type project struct {
 	id         string
 	comparedAt time.Time
-	shortfall  int       // units that its ARQs hold beyond its usage
+	shortfall  int       // units held by the project's ARQs minus its usage in Placement
 	grewAt     time.Time // when the shortfall last grew
 }
 
@@ -24,8 +24,8 @@ func (p *project) needsCheck(i *instance) bool {
 	return p != nil && p.shortfall > 0 && i.checkedAt.Before(p.grewAt)
 }
 
-// searchProjects compares some projects with their usage, and checks the instances of those with a shortfall. It takes
-// small searches first, so that a large project does not delay the others.
+// searchProjects compares the ARQs of some projects with their usage in Placement. Where the ARQs hold more, it checks
+// the project's instances. Projects with few unchecked instances go first, so that a large one does not delay them.
 func (s *sweep) searchProjects(ctx context.Context) error {
 	if len(s.instances) <= maxRoutine {
 		return nil // the routine checks cover every instance
@@ -57,7 +57,7 @@ func (t *Tracker) trackProjects() {
 	t.projects = current
 }
 
-// listSearches returns the projects with a shortfall and unchecked instances, those with the fewest first.
+// listSearches returns the projects that have a shortfall and unchecked instances, fewest unchecked instances first.
 func (t *Tracker) listSearches() []*project {
 	pending := map[*project]int{}
 	for _, i := range t.instances {
@@ -70,8 +70,9 @@ func (t *Tracker) listSearches() []*project {
 	return slices.SortedFunc(maps.Keys(pending), func(a, b *project) int { return pending[a] - pending[b] })
 }
 
-// compareProjects updates the shortfall of projects in turn. The project being searched goes first, so that the search
-// ends with the shortfall. A failure is only logged, because the routine checks find the same faults later.
+// compareProjects recomputes the shortfall of projects in rotation. The project being searched goes first, so that its
+// search stops as soon as its shortfall is gone. A failure is only logged, because the routine checks find the same
+// faults later.
 func (s *sweep) compareProjects(ctx context.Context) {
 	if searches := s.listSearches(); len(searches) > 0 {
 		searches[0].comparedAt = time.Time{}
@@ -106,7 +107,7 @@ func (s *sweep) compareProject(ctx context.Context, p *project) error {
 	return nil
 }
 
-// countShortfall returns the number of settled bindings that the usage does not cover.
+// countShortfall returns the number of bindings that are missing from the usage, ignoring very recent ones.
 func countShortfall(bindings []store.Binding, usage placement.Resources, settled time.Time) (n int) {
 	held := map[string]int{}
 	for _, b := range bindings {

@@ -21,8 +21,8 @@ type probe struct {
 	amount int
 }
 
-// findExposed finds providers on which the scheduler sees more free units than the ARQs leave. Providers with the same
-// class and number of unbound units share one request.
+// findExposed finds the providers for which Placement shows more free units than are actually unbound. Providers with
+// the same resource class and number of unbound units are checked with one request.
 func (s *sweep) findExposed(ctx context.Context) error {
 	byProvider := map[string][]store.Binding{}
 	for _, i := range s.instances {
@@ -127,8 +127,8 @@ func (s *sweep) updateProvider(ctx context.Context, w store.Withholding) error {
 	})
 }
 
-// updateReservation makes a provider's reservation cover the units that count returns. Reports take the extra units for
-// an operator's reservation and keep them.
+// updateReservation reserves as many extra units of a provider as count returns. Reports keep the extra units, because
+// they treat them as reserved by an operator.
 func (t *Tracker) updateReservation(ctx context.Context, w store.Withholding, count func() (int, error)) (wrote bool, err error) {
 	p, _, err := t.readRequired(ctx, w)
 	if err != nil {
@@ -176,8 +176,8 @@ var (
 	errReportsOwn = errors.New("reports own the inventory")
 )
 
-// readRequired returns w's deployable and the reservation that its state requires. It returns
-// errReportsOwn while the deployable is withdrawn or fully reserved, because reports own its inventory then.
+// readRequired returns w's deployable and the reservation that its state requires. It returns errReportsOwn if the
+// deployable is withdrawn or fully reserved, because its inventory is then managed by the agent's reports.
 func (t *Tracker) readRequired(ctx context.Context, w store.Withholding) (_ *reconcile.Deployable, required int, err error) {
 	d, _, err := t.cfg.Store.Device(ctx, w.Device)
 	if _, missing := errors.AsType[*arq.NotFoundError](err); err != nil && !missing {

@@ -59,14 +59,15 @@ func (t *tx) findUnrecorded(ctx context.Context, extended bool) ([]arq.Request, 
 	return slices.DeleteFunc(bound, func(q arq.Request) bool { return isRecorded(histories[q.InstanceUUID], q) }), err
 }
 
-// importHolders moves the drive holders into the assignment table. It skips drives that have a newer assignment there.
+// importHolders moves the records of each drive's last instance from quota_usages to the assignment table. It skips
+// drives that already have a newer assignment.
 func (t *tx) importHolders(ctx context.Context) error {
 	holders, err := t.readHolders(ctx, "")
 	if err != nil {
 		return err
 	}
 	for _, holder := range holders {
-		var id int64 // the lock keeps binds and erases of the drive out
+		var id int64 // the lock blocks concurrent binds and erases of the drive
 		if _, err := t.selectOne(ctx, &id, "SELECT id FROM devices WHERE uuid = ?"+t.s.d.forUpdate, holder.DeviceUUID); err != nil {
 			return err
 		}
@@ -84,7 +85,7 @@ func (t *tx) importHolders(ctx context.Context) error {
 	return nil
 }
 
-// importHolder inserts a drive holder. If its ARQ still exists, that supplies the project and Nova's name of the host.
+// importHolder inserts the last assignment of a drive. If the ARQ still exists, its project and host name are used.
 func (t *tx) importHolder(ctx context.Context, a Assignment) error {
 	if _, err := t.selectOne(ctx, &a, "SELECT COALESCE(project_id, '') AS project_id, COALESCE(hostname, '') AS hostname"+
 		" FROM extended_accelerator_requests WHERE uuid = ? AND instance_uuid = ?", a.ARQUUID, a.InstanceUUID); err != nil {

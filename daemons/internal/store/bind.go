@@ -160,9 +160,9 @@ func (t *tx) bindHandle(ctx context.Context, q *arq.Request, b arq.Bind, p *bind
 	return nil, t.leaseBindHandle(ctx, q)
 }
 
-// reserveDrive allocates an NVMe device and withdraws its deployable. The request and the deployable get the same timestamp,
-// which [Store.Finish] uses as its claim to publish the deployable. ok is false if the device is not available or a
-// report has withdrawn the deployable.
+// reserveDrive marks an NVMe device allocated and withdraws its deployable. The request and the deployable get the same
+// timestamp; [Store.Finish] publishes the deployable only if that timestamp is unchanged. ok is false if the device is
+// not available or a report has withdrawn the deployable.
 func (t *tx) reserveDrive(ctx context.Context, p *bindTarget, provider string, at time.Time) (ok bool, err error) {
 	if p.HasCleaner {
 		if isDirty, err := t.markDirtyIfUsed(ctx, p.DeviceID); err != nil || isDirty {

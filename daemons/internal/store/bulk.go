@@ -8,8 +8,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// maxIn bounds the ids of one IN list, maxParameters the parameters of one
-// statement (SQLite takes 32,766, PostgreSQL 65,535).
+// maxIn is the maximum number of IDs in one IN list. maxParameters is the maximum number of parameters in one statement
+// (SQLite allows 32,766 and PostgreSQL 65,535).
 const (
 	maxIn         = 8192
 	maxParameters = 30000

@@ -11,17 +11,18 @@ import (
 // SQL conditions on a device d.
 const (
 	hasCleaner = "(COALESCE(d.std_board_info, '') LIKE '" + arq.CleanerMark + "%')"
-	// needsCleanup is [arq.Device.NeedsCleanup].
+	// needsCleanup is the SQL equivalent of [arq.Device.NeedsCleanup].
 	needsCleanup = "(d.`type` = '" + arq.DeviceTypeNVMe + "' OR " + hasCleaner + ")"
-	// isUsedUnrecorded is true if d is available although a handle has lost the stamp of [tx.stampClean].
+	// isUsedUnrecorded is true if d is marked available but one of its handles has changed since [tx.stampClean].
 	isUsedUnrecorded = "(" + hasCleaner + " AND COALESCE(d.device_state, 'available') = 'available' AND " + hasNoRequest +
 		" AND EXISTS (SELECT 1 FROM deployables p JOIN attach_handles h ON h.deployable_id = p.id WHERE p.device_id = d.id" +
 		" AND (h.updated_at IS NULL OR h.updated_at <> h.created_at) AND NOT " + hasLease + "))"
 )
 
-// stampClean sets updated_at to created_at in the handles of a cleaned device. Older and Python conductors bind such a
-// device without changing its state, but they overwrite the stamp. It also clears bitstream_id, because the cleaner may
-// have removed the image. NVMe drives are left alone: their agent detects use by their content.
+// stampClean marks the handles of a cleaned device as unused by setting updated_at to created_at. Older and Python
+// conductors bind a device without changing its state, but they change updated_at, which reveals the use. stampClean
+// also clears bitstream_id, because the cleaner may have removed the image. It skips NVMe drives, whose agent detects
+// use from their content.
 func (t *tx) stampClean(ctx context.Context, device int64) error {
 	const ofDevice = "device_id IN (SELECT d.id FROM devices d WHERE d.id = ? AND " + hasCleaner + ")"
 	n, err := t.exec(ctx, "UPDATE attach_handles SET updated_at = COALESCE(created_at, updated_at)"+

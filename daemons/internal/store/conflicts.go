@@ -12,8 +12,9 @@ import (
 // Python service frees them with the ARQ.
 const awaitsCleanup = "(" + needsCleanup + " AND COALESCE(d.device_state, 'available') <> 'available')"
 
-// findCompatibleHandles locks the host against other binds and returns free handles of a deployable that an instance can
-// take without a conflict. refused is set if there are none. Both are nil if the host has no topology.
+// findCompatibleHandles locks the host against other binds and returns the free handles of a deployable that an
+// instance can use without a conflict. If there are none, refused gives the reason. The handles and refused are both
+// nil if no PCI topology is stored for the host.
 func (t *tx) findCompatibleHandles(ctx context.Context, host string, deployable int64, instance string) (ids []int64, refused, err error) {
 	if found, err := t.lockTopology(ctx, host); !found {
 		return nil, nil, err
@@ -45,8 +46,8 @@ func (t *tx) findCompatibleHandles(ctx context.Context, host string, deployable 
 	return ids[:min(len(ids), maxCandidates)], nil, nil
 }
 
-// lockRestoredHosts locks the hosts of a restoration's devices against binds, and returns those that have a topology.
-// The devices' host name can differ from Nova's.
+// lockRestoredHosts blocks binds on the hosts of the devices being restored, and returns the hosts that have a stored
+// PCI topology. A device's host name can differ from the name that Nova uses.
 func (t *tx) lockRestoredHosts(ctx context.Context, r Restoration) (locked []string, err error) {
 	var devices, hosts []string
 	for _, a := range r.Devices {

@@ -32,7 +32,7 @@ type modelFunction struct {
 	name         string
 }
 
-// excludes states the rules independently of package pci.
+// excludes implements the conflict rules independently of package pci, as a reference for the test.
 func (f *modelFunction) excludes(g *modelFunction, sameInstance bool) bool {
 	if f.mdevs == 0 && g.parent == f || g.mdevs == 0 && f.parent == g {
 		return true
@@ -211,7 +211,7 @@ func (m *conflictModel) race(r *rand.Rand) []error {
 	return results
 }
 
-// isExcluded reports whether a holder keeps f from a guest, or from a new one if guest is nil.
+// isExcluded reports whether a conflict prevents guest from using f. A nil guest means any new guest.
 func (m *conflictModel) isExcluded(f *modelFunction, guest *modelGuest) bool {
 	return slices.ContainsFunc(m.guests, func(g *modelGuest) bool {
 		return slices.ContainsFunc(g.functions, func(held *modelFunction) bool { return g.holds(held) && held.excludes(f, g == guest) })

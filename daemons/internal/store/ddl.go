@@ -56,9 +56,8 @@ func dropIndex(table, index string) ddl {
 	return ddl{"DROP INDEX `" + index + "` ON " + table, hasIndex, []any{table, index}}
 }
 
-// dropOldTable drops a table of the first revision. Two of its names are used
-// again by the third, so the old shape is recognised by a column that only
-// the first has.
+// dropOldTable drops a table created by the first revision. The third revision reuses two of the table names, so an old
+// table is recognized by a column that the new one lacks.
 func dropOldTable(name string) ddl {
 	return ddl{"DROP TABLE IF EXISTS " + name, hasColumn, []any{"deployables", "accelerator_id"}}
 }

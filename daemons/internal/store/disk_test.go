@@ -14,7 +14,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// smallDisk mounts a file system of a few bytes, which needs root.
+// smallDisk mounts a small file system. It requires root.
 func smallDisk(t *testing.T, size string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -40,7 +40,7 @@ func wantKind(t *testing.T, what string, err error, kind store.Kind) {
 	}
 }
 
-// bigProfile takes a few pages.
+// bigProfile returns a profile that fills several database pages.
 func bigProfile(name string) store.Profile {
 	return store.Profile{Name: name, Groups: []arq.Group{{{Key: "accel:x", Value: strings.Repeat("x", 20_000)}}}}
 }

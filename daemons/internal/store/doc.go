@@ -2,8 +2,9 @@
 // requests (ARQs). It uses the schema of Cyborg 17.0.0 (alembic revision [Head]) on MySQL/MariaDB, PostgreSQL and
 // SQLite.
 //
-// A deployable is published while its rp_uuid is set, and withdrawn otherwise. A [Step] is an operation on a host, such
-// as programming an FPGA; it holds a lease on an attach handle.
+// A deployable is published while its rp_uuid is set, and withdrawn otherwise. A writer that withdraws a deployable
+// gets a claim: the right to publish it again unless the row has changed since. A [Step] is an operation on a host,
+// such as programming an FPGA; it holds a lease on an attach handle.
 //
 // # Opening
 //

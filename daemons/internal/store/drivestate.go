@@ -39,7 +39,8 @@ func (s *Store) StoredDrives(ctx context.Context, host string) (drives []cyborg.
 	return drives, err
 }
 
-// readStoredDrive does not join Cyborg's tables, whose collation may differ from that of the extension tables.
+// readStoredDrive reads the stored data of one drive. It avoids joins with Cyborg's tables, whose collation may differ
+// from that of the extension tables.
 func (t *tx) readStoredDrive(ctx context.Context, device string) (cyborg.StoredDrive, error) {
 	var row struct {
 		State  []byte `db:"state"`

@@ -107,7 +107,7 @@ func isConnectionLost(err error) bool {
 // rolledBackByPlugin is the error with which MySQL's group replication rejects a COMMIT.
 const rolledBackByPlugin = 3101
 
-// mysqlKinds: server error numbers of MySQL, MariaDB and Galera.
+// mysqlKinds maps the error numbers of MySQL, MariaDB and Galera to error kinds.
 var mysqlKinds = map[uint16]Kind{
 	1213: Contention, 1205: Contention, 1020: Contention, // deadlock, lock wait, record changed
 	rolledBackByPlugin: Contention, // group replication found a conflict at COMMIT

@@ -68,7 +68,7 @@ func TestServerDiskFullIntegration(t *testing.T) {
 	}
 }
 
-// leave fills a file system until so many bytes are left.
+// leave fills a file system until only the given number of bytes is free.
 func leave(t *testing.T, dir string, bytes int) (ballast string) {
 	t.Helper()
 	var st syscall.Statfs_t

@@ -22,7 +22,7 @@ import (
 const (
 	benchDevices  = 8   // devices per host
 	benchReporter = 10  // hosts whose reports are measured
-	benchReports  = 200 // in one round
+	benchReports  = 200 // reports per round
 	benchRounds   = 7
 	benchRatio    = 1.3
 )
@@ -163,7 +163,7 @@ func serverCPU(t *testing.T, s *ownServer) time.Duration {
 
 func median(ds []time.Duration) time.Duration { return slices.Sorted(slices.Values(ds))[len(ds)/2] }
 
-// ratio is the median of the rounds' ratios, the second cloud to the first.
+// ratio divides the second cloud's result by the first cloud's in each round, and returns the median.
 func ratio(clouds []*cloud, of func(*cloud) []time.Duration) float64 {
 	small, large := of(clouds[0]), of(clouds[1])
 	ratios := make([]float64, len(small))

@@ -25,7 +25,7 @@ func TestUpgradeInterruptedIntegration(t *testing.T) {
 			broken := errors.New("injected")
 			stride := 1
 			if engine == "mysql" {
-				stride = 7 // a database of its own for every point takes a minute
+				stride = 7 // testing every point, each with a new database, takes a minute
 			}
 			for n := 0; ; n += stride {
 				seen, reached := 0, false
@@ -59,8 +59,7 @@ func TestUpgradeInterruptedIntegration(t *testing.T) {
 	}
 }
 
-// TestUpgradeLostCommitIntegration: every other COMMIT of an upgrade takes effect without an answer, and the upgrade
-// succeeds.
+// TestUpgradeLostCommitIntegration checks that an upgrade succeeds when the reply to every second COMMIT is lost.
 func TestUpgradeLostCommitIntegration(t *testing.T) {
 	t.Parallel()
 	targets := map[string]func(t *testing.T) string{

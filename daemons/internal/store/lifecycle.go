@@ -273,8 +273,8 @@ func (t *tx) freeDevice(ctx context.Context, d lockedDrive) error {
 	return err
 }
 
-// tryEvent applies an event if the device's state allows it, and reports whether it did. and is an optional extra
-// condition, such as " AND status = 'enabled'".
+// tryEvent applies an event if the device's state allows it, and reports whether it did. The parameter "and" is an
+// optional extra SQL condition, such as " AND status = 'enabled'".
 func (t *tx) tryEvent(ctx context.Context, device int64, e nvme.Event, at any, and string) (bool, error) {
 	for _, from := range e.From() {
 		to, err := from.Next(e)

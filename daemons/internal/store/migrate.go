@@ -202,8 +202,8 @@ func (s *Store) createTables(ctx context.Context) error {
 	})
 }
 
-// upgradeMySQL runs the revisions between the database's and the target. Each
-// DDL statement commits itself; the version moves when its revision is done.
+// upgradeMySQL applies each revision from the current one to the target. MySQL commits every DDL statement separately,
+// so the stored version is updated only after a revision is complete.
 func (s *Store) upgradeMySQL(ctx context.Context, st schemaState, to int) error {
 	if !slices.Contains(st.tables, "alembic_version") {
 		if err := (ddl{sql: versionTable}).apply(ctx, s); err != nil {
@@ -228,7 +228,7 @@ func (s *Store) upgradeMySQL(ctx context.Context, st schemaState, to int) error 
 
 func (s *Store) moveVersion(ctx context.Context, from, to string) error {
 	return s.write(ctx, "upgrade", func(t *tx) error {
-		if t.maybeCommitted { // an unacknowledged commit may have moved it
+		if t.maybeCommitted { // an unacknowledged commit may have updated the version
 			var now string
 			if _, err := t.selectOne(ctx, &now, "SELECT version_num FROM alembic_version"); err != nil || now == to {
 				return err

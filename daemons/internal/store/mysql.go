@@ -15,9 +15,8 @@ import (
 	"github.com/go-sql-driver/mysql"
 )
 
-// mysqlConfig follows PyMySQL's options. clientFoundRows makes "no row
-// affected" mean "no row matched"; interpolation saves the prepare and the
-// close of each statement.
+// mysqlConfig converts PyMySQL's URL options for the Go driver. With clientFoundRows, the server counts matched rows
+// instead of changed rows. Interpolating parameters avoids preparing and closing each statement.
 func (c Config) mysqlConfig(u dbURL) (*mysql.Config, error) {
 	cfg := mysql.NewConfig()
 	cfg.User, cfg.Passwd, cfg.DBName = u.user, u.password, u.database
@@ -63,8 +62,7 @@ func (c Config) mysqlConfig(u dbURL) (*mysql.Config, error) {
 	if cfg.TLS, err = mysqlTLS(u); err != nil {
 		return nil, err
 	}
-	// The wire is always utf8mb4, whatever the table's own charset is: the
-	// server converts.
+	// The connection always uses utf8mb4. The server converts to and from each table's character set.
 	if err := cfg.Apply(mysql.Charset("utf8mb4", ""), mysql.EnableCompression(isTrue(u.take("compress")))); err != nil {
 		return nil, err
 	}

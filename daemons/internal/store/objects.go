@@ -138,8 +138,8 @@ func (t *tx) readExpectation(ctx context.Context, row cyborg.AttachHandleRow) (c
 	return x, err
 }
 
-// nextVersion returns the next value of an updated_at column that serves as a version. It is later than read at any column
-// precision.
+// nextVersion returns the next value of an updated_at column that serves as a row version. The result is later than the
+// previous value, even after truncation to the column's precision.
 func (s *Store) nextVersion(read time.Time) time.Time {
 	now := s.d.truncate(s.now())
 	if next := read.Add(time.Second); !read.IsZero() && now.Before(next) {

@@ -31,7 +31,7 @@ type Store struct {
 	fault  func(Point) error
 	writer chan struct{} // semaphore for engines that allow only one writer
 	idle   int           // maximum number of idle connections
-	// asFound: see Config.Existing.
+	// asFound is the value of [Config.Existing].
 	asFound bool
 	// extended caches a positive answer of [Store.HasExtensions].
 	extended atomic.Bool

@@ -20,8 +20,8 @@ type Step struct {
 	Running bool
 	// Since is the start of a running operation, or the last renewal of an expired lease.
 	Since time.Time
-	// Host, Device (a UUID) and Handle are empty, except for the handle's UUID, if a Python conductor has deleted the
-	// rows.
+	// Host, Device (a UUID) and Handle locate the operation. If a Python conductor has deleted their rows, only the
+	// handle's UUID is set.
 	Host, Device string
 	Handle       arq.Handle
 	Request      string // UUID of a request that references the handle; may be empty

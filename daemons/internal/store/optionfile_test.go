@@ -103,7 +103,7 @@ func TestOptionFileIntegration(t *testing.T) {
 	}
 }
 
-// TestInitCommandIntegration: the statement of the URL runs on every connection.
+// TestInitCommandIntegration checks that the URL's init_command runs on every connection.
 func TestInitCommandIntegration(t *testing.T) {
 	t.Parallel()
 	s := connect(t, needs(t, "mysql")+"&init_command=SET+%40x+%3D+7&program_name=cyborg-test&compress=true")

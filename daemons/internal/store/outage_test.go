@@ -16,7 +16,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// gate is a TCP proxy in front of a server that can be shut.
+// gate is a TCP proxy that a test can shut to simulate a database outage.
 type gate struct {
 	target string
 	addr   string
@@ -271,7 +271,7 @@ func TestSQLiteFileErrorsAreClassified(t *testing.T) {
 		t.Errorf("after the lock: %v", err)
 	}
 
-	// A full disk, as SQLite's own page limit.
+	// Simulate a full disk with SQLite's page limit.
 	full := opener(url)(t, nil)
 	full.Raw().SetMaxOpenConns(1)
 	if _, err := full.Raw().Exec("PRAGMA max_page_count = 1"); err != nil {

@@ -19,10 +19,10 @@ import (
 	_ "github.com/lib/pq"
 )
 
-// ownServer is a database server of a test's own, which it may kill.
+// ownServer is a private database server that a test may kill.
 type ownServer struct {
 	*testing.T
-	url          string // SQLAlchemy's, of the database cyborg
+	url          string // SQLAlchemy URL of the database "cyborg"
 	driver, dsn  string // connection to the server's built-in database
 	command      func() *exec.Cmd
 	process      *exec.Cmd
@@ -32,7 +32,8 @@ type ownServer struct {
 
 const ownPassword = "p@ss/word"
 
-// serverDirectory is a short path that the server's user owns: sockets have short names.
+// serverDirectory returns a directory owned by the server's user. Its path is short, because socket paths are limited
+// in length.
 func serverDirectory(t *testing.T, owner *syscall.Credential) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "db")
@@ -216,7 +217,7 @@ func (s *ownServer) kill() {
 	<-s.ended
 }
 
-// signal reaches the server and its children.
+// signal sends a signal to the server and its child processes.
 func (s *ownServer) signal(sig syscall.Signal) {
 	s.Helper()
 	pid := s.process.Process.Pid

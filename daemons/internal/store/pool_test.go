@@ -66,7 +66,7 @@ func TestPoolOptions(t *testing.T) {
 	}
 }
 
-// TestBurstIntegration: two conductors and 400 binds at once take 20 connections of a server, and every bind succeeds.
+// TestBurstIntegration checks that 400 concurrent binds on two conductors all succeed within 20 server connections.
 func TestBurstIntegration(t *testing.T) {
 	for _, engine := range []string{"mysql", "postgres"} {
 		t.Run(engine, func(t *testing.T) {

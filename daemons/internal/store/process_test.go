@@ -120,8 +120,8 @@ func child(t *testing.T, job childJob) *exec.Cmd {
 	return cmd
 }
 
-// TestKilledAtEveryPointIntegration kills a process at every point of every transaction
-// that writes: the rows are as before, or, after COMMIT, changed.
+// TestKilledAtEveryPointIntegration kills a process at every point of every write transaction. The rows must be changed
+// only if the kill came after COMMIT.
 func TestKilledAtEveryPointIntegration(t *testing.T) {
 	for engine, url := range engines(t) {
 		s := opener(url)(t, nil)

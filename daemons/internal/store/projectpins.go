@@ -7,8 +7,9 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// projectPinTable lists the ARQs whose project must not follow their instance. Other releases delete and rebind ARQs
-// without updating it, so a row applies only while its ARQ still has the same instance and project.
+// projectPinTable lists the pinned ARQs, whose project must not be changed to that of their instance. Other releases
+// delete and rebind ARQs without updating the table, so a row applies only while its ARQ has the same instance and
+// project.
 func projectPinTable() extensionTable {
 	return extensionTable{
 		name: "go_cyborg_project_pins",
@@ -20,7 +21,8 @@ func projectPinTable() extensionTable {
 	}
 }
 
-// savePin records the pin of a locked ARQ that is about to be bound, and replaces that of an earlier bind.
+// savePin records whether the project of a locked ARQ is pinned, just before the ARQ is bound. It replaces the record
+// of any earlier bind.
 func (t *tx) savePin(ctx context.Context, q arq.Request, pin arq.Pin) error {
 	if pin == arq.PinNone && q.State == arq.Initial {
 		return nil
@@ -57,7 +59,7 @@ func (s *Store) CorrectProject(ctx context.Context, b Binding, project string) (
 		if err != nil || pinned {
 			return err
 		}
-		// updated_at stays: it identifies the bind.
+		// Leave updated_at unchanged, because it identifies the bind.
 		if _, err := t.exec(ctx, "UPDATE extended_accelerator_requests SET project_id = ? WHERE id = ?", project, q.ID); err != nil {
 			return err
 		}

@@ -132,7 +132,7 @@ func (s *Store) ReleaseToStep(ctx context.Context, id string, how arq.Leave) (re
 	return released, err
 }
 
-// release locks and releases a request. If may is not nil and returns false, it changes nothing.
+// release locks and releases a request. If the callback "may" is not nil and returns false, it changes nothing.
 func (s *Store) release(ctx context.Context, op, id string, how arq.Leave, may func(*tx, arq.Request) (bool, error)) (out arq.Released, released bool, err error) {
 	err = s.write(ctx, op, func(t *tx) error {
 		released = true
@@ -194,7 +194,7 @@ func (t *tx) release(ctx context.Context, q arq.Request, how arq.Leave) (arq.Rel
 // releaseHandle frees the handle of a released request, or keeps it for a pending erase or removal.
 func (t *tx) releaseHandle(ctx context.Context, q *arq.Request, leave arq.Leave) (arq.Settlement, error) {
 	if q.Device.NeedsCleanup() {
-		// device_state decides, so it is read again under the row's lock.
+		// The result depends on device_state, so read it again while the row is locked.
 		var state *string
 		if _, err := t.selectOne(ctx, &state, "SELECT device_state FROM devices WHERE id = ?"+t.s.d.forUpdate, q.Device.ID); err != nil {
 			return "", err

@@ -17,7 +17,7 @@ type Restoration struct {
 	InstanceUUID, ProjectID, Hostname string
 	// Devices are the former assignments to bind again. One that is still bound is left as it is.
 	Devices []Assignment
-	// Current are the instance's ARQs as the caller has read them. Those that Devices does not describe are deleted.
+	// Current lists the instance's ARQs as the caller read them. ARQs that match no entry of Devices are deleted.
 	Current []arq.Request
 	Audit   AuditEntry
 	DryRun  bool // check everything, then roll back
@@ -193,7 +193,7 @@ func (t *tx) reclaimHandle(ctx context.Context, a Assignment, former formerHandl
 		h, err = t.readTakenHandle(ctx, former.ID)
 	}
 	if err == nil && h == nil {
-		// Without a compatible handle any is taken, so that checkRestoredConflicts can name the holder.
+		// If every handle has a conflict, take any of them, so that checkRestoredConflicts can report who causes it.
 		var compatible []int64
 		if compatible, _, err = t.findCompatibleHandles(ctx, former.Hostname, former.DeployableID, a.InstanceUUID); err == nil {
 			h, err = t.allocateHandle(ctx, former.DeployableID, compatible)

@@ -19,8 +19,8 @@ import (
 	"github.com/go-cyborg/cyborg/internal/recorded"
 )
 
-// vector reads a recorded file into v; $VECTORS_DIR has precedence. It skips
-// the test when a directory was given and lacks the file.
+// vector decodes a recorded file into v. If $VECTORS_DIR is set, it reads the file from there, and skips the test if
+// the file is missing.
 func vector(t testing.TB, name string, v any) {
 	t.Helper()
 	dir := filepath.Join("testdata", "vectors", "db")
@@ -224,8 +224,8 @@ func TestUpgradeFromEveryRevisionIntegration(t *testing.T) {
 	}
 }
 
-// TestUpgradeKeepsRowsIntegration upgrades rows of the oldest revision whose tables are
-// today's.
+// TestUpgradeKeepsRowsIntegration checks that rows survive an upgrade from the oldest revision that has the current
+// tables.
 func TestUpgradeKeepsRowsIntegration(t *testing.T) {
 	t.Parallel()
 	s := connect(t, freshDatabase(t, needs(t, "mysql")))
@@ -280,7 +280,7 @@ func TestPythonCreateSchemaIsUsableIntegration(t *testing.T) {
 		t.Fatal(err)
 	}
 	upgrade(t, s)
-	dropIndexes(t, s) // nothing needs them
+	dropIndexes(t, s) // the store must work without the optional indexes
 	storetest.Run(t, storetest.Target{Engine: "mysql", Open: opener(url), Raw: (*store.Store).Raw})
 }
 
@@ -309,7 +309,7 @@ func TestForeignSchemasAreRefused(t *testing.T) {
 				t.Fatal(err)
 			}
 			var wrong *store.SchemaError
-			if name != "old sqlite" { // which is Cyborg's, so that a stamp may correct it
+			if name != "old sqlite" { // that database belongs to Cyborg, so stamping it is allowed
 				if err := s.Stamp(context.Background(), ""); !errors.As(err, &wrong) || !strings.Contains(err.Error(), c.want) {
 					t.Errorf("stamp: %v", err)
 				}

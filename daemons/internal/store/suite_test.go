@@ -26,8 +26,7 @@ func TestSuiteIntegration(t *testing.T) {
 	fmt.Printf("store suite: mysql %d, postgres %d, sqlite %d\n", passed["mysql"], passed["postgres"], passed["sqlite"])
 }
 
-// engines makes a fresh database at Head on each engine at hand and returns
-// their URLs.
+// engines creates a database at revision Head on each available engine and returns the URLs.
 func engines(t testing.TB) map[string]string {
 	t.Helper()
 	urls := map[string]string{"sqlite": "sqlite:///" + filepath.Join(t.TempDir(), "cyborg.sqlite")}

@@ -35,9 +35,9 @@ type OwedCleanup struct {
 const hasNoRequest = "NOT EXISTS (SELECT 1 FROM deployables p JOIN attach_handles h ON h.deployable_id = p.id" +
 	" JOIN extended_accelerator_requests e ON e.attach_handle_id = h.id WHERE p.device_id = d.id)"
 
-// OwedCleanups returns the devices whose erase is pending or running. It also returns devices allocated before the
-// given time whose request a Python service has deleted, and available ones that an older conductor has handed out;
-// pass those to [Store.OweCleanup].
+// OwedCleanups returns the devices whose erase is pending or running. It also returns two kinds of devices that the
+// caller must pass to [Store.OweCleanup]: devices allocated before the given time whose ARQ a Python service has
+// deleted, and devices still marked available although an older conductor has bound them.
 func (s *Store) OwedCleanups(ctx context.Context, before time.Time) (out []OwedCleanup, err error) {
 	err = s.read(ctx, "OwedCleanups", func(t *tx) error {
 		out = nil

@@ -78,7 +78,8 @@ func (t *tx) lockTopology(ctx context.Context, host string) (found bool, err err
 	return n > 0, err
 }
 
-// moveTopology gives a renamed host the relations of its absent functions.
+// moveTopology carries the stored PCI topology over to a host's new name, so that functions which are currently absent
+// are not forgotten.
 func (t *tx) moveTopology(ctx context.Context, from, to string) error {
 	older, _, err := t.readTopology(ctx, from)
 	if err != nil || older.IsEmpty() {

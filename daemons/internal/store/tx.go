@@ -14,13 +14,12 @@ import (
 
 // Limits for retrying a transaction.
 const (
-	// maxAttempts applies separately to conflicts and to lost connections. After a server restart all clients return at
-	// once, and the connections lost before must not use up the retries for those conflicts.
+	// maxAttempts is counted separately for conflicts and for lost connections. After a server restart, all clients
+	// reconnect at once and conflict, so the outage must not have used up their retries.
 	maxAttempts = 8
 	firstPause  = 5 * time.Millisecond
 	maxPause    = 250 * time.Millisecond
-	// retryFor ends the attempts early when each of them waits for the
-	// server's own lock timeout.
+	// retryFor limits the total retry time. It matters when every attempt waits for the server's lock timeout.
 	retryFor = 30 * time.Second
 )
 

@@ -16,7 +16,7 @@ type Unit struct {
 	ID           int64  `db:"id"`
 	UUID         string `db:"uuid"`
 	DeployableID int64  `db:"deployable_id"`
-	Capacity     int    `db:"num_accelerators"` // of the deployable
+	Capacity     int    `db:"num_accelerators"` // number of accelerators of the handle's deployable
 	Provider     string `db:"provider"`
 	Device       string `db:"device_uuid"`
 	// Held means that the handle is bound or awaits cleanup. ARQ and Instance are empty in the second case.
@@ -37,7 +37,7 @@ type Usage struct {
 	Withholdings map[string]Withholding // by provider
 }
 
-// Blocker is a held unit that excludes another one.
+// Blocker is a unit in use that prevents the use of another unit.
 type Blocker struct {
 	Unit
 	Conflict pci.Conflict
@@ -51,8 +51,8 @@ func (b *Blocker) String() string {
 	return fmt.Sprintf("%s (%s), held by instance %s with ARQ %s", b.Use.Address, b.Conflict, b.Instance, b.ARQ)
 }
 
-// FindBlocker returns another unit whose holder keeps an instance from using unit, or nil. An empty instance stands for
-// any new one.
+// FindBlocker returns the unit in use that prevents an instance from using the given unit, or nil if there is none. An
+// empty instance means any new instance.
 func (u Usage) FindBlocker(unit Unit, instance string) *Blocker {
 	if !unit.IsFunction {
 		return nil
@@ -94,7 +94,8 @@ func (t *tx) readUsage(ctx context.Context, host string) (u Usage, err error) {
 	return u, err
 }
 
-// readUnits uses one statement, so that it cannot miss a handle that passes from its ARQ to its cleanup.
+// readUnits reads the attach handles of a host. It uses a single statement, so a handle never appears free between the
+// deletion of its ARQ and the start of its cleanup.
 func (t *tx) readUnits(ctx context.Context, host string) ([]Unit, error) {
 	var rows []struct {
 		Unit

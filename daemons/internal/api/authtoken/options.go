@@ -22,7 +22,7 @@ type Options struct {
 	ServiceRoles []string
 	// AnyServiceToken ignores a service token that has none of ServiceRoles, instead of rejecting the request.
 	AnyServiceToken bool
-	// ServiceType is the name of this service in the access rules of application credentials; "" is accelerator.
+	// ServiceType is the name of this service in the access rules of application credentials; empty means "accelerator".
 	ServiceType string
 	// CacheTime is how long a valid token is cached. Zero or less disables the cache.
 	CacheTime time.Duration

@@ -101,7 +101,7 @@ func (n *nova) posted() string {
 // TestInteropDiscovery runs the same cases against Cyborg 17.
 var endpoints = map[string]struct {
 	habits
-	override string // a path; "" is none
+	override string // path of endpoint_override; empty if unset
 	want     string
 	alone    bool // Cyborg 17 fails in openstacksdk on this case
 }{

@@ -16,7 +16,7 @@ import (
 
 // Options are the keystoneauth options of one section.
 type Options struct {
-	Section string // for messages
+	Section string // section name, used in messages
 	// AuthType is the plugin: password, v3password, v3applicationcredential, token, v3token or none.
 	AuthType string
 	Auth     gophercloud.AuthOptions
@@ -34,8 +34,8 @@ type Options struct {
 	Timeout time.Duration
 
 	serviceTLS  *Options                            // TLS options for the service, if they differ from those for the login
-	credentials string                              // the section of auth_type and Auth; "" is Section
-	override    string                              // the section of EndpointOverride; "" is Section
+	credentials string                              // section that auth_type and Auth came from; empty means Section
+	override    string                              // section that EndpointOverride came from; empty means Section
 	place       func(section, option string) string // formats an option's source position; may be nil
 }
 

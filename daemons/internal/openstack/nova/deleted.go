@@ -28,7 +28,7 @@ func (c *Client) DeletedSince(ctx context.Context, since time.Time) ([]string, e
 	return append(changed, unbuilt...), err
 }
 
-// listDeleted pages through deleted servers, which Nova sorts newest first, up to one created before oldest.
+// listDeleted pages through the deleted servers, newest first. It stops at a server that was created before oldest.
 func (c *Client) listDeleted(ctx context.Context, filter string, oldest time.Time) (ids []string, err error) {
 	path, marker := "servers/detail?all_tenants=1&deleted=true&limit="+strconv.Itoa(deletedPageSize)+"&"+filter, ""
 	for range maxDeletedPages {

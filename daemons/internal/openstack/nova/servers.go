@@ -97,7 +97,8 @@ func (c *Client) CheckReadServers(ctx context.Context) error {
 
 // CheckReadDeletedServers returns [ErrForbidden] unless the credentials can list the deleted servers of all projects.
 func (c *Client) CheckReadDeletedServers(ctx context.Context) error {
-	// Nova refuses the status filter to non-administrators, whereas it silently drops the other two.
+	// Nova rejects the status filter if the caller is not an administrator. It would silently ignore the other two
+	// filters.
 	servers, err := c.listServers(ctx, "deleted=true&status=DELETED&limit=1&uuid=00000000-0000-0000-0000-000000000000")
 	if err == nil && len(servers) > 0 {
 		return fmt.Errorf("filter servers by uuid: %w", ErrForbidden)

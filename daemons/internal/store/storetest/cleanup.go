@@ -165,7 +165,7 @@ func renamedHost(t *testing.T, target Target) {
 	f.ok(f.BeginCleanup(f.ctx, now, f.host+"a"))
 }
 
-// unerasableDrive checks that a bind is refused when no erase could follow it.
+// unerasableDrive checks that binding a drive is refused if the conductor cannot request its erase after use.
 func unerasableDrive(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	p := f.insert(f.nvmeDevice(1))[0].Deployables[0]

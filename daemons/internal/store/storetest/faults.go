@@ -16,7 +16,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// injector fails the points that want chooses, counting the attempts.
+// injector injects errors at the transaction points that its want function selects, and counts the attempts.
 type injector struct {
 	want     atomic.Pointer[func(store.Point) error]
 	attempts atomic.Int32
@@ -185,9 +185,8 @@ func createdOnce(f *fixture, p reconcile.Deployable, lose func()) {
 	}
 }
 
-// faultEverywhere lets every writer fail at each of its points in turn: the
-// rows are as before. (The same with the process killed is in the store's own
-// tests.)
+// faultEverywhere injects an error at each point of each write transaction and checks that the rows are unchanged. The
+// tests of package store do the same by killing the process.
 func faultEverywhere(t *testing.T, target Target) {
 	var in injector
 	f := newFixture(t, target, func(cfg *store.Config) { cfg.Fault = in.fault })

@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// update describes the change of the first handle's text, as seen in d.
+// update returns a request to change the attach_info of the first handle of d.
 func (f *fixture) update(d reconcile.Device, text string) cyborg.AttachInfoUpdate {
 	p := d.Deployables[0]
 	h := p.Handles[0]

@@ -7,8 +7,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// renameHost: the devices follow their host, and another machine that gets the
-// former name can have a device at the same address.
+// renameHost checks that devices move to their host's new name, and that another machine with the old name can then
+// have a device at the same address.
 func renameHost(f *rows) {
 	t := f.TB
 	store, ok := f.Store.(reconcile.Renamer)

@@ -91,7 +91,7 @@ func offerClaims(f *rows) {
 	ds, err := f.Insert(f.ctx, f.host, []reconcile.Device{f.device(1, 1), f.device(2, 1)})
 	f.ok(err)
 	fresh := ds[0].Deployables[0]
-	// A run that saw the fresh rows claims them; the inserter's claim is lost.
+	// A second report claims the new rows, which invalidates the claim of the report that inserted them.
 	claims, err := f.Withdraw(f.ctx, []reconcile.Version{{ID: fresh.ID}})
 	f.ok(err)
 	lost, err := f.Offer(f.ctx, []reconcile.Claim{
@@ -117,7 +117,7 @@ func offerClaims(f *rows) {
 	if f.inventory()[1].Deployables[0].Offer == "" {
 		t.Error("a stale withdrawal wrote")
 	}
-	// Claims of one row differ, however fast they follow one another.
+	// Consecutive claims of a row get different versions, however close together they are.
 	versions := map[string]bool{}
 	v := seen(now[0])
 	for range 5 {

@@ -12,7 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Scene is a host with rows for every writer to change.
+// Scene is a test host that has the rows needed by every [Writer].
 type Scene struct {
 	Store *store.Store `json:"-"`
 	Host  string
@@ -20,8 +20,7 @@ type Scene struct {
 	// pending_cleaning, and a free device.
 	Devices []reconcile.Device
 	Profile store.Profile
-	// Initial may be bound, Bound is bound to the first device, Started to the
-	// second, Cleaned to the third.
+	// Initial is an unbound request. Bound uses the first device, Started the second and Cleaned the third.
 	Initial, Bound, Started, Cleaned arq.Request
 }
 
