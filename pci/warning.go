@@ -15,6 +15,8 @@ const (
 	WarnDuplicateKey WarningCode = "duplicate_key"
 	// WarnUnusedKey is reported when a key is accepted but has no effect (physical_network).
 	WarnUnusedKey WarningCode = "unused_key"
+	// WarnForeignClass is reported when a rule sets a standard resource class that device profiles cannot request.
+	WarnForeignClass WarningCode = "foreign_class"
 	// WarnManagedDiffers is reported when a later matching rule sets a different managed value; the first rule wins.
 	WarnManagedDiffers WarningCode = "managed_differs"
 	// WarnNotAssignable is reported when managed=false is set for a function that is not bound to an
