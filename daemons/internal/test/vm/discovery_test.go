@@ -39,7 +39,7 @@ func TestVMDiscovery(t *testing.T) {
 		d.startGuest(other)
 		d.hold("/dev/vfio/" + d.sh("basename $(readlink %s)", sysfsPath(d.address[other], "iommu_group")))
 		d.cloud.delete(arq)
-		d.waitForReason("DUAL", " ")
+		d.waitForReason("DUAL", "in use")
 		checkUnchanged()
 		d.release()
 		d.stopGuest(other)
