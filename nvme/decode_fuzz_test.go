@@ -1,6 +1,9 @@
 package nvme
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 // FuzzNamespacePages checks that any Identify page decodes without a panic, and that the fixed samples are whole blocks
 // inside the namespace that do not overlap.
@@ -9,7 +12,7 @@ func FuzzNamespacePages(f *testing.F) {
 	f.Add([]byte{1, 255, 0, 0, 1, 25: 255, 130: 12}, uint32(1<<31), uint8(7))
 	f.Fuzz(func(t *testing.T, data []byte, blocks uint32, shift uint8) {
 		decodeCommandSet(data)
-		table := decodeFormats(append(data[:len(data):len(data)], make([]byte, PageSize)...))
+		table := decodeFormats(append(slices.Clip(data), make([]byte, PageSize)...))
 		for _, entry := range table.entries {
 			if _, ok := table.find(Layout{BlockSize: entry.BlockSize, Metadata: entry.MetadataSize}, Namespace{}); !ok {
 				t.Errorf("format %+v is listed but not found", entry)

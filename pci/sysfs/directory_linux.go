@@ -65,7 +65,8 @@ func (d *fastDirectory) openFallback() (rootDirectory, error) {
 	return rootDirectory{root: d.whole}, nil
 }
 
-func (d *fastDirectory) read(name string) ([]byte, error)   { return d.readPrefix(name, attributeSize) }
+func (d *fastDirectory) read(name string) ([]byte, error) { return d.readPrefix(name, attributeSize) }
+
 func (d *fastDirectory) header(name string) ([]byte, error) { return d.readPrefix(name, headerSize) }
 
 func (d *fastDirectory) readPrefix(name string, size int64) ([]byte, error) {

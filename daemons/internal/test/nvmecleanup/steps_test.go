@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -40,6 +41,8 @@ func (w *world) bind() (request string) {
 	if state != arq.Bound {
 		w.t.Fatalf("the request is %s", state)
 	}
+	// A report at the same simulated instant may take over writing the reservation. Let it finish.
+	pass(time.Nanosecond)
 	return request
 }
 
