@@ -17,7 +17,7 @@ const serviceType = "accelerator"
 // Client calls the Cyborg API. It is immutable and safe for concurrent use.
 type Client struct {
 	provider    *gophercloud.ProviderClient
-	serviceUser *gophercloud.ProviderClient // nil sends no service token
+	serviceUser *gophercloud.ProviderClient // if nil, no service token is sent
 	base        string                      // ends with /v2
 	version     arq.Microversion
 }
@@ -102,7 +102,7 @@ func (c *Client) sendRequest(ctx context.Context, method, path string, body, res
 
 // sendToMember is sendRequest for one member of a collection. pattern has one %s for the member's ID.
 func (c *Client) sendToMember(ctx context.Context, method, pattern, id string, result any) error {
-	// The API would read these as the whole collection, another path or a list of members.
+	// Reject IDs that the API would interpret as the whole collection, another path or a list of members.
 	if strings.Trim(id, ".") == "" || strings.ContainsAny(id, ",/") {
 		return fmt.Errorf("%s %s: %q is not a UUID or name", method, fmt.Sprintf(pattern, "ID"), id)
 	}

@@ -54,7 +54,7 @@ func extractMessage(body []byte) string {
 		return outer.Error.Message
 	}
 	text := string(outer.Fault)
-	_ = json.Unmarshal(outer.Fault, &text) // an object stays as it is
+	_ = json.Unmarshal(outer.Fault, &text) // fails harmlessly if the fault is a JSON object instead of a string
 	var fault struct{ Faultstring string }
 	if json.Unmarshal([]byte(text), &fault) == nil {
 		text, _, _ = strings.Cut(fault.Faultstring, "\n")

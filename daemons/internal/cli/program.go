@@ -80,8 +80,8 @@ func (t *tree) execute(ctx context.Context) error {
 	return err
 }
 
-// findNode returns the deepest command that the arguments name. They are parsed once per command, because only a
-// command's own flags tell a flag's value from a positional argument.
+// findNode returns the most specific sub-command in the arguments. It parses the arguments once per candidate command,
+// because it needs that command's flags to distinguish flag values from positional arguments.
 func (t *tree) findNode(args []string) *node {
 	found := t.nodes[0]
 	for _, n := range t.nodes {

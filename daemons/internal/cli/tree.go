@@ -13,7 +13,7 @@ import (
 // tree is the cobra tree of a program.
 type tree struct {
 	Program
-	shared []config.Option // the options of all programs that have a flag
+	shared []config.Option // the common options that can be set with a flag
 	nodes  []*node         // depth first, starting with the root
 }
 
@@ -44,7 +44,8 @@ func (t *tree) addNode(c Command, path []string) (*cobra.Command, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Cobra completes only runnable commands. execute sets RunE, which takes precedence, on the selected one.
+	// Cobra offers shell completion only for runnable commands, so set a placeholder. execute overrides it by setting
+	// RunE on the selected command.
 	command := &cobra.Command{Use: c.Use, Short: c.Short, Run: func(*cobra.Command, []string) {}}
 	if err := addFlagCompletion(command, schema.Options()); err != nil {
 		return nil, err

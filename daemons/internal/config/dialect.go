@@ -14,8 +14,7 @@ type assignment struct {
 	line    int
 }
 
-// scanner walks over the lines of one file. A value stays open until a line
-// that does not continue it.
+// scanner reads one file line by line. It collects continuation lines until the current value ends.
 type scanner struct {
 	file    string
 	section string
@@ -80,7 +79,7 @@ func (s *scanner) scanLine(number int, line string) error {
 	return nil
 }
 
-// flush closes the open value.
+// flush finishes the assignment that is being read.
 func (s *scanner) flush() {
 	if s.open == nil {
 		return

@@ -77,8 +77,7 @@ func (e *ArgumentError) Error() string {
 	return fmt.Sprintf("command line argument %s: %s", name, e.Reason)
 }
 
-// unwrapPath drops the path that os puts into its errors: the message names it
-// already.
+// unwrapPath removes the file path from an os error, because the caller's message already includes the path.
 func unwrapPath(err error) error {
 	type unwrapper interface{ Unwrap() error }
 	if u, ok := err.(unwrapper); ok {

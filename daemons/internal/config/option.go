@@ -49,8 +49,7 @@ type Option struct {
 	Removal string
 	// Help is one line for documentation.
 	Help string
-	// Flag is the name on the command line without dashes; empty means that
-	// there is none.
+	// Flag is the option's command-line flag without dashes, or empty if the option has no flag.
 	Flag string
 	// Short is a one-letter flag, such as "d" for -d.
 	Short string
@@ -60,13 +59,13 @@ type Option struct {
 	Mutable bool
 	// Required options must have a value.
 	Required bool
-	// Ours marks options that the Python services do not have.
+	// Ours is true for options that exist only in the Go daemons.
 	Ours bool
 	// Inert options belong to Python Cyborg and have no effect here. Their values are not validated, so they cannot
 	// prevent startup.
 	Inert bool
-	// Instead describes the behavior that replaces an Inert option. If it is not empty, setting the option produces a
-	// warning.
+	// Instead is a hint for an ignored (Inert) option that describes what the daemons do instead. If the hint is not
+	// empty, setting the option produces a warning.
 	Instead string
 	// Foreign options are not Cyborg's, but deployment tools and shared files put them in its sections. Declaring them
 	// suppresses unknown-option warnings. They are hidden when unset.
@@ -74,8 +73,8 @@ type Option struct {
 	// Joined lists combine all occurrences from all files and the environment, so that one file cannot accidentally
 	// drop another's entries. An empty value in a file clears the earlier items.
 	Joined bool
-	// Decides marks critical options, which select a daemon's backends or protect devices. Misspelling one is an error
-	// unless it is also set under its correct name.
+	// Decides is true for critical options, which select a daemon's backends or protect devices. A misspelled critical
+	// option is an error unless the option is also set under its correct name.
 	Decides bool
 
 	// Min and Max are inclusive limits for numbers; nil means no limit.

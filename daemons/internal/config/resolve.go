@@ -61,8 +61,8 @@ func newLayer(file string, parsed []assignment) layer {
 	return l
 }
 
-// find returns the settings of an option by precedence; none means that the
-// default applies.
+// find returns the settings of an option from the source with the highest precedence. If it returns none, the option
+// has its default value.
 func (c *Config) find(d declared) ([]setting, error) {
 	if d.Joined {
 		return c.findJoined(d), nil

@@ -113,7 +113,7 @@ func (o peerOption) check(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The specification renames it and keeps the old name.
+	// The specification renames this option and keeps the old name as a deprecated alias.
 	if o.Dest == "passthrough_whitelist" {
 		o.Dest = "device_spec"
 	}
@@ -192,7 +192,7 @@ func (c iniCase) checkParseError(t *testing.T, err error) {
 	if err == nil {
 		t.Fatalf("accepted; oslo.config says %s", *c.ParseError)
 	}
-	// "at main.conf:2," names the line; ours must be the same.
+	// Our error must give the same line number as the recorded one, such as "at main.conf:2,".
 	if _, at, ok := strings.Cut(*c.ParseError, ": at "); ok {
 		at, _, _ = strings.Cut(at, ",")
 		if !strings.Contains(err.Error(), at) {

@@ -95,7 +95,7 @@ func (h *fuzzHost) note(name, text string) {
 	}
 }
 
-// capped is a conductor capped at RPC 1.0 that is never called.
+// capped is a stub conductor client with a version cap of 1.0. The tests send no calls through it.
 type capped struct{ agent.Conductor }
 
 func (capped) SupportsObjectIndirection() bool { return false }

@@ -30,7 +30,7 @@ type HostCheck struct {
 	last []pci.Warning
 }
 
-// LogWarnings logs the warnings that the previous call did not have. reported holds the devices by driver name.
+// LogWarnings logs the warnings that are new since the previous call. reported maps driver names to their devices.
 func (c *HostCheck) LogWarnings(reported map[string][]*cyborg.DriverDevice) {
 	if slices.Equal(c.Options.Enabled, []string{fake.Name}) {
 		return
@@ -51,7 +51,7 @@ func (c *HostCheck) LogWarnings(reported map[string][]*cyborg.DriverDevice) {
 	c.last = warnings
 }
 
-// usesSelector reports whether a driver logs the warnings of its scans and of its [pci.Selector] itself.
+// usesSelector reports whether a driver uses a [pci.Selector]. Such a driver logs its own scan and selection warnings.
 func usesSelector(driver string) bool { return driver == pcidriver.Name || driver == nvmedriver.Name }
 
 // listUses returns the reported functions and their drivers.

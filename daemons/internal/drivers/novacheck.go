@@ -66,7 +66,8 @@ func readNovaSpec(path string, isDir bool) (spec pci.DeviceSpec, isComplete bool
 	return spec, isComplete
 }
 
-// parseNovaRules parses one device_spec value of Nova without its tags, which can have any name and select nothing.
+// parseNovaRules parses one value of Nova's device_spec. It ignores Nova's tags, which are arbitrary keys that do not
+// affect device selection.
 func parseNovaRules(text string) (pci.DeviceSpec, error) {
 	var rules []map[string]json.RawMessage
 	if json.Unmarshal([]byte(text), &rules) != nil {

@@ -58,7 +58,7 @@ func (c *core) Write(e zapcore.Entry, fields []zapcore.Field) error {
 // Sync does nothing: records are written at once.
 func (c *core) Sync() error { return nil }
 
-// output is where records go; each writer takes a whole record at a time.
+// output holds the log destinations. Each record is written to a destination in a single call.
 type output []io.Writer
 
 func (o output) write(record []byte) error {

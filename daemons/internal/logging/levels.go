@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// levels decides which records pass: by logger name, else by the general level.
+// levels holds the minimum log level for each logger name, and a default level for all other loggers.
 type levels struct {
 	general zapcore.Level
 	byName  map[string]zapcore.Level

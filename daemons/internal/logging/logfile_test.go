@@ -67,7 +67,7 @@ func TestUnopenableLogFileFallsBackToStderr(t *testing.T) {
 	}
 }
 
-// No signal is needed, and deleted or truncated files are handled too.
+// Logging must continue under the original path after the file is renamed, deleted or truncated, without a signal.
 func TestRenamedLogFileIsFollowed(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "a.log")

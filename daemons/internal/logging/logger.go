@@ -168,7 +168,7 @@ func (l *Logger) Close() error {
 	return first
 }
 
-// requestHandler adds the request of a record's context, which zapslog drops.
+// requestHandler copies the request details from the context into each record, because zapslog ignores the context.
 type requestHandler struct {
 	slog.Handler
 	request func(context.Context) (Request, bool)

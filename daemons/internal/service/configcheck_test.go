@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
 )
 
-// All three must report the same reason and location.
+// Startup, check-config and a reload must report the same reason and location.
 func TestStartReloadAndCheckConfigRejectTheSameFiles(t *testing.T) {
 	t.Parallel()
 	daemon := Invocation{

@@ -23,6 +23,6 @@ func (r *Readiness) hasBeenReady() bool {
 	return r.wasReady
 }
 
-// LimitStartWait ends systemd's wait for the start after d, even if the daemon is not ready. /readyz is not affected. Call
-// it before the parts run.
+// LimitStartWait tells systemd that startup has finished after d, even if the daemon is not ready. It does not affect
+// /readyz. Call it before the parts run.
 func (p *Process) LimitStartWait(d time.Duration) { p.startLimit = time.After(d) }

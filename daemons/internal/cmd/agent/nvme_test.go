@@ -112,7 +112,7 @@ func TestNVMeExplained(t *testing.T) {
 	}
 }
 
-// Otherwise one driver would erase a drive that the other assigns to a guest.
+// Two drivers must not select the same drive, because one would erase it while the other assigns it to a guest.
 func TestDriveSelectedByTwoDriversIsRejected(t *testing.T) {
 	t.Parallel()
 	for other, section := range map[string]string{"pci_driver": "pci", "generic_ssd_driver": "nvme"} {

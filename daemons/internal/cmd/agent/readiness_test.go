@@ -97,7 +97,7 @@ func TestHangingReportMakesAgentUnready(t *testing.T) {
 	})
 }
 
-// systemd must not wait for an operator. A separate condition reports the missing rules.
+// Missing device rules must not delay the ready notification to systemd. A separate readiness condition reports them.
 func TestMissingRulesAreNotAReportFailure(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -90,7 +90,7 @@ func (f udevFilter) checkDrive(ctx context.Context, drive nvmedriver.Standing) e
 	}
 	managed := isManaged(drive) && slices.Contains(f.reported, drive.Serial)
 	switch {
-	case managed && (drive.State != nvme.Available || len(users) == 0): // any active volumes are a guest's
+	case managed && (drive.State != nvme.Available || len(users) == 0): // any active volumes on this drive belong to a guest, not to the host
 		return nil
 	case len(users) > 0:
 		return fmt.Errorf("it is in use: %s", strings.Join(users, "; "))

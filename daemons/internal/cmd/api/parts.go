@@ -31,7 +31,7 @@ type Parts struct {
 	Conductor *cyborgrpc.ConductorAPI
 	Agents    Agents
 	Placement api.Reserver       // nil disables Placement updates
-	Conflicts *ownership.Tracker // nil leaves the reservation of conflicting units to the next report
+	Conflicts *ownership.Tracker // if nil, conflicting devices are not reserved until the host's next report
 	Log       *slog.Logger
 }
 

@@ -28,7 +28,7 @@ func (w *watchedLog) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// An accepted connection would hang until the database is reachable.
+// The API must not listen before the database is reachable, because accepted connections would hang.
 func TestAPIDoesNotListenUntilDatabaseIsUp(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -58,7 +58,7 @@ func TestAPIDoesNotListenUntilDatabaseIsUp(t *testing.T) {
 	<-code
 }
 
-// Events are invisible in responses, so operators rely on the counter.
+// The event counter must be exported, because operators cannot see these events in API responses.
 func TestEventsAreCounted(t *testing.T) {
 	t.Parallel()
 	var settings api.Config

@@ -14,7 +14,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
 
-// gatedStore is the database as agents see it: an erase begins only if the gate allows it.
+// gatedStore wraps the store for calls from agents. It refuses to begin an erase while the drive's last instance may
+// still need the data.
 type gatedStore struct {
 	*store.Store
 	gate *evacuation.Gate

@@ -50,8 +50,8 @@ const placementProcesses = 2
 // speedSize sets the size of the measurements.
 type speedSize struct {
 	devices, rounds int
-	large           int           // number of devices in the report that exceeds the reply budget
-	budget          time.Duration // reply budget for that report
+	large           int           // number of devices in a report that takes longer than report_reply_budget
+	budget          time.Duration // value of report_reply_budget for the large report
 }
 
 const unchangedReports = 5

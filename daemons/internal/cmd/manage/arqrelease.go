@@ -84,7 +84,7 @@ func (s *session) checkInstanceGone(ctx context.Context, instance string) (evide
 	client := nova.New(credentials.Service("compute"))
 	switch server, err := client.Server(ctx, instance); {
 	case errors.Is(err, nova.ErrNotFound):
-		// Unprivileged credentials get the same answer for a running server of another project.
+		// Nova also answers 404 for a running server of another project if the credentials are unprivileged.
 		if err := client.CheckReadServers(ctx); err != nil {
 			return "", err
 		}

@@ -66,8 +66,8 @@ func (s *session) restoreARQs(ctx context.Context) error {
 	return nil
 }
 
-// applyRestoreOnHosts creates the mediated devices of restored ARQs and starts the teardown of released ones. Only the
-// creation can fail: the conductor retries a teardown.
+// applyRestoreOnHosts creates the mediated devices of restored ARQs and starts the teardown of released ARQs. It
+// returns only creation errors, because the conductor retries failed teardowns.
 func (s *session) applyRestoreOnHosts(ctx context.Context, result evacuation.Result) (err error) {
 	mediated := slices.DeleteFunc(slices.Clone(result.Bound), func(q arq.Request) bool { return !q.Handle.HasAgentMdev() })
 	agents, disconnect, err := s.connectAgents(ctx)

@@ -30,7 +30,8 @@ func (t Tool) nvmeCertificateCommand() cli.Command {
 
 // certificate describes one erase of one drive.
 type certificate struct {
-	// Valid is true if the erase succeeded, its verification read the drive, and the drive's chain is intact.
+	// Valid is true if the erase succeeded, the drive was read back to verify it, and the hash chain of the drive's
+	// records is intact.
 	Valid  bool          `json:"valid"`
 	Scope  string        `json:"scope"`
 	Record checkedRecord `json:"record"`
@@ -43,7 +44,7 @@ func buildCertificates(selected, history []checkedRecord) []certificate {
 	for _, r := range history {
 		bySerial[r.Serial] = append(bySerial[r.Serial], r)
 	}
-	hasSuccessor := map[string]bool{} // the chain outranks the host's clock
+	hasSuccessor := map[string]bool{} // order records by their hash chain, because the host's clock may be wrong
 	for _, r := range selected {
 		hasSuccessor[r.PreviousLine] = true
 	}
@@ -63,13 +64,14 @@ func buildCertificates(selected, history []checkedRecord) []certificate {
 	return certificates
 }
 
-// isVerifiedClean reports whether the erase succeeded with evidence. A legacy record can say "clean" without any.
+// isVerifiedClean reports whether the erase succeeded and was verified. Records from older releases can say "clean"
+// without any verification.
 func (r checkedRecord) isVerifiedClean() bool {
 	v := r.Verification
 	return r.Result == nvme.ResultClean && v.Patterns+v.Hashes+v.Samples > 0
 }
 
-// dropRepeats removes the erases that followed the successful erase of the same owner's data.
+// dropRepeats removes the records of repeat erases, which ran after the owner's data had already been erased.
 func dropRepeats(records []checkedRecord) []checkedRecord {
 	return slices.DeleteFunc(slices.Clone(records), func(r checkedRecord) bool {
 		return r.IsRepeat && slices.ContainsFunc(records, func(first checkedRecord) bool {
@@ -147,8 +149,9 @@ func (s *session) checkInstanceDrives(ctx context.Context, records []checkedReco
 	return errors.Join(problems...)
 }
 
-// checkRemovedDevice reports an assigned drive that was removed without an erase, unless records show its erase as a new
-// device. Its earlier records tell a drive from other devices.
+// checkRemovedDevice returns an error if an instance's drive was removed from the database without being erased. An
+// erase recorded under a new device UUID is accepted. A removed device is recognized as a drive by its earlier erase
+// records.
 func (s *session) checkRemovedDevice(ctx context.Context, a store.Assignment, records []checkedRecord) error {
 	stored, err := s.store.EraseRecords(ctx, store.EraseFilter{Host: a.Hostname})
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/nvme/pool"
 )
 
-// cleanRecord returns the nth record of a drive, which instance i1 had last.
+// cleanRecord returns the nth erase record of a drive whose last owner was instance i1.
 func cleanRecord(n int) pool.Record {
 	return pool.Record{Attempt: fmt.Sprint("attempt-", n), Device: "d", Host: "cn1", Owner: pool.Owner{Instance: "i1", ARQ: "q1"}, Record: nvme.Record{
 		Version: 1, Serial: "S1", Result: nvme.ResultClean, Finished: time.Unix(int64(n), 0).UTC(),

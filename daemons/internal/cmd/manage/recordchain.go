@@ -7,7 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/nvme/pool"
 )
 
-// The scope of the chain check, as printed with its result.
+// These texts explain the scope of the hash chain check. They are printed with its result.
 const (
 	chainProves = "An intact chain shows that no record was changed, and none was removed from the start or the middle of a chain, " +
 		"unless all later hashes were recomputed."

@@ -8,7 +8,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/teardown"
 )
 
-// gatedStore is the database as agents see it: an erase begins only if the gate allows it.
+// gatedStore wraps the store for calls from agents. It refuses to begin an erase while the drive's last instance may
+// still need the data.
 type gatedStore struct {
 	Store
 	gate *evacuation.Gate

@@ -19,8 +19,8 @@ type card struct {
 	board, vendorBoard string
 	stub               bool // leave the stored device unchanged, and do not create a new one
 	deployables        []deployable
-	warning            string // "" for none
-	fault              error  // why the card cannot be described; only address is then valid
+	warning            string // a warning to log about the card, or empty
+	fault              error  // the error from inspecting the card; if set, only address is valid
 }
 
 // deployable is one resource provider.

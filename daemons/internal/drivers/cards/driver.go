@@ -44,11 +44,11 @@ type Config struct {
 	SkipVFs bool
 	// MdevSpec is [mdev] device_spec.
 	MdevSpec []pci.OptionValue
-	// NIC is [x710_static]; nil where [nic_devices] enabled_nic_types does not name it.
+	// NIC holds the [x710_static] options. It is nil unless [nic_devices] enabled_nic_types lists x710_static.
 	NIC *NICOptions
 	// Places holds the source positions of options, keyed by "[section] option". It may be nil.
 	Places map[string]string
-	Logger *slog.Logger // nil discards
+	Logger *slog.Logger // nil disables logging
 	// Run runs a vendor tool and returns its output. It defaults to executing the command.
 	Run func(ctx context.Context, command []string) ([]byte, error)
 

@@ -78,7 +78,7 @@ func mdevRuleWarnings(c *Config, all []pci.Device) (warnings []string) {
 	return warnings
 }
 
-// selectedMdevType is one type of one parent, with the first rule that matches it.
+// selectedMdevType is a mediated device type of a parent device, with the first rule that selects it.
 type selectedMdevType struct {
 	rule  mdevRule
 	units int
@@ -97,7 +97,8 @@ func (t selectedMdevType) deployable(host string, parent pci.Device) deployable 
 	return p
 }
 
-// readMdevTypes returns a function's selected types that are readable, sorted by name, and the errors of the others.
+// readMdevTypes returns the selected mediated device types of a PCI function, sorted by name. Unreadable types are
+// omitted and reported in the error.
 func (c *Config) readMdevTypes(a pci.Address, rules []mdevRule) ([]selectedMdevType, error) {
 	rules = slices.DeleteFunc(slices.Clone(rules), func(r mdevRule) bool { return !r.matchesParent(a) })
 	if len(rules) == 0 {

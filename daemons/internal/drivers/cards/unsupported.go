@@ -6,8 +6,8 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// FindUnsupported returns the driver that an operator would expect to report d, and the kind of card, if that driver cannot
-// handle it. Otherwise both are empty.
+// FindUnsupported detects cards that their vendor's driver does not support. It returns the driver's name and the kind
+// of card, or two empty strings for any other device.
 func FindUnsupported(d pci.Device) (driver, card string) {
 	const classCoprocessor = 0x0b40
 	switch {

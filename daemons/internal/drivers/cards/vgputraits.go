@@ -2,9 +2,9 @@ package cards
 
 import "strings"
 
-// vgpuTraits returns the traits of a vGPU type with a name such as "GRID T4-2B". The Python driver uses only the second
-// word, which all types of a card share if they are named like "NVIDIA RTX Pro 6000 Blackwell DC-48C". Such a type
-// gets another trait with all words after the first.
+// vgpuTraits returns the traits of a vGPU type with a name such as "GRID T4-2B". The Python driver builds its trait
+// from the second word only. That is ambiguous for long names such as "NVIDIA RTX Pro 6000 Blackwell DC-48C", so these
+// get an additional trait built from all words after the first.
 func vgpuTraits(product, name string) []string {
 	words := strings.Fields(name)
 	if len(words) > 1 {

@@ -33,7 +33,7 @@ import (
 //go:embed testdata/interop/agent.py
 var agentScript string
 
-// recordedHost is the host of a recording, with a name of its own.
+// recordedHost is a simulated host that is built from a recording and has a unique name.
 type recordedHost struct {
 	name, driver string
 	dir          string // holds sys and cyborg.conf; path inside the Python chroot

@@ -15,7 +15,7 @@ const (
 	Held      Verdict = "held"      // reported and allocated to a guest
 	Full      Verdict = "full"      // no unit is free
 	Reserved  Verdict = "reserved"  // kept from the scheduler
-	Conflict  Verdict = "conflict"  // excluded by a held function
+	Conflict  Verdict = "conflict"  // unusable while a conflicting function is allocated
 	Disabled  Verdict = "disabled"  // disabled by an operator
 	Faulty    Verdict = "faulty"    // misconfigured, unreadable or hung
 	OffBus    Verdict = "off-bus"   // missing or not answering
@@ -78,7 +78,7 @@ type Function struct {
 	Address    string   `json:"address"`
 	IDs        string   `json:"ids"` // vendor:product
 	Name       string   `json:"name"`
-	Class      string   `json:"class"` // the name, or the code where there is none
+	Class      string   `json:"class"` // the PCI class name, or its code if the name is unknown
 	Driver     string   `json:"kernel_driver,omitempty"`
 	IOMMUGroup *int     `json:"iommu_group,omitempty"`
 	NUMANode   *int     `json:"numa_node,omitempty"`

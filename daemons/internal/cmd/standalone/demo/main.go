@@ -19,7 +19,7 @@ func Main(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 // Command returns the demo command of cyborg-standalone.
 func Command() cli.Command {
 	output := cli.OutputFlags()
-	output[0].Choices = nil // runCommand checks the format, because the released exit code for a wrong one is 1
+	output[0].Choices = nil // runCommand validates the format, so that an invalid format exits with 1 as in earlier releases
 	return cli.Command{
 		Use: "demo", Short: "Run a scripted demonstration and check each step", Long: "The JSON output has one object per step and line.",
 		Example: "cyborg-standalone demo -o json", UsageCode: 1, FlagCode: 2, Run: runCommand,

@@ -199,7 +199,7 @@ func (n twice) Notify(ctx context.Context, events []nova.Event) error {
 	return n.Notifier.Notify(ctx, append(events, events...))
 }
 
-// blind shows every attach handle as free.
+// blind is a test wrapper that reports every attach handle as free.
 type blind struct{ agent.Inventory }
 
 func (b blind) AttachHandles(ctx context.Context, host string) (handles, referenced *cyborg.AttachHandleList, err error) {
@@ -213,7 +213,7 @@ func (b blind) AttachHandles(ctx context.Context, host string) (handles, referen
 	return handles, ovo.ListOf[cyborg.AttachHandleList]([]*cyborg.AttachHandle{}), nil
 }
 
-// trusting bypasses the store's check that an attach handle is unallocated.
+// trusting is a test wrapper that skips the store's check that an attach handle is unallocated.
 type trusting struct{ standalone.Store }
 
 func (s trusting) UpdateAttachInfo(ctx context.Context, u cyborg.AttachInfoUpdate) (*cyborg.AttachHandleRow, error) {
@@ -221,7 +221,7 @@ func (s trusting) UpdateAttachInfo(ctx context.Context, u cyborg.AttachInfoUpdat
 	return s.Store.UpdateAttachInfo(ctx, u)
 }
 
-// frozen reports attach_info updates as successful without storing them.
+// frozen is a test wrapper that reports attach_info updates as successful without storing them.
 type frozen struct{ standalone.Store }
 
 func (s frozen) UpdateAttachInfo(_ context.Context, u cyborg.AttachInfoUpdate) (*cyborg.AttachHandleRow, error) {
@@ -240,7 +240,7 @@ func updated(u cyborg.AttachInfoUpdate) *cyborg.AttachHandleRow {
 	return &cyborg.AttachHandleRow{UUID: u.UUID, AttachType: u.Expected.AttachType, AttachInfo: u.AttachInfo}
 }
 
-// lazy reports attach_info updates as successful without sending them.
+// lazy is a test wrapper that reports attach_info updates as successful without sending them.
 type lazy struct{ agent.Inventory }
 
 func (lazy) UpdateAttachInfo(_ context.Context, u cyborg.AttachInfoUpdate) (*cyborg.AttachHandle, error) {
