@@ -1,15 +1,15 @@
 package arq
 
-// Whereabouts compares an instance's allocations in Placement with the host of its bound requests.
+// Whereabouts describes where an instance's Placement allocations are, relative to the host of its bound requests.
 type Whereabouts int
 
-// The results of the comparison.
+// The values of [Whereabouts].
 const (
 	AllocationsUnknown Whereabouts = iota // Placement did not answer
 	AllocatedNowhere
-	AllocatedHere      // on the host of the requests
-	AllocatedOnBoth    // on the host of the requests and on a former host
-	AllocatedElsewhere // only on other hosts
+	AllocatedHere      // the allocations are on the host of the requests
+	AllocatedOnBoth    // the allocations are on that host and on a former host
+	AllocatedElsewhere // the allocations are only on other hosts
 )
 
 // AttachEvidence describes an instance whose bound requests Nova is about to attach. Nova ignores the hostname of a
@@ -27,7 +27,7 @@ type AttachEvidence struct {
 
 	Allocations Whereabouts
 	HasMoved    bool // the instance is known to have held devices on another host
-	HasHistory  bool // moves are recorded, so a false HasMoved is reliable
+	HasHistory  bool // host changes are being recorded, so HasMoved can be trusted when it is false
 }
 
 // AttachDecision is the result of [DecideAttach].
@@ -64,7 +64,7 @@ func decideAttachByAllocations(e AttachEvidence) AttachDecision {
 	case AllocatedElsewhere:
 		return AttachWrongHost
 	case AllocatedHere:
-	case AllocatedOnBoth: // looks the same during an evacuation and after one whose cleanup failed
+	case AllocatedOnBoth: // this occurs both during an evacuation and after an evacuation whose cleanup failed
 		isDoubtful = isNovaDown
 	case AllocatedNowhere, AllocationsUnknown:
 		isDoubtful = e.HasMoved && e.Instance.Presence != ServerUnknown || isNovaDown && !e.HasHistory

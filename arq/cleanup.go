@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// CleanerMark begins the std_board_info of a device whose driver cleans it between guests. The mark is part of the
-// device's row, so that a device is never stored without it. It is a prefix, so that every database can test for it.
+// CleanerMark is the prefix of std_board_info for a device whose driver cleans it between guests. Keeping it in the
+// device's row ensures that the device is never stored without it. A prefix is used because every database can match
+// one.
 const CleanerMark = `{"cleanup": "required"`
 
 // HasCleanerMark reports whether a std_board_info begins with [CleanerMark].

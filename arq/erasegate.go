@@ -11,7 +11,8 @@ type EraseEvidence struct {
 	HasNewerRequests bool
 }
 
-// EraseDecision is the result of [DecideErase]. Every value but [EraseNow] is a readable reason to wait.
+// EraseDecision is the result of [DecideErase]. Every value except [EraseNow] is a human-readable reason why the erase
+// must wait.
 type EraseDecision string
 
 // The decisions about an erase.

@@ -23,13 +23,13 @@ type Property struct {
 	Null  bool // the value is JSON null (accel keys only)
 }
 
-// Group is one group of a device profile, in stored order: the first
-// resources key decides the class of a request at bind.
+// Group is one group of a device profile, with its properties in stored order. The order matters, because the first
+// resources key determines the resource class used for binding.
 type Group []Property
 
 // GroupError reports an invalid device profile.
 type GroupError struct {
-	Group  int    // index; -1 when it is not about one group
+	Group  int    // index of the invalid group; -1 if the error is not about one group
 	Key    string // property key; may be empty
 	Reason string // same message as in Python Cyborg
 	// WrongType is set for a JSON value of the wrong type, for which Cyborg 17 returns status 500 instead of 400.
@@ -177,10 +177,9 @@ func (g Group) pythonRepr() string {
 	return "{" + strings.Join(parts, ", ") + "}"
 }
 
-// Requests returns how many requests a group makes: the sum of its resources
-// amounts. A group that requires CUSTOM_FPGA_XILINX makes two for every FPGA,
-// because such a card is usable only when its management and its user function
-// are both bound. A negative sum makes none. The error is a *[GroupError].
+// Requests returns the number of requests to create for a group, which is the sum of its resource amounts, or 0 if the
+// sum is negative. A group that requires CUSTOM_FPGA_XILINX needs two requests per FPGA, because both the management
+// and the user function must be bound. The error is a *[GroupError].
 func (g Group) Requests() (int, error) {
 	if g.Get(prefixTrait+"CUSTOM_FPGA_XILINX") == "required" {
 		n, err := parseAmount(g.Get(prefixResources + "FPGA"))
@@ -222,7 +221,7 @@ func (g Group) Program() (Program, error) {
 	return p, nil
 }
 
-// Needed reports whether a deployable whose bitstream is current must be programmed before the bind.
+// Needed reports whether a deployable must be programmed before the bind, given its current bitstream.
 func (p Program) Needed(current string) bool {
 	return p.FunctionID != "" || p.BitstreamID != "" && p.BitstreamID != current
 }

@@ -14,7 +14,7 @@ func TestCheckGroups(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name, in  string
-		want      string // profile_json; empty: refused
+		want      string // expected profile_json; empty if an error is expected
 		reason    string
 		wrongType bool
 	}{
@@ -98,7 +98,7 @@ func TestRequests(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		group string
-		want  int // -1: refused
+		want  int // expected number of requests; -1 if an error is expected
 		class string
 	}{
 		{`{"resources:FPGA": "1"}`, 1, "FPGA"},

@@ -14,7 +14,7 @@ func TestHostdev(t *testing.T) {
 	tests := []struct {
 		typ  arq.HandleType
 		info string
-		want string // address and managed; empty: refused
+		want string // expected address and managed mode; empty if an error is expected
 	}{
 		{arq.HandlePCI, plain, "0000:25:00.4 yes"},
 		{arq.HandlePCI, with(`"managed": true`), "0000:25:00.4 yes"},
@@ -44,7 +44,7 @@ func TestHostdev(t *testing.T) {
 
 const mdev = "c2177883-f1bb-47f0-914d-32a22e3a8804"
 
-// handle is an attach handle as a report stores it.
+// handle returns an attach handle in its stored form.
 func handle(t *testing.T, typ arq.HandleType, uuid, info string) arq.Handle {
 	t.Helper()
 	parsed, err := arq.ParseHandleInfo(info)
@@ -61,7 +61,7 @@ func TestHostdevXML(t *testing.T) {
 		name       string
 		typ        arq.HandleType
 		uuid, info string
-		want       string // a part of the element or, after "invalid", of the error
+		want       string // expected substring of the XML, or "invalid" followed by a substring of the error
 	}{
 		{"managed by default", arq.HandlePCI, "", plain, "type='pci' managed='yes'"},
 		{"managed", arq.HandlePCI, "", with(`"managed": true`), "type='pci' managed='yes'"},

@@ -14,9 +14,9 @@ import (
 
 // Metadata keys of an attach_info.
 const (
-	KeyManaged  = "managed"   // boolean, PCI only; absent is true
-	KeyStateful = "stateful"  // boolean; absent is false
-	KeyNUMANode = "numa_node" // integer from 0; absent and null are unknown
+	KeyManaged  = "managed"   // boolean, for PCI handles only; defaults to true
+	KeyStateful = "stateful"  // boolean; defaults to false
+	KeyNUMANode = "numa_node" // non-negative integer; the node is unknown if it is absent or null
 )
 
 // HandleInfo is a parsed attach_info, or a cpid_info, which has the same form. It preserves the original bytes and the
@@ -34,7 +34,7 @@ type member struct {
 
 // InfoError reports an invalid attach_info.
 type InfoError struct {
-	Text   string // the whole text
+	Text   string // the complete attach_info
 	Key    string // the offending key; empty when the text is not a JSON object
 	Value  string // JSON value; empty if the key is missing
 	Reason string
@@ -161,8 +161,8 @@ func (h HandleInfo) Address() (pci.Address, error) {
 	return a, nil
 }
 
-// Managed returns the effective managed mode: absent is true, otherwise the
-// JSON boolean. Any other stored value is an *[InfoError], never coerced.
+// Managed returns the value of the managed key, which defaults to true. It returns an *[InfoError] if the value is not
+// a JSON boolean.
 func (h HandleInfo) Managed() (bool, error) { return h.boolValue(KeyManaged, true) }
 
 // Stateful reports whether the device retains workload data; the default is false. A value that is not a JSON boolean

@@ -20,7 +20,7 @@ func TestHandleInfo(t *testing.T) {
 	const address = "0000:25:00.4"
 	tests := []struct {
 		name, text string
-		address    string // empty: invalid
+		address    string // expected address; empty if an error is expected
 		managed    string // true, false or invalid
 		stateful   string
 		numa       string // number, unknown or invalid

@@ -3,7 +3,7 @@ package arq
 // Presence is the result of looking an instance up in Nova.
 type Presence int
 
-// The results of a lookup. The zero value permits the least.
+// The values of [Presence]. The zero value is the most restrictive.
 const (
 	NovaUnreachable Presence = iota // Nova or the server's cell did not answer
 	NovaUnreadable                  // there are no credentials that may read servers

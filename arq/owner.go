@@ -5,7 +5,7 @@ import "fmt"
 // unknownProject is the project that Placement shows for a consumer that was created without one.
 const unknownProject = "00000000-0000-0000-0000-000000000000"
 
-// Pin is the reason why the project of a bound request does not follow its instance.
+// Pin is the reason why a bound request's project must not be corrected to match its instance's project.
 type Pin string
 
 // The values of [Pin].
@@ -27,12 +27,12 @@ func (e *ForeignInstanceError) Error() string {
 	return fmt.Sprintf("instance %s belongs to another project; only an administrator can bind accelerator requests to it", e.Instance)
 }
 
-// OwnerFacts are the inputs to the choice of a request's project at bind.
+// OwnerFacts are the inputs for choosing a request's project when it is bound.
 type OwnerFacts struct {
 	Instance        string
-	InstanceProject string // according to Placement; empty if unknown
+	InstanceProject string // the instance's project in Placement; empty if unknown
 	Requested       string // the project in the bind, which defaults to the caller's
-	Explicit        bool   // the caller named Requested
+	Explicit        bool   // the caller specified the Requested project explicitly
 	Admin           bool   // the caller is an administrator; a service token does not count
 }
 

@@ -12,7 +12,7 @@ type Request struct {
 	Hostname     string // compute node; set by the bind
 	DeviceRPUUID string // resource provider the scheduler chose
 	InstanceUUID string
-	ProjectID    string // owner; kept by an unbind
+	ProjectID    string // owning project; an unbind does not clear it
 
 	ProfileID   int64
 	ProfileName string
@@ -77,11 +77,11 @@ type New struct {
 
 // Bind names the instance, host and resource provider to bind a request to.
 type Bind struct {
-	UUID         string // of the request
+	UUID         string // UUID of the request to bind
 	Hostname     string
 	DeviceRPUUID string
 	InstanceUUID string
-	ProjectID    string  // stored as given
+	ProjectID    string  // project to store in the request
 	Program      Program // FPGA image or function to load; zero for none
 	// Refused means that the profile cannot be satisfied. Once the deployable is found, the request is recorded as
 	// BindFailed without taking a handle.
@@ -95,15 +95,14 @@ type Bind struct {
 // Outcome is the result of a bind's host operation.
 type Outcome struct {
 	Event Event // EventStepDone, EventStepFailed or EventStepTimedOut
-	// BitstreamID is the image that was programmed; it becomes the
-	// deployable's bitstream_id. Empty: unchanged.
+	// BitstreamID is the image that was programmed. If it is not empty, it becomes the deployable's bitstream_id.
 	BitstreamID string
 }
 
 // KeepsHandle reports whether the request still owns its handle after this outcome.
 func (o Outcome) KeepsHandle() bool { return o.Event != EventStepFailed }
 
-// Leave is the kind of teardown by which a request releases its handle.
+// Leave says whether a request releases its handle by being unbound or by being deleted.
 type Leave string
 
 // The kinds of teardown.
@@ -138,7 +137,7 @@ func (e *NotFoundError) Error() string { return e.Resource + " not found " + e.M
 
 // UncleanedError reports that a device was not bound because it could not be erased after use.
 type UncleanedError struct {
-	Device string // uuid
+	Device string // UUID of the device
 }
 
 func (e *UncleanedError) Error() string {

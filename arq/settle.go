@@ -5,15 +5,14 @@ import "github.com/go-cyborg/cyborg/nvme"
 // Settlement is the way an attach handle is released when its request is unbound or deleted.
 type Settlement string
 
-// The settlements.
+// The values of [Settlement].
 const (
-	// SettleNothing: the request owned no handle; nothing is touched.
+	// SettleNothing means that the request had no handle to release.
 	SettleNothing Settlement = "nothing"
 	// SettleFree: the handle is free again.
 	SettleFree Settlement = "free"
-	// SettleClean: the device goes to pending_cleaning, the handle stays in
-	// use without an owner and the deployable is withdrawn until the device
-	// has been erased.
+	// SettleClean moves the device to pending_cleaning. Until the device is erased, the handle stays in use without an
+	// owner and the deployable cannot be bound.
 	SettleClean Settlement = "clean"
 	// SettleRemove: the handle stays in use until its host has removed the mediated device that the request had
 	// ([StepRemove]).

@@ -46,7 +46,7 @@ const (
 	// EventBindStep assigns the handle and leaves a host operation pending (mdev creation, FPGA programming or NVMe
 	// reservation).
 	EventBindStep Event = "bind with an outside step"
-	// EventBindRefused: no such deployable or no free handle.
+	// EventBindRefused means that the deployable does not exist or has no free handle.
 	EventBindRefused Event = "bind refused"
 	// EventStepDone: the host operation succeeded.
 	EventStepDone Event = "step done"
@@ -72,7 +72,7 @@ func Events() []Event {
 }
 
 type transition struct {
-	from []State // nil: every state
+	from []State // states in which the event is allowed; nil means all states
 	to   State
 }
 
@@ -93,8 +93,7 @@ var transitions = map[Event]transition{
 	EventDelete:       {nil, Deleted},
 }
 
-// From lists the states in which e is allowed; a store uses it as the guard of
-// its compare-and-set.
+// From lists the states in which e is allowed. A store uses the list as the condition of its compare-and-set update.
 func (e Event) From() []State {
 	t, ok := transitions[e]
 	if !ok {

@@ -16,7 +16,7 @@ func TestNext(t *testing.T) {
 	all := []arq.State{arq.Initial, arq.BindStarted, arq.Bound, arq.Unbound, arq.BindFailed}
 	tests := []struct {
 		event arq.Event
-		want  [5]arq.State // from each of all
+		want  [5]arq.State // expected next state for each starting state
 	}{
 		{arq.EventBind, [5]arq.State{arq.Bound, refused, refused, arq.Bound, refused}},
 		{arq.EventBindStep, [5]arq.State{arq.BindStarted, refused, refused, arq.BindStarted, refused}},
@@ -76,10 +76,9 @@ func (l *life) step(e arq.Event) error {
 	return nil
 }
 
-// TestRandomEventsPreserveInvariants drives requests through random events: only states that a row may
-// have occur, Bound and BindStarted always own a handle, Initial and Unbound
-// never, a refused event changes nothing, and every request can be unbound and
-// bound again.
+// TestRandomEventsPreserveInvariants applies random events to requests. Only valid states may occur. Bound and
+// BindStarted requests always own a handle, while Initial and Unbound requests never do. A refused event changes
+// nothing, and every request can be unbound and bound again.
 func TestRandomEventsPreserveInvariants(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -6,8 +6,8 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// UseOf returns the use of a PCI function that results from binding an attach handle to an instance, for
-// [pci.Topology.Conflict]. ok is false unless the handle is of type PCI or MDEV and has an address.
+// UseOf describes how an instance would use a PCI function if it were bound to the attach handle. The result is an
+// input to [pci.Topology.Conflict]. ok is true only for a PCI or MDEV handle that has an address.
 func UseOf(kind HandleType, attachInfo, instance string) (use pci.Use, ok bool) {
 	info, err := ParseHandleInfo(attachInfo)
 	if err != nil || kind != HandlePCI && kind != HandleMDEV {

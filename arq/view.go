@@ -46,7 +46,7 @@ type Link struct {
 	Rel  string `json:"rel"`
 }
 
-// Mapping is a JSON object in a fixed order whose values are JSON texts.
+// Mapping is a JSON object that preserves key order and holds its values as raw JSON.
 type Mapping []member
 
 // MarshalJSON writes the object.

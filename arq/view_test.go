@@ -29,7 +29,7 @@ func TestViewHandleInfo(t *testing.T) {
 		name     string
 		typ      arq.HandleType
 		info     string
-		old, now string // below 2.4 and at 2.4; empty: refused
+		old, now string // expected results before 2.4 and at 2.4; empty if an error is expected
 	}{
 		{
 			"managed is absent", arq.HandlePCI, plain,
@@ -66,7 +66,7 @@ func TestViewHandleInfo(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			r := bound(t, test.typ, test.info)
-			// 2.4 after 2.3 shows everything again: the request is not changed.
+			// Rendering at 2.3 must not modify the request, so 2.4 still shows all keys afterwards.
 			for _, v := range []arq.Microversion{4, 3, 0, 4} {
 				want := test.old
 				if v == 4 {

@@ -88,7 +88,7 @@ func (e *eraser) sendErase(ctx context.Context, m Method, command func() Command
 	}
 }
 
-// write runs a write with retries, and once more after clearing a reservation that blocks it.
+// write runs a write with retries. If a reservation blocks the write, it clears the reservation and tries again.
 func (e *eraser) write(ctx context.Context, limit time.Duration, operation func() error) error {
 	err := e.retryWrite(ctx, limit, operation)
 	if statusOf(err).Code() != StatusReserved {
@@ -177,7 +177,7 @@ func (e *eraser) sanitize(ctx context.Context, m Method, action SanitizeAction) 
 	}
 }
 
-// readSanitizeLog reads the Sanitize Status log. The result known is false if the log is unavailable.
+// readSanitizeLog reads the Sanitize Status log. It sets known to false if the log is unavailable.
 func (e *eraser) readSanitizeLog(ctx context.Context) (log SanitizeLog, known bool, err error) {
 	err = e.query(ctx, GetLog(logSanitize, 512), e.page[:512])
 	switch {
@@ -235,7 +235,8 @@ func (e *eraser) awaitController(ctx context.Context, m Method) error {
 	}
 }
 
-// formatAll formats each namespace separately, because drives differ in which namespaces a broadcast erases.
+// formatAll formats each namespace separately, because the effect of a format addressed to all namespaces varies
+// between drives.
 func (e *eraser) formatAll(ctx context.Context, m Method, erase SecureErase) error {
 	targets, err := e.exposeAll(ctx, m)
 	if err != nil {

@@ -13,9 +13,9 @@ import (
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 )
 
-const half = 512 << 10 // a namespace of the drives below
+const half = 512 << 10 // size in bytes of one namespace of the test drives
 
-// A guest's change is either undone or fails the erase.
+// The erase must either undo a guest's change to the drive or fail.
 func TestGuestChangesAreUndoneOrReported(t *testing.T) {
 	t.Parallel()
 	two := []nvme.Layout{{ID: 1, Blocks: half / 512, BlockSize: 512}, {ID: 2, Blocks: half / 512, BlockSize: 512}}
@@ -24,7 +24,7 @@ func TestGuestChangesAreUndoneOrReported(t *testing.T) {
 		drive    nvmesim.Config
 		guest    func(*testing.T, *nvmesim.Drive)
 		baseline *nvme.Baseline
-		says     string // "" for a clean drive
+		says     string // expected part of the error; empty if the erase succeeds
 		notes    string
 	}{
 		"nothing":               {baseline: &nvme.Baseline{Firmware: "1.0", Namespaces: two}},
@@ -66,8 +66,8 @@ func TestGuestChangesAreUndoneOrReported(t *testing.T) {
 	}
 }
 
-// TestStrategyTable checks the order of methods for each policy and topology. A drive that lacks some methods gets the
-// rest of the row.
+// TestStrategyTable checks the order of erase methods for each policy and topology. Methods that a drive does not
+// support are skipped.
 func TestStrategyTable(t *testing.T) {
 	t.Parallel()
 	const sc, sb, fc, fu, zero = nvme.MethodSanitizeCrypto, nvme.MethodSanitizeBlock, nvme.MethodFormatCrypto, nvme.MethodFormatUser, nvme.MethodZero
@@ -75,7 +75,7 @@ func TestStrategyTable(t *testing.T) {
 	for _, row := range []struct {
 		action               nvme.ClearAction
 		strategy             nvme.ClearStrategy
-		alone, shared, reach methods // reach: beside siblings, and a format reaches them
+		alone, shared, reach methods // reach is like shared, but a format would also erase the other controllers' data
 	}{
 		{nvme.ActionAuto, nvme.StrategyAuto, methods{sc, sb, fc, fu, zero}, methods{fc, fu, zero}, methods{zero}},
 		{nvme.ActionAuto, nvme.StrategyCrypto, methods{sc, fc}, methods{fc}, nil},
@@ -141,7 +141,7 @@ func TestPollingAllocatesNothing(t *testing.T) {
 	}
 }
 
-// otherFormat is a drive whose namespaces can have blocks of 4096 bytes, as its second format.
+// otherFormat is a drive that supports a second LBA format, with 4096-byte blocks.
 type otherFormat struct {
 	*nvmesim.Drive
 	made []byte // the formats of the namespaces that were made

@@ -14,7 +14,7 @@ func TestBlank(t *testing.T) {
 	const size = 3 << 20
 	for name, tt := range map[string]struct {
 		drive nvmesim.Config
-		write int64 // -1 for nothing
+		write int64 // offset at which data is written; -1 writes nothing
 		holds string
 	}{
 		"zeroes":             {nvmesim.Config{}, -1, ""},

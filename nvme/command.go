@@ -14,7 +14,7 @@ const (
 	OpIdentify    uint8 = 0x06
 	OpFormat      uint8 = 0x80
 	OpSanitize    uint8 = 0x84
-	OpWriteZeroes uint8 = 0x08 // I/O
+	OpWriteZeroes uint8 = 0x08 // an I/O command
 
 	OpSetFeatures         uint8 = 0x09
 	OpGetFeatures         uint8 = 0x0a
@@ -75,7 +75,8 @@ func milliseconds(d time.Duration) uint32 {
 	return uint32(min(max(whole, 1), math.MaxUint32))
 }
 
-// Identify asks for the data structure cns of a namespace (0 for the controller's own).
+// Identify returns an Identify command for the data structure selected by cns. Use namespace 0 for data about the
+// controller.
 func Identify(cns uint8, namespace uint32) Command {
 	return Command{Opcode: OpIdentify, Namespace: namespace, CDW10: uint32(cns), DataLen: PageSize}
 }
@@ -88,10 +89,11 @@ func GetLog(page uint8, length uint32) Command {
 	}
 }
 
-// sanitizeTimeout bounds the command, not the sanitize: completion only means that it started.
+// sanitizeTimeout limits only the Sanitize command, which completes as soon as the operation has started in the drive.
 const sanitizeTimeout = 10 * time.Second
 
-// Sanitize starts action in restricted mode (AUSE=0): a drive whose sanitize fails refuses user data by itself.
+// Sanitize returns a command that starts the action in restricted mode (AUSE=0). In that mode, the drive rejects I/O
+// after a failed sanitize.
 func Sanitize(action SanitizeAction) Command {
 	return Command{Opcode: OpSanitize, CDW10: uint32(action), Timeout: sanitizeTimeout}
 }
@@ -146,7 +148,7 @@ func GetFeature(id uint8, namespace uint32, byDefault bool) Command {
 	return Command{Opcode: OpGetFeatures, Namespace: namespace, CDW10: uint32(id) | bit(byDefault, 8)}
 }
 
-// SetFeature sets a feature; saved ones survive a reset.
+// SetFeature returns a command that sets a feature. A saved value survives a reset.
 func SetFeature(id uint8, namespace, value uint32, saved bool) Command {
 	return Command{Opcode: OpSetFeatures, Namespace: namespace, CDW10: uint32(id) | bit(saved, 31), CDW11: value}
 }

@@ -17,9 +17,9 @@
 // # Terms
 //
 // A controller is one PCI function. Its namespaces may be shared with other controllers of the same NVM subsystem. A
-// subsystem is exclusive when every controller in it is ours and idle; only then may a command that reaches the whole
-// subsystem be sent. An [Assurance] of purge means that the data cannot be recovered by any means known, clear that
-// it cannot be read back through the interface.
+// subsystem is exclusive if all its controllers belong to the caller and are idle. Commands that affect the whole
+// subsystem are sent only in that case. The [Assurance] level purge means that no known technique can recover the data.
+// The level clear means that the data cannot be read through the drive's interface.
 //
 // # Choosing an erase
 //
@@ -32,13 +32,13 @@
 //		fmt.Println(attempt, attempt.Assurance())
 //	}
 //
-// Attempts are in order: a later one may run only if the drive rejected the one before it as unsupported. The program
-// examples/nvme-plan carries one out.
+// A plan lists its methods in order. A later method may run only if the drive rejected the previous one as unsupported.
+// The program examples/nvme-plan executes a plan.
 //
 // # Concurrency
 //
-// Values, and functions of values, are safe for concurrent use. A [Transport] belongs to one goroutine, and one [Erase] at a
-// time may run on an NVM subsystem.
+// The value types and pure functions are safe for concurrent use. A [Transport] must be used by one goroutine only, and
+// only one [Erase] at a time may run on an NVM subsystem.
 //
 // # Limits
 //

@@ -63,7 +63,7 @@ type eraser struct {
 	record     Record
 
 	totalCapacity    uint64 // TNVMCAP; 0 if not reported
-	hasAllocatedList bool   // namespaces includes those of other controllers
+	hasAllocatedList bool   // the namespaces field includes the namespaces of other controllers
 }
 
 // namespace is an allocated namespace.
@@ -119,8 +119,8 @@ func (e *eraser) eraseAndVerify(ctx context.Context) error {
 	return e.restoreAndVerify(ctx)
 }
 
-// restoreAndVerify checks the marks, restores the baseline layout and verifies that layout. Features are restored first,
-// because a guest's settings can make erased blocks unreadable.
+// restoreAndVerify checks that the canaries are gone, restores the baseline layout and verifies that layout. Features
+// are restored first, because a guest's settings can make erased blocks unreadable.
 func (e *eraser) restoreAndVerify(ctx context.Context) error {
 	if r, ok := e.t.(Resetter); ok {
 		if err := e.retryWrite(ctx, busyLimit, func() error { return r.Reset(ctx) }); err != nil {
@@ -138,7 +138,8 @@ func (e *eraser) restoreAndVerify(ctx context.Context) error {
 		return err
 	}
 	markedBytes := totalBytes(slices.DeleteFunc(slices.Clone(e.namespaces), func(s namespace) bool { return !e.isMarked(s) }))
-	// New namespaces can lie anywhere, so the marks vouch for them only if they covered the whole capacity.
+	// A new namespace can occupy any part of the drive, so the canaries prove it erased only if they were spread over
+	// the whole capacity.
 	markedAll := markedBytes > 0 && isNear(uint64(markedBytes), uint64(totalBytes(e.namespaces))+e.controller.FreeCapacity)
 	if err := e.deleteTemporary(ctx); err != nil {
 		return err
@@ -198,7 +199,8 @@ func (e *eraser) erase(ctx context.Context) error {
 	return &BlockedError{Model: e.controller.Model, Rejected: e.record.Rejected}
 }
 
-// strength ranks methods: a purge, then a vendor-defined format, then zeroing, which misses spare blocks.
+// strength ranks an erase method. A purge is strongest, followed by a vendor-defined format. Zeroing is weakest,
+// because it misses spare blocks.
 func strength(m Method) int {
 	switch {
 	case m.Assurance() == Purge:

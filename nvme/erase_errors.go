@@ -14,7 +14,7 @@ func (e *IdentityError) Error() string {
 	return fmt.Sprintf("the drive has the serial number %q, not %q: nothing was erased", e.Have, e.Want)
 }
 
-// ErrNoDevice is wrapped by the I/O errors of a [Transport] for a namespace that the host does not expose.
+// ErrNoDevice means that the host has no block device for a namespace. A [Transport] wraps it in its I/O errors.
 var ErrNoDevice = errors.New("the host has no block device for the namespace")
 
 // StaleNodeError reports a device node that is missing or leads to a different device. Nothing was written through it.
@@ -101,7 +101,8 @@ func (e *ChangedError) Error() string {
 	return "the drive was erased but must not be reused: " + e.Reason
 }
 
-// LayoutError reports that the namespaces differ from the baseline or, without a baseline, from those before the erase.
+// LayoutError reports that the namespaces differ from the baseline. If there is no baseline, it reports that the erase
+// changed them.
 type LayoutError struct{ Before, After string }
 
 func (e *LayoutError) Error() string {

@@ -31,7 +31,7 @@ func (h host) Users(context.Context, string) ([]string, error) { return h, nil }
 func (host) Driver(context.Context, string) (string, error)    { return "nvme", nil }
 func (host) Bind(context.Context, string, string) error        { return nil }
 
-// journal keeps an attempt in memory, as a file does for the next process.
+// journal is an in-memory replacement for the journal file.
 type journal struct{ a nvme.Attempt }
 
 func (j *journal) Load() (nvme.Attempt, error) { return j.a, nil }
@@ -164,7 +164,7 @@ func TestNothingIsSentToADriveThatMustNotBeErased(t *testing.T) {
 	}
 }
 
-// A drive that rejects its advertised commands gets no weaker method, and the error names the remedy.
+// If a drive rejects the commands it advertises, no weaker method is tried, and the error says how to fix the drive.
 func TestFrozenDriveIsReportedAsBlocked(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]nvmesim.Config{
@@ -243,7 +243,7 @@ func TestFailedSanitize(t *testing.T) {
 	}
 }
 
-// The next process must format again, however far the first one got.
+// An interrupted format is repeated after a restart, regardless of how far it had progressed.
 func TestPowerLossDuringFormat(t *testing.T) {
 	t.Parallel()
 	crash := ""
@@ -336,7 +336,7 @@ func drives(r *rand.Rand, interrupt func(string) error) *nvmesim.Drive {
 	d := nvmesim.New(c)
 	for id := 1; id <= c.Namespaces; id++ {
 		for range 1 + r.IntN(3) {
-			_ = d.Write(uint32(id), secret, int64(r.IntN(64<<10-len(secret)))) // always inside
+			_ = d.Write(uint32(id), secret, int64(r.IntN(64<<10-len(secret)))) // cannot fail: the offset is within the namespace
 		}
 	}
 	if c.Manage && half() {
@@ -375,8 +375,8 @@ func play(ctx context.Context, seed uint64, change func(*nvme.Options) nvme.Host
 	return false, d, fmt.Errorf("no end after 8 runs: %w", err)
 }
 
-// TestCleanDrivesHoldNothing: whatever a drive does and wherever the process ends, a drive that is called clean holds no
-// data of a tenant.
+// TestCleanDrivesHoldNothing checks that a drive reported as clean holds no tenant data, for random drive faults and
+// crash points.
 func TestCleanDrivesHoldNothing(t *testing.T) {
 	t.Parallel()
 	runs := uint64(1000)

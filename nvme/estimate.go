@@ -2,7 +2,8 @@ package nvme
 
 import "time"
 
-// zeroRate is the assumed throughput in bytes per second. Real drives range from half of it to several times as much.
+// zeroRate is the assumed speed of zeroing, in bytes per second. Real drives are between half as fast and several times
+// faster.
 const zeroRate = 1 << 30
 
 // notReported marks a missing estimate in the Sanitize Status log. Older drives use 0.

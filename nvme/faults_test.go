@@ -43,7 +43,7 @@ func (d hookedDrive) Reset(ctx context.Context) error {
 	return d.Drive.Reset(ctx)
 }
 
-// disk keeps an attempt as a file does: as JSON.
+// disk is a journal that stores the attempt as JSON, like the real journal file.
 type disk struct{ text []byte }
 
 func (j *disk) Load() (a nvme.Attempt, err error) {
@@ -70,7 +70,8 @@ func alwaysErased(c nvme.Command, buf []byte) {
 	}
 }
 
-// TestUnknownDetachedNamespaces: a drive that manages namespaces and does not list them may hide a tenant's data.
+// TestUnknownDetachedNamespaces covers a drive that supports namespace management but does not list detached
+// namespaces, which may hold a tenant's data.
 func TestUnknownDetachedNamespaces(t *testing.T) {
 	t.Parallel()
 	for _, status := range []nvme.Status{0x4002, nvme.StatusTransient} {
@@ -116,7 +117,7 @@ func TestFinishedSanitizeIsNotBelieved(t *testing.T) {
 	}
 }
 
-// The next process cannot check the canaries of deleted namespaces, so it erases again.
+// After a restart the erase is repeated, because canaries in deleted namespaces cannot be checked.
 func TestCrashDuringRecreationRepeatsErase(t *testing.T) {
 	t.Parallel()
 	d, managed := nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true, Manage: true, Namespaces: 2}), 0
@@ -128,7 +129,7 @@ func TestCrashDuringRecreationRepeatsErase(t *testing.T) {
 		}
 		return nil
 	}}
-	if _, err := eraseWithJournal(t, d, nil, nil); err != nil { // then the drive's log can tell what came after a sanitize
+	if _, err := eraseWithJournal(t, d, nil, nil); err != nil { // after a first sanitize, the drive's log shows whether anything was written since
 		t.Fatal(err)
 	}
 	o := nvme.Options{
@@ -189,7 +190,7 @@ type unwritten struct{ *nvmesim.Drive }
 
 func (d unwritten) ReadAt(ctx context.Context, id uint32, buf []byte, offset int64) error {
 	err := d.Drive.ReadAt(ctx, id, buf, offset)
-	value, _ := d.AdminResult(ctx, nvme.GetFeature(nvme.FeatureErrorRecovery, id, false), nil) // the drive has it
+	value, _ := d.AdminResult(ctx, nvme.GetFeature(nvme.FeatureErrorRecovery, id, false), nil) // cannot fail: the drive supports this feature
 	if err == nil && value != 0 && bytes.Count(buf, []byte{0}) == len(buf) {
 		return errors.New("no data available")
 	}
@@ -235,7 +236,7 @@ func TestNamespaceOfAnotherControllerPreventsErase(t *testing.T) {
 	}
 }
 
-// attachedTo says that each namespace belongs to controller 7.
+// attachedTo reports every namespace as attached to controller 7.
 type attachedTo struct{ *nvmesim.Drive }
 
 func (d attachedTo) Admin(ctx context.Context, c nvme.Command, buf []byte) error {
@@ -296,7 +297,8 @@ type moved struct{ host }
 
 func (moved) Serial(context.Context, string) (string, error) { return "S2", nil }
 
-// The users of the drive at the address say nothing about the opened drive.
+// If another drive is now at the address, checking that address for users does not show that the opened drive is
+// unused.
 func TestAddressOfAnotherDrive(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true})
@@ -306,7 +308,7 @@ func TestAddressOfAnotherDrive(t *testing.T) {
 	}
 }
 
-// worn fails to read what it has zeroed.
+// worn is a drive on which reads of zeroed blocks fail.
 type worn struct {
 	*nvmesim.Drive
 	zeroed *bool
@@ -360,7 +362,8 @@ func TestOldJournalKeepsNewNamespaces(t *testing.T) {
 	}
 }
 
-// TestOnlyFreeCapacity: a drive whose namespaces are all deleted is formatted through a new one, which it keeps.
+// TestOnlyFreeCapacity checks that a drive without namespaces is erased by creating and formatting a namespace, which
+// is then kept.
 func TestOnlyFreeCapacity(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, Format: true, Manage: true})

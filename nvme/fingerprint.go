@@ -87,8 +87,8 @@ func (f Fingerprint) IsZero() bool { return f.Version == 0 }
 
 // Changes describes how a later fingerprint differs from f. The result is empty if there is no sign of a write.
 //
-// Counters that went down are not a change, because some drives lose counts with their power. In that case store now in
-// place of f, so that later writes are compared with the lower counters.
+// A decrease in the counters is not reported, because some drives lose counts when they lose power. In that case the
+// caller should replace f with the newer fingerprint, so that later writes are compared with the lower counters.
 func (f Fingerprint) Changes(now Fingerprint) []string {
 	switch {
 	case f.IsZero():

@@ -16,7 +16,7 @@ func NextFirmware(ctx context.Context, t Transport) (string, error) {
 	if err := t.Admin(ctx, GetLog(logFirmware, 512), page); err != nil {
 		return "", err
 	}
-	now, next := page[0]&7, page[0]>>4&7 // slots, from 1; 0 for none
+	now, next := page[0]&7, page[0]>>4&7 // firmware slot numbers start at 1; 0 means none
 	if next == 0 || next == now {
 		return "", nil
 	}

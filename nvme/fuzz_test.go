@@ -8,7 +8,7 @@ import (
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
-// strange answers every command with the same bytes, and keeps nothing.
+// strange is a drive that answers every command with the same bytes and stores no data.
 type strange struct {
 	page []byte
 	*clock

@@ -91,7 +91,8 @@ func (n Namespace) Reformat(id uint32, erase SecureErase, timeout time.Duration)
 	return c
 }
 
-// DecodeNamespace reads an Identify Namespace structure. A namespace that does not exist is all zero and an error.
+// DecodeNamespace decodes an Identify Namespace structure. It returns an error if the structure is all zero, which
+// means that the namespace does not exist.
 func DecodeNamespace(b []byte) (Namespace, error) {
 	if err := checkPage("identify namespace", b); err != nil {
 		return Namespace{}, err
@@ -126,8 +127,8 @@ func decodeFormats(b []byte) formatTable {
 	return table
 }
 
-// find returns the parameters with which a namespace gets the layout want. Settings that want leaves open are taken from
-// current if that has the same block and metadata size.
+// find returns the format parameters that produce the wanted layout. Unspecified settings are copied from the current
+// format if it has the same block and metadata size.
 func (t formatTable) find(want Layout, current Namespace) (Namespace, bool) {
 	for _, n := range append([]Namespace{current}, t.entries...) {
 		if n.BlockSize == 0 || n.BlockSize != want.BlockSize || n.MetadataSize != want.Metadata {
@@ -161,8 +162,8 @@ func decodeCommandSet(b []byte) uint8 {
 	return commandSetNVM
 }
 
-// DecodeNamespaceList reads the active (CNS 02h) or allocated (CNS 10h) namespace identifiers, ascending, 0 ends the
-// list.
+// DecodeNamespaceList decodes a list of active (CNS 02h) or allocated (CNS 10h) namespace identifiers. The list is in
+// ascending order and ends at the first zero.
 func DecodeNamespaceList(b []byte) []uint32 {
 	var ids []uint32
 	for ; len(b) >= 4; b = b[4:] {
@@ -179,11 +180,11 @@ func DecodeNamespaceList(b []byte) []uint32 {
 // A count beyond the buffer is an error.
 func DecodeControllerList(b []byte) ([]uint16, error) {
 	if len(b) < 2 {
-		return nil, fmt.Errorf("controller list has %d bytes", len(b))
+		return nil, fmt.Errorf("controller list is too short: %d bytes", len(b))
 	}
 	n := int(binary.LittleEndian.Uint16(b))
 	if len(b) < 2+2*n {
-		return nil, fmt.Errorf("controller list announces %d identifiers in %d bytes", n, len(b))
+		return nil, fmt.Errorf("controller list is truncated: %d identifiers do not fit in %d bytes", n, len(b))
 	}
 	ids := make([]uint16, n)
 	for i := range ids {

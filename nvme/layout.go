@@ -57,12 +57,13 @@ func (l Layout) hasFormat(want Layout) bool {
 	return l.BlockSize == want.BlockSize && l.Metadata == want.Metadata && l.Protection == want.Protection && sameMode
 }
 
-// satisfies reports whether l has the format of want and nearly its size.
+// satisfies reports whether l has the wanted format and approximately the wanted size.
 func (l Layout) satisfies(want Layout) bool {
 	return l.hasFormat(want) && isNear(l.Blocks, want.Blocks)
 }
 
-// isNear allows a size to be up to 1 % below want, because some drives cannot allocate all the capacity that they free.
+// isNear reports whether a size is close enough to want. It may be up to 1 % smaller, because some drives cannot
+// reallocate all freed capacity.
 func isNear(size, want uint64) bool { return size <= want && size >= want-want/100 }
 
 func (l Layout) formatName() string {
@@ -115,7 +116,7 @@ func (e *eraser) needsRebuild() bool {
 	})
 }
 
-// layoutChange records the commands that restoring the baseline needed.
+// layoutChange records which commands were needed to restore the baseline.
 type layoutChange struct{ reformatted, recreated bool }
 
 // restoreLayout gives the erased drive the namespaces of the baseline. Without a baseline it checks that the erase has not

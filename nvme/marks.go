@@ -75,7 +75,7 @@ func chooseLocations(key []byte, id uint32, n Namespace, namespaces int) (patter
 func (m Marks) validate() error {
 	for _, place := range slices.Concat(m.Patterns, m.Hashes) {
 		if place.Length <= 0 || place.Length > largestBlock || place.Offset < 0 {
-			return fmt.Errorf("%d bytes at %d of namespace %d cannot have been marked", place.Length, place.Offset, place.Namespace)
+			return fmt.Errorf("invalid canary or sample location: %d bytes at offset %d of namespace %d", place.Length, place.Offset, place.Namespace)
 		}
 	}
 	return nil
@@ -105,8 +105,8 @@ func isConstant(b []byte) bool { return len(b) == 0 || bytes.Count(b, b[:1]) == 
 // isFillPattern reports whether b repeats one 32-bit value, as erased blocks may.
 func isFillPattern(b []byte) bool { return len(b) <= 4 || bytes.Equal(b[4:], b[:len(b)-4]) }
 
-// placeMarks prepares the verification. A namespace that rejects I/O, for example after a failed sanitize, is noted and erased
-// without marks.
+// placeMarks writes the canaries and hashes samples of the old content. If a namespace rejects I/O, for example after a
+// failed sanitize, that is recorded and the namespace is erased without them.
 func (e *eraser) placeMarks(ctx context.Context) error {
 	if e.o.Verify == VerifyNone {
 		return nil
@@ -148,7 +148,8 @@ func (e *eraser) placeMarks(ctx context.Context) error {
 	return e.writeCanaries(ctx, writer, planned)
 }
 
-// hashOldContent adds salted hashes of the samples to the marks. A fill pattern is left out: an erase may not change it.
+// hashOldContent adds salted hashes of the samples to the marks. It skips samples that hold a fill pattern, because
+// they may look the same after an erase.
 func (e *eraser) hashOldContent(ctx context.Context, s namespace, samples []Mark) error {
 	marks := &e.attempt.Marks
 	for _, m := range samples {

@@ -6,8 +6,9 @@ import (
 	"slices"
 )
 
-// prepareNamespaces makes the drive accessible before the first method runs, so that canaries can be written everywhere.
-// A sanitize also erases inaccessible parts, so for it a failure is only noted.
+// prepareNamespaces makes the whole drive accessible before the first erase method runs, so that canaries can be
+// written everywhere. If the method is a sanitize, a failure is only recorded, because a sanitize also erases
+// inaccessible parts.
 func (e *eraser) prepareNamespaces(ctx context.Context, first Method) error {
 	var err error
 	if !first.isSanitize() || e.controller.NamespaceMgmt && (len(e.namespaces) == 0 || e.needsRebuild()) {
@@ -30,7 +31,8 @@ func (e *eraser) prepareNamespaces(ctx context.Context, first Method) error {
 	return e.refreshDrive(ctx)
 }
 
-// reformatUnreadable restores the baseline format of namespaces that the transport cannot read in a guest's format.
+// reformatUnreadable restores the baseline format of each namespace that a guest left in a format which the transport
+// cannot read.
 func (e *eraser) reformatUnreadable(ctx context.Context) error {
 	var unreadable []namespace
 	for _, s := range e.namespaces {
@@ -144,8 +146,8 @@ func (e *eraser) coverFreeCapacity(ctx context.Context) error {
 	return e.refreshDrive(ctx)
 }
 
-// chooseCoverFormat returns the format for a namespace over unallocated capacity. It prefers one without metadata, and
-// among those one that is in use, because some drives allow only one format at a time.
+// chooseCoverFormat returns the format for a namespace that covers the unallocated capacity. It prefers formats without
+// metadata. Among those it prefers a format that is already in use, because some drives allow only one at a time.
 func (e *eraser) chooseCoverFormat(ctx context.Context) (Namespace, error) {
 	for _, s := range e.namespaces {
 		if s.BlockSize > 0 && s.MetadataSize == 0 {
@@ -167,7 +169,7 @@ func (e *eraser) chooseCoverFormat(ctx context.Context) (Namespace, error) {
 // createNamespace creates a namespace with the size and format of n. If the drive lacks the capacity, up to 1 % less is tried.
 func (e *eraser) createNamespace(ctx context.Context, n Namespace) error {
 	blocks := n.Size
-	for less := max(blocks>>17, 1); ; less *= 2 { // 64 MiB of 8 TiB at first
+	for less := max(blocks>>17, 1); ; less *= 2 { // for an 8 TiB namespace, the first reduction is 64 MiB
 		page := NewNamespace(blocks, n.FormatIndex)
 		page[26] |= byte(bit(n.Extended, 4))
 		page[29] = n.Protection
@@ -186,8 +188,8 @@ func (e *eraser) deleteNamespace(ctx context.Context, id uint32) error {
 	return nil
 }
 
-// isTemporary reports whether this erase or an interrupted one created the namespace. A namespace created on a drive that
-// had none is kept.
+// isTemporary reports whether this erase, or an interrupted earlier one, created the namespace for temporary use. If
+// the drive had no namespaces, the new one is permanent.
 func (e *eraser) isTemporary(s namespace) bool {
 	return len(e.attempt.Known) > 0 && !slices.Contains(e.attempt.Known, s.ID)
 }

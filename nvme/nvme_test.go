@@ -70,8 +70,8 @@ func TestPolicyValidate(t *testing.T) {
 	}
 }
 
-// TestLifecycleNeverSkipsCleaning walks random events: once a guest had the drive, only a finished cleaning or an
-// operator who forces it makes the drive available again.
+// TestLifecycleNeverSkipsCleaning applies random events. After a guest has used the drive, only a finished erase or an
+// operator's override may make it available again.
 func TestLifecycleNeverSkipsCleaning(t *testing.T) {
 	t.Parallel()
 	events := []nvme.Event{

@@ -8,8 +8,8 @@ import (
 	"github.com/go-cyborg/cyborg/internal/backoff"
 )
 
-// Options select the drive that [Erase] erases and the way it does so. Serial is required; Address is required if the
-// Host needs it.
+// Options select the drive for [Erase] and configure the erase. Serial is required; Address is required if the Host
+// needs it.
 type Options struct {
 	// Serial is the drive's serial number. A drive with a different one is never touched.
 	Serial string
@@ -64,7 +64,7 @@ type Progress struct {
 	Done    float64       // 0 to 1; stays 0 if the drive reports no progress
 	Left    time.Duration // estimated remaining time; 0 if unknown
 	Stalled bool          // the drive has made no progress for several minutes
-	// Bytes of TotalBytes have been read. Both are 0 except while a whole drive is read.
+	// Bytes is the number of bytes read so far, out of TotalBytes. Both are set only while a whole drive is being read.
 	Bytes, TotalBytes int64
 }
 

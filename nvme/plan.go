@@ -42,20 +42,21 @@ func (m Method) isCrypto() bool { return m == MethodSanitizeCrypto || m == Metho
 
 // Topology describes the controllers and namespaces that an erase command would affect or miss.
 type Topology struct {
-	// Exclusive: every controller of the NVM subsystem is ours and idle or part of this cleanup.
+	// Exclusive means that every controller of the NVM subsystem belongs to the caller and is idle or part of this
+	// erase.
 	Exclusive bool
-	// Writable: every namespace to be cleaned can be written (not protected, not zoned or key-value).
+	// Writable means that no namespace to be erased is write-protected, zoned or key-value.
 	Writable bool
-	// Detached: allocated namespaces exist that are attached to no controller; only a sanitize reaches them.
+	// Detached means that some namespaces are not attached to any controller. Only a sanitize erases them.
 	Detached bool
-	// Unallocated: there is capacity outside of every namespace; only a sanitize reaches it.
+	// Unallocated means that some capacity belongs to no namespace. Only a sanitize erases it.
 	Unallocated bool
-	// Zoned: a namespace is zoned; only a sanitize is relied on to erase it.
+	// Zoned means that the drive has a zoned namespace. Only a sanitize is trusted to erase it.
 	Zoned bool
 }
 
-// Plan is the erase of one drive. Attempts are in order; a later one may run only if the drive rejected the one
-// before it as unsupported ([Status.Unsupported]) before anything started.
+// Plan lists the erase methods to try on one drive, in order. A later method may run only if the drive rejected the
+// previous one as unsupported ([Status.Unsupported]) without starting it.
 type Plan struct{ Attempts []Method }
 
 // RefusedError reports that a drive cannot be erased under the policy. Such a drive must not be given to a tenant.

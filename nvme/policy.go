@@ -8,7 +8,7 @@ type ClearAction string
 // ClearStrategy selects between crypto and block erase (key clear_strategy).
 type ClearStrategy string
 
-// The values of the two keys; an absent key means auto.
+// The values of clear_action and clear_strategy. An absent key means auto.
 const (
 	ActionAuto     ClearAction = "auto"
 	ActionSanitize ClearAction = "sanitize"
@@ -19,7 +19,7 @@ const (
 	StrategyBlock  ClearStrategy = "block"
 )
 
-// Policy is the erase an operator wants. The zero value is auto/auto.
+// Policy is the operator's choice of erase methods. The zero value sets both fields to auto.
 type Policy struct {
 	Action   ClearAction
 	Strategy ClearStrategy
@@ -57,5 +57,5 @@ func (p Policy) withDefaults() Policy {
 // PolicyError reports an invalid value in an erase policy.
 type PolicyError struct{ Key, Value, Reason string }
 
-// Error names key, value and what is allowed.
+// Error returns a message with the key, the invalid value and the allowed values.
 func (e *PolicyError) Error() string { return fmt.Sprintf("%s %q: %s", e.Key, e.Value, e.Reason) }

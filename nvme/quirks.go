@@ -13,7 +13,7 @@ type quirk struct {
 	reason   string
 }
 
-// quirks holds all model-specific knowledge. Each entry needs a public report.
+// quirks lists the known defects of drive models. Add an entry only if the defect has been reported publicly.
 var quirks = []quirk{
 	{
 		model: "SSDPEKNW", methods: []Method{MethodSanitizeCrypto, MethodSanitizeBlock},

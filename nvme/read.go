@@ -81,8 +81,9 @@ type skippedBytes struct {
 
 func (s skippedBytes) total() int64 { return s.unwritten + s.protection }
 
-// readErased reads from an erased namespace. Deallocated blocks, and with afterCrypto blocks that fail their protection
-// check, are counted and returned as zeroes. One such block fails a whole command, so the range is then read block by block.
+// readErased reads from an erased namespace. Deallocated blocks are counted and returned as zeroes. If afterCrypto is
+// true, so are blocks that fail their protection check. A single such block fails the whole command, so a failed range
+// is read again block by block.
 func (e *eraser) readErased(ctx context.Context, s namespace, buf []byte, offset int64, afterCrypto bool) (skippedBytes, error) {
 	isAccepted := func(err error) bool {
 		return statusOf(err).Code() == StatusUnwritten || afterCrypto && statusOf(err).isProtectionError()

@@ -43,7 +43,8 @@ type Verified struct {
 	Patterns   int    `json:"patterns"`             // canaries written before the erase and gone after it
 	Hashes     int    `json:"hashes"`               // samples of old content that are gone
 	Unreadable int    `json:"unreadable,omitempty"` // reads that failed with a status that is normal for erased blocks
-	// Samples is the number of reads of the final namespaces. They returned BytesRead of BytesTotal.
+	// Samples is the number of reads from the final namespaces. Together they covered BytesRead out of BytesTotal
+	// bytes.
 	Samples    int   `json:"samples,omitempty"`
 	BytesRead  int64 `json:"bytes_read,omitempty"`
 	BytesTotal int64 `json:"bytes_total,omitempty"`

@@ -2,8 +2,8 @@ package nvme
 
 import "context"
 
-// resumeSanitize waits for a running sanitize and reports whether it completes the journaled attempt. A sanitize that had
-// already finished qualifies only if the drive proves that nothing was written since. In all other cases the erase must
+// resumeSanitize waits for a running sanitize and reports whether it completes the attempt in the journal. A sanitize
+// that finished earlier is accepted only if the drive shows that nothing was written since. Otherwise the erase must
 // start again.
 func (e *eraser) resumeSanitize(ctx context.Context) (done bool, err error) {
 	log, known, err := e.readSanitizeLog(ctx)

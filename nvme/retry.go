@@ -10,7 +10,8 @@ import (
 
 const (
 	firstRetryPause = 250 * time.Millisecond
-	// busyLimit bounds the retries of one auxiliary command, so that a drive that only an erase can repair still gets it.
+	// busyLimit limits how long a non-erase command is retried on a busy drive. Without it, a drive that stays busy
+	// until it is erased would never be erased.
 	busyLimit = 2 * time.Minute
 )
 
@@ -40,7 +41,8 @@ func (e *eraser) retry(ctx context.Context, limit time.Duration, operation func(
 	}
 }
 
-// retryWrite is retry for an operation that changes the drive. It checks identity and users again after each pause.
+// retryWrite is like retry, for operations that change the drive. After each pause it checks the drive's identity and
+// users again.
 func (e *eraser) retryWrite(ctx context.Context, limit time.Duration, operation func() error) error {
 	first := true
 	return e.retry(ctx, limit, func() error {

@@ -66,7 +66,7 @@ type SanitizeLog struct {
 	Command          uint32  // SCDW10: dword 10 of the Sanitize that this log describes
 	BlockSeconds     uint32  // estimated seconds of a block erase; 0xffffffff = not reported
 	CryptoSeconds    uint32  // estimated seconds of a crypto erase; 0xffffffff = not reported
-	StateInformation uint8   // SSI, newer revisions
+	StateInformation uint8   // SSI field, present in newer revisions of the specification
 }
 
 const idleProgress = 0xffff
@@ -91,7 +91,8 @@ func DecodeSanitizeLog(b []byte) SanitizeLog {
 // Action returns the action of the Sanitize that the log describes.
 func (l SanitizeLog) Action() SanitizeAction { return SanitizeAction(l.Command & 7) }
 
-// Restricted reports whether a failure leaves the drive refusing everything but a new Sanitize (AUSE was 0).
+// Restricted reports whether the sanitize ran in restricted mode (AUSE=0), in which only a new Sanitize can recover the
+// drive from a failure.
 func (l SanitizeLog) Restricted() bool { return l.Command>>3&1 == 0 }
 
 // Done reports whether the most recent Sanitize succeeded and was sent with the given dword 10.

@@ -6,10 +6,10 @@ import (
 	"slices"
 )
 
-// State is the lifecycle state of a drive, spelled as device_state is in the database and in messages.
+// State is the lifecycle state of a drive. Its values are those of device_state in the database and in messages.
 type State string
 
-// The states; a drive may be handed out in Available only.
+// The lifecycle states. Only an Available drive may be given to a guest.
 const (
 	Available       State = "available"
 	Allocated       State = "allocated"
@@ -37,7 +37,7 @@ const (
 	EventWasNeverOurs Event = "was_never_ours" // another drive was found at the address
 )
 
-// transitions is the whole lifecycle; it is never written.
+// transitions lists all allowed state transitions. It is read-only.
 var transitions = map[State]map[Event]State{
 	Available:       {EventBind: Allocated, EventSuspectDirty: PendingCleaning, EventWasNeverOurs: PendingCleaning},
 	Allocated:       {EventBindUndone: Available, EventRelease: PendingCleaning, EventWasNeverOurs: Failed},
@@ -52,7 +52,7 @@ type StateError struct {
 	Event Event
 }
 
-// Error names state and event.
+// Error returns a message with the state and the event.
 func (e *StateError) Error() string {
 	return fmt.Sprintf("a drive in state %q does not take %q", e.State, e.Event)
 }

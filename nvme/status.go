@@ -93,28 +93,28 @@ func (s Status) Unknown() bool {
 	return false
 }
 
-// String is the masked code in hexadecimal, as logs and tables write it: "0x01d".
+// String formats [Status.Code] in hexadecimal, such as "0x01d".
 func (s Status) String() string { return fmt.Sprintf("0x%03x", uint16(s.Code())) }
 
-// StatusError is a command that the drive completed with an error.
+// StatusError reports that the drive completed a command with an error status.
 type StatusError struct {
 	Opcode uint8
 	Status Status
 }
 
-// Error names opcode and status.
+// Error returns a message with the opcode and the status.
 func (e *StatusError) Error() string {
 	return fmt.Sprintf("nvme command 0x%02x ended with status %s (do not retry: %t)", e.Opcode, e.Status, e.Status.DoNotRetry())
 }
 
-// UnknownOutcomeError is a command whose effect on the drive is not known: the host cancelled it or lost the controller
-// (EINTR after a controller reset, ENODEV). Inspect the drive before anything is repeated.
+// UnknownOutcomeError reports that a command may or may not have taken effect, because the host cancelled it (EINTR
+// after a controller reset) or lost the controller (ENODEV). Inspect the drive before repeating the command.
 type UnknownOutcomeError struct {
 	Opcode uint8
 	Err    error
 }
 
-// Error names opcode and cause.
+// Error returns a message with the opcode and the cause.
 func (e *UnknownOutcomeError) Error() string {
 	return fmt.Sprintf("nvme command 0x%02x: outcome unknown: %v", e.Opcode, e.Err)
 }

@@ -65,8 +65,8 @@ func actAsTenant(t *testing.T, r *rand.Rand, d *nvmesim.Drive, c nvmesim.Config,
 	}
 }
 
-// Whatever a tenant changes and wherever the process crashes, a working drive ends clean with its baseline layout, and a
-// drive that does not erase never ends clean.
+// For any tenant change and any crash point, a working drive must end up clean with its baseline layout. A drive that
+// only pretends to erase must never be reported as clean.
 func TestSeededTenantChangesEndWithCleanBaseline(t *testing.T) {
 	t.Parallel()
 	runs := uint64(1000)
@@ -129,7 +129,8 @@ func TestSlightlyShrunkNamespaceGetsItsFullSize(t *testing.T) {
 	}
 }
 
-// A sparse secret in a deleted namespace must be noticed even if no namespace can be created before the sanitize.
+// A small amount of data left in a deleted namespace must be detected, even if no namespace can be created before the
+// sanitize.
 func TestDeletedNamespaceIsVerifiedAfterRecreation(t *testing.T) {
 	t.Parallel()
 	for _, keep := range []bool{false, true} {

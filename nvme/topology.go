@@ -74,13 +74,14 @@ func (e *eraser) readTopology(ctx context.Context) (Topology, error) {
 			return t, err
 		}
 	}
-	if len(e.idlePorts) > 0 && e.mayHaveUnseenNamespaces() { // they would hold the other port's data
+	if len(e.idlePorts) > 0 && e.mayHaveUnseenNamespaces() { // unlisted namespaces could hold the other port's data
 		t.Exclusive = false
 	}
 	return t, nil
 }
 
-// mayHaveUnseenNamespaces reports whether neither a list nor the drive's capacity rules out further namespaces.
+// mayHaveUnseenNamespaces reports whether the drive may have namespaces that this controller does not see. Either the
+// allocated namespace list or the drive's capacity can rule that out.
 func (e *eraser) mayHaveUnseenNamespaces() bool {
 	seen := e.controller.FreeCapacity
 	for _, s := range e.namespaces {
@@ -89,8 +90,9 @@ func (e *eraser) mayHaveUnseenNamespaces() bool {
 	return !e.hasAllocatedList && (e.totalCapacity == 0 || seen < e.totalCapacity)
 }
 
-// checkOwnership fails if a namespace is attached to a controller that is not idle. It also fails if only an idle port has
-// the namespace and the baseline does not list it: being unmounted does not make that port's data ours.
+// checkOwnership fails if a namespace is attached to a controller that is not idle. It also fails for a namespace that
+// is attached only to an idle port and is not in the baseline. Such data belongs to that port, even if it is not
+// mounted.
 func (e *eraser) checkOwnership(ctx context.Context, s namespace, exclusive bool) error {
 	want, _ := e.findWanted(s.ID)
 	mayBelongToPort := s.Detached && !want.Attached && len(e.idlePorts) > 0

@@ -29,7 +29,7 @@ type Writer interface {
 
 // Resulter is an optional interface of a [Transport]. Without it, features that a guest changed are not restored.
 type Resulter interface {
-	// AdminResult is Admin with the result of the command: dword 0 of its completion.
+	// AdminResult is like Admin but also returns dword 0 of the command's completion.
 	AdminResult(ctx context.Context, c Command, buf []byte) (uint32, error)
 }
 
@@ -67,8 +67,9 @@ type Port struct {
 	Address string // as passed to [Host.Users]
 }
 
-// PortLister is an optional interface of a [Host]. A caller can use it to fill [Options.Idle] for a dual-port drive. [Erase]
-// then checks that those ports have no users, before each destructive command, and no namespaces of their own.
+// PortLister is an optional interface of a [Host]. A caller can use it to fill [Options.Idle] for a dual-port drive.
+// [Erase] then checks that those ports have no namespaces of their own. Before each destructive command, it also checks
+// that they have no users.
 //
 // A stopped guest is not a user, so a port that is itself assigned to guests must never be declared idle.
 type PortLister interface {

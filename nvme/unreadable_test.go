@@ -17,7 +17,7 @@ var errMute = errors.New("the namespace was not opened")
 func (mute) ReadAt(context.Context, uint32, []byte, int64) error  { return errMute }
 func (mute) WriteAt(context.Context, uint32, []byte, int64) error { return errMute }
 
-// A verification that read nothing has not passed.
+// Verification must fail if it could not read anything.
 func TestUnreadableDriveIsNotClean(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, Format: true, Keep: true})

@@ -12,11 +12,12 @@ import (
 
 const (
 	sectorSize = 512
-	// quickReadLimit is the largest drive that is read in full, rather than erased again, when canaries are missing.
+	// quickReadLimit is the maximum size of a drive that is verified by a full read when canaries are missing. A larger
+	// drive is erased again instead.
 	quickReadLimit = 60 * zeroRate
 )
 
-// errUnproven reports an erase whose effect cannot be shown, because a part of the drive had no canaries.
+// errUnproven means that an erase cannot be verified, because part of the drive had no canaries.
 var errUnproven = errors.New("the erase cannot be verified: not every namespace could be prepared with canaries")
 
 // erasedContent describes what erased blocks of a drive may contain besides zeroes. The specification leaves this to the
@@ -27,7 +28,7 @@ type erasedContent struct {
 	fill  []byte // a sector filled with a vendor's 32-bit pattern
 }
 
-// learn extends c by the content of a location that is known to be erased.
+// learn records in c what a location that is known to be erased contains.
 func (c *erasedContent) learn(content []byte) {
 	for sector := range slices.Chunk(content, sectorSize) {
 		switch {
@@ -118,7 +119,7 @@ func sharesSector(a, b []byte) bool {
 	return false
 }
 
-// readBack reads for the verification and records the read errors that it accepts.
+// readBack reads erased data for verification. It tolerates and records the read errors that are normal after an erase.
 func (e *eraser) readBack(ctx context.Context, s namespace, buf []byte, offset int64) (skippedBytes, error) {
 	skipped, err := e.readErased(ctx, s, buf, offset, e.record.Method.isCrypto())
 	if err != nil {
@@ -142,8 +143,9 @@ func (e *eraser) isMarked(s namespace) bool {
 	return slices.Contains(marks.HashedOnly, s.ID) || slices.ContainsFunc(marks.Patterns, func(m Mark) bool { return m.Namespace == s.ID })
 }
 
-// verifyLayout reads every namespace of the final layout. Samples suffice where isProven reports that the marks covered
-// a namespace. Otherwise they could miss sparse or encrypted data, so every block must be blank, or the result is errUnproven.
+// verifyLayout checks every namespace of the final layout. If isProven reports that canaries covered a namespace, only
+// samples are read. Otherwise every block must be blank, because samples could miss sparse or encrypted data. If that
+// cannot be shown, it returns errUnproven.
 func (e *eraser) verifyLayout(ctx context.Context, erased erasedContent, isProven func(namespace) bool) error {
 	if e.o.Verify == VerifyNone {
 		return nil
@@ -197,8 +199,8 @@ func (e *eraser) probeNamespace(ctx context.Context, s namespace) error {
 	return err
 }
 
-// extentsToVerify returns disjoint ranges: the fixed samples and random ones. It returns the whole namespace for VerifyFull,
-// and for a small drive on which no mark has shown that the erase works.
+// extentsToVerify returns the non-overlapping ranges to read, normally fixed and random samples. It returns the whole
+// namespace in VerifyFull mode, or if the drive is small and no canary or hashed sample has confirmed the erase.
 func (e *eraser) extentsToVerify(s namespace) iter.Seq[extent] {
 	found := e.record.Verification
 	hasNoMarks := found.Patterns+found.Hashes == 0
@@ -220,7 +222,8 @@ func (e *eraser) extentsToVerify(s namespace) iter.Seq[extent] {
 	return slices.Values(out)
 }
 
-// verifyExtents checks that ranges of a namespace look erased. The result opaque reports that protection errors hid content.
+// verifyExtents checks that ranges of a namespace look erased. It sets opaque to true if protection errors made some
+// content unreadable.
 func (e *eraser) verifyExtents(
 	ctx context.Context, s namespace, extents iter.Seq[extent], erased erasedContent, advance func(int64),
 ) (opaque bool, err error) {

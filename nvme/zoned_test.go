@@ -7,7 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 )
 
-// A zoned namespace takes no canaries, and samples miss sparse data.
+// Canaries cannot be written to a zoned namespace, and sampling can miss small amounts of data.
 func TestSparseDataOnAZonedDriveIsNotRecordedAsClean(t *testing.T) {
 	t.Parallel()
 	for _, keepsData := range []bool{false, true} {

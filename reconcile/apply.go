@@ -11,10 +11,10 @@ import (
 	"time"
 )
 
-// Apply executes a plan made by [Diff]. Devices fail independently, and the result has an outcome for each. A device
-// that changed concurrently is read and planned again, for at most three rounds. So is a device that needs a name or
-// PCI function which the plan frees. When ctx ends, Apply stops between two writes; unfinished deployables stay
-// withdrawn until the next report repairs them.
+// Apply executes a plan made by [Diff]. Devices fail independently, and the result has an outcome for each. A device is
+// read and planned again, for at most three rounds, if it changed concurrently or needs a name or PCI function that the
+// plan frees. When ctx ends, Apply stops between two writes; unfinished deployables stay withdrawn until the next
+// report repairs them.
 func (r *Runner) Apply(ctx context.Context, p Plan) Result {
 	return r.ApplyThen(ctx, p, func() {})
 }
@@ -138,13 +138,14 @@ type task struct {
 	plan  *DevicePlan
 	have  Device              // current stored state, including claims and new IDs
 	skip  []bool              // steps that need not be done
-	claim map[int64]time.Time // by deployable
+	claim map[int64]time.Time // timestamp of each claim, by deployable ID
 
 	changed bool     // the task changed a provider
 	wrote   []string // names of providers written
 	dropped []string // uuids of providers deleted
 	refused []int64  // deployables whose deletion or class change Placement refused
-	// undescribed are deployables that keep class and traits, because Placement does not know the new ones.
+	// undescribed lists the deployables that keep their stored class and traits, because Placement does not know the
+	// reported ones.
 	undescribed []int64
 }
 

@@ -255,8 +255,8 @@ func (u *run) reserveProvider(ctx context.Context, t *task, s Reserve) error {
 	return err
 }
 
-// raiseReservation raises a reservation to the required amount. It needs no claim on the row, because reserving more never makes a
-// device schedulable and the row is read again after a conflict.
+// raiseReservation raises a provider's reservation to the required amount. It does not claim the row: reserving more
+// never makes a device schedulable, and the row is read again after a conflict.
 func (u *run) raiseReservation(ctx context.Context, t *task, s Hold) error {
 	state := u.initialState(s.Name)
 	state.Class, state.Total, state.Reserved, state.KeepReserved, state.OldReserved = s.Class, s.Total, s.Reserved, true, s.Reserved
@@ -274,8 +274,8 @@ func (u *run) raiseReservation(ctx context.Context, t *task, s Hold) error {
 	return u.ensureReservation(ctx, t, &state)
 }
 
-// ensureReservation ensures a reservation. If this process wrote it before and the generation shows that it had to be rewritten,
-// it counts as restored.
+// ensureReservation makes sure that a provider has the required reservation. If this process had already written the
+// reservation and had to write it again, it is counted in [Result.Restored].
 func (u *run) ensureReservation(ctx context.Context, t *task, state *ProviderState) error {
 	again := state.KeepReserved && u.isLastInventory(state.UUID, lastWrite{0, state.Total, state.Reserved, state.Class})
 	err := u.writeProvider(ctx, t, state, u.Placement.Reserve)

@@ -8,9 +8,10 @@ import (
 // errDuplicateAllocated reports that a duplicate row blocks the update of a device.
 var errDuplicateAllocated = errors.New("a duplicate row of the device must be removed first, but its provider has allocations")
 
-// removeDuplicates removes free duplicate device rows before any other work. Both rows share a provider, which must not change
-// while the duplicate can still be bound, so the device waits for the removal. If Placement refuses it, the duplicate
-// is withdrawn. Only updates keep waiting then, because they may need one of the duplicate's names or functions.
+// removeDuplicates removes free duplicate device rows before any other work. A duplicate shares its provider with the
+// surviving row, and that provider must not change while the duplicate can still be bound. If Placement refuses the
+// removal, the duplicate is withdrawn instead. Updates of the surviving device then stay blocked, because they may need
+// the duplicate's names or functions.
 func (u *run) removeDuplicates(ctx context.Context, tasks []*task, outcomes []Outcome) {
 	left := map[key]error{}
 	for _, t := range tasks {

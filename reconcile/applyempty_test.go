@@ -6,7 +6,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// isEmptied reports whether the world keeps providers and this one has neither inventory nor traits.
+// isEmptied reports whether KeepProviders is set and the provider has neither inventory nor traits.
 func (w *world) isEmptied(provider string) bool {
 	inventories, _, err := w.placement.Inventories(provider)
 	traits, _, _ := w.placement.ProviderTraits(provider)

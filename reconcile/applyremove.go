@@ -21,8 +21,8 @@ func (u *run) deleteProvider(ctx context.Context, name string) error {
 	return err
 }
 
-// retireDeployable retires the provider of a deployable that is removed from a remaining device. If Placement refuses, the
-// deployable is retained.
+// retireDeployable deletes or empties the provider of a deployable that is being removed while its device stays. If
+// Placement refuses, the deployable is kept.
 func (u *run) retireDeployable(ctx context.Context, t *task, s DropProvider) error {
 	err := u.retireProvider(ctx, t, s)
 	if used := new(InUseError); errors.As(err, &used) {
@@ -42,8 +42,8 @@ func (u *run) addAllocatedProblem(t *task, p *Deployable, err error) {
 	u.addProblem(Problem{Reason: ReasonAllocated, Device: t.plan.Device(), Deployable: p.Name, Detail: err.Error()})
 }
 
-// withoutRefused filters out the row steps whose counterpart Placement refused: deleting a deployable or changing its
-// class or traits.
+// withoutRefused drops the database steps for changes that Placement refused, namely deleting a deployable or changing
+// its class or traits.
 func (t *task) withoutRefused(rows []Step) []Step {
 	if len(t.refused) == 0 && len(t.undescribed) == 0 {
 		return rows
@@ -151,8 +151,8 @@ func (t *task) dropsProvider(name string) bool {
 	})
 }
 
-// cleanUpAfterConflict retires providers that this run wrote while another run deleted their rows. DELETE carries no generation, so
-// they would otherwise leak.
+// cleanUpAfterConflict deletes or empties the providers that this run wrote while another run was deleting their rows.
+// They would otherwise leak, because Placement does not check the generation on DELETE.
 func (u *run) cleanUpAfterConflict(ctx context.Context, t *task, err error) {
 	if len(t.wrote) == 0 || !errors.Is(err, ErrStale) {
 		return

@@ -80,7 +80,7 @@ func BenchmarkDiff(b *testing.B) {
 	}
 }
 
-// BenchmarkDiffAdded is a first report.
+// BenchmarkDiffAdded measures the first report of a host.
 func BenchmarkDiffAdded(b *testing.B) {
 	for _, n := range []int{1000, 10000, 100000} {
 		b.Run(fmt.Sprintf("handles=%d", n), func(b *testing.B) {
@@ -95,7 +95,8 @@ func BenchmarkDiffAdded(b *testing.B) {
 	}
 }
 
-// BenchmarkDiffRespelt is a report in which every text is spelt differently.
+// BenchmarkDiffRespelt measures a report whose JSON strings are equivalent to the stored ones but formatted
+// differently.
 func BenchmarkDiffRespelt(b *testing.B) {
 	for _, n := range []int{1000, 10000, 100000} {
 		b.Run(fmt.Sprintf("handles=%d", n), func(b *testing.B) {
@@ -114,7 +115,7 @@ func BenchmarkDiffRespelt(b *testing.B) {
 	}
 }
 
-// BenchmarkManaged is the managed-mode pass before an unchanged report.
+// BenchmarkManaged measures the managed-mode comparison that precedes an unchanged report.
 func BenchmarkManaged(b *testing.B) {
 	for _, n := range []int{1000, 10000} {
 		b.Run(fmt.Sprintf("handles=%d", n), func(b *testing.B) {

@@ -226,8 +226,9 @@ func (c *change) diffDeployable(p, q *Deployable) {
 	})
 }
 
-// storedReservation returns the reservation that a published deployable's row accounts for. Anything above that in
-// Placement was reserved by an operator. A row without units may have kept one reserved unit for its allocations.
+// storedReservation returns the number of reserved units that a published deployable's row explains. Any further units
+// were reserved by an operator. A deployable without units may still have one reserved unit, kept for existing
+// allocations.
 func storedReservation(h *Device, p *Deployable) int {
 	total, reserved := DesiredReserved(h, p, true, max(0, len(p.Handles)-p.NumAccelerators))
 	if total == 0 {
@@ -236,9 +237,9 @@ func storedReservation(h *Device, p *Deployable) int {
 	return reserved
 }
 
-// countExtraUnits returns how many missing, held handles are not covered by num_accelerators and need extra units. Some
-// drivers keep counting a missing handle. The handle's return then triggers no update, so the inventory must be the
-// same before and after. Total minus reserved is the same either way.
+// countExtraUnits returns the number of units to add for held handles that are missing from the report and not counted
+// in num_accelerators. Some drivers keep counting a missing handle. It gets no extra unit, because its return would not
+// trigger an update that removes the unit again. The number of available units is the same in both cases.
 func countExtraUnits(q *Deployable, missing int) int {
 	return max(0, min(missing, len(q.Handles)+missing-q.NumAccelerators))
 }

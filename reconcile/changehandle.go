@@ -115,7 +115,7 @@ func (c *change) diffHandle(p *Deployable, h, q *Handle) {
 		c.addProblem(Problem{Reason: ReasonInfo, Deployable: p.Name, Handle: handleName(h), Field: "attach_info", Stored: h.Info, Detail: err.Error()})
 		return
 	}
-	want, _ := arq.ParseHandleInfo(q.Info) // the report was checked
+	want, _ := arq.ParseHandleInfo(q.Info) // cannot fail: the report was validated
 	switch was, is := managedOf(h.Type, have), managedOf(h.Type, want); {
 	case otherKeys(h.Type, have) == otherKeys(h.Type, want) && was != is:
 		c.addProblem(Problem{

@@ -2,9 +2,9 @@ package reconcile
 
 import "slices"
 
-// Check verifies that the row steps of p can be applied to the device's current state, now. It returns ErrStale if the
-// structure differs from p.Have, and ErrHeld if a step would delete or rewrite a held row or delete a newly disabled
-// device. A store calls it in the writing transaction, after locking and re-reading the device.
+// Check verifies that the database steps of p can be applied to the current state of the device. It returns ErrStale if
+// the structure differs from p.Have, and ErrHeld if a step would delete or rewrite a held row or delete a newly
+// disabled device. A store calls it in the writing transaction, after locking and re-reading the device.
 func (p *DevicePlan) Check(now *Device) error {
 	if !p.Have.SameStructure(now) {
 		return ErrStale

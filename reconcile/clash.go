@@ -11,9 +11,9 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// findClashes finds stored deployables that share a PCI function. Two drivers may report one card, as a PCI device and as
-// an mdev parent, and a Python conductor stores both. The winner is the disabled one, else the held one, else the older
-// one. The others stay withdrawn until it is removed.
+// findClashes finds stored deployables that share a PCI function. This happens if two drivers report one card, as a PCI
+// device and as an mdev parent, and a Python conductor stores both. One deployable keeps the function, in this order of
+// preference: disabled, held, oldest. The others stay withdrawn until that deployable is removed.
 func (d *differ) findClashes() {
 	if !mayShare(d.have.Devices) {
 		return
@@ -33,7 +33,8 @@ func (d *differ) findClashes() {
 	}
 }
 
-// markLost records that a stored deployable must be withdrawn because owner has its function.
+// markLost records that a stored deployable must be withdrawn because another deployable, owner, uses the same PCI
+// function.
 func (d *differ) markLost(r functionRow, owner string) {
 	if d.lost == nil {
 		d.lost, d.clash = map[int64]string{}, map[int]bool{}
@@ -42,8 +43,9 @@ func (d *differ) markLost(r functionRow, owner string) {
 	d.lost[r.deployable.ID] = handleName(r.handle) + " is an attach handle of " + owner
 }
 
-// findCrossHostClashes finds stored functions that another host also has under this host's root provider. The other host's rows must
-// not be changed, so this host's deployable is withdrawn. If a guest holds it, the other host's provider is reserved.
+// findCrossHostClashes finds PCI functions that are stored under two host names but share this host's root provider.
+// The other host's rows must not be changed, so this host's deployable is withdrawn. If a guest holds that deployable,
+// the other host's provider is reserved.
 func (d *differ) findCrossHostClashes() {
 	others := slices.SortedFunc(maps.Values(d.taken), func(a, b foreignFunction) int { return cmp.Compare(a.handle.ID, b.handle.ID) })
 	for _, other := range others {

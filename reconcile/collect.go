@@ -5,15 +5,15 @@ import (
 	"sync"
 )
 
-// collector publishes finished deployables in batches. Each statement covers all that finished during the previous one,
-// which keeps the gap between schedulable and bindable short.
+// collector publishes finished deployables in batches. Each batch contains the deployables that finished while the
+// previous batch was being written. This minimizes the time in which a device can be scheduled but not yet bound.
 type collector struct {
 	run      *run
 	outcomes []Outcome // written by the collector for tasks handed to it
 	done     chan struct{}
 
 	mu      sync.Mutex
-	more    sync.Cond // on mu
+	more    sync.Cond // uses mu as its lock
 	pending []*task
 	closed  bool
 }
@@ -31,7 +31,7 @@ func newCollector(ctx context.Context, u *run, outcomes []Outcome) *collector {
 	return c
 }
 
-// add hands over a finished device.
+// add queues a finished device for publishing.
 func (c *collector) add(t *task) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -60,8 +60,8 @@ func (c *collector) next() []*task {
 	return batch
 }
 
-// publishBatch publishes a batch. A lost claim is left to the run that took it; if the row was deleted, its provider is
-// retired.
+// publishBatch publishes a batch of deployables. It skips those that another run has claimed meanwhile. If a row was
+// deleted, its provider is deleted or emptied.
 func (c *collector) publishBatch(ctx context.Context, batch []*task) {
 	var claims []Claim
 	names := map[int64]string{}

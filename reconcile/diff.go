@@ -60,18 +60,18 @@ type differ struct {
 	tree Tree
 	find finder // looks up providers in tree
 
-	match []int // want -> have, -1 new, -2 repeated
-	found []int // have -> want, -1 not reported
+	match []int // index of the stored device for each reported one; -1 if new, -2 if reported twice
+	found []int // index of the reported device for each stored one; -1 if not reported
 	stub  []bool
 	stubs map[int]bool // reported devices that are also reported as a stub
 	twin  []twinRole
 	keeps map[int]int // duplicate row -> surviving row (the first, if several are held)
 
-	owners    map[string]int        // folded deployable name -> owner, see [differ.claimNames]
+	owners    map[string]int        // device number by case-folded deployable name; see [differ.claimNames]
 	functions map[key][]functionRow // see [differ.rowsOf]
-	clash     map[int]bool          // stored devices that lost a function, see [differ.findClashes]
-	lost      map[int64]string      // deployable that lost a function -> reason
-	given     map[key]int           // functions that get a row by this plan -> device, numbered as in owners
+	clash     map[int]bool          // stored devices whose PCI function belongs to another deployable; see [differ.findClashes]
+	lost      map[int64]string      // description of each such conflict, by deployable ID
+	given     map[key]int           // device number for each PCI function that this plan inserts
 	known     int                   // providers in the tree that belong to unchanged devices
 	plan      Plan
 }
@@ -79,7 +79,7 @@ type differ struct {
 // repeated marks a reported device whose control path was reported before.
 const repeated = -2
 
-// twinRole is the treatment of a stored device that has the same identity as another.
+// twinRole says how a duplicate device row is handled.
 type twinRole uint8
 
 const (
@@ -222,7 +222,7 @@ func (d *differ) resolveDuplicates(group []int) {
 	}
 	stub := slices.ContainsFunc(group, func(j int) bool { return d.stub[j] })
 	for _, j := range group {
-		d.stub[j] = stub // a stub that matches any duplicate freezes them all
+		d.stub[j] = stub // if a stub matches any of the duplicates, none of them is changed
 		switch {
 		case held > 1:
 			d.twin[j] = twinFrozen
@@ -408,8 +408,8 @@ func (d *differ) planNewDevices() {
 	}
 }
 
-// claimNamesAndFunctions claims names and functions for a new device. If some are taken, it still claims the rest, so that the winner
-// between two reported devices does not depend on the stored state.
+// claimNamesAndFunctions claims the deployable names and PCI functions of a new device. It claims the free ones even if
+// others are taken, so that a conflict between two reported devices has the same result regardless of the stored state.
 func (d *differ) claimNamesAndFunctions(w *Device, number int) (Problem, bool) {
 	name, named := d.claimNames(w, number)
 	function, free := d.claimAllFunctions(number, w)

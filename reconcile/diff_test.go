@@ -16,7 +16,7 @@ type (
 	mutation = func(*device)
 )
 
-// row is the stored form of vf(n), published, changed by the mutations.
+// row returns vf(n) as a stored, published device, with the mutations applied.
 func row(n int, ms ...mutation) device {
 	d := reported(n)
 	id := int64(10 * (n + 1))
@@ -33,7 +33,7 @@ func row(n int, ms ...mutation) device {
 	return d
 }
 
-// reported is vf(n) with slices of its own, changed by the mutations.
+// reported returns a deep copy of vf(n) with the mutations applied.
 func reported(n int, ms ...mutation) device {
 	d := vf(n)
 	for _, m := range ms {
@@ -84,7 +84,7 @@ func addHandle(id int64, text string, held bool) mutation {
 	}
 }
 
-// treeOf shows the providers of stored devices.
+// treeOf returns a provider tree for the stored devices.
 func treeOf(have []device) reconcile.Tree {
 	t := reconcile.Tree{Root: "root", Providers: []reconcile.Provider{{UUID: "root", Name: host}}}
 	for _, d := range have {
@@ -95,7 +95,7 @@ func treeOf(have []device) reconcile.Tree {
 	return t
 }
 
-// planText is a plan, one line each: verdicts with steps, then problems.
+// planText formats a plan as lines: first the verdicts with their steps, then the problems.
 func planText(p reconcile.Plan) []string {
 	var lines []string
 	for i := range p.Devices {
@@ -298,7 +298,7 @@ func TestDiff(t *testing.T) {
 			if test.lost {
 				tree = treeOf(nil)
 			}
-			for range 3 { // the same every time
+			for range 3 { // the result must be deterministic
 				p := reconcile.Diff(reconcile.Inventory{Host: host, Devices: test.have}, test.want, tree)
 				if diff := cmp.Diff(test.plan, planText(p)); diff != "" {
 					t.Fatal(diff)
@@ -356,7 +356,7 @@ func TestDesiredReserved(t *testing.T) {
 
 func TestIdentity(t *testing.T) {
 	t.Parallel()
-	// Names and uuids that Cyborg 17 was seen to give.
+	// These names and UUIDs were recorded from Cyborg 17.
 	for name, want := range map[string]string{
 		"h4host_A": "5d307dfd-11c5-3e4b-ab6d-8001a70a083a",
 		"h4host_B": "4a0d8fcc-705e-3aba-b5d7-7677639a2b28",

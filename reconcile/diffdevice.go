@@ -4,8 +4,8 @@ import (
 	"slices"
 )
 
-// planAdd plans a new device. One that needs cleanup and has no reported state may contain data, so it starts as pending_cleaning
-// with its handles in use.
+// planAdd plans the insertion of a new device. If the device needs cleanup and has no reported state, it may contain
+// data, so it starts as pending_cleaning with its handles in use.
 func (d *differ) planAdd(w *Device) DevicePlan {
 	fresh := *w
 	fresh.UUID = DeviceUUID(d.have.Host, w.ControlPath)
@@ -24,7 +24,7 @@ func (d *differ) planAdd(w *Device) DevicePlan {
 	return DevicePlan{Verdict: Add, Want: &fresh, Steps: steps}
 }
 
-// inUse copies deployables with every handle in use.
+// inUse returns a copy of the deployables in which every handle is marked as in use.
 func inUse(ds []Deployable) []Deployable {
 	ds = slices.Clone(ds)
 	for i := range ds {
@@ -44,8 +44,7 @@ func syncNew(d *Device, p *Deployable) SyncProvider {
 	}
 }
 
-// planRemove plans the removal of a free device. A provider that another device's
-// deployable owns stays.
+// planRemove plans the removal of a free device. It keeps any provider that belongs to a deployable of another device.
 func (d *differ) planRemove(j int) {
 	h := &d.have.Devices[j]
 	var steps []Step
@@ -134,8 +133,8 @@ func newReserveStep(h *Device, p *Deployable) Reserve {
 	return Reserve{Deployable: p.ID, Name: p.Name, Class: p.Class(), Total: total, Reserved: reserved, retained: retained}
 }
 
-// planSkippedDevice plans a device that is not compared with the report. It only keeps deployables unschedulable that are disabled
-// or have lost a function.
+// planSkippedDevice plans a device that is not compared with the report. The plan only ensures that its deployables
+// stay unschedulable if they are disabled or their PCI function belongs to another deployable.
 func (d *differ) planSkippedDevice(j int) {
 	h := &d.have.Devices[j]
 	var steps []Step

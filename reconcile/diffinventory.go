@@ -2,19 +2,19 @@ package reconcile
 
 import "slices"
 
-// DiffInventory is [Diff] for programs without Placement. It finds devices that are new, changed, removed, or missing
-// while in use. The plan contains only row steps; a device without any counts as unchanged.
+// DiffInventory is like [Diff], for programs without Placement. It finds devices that are new, changed, removed, or
+// missing while in use. The plan contains only database steps, and a device that needs none counts as unchanged.
 //
-// have may be an earlier report. If no device has an ID, devices and deployables are numbered from 1, and the steps
-// refer to those numbers.
+// The inventory may be an earlier report. If no device has an ID, devices and deployables are numbered from 1, and the
+// steps refer to those numbers.
 //
-// Two differences take more than one plan:
+// Two kinds of change cannot be completed by a single plan:
 //
-//   - managed: a device of which only the managed mode differs counts as unchanged, free or not, and is named in the
-//     plan's problems ([ReasonManaged]). [Managed] gives the changes of free devices; the example shows it.
-//   - The name of the host, which the names of deployables start with ([FromPCI]): the plan deletes a deployable of the
-//     former name, unless a guest has it. The problems say that the one of the new name waits ([ReasonFunctionTaken]);
-//     the plan after the deletion inserts it.
+//   - A changed managed mode. If nothing else differs, the device counts as unchanged and is listed in the
+//     plan's problems ([ReasonManaged]). [Managed] returns the updates for free devices, as the example shows.
+//   - A changed host name, which renames the deployables ([FromPCI]). The plan deletes each deployable with the
+//     former name, unless a guest has it. The renamed deployable is listed as a problem ([ReasonFunctionTaken]);
+//     the next plan inserts it.
 func DiffInventory(have Inventory, want []Device) Plan {
 	have.Devices = assignIDs(have.Devices)
 	plan := Diff(have, want, Tree{})

@@ -79,7 +79,7 @@ func TestDiffInventoryOfAnotherHostName(t *testing.T) {
 	if want := map[reconcile.ProblemReason]int{reconcile.ReasonFunctionTaken: 2, reconcile.ReasonMissing: 1}; !maps.Equal(reasons, want) {
 		t.Errorf("problems %v, want %v", reasons, want)
 	}
-	have.Devices[0].Deployables = nil // as the plan says
+	have.Devices[0].Deployables = nil // apply the planned deletion
 	plan = reconcile.DiffInventory(have, named("new"))
 	if len(plan.Devices) != 1 || plan.Devices[0].Device() != card || plan.Devices[0].Steps[0].String() != "insert deployable new_0000:00:00.0" {
 		t.Errorf("after the deletion: %v", planText(plan))
@@ -99,7 +99,7 @@ func TestManagedOfReports(t *testing.T) {
 	}
 }
 
-// drives selects an NVMe drive beside a card.
+// drives selects an NVMe drive and a card.
 func drives(t *testing.T, host string, s pci.Selector) []reconcile.Device {
 	t.Helper()
 	spec, err := pci.ParseDeviceSpec([]pci.OptionValue{{Text: `{}`}}, nil)
@@ -143,7 +143,8 @@ func TestFromPCIType(t *testing.T) {
 	}
 }
 
-// A partial report would remove the refused devices, and names without a host are not unique.
+// FromPCI must reject a selection with errors, because a partial report would remove devices. It must also reject an
+// empty host name, because deployable names would not be unique.
 func TestFromPCIRefuses(t *testing.T) {
 	t.Parallel()
 	spec, err := pci.ParseDeviceSpec([]pci.OptionValue{{Text: `{}`}}, nil)

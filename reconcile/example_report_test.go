@@ -13,7 +13,7 @@ import (
 func ExampleRunner() {
 	ctx := context.Background()
 	db, service := &reconciletest.Store{}, &reconciletest.Placement{}
-	_, _ = service.CreateProvider("", "compute-1", "") // nova-compute's
+	_, _ = service.CreateProvider("", "compute-1", "") // nova-compute normally creates this root provider
 	runner := &reconcile.Runner{Store: db, Placement: service}
 
 	card := reconcile.Device{

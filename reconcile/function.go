@@ -48,10 +48,12 @@ func areSiblingMdevs(a, b *Handle) bool {
 	return a.Type == arq.HandleMDEV && b.Type == arq.HandleMDEV && handleKeyOf(a) != handleKeyOf(b)
 }
 
-// claimFunctions claims the functions of new handles for a device, numbered as in [differ.claimNames]. stored is their
-// deployable, or nil if it is new. ok is false if a function is already stored or claimed, because two rows could be
-// bound to two guests. A row that this plan deletes still blocks, since it may have allocations, unless it is a free
-// row of the same deployable and is deleted in the same transaction.
+// claimFunctions claims the PCI functions of a device's new handles. Devices are numbered as in [differ.claimNames].
+// stored is the handles' deployable, or nil if that is new.
+//
+// ok is false if a function is already stored or claimed, because two rows for one function could be bound to two
+// guests. This applies even if the plan deletes the existing row, which may still have allocations. The exception is a
+// free row of the same deployable, which is deleted in the same transaction.
 func (d *differ) claimFunctions(number int, stored, q *Deployable, created []*Handle) (p Problem, ok bool) {
 	ok = true
 	for _, h := range created {

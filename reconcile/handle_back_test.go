@@ -12,7 +12,7 @@ import (
 func TestHandleComesBack(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		units           int // while the handle is missing
+		units           int // number of units reported while the handle is missing
 		total, reserved int
 	}{
 		"counted":     {1, 2, 1},

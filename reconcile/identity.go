@@ -64,8 +64,8 @@ const (
 	keyText = "text"
 )
 
-// key is the identity of a control path: type and address, else type and
-// canonical JSON, else type and text.
+// key returns the identity of a control path, which consists of its type and PCI address. Without an address it uses
+// the canonical JSON or, failing that, the raw string.
 func (p ControlPath) key() key {
 	k := key{kind: keyText, typ: p.Type, text: p.Info}
 	info, err := arq.ParseHandleInfo(p.Info)
@@ -79,7 +79,7 @@ func (p ControlPath) key() key {
 	return k
 }
 
-// cpidType is the only type of control paths.
+// cpidType is the only valid control path type.
 const cpidType = "PCI"
 
 // reportedKey returns the key of a reported control path, ignoring its type. A device with an invalid type thus matches

@@ -18,15 +18,15 @@ type Store interface {
 	// Insert atomically creates devices and their child rows, unpublished, and returns them with their IDs. It returns
 	// ErrStale if one exists, and a *FieldError if the database rejects a value.
 	Insert(ctx context.Context, host string, ds []Device) ([]Device, error)
-	// Withdraw sets the offers to NULL and claims the rows. ErrStale: a row
-	// is gone or newer than seen; nothing is written then.
+	// Withdraw sets rp_uuid of the deployables to NULL and claims their rows. If a row was deleted or changed since it
+	// was read, Withdraw writes nothing and returns ErrStale.
 	Withdraw(ctx context.Context, seen []Version) ([]Claim, error)
 	// Commit writes the row steps of one device and returns the updated device, including new IDs. It advances
 	// updated_at of the deployables in [DevicePlan.Touched], so that older plans cannot claim them. It returns ErrStale
 	// or ErrHeld as described at [DevicePlan.Check].
 	Commit(ctx context.Context, p DevicePlan) (Device, error)
-	// Offer sets rp_uuid where the claim still holds and returns the claims
-	// that do not.
+	// Offer publishes each deployable whose claim is still valid by setting its rp_uuid. It returns the claims that are
+	// no longer valid.
 	Offer(ctx context.Context, claims []Claim) (lost []Claim, err error)
 	// Remove deletes the whole device. It returns ErrHeld if the device is held, and ErrStale if it no longer matches
 	// d.
@@ -43,7 +43,7 @@ type Renamer interface {
 	RenameHost(ctx context.Context, from, to string) error
 }
 
-// Version is a deployable's row as it was read.
+// Version identifies the version of a deployable's row that was read.
 type Version struct {
 	ID        int64
 	UpdatedAt time.Time // zero is NULL
@@ -59,8 +59,8 @@ type Claim struct {
 
 // Placement is the interface through which a [Runner] uses the Placement service.
 type Placement interface {
-	// Tree reads every provider below the host's root. *NoRootError when
-	// Placement has no provider of that name.
+	// Tree reads every provider below the host's root. It returns a *NoRootError if Placement has no provider with the
+	// host's name.
 	Tree(ctx context.Context, host string) (Tree, error)
 	// Sync creates the provider where needed, then writes traits and
 	// inventory, and returns the generation after the last write.
@@ -76,15 +76,14 @@ type Placement interface {
 type ProviderState struct {
 	UUID, Name string
 	Parent     string // uuid of the host's root
-	// Generation of the provider as the tree showed it; Known says whether it
-	// was there.
+	// Generation is the provider's generation when the tree was read. Known is true if the provider was in the tree.
 	Generation int
 	Known      bool
 	Class      string
 	Traits     []string
 	// OldTraits are the traits of the stored row, which Traits replaces. Other traits of the provider are preserved.
 	OldTraits []string
-	// Total and Reserved of the one inventory; max_unit is Total.
+	// Total and Reserved are the amounts of the provider's single inventory. Its max_unit is set to Total.
 	Total, Reserved int
 	// KeepReserved preserves manual reservations: any amount reserved in Placement beyond OldReserved, the stored row's
 	// reservation, is added to Reserved.
@@ -100,8 +99,8 @@ type ProviderState struct {
 	Refresh func(ctx context.Context) (ProviderState, error)
 }
 
-// Reservation returns the amount to reserve, including manual reservations, given that Placement currently reserves
-// have units.
+// Reservation returns the amount to reserve, including manual reservations. The argument is the amount that is
+// currently reserved in Placement.
 func (s *ProviderState) Reservation(have int) int {
 	if !s.KeepReserved {
 		return s.Reserved
@@ -109,8 +108,8 @@ func (s *ProviderState) Reservation(have int) int {
 	return min(s.Total, s.Reserved+max(0, have-s.OldReserved))
 }
 
-// ErrStale reports that the database changed since the plan was made: re-read and
-// diff again.
+// ErrStale reports that the database changed after the plan was made. The caller should read it again and make a new
+// plan.
 var ErrStale = errors.New("inventory changed since it was read")
 
 // ErrHeld reports that a row cannot be deleted or rewritten because it is held.
@@ -191,7 +190,7 @@ func (e *UnknownNameError) Error() string {
 // a different UUID.
 type ForeignProviderError struct {
 	UUID, Name string
-	Root       string // root it is under; empty when the name belongs to another uuid
+	Root       string // the provider's actual root; empty if the name belongs to a different UUID
 }
 
 func (e *ForeignProviderError) Error() string {

@@ -23,10 +23,10 @@ type Device struct {
 	// StdBoardInfo and VendorBoardInfo are JSON or free text; nil is NULL.
 	StdBoardInfo, VendorBoardInfo *string
 	Status                        string      // enabled or maintaining; not set in reports
-	State                         DeviceState // StateUnset is NULL, or "not reported"
+	State                         DeviceState // StateUnset if the state is NULL or was not reported
 	ControlPath                   ControlPath
 	Deployables                   []Deployable
-	// Stub marks a reported device that must stay as it is stored.
+	// Stub marks a placeholder in a report. The matching stored device is left unchanged.
 	Stub bool
 }
 
@@ -48,8 +48,7 @@ type Deployable struct {
 	DriverName, BitstreamID *string
 	// Offer is the rp_uuid column. If it is empty (NULL), the deployable is withdrawn and cannot be bound.
 	Offer string
-	// UpdatedAt is the row's updated_at as read, the version that a claim is
-	// checked against; zero is NULL.
+	// UpdatedAt is the row's updated_at when it was read, or zero for NULL. It is used to detect concurrent changes.
 	UpdatedAt  time.Time
 	Attributes []Attribute
 	Handles    []Handle
@@ -112,8 +111,8 @@ func (d *Device) Held() bool {
 	return false
 }
 
-// isHeldOrDisabled reports whether the device is held or disabled, and so survives being unreported. A disabled card that drops off
-// the bus must still be disabled when it returns.
+// isHeldOrDisabled reports whether the device is held or disabled. Such a device is kept even if it is not reported, so
+// that a disabled card that drops off the bus is still disabled when it returns.
 func (d *Device) isHeldOrDisabled() bool { return d.Status == StatusMaintaining || d.Held() }
 
 // Held reports whether any handle of the deployable is held.

@@ -15,8 +15,8 @@ type ManagedPlan struct {
 	// Report is a copy of the discovered devices. Its cpid_info and attach_info use the stored bytes where they are
 	// equivalent, and the new bytes where Updates changes them.
 	Report []Device
-	// Updates are in-place changes of free handles, or of metadata that may
-	// change on held ones. Nothing may be written while Err is not nil.
+	// Updates lists the in-place changes to handles. For a held handle, only stateful and numa_node can change. Do not
+	// apply the updates if Err returns an error.
 	Updates []InfoUpdate
 	// Missing lists the PCI addresses of held handles that were not discovered. They are not conflicts; the conductor
 	// retains them.
@@ -27,11 +27,11 @@ type ManagedPlan struct {
 
 // InfoUpdate is one in-place change of a stored handle's attach_info.
 type InfoUpdate struct {
-	Host       string  // in the spelling of the stored rows
+	Host       string  // host name, spelled as in the stored rows
 	Device     *Device // stored device, including its child rows
 	Deployable *Deployable
 	Handle     *Handle
-	To         string // new bytes
+	To         string // the new attach_info
 	// RequireUnallocated is set if managed changes. The handle must then still be free at the time of the write.
 	RequireUnallocated bool
 }
@@ -41,7 +41,7 @@ type InfoUpdate struct {
 type ManagedConflictError struct {
 	Host               string
 	Address            pci.Address
-	Handle             string // uuid
+	Handle             string // UUID of the attach handle
 	Stored, Configured bool
 }
 
@@ -50,12 +50,11 @@ func (e *ManagedConflictError) Error() string {
 		"restore the previous configuration or release the allocation", e.Host, e.Address, e.Stored, e.Handle, e.Configured)
 }
 
-// InvalidInfoError reports that the stored attach_info of a device that is still
-// reported is not valid; it is never coerced.
+// InvalidInfoError reports that a discovered device has an invalid attach_info. Invalid values are never converted.
 type InvalidInfoError struct {
 	Host    string
-	Address pci.Address // as discovered
-	Handle  string      // uuid; empty when the discovered text is the invalid one
+	Address pci.Address // address of the discovered device
+	Handle  string      // UUID of the stored handle; empty if the discovered attach_info is invalid
 	Err     error       // *arq.InfoError
 }
 
@@ -70,8 +69,8 @@ func (e *InvalidInfoError) Error() string {
 // Unwrap returns the validation error.
 func (e *InvalidInfoError) Unwrap() error { return e.Err }
 
-// Err joins every *[ManagedConflictError] and *[InvalidInfoError]; nil when the
-// report may go on. With an error nothing is updated and nothing reported.
+// Err returns all *[ManagedConflictError] and *[InvalidInfoError] values joined, or nil if there are none. After an
+// error, the caller must neither apply the updates nor send the report.
 func (p *ManagedPlan) Err() error { return errors.Join(p.problems...) }
 
 // Managed compares the metadata of stored PCI handles with what was discovered:
@@ -208,7 +207,7 @@ func (m *managed) diffHandle(u InfoUpdate, q *Handle, address pci.Address, want 
 	for _, k := range m.keep {
 		if v, ok := have.Value(k); ok {
 			q.Info = want.Compose(map[string]string{k: v})
-			want, _ = arq.ParseHandleInfo(q.Info) // made from two valid texts
+			want, _ = arq.ParseHandleInfo(q.Info) // cannot fail: q.Info was merged from two valid values
 		}
 	}
 	stored, _ := have.Managed() // checked by parseStored

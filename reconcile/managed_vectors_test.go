@@ -168,7 +168,7 @@ func allocate(d *reconcile.Device, inUse bool, references int) {
 	}
 }
 
-// kind is the vectors' name of an error.
+// kind returns the name that the test vectors use for an error.
 func kind(err error) string {
 	var conflict *reconcile.ManagedConflictError
 	var invalid *reconcile.InvalidInfoError
@@ -231,7 +231,7 @@ func TestReconcileVectors(t *testing.T) {
 	fmt.Fprintf(os.Stdout, "reconcile vectors: %d passed, %d failed, 0 skipped\n", passed, failed)
 }
 
-// address of the one handle of the single and metadata cases.
+// address is the PCI address of the only handle in the "single" and "metadata" cases.
 const address = "0000:25:00.4"
 
 func (v *managedVectors) single(i int) string {
@@ -289,7 +289,7 @@ func agent(phase string, err error) string {
 	return "continue"
 }
 
-// configuration reports whether an error asks the operator to act.
+// configuration reports whether an error is a configuration error, which the operator must fix.
 func configuration(err error) bool {
 	return kind(err) == "managed_conflict" || kind(err) == "invalid_attach_info"
 }

@@ -21,7 +21,7 @@ type brokenStore struct {
 	commit   func(context.Context, reconcile.DevicePlan) (reconcile.Device, error)
 	offer    func(context.Context, []reconcile.Claim) ([]reconcile.Claim, error)
 	see      func(*reconcile.Device) // alters the devices that a run reads
-	blind    bool                    // finds no former host
+	blind    bool                    // if true, the store hides the host's former names
 }
 
 func (b brokenStore) Inventory(ctx context.Context, host string) (reconcile.Inventory, error) {
@@ -129,7 +129,7 @@ func asStored(s *reconciletest.Store, p reconcile.DevicePlan) reconcile.DevicePl
 	return p
 }
 
-// mutations break one rule each.
+// mutations lists deliberate bugs, each of which breaks one rule.
 var mutations = []struct {
 	name  string
 	seams backendWrapper
@@ -215,7 +215,7 @@ func seeing(see func(*reconcile.Device)) backendWrapper {
 	}
 }
 
-// keepOffers withdraws nothing on devices of a kind.
+// keepOffers is a mutation that skips the withdrawal of the selected devices.
 func keepOffers(which func(*reconcile.Device) bool) backendWrapper {
 	return func(s *reconciletest.Store, p *reconciletest.Placement) (reconcile.Store, reconcile.Placement) {
 		withdraw := func(ctx context.Context, seen []reconcile.Version) ([]reconcile.Claim, error) {

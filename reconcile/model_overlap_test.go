@@ -12,7 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// gate holds every request of overlapping runs until it is let through.
+// gate blocks each request of the concurrent runs until the test releases it.
 type gate struct {
 	mu      sync.Mutex
 	waiting []chan struct{}
@@ -26,7 +26,7 @@ func (g *gate) wait(string) {
 	<-through
 }
 
-// next lets one waiting request through; false when none waits.
+// next releases one waiting request. It returns false if none is waiting.
 func (g *gate) next(rnd *rand.Rand) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

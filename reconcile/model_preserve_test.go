@@ -10,7 +10,7 @@ import (
 
 // deviceFacts holds facts that reports must preserve: that a device is disabled, and which card a guest was given.
 type deviceFacts struct {
-	device       int64 // row
+	device       int64 // ID of the device row
 	disabled     bool
 	vendor, kind string // vendor and type of a held device
 }

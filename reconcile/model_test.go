@@ -135,7 +135,7 @@ func (s scenario) disturbed(m backendWrapper, at int, crash bool, want []string)
 	return nil
 }
 
-// snapshot is rows and providers without ids and times, one line each.
+// snapshot formats each row and provider as one line, without IDs and timestamps.
 func (w *world) snapshot() []string {
 	inv, _ := w.store.Inventory(context.Background(), w.name())
 	var lines []string
@@ -215,8 +215,8 @@ func (w *world) described(d *reconcile.Device, p *reconcile.Deployable) error {
 	return nil
 }
 
-// unique checks that no function has two rows on the host, apart from those of
-// a device row that a peer doubled, and the mediated devices of one device.
+// unique checks that no PCI function has two rows on the host. It allows duplicate device rows written by Python
+// Cyborg, and several mediated devices of one device.
 func unique(inv reconcile.Inventory) error {
 	type owner struct {
 		place, row string
@@ -338,7 +338,7 @@ func TestModel(t *testing.T) {
 	}
 }
 
-// TestModelShrinks is the same property for rapid to explore and shrink.
+// TestModelShrinks checks the same property as TestModel with package rapid, which minimizes failing scenarios.
 func TestModelShrinks(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

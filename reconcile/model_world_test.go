@@ -35,7 +35,7 @@ const (
 	outlived                              // allocation without a held handle
 	maintained                            // device disabled
 	unclean                               // NVMe device waiting for cleaning
-	withdrawn                             // offer NULL, as a crash leaves it
+	withdrawn                             // rp_uuid is NULL, as after a crash
 	providerDeleted                       // provider deleted by hand
 	respelt                               // stored text in another spelling
 	disabledDuringOutage                  // device disabled while Placement was down
@@ -62,7 +62,7 @@ func addressText(i, fn, spelling int, extra string) string {
 	return fmt.Sprintf(`{"bus": "a%d", "device": "00", "domain": "0000", "function": "%d"%s}`, i, fn, extra)
 }
 
-// often draws one of the values, the first ones more often.
+// often picks one of the values at random, favoring the first ones.
 func often[T any](t *rapid.T, label string, values ...T) T {
 	n := rapid.IntRange(0, len(values)*3-1).Draw(t, label)
 	if n >= len(values) {
@@ -139,7 +139,7 @@ func genReport(t *rapid.T) []reconcile.Device {
 	return rapid.Permutation(ds).Draw(t, "order")
 }
 
-// mutated is a report that differs from another in some devices only.
+// mutated returns a copy of a report with some devices changed.
 func mutated(t *rapid.T, ds []reconcile.Device) []reconcile.Device {
 	var out []reconcile.Device
 	for _, d := range ds {
@@ -276,7 +276,7 @@ func (w *world) inventoryFollows(d *reconcile.Device) {
 	}
 }
 
-// double seeds a second row of a stored device.
+// double inserts a duplicate row for a stored device.
 func (t twinRow) double(w *world, ds []reconcile.Device) {
 	if len(ds) == 0 {
 		return

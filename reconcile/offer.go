@@ -26,9 +26,9 @@ func Offered(d *Device, reported bool) bool {
 // number of held handles that are neither reported nor counted in num_accelerators. They count in total because they
 // have allocations, and in reserved so that they are not scheduled again.
 //
-// All units are reserved while the device is missing or disabled, has a host operation that outlived its request, or is
-// unavailable and needs cleanup. Such a device is reserved at bind so that it is never schedulable between
-// release and erase.
+// All units are reserved while the device is missing, is disabled, or has a host operation that outlived its request. A
+// device that needs cleanup is also fully reserved whenever it is not available. That reservation starts at the bind,
+// so that the device is never schedulable between its release and its erase.
 func DesiredReserved(d *Device, p *Deployable, reported bool, retained int) (total, reserved int) {
 	total = p.NumAccelerators + retained
 	if !reported || d.Status == StatusMaintaining || d.NeedsCleanup() && !nvme.State(d.State).Usable() || d.hasOrphanedOperation() {
@@ -50,8 +50,7 @@ func (d *Device) hasOrphanedOperation() bool {
 	return false
 }
 
-// Class is the deployable's resource class: the value of its first attribute
-// with the key rc; "" without one.
+// Class returns the deployable's resource class, which is the value of its first rc attribute, or "" if there is none.
 func (p *Deployable) Class() string {
 	for i := range p.Attributes {
 		if p.Attributes[i].Key == keyClass {
@@ -61,8 +60,7 @@ func (p *Deployable) Class() string {
 	return ""
 }
 
-// Traits are the values of the attributes whose key starts with "trait", each
-// once.
+// Traits returns the distinct values of the attributes whose key starts with "trait".
 func (p *Deployable) Traits() []string {
 	var traits []string
 	seen := map[string]bool{}

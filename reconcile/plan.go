@@ -5,7 +5,7 @@ import "slices"
 // Verdict is the action that a plan takes for a device.
 type Verdict string
 
-// The verdicts. Stubs, refused and unchanged devices have no plan.
+// The values of [Verdict]. Stubs, refused devices and unchanged devices do not appear in a plan.
 const (
 	Add    Verdict = "add"
 	Update Verdict = "update"
@@ -18,12 +18,11 @@ const (
 type Plan struct {
 	Host string `json:"host"`
 	Root string `json:"root"` // uuid of the host's own provider
-	// Devices are the devices with something to do: retained, removed and
-	// updated ones in the order of their ids, then added ones as reported. A
-	// retained device is listed even when nothing is left to do for it.
+	// Devices lists the devices that need changes. Stored devices come first, ordered by ID, followed by new devices in
+	// report order. A retained device is listed even if it needs no further change.
 	Devices   []DevicePlan `json:"devices"`
 	Problems  []Problem    `json:"problems"`
-	Unchanged int          `json:"unchanged"` // devices that need nothing
+	Unchanged int          `json:"unchanged"` // number of devices that need no change
 	// Renamed lists former names of the host. Their devices are moved to Host.
 	Renamed []string `json:"renamed,omitempty"`
 
@@ -38,8 +37,8 @@ type Plan struct {
 // DevicePlan lists the changes for one device. It does not refer to other devices.
 type DevicePlan struct {
 	Verdict Verdict `json:"verdict"`
-	// Have is the device as read, nil for Add. A store compares it with the
-	// rows before it writes.
+	// Have is the stored device as it was read, or nil for Add. A store compares it with the current rows before
+	// writing.
 	Have *Device `json:"-"`
 	// Want is the device as reported, nil for Remove and Retain.
 	Want  *Device `json:"-"`
@@ -48,7 +47,7 @@ type DevicePlan struct {
 	isDuplicate bool // the row to remove is a duplicate
 }
 
-// Device names the device: its control path as stored, else as reported.
+// Device returns the device's stored control path, or the reported one if the device is new.
 func (p *DevicePlan) Device() string {
 	if p.Have != nil {
 		return p.Have.ControlPath.Info

@@ -43,7 +43,7 @@ func (w *world) wantReserved(t *testing.T, n, total, reserved int) {
 	}
 }
 
-// status of the n-th function's device; "" when it has no row.
+// status returns the status of the n-th function's device, or "" if the device is not stored.
 func (w *world) status(t *testing.T, n int) string {
 	t.Helper()
 	for _, d := range w.inventory(t).Devices {
@@ -85,8 +85,8 @@ func TestDisabledDuringAReport(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.disable(1) // changes
-	w.disable(2) // is missing: it is to be removed
+	w.disable(1) // the plan updates this device
+	w.disable(2) // the plan removes this device
 	w.runner.Apply(context.Background(), plan)
 	w.report(t, vf(0), reported(1, attribute("trait2", "CUSTOM_X")))
 	w.wantReserved(t, 1, 1, 1)
@@ -344,7 +344,7 @@ func TestHostRenamed(t *testing.T) {
 			inventories, _, _ := w.placement.Inventories(p.UUID)
 			free += inventories["CUSTOM_PCI"].Total - inventories["CUSTOM_PCI"].Reserved
 		}
-		want := 2 // the guest's own, which Placement counts as allocated, and the new one
+		want := 2 // the guest's unit, which Placement counts as allocated, and the new unit
 		if names {
 			want = 1 // the guest's provider is not reported any more
 		}

@@ -10,8 +10,8 @@ import (
 type Problem struct {
 	Host       string        `json:"host"`
 	Device     string        `json:"device,omitempty"`     // cpid_info, as stored or reported
-	Deployable string        `json:"deployable,omitempty"` // name
-	Handle     string        `json:"handle,omitempty"`     // PCI address, else attach_info
+	Deployable string        `json:"deployable,omitempty"` // name of the deployable
+	Handle     string        `json:"handle,omitempty"`     // the handle's PCI address, or its attach_info if it has no address
 	Field      string        `json:"field,omitempty"`
 	Reason     ProblemReason `json:"reason"`
 	Stored     string        `json:"stored,omitempty"`
@@ -22,24 +22,24 @@ type Problem struct {
 // ProblemReason says what kind of problem it is.
 type ProblemReason string
 
-// The problems. Those marked "refused" leave the device as it is stored.
+// The values of [ProblemReason]. When a device is refused, its stored rows are left unchanged.
 const (
-	// ReasonInvalid: a value of the report is not acceptable; refused.
+	// ReasonInvalid means that the report contains an invalid value. The device is refused.
 	ReasonInvalid ProblemReason = "invalid_value"
 	// ReasonDuplicate: the control path is reported twice with different content; the first is used.
 	ReasonDuplicate ProblemReason = "reported_twice"
-	// ReasonNameTaken: another device has a deployable of this name; refused.
+	// ReasonNameTaken means that another device has a deployable with the same name. The device is refused.
 	ReasonNameTaken ProblemReason = "name_taken"
 	// ReasonFunctionTaken: the handle's PCI function is already stored on the host or reported by another device. The
 	// new device or changed deployable waits until the other row is removed.
 	ReasonFunctionTaken ProblemReason = "function_taken"
-	// ReasonTypeHeld: the address of a held device shows a device of another
-	// type; the stored one stays, reserved in full.
+	// ReasonTypeHeld means that a device of another type is now at the address of a held device. The stored device is
+	// kept and fully reserved.
 	ReasonTypeHeld ProblemReason = "type_change_while_held"
-	// ReasonCardHeld: the address of a held device shows another vendor or
-	// product; the stored one stays, reserved in full.
+	// ReasonCardHeld means that a card with another vendor or product is now at the address of a held device. The
+	// stored device is kept and fully reserved.
 	ReasonCardHeld ProblemReason = "card_change_while_held"
-	// ReasonTwins: two stored rows with one identity are both held; refused.
+	// ReasonTwins means that a device has two stored rows and both are held. The device is refused.
 	ReasonTwins ProblemReason = "held_twice"
 	// ReasonMissing: a held device, deployable or handle is not reported; it
 	// is retained.
@@ -51,7 +51,7 @@ const (
 	ReasonManaged ProblemReason = "managed_conflict"
 	// ReasonInfo: a stored attach_info is invalid; it is left unchanged.
 	ReasonInfo ProblemReason = "invalid_attach_info"
-	// ReasonHandleHeld: the report would change a held handle; it stays.
+	// ReasonHandleHeld means that the report would change a held handle. The handle is left unchanged.
 	ReasonHandleHeld ProblemReason = "handle_change_while_held"
 	// ReasonClassHeld: the resource class of a deployable may not change while
 	// something is allocated from it; the old class stays.
@@ -59,7 +59,7 @@ const (
 	// ReasonNoClass: a stored deployable has no resource class, so its
 	// inventory cannot be reserved.
 	ReasonNoClass ProblemReason = "no_resource_class"
-	// ReasonOrphan: a provider that Cyborg made has no row.
+	// ReasonOrphan means that a provider created by Cyborg has no deployable in the database.
 	ReasonOrphan ProblemReason = "provider_without_row"
 	// ReasonForeign: the provider's name or uuid belongs to another host or service.
 	ReasonForeign ProblemReason = "foreign_provider"

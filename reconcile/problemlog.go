@@ -23,7 +23,7 @@ func diffProblems(before map[Problem]origin, res *Result, plan *Plan, planned in
 		device string
 		origin origin
 	}
-	other := map[place]bool{} // where a fresh problem came up
+	other := map[place]bool{} // places that have a new problem
 	for i, p := range res.Problems {
 		from := comparing
 		switch {
@@ -40,7 +40,7 @@ func diffProblems(before map[Problem]origin, res *Result, plan *Plan, planned in
 		}
 		now[p] = from
 	}
-	failed := map[string]bool{} // devices
+	failed := map[string]bool{} // devices that failed in this run
 	for _, o := range res.Devices {
 		if o.Err != nil {
 			failed[o.Device] = true
@@ -139,7 +139,7 @@ func (o outage) String() string {
 	return fmt.Sprintf("%s: host %s, %d devices wait for the next report: %s", o.Reason, o.Host, o.devices, o.Detail)
 }
 
-// groupOutages groups problems shared by many devices into outages and returns the rest in own.
+// groupOutages combines problems that many devices share into outages, and returns the remaining problems separately.
 func groupOutages(ps []Problem) (own []Problem, outages []outage) {
 	cause := func(p Problem) (c Problem, shared bool) {
 		switch p.Reason {

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// unknownDeployables lists the deployables that the host does not store, but that have a provider under its root or would be added
-// by the plan.
+// unknownDeployables lists the deployables that are not stored for this host but either have a provider under its root
+// or are added by the plan.
 func (p *Plan) unknownDeployables(have *Inventory) []string {
 	names := slices.Clone(p.rowless)
 	for i := range p.Devices {
@@ -37,10 +37,12 @@ func (p *Plan) unknownDeployables(have *Inventory) []string {
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return known[name] })
 }
 
-// findFormerNames checks whether other hosts store the unknown deployables. A host that is missing from Placement counts as a
-// former name of this host if its providers are under this root or none of its devices is held; its devices are added
-// to have. A host that is still in Placement keeps its devices, and around records their functions so that they are not
-// published twice. The error is [ErrStale] if this host gained those rows after have was read.
+// findFormerNames checks whether the unknown deployables are stored under other host names.
+//
+// A name that is missing from Placement is treated as this host's former name if its providers are under this host's
+// root or none of its devices is held. Its devices are then added to the inventory, have. A host that is still in
+// Placement keeps its devices, and their functions are recorded so that they are not published twice. The error is
+// [ErrStale] if this host gained those rows after the inventory was read.
 func (r *Runner) findFormerNames(ctx context.Context, store Renamer, have *Inventory, around *surroundings, plan *Plan, unknown []string) (renamed []string, err error) {
 	owners, err := store.Owners(ctx, unknown)
 	if err != nil {
@@ -97,7 +99,7 @@ func (a *surroundings) addFormerDevices(other *Inventory) {
 	}
 }
 
-// foreignFunction is a function that another host has below this one's root.
+// foreignFunction is a PCI function that is stored for another host but has its provider under this host's root.
 type foreignFunction struct {
 	host       string
 	device     *Device
@@ -119,7 +121,7 @@ func (a *surroundings) blockHeldNames(other *Inventory) {
 	}
 }
 
-// addForeignFunctions records the functions that another host has below this one's root.
+// addForeignFunctions records the PCI functions of another host whose providers are under this host's root.
 func (a *surroundings) addForeignFunctions(other *Inventory, rowless []string) {
 	if a.elsewhere == nil {
 		a.elsewhere, a.taken = map[string]string{}, map[key]foreignFunction{}
@@ -138,8 +140,7 @@ func (a *surroundings) addForeignFunctions(other *Inventory, rowless []string) {
 	}
 }
 
-// renameHost moves the devices of a host's former names before anything else is
-// done with them.
+// renameHost moves the devices stored under a host's former names to its current name. It runs before any other change.
 func (r *Runner) renameHost(ctx context.Context, p *Plan) error {
 	for _, from := range p.Renamed {
 		if err := r.Store.(Renamer).RenameHost(ctx, from, p.Host); err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/reconciletest"
 )
 
-// peerStoresOn writes a device and its providers as an earlier conductor did, for a host of another name.
+// peerStoresOn stores a device and its providers under another host name, as an older conductor would.
 func (w *world) peerStoresOn(t *testing.T, host string, d device) {
 	t.Helper()
 	d.Deployables = slices.Clone(d.Deployables)
@@ -54,8 +54,8 @@ func (w *world) available(t *testing.T, hosts ...string) (units int) {
 	return units
 }
 
-// An earlier conductor stored a renamed host under both names, under one root. Its function is schedulable once, and
-// not at all while it is held under either name.
+// An older conductor stored a renamed host under both names, with one root provider. Only one copy of its function may
+// be schedulable, and neither copy while a guest holds one.
 func TestBothNamesStored(t *testing.T) {
 	t.Parallel()
 	const now = "new"
@@ -119,7 +119,8 @@ func TestRenamedWithAnEmptyReport(t *testing.T) {
 	}
 }
 
-// TestRenamedByCase: databases that tell node7 from Node7 store the host under its new name.
+// TestRenamedByCase checks that a case-sensitive database stores the new name when only the case of a host name
+// changes.
 func TestRenamedByCase(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -52,10 +52,10 @@ type Result struct {
 	Problems  []Problem // from planning and from applying
 	Unchanged int
 	Retained  int // devices kept although they are not reported
-	// Standing counts the entries of Devices that an earlier report already retained or withheld and that needed no
-	// change.
+	// Standing is the number of entries in Devices that needed no change, because an earlier report had already
+	// retained or withheld them.
 	Standing int
-	// Restored counts this process's reservations that another writer had removed and that were written again.
+	// Restored is the number of reservations that this process wrote again after another writer removed them.
 	Restored int
 }
 

@@ -15,7 +15,7 @@ import (
 
 const host = "compute-1"
 
-// world is a host with a database and a Placement that knows it.
+// world is a test fixture with one host, a database and a Placement service.
 type world struct {
 	store     *reconciletest.Store
 	placement *reconciletest.Placement
@@ -111,7 +111,7 @@ func TestRunFirstReport(t *testing.T) {
 	}
 }
 
-// reserved reads what Placement holds for the n-th function.
+// reserved reads the inventory of the n-th function from Placement.
 func (w *world) reserved(tb testing.TB, n int) (total, reserved int) {
 	tb.Helper()
 	inventories, _, err := w.placement.Inventories(reconcile.ProviderUUID(vf(n).Deployables[0].Name))
@@ -129,8 +129,8 @@ func reasons(res reconcile.Result) []reconcile.ProblemReason {
 	return all
 }
 
-// TestMissingWhileBound is LP cyborg 2017513: a device that a guest holds goes
-// missing beside a free one.
+// TestMissingWhileBound covers Cyborg bug 2017513 on Launchpad, in which a device disappears while a guest holds it.
+// The host also has a free device.
 func TestMissingWhileBound(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -240,7 +240,7 @@ func TestClassInUse(t *testing.T) {
 type failing struct {
 	*reconciletest.Placement
 	mu    sync.Mutex
-	names map[string]bool // nil: all
+	names map[string]bool // providers whose requests fail; nil means all
 	calls int
 }
 
@@ -311,8 +311,8 @@ func TestRootVanishes(t *testing.T) {
 	}
 }
 
-// TestInsertIsolatesTheDeviceAtFault: one value that the database refuses does
-// not keep the others of its chunk out.
+// TestInsertIsolatesTheDeviceAtFault checks that when the database rejects one device, the other devices in the batch
+// are still inserted.
 func TestInsertIsolatesTheDeviceAtFault(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -30,8 +30,7 @@ type (
 		StdBoardInfo    *string `json:"std_board_info"`
 		VendorBoardInfo *string `json:"vendor_board_info"`
 	}
-	// InsertDeployable creates a deployable with its attributes and handles,
-	// its offer NULL.
+	// InsertDeployable creates an unpublished deployable with its attributes and handles.
 	InsertDeployable struct {
 		Deployable *Deployable `json:"-"`
 		Name       string      `json:"name"`
@@ -107,8 +106,8 @@ type (
 	}
 )
 
-// Offer and provider steps, carried out by [Runner.Apply]. A deployable whose
-// provider is written is claimed first, so its offer is NULL meanwhile.
+// Steps that withdraw deployables and write providers, executed by [Runner.Apply]. A deployable is claimed before its
+// provider is written, so it cannot be bound during the write.
 type (
 	// Withdraw clears a deployable's rp_uuid so that it cannot be bound.
 	Withdraw struct {
@@ -248,8 +247,7 @@ func orNull(s *string) string {
 	return *s
 }
 
-// MarshalJSON writes the plan of a device with each step as one object whose
-// member "step" names its kind.
+// MarshalJSON encodes a device's plan. Each step becomes an object whose "step" key gives its kind.
 func (p DevicePlan) MarshalJSON() ([]byte, error) {
 	steps := make([]json.RawMessage, len(p.Steps))
 	for i, s := range p.Steps {

@@ -1,8 +1,8 @@
 package reconcile
 
-// Withholding records the units of a provider that are reserved because they are
-// bound to an instance without being allocated to it. Placement keeps only the
-// sum of all reservations, so the record is needed to undo this one.
+// Withholding records how many units of a provider were reserved because they are bound to an instance that has no
+// allocation for them. Placement stores only the total reserved amount, so this record is needed to release those units
+// later.
 type Withholding struct {
 	Units  int // upper bound of the units that were reserved for this reason
 	Manual int // units that an operator had reserved by hand
@@ -12,12 +12,12 @@ type Withholding struct {
 // of units. total and reserved are the current values in Placement, and required
 // is the reservation that [DesiredReserved] gives.
 //
-// To survive a crash at any point, store next with the larger of w.Units and
-// next.Units, write the reservation, then store next.
+// To survive a crash at any point, use three steps. First store the new record with Units set to the larger of w.Units
+// and next.Units. Then write the reservation. Finally store the new record unchanged.
 func (w Withholding) Next(units, total, reserved, required int) (next Withholding, reservation int) {
 	extra := max(0, reserved-required)
-	// An extra reservation from Manual to Manual+Units may be our own write.
-	// Any other value was set by an operator or a report.
+	// An extra reservation between Manual and Manual+Units may come from an earlier withholding. Any other value was
+	// set by an operator or a report.
 	manual := min(extra, max(w.Manual, extra-w.Units))
 	return Withholding{Units: units, Manual: manual}, min(total, required+manual+units)
 }

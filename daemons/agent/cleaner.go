@@ -10,8 +10,9 @@ import (
 // Cleaner is an optional interface for a [Driver] whose devices keep a guest's data. No guest gets such a device until
 // CleanDevice has succeeded: once when the device is new, and again after every guest.
 //
-// A device is cleaned as a whole, so it must have one accelerator and no mediated devices; others are withheld. If the
-// driver is also a [Custodian], the agent does not call CleanDevice.
+// A device is cleaned as a whole, so it must have exactly one accelerator and no mediated devices. Devices that do not
+// meet this requirement are not given to guests. If the driver is also a [Custodian], the agent does not call
+// CleanDevice.
 type Cleaner interface {
 	// CleanDevice removes all guest data from a device. The agent calls it after the conductor has confirmed that the
 	// last instance has left, and only while no guest has the device open. After five failures, the device is
@@ -22,16 +23,16 @@ type Cleaner interface {
 	CleanDevice(ctx context.Context, device CleanupTarget) error
 }
 
-// UseDetector is an optional interface for a [Cleaner] whose devices can have users that VFIO does not show.
+// UseDetector is an optional interface for a [Cleaner] whose devices can be in use without being open through VFIO.
 type UseDetector interface {
-	// IsInUse reports whether the cleanup must wait. An error also makes it wait.
+	// IsInUse reports whether the device is in use. The cleanup waits if it returns true or an error.
 	IsInUse(ctx context.Context, device CleanupTarget) (bool, error)
 }
 
 // CleanupTarget identifies a device to clean.
 type CleanupTarget struct {
 	UUID    string
-	Address pci.Address // of the control path
+	Address pci.Address // PCI address of the device's control path
 }
 
 // CleanupConductor is an optional interface of a [Conductor]. Without it, a [Cleaner]'s devices are never cleaned and

@@ -36,7 +36,7 @@ type cleanupJob struct {
 	cleaner   Cleaner
 	conductor cyborg.DeviceCleanups
 	target    CleanupTarget
-	functions []pci.Address // that a guest could have open
+	functions []pci.Address // PCI functions that a guest could have open
 	isResumed bool          // an earlier attempt was interrupted
 	stateDir  string
 	sysfs     string
@@ -71,14 +71,15 @@ func (j *cleanupJob) run(ctx context.Context) error {
 	return j.recordOutcome(ctx, attempt, cyborg.Available, "")
 }
 
-// cleanWithRetries returns the cleaner's last error as failure, or err if the cleanup was interrupted.
+// cleanWithRetries calls the cleaner until it succeeds or the tries run out. The failure result is the cleaner's last
+// error. The err result is set if the cleanup was interrupted.
 func (j *cleanupJob) cleanWithRetries(ctx context.Context) (failure, err error) {
 	for try := 0; ; try++ {
 		if err := j.waitUntilUnused(ctx); err != nil {
 			return nil, err
 		}
 		bounded, cancel := context.WithTimeout(ctx, cleanupTimeout)
-		failure = cmp.Or(j.cleaner.CleanDevice(bounded, j.target), bounded.Err()) // an interrupted call proves nothing
+		failure = cmp.Or(j.cleaner.CleanDevice(bounded, j.target), bounded.Err()) // an interrupted call is a failure even if it returns nil
 		cancel()
 		if failure == nil || try == cleanupTries-1 || ctx.Err() != nil {
 			return failure, context.Cause(ctx)
@@ -90,8 +91,8 @@ func (j *cleanupJob) cleanWithRetries(ctx context.Context) (failure, err error) 
 	}
 }
 
-// waitUntilUnused waits for half a minute, which covers a guest's shutdown. A longer wait continues in a later job,
-// because the device may return to its instance meanwhile.
+// waitUntilUnused waits up to 30 seconds, enough for a guest to shut down, for the device to become unused. After that
+// a later job must try again, because the device may be given back to its instance meanwhile.
 func (j *cleanupJob) waitUntilUnused(ctx context.Context) error {
 	for try := 0; ; try++ {
 		err := j.checkUnused(ctx)
@@ -136,7 +137,7 @@ func (j *cleanupJob) chooseAttempt() string {
 	return attempt
 }
 
-// renewLease returns when ctx ends or the attempt has lost its lease.
+// renewLease renews the attempt's lease periodically until ctx ends or the lease is lost.
 func (j *cleanupJob) renewLease(ctx context.Context, attempt string) error {
 	for backoff.Sleep(ctx, leaseRenewal) == nil {
 		if err := j.conductor.Begin(ctx, j.target.UUID, attempt); isCleanupRefused(err) {
@@ -146,7 +147,7 @@ func (j *cleanupJob) renewLease(ctx context.Context, attempt string) error {
 	return ctx.Err()
 }
 
-// recordOutcome retries until the conductor answers.
+// recordOutcome sends the result of the cleanup to the conductor, retrying until the conductor answers.
 func (j *cleanupJob) recordOutcome(ctx context.Context, attempt string, outcome cyborg.DeviceState, reason string) error {
 	for try := 0; ; try++ {
 		err := j.conductor.Finish(ctx, j.target.UUID, attempt, outcome, reason)

@@ -104,8 +104,8 @@ func (a *Agent) newCleanupJob(owner Driver, row *reconcile.Device) *cleanupJob {
 	return job
 }
 
-// removeFinished allows new jobs for the devices of finished ones. It must precede the read of the inventory, so that
-// no job starts from a state that predates the previous job's result.
+// removeFinished forgets finished jobs, so that their devices can get new ones. Call it before reading the inventory.
+// Otherwise a new job could act on a state that was read before the previous job finished.
 func (c *cleanupJobs) removeFinished() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

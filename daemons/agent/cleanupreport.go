@@ -29,7 +29,7 @@ func reportedKey(d *cyborg.DriverDevice) deviceKey {
 	return deviceKeyOf(d.ControlpathID.Value().CpidInfo.Value())
 }
 
-// noteOwner records the devices of a driver that cleans them.
+// noteOwner records which driver is responsible for cleaning the given devices.
 func (d *discovery) noteOwner(driver Driver, devices []*cyborg.DriverDevice) {
 	if !CleansDevices(driver) {
 		return
@@ -44,13 +44,14 @@ func (d *discovery) noteOwner(driver Driver, devices []*cyborg.DriverDevice) {
 	}
 }
 
-// needsMark reports whether a device needs cleanup that its type does not imply.
+// needsMark reports whether a device needs [arq.CleanerMark], which is the case if its driver cleans it and it is not
+// an NVMe drive.
 func (d *discovery) needsMark(device *cyborg.DriverDevice) bool {
 	return len(d.owners) > 0 && device.Type.Value() != cyborg.NVME && d.owners[reportedKey(device)] != nil
 }
 
-// applyCleanup marks or withholds the devices that need cleanup, and starts pending cleanups. have is nil if the
-// conductor has no object operations.
+// applyCleanup calls markDevices and starts pending cleanups. The stored inventory, have, is nil if the conductor does
+// not support object operations.
 func (a *Agent) applyCleanup(ctx context.Context, have *reconcile.Inventory, found *discovery) error {
 	if len(found.owners) == 0 {
 		return nil
@@ -108,7 +109,7 @@ func (a *Agent) markDevices(ctx context.Context, stored map[deviceKey]*reconcile
 		case key.text != "" || isShared(d):
 			found.devices[i], withheld[key] = withholdDevice(*d, stored[key] != nil), reasonShared
 		default:
-			marked := *d // the driver may return d again
+			marked := *d // modify a copy, because the driver may return d again
 			marked.StdBoardInfo = ovo.NullOf(arq.AddCleanerMark(d.StdBoardInfo.Value()))
 			found.devices[i] = &marked
 		}
@@ -129,9 +130,9 @@ func (a *Agent) isCleanupEnforced(ctx context.Context) (bool, error) {
 	return answer == "true", nil
 }
 
-// withholdDevice returns a report entry that gives the device to no new guest. A stored device is reported without
-// capacity; the conductor keeps a handle that is in use. Any other becomes a stub, which a conductor neither adds nor
-// removes.
+// withholdDevice returns a report entry that keeps new guests from getting the device. A stored device is reported with
+// no capacity; the conductor still keeps any handle that is in use. A device that is not stored is reported as a stub,
+// which the conductor ignores.
 func withholdDevice(d cyborg.DriverDevice, isStored bool) *cyborg.DriverDevice {
 	deployables := []*cyborg.DriverDeployable{}
 	for _, p := range d.DeployableList.Value() {

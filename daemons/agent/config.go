@@ -34,7 +34,8 @@ type Config struct {
 	// Inventory reads and updates stored state. It is required if the conductor's RPC version cap allows object
 	// operations.
 	Inventory Inventory
-	// PCI shows which reported functions exclude each other; see [pci.Topology]. If nil, the agent reads /sys.
+	// PCI is used to find reported functions that cannot be assigned at the same time; see [pci.Topology]. If nil, the
+	// agent reads /sys.
 	PCI PCITree
 	// NUMANodes adds each device's NUMA node to its attach handles. Cyborg 17 conductors would replace such handles, so
 	// set it only after all conductors are permanently upgraded.
@@ -42,7 +43,7 @@ type Config struct {
 	// StateDir is a private directory in which the agent records running [Cleaner] calls, so that it can repeat them
 	// immediately after a crash. If it is empty, the agent first waits 90 s for their leases to expire.
 	StateDir string
-	// Sysfs is where the agent checks that no guest has a [Cleaner]'s device open; empty means /sys.
+	// Sysfs is the sysfs mount point used to check that no guest has a [Cleaner]'s device open. Empty means /sys.
 	Sysfs string
 	// Interval is the time between two reports; 0 means [DefaultInterval].
 	Interval time.Duration

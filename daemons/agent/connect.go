@@ -18,7 +18,7 @@ type ConnectConfig struct {
 	Cap       rpc.Version
 	Timeout   time.Duration // per call ([DEFAULT] rpc_response_timeout); 0 means 60 s
 	RouteWait time.Duration // how long a call waits for a conductor to exist; 0 fails it at once
-	Logger    *slog.Logger  // nil discards
+	Logger    *slog.Logger  // if nil, logs are discarded
 	// Observe receives RPC events and Interceptors wrap every call, for example to collect metrics. Both are optional.
 	Observe      func(rpc.Event)
 	Interceptors []rpc.Interceptor

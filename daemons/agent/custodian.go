@@ -88,8 +88,8 @@ func (a *Agent) syncCustodians(ctx context.Context, store *storedState) error {
 	return nil
 }
 
-// CleanupDevice forwards an erase request to the device's [Custodian] or, if that is unknown, to the first one. Other
-// drivers learn about pending erases from the stored inventory.
+// CleanupDevice forwards an erase request to the device's [Custodian]. If the device's driver is unknown, the first
+// Custodian gets the request. Other drivers learn about pending erases from the stored inventory.
 func (a *Agent) CleanupDevice(ctx context.Context, device string) (answer string, err error) {
 	custodians := a.custodians()
 	hasCleaner := slices.ContainsFunc(a.cfg.Drivers, isCleaner)

@@ -8,7 +8,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// Inventory returns the agent access to a host's stored state. Each read returns a whole collection, so the number of
+// Inventory gives the agent access to a host's stored state. Each read returns a whole collection, so the number of
 // calls does not depend on the number of devices.
 type Inventory interface {
 	Devices(ctx context.Context, hostname string) (*cyborg.DeviceList, error)

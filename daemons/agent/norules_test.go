@@ -28,7 +28,7 @@ func noRules(addresses ...pci.Address) func() ([]*cyborg.DriverDevice, error) {
 	}
 }
 
-// stored and elsewhere are two functions; cpid names the first.
+// stored and elsewhere are two PCI addresses. The cpid of the test device refers to stored.
 var (
 	stored    = pci.Address{Bus: 0x25, Function: 4}
 	elsewhere = pci.Address{Bus: 0x42}

@@ -69,7 +69,7 @@ func (a *Agent) saveTopology(ctx context.Context, topology pci.Topology) error {
 	return conductor.HostFacts().Save(ctx, a.hostname(), cyborg.FactTopology, string(value))
 }
 
-// listUses returns a use for each attach handle that names a PCI function.
+// listUses returns a [pci.Use] for each attach handle that refers to a PCI function.
 func listUses(devices []*cyborg.DriverDevice) (uses []pci.Use) {
 	for _, d := range devices {
 		for _, p := range d.DeployableList.Value() {
@@ -123,7 +123,7 @@ func readUint16(tree PCITree, a pci.Address, name string) uint16 {
 	return uint16(n)
 }
 
-// warnOfConflicts logs each function that conflicts with a later one, once.
+// warnOfConflicts logs one warning for each function that conflicts with a function later in the list.
 func (a *Agent) warnOfConflicts(topology pci.Topology, uses []pci.Use) {
 	for i, use := range uses {
 		later, key := uses[i+1:], "conflict of "+use.Address.String()

@@ -14,7 +14,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// sriovOffTree has the parent of the test device, with its virtual functions turned off.
+// sriovOffTree is a PCI tree in which the test device's physical function has its virtual functions disabled.
 type sriovOffTree struct{}
 
 func (sriovOffTree) Scan() ([]pci.Device, []pci.Warning, error) {

@@ -21,8 +21,9 @@ func (h Host) namespaceDirs(controller string) map[uint32]string {
 	return dirs
 }
 
-// Claimed reports whether a namespace of the drive is open exclusively, for example by a file system, ZFS or Ceph. It briefly
-// claims each namespace to find out. It returns a [*nvme.StaleNodeError] if a node leads to a different device.
+// Claimed reports whether a namespace of the drive is open exclusively, for example by a file system, ZFS or Ceph. To
+// find out, it briefly opens each namespace exclusively. It returns a [*nvme.StaleNodeError] if a node in /dev refers
+// to a different device.
 func (h Host) Claimed(address string) (bool, error) {
 	controller, err := h.findController(address)
 	if err != nil {

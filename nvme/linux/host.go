@@ -29,7 +29,7 @@ var (
 
 // Drive is a controller as the kernel shows it.
 type Drive struct {
-	Control    string            // its character device
+	Control    string            // path of the controller's character device
 	Namespaces map[uint32]string // block devices by namespace identifier; the kernel hides some namespaces
 	Serial     string
 	Model      string
@@ -162,8 +162,9 @@ func (h Host) Users(_ context.Context, address string) ([]string, error) {
 	return append(users, guest...), err
 }
 
-// driverUsers reports whether the device is open through VFIO, whose group file can be opened only once. Other drivers, such
-// as uio_pci_generic, do not reveal their users and always count as one.
+// driverUsers reports whether the device is open through VFIO, by trying to open its group file, which allows only one
+// user. A device bound to another driver, such as uio_pci_generic, is always considered in use, because its users
+// cannot be listed.
 func (h Host) driverUsers(address string) ([]string, error) {
 	driver, err := h.Driver(context.Background(), address)
 	if err != nil || driver == "" || driver == "nvme" {

@@ -82,7 +82,7 @@ func TestFind(t *testing.T) {
 	}
 }
 
-// TestUsers names mounts, swap and volumes, on the disk or on a partition.
+// TestUsers checks that mounts, swap areas and volumes are reported, both on the whole disk and on a partition.
 func TestUsers(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {

@@ -53,8 +53,9 @@ func (t *Transport) WriteAt(ctx context.Context, namespace uint32, buf []byte, o
 	return nil
 }
 
-// transfer runs a request through the block layer if possible, and otherwise as passthrough commands. A failed request is
-// also repeated that way, because the block layer reports an erased block and a damaged one with the same errno.
+// transfer runs a request through the block layer if possible, and otherwise as passthrough commands. A request that
+// fails in the block layer is repeated as passthrough, because the block layer returns the same errno for erased and
+// damaged blocks.
 func (t *Transport) transfer(ctx context.Context, id uint32, r request) error {
 	if r.opcode == opWrite && !t.claim {
 		return errors.New("the drive was opened read-only")
@@ -111,7 +112,7 @@ type blockShape struct {
 	data     int    // bytes of user data
 	stride   int    // bytes in the data buffer, including interleaved metadata
 	separate int    // bytes in the metadata buffer
-	flags    uint32 // for dword 12
+	flags    uint32 // flags to set in command dword 12
 }
 
 func shapeOf(f nvme.Namespace) blockShape {

@@ -26,9 +26,9 @@ const (
 type blockNode struct {
 	*node
 	id          uint32
-	aliases     []*node        // claims on the same namespace through other ports, without native multipath
-	verified    bool           // the identity was proven, and the fields below were read, since the last rescan
-	format      nvme.Namespace // as the drive reports it
+	aliases     []*node        // exclusive opens of the same namespace through other ports, if native multipath is off
+	verified    bool           // the identity was checked and the fields below were read after the last rescan
+	format      nvme.Namespace // current format, as reported by the drive
 	maxTransfer int            // bytes per passthrough command
 	passthrough bool           // the block layer cannot be used
 }
@@ -58,7 +58,7 @@ func (t *Transport) openActive(ctx context.Context) error {
 	for _, id := range ids {
 		_, err := t.awaitNamespace(ctx, id, deadline)
 		_, stale := errors.AsType[*nvme.StaleNodeError](err)
-		// A node that is open but cannot be identified stays claimed; its identity is checked again before any I/O.
+		// A node that cannot be identified stays open. Its identity is checked again before any I/O.
 		unclaimed := t.claim && t.namespaces[id] == nil && !errors.Is(err, nvme.ErrNoDevice)
 		if stale || unclaimed {
 			return err
@@ -98,7 +98,7 @@ func (t *Transport) awaitNamespace(ctx context.Context, id uint32, deadline time
 			return n, err
 		}
 		if t.claim && polls%pollsPerRescan == 0 {
-			t.requestRescan() // repeated: the scan that removes a replaced namespace does not add its successor
+			t.requestRescan() // rescan each time, because one scan removes a replaced namespace and only the next adds the new one
 		}
 		select {
 		case <-ctx.Done():
@@ -108,8 +108,8 @@ func (t *Transport) awaitNamespace(ctx context.Context, id uint32, deadline time
 	}
 }
 
-// openNamespace opens a namespace through path, or through its kernel name if path is empty, and proves its identity. A
-// descriptor that is still current is kept, so that udev has no gap in which to activate a guest's volumes.
+// openNamespace opens a namespace and verifies its identity. If path is empty, it uses the kernel's device name. A
+// descriptor that is still valid is kept open, because closing it would let udev activate a guest's volumes.
 func (t *Transport) openNamespace(id uint32, path string) (*blockNode, error) {
 	dir := t.host.namespaceDirs(t.dir)[id]
 	if n := t.namespaces[id]; n != nil && (n.dir != dir || !n.isCurrent()) {
@@ -163,8 +163,9 @@ func (t *Transport) openBlockNode(id uint32, path, dir string) (*blockNode, erro
 	return n, nil
 }
 
-// verifyNamespace proves through the descriptor that it leads to the intended namespace of the intended drive, and reads
-// the current format. With native multipath any controller of the subsystem may answer, so controller IDs are not compared.
+// verifyNamespace checks that the descriptor refers to the intended namespace of the intended drive, and reads the
+// current format. Controller IDs are not compared, because with native multipath any controller of the subsystem may
+// answer.
 func (t *Transport) verifyNamespace(n *blockNode) error {
 	id, _, errno := unix.Syscall(unix.SYS_IOCTL, n.Fd(), ioctlID, 0)
 	if errno != 0 && errno != unix.ENOTTY {
@@ -191,7 +192,8 @@ func (t *Transport) verifyNamespace(n *blockNode) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", nvme.ErrNoDevice, err)
 	}
-	// The block device has size 0 if the kernel does not support the format, and the old geometry until a rescan ends.
+	// The block device has size 0 if the kernel does not support the format. It also keeps its old geometry until a
+	// rescan finishes.
 	size, sizeErr := n.Seek(0, io.SeekEnd)
 	blockSize, blockErr := unix.IoctlGetUint32(int(n.Fd()), unix.BLKSSZGET)
 	if err := errors.Join(sizeErr, blockErr); err != nil {
@@ -202,7 +204,7 @@ func (t *Transport) verifyNamespace(n *blockNode) error {
 	return nil
 }
 
-// invalidateNamespaces makes the next I/O on each namespace prove its descriptor again.
+// invalidateNamespaces forces each namespace's descriptor to be verified again before its next I/O.
 func (t *Transport) invalidateNamespaces() {
 	clear(t.hidden)
 	for _, n := range t.namespaces {

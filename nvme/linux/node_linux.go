@@ -23,15 +23,15 @@ const (
 // directory, so this error is final only after a wait.
 const reasonMissing = "does not exist although the kernel has the device"
 
-// node is an open device node that is proven to be the device in a sysfs directory.
+// node is an open device node whose device number was verified against sysfs.
 type node struct {
 	*os.File
 	dir     string
 	dirInfo fs.FileInfo // identifies the kernel object: a device that is removed and added again gets a new inode
 }
 
-// openNode opens path and checks that the descriptor has the type kind and the device number in the sysfs directory dir.
-// It returns a *nvme.StaleNodeError on a mismatch and nvme.ErrNoDevice if the kernel has no such device.
+// openNode opens path and checks that its file type equals kind and that its device number matches the sysfs directory
+// dir. It returns a *nvme.StaleNodeError on a mismatch and nvme.ErrNoDevice if the kernel has no such device.
 func openNode(path, dir string, kind fs.FileMode, flags int) (*node, error) {
 	dirInfo, err := os.Stat(dir)
 	want := readAttribute(filepath.Join(dir, "dev"))
@@ -51,7 +51,7 @@ func openNode(path, dir string, kind fs.FileMode, flags int) (*node, error) {
 	}
 	f, err := os.OpenFile(path, flags, 0)
 	if errors.Is(err, unix.ENXIO) || errors.Is(err, unix.ENOENT) {
-		return nil, nvme.ErrNoDevice // being added or removed
+		return nil, nvme.ErrNoDevice // the kernel is adding or removing the device
 	}
 	if err != nil {
 		return nil, err
@@ -95,7 +95,7 @@ func deviceNumber(info fs.FileInfo) string {
 	return fmt.Sprintf("%d:%d", unix.Major(number), unix.Minor(number))
 }
 
-// mayAppear reports whether an open failed only because the kernel may not have finished its scan.
+// mayAppear reports whether a failed open may succeed once the kernel finishes its scan.
 func mayAppear(err error) bool {
 	stale, ok := errors.AsType[*nvme.StaleNodeError](err)
 	return errors.Is(err, nvme.ErrNoDevice) || ok && stale.Reason == reasonMissing

@@ -44,7 +44,7 @@ const (
 
 const alignment = 4096 // buffer alignment for direct I/O
 
-// Transport is one controller. It implements [nvme.Transport] and is not safe for concurrent use.
+// Transport is an open NVMe controller. It implements [nvme.Transport] and is not safe for concurrent use.
 type Transport struct {
 	host       Host
 	address    string // PCI address; "" if the controller was opened by name
@@ -176,14 +176,14 @@ func (t *Transport) Unreserve(ctx context.Context, namespace uint32) error {
 	return nil
 }
 
-// Admin sends an admin command. EINTR and a vanished controller are a [*nvme.UnknownOutcomeError] and never retried:
-// the kernel reports a command that it cancelled with a controller reset as EINTR.
+// Admin sends an admin command. After EINTR or the loss of the controller, it returns a [*nvme.UnknownOutcomeError] and
+// does not retry. The kernel returns EINTR when it cancels a command by resetting the controller.
 func (t *Transport) Admin(ctx context.Context, c nvme.Command, buf []byte) error {
 	_, err := t.AdminResult(ctx, c, buf)
 	return err
 }
 
-// AdminResult is [Transport.Admin] with the result of the command.
+// AdminResult is like [Transport.Admin] but also returns the command's result.
 func (t *Transport) AdminResult(ctx context.Context, c nvme.Command, buf []byte) (uint32, error) {
 	if err := ctx.Err(); err != nil {
 		return 0, err

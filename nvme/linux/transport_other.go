@@ -19,7 +19,7 @@ func (Host) Open(string, bool) (nvme.Transport, error) { return Open("", nil) }
 
 // Claimed is not available on this system.
 func (Host) Claimed(string) (bool, error) {
-	return false, fmt.Errorf("claims: %w", errors.ErrUnsupported)
+	return false, fmt.Errorf("check for exclusive use of an nvme drive: %w", errors.ErrUnsupported)
 }
 
 // Instance is not available on this system.

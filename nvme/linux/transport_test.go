@@ -27,7 +27,7 @@ func TestOpenFailsForMissingNodes(t *testing.T) {
 	}
 }
 
-// A plain file takes no NVMe command, so that nothing is at risk if one is sent.
+// A regular file rejects NVMe commands, so the test cannot damage a drive.
 func TestExpiredCommandIsNotSent(t *testing.T) {
 	t.Parallel()
 	control := filepath.Join(t.TempDir(), "nvme0")

@@ -6,11 +6,11 @@ import "github.com/go-cyborg/cyborg/nvme"
 // all.
 type Config struct {
 	Model, Serial  string
-	Firmware       string // "" = 1.0
+	Firmware       string // firmware revision; empty means 1.0
 	NextFirmware   string // revision that the firmware log shows as staged; "" = none
-	Namespaces     int    // 0 = 1; below 0 = none
-	NamespaceSize  int    // bytes of each, rounded up to whole blocks; 0 = 1 MiB
-	Free           int    // bytes outside of every namespace
+	Namespaces     int    // number of namespaces; 0 means 1, and a negative value means none
+	NamespaceSize  int    // bytes per namespace, rounded up to whole blocks; 0 means 1 MiB
+	Free           int    // unallocated capacity in bytes
 	SanitizeCrypto bool   // SANICAP bit 0
 	SanitizeBlock  bool   // SANICAP bit 1
 	Format         bool   // OACS bit 1
@@ -22,7 +22,7 @@ type Config struct {
 	Reserved       bool     // a reservation blocks Format until [Drive.Unreserve] is called
 	Warning        uint8    // critical warning in the health log
 	Scarce         int      // bytes of reported free capacity that cannot be allocated
-	Steps          int      // log reads until a sanitize ends; 0 = 1
+	Steps          int      // number of log reads until a sanitize finishes; 0 means 1
 	Stall          bool     // a sanitize starts and never ends
 	Fail           bool     // a sanitize starts and fails; the drive then rejects I/O and Format
 	Keep           bool     // erase commands succeed and erase nothing
@@ -39,11 +39,12 @@ type Config struct {
 	VolatileCounters bool // [Drive.PowerCycle] resets the write counters, as a restart of QEMU does
 	NoSavedFeatures  bool // Set Features rejects the Save bit
 	BusyEvery        int  // every nth admin or I/O command fails with "namespace not ready"; 0 = never
-	// ErasedStatus, if not 0, fails reads of blocks that were not written since a sanitize or format.
+	// ErasedStatus, if not 0, is the error status for reading a block that has not been written since a sanitize or
+	// format.
 	ErasedStatus nvme.Status
 
-	// Reject fails an opcode with a status, regardless of the advertised capabilities. A frozen drive rejects Format
-	// and Sanitize as invalid opcodes; a locked drive returns 286h.
+	// Reject maps opcodes to the status with which they fail, regardless of the advertised capabilities. A frozen drive
+	// rejects Format and Sanitize as invalid opcodes; a locked drive returns 286h.
 	Reject map[uint8]nvme.Status
 	// Busy is the number of erase commands that fail with "format in progress" before one is accepted.
 	Busy int

@@ -16,7 +16,7 @@ import (
 // safe for concurrent use.
 type Drive struct {
 	config  Config
-	spaces  []*space // allocated, in the order of their identifiers
+	spaces  []*space // allocated namespaces, sorted by identifier
 	free    []byte   // unallocated capacity, including the data of deleted namespaces
 	sent    []nvme.Command
 	running bool
@@ -31,7 +31,7 @@ type Drive struct {
 	features map[[2]uint32]uint32
 	formats  []Format // LBA format table
 	ports    []uint16 // other controllers that share all namespaces
-	commands int      // received so far, for Config.BusyEvery
+	commands int      // number of commands received, used for Config.BusyEvery
 
 	writeCommands, writtenBytes uint64
 }
@@ -103,7 +103,7 @@ func (d *Drive) Write(namespace uint32, data []byte, offset int64) error {
 	return nil
 }
 
-// Holds reports whether secret is anywhere on the drive, namespaces that are not attached and free capacity included.
+// Holds reports whether secret is anywhere on the drive, including detached namespaces and unallocated capacity.
 func (d *Drive) Holds(secret []byte) bool {
 	return bytes.Contains(d.free, secret) || slices.ContainsFunc(d.spaces, func(s *space) bool {
 		return bytes.Contains(s.data, secret) || bytes.Contains(s.metadata, secret)
@@ -163,7 +163,7 @@ func (d *Drive) Admin(ctx context.Context, c nvme.Command, buf []byte) error {
 	return err
 }
 
-// AdminResult is [Drive.Admin] with the result of the command: the value of a feature.
+// AdminResult is like [Drive.Admin] but also returns the command's result, such as the value of a feature.
 func (d *Drive) AdminResult(ctx context.Context, c nvme.Command, buf []byte) (uint32, error) {
 	if err := errors.Join(ctx.Err(), c.Validate()); err != nil {
 		return 0, err
@@ -188,7 +188,7 @@ func (d *Drive) AdminResult(ctx context.Context, c nvme.Command, buf []byte) (ui
 	return 0, nil
 }
 
-// execute runs a command. The result cut reports that the host aborted it.
+// execute runs a command. It sets cut to true if the host aborted the command.
 func (d *Drive) execute(c nvme.Command, buf []byte) (status nvme.Status, cut bool) {
 	if status, ok := d.config.Reject[c.Opcode]; ok {
 		return status, false
@@ -237,7 +237,7 @@ func (d *Drive) Zero(ctx context.Context, namespace uint32, offset, length int64
 	})
 }
 
-// ReadAt reads from a namespace: whole blocks, at least one.
+// ReadAt reads one or more whole blocks from a namespace.
 func (d *Drive) ReadAt(ctx context.Context, namespace uint32, buf []byte, offset int64) error {
 	return d.runIO(ctx, "read", namespace, offset, int64(len(buf)), func(s *space, blocks []byte) error {
 		status := d.config.ErasedStatus
@@ -252,7 +252,7 @@ func (d *Drive) ReadAt(ctx context.Context, namespace uint32, buf []byte, offset
 	})
 }
 
-// WriteAt writes whole blocks, at least one.
+// WriteAt writes one or more whole blocks to a namespace.
 func (d *Drive) WriteAt(ctx context.Context, namespace uint32, buf []byte, offset int64) error {
 	return d.runIO(ctx, "write", namespace, offset, int64(len(buf)), func(s *space, blocks []byte) error {
 		if status := d.writeStatus(s); status != nvme.StatusSuccess {

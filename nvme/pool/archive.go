@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/internal/statedir"
 )
 
-// hasArchive reports whether the last snapshot came with a working archive.
+// hasArchive reports whether the archive was readable when the last snapshot was taken.
 func (m *Manager) hasArchive() bool {
 	return m.archive != nil && m.lastSnapshot().Archive == ArchiveIncluded
 }
@@ -34,7 +34,8 @@ func (m *Manager) syncArchive(ctx context.Context, drives []*observation) {
 	}
 }
 
-// archiveState stores a checkpoint in the archive and reports whether that succeeded. The next pass repairs a failure.
+// archiveState stores a checkpoint in the archive and reports whether that succeeded. After a failure, the next pass
+// tries again.
 func (m *Manager) archiveState(ctx context.Context, device string, c *checkpoint) bool {
 	err := m.archive.SaveState(ctx, device, c.archivedForm())
 	if err != nil && ctx.Err() == nil && !errors.Is(err, errors.ErrUnsupported) {
@@ -67,7 +68,8 @@ func (m *Manager) runRecordSender(ctx context.Context) {
 	}
 }
 
-// sendRecords sends the records of one location that follow the cursor, oldest first.
+// sendRecords sends a location's unsent erase records to the archive, oldest first. The cursor file identifies the last
+// record that was sent.
 func (m *Manager) sendRecords(ctx context.Context, l location) error {
 	records, err := m.dir.readRecords(l)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 // checkpointVersion is the format of drive.json. Files without a version have no fingerprint.
 const checkpointVersion = 1
 
-// errNewerFormat marks a file that must be neither interpreted nor overwritten.
+// errNewerFormat means that a newer release wrote a state file. Such a file must not be used or overwritten.
 var errNewerFormat = errors.New("written by a newer release")
 
 // checkpoint is the persistent state of one drive at one address, stored as drive.json.
@@ -24,7 +24,8 @@ type checkpoint struct {
 	Driver string `json:"driver"` // the host driver to restore after an erase
 	// Baseline is the firmware and layout that each owner receives.
 	Baseline *nvme.Baseline `json:"baseline,omitempty"`
-	// Admission says why the drive may be erased. If it is empty, WaitReason says why not.
+	// Admission is the reason why the drive's content may be destroyed. If it is empty, the drive must not be erased,
+	// and WaitReason explains why.
 	Admission  admission `json:"seen,omitempty"`
 	WaitReason string    `json:"waits,omitempty"`
 	// Refusal says why the drive cannot be erased under Policy within Timeout.
@@ -35,24 +36,29 @@ type checkpoint struct {
 	AdmittedAt time.Time `json:"since,omitzero"`
 	CleanedAt  time.Time `json:"clean,omitzero"`
 	DirtiedAt  time.Time `json:"doubted,omitzero"` // when the drive was marked dirty without having had an owner
-	// NewFirmware was installed while the drive was free. The next erase makes it the baseline.
+	// NewFirmware is a firmware revision that was installed while the drive was free. The next erase makes it the
+	// baseline.
 	NewFirmware string   `json:"updated,omitempty"`
 	Failed      bool     `json:"failed,omitempty"`  // the last erase failed
-	Plugged     string   `json:"plugged,omitempty"` // see [Machine]
+	Plugged     string   `json:"plugged,omitempty"` // token from Machine.Plugged, which changes after a replug or reboot
 	Attempt     *attempt `json:"attempt,omitempty"`
 
 	// Fingerprint describes the content after the last erase.
 	Fingerprint *nvme.Fingerprint `json:"fingerprint,omitempty"`
-	// AwaitsFingerprint marks a drive that counts as clean without a fingerprint. The next probe takes one.
+	// AwaitsFingerprint is true if the drive is considered clean but has no fingerprint yet. The next probe takes the
+	// fingerprint.
 	AwaitsFingerprint bool `json:"awaits_fingerprint,omitempty"`
-	// Withdrawal says why a formerly clean drive waits for adoption.
+	// Withdrawal is the reason why a clean drive was taken out of service. The drive stays out until an operator adopts
+	// it.
 	Withdrawal string `json:"withdrawn,omitempty"`
-	// LegacyRefusal marks a drive that was refused before an upgrade. AdoptNonempty does not apply to it.
+	// LegacyRefusal is true if an older release refused to erase the drive. Config.AdoptNonempty does not apply to such
+	// a drive.
 	LegacyRefusal bool `json:"legacy_refusal,omitempty"`
 	// Owner is set if the drive was seen allocated since its last erase.
 	Owner *Owner `json:"owner,omitempty"`
-	// IsNew is true from admission until the first successful erase. StaleOwner is the ledger's last owner in that period,
-	// who may have had a different drive at this address and must not appear in this drive's records.
+	// IsNew is true from the drive's admission until its first successful erase. StaleOwner is the last owner that the
+	// ledger shows during that time. That owner may have used a different drive at this address, so it must not appear
+	// in this drive's records.
 	IsNew      bool  `json:"new,omitempty"`
 	StaleOwner Owner `json:"stale_owner,omitzero"`
 }
@@ -110,8 +116,8 @@ func (c *checkpoint) archivedForm() string {
 	return string(content)
 }
 
-// isEraseAfterOwner reports whether a pending erase follows a release, as opposed to an admission or a change that was
-// detected while the drive was free.
+// isEraseAfterOwner reports whether the erase is pending because an owner released the drive. It is false for the first
+// erase of a new drive and for a drive that changed while it was free.
 func (c *checkpoint) isEraseAfterOwner() bool {
 	if c.DirtiedAt.After(c.CleanedAt) {
 		return false
@@ -125,8 +131,8 @@ func (c *checkpoint) isEraseAfterOwner() bool {
 // predates reports whether both the admission and the last erase happened before t.
 func (c *checkpoint) predates(t time.Time) bool { return t.After(c.AdmittedAt) && t.After(c.CleanedAt) }
 
-// canEnterLedger reports whether the admission still holds for a drive that has no ledger entry. If not, the drive may
-// have been filled elsewhere and is inspected again.
+// canEnterLedger reports whether a drive without a ledger entry may be added on the basis of its saved admission. If
+// not, the drive must be inspected again, because data may have been written to it elsewhere.
 func (c *checkpoint) canEnterLedger() bool {
 	if c.Failed || c.Withdrawal != "" {
 		return false
@@ -148,7 +154,7 @@ func latest(times ...time.Time) (last time.Time) {
 	return last
 }
 
-// markClean resets the checkpoint to that of a clean drive. Without a fingerprint, the next probe takes one.
+// markClean resets the checkpoint to describe a clean drive. If no fingerprint is given, the next probe takes one.
 func (c *checkpoint) markClean(at time.Time, firmware string, fingerprint *nvme.Fingerprint) {
 	c.Admission, c.CleanedAt = admittedByRecord, at
 	c.Fingerprint, c.AwaitsFingerprint = fingerprint, fingerprint == nil

@@ -32,23 +32,23 @@ type Config struct {
 	Notify func([]Status)
 	// OnRecord, if set, is called after each finished erase attempt, possibly from several goroutines.
 	OnRecord func(Record)
-	// Terms names the caller's options and commands in messages.
+	// Terms holds the option and command names to use in messages.
 	Terms Terms
-	// Logger receives one record per change of a drive. Nil discards them.
+	// Logger receives a log record whenever a drive changes. If nil, logs are discarded.
 	Logger *slog.Logger
 }
 
 // Terms are the names under which operators know the caller's options and commands. Empty fields get generic defaults.
 type Terms struct {
-	DeviceSpec string // the option behind [Config.DeviceSpec]
-	Timeout    string // the option behind [Config.Timeout]
+	DeviceSpec string // name of the option that sets [Config.DeviceSpec]
+	Timeout    string // name of the option that sets [Config.Timeout]
 	// Adopt returns the instruction for adopting a drive, such as "run tool adopt 0000:5e:00.0".
 	Adopt func(address, serial string) string
 	// Retry and Forget return the instructions for erasing a failed device again and for removing it from the ledger.
 	Retry, Forget func(device string) string
 }
 
-// Scanner lists the PCI functions of the host. An unreadable host is an error, never an empty list.
+// Scanner lists the PCI functions of the host. If the host cannot be read, it must return an error, not an empty list.
 type Scanner interface {
 	Scan() ([]pci.Device, []pci.Warning, error)
 }
@@ -58,10 +58,11 @@ type Machine interface {
 	nvme.Host
 	// Find identifies the drive at an address. The drive must be bound to the nvme driver.
 	Find(address string) (Drive, error)
-	// Open opens a drive. With claim it opens the namespaces exclusively, or returns a [*nvme.InUseError] if they are in
-	// use. Reading needs no claim.
+	// Open opens a drive. If claim is true, it opens the namespaces exclusively and returns a [*nvme.InUseError] if
+	// they are in use. Reading does not require exclusive access.
 	Open(address string, claim bool) (nvme.Transport, error)
-	// Claimed reports whether a namespace of the drive is open exclusively. The test itself claims it briefly.
+	// Claimed reports whether a namespace of the drive is open exclusively. To find out, it briefly opens the
+	// namespaces exclusively itself.
 	Claimed(address string) (bool, error)
 	// Plugged returns a token that changes when a device is plugged in at the address and when the host reboots.
 	Plugged(address string) string
@@ -74,7 +75,7 @@ type Drive struct {
 	Firmware string `json:"firmware"`
 }
 
-// UnnamedUser describes the holder of an exclusive claim that the kernel does not name.
+// UnnamedUser is the description of a user that has a drive open exclusively but cannot be identified.
 const UnnamedUser = "something that has claimed it, such as a container's file system, ZFS or Ceph"
 
 // hostDriver is the kernel driver through which drives are read and erased.

@@ -12,7 +12,8 @@ import (
 	"github.com/go-cyborg/cyborg/nvme/pool"
 )
 
-// An adoption stays unused if, for example, a failed drive is adopted and then forced available.
+// An adoption marker can be left over, for example if an operator adopts a failed drive and then forces it to be
+// available.
 func TestUnusedAdoptionDoesNotCoverLaterData(t *testing.T) {
 	withRig(t, nvmesim.Config{}, func(r *rig) {
 		r.restart()

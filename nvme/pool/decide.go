@@ -2,18 +2,18 @@ package pool
 
 import "github.com/go-cyborg/cyborg/nvme"
 
-// attemptPhase is how far the saved attempt of a drive got.
+// attemptPhase describes how far a drive's saved erase attempt has progressed.
 type attemptPhase int
 
 const (
 	noAttempt     attemptPhase = iota
-	interrupted                // it may have begun to erase
-	endedClean                 // erased and verified; the ledger may not know
-	endedOutdated              // as endedClean, but the host rebooted or the drive was unplugged since
-	endedFailed                // failed; the ledger may not know
+	interrupted                // the attempt did not finish and may have started erasing
+	endedClean                 // the drive was erased and verified; the ledger may not have the result yet
+	endedOutdated              // like endedClean, but followed by a reboot or by unplugging the drive
+	endedFailed                // the erase failed; the ledger may not have the result yet
 )
 
-// phase returns the phase of the saved attempt for a device, given the current [Machine] token.
+// phase returns the phase of the device's saved erase attempt. plugged is the current result of Machine.Plugged.
 func (c *checkpoint) phase(device, plugged string) attemptPhase {
 	switch a := c.Attempt; {
 	case a == nil || a.Device != device:
@@ -32,11 +32,11 @@ func (c *checkpoint) phase(device, plugged string) attemptPhase {
 type eraseFacts struct {
 	isCleaning  bool // the ledger's state is cleaning rather than pending_cleaning
 	isPresent   bool
-	isWithdrawn bool // and not adopted since
+	isWithdrawn bool // the drive was withdrawn and has not been adopted since
 	phase       attemptPhase
 }
 
-// eraseAction is the next step for a drive that the ledger wants erased.
+// eraseAction is the next step for a drive whose ledger state requires an erase.
 type eraseAction string
 
 const (
@@ -47,7 +47,8 @@ const (
 	awaitAdoption eraseAction = "wait for adoption"
 )
 
-// decideErase chooses the next step. A saved attempt only avoids repeated work; it never replaces the ledger's consent.
+// decideErase chooses the next step of an erase. The saved attempt is used only to avoid repeating work; erasing always
+// requires the ledger's permission.
 func decideErase(f eraseFacts) eraseAction {
 	switch {
 	case f.phase == endedFailed && f.isCleaning:

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// silenceLimit is how long a free drive may fail to identify itself, as it does during a reset or a change of driver.
+// silenceLimit is how long a free drive may remain unidentifiable. Short periods are normal during a reset or a driver
+// change.
 const silenceLimit = 90 * time.Second
 
 // unreadableLimit is how long a free drive stays in the ledger while its fingerprint cannot be checked.
@@ -46,7 +47,8 @@ func (m *Manager) Discover(ctx context.Context) ([]Candidate, error) {
 	return candidates, nil
 }
 
-// candidate keeps the ledger's identity for a held drive, because that is the firmware that the owner received.
+// candidate converts the observation to a Candidate. A held drive keeps the identity stored in the ledger, which
+// includes the firmware revision that its owner received.
 func (o *observation) candidate() Candidate {
 	c := Candidate{Decision: o.decision, Drive: cmp.Or(o.current, o.saved.Drive), Withdrawn: o.saved.Withdrawal != ""}
 	if o.entry.Held {
@@ -76,8 +78,8 @@ func (m *Manager) needsInspection(o *observation) bool {
 	return isUndecided && (!m.isPaused(o) || m.dir.isAdopted(o.location()))
 }
 
-// needsPlan reports whether to check again that an admitted drive can be erased: after a refusal, and once per process,
-// because the rules may have changed.
+// needsPlan reports whether the erase plan of an admitted drive must be checked again. That is the case after a
+// refusal, and once after each start, because the rules may have changed.
 func (m *Manager) needsPlan(o *observation) bool {
 	if !m.canExamine(o) || o.saved.Admission == "" || o.current.Serial == "" || !o.isOnHost() {
 		return false
@@ -85,7 +87,7 @@ func (m *Manager) needsPlan(o *observation) bool {
 	return !m.drive(o.address).isPlanned || o.saved.Baseline == nil || o.saved.Refusal != ""
 }
 
-// obstacle says why a drive does not belong in the ledger, or returns "".
+// obstacle returns the reason why a drive does not belong in the ledger, or "" if there is none.
 func (m *Manager) obstacle(o *observation) string {
 	if reason := m.identityObstacle(o); reason != "" || o.entry.Held {
 		return reason
@@ -127,7 +129,8 @@ func (m *Manager) identityObstacle(o *observation) string {
 	return ""
 }
 
-// showObstacle updates the status, but keeps a more specific reason from an inspection or a pending erase.
+// showObstacle puts the obstacle in the drive's status, unless an inspection or a pending erase has set a more specific
+// reason.
 func (m *Manager) showObstacle(o *observation, obstacle string) {
 	drive := cmp.Or(o.current, o.saved.Drive)
 	hasBetterReason := obstacle == "" && o.entry.Held

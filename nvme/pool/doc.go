@@ -18,12 +18,14 @@
 //
 // # Which data is destroyed
 //
-// A selected drive is admitted, and then erased, only if it reads as all zeroes, is unchanged since its last erase, was
-// adopted by an operator, or [Config.AdoptNonempty] is set. After that it is erased when its owner releases it, when an
-// operator asks, and when its firmware changes or a sanitize is found unfinished. A drive that the host uses is never erased.
+// A selected drive is admitted to the pool and erased only if it reads as all zeroes, it is unchanged since its last
+// erase, an operator has adopted it, or [Config.AdoptNonempty] is set. To adopt a drive is to confirm that its content
+// may be destroyed. An admitted drive is erased again when its owner releases it, when an operator asks, when its
+// firmware changes, and when an unfinished sanitize is found. A drive that the host uses is never erased.
 //
-// Each erase ends with a fingerprint of the drive, which is checked in every pass. A free drive that has changed or has
-// lost its fingerprint is withdrawn: it is neither assigned nor erased until it is adopted.
+// After each erase, the drive's fingerprint is saved. It is verified in every pass, the periodic check of all drives. A
+// free drive that has changed or has lost its fingerprint is withdrawn: it is neither assigned nor erased until it is
+// adopted.
 //
 // # Crashes and concurrency
 //

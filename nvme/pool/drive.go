@@ -11,26 +11,26 @@ import (
 // driveState is the in-memory record of the drive at one address. Manager.mu guards it.
 type driveState struct {
 	Status
-	isSelected bool // by the rules, in the last scan
+	isSelected bool // a rule selected the drive in the last scan
 
-	identity Drive  // as last read from the drive
-	plugged  string // the [Machine] token for which identity is valid
+	identity Drive  // identity that was last read from the drive
+	plugged  string // result of Machine.Plugged when identity was read
 
 	probe             <-chan probeResult // a probe whose result has not been used yet
-	probeError        string             // of the last probe
+	probeError        string             // error message of the last probe
 	isVerified        bool               // the fingerprint was taken or checked since the process started and the drive was plugged in
-	isSanitizeChecked bool               // likewise for the sanitize log
+	isSanitizeChecked bool               // the sanitize log was checked in that same period
 
 	isPlanned      bool // this process has checked that the drive can be erased
 	isAnnounced    bool // a pass was requested for the drive's first erase
 	isEraseGranted bool // the ledger has accepted Begin for the pending erase
 	isInconsistent bool // an earlier pass found the ledger entry contradictory
 
-	blockedSince    time.Time // since when the host or the drive has prevented the pending erase
+	blockedSince    time.Time // when the host or the drive began to block the pending erase
 	usersAskedAt    time.Time // when the pending erase last checked for users
-	nextRebind      time.Time // earliest repeat of a failed probe behind another driver
-	unreadableSince time.Time // start of the period with a probeError
-	silentSince     time.Time // since when the drive has not identified itself
+	nextRebind      time.Time // earliest time to retry a failed probe of a drive that is bound to another driver
+	unreadableSince time.Time // when probes began to fail
+	silentSince     time.Time // when the drive became unidentifiable
 }
 
 // updateDrive calls change with the lock held, and publishes the status if it changed.
@@ -68,7 +68,7 @@ func (d *driveState) applyEntry(e Entry) {
 	}
 	d.Since, d.blockedSince, d.probe, d.probeError = time.Now(), time.Time{}, nil, ""
 	d.isInconsistent, d.isEraseGranted, d.isAnnounced = false, false, false
-	if e.State != nvme.Failed && e.State != "" { // in those two cases the reason explains the new state
+	if e.State != nvme.Failed && e.State != "" { // a failed or removed drive keeps its reason, which explains the new state
 		d.Reason = ""
 	}
 }
@@ -77,13 +77,13 @@ func (d *driveState) setActivity(a Activity) {
 	d.Activity, d.Method, d.Progress, d.Left, d.Stalled = a, "", 0, 0, false
 }
 
-// setReason shows why a drive waits. The wait does not count towards [blockedLimit].
+// setReason records in the status why a drive is waiting. The waiting time does not count towards [blockedLimit].
 func (m *Manager) setReason(address pci.Address, reason string) {
 	m.updateDrive(address, func(d *driveState) { d.blockedSince = time.Time{} })
 	m.showReason(address, reason)
 }
 
-// setBlocked shows why a drive cannot be erased now, and returns how long it has been blocked.
+// setBlocked records in the status why a drive cannot be erased now, and returns how long it has been blocked.
 func (m *Manager) setBlocked(address pci.Address, reason string) (blocked time.Duration) {
 	m.updateDrive(address, func(d *driveState) {
 		d.blockedSince = cmp.Or(d.blockedSince, time.Now())

@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
-// renewInterval is well below the time after which a ledger may give a device to another attempt.
+// renewInterval is the time between lease renewals. It is much shorter than the time after which a lease may expire.
 const renewInterval = 30 * time.Second
 
 // erase runs or resumes one attempt, from Ledger.Begin to Ledger.Finish.
@@ -49,11 +49,11 @@ func (j *job) erase(ctx context.Context) {
 	j.deliverResult(ctx)
 }
 
-// prepareAttempt creates an attempt or reopens the saved one. It reports whether to go ahead.
+// prepareAttempt creates an erase attempt or reopens the saved one. It reports whether the erase can proceed.
 func (j *job) prepareAttempt(ctx context.Context) bool {
 	c := &j.saved
 	if c.Attempt != nil {
-		if c.Attempt.Result == nvme.ResultClean { // the owner's data is gone, so the release covers no data found now
+		if c.Attempt.Result == nvme.ResultClean { // the owner's data was already erased, so any data found now is not the owner's
 			c.DirtiedAt = timeAfter(c.CleanedAt)
 		}
 		c.Attempt.Result, c.Attempt.Reason = "", ""
@@ -71,8 +71,9 @@ func (j *job) prepareAttempt(ctx context.Context) bool {
 	return true
 }
 
-// waitsForUsers reports whether the drive is in use and the ledger need not be asked again. Until the ledger has granted
-// the erase once, its refusal is the more useful reason, and the wait has no limit.
+// waitsForUsers reports whether the erase should keep waiting for the drive to become unused, without calling the
+// ledger. It returns false until the ledger has permitted the erase once, so that the status shows the ledger's refusal
+// and the waiting time is not limited.
 func (j *job) waitsForUsers(ctx context.Context) bool {
 	j.updateDrive(j.address, func(d *driveState) {
 		if time.Since(d.usersAskedAt) > 5*pollInterval { // the drive may have been idle in between
@@ -127,7 +128,8 @@ func (c *checkpoint) attributeAttempt(last Owner) {
 	}
 }
 
-// renewLease returns an error only if the device no longer belongs to the attempt. An unreachable ledger stops no erase.
+// renewLease renews the attempt's lease on the device. It returns an error only if the lease was lost, so the erase
+// continues while the ledger is unreachable.
 func (j *job) renewLease(ctx context.Context, attempt string) error {
 	err := j.ledger.Begin(ctx, j.device, attempt)
 	if !isError[*RefusedError](err) {
@@ -137,7 +139,8 @@ func (j *job) renewLease(ctx context.Context, attempt string) error {
 	return err
 }
 
-// postpone returns an untouched drive to pending. An attempt that has written to the drive is resumed by the next pass.
+// postpone moves a drive back to the pending state if the attempt has not written to it. Otherwise the next pass
+// resumes the attempt.
 func (j *job) postpone(ctx context.Context) {
 	c := &j.saved
 	if journaled, err := j.dir.journal(c.location()).Load(); err != nil || hasWritten(journaled) {

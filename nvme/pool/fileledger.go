@@ -15,8 +15,8 @@ import (
 // ledgerVersion is the format of ledger.json.
 const ledgerVersion = 1
 
-// fileLedger is the [Ledger] of a [Pool]. A device's identifier is its address. It needs no leases, because the directory
-// lock admits one process and that process runs one job per drive.
+// fileLedger is the [Ledger] of a [Pool]. It identifies devices by address. Leases are unnecessary, because only one
+// process can lock the directory, and that process runs one job per drive.
 type fileLedger struct {
 	dir stateDir
 
@@ -54,7 +54,7 @@ func (l *fileLedger) load() error {
 	return nil
 }
 
-// update applies change to a copy of the rows, which takes effect once it is on disk.
+// update applies change to a copy of the rows. The copy replaces the rows once it has been written to disk.
 func (l *fileLedger) update(change func(ledgerRows) error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -8,10 +8,11 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// A drive's admission ends when the host uses it. The drive may then hold the operator's data, and is inspected like a
-// new one.
+// Once the host uses a drive, the drive may hold the operator's data. It therefore loses its permission to be erased
+// (its admission) and is inspected like a new drive.
 
-// watchHostUse scans until ctx ends, because the caller makes no passes while its ledger is unreachable.
+// watchHostUse scans periodically for drives that the host uses, until ctx ends. It is needed because the caller runs
+// no passes while the ledger is unreachable.
 func (m *Manager) watchHostUse(ctx context.Context) {
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
@@ -34,20 +35,21 @@ func (m *Manager) watchUnselected(ctx context.Context, found []pci.Device) {
 		o := &observation{address: device.Address, observedAt: time.Now(), current: m.identify(device)}
 		o.decision.Device = device
 		if o.serial() != "" && len(m.dir.locationsOf(o.serial())) > 0 && len(m.findHostUsers(ctx, o, agedSnapshot)) > 0 {
-			o.saved, _ = m.dir.load(o.location()) // only its times matter
+			o.saved, _ = m.dir.load(o.location()) // only the checkpoint's timestamps are needed
 			m.noteHostUse(ctx, o)
 		}
 	}
 }
 
-// findHostUsers returns the users of a drive, unless they may be its current or last owner.
+// findHostUsers returns the users of a drive on the host. It returns none if they could be the drive's current or last
+// owner.
 func (m *Manager) findHostUsers(ctx context.Context, o *observation, mode scanMode) []string {
 	mayBeOwner := !o.isOnHost() && (mode == agedSnapshot || o.entry.Held)
 	if mayBeOwner || o.isForeign() || o.entry.State == nvme.Allocated {
 		return nil
 	}
-	// Errors are ignored here, because inspection and erase ask again.
-	if !m.isRunning() { // an observer's claim would disturb the running process
+	// Errors are ignored here, because the inspection and the erase check for users again.
+	if !m.isRunning() { // an exclusive open by a command-line tool would disturb the running service
 		users, _ := m.cfg.Machine.Users(ctx, o.address.String())
 		return users
 	}
@@ -58,7 +60,7 @@ func (m *Manager) findHostUsers(ctx context.Context, o *observation, mode scanMo
 	return users
 }
 
-// findUsers returns the users of a drive, including the holder of a claim that the kernel does not name.
+// findUsers returns the users of a drive, including an unidentified user that has it open exclusively.
 func (m *Manager) findUsers(ctx context.Context, o *observation) ([]string, error) {
 	users, err := m.cfg.Machine.Users(ctx, o.address.String())
 	if err != nil || len(users) > 0 || !o.isOnHost() {
@@ -69,7 +71,7 @@ func (m *Manager) findUsers(ctx context.Context, o *observation) ([]string, erro
 	m.mu.Unlock()
 	s.claim.Lock()
 	defer s.claim.Unlock()
-	if j := m.runningJob(o.subsystemKey()); j != nil && j.device != "" { // the claim is this process's own
+	if j := m.runningJob(o.subsystemKey()); j != nil && j.device != "" { // this process has the drive open exclusively
 		return nil, nil
 	}
 	if claimed, err := m.cfg.Machine.Claimed(o.address.String()); err != nil || !claimed {
@@ -87,8 +89,8 @@ func (m *Manager) checkIdle(ctx context.Context, address pci.Address) error {
 	return err
 }
 
-// noteHostUse records that the host uses a drive, and revokes an earlier adoption. Use between a release and its erase does
-// not count: the host has merely activated the owner's volumes.
+// noteHostUse records that the host uses a drive, and revokes any earlier adoption. It ignores use between a release
+// and the following erase, which only means that the host has activated the owner's volumes.
 func (m *Manager) noteHostUse(ctx context.Context, o *observation) {
 	if !m.isRunning() || needsErase(o.entry.State) && o.saved.isEraseAfterOwner() {
 		return
@@ -102,7 +104,7 @@ func (m *Manager) noteHostUse(ctx context.Context, o *observation) {
 	}
 }
 
-// markUsed dates the host's last use after the drive's admission and last erase.
+// markUsed records that the host used the drive, with a timestamp later than the drive's admission and last erase.
 func (m *Manager) markUsed(ctx context.Context, o *observation) {
 	l := o.location()
 	o.usedAt = timeAfter(time.Now(), o.saved.AdmittedAt, o.saved.CleanedAt, m.lastSeenElsewhere(ctx, &o.saved))

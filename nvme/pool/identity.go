@@ -13,8 +13,8 @@ import (
 // An address does not identify a drive: cards get swapped, and a new card can renumber the others. Only the serial number
 // tells whose data a drive holds.
 
-// identify returns the drive at an address. Behind another driver than nvme, that is the identity read since the drive was
-// plugged in. The result is zero if the identity is unknown.
+// identify returns the identity of the drive at an address, or the zero value if it is unknown. A drive that is not
+// bound to the nvme driver cannot be queried, so its cached identity is used if it has not been replugged.
 func (m *Manager) identify(device pci.Device) Drive {
 	address := device.Address.String()
 	plugged := m.cfg.Machine.Plugged(address)
@@ -44,8 +44,9 @@ func (m *Manager) serialAt(device pci.Device) string {
 	return cmp.Or(m.identify(device).Serial, m.lastSnapshot().Entries[device.Address].Drive.Serial)
 }
 
-// savePlugToken lets the next process identify the drive behind another driver. An unacknowledged attempt keeps the old
-// token, which shows whether the drive was unplugged after the erase.
+// savePlugToken saves the result of Machine.Plugged, so that the drive can be identified after a restart even if it is
+// bound to another driver. While an erase attempt is unacknowledged, the old token is kept to detect whether the drive
+// was unplugged after the erase.
 func (m *Manager) savePlugToken(o *observation) {
 	d, c := m.drive(o.address), &o.saved
 	isSameDrive := c.Serial != "" && c.Serial == d.identity.Serial
@@ -55,7 +56,7 @@ func (m *Manager) savePlugToken(o *observation) {
 	}
 }
 
-// trackSilence returns the time for which a drive without an owner has not identified itself.
+// trackSilence returns how long a drive without an owner has been unidentifiable.
 func (m *Manager) trackSilence(o *observation) (silence time.Duration) {
 	m.updateDrive(o.address, func(d *driveState) {
 		if o.current.Serial != "" || o.entry.Held {
@@ -68,7 +69,7 @@ func (m *Manager) trackSilence(o *observation) (silence time.Duration) {
 	return silence
 }
 
-// findFormerAllocation returns another address at which the ledger has the observed drive allocated, or "".
+// findFormerAllocation returns a different address at which the ledger lists this drive as allocated, or "".
 func (m *Manager) findFormerAllocation(ctx context.Context, o *observation, entries map[pci.Address]Entry) string {
 	if o.current.Serial == "" {
 		return ""
@@ -82,8 +83,9 @@ func (m *Manager) findFormerAllocation(ctx context.Context, o *observation, entr
 	return ""
 }
 
-// isFormerAddress reports whether a drive that is known at address has moved from there to l. The alternative is that
-// address is another of its controllers. Functions of one slot always count as such, because they may appear one by one.
+// isFormerAddress reports whether the drive has moved from address to l. It returns false if address is another
+// controller of the same drive. Functions in the same slot are always treated as controllers of one drive, because they
+// may appear one at a time.
 func (m *Manager) isFormerAddress(ctx context.Context, l location, address string) bool {
 	here, err := pci.ParseAddress(l.address)
 	there, thereErr := pci.ParseAddress(address)
@@ -91,7 +93,7 @@ func (m *Manager) isFormerAddress(ctx context.Context, l location, address strin
 		return false
 	}
 	driver, err := m.cfg.Machine.Driver(ctx, address)
-	if err != nil { // the address is empty
+	if err != nil { // there is no device at the address
 		return true
 	}
 	if serial := m.identify(pci.Device{Address: there, Driver: driver}).Serial; serial != "" {
@@ -117,8 +119,8 @@ func (m *Manager) lastSeenElsewhere(ctx context.Context, c *checkpoint) (last ti
 	return last
 }
 
-// hasDuplicate reports whether a drive on another bus has the same model and serial number, as some cheap and
-// emulated drives do. An erase record then applies to neither.
+// hasDuplicate reports whether a drive on another bus has the same model and serial number, as some cheap and emulated
+// drives do. An erase record cannot then be attributed to either drive.
 func (m *Manager) hasDuplicate(o *observation) bool {
 	return slices.ContainsFunc(m.otherControllers(o), func(address pci.Address) bool {
 		return !isSameBus(address, o.address) && m.drive(address).identity.Model == o.current.Model

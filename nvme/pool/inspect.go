@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
-// errAdopted ends a full read whose result no longer matters.
+// errAdopted stops the read of a whole drive when an operator adopts it, because its content no longer matters.
 var errAdopted = errors.New("the drive was adopted")
 
 // inspect decides whether a new drive can be erased and whether its content may be destroyed.
@@ -56,7 +56,7 @@ func (j *job) checkErasable(ctx context.Context) (obstacle string, err error) {
 	return "", nil
 }
 
-// admit saves the drive's admission, or returns the reason why it must wait for adoption.
+// admit records that the drive may be erased, or returns the reason why an operator must adopt it first.
 func (j *job) admit(ctx context.Context) (obstacle string, err error) {
 	c, began := &j.saved, time.Now().UTC()
 	granted, content, err := j.findAdmission(ctx)
@@ -118,7 +118,8 @@ func (j *job) findAdmission(ctx context.Context) (granted admission, content str
 	return admittedBlank, "", nil
 }
 
-// findMatchingFingerprint returns the fingerprint that shows the drive unchanged since its last erase on this host, or nil.
+// findMatchingFingerprint returns the drive's fingerprint if the drive is unchanged since its last erase on this host,
+// and nil otherwise.
 func (j *job) findMatchingFingerprint(ctx context.Context, t nvme.Transport) *nvme.Fingerprint {
 	last := j.dir.lastRecord(j.current)
 	if last.Result != nvme.ResultClean || !last.Finished.After(j.usedAt) || j.hasDuplicate(&j.observation) {
@@ -137,7 +138,8 @@ func (j *job) findMatchingFingerprint(ctx context.Context, t nvme.Transport) *nv
 	return erased.Fingerprint
 }
 
-// describeContent returns "" if the whole drive reads as zeroes. The drive is not claimed, so the host can start using it.
+// describeContent describes the data on the drive, or returns "" if it contains only zeroes. It does not open the drive
+// exclusively, so the host can start using it meanwhile.
 func (j *job) describeContent(ctx context.Context, t nvme.Transport) (string, error) {
 	sample, err := nvme.Sample(ctx, t, nvme.Options{Address: j.address.String(), Serial: j.serial()})
 	if err != nil {
@@ -159,7 +161,8 @@ func (j *job) describeContent(ctx context.Context, t nvme.Transport) (string, er
 	return "", err
 }
 
-// readWholeDrive describes the first non-zero content, or returns "". An adoption ends it with errAdopted.
+// readWholeDrive describes the first nonzero content of the drive, or returns "" if there is none. It stops with
+// errAdopted if an operator adopts the drive.
 func (j *job) readWholeDrive(ctx context.Context, t nvme.Transport) (string, error) {
 	l := j.location()
 	ctx, stop := watchdog(ctx, time.Second, func(context.Context) error {

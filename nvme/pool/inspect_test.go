@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// observer returns a manager that is not started, as a command-line tool has. Any call to its ledger panics.
+// observer returns an unstarted manager, like the one in a command-line tool. Any call to its ledger panics.
 func (r *rig) observer() *pool.Manager {
 	r.Helper()
 	m, err := pool.NewManager(r.cfg, struct{ pool.Ledger }{})

@@ -10,12 +10,13 @@ import (
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
-// pauseDuration is the delay before an expensive job that cannot succeed yet is repeated.
+// pauseDuration is how long to wait before repeating an expensive job that cannot succeed yet.
 const pauseDuration = time.Hour
 
 // subsystem is the state shared by all controllers with one serial number.
 type subsystem struct {
-	// claim serializes this process's exclusive opens, so that none is mistaken for another user's.
+	// claim serializes this process's exclusive opens, so that the process does not mistake itself for another user of
+	// the drive.
 	claim sync.Mutex
 
 	// Manager.mu guards the remaining fields.
@@ -29,7 +30,7 @@ type job struct {
 	*Manager
 	observation
 	subsystem   *subsystem
-	device      string      // "" for an inspection
+	device      string      // ledger ID of the device to erase; empty for an inspection
 	needsResync atomic.Bool // request a pass when the job ends
 }
 
@@ -119,8 +120,8 @@ func (j *job) restoreDriver(ctx context.Context, driver string) {
 	}
 }
 
-// watchdog calls check at each interval and cancels the returned context with the first error as its cause. The stop
-// function ends the checks and waits for a running one.
+// watchdog calls check periodically. When check fails, the returned context is canceled with that error as its cause.
+// The stop function ends the checks and waits for a running check to return.
 func watchdog(ctx context.Context, interval time.Duration, check func(context.Context) error) (watched context.Context, stop func()) {
 	watched, cancel := context.WithCancelCause(ctx)
 	var running sync.WaitGroup

@@ -28,7 +28,7 @@ type Ledger interface {
 // Archive is an optional interface of a [Ledger] that keeps copies of drive state and erase records off the host. Its
 // methods must be safe to repeat, and return [errors.ErrUnsupported] while the archive does not exist.
 type Archive interface {
-	// SaveState stores an opaque string and returns it later as [Entry.SavedState].
+	// SaveState stores an opaque string, which later snapshots return in [Entry.SavedState].
 	SaveState(ctx context.Context, device, state string) error
 	// Withdraw performs MarkDirty and SaveState atomically.
 	Withdraw(ctx context.Context, device, reason, state string) error
@@ -54,16 +54,16 @@ const (
 
 // Entry is the ledger's data on the device at one address.
 type Entry struct {
-	Device string // the ledger's identifier
+	Device string // the ledger's identifier for the device
 	State  nvme.State
-	Drive  Drive // from the last [Candidate]
+	Drive  Drive // identity copied from the most recent [Candidate]
 	// Owner is the current or last owner, if known.
 	Owner Owner
-	// HasOwner is true while an owner refers to the device. Such a device is never erased, whatever State says.
+	// HasOwner is true while the device has an owner. Such a device is never erased, regardless of State.
 	HasOwner bool
-	// Held is true if the device is in any state but available, or is reserved in another way.
+	// Held is true if the device's state is not available, or if the device is reserved in another way.
 	Held bool
-	// Withdrawn repeats [Candidate.Withdrawn].
+	// Withdrawn is the stored value of [Candidate.Withdrawn].
 	Withdrawn bool
 	// ManagedBy names the other component that registered the device, if any. The manager does not touch such a device.
 	ManagedBy string
@@ -81,7 +81,7 @@ type Candidate struct {
 	Withdrawn bool
 }
 
-// RefusedError means that a request does not fit a device's state. Nothing was changed.
+// RefusedError means that a request is not allowed in the device's current state. Nothing was changed.
 type RefusedError struct {
 	Device string
 	State  nvme.State // "" if the device is not in the ledger

@@ -31,8 +31,9 @@ var ErrLocked = statedir.ErrLocked
 // ErrStopped means that the [Pool] is closed or the [Manager] is not running.
 var ErrStopped = errors.New("the drive pool is not running")
 
-// Manager runs the drive lifecycle against a [Ledger]. The caller drives it in passes, about one a minute and from one
-// goroutine: [Manager.Reconcile] with a fresh snapshot, then [Manager.Discover]. Other methods are safe for concurrent use.
+// Manager runs the drive lifecycle against a [Ledger]. The caller must run a pass about once a minute, from a single
+// goroutine. A pass consists of [Manager.Reconcile] with a fresh snapshot, followed by [Manager.Discover]. The other
+// methods are safe for concurrent use.
 //
 // A Manager that was not started is an observer: its passes change nothing, so a command-line tool can use one beside the
 // running process.
@@ -44,7 +45,7 @@ type Manager struct {
 	archive Archive // nil if the ledger has none
 	log     *slog.Logger
 
-	readSlots    chan struct{} // semaphore of full reads
+	readSlots    chan struct{} // semaphore that limits how many drives are read in full at once
 	statusSignal chan struct{} // wakes the status publisher
 	sendSignal   chan struct{} // wakes the record sender
 	recordsSent  atomic.Bool   // the archive has all records
@@ -54,18 +55,18 @@ type Manager struct {
 	snapshot   Snapshot // Entries is nil before the first pass, and is replaced rather than modified
 	drives     map[pci.Address]*driveState
 	subsystems map[string]*subsystem
-	warnings   []pci.Warning // of the last scan
+	warnings   []pci.Warning // warnings of the last scan
 	retries    map[string]int
 }
 
-// run is the background work between Start and shutdown.
+// run tracks the background work between Start and shutdown.
 type run struct {
 	ctx        context.Context
 	resync     func()
 	goroutines sync.WaitGroup
 }
 
-// NewManager validates the configuration. Invalid rules are a [*pci.ConfigError].
+// NewManager validates the configuration and creates a Manager. It returns a [*pci.ConfigError] for invalid rules.
 func NewManager(cfg Config, ledger Ledger) (*Manager, error) {
 	cfg = cfg.withDefaults()
 	parsed, err := parseRules(cfg.Terms.DeviceSpec, cfg.DeviceSpec)
@@ -189,7 +190,7 @@ func (m *Manager) lastSnapshot() Snapshot {
 	return m.snapshot
 }
 
-// saveOrLog saves a change that a later pass can derive again.
+// saveOrLog saves a checkpoint and only logs a failure. Use it for changes that a later pass can recompute.
 func (m *Manager) saveOrLog(c checkpoint) {
 	if err := m.dir.save(c); err != nil {
 		m.log.Warn("cannot save drive state", "address", c.Address, "error", err)

@@ -80,7 +80,7 @@ func TestRefusedEraseWaitsWithoutFailing(t *testing.T) {
 		runPasses(30, nvme.PendingCleaning, "instance-1")
 		must(r, r.host.Assign(slot1, "a running guest"))
 		runPasses(30, nvme.PendingCleaning, "instance-1")
-		runPasses(5, nvme.PendingCleaning, "a running guest") // the hours of refusal do not count as time in use
+		runPasses(5, nvme.PendingCleaning, "a running guest") // the hours in which the ledger refused do not count towards the in-use time limit
 		r.wantSecret(true)
 		r.host.Leave(slot1)
 		runPasses(2, nvme.Available, "")

@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// observation combines the host's, the state directory's and the ledger's data on one drive at one moment.
+// observation is a snapshot of one drive. It combines data from the host, the state directory and the ledger.
 type observation struct {
 	match      // zero if no selected drive is at the address
 	address    pci.Address
@@ -29,7 +29,7 @@ type observation struct {
 	movedFrom string        // another address at which this drive is allocated
 	users     []string      // users on the host
 	usedAt    time.Time     // last known use by the host
-	silence   time.Duration // time for which the drive has not identified itself
+	silence   time.Duration // how long the drive has been unidentifiable
 }
 
 func (o *observation) serial() string {
@@ -47,7 +47,7 @@ func (o *observation) isReplaced() bool {
 	return o.entry.Drive.Serial != "" && o.current.Serial != "" && o.entry.Drive.Serial != o.current.Serial
 }
 
-// isPresent reports whether the ledger's drive is at its address, as far as the host can tell.
+// isPresent reports whether the drive listed in the ledger still appears to be at its address.
 func (o *observation) isPresent() bool { return o.isSelected() && !o.isReplaced() && o.movedFrom == "" }
 
 func (o *observation) subsystemKey() string {
@@ -62,12 +62,12 @@ func (e *ScanError) Error() string { return "discover nvme drives: " + e.Err.Err
 // Unwrap returns the error of the [Scanner].
 func (e *ScanError) Unwrap() error { return e.Err }
 
-// scanMode says how far a scan can rely on the last snapshot.
+// scanMode tells a scan whether the last ledger snapshot is still current.
 type scanMode int
 
 const (
 	freshSnapshot scanMode = iota
-	agedSnapshot           // a drive may have been assigned since
+	agedSnapshot           // a drive may have been assigned since the snapshot was taken
 )
 
 // scan observes all selected drives and records any use by the host. It writes no checkpoint.
@@ -78,7 +78,7 @@ func (m *Manager) scan(ctx context.Context, mode scanMode) ([]*observation, erro
 	}
 	entries := m.lastSnapshot().Entries
 	for _, f := range found {
-		if e, ok := entries[f.Address]; ok && e.ManagedBy == "" && !f.Class.Known() { // it must not count as missing
+		if e, ok := entries[f.Address]; ok && e.ManagedBy == "" && !f.Class.Known() { // fail, so that the drive is not treated as missing
 			return nil, fmt.Errorf("discover nvme drives: the pci class of %s cannot be read", f.Address)
 		}
 	}
@@ -88,7 +88,7 @@ func (m *Manager) scan(ctx context.Context, mode scanMode) ([]*observation, erro
 	var drives []*observation
 	for _, selected := range matches {
 		if o := m.observe(ctx, selected, entries, mode); o.serial() == "" || m.rules.allowsSerial(o.rule, o.serial()) {
-			drives = append(drives, o) // the test excludes a drive that was swapped in during the scan
+			drives = append(drives, o) // the serial number was checked again in case the drive was swapped during the scan
 		}
 	}
 	m.watchUnselected(ctx, found)
@@ -150,7 +150,7 @@ func (m *Manager) observe(ctx context.Context, selected match, entries map[pci.A
 // to the ledger entry.
 func (m *Manager) loadCheckpoint(o *observation, serial string) {
 	l := location{serial, o.address.String()}
-	o.isBusy = m.runningJob(serial) != nil // before loading: a job that ends in between has changed the file
+	o.isBusy = m.runningJob(serial) != nil // check this first, because a job that ends after the load may have changed the file
 	var err error
 	if o.saved, err = m.dir.load(l); err != nil {
 		m.log.Warn("cannot load drive state; treating it as lost", "address", l.address, "error", err)

@@ -55,8 +55,9 @@ func (m *Manager) Sample(ctx context.Context, address string) (nvme.Sampled, err
 	return nvme.Sample(ctx, t, nvme.Options{Address: o.address.String(), Serial: o.serial()})
 }
 
-// Adopt allows a drive's content to be destroyed and accepts its present firmware. It applies to a new drive with data, a
-// withdrawn drive and a failed one, and it ends a running full read. An observer must call [Manager.Reconcile] first.
+// Adopt allows a drive's content to be destroyed and accepts its current firmware. Use it for a new drive that holds
+// data, a withdrawn drive or a failed drive. It stops any running read of the whole drive. If the Manager was not
+// started, call [Manager.Reconcile] first.
 //
 // Errors include [*NotSelectedError], [*nvme.IdentityError], [*nvme.InUseError] and [*RefusedError].
 func (m *Manager) Adopt(ctx context.Context, address, serial string) error {
@@ -81,8 +82,8 @@ func AdoptionMarker(dir, address, serial string) string {
 	return stateDir(dir).path(location{serial, address}, adoptionMarker)
 }
 
-// Erase schedules another erase of an available drive. The ledger decides atomically between this request and a concurrent
-// assignment. Its errors are those of [Manager.Adopt].
+// Erase schedules another erase of an available drive. If the drive is being assigned concurrently, the ledger lets
+// only one of the two succeed. Erase returns the same errors as [Manager.Adopt].
 func (m *Manager) Erase(ctx context.Context, address, serial string) error {
 	o, err := m.observeUnowned(ctx, address, serial)
 	switch {
@@ -132,7 +133,7 @@ func (m *Manager) observeUnowned(ctx context.Context, address, serial string) (*
 		return nil, o.refuse(m.identityObstacle(o) + "; to remove the former drive, " + m.cfg.Terms.Forget(o.entry.Device))
 	case o.entry.State == nvme.Allocated:
 		return nil, o.refuse("it is allocated")
-	case o.entry.State == nvme.Cleaning: // the running process holds the claim
+	case o.entry.State == nvme.Cleaning: // the running service has the drive open exclusively
 		return o, m.checkIdle(ctx, o.address)
 	}
 	users, err := m.findUsers(ctx, o)
@@ -142,7 +143,8 @@ func (m *Manager) observeUnowned(ctx context.Context, address, serial string) (*
 	return o, err
 }
 
-// preferInUse replaces the error of opening a drive behind another driver with the names of its users, if it has any.
+// preferInUse improves the error from opening a drive that is bound to another driver. If the drive has users, it
+// returns an error that lists them.
 func (m *Manager) preferInUse(ctx context.Context, o *observation, err error) error {
 	if err == nil || o.isOnHost() {
 		return err

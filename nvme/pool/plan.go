@@ -15,7 +15,7 @@ import (
 func (m *Manager) planErase(ctx context.Context, o *observation) error {
 	c := &o.saved
 	switch plan, err := m.explainErase(ctx, o); {
-	case isError[*nvme.RefusedError](err), isError[*nvme.InUseError](err): // the latter means a shared namespace
+	case isError[*nvme.RefusedError](err), isError[*nvme.InUseError](err): // InUseError here means that a namespace is shared
 		c.Refusal = err.Error()
 	case err != nil:
 		return err
@@ -25,7 +25,7 @@ func (m *Manager) planErase(ctx context.Context, o *observation) error {
 			c.Baseline = &nvme.Baseline{Firmware: plan.Firmware, Namespaces: plan.Namespaces}
 		}
 	}
-	if c.Policy != o.rule.policy || c.Timeout != m.cfg.Timeout { // the operator changed the outcome, not an upgrade
+	if c.Policy != o.rule.policy || c.Timeout != m.cfg.Timeout { // the operator changed the settings, so an older release's refusal no longer applies
 		c.LegacyRefusal = false
 	}
 	c.Policy, c.Timeout, c.Drive, c.Address = o.rule.policy, m.cfg.Timeout, o.current, o.address.String()
@@ -38,7 +38,7 @@ func (m *Manager) planErase(ctx context.Context, o *observation) error {
 	return err
 }
 
-// checkDuration returns a refusal if the erase is expected to exceed the timeout, or "".
+// checkDuration returns a reason to refuse the erase if it is expected to exceed the timeout, and "" otherwise.
 func (m *Manager) checkDuration(plan nvme.Explanation) string {
 	if first := plan.Steps[0]; first.Estimate > m.cfg.Timeout {
 		return fmt.Sprintf("%s takes about %s, and %s allows %s", first.Method, first.Estimate.Round(time.Minute), m.cfg.Terms.Timeout, m.cfg.Timeout)
@@ -63,7 +63,8 @@ func (m *Manager) explainErase(ctx context.Context, o *observation) (nvme.Explan
 	return plan, err
 }
 
-// portAdvice returns the remedy for a refusal that other controllers of the drive may have caused, or "".
+// portAdvice returns advice for the operator if the erase may have been refused because of the drive's other
+// controllers, and "" otherwise.
 func (m *Manager) portAdvice(ctx context.Context, o *observation, refusal error) string {
 	ports, _ := m.listPorts(ctx, o.address.String()) // the advice is optional
 	if i := slices.IndexFunc(ports, m.isAssignablePort); i >= 0 {
@@ -75,8 +76,9 @@ func (m *Manager) portAdvice(ctx context.Context, o *observation, refusal error)
 	return ""
 }
 
-// eraseOptions applies the drive's rule and lists its idle controllers. Package nvme checks the visible ones for users. A
-// declaration in the rule is ignored if it could refer to a controller that has an owner.
+// eraseOptions builds the erase options from the drive's rule, including the list of idle controllers. Package nvme
+// later checks that the visible controllers have no users. The rule's unused_controllers setting is ignored if it could
+// refer to a controller that has an owner.
 func (m *Manager) eraseOptions(ctx context.Context, o *observation) (nvme.Options, error) {
 	options := nvme.Options{Address: o.address.String(), Serial: o.serial(), Policy: o.rule.policy, Timeout: m.cfg.Timeout}
 	ports, err := m.listPorts(ctx, options.Address)
@@ -108,8 +110,8 @@ func (m *Manager) listPorts(ctx context.Context, address string) ([]nvme.Port, e
 	return nil, nil
 }
 
-// isAssignablePort reports whether a port can have an owner of its own. Such a port never counts as idle: its owner may
-// merely be shut off.
+// isAssignablePort reports whether a port can be assigned to an owner separately. Such a port is never considered idle,
+// because its owner may be a guest that is only powered off.
 func (m *Manager) isAssignablePort(p nvme.Port) bool {
 	address, err := pci.ParseAddress(p.Address)
 	return err != nil || m.isAssignable(address)

@@ -16,7 +16,7 @@ import (
 type Pool struct {
 	manager *Manager
 	ledger  *fileLedger
-	turn    chan struct{} // held during a pass and during a change of ownership
+	turn    chan struct{} // lock that is held during a pass and during a change of ownership
 	wake    chan struct{}
 	closed  <-chan struct{}
 	close   func()
@@ -41,7 +41,7 @@ func Open(ctx context.Context, cfg Config) (*Pool, error) {
 	p.close = sync.OnceFunc(func() {
 		cancel()
 		polling.Wait()
-		p.turn <- struct{}{} // never returned: no method may write after the directory is unlocked
+		p.turn <- struct{}{} // never released, so that no method writes after the directory is unlocked
 		awaitManager()
 	})
 	if err = p.ledger.load(); err == nil {
@@ -61,10 +61,12 @@ func (p *Pool) Close() { p.close() }
 // List returns the status of every drive, ordered by address.
 func (p *Pool) List() []Status { return p.manager.listOwnStatus() }
 
-// Assign checks the fingerprint of a clean drive once more and gives the drive to owner, which must be unique to this use.
-// Repeating the call for the current owner succeeds. For a drive that is not assignable it returns a [*RefusedError].
+// Assign verifies the fingerprint of a clean drive and gives the drive to owner. Each assignment must use a different
+// owner value. Repeating the call for the current owner succeeds. Assign returns a [*RefusedError] if the drive is not
+// assignable.
 //
-// A drive on another driver than nvme cannot be read, so its last check counts. Call Assign before binding it to vfio-pci.
+// Call Assign before binding the drive to vfio-pci. A drive that is not bound to the nvme driver cannot be read, so
+// Assign would rely on the previous check.
 func (p *Pool) Assign(ctx context.Context, address string, owner Owner) error {
 	if owner == (Owner{}) {
 		return errors.New("assign a drive: the owner is empty")

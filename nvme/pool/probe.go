@@ -12,18 +12,20 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// probeWait is how long a pass waits for the probes of free drives. A later pass uses the result of a slower one.
+// probeWait is how long a pass waits for the probes of free drives. If a probe takes longer, a later pass uses its
+// result.
 const probeWait = 10 * time.Second
 
-// errRebound voids a probe, because the drive may have a new owner.
+// errRebound means that the drive's driver changed during a probe. The result is discarded, because the drive may have
+// a new owner.
 var errRebound = errors.New("the drive left the nvme driver during the check")
 
 // probeResult is the outcome of a read-only check of a free drive.
 type probeResult struct {
 	sanitize     nvme.SanitizeLog
 	fingerprint  nvme.Fingerprint
-	changes      []string // since the saved fingerprint
-	nextFirmware *string  // activated by the next reset; nil if unknown
+	changes      []string // differences from the saved fingerprint
+	nextFirmware *string  // firmware revision that the next reset activates; nil if unknown
 	err          error    // if set, the fingerprint could not be taken
 }
 
@@ -91,7 +93,8 @@ func (m *Manager) probeDrive(ctx context.Context, l location, expected *nvme.Fin
 	return r
 }
 
-// applyProbe withdraws a free drive whose content changed, and has one erased again whose content is not at stake.
+// applyProbe acts on the result of probing a free drive. It withdraws the drive if its content changed, and schedules
+// another erase if a sanitize is unfinished or the firmware changed.
 func (m *Manager) applyProbe(ctx context.Context, o *observation, r probeResult) {
 	c := &o.saved
 	m.noteProbeError(ctx, o, r.err)
@@ -111,10 +114,11 @@ func (m *Manager) applyProbe(ctx context.Context, o *observation, r probeResult)
 	}
 }
 
-// confirmClean saves the fingerprint, whose counters a power loss may have lowered, and any firmware that the operator has staged.
+// confirmClean saves the current fingerprint, because a power loss may have lowered the write counters. It also records
+// any firmware that the operator has staged.
 func (m *Manager) confirmClean(o *observation, r probeResult) {
 	c := &o.saved
-	if m.dir.isAdopted(c.location()) { // an unused adoption must not cover later data
+	if m.dir.isAdopted(c.location()) { // a leftover adoption marker must not allow erasing data that is written later
 		if err := m.dir.removeAdoptionBefore(c.location(), o.observedAt); err != nil {
 			m.log.Warn("cannot remove adoption marker", "address", c.Address, "error", err)
 		}
@@ -149,7 +153,7 @@ func (m *Manager) noteProbeError(ctx context.Context, o *observation, err error)
 	})
 }
 
-// rebindAndProbe identifies and probes a free drive that has another driver or none, by binding it to nvme for a moment.
+// rebindAndProbe temporarily binds a free drive to the nvme driver in order to identify and probe it.
 func (j *job) rebindAndProbe(ctx context.Context) {
 	former, err := j.bindToHost(ctx)
 	if isError[*nvme.InUseError](err) {
@@ -181,7 +185,8 @@ func (m *Manager) expectedFingerprint(o *observation) *nvme.Fingerprint {
 	return new(m.reliablePart(o, *o.saved.Fingerprint))
 }
 
-// reliablePart drops the write counters if they may include legitimate writes through another function of the drive.
+// reliablePart removes the write counters from a fingerprint if they may include legitimate writes through another PCI
+// function of the drive.
 func (m *Manager) reliablePart(o *observation, f nvme.Fingerprint) nvme.Fingerprint {
 	for _, address := range m.otherControllers(o) {
 		if isSameBus(address, o.address) && address.Slot == o.address.Slot || m.isAssignable(address) {

@@ -58,8 +58,8 @@ func (m *Manager) setSnapshot(snapshot Snapshot) {
 	}
 }
 
-// observeLedger returns an observation for each of the manager's ledger entries. If the ledger's drive is missing or was
-// replaced, the checkpoint is still that drive's.
+// observeLedger returns an observation for each ledger entry that this manager is responsible for. Each observation has
+// the checkpoint of the drive listed in the ledger, even if that drive is missing or was replaced.
 func (m *Manager) observeLedger(ctx context.Context) ([]*observation, error) {
 	selected, err := m.scan(ctx, freshSnapshot)
 	if err != nil {
@@ -114,7 +114,7 @@ func (m *Manager) handleAvailable(ctx context.Context, o *observation) {
 	}
 	m.acceptForced(ctx, o, o.current.Firmware)
 	switch d := m.drive(o.address); {
-	case o.saved.Withdrawal != "": // the ledger has not acknowledged it yet
+	case o.saved.Withdrawal != "": // the ledger has not acknowledged the withdrawal yet
 		m.withdraw(ctx, o, o.saved.Withdrawal)
 	case len(o.users) > 0 || o.isStale: // Discover removes it from the ledger
 	case o.saved.Fingerprint == nil && !o.saved.AwaitsFingerprint:
@@ -138,7 +138,7 @@ func (m *Manager) handleAllocated(ctx context.Context, o *observation) {
 	}
 	owner := o.entry.Owner
 	if c.Owner != nil && owner == (Owner{}) {
-		owner = *c.Owner // an earlier snapshot knew more
+		owner = *c.Owner // keep the more complete owner from an earlier snapshot
 	}
 	if c.Owner == nil || *c.Owner != owner || !c.DirtiedAt.IsZero() {
 		c.Owner, c.StaleOwner, c.IsNew, c.Withdrawal, c.DirtiedAt = &owner, Owner{}, false, "", time.Time{}
@@ -155,7 +155,7 @@ func (m *Manager) handleDirty(ctx context.Context, o *observation) {
 		phase:       c.phase(device, m.cfg.Machine.Plugged(c.Address)),
 	}) {
 	case startErase:
-		if !m.isPaused(o) && m.lastSnapshot().Archive != ArchiveUnreachable { // the record needs the owner
+		if !m.isPaused(o) && m.lastSnapshot().Archive != ArchiveUnreachable { // the erase record needs the owner, which is read with the archive
 			c.Attempt = nil
 			m.startJob(o, device, Erasing, (*job).erase)
 		}
@@ -188,10 +188,10 @@ func (m *Manager) handleMissing(o *observation) {
 	}
 }
 
-// handleFailed leaves the drive to the operator.
+// handleFailed handles a drive whose erase failed. The drive is not erased again until an operator acts.
 func (m *Manager) handleFailed(o *observation) {
 	m.dropAttempt(o)
-	if !o.saved.Failed { // lost with the state directory; acceptForced depends on it
+	if !o.saved.Failed { // restore the flag if the state directory was lost; acceptForced needs it
 		o.saved.Failed = true
 		m.saveOrLog(o.saved)
 	}
@@ -207,15 +207,15 @@ func (m *Manager) handleInconsistent(o *observation) {
 	m.updateDrive(o.address, func(d *driveState) { d.isInconsistent = true })
 }
 
-// showFailure takes the reason for a failed drive from its last record, for example after a restart.
+// showFailure restores the failure reason in a drive's status from its last erase record, for example after a restart.
 func (m *Manager) showFailure(o *observation) {
 	if m.drive(o.address).Reason == "" {
 		m.setReason(o.address, m.dir.lastRecord(o.entry.Drive).Reason)
 	}
 }
 
-// dropAttempt removes an attempt that the ledger has moved past. A failed drive keeps its journal, because the next attempt
-// may find the sanitize still running.
+// dropAttempt removes a saved erase attempt that the ledger's state has made obsolete. A failed drive keeps its
+// journal, because its sanitize may still be running at the next attempt.
 func (m *Manager) dropAttempt(o *observation) {
 	if a := o.saved.Attempt; a == nil || a.Device != o.entry.Device {
 		return

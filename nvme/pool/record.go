@@ -25,7 +25,7 @@ type Owner struct {
 // The lines of one drive at one address form a hash chain. Hashes are computed over the stored bytes, so keep lines
 // verbatim. A legacy line has neither LineHash nor PreviousLine, and is linked only by [nvme.Record.Previous].
 type Record struct {
-	// LineHash is the SHA-256 of this line without this key. It must stay the first field.
+	// LineHash is the SHA-256 of the line, computed without the LineHash key. It must stay the first field.
 	LineHash string `json:"line_sha256,omitempty"`
 	// PreviousLine is the [HashLine] of the preceding line, or "" at the start of a chain.
 	PreviousLine string `json:"previous_line_sha256,omitempty"`
@@ -35,12 +35,14 @@ type Record struct {
 	Host    string `json:"host"`
 	// Cause classifies a failure in one word. It is "" after a successful erase.
 	Cause string `json:"cause,omitempty"`
-	// IsRepeat marks the erase of a drive that already counted as clean after Owner, such as a withdrawn one. It is not
-	// set for [Manager.Erase], which the running process cannot tell from a release.
+	// IsRepeat is true if the drive was already considered clean after Owner released it, as with a withdrawn drive. It
+	// is false for an erase requested by [Manager.Erase], because the running service cannot distinguish that from a
+	// release.
 	IsRepeat bool `json:"repeat,omitempty"`
-	// Owner last had the drive. It is zero if the drive had no owner or the owner is unknown.
+	// Owner is the drive's last owner. It is zero if the drive had no owner or the owner is unknown.
 	Owner
-	// Record must stay the last field: the legacy hash covers the line from its first key on.
+	// Record must stay the last field, because the legacy hash covers everything from Record's first key to the end of
+	// the line.
 	nvme.Record
 }
 
@@ -56,8 +58,8 @@ func ParseRecord(line []byte) (Record, error) {
 	return r, nil
 }
 
-// Seal encodes the record as the line that follows previous, which is empty at the start of a chain. The line has no
-// trailing newline.
+// Seal encodes the record as a hashed line that links to the previous line. Pass an empty previous line to start a
+// chain. The result has no trailing newline.
 func (r Record) Seal(previous []byte) ([]byte, error) {
 	r.LineHash, r.PreviousLine, r.Previous = "", HashLine(previous), legacyHash(previous)
 	body, err := json.Marshal(r)
@@ -67,8 +69,8 @@ func (r Record) Seal(previous []byte) ([]byte, error) {
 	return append(sealPrefix(HashLine(body)), body[1:]...), nil
 }
 
-// IsLegacy reports whether the record lacks a line hash. The chain does not protect the attempt, device, host and cause
-// of a legacy record unless the next record is a sealed one.
+// IsLegacy reports whether the record has the older format without a line hash. The attempt, device, host and cause of
+// such a record are protected by the chain only if the next record was written by [Record.Seal].
 func (r Record) IsLegacy() bool { return r.LineHash == "" }
 
 // IsChainStart reports whether the record names no predecessor.
@@ -82,8 +84,9 @@ func (r Record) Follows(previous []byte) bool {
 	return r.Previous == legacyHash(previous) && r.PreviousLine == HashLine(previous)
 }
 
-// LegacyHashes returns the values of [nvme.Record.Previous] by which a legacy record can refer to line. A sealed line has
-// two, because after a rollback the older release hashes only the fields that it knows.
+// LegacyHashes returns the hashes that a legacy record may store in [nvme.Record.Previous] to refer to line. A line
+// written by [Record.Seal] has two possible hashes, because after a rollback the older release hashes only the fields
+// that it knows.
 func LegacyHashes(line []byte) []string {
 	hashes := []string{legacyHash(line)}
 	r, err := ParseRecord(line)
@@ -148,7 +151,7 @@ func VerifyLink(previous, line []byte) error {
 	return errors.New("the preceding record is missing or was changed")
 }
 
-// matchesLine reports whether line, from which r was parsed, has the hash that it claims.
+// matchesLine reports whether r.LineHash is correct for the line from which r was parsed.
 func (r Record) matchesLine(line []byte) bool {
 	if r.IsLegacy() {
 		return r.PreviousLine == "" && !r.IsRepeat && r.Owner == Owner{}
@@ -159,7 +162,8 @@ func (r Record) matchesLine(line []byte) bool {
 
 func sealPrefix(hash string) []byte { return []byte(`{"line_sha256":"` + hash + `",`) }
 
-// legacyHash returns the [nvme.Record.Hash] that the writer of line computed, whichever fields the type had at the time.
+// legacyHash returns the [nvme.Record.Hash] of line as its writer computed it, even if nvme.Record has gained fields
+// since.
 func legacyHash(line []byte) string {
 	start := bytes.Index(line, []byte(`"record_version":`))
 	if start < 0 {

@@ -42,7 +42,7 @@ func TestChangingAnyByteBreaksTheChain(t *testing.T) {
 	t.Parallel()
 	lines := mixedChain(t)
 	must(t, pool.VerifyChain(lines))
-	for _, line := range lines[1:] { // the last legacy line is covered by its sealed successor
+	for _, line := range lines[1:] { // the hash in the following line protects the last legacy line
 		for i := range line {
 			line[i] ^= 1
 			if pool.VerifyChain(lines) == nil {

@@ -29,8 +29,8 @@ func (d stateDir) readRecords(l location) ([]storedRecord, error) {
 	return records, nil
 }
 
-// lastRecord returns the newest record of a drive at any address, or the zero Record. It ignores a file whose last record
-// fails verification. A file's first record may follow one that only the archive has.
+// lastRecord returns the newest record of a drive at any address, or the zero Record. It ignores a file whose last
+// record fails verification. The predecessor of a file's first record may exist only in the archive.
 func (d stateDir) lastRecord(drive Drive) (newest Record) {
 	for _, l := range d.locationsOf(drive.Serial) {
 		records, _ := d.readRecords(l) // an unreadable file has no records
@@ -67,7 +67,8 @@ func (d stateDir) appendRecord(l location, r Record) (Record, error) {
 	return ParseRecord(line)
 }
 
-// continueChain starts a missing records file with the archive's newest line, so that the next record links to it.
+// continueChain recreates a missing records file from the archive's newest line, so that the next record links to that
+// line.
 func (d stateDir) continueChain(l location, archived string) error {
 	if _, err := os.Stat(d.path(l, recordsFile)); !errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -9,8 +9,8 @@ import (
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
-// recordResult appends the attempt's record and saves its outcome. It reports whether both are on disk; only then may the
-// ledger be told.
+// recordResult appends the attempt's record and saves its outcome. It reports whether both were written to disk, which
+// must happen before the result is sent to the ledger.
 func (j *job) recordResult(ctx context.Context, erased nvme.Record, eraseErr error) bool {
 	c, a := &j.saved, j.saved.Attempt
 	isRepeat := !c.CleanedAt.IsZero() && c.DirtiedAt.After(c.CleanedAt)
@@ -83,7 +83,7 @@ func (j *job) deliverResult(ctx context.Context) {
 	if a.Result != nvme.ResultClean {
 		outcome = nvme.Failed
 	}
-	if j.hasArchive() { // first, so that an available drive's fingerprint does not exist only on this host
+	if j.hasArchive() { // archive the fingerprint before the drive becomes available
 		j.archiveState(ctx, j.device, c)
 	}
 	delays := backoff.Policy{Initial: time.Second, Max: time.Minute, Jitter: 0.5}

@@ -33,14 +33,14 @@ func ruleKeys() []string {
 // rules select drives and say how each is erased.
 type rules struct {
 	selector pci.Selector
-	list     []rule   // parallel to selector.Spec.Rules
+	list     []rule   // one element for each element of selector.Spec.Rules
 	excluded []string // serial numbers that any rule excludes
 }
 
 // rule is the NVMe-specific part of one rule.
 type rule struct {
 	policy            nvme.Policy
-	serials           []string // nil matches any
+	serials           []string // serial numbers to select; nil matches any drive
 	unusedControllers []uint16
 }
 
@@ -65,7 +65,7 @@ func parseRules(option string, values []pci.OptionValue) (rules, error) {
 	spec, err := names.ParseDeviceSpec(pciValues, nil)
 	if invalid, ok := errors.AsType[*pci.ConfigError](err); ok {
 		for _, e := range invalid.Entries {
-			e.Entry = values[e.Value].Text // with the keys that were taken out
+			e.Entry = values[e.Value].Text // show the original rule, including its NVMe-specific keys
 			problems = append(problems, e)
 		}
 	} else if err != nil {
@@ -135,7 +135,8 @@ func (p *ruleParser) takePolicy() nvme.Policy {
 	return policy
 }
 
-// takeSerials rejects wildcards, because an exclusion that silently matched nothing would expose the drive it should protect.
+// takeSerials removes a serial number key from the rule and returns its values. Wildcards are rejected, because they
+// would silently match nothing, and a drive that the operator meant to exclude could be erased.
 func (p *ruleParser) takeSerials(key string) []string {
 	raw := p.takeField(key)
 	if raw == nil {

@@ -51,7 +51,8 @@ func (r rules) selectDrives(found []pci.Device, serialAt func(pci.Device) string
 
 func (r rules) needsSerial(one *rule) bool { return one.serials != nil || r.excluded != nil }
 
-// allowsSerial applies the serial-number keys. To err on the safe side, an exclusion holds for all rules and ignores case.
+// allowsSerial reports whether the serial and exclude_serial keys allow a serial number. For safety, an exclusion in
+// one rule applies to all rules and ignores case.
 func (r rules) allowsSerial(one *rule, serial string) bool {
 	isExcluded := slices.ContainsFunc(r.excluded, func(excluded string) bool { return strings.EqualFold(excluded, serial) })
 	return !isExcluded && (one.serials == nil || slices.Contains(one.serials, serial))

@@ -19,7 +19,8 @@ import (
 // stateDir is the path of the state directory. It has one subdirectory, SERIAL@ADDRESS, per drive and address.
 type stateDir string
 
-// Suffixes of SERIAL@ADDRESS. The markers lie beside the subdirectory, so that another user can create them.
+// These suffixes are appended to SERIAL@ADDRESS to form a drive's file names. The marker files are outside the drive's
+// subdirectory, so that another user can create them.
 const (
 	checkpointFile = "/drive.json"
 	journalFile    = "/erase.json"    // progress of a running erase
@@ -35,7 +36,7 @@ const (
 	ledgerFile = "ledger.json" // ledger of a [Pool]
 )
 
-// location is a drive at an address. A drive that was moved has several.
+// location identifies a drive by serial number and address. A drive that was moved has several locations.
 type location struct{ serial, address string }
 
 func (c *checkpoint) location() location { return location{c.Serial, c.Address} }
@@ -51,7 +52,7 @@ func (d stateDir) locations() (out []location) {
 	entries, _ := os.ReadDir(string(d)) // a missing directory is empty
 	for _, e := range entries {
 		name := strings.TrimSuffix(strings.TrimSuffix(e.Name(), hostUseMarker), adoptionMarker)
-		at := strings.LastIndexByte(name, '@') // a serial number may contain one too
+		at := strings.LastIndexByte(name, '@') // the serial number may itself contain an @
 		if at < 0 {
 			continue
 		}
@@ -67,7 +68,7 @@ func (d stateDir) locationsOf(serial string) []location {
 	return slices.DeleteFunc(d.locations(), func(l location) bool { return l.serial != serial })
 }
 
-// load returns the zero checkpoint for an unknown drive, and with any error.
+// load reads a drive's checkpoint. It returns the zero checkpoint if the drive is unknown or an error occurs.
 func (d stateDir) load(l location) (checkpoint, error) {
 	path := d.path(l, checkpointFile)
 	content, err := os.ReadFile(path)
@@ -96,7 +97,8 @@ func (d stateDir) save(c checkpoint) error {
 	return statedir.WriteFile(d.path(c.location(), checkpointFile), append(content, '\n'))
 }
 
-// checkFormat fails if a newer release wrote a checkpoint, which may forbid an erase in a way that this one cannot see.
+// checkFormat fails if any checkpoint was written by a newer release. Such a checkpoint may forbid an erase in a field
+// that this release does not know.
 func (d stateDir) checkFormat() error {
 	for _, l := range d.locations() {
 		if _, err := d.load(l); errors.Is(err, errNewerFormat) {
@@ -106,7 +108,7 @@ func (d stateDir) checkFormat() error {
 	return nil
 }
 
-// findPlugged returns the drive that was saved for an address with the given [Machine] token, or the zero Drive.
+// findPlugged returns the drive whose checkpoint has the given address and Machine.Plugged token, or the zero Drive.
 func (d stateDir) findPlugged(address, plugged string) Drive {
 	for _, l := range d.locations() {
 		if l.address != address || plugged == "" {
@@ -131,7 +133,7 @@ func (d stateDir) readMarker(l location, marker string) (time.Time, error) {
 	return time.Parse(time.RFC3339Nano, strings.TrimSpace(string(content)))
 }
 
-// lastHostUse returns the time in the host-use marker. An unreadable marker counts as a use right now.
+// lastHostUse returns the time stored in the host-use marker file, or the current time if the file is unreadable.
 func (d stateDir) lastHostUse(l location) time.Time {
 	at, err := d.readMarker(l, hostUseMarker)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

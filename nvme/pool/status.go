@@ -25,7 +25,7 @@ type Status struct {
 	Activity Activity      `json:"activity,omitempty"`
 	Method   nvme.Method   `json:"method,omitempty"`
 	Progress float64       `json:"progress"`          // completed fraction of the activity, from 0 to 1
-	Left     time.Duration `json:"left_ns,omitempty"` // estimated; 0 if unknown
+	Left     time.Duration `json:"left_ns,omitempty"` // estimated remaining time; 0 if unknown
 	Stalled  bool          `json:"stalled,omitempty"`
 
 	// Undelivered is true if an erase has finished and the ledger has not acknowledged the result.
@@ -58,8 +58,8 @@ type publishedStatus struct {
 	Drives  []Status  `json:"drives"`
 }
 
-// List returns the status of every drive that is selected or in the ledger, ordered by address. An observer includes the
-// progress and reasons that the running process has published.
+// List returns the status of every drive that is selected or in the ledger, ordered by address. If the Manager was not
+// started, List includes the progress and reasons that the running service has published.
 func (m *Manager) List() []Status {
 	list := m.listOwnStatus()
 	if m.isRunning() {
@@ -134,7 +134,8 @@ func (m *Manager) writeStatus(list []Status) error {
 	return os.Rename(path+".new", path)
 }
 
-// deriveStatus fills in an observer's status from the state directory and the drive, in case no process is running.
+// deriveStatus computes a drive's status from the state directory and the drive itself. An unstarted Manager needs it
+// when the service is not running.
 func (m *Manager) deriveStatus(ctx context.Context, o *observation) {
 	switch {
 	case o.entry.State == nvme.Failed:
@@ -151,7 +152,7 @@ func (m *Manager) deriveStatus(ctx context.Context, o *observation) {
 	if a == nil || a.Result != "" {
 		return
 	}
-	journaled, _ := m.dir.journal(o.saved.location()).Load() // a damaged journal names no method
+	journaled, _ := m.dir.journal(o.saved.location()).Load() // if the journal is damaged, the method stays empty
 	progress := 0.0
 	if t, err := m.cfg.Machine.Open(o.address.String(), false); err == nil {
 		progress = readSanitizeLog(ctx, t).Progress

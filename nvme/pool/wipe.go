@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// wipe is the part of an attempt that touches the drive.
+// wipe is the stage of an erase attempt that accesses the drive.
 type wipe struct {
 	*job
 	isClaimed bool // the drive was opened exclusively
@@ -21,7 +21,7 @@ type changedError struct{ change, advice string }
 
 func (e *changedError) Error() string { return e.change + "; " + e.advice }
 
-// run claims and erases the drive. On success it leaves the new fingerprint in the checkpoint.
+// run opens the drive exclusively and erases it. On success it stores the new fingerprint in the checkpoint.
 func (w *wipe) run(ctx context.Context) (nvme.Record, error) {
 	t, err := w.claimDrive(ctx)
 	if err != nil {
@@ -55,7 +55,7 @@ func (w *wipe) claimDrive(ctx context.Context) (nvme.Transport, error) {
 	if _, err := w.bindToHost(ctx); err != nil {
 		return nil, err
 	}
-	if err := w.checkIdle(ctx, w.address); err != nil { // names the users, which a failed claim cannot
+	if err := w.checkIdle(ctx, w.address); err != nil { // unlike a failed exclusive open, this check identifies the users
 		return nil, err
 	}
 	drive := w.identify(pci.Device{Address: w.address, Driver: hostDriver})
@@ -74,8 +74,8 @@ func (w *wipe) claimDrive(ctx context.Context) (nvme.Transport, error) {
 	return t, err
 }
 
-// authorize makes the last check, under the claim, that the drive's content may be destroyed. It then saves that the old
-// fingerprint is void.
+// authorize checks one last time, with the drive open exclusively, that its content may be destroyed. It then removes
+// the old fingerprint from the saved checkpoint.
 func (w *wipe) authorize(ctx context.Context, t nvme.Transport) error {
 	c := &w.saved
 	journal := w.dir.journal(c.location())
@@ -103,8 +103,8 @@ func (w *wipe) authorize(ctx context.Context, t nvme.Transport) error {
 	return w.dir.save(*c)
 }
 
-// findChange describes a change that voids the drive's admission, or returns "". It returns errAdopted if an operator has
-// accepted the drive as it is.
+// findChange describes any change to the drive that invalidates the permission to erase it, or returns "". It returns
+// errAdopted if an operator has adopted the drive in its current state.
 func (w *wipe) findChange(ctx context.Context, t nvme.Transport, isPartlyErased bool) (string, error) {
 	c, assigned := &w.saved, w.entry.Drive.Firmware
 	switch usedAt := w.lastHostUse(ctx, c.location()); {
@@ -113,7 +113,7 @@ func (w *wipe) findChange(ctx context.Context, t nvme.Transport, isPartlyErased 
 	case c.Withdrawal != "":
 		return c.Withdrawal, nil
 	case c.Admission == admittedByAdopt && !c.predates(usedAt):
-	case c.Baseline == nil && assigned != "" && assigned != c.Firmware: // with a baseline, nvme.Erase compares it
+	case c.Baseline == nil && assigned != "" && assigned != c.Firmware: // if there is a baseline, nvme.Erase checks the firmware instead
 		return fmt.Sprintf("its firmware is %s, but was %s when it was assigned", c.Firmware, assigned), nil
 	case isPartlyErased || c.isEraseAfterOwner():
 	case c.predates(usedAt):
@@ -133,5 +133,5 @@ func (w *wipe) findChange(ctx context.Context, t nvme.Transport, isPartlyErased 
 	return "", nil
 }
 
-// hasWritten reports whether a journaled attempt has written to its drive.
+// hasWritten reports whether the attempt recorded in a journal has written to the drive.
 func hasWritten(a nvme.Attempt) bool { return a.Method != "" || len(a.Marks.Patterns) > 0 }

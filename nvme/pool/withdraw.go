@@ -11,11 +11,11 @@ import (
 
 const reasonEvidenceLost = "the fingerprint from its last erase is lost, so it may hold data"
 
-// withdraw takes a free drive out of service until it is adopted. The ledger shows it as pending, and the checkpoint
-// forbids the erase.
+// withdraw takes a free drive out of service until an operator adopts it. The drive's state in the ledger becomes
+// pending, but its checkpoint prevents it from being erased.
 func (m *Manager) withdraw(ctx context.Context, o *observation, reason string) {
 	withdrawn := o.saved
-	if withdrawn.Withdrawal == "" { // an earlier adoption does not cover the new content
+	if withdrawn.Withdrawal == "" { // an earlier adoption does not permit erasing the new content
 		if err := m.dir.removeAdoption(withdrawn.location()); err != nil {
 			m.withhold(o, reason, err)
 			return
@@ -27,8 +27,8 @@ func (m *Manager) withdraw(ctx context.Context, o *observation, reason string) {
 	}
 }
 
-// handleWithdrawn shows why a drive waits. It also stores the drive as used by the host and not released by an owner, which
-// is the form in which an older release refuses to erase it after a rollback.
+// handleWithdrawn puts the reason for a withdrawal in the drive's status. It also records the drive as used by the host
+// rather than released by an owner, so that an older release will not erase it after a rollback.
 func (m *Manager) handleWithdrawn(ctx context.Context, o *observation) {
 	if o.saved.Admission == admittedByLedger {
 		o.saved.Admission = admittedByRecord
@@ -47,13 +47,13 @@ func (m *Manager) wasWithdrawnElsewhere(ctx context.Context, o *observation) boo
 }
 
 // markDirty saves next as the drive's checkpoint and moves the drive from available to pending. It reports whether the
-// ledger agreed. If an assignment came first, the checkpoint is rolled back.
+// ledger accepted the change. If the drive was assigned in the meantime, the checkpoint is rolled back.
 func (m *Manager) markDirty(ctx context.Context, o *observation, next checkpoint, reason string) bool {
 	if m.hasLeftAvailable(ctx, o) {
 		return false
 	}
 	next.DirtiedAt, next.NewFirmware = timeAfter(next.CleanedAt), o.current.Firmware
-	if err := m.dir.save(next); err != nil { // first, because the ledger's reply may get lost
+	if err := m.dir.save(next); err != nil { // save before calling the ledger, whose reply may get lost
 		m.withhold(o, reason, err)
 		return false
 	}
@@ -79,7 +79,7 @@ func (m *Manager) markDirty(ctx context.Context, o *observation, next checkpoint
 	return true
 }
 
-// correctSnapshot tells the rest of the pass that a drive is no longer free, and requests a fresh snapshot.
+// correctSnapshot marks a drive as no longer free in the current snapshot, and requests a fresh snapshot.
 func (m *Manager) correctSnapshot(o *observation, state nvme.State) {
 	o.entry.State, o.entry.Held = state, true
 	m.updateDrive(o.address, func(d *driveState) {
@@ -90,8 +90,9 @@ func (m *Manager) correctSnapshot(o *observation, state nvme.State) {
 	m.requestPass()
 }
 
-// hasLeftAvailable reports whether the snapshot of a free drive is out of date, and corrects it. An owner may have come,
-// and even gone, since it was taken; signs of use are then that owner's.
+// hasLeftAvailable reports whether a drive that the snapshot shows as available has changed state, and if so corrects
+// the snapshot. The drive may have been assigned, and even released, since the snapshot. Any signs of use then come
+// from that owner.
 func (m *Manager) hasLeftAvailable(ctx context.Context, o *observation) bool {
 	state, err := m.ledger.State(ctx, o.entry.Device)
 	if err != nil || state == nvme.Available {
@@ -102,8 +103,9 @@ func (m *Manager) hasLeftAvailable(ctx context.Context, o *observation) bool {
 	return true
 }
 
-// withhold is the fallback if the state directory cannot be written. Moving the drive to pending would then get it erased,
-// so it is treated as used by the host, and Discover removes it from the ledger.
+// withhold takes a drive out of service when the state directory cannot be written. Without a saved withdrawal, a
+// pending drive would be erased. The drive is therefore treated as used by the host, which makes Discover remove it
+// from the ledger.
 func (m *Manager) withhold(o *observation, reason string, err error) {
 	m.log.Error("cannot save drive state; withholding the drive", "address", o.saved.Address, "reason", reason, "error", err)
 	m.mu.Lock()

@@ -6,7 +6,8 @@ import (
 	"net/url"
 )
 
-// allocationMicroversion has consumer generations (1.28) and the reshaper (1.30).
+// allocationMicroversion is the API version for allocation requests. It supports consumer generations (1.28) and the
+// reshaper (1.30).
 const allocationMicroversion = "1.30"
 
 // Resources maps resource classes to amounts.
@@ -28,8 +29,8 @@ func (a Allocations) IsEmpty() bool { return len(a.Providers) == 0 }
 // Has reports whether the consumer has an allocation on the provider.
 func (a Allocations) Has(provider string) bool { return len(a.Providers[provider]) > 0 }
 
-// allocationsBody is the wire form of the allocations of a consumer, keyed by
-// provider, and of those of a provider, keyed by consumer.
+// allocationsBody is the JSON form of allocations. A consumer's allocations are keyed by provider, and a provider's
+// allocations by consumer.
 type allocationsBody struct {
 	Allocations map[string]allocationBody `json:"allocations"`
 	ProjectID   string                    `json:"project_id"`

@@ -28,7 +28,7 @@ const (
 
 // Config tunes a [Client]. The zero value is the default.
 type Config struct {
-	// Timeout bounds each single request; 0 is 10 s.
+	// Timeout limits each request. Zero means 10 s.
 	Timeout time.Duration
 	// Observe, if set, is called after every request with its method, a path
 	// without uuids and names, its status (0: no answer) and how long it took.
@@ -60,8 +60,8 @@ func New(service *gophercloud.ServiceClient, cfg Config) *Client {
 	return &Client{service: &own, cfg: cfg, roots: map[string]string{}, names: map[string]customName{}}
 }
 
-// NewNoAuth makes a client of a Placement that asks for no token, such as the
-// one of package memory. A nil HTTP client is http.DefaultClient.
+// NewNoAuth returns a client for a Placement service that requires no token, such as the one in package memory. If the
+// HTTP client is nil, http.DefaultClient is used.
 func NewNoAuth(endpoint string, client *http.Client, cfg Config) *Client {
 	provider := &gophercloud.ProviderClient{}
 	if client != nil {

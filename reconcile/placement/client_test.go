@@ -24,8 +24,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const host = "compute-1"
 
-// wire is a client in front of an in-process Placement; it records requests
-// and lets a test answer some of them.
+// wire connects a client to an in-process Placement. It records requests and lets a test override responses.
 type wire struct {
 	*placement.Client
 	service *memory.Handler
@@ -34,7 +33,7 @@ type wire struct {
 	mu       sync.Mutex
 	requests []string
 	before   func(*http.Request)                // runs before a request is served
-	answer   func(*http.Request) *http.Response // nil: the service answers
+	answer   func(*http.Request) *http.Response // overrides the response; if nil, the service responds
 }
 
 func newWire(t *testing.T) *wire {
@@ -72,7 +71,7 @@ func (w *wire) RoundTrip(r *http.Request) (*http.Response, error) {
 	return memory.Client(w.service).Transport.RoundTrip(r)
 }
 
-// sent gives the requests since the last call, uuids of known names shortened.
+// sent returns the requests made since the last call, with known UUIDs shortened.
 func (w *wire) sent(names ...string) []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -186,7 +185,8 @@ func TestForeignProvider(t *testing.T) {
 	t.Parallel()
 	w, ctx := newWire(t), context.Background()
 	other, _ := w.service.Placement.CreateProvider("", "compute-2", "")
-	// One has our name and their uuid, the other is ours and under their root.
+	// One provider has the expected name but a different UUID. The other has the expected UUID but is under another
+	// host's root.
 	_, _ = w.service.Placement.CreateProvider("", "theirs", other.UUID)
 	_, _ = w.service.Placement.CreateProvider(reconcile.ProviderUUID("moved"), "moved", other.UUID)
 	for name, root := range map[string]string{"theirs": "", "moved": other.UUID} {
@@ -218,7 +218,7 @@ func TestInUse(t *testing.T) {
 	if _, err := w.Sync(ctx, s); !errors.As(err, &used) || used.Generation != generation+2 {
 		t.Errorf("another class: %v", err)
 	}
-	// With a reserved provider a new consumer gets 409, the old one stays.
+	// On a reserved provider, a new allocation fails with 409 and the existing allocation is kept.
 	s.Class, s.Generation, s.Reserved = "CUSTOM_PCI", used.Generation, 1
 	if _, err := w.Reserve(ctx, s); err != nil {
 		t.Fatal(err)
@@ -253,7 +253,7 @@ func TestFailures(t *testing.T) {
 			case err == nil:
 				t.Errorf("%d at request %d: accepted", code, at)
 			case errors.As(err, &transport) != wantTransport && code != 301:
-				// net/http itself refuses the redirect to nowhere of a 301.
+				// net/http itself rejects a 301 response that has no target.
 				t.Errorf("%d at request %d: %v", code, at, err)
 			case !wantTransport && code != 301 && (!errors.As(err, &refused) || refused.Status != code || refused.Detail != "Own words."):
 				t.Errorf("%d at request %d: %v", code, at, err)

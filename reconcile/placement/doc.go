@@ -10,9 +10,8 @@
 // previous response. Traits are written first so that a provider is never schedulable without them. Traits set by other
 // writers are preserved.
 //
-// Custom traits and resource classes are created once per client, when first
-// needed; standard names are never created (Placement answers 400). A name
-// that vanished is created again once.
+// Each client creates a custom trait or resource class when it first needs it. If the name is deleted later, the client
+// recreates it and retries once. Standard names are never created, because Placement rejects that with 400.
 //
 // # Conflicts and errors
 //
@@ -22,6 +21,6 @@
 // allocations is a *[reconcile.InUseError]. A timeout or status 401, 403, 408, 429 or 5xx is a
 // *[reconcile.TransportError]. Any other unexpected status is an *[Error] with Placement's code and message.
 //
-// A Client is safe for concurrent use. It starts no goroutine, logs nothing,
-// and retries nothing but those conflicts: the next report does the rest.
+// A Client is safe for concurrent use. It starts no goroutines and logs nothing. It retries only conflicts; other
+// failures are repaired by the next report.
 package placement

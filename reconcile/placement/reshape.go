@@ -67,7 +67,8 @@ func lowerReservations(have fullInventories, consumers map[string]Resources) ful
 	return want
 }
 
-// restoreInventories writes original back, unless another writer has replaced lowered.
+// restoreInventories writes the original inventories back, unless another writer has changed them since their
+// reservations were lowered.
 func (c *Client) restoreInventories(ctx context.Context, provider string, lowered, original fullInventories) error {
 	for try := 1; ; try++ {
 		have, err := c.readInventories(ctx, provider)

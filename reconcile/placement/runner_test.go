@@ -24,8 +24,8 @@ func function(n int) reconcile.Device {
 	}
 }
 
-// TestRunner counts the requests of whole reports over the wire: three for
-// every new device and a constant, one for an unchanged report.
+// TestRunner counts the HTTP requests of a report. It expects three per new device plus a fixed overhead, and only one
+// for an unchanged report.
 func TestRunner(t *testing.T) {
 	t.Parallel()
 	const n = 40
@@ -44,7 +44,7 @@ func TestRunner(t *testing.T) {
 		return res
 	}
 	run(report)
-	// Two for the tree; trait and class once for each of the four workers at most.
+	// Reading the tree takes two requests. Each of the four workers creates the trait and the class at most once.
 	if sent := len(w.sent()); sent < 3*n+4 || sent > 3*n+10 {
 		t.Errorf("first report of %d: %d requests", n, sent)
 	}
@@ -60,8 +60,8 @@ func TestRunner(t *testing.T) {
 	}
 }
 
-// TestRunnerFaults breaks every single request of a report in turn; the next
-// report ends where an undisturbed one would have.
+// TestRunnerFaults fails each request of a report in turn. The next report must reach the same state as a report
+// without failures.
 func TestRunnerFaults(t *testing.T) {
 	t.Parallel()
 	report := []reconcile.Device{function(0), function(1), function(2)}
@@ -71,7 +71,7 @@ func TestRunnerFaults(t *testing.T) {
 		w, db := newWire(t), &reconciletest.Store{}
 		run := func(ds []reconcile.Device) {
 			r := &reconcile.Runner{Store: db, Placement: w.Client, Parallel: 1}
-			_, _ = r.Run(context.Background(), host, ds) // the broken one may fail
+			_, _ = r.Run(context.Background(), host, ds) // the injected fault may fail this run
 		}
 		run(report)
 		w.sent()
@@ -225,8 +225,8 @@ func TestGarbledUsages(t *testing.T) {
 	}
 }
 
-// A provider in the tree is deleted with one request. Any other is read first, because it may be deleted, new, or owned
-// by another host.
+// A provider that was in the tree is deleted with one request. Any other provider is read first, because it may already
+// be deleted, be newly created, or belong to another host.
 func TestRunnerDrops(t *testing.T) {
 	t.Parallel()
 	id := reconcile.ProviderUUID(host + "_0")

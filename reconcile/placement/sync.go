@@ -107,9 +107,10 @@ func pause(ctx context.Context, try int) error {
 	return backoff.Policy{Initial: firstWait, Max: maxWait, Jitter: 1}.Wait(ctx, try)
 }
 
-// createProvider creates the provider. Placement returns the same error for a duplicate UUID and a duplicate name, so create
-// then reads the provider. If it is under our root, a concurrent run created it. That is treated as a generation
-// conflict, because the claim on the row may be lost.
+// createProvider creates the provider. After a duplicate error it reads the existing provider, because Placement
+// returns the same error for a duplicate UUID and a duplicate name. If the provider is under this host's root, a
+// concurrent run created it. That is treated as a generation conflict, because that run may also have claimed the
+// deployable's row.
 func (c *Client) createProvider(ctx context.Context, s *reconcile.ProviderState) error {
 	var p provider
 	err := c.do(ctx, request{
@@ -200,7 +201,7 @@ type providerTraits struct {
 
 func (t *providerTraits) isValid() bool { return t.Generation != nil && t.Traits != nil }
 
-// mergeTraits returns have minus old plus want, sorted.
+// mergeTraits removes the old traits from the current ones, adds the wanted traits and sorts the result.
 func mergeTraits(have, old, want []string) []string {
 	kept := slices.DeleteFunc(slices.Clone(have), func(t string) bool { return slices.Contains(old, t) })
 	return slices.Compact(slices.Sorted(slices.Values(append(kept, want...))))
@@ -221,8 +222,8 @@ type inventories struct {
 	Inventories map[string]inventory `json:"inventories"`
 }
 
-// syncInventory replaces all inventories of the provider with one class, or with none if the total is 0, which Placement
-// rejects. The per-class route is not used because it cannot add a class.
+// syncInventory replaces all inventories of the provider with a single one. If the total is 0, it removes them all,
+// because Placement rejects a total of 0. The per-class route is not used, because it cannot add a class.
 func (c *Client) syncInventory(ctx context.Context, s *reconcile.ProviderState) error {
 	body := inventories{Generation: &s.Generation, Inventories: map[string]inventory{}}
 	var classes []string

@@ -41,7 +41,7 @@ func TestSync(t *testing.T) {
 	sync(q, []string{"POST /resource_providers", "PUT /resource_providers/q/traits", "PUT /resource_providers/q/inventories"},
 		"generation 2, [CUSTOM_T1 OWNER_CYBORG], CUSTOM_PCI 0/1 of 1")
 
-	s.Known, s.SameTraits, s.Total, s.Reserved = true, true, 2, 1 // only the count
+	s.Known, s.SameTraits, s.Total, s.Reserved = true, true, 2, 1 // only the amounts change
 	s.Generation = sync(s, []string{"PUT /resource_providers/p/inventories"}, "generation 3, [CUSTOM_T1 OWNER_CYBORG], CUSTOM_PCI 1/2 of 2")
 
 	// A foreign trait is kept and the row's old trait is removed.
@@ -52,7 +52,7 @@ func TestSync(t *testing.T) {
 		"GET /resource_providers/p/traits", "PUT /traits/CUSTOM_T2", "PUT /resource_providers/p/traits", "PUT /resource_providers/p/inventories",
 	}, "generation 6, [CUSTOM_FOREIGN CUSTOM_T2 OWNER_CYBORG], CUSTOM_PCI 1/2 of 2")
 
-	s.OldTraits = s.Traits // nothing to change: no write of the traits
+	s.OldTraits = s.Traits // unchanged traits are not written
 	s.Generation = sync(s, []string{"GET /resource_providers/p/traits", "PUT /resource_providers/p/inventories"},
 		"generation 7, [CUSTOM_FOREIGN CUSTOM_T2 OWNER_CYBORG], CUSTOM_PCI 1/2 of 2")
 
@@ -66,8 +66,7 @@ func TestSync(t *testing.T) {
 	}
 }
 
-// TestSyncForgetsVanishedNames: an operator deleted a trait that the client had
-// made.
+// TestSyncForgetsVanishedNames checks that the client recreates a trait that an operator has deleted.
 func TestSyncForgetsVanishedNames(t *testing.T) {
 	t.Parallel()
 	w, ctx := newWire(t), context.Background()
@@ -90,7 +89,7 @@ func TestSyncForgetsVanishedNames(t *testing.T) {
 	}
 }
 
-// TestSyncConflict: another client writes between our read and our write.
+// TestSyncConflict covers a write by another client between this client's read and write.
 func TestSyncConflict(t *testing.T) {
 	t.Parallel()
 	w, ctx := newWire(t), context.Background()
@@ -114,7 +113,7 @@ func TestSyncConflict(t *testing.T) {
 	s.Refresh = func(context.Context) (reconcile.ProviderState, error) {
 		asked++
 		now := s
-		now.Total, now.Reserved, now.Refresh = 4, 4, nil // as the row is now
+		now.Total, now.Reserved, now.Refresh = 4, 4, nil // the row's current values
 		return now, nil
 	}
 	if _, err := w.Sync(ctx, s); err != nil || asked != 3 {

@@ -9,7 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// provider is a resource provider as Placement writes it from 1.14 on.
+// provider is the JSON form of a resource provider since microversion 1.14.
 type provider struct {
 	UUID       string `json:"uuid"`
 	Name       string `json:"name"`
@@ -18,9 +18,8 @@ type provider struct {
 	Root       string `json:"root_provider_uuid"`
 }
 
-// Tree implements [reconcile.Placement] with one request: every provider in
-// the tree of the host's root. The root's uuid is remembered; it is looked up
-// by name the first time and when the tree no longer shows that name.
+// Tree implements [reconcile.Placement]. It reads all providers under the host's root with one request. The root's UUID
+// is cached. It is looked up by name on first use and whenever the root no longer has that name.
 func (c *Client) Tree(ctx context.Context, host string) (reconcile.Tree, error) {
 	root, known := c.cachedRoot(host)
 	if known {
@@ -72,7 +71,7 @@ func (c *Client) listProviders(ctx context.Context, query string) ([]provider, e
 	return answer.Providers, err
 }
 
-// readProvider reads one provider; an *[Error] with status 404 when it is absent.
+// readProvider reads one provider. It returns an *[Error] with status 404 if the provider does not exist.
 func (c *Client) readProvider(ctx context.Context, uuid string) (provider, error) {
 	var p provider
 	err := c.do(ctx, request{

@@ -25,7 +25,7 @@ type (
 	ResourceInventory = memory.ResourceInventory
 	// Consumer is an owner of allocations, such as an instance.
 	Consumer = memory.Consumer
-	// NewAllocation is one consumer of Placement.PostAllocations.
+	// NewAllocation holds the new allocations of one consumer for Placement.PostAllocations.
 	NewAllocation = memory.NewAllocation
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// Config configures [Run]. The zero value is cyborg-agent.
+// Config configures [Run]. The zero value runs the standard cyborg-agent.
 type Config struct {
 	// Drivers can be listed in [agent] enabled_drivers, like the built-in ones.
 	Drivers []Driver
@@ -32,7 +32,7 @@ type Config struct {
 type Driver struct {
 	// Name is the driver's name in [agent] enabled_drivers, and the name of its section in cyborg.conf.
 	Name string
-	// Options are the options of that section.
+	// Options declares the options in the driver's section of cyborg.conf.
 	Options []Option
 	// New creates the driver. An error is reported as an invalid configuration. Configuration checks and sub-commands
 	// also create the driver and call InitHost and Discover, so none of the three may change the host.
@@ -51,7 +51,8 @@ type Host struct {
 	Options map[string]string // the value of each declared option
 	PCI     agent.PCITree
 	Logger  *slog.Logger // never nil
-	// Cleanups is for an [agent.Custodian]. Its functions are nil in checks and sub-commands, which do not call Start.
+	// Cleanups lets an [agent.Custodian] change device states. Its functions are nil during configuration checks and
+	// sub-commands, which do not call Start.
 	Cleanups cyborg.DeviceCleanups
 }
 

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// listTries is how often the agent asks before it concludes that no conductor keeps drive records. During a rolling
-	// upgrade, old and new conductors answer in turn.
+	// listTries is the number of calls after which the agent concludes that no conductor supports drive records. One
+	// call is not enough, because old and new conductors take turns answering during a rolling upgrade.
 	listTries = 5
 	// maxFailedPasses is the number of passes for which a failing archive may delay erases and withdrawals.
 	maxFailedPasses = 5
@@ -21,7 +21,7 @@ type archiveReader struct {
 	records cyborg.DriveRecords
 	log     *slog.Logger
 
-	isUnsupported bool // in the previous pass
+	isUnsupported bool // no conductor supported drive records in the previous pass
 	failedPasses  int
 }
 

@@ -15,7 +15,7 @@ const Name = "nvme_driver"
 // ResourceClass is the Placement resource class of the drives.
 const ResourceClass = "CUSTOM_NVME"
 
-// deviceSpecOption names the rules in messages.
+// deviceSpecOption is the option name that messages use for the selection rules.
 const deviceSpecOption = "[nvme] device_spec"
 
 // Config configures the driver. The names in brackets are options of cyborg-agent.
@@ -32,8 +32,8 @@ type Config struct {
 	Folder string
 	// Cleanups changes device states in the conductor. [Driver.Start] and [Driver.Erase] require it.
 	Cleanups cyborg.DeviceCleanups
-	// Records stores erase records and fingerprints in the conductor. Without it, records name no owner, and
-	// losing the state directory withdraws all free drives.
+	// Records stores erase records and fingerprints in the conductor. If it is not set, erase records have no owner,
+	// and all free drives are withdrawn if the state directory is lost.
 	Records cyborg.DriveRecords
 	// Scanner lists the PCI functions. Nil reads /sys.
 	Scanner Scanner
@@ -41,9 +41,10 @@ type Config struct {
 	Machine Machine
 	// Ended, if set, is called after each finished erase attempt.
 	Ended func(Erasure)
-	// AdoptionAdvice returns the instruction for adopting a drive that appears in messages. Nil advises cyborg-agent nvme adopt.
+	// AdoptionAdvice returns the text that tells an operator how to adopt a drive. If nil, messages recommend
+	// cyborg-agent nvme adopt.
 	AdoptionAdvice func(address, serial string) string
-	// Logger receives one record per change of a drive. Nil discards them.
+	// Logger receives a log record whenever a drive changes. If nil, logs are discarded.
 	Logger *slog.Logger
 }
 

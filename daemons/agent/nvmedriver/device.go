@@ -19,7 +19,7 @@ import (
 type boardInfo struct {
 	Serial   string `json:"serial"`
 	Firmware string `json:"firmware"`
-	// Withdrawn preserves a withdrawal even with a conductor that keeps no drive records.
+	// Withdrawn is stored in the device row, so that it survives even if the conductor does not support drive records.
 	Withdrawn bool `json:"withdrawn,omitempty"`
 }
 

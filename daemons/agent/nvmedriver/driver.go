@@ -91,7 +91,8 @@ func (d *Driver) Discover(ctx context.Context) ([]*cyborg.DriverDevice, error) {
 	return devices, nil
 }
 
-// Clean implements [agent.Custodian]. It only requests a pass: the stored state decides whether the device is erased.
+// Clean implements [agent.Custodian]. It only triggers an early check of the drives; the device is erased only if its
+// stored state requires it.
 func (d *Driver) Clean(_ context.Context, device string) string {
 	switch isBusy, err := d.manager.Wake(device); {
 	case err != nil:

@@ -10,7 +10,7 @@ import (
 )
 
 func ExampleNew() {
-	var machine simhost.Host // leave Scanner and Machine out for the drives of this machine
+	var machine simhost.Host // omit Scanner and Machine to use the real drives of this host
 	if err := machine.Plug("0000:5e:00.0", nvmesim.Config{Serial: "S1", SanitizeCrypto: true}); err != nil {
 		fmt.Println(err)
 		return

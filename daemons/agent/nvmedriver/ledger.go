@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// conductorLedger presents the conductor as the pool's ledger and archive.
+// conductorLedger implements [pool.Ledger] and [pool.Archive] by calling the conductor.
 type conductorLedger struct {
 	cleanups cyborg.DeviceCleanups
 	records  cyborg.DriveRecords
@@ -18,8 +18,8 @@ type conductorLedger struct {
 
 var _ pool.Archive = conductorLedger{}
 
-// State releases an attempt that does not exist, which changes nothing and works with every conductor: the call succeeds
-// for a pending device, and otherwise the refusal names the state.
+// State returns a device's current state. To work with every conductor version, it asks to postpone a nonexistent
+// attempt, which changes nothing. That call succeeds if the device is pending; otherwise the error contains the state.
 func (l conductorLedger) State(ctx context.Context, device string) (nvme.State, error) {
 	err := l.Postpone(ctx, device, "state-query")
 	if refused, ok := errors.AsType[*pool.RefusedError](err); ok {
@@ -56,7 +56,7 @@ func (l conductorLedger) AddRecord(ctx context.Context, device, line string) err
 	return ledgerError(l.records.Add(ctx, device, line))
 }
 
-// ledgerError translates a conductor's error into the pool's terms.
+// ledgerError converts an error from the conductor to the error that package pool expects.
 func ledgerError(err error) error {
 	switch refused, isRefused := errors.AsType[*cyborg.CleanupError](err); {
 	case err == nil:

@@ -9,8 +9,8 @@ import (
 	"github.com/go-cyborg/cyborg/nvme/pool/linuxhost"
 )
 
-// MachineOf returns the machine that a sysfs root describes. Any root but /sys is a copy from another host, so all
-// operations on its drives fail and this host's drives stay untouched.
+// MachineOf returns the Machine for a sysfs root. A root other than /sys is assumed to be a copy from another host. All
+// drive operations then fail, so that this host's drives are not touched.
 func MachineOf(root string) Machine {
 	if filepath.Clean(root) == "/sys" {
 		return linuxhost.Machine{}

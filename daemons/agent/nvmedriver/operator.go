@@ -49,7 +49,7 @@ func (d *Driver) Erase(ctx context.Context, address, serial string) error {
 	return driverError(d.manager.Erase(ctx, address, serial))
 }
 
-// driverError translates an error of the pool into the agent's terms.
+// driverError converts an error from package pool to the error that the agent's callers expect.
 func driverError(err error) error {
 	if unselected, ok := errors.AsType[*pool.NotSelectedError](err); ok {
 		return &NotSelectedError{unselected.Address}

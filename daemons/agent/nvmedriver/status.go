@@ -13,7 +13,7 @@ type Standing struct {
 	Serial  string     `json:"serial"`
 	Model   string     `json:"model"`
 	Device  string     `json:"device"` // UUID; "" if the conductor has no such device
-	State   nvme.State `json:"state"`  // in the conductor
+	State   nvme.State `json:"state"`  // state stored in the conductor
 	// Doing is the agent's current work on the drive: [DoingErase], [DoingRead] or "".
 	Doing    string        `json:"doing"`
 	Method   nvme.Method   `json:"method,omitempty"`

@@ -59,8 +59,8 @@ type Driver struct {
 	log      *slog.Logger
 	last     pci.Selection // the previous selection, used to suppress repeated warnings
 	scanned  map[pci.Warning]bool
-	// uncounted holds the parser's match-all warnings. A selection repeats them with a device count, so they are logged
-	// only if the first scan fails.
+	// uncounted holds the parser's warnings about rules that match every device. They are logged only if the first scan
+	// fails, because a successful scan logs the same warnings with a device count.
 	uncounted []pci.Warning
 }
 

@@ -161,7 +161,7 @@ func hostTree(t *testing.T) pcidriver.Scanner {
 	return expand(t, tree)
 }
 
-// caps stands in for the conductor's client.
+// caps is a fake agent.Caps.
 type caps struct{ minor int }
 
 func (c caps) SupportsObjectIndirection() bool { return c.minor >= 1 }
@@ -337,7 +337,8 @@ func TestSchemaChecksEveryEntry(t *testing.T) {
 	}
 }
 
-// TestOptionsRefused checks that bad values of both options are one configuration error that names each.
+// TestOptionsRefused checks that invalid values in both options produce a single configuration error that mentions
+// both.
 func TestOptionsRefused(t *testing.T) {
 	t.Parallel()
 	_, err := pcidriver.New(pcidriver.Config{

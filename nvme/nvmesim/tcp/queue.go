@@ -33,7 +33,7 @@ const (
 type queue struct {
 	target *Target
 	conn   net.Conn
-	io     bool // not the admin queue
+	io     bool // true for an I/O queue, false for the admin queue
 }
 
 // run serves commands sequentially.
@@ -51,7 +51,7 @@ func (q *queue) run(ctx context.Context) error {
 		case unitCommand:
 			err = q.command(ctx, unit)
 		default:
-			err = fmt.Errorf("unit of type %d", kind)
+			err = fmt.Errorf("unsupported PDU type %d", kind)
 		}
 		if err != nil {
 			return err
@@ -67,7 +67,7 @@ func (q *queue) receive() (kind uint8, unit []byte, err error) {
 	}
 	length := binary.LittleEndian.Uint32(head[4:])
 	if length < headSize || length > largest+commandSize {
-		return 0, nil, fmt.Errorf("unit of %d bytes", length)
+		return 0, nil, fmt.Errorf("invalid PDU length: %d bytes", length)
 	}
 	unit = make([]byte, length-headSize)
 	_, err = io.ReadFull(q.conn, unit)
@@ -102,7 +102,7 @@ func (q *queue) command(ctx context.Context, unit []byte) error {
 	}
 	length := binary.LittleEndian.Uint32(sqe[32:]) // data length from the SGL descriptor
 	if length > largest {
-		return fmt.Errorf("%d bytes of data", length)
+		return fmt.Errorf("command data is too large: %d bytes", length)
 	}
 	gives := sqe[0]&3 == 1 // data flows from host to controller
 	if gives && len(data) == 0 && length > 0 {
@@ -147,7 +147,7 @@ func (q *queue) fetch(sqe []byte, length uint32) ([]byte, error) {
 			return nil, err
 		}
 		if kind != unitFromHost || len(unit) <= shortSize-headSize {
-			return nil, fmt.Errorf("unit of type %d with %d bytes instead of data", kind, len(unit))
+			return nil, fmt.Errorf("expected a data PDU, got type %d with %d bytes", kind, len(unit))
 		}
 		data = append(data, unit[shortSize-headSize:]...)
 	}

@@ -63,7 +63,8 @@ const (
 	controllerID  = 1
 )
 
-// capabilities: 128 entries, contiguous queues, 10 s to get ready, the NVM command set.
+// capabilities is the CAP register. It advertises contiguous queues of 128 entries, a ready timeout of 10 s and the NVM
+// command set.
 const capabilities = 127 | 1<<16 | 20<<24 | 1<<37
 
 // fabrics executes a Fabrics command.
@@ -116,7 +117,7 @@ func (t *Target) admin(ctx context.Context, sqe, data []byte) (result uint64, st
 	case c.Opcode == opKeepAlive:
 		return 0, nvme.StatusSuccess
 	case c.Opcode == nvme.OpSetFeatures && cns == featureQueues, c.Opcode == nvme.OpGetFeatures && cns == featureQueues:
-		return 0, nvme.StatusSuccess // one queue each way
+		return 0, nvme.StatusSuccess // one submission queue and one completion queue
 	case identify && (cns == 3 || cns == 5 || cns == 6):
 		return 0, nvme.StatusSuccess // an empty page is a valid answer
 	}

@@ -22,7 +22,7 @@ func talk(t testing.TB, units []byte) []byte {
 		_ = there.Close()
 	}()
 	go func() {
-		_, _ = here.Write(units) // the target may hang up before
+		_, _ = here.Write(units) // the target may disconnect before it has read everything
 		_, _ = here.Write(make([]byte, 1<<20))
 	}()
 	answer, _ := io.ReadAll(here) // ends when the target hangs up
@@ -55,7 +55,7 @@ func TestIdentify(t *testing.T) {
 	}
 }
 
-// FuzzUnits: whatever a host sends, the target answers or hangs up.
+// FuzzUnits checks that the target answers or disconnects for any input.
 func FuzzUnits(f *testing.F) {
 	var sqe [64]byte
 	for _, opcode := range []uint8{nvme.OpIdentify, nvme.OpGetLog, nvme.OpNamespaceManagement, opFabrics, opWrite} {

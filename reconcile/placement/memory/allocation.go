@@ -39,7 +39,7 @@ func (p *Placement) PutAllocations(consumer string, generation *int, c Consumer)
 	return p.PostAllocations(map[string]NewAllocation{consumer: {Generation: generation, Consumer: c}})
 }
 
-// NewAllocation is one consumer of [Placement.PostAllocations].
+// NewAllocation holds the new allocations of one consumer for [Placement.PostAllocations].
 type NewAllocation struct {
 	Generation *int
 	// Unchecked accepts any generation, as Placement did before 1.28.

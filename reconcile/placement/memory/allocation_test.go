@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )
 
-// serviceUser sends requests as a user with the service role and calls after, if set, after each.
+// serviceUser sends requests as a user with the service role. Its optional after hook runs following each request.
 type serviceUser struct {
 	next  http.RoundTripper
 	after func()

@@ -15,10 +15,8 @@
 //
 // # HTTP API
 //
-// Version document, resource providers (list by name, uuid, tree and resources; show,
-// create, delete), inventories (all and one class), traits (of a provider,
-// show, create, delete), resource classes, usages, allocations, reshaper and allocation
-// candidates of a single provider, at microversions 1.0 to 1.39 with the
-// shapes, statuses, error bodies, codes and generations of Placement 15,
-// against whose recorded answers it is tested. Tokens are not asked for.
+// The handler serves the version document, resource providers, inventories, traits, resource classes, usages,
+// allocations, the reshaper, and allocation candidates on a single provider. Providers can be listed by name, UUID,
+// tree and resources. Microversions 1.0 to 1.39 are supported. Bodies, statuses, error codes and generations are tested
+// against recorded responses of Placement 15. No token is required.
 package memory

@@ -24,7 +24,7 @@ type Handler struct {
 	mux *http.ServeMux
 }
 
-// New makes a handler; a nil Placement starts empty.
+// New returns a handler for a Placement. If the Placement is nil, an empty one is created.
 func New(p *Placement) *Handler {
 	if p == nil {
 		p = &Placement{}
@@ -163,7 +163,7 @@ func writeErrorBody(w http.ResponseWriter, minor, status int, code, detail strin
 	writeJSON(w, status, map[string]any{"errors": []any{body}})
 }
 
-// microversion reads the header; without one Placement answers at 1.0.
+// microversion parses the request's version header. The default is 1.0, as in Placement.
 func microversion(header string) (minor int, ok bool) {
 	version := "1.0"
 	for item := range strings.SplitSeq(header, ",") {

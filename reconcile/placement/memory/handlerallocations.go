@@ -15,7 +15,7 @@ const (
 
 type allocationBody struct {
 	Resources  map[string]int `json:"resources"`
-	Generation *int           `json:"generation,omitempty"` // of the provider; only in answers, ignored in requests
+	Generation *int           `json:"generation,omitempty"` // provider generation; set in responses and ignored in requests
 }
 
 // allocationsBody is the request body for a consumer's allocations.

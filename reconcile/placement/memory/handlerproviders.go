@@ -9,13 +9,13 @@ import (
 	"github.com/google/uuid"
 )
 
-// linkSince is the microversion at which a provider got each of its links.
+// linkSince holds the microversion that introduced each provider link.
 var linkSince = []struct {
 	rel   string
 	minor int
 }{{"inventories", 0}, {"usages", 0}, {"aggregates", 1}, {"traits", 6}, {"allocations", 11}}
 
-// treesSince is the microversion with nested providers.
+// treesSince is the first microversion that supports nested providers.
 const treesSince = 14
 
 func providerBody(p ResourceProvider, minor int) map[string]any {
@@ -121,7 +121,7 @@ func (h *Handler) deleteProvider(c call) (response, error) {
 	return response{status: http.StatusNoContent}, h.Placement.DeleteProvider(c.PathValue("uuid"))
 }
 
-// fullSince is the microversion from which reserved may reach total.
+// fullSince is the first microversion that allows reserving a whole inventory.
 const fullSince = 26
 
 func (h *Handler) listInventories(c call) (response, error) {

@@ -172,7 +172,7 @@ func say(client *http.Client, endpoint string, i int) string {
 	}
 	defer resp.Body.Close()
 	var body any
-	_ = json.NewDecoder(resp.Body).Decode(&body) // empty bodies too
+	_ = json.NewDecoder(resp.Body).Decode(&body) // the body may be empty
 	sortTraits(body)
 	text, err := json.MarshalIndent(withoutRequestID(body), "", " ")
 	if err != nil {
@@ -212,8 +212,8 @@ func TestInteropPlacement(t *testing.T) {
 	fmt.Fprintf(os.Stdout, "interop placement: %d of %d answers alike\n", passed, len(dialogue))
 }
 
-// TestInteropRunner runs one scenario on a real Placement and on ours: reports,
-// a guest, a missing device, its return.
+// TestInteropRunner runs the same scenario against a real Placement and the in-memory one. A device is reported, is
+// bound by a guest, goes missing and returns.
 func TestInteropRunner(t *testing.T) {
 	endpoint := realPlacement(t)
 	real := placement.NewNoAuth(endpoint, &http.Client{Transport: token{}}, placement.Config{})
@@ -244,7 +244,7 @@ func story(t *testing.T, client *placement.Client, raw *http.Client, endpoint st
 		var v struct {
 			Inventories any `json:"inventories"`
 		}
-		_ = json.NewDecoder(resp.Body).Decode(&v) // empty bodies too
+		_ = json.NewDecoder(resp.Body).Decode(&v) // the body may be empty
 		told = append(told, fmt.Sprint(method, " ", resp.StatusCode, " ", v.Inventories))
 	}
 	db := &reconciletest.Store{}
@@ -273,7 +273,7 @@ func story(t *testing.T, client *placement.Client, raw *http.Client, endpoint st
 	run(a, b)
 	call("GET", "/resource_providers/"+id+"/inventories", "")
 	a.Deployables[0].Attributes[0].Value = "PGPU"
-	run(a, b) // another class while allocated
+	run(a, b) // the class changes while the device is allocated
 	call("DELETE", "/allocations/"+guestUUID, "")
 	run(a, b)
 	call("GET", "/resource_providers/"+id+"/inventories", "")

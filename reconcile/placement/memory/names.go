@@ -15,8 +15,7 @@ var standardClasses = []string{
 	"NET_PACKET_RATE_KILOPACKET_PER_SEC", "NET_PACKET_RATE_EGR_KILOPACKET_PER_SEC", "NET_PACKET_RATE_IGR_KILOPACKET_PER_SEC",
 }
 
-// standardTraits are the name spaces of os-traits; the names inside are not
-// checked one by one.
+// standardTraits lists the namespaces of os-traits. Any name within them is accepted.
 var standardTraits = []string{"COMPUTE_", "HW_", "MISC_", "OWNER_", "STORAGE_"}
 
 func (p *Placement) knownClass(name string) bool {
@@ -37,8 +36,7 @@ func isCustomName(name string) bool {
 	return strings.Trim(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") == ""
 }
 
-// EnsureClass is PUT /resource_classes/{name}; created is false when it was
-// there.
+// EnsureClass implements PUT /resource_classes/{name}. created is false if the class already existed.
 func (p *Placement) EnsureClass(name string) (created bool, err error) {
 	p.before("EnsureClass")
 	p.mu.Lock()
@@ -49,7 +47,7 @@ func (p *Placement) EnsureClass(name string) (created bool, err error) {
 	return ensure(&p.classes, name, func() error { return p.fault("EnsureClass") })
 }
 
-// EnsureTrait is PUT /traits/{name}; created is false when it was there.
+// EnsureTrait implements PUT /traits/{name}. created is false if the trait already existed.
 func (p *Placement) EnsureTrait(name string) (created bool, err error) {
 	p.before("EnsureTrait")
 	p.mu.Lock()
@@ -74,7 +72,7 @@ func ensure(set *map[string]bool, name string, fault func() error) (bool, error)
 	return true, nil
 }
 
-// Trait is GET /traits/{name}: nil when the trait exists.
+// Trait implements GET /traits/{name}. It returns nil if the trait exists.
 func (p *Placement) Trait(name string) error {
 	p.before("Trait")
 	p.mu.Lock()
@@ -85,7 +83,7 @@ func (p *Placement) Trait(name string) error {
 	return nil
 }
 
-// Class is GET /resource_classes/{name}: nil when the class exists.
+// Class implements GET /resource_classes/{name}. It returns nil if the class exists.
 func (p *Placement) Class(name string) error {
 	p.before("Class")
 	p.mu.Lock()

@@ -27,7 +27,7 @@ const maxUnit = 2147483647
 type PlacementError struct {
 	Status int
 	Code   string
-	Detail string // without the standard sentence of the status
+	Detail string // error message, without Placement's generic description of the status
 }
 
 func (e *PlacementError) Error() string {
@@ -68,8 +68,8 @@ type Placement struct {
 
 	mu        sync.Mutex
 	providers map[string]*provider
-	classes   map[string]bool // custom ones
-	traits    map[string]bool // custom ones
+	classes   map[string]bool // custom resource classes
+	traits    map[string]bool // custom traits
 	consumers map[string]*Consumer
 	nextID    int
 }
@@ -160,8 +160,8 @@ func (p *Placement) Provider(id string) (ResourceProvider, error) {
 	return q.ResourceProvider, nil
 }
 
-// Providers is GET /resource_providers in the order of creation, filtered by
-// name, uuid and the tree a provider is in; an empty filter lets all pass.
+// Providers implements GET /resource_providers. It returns providers in creation order, filtered by name, UUID and
+// tree. An empty filter matches every provider.
 func (p *Placement) Providers(name, id, inTree string) []ResourceProvider {
 	p.before("Providers")
 	p.mu.Lock()
@@ -223,9 +223,8 @@ func (p *Placement) Inventories(id string) (map[string]ResourceInventory, int, e
 	return maps.Clone(q.inventories), q.Generation, nil
 }
 
-// PutInventories is PUT /resource_providers/{uuid}/inventories: it replaces
-// all of them and raises the generation, also when nothing changes. full
-// allows reserved to reach total (microversion 1.26).
+// PutInventories implements PUT /resource_providers/{uuid}/inventories. It replaces all inventories and increments the
+// generation, even if nothing changes. If full is true, a whole inventory may be reserved, as in microversion 1.26.
 func (p *Placement) PutInventories(id string, generation int, want map[string]ResourceInventory, full bool) (int, error) {
 	p.before("PutInventories")
 	p.mu.Lock()

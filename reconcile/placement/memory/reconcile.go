@@ -125,8 +125,8 @@ func (p *Placement) retry(ctx context.Context, s reconcile.ProviderState, write 
 	}
 }
 
-// create creates the provider, or checks the owner of an existing one. Creation by a concurrent run is a conflict,
-// because the claim on the row may be lost.
+// create creates the provider, or checks the owner of an existing one. If a concurrent run created it, create reports a
+// conflict, because that run may also have claimed the deployable's row.
 func (p *Placement) create(s *reconcile.ProviderState) error {
 	q, err := p.CreateProvider(s.UUID, s.Name, s.Parent)
 	var e *PlacementError

@@ -8,7 +8,7 @@ import (
 // reshaperSince is the microversion that added POST /reshaper.
 const reshaperSince = 30
 
-// newInventories replace those of a provider at the given generation.
+// newInventories holds a provider's replacement inventories and its expected generation.
 type newInventories struct {
 	generation int
 	classes    map[string]ResourceInventory

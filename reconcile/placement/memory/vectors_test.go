@@ -33,10 +33,10 @@ type exchange struct {
 	} `json:"response"`
 }
 
-// tally counts cases for the one line a conformance run prints.
+// tally counts cases for the summary line of a conformance run.
 type tally struct{ passed, failed, skipped int }
 
-// vectors names the recorded files of an area; $VECTORS_DIR wins.
+// vectors returns the recorded files of an area. $VECTORS_DIR overrides the default directory.
 func vectors(t *testing.T, area, pattern string) []string {
 	t.Helper()
 	dir := os.Getenv("VECTORS_DIR")
@@ -64,8 +64,8 @@ func read(t *testing.T, file string, v any) {
 	}
 }
 
-// replay sends a recorded request to the handler and compares status, version
-// and body; request ids differ by nature.
+// replay sends a recorded request to the handler and compares the response's status, version and body, ignoring request
+// IDs.
 func replay(client *http.Client, e exchange) string {
 	var body io.Reader
 	if e.Request.Body != nil {
@@ -117,8 +117,8 @@ func withoutRequestID(v any) any {
 	return v
 }
 
-// TestPlacementVectors replays what Cyborg 17 said to a real Placement 15, in
-// the order of the recording, and compares every answer.
+// TestPlacementVectors replays the recorded requests from Cyborg 17 to Placement 15, in order, and compares every
+// response.
 func TestPlacementVectors(t *testing.T) {
 	var n tally
 	handler := memory.New(nil)
@@ -143,8 +143,8 @@ func TestPlacementVectors(t *testing.T) {
 	fmt.Fprintf(os.Stdout, "placement vectors: %d passed, %d failed, %d skipped\n", n.passed, n.failed, n.skipped)
 }
 
-// seedRoot creates the host's own provider, which Nova had made before the
-// recording began, from the first answer that shows it.
+// seedRoot creates the host's root provider, using the first recorded response that contains it. Nova had created that
+// provider before the recording began.
 func seedRoot(t *testing.T, h *memory.Handler, e exchange) {
 	t.Helper()
 	if e.Request.Method != http.MethodGet || len(h.Placement.Providers("", "", "")) > 0 {
@@ -161,8 +161,7 @@ func seedRoot(t *testing.T, h *memory.Handler, e exchange) {
 	}
 }
 
-// reserved replays the recorded facts about reserved, allocations and
-// generations.
+// reserved replays the recorded cases for reservations, allocations and generations.
 func (n *tally) reserved(t *testing.T) {
 	t.Helper()
 	client := memory.Client(memory.New(nil))

@@ -10,7 +10,7 @@ import (
 // Handler serves a [reconciletest.Placement] over HTTP; see [memory.Handler].
 type Handler = memory.Handler
 
-// New makes a handler; a nil Placement starts empty.
+// New returns a handler for a Placement. If the Placement is nil, an empty one is created.
 func New(p *reconciletest.Placement) *Handler { return memory.New(p) }
 
 // Client returns an HTTP client that calls h without a network; see [memory.Client].

@@ -10,11 +10,11 @@ import (
 	"testing"
 )
 
-// correctionsFile lists the intended incompatibilities. Each entry has one or more losses, exactly as the check prints
+// correctionsFile lists the intended incompatibilities. Each entry has one or more incompatibilities, exactly as the check prints
 // them, followed by the reason on indented lines. Lines that begin with # are comments.
 const correctionsFile = "testdata/corrections.txt"
 
-// corrections holds the intended losses and records which of them the check found.
+// corrections holds the intended incompatibilities and records which of them the check found.
 type corrections struct {
 	mu    sync.Mutex
 	found map[string]bool
@@ -38,7 +38,7 @@ func readCorrections(t *testing.T) *corrections {
 	return c
 }
 
-// parseCorrections returns the reason for each loss, or a description of the first syntax error.
+// parseCorrections returns the reason for each listed incompatibility, or a description of the first syntax error.
 func parseCorrections(file string) (reasons map[string]string, problem string) {
 	reasons = map[string]string{}
 	var together []string // the losses that share the next reason
@@ -72,7 +72,7 @@ func parseCorrections(file string) (reasons map[string]string, problem string) {
 	return reasons, ""
 }
 
-// check fails the test for each loss that is not listed as intended.
+// check fails the test for each incompatibility that is not listed as intended.
 func (c *corrections) check(t *testing.T, release, kind string, lost []string) {
 	t.Helper()
 	c.mu.Lock()
@@ -89,7 +89,7 @@ func (c *corrections) check(t *testing.T, release, kind string, lost []string) {
 	}
 }
 
-// reportUnused fails the test for each entry that matched no loss.
+// reportUnused fails the test for each entry that matched no incompatibility.
 func (c *corrections) reportUnused(t *testing.T) {
 	t.Helper()
 	for loss, found := range c.found {
@@ -102,7 +102,7 @@ func (c *corrections) reportUnused(t *testing.T) {
 	}
 }
 
-// Every loss needs a reason, and several losses may share one.
+// Every listed incompatibility needs a reason, and several may share the same reason.
 func TestParseCorrections(t *testing.T) {
 	t.Parallel()
 	got, problem := parseCorrections("# comment\n\noptions: a: is gone\n    Nobody\n    read it.\n\nb\nc\n    Wrong.\n")

@@ -105,8 +105,8 @@ func (at tree) recordExported(t *testing.T, file string) {
 	}
 }
 
-// Removed functions and added interface methods are losses, even for a moved type. Moving a type and leaving an alias
-// is compatible, as are signatures that use the moved type.
+// Removing a function or adding an interface method is incompatible, even for a moved type. Moving a type and leaving
+// an alias is compatible, as are signatures that use the moved type.
 func TestExported(t *testing.T) {
 	t.Parallel()
 	if *apidiff == "" {

@@ -26,8 +26,8 @@ var limits = map[string]func(released, now any) bool{
 	"inert":      func(released, now any) bool { return released == now },
 }
 
-// findLosses returns one line for each item of released that is missing or different in now. Objects may gain keys and
-// string lists may gain elements; other lists are compared element by element.
+// findLosses returns one line for each item of the released description that is missing or different in the current
+// one. Objects may gain keys and string lists may gain elements; other lists are compared element by element.
 func findLosses(released, now any) []string {
 	switch was := released.(type) {
 	case map[string]any:

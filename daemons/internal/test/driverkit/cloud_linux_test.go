@@ -25,7 +25,7 @@ const (
 	module  = "github.com/go-cyborg/cyborg"
 	example = "gpu-cleanup-agent"
 	host    = "compute-1"
-	gpu     = "0000:25:00.0" // also the name of the file that stands for its memory
+	gpu     = "0000:25:00.0" // PCI address of the GPU, and name of the file that simulates its memory
 )
 
 // scrubTool empties the GPU's memory. It stalls while the file "stall" exists.
@@ -157,7 +157,7 @@ func (c *cloud) start(program string, environ ...string) (kill func()) {
 	c.check(log.Close())
 	kill = sync.OnceFunc(func() {
 		c.check(syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL))
-		_ = cmd.Wait() // killed
+		_ = cmd.Wait() // always fails, because the process was killed
 	})
 	c.Cleanup(kill)
 	return kill

@@ -93,7 +93,7 @@ func TestCardKeepsItsCleanupAcrossDriverChanges(t *testing.T) {
 		c.wantUnbindable()
 
 		c.restartAgent(cardCleaner{c})
-		c.restartAgent(c) // a clean card may lose its cleaner
+		c.restartAgent(c) // once the card is clean, a driver without cleanup may take it over
 		w.unbind(w.bind())
 		w.unbind(w.bind())
 		c.isClean.Store(false)
@@ -137,7 +137,7 @@ func TestCardUsedThroughAnOlderConductorIsCleaned(t *testing.T) {
 		c.restartAgent(cardCleaner{c})
 		for _, isFoundByBind := range []bool{true, false} {
 			c.isClean.Store(false)
-			_, err := w.db.ExecContext(w.t.Context(), "UPDATE attach_handles SET updated_at = datetime('now')") // the only trace of a guest
+			_, err := w.db.ExecContext(w.t.Context(), "UPDATE attach_handles SET updated_at = datetime('now')") // the timestamp is the only sign that a guest used the device
 			w.check(err)
 			if isFoundByBind {
 				c.wantUnbindable()

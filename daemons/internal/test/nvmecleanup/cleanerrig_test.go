@@ -22,7 +22,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// cardDriver is a driver without cleanup for one simulated card at slotOne.
+// cardDriver reports one simulated card at slotOne. It does not clean the card.
 type cardDriver struct {
 	w               *world
 	kind            cyborg.DeviceType
@@ -36,7 +36,9 @@ type cardDriver struct {
 
 func (*cardDriver) Name() string { return "card" }
 
-func (*cardDriver) InitHost(context.Context, agent.Caps) (agent.Needs, error) { return agent.Needs{}, nil }
+func (*cardDriver) InitHost(context.Context, agent.Caps) (agent.Needs, error) {
+	return agent.Needs{}, nil
+}
 
 func (c *cardDriver) Discover(context.Context) ([]*cyborg.DriverDevice, error) {
 	at := pci.Address{Bus: 1}
@@ -45,7 +47,7 @@ func (c *cardDriver) Discover(context.Context) ([]*cyborg.DriverDevice, error) {
 		ControlpathID: ovo.Of(&cyborg.DriverControlPathID{CpidType: ovo.Of("PCI"), CpidInfo: ovo.Of(pci.CPIDInfo(at))}),
 		DeployableList: ovo.Of([]*cyborg.DriverDeployable{{
 			Name: ovo.Of(hostname + "_" + slotOne), NumAccelerators: ovo.Of[int64](1),
-			AttributeList:    ovo.NullOf([]*cyborg.DriverAttribute{{Key: ovo.Of("rc"), Value: ovo.Of("CUSTOM_NVME")}}), // the class of the world's profile
+			AttributeList:    ovo.NullOf([]*cyborg.DriverAttribute{{Key: ovo.Of("rc"), Value: ovo.Of("CUSTOM_NVME")}}), // the class that the test's device profile requests
 			AttachHandleList: ovo.NullOf([]*cyborg.DriverAttachHandle{{AttachType: ovo.Of(c.handle), AttachInfo: ovo.Of(pci.AttachInfo(at, nil))}}),
 		}}),
 	}}, nil
@@ -64,7 +66,7 @@ func (c cardCleaner) CleanDevice(ctx context.Context, _ agent.CleanupTarget) err
 		return errors.New("the card does not respond")
 	}
 	c.isClean.Store(backoff.Sleep(ctx, time.Duration(c.minutes.Load())*time.Minute) == nil)
-	return nil // even if interrupted, which the agent must notice
+	return nil // report success even if interrupted; the agent must detect the interruption itself
 }
 
 // cardCustodian adds [agent.Custodian] to a card.
@@ -92,7 +94,7 @@ func withCard(t *testing.T, play func(*world, *cardDriver)) {
 	})
 }
 
-// withoutFacts makes the conductor appear to be of a release that cleans only NVMe drives.
+// withoutFacts simulates an older conductor, which enforces cleanup only for NVMe drives.
 func withoutFacts(cfg *agent.Config) { cfg.Conductor = struct{ agent.Conductor }{cfg.Conductor} }
 
 // restartAgent replaces the agent with one that runs d, and lets it report.

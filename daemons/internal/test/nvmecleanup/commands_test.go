@@ -53,7 +53,7 @@ func TestIntegrationOperatorErasesAndAdoptsBesideTheAgent(t *testing.T) {
 			t.Fatal("the drive was not withdrawn")
 		}
 	}
-	c.runNVMe(0, "withdrawn: it changed", "status") // so the fingerprint came from the conductor
+	c.runNVMe(0, "withdrawn: it changed", "status") // this proves that the fingerprint came from the conductor
 	c.runNVMe(1, "nvme adopt", "erase", slotOne, "--serial", "S1")
 	c.runNVMe(0, "is adopted", "adopt", slotOne, "--serial", "S1")
 	forcePass()

@@ -15,8 +15,8 @@ import (
 
 var errDead = errors.New("this process is dead")
 
-// life kills an agent just before or after its n-th side effect. Later side effects fail, and the state directory is
-// captured at that moment.
+// life simulates an agent crash just before or after the n-th side effect. It captures the state directory at that
+// moment and makes all later side effects fail.
 type life struct {
 	mu     sync.Mutex
 	left   int // steps until the kill; negative for never
@@ -43,7 +43,7 @@ func (l *life) step() error {
 	return nil
 }
 
-// do runs a side effect between two kill points.
+// do runs a side effect. The agent may be killed just before or just after it.
 func (l *life) do(effect func() error) error {
 	if err := l.step(); err != nil {
 		return err
@@ -86,12 +86,12 @@ func readAll(folder string) map[string][]byte {
 	return files
 }
 
-// calls adds kill points around each RPC.
+// calls lets the agent be killed before or after each RPC.
 func (l *life) calls(ctx context.Context, _ rpc.CallInfo, next func(context.Context) error) error {
 	return l.do(func() error { return next(ctx) })
 }
 
-// mortal adds kill points to a machine.
+// mortal wraps a machine so that the agent can be killed before or after each change to it.
 type mortal struct {
 	*simhost.Host
 	life *life
@@ -140,7 +140,7 @@ type drive interface {
 	nvme.Unreserver
 }
 
-// mortalDrive adds kill points to an open drive.
+// mortalDrive wraps an open drive so that the agent can be killed before or after each change to it.
 type mortalDrive struct {
 	drive
 	life *life
@@ -167,7 +167,7 @@ func (d mortalDrive) ReadAt(ctx context.Context, namespace uint32, buf []byte, o
 }
 
 func (d mortalDrive) WriteAt(ctx context.Context, namespace uint32, buf []byte, offset int64) error {
-	if err := d.life.alive(); err != nil { // there are too many canaries for a kill point each
+	if err := d.life.alive(); err != nil { // canary writes are too numerous to test a crash at each one
 		return err
 	}
 	return d.drive.WriteAt(ctx, namespace, buf, offset)

@@ -104,7 +104,7 @@ func TestRoutineOperationsKeepADriveInService(t *testing.T) {
 			w.startAgent()
 			pass(3*time.Minute + 20*time.Second)
 			request := w.bind()
-			w.check(w.host.Assign(slotOne, uuid.NewString())) // before the agent hears of its bind
+			w.check(w.host.Assign(slotOne, uuid.NewString())) // the guest starts before the agent learns about the bind
 			settle(10 * time.Minute)
 			w.host.Leave(slotOne)
 			w.unbind(request)

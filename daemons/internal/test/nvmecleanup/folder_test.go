@@ -84,7 +84,7 @@ func TestUnwritableStateDirectoryCausesNoEraseLoop(t *testing.T) {
 					w.t.Errorf("%d reads at first, and %d in three hours with %d erases", reads, more, count.get("before admin 0x84"))
 				}
 				w.check(os.RemoveAll(filepath.Join(w.folder, "S1@"+slotOne)))
-				pass(65 * time.Minute) // the pause after a failed save
+				pass(65 * time.Minute) // wait out the retry delay that follows a failed save
 				w.want(reconcile.StateAvailable, 0)
 			})
 		})

@@ -49,7 +49,7 @@ func newCloud(t *testing.T) *cloud {
 	return c
 }
 
-// startAgent plugs the drive in. An erase takes 15 s, time enough to ask for the drive meanwhile.
+// startAgent starts the agent with one drive. An erase takes 15 s, so that the test can request the drive during it.
 func (c *cloud) startAgent() {
 	c.T.Helper()
 	dir := c.T.TempDir()

@@ -62,7 +62,8 @@ func TestInvariants(t *testing.T) {
 	}
 }
 
-// TestLocks disables each of the three locks in turn and checks that the runs detect it.
+// TestLocks disables each safeguard of a dirty drive (reservation, state and handle) in turn, and checks that the
+// simulation detects it.
 func TestLocks(t *testing.T) {
 	t.Parallel()
 	for name, open := range map[string]func(*simulation){
@@ -129,8 +130,8 @@ type simulation struct {
 	drives   map[string]*disk // by address
 	guests   []*guest
 	complain func(string)
-	without  func(*simulation) // disables a lock
-	calm     bool              // nothing fails
+	without  func(*simulation) // disables one safeguard; see TestLocks
+	calm     bool              // if true, no failures are injected
 }
 
 // disk is the expected state of a drive.
@@ -286,8 +287,8 @@ func (p *simulation) createGuest() {
 	p.changeLayout(g.address)
 }
 
-// deleteGuest stops a guest and deletes its ARQ. Way 1 deletes the ARQ while the guest still runs; way 2 deletes it as a
-// Python API does, which frees the handle.
+// deleteGuest stops a guest and deletes its ARQ. If way is 1, the ARQ is deleted while the guest is still running. If
+// way is 2, it is deleted as the Python API does it, which frees the handle.
 func (p *simulation) deleteGuest(g *guest, way int) {
 	if way != 1 && g.running {
 		if p.host.Leave(g.address); p.oneIn(4) {
@@ -330,7 +331,7 @@ func (p *simulation) sql(statement string) {
 	}
 }
 
-// killAgent kills the agent after some more effects, or at once, and starts the next one.
+// killAgent kills the agent, either immediately or after a few more side effects, and starts a new agent.
 func (p *simulation) killAgent(effects int) {
 	p.life.mu.Lock()
 	p.life.left = effects

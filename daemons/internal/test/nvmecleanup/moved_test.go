@@ -30,7 +30,7 @@ func (w *world) move(from, to string) {
 // second is another host.
 const second = "compute-2"
 
-// on makes the next agent run on another machine, until back is called.
+// on makes newly started agents run on another machine. Call the returned function to switch back.
 func (w *world) on(named string) (back func()) {
 	host, folder, before := w.host, w.folder, w.named
 	w.host, w.folder, w.named = &simhost.Host{}, filepath.Join(filepath.Dir(folder), named), named
@@ -242,7 +242,7 @@ func TestDriveRegisteredOnTwoHostsLeaksNoData(t *testing.T) {
 					w.check(w.host.Write(slotOne, secret, 4096))
 					w.host.Leave(slotOne)
 					if deleted {
-						w.agent.end() // first, so that the drive is not erased
+						w.agent.end() // stop the agent first, so that it does not erase the drive
 						w.unbind(request)
 					}
 					rename(hostname)

@@ -18,7 +18,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// driveRecords returns the conductor's methods with the world's faults injected.
+// driveRecords returns the conductor's DriveRecords methods, wrapped to inject the configured failures.
 func (w *world) driveRecords(remote *agent.Remote) cyborg.DriveRecords {
 	actual, records := remote.DriveRecords(), remote.DriveRecords()
 	records.ListJSON = func(ctx context.Context, host string) (string, error) {

@@ -45,7 +45,7 @@ func TestAgentRecoversFromEveryStoredState(t *testing.T) {
 				w.check(w.host.Plug(slotOne, tt.drive))
 				w.startConductor()
 				w.startAgent()
-				if tt.killed > 0 { // in the first erase
+				if tt.killed > 0 { // kill the agent during its first erase
 					pass(tt.killed)
 					w.life.mu.Lock()
 					w.life.left = 0

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// settle lets the services run for d of simulated time, or for three passes with -short. Use it where nothing is expected
-// to change after the first passes, and pass where the duration matters.
+// settle lets the services run for d of simulated time, or for only three agent passes with -short. Use it when nothing
+// should change after the first few passes. If the duration matters, call the pass function instead.
 func settle(d time.Duration) {
 	if testing.Short() {
 		d = min(d, 3*time.Minute)

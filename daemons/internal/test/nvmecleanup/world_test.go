@@ -40,7 +40,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// world is a cloud with one compute host, in a bubble of testing/synctest.
+// world is a simulated cloud with one compute host. It runs under testing/synctest.
 type world struct {
 	t         *testing.T
 	random    *rand.Rand
@@ -50,7 +50,7 @@ type world struct {
 	bus       *memory.Bus
 	store     *store.Store
 	rows      *store.Store // the conductor's store
-	db        *sql.DB      // a Python service's view of the rows
+	db        *sql.DB      // direct database access, used to simulate a Python service
 	profile   int64
 	log       *slog.Logger
 
@@ -205,7 +205,7 @@ func (w *world) check(err error) {
 	}
 }
 
-// startConductor serves on the bus and sweeps, as the daemon does.
+// startConductor starts a conductor that serves RPCs and runs periodic sweeps, as the daemon does.
 func (w *world) startConductor() {
 	registry, err := cyborg.NewRegistry()
 	if err != nil {
@@ -253,7 +253,7 @@ func (w *world) startConductor() {
 	go func() {
 		defer close(p.done)
 		parts.Wait()
-		_ = manager.Close(ctx) // nothing is waited for
+		_ = manager.Close(ctx) // does not wait for running work
 		_ = client.Close(context.Background())
 	}()
 	w.conductor = p

@@ -57,7 +57,7 @@ func (a Accelerators) Bind(arq, instance string) (int, map[string]any) {
 	return a.BindTo(arq, FakeProvider, instance)
 }
 
-// BindTo is [Accelerators.Bind] for the device of another provider on [Host].
+// BindTo is like [Accelerators.Bind] but binds the device of the given provider on [Host].
 func (a Accelerators) BindTo(arq, provider, instance string) (int, map[string]any) {
 	a.stack.T.Helper()
 	return a.patch(arq, "add", Host, provider, instance)
