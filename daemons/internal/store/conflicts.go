@@ -84,3 +84,33 @@ func (t *tx) checkRestoredConflicts(ctx context.Context, r Restoration, hosts []
 	}
 	return nil
 }
+
+// checkNoHeldRelative refuses to clean a function while a guest holds a conflicting one, such as its parent.
+// That happens when a device is first reported, or gains a cleaner, beside existing guests. A parent also waits for
+// the cleanup of its virtual functions, whose guests may outlive their ARQs.
+func (t *tx) checkNoHeldRelative(ctx context.Context, d lockedDrive) error {
+	var host string
+	if found, err := t.selectOne(ctx, &host, "SELECT d.hostname FROM devices d WHERE d.id = ? AND "+hasCleaner, d.ID); !found {
+		return err
+	}
+	usage, err := t.readUsage(ctx, host)
+	if err != nil {
+		return err
+	}
+	for _, own := range usage.Units {
+		if own.Device != d.UUID || !own.IsFunction {
+			continue
+		}
+		for _, other := range usage.Units {
+			if other.Device == d.UUID || !other.IsFunction || !other.Held {
+				continue
+			}
+			parent, hasParent := usage.Topology.Parent(other.Use.Address)
+			isChild := hasParent && parent == own.Use.Address
+			if conflict := usage.Topology.Conflict(own.Use, other.Use); isChild || conflict != "" && other.ARQ != "" {
+				return d.refuse("it conflicts with " + (&Blocker{other, conflict}).String())
+			}
+		}
+	}
+	return nil
+}

@@ -30,6 +30,9 @@ func (s *Store) BeginCleanup(ctx context.Context, device, attempt string) error 
 		if err := t.checkNoAllocatedTwin(ctx, d); err != nil {
 			return err
 		}
+		if err := t.checkNoHeldRelative(ctx, d); err != nil {
+			return err
+		}
 		if d.State != nvme.Cleaning {
 			if err := t.applyEvent(ctx, d, nvme.EventBegin); err != nil {
 				return err

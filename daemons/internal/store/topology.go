@@ -110,3 +110,41 @@ func (s *Store) DeviceHost(ctx context.Context, device string) (host string, err
 	})
 	return host, err
 }
+
+// RemoveTopology deletes the topology of a host, unless the host still has devices.
+func (s *Store) RemoveTopology(ctx context.Context, host string) error {
+	return s.write(ctx, "RemoveTopology", func(t *tx) error {
+		if extended, err := t.hasExtensions(ctx); !extended {
+			return err
+		}
+		_, err := t.exec(ctx, "DELETE FROM go_cyborg_topologies WHERE hostname = ? AND NOT EXISTS (SELECT 1 FROM devices d WHERE d.hostname = ?)", host, host)
+		return err
+	})
+}
+
+// FindConflictCandidate returns the device and host of the named deployable. Both are empty if no handle of that host
+// has or had a holder, which spares a new host the cost of [Store.Usage] for each deployable.
+func (s *Store) FindConflictCandidate(ctx context.Context, deployable string) (device, host string, err error) {
+	var row struct {
+		Device string `db:"uuid"`
+		Host   string `db:"hostname"`
+	}
+	err = s.readWithoutTx(ctx, "FindConflictCandidate", func(t *tx) error {
+		if extended, err := t.hasExtensions(ctx); !extended {
+			return err
+		}
+		found, err := t.selectOne(ctx, &row, "SELECT d.uuid, d.hostname FROM deployables p JOIN devices d ON d.id = p.device_id"+
+			" WHERE p.name = ? ORDER BY p.id LIMIT 1", deployable)
+		if !found {
+			return err
+		}
+		var handle int64
+		found, err = t.selectOne(ctx, &handle, "SELECT h.id FROM devices d JOIN deployables p ON p.device_id = d.id"+
+			" JOIN attach_handles h ON h.deployable_id = p.id WHERE d.hostname = ? AND (h.in_use = TRUE OR h.updated_at IS NOT NULL) LIMIT 1", row.Host)
+		if !found {
+			row.Device, row.Host = "", ""
+		}
+		return err
+	})
+	return row.Device, row.Host, err
+}

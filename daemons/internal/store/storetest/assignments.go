@@ -26,6 +26,7 @@ func RunAssignments(t *testing.T, target Target) {
 		{"a handle in conflict is not restored", restoreRefusesConflict},
 		{"drives that await cleanup hold their IOMMU group", uncleanDrivesHoldTheirGroup},
 		{"a bind prefers the IOMMU group of its instance", bindPrefersOwnGroup},
+		{"a cleanup waits for the guest of a related function", cleanupWaitsForGuestOfRelative},
 		{"a device that gains a cleaner is restored or cleaned", markedDeviceNeedsCleanup},
 		{"drive holders are kept without the extension tables", holdersWithoutExtensions},
 	} {

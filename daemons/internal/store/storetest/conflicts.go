@@ -83,3 +83,38 @@ func bindPrefersOwnGroup(t *testing.T, target Target) {
 	f.ok(f.RenameHost(f.ctx, f.host, f.host+"-new"))
 	f.wantConflict(d)
 }
+
+func cleanupWaitsForGuestOfRelative(t *testing.T, target Target) {
+	f := newFixture(t, target, nil)
+	ds := f.insert(f.device(1, 1), f.device(2, 1))
+	pf, _ := arq.UseOf(arq.HandlePCI, ds[0].Deployables[0].Handles[0].Info, "")
+	vf, _ := arq.UseOf(arq.HandlePCI, ds[1].Deployables[0].Handles[0].Info, "")
+	f.ok(f.SaveTopology(f.ctx, f.host, pci.NewTopology([]pci.Device{{Address: pf.Address}, {Address: vf.Address, Parent: &pf.Address}})))
+	held := f.bindInstance(uuid.NewString(), ds[1])
+	if device, host, err := f.FindConflictCandidate(f.ctx, ds[0].Deployables[0].Name); device != ds[0].UUID || host != f.host {
+		t.Errorf("conflict candidate: %q on %q, %v", device, host, err)
+	}
+	f.ok(f.RemoveTopology(f.ctx, f.host)) // has no effect while the host has devices
+	for _, d := range ds {
+		now, _, err := f.Device(f.ctx, d.UUID)
+		f.ok(err)
+		_, err = f.Commit(f.ctx, reconcile.DevicePlan{Have: &now, Steps: []reconcile.Step{
+			reconcile.SetBoard{Type: d.Type, Vendor: d.Vendor, Model: d.Model, StdBoardInfo: new(arq.AddCleanerMark(""))},
+		}})
+		f.ok(err)
+	}
+	wantRefused := func(reason string) {
+		t.Helper()
+		if err := f.BeginCleanup(f.ctx, ds[0].UUID, uuid.NewString()); err == nil || !strings.Contains(err.Error(), reason) {
+			t.Fatalf("cleanup of the parent: %v; want a refusal with %q", err, reason)
+		}
+	}
+	wantRefused(held[0].InstanceUUID)
+	f.deleteAll(held)
+	wantRefused("awaits cleanup")
+	for _, d := range []reconcile.Device{ds[1], ds[0]} {
+		attempt := uuid.NewString()
+		f.ok(f.BeginCleanup(f.ctx, d.UUID, attempt))
+		f.ok(f.FinishCleanup(f.ctx, d.UUID, attempt, cyborg.Available, ""))
+	}
+}
