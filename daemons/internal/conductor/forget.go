@@ -25,6 +25,8 @@ type ForgetStore interface {
 	RemoveHalfMade(ctx context.Context, host string) ([]string, error)
 	// RemoveUncleaned deletes an NVMe device that needs an erase and has no ARQ.
 	RemoveUncleaned(ctx context.Context, device string) error
+	// RemoveTopology deletes the PCI topology of a host that has no devices.
+	RemoveTopology(ctx context.Context, host string) error
 }
 
 // Forgotten lists the removed devices and providers.
@@ -100,7 +102,7 @@ func (f Forgetter) Forget(ctx context.Context, host string, orphans bool) (Forgo
 	if out.Providers, err = f.PruneProviders(ctx, host, false); err != nil {
 		return out, err
 	}
-	return f.removeIncompleteDevices(ctx, host, out)
+	return f.removeRemainingRows(ctx, host, out)
 }
 
 // removeUnerasedDrives removes a host's unerased drives. If the host returns, they are erased before use.
@@ -140,14 +142,14 @@ func isHeldOnlyForErase(d *reconcile.Device) bool {
 	return true
 }
 
-// removeIncompleteDevices removes the devices that a Python conductor did not finish creating.
-func (f Forgetter) removeIncompleteDevices(ctx context.Context, host string, out Forgotten) (Forgotten, error) {
+// removeRemainingRows removes the devices that a Python conductor did not finish creating, and the host's topology.
+func (f Forgetter) removeRemainingRows(ctx context.Context, host string, out Forgotten) (Forgotten, error) {
 	uuids, err := f.Store.RemoveHalfMade(ctx, host)
 	out.Devices = append(out.Devices, uuids...)
 	if err != nil {
-		err = fmt.Errorf("devices without a control path: %w", err)
+		return out, fmt.Errorf("devices without a control path: %w", err)
 	}
-	return out, err
+	return out, f.Store.RemoveTopology(ctx, host)
 }
 
 // checkUnused returns a *[HeldError] if a device is in use according to the database or Placement. It checks only the
@@ -205,7 +207,7 @@ func (f Forgetter) forgetRootlessHost(ctx context.Context, host string) (out For
 		}
 		out.Devices = append(out.Devices, have.Devices[i].ControlPath.Info)
 	}
-	return f.removeIncompleteDevices(ctx, host, out)
+	return f.removeRemainingRows(ctx, host, out)
 }
 
 // deleteProviders deletes the providers of a removed device under any root, because the host may have been renamed. It

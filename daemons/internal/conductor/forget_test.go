@@ -8,6 +8,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
@@ -62,6 +63,9 @@ func TestForgetRemovesDisabledAndRenamed(t *testing.T) {
 			if err := r.conductor.ReportData(as(t, true, ""), hostname, []*cyborg.DriverDevice{device(hostname, 0, 1), device(hostname, 1, 1)}); err != nil {
 				t.Fatal(err)
 			}
+			if err := r.store.SaveTopology(t.Context(), hostname, pci.NewTopology([]pci.Device{{}})); err != nil {
+				t.Fatal(err)
+			}
 			if _, err := r.db.Exec("UPDATE devices SET status = 'maintaining'"); err != nil {
 				t.Fatal(err)
 			}
@@ -78,6 +82,9 @@ func TestForgetRemovesDisabledAndRenamed(t *testing.T) {
 			}
 			if left := h.Placement.Providers("", "", root); len(left) != 1 {
 				t.Errorf("providers %v are left", left)
+			}
+			if left, err := r.store.TopologyHosts(t.Context()); err != nil || len(left) > 0 {
+				t.Errorf("topologies %v are left: %v", left, err)
 			}
 		})
 	}
