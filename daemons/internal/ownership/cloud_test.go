@@ -145,7 +145,9 @@ func (c *cloud) listDeleted(w http.ResponseWriter, r *http.Request) {
 
 func providerOf(device int) string { return reconcile.ProviderUUID(fmt.Sprint(host, "_", device)) }
 
-func (c *cloud) report(devices, units int) {
+func (c *cloud) report(devices, units int) { c.reportTo(c.placement, devices, units) }
+
+func (c *cloud) reportTo(target reconcile.Placement, devices, units int) {
 	want := make([]reconcile.Device, devices)
 	for i := range want {
 		p := reconcile.Deployable{Name: fmt.Sprint(host, "_", i), NumAccelerators: units, Attributes: []reconcile.Attribute{{Key: "rc", Value: class}}}
@@ -158,7 +160,7 @@ func (c *cloud) report(devices, units int) {
 			Type: "FPGA", Vendor: "8086", Model: "m", ControlPath: reconcile.ControlPath{Type: "PCI", Info: p.Handles[0].Info}, Deployables: []reconcile.Deployable{p},
 		}
 	}
-	result, err := (&reconcile.Runner{Store: c.cfg.Store, Placement: c.placement, KeepProviders: true}).Run(c.Context(), host, want)
+	result, err := (&reconcile.Runner{Store: c.cfg.Store, Placement: target, KeepProviders: true}).Run(c.Context(), host, want)
 	if err != nil || len(result.Problems) > 0 {
 		c.Fatal(err, result.Problems)
 	}

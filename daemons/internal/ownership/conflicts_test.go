@@ -81,3 +81,24 @@ func TestFailedOrRemovedConflictReservationIsWrittenAgain(t *testing.T) {
 		}
 	})
 }
+
+func TestConflictingUnitIsReservedWhenPublished(t *testing.T) {
+	withCloud(t, func(c *cloud) {
+		q := c.bindInSharedGroups(3)
+		c.allocate(q.InstanceUUID, providerOf(0))
+		for range 2 { // without and with a stored withholding
+			c.report(1, 3)
+			c.reportTo(c.tracker.Publisher(), 2, 3)
+			c.wantReserved(0, 0)
+			c.wantReserved(1, 1)
+			c.ok(c.sweep(1))
+			c.wantReserved(1, 1)
+		}
+
+		_, err := c.cfg.Store.Release(c.Context(), q.UUID, arq.LeaveDelete)
+		c.ok(err)
+		c.ok(c.placement.DeleteAllocations(q.InstanceUUID))
+		c.ok(c.sweep(1))
+		c.wantReserved(1, 0)
+	})
+}

@@ -8,7 +8,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// conflictInventories reserves conflicting units again after enabling a device has reset its reservation.
+// conflictInventories verifies the reservation of conflicting units after a device is enabled or disabled.
 type conflictInventories struct {
 	api.Inventories
 	tracker *ownership.Tracker

@@ -106,6 +106,7 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 	parts := Parts{Store: db, Conductor: remote.conductor, Agents: remote.agents, Placement: place, Log: log}
 	if client, ok := place.(*placement.Client); ok {
 		parts.Conflicts = ownership.New(ownership.Config{Store: db, Placement: client, Logger: log})
+		parts.Placement = parts.Conflicts.Publisher()
 	}
 	Observe(&settings, p.Registry, p.Logger.Named("cyborg.api.access"))
 	handler, leaver, err := parts.Handler(settings)

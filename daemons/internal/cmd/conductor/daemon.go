@@ -119,7 +119,7 @@ func newManager(cfg *config.Config, db gatedStore, place *placement.Client, regi
 	}
 	tracker := newTracker(cfg, db.Store, place, notifier, measured, log)
 	return conductor.New(conductor.Config{
-		Store: db, Placement: place, Providers: place, Notifier: notifier, Images: images, Agents: agents,
+		Store: db, Placement: tracker.Publisher(), Providers: place, Notifier: notifier, Images: images, Agents: agents,
 		Registry: registry, Dispatcher: dispatcher, Logger: log,
 		ReplyBudget: cfg.Seconds("conductor", "report_reply_budget"), PlacementWorkers: int(cfg.Int("conductor", "placement_workers")),
 		BindTimeout: cfg.Seconds("DEFAULT", "bind_timeout"), BindWorkers: int(cfg.Int("DEFAULT", "thread_pool_size")),

@@ -151,7 +151,7 @@ func (s *Services) openConductor(db Store) (err error) {
 		return err
 	}
 	s.conductor, err = conductor.New(conductor.Config{
-		Store: db, Placement: applyWrapper[reconcile.Placement](seams.Placement, s.client),
+		Store: db, Placement: applyWrapper[reconcile.Placement](seams.Placement, s.conflicts.Publisher()),
 		Notifier: applyWrapper[conductor.Notifier](seams.Notifier, s.notified),
 		Agents:   s.agents,
 		Registry: s.registry, Dispatcher: dispatcher, Logger: s.log,
@@ -208,8 +208,8 @@ func (s *Services) openAPI(db Store) error {
 	}
 	settings.Authenticator, settings.HostGuard = api.NoAuth(), s.newHostGuard()
 	handler, leaver, err := apicmd.Parts{
-		Store: db, Conductor: conductor, Agents: s.agents, Placement: applyWrapper[reconcile.Placement](s.cfg.Seams.Placement, s.client), Log: s.log,
-		Conflicts: s.conflicts,
+		Store: db, Conductor: conductor, Agents: s.agents, Placement: applyWrapper[reconcile.Placement](s.cfg.Seams.Placement, s.conflicts.Publisher()),
+		Conflicts: s.conflicts, Log: s.log,
 	}.Handler(settings)
 	if err != nil {
 		return err
