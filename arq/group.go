@@ -30,7 +30,7 @@ type Group []Property
 // GroupError reports an invalid device profile.
 type GroupError struct {
 	Group  int    // index; -1 when it is not about one group
-	Key    string // of the property; may be empty
+	Key    string // property key; may be empty
 	Reason string // same message as in Python Cyborg
 	// WrongType is set for a JSON value of the wrong type, for which Cyborg 17 returns status 500 instead of 400.
 	WrongType bool
@@ -108,8 +108,8 @@ func checkProperty(p Property) (Property, *GroupError) {
 
 func checkTrait(p Property) (Property, *GroupError) {
 	name := strings.Trim(p.Key[len(prefixTrait):], " ")
-	if !strings.HasPrefix(name, "CUSTOM_") {
-		return p, &GroupError{Reason: fmt.Sprintf("Unsupported trait name format %s, should start with CUSTOM_", name)}
+	if name == "" {
+		return p, &GroupError{Reason: "Unsupported trait name format: the name is empty"}
 	}
 	if p.Null || p.Value != "required" && p.Value != "forbidden" {
 		v := p.Value

@@ -10,10 +10,10 @@ import (
 
 // Names holds the RPC method names and version of the three operations.
 type Names struct {
-	ClassAction string // a class method
-	Action      string // an instance method
-	Backport    string // conversion to older versions
-	Version     string // the interface version that introduced them, for example "1.1"
+	ClassAction string // RPC method that calls a class method
+	Action      string // RPC method that calls an instance method
+	Backport    string // RPC method that converts an object to an older version
+	Version     string // RPC version that introduced these methods, for example "1.1"
 }
 
 // DefaultNames returns the names that Nova and Cyborg use, at version 1.1 as in Cyborg's conductor.
@@ -39,7 +39,7 @@ func NewMethods(n Names) (Methods, error) {
 		return Methods{}, fmt.Errorf("names of object operations must not be empty: %+v", n)
 	}
 	if _, err := rpc.ParseVersion(n.Version); err != nil {
-		return Methods{}, fmt.Errorf("version of object operations: %w", err)
+		return Methods{}, fmt.Errorf("invalid RPC version for object operations: %w", err)
 	}
 	return Methods{
 		ClassAction: rpc.NewMethod[ClassActionArgs, json.RawMessage](n.ClassAction, n.Version),

@@ -63,7 +63,7 @@ func TestRoutesAreDescribed(t *testing.T) {
 	}
 }
 
-// sourceWords are the texts in this package's source that can be a part of a path.
+// sourceWords returns the strings in this package's source that could be a path segment.
 func sourceWords(t *testing.T) []string {
 	t.Helper()
 	files, err := filepath.Glob("*.go")
@@ -169,7 +169,7 @@ func TestDescriptionExamples(t *testing.T) {
 			}
 		}
 		for key, value := range o {
-			if value == nil { // a comma without quotes makes a key of what follows
+			if value == nil { // YAML reads the text after an unquoted comma as another key
 				t.Errorf("%s has %q without a value", at, key)
 			}
 			if key != "example" && key != "examples" {

@@ -127,7 +127,7 @@ func (f Forgetter) removeUnerasedDrives(ctx context.Context, host string, out *F
 	return nil
 }
 
-// isHeldOnlyForErase reports whether a device is a drive that only its pending erase holds.
+// isHeldOnlyForErase reports whether a device is a drive that counts as in use only because its erase is pending.
 func isHeldOnlyForErase(d *reconcile.Device) bool {
 	if !d.NeedsCleanup() || nvme.State(d.State).InService() {
 		return false
@@ -153,7 +153,7 @@ func (f Forgetter) removeRemainingRows(ctx context.Context, host string, out For
 }
 
 // checkUnused returns a *[HeldError] if a device is in use according to the database or Placement. It checks only the
-// providers selected by ours, because another host may have a deployable of the same name.
+// providers accepted by the parameter "ours", because another host may have a deployable of the same name.
 func (f Forgetter) checkUnused(ctx context.Context, host string, ours func(deployable string) bool) error {
 	have, err := f.Store.Inventory(ctx, host)
 	if err != nil {
@@ -172,7 +172,7 @@ func (f Forgetter) checkUnused(ctx context.Context, host string, ours func(deplo
 			}
 			used, err := f.Providers.InUse(ctx, reconcile.ProviderUUID(name))
 			if err != nil {
-				return fmt.Errorf("allocations of %s: %w", name, err)
+				return fmt.Errorf("read the allocations of %s: %w", name, err)
 			}
 			if used {
 				e.Holds = append(e.Holds, "an allocation of provider "+name)

@@ -14,12 +14,14 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// smallDisk mounts a file system of a few bytes, which needs root.
+// smallDisk mounts a small file system. It requires root.
 func smallDisk(t *testing.T, size string) string {
 	t.Helper()
 	dir := t.TempDir()
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size="+size); err != nil {
-		t.Skipf("no file system of this test's own: %v", err)
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size="+size); errors.Is(err, os.ErrPermission) {
+		t.Skipf("mounting a tmpfs requires root: %v", err)
+	} else if err != nil {
+		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		if err := syscall.Unmount(dir, syscall.MNT_DETACH); err != nil { // a server may still be shutting down
@@ -38,7 +40,7 @@ func wantKind(t *testing.T, what string, err error, kind store.Kind) {
 	}
 }
 
-// bigProfile takes a few pages.
+// bigProfile returns a profile that fills several database pages.
 func bigProfile(name string) store.Profile {
 	return store.Profile{Name: name, Groups: []arq.Group{{{Key: "accel:x", Value: strings.Repeat("x", 20_000)}}}}
 }
@@ -91,7 +93,7 @@ func TestUpgradeResumesAfterFullDiskIntegration(t *testing.T) {
 	upgrade(t, s)
 }
 
-// TestReadOnlyDiskIntegration opens a database, and makes one, where nothing can be written.
+// TestReadOnlyDiskIntegration tries to open and to create a database on a read-only file system.
 func TestReadOnlyDiskIntegration(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()

@@ -19,11 +19,11 @@ import (
 	_ "github.com/lib/pq"
 )
 
-// ownServer is a database server of a test's own, which it may kill.
+// ownServer is a private database server that a test may kill.
 type ownServer struct {
 	*testing.T
-	url          string // SQLAlchemy's, of the database cyborg
-	driver, dsn  string // of the database that every server has
+	url          string // SQLAlchemy URL of the database "cyborg"
+	driver, dsn  string // connection to the server's built-in database
 	command      func() *exec.Cmd
 	process      *exec.Cmd
 	ended        chan struct{}
@@ -32,7 +32,8 @@ type ownServer struct {
 
 const ownPassword = "p@ss/word"
 
-// serverDirectory is a short path that the server's user owns: sockets have short names.
+// serverDirectory returns a directory owned by the server's user. Its path is short, because socket paths are limited
+// in length.
 func serverDirectory(t *testing.T, owner *syscall.Credential) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "db")
@@ -150,7 +151,7 @@ func ordinaryUser(t *testing.T) *syscall.Credential {
 	}
 	u, err := user.Lookup("postgres")
 	if err != nil {
-		t.Skip("PostgreSQL does not run as root and there is no user for it: ", err)
+		t.Fatal("PostgreSQL cannot run as root, and the postgres user is missing: ", err)
 	}
 	uid, _ := strconv.ParseUint(u.Uid, 10, 32)
 	gid, _ := strconv.ParseUint(u.Gid, 10, 32)
@@ -216,13 +217,15 @@ func (s *ownServer) kill() {
 	<-s.ended
 }
 
-// signal reaches the server and its children.
+// signal sends a signal to the server and its child processes.
 func (s *ownServer) signal(sig syscall.Signal) {
 	s.Helper()
 	pid := s.process.Process.Pid
 	children, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", pid, pid))
-	if err != nil {
-		s.Skip(err)
+	if _, unsupported := os.Stat("/proc/thread-self/children"); unsupported != nil {
+		s.Skip("this kernel does not list child processes: ", unsupported)
+	} else if err != nil {
+		s.Fatal(err)
 	}
 	for _, text := range append(strings.Fields(string(children)), strconv.Itoa(pid)) {
 		if n, err := strconv.Atoi(text); err == nil {

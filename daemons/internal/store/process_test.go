@@ -120,8 +120,8 @@ func child(t *testing.T, job childJob) *exec.Cmd {
 	return cmd
 }
 
-// TestKilledAtEveryPointIntegration kills a process at every point of every transaction
-// that writes: the rows are as before, or, after COMMIT, changed.
+// TestKilledAtEveryPointIntegration kills a process at every point of every write transaction. The rows must be changed
+// only if the kill came after COMMIT.
 func TestKilledAtEveryPointIntegration(t *testing.T) {
 	for engine, url := range engines(t) {
 		s := opener(url)(t, nil)
@@ -140,7 +140,7 @@ func TestKilledAtEveryPointIntegration(t *testing.T) {
 	}
 }
 
-// killedAt reports whether the rows had changed.
+// killedAt runs a child process that is killed at job.Point, and reports whether the database changed.
 func killedAt(t *testing.T, s *store.Store, job childJob) bool {
 	t.Helper()
 	ctx := context.Background()

@@ -1,21 +1,19 @@
 package storetest
 
 import (
-	"testing"
-
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// renameHost: the devices follow their host, and another machine that gets the
-// former name can have a device at the same address.
+// renameHost checks that devices move to their host's new name, and that another machine with the old name can then
+// have a device at the same address.
 func renameHost(f *rows) {
 	t := f.TB
 	store, ok := f.Store.(reconcile.Renamer)
 	if !ok {
-		t.(*testing.T).Skip("the store cannot rename hosts")
+		t.Fatal("the store cannot rename hosts")
 	}
 	first := f.device(1, 2)
 	first.UUID = reconcile.DeviceUUID(f.host, first.ControlPath)

@@ -18,7 +18,7 @@ import (
 type Target struct {
 	// Engine is its name: mysql, postgres or sqlite.
 	Engine string
-	// Open opens a store on it, closed when the test ends. change may be nil.
+	// Open opens a store that is closed when the test ends. If change is not nil, it edits the configuration first.
 	Open func(t testing.TB, change func(*store.Config)) *store.Store
 	// Raw returns a store's connections, for simulating writes by Python Cyborg.
 	Raw func(*store.Store) *sql.DB
@@ -59,6 +59,7 @@ var cases = []testCase{
 	{"bind and unbind", bindAndUnbind},
 	{"bind refusals", bindRefusals},
 	{"bind with a host operation", bindSteps},
+	{"generic mdev has no host operation", genericMdevHasNoOperation},
 	{"programming", programming},
 	{"a superseded bind cannot finish", supersededBind},
 	{"nvme life", nvmeLife},
