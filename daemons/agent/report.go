@@ -31,9 +31,14 @@ func (a *Agent) reportOnce(ctx context.Context) error {
 	}
 	found, err := a.discover(ctx)
 	if err != nil {
+		a.restoreWithoutReport(ctx, store, err)
 		return err
 	}
+	if a.cfg.Discovered != nil {
+		a.cfg.Discovered(found.byDriver)
+	}
 	err = a.prepareReport(ctx, store, &found)
+	a.restoreMdevs(ctx, store.last)
 	if err := a.handleNoRules(&found, err); err != nil {
 		return err
 	}
