@@ -50,7 +50,7 @@ func (m *Manager) Discover(ctx context.Context) ([]Candidate, error) {
 // candidate converts the observation to a Candidate. A held drive keeps the identity stored in the ledger, which
 // includes the firmware revision that its owner received.
 func (o *observation) candidate() Candidate {
-	c := Candidate{Decision: o.decision, Drive: cmp.Or(o.current, o.saved.Drive), Withdrawn: o.saved.Withdrawal != ""}
+	c := Candidate{Decision: o.decision, Drive: cmp.Or(o.current, o.saved.Drive), Withdrawn: o.saved.Withdrawal != "", Capabilities: o.saved.Capabilities}
 	if o.entry.Held {
 		c.Drive = o.entry.Drive
 	}

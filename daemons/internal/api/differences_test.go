@@ -57,6 +57,13 @@ func differences() []difference {
 			then:  storeProfile,
 		},
 		{
+			what: "a standard trait in a device profile",
+			of: func(_ *replay, s *step) bool {
+				return s.is(http.MethodPost, "device_profiles", http.StatusBadRequest) && s.fails("Unsupported trait name format")
+			},
+			check: wantProfileThenDelete,
+		},
+		{
 			what: "`created_at` of a new device profile",
 			of: func(_ *replay, s *step) bool {
 				return s.is(http.MethodPost, "device_profiles", http.StatusCreated) &&
@@ -150,7 +157,7 @@ func (s *step) findsNoDeployable() bool {
 	return s.is(http.MethodPatch, "accelerator_requests", http.StatusNotFound) && s.fails("Deployable not found")
 }
 
-// stayStarted leaves requests as the Python API does when it finds no deployable.
+// stayStarted puts requests in the state in which the Python API leaves them when it finds no deployable.
 func (r *replay) stayStarted(t *testing.T) {
 	t.Helper()
 	r.exec(t, "UPDATE extended_accelerator_requests SET state = 'BindStarted' "+
@@ -278,7 +285,7 @@ func applyPatches(t *testing.T, r *replay, s *step) {
 	r.stayStarted(t)
 }
 
-// TestDifferencesHaveTheirReasons: every difference that the recordings may show has its row in the manual.
+// TestDifferencesHaveTheirReasons checks that the manual explains every intentional difference from the Python API.
 func TestDifferencesHaveTheirReasons(t *testing.T) {
 	t.Parallel()
 	manual, err := os.ReadFile("../../../docs/operator/api.md")
@@ -291,4 +298,18 @@ func TestDifferencesHaveTheirReasons(t *testing.T) {
 			t.Errorf("docs/operator/api.md has no row %q among the differences", d.what)
 		}
 	}
+}
+
+// wantProfileThenDelete expects a new profile. It deletes the profile, because the later steps were recorded without it.
+func wantProfileThenDelete(r *replay, s *step, ours *httptest.ResponseRecorder) string {
+	if wrong := want(http.StatusCreated, `"trait:`)(r, s, ours); wrong != "" {
+		return wrong
+	}
+	var profile struct{ UUID string }
+	if err := json.Unmarshal(ours.Body.Bytes(), &profile); err != nil {
+		return err.Error()
+	}
+	undo := *s
+	undo.Request.Method, undo.Request.Path, undo.Request.Body = http.MethodDelete, s.Request.Path+"/"+profile.UUID, nil
+	return want(http.StatusNoContent, "")(r, &undo, r.send(&undo))
 }
