@@ -138,6 +138,16 @@ func (c cloud) runCase(name string, f func(cloud)) {
 	})
 }
 
+// runLongCase is runCase for a variant that -short skips.
+func (c cloud) runLongCase(name string, f func(cloud)) {
+	c.runCase(name, func(c cloud) {
+		if testing.Short() {
+			c.T.Skip("slow variant; run without -short")
+		}
+		f(c)
+	})
+}
+
 func (c cloud) finishCase() {
 	defer func() { c.servers = nil }()
 	if c.T.Failed() {

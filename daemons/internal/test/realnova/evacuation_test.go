@@ -140,25 +140,26 @@ func (c cloud) restore(s *server) {
 
 func testFailedEvacuations(c cloud) {
 	for _, failure := range []evacuationFailure{noValidHost, spawnFails, conductorDown} {
-		for _, when := range []string{"After", "During"} {
-			c.runCase(failure.name+"SourceRestarts"+when, func(c cloud) {
-				s := c.create(alice, "mixed", c.cn1)
-				c.failEvacuation(s, failure, when == "During")
-				c.restore(s)
-				c.verify()
-			})
+		run := func(c cloud, restartDuring bool) {
+			s := c.create(alice, "mixed", c.cn1)
+			c.failEvacuation(s, failure, restartDuring)
+			c.restore(s)
+			c.verify()
 		}
+		c.runLongCase(failure.name+"SourceRestartsAfter", func(c cloud) { run(c, false) })
+		c.runCase(failure.name+"SourceRestartsDuringAndAfter", func(c cloud) { run(c, true) })
 	}
 	c.runCase("RebootIsRefusedUntilRestore", testRebootBeforeRestore)
-	c.runCase("OpenMigrationNeedsSecondRestore", testRestoreBeforeSourceRestarts)
-	c.runCase("SecondEvacuationFreesSource", testSecondEvacuation)
-	c.runCase("DeleteFreesBothHosts", func(c cloud) {
+	c.runLongCase("OpenMigrationNeedsSecondRestore", testRestoreBeforeSourceRestarts)
+	c.runLongCase("MissingAdminRoleDestroysNothing", testMissingAdminRole)
+	c.runLongCase("SecondEvacuationFreesSource", testSecondEvacuation)
+	c.runLongCase("DeleteFreesBothHosts", func(c cloud) {
 		s := c.create(alice, "mixed", c.cn1)
 		c.failEvacuation(s, spawnFails, false)
 		c.delete(s, alice)
 		c.verify()
 	})
-	c.runCase("OperatorAllowsErase", testAllowErase)
+	c.runLongCase("OperatorAllowsErase", testAllowErase)
 }
 
 func testRebootBeforeRestore(c cloud) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/gophercloud/gophercloud/v2"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
@@ -84,6 +85,14 @@ func testManualRelease(c cloud) {
 	_, arqs, _ := c.listARQs(s, alice)
 	c.deleteWhileAPIIsDown(s, alice)
 	c.releaseOrphan(arqs[0].UUID, device)
+}
+
+// Nova answers 404 for the consumer, which is no evidence of a delete.
+func testUnknownConsumer(c cloud) {
+	id, status := c.bindDirectly(alice, uuid.NewString())
+	// Nova rejects the bind event. The API reports that as 400, but the ARQ stays bound.
+	c.must(errorUnless(status == http.StatusBadRequest, "bind: status %d, want 400", status))
+	c.releaseOrphan(id, c.cn2.firstCard())
 }
 
 // releaseOrphan checks that the conductor withholds an orphaned ARQ's device, and runs the remedy that it logs.
