@@ -127,7 +127,7 @@ func (c cloud) expectNoForeignHandle(s *server) {
 	}
 }
 
-// restore follows the procedure of docs/nova.md after a failed evacuation.
+// restore follows the procedure of docs/operator/nova.md after a failed evacuation.
 func (c cloud) restore(s *server) {
 	c.T.Helper()
 	c.resetState(s)
