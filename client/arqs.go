@@ -120,7 +120,7 @@ func (c *Client) WaitForBind(ctx context.Context, uuids ...string) ([]arq.View, 
 	return bound, nil
 }
 
-// DeleteARQs deletes ARQs and releases their devices. If one does not exist, none is deleted.
+// DeleteARQs deletes ARQs and releases their devices. If any of the ARQs is missing, it deletes nothing.
 func (c *Client) DeleteARQs(ctx context.Context, uuids ...string) error {
 	if len(uuids) == 0 {
 		return nil

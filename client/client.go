@@ -35,8 +35,8 @@ func New(provider *gophercloud.ProviderClient, opts gophercloud.EndpointOpts) (*
 	return NewAt(provider, endpoint), nil
 }
 
-// NewAt returns a client for the API at endpoint, which may end with /v2. A nil provider sends no token, which suits
-// cyborg-standalone.
+// NewAt returns a client for the API at endpoint. The /v2 suffix of endpoint is optional. If provider is nil, the
+// client sends no token; use this with cyborg-standalone.
 func NewAt(provider *gophercloud.ProviderClient, endpoint string) *Client {
 	if provider == nil {
 		provider = &gophercloud.ProviderClient{}
@@ -44,15 +44,15 @@ func NewAt(provider *gophercloud.ProviderClient, endpoint string) *Client {
 	return &Client{provider: provider, base: strings.TrimSuffix(strings.TrimRight(endpoint, "/"), "/v2") + "/v2"}
 }
 
-// WithServiceUser returns a copy that also sends the token of user, who needs the service role, as X-Service-Token. An
-// expired token is renewed if user was authenticated with AllowReauth.
+// WithServiceUser returns a copy of the client that also sends the given user's token as X-Service-Token. The user must
+// have the service role. An expired token is renewed if the user was authenticated with AllowReauth.
 func (c *Client) WithServiceUser(user *gophercloud.ProviderClient) *Client {
 	clone := *c
 	clone.serviceUser = user
 	return &clone
 }
 
-// WithMicroversion returns a copy that requests the microversion.
+// WithMicroversion returns a copy of the client that requests the given microversion.
 func (c *Client) WithMicroversion(v arq.Microversion) *Client {
 	clone := *c
 	clone.version = v
@@ -62,8 +62,9 @@ func (c *Client) WithMicroversion(v arq.Microversion) *Client {
 // Microversion returns the microversion that the client requests.
 func (c *Client) Microversion() arq.Microversion { return c.version }
 
-// Negotiate returns a copy that uses the highest microversion that both the server and this package support. If
-// different releases serve one endpoint, use [Client.WithMicroversion] with the oldest one's maximum instead.
+// Negotiate returns a copy of the client that uses the highest microversion supported by both the server and this
+// package. If servers of different releases share the endpoint, call [Client.WithMicroversion] instead, and pass the
+// highest microversion of the oldest server.
 func (c *Client) Negotiate(ctx context.Context) (*Client, error) {
 	var document struct {
 		Max string `json:"max_version"`

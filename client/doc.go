@@ -4,8 +4,8 @@
 // [New] finds the service in the catalog of an authenticated provider; [NewAt] takes its URL. Requests use microversion
 // 2.0 unless you call [Client.Negotiate] or [Client.WithMicroversion].
 //
-// Under Keystone, binding, unbinding and deleting the accelerator requests (ARQs) of an instance need a service token; see
-// [Client.WithServiceUser].
+// With Keystone authentication, a service token is required to bind, unbind or delete the accelerator requests (ARQs)
+// of an instance. See [Client.WithServiceUser].
 //
 // An error response is an *[Error]. The client repeats a request only after status 401, with a new token.
 package client

@@ -43,8 +43,9 @@ func convertError(err error) error {
 	}
 }
 
-// extractMessage returns the explanation in an error body, or "". error_message holds plain text, a fault encoded as a
-// JSON string (Cyborg 17) or a fault object (later releases). Keystone's middleware uses the key error.
+// extractMessage returns the message in the body of an error response, or "". Cyborg puts the message under the key
+// "error_message". Its value is plain text, a fault encoded as a JSON string (Cyborg 17) or a fault object (later
+// releases). Keystone's middleware uses the key "error" instead.
 func extractMessage(body []byte) string {
 	var outer struct {
 		Fault json.RawMessage          `json:"error_message"`

@@ -16,9 +16,9 @@ import (
 
 // plainCodec returns the cached codec that a Serializer uses for a Go type.
 //
-// A type that contains objects, dicts or sets is handled element by element, using cell codecs where possible. A type
-// that has its own JSON methods or that no cell can hold uses encoding/json. Any other type is handled like a cell's
-// value.
+// A type that contains objects, dicts or sets is handled element by element, using cell codecs where possible. Types
+// with their own JSON methods use encoding/json, and so do types that cannot be stored in a cell. Any other type is
+// handled like a cell's value.
 func (r *Registry) plainCodec(t reflect.Type) (argCodec, error) {
 	if c, ok := r.plain.Load(t); ok {
 		return c.(argCodec), nil
@@ -126,7 +126,8 @@ func containsType(t reflect.Type, is func(reflect.Type) bool) bool {
 	return look(t)
 }
 
-// noDefaultValue is embedded by codecs that are never used for remotable method parameters, and so need no defaults.
+// noDefaultValue is embedded by codecs that do not support default values. Only the parameters of remotable methods
+// need defaults.
 type noDefaultValue struct{}
 
 func (noDefaultValue) assign(v reflect.Value, _ any) error {

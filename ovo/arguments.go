@@ -85,8 +85,8 @@ func (p *argument) decodeOrDefault(d *decoder, raw json.RawMessage, v reflect.Va
 	return d.r.End()
 }
 
-// acceptsNone reports whether the parameter's type can be nil or its default is None. For other parameters, None would
-// reach the method as a zero value that the caller never sent.
+// acceptsNone reports whether a caller can pass None for the parameter. This requires a type that can be nil, or a
+// default of None. In any other case, None would silently become the type's zero value.
 func (p *argument) acceptsNone() bool {
 	switch p.goType.Kind() {
 	case reflect.Pointer, reflect.Interface, reflect.Map, reflect.Slice:

@@ -48,9 +48,9 @@ func (e *encoder) writeObjectAt(c *Class, o slot, target string, m Manifest) err
 	return e.convert(c, o, conversion{label: target, target: targetTuple, manifest: m, top: true})
 }
 
-// writeObjectFor writes an object at the version that the manifest readers lists for its class. If that version is
-// missing or newer than the object, the object keeps its own version. Nested objects always use the versions in the
-// manifest.
+// writeObjectFor writes an object for a peer. The readers argument is the manifest of versions that the peer supports.
+// The object keeps its own version if the manifest omits its class or lists a newer version. Nested objects always use
+// the versions in the manifest.
 func (e *encoder) writeObjectFor(c *Class, o slot, readers Manifest) error {
 	own, target := c.versionOf(o), readers[c.name]
 	if target != "" {
@@ -70,7 +70,8 @@ type conversion struct {
 	label    string // version string to write in the primitive
 	target   versionTuple
 	manifest Manifest
-	top      bool // true for the outermost object, whose dropped fields are also removed from its list of changes
+	// top is true for the outermost object. Fields dropped from that object are also removed from its list of changes.
+	top bool
 }
 
 // rule is a history change that must be undone when converting to an earlier version.

@@ -16,10 +16,10 @@ import (
 //
 //	err := registry.Bind(conductor, &objs.Volume, &objs.VolumeList)
 //
-// A bound function encodes and sends its arguments, applies an instance method's changes to the object, and decodes the
-// result. A returned object that is too new is sent to ObjectBackportVersions once. With a nil context, the function
-// returns an [*OrphanedObjectError] and sends nothing. Bound functions are safe for concurrent use, except on the same
-// object.
+// A bound function sends its arguments and decodes the result. For an instance method, it also applies the remote
+// changes to the object. If a returned object is too new, the function calls ObjectBackportVersions once to convert it.
+// With a nil context, the function returns an [*OrphanedObjectError] and sends nothing. Bound functions are safe for
+// concurrent use, except on the same object.
 func (r *Registry) Bind(via Indirection, sets ...any) error {
 	var errs []error
 	for _, set := range sets {
@@ -37,7 +37,8 @@ func (r *Registry) Bind(via Indirection, sets ...any) error {
 	return errors.Join(errs...)
 }
 
-// methodsOf returns the method set of the highest class version whose methods struct has type t.
+// methodsOf returns the method set declared by the struct type t. If several versions of a class use t, it picks the
+// highest version.
 func (r *Registry) methodsOf(t reflect.Type) (*methodSet, error) {
 	for _, name := range r.names {
 		for _, c := range r.classes[name] {
@@ -228,8 +229,8 @@ func (c *boundMethod) readActionReply(d *decoder, self Object, out []reflect.Val
 	})
 }
 
-// applyUpdates assigns the updates of an instance method in order and then sets the changed flags from
-// obj_what_changed. After an error, earlier updates remain applied and flagged as changed.
+// applyUpdates applies the field updates that a remote instance method returned, in order. It then sets the changed
+// flags from obj_what_changed. If an update fails, the earlier updates remain applied and flagged as changed.
 func (c *boundMethod) applyUpdates(d *decoder, self Object) error {
 	v, err := c.reg.View(self)
 	if err != nil {

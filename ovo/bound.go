@@ -16,7 +16,8 @@ type bound struct {
 	remote *methodSet // nil if the class has no remotable methods
 }
 
-// classText caches the JSON fragments common to a class's primitives, and the last changes list read and written.
+// classText caches the JSON fragments that all serialized objects of a class share. It also caches the lists of changed
+// fields that were most recently read and written.
 type classText struct {
 	envelope string // JSON prefix up to the opening brace of the data, for the class's current version
 	head     string // JSON prefix up to the version string
@@ -24,13 +25,15 @@ type classText struct {
 	written  atomic.Pointer[changesText]
 }
 
-// changesText pairs a JSON list of changed field names, without its opening bracket, with the mask of those fields.
+// changesText holds a set of changed fields in two forms: a bit mask and a JSON list of names. The list has no opening
+// bracket.
 type changesText struct {
 	text string
 	mask uint64
 }
 
-// envelopeKeys holds one namespace's keys for the envelope, the JSON object that wraps an object's data.
+// envelopeKeys holds the JSON keys of the envelope for one namespace. The envelope is the JSON object that wraps an
+// object's data.
 type envelopeKeys struct {
 	name, namespace, version, data, changes string
 	dataOpen                                string // `, "….data": {`

@@ -43,8 +43,8 @@ type Class struct {
 	bound // set by the registry
 }
 
-// versionPair maps a parent version (own) to the version of a nested object (child). It also applies to later parent
-// versions, until the next pair.
+// versionPair maps a parent object's version (own) to the version of a nested object (child). The mapping also applies
+// to later parent versions, until the next pair.
 type versionPair struct {
 	own   string
 	tuple versionTuple
@@ -88,8 +88,8 @@ func Methods[M any]() Option {
 	return func(c *Class) { c.methods = reflect.TypeFor[M]() }
 }
 
-// Extends makes a class a subclass of base. The history of base is prepended to its own, and fields that accept
-// subclasses of base accept its objects.
+// Extends makes a class a subclass of base. The subclass's history then starts with the history of base. Objects of the
+// subclass can be stored in any field that accepts subclasses of base.
 func Extends(base *Class) Option {
 	return func(c *Class) {
 		c.history = append(slices.Clone(base.history), c.history...)
@@ -103,8 +103,8 @@ func In(ns Namespace) Option {
 	return func(c *Class) { c.namespace, c.hasOwnNamespace = ns, true }
 }
 
-// NewClass declares a class whose objects are *X, a struct of cells that embeds [Base]. Mistakes in X, its tags or h
-// are reported by [NewRegistry], all at once.
+// NewClass declares a class whose objects have type *X. X must be a struct of cells that embeds [Base]. [NewRegistry]
+// later reports all mistakes in the struct, its tags and the history h.
 func NewClass[X any](name string, h History, opts ...Option) *Class {
 	c := &Class{name: name, history: h, hasFullHistory: true, goType: reflect.TypeFor[X]()}
 	for _, opt := range opts {
@@ -239,7 +239,7 @@ func (c *Class) readChange(version string, tuple versionTuple, ch Change) {
 	}
 }
 
-// checkNames checks that the history names only fields that exist, under the names they have at that version.
+// checkNames checks that every field mentioned in a history entry existed under that name at the entry's version.
 func (c *Class) checkNames() {
 	known := map[string]bool{}
 	for _, f := range c.fields {

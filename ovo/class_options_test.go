@@ -61,7 +61,7 @@ func TestExtendsIsAcceptedByBaseClassField(t *testing.T) {
 		}
 	}
 
-	// Embedding the struct is not enough.
+	// Embedding the base struct does not make a class a subclass; Extends is required.
 	r = newRegistry(t, innerClass(), ovo.NewClass[innerChild]("Child", ovo.History{ovo.V("1.3")}), everythingClass())
 	if err := view(t, r, &everything{}).Assign("any", &innerChild{}); !errors.As(err, new(*ovo.ValueError)) {
 		t.Errorf("Assign without Extends: got %v, want a ValueError", err)

@@ -12,9 +12,9 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pyjson"
 )
 
-// codec converts values of one Go type between a cell and JSON. Its decode method is a fast path, used only where the
-// result matches that of the field's [Type]. Otherwise decode returns errSlow without consuming input, and the caller
-// falls back to the Type. The caller also handles null.
+// codec converts values of one Go type between a cell and JSON. Its decode method is a fast path that must give the
+// same result as the field's [Type]. For input that it cannot handle, decode consumes nothing and returns errSlow. The
+// caller then falls back to the Type. The caller also handles null.
 type codec interface {
 	// decode reads the next value into s.
 	decode(d *decoder, s slot) error
@@ -289,7 +289,7 @@ func (timeCodec) load(s slot) any { return *as[time.Time](s) }
 
 func (timeCodec) store(s slot, v any) error { return storeAs[time.Time](s, v) }
 
-// valueCodec handles value model types that have no fast path.
+// valueCodec handles the types listed in value.go that have no fast path for decoding.
 type valueCodec struct {
 	goType reflect.Type
 	typ    Type
@@ -312,8 +312,8 @@ func (c valueCodec) store(s slot, v any) error {
 // rawCodec handles container elements of type any, which are stored unchanged.
 type rawCodec struct{}
 
-// decode turns primitives into objects only in method arguments and results. Inside an object, raw values stay plain
-// data.
+// decode reads a value of any type. In method arguments and results, serialized objects are decoded into objects. In an
+// object's fields, they stay plain data.
 func (rawCodec) decode(d *decoder, s slot) (err error) {
 	if d.serial != nil {
 		*as[any](s), err = d.readEntity()

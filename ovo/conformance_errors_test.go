@@ -53,7 +53,8 @@ func sampleErrors(sample any) map[string]error {
 	}
 }
 
-// unknownException passes the cases for exceptions that a Go program cannot cause. They have no Go error type.
+// unknownException handles recorded exceptions that cannot occur in Go and so have no Go error type. These cases count
+// as passed.
 func unknownException(class string) string {
 	if slices.Contains([]string{"VersionedObjectsException", "ObjectFieldInvalid", "EnumFieldInvalid", "EnumFieldUnset", "EnumValidValuesInvalidError", "TargetBeforeSubobjectExistedException"}, class) {
 		return ""

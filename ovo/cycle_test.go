@@ -23,7 +23,7 @@ func nodeClass() *ovo.Class {
 	return ovo.NewClass[node]("Node", ovo.History{ovo.V("1.0", ovo.Part("next", "1.0"), ovo.Part("more", "1.0")), ovo.V("1.1", ovo.Part("next", "1.1"), ovo.Part("more", "1.1"))})
 }
 
-// A cyclic object causes an error or is handled, but never overflows the stack.
+// Operations on a cyclic object must return, with or without an error, instead of overflowing the stack.
 func TestCycles(t *testing.T) {
 	t.Parallel()
 	r := newRegistry(t, nodeClass())

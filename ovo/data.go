@@ -6,8 +6,8 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pyjson"
 )
 
-// Data gives a [Rewrites] function access to an object's data during conversion, by wire name and as primitive values.
-// It is valid only during the call.
+// Data gives a [Rewrites] function access to an object's fields during a version conversion. Fields are addressed by
+// wire name, and their values are in serialized form. A Data is valid only until that function returns.
 type Data struct {
 	e  *encoder
 	c  *Class
@@ -65,7 +65,8 @@ func (d *Data) Get(name string) (v any, ok bool, err error) {
 	return v, err == nil, err
 }
 
-// Set stores v, a value model value, under a wire name. The name need not belong to a field.
+// Set stores v under a wire name, even if the class has no such field. v must have one of the value model types listed
+// in the package documentation.
 func (d *Data) Set(name string, v any) {
 	d.Delete(name)
 	d.extra = append(d.extra, extraValue{name, v})
@@ -147,8 +148,8 @@ func (d *Data) survivingFields() uint64 {
 	return mask
 }
 
-// checkDropped reports conversion errors of nested objects in dropped fields. Nested objects are converted before the
-// rules run, so their errors apply even if the field is dropped.
+// checkDropped converts the nested objects in fields that the target version omits, and returns any error. These errors
+// count because nested objects are converted before the history rules drop any field.
 func (d *Data) checkDropped() error {
 	for _, c := range d.children {
 		renamed := slices.ContainsFunc(d.renamed, func(r renaming) bool { return r.field == c.field })

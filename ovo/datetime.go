@@ -60,9 +60,11 @@ func formatTime(t time.Time) (string, error) {
 	return string(b), err
 }
 
-// appendTime appends t in wire format, with whole seconds. UTC times and times without a zone end in Z; other times end
-// in their offset. A zone named "+00:00" is written as +00:00, not Z. (Python writes the zone's name, which peers can
-// parse only if it is an offset.) appendTime returns a *ValueError if the year is outside Python's range.
+// appendTime appends t in wire format, with whole seconds. It returns a *ValueError if the year is outside Python's
+// range.
+//
+// UTC times and times without a zone end in Z. Other times end in their offset, even if the zone is named "+00:00".
+// Python writes the zone's name instead, but peers can only parse offsets.
 func appendTime(b []byte, t time.Time) ([]byte, error) {
 	name, offset := t.Zone()
 	if offset%60 != 0 {

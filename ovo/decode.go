@@ -27,7 +27,7 @@ func (r *Registry) Decode(data []byte) (Object, error) {
 
 // withClassName prepends the outermost object's class name to the path of a *FieldError.
 func withClassName(c *Class, err error) error {
-	if f, ok := err.(*FieldError); ok && c != nil { //nolint:errorlint // only the outermost layer is ours
+	if f, ok := err.(*FieldError); ok && c != nil { //nolint:errorlint // a wrapped FieldError must not match
 		return withPath(c.name, f)
 	}
 	return err
@@ -146,7 +146,7 @@ func internHash(text []byte) uint64 {
 
 // rewindIfSlow rewinds to the start of a container and returns errSlow if one of its elements has no fast path.
 func (d *decoder) rewindIfSlow(saved pyjson.Reader, err error) error {
-	if f, ok := err.(*FieldError); ok && f.Err == errSlow { //nolint:errorlint // made by the caller
+	if f, ok := err.(*FieldError); ok && f.Err == errSlow { //nolint:errorlint // the caller creates this error and never wraps it
 		d.r = saved
 		return errSlow
 	}

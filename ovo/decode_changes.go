@@ -38,7 +38,7 @@ const maxChangesText = 4096
 func (d *decoder) readDeferredChanges(c *Class, st slot, renamed renamings) error {
 	switch d.r.Peek() {
 	case pyjson.String, pyjson.Object:
-		return d.r.Skip() // Python iterates over these without error; treat them as no changes
+		return d.r.Skip() // Python accepts a string or dict here; treat it as an empty list
 	case pyjson.Array:
 	default:
 		return &TypeError{"the changes of an object are a list of names"}

@@ -226,9 +226,9 @@ func (d *decoder) finishEnvelope(e *envelope) error {
 	return nil
 }
 
-// readFields reads the data members of an object of class c into st. more indicates whether a member follows, and
-// renamed holds the fields that have a different name in the data. Unknown names are skipped. If several values are
-// invalid, the error refers to the first in class order.
+// readFields reads the fields of an object of class c into st. The more argument is true if another JSON member
+// follows. The renamed argument lists the fields that have a different name in the input. Unknown names are skipped. If
+// several fields are invalid, the error describes the field that the class declares first.
 func (d *decoder) readFields(c *Class, st slot, renamed renamings, more bool) (err error) {
 	keys, space := d.keys, d.space
 	d.keys, d.space = c.keys, c.namespace
@@ -298,8 +298,8 @@ func (d *decoder) nextMember() (bool, error) {
 	return d.r.NextMember()
 }
 
-// readFieldKey reads a data key and returns the field index, or -1 and the unknown name. It starts searching at *next,
-// because fields usually arrive in class order.
+// readFieldKey reads a JSON key and returns the index of the field with that name. For an unknown key, it returns -1
+// and the key. The search starts at *next, because fields usually arrive in declaration order.
 func (d *decoder) readFieldKey(c *Class, renamed renamings, next *int) (int, string, error) {
 	for i := *next; i < len(c.fields) && renamed == nil; i++ {
 		if d.r.Accept(c.fields[i].key) {

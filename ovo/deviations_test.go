@@ -50,8 +50,8 @@ func (s *vectorRegistry) deviationGap(c any, o Object, got []byte, err error) st
 	return ""
 }
 
-// deviationRenamed adds the old names of changed, renamed fields to the expected changes. Python drops the changed
-// flag, so the peer never saves the value.
+// deviationRenamed adjusts the expected list of changes for renamed fields. Go lists a changed field under its old
+// name. Python drops the changed flag, so its peer never saves the value.
 func (s *vectorRegistry) deviationRenamed(o Object, target string, primitive any) any {
 	v, err := s.View(o)
 	if err != nil || target == "" {
@@ -104,8 +104,8 @@ func deviationUndeclared(err error) string {
 	return ""
 }
 
-// deviationNoContext checks that any call without a context fails as orphaned. For class methods, Python sends None or
-// fails on a missing argument.
+// deviationNoContext checks that every call without a context returns an OrphanedObjectError. Python differs for class
+// methods: it sends None or reports a missing argument.
 func deviationNoContext(err error) string {
 	if _, ok := errors.AsType[*OrphanedObjectError](err); !ok {
 		return fmt.Sprintf("want an OrphanedObjectError, got %v", err)

@@ -149,9 +149,9 @@ func (d *Dispatcher) Action(ctx context.Context, object json.RawMessage, method 
 	return append(e.b, ']'), nil
 }
 
-// writeUpdates writes the fields of v that differ from the earlier copy, in class order, followed by the list of changed fields.
-// It uses the field names of the object's version. Values are compared as in Python, where an object never equals its
-// copy.
+// writeUpdates writes the fields of v that differ from an earlier copy of the object, in declaration order. It then
+// writes the list of changed fields. Fields are named as in the object's version. Values are compared as in Python, so
+// a nested object always differs from its copy.
 func (e *encoder) writeUpdates(before, v View) error {
 	renamed := v.c.renamedAt(v.Version())
 	e.b = append(e.b, '{')

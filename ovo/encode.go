@@ -53,7 +53,9 @@ type encoder struct {
 	b       []byte
 	readers Manifest // target versions for outermost objects; nil means no conversion
 	depth   int      // current object nesting depth
-	strict  bool     // reject versions missing from the history; false for versions supplied by a peer
+	// strict rejects target versions that are missing from the class's history. It is false if a peer supplied the
+	// versions.
+	strict bool
 }
 
 // maxObjects is the maximum object nesting depth, matching the decoder's [pyjson.MaxDepth]. It also stops cycles.
@@ -405,7 +407,7 @@ func withPath(step string, err error) error {
 	if err == nil {
 		return nil
 	}
-	if f, ok := err.(*FieldError); ok { //nolint:errorlint // only the outermost layer is ours
+	if f, ok := err.(*FieldError); ok { //nolint:errorlint // a wrapped FieldError must not match
 		return &FieldError{Path: step + f.Path, Err: f.Err}
 	}
 	return &FieldError{Path: step, Err: err}

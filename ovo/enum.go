@@ -77,8 +77,8 @@ func (v Values) has(x any) (bool, error) {
 	return false, nil
 }
 
-// enumType implements the Python type Enum, used by EnumField and of subclasses of BaseEnumField, which may give it a name of their own. A
-// value must be equal to a valid one and is then treated as a String.
+// enumType implements the Python type Enum, used by EnumField and by subclasses of BaseEnumField. A subclass can give
+// the type a different name. A value must equal one of the valid values, and is then treated as a String.
 type enumType struct {
 	stringType
 	name   string

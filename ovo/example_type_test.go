@@ -6,7 +6,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo"
 )
 
-// A type described as data, as an inspection tool would find it in a class definition.
+// This example builds a wire type from a TypeSpec, such as a tool would find in a class definition.
 func ExampleNewType() {
 	typ, err := ovo.NewType(ovo.TypeSpec{Name: "List", Element: &ovo.TypeSpec{Name: "UUID"}})
 	fmt.Println(typ.Name(), err)

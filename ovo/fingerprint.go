@@ -26,9 +26,9 @@ func (c *Class) Fingerprint(extra ...any) string {
 	return c.version + "-" + hex.EncodeToString(sum[:])
 }
 
-// Contract returns the string that the fingerprint hashes: the fields, the remotable methods and a list object's member
-// versions, as Python prints them. The extra values are appended like the results of Python's extra data function. The
-// class must be registered.
+// Contract returns the string that is hashed to compute the fingerprint. The string describes the fields and remotable
+// methods in Python's format. For a list class, it also includes the member versions. Any extra values are appended,
+// like the results of Python's extra data function. The class must be registered.
 func (c *Class) Contract(extra ...any) string {
 	parts := []string{c.fieldContracts(), c.methodContracts()}
 	if c.isList || len(c.children) > 0 {

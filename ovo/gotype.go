@@ -74,8 +74,8 @@ func enumValues(t reflect.Type) (Values, bool) {
 	return e.Values(), true
 }
 
-// enumSpec returns the spec of an enum. If the tag names a wire type, the fingerprint uses that name. Otherwise it uses
-// the Go type's name if the tag has the "plain" option, and "Enum" if not.
+// enumSpec returns the TypeSpec of an enum. By default, the fingerprint calls the type "Enum". The tag option "plain"
+// selects the Go type's name instead. A wire type named in the tag overrides both.
 func enumSpec(t reflect.Type, values Values, tag *tag) TypeSpec {
 	spec := TypeSpec{Name: "Enum", Values: values}
 	switch {

@@ -78,8 +78,9 @@ func Renames(old, name string) Change { return Change{kind: renamesField, name: 
 // Members sets the version of a list object's members from this version on, like Python's child_versions.
 func Members(version string) Change { return Change{kind: membersAt, to: version} }
 
-// Part sets the version of the objects in a field from this version on, like Python's obj_relationships. The field is
-// omitted for peers older than its first Part. Part applies only when there is no manifest.
+// Part declares the version of the nested objects in a field, like Python's obj_relationships. The declaration holds
+// from this history entry onwards. The field is omitted for versions before the first Part entry for that field. Part
+// applies only when there is no manifest.
 func Part(field, version string) Change { return Change{kind: partAt, name: field, to: version} }
 
 // Rewrites declares a change that needs custom code to undo. undo receives the data after nested objects are converted

@@ -276,8 +276,8 @@ func (c *comparer) read(r reading, theirs readOutcome) {
 	c.outcome("read and written at "+plainJSON(r), got, err, theirs.Back)
 }
 
-// hasOldNames reports whether an object or a nested object has a field with a different name at its version. Go uses
-// the old name, which Python ignores. See docs/library/ovo.md.
+// hasOldNames reports whether an object, or one nested in it, has a version from before a field was renamed. Go then
+// uses the field's old name, which Python ignores. See docs/library/ovo.md.
 func (c *comparer) hasOldNames(value any) bool {
 	switch value := value.(type) {
 	case []any:

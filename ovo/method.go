@@ -97,8 +97,9 @@ func (c *Class) ReadsOnly(method string) bool {
 	return m != nil && m.reads
 }
 
-// matchSignature checks the Go function against the Python signature. The function must take a context, the object for
-// an instance method, and the Python parameters in order. It must return (result, error) or error.
+// matchSignature checks the Go function against the Python signature. The function's first parameter must be a context.
+// An instance method takes the object next. The Python parameters follow in order. The function must return (result,
+// error) or error.
 func (m *method) matchSignature() error {
 	t, in := m.goType, 0
 	next := func() reflect.Type {

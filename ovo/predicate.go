@@ -7,8 +7,8 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
-// versionPredicateType implements the Python type VersionPredicate, used by VersionPredicateField: conditions on a version, separated by
-// commas, such as ">=1.0, <2.0". It accepts text only and keeps it as it is.
+// versionPredicateType implements the Python type VersionPredicate, used by VersionPredicateField. A value is a string
+// of comma-separated version conditions, such as ">=1.0, <2.0". The string is stored unchanged.
 type versionPredicateType struct {
 	asIs
 	quotedText

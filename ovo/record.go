@@ -25,7 +25,8 @@ type Definition struct {
 	Iterable bool
 	// Fields lists at most 64 fields in wire order.
 	Fields []FieldDefinition
-	// History holds the rules for older versions. Entries above Version apply to every conversion.
+	// History holds the rules for converting to older versions. Any entries newer than Version are undone in every
+	// conversion.
 	History History
 	// Relationships maps each object field to the versions of its objects, like Python's obj_relationships. It
 	// supplements the Part entries in History.

@@ -81,9 +81,11 @@ func (r *Registry) Namespace() Namespace { return r.namespace }
 // Names returns the names of the registered classes, in order of registration.
 func (r *Registry) Names() []string { return slices.Clone(r.names) }
 
-// Lookup returns the class that decodes objects of the given version: an exact match, or else the highest newer version
-// with the same major. It returns an [*UnsupportedObjectError] for an unknown name, an [*IncompatibleVersionError] for
-// an unsupported version and an [*InvalidVersionError] for a malformed one.
+// Lookup returns the class that decodes objects of the given version. It prefers an exact match. Otherwise it picks the
+// highest newer version with the same major number.
+//
+// An unknown name causes an [*UnsupportedObjectError]. An unsupported version causes an [*IncompatibleVersionError],
+// and a malformed version causes an [*InvalidVersionError].
 func (r *Registry) Lookup(name, version string) (*Class, error) {
 	list := r.classes[name]
 	if len(list) == 0 {

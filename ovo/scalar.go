@@ -86,8 +86,8 @@ func (uuidType) coerce(at location, v any) (any, error) {
 	return pyStr(v), nil
 }
 
-// macAddressType implements the Python type MACAddress, used by MACAddressField: six groups of two hexadecimal digits, in lower case and
-// with colons; hyphens become colons.
+// macAddressType implements the Python type MACAddress, used by MACAddressField. A value has six groups of two
+// hexadecimal digits. It is converted to lower case, and hyphens are replaced by colons.
 type macAddressType struct {
 	asIs
 	plainText
@@ -128,8 +128,8 @@ func (pciAddressType) coerce(at location, v any) (any, error) {
 	return nil, &ValueError{"Malformed PCI address " + at.text(v)}
 }
 
-// integerType implements the Python type Integer, used by IntegerField: Python's int() of numbers and text. Floats lose their fraction;
-// there is no limit of size.
+// integerType implements the Python type Integer, used by IntegerField. It converts numbers and strings like Python's
+// int(), so floats are truncated. Integers can have any size.
 type integerType struct {
 	asIs
 	plainText
@@ -171,7 +171,8 @@ func truncate(f float64) (any, error) {
 	return normInt(i), nil
 }
 
-// nonNegativeIntegerType implements the Python type NonNegativeInteger, used by NonNegativeIntegerField: Integer, not below zero.
+// nonNegativeIntegerType implements the Python type NonNegativeInteger, used by NonNegativeIntegerField. It is like
+// Integer but rejects negative values.
 type nonNegativeIntegerType struct{ integerType }
 
 func (nonNegativeIntegerType) Name() string { return "NonNegativeInteger" }
@@ -192,7 +193,8 @@ func negativeValueError(at location) error {
 	return &ValueError{"Value must be >= 0 for field " + at.String()}
 }
 
-// floatType implements the Python type Float, used by FloatField: Python's float() of numbers and text, NaN and infinities included.
+// floatType implements the Python type Float, used by FloatField. It converts numbers and strings like Python's
+// float(). NaN and infinities are accepted.
 type floatType struct {
 	asIs
 	plainText
@@ -229,8 +231,8 @@ func bigFloat(i *big.Int) (any, error) {
 	return f, nil
 }
 
-// nonNegativeFloatType implements the Python type NonNegativeFloat, used by NonNegativeFloatField: Float, not below zero; -0.0 and NaN
-// pass.
+// nonNegativeFloatType implements the Python type NonNegativeFloat, used by NonNegativeFloatField. It is like Float but
+// rejects negative values. NaN and -0.0 are accepted.
 type nonNegativeFloatType struct{ floatType }
 
 func (nonNegativeFloatType) Name() string { return "NonNegativeFloat" }

@@ -13,10 +13,11 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pyjson"
 )
 
-// Serializer encodes and decodes arbitrary values that may contain objects. If a decoded object is too new, the
-// Serializer first drops the third part of its version, since revisions never change the wire format. It then asks
-// Indirection once to backport the object. With a nil Indirection, as on servers, it returns an
-// [*IncompatibleVersionError] instead. A Serializer is safe for concurrent use.
+// Serializer encodes and decodes arbitrary values, including any objects inside them. It is safe for concurrent use.
+//
+// If a received object is too new, the Serializer first drops the revision from the version, so 1.2.3 becomes 1.2.
+// Revisions never change the wire format. If the object is still too new, the Serializer asks Indirection once to
+// convert it. If Indirection is nil, as on servers, decoding fails with an [*IncompatibleVersionError] instead.
 type Serializer struct {
 	Registry    *Registry
 	Indirection Indirection

@@ -29,9 +29,9 @@ type param struct {
 	def        string
 }
 
-// parseSignature parses a def line without the "def" and the final colon. Defaults that are not literals, and
-// annotations, must be written as Python's repr prints them. As an exception, a built-in or dotted name in an
-// annotation denotes a class.
+// parseSignature parses a Python function header, without the "def" keyword and the final colon. Annotations and
+// non-literal defaults must be written as Python's repr prints them. As an exception, an annotation can refer to a
+// class by its built-in or dotted name.
 func parseSignature(line string) (*signature, error) {
 	name, rest, ok := strings.Cut(line, "(")
 	s := &signature{line: line, name: strings.TrimSpace(name), ann: map[string]string{}}

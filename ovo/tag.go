@@ -45,8 +45,8 @@ func parseTag(text string) (tag, error) {
 	return t, nil
 }
 
-// defaultValue parses the tag's default as a Python literal. It returns the text unchanged if it is not a literal or
-// the field holds strings, except for None in a nullable field.
+// defaultValue parses the tag's default as a Python literal. If parsing fails, it returns the text unchanged. The
+// default of a string field is also returned unchanged. In a nullable field, however, "None" always means null.
 func (t *tag) defaultValue(spec *TypeSpec, nullable bool) any {
 	v, err := parseLiteral(t.def)
 	if err != nil || isText(spec) && (v != nil || !nullable) {

@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// hadVersion reports whether t is a plausible version of the class: a version in its history, a revision of one, or a
-// newer version. Any version is plausible for a [Definition] with an explicit Version.
+// hadVersion reports whether t is a plausible version of the class. It accepts the versions in the history, their
+// revisions (such as 1.2.3 for 1.2) and newer versions. For a [Definition] with an explicit Version, it accepts every
+// version.
 func (c *Class) hadVersion(t versionTuple) bool {
 	return !c.hasFullHistory || t.compare(c.versions[len(c.versions)-1]) > 0 || slices.ContainsFunc(c.versions, func(known versionTuple) bool {
 		return t.compare(known) == 0 || len(t) == 3 && t[:2].compare(known) == 0

@@ -193,9 +193,9 @@ func (v View) flaggedFields() []string {
 	return v.c.namesOf(mask)
 }
 
-// Reset clears the changed flags of the named fields, or of all fields if none are named. If recursive is true, it
-// first resets the nested objects in those fields that have changes. As in Python, a recursive reset fails if a changed
-// field is unset.
+// Reset clears the changed flags of the named fields, or of all fields if no names are given. If recursive is true,
+// Reset first descends into each of these fields that has changes and resets its nested objects. As in Python, a
+// recursive reset fails if a changed field is unset.
 func (v View) Reset(recursive bool, names ...string) error { return v.reset(recursive, 0, names) }
 
 func (v View) reset(recursive bool, depth int, names []string) error {

@@ -44,9 +44,10 @@ func (e *AddressError) Error() string {
 // Is reports whether target is [ErrWideDomain] and the domain was too wide.
 func (e *AddressError) Is(target error) bool { return target == ErrWideDomain && e.wide }
 
-// ParseAddress parses a complete address DDDD:BB:SS.F: exactly 4, 2, 2 and 1 hexadecimal ASCII digits in either case,
-// slot at most 1f, function at most 7. Any other input, including white space, yields an [*AddressError]. The error
-// matches [ErrWideDomain] if the only problem is a domain of more than four digits.
+// ParseAddress parses a complete address of the form DDDD:BB:SS.F. Each letter stands for one hexadecimal ASCII digit,
+// in upper or lower case. The slot must be at most 1f, and the function at most 7. Any other input, including white
+// space, yields an [*AddressError]. The error matches [ErrWideDomain] if the only problem is a domain of more than four
+// digits.
 func ParseAddress(s string) (Address, error) {
 	domain, rest, ok1 := strings.Cut(s, ":")
 	bus, rest, ok2 := strings.Cut(rest, ":")
@@ -66,8 +67,9 @@ func ParseAddress(s string) (Address, error) {
 	return Address{}, e
 }
 
-// ParseAddressFields parses the four address fields of a stored cpid_info or attach_info: at most 4, 2, 2 and 1
-// hexadecimal digits in either case, with optional leading zeros. Any other input yields an [*AddressError].
+// ParseAddressFields parses the four address fields of a stored cpid_info or attach_info. The fields are hexadecimal,
+// in upper or lower case, and leading zeros are optional. The domain has up to four digits, the bus and slot have up to
+// two, and the function has one. Any other input yields an [*AddressError].
 func ParseAddressFields(domain, bus, slot, function string) (Address, error) {
 	a, reason := parseFields([4]string{domain, bus, slot, function}, [4]bool{})
 	if reason != "" {

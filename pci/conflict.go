@@ -7,8 +7,8 @@ type Use struct {
 	Address Address
 	// Mediated means that the guest gets a mediated device of the function instead of the function itself.
 	Mediated bool
-	// Instance identifies the guest. It is empty for an unknown or future guest, and while the host cleans the
-	// function. Two uses with an empty Instance are treated as belonging to different guests.
+	// Instance identifies the guest. It is empty if the guest is not known yet or the host is cleaning the function.
+	// Two uses with an empty Instance are treated as belonging to different guests.
 	Instance string
 }
 
@@ -20,8 +20,8 @@ const (
 	// ConflictFunction means that both uses need the same PCI function. A function that is passed through to a guest
 	// cannot be assigned again or provide mediated devices.
 	ConflictFunction Conflict = "same function"
-	// ConflictParent means that one use passes through a physical function and the other needs one of its virtual
-	// functions, directly or as a mediated device. This is a conflict even within one instance.
+	// ConflictParent means that a physical function is passed through to a guest while one of its virtual functions is
+	// also needed. A mediated device of the virtual function counts too. This is a conflict even within one instance.
 	ConflictParent Conflict = "physical function and its virtual function"
 	// ConflictGroup means that different instances would use functions in the same IOMMU group. It does not apply to
 	// mediated devices, which have their own groups.

@@ -142,8 +142,8 @@ func (d *entryDecoder) decodeAddress(value any) {
 	}
 }
 
-// parseHex reads hexadecimal digits with an optional 0x and any number of
-// leading zeros; the reason is "" on success.
+// parseHex parses a hexadecimal number. It allows a 0x prefix and any number of leading zeros. On failure it returns a
+// non-empty reason.
 func parseHex(text string, limit uint64) (v uint64, reason string) {
 	digits := text
 	if len(text) > 1 && (text[:2] == "0x" || text[:2] == "0X") {

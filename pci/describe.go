@@ -8,8 +8,9 @@ import (
 	"strings"
 )
 
-// Attributes returns the attributes rc, trait0, trait1 and so on of a selected device. The rule's resource class
-// replaces defaultClass, and the rule's traits follow the given ones. Repeated traits are omitted.
+// Attributes returns the attributes of a selected device: "rc" for the resource class, and "trait0", "trait1" and so on
+// for the traits. If the matching rule sets a resource class, that class overrides defaultClass. The rule's traits are
+// appended to the given traits, and duplicates are removed.
 func (d Decision) Attributes(defaultClass string, traits ...string) []Attribute {
 	out := []Attribute{{Key: "rc", Value: cmp.Or(d.ResourceClass, defaultClass)}}
 	traits = slices.Concat(traits, d.Traits)

@@ -19,7 +19,7 @@ type Device struct {
 	// NUMANode is the host NUMA node, nil when the host does not know it.
 	NUMANode *int
 	// IOMMUGroup is the number of the function's IOMMU group, or nil if the kernel uses no IOMMU. Functions in a group
-	// are not isolated from each other, so none can be assigned to a guest while the host uses another.
+	// are not isolated from each other. While the host uses one of them, the others cannot be assigned to a guest.
 	IOMMUGroup *int
 	// Parent is the physical function of a virtual function, nil otherwise.
 	// The parent itself may be gone from the host.
@@ -78,9 +78,9 @@ func (c Class) String() string {
 // programming interface.
 const classNVM = 0x0108
 
-// Excluded reports whether the class guard refuses the class. The excluded set is fixed: non-volatile memory
-// controllers with any programming interface (specification, "Internal device-class exclusions"). Excluded returns
-// false for an unknown class, which the guard refuses separately.
+// Excluded reports whether devices of this class are unsafe to assign by default. This is true only for non-volatile
+// memory controllers, with any programming interface. See "Internal device-class exclusions" in the specification.
+// Excluded returns false for an unknown class; a [Selector] refuses such devices in a separate check.
 func (c Class) Excluded() bool { return c.known && c.code>>8 == classNVM }
 
 // isBridge reports whether the base class is 06 (bridge).

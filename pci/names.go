@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Names holds the option names used in reasons, warnings and errors. The zero value selects Cyborg's names. If any
-// field is set, an empty field means that the program has no such option, and messages do not mention it.
+// Names holds the option names used in reasons, warnings and errors. If all fields are empty, Cyborg's names are used.
+// Otherwise, leave a field empty if the program has no such option; messages then omit that option.
 type Names struct {
 	// DeviceSpec names the option that holds the inclusion rules.
 	DeviceSpec string

@@ -83,7 +83,8 @@ func (e *EntryError) Error() string {
 	return b.String()
 }
 
-// ConfigError lists all problems in an option, in configuration order. No part of the option may be used.
+// ConfigError lists all errors in an option, in configuration order. After such an error, callers must discard the
+// whole option.
 type ConfigError struct {
 	Entries []*EntryError
 }

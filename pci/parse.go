@@ -28,9 +28,10 @@ const (
 // ParseDeviceSpec parses inclusion rules in configuration order. Each value is one JSON object or a possibly empty list
 // of objects. On failure it returns no rules and a [*ConfigError] that lists the problems in all values.
 //
-// check may be nil: unknown keys, wrong types and invalid patterns are still rejected, with the same messages. Pass the
-// Check function of package pci/specschema to also validate each entry against the JSON Schema in Cyborg's
-// specification. That adds four modules and nine megabytes, so use it only if the service must conform to the schema.
+// The check argument is optional. If it is nil, unknown keys, wrong types and invalid patterns are still rejected with
+// the same messages. Pass specschema.Check to also validate each entry against the JSON Schema in Cyborg's
+// specification. Importing specschema adds four modules and nine megabytes, so use it only if the service must conform
+// to the schema.
 func ParseDeviceSpec(values []OptionValue, check SchemaCheck) (DeviceSpec, error) {
 	return parseSpec(OptionDeviceSpec, values, check)
 }
@@ -58,7 +59,7 @@ type specParser struct {
 	spec     DeviceSpec
 	errs     []*EntryError
 	unused   int // number of rules with the ignored key physical_network; they share one warning
-	unusedAt int // index of that warning
+	unusedAt int // index of the warning about physical_network
 }
 
 // parseValue parses one option value.

@@ -18,7 +18,8 @@ const (
 //go:embed standard_traits.txt
 var standardTraits string
 
-// The classes of os-resource-classes 1.1. A device profile can request only the first group.
+// These are the standard resource classes from os-resource-classes 1.1. Of these, a device profile can request only
+// acceleratorClasses.
 const (
 	acceleratorClasses = "FPGA PGPU VGPU"
 	otherClasses       = `VCPU MEMORY_MB DISK_GB PCI_DEVICE SRIOV_NET_VF NUMA_SOCKET NUMA_CORE NUMA_THREAD NUMA_MEMORY_MB
@@ -50,7 +51,8 @@ func normalizeClass(text string) (string, error) {
 	return CustomName(name)
 }
 
-// normalizeTrait converts one trait of a rule as Nova does. Unlike a class, a standard trait must be in upper case.
+// normalizeTrait converts a trait from a rule to its Placement name, as Nova does. A standard trait is recognized only
+// in upper case, whereas resource classes are case-insensitive.
 func normalizeTrait(text string) (string, error) {
 	text = strings.TrimSpace(text)
 	name := strings.ToUpper(text)

@@ -36,8 +36,9 @@ type Report struct {
 	AttachInfo      string
 }
 
-// NewReport returns the report of a selected device. host is [DEFAULT] host of the agent, not the name of its resource
-// provider. It must not be empty: DeployableName starts with it and is unique among all hosts.
+// NewReport returns the report for a selected device. Pass the agent's [DEFAULT] host option as host, not the name of
+// the host's resource provider. The host must be non-empty, because it is the prefix that makes DeployableName unique
+// across hosts.
 func NewReport(host string, d Decision) Report {
 	vendor := vendorName(d.Device.VendorID)
 	driver := vendor
@@ -99,8 +100,8 @@ func vendorName(id string) string {
 	return ""
 }
 
-// defaultTraits returns the traits in the order of the Python
-// driver: an unknown vendor has no vendor trait.
+// defaultTraits returns the traits in the same order as the Python driver. The vendor trait is omitted if the vendor is
+// unknown.
 func defaultTraits(vendor, productID string) []string {
 	traits := []string{ownerTrait}
 	if vendor != "" {

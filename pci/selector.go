@@ -41,7 +41,8 @@ type Decision struct {
 	BlockedBy []Address
 	// Reason explains the verdict to an operator.
 	Reason string
-	// ResourceClass and Traits are the normalized names that the rule of a selected device sets, if any.
+	// ResourceClass and Traits come from the rule that selected the device, normalized to Placement names. They are
+	// empty if the rule does not set them.
 	ResourceClass string
 	Traits        []string
 }
@@ -61,10 +62,12 @@ type Selector struct {
 	ErasesNVMe bool
 	// Names holds the option names used in reasons, warnings and errors.
 	Names Names
-	// MatchParent makes a rule with the exact address of a physical function also select its virtual functions, as in
-	// Nova. By default the address selects only the physical function, as in Cyborg 17. Enable it with care: the host
-	// then reports all virtual functions alongside the physical function, and assigning the physical function destroys
-	// them.
+	// MatchParent affects rules that give the exact address of a physical function (PF). If it is true, such a rule
+	// also selects the PF's virtual functions (VFs), as in Nova. By default, the rule selects only the PF, as in Cyborg
+	// 17.
+	//
+	// Enable it with care. The host then reports both the PF and its VFs, and assigning the PF to a guest destroys the
+	// VFs.
 	MatchParent bool
 }
 
@@ -92,8 +95,8 @@ func (s Selection) withVerdict(v Verdict) []Decision {
 	return out
 }
 
-// ErrUnknownClass means that the class of a selected device cannot be read.
-// It is transient: the report must be withheld, and the next may succeed.
+// ErrUnknownClass means that the PCI class of a selected device cannot be read. The caller must not send the current
+// report. The error is transient, so the next scan might succeed.
 var ErrUnknownClass = errors.New("the pci class of selected devices cannot be read")
 
 // Err returns nil if a report may be sent. Otherwise the error wraps a [*ClassError], [ErrUnknownClass], or both. A

@@ -259,7 +259,7 @@ func TestNotAssignableWarning(t *testing.T) {
 	devices := scanFixture(t, "q35-igb-variant.json")
 	spec := mustParse(t, `{"vendor_id":"8086","product_id":"10ca","managed":false}`)
 	got := codes(pci.Selector{Spec: spec}.Select(devices).Warnings)
-	// .0 is bound to a variant driver, .2 to vfio-pci, .4 to nothing
+	// Function 0 is bound to a VFIO variant driver, and function 2 to vfio-pci. Function 4 has no driver.
 	if diff := cmp.Diff([]string{"not_assignable 0000:81:10.4"}, got); diff != "" {
 		t.Errorf("warnings (-want +got):\n%s", diff)
 	}

@@ -1,9 +1,8 @@
 package pci
 
-// DeviceSpec is the value of [pci] device_spec: inclusion rules in
-// configuration order. A device is included when any rule matches it, and the
-// first that does decides its managed mode, resource class and traits.
-// The zero value includes nothing.
+// DeviceSpec holds the inclusion rules from [pci] device_spec, in configuration order. A device is included if any rule
+// matches it. The first matching rule sets the device's managed mode, resource class and traits. The zero value
+// includes nothing.
 type DeviceSpec struct {
 	// Rules are in configuration order.
 	Rules []Rule
@@ -53,7 +52,7 @@ func (r *Rule) isVendorOnly() bool {
 	return r.vendor != "" && r.matchesWholeVendor()
 }
 
-// matchesWholeVendor reports whether the rule restricts at most the vendor.
+// matchesWholeVendor reports whether the rule matches all devices of one vendor, or all devices of every vendor.
 func (r *Rule) matchesWholeVendor() bool {
 	return r.product == "" && r.devname == "" && r.vgpuType == 0 && r.address.matchesAll()
 }

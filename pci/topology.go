@@ -14,7 +14,8 @@ type Topology struct {
 
 type relatives struct {
 	parent *Address
-	// group is sorted and includes the function itself. It is empty if the function is alone, and nil if unknown.
+	// group lists the sorted members of the function's IOMMU group, including the function itself. If the group has no
+	// other members, the slice is empty but non-nil. If the group is unknown, the slice is nil.
 	group []Address
 }
 
@@ -89,8 +90,8 @@ func (t Topology) Merge(older Topology) Topology {
 	return merged
 }
 
-// Restrict returns the part of t that concerns the given functions: themselves, their virtual functions and the members
-// of their groups.
+// Restrict returns a subset of t. The subset contains the given functions, their virtual functions and the members of
+// their IOMMU groups.
 func (t Topology) Restrict(addresses []Address) Topology {
 	wanted := make(map[Address]bool, len(addresses))
 	for _, a := range addresses {

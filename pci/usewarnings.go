@@ -2,8 +2,8 @@ package pci
 
 import "fmt"
 
-// UseWarnings returns the [WarnBlocked] and [WarnParentWithVFs] warnings for offering the given uses on a host. It serves
-// callers that do not select devices with a [Selector].
+// UseWarnings checks planned assignments against the devices of a host. It returns any [WarnBlocked] and
+// [WarnParentWithVFs] warnings. Use it if you select devices without a [Selector].
 func UseWarnings(host []Device, uses []Use) []Warning {
 	isUsed, isWhole, vfs := map[Address]bool{}, map[Address]bool{}, map[Address]int{}
 	for _, u := range uses {

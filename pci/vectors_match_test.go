@@ -147,8 +147,8 @@ func places(t *testing.T, err error) []string {
 	return out
 }
 
-// usesAddedKey identifies the recorded rules that the reference schema rejects for resource_class or traits. They are
-// valid here, and must select the same devices as in Python.
+// usesAddedKey reports whether a recorded rule uses resource_class or traits. The reference schema rejects these keys,
+// but this package accepts them. Such a rule must select the same devices as in Python.
 func usesAddedKey(entries []string) bool {
 	return len(entries) == 1 && addedKey.MatchString(entries[0])
 }

@@ -24,11 +24,11 @@ const (
 	WarnNotAssignable WarningCode = "not_assignable"
 	// WarnBlocked is reported when the device cannot be assigned because another function in its IOMMU group is bound to a host driver.
 	WarnBlocked WarningCode = "blocked"
-	// WarnParentWithVFs is reported when a physical function is selected together with virtual
-	// functions of its own; assigning it destroys them.
+	// WarnParentWithVFs is reported when a physical function and some of its virtual functions are both selected.
+	// Assigning the physical function to a guest destroys the virtual functions.
 	WarnParentWithVFs WarningCode = "parent_with_vfs"
-	// WarnUnsafe is reported when a device of an excluded class was admitted by the
-	// workaround. The text is prominent on purpose.
+	// WarnUnsafe is reported when [Selector.AllowUnsafe] admits a device of an excluded class. The message is
+	// deliberately prominent.
 	WarnUnsafe WarningCode = "unsafe"
 	// WarnGone is reported when a device vanished while it was read; it is left out.
 	WarnGone WarningCode = "gone"
@@ -51,8 +51,8 @@ type Warning struct {
 // String returns "where: message".
 func (w Warning) String() string { return fmt.Sprintf("%s: %s", w.Where, w.Message) }
 
-// NewWarnings returns the warnings in now that are not in before, preserving their order. Comparing consecutive reports
-// this way suppresses repeats, but warns again about a device that disappears and returns.
+// NewWarnings compares two lists of warnings and returns the new warnings in their original order. Use it on
+// consecutive reports to suppress repeats. If a device disappears and returns, its warnings count as new again.
 func NewWarnings(now, before []Warning) []Warning {
 	old := make(map[Warning]bool, len(before))
 	for _, w := range before {

@@ -23,8 +23,8 @@ type ClientConfig struct {
 	Serializer Serializer
 	// Exceptions converts remote exceptions to the program's error types; nil leaves them as [*RemoteError].
 	Exceptions Exceptions
-	// Timeout bounds calls whose context has no deadline and whose remote has no timeout; 0 means 60 s
-	// (rpc_response_timeout).
+	// Timeout is the default call timeout (rpc_response_timeout); 0 means 60 s. A context deadline or [Remote.Timeout]
+	// overrides it.
 	Timeout time.Duration
 	// RouteWait is how long to retry a call or cast that the broker cannot route to a queue; 0 means no retries. Use it
 	// for topics whose servers may be restarting. Requests to a named server always fail immediately.

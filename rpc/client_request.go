@@ -125,8 +125,8 @@ func (o *outgoing) mayRetry() bool {
 	return o.to.Target.Server == "" && time.Since(o.started) < o.to.Client.cfg.RouteWait
 }
 
-// encode builds the message. Resent copies carry the same ids, so a server that is already running the request drops
-// them, and a server that has replied can repeat its reply.
+// encode builds the message. Resent copies carry the same ids, so a server can recognize them. The server drops a copy
+// if the request is still running. If the request has finished, the server can repeat its reply.
 func (o *outgoing) encode() error {
 	t := o.to.Target
 	encoded, err := o.request.encoded()
@@ -211,8 +211,9 @@ func (o *outgoing) monitorTimeoutJSON() json.RawMessage {
 	return strconv.AppendFloat(nil, period.Seconds(), 'f', -1, 64)
 }
 
-// wait blocks until the request succeeds or fails. It resends the request when renewed is closed, because a restarted
-// broker may have lost it even after confirming it. It also resends as described at [ClientConfig.Repeat].
+// wait blocks until the request succeeds or fails. The renewed channel is closed on a reconnect. wait then resends the
+// request, because a restarted broker can lose even confirmed messages. See [ClientConfig.Repeat] for the other reason
+// to resend.
 func (o *outgoing) wait(ctx context.Context, renewed <-chan struct{}) error {
 	c := o.to.Client
 	var missed <-chan time.Time
@@ -238,7 +239,7 @@ func (o *outgoing) wait(ctx context.Context, renewed <-chan struct{}) error {
 			}
 		case <-renewed:
 			renewed, repeat = c.replies.nextReconnect(), nil
-			if !o.pending.Load() { // a pending message is still sent by the transport
+			if !o.pending.Load() { // no resend is needed while the transport still holds the message
 				copies++
 				o.send(ctx)
 			}

@@ -182,8 +182,8 @@ func (s *killableBus) Send(ctx context.Context, m rpc.Message, done func(error))
 	s.Bus.Send(ctx, m, done)
 }
 
-// TestCallSurvivesKilledServer checks that another server answers an idempotent call that a killed server had accepted,
-// and that each server runs it at most once.
+// TestCallSurvivesKilledServer kills a server after it has accepted an idempotent call. Another server must answer the
+// call, and each server must run the call at most once.
 func TestCallSurvivesKilledServer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 
 // Sentinel errors. Test for them with errors.Is.
 var (
-	// ErrUndeliverable means that the broker could not route the message to a queue. The method did not run, unless it
-	// is idempotent and an earlier copy of the request was delivered. See [UndeliverableError].
+	// ErrUndeliverable means that the broker could not route the message to a queue, so this message did not run the
+	// method. For an idempotent method, an earlier copy of the request might have run. See [UndeliverableError].
 	ErrUndeliverable = errors.New("no queue for the message")
 	// ErrUnconfirmed means that the connection was lost before the broker confirmed a cast: it may have been delivered.
 	ErrUnconfirmed = errors.New("connection lost before the broker confirmed the message: it may have been delivered")
@@ -34,7 +34,7 @@ func (c Class) Error() string { return c.Module + "." + c.Name }
 var (
 	// ErrNoSuchMethod means that no endpoint of the server has the method.
 	ErrNoSuchMethod = Class{"oslo_messaging.rpc.dispatcher", "NoSuchMethod"}
-	// ErrUnsupportedVersion means that no endpoint of the server supports the version, or has the namespace.
+	// ErrUnsupportedVersion means that the server has no endpoint for the requested version and namespace.
 	ErrUnsupportedVersion = Class{"oslo_messaging.rpc.dispatcher", "UnsupportedVersion"}
 	// ErrBadArguments means that arguments are missing or unknown. Python's own TypeErrors have the same class.
 	ErrBadArguments = Class{"builtins", "TypeError"}

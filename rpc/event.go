@@ -28,6 +28,6 @@ const (
 	EventStray        EventKind = "stray"         // a reply had no waiting call: late, duplicate or misdirected
 	EventDuplicate    EventKind = "duplicate"     // a request that was run already
 	EventExpired      EventKind = "expired"       // a request that waited for a worker longer than its Delivery.TTL
-	EventReplyDropped EventKind = "reply_dropped" // a reply that cannot be delivered: no queue, or too large
+	EventReplyDropped EventKind = "reply_dropped" // a reply was dropped because its queue is missing or the reply is too large
 	EventMismatch     EventKind = "mismatch"      // a queue or exchange on the broker differs from its declaration
 )

@@ -31,9 +31,12 @@ type methodInfo struct {
 
 // NewMethod describes a method. version is "major.minor", or "" to send no version (servers read that as 1.0).
 //
-// A is a struct with one field per keyword argument, named by its json tag; omitempty or omitzero marks an argument
-// that has a default and may be absent. A map with string keys stands for arbitrary keyword arguments. R is anything
-// the serializer can decode, [Null] for a method that returns nothing, any for a result of dynamic class.
+// The type A is a struct with one field per keyword argument. The field's json tag gives the argument's name. The tag
+// option omitempty or omitzero marks an optional argument. To accept arbitrary keyword arguments, use a map with string
+// keys instead.
+//
+// The type R can be any type that the serializer can decode. Use [Null] if the method returns nothing. Use the empty
+// interface if the result's class varies.
 //
 // NewMethod panics on programming errors: the name or version is malformed; A is not a struct or a map; A has an
 // embedded, unexported or untagged field; or A or R holds a versioned object by value instead of by pointer.

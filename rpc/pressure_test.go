@@ -121,8 +121,8 @@ func (s contextAwareSerializer) Serialize(ctx context.Context, v any) (json.RawM
 	return s.JSON.Serialize(ctx, v)
 }
 
-// TestCancelledHandlersAnswer checks that a handler that returns when the drain timeout cancels it still gets its reply
-// sent.
+// TestCancelledHandlersAnswer lets the drain timeout cancel a handler. The handler then returns, and its reply must
+// still be sent.
 func TestCancelledHandlersAnswer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -37,8 +37,8 @@ func AdminContext() *RequestContext {
 
 func newRequestID() string { return "req-" + wire.NewUUID() }
 
-// WithRequest returns a context that carries rc, which must not be changed afterwards. If rc has no request id, a
-// copy with a fresh one is carried.
+// WithRequest returns a context that carries rc. The caller must not modify rc afterwards. If rc has no request id, the
+// context carries a copy of rc with a new id.
 func WithRequest(ctx context.Context, rc *RequestContext) context.Context {
 	if rc.RequestID == "" {
 		c := *rc
@@ -48,8 +48,9 @@ func WithRequest(ctx context.Context, rc *RequestContext) context.Context {
 	return context.WithValue(ctx, requestKey{}, &lazyRequest{rc: rc})
 }
 
-// RequestOf returns the request context in ctx, which must not be modified. If there is none, it returns an anonymous,
-// unprivileged context with a new request id. Pass that to [WithRequest] to keep the id stable.
+// RequestOf returns the request context that ctx carries. The caller must not modify the result. If ctx carries none,
+// RequestOf returns an anonymous, unprivileged request context with a new request id. To keep using the same id, pass
+// the result to [WithRequest].
 func RequestOf(ctx context.Context) *RequestContext {
 	if c, ok := ctx.Value(requestKey{}).(*lazyRequest); ok {
 		return c.request()

@@ -60,8 +60,8 @@ func (JSON) Deserialize(_ context.Context, raw json.RawMessage, v any) error {
 // maxNesting limits how deep isScalar descends, so that it terminates on recursive types such as type T []T.
 const maxNesting = 8
 
-// isScalar reports whether t is known to contain no interface value, where a number would lose precision. Such types
-// can use the cheaper json.Unmarshal.
+// isScalar reports whether t is known to be free of interface values. Such types can use the cheaper json.Unmarshal.
+// Other types cannot, because json.Unmarshal rounds large numbers that it decodes into an interface.
 func isScalar(t reflect.Type) bool {
 	for range maxNesting {
 		switch t.Kind() {

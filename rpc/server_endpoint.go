@@ -52,11 +52,13 @@ func (e *Endpoint) Serves(namespace, method string, v Version) bool {
 
 // dispatch holds the decoded request fields that select a handler.
 type dispatch struct {
-	request     *wire.Request
-	method      string
-	hasMethod   bool
-	namespace   string
-	noNamespace bool // the request has no namespace member; an explicit empty namespace matches no endpoint
+	request   *wire.Request
+	method    string
+	hasMethod bool
+	namespace string
+	// noNamespace is true if the request omits the namespace. This differs from an empty namespace, which matches no
+	// endpoint.
+	noNamespace bool
 	version     Version
 	versionText string // the version as Python prints it
 	malformed   bool   // the version string cannot be parsed

@@ -10,8 +10,8 @@ import (
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
 )
 
-// TestHeartbeats checks that heartbeats are sent every half timeout (truncated to whole seconds first) and stop after
-// any reply.
+// TestHeartbeats checks the heartbeat interval and that heartbeats stop after any reply. The interval is computed by
+// truncating the timeout to whole seconds and halving it.
 func TestHeartbeats(t *testing.T) {
 	t.Parallel()
 	for timeout, want := range map[string]int{

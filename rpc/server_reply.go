@@ -12,7 +12,8 @@ import (
 const (
 	// replyRetry is the time between two attempts to deliver a reply whose queue does not exist.
 	replyRetry = 250 * time.Millisecond
-	// deadTime is how long replies to a queue are dropped without retries once the queue is considered gone.
+	// deadTime is how long a reply queue is remembered as gone. During that time, replies to the queue are dropped
+	// without retries.
 	deadTime = 60 * time.Second
 	// maxRetrying, maxRetryingBytes and maxDead limit the memory held for clients that have gone away. A single reply
 	// may exceed the byte limit.
@@ -43,11 +44,13 @@ type replySender struct {
 	*Server
 	ctx context.Context
 
-	mu         sync.Mutex
-	open       int // number of replies not yet delivered or dropped
-	retrying   map[*pendingReply]*time.Timer
-	bytes      int                  // total body size of the replies in retrying
-	dead       map[string]time.Time // queues missing for a whole retry period, with the entry's expiry time
+	mu       sync.Mutex
+	open     int // number of replies not yet delivered or dropped
+	retrying map[*pendingReply]*time.Timer
+	bytes    int // total body size of the replies in retrying
+	// dead holds the reply queues that stayed missing for a whole retry period. Each value is the time when the entry
+	// expires.
+	dead       map[string]time.Time
 	cache      replyCache
 	unsent     int  // bytes of replies whose first send has not completed
 	draining   bool // shutting down; maxUnsent no longer applies

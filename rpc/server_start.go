@@ -14,10 +14,12 @@ type Running struct {
 	err    error // the result of Run; set before ended is closed
 }
 
-// Start creates a server, runs it in a goroutine and returns once it accepts requests. It retries an unreachable broker
-// until ctx is done. It returns an error if cfg is invalid, the transport cannot serve the target, or ctx is done
-// first; the error includes the transport's reason, if known. The server runs until ctx is done or [Running.Stop] is
-// called. A program that exits without either interrupts running requests.
+// Start creates a server, runs it in a goroutine and waits until the server accepts requests. An unreachable broker is
+// retried until ctx is done. Start fails if cfg is invalid, the transport cannot serve the target, or ctx is done
+// first. The error includes the transport's reason, if known.
+//
+// The server runs until ctx is done or [Running.Stop] is called. Stop the server before the program exits; otherwise
+// running requests are interrupted.
 func Start(ctx context.Context, t Transport, cfg ServerConfig) (*Running, error) {
 	up := make(chan struct{})
 	first := sync.OnceFunc(func() { close(up) })

@@ -13,7 +13,7 @@ const workerIdle = 10 * time.Second
 // workerPool runs a bounded number of requests concurrently.
 type workerPool struct {
 	serve   func(*incoming)
-	slots   chan struct{}  // one element per request that runs or is about to
+	slots   chan struct{}  // holds one token for each running or starting request
 	work    chan *incoming // unbuffered, so only an idle worker receives
 	closing chan struct{}
 	all     sync.WaitGroup

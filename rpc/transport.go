@@ -19,10 +19,10 @@ type Transport interface {
 	// Send queues a message and returns immediately. It calls done exactly once, from any goroutine, possibly before
 	// Send returns, and never while holding a lock. done must not block.
 	//
-	// done receives nil once the broker has routed the message to at least one queue; a fanout message succeeds without
-	// one. Otherwise it receives an [*UndeliverableError], [ErrNacked], [ErrUnconfirmed], [ErrClosed], the broker's
-	// reason for refusing the exchange, or the context's cause if ctx was done before the message was sent. Messages to
-	// the same queue arrive in order unless a failure occurs.
+	// The done callback receives nil once the broker has routed the message to at least one queue. A fanout message
+	// succeeds even if there is no queue. On failure, done receives an [*UndeliverableError], [ErrNacked],
+	// [ErrUnconfirmed], [ErrClosed] or the broker's reason for refusing the exchange. If ctx ends before the message is
+	// sent, done receives the context's cause. Messages to the same queue arrive in order unless a failure occurs.
 	Send(ctx context.Context, m Message, done func(error))
 	// Listen declares the queues of s and passes their messages to r, one at a time. It reconnects if the connection is
 	// lost. When ctx is done, it deletes the queues that only this listener uses and returns nil. It returns an error
@@ -38,8 +38,8 @@ type Message struct {
 	Body []byte
 	// TTL is how long the message may wait, from Send until a server takes it; 0 means for ever.
 	TTL time.Duration
-	// Resend allows sending the message again when its confirmation was lost. Without it a message that may have
-	// reached a queue is never sent again.
+	// Resend allows the transport to send the message again if the broker's confirmation is lost. If Resend is false,
+	// the message is resent only when it definitely reached no queue.
 	Resend bool
 	// Progress, if not nil, is updated when the message is written.
 	Progress *Progress
@@ -95,8 +95,9 @@ type Receiver interface {
 type Delivery struct {
 	// Body may be retained by the receiver but must not be modified.
 	Body []byte
-	// TTL is the longest time the sender will wait; 0 means no limit. It counts from the call of Deliver. Over AMQP
-	// it does not shrink while the message waits in the broker's queue or in the client library's buffer.
+	// TTL is the longest time the sender will wait, counted from the call to Deliver; 0 means no limit. The AMQP
+	// transport does not subtract the time that the message spent in the broker's queue or in the client library's
+	// buffer.
 	TTL time.Duration
 	// Invalid, if not nil, is the reason why the message must not be processed, such as a wrong content type. The
 	// receiver may still read the body to reply to the sender, and should then reject the message.

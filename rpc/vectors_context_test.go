@@ -68,7 +68,7 @@ func catalog(c *rpc.RequestContext) string {
 	return "[" + strings.Join(kept, ", ") + "]"
 }
 
-// sentCatalog shows that an entry which makes Python fail is not passed on.
+// sentCatalog checks that the client omits service catalog entries that would make a Python server fail.
 func sentCatalog(c *rpc.RequestContext) string {
 	if sentContext(c)["service_catalog"] != "[]" {
 		return "passed on"

@@ -10,8 +10,8 @@ import (
 // and "no cap" in a [Remote].
 type Version struct{ Major, Minor, Revision int }
 
-// ParseVersion reads "major.minor" or "major.minor.revision", each a decimal number. A version without a minor part
-// ("1", "auto") is an error, as is 0.0, since that value means "no version".
+// ParseVersion parses "major.minor" or "major.minor.revision", where each part is a decimal number. It rejects strings
+// without a minor part, such as "1" or "auto". It also rejects 0.0, because the zero Version means "no version".
 func ParseVersion(s string) (Version, error) {
 	parts := strings.SplitN(s, ".", 4)
 	if len(parts) != 2 && len(parts) != 3 {
@@ -47,9 +47,9 @@ func (v Version) String() string {
 	}
 }
 
-// Supports reports whether an interface or cap of version v accepts a request of the given version. The major versions
-// must be equal and requested must not be newer than v. A zero v (no cap) accepts every request; any other v rejects a
-// request without a version.
+// Supports reports whether v accepts a request of the given version. v is either an interface version or a version cap.
+// The major versions must be equal, and the requested version must be at most v. A zero v means no cap and accepts
+// every request. Only a zero v accepts a request without a version.
 func (v Version) Supports(requested Version) bool {
 	switch {
 	case v.IsZero():

@@ -1,5 +1,6 @@
-// Command ovo measures decoding and encoding of a large inventory report: 512 DriverDevices of Cyborg 17.0.0 with one
-// control path, one deployable, three attributes and one attach handle each, 1.1 MB of JSON.
+// Command ovo measures decoding and encoding of a large inventory report. The report is 1.1 MB of JSON and holds 512
+// DriverDevices of Cyborg 17.0.0. Each device has one control path, one deployable, three attributes and one attach
+// handle.
 //
 // The implementations alternate within one run, and the median of the rounds is reported:
 //

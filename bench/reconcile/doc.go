@@ -1,5 +1,6 @@
-// Command reconcile measures inventory reconciliation without any service: the pure decisions (Diff, the managed-mode
-// check) and whole runs (Run: read, Diff, Apply) on the in-memory store and Placement of reconcile/reconciletest.
+// Command reconcile measures inventory reconciliation without any running service. It times Diff and the managed-mode
+// check separately. It also times Run, which reads the stored inventory and then calls Diff and Apply. Run uses the
+// in-memory store and Placement from reconcile/reconciletest.
 //
 // Usage:
 //

@@ -131,8 +131,8 @@ func (p *competitors) connect(ctx context.Context, url string, ep *rpc.Endpoint)
 	return nil
 }
 
-// measure returns the median microseconds of a remotable, an ordinary and a pre-encoded call, after a warm-up of
-// rounds/10.
+// measure returns the median duration in microseconds for each kind of call: remotable, ordinary and pre-encoded. It
+// first runs rounds/10 warm-up rounds.
 func (p *competitors) measure(ctx context.Context, rounds int) (medians [3]float64, err error) {
 	calls := [3]func() error{
 		func() error { _, err := p.objects.GetByHostname(ctx, "h"); return err },

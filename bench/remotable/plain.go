@@ -14,8 +14,8 @@ type plainArgs struct {
 	Hostname string `json:"hostname"`
 }
 
-// These RPC methods are the baselines. The method ready returns pre-encoded bytes that the caller does not decode. The
-// method ordinary encodes and decodes plain structs with encoding/json.
+// These RPC methods are the baselines. The "ready" method returns pre-encoded bytes that the caller does not decode.
+// The "ordinary" method encodes and decodes plain structs with encoding/json.
 var (
 	ready    = rpc.NewMethod[plainArgs, json.RawMessage]("ready", "1.1")
 	ordinary = rpc.NewMethod[plainArgs, primitive[members]]("ordinary", "1.1")

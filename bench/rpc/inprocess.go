@@ -21,8 +21,9 @@ type reportArgs struct {
 
 var report3 = reportArgs{Hostname: "compute-1", Devices: []string{"a", "b", "c"}}
 
-// newInProcess returns the implementations that need no broker: rpc/memory, and encoding/json over two channels without
-// timeouts, deduplication or error handling. Each is also measured on one processor.
+// newInProcess returns the two implementations that need no broker. One is rpc/memory. The other is a baseline that
+// sends JSON over two channels and has no timeouts, deduplication or error handling. Both are also measured on a single
+// processor.
 func newInProcess(ctx context.Context) ([]competitor, error) {
 	ours, err := newMemory(ctx)
 	if err != nil {

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// result is one line of output. CPU times are microseconds per call. ClientCPU includes a Go server, which runs in the
-// same process; ServerCPU is set for a Python server.
+// result is one line of output. CPU times are in microseconds per call. A Go server runs in the client's process, so
+// its time is included in ClientCPU. ServerCPU is set for a Python server.
 type result struct {
 	Name      string  `json:"name"`
 	Callers   int     `json:"callers"`

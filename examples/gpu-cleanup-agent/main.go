@@ -67,7 +67,7 @@ func (d driver) describeGPU(f pci.Device) *cyborg.DriverDevice {
 	}
 }
 
-// CleanDevice runs the tool. The agent decides when that is safe, retries failures and repeats it after a crash.
+// CleanDevice runs the tool. The agent calls it when cleaning is safe, and again after a failure or a crash.
 func (d driver) CleanDevice(ctx context.Context, gpu agent.CleanupTarget) error {
 	cmd := exec.CommandContext(ctx, d.host.Options["command"], gpu.Address.String())
 	cmd.WaitDelay = 5 * time.Second // the tool's children may keep its output open

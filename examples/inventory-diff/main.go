@@ -1,4 +1,4 @@
-// Inventory-diff compares a host's stored devices with those that a rule selects now, and prints the plan.
+// Inventory-diff compares a host's stored devices with the currently selected devices and prints the changes.
 package main
 
 import (

@@ -12,8 +12,8 @@ import (
 // ErrLocked means that another process holds the lock of a directory.
 var ErrLocked = errors.New("locked by another process")
 
-// WriteFile atomically and durably replaces a file with one that only its owner can read. A path may have only one
-// writer at a time, because the temporary file is always path + ".new".
+// WriteFile replaces a file atomically and durably. Only the owner can read the new file. Callers must not write the
+// same path concurrently, because the temporary file is always path + ".new".
 func WriteFile(path string, content []byte) error {
 	f, err := os.OpenFile(path+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {

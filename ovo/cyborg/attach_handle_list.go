@@ -19,8 +19,8 @@ type AttachHandleList struct {
 type AttachHandleLists struct {
 	// GetByHostname returns the attach handles of the deployables of one compute host. It has no side effects.
 	GetByHostname func(ctx context.Context, hostname string) (*AttachHandleList, error) `ovo:"get_by_hostname(cls, context, hostname)" reads:"only"`
-	// GetReferencedByHostname returns the host's attach handles that are referenced by an ARQ in any state. A handle is
-	// allocated if it is referenced or in_use. It has no side effects.
+	// GetReferencedByHostname returns the host's attach handles that an ARQ references, whatever the ARQ's state. The
+	// call has no side effects. A handle counts as allocated if it is referenced or its in_use flag is set.
 	GetReferencedByHostname func(ctx context.Context, hostname string) (*AttachHandleList, error) `ovo:"get_referenced_by_hostname(cls, context, hostname)" reads:"only"`
 }
 

@@ -57,8 +57,9 @@ func (DeviceState) Values() ovo.Values {
 
 // Device is a persisted accelerator of one compute host.
 //
-// Version 1.1 added the type AICHIP, 1.2 status, 1.3 the types MDEV and PCI, 1.4 the type NVME, and 1.5 device_state.
-// The types QAT, NIC and SSD were added without a new version and are sent to any peer.
+// Version 1.1 added the type AICHIP. Version 1.2 added the field status. Version 1.3 added the types MDEV and PCI, and
+// 1.4 added NVME. Version 1.5 added the field device_state. The types QAT, NIC and SSD were added without a new version
+// and are sent to any peer.
 type Device struct {
 	Object
 	ID              ovo.Field[int64]        `ovo:"id"`

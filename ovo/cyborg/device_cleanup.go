@@ -13,17 +13,18 @@ import (
 // Version 1.0 has the methods begin, finish, release and doubt.
 type DeviceCleanup struct{ Object }
 
-// DeviceCleanups holds the remotable methods of [DeviceCleanup]. attempt is a private token that the agent generates
-// for one erase; only its holder can end the cleanup. An invalid state transition returns a [*CleanupError].
+// DeviceCleanups holds the remotable methods of [DeviceCleanup]. The attempt argument is a private token that the agent
+// generates for each erase. The same token is required to end the cleanup. An invalid state transition returns a
+// [*CleanupError].
 type DeviceCleanups struct {
-	// Begin claims a device for one erase attempt. The device must be pending cleaning. The agent erases nothing until
-	// Begin succeeds, and calls it again during the erase to renew the claim. Another attempt may take over a claim
-	// that is not renewed for 90 s.
+	// Begin gives one erase attempt an exclusive claim on a device. The device must be pending cleaning. The agent
+	// starts erasing only after Begin succeeds. During the erase, the agent calls Begin again to renew the claim. After
+	// 90 s without renewal, another attempt can take over the device.
 	Begin func(ctx context.Context, device, attempt string) error `ovo:"begin(cls, context, device_uuid, attempt)"`
 	// Finish records the result of an erase attempt. The device becomes available, or enters the error state with the
 	// given reason.
 	Finish func(ctx context.Context, device, attempt string, outcome DeviceState, reason string) error `ovo:"finish(cls, context, device_uuid, attempt, outcome, reason)"`
-	// Release gives up the claim on a device that the attempt has not modified.
+	// Release gives up the claim that Begin acquired. Call it only if the erase attempt left the device unmodified.
 	Release func(ctx context.Context, device, attempt string) error `ovo:"release(cls, context, device_uuid, attempt)"`
 	// Doubt marks an available device as dirty because it shows signs of use.
 	Doubt func(ctx context.Context, device, reason string) error `ovo:"doubt(cls, context, device_uuid, reason)"`

@@ -31,8 +31,8 @@ func localDeviceLists(db DeviceReader) DeviceLists {
 	}}
 }
 
-// deviceListClass declares the member version with Part instead of Members, so that the caller's manifest takes
-// precedence. Members, like Python's child_versions, would override the manifest.
+// deviceListClass declares the DeviceList class. It sets the version of the devices with [ovo.Part], so that the
+// caller's manifest takes precedence. Using [ovo.Members] would override the manifest, as Python's child_versions does.
 func deviceListClass() *ovo.Class {
 	return ovo.NewClass[DeviceList](NameDeviceList,
 		ovo.History{ovo.V("1.0", ovo.Part("objects", "1.5"))}, ovo.Methods[DeviceLists]())

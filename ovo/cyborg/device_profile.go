@@ -10,8 +10,9 @@ type DeviceProfile struct {
 	ID   ovo.Field[int64]  `ovo:"id"`
 	UUID ovo.Field[string] `ovo:"uuid"` // declared as a plain string; other classes use the UUID type
 	Name ovo.Field[string] `ovo:"name"`
-	// Groups holds flat dicts of strings and nulls, with keys that start with resources:, trait: or accel:. Each is an
-	// [*ovo.Dict] because order matters: a group's first resources key determines how its requests are bound.
+	// Groups holds one dict per request group. Keys start with "resources:", "trait:" or "accel:", and values are
+	// strings or null. Each group is an [*ovo.Dict] because key order matters: the first "resources:" key determines
+	// how the group's requests are bound.
 	Groups      ovo.Field[[]any] `ovo:"groups"`
 	Description ovo.Null[string] `ovo:"description"`
 }

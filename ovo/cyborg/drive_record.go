@@ -66,8 +66,9 @@ type DriveRecordStore interface {
 	AddEraseRecord(ctx context.Context, device, record string) error
 }
 
-// IsDriveRecordsUnsupported reports whether an error of [DriveRecords] means that the conductor is too old or that its
-// database lacks the tables. Another conductor, or the same one later, may support them.
+// IsDriveRecordsUnsupported reports whether a [DriveRecords] call failed because the conductor does not support it.
+// Either the conductor is too old, or its database lacks the required tables. The call might succeed later or on
+// another conductor.
 func IsDriveRecordsUnsupported(err error) bool {
 	unsupported, ok := errors.AsType[*ovo.UnsupportedObjectError](err)
 	return ok && unsupported.Object == NameDriveRecord

@@ -2,8 +2,8 @@ package cyborg
 
 import "github.com/go-cyborg/cyborg/ovo"
 
-// DriverAttachHandle is an attach handle as a driver reports it. Its type is free text on the wire, unlike
-// that of [AttachHandle]. Version 1.0.
+// DriverAttachHandle is an attach handle as a driver reports it. The attach type can be any string, whereas
+// [AttachHandle] uses an enum. The class version is 1.0.
 type DriverAttachHandle struct {
 	Object
 	AttachType ovo.Field[string] `ovo:"attach_type"`

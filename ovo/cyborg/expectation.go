@@ -31,8 +31,8 @@ func (x HandleExpectation) Dict() map[string]any {
 	}
 }
 
-// Differs compares x with the current state, now. It returns the first key whose value differs, or "" if they are
-// equal.
+// Differs compares the expected state x with the handle's current state. It returns the key of the first value that
+// differs, or "" if the states are equal.
 func (x HandleExpectation) Differs(now HandleExpectation) string {
 	want, have := x.Dict(), now.Dict()
 	for _, key := range expectationKeys(want) {

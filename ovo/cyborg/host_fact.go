@@ -17,7 +17,7 @@ type HostFact struct{ Object }
 
 // Kinds of host facts.
 const (
-	// FactTopology is a pci.Topology. The conductor merges it with the stored one.
+	// FactTopology holds the host's pci.Topology. The conductor merges each new topology with the stored topology.
 	FactTopology = "topology"
 	// FactHandles is a list of [HandleStatus]. It is read-only.
 	FactHandles = "handles"
@@ -31,7 +31,7 @@ const MaxHostFactSize = 1 << 20
 // HostFacts holds the remotable methods of [HostFact]. Facts are encoded as JSON. If a call fails,
 // [IsHostFactsUnsupported] reports whether the conductor lacks support for that kind of fact.
 type HostFacts struct {
-	// Save stores a fact. It is idempotent, and the host need not have stored devices.
+	// Save stores a fact about a host. It is idempotent and also works for a host that has no stored devices.
 	Save func(ctx context.Context, host, kind, value string) error `ovo:"save(cls, context, hostname, kind, value)"`
 	// Read returns a fact.
 	Read func(ctx context.Context, host, kind string) (string, error) `ovo:"read(cls, context, hostname, kind)" reads:"only"`
@@ -45,10 +45,11 @@ type HandleStatus struct {
 	Held     bool   `json:"held"`
 	Instance string `json:"instance_uuid"`
 	ARQ      string `json:"arq_uuid"`
-	// Conflict describes another PCI function whose use prevents this handle from being assigned. It includes the
-	// reason and the user of that function.
+	// Conflict is set if the handle cannot be assigned because another PCI function is in use. The text gives the
+	// reason and says who uses that function.
 	Conflict string `json:"conflict"`
-	// Withheld means that units of the handle's provider are reserved because of conflicts or orphaned ARQs.
+	// Withheld means that some inventory of the handle's resource provider is reserved in Placement. The cause is a
+	// conflict or an orphaned ARQ.
 	Withheld bool `json:"withheld"`
 }
 
@@ -61,8 +62,8 @@ func (f HostFacts) Handles(ctx context.Context, host string) (handles []HandleSt
 	return handles, err
 }
 
-// HostFactStore is an optional interface of a [Store] that implements [HostFacts]. For a kind that it does not support,
-// it returns an error that matches [errors.ErrUnsupported].
+// HostFactStore is an optional interface that a [Store] implements to support [HostFacts]. For an unsupported kind of
+// fact, its methods return an error that matches [errors.ErrUnsupported].
 type HostFactStore interface {
 	SaveHostFact(ctx context.Context, host, kind, value string) error
 	HostFact(ctx context.Context, host, kind string) (string, error)

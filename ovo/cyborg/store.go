@@ -30,10 +30,11 @@ type AttachHandleReader interface {
 
 // AttachInfoUpdater rewrites the metadata of one attach handle for [AttachHandles].
 type AttachInfoUpdater interface {
-	// UpdateAttachInfo atomically replaces the attach_info of a handle if the handle still matches u.Expected. If it
-	// does not, or if it is allocated and u.RequireUnallocated is set, nothing is written and the error is a
-	// [*StaleHandleError]. An unknown handle returns a [*HandleNotFoundError]. The handle's uuid, ids and in_use never
-	// change, and an identical value is not rewritten.
+	// UpdateAttachInfo atomically replaces the attach_info of a handle. The handle must still match u.Expected. If
+	// u.RequireUnallocated is set, the handle must also be free. If either check fails, nothing is written and the
+	// error is a [*StaleHandleError]. An unknown handle causes a [*HandleNotFoundError].
+	//
+	// The handle's uuid, ids and in_use never change. The write is skipped if attach_info already has the new value.
 	UpdateAttachInfo(ctx context.Context, u AttachInfoUpdate) (*AttachHandleRow, error)
 }
 
@@ -58,14 +59,16 @@ type Store interface {
 
 // AttachInfoUpdate is a compare-and-swap update of an attach handle's metadata.
 type AttachInfoUpdate struct {
-	UUID               string            // attach handle UUID
-	Expected           HandleExpectation // the state that the caller read
-	AttachInfo         string            // the new value
-	RequireUnallocated bool              // fail if the handle is allocated; set when the effective "managed" value changes
+	UUID       string            // attach handle UUID
+	Expected   HandleExpectation // the state that the caller read
+	AttachInfo string            // the new value
+	// RequireUnallocated makes the update fail if the handle is allocated. Set it when the update changes the handle's
+	// managed mode.
+	RequireUnallocated bool
 }
 
-// HandleExpectation is the state of an attach handle and its topology as the caller read it. A handle is
-// allocated when InUse or Referenced.
+// HandleExpectation is the state of an attach handle and its topology at the time the caller read them. A handle counts
+// as allocated if InUse or Referenced is true.
 type HandleExpectation struct {
 	DeployableID   int64
 	DeployableName string

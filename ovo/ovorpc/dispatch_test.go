@@ -103,8 +103,8 @@ func TestOlderCallerOfAnInstanceMethod(t *testing.T) {
 	}
 }
 
-// TestFailuresPropagate checks that method errors, unknown methods, classes and versions, and wrong arguments reach the
-// caller and leave the object unchanged.
+// TestFailuresPropagate checks that errors reach the caller and leave the object unchanged. It covers a failing method,
+// wrong arguments, and an unknown method, class or version.
 func TestFailuresPropagate(t *testing.T) {
 	t.Parallel()
 	s := serve(t)

@@ -150,7 +150,8 @@ func thingExceptions() rpc.Exceptions {
 		})}
 }
 
-// served is a client of a server that has the current classes; calls counts its requests by operation.
+// served holds a client that is connected to a server with the current classes. The calls field counts the requests for
+// each operation.
 type served struct {
 	via   *ovorpc.Client
 	mu    sync.Mutex

@@ -116,8 +116,8 @@ func checkVersions(t testing.TB, r *ovo.Registry, c *ovo.Class, o ovo.Object) {
 	}
 }
 
-// Histories reports history entries that do not declare their effect on the fields. Without a rule, a new field would
-// be sent to older peers. Part and Members alone do not count as such a declaration.
+// Histories reports history entries that fail to declare how the fields changed. An undeclared new field would be sent
+// to older peers. An entry that has only [ovo.Part] or [ovo.Members] is reported too.
 func Histories(t testing.TB, r *ovo.Registry) {
 	t.Helper()
 	for _, name := range r.Names() {
@@ -135,7 +135,8 @@ func Histories(t testing.TB, r *ovo.Registry) {
 	}
 }
 
-// maybeNew returns the fields that version may have added: those without an Adds entry or an earlier Part.
+// maybeNew returns the fields that might be new in the given version. It leaves out fields that have an Adds entry or
+// an earlier Part entry.
 func maybeNew(d ovo.Definition, version string) []string {
 	earlier := func(p ovo.VersionPair) bool { return compareVersions(p.Own, version) < 0 }
 	var names []string

@@ -20,7 +20,8 @@ type biggerDisk struct {
 	Size ovo.Null[int64]   `ovo:"size"`
 }
 
-// A field was added without a new version. In a real test the expected map is written down and t is the *testing.T.
+// In this example, a field was added without a new version. A real test would hard-code the expected fingerprints and
+// pass its *testing.T.
 func ExampleCheck() {
 	before, err := ovo.NewRegistry(ovo.DefaultNamespace(), ovo.NewClass[disk]("Disk", ovo.History{ovo.V("1.0")}))
 	if err != nil {

@@ -79,8 +79,8 @@ const (
 	highs = 0x8080808080808080
 )
 
-// specialBytes sets the high bit of each quote, backslash, control or non-ASCII byte in a little-endian word. Only the
-// lowest set bit is reliable.
+// specialBytes examines eight bytes packed in a little-endian word. In the result, a byte's high bit marks a quote,
+// backslash, control character or non-ASCII byte. Only the lowest marked byte is reliable.
 func specialBytes(w uint64) uint64 {
 	quote := w ^ ones*'"'
 	slash := w ^ ones*'\\'

@@ -67,8 +67,8 @@ func collectViolations(result *jsonschema.EvaluationResult, at string, out *[]pc
 	}
 }
 
-// isApplicator reports whether a keyword only repeats failures of its subschemas,
-// which are among the details.
+// isApplicator reports whether a keyword fails only because one of its subschemas failed. The validation result lists
+// those failures separately.
 func isApplicator(keyword string) bool {
 	switch keyword {
 	case "properties", "$ref", "if", "then", "else":

@@ -103,9 +103,10 @@ func (r *reader) readID(name string) string {
 	return fmt.Sprintf("%04x", v)
 }
 
-// checkResponding verifies that the device is still on the bus. The vendor and device files are cached by the kernel,
-// so it reads the configuration header, which is all ones for an unresponsive device. (On a healthy virtual function
-// only the two IDs are all ones.) If the header is unreadable, the device is assumed to be present.
+// checkResponding verifies that the device is still on the bus. It reads the PCI configuration header, because the
+// kernel caches the vendor and device files. An unresponsive device returns 0xff for the whole header. A healthy
+// virtual function returns 0xff only for its vendor and device IDs. If the header is unreadable, the device is assumed
+// to be present.
 func (r *reader) checkResponding() {
 	if r.err != nil {
 		return
@@ -119,8 +120,8 @@ func (r *reader) checkResponding() {
 	}
 }
 
-// readClass reads the PCI class. On failure the class is unknown, so the class guard refuses the device if a rule
-// selects it.
+// readClass reads the PCI class. On failure it leaves the class unknown. A [pci.Selector] refuses such a device if a
+// rule matches the device.
 func (r *reader) readClass() pci.Class {
 	if r.err != nil {
 		return pci.Class{}

@@ -14,10 +14,11 @@
 //
 // # Hotplug and errors
 //
-// A scan skips a device, with a warning, if it disappears while being read (ENOENT, ENODEV or a dangling link), if its
-// domain is above ffff and so does not fit an attach handle, or if it has fallen off the bus (vendor or the whole
-// configuration header reads as ones). A virtual function is returned even if its parent is gone.
+// A scan skips a device with a warning in three cases. First, the device disappears while being read (ENOENT, ENODEV or
+// a dangling link). Second, its domain is above ffff and so does not fit an attach handle. Third, it has fallen off the
+// bus, so that its vendor file or its whole configuration header reads as all ones. A virtual function is returned even
+// if its parent is gone.
 //
-// Any other failure is an error, as is a bus/pci/devices that is missing, is empty or holds only dangling links. A
-// caller that mistook an unreadable host for an empty one would withdraw every free device.
+// Any other failure is an error. The scan also fails if bus/pci/devices is missing, is empty or holds only dangling
+// links. Returning an empty list in those cases would make the caller withdraw every free device.
 package sysfs

@@ -11,20 +11,23 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// ErrHung means that a read of a function, or of another function of its card, has not returned.
+// ErrHung means that a sysfs read is stuck, either on the requested PCI function or on another function of the same
+// card.
 var ErrHung = errors.New("the card does not respond")
 
-// Isolated returns a tree in which one faulty card cannot fail or block the reads of the others. A read that exceeds
-// timeout fails with [ErrHung], as do all reads of that card until it returns. Writes have no timeout.
+// Isolated returns a copy of f in which a faulty card does not affect reads from other cards. A read that exceeds
+// timeout fails with [ErrHung]. Further reads from the same card also fail until the stuck read returns. Writes have no
+// timeout.
 //
-// [FS.Scan] then skips hung and unreadable functions with a warning. Use [FS.Faults] to tell them from absent ones.
+// On the copy, [FS.Scan] skips hung and unreadable functions with a warning. Use [FS.Faults] to distinguish skipped
+// functions from absent functions.
 func (f FS) Isolated(timeout time.Duration) FS {
 	f.guard = &guard{timeout: timeout, hung: map[pci.Address]int{}, faults: map[pci.Address]fault{}}
 	return f
 }
 
-// Faults returns the functions that an [FS.Isolated] tree has failed to read since the given time, and their physical
-// functions.
+// Faults returns the read errors since the given time, by PCI function. An error of a virtual function is also listed
+// under its physical function. Only a tree returned by [FS.Isolated] records errors.
 func (f FS) Faults(since time.Time) map[pci.Address]error {
 	faults := map[pci.Address]error{}
 	if f.guard == nil {
@@ -44,7 +47,7 @@ type guard struct {
 	timeout time.Duration
 
 	mu     sync.Mutex
-	hung   map[pci.Address]int // overdue reads by card
+	hung   map[pci.Address]int // number of stuck reads on each card
 	faults map[pci.Address]fault
 }
 
@@ -53,7 +56,9 @@ type fault struct {
 	at  time.Time
 }
 
-// findCard returns the physical function of a, or a itself. Reading a link does not access the hardware.
+// findCard returns the address that identifies a function's card. For a virtual function, this is the address of its
+// physical function. Any other address is returned unchanged. findCard only reads a symbolic link, so it does not
+// access the hardware.
 func (f FS) findCard(a pci.Address) pci.Address {
 	target, _ := withRoot(f, func(root directory) (string, error) { return root.link(path.Join(devicesDir, a.String(), "physfn")) })
 	if parent, err := pci.ParseAddress(path.Base(target)); err == nil {
@@ -92,8 +97,8 @@ func withRoot[T any](f FS, read func(root directory) (T, error)) (none T, err er
 	return read(root)
 }
 
-// readFunction runs a read of function a, under the guard if the tree has one. The kernel cannot cancel a sysfs read, so
-// an overdue one keeps its goroutine until it returns.
+// readFunction calls read for the PCI function at the given address. In an isolated tree, the call has a timeout. The
+// kernel cannot cancel a sysfs read, so after a timeout the goroutine lives on until the read returns.
 func readFunction[T any](f FS, a pci.Address, read func(root directory) (T, error)) (none T, _ error) {
 	if f.guard == nil {
 		return withRoot(f, read)
@@ -122,7 +127,8 @@ func readFunction[T any](f FS, a pci.Address, read func(root directory) (T, erro
 	return none, ErrHung
 }
 
-// scanIsolated reads one function. A permission error is no fault of the card and still fails the scan.
+// scanIsolated reads one PCI function and records a fault if the read fails. A permission error is not caused by the
+// card, so it fails the whole scan instead.
 func (f FS) scanIsolated(name string, a pci.Address) scanResult {
 	result, err := readFunction(f, a, func(root directory) (r scanResult, err error) {
 		r.device, r.warnings, err = readDevice(root, devicesDir+"/"+name, a)

@@ -33,9 +33,12 @@ type FS struct {
 // New returns the sysfs tree at root, which is "/sys" or a directory with the same layout. It opens no files.
 func New(root string) FS { return FS{root: root, open: openDirectory} }
 
-// Scan reads all PCI functions in ascending address order. Each skipped device gets a warning; devices in domains above
-// ffff share one. The error names the file. It matches [ErrNoDevices] if the tree lists no device, and [ErrUnreadable]
-// if every device in a supported domain was skipped. Errors are transient: the next scan may succeed.
+// Scan reads all PCI functions in ascending address order. It returns a warning for each skipped device. All devices in
+// domains above ffff are covered by a single warning.
+//
+// An error includes the name of the file. The error matches [ErrNoDevices] if the tree lists no device. It matches
+// [ErrUnreadable] if every device in a supported domain was skipped. Errors are transient, so the next scan might
+// succeed.
 func (f FS) Scan() ([]pci.Device, []pci.Warning, error) {
 	devices, warnings, err := f.scan()
 	if err != nil {

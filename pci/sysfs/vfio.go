@@ -12,10 +12,12 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// IsOpenInVFIO reports whether a process, such as a guest, has a function's VFIO group open. root is the mount point of
-// sysfs; the group files are expected in dev/vfio beside it. An error means that the answer is unknown.
+// IsOpenInVFIO reports whether a process, such as a guest, has opened the VFIO group of a PCI function. The root
+// argument is the mount point of sysfs. The group files must be in root/../dev/vfio. An error means that the answer is
+// unknown.
 //
-// A group can be opened only once, and the check briefly opens it. Do not check a function whose guest may be starting.
+// The check briefly opens the group, and only one process can have a group open at a time. Do not call IsOpenInVFIO
+// while a guest that uses the function might be starting.
 func IsOpenInVFIO(root string, a pci.Address) (bool, error) {
 	devices := filepath.Join(root, "bus", "pci", "devices")
 	target, err := os.Readlink(filepath.Join(devices, a.String(), "driver"))

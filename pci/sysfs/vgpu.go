@@ -14,8 +14,9 @@ type AttributeReader interface {
 	Attribute(a pci.Address, name string) (string, error)
 }
 
-// ReadVGPUTypes returns a copy of devices with VGPUType set on NVIDIA virtual functions, and a warning for each type
-// that cannot be read. [FS.Scan] omits the types, because reading one calls into the vendor's driver.
+// ReadVGPUTypes returns a copy of devices in which NVIDIA virtual functions have VGPUType set. It also returns a
+// warning for each unreadable type. [FS.Scan] does not read vGPU types, because each read calls into the vendor's
+// driver.
 func ReadVGPUTypes(tree AttributeReader, devices []pci.Device) ([]pci.Device, []pci.Warning) {
 	var warnings []pci.Warning
 	devices = slices.Clone(devices)

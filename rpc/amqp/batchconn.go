@@ -9,9 +9,11 @@ import (
 // maxHeld is the maximum number of bytes that a batchConn buffers.
 const maxHeld = 64 << 10
 
-// batchConn wraps the socket of a connection. It sets a write deadline; otherwise a write to a stalled network would
-// block for minutes while holding the library's locks. It also combines the frames written between beginBatch and
-// endBatch into one write, because a write costs both ends more than processing a message.
+// batchConn wraps the socket of a connection and adds a write deadline. Without the deadline, a stalled write would
+// hold the AMQP library's locks for minutes.
+//
+// batchConn also combines all frames between beginBatch and endBatch into one socket write. For both client and broker,
+// a socket write costs more than processing a message.
 type batchConn struct {
 	net.Conn
 	timeout time.Duration
@@ -61,8 +63,8 @@ func (p *batchConn) flush() error {
 	return err
 }
 
-// write writes to the socket unless an earlier write failed. Setting the deadline costs a tenth of a write, so it is
-// renewed only after a quarter of the timeout.
+// write writes to the socket unless an earlier write failed. It renews the write deadline only after a quarter of the
+// timeout has passed, because each renewal adds about 10% to the cost of a write.
 func (p *batchConn) write(b []byte) (n int, err error) {
 	if p.failed != nil {
 		return 0, p.failed

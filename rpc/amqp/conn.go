@@ -193,7 +193,8 @@ func explainLogin(err error, c *resolvedConfig, host Host) error {
 	if !ok {
 		return err
 	}
-	if errors.Is(err, amqp091.ErrVhost) { // the library reports ErrVhost when the socket closes; a real refusal carries the broker's reason
+	// The library also reports ErrVhost if the socket merely closes. A real refusal includes the broker's reason.
+	if errors.Is(err, amqp091.ErrVhost) {
 		return fmt.Errorf("open virtual host %q: %w", c.url.VHost, errLost)
 	}
 	user, option := fmt.Sprintf("user %q", host.User), "transport_url"

@@ -35,8 +35,8 @@ func parseArguments(text string) amqp091.Table {
 	return args
 }
 
-// TestIntegrationDeclarations checks that for each recorded option set, redeclaring this transport's queues and
-// exchanges with Python's flags causes no mismatch.
+// TestIntegrationDeclarations checks that this transport declares queues and exchanges with the same flags as Python.
+// For each recorded set of options, the test redeclares them with Python's flags and expects the broker to accept that.
 func TestIntegrationDeclarations(t *testing.T) {
 	var file struct {
 		Cases []struct {
@@ -107,8 +107,9 @@ func testQueueName(name, topic string) (string, bool) {
 	return "", false
 }
 
-// TestIntegrationExchangeOfOtherDurability checks that an existing control exchange is used unchanged. Once it is
-// deleted, as a broker restart does to a non-durable exchange, it is redeclared from the options.
+// TestIntegrationExchangeOfOtherDurability checks that an existing control exchange is used unchanged. The test then
+// deletes the exchange to imitate a broker restart. The transport must redeclare the exchange with the configured
+// options.
 func TestIntegrationExchangeOfOtherDurability(t *testing.T) {
 	tr, exchange := newTransportWithTick(t, amqp.Options{Durable: true}, time.Second)
 	ch := rawChannel(t)

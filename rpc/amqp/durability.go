@@ -2,9 +2,9 @@ package amqp
 
 import "fmt"
 
-// isDurable reports whether to declare q as durable. It follows the options unless the existing control exchange is not
-// durable. oslo.messaging then declares non-durable queues, and this transport must match to share them.
-// [consumer.flipDurability] inverts the result.
+// isDurable reports whether to declare q as durable. Normally the options decide. However, if the existing control
+// exchange is non-durable, oslo.messaging declares non-durable queues. This transport does the same, so that both can
+// share the queues. The result is inverted for a queue that [consumer.flipDurability] has marked.
 func (k *consumer) isDurable(q queue) bool {
 	wanted := q.Durable && (hasType(q) || !k.link.volatile)
 	return wanted != k.flipped[q.Name]

@@ -37,7 +37,7 @@ type link struct {
 	// adopt is set if the control exchange exists with a different durability. As in oslo.messaging, the existing
 	// exchange is then used unchanged.
 	adopt bool
-	// volatile is set if the adopted exchange is not durable although the options ask for durability.
+	// volatile is set if the options ask for durability but the existing control exchange is non-durable.
 	volatile bool
 
 	mu         sync.Mutex
@@ -147,7 +147,8 @@ func (l *link) runConnection(ctx context.Context, host Host, reset func()) (up t
 	return time.Since(since), err
 }
 
-// declareExchange declares an exchange. For an adopted control exchange, it only checks that the exchange exists.
+// declareExchange declares an exchange. If the link reuses an existing control exchange (see the adopt field), it only
+// checks that the exchange exists.
 func (l *link) declareExchange(c *conn, x exchange) error {
 	if l.adopt && x.Name == l.config.ControlExchange {
 		return c.channel.ExchangeDeclarePassive(x.Name, x.Kind, x.Durable, x.AutoDelete, false, false, nil)

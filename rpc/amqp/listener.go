@@ -24,9 +24,11 @@ type listener struct {
 	queues   []queue
 	prefetch int
 	receiver rpc.Receiver
-	batch    int            // number of messages per acknowledgement; 0 disables batching, which is safe only for replies
-	offset   int64          // next offset in the fanout stream; 0 means its last message
-	failed   map[string]int // consecutive failed declarations, by queue
+	// batch is the number of messages per acknowledgement. Batching is safe only for replies, so batch is 0 (disabled)
+	// for requests.
+	batch  int
+	offset int64          // next offset to read from the fanout stream; 0 starts at the stream's last message
+	failed map[string]int // consecutive failed declarations, by queue
 	// flipped holds the queues whose durability [consumer.flipDurability] has inverted.
 	flipped map[string]bool
 }
@@ -75,7 +77,7 @@ type consumer struct {
 	conn       *conn
 	deliveries [maxQueues]<-chan amqp091.Delivery
 	flush      <-chan time.Time // fires when the batch is due; nil if the batch is empty
-	unacked    int              // replies settled and not yet acknowledged
+	unacked    int              // number of processed replies that await acknowledgement
 	lastTag    uint64           // delivery tag of the latest unacknowledged reply
 }
 
@@ -124,8 +126,8 @@ func (k *consumer) start() error {
 
 var errCancelled = errors.New("the broker cancelled the consumer: its queue was deleted")
 
-// consume passes deliveries to the receiver. It cannot notice a lost connection while the receiver blocks, so the
-// receiver gets the delivering context, which is cancelled with the connection.
+// consume passes deliveries to the receiver. While the receiver blocks, consume cannot notice a lost connection. The
+// receiver therefore gets a context that is cancelled when the connection is lost.
 func (k *consumer) consume(ctx, delivering context.Context) error {
 	tick := time.NewTicker(k.link.config.Tick)
 	defer tick.Stop()
@@ -211,8 +213,8 @@ func (k *consumer) advanceOffsetOnSettle(offset int64, settle func(bool) error) 
 	}
 }
 
-// settleFunc returns the Settle function for a delivery. It acknowledges requests immediately and replies in batches.
-// Receivers call it before Deliver returns.
+// settleFunc returns the Settle function for a delivery. Requests are acknowledged immediately, and replies are
+// acknowledged in batches. Receivers call the function before Deliver returns.
 func (k *consumer) settleFunc(tag uint64) func(bool) error {
 	return func(ok bool) error {
 		switch {

@@ -9,9 +9,11 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 )
 
-// MismatchError reports an exchange or queue that exists on the broker with different properties. It appears in
-// [Transport.Health] and the log, and the link retries until an operator fixes it. If the mismatch concerns a fanout
-// exchange or another exchange besides the control exchange, messages to it fail with this error and the link stays up.
+// MismatchError reports that an exchange or queue already exists on the broker with different properties. The error
+// appears in [Transport.Health] and in the log. The connection is retried until an operator fixes the mismatch.
+//
+// Exchanges other than the control exchange, such as fanout exchanges, are treated differently. Messages to such an
+// exchange fail with this error, and the connection stays up.
 type MismatchError struct {
 	Object string // "exchange 'cyborg'" or "queue 'cyborg-agent'"
 	Field  string // "durable", "x-expires", …
@@ -93,8 +95,8 @@ func asAccessError(err error) *AccessError {
 // missingExchange returns the exchange that err reports as missing, or "".
 func missingExchange(err error) string { return refusedExchange(err, amqp091.NotFound) }
 
-// asRefusal returns err, as a [*MismatchError] if possible, when the broker refused one operation and closed only the
-// channel. It returns nil for connection errors.
+// asRefusal checks whether the broker refused a single operation and closed only the channel. If so, it returns err,
+// converted to a [*MismatchError] where possible. It returns nil for connection errors.
 func asRefusal(err error) error {
 	if mismatch := asMismatch(err); mismatch != nil {
 		return mismatch

@@ -33,8 +33,9 @@ type Options struct {
 	QueueManager bool
 	Hostname     string // hostname, for QueueManager
 	ProcessName  string // processname, for QueueManager
-	Prefetch     int    // rabbit_qos_prefetch_count on every consumer; 0 = rpc.Source.Prefetch
-	Compression  string // kombu_compression: "" or "gzip"
+	// Prefetch is rabbit_qos_prefetch_count and applies to every consumer. If it is 0, rpc.Source.Prefetch is used.
+	Prefetch    int
+	Compression string // kombu_compression: "" or "gzip"
 
 	// Heartbeat is heartbeat_timeout_threshold: a connection that is silent for this long is considered lost. 0 means
 	// 60 s. The AMQP library cannot disable heartbeats, so a negative value uses the broker's setting (60 s by
@@ -49,12 +50,19 @@ type Options struct {
 	// rpc.ServerConfig.ReplyRetry. 0 means 60 s; a negative value disables retries.
 	ReplyRetry time.Duration
 
-	Login      string // rabbit_login_method: "" or AMQPLAIN, PLAIN, EXTERNAL
-	TLS        bool   // ssl
-	TLSVersion string // ssl_version: the minimum, case-insensitive; "", SSLv23 and older versions mean TLSv1_2
-	KeyFile    string // ssl_key_file; "" = CertFile holds the key too
-	CertFile   string // ssl_cert_file
-	// CAFile is ssl_ca_file. With it the broker's certificate and name are verified; without it TLS only encrypts.
+	// Login is rabbit_login_method. Valid values are AMQPLAIN (the default), PLAIN and EXTERNAL.
+	Login string
+	// TLS is the ssl option, which enables TLS.
+	TLS bool
+	// TLSVersion is ssl_version, the minimum TLS version. The value is case-insensitive and defaults to TLSv1_2.
+	// SSLv23, TLSv1 and TLSv1_1 are treated as TLSv1_2.
+	TLSVersion string
+	// KeyFile is ssl_key_file. If it is empty, the key is read from CertFile.
+	KeyFile string
+	// CertFile is ssl_cert_file, the client certificate.
+	CertFile string
+	// CAFile is ssl_ca_file. If it is set, the broker's certificate and host name are verified. Otherwise the
+	// connection is encrypted without verification.
 	CAFile string
 }
 

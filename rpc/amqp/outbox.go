@@ -15,7 +15,7 @@ import (
 const outboxLimit = 1 << 16
 
 // item is a message being sent. It has exactly one owner at a time: the outbox, the writer, the settler or the resend
-// list. The owner completes it or passes it on.
+// list. The owner either reports the item's outcome or hands the item to the next owner.
 type item struct {
 	rpc.Message
 	ctx      context.Context

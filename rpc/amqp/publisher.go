@@ -16,7 +16,8 @@ import (
 // maxUnconfirmed is the maximum number of published messages that await confirmation.
 const maxUnconfirmed = 1024
 
-// maxName is the maximum length of an AMQP name in bytes. A client may send a longer reply queue name.
+// maxName is the maximum length of an AMQP name in bytes. Reply queue names come from clients and can exceed this
+// limit.
 const maxName = 255
 
 // publisher sends all messages over one connection. The link's goroutine writes them, and a second goroutine (the
@@ -28,7 +29,7 @@ type publisher struct {
 	done   chan struct{} // closed when the link has ended
 
 	// The following fields are owned by the link's goroutine and outlive a session.
-	head   *item   // undelivered message whose publish failed; sent first
+	head   *item   // message whose publish failed; the next connection sends it first
 	resend []*item // unconfirmed messages that allow a resend or were definitely not delivered
 	// refused holds the broker's last refusal for each exchange, so that each reason is logged once.
 	refused map[string]error
@@ -273,8 +274,8 @@ func (w *writer) send(ctx context.Context, i *item) error {
 	return nil
 }
 
-// reserveSlot waits until fewer than maxUnconfirmed messages are outstanding. The broker may never confirm them, so it
-// also returns when the channel closes or ctx is done.
+// reserveSlot waits until fewer than maxUnconfirmed messages await confirmation. The confirmations might never arrive,
+// so reserveSlot also returns when the channel closes or ctx is done.
 func (w *writer) reserveSlot(ctx context.Context) error {
 	select {
 	case w.settler.slots <- struct{}{}:

@@ -16,9 +16,11 @@ import (
 // requeueUnconfirmed requeues or fails each message that a lost connection left unconfirmed. A message that exceeds the
 // broker's size limit or targets a forbidden exchange fails, because it would close the next connection too.
 //
-// The broker processes messages in order. The refused message and all later ones were definitely not delivered, so they
-// are resent unless they would be refused again. An error about an exchange does not identify the message; only the
-// last message to that exchange is known to be undelivered. The next connection declares a missing exchange first.
+// The broker processes messages in order. If it refuses a message, that message and all later messages are undelivered.
+// They are resent, except for any that the broker would refuse again.
+//
+// An error about an exchange does not say which message was refused. Of the messages to that exchange, only the last is
+// certain to be undelivered. If the exchange was missing, the next connection declares it before resending.
 func (p *publisher) requeueUnconfirmed(unsettled []*item, cause error) {
 	again := p.resend
 	p.resend = nil

@@ -9,8 +9,8 @@ const (
 	defaultTransientTTL = 1800 * time.Second
 	kindTopic           = "topic"
 	kindFanout          = "fanout"
-	// streamOffset names both the basic.consume argument that sets where to start reading a stream and the header that
-	// holds a message's offset.
+	// streamOffset is a key with two uses. As an argument of basic.consume, it sets where to start reading a stream. As
+	// a message header, it holds the message's offset.
 	streamOffset = "x-stream-offset"
 )
 
@@ -28,7 +28,8 @@ type queue struct {
 	Arguments map[string]any
 	// Consume holds the arguments of basic.consume.
 	Consume map[string]any
-	// Exchange is declared before the queue, which is bound to it with Key; nil for reply queues.
+	// Exchange is declared first, and the queue is then bound to it with the routing key Key. Exchange is nil for reply
+	// queues.
 	Exchange *exchange
 	Key      string
 	// Owned marks a queue that is private to its listener and is deleted when the listener stops.

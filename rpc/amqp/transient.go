@@ -8,9 +8,10 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 )
 
-// TransientQueueError reports that the broker refused a queue because it is neither durable nor exclusive, which is
-// oslo.messaging's default. RabbitMQ refuses such queues from version 4.3, and earlier versions can be configured to.
-// The error appears in [Transport.Health] and the log, and the link retries until an operator fixes it.
+// TransientQueueError reports that the broker refused a transient queue, meaning a queue that is neither durable nor
+// exclusive. oslo.messaging declares such queues by default. RabbitMQ 4.3 and later refuse them, and earlier versions
+// can be configured to refuse them. The error appears in [Transport.Health] and in the log. The connection is retried
+// until an operator fixes the configuration.
 type TransientQueueError struct {
 	Queue string
 	// Options lists the [oslo_messaging_rabbit] settings still needed to make all queues durable.

@@ -15,7 +15,8 @@ import (
 type URL struct {
 	// Scheme is in lower case; only "rabbit" can be opened.
 	Scheme string
-	// Hosts are the brokers in order; none means localhost with user and password guest.
+	// Hosts lists the brokers in order. If it is empty, the transport connects to localhost with "guest" as user and
+	// password.
 	Hosts []Host
 	// VHost is the virtual host, "/" when the URL names none.
 	VHost string
@@ -113,8 +114,8 @@ func parseHost(part string) (Host, error) {
 	return host, nil
 }
 
-// hasValidName reports whether the name is an IP address or has no colon. Any other name may be a misparsed
-// user:password.
+// hasValidName reports whether the host name is plausible. Only an IP address can contain a colon. Any other name with
+// a colon is probably a misparsed user:password.
 func (h Host) hasValidName() bool {
 	_, err := netip.ParseAddr(h.Name)
 	return err == nil || !strings.Contains(h.Name, ":")

@@ -44,8 +44,8 @@ func TestBlockedWriterFlushesBatch(t *testing.T) {
 	})
 }
 
-// TestWriterWithFullWindowStillStops checks that a writer that waits for confirmations still notices an alarm, and that
-// it stops on close and keeps its unsent message.
+// TestWriterWithFullWindowStillStops blocks a writer on outstanding confirmations. The writer must still notice a
+// broker alarm. On close, it must stop and keep its unsent message.
 func TestWriterWithFullWindowStillStops(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -122,8 +122,9 @@ func (ackingReceiver) Listening(bool) {}
 
 func (ackingReceiver) Deliver(_ context.Context, d rpc.Delivery) { _ = d.Settle(true) }
 
-// TestRequeueAfterOversizedMessage checks that unconfirmed messages are resent only if they allow it or were definitely
-// not delivered. They keep their order and precede older resends. The oversized message and all others fail.
+// TestRequeueAfterOversizedMessage checks which unconfirmed messages are resent after the broker refuses an oversized
+// message. A message is resent if it allows resending or was definitely not delivered. These messages keep their order
+// and go to the front of the resend list. All remaining messages fail, including the oversized one.
 func TestRequeueAfterOversizedMessage(t *testing.T) {
 	t.Parallel()
 	config, err := Config{}.resolve()

@@ -31,7 +31,8 @@ func (s *charSet) union(o charSet) {
 	s.upper |= o.upper
 }
 
-// mask returns the set as a bit mask of hexadecimal digits. Only A-F case-fold to such digits.
+// mask returns the set as a bit mask with one bit per hexadecimal digit. For case-insensitive matching, only the
+// letters A-F need to be folded.
 func (s charSet) mask(flags flagSet) uint16 {
 	if flags.ignoreCase {
 		return s.lower | s.upper

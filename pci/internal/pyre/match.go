@@ -2,7 +2,8 @@ package pyre
 
 import "errors"
 
-// Backtracking limits, far above the needs of any useful pattern: total steps across all subjects, and recursion depth.
+// These constants limit backtracking: the total number of steps for all input strings, and the recursion depth. Useful
+// patterns stay far below both limits.
 const (
 	maxSteps        = 500_000
 	stepsPerSubject = 128
@@ -256,8 +257,9 @@ func (m *Matcher) matchGroup(n *term, pos int, next func(int) bool) bool {
 	return ok
 }
 
-// hasMatched reports whether a group has matched. As in Python, a group reopened by a repetition keeps its previous
-// end, so it counts as matched if the new iteration starts there.
+// hasMatched reports whether a capturing group has matched. When a repetition enters the group again, the group keeps
+// its previous end position, as in Python. The group still counts as matched if the new iteration starts at that
+// position.
 func (m *Matcher) hasMatched(group int) bool {
 	return m.begins[group] >= 0 && m.ends[group] >= m.begins[group]
 }

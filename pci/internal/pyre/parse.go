@@ -10,9 +10,8 @@ type flagSet struct {
 	ignoreCase, verbose bool
 }
 
-// parser is a recursive descent parser of Python's syntax. Methods report
-// errors by panicking with an *Error, which Parse recovers: nearly every line can
-// fail.
+// parser is a recursive descent parser for Python's regular expression syntax. Because nearly every line can fail, its
+// methods report errors by panicking with an *Error. Parse recovers from the panic.
 type parser struct {
 	tokens *tokenizer
 	flags  flagSet // global flags
@@ -29,8 +28,8 @@ type parser struct {
 	depth      int
 }
 
-// Parse reads a pattern. The error is an [*Error] and means that Python refuses the pattern too, with one exception:
-// \N{NAME} is known here for ASCII characters only.
+// Parse parses a pattern. It returns an [*Error] for patterns that Python rejects. Unlike Python, it also rejects
+// \N{NAME} for non-ASCII characters.
 func Parse(pattern string) (re *Pattern, err error) {
 	defer func() {
 		if r := recover(); r != nil {

@@ -16,8 +16,8 @@ import (
 // directories are implied.
 type Tree map[string]Node
 
-// Node is one entry of a tree: a link when Link is set, else a directory when
-// Dir is set, else a file with Content.
+// Node is one entry of a tree. If Link is set, the node is a symbolic link. Otherwise it is a directory if Dir is set,
+// or a file that holds Content.
 type Node struct {
 	Dir     bool
 	Link    string

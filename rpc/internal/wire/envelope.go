@@ -40,8 +40,8 @@ func (s *scratch) release() {
 	}
 }
 
-// wrapEnvelope wraps message in the envelope. message must lack its closing brace; more is already escaped text to
-// insert before that brace.
+// wrapEnvelope wraps a JSON message in the envelope. Pass the message without its closing brace. wrapEnvelope appends
+// the text in more, which must already be escaped, and then adds the brace.
 func wrapEnvelope(message, more []byte) ([]byte, error) {
 	dst := make([]byte, 0, len(opening)+len(message)+len(message)/4+len(more)+16)
 	dst, err := pyjson.AppendBytes(append(dst, opening...), message)
