@@ -21,8 +21,8 @@ type Command struct {
 	MinArgs, MaxArgs int
 	// Flags are accepted by the command and its sub-commands.
 	Flags []config.Option
-	// UsageCode and FlagCode are the exit codes for a wrong argument and a wrong flag. Zero inherits the parent's code,
-	// or 2 at the root.
+	// UsageCode is the exit code for an invalid argument, and FlagCode is the exit code for an invalid flag. A code of
+	// zero is inherited from the parent command. The root command defaults to 2.
 	UsageCode, FlagCode int
 	// Run runs the command. It is nil for a command that only groups others. An error exits with code 1 unless it is an
 	// *[ExitError] or comes from [Usagef].
@@ -44,7 +44,8 @@ func BoolFlag(name, help string) config.Option {
 	return config.Option{Group: flagGroup, Name: name, Flag: name, Kind: config.Bool, Default: false, Help: help}
 }
 
-// OutputFlags declares -o and --json. The first format is the default; without any, the formats are table and json.
+// OutputFlags declares -o and --json. The first format is the default. If no formats are given, table and json are
+// used.
 func OutputFlags(formats ...string) []config.Option {
 	if len(formats) == 0 {
 		formats = []string{"table", "json"}

@@ -44,8 +44,8 @@ func (t *tree) addNode(c Command, path []string) (*cobra.Command, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Cobra offers shell completion only for runnable commands, so set a placeholder. execute overrides it by setting
-	// RunE on the selected command.
+	// Cobra offers shell completion only for runnable commands, so give every command an empty Run function. The
+	// selected command later gets a RunE function, which takes precedence.
 	command := &cobra.Command{Use: c.Use, Short: c.Short, Run: func(*cobra.Command, []string) {}}
 	if err := addFlagCompletion(command, schema.Options()); err != nil {
 		return nil, err

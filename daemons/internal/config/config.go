@@ -158,8 +158,8 @@ func (c *Config) Check() error {
 	return errors.Join(problems...)
 }
 
-// CheckAll joins the errors of [Config.Check] and of extra, which may be nil. Inside extra, options with invalid values
-// appear unset.
+// CheckAll runs [Config.Check] and the optional function extra, and joins their errors. Options with invalid values
+// appear unset to that function.
 func (c *Config) CheckAll(extra func(*Config) error) error {
 	problems := c.Check()
 	if extra != nil {
@@ -183,9 +183,9 @@ func (c *Config) Files() []string {
 // Warnings returns one warning per deprecated name in use, worded as in oslo.config.
 func (c *Config) Warnings() []string { return slices.Clone(c.warnings) }
 
-// Ignored returns warnings about settings that have no effect: duplicate values (other than those in
-// [Config.Overridden]), joined list items cleared by an empty value, and unknown names in the daemons' sections, with a
-// suggested correction. Secrets are masked.
+// Ignored returns warnings about settings that have no effect. The warnings cover duplicate values, list items that an
+// empty value cleared, and unknown names in the daemons' sections. Warnings about unknown names suggest a correction.
+// Values that a later file replaces are listed by [Config.Overridden] instead. Secrets are masked.
 func (c *Config) Ignored() []string { return slices.Clone(c.ignored) }
 
 // Overridden describes the values that a later file replaces, which is normal for layered files. Secrets are masked.

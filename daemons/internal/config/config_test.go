@@ -49,8 +49,8 @@ func TestDefaultsAreValid(t *testing.T) {
 	}
 }
 
-// TestOldAndNewNameTogether checks that values under both names of device_spec are used, the deprecated ones first,
-// with one warning.
+// TestOldAndNewNameTogether sets device_spec under both its current and its deprecated name. All values must be used,
+// starting with those under the deprecated name, and there must be one warning.
 func TestOldAndNewNameTogether(t *testing.T) {
 	t.Parallel()
 	c, err := read1(t, "[PCI]\npassthrough_whitelist = o1\ndevice-spec = n1\npassthrough_whitelist = o2\n")

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestDeploymentToolFilesLoadCleanly checks that files from DevStack, kolla-ansible, Debian, Kubernetes charts and
-// operators, and a file shared with Nova, cause no unknown-name warnings.
+// TestDeploymentToolFilesLoadCleanly checks that real configuration files cause no warnings about unknown names. The
+// files come from DevStack, kolla-ansible, Debian, and Kubernetes charts and operators. One file is shared with Nova.
 func TestDeploymentToolFilesLoadCleanly(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("testdata/deployments/*.conf")

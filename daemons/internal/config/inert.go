@@ -17,8 +17,8 @@ func (c *Config) WithoutEffect() []string {
 	return out
 }
 
-// Replaced returns the warnings in [Config.Ignored] about unsupported options that an operator may rely on, mostly
-// logging options.
+// Replaced returns a subset of [Config.Ignored]: the warnings about unsupported options that an operator might rely on.
+// Most of these are logging options.
 func (c *Config) Replaced() []string {
 	var out []string
 	for i := range c.schema.options {
@@ -27,7 +27,7 @@ func (c *Config) Replaced() []string {
 	return out
 }
 
-// isSetButInert reports whether an option without effect is set to a non-default value.
+// isSetButInert reports whether the daemons ignore option i and the operator has changed it from its default.
 func (c *Config) isSetButInert(i int) bool {
 	d, found := c.schema.options[i], c.resolved[i].found
 	if !d.Inert || d.Foreign || len(found) == 0 {
@@ -48,7 +48,8 @@ func (c *Config) describeSetting(i int) string {
 	return fmt.Sprintf("option %s at %s", c.schema.options[i].name, found[len(found)-1].origin)
 }
 
-// inertWarnings returns a warning if an unsupported option with an Instead hint is set.
+// inertWarnings returns a warning if option i is set but unsupported. Only options with an [Option.Instead] hint get a
+// warning.
 func (c *Config) inertWarnings(i int) []string {
 	if d := c.schema.options[i]; d.Instead != "" && c.isSetButInert(i) {
 		return []string{c.describeSetting(i) + " has no effect here: " + d.Instead}

@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// findJoined returns every occurrence of a joined list in increasing precedence: files in line order, under any of the
-// option's names, then the command line, then the environment. An empty variable is ignored, because container
-// templates often leave variables empty and that must not clear an exclude list.
+// findJoined returns every occurrence of an [Option.Joined] list, under its current or deprecated names. Occurrences in
+// files come first, in line order, followed by the command line and the environment. An empty environment variable is
+// ignored. Container templates often leave variables empty, which must not clear an exclude list.
 func (c *Config) findJoined(d declared) []setting {
 	var out []setting
 	for _, l := range c.layers {
@@ -58,7 +58,8 @@ func (c *Config) convertJoined(d declared, r *resolved) (any, error) {
 	return values, nil
 }
 
-// clearedItemWarnings warns about items that an empty value cleared and that were not added again.
+// clearedItemWarnings warns about list items that were removed by a later empty value. Items that were added again get
+// no warning.
 func (d declared) clearedItemWarnings(r resolved) []string {
 	var out []string
 	for _, c := range r.cleared {

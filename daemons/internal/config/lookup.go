@@ -2,7 +2,7 @@ package config
 
 import "slices"
 
-// sections returns the sections that have at least one non-foreign option.
+// sections returns the sections that contain Cyborg's own options, as opposed to only [Option.Foreign] options.
 func (s *Schema) sections() []string {
 	var out []string
 	for _, d := range s.options {
@@ -13,8 +13,8 @@ func (s *Schema) sections() []string {
 	return out
 }
 
-// namesIn returns a section's option names, including deprecated ones. Critical options come first, so that an
-// ambiguous typo is matched to them.
+// namesIn returns a section's option names, including deprecated ones. Critical options ([Option.Decides]) come first,
+// so that they are preferred when a typo resembles several names.
 func (s *Schema) namesIn(section string) []string {
 	var first, then []string
 	for _, d := range s.options {

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// NameError reports a likely misspelling of a critical option or section ([Option.Decides]) that is not set under its
-// correct name.
+// NameError reports a likely misspelling of a critical option ([Option.Decides]) or of its section. The error occurs
+// only if the correctly spelled option is unset.
 type NameError struct {
 	// Name is the name as written. Name.Option is empty for a section.
 	Name Name
@@ -24,8 +24,8 @@ func (e *NameError) Error() string {
 		"correct the name or remove it", e.Name.describe(), joinOrigins(e.Places), e.Name.didYouMean(e.Meant))
 }
 
-// CheckNames returns a joined *[NameError] for each misspelling that must prevent startup. If sections are given, it
-// includes only errors whose suggested name is in one of them.
+// CheckNames returns a joined *[NameError] for each misspelling that must prevent startup. If sections are given, only
+// misspellings of names in those sections are returned.
 func (c *Config) CheckNames(sections ...string) error {
 	var problems []error
 	for _, e := range c.misspelt {

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestMisspelledCriticalNameIsError covers names one edit away from a critical option that is not set.
+// TestMisspelledCriticalNameIsError covers one-character typos in the name of a critical option, while the correct name
+// is unset.
 func TestMisspelledCriticalNameIsError(t *testing.T) {
 	t.Parallel()
 	for text, says := range map[string]string{
@@ -102,8 +103,8 @@ func TestHarmlessMisspellingIsWarning(t *testing.T) {
 	}
 }
 
-// TestCorrectNameElsewhereAllowsStart checks that a typo is tolerated if any file sets the option. The environment also
-// suffices, except for joined lists.
+// TestCorrectNameElsewhereAllowsStart checks that a typo is tolerated if any file also sets the option under its
+// correct name. Setting the option in the environment has the same effect, except for [Option.Joined] lists.
 func TestCorrectNameElsewhereAllowsStart(t *testing.T) {
 	t.Parallel()
 	wrong := "[databse]\nconnection = x\n"
@@ -134,7 +135,7 @@ func TestCheckNamesOfSections(t *testing.T) {
 	}
 }
 
-// TestSectionNamedByAuthSection checks that such a section is never treated as a typo.
+// TestSectionNamedByAuthSection checks that a section named by auth_section is never treated as a typo.
 func TestSectionNamedByAuthSection(t *testing.T) {
 	t.Parallel()
 	c := readFiles(t, map[string]string{"a.conf": "[nova]\nauth_section = nova2\n[nova2]\nauth_url = http://k\n"})

@@ -64,14 +64,15 @@ type Option struct {
 	// Inert options belong to Python Cyborg and have no effect here. Their values are not validated, so they cannot
 	// prevent startup.
 	Inert bool
-	// Instead is a hint for an ignored (Inert) option that describes what the daemons do instead. If the hint is not
-	// empty, setting the option produces a warning.
+	// Instead describes what the daemons do in place of an ignored (Inert) option. If Instead has a value, setting the
+	// option produces a warning.
 	Instead string
-	// Foreign options are not Cyborg's, but deployment tools and shared files put them in its sections. Declaring them
-	// suppresses unknown-option warnings. They are hidden when unset.
+	// Foreign is true for options of other software that deployment tools and shared files put in Cyborg's sections.
+	// Declaring such an option suppresses the unknown-option warning. Foreign options are displayed only if they are
+	// set.
 	Foreign bool
-	// Joined lists combine all occurrences from all files and the environment, so that one file cannot accidentally
-	// drop another's entries. An empty value in a file clears the earlier items.
+	// Joined is true for a list that combines its occurrences from all files and the environment. This keeps one file
+	// from accidentally dropping the entries of another. An empty value in a file clears the earlier items.
 	Joined bool
 	// Decides is true for critical options, which select a daemon's backends or protect devices. A misspelled critical
 	// option is an error unless the option is also set under its correct name.

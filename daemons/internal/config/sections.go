@@ -68,7 +68,8 @@ func (c *Config) Filled(section string) bool {
 	return c.Sets(section)
 }
 
-// dynamicSections maps each list option whose items name sections to a function that declares such a section.
+// dynamicSections returns the list options whose items refer to further sections. Each option maps to a function that
+// declares the section for one item.
 func dynamicSections() map[Name]func(item string) []Option {
 	addresses := Option{Name: "device_addresses", Kind: List, Default: []string{}, Help: "PCI addresses of the cards"}
 	return map[Name]func(string) []Option{

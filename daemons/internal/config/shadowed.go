@@ -14,9 +14,9 @@ func (c *Config) Lost(group, option string) []string {
 	return warnings
 }
 
-// findShadowed describes each value in the files that a different value replaces. Replacement by a later file is normal
-// and goes to overridden; any other duplicate goes to warnings. Overrides from the environment or command line are
-// intentional and are not listed.
+// findShadowed describes the values in the files that are replaced by a different value. If a later file replaces the
+// value, which is normal, the description is returned in overridden. Other duplicates are returned in warnings.
+// Overrides from the environment or command line are intentional and are not listed.
 func (c *Config) findShadowed(d declared, r resolved) (warnings, overridden []string) {
 	if d.Kind == MultiStr || d.Joined || len(r.found) == 0 || r.found[0].origin.Place != FromFile {
 		return nil, nil

@@ -89,8 +89,9 @@ func TestCommandLineReplacesFilesSilently(t *testing.T) {
 	}
 }
 
-// TestDirectoryBesideNamedFile checks that, as in oslo.config, a default cyborg.conf.d is read before --config-file,
-// with a warning. If both are defaults or both are named, the directory is read last.
+// TestDirectoryBesideNamedFile checks that --config-file overrides the default cyborg.conf.d, as in oslo.config, and
+// that this causes a warning. The directory takes precedence if the file and the directory are both defaults or are
+// both given as flags.
 func TestDirectoryBesideNamedFile(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()

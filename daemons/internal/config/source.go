@@ -84,8 +84,8 @@ func (s Source) basenames(extension string) []string {
 	return []string{project + extension, s.Program + extension}
 }
 
-// search returns the first existing path for base. It also returns a path under /etc that fails with a permission
-// error, so that loading fails instead of silently skipping settings that protect devices.
+// search returns the first path in the search directories at which base exists. Under /etc, a path with a permission
+// error counts as existing. Loading then fails, instead of silently skipping settings that protect devices.
 func (s Source) search(base string) (string, bool) {
 	system := filepath.Join(s.Root, "/etc")
 	for _, dir := range s.searchPath() {

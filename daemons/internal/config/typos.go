@@ -38,8 +38,8 @@ func (c *Config) findIgnored() {
 	}
 }
 
-// suggestSection returns the known section that an unknown one probably misspells, or "". The match must be one edit
-// away and share an option with it. Sections named by auth_section are never typos.
+// suggestSection returns the likely correct name of a misspelled section, or "". The two names must be one edit apart,
+// and the two sections must have an option in common. Sections named by auth_section are never typos.
 func (c *Config) suggestSection(group string, here []unknownName) string {
 	if len(c.schema.namesIn(group)) > 0 || c.namedByAuthSection(group) {
 		return ""
@@ -77,8 +77,8 @@ func (c *Config) reportMisspelledSection(right string, here []unknownName) {
 	c.recordUnknownName(Name{Group: first.As.Group}, []Origin{first}, Name{Group: right}, refused)
 }
 
-// reportUnknownOption records an unknown option. at is its name with the section corrected. Options in other services'
-// sections produce no warning.
+// reportUnknownOption records an unknown option. The parameter at is the option's name after correcting any typo in the
+// section. Options in other services' sections produce no warning.
 func (c *Config) reportUnknownOption(s unknownName, at Name) {
 	right, refused := c.suggestOption(at)
 	if right == (Name{}) && len(c.schema.namesIn(at.Group)) == 0 {
@@ -113,7 +113,8 @@ func (c *Config) namedByAuthSection(group string) bool {
 const minDistinctiveLength = 8
 
 // suggestOption returns the option that an unknown name probably means. refused is true if the mistake must prevent
-// startup: the name is one edit away from a critical option or is in the wrong section, and that option is not set.
+// startup. That is the case when a critical option is unset because it was misspelled by one edit or put in the wrong
+// section.
 func (c *Config) suggestOption(n Name) (right Name, refused bool) {
 	known := c.schema.namesIn(n.Group)
 	like := spelling.Meant(n.Option, known)
@@ -123,7 +124,8 @@ func (c *Config) suggestOption(n Name) (right Name, refused bool) {
 	}
 	if len(n.Option) >= minDistinctiveLength {
 		right, d := c.schema.findUnique(func(d declared, name string) bool {
-			// Other services' sections may have their own transport_url, but not device rules.
+			// In a section of another service, suggest only list options such as device_spec, which are clearly
+			// misplaced there. An option such as transport_url could belong to that service.
 			return d.Decides && (len(known) > 0 || d.Joined || d.Kind == MultiStr) && spelling.Near(n.Option, name)
 		})
 		if right != (Name{}) {
@@ -140,8 +142,8 @@ func (c *Config) suggestOption(n Name) (right Name, refused bool) {
 	return right, false
 }
 
-// isConfigured reports whether an option appears in a file or, if single-valued, is set by the environment or command
-// line.
+// isConfigured reports whether an option appears in a file. For a single-valued option, the environment and the command
+// line count too.
 func (c *Config) isConfigured(d declared) bool {
 	for _, l := range c.layers {
 		if slices.ContainsFunc(d.names(), func(n Name) bool { return len(l[n]) > 0 }) {

@@ -1,5 +1,5 @@
-// Package deployment decides whether a configuration runs in development mode, where embedded substitutes may replace
-// cloud services, or in production mode, where they may not. For each program it lists the missing settings, the
+// Package deployment decides whether a configuration runs in development mode or in production mode. Only development
+// mode allows embedded substitutes for cloud services. For each program, the package lists the missing settings, the
 // substitutes in use and the optional services that are not configured.
 //
 //	v := deployment.Conductor(cfg)
@@ -8,8 +8,9 @@
 // Development mode requires a local message bus and database (loopback address, Unix socket or SQLite file) and empty
 // [keystone_authtoken], [placement] and [nova] sections. cyborg-standalone always runs in development mode.
 //
-// Unset options take their defaults: a local broker and a SQLite file. Production mode reports them as missing instead.
-// Having no configuration at all also selects production mode, because it suggests that the files were not found.
+// In development mode, the message bus defaults to a local broker and the database defaults to a SQLite file.
+// Production mode requires both to be set. A completely empty configuration selects production mode, because the files
+// were probably not found.
 //
 // The package does no name lookups or network I/O. Each value is validated by the package that uses it; credentials are
 // validated by package keystone.

@@ -72,8 +72,8 @@ func TestAllProblemsAreListedTogether(t *testing.T) {
 	)
 }
 
-// TestMissingNova checks that the conductor starts without [nova] in production mode, but not with incomplete [nova]
-// credentials.
+// TestMissingNova checks that the conductor starts in production mode if [nova] is absent. Incomplete [nova]
+// credentials must prevent startup.
 func TestMissingNova(t *testing.T) {
 	t.Parallel()
 	deployed := remoteBus + remoteDB + "[placement]\n" + credentials

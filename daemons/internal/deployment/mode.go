@@ -31,7 +31,7 @@ func productionReasons(cfg *config.Config) []string {
 	return why
 }
 
-// remoteReasons returns a reason if part is, or may be, on another machine.
+// remoteReasons returns a reason for production mode if the given service might be on another machine.
 func remoteReasons(part string, at config.Origin, hosts []string, err error) []string {
 	if err != nil {
 		return []string{fmt.Sprintf("the address of the %s cannot be read (%s)", part, at)}

@@ -2,7 +2,7 @@ package deployment
 
 import "github.com/go-cyborg/cyborg/daemons/internal/config"
 
-// urlOptions maps each part that is configured by a single URL to its option.
+// urlOptions names the option that holds the URL of each service, for the services that need only a URL.
 var urlOptions = map[Part]config.Name{
 	Bus:      {Group: "DEFAULT", Option: "transport_url"},
 	Database: {Group: "database", Option: "connection"},
@@ -14,7 +14,7 @@ var exampleURLs = map[Part]string{
 	Database: "mysql+pymysql://USER:PASSWORD@HOST/DATABASE",
 }
 
-// embeddedWarnings describes the substitute for each part in development mode.
+// embeddedWarnings describes the substitute for each external service in development mode.
 var embeddedWarnings = map[Part]string{
 	Database:  "development mode: the database is a SQLite file on this host, created if missing",
 	Placement: "development mode: Placement is in the memory of this process and is lost on exit",

@@ -13,7 +13,7 @@ import (
 // Part is an external service that a program depends on.
 type Part string
 
-// The parts, by the names that /readyz shows.
+// The external services. /readyz shows these names.
 const (
 	Bus       Part = "message bus"
 	Database  Part = "database"
@@ -31,8 +31,8 @@ type Verdict struct {
 	Missing error
 	// Embedded lists the services replaced by substitutes. Each is logged as a WARNING.
 	Embedded []Finding
-	// Without lists unconfigured services that keep the program from being ready, but not from running. Each is logged
-	// as an ERROR.
+	// Without lists unconfigured services that the program can run without. The program starts, but is never ready.
+	// Each of these services is logged as an ERROR.
 	Without []Finding
 }
 
@@ -41,7 +41,7 @@ func (v Verdict) Lacks(part Part) bool {
 	return slices.ContainsFunc(v.Without, func(f Finding) bool { return f.Part == part })
 }
 
-// Finding is a message for the operator about one part.
+// Finding is a message for the operator about one external service.
 type Finding struct {
 	Part Part
 	Text string
@@ -84,7 +84,7 @@ func Standalone(*config.Config) Verdict {
 	}}
 }
 
-// checkParts checks the configuration of the parts that a program uses.
+// checkParts checks the configuration of the external services that a program uses.
 func checkParts(cfg *config.Config, uses ...Part) Verdict {
 	why := productionReasons(cfg)
 	j := verdictBuilder{cfg: cfg, Verdict: Verdict{Trial: len(why) == 0}}
@@ -116,7 +116,7 @@ type verdictBuilder struct {
 	absent, wrong []error
 }
 
-// checkAddress checks a part that is configured by a single URL.
+// checkAddress checks a service that is configured by a single URL.
 func (j *verdictBuilder) checkAddress(part Part, option config.Name) {
 	switch {
 	case !j.Trial && isUnset(j.cfg, option):
@@ -126,7 +126,7 @@ func (j *verdictBuilder) checkAddress(part Part, option config.Name) {
 	}
 }
 
-// checkService checks a part that is configured by a section of credentials.
+// checkService checks a service that is configured by a section of credentials.
 func (j *verdictBuilder) checkService(part Part) {
 	section := string(part)
 	switch {

@@ -22,7 +22,7 @@ const (
 	warnNova        pci.WarningCode = "nova_passthrough"
 )
 
-// HostCheck warns about problems of the reported functions, whichever driver reports them.
+// HostCheck warns about host configuration problems that affect reported PCI functions. It covers all drivers.
 type HostCheck struct {
 	Options Options
 	Host    Host // Logger is required
@@ -75,7 +75,8 @@ func listUses(reported map[string][]*cyborg.DriverDevice) (uses []pci.Use, owner
 	return uses, owners
 }
 
-// checkTopology returns the warnings about IOMMU groups and virtual functions that no selector has logged.
+// checkTopology returns warnings about IOMMU groups and virtual functions. It omits the warnings that a driver with a
+// [pci.Selector] logs itself.
 func checkTopology(present []pci.Device, uses []pci.Use, owners map[pci.Address]string) []pci.Warning {
 	selected := slices.DeleteFunc(slices.Clone(uses), func(u pci.Use) bool { return !usesSelector(owners[u.Address]) })
 	return pci.NewWarnings(pci.UseWarnings(present, uses), pci.UseWarnings(present, selected))
@@ -86,7 +87,7 @@ func (c *HostCheck) checkFunctions(present []pci.Device, owners map[pci.Address]
 	if err != nil {
 		warnings = append(warnings, pci.Warning{Code: warnExcluded, Where: "[pci] exclude_list", Message: err.Error()})
 	}
-	isInUse := map[pci.Address]bool{} // physical functions of reported functions
+	isInUse := map[pci.Address]bool{} // the physical functions that have a reported virtual function
 	for _, d := range present {
 		if d.Parent != nil && owners[d.Address] != "" {
 			isInUse[*d.Parent] = true

@@ -126,9 +126,9 @@ func OptionsOf(cfg *config.Config) Options {
 	return o
 }
 
-// Load creates the enabled drivers in order, ignoring duplicates. It returns all problems, including [ErrNoDriver], in
-// one *[agent.ConfigError]. If two drivers select the same function, Load logs a warning, or fails if one of them
-// erases devices.
+// Load creates the enabled drivers in order, ignoring duplicates. It returns all errors, including [ErrNoDriver], in
+// one *[agent.ConfigError]. If two drivers select the same PCI function, Load logs a warning. Such an overlap is an
+// error if either driver erases devices.
 func Load(o Options, host Host) ([]agent.Driver, error) {
 	if len(o.Enabled) == 0 {
 		return nil, &agent.ConfigError{Err: fmt.Errorf("%s%w", positionPrefix(o.Places[optionEnabled]), ErrNoDriver)}

@@ -13,8 +13,8 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// checkNova warns about reported functions that Nova's own PCI passthrough may offer too, or that conflict with such a
-// function. Neither service sees the other's guests.
+// checkNova warns if Nova's own PCI passthrough might offer a PCI function that Cyborg reports, or a conflicting
+// function. This is unsafe because neither service knows which devices the other has assigned.
 func checkNova(files []string, present []pci.Device, uses []pci.Use) (warnings []pci.Warning) {
 	for _, file := range files {
 		info, err := os.Stat(file)
@@ -54,7 +54,7 @@ func readNovaSpec(path string, isDir bool) (spec pci.DeviceSpec, isComplete bool
 	if isDir {
 		args = []string{"--config-dir", path}
 	}
-	cfg, err := config.Read(schema, config.Source{Args: args, Root: os.DevNull}) // Root hides Cyborg's default files
+	cfg, err := config.Read(schema, config.Source{Args: args, Root: os.DevNull}) // this Root keeps Cyborg's default files from being read
 	if err != nil {
 		return spec, false
 	}

@@ -81,14 +81,14 @@ func TestRenamedLogFileIsFollowed(t *testing.T) {
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(path, nil, 0o600); err != nil { // with create
+	if err := os.WriteFile(path, nil, 0o600); err != nil { // logrotate with create
 		t.Fatal(err)
 	}
 	log.Info("third")
 	if got := readFile(t, path); strings.Count(got, "\n") != 1 || !strings.Contains(got, "third") {
 		t.Errorf("after the rotation: %q", got)
 	}
-	if err := os.Truncate(path, 0); err != nil { // with copytruncate
+	if err := os.Truncate(path, 0); err != nil { // logrotate with copytruncate
 		t.Fatal(err)
 	}
 	log.Info("fourth")
@@ -100,9 +100,9 @@ func TestRenamedLogFileIsFollowed(t *testing.T) {
 	}
 }
 
-// adaptRule adapts a logrotate rule to the logs in dir. When run as root, it replaces the cyborg account with "nobody",
-// which becomes the owner of dir and the logs. Other users cannot change owners, so the account is removed from the
-// rule.
+// adaptRule adapts a logrotate rule to the logs in dir. If the test runs as root, the account "nobody" replaces the
+// cyborg account and becomes the owner of dir and the logs. Otherwise the test cannot change file owners, so the
+// account is removed from the rule.
 func adaptRule(t *testing.T, rule, dir string, logs ...string) string {
 	t.Helper()
 	rule = strings.ReplaceAll(rule, "/var/log/cyborg", dir)

@@ -29,8 +29,8 @@ type Config struct {
 	File string
 	// Rotation rotates File by size or age. The zero value disables rotation.
 	Rotation Rotation
-	// Stderr receives the log if there is no other output; nil means os.Stderr. AlsoStderr writes to it in addition to
-	// File.
+	// Stderr receives the log if there is no other output; nil means os.Stderr. If AlsoStderr is true, the log goes to
+	// both Stderr and File.
 	Stderr     io.Writer
 	AlsoStderr bool
 	// Syslog is the facility (LOG_USER, LOG_LOCAL0, …) under which records also go to the local syslog daemon. Empty

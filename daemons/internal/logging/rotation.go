@@ -19,10 +19,11 @@ type Rotation struct {
 	// Unit is Seconds, Minutes, Hours, Days, Midnight or Weekday, ignoring case. Empty disables rotation by time. The
 	// name of a rotated file ends with its start time.
 	Unit string
-	// Every is the number of units per file. For Weekday it is the file's last day, 0 being Monday. Midnight ignores
-	// it.
+	// Every is the number of units between rotations. If Unit is Weekday, the file instead rotates at the end of
+	// weekday number Every, where 0 is Monday. If Unit is Midnight, Every is ignored.
 	Every int
-	// Keep is the number of rotated files to keep. Zero keeps all files rotated by time and disables rotation by size.
+	// Keep is the number of rotated files to keep. If Keep is zero, rotation by time keeps all files, and rotation by
+	// size is disabled.
 	Keep int
 }
 
@@ -52,7 +53,8 @@ func (r Rotation) check() error {
 	return nil
 }
 
-// nextRotation returns the rotation time of a file that was created or last written at begun, or zero if there is none.
+// nextRotation returns the time of a file's next rotation, or zero if none is scheduled. begun is the time when the
+// file was created or last written.
 func (r Rotation) nextRotation(begun time.Time) time.Time {
 	unit := strings.ToLower(r.Unit)
 	year, month, date := begun.Date()

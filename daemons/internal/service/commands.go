@@ -25,8 +25,9 @@ func (v Invocation) Execute(ctx context.Context, root cli.Command) int {
 	}.Execute(ctx)
 }
 
-// DaemonCommand returns the command that runs a daemon, with the sub-commands check-config and sample-config. The help
-// examples use name as the command name. describe supplies the daemon once the flags are parsed.
+// DaemonCommand returns the command that runs a daemon, with the sub-commands check-config and sample-config. name is
+// the command name shown in help examples. The describe function is called after the flags are parsed, and returns the
+// daemon to run.
 func DaemonCommand(name string, describe func(context.Context, *cli.Call) (Invocation, Start)) cli.Command {
 	withDaemon := func(run func(context.Context, Invocation, Start, *config.Schema, config.Source) error) func(context.Context, *cli.Call) error {
 		return func(ctx context.Context, call *cli.Call) error {

@@ -5,7 +5,8 @@ import (
 	"errors"
 )
 
-// Held returns a part that keeps resources open until all later parts have stopped, and then calls closers in order.
+// Held returns a [Part] that only closes resources at shutdown. It calls closers in order, after all parts that were
+// started later have stopped.
 func Held(name string, closers ...func(context.Context) error) Part {
 	return Part{Name: name, Run: func(ctx context.Context) error {
 		<-ctx.Done()

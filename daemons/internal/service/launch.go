@@ -11,8 +11,8 @@ import (
 // conditionStart is the readiness condition that is met once the daemon's parts are running.
 const conditionStart = "start"
 
-// newDaemonPart returns a part that creates and runs the daemon's own parts. Creating them can block, for example on an
-// unreachable database; signals and the operations listener are served in the meantime.
+// newDaemonPart returns a [Part] that creates and runs the daemon's components. Creating the components can block, for
+// example on an unreachable database. Signals and the operations listener are served in the meantime.
 func (p *Process) newDaemonPart(begin Start) Part {
 	d := &partGroup{process: p, begin: begin}
 	p.Readiness.Require(conditionStart)

@@ -35,7 +35,8 @@ type Part struct {
 	Alive func() bool
 }
 
-// Process gives parts access to the running daemon. Its fields are safe for concurrent use and must not be changed.
+// Process gives each [Part] access to the running daemon. The fields are safe for concurrent use and must not be
+// changed.
 type Process struct {
 	// Program is the daemon's name.
 	Program string
@@ -99,7 +100,8 @@ func startPart(ctx context.Context, part Part, ended chan<- *runningPart) *runni
 	return r
 }
 
-// serve handles signals until the process must stop. It returns an error if a part ended early without reporting one.
+// serve handles signals until the process must stop. If a [Part] returns nil before shutdown, serve reports that as an
+// error.
 func (p *Process) serve(ctx context.Context, parts []*runningPart, ended <-chan *runningPart) error {
 	ready := p.Readiness.becameReady()
 	for {

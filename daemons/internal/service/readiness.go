@@ -63,8 +63,8 @@ func (r *Readiness) Watch(names ...string) {
 	}
 }
 
-// Lack adds a permanently unmet condition that does not delay the ready notification to systemd. The caller must log
-// it.
+// Lack adds a readiness condition that always fails. The condition does not delay the ready notification to systemd.
+// The caller must log err.
 func (r *Readiness) Lack(name string, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Status sets the text that `systemctl status` shows. The caller promises to call again within next; until the daemon
-// is ready, systemd's start timeout is extended by that time.
+// Status sets the text that `systemctl status` shows. next is the longest time until the caller calls Status again.
+// While the daemon is starting, each call extends systemd's start timeout by that time.
 func (p *Process) Status(text string, next time.Duration) {
 	state := "STATUS=" + strings.Join(strings.Fields(text), " ")
 	if !p.Readiness.hasBeenReady() {
@@ -23,6 +23,6 @@ func (r *Readiness) hasBeenReady() bool {
 	return r.wasReady
 }
 
-// LimitStartWait tells systemd that startup has finished after d, even if the daemon is not ready. It does not affect
-// /readyz. Call it before the parts run.
+// LimitStartWait limits to d how long systemd waits for startup. After that time, the process tells systemd that it has
+// started, even if the daemon is not ready. /readyz is unaffected. Call LimitStartWait before the parts run.
 func (p *Process) LimitStartWait(d time.Duration) { p.startLimit = time.After(d) }

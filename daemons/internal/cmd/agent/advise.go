@@ -28,8 +28,8 @@ func (d Daemon) logDriverWarnings(cfg *config.Config, tree cards.Tree, log *slog
 	drivers.Advise(cfg, drivers.OptionsOf(cfg), d.host(tree, log))
 }
 
-// versionCapWarnings returns a warning if the agent version cap prevents binding NVMe drives. The cap that matters is set
-// on the conductors and APIs, so the local value is only a hint.
+// versionCapWarnings returns a warning if [upgrade_levels] agent is too low for binding NVMe drives. Only conductors
+// and APIs apply that option, so its value on this host is just a hint.
 func versionCapWarnings(cfg *config.Config) []string {
 	limits, err := messaging.Limits(cfg)
 	needs := cyborgrpc.CleanupDevice.Version()

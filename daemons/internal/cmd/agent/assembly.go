@@ -18,7 +18,8 @@ type Assembly struct {
 	Config    *config.Config
 	Options   drivers.Options
 	Conductor *agent.Remote
-	// Agent must set Hostname, Inventory and Logger. Assemble sets Drivers, Conductor and NUMANodes.
+	// Agent is the agent's configuration. The caller must set its Hostname, Inventory and Logger fields. Assemble sets
+	// Drivers, Conductor and NUMANodes.
 	Agent agent.Config
 	// Registry, if not nil, receives the NVMe metrics.
 	Registry prometheus.Registerer
@@ -54,7 +55,7 @@ func (d Daemon) Assemble(a Assembly) (*agent.Agent, *rpc.Endpoint, error) {
 	c.Discovered = (&drivers.HostCheck{Options: a.Options, Host: host}).LogWarnings
 	c.Drivers, c.Conductor = loaded, a.Conductor
 	c.Reported = d.withUdevCheck(c.Reported, loaded, c.Logger)
-	c.NUMANodes = a.Config.IsSet("upgrade_levels", "conductor") // an explicit cap confirms that all conductors are upgraded
+	c.NUMANodes = a.Config.IsSet("upgrade_levels", "conductor") // by setting this option, the operator confirms that all conductors are upgraded
 	c.PCI = host.PCI
 	c.Sysfs, c.StateDir = d.Sysfs, filepath.Join(a.Config.String("DEFAULT", "state_path"), "cleanup")
 	runner, err := agent.New(c)

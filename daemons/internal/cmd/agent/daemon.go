@@ -31,15 +31,17 @@ const Program = "cyborg-agent"
 const (
 	conditionBus     = "message bus"
 	conditionReports = "reports"
-	// conditionFirst is met once a report has been accepted. It is kept for alerts written for the first release.
+	// conditionFirst is met once a report has been accepted. The condition is kept because alerts written for the first
+	// release may use it.
 	conditionFirst = "first report"
 )
 
-// conditionRules is unmet while a driver has no device_spec. The daemon still runs, so systemd does not wait for it.
+// conditionRules is the readiness condition that fails while a driver has no device_spec. The daemon can run without
+// rules, so systemd does not wait for this condition.
 const conditionRules = "device rules"
 
 const (
-	// cardReadTimeout is the time after which a card whose sysfs read has not returned counts as hung.
+	// cardReadTimeout limits a sysfs read of a card. If the read takes longer, the card is treated as hung.
 	cardReadTimeout = 10 * time.Second
 	// maxStartWait limits how long systemd waits for the first report, so that the host finishes booting.
 	maxStartWait = time.Minute
@@ -49,8 +51,8 @@ const (
 type Daemon struct {
 	Sysfs string       // root of the host's PCI tree, usually /sys
 	Names pciids.Files // device name database; nil uses the system's pci.ids
-	// Drives gives access to the NVMe drives. If it is nil, the local drives are used, unless Sysfs is a copy from
-	// another host.
+	// Drives gives access to the NVMe drives. It defaults to the local drives. That default does not apply if Sysfs is
+	// a copy from another host.
 	Drives nvmedriver.Machine
 	// Custom holds the drivers that can be enabled besides the built-in ones.
 	Custom map[string]drivers.Factory
@@ -186,8 +188,8 @@ func (d Daemon) start(ctx context.Context, p *service.Process) ([]service.Part, 
 	), nil
 }
 
-// newServers creates an RPC server for [DEFAULT] host and one for each different resource provider name. Conductors
-// address the agent by the host in Nova's bind request, which is the provider name.
+// newServers creates one RPC server for each distinct name of the host: [DEFAULT] host and the resource provider names.
+// The provider names are needed because conductors address the agent by the provider name in Nova's bind request.
 func newServers(p *service.Process, bus rpc.Transport, names []string, s messaging.Service) ([]service.Part, error) {
 	s.Ready = func(up bool) { p.Readiness.Set(conditionBus, messaging.Consuming(up)) }
 	server, err := messaging.NewServer(p.Config, bus, s)

@@ -7,16 +7,17 @@
 //	daemon := agent.Daemon{Sysfs: "/sys"}
 //	os.Exit(daemon.Main(ctx, service.Invocation{…}))
 //
-// The agent serves the RPC topic cyborg-agent under [DEFAULT] host and, if it differs, under its resource provider
-// name. preview_report returns the report that the agent would send, cleanup_device requests the erase of an NVMe
-// drive, and the Cyborg 17 methods program FPGAs and manage mediated devices.
+// The agent serves the RPC topic cyborg-agent under two server names, which may be the same: [DEFAULT] host and its
+// resource provider name. The method preview_report returns the report that the agent would send. The method
+// cleanup_device requests the erase of an NVMe drive. The Cyborg 17 methods program FPGAs and manage mediated devices.
 //
 // # Host names
 //
-// The agent reports under the name of the host's resource provider. If [placement] is configured, it looks up [agent]
-// resource_provider_name and then [DEFAULT] host at startup. It exits only if Placement confirms that neither exists
-// after resource_provider_startup_retries. Without an answer from Placement, it reports under the configured name and
-// falls back to [DEFAULT] host if the conductor cannot find that provider.
+// The agent reports under the name of the host's resource provider. If [placement] is configured, the agent looks for
+// that provider at startup, first under [agent] resource_provider_name and then under [DEFAULT] host. The agent exits
+// if Placement still has neither provider after resource_provider_startup_retries retries. If Placement does not
+// answer, the agent reports under resource_provider_name. If the conductor cannot find that provider, the agent falls
+// back to [DEFAULT] host.
 //
 // # Readiness
 //

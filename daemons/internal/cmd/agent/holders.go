@@ -46,8 +46,8 @@ func callConductor(ctx context.Context, cfg *config.Config, question func(contex
 	return nil
 }
 
-// loadStoredInventory passes the conductor's inventory of this host to a driver that erases devices. The driver needs it to
-// distinguish guests from other users of a device.
+// loadStoredInventory reads this host's inventory from the conductor and passes it to a driver that erases devices. The
+// driver needs the inventory to distinguish guests from other users of a device.
 func loadStoredInventory(ctx context.Context, cfg *config.Config, conductor *agent.Remote, driver agent.Custodian) error {
 	var all reconcile.Inventory
 	for _, host := range hostNames(cfg) {
@@ -106,7 +106,8 @@ func (s *hostState) addHost(ctx context.Context, conductor *agent.Remote, host s
 	return err
 }
 
-// addHolders adds to held each attach handle that is in use or referenced by an ARQ.
+// addHolders records allocated attach handles in the held map. A handle is allocated if it is in use or an ARQ
+// references it.
 func addHolders(held map[pci.Address][]explain.Holder, handles, referenced []*cyborg.AttachHandle) {
 	named := map[string]bool{}
 	for _, h := range referenced {

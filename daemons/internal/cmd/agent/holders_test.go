@@ -9,7 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// A handle that an ARQ references is held even if in_use is false.
+// If an ARQ references an attach handle, the handle counts as allocated even if in_use is false.
 func TestUsedAndReferencedHandlesAreHeld(t *testing.T) {
 	t.Parallel()
 	handle := func(function uint8, inUse bool) *cyborg.AttachHandle {

@@ -17,7 +17,8 @@ import (
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
-// nvmeCommand returns the commands for the drives of nvme_driver on this host. They can run beside the agent.
+// nvmeCommand returns the sub-commands that manage this host's NVMe drives. The commands can be used while the agent is
+// running.
 func (d Daemon) nvmeCommand() cli.Command {
 	return cli.Command{
 		Use: "nvme", Short: "Inspect, adopt and erase the NVMe drives of this host", UsageCode: 2,
@@ -86,7 +87,8 @@ func (t nvmeTool) sampleDrive(ctx context.Context) error {
 	return cli.WriteJSON(t.Stdout, samples)
 }
 
-// adoptDrive allows a drive to be erased. It needs a conductor, which alone knows whether a guest has the drive.
+// adoptDrive allows a drive to be erased. The command needs a conductor, because only the conductor knows whether a
+// guest has the drive.
 func (t nvmeTool) adoptDrive(ctx context.Context) error {
 	address, serial := t.Args[0], t.String("serial")
 	if serial == "" {
@@ -131,7 +133,7 @@ func (t nvmeTool) stored(ctx context.Context) error {
 	})
 }
 
-// printStatus prints the status of each drive. Without a conductor, the states are missing.
+// printStatus prints the status of each drive. If no conductor answers, the output omits the device states.
 func (t nvmeTool) printStatus(ctx context.Context) error {
 	unknown := t.stored(ctx)
 	if _, err := t.drives.Discover(ctx); err != nil {

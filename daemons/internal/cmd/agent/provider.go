@@ -64,8 +64,9 @@ func newLookup(cfg *config.Config, log *slog.Logger) *providerLookup {
 	}
 }
 
-// findNames returns the one name for which Placement has a provider. If the last attempt finds none, it returns a
-// *[agent.NoProviderError]. If Placement is unreachable, it returns all names and leaves the choice to the conductor.
+// findNames returns the host name under which Placement has a resource provider. If no provider exists after all
+// retries, findNames returns a *[agent.NoProviderError]. If Placement is unreachable, findNames returns all candidate
+// names and leaves the choice to the conductor.
 func (l *providerLookup) findNames(ctx context.Context) ([]string, error) {
 	for try := 0; ; try++ {
 		name, err := l.tryNames(ctx)

@@ -24,8 +24,8 @@ func unreachable(string) error {
 	return &reconcile.TransportError{Op: "GET /resource_providers", Err: errors.New("connection refused")}
 }
 
-// Retries wait 1, 2 and 4 seconds. Startup fails only if Placement confirms that no name exists, not if it is
-// unreachable.
+// Retries wait 1, 2 and 4 seconds. Startup fails if Placement confirms that both names are unknown. Startup continues
+// if Placement is unreachable.
 func TestProviderLookupTriesBothNames(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {

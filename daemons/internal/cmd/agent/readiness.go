@@ -15,8 +15,8 @@ import (
 // attempt.
 const maxReportAge = 3*agent.DefaultInterval + agent.DefaultInterval/6
 
-// reportMonitor derives readiness from report results. The agent is unready before its first successful report, and after
-// maxReportAge without another.
+// reportMonitor derives readiness from report results. The agent is ready if a report has succeeded within
+// maxReportAge.
 type reportMonitor struct {
 	set    func(error)  // updates the readiness condition
 	status func(string) // sets the systemd status
@@ -39,8 +39,9 @@ func newReportMonitor(p *service.Process, status func(string), log *slog.Logger)
 	}}
 }
 
-// recordResult records the result of a report attempt. A report withheld for lack of rules counts as a success: conditionRules
-// covers that case, and systemd must not wait for an operator.
+// recordResult records the result of a report attempt. If the report was withheld because device_spec is missing, the
+// attempt counts as a success, so that systemd does not wait for an operator. conditionRules reports the missing
+// option.
 func (r *reportMonitor) recordResult(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -52,7 +53,7 @@ func (r *reportMonitor) recordResult(err error) {
 		}
 		return
 	}
-	if r.lastErr != nil && !r.late && !r.lastSuccess.IsZero() { // otherwise the readiness condition logs the recovery
+	if r.lastErr != nil && !r.late && !r.lastSuccess.IsZero() { // in the other cases, the readiness condition logs the recovery
 		r.log.Info("reporting recovered")
 	}
 	r.lastSuccess, r.lastErr, r.late = time.Now(), nil, false

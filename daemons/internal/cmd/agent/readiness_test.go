@@ -44,7 +44,8 @@ func (s *monitorFixture) expect(t *testing.T, when string, ready bool, says stri
 
 var errAway = errors.New("placement is away")
 
-// The agent is unready before the first success and after three intervals without one. Recovery is logged once.
+// The agent becomes ready with its first successful report. It becomes unready after three intervals without a
+// successful report. Recovery is logged once.
 func TestReadinessFollowsReports(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

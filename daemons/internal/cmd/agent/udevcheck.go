@@ -39,8 +39,8 @@ func (t nvmeTool) printUdevWarning() {
 	}
 }
 
-// withUdevCheck extends the callback that follows each report. It logs a warning when the set of drives without a udev
-// rule changes.
+// withUdevCheck wraps the callback that runs after each report. The wrapper looks for drives that lack a udev rule, and
+// logs a warning whenever that list changes.
 func (d Daemon) withUdevCheck(reported func(error), drivers []agent.Driver, log *slog.Logger) func(error) {
 	var (
 		mu     sync.Mutex

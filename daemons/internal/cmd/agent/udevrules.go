@@ -17,7 +17,8 @@ import (
 	"github.com/go-cyborg/cyborg/pci/sysfs"
 )
 
-// printUdevRules implements "nvme udev-rules". Each selected drive that gets no rule is explained on standard error.
+// printUdevRules implements "nvme udev-rules". If a selected drive gets no rule, the reason is printed on standard
+// error.
 func (t nvmeTool) printUdevRules(ctx context.Context) error {
 	conductorErr := t.stored(ctx)
 	reported, err := t.drives.Discover(ctx)
@@ -105,8 +106,9 @@ func (f udevFilter) checkDrive(ctx context.Context, drive nvmedriver.Standing) e
 	return nil
 }
 
-// checkSameSerial returns an error if the drive's rule would also hide storage that the host uses through another
-// controller, such as the physical function of an SR-IOV drive. ownUsers are the users of the drive itself.
+// checkSameSerial returns an error if the drive's udev rule would also hide storage that the host uses. This can happen
+// when another controller has the same serial number, such as the physical function of an SR-IOV drive. ownUsers lists
+// the users of the drive itself.
 func (f udevFilter) checkSameSerial(ctx context.Context, drive nvmedriver.Standing, ownUsers []string) error {
 	for _, function := range f.functions {
 		address := function.Address.String()
@@ -127,7 +129,8 @@ func (f udevFilter) checkSameSerial(ctx context.Context, drive nvmedriver.Standi
 	return nil
 }
 
-// isManaged reports whether the conductor has stored a drive, and the drive was not withdrawn after a write by the host.
+// isManaged reports whether Cyborg manages a drive. The drive must be stored by the conductor and have a serial number.
+// A drive that was withdrawn because the host wrote to it does not count.
 func isManaged(drive nvmedriver.Standing) bool {
 	return drive.Device != "" && drive.Serial != "" && !drive.Withdrawn
 }

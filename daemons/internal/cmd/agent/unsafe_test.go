@@ -14,7 +14,7 @@ const (
 	unsafe = "[workarounds]\nallow_unsafe_devices = true\n"
 )
 
-// The workaround is required even on a host without drives.
+// The SSD driver requires allow_unsafe_devices, even on a host without drives.
 func TestSSDDriverNeedsTheWorkaround(t *testing.T) {
 	t.Parallel()
 	const ssds = "[agent]\nenabled_drivers = generic_ssd_driver\n"
@@ -51,7 +51,7 @@ func TestAdmittedDrivesAreWarnedOf(t *testing.T) {
 	}
 }
 
-// Schema validation, rules and exclusions must still apply.
+// With allow_unsafe_devices, schema validation, rules and exclusions must still apply.
 func TestWorkaroundBypassesTheClassGuardAlone(t *testing.T) {
 	t.Parallel()
 	host, _ := runExplain(t, drives, pciDriver+"device_spec = {\"vendor\": \"144d\"}\n"+unsafe)
@@ -69,7 +69,7 @@ func TestWorkaroundBypassesTheClassGuardAlone(t *testing.T) {
 	}
 }
 
-// No [pci] option may configure the unsafe classes, and the workaround exists only in [workarounds].
+// Unsafe PCI classes can be allowed only through [workarounds]. Options in [pci] must not affect them.
 func TestNoOptionChangesTheClassGuard(t *testing.T) {
 	t.Parallel()
 	var pci, workaround []string

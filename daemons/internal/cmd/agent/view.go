@@ -125,8 +125,8 @@ func describeFunctions(tree cachedTree, ids cards.Names) []explain.Function {
 	return out
 }
 
-// applyDrivers adds the drivers' results to the functions. The decisions of pci_driver come first and the reports second,
-// because another driver may report a function that pci_driver excludes.
+// applyDrivers adds the drivers' results to the PCI functions. It applies the decisions of pci_driver first, and then
+// the reports of all drivers. The order matters because another driver may report a function that pci_driver excludes.
 func applyDrivers(ctx context.Context, made []agent.Driver, at map[pci.Address]*explain.Function) {
 	for _, driver := range made {
 		rules, ok := driver.(*pcidriver.Driver)

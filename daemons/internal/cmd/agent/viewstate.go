@@ -17,7 +17,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
 
-// hostState is the conductor's view of a host. The zero value means that it is unknown.
+// hostState is the conductor's view of a host. The zero value means that the host's state is unknown.
 type hostState struct {
 	devices  []reconcile.Device
 	holders  map[pci.Address][]explain.Holder
@@ -45,8 +45,8 @@ func (s hostState) indexFunctions() map[pci.Address]storedFunction {
 	return index
 }
 
-// ensureFunction returns the function at address, adding it as off the bus if the scan did not list it. The pointer is
-// valid until the next call.
+// ensureFunction returns the PCI function at address. If the scan did not find the function, it is added with the
+// verdict OffBus. The returned pointer is valid until the next call.
 func ensureFunction(h *explain.Host, address string) *explain.Function {
 	i, found := slices.BinarySearchFunc(h.Functions, address, func(f explain.Function, a string) int { return cmp.Compare(f.Address, a) })
 	if !found {
@@ -86,7 +86,8 @@ func applyUnusableDevice(driver string, device *cyborg.DriverDevice, at map[pci.
 	}
 }
 
-// apply adds the holders and replaces the verdicts of discovery with the stored state.
+// apply updates h from the conductor's stored state. It adds the allocations of each PCI function and overrides the
+// verdicts from local discovery.
 func (s hostState) apply(h *explain.Host) {
 	for address, stored := range s.indexFunctions() {
 		f := ensureFunction(h, address.String())
@@ -106,7 +107,8 @@ func (s hostState) apply(h *explain.Host) {
 	}
 }
 
-// classify returns the state of a stored function with the given number of holders, or "" if it is free.
+// classify returns the verdict for a stored PCI function, or "" if the function is free. holders is the number of its
+// allocations.
 func (s hostState) classify(f storedFunction, holders int) (_ explain.Verdict, reason string) {
 	var conflict string
 	var isWithheld bool
@@ -136,8 +138,8 @@ func (s hostState) classify(f storedFunction, holders int) (_ explain.Verdict, r
 	return "", ""
 }
 
-// applyReservations marks the offered functions that are fully reserved in Placement. The conductor does not know an
-// operator's reservations, so this needs [placement] credentials.
+// applyReservations marks the PCI functions that are fully reserved in Placement. The conductor does not know about
+// reservations made by an operator, so applyReservations asks Placement directly, using the [placement] credentials.
 func applyReservations(ctx context.Context, cfg *config.Config, h *explain.Host) error {
 	if !cfg.Sets("placement") {
 		return nil

@@ -8,7 +8,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// conflictInventories verifies the reservation of conflicting units after a device is enabled or disabled.
+// conflictInventories wraps [api.Inventories]. After a device is enabled or disabled, the wrapper also updates the
+// Placement reservations that keep conflicting devices from being used together.
 type conflictInventories struct {
 	api.Inventories
 	tracker *ownership.Tracker

@@ -61,7 +61,8 @@ func checkConfig(cfg *config.Config) error {
 	return errors.Join(problems...)
 }
 
-// needsTokens reports whether callers need a token. Development mode serves only local callers and needs none.
+// needsTokens reports whether callers need a token. No token is needed in development mode, which serves only local
+// callers.
 func needsTokens(cfg *config.Config) bool {
 	return !deployment.API(cfg).Trial && cfg.String("api", "auth_strategy") != "noauth"
 }
@@ -89,7 +90,7 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 			err = errors.Join(err, db.Close())
 		}
 	}()
-	listener, err := listen(p.Config) // only after the database is up, so that clients fail over instead of hanging
+	listener, err := listen(p.Config) // listen only after the database is up, so that clients fail over instead of hanging
 	if err != nil {
 		return nil, err
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
-// checkInventory checks that enabling or disabling a device updates the real Placement immediately or, after an outage, with
-// the next report.
+// checkInventory checks that enabling or disabling a device updates the real Placement immediately. If Placement was
+// down at the time, the next report must make the update.
 func checkInventory(c *cloud) {
 	c.start("cyborg.conf")
 	reserved := map[string]float64{"disable": 16, "enable": 0}

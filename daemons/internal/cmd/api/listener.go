@@ -137,8 +137,8 @@ func newServerPart(cfg *config.Config, l net.Listener, handler http.Handler, log
 	}, log)
 }
 
-// withResponseTimeout limits the time a client may take to read the response. The deadline starts when the response does, because a
-// handler that programs a device can run for a long time.
+// withResponseTimeout limits the time a client may take to read the response. The timer starts when the handler begins
+// to write the response, because programming a device can take a long time.
 func withResponseTimeout(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		next.ServeHTTP(&deadlineWriter{ResponseWriter: w}, r)

@@ -17,8 +17,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
-// checkNovaSequence makes Nova's calls for an instance while conductors are restarted between calls and killed during them.
-// At the end, no ARQ may be bound and no attach handle in use.
+// checkNovaSequence makes the API calls that Nova makes for an instance. Conductors are restarted between calls and
+// killed during calls. At the end, all ARQs must be unbound and all attach handles must be free.
 func checkNovaSequence(c *cloud) {
 	stop := c.Run("conductor", conductorcmd.Daemon{}.Main, "cyborg.conf")
 	c.report("cyborg.conf")
@@ -56,8 +56,8 @@ type novaUser struct {
 	profile string
 }
 
-// runInstance creates, binds and deletes the ARQ of one instance, calling before ahead of each request. It returns a
-// description of the failure, or "".
+// runInstance creates, binds and deletes the ARQ of one instance. The callback runs before each request. runInstance
+// returns a description of the failure, or "" on success.
 func (n *novaUser) runInstance(before func()) (failed string) {
 	id := uuid.NewString()
 	const requests = "/accelerator_requests"
@@ -101,8 +101,8 @@ func (n *novaUser) runInstance(before func()) (failed string) {
 	return failed
 }
 
-// runWhileKilling creates and deletes instances while conductors are killed one after another. Each conductor is killed after
-// it has served an instance, while it is sending an event to Nova.
+// runWhileKilling creates and deletes instances while conductors are killed one after another. Each conductor first
+// serves an instance. The conductor is then killed while it sends an event to Nova.
 func (n *novaUser) runWhileKilling() (served, all int32) {
 	kills := 2
 	if testing.Short() {

@@ -70,7 +70,7 @@ type answer struct {
 
 // difference is an intended difference from Cyborg 17.
 type difference struct {
-	what string // the first cell of its table row in docs/operator/api.md
+	what string // identifies the difference by the first cell of its row in docs/operator/api.md
 	of   func(theirs, ours exchange) bool
 }
 
@@ -99,7 +99,7 @@ func differences() []difference {
 	}
 }
 
-// at23 replaces our highest microversion, which appears in most responses, with 2.3, the highest in Cyborg 17.
+// at23 rewrites the maximum microversion in a response to 2.3, which is the maximum of Cyborg 17.
 func (a answer) at23() answer {
 	a.Headers = maps.Clone(a.Headers)
 	for name, value := range a.Headers {

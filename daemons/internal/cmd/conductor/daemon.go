@@ -103,7 +103,7 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 	}, nil
 }
 
-// newManager creates the conductor. Remotable methods run locally in this process, never through indirection.
+// newManager creates the conductor. The conductor runs remotable methods itself and never forwards them over RPC.
 func newManager(cfg *config.Config, db gatedStore, place *placement.Client, registry *ovo.Registry, agents *cyborgrpc.AgentAPI, measured *metrics, log *slog.Logger) (*conductor.Manager, error) {
 	dispatcher, err := cyborg.Local(db).Dispatcher(registry)
 	if err != nil {

@@ -10,9 +10,9 @@
 // # Placement and Nova
 //
 // [placement] and [nova] hold Keystone credentials (package keystone). For a service that needs no token, set auth_type
-// = none and endpoint_override. Development mode (package deployment) uses an in-process Placement that contains the
-// host in [agent] resource_provider_name, and logs Nova events instead of sending them. In production mode the
-// conductor starts without [nova], but every bind returns an error and the daemon is not ready.
+// = none and endpoint_override. Development mode (package deployment) uses an in-process Placement with one host, named
+// by [agent] resource_provider_name. Development mode also logs Nova events instead of sending them. If [nova] is
+// missing in production mode, the conductor still starts, but every bind returns an error and the daemon is not ready.
 //
 // # Commands
 //

@@ -54,8 +54,8 @@ func withDrive(t *testing.T) (file, bus string) {
 	return file, bus
 }
 
-// drivesToClean stores one drive per DeviceCleanup method: one pending, two being erased by the attempts "run 1" and
-// "run 2", and one available.
+// drivesToClean stores one drive for each DeviceCleanup method. One drive is waiting for an erase, two are being
+// erased, and one is available. The erase attempts are named "run 1" and "run 2".
 func drivesToClean(t *testing.T, db *store.Store) (drives []string) {
 	t.Helper()
 	for i, state := range []reconcile.DeviceState{reconcile.StatePendingCleaning, reconcile.StatePendingCleaning, reconcile.StatePendingCleaning, reconcile.StateAvailable} {

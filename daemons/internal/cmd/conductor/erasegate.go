@@ -21,7 +21,8 @@ type gatedStore struct {
 	gate *evacuation.Gate
 }
 
-// newGatedManager creates the conductor and its erase gate. The caller runs both.
+// newGatedManager creates the conductor and its erase gate, which delays an erase while an instance may still need the
+// data. The caller must run both.
 func newGatedManager(
 	cfg *config.Config, db *store.Store, place *placement.Client, registry *ovo.Registry, agents *cyborgrpc.AgentAPI, measured *metrics, log *slog.Logger,
 ) (*conductor.Manager, *evacuation.Gate, error) {

@@ -18,7 +18,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
-// The test needs a database server, because a service creates the missing tables of a SQLite file itself.
+// The test needs a database server. With SQLite, the services would create the missing tables at startup.
 func TestIntegrationServicesStartWithoutExtensionTablesAndListDisabledFeatures(t *testing.T) {
 	t.Parallel()
 	database := createDatabaseWithoutExtensions(t)

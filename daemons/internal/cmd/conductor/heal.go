@@ -9,8 +9,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// migrateData runs the online data migrations at startup, as the Python conductor does. Failures are only logged. It then
-// blocks until ctx ends, because a part that returns stops the daemon.
+// migrateData runs the online data migrations at startup, as the Python conductor does. Failures are only logged.
+// Afterwards migrateData blocks until ctx ends, because returning earlier would stop the daemon.
 func migrateData(ctx context.Context, cfg *config.Config, db *store.Store, log *slog.Logger) error {
 	n, err := dbsync.HealProjects(ctx, db, func(ctx context.Context) (dbsync.Servers, error) { return dbsync.Nova(ctx, cfg) }, log)
 	if err != nil && ctx.Err() == nil {

@@ -269,8 +269,8 @@ func refusesIndirection17(t *testing.T, p *peer) {
 	}
 }
 
-// agentReportsTo17 checks that an agent that does not need indirection can report to a 17.0.0 conductor, and warns
-// once.
+// agentReportsTo17 checks that an agent can report to a 17.0.0 conductor if its drivers do not need object indirection.
+// The agent must log one warning.
 func agentReportsTo17(t *testing.T, file string) {
 	t.Helper()
 	log, stop := startDaemon(t, agentcmd.Daemon{Sysfs: t.TempDir()}.Main, file)

@@ -68,8 +68,8 @@ func newImages(cfg *config.Config) (conductor.Images, error) {
 	return glance.New(session.Service("image")), nil
 }
 
-// checkClients reports problems other than missing credentials, such as an unreadable CA file, that prevent creating
-// the OpenStack clients.
+// checkClients reports errors that prevent creating the OpenStack clients, such as an unreadable CA file. It does not
+// report missing credentials.
 func checkClients(cfg *config.Config) error {
 	verdict := deployment.Conductor(cfg)
 	if verdict.Trial {
@@ -83,8 +83,8 @@ func checkClients(cfg *config.Config) error {
 	return errors.Join(problems...)
 }
 
-// errNoNova is returned for every event in production mode without [nova]. As in a Nova outage, the bind returns the
-// error and the events are kept for as long as Nova might wait for them.
+// errNoNova is returned for every Nova event if [nova] is missing in production mode. The conductor treats this like a
+// Nova outage: the bind returns the error, and the events are kept for as long as Nova might wait for them.
 var errNoNova = errors.New("cannot notify Nova: [nova] is missing in the conductor's configuration")
 
 type noNotifier struct{}

@@ -18,8 +18,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
 
-// The default is 10 seconds. The test is not parallel because it replaces http.DefaultTransport with the in-memory
-// connection that synctest needs.
+// The default Placement timeout is 10 seconds. The test cannot run in parallel, because it replaces
+// http.DefaultTransport with an in-memory connection for synctest.
 func TestPlacementTimeoutCanExceedDefault(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "cyborg.conf")
 	if err := os.WriteFile(file, []byte("[placement]\nauth_type = none\nendpoint_override = http://placement.invalid\ntimeout = 20\n"), 0o600); err != nil {
@@ -60,7 +60,7 @@ func TestPlacementTimeoutCanExceedDefault(t *testing.T) {
 	})
 }
 
-// The error must not suggest a network address that does not exist.
+// The embedded Placement has no network address, so its errors must not mention one.
 func TestEmbeddedPlacementErrorSaysInProcess(t *testing.T) {
 	t.Parallel()
 	schema, err := config.NewSchema(config.Options(config.Facts{Hostname: "h"}))

@@ -125,8 +125,8 @@ func (s *speed) countSchedulable() int {
 	return s.count("cyborg", "SELECT COUNT(*) FROM deployables WHERE rp_uuid IS NOT NULL")
 }
 
-// checkCounts checks the number of SQL statements and Placement requests in a report of n devices. It uses the minimum of
-// several reports, because a periodic sweep can overlap with one.
+// checkCounts checks the number of SQL statements and Placement requests in a report of n devices. It sends several
+// reports and uses the lowest counts, because the conductor's periodic sweep can inflate the counts of one report.
 func (s *speed) checkCounts(t *testing.T, n int) {
 	t.Helper()
 	const host = "speed-counts"
@@ -175,8 +175,8 @@ func (s *speed) takeRequests() []string {
 	})
 }
 
-// checkReplyBudget checks that a first report that exceeds its reply budget is answered on time and completes in the
-// background.
+// checkReplyBudget sends a first report that takes longer than report_reply_budget. The conductor must reply on time
+// and finish the report in the background.
 func (s *speed) checkReplyBudget(t *testing.T, size speedSize) {
 	t.Helper()
 	const host = "speed-large"
@@ -299,7 +299,8 @@ func median[T cmp.Ordered](all []T) T {
 
 func ratio(a, b time.Duration) float64 { return float64(a) / float64(b) }
 
-// byRound returns the median of the per-round ratios. Turns in the same round run under similar machine load.
+// byRound computes the ratio of the two times in each round and returns the median. Comparing within a round keeps the
+// machine load similar.
 func byRound(a, b []time.Duration) float64 {
 	ratios := make([]float64, len(a))
 	for i := range a {

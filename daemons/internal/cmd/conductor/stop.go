@@ -10,9 +10,11 @@ import (
 // closeReserve is the part of the shutdown timeout that is reserved for closing the message bus and the database.
 const closeReserve = 5 * time.Second
 
-// serveThenFinish calls serve until ctx ends and then calls finish to drain background work. If limit, the shutdown
-// timeout, is not 0, finish is canceled early enough for the remaining parts to close. This is safe: a host's next
-// report completes an interrupted one, and the sweep resolves interrupted binds.
+// serveThenFinish calls serve until ctx ends and then calls finish to drain background work. limit is the shutdown
+// timeout, or 0 for none. finish is canceled before that timeout, so that the rest of the daemon has time to close.
+//
+// Canceling is safe. An interrupted report is completed by the host's next report, and interrupted binds are resolved
+// by the periodic sweep.
 func serveThenFinish(ctx context.Context, limit time.Duration, log *slog.Logger, serve, finish func(context.Context) error) error {
 	asked := make(chan time.Time, 1)
 	unasked := context.AfterFunc(ctx, func() { asked <- time.Now() })

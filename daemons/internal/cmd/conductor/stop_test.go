@@ -57,7 +57,7 @@ func TestStopLeavesTime(t *testing.T) {
 	}
 }
 
-// The server's error must be returned after the wait.
+// The server's error must be returned once the background work has finished.
 func TestFailedServerWaitsForBackgroundWork(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/uuid"
-	_ "github.com/lib/pq" // the database of one test
+	_ "github.com/lib/pq" // one test uses PostgreSQL
 
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
@@ -68,7 +68,7 @@ func rows(t *testing.T, db *sql.DB) map[string][]string {
 	return out
 }
 
-// state holds the rows and providers that swapping conductors must not change.
+// state holds the database rows and resource providers. Both must stay unchanged when the conductor is swapped.
 type state struct {
 	Rows      map[string][]string
 	Providers map[string]any
@@ -93,7 +93,7 @@ func (s *stack) agent(config string) {
 	stop, out := s.Start("cyborg-agent", "cyborg-agent", "--config-file", s.Dir+"/"+config, "--log-file", log)
 	s.Until("the agent's report reaches Placement", func() bool {
 		reads := 0
-		for _, r := range s.Front.Seen()[from:] { // the first is the agent's own look-up of its provider
+		for _, r := range s.Front.Seen()[from:] { // the first request is the agent's own lookup of its provider
 			if strings.HasPrefix(r, "GET /resource_providers?name=") || strings.HasPrefix(r, "GET /resource_providers?in_tree=") {
 				reads++
 			}
@@ -234,8 +234,8 @@ func (s *stack) checkRetention(arq string, db *sql.DB) {
 	fmt.Fprintf(os.Stdout, "interop: a new consumer of a retained device got %d from Placement\n", status)
 }
 
-// swapPostgreSQL swaps from the Go conductor to Python and back on a PostgreSQL database that we created. A second host
-// first reports to the Python conductor.
+// swapPostgreSQL swaps from the Go conductor to the Python conductor and back, on a PostgreSQL database created by the
+// Go code. A second host sends its first report while the Python conductor runs.
 func (s *stack) swapPostgreSQL(t *testing.T) {
 	base := os.Getenv("CYBORG_TEST_POSTGRES_URL")
 	if base == "" {

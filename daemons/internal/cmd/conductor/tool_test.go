@@ -128,8 +128,8 @@ func (w *toolFixture) devices() int {
 	return len(have.Devices)
 }
 
-// The plan adds a device for a first report, changes nothing for a repeated one, and removes the device for an empty
-// one.
+// The plan for a first report adds the device. The plan for a repeated report changes nothing. The plan for an empty
+// report removes the device.
 func TestPlan(t *testing.T) {
 	t.Parallel()
 	w := newToolFixture(t)
@@ -274,7 +274,8 @@ func TestPlanOfFile(t *testing.T) {
 	}
 }
 
-// The command must refuse while a handle is held or a provider is allocated, and remove everything afterwards.
+// forget-host must fail while an attach handle is in use or a provider has allocations. Once both are released, the
+// command must remove everything.
 func TestForgetHost(t *testing.T) {
 	t.Parallel()
 	w := newToolFixture(t)
@@ -336,7 +337,7 @@ func TestForgetHostWithoutProvider(t *testing.T) {
 	}
 }
 
-// Only the providers that plan lists as orphaned may be removed.
+// The command must remove only the providers that the plan command lists as orphaned.
 func TestForgetOrphans(t *testing.T) {
 	t.Parallel()
 	w := newToolFixture(t)

@@ -38,8 +38,8 @@ func (w *toolFixture) startProgramming() (handle string) {
 	return q.Handle.UUID
 }
 
-// release-step must refuse while the operation runs. forget-host must refuse until the handle is released, and explain
-// how to release it.
+// release-step must fail while the host operation is running. forget-host must fail until the attach handle is
+// released, and its error must explain how to release the handle.
 func TestRunningOperationBlocksReleaseAndForget(t *testing.T) {
 	t.Parallel()
 	w := newToolFixture(t)

@@ -10,7 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
 
-// newTracker creates the tracker of instances. It releases ARQs only if the notifier is a client of a real Nova.
+// newTracker creates the instance tracker. The tracker releases ARQs only if the conductor is connected to a real Nova.
 func newTracker(cfg *config.Config, db *store.Store, place *placement.Client, notifier conductor.Notifier, measured *metrics, log *slog.Logger) *ownership.Tracker {
 	c := ownership.Config{
 		Store: db, Placement: place, Logger: log, Interval: cfg.Seconds("conductor", "sweep_interval"),

@@ -88,7 +88,7 @@ func (p Program) run(ctx context.Context, c *config.Config, cmd command) (err er
 		return verdict.Missing
 	}
 	revision := c.String("dbsync", "revision")
-	if _, err := store.RevisionNamed(revision); err != nil && cmd.takesRevision { // fail before connecting creates a SQLite file
+	if _, err := store.RevisionNamed(revision); err != nil && cmd.takesRevision { // check this first, because connecting would create a SQLite file
 		return fmt.Errorf("%s: %w", cmd.name, err)
 	}
 	logger, err := logging.NewLogger(logging.ConfigOf(c, p.Program, p.Stderr))
@@ -135,8 +135,8 @@ func (s *session) printVersion(ctx context.Context) error {
 	return err
 }
 
-// migrateData runs both data migrations, even if the first fails, and prints the same lines as Python Cyborg. Neither
-// runs unless the schema matches this release.
+// migrateData runs both data migrations and prints the same lines as Python Cyborg. The second migration runs even if
+// the first fails. Both require the schema of this release.
 func (s *session) migrateData(ctx context.Context) error {
 	failed, n, found, done := false, 0, 0, 0
 	unfit := s.CheckSchema(ctx)

@@ -34,8 +34,8 @@ func TestProductionModeRequiresConnection(t *testing.T) {
 	}
 }
 
-// A file given with --config-file overrides cyborg.conf.d. Daemons started without the flag use the opposite order, and
-// therefore another database.
+// A file given with --config-file overrides cyborg.conf.d. Without the flag, cyborg.conf.d takes precedence, so a
+// daemon could use a different database than cyborg-dbsync.
 func TestOverriddenConnectionInConfigDirIsLogged(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()

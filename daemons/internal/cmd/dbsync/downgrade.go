@@ -9,8 +9,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-// prepareDowngrade removes the attach handle keys that Cyborg 17.0.0 does not support and prints the configuration
-// changes that its agents need.
+// prepareDowngrade removes the attach handle keys that Cyborg 17.0.0 does not support. It also prints the configuration
+// changes that 17.0.0 agents need.
 func (s *session) prepareDowngrade(ctx context.Context) error {
 	if err := s.CheckSchema(ctx); err != nil {
 		return err

@@ -48,7 +48,8 @@ func (s *session) listARQs(ctx context.Context) error {
 	})
 }
 
-// filterOrphans returns the requests that hold a device without an allocation. It sends one request per provider.
+// filterOrphans returns the ARQs that hold a device but have no allocation in Placement. It queries Placement once per
+// resource provider.
 func (s *session) filterOrphans(ctx context.Context, requests []arq.Request) (_ []arq.Request, err error) {
 	if err := s.connectPlacement(ctx); err != nil {
 		return nil, err

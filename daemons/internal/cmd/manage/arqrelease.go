@@ -61,7 +61,8 @@ func (s *session) releaseARQ(ctx context.Context) error {
 	return nil
 }
 
-// checkInstanceGone returns an error if the instance may still use its devices. Otherwise it describes the evidence.
+// checkInstanceGone returns an error if the instance might still be using its devices. Otherwise it returns a
+// description of the evidence that the instance is gone.
 func (s *session) checkInstanceGone(ctx context.Context, instance string) (evidence string, err error) {
 	if instance == "" {
 		return "not bound", nil
@@ -84,7 +85,8 @@ func (s *session) checkInstanceGone(ctx context.Context, instance string) (evide
 	client := nova.New(credentials.Service("compute"))
 	switch server, err := client.Server(ctx, instance); {
 	case errors.Is(err, nova.ErrNotFound):
-		// Nova also answers 404 for a running server of another project if the credentials are unprivileged.
+		// A 404 is not proof by itself. With unprivileged credentials, Nova also returns 404 for a running server of
+		// another project.
 		if err := client.CheckReadServers(ctx); err != nil {
 			return "", err
 		}

@@ -21,7 +21,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )
 
-// hostFixture is host cn1 with a database, a Placement and a Nova that answers every lookup with novaStatus.
+// hostFixture simulates the host cn1 with a database, Placement and Nova. The fake Nova answers every lookup with
+// novaStatus.
 type hostFixture struct {
 	*testing.T
 	config       string

@@ -114,8 +114,8 @@ func (s *session) printCertificates(ctx context.Context) error {
 	return errors.Join(append(problems, err)...)
 }
 
-// checkInstanceDrives reports the drives of an instance that have no erase record, so that the certificates of its other
-// drives are not mistaken for a complete set.
+// checkInstanceDrives reports each drive that the instance used and that has no erase record. Without this check, an
+// incomplete set of certificates could look complete.
 func (s *session) checkInstanceDrives(ctx context.Context, records []checkedRecord) error {
 	filter := s.recordFilter()
 	if filter != (store.EraseFilter{Instance: filter.Instance}) {
@@ -149,9 +149,9 @@ func (s *session) checkInstanceDrives(ctx context.Context, records []checkedReco
 	return errors.Join(problems...)
 }
 
-// checkRemovedDevice returns an error if an instance's drive was removed from the database without being erased. An
-// erase recorded under a new device UUID is accepted. A removed device is recognized as a drive by its earlier erase
-// records.
+// checkRemovedDevice returns an error if an instance's drive was removed from the database before it was erased. The
+// check passes if the same drive was erased later under a new device UUID. A removed device counts as a drive only if
+// it has earlier erase records.
 func (s *session) checkRemovedDevice(ctx context.Context, a store.Assignment, records []checkedRecord) error {
 	stored, err := s.store.EraseRecords(ctx, store.EraseFilter{Host: a.Hostname})
 	if err != nil {

@@ -31,7 +31,7 @@ func seal(t *testing.T, r pool.Record, previous string) string {
 
 func TestChainSurvivesARollbackOfTheAgent(t *testing.T) {
 	t.Parallel()
-	// Release ca6cf3a decodes the last record into its own type and hashes the fields that it knows.
+	// An agent of release ca6cf3a drops unknown fields from the previous record before hashing that record.
 	old := cleanRecord(1)
 	old.Owner, old.Namespaces[0].MetadataMode, old.Verification = pool.Owner{}, "", nvme.Verified{Mode: "sample", Patterns: 64}
 	old.Previous, _ = old.Hash()

@@ -46,7 +46,7 @@ type forcedRecord struct {
 	Model     string    `json:"model"`
 }
 
-// newForcedRecord returns the initial record for a device that the current user forces to be available.
+// newForcedRecord returns the first log record of a force-available command, naming the device and the current user.
 func (s *session) newForcedRecord(d reconcile.Device, host string) forcedRecord {
 	r := forcedRecord{
 		Version: 1, Outcome: outcomeAsked, Assurance: "unverified",

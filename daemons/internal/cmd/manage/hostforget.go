@@ -25,7 +25,7 @@ func (t Tool) hostForgetCommand() cli.Command {
 	}
 }
 
-// requireKnownHost fails if neither the database nor Placement knows the host in the first argument.
+// requireKnownHost checks that the host named on the command line exists in the database or in Placement.
 func (s *session) requireKnownHost(ctx context.Context) error {
 	host := s.Args[0]
 	if devices, err := s.store.DevicesByHostname(ctx, host); err != nil || len(devices) > 0 {

@@ -124,8 +124,9 @@ func (s *session) connectAgents(ctx context.Context) (_ *cyborgrpc.AgentAPI, dis
 	return agents, disconnect, nil
 }
 
-// previewReport requests a report preview under the host's Placement name and, if that is undeliverable, under its short
-// name, which is the default of [DEFAULT] host. An agent answers only for its own host.
+// previewReport requests a report preview from the host's agent. It first addresses the agent by the host's Placement
+// name. If that request is undeliverable, it tries the short host name, which is the default of [DEFAULT] host. An
+// agent answers only for its own host.
 func previewReport(ctx context.Context, agents *cyborgrpc.AgentAPI, host string) ([]cyborgrpc.ReportedDevice, error) {
 	reported, err := agents.PreviewReport(ctx, host, host)
 	if short, _, long := strings.Cut(host, "."); long && errors.Is(err, rpc.ErrUndeliverable) {

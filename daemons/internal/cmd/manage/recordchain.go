@@ -24,8 +24,9 @@ type checkedRecord struct {
 	ChainProblem string    `json:"chain_problem,omitempty"`
 }
 
-// checkRecords verifies each record and its link to its predecessor. Predecessors are found by hash, because records may
-// arrive in any order, and a drive starts a new chain when it moves or its host loses the state directory.
+// checkRecords verifies each erase record and its link to the previous record. The previous record is found by hash,
+// because records can arrive in any order. A drive can also have several chains: a new chain starts when the drive
+// moves or its host loses the state directory.
 func checkRecords(stored []store.EraseRecord) []checkedRecord {
 	records := make([]checkedRecord, len(stored))
 	lines := make(map[string][]byte, 2*len(stored))

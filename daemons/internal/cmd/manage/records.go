@@ -74,7 +74,8 @@ func (s *session) loadRecords(ctx context.Context) (selected, history []checkedR
 	return selected, history, nil
 }
 
-// requireStoredHost fails if a host has neither devices nor erase records. A forgotten host keeps its records.
+// requireStoredHost checks that the database has devices or erase records for a host. Erase records remain after "host
+// forget".
 func (s *session) requireStoredHost(ctx context.Context, host string) error {
 	if devices, err := s.store.DevicesByHostname(ctx, host); err != nil || len(devices) > 0 {
 		return err

@@ -17,8 +17,8 @@ import (
 	"github.com/go-cyborg/cyborg/nvme/pool"
 )
 
-// eraseHistory returns the chain of one drive: two legacy records, the erases after instances i2 and i3, and a failed
-// erase after i4.
+// eraseHistory returns five chained erase records of one drive. The first two have the legacy format. The next two are
+// the erases after instances i2 and i3. The last is a failed erase after instance i4.
 func eraseHistory(t *testing.T) []string {
 	t.Helper()
 	var lines []string

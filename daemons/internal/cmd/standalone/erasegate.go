@@ -23,7 +23,7 @@ func (s gatedStore) BeginCleanup(ctx context.Context, device, attempt string) er
 	return s.Store.BeginCleanup(ctx, device, attempt)
 }
 
-// addEraseGate puts an erase gate in front of db and adds it to the running parts.
+// addEraseGate wraps db in a [gatedStore], and registers the store's erase gate to run with the services.
 func (s *Services) addEraseGate(db Store) Store {
 	notifier := &teardown.Leaver{Agents: s.agents, Log: s.log}
 	gate := &evacuation.Gate{Store: s.store, Cloud: s.cloud(), Notify: notifier.Clean, Log: s.log}

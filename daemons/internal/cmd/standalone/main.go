@@ -30,10 +30,10 @@ const (
 	defaultListen   = "127.0.0.1:6666"
 )
 
-// conditionRules is unmet while a driver has no device_spec, as in cyborg-agent.
+// conditionRules is the readiness condition that fails while a driver has no device_spec, as in cyborg-agent.
 const conditionRules = "device rules"
 
-// serveFlags holds the flags that serve has in addition to those of all daemons.
+// serveFlags holds the flags that are specific to the serve command.
 type serveFlags struct {
 	sysfs, stateDir, listen string
 	assumed                 string // message that describes the default configuration, if it is used
@@ -127,8 +127,8 @@ func (f serveFlags) start(ctx context.Context, p *service.Process) ([]service.Pa
 	}, nil
 }
 
-// limitsOf returns the configured RPC version caps. An unset agent cap stays zero, because its usual default exists
-// only for agents of older releases.
+// limitsOf returns the configured RPC version caps. If [upgrade_levels] agent is unset, the agent cap is left zero. The
+// usual default of 1.0 is needed only for agents of older releases.
 func limitsOf(cfg *config.Config) (cyborgrpc.Limits, error) {
 	limits, err := messaging.Limits(cfg)
 	if !cfg.IsSet("upgrade_levels", "agent") {

@@ -176,8 +176,8 @@ func (s *Services) openConductor(db Store) (err error) {
 	return nil
 }
 
-// replyBudget lets a report wait for the in-process Placement, so that its devices are schedulable by the time the
-// agent is ready.
+// replyBudget is how long the conductor waits for Placement updates before it replies to a report. The wait ensures
+// that the devices are schedulable by the time the agent is ready.
 const replyBudget = 30 * time.Second
 
 // closeWhenReady returns a Ready callback that closes c when the server first starts consuming.

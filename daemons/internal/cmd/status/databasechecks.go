@@ -64,7 +64,8 @@ func (c *checks) checkDowngrade(ctx context.Context) Result {
 		" Stop the agents and run cyborg-dbsync prepare-downgrade before rolling back: %s", len(handles), strings.Join(list, "; "))
 }
 
-// checkWithdrawnDeployables lists unschedulable deployables, which a Python conductor would never make schedulable again.
+// checkWithdrawnDeployables lists the deployables that are currently unschedulable. A Python conductor would leave them
+// unschedulable forever.
 func (c *checks) checkWithdrawnDeployables(ctx context.Context) Result {
 	if r := c.skipWithoutDatabase(ctx); r != nil {
 		return *r

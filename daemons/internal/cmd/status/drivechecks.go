@@ -15,7 +15,8 @@ import (
 )
 
 // probeCount is the number of probe calls sent to the conductors' shared queue. The broker distributes calls
-// round-robin, so this reaches up to 64 conductors, and leaves a margin for other traffic when there are fewer.
+// round-robin, so the probes reach up to 64 conductors. With fewer conductors, the extra probes make up for other
+// traffic on the queue.
 const probeCount = 64
 
 // Timeouts for one probe and for all probes. They are short because the command is interactive.
@@ -90,8 +91,8 @@ func (c *checks) probeConductors(ctx context.Context) (err error) {
 	return sendProbes(ctx, conductors.Indirection(), object)
 }
 
-// sendProbes requests a backport of a DeviceCleanup object to its own version. The call has no side effects and succeeds only
-// on a conductor that has the class.
+// sendProbes asks the conductors to convert a DeviceCleanup object to the version that the object already has. The call
+// has no side effects, and succeeds only if the conductor knows the DeviceCleanup class.
 func sendProbes(ctx context.Context, conductors ovo.Indirection, object json.RawMessage) error {
 	for i := range probeCount {
 		if _, err := conductors.ObjectBackportVersions(ctx, object, ovo.Manifest{cyborg.NameDeviceCleanup: "1.0"}); err != nil {

@@ -52,7 +52,8 @@ func serveConductor(t *testing.T, bus *memory.Bus, server string, objects *ovo.D
 	<-up
 }
 
-// The check must find one conductor without NVMe cleanup among several that have it. No other condition is a failure.
+// The check must fail if even one of several conductors lacks NVMe cleanup. That is the only case in which the check
+// fails.
 func TestConductorWithoutNVMeCleanupIsDetected(t *testing.T) {
 	t.Parallel()
 	const check = "NVMe devices"

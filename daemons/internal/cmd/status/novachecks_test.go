@@ -9,7 +9,8 @@ import (
 	statuscmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/status"
 )
 
-// serveNova returns a [nova] section for a Nova that answers the listings of existing and deleted servers as given.
+// serveNova starts a fake Nova and returns a [nova] section for it. The arguments are the HTTP status codes for listing
+// existing servers and deleted servers.
 func serveNova(t *testing.T, existing, deleted int) string {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -10,9 +10,10 @@ import (
 	"strings"
 )
 
-// WithOptionFile merges in the MySQL option file named by the URL's read_default_file and read_default_group. As in
-// PyMySQL, the URL takes precedence, the defaults are /etc/my.cnf and [client], and other groups and included files are
-// ignored. Unlike in PyMySQL, a missing file or group is an [*Error], because it might have required TLS.
+// WithOptionFile adds the settings of a MySQL option file to the URL. The query parameters read_default_file and
+// read_default_group select the file and group, and default to /etc/my.cnf and [client]. As in PyMySQL, the URL's own
+// settings take precedence, and other groups and included files are ignored. Unlike in PyMySQL, a missing file or group
+// is an [*Error], because the missing settings might have required TLS.
 func (u URL) WithOptionFile() (URL, error) {
 	path, group := u.option("read_default_file"), u.option("read_default_group")
 	if u.Backend != "mysql" || path == "" && group == "" {

@@ -61,7 +61,7 @@ func TestDecode(t *testing.T) {
 	}
 }
 
-// FuzzDecode checks that accepted input is valid UTF-8 and that decoding, once or twice, removes only byte-order marks.
+// FuzzDecode checks that accepted input is valid UTF-8 and that decoding removes only byte-order marks.
 func FuzzDecode(f *testing.F) {
 	for _, s := range []string{"", "a", "\ufeff[a]\nb = ä\n", "\ufeff\ufeff", "\n\ufeff\n\ufeff", "\xff\xfe[\x00", "p\xe4", "a\x00b", "\xef\xbb"} {
 		f.Add([]byte(s))

@@ -7,7 +7,8 @@ import (
 )
 
 // findAscend discovers Ascend 310 chips. Unlike the Python driver, it checks the vendor ID and gives each chip a unique
-// name and a resource class. This is compatible, because no conductor could store the Python driver's reports.
+// name and a resource class. These differences affect no stored data, because conductors always rejected the Python
+// driver's reports.
 func findAscend(c *Config, all []pci.Device) ([]card, error) {
 	found := filterDevices(all, func(d *pci.Device) bool { return d.VendorID == "19e5" && d.ProductID == "d100" })
 	return withNames(c, found, func(d *pci.Device, names pciids.Names) card {

@@ -35,8 +35,8 @@ type Config struct {
 	Machine string // the kernel's host name, which some drivers use as the prefix; defaults to Host
 	PCI     Tree   // required
 	Names   Names  // required
-	// AllowUnsafe is [workarounds] allow_unsafe_devices. Without it, no driver offers devices that retain data between
-	// tenants.
+	// AllowUnsafe is [workarounds] allow_unsafe_devices. Devices that retain data between tenants are offered only if
+	// it is true.
 	AllowUnsafe bool
 	// VGPUTypes are [gpu_devices] enabled_vgpu_types with their addresses.
 	VGPUTypes []VGPUType

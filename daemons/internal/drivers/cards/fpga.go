@@ -17,9 +17,9 @@ const (
 // name.
 const inspurName = "Inspur Electronic Information Industry Co., Ltd."
 
-// findInspurFPGA selects the same devices as the Python driver: the vendor's accelerators, or all its functions if
-// pci.ids has the former vendor name. That can include NVMe drives, which retain data between tenants. They are
-// reported as stubs unless AllowUnsafe is set.
+// findInspurFPGA selects the same devices as the Python driver. Normally these are Inspur's accelerators. If pci.ids
+// has Inspur's former name, all Inspur devices are selected, including NVMe drives. Drives retain data between tenants,
+// so they are reported as stubs unless AllowUnsafe is set.
 func findInspurFPGA(c *Config, all []pci.Device) ([]card, error) {
 	found := filterDevices(all, func(d *pci.Device) bool { return d.VendorID == "1bd4" })
 	named, err := newNamedCards(c, found, cyborg.FPGA, fpgaBoard, fpgaClass, fpgaTraits)
@@ -76,9 +76,10 @@ func fpgaconf(a pci.Address, image string) []string {
 	return []string{"/usr/bin/fpgaconf", "--bus", "0x" + bus, "--device", "0x" + device, "--function", "0x" + function, image}
 }
 
-// xbmgmt returns the Python driver's command for a Xilinx card. XRT rejects its address, which has a colon before the
-// function number. Do not correct the address alone: the command would then write a tenant's image to the card's flash, or
-// succeed without loading it. See docs/operator/drivers.md.
+// xbmgmt returns the command that the Python driver runs to program a Xilinx card. The Xilinx runtime (XRT) rejects the
+// command, because the PCI address has a colon before the function number. Do not just fix the address: the command
+// would then write a tenant's image to the card's flash, or succeed without loading the image. See
+// docs/operator/drivers.md.
 func xbmgmt(a pci.Address, image string) []string {
 	domain, bus, device, function := splitAddress(a)
 	return []string{"/opt/xilinx/xrt/bin/xbmgmt", "program", "--device", domain + ":" + bus + ":" + device + ":" + function, "--base", "--image", image}

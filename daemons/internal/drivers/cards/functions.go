@@ -22,8 +22,8 @@ func virtualFunctions(d *pci.Device, all []pci.Device) []pci.Device {
 	return filterDevices(all, func(f *pci.Device) bool { return f.Parent != nil && *f.Parent == d.Address })
 }
 
-// findQAT discovers QuickAssist cards. Each virtual function becomes a resource provider; a card without any becomes
-// one itself.
+// findQAT discovers QuickAssist cards. Each virtual function becomes a resource provider. If a card has no virtual
+// functions, the card itself becomes the provider.
 func findQAT(c *Config, all []pci.Device) ([]card, error) {
 	var out []card
 	for _, d := range filterDevices(all, func(d *pci.Device) bool { return d.VendorID == intel && d.ProductID == "37c8" }) {

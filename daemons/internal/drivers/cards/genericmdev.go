@@ -25,8 +25,8 @@ func genericMdevKind() kind {
 	}
 }
 
-// findMdevParents reports one device per parent, with one deployable per selected type. An unreadable type is skipped,
-// and mdevRuleWarnings gives the reason.
+// findMdevParents reports one device for each parent of mediated devices. Each selected mediated device type becomes a
+// deployable. An unreadable type is skipped, and mdevRuleWarnings gives the reason.
 func findMdevParents(c *Config, all []pci.Device) ([]card, error) {
 	rules, err := parseMdevRules(c.MdevSpec)
 	if err != nil {

@@ -9,9 +9,9 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// findIntelFPGA discovers Arria 10 programmable acceleration cards. Each card is one resource provider, whose handles
-// are its virtual functions or else the card itself. A card whose kernel driver is not loaded cannot be inspected and
-// is reported as a stub.
+// findIntelFPGA discovers Arria 10 programmable acceleration cards. Each card is one resource provider, with one attach
+// handle per virtual function. A card without virtual functions has one handle for the whole card. If a card's kernel
+// driver is not loaded, the card cannot be inspected and is reported as a stub.
 func findIntelFPGA(c *Config, all []pci.Device) ([]card, error) {
 	var out []card
 	for _, d := range filterDevices(all, func(d *pci.Device) bool { return d.VendorID == intel && d.ProductID == "09c4" && d.TotalVFs > 0 }) {
@@ -46,8 +46,8 @@ func findIntelFPGA(c *Config, all []pci.Device) ([]card, error) {
 	return out, nil
 }
 
-// readFPGATraits returns the traits for a function's accelerator function IDs and regions. loaded reports whether its
-// kernel driver is loaded.
+// readFPGATraits returns the traits that identify the accelerator functions and regions of the FPGA at address a.
+// loaded reports whether the FPGA's kernel driver is loaded.
 func (c *Config) readFPGATraits(a pci.Address) (traits []string, loaded bool, err error) {
 	devices, err := c.PCI.Entries(a, "fpga")
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(devices) == 0 {

@@ -24,7 +24,7 @@ type kind struct {
 	program func(a pci.Address, image string) []string
 }
 
-// nvmeDriver erases drives between tenants, which the drivers here do not.
+// nvmeDriver names the driver that erases drives between tenants. The drivers in this package do not erase drives.
 const nvmeDriver = "nvme_driver"
 
 func kinds() map[string]kind {

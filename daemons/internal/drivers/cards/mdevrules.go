@@ -59,7 +59,8 @@ func parseMdevRules(values []pci.OptionValue) ([]mdevRule, error) {
 	return rules, errors.Join(problems...)
 }
 
-// checkSingleType rejects a second type for an exact address.
+// checkSingleType returns an error if an earlier rule selects another mediated device type for the same explicit PCI
+// address.
 func (r mdevRule) checkSingleType(earlier []mdevRule) error {
 	for _, other := range earlier {
 		if r.address != anyParent && r.address == other.address && r.mdevType != other.mdevType {

@@ -86,8 +86,8 @@ func checkNIC(c *Config) error {
 	return errors.Join(problems...)
 }
 
-// unmatchedNICOptions returns warnings for configured interfaces and addresses that match no supported card, and for NIC options
-// that are set but not enabled.
+// unmatchedNICOptions returns a warning for each configured interface or address that matches no supported card. It
+// also warns if NIC options are set although their NIC type is not enabled.
 func unmatchedNICOptions(c *Config, all []pci.Device) (out []string) {
 	if c.NIC == nil {
 		for _, name := range []string{"[x710_static]", "[nic_devices] enabled_nic_types"} {
@@ -127,8 +127,9 @@ func unmatchedNICOptions(c *Config, all []pci.Device) (out []string) {
 	return out
 }
 
-// findNIC discovers network cards. Each allowed virtual function becomes a resource provider; a card without virtual
-// functions becomes one itself. Traits name the network and function mapped to the card's interface.
+// findNIC discovers network cards. Each allowed virtual function becomes a resource provider. If a card has no virtual
+// functions, the card itself becomes the provider. The traits come from the network and function mappings of the card's
+// interface.
 func findNIC(c *Config, all []pci.Device) ([]card, error) {
 	var o NICOptions
 	if c.NIC != nil {
@@ -153,7 +154,7 @@ func findNIC(c *Config, all []pci.Device) ([]card, error) {
 		netdev := ""
 		if len(d.NetDevs) > 0 {
 			netdev = d.NetDevs[0]
-		} else if len(networks)+len(purposes) > 0 { // reporting it would drop its mapped traits
+		} else if len(networks)+len(purposes) > 0 { // without an interface name, a full report would drop the card's mapped traits
 			found.stub = true
 			found.warning = "cannot determine the physical network because the card has no network interface; the stored device is left unchanged"
 		}

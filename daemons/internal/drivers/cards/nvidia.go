@@ -13,7 +13,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// VGPUType is a type of [gpu_devices] enabled_vgpu_types with [vgpu_TYPE] device_addresses.
+// VGPUType is one entry of [gpu_devices] enabled_vgpu_types, together with the addresses in its [vgpu_TYPE] section.
 type VGPUType struct {
 	Name      string
 	Addresses []string
@@ -24,7 +24,8 @@ func (t VGPUType) option() string { return "[vgpu_" + t.Name + "] device_address
 const (
 	ownerTrait = "OWNER_CYBORG"
 	mdevTypes  = "mdev_supported_types"
-	// maxMdevs exceeds the capacity of any real card. It stops a bogus sysfs value from creating that many handles.
+	// maxMdevs limits the attach handles of a card, in case sysfs reports a bogus capacity. No real card reaches this
+	// limit.
 	maxMdevs = 4096
 )
 
@@ -104,7 +105,8 @@ func findNVIDIA(c *Config, all []pci.Device) ([]card, error) {
 	return out, nil
 }
 
-// readVGPUType returns a card's capacity for a mediated device type, including existing devices, and the type's name.
+// readVGPUType returns the capacity and the name of a card's mediated device type. The capacity includes the mediated
+// devices that already exist.
 func (c *Config) readVGPUType(a pci.Address, kind string) (n int, name string, err error) {
 	types, err := c.PCI.Entries(a, mdevTypes)
 	if errors.Is(err, fs.ErrNotExist) {

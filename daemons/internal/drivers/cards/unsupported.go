@@ -6,8 +6,8 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// FindUnsupported detects cards that their vendor's driver does not support. It returns the driver's name and the kind
-// of card, or two empty strings for any other device.
+// FindUnsupported checks whether d is a card that Cyborg's driver for that vendor cannot handle. If so, it returns the
+// driver's name and the kind of card. Otherwise it returns two empty strings.
 func FindUnsupported(d pci.Device) (driver, card string) {
 	const classCoprocessor = 0x0b40
 	switch {

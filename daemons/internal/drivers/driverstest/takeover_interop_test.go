@@ -41,9 +41,9 @@ type recordedHost struct {
 	virtual      bool // the host has vGPU types
 }
 
-// TestInteropDrivers reports each recorded host to the Go conductor with the Python driver, then the Go driver, then
-// Python again. Rows, UUIDs and providers must not change, except that the Go driver adds the Ascend chip that Python
-// cannot report. Finally the Go agent creates and removes a vGPU for each conductor implementation.
+// TestInteropDrivers reports each recorded host to the Go conductor three times: with the Python driver, the Go driver,
+// and the Python driver again. Rows, UUIDs and providers must not change. The exception is the Ascend chip, which only
+// the Go driver can report. Finally, the Go agent creates and removes a vGPU for both the Go and the Python conductor.
 func TestInteropDrivers(t *testing.T) {
 	s := peerstack.New(t, peerstack.Config{})
 	s.Inside("cyborg-dbsync", "--config-file", s.Dir+"/cyborg.conf", "upgrade")
@@ -232,7 +232,7 @@ func reportWithGoAgent(t *testing.T, s *peerstack.Stack, hosts []recordedHost) {
 	}
 }
 
-// state holds a host's rows, by table and without update times, and its providers.
+// state holds a host's resource providers and its database rows, grouped by table. Update times are omitted.
 type state map[string][]string
 
 func stateOf(s *peerstack.Stack, hosts []recordedHost) map[string]state {

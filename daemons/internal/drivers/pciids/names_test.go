@@ -38,8 +38,8 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// TestFiles checks that the first existing file is used, even if compressed, and that the error for no file names the
-// package to install.
+// TestFiles checks that the first existing file is used, even if it is compressed. If no file exists, the error must
+// name the package to install.
 func TestFiles(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

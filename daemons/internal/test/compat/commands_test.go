@@ -18,9 +18,9 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )
 
-// commandLines covers every released sub-command and flag; flags that all programs share appear only once. The lines
-// run in order, in a directory with a PCI tree, a report and several configurations: trial.conf names a database that
-// does not exist yet, tools.conf adds Placement, deployment.conf adds all other services, and misspelt.conf is
+// commandLines covers every released sub-command and flag. Flags that all programs share appear only once. The lines
+// run in order, in a directory with a PCI tree, a report and four configuration files. trial.conf names a database that
+// does not exist yet. tools.conf adds Placement, and deployment.conf adds all other services. misspelt.conf is
 // trial.conf with a typo.
 const commandLines = `
 cyborg-dbsync --version
@@ -177,8 +177,8 @@ func outlineJSON(raw []byte) any {
 	return outlineValue(documents, "")
 }
 
-// outlineValue replaces JSON values by their types, treating null as a string. Identifying strings are kept because scripts
-// match on them, and they become the keys of list elements.
+// outlineValue replaces JSON values by their types, treating null as a string. The values of identifyingKeys are kept,
+// because scripts match on them. List elements are indexed by those values.
 func outlineValue(v any, key string) any {
 	switch v := v.(type) {
 	case map[string]any:

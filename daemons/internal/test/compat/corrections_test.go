@@ -41,7 +41,7 @@ func readCorrections(t *testing.T) *corrections {
 // parseCorrections returns the reason for each listed incompatibility, or a description of the first syntax error.
 func parseCorrections(file string) (reasons map[string]string, problem string) {
 	reasons = map[string]string{}
-	var together []string // the losses that share the next reason
+	var together []string // the incompatibilities that share the next reason
 	explained := false
 	for line := range strings.Lines(file) {
 		words := strings.TrimSpace(line)

@@ -17,8 +17,8 @@ const (
 	exportedFile = "exported.zip" // the output of `apidiff -m -w`, without internal packages
 )
 
-// checkExported uses apidiff to compare the exported names of all importable packages. Adding a method to an interface is a
-// loss, because it breaks external implementations.
+// checkExported uses apidiff to compare the exported names of all importable packages. Adding a method to an interface
+// is incompatible, because it breaks external implementations.
 func checkExported(t *testing.T, known *corrections) {
 	t.Helper()
 	if *apidiff == "" {

@@ -13,8 +13,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// limits maps each key that restricts user input to a function that reports whether a change is compatible. A limit may
-// be removed or widened, but not added or narrowed. For an added limit, released is nil.
+// limits lists the baseline keys that restrict user input. Each function reports whether a change of that limit is
+// compatible. Removing or widening a limit is compatible; adding or narrowing one is not. For an added limit, released
+// is nil.
 var limits = map[string]func(released, now any) bool{
 	"min":        func(released, now any) bool { return released != nil && now.(float64) <= released.(float64) },
 	"max":        func(released, now any) bool { return released != nil && now.(float64) >= released.(float64) },

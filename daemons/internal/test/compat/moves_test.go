@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// A type that moved to another package and left an alias is compatible, but apidiff reports the type and all its uses.
-// These functions follow the alias and compare the released type with the moved type.
+// Moving a type to another package is compatible if an alias stays behind. apidiff still reports the type and all its
+// uses as changed. The functions in this file follow the alias and compare the released type with the moved type.
 
 // move holds the old and new package path and name of a moved type.
 type move struct{ from, name, to, newName string }

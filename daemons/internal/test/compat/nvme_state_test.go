@@ -24,7 +24,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// nvmeSnapshot is the state directory that a released agent wrote, and its conductor's inventory at the same moment.
+// nvmeSnapshot holds the state directory of a released agent, together with the conductor's inventory from the same
+// moment.
 type nvmeSnapshot struct {
 	Files map[string]string
 
@@ -44,7 +45,7 @@ func (s *nvmeSnapshot) setState(device string, state reconcile.DeviceState) erro
 func (s *nvmeSnapshot) cleanups() cyborg.DeviceCleanups {
 	moveTo := func(state reconcile.DeviceState) func(context.Context, string, string) error {
 		return func(_ context.Context, device, _ string) error {
-			<-time.After(time.Second) // after the pass that reads the inventory
+			<-time.After(time.Second) // change the state only after the agent has read the inventory
 			return s.setState(device, state)
 		}
 	}
@@ -56,7 +57,8 @@ func (s *nvmeSnapshot) cleanups() cyborg.DeviceCleanups {
 	}
 }
 
-// runDriver restores the state directory, runs today's driver on it for five passes and returns the drives' status.
+// runDriver restores the state directory and runs the current driver for five report cycles. It returns the status of
+// the drives.
 func (s *nvmeSnapshot) runDriver(t *testing.T, dir string, host *simhost.Host) []nvmedriver.Standing {
 	t.Helper()
 	for name, content := range s.Files {

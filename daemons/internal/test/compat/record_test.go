@@ -52,7 +52,7 @@ func recordState(t *testing.T) string {
 	return *record
 }
 
-// serveProgram runs `cyborg-standalone serve` on the state directory while use calls its API.
+// serveProgram runs `cyborg-standalone serve` on the state directory and passes an API client to the callback.
 func serveProgram(t *testing.T, state string, use func(*testing.T, client)) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), filepath.Join(programs(t), "cyborg-standalone"), "serve",

@@ -14,8 +14,8 @@ var (
 	apidiff = flag.String("apidiff", "", "path of apidiff; without it, exported names and command lines are not compared")
 )
 
-// describers maps each kind of public interface, which is also the name of its baseline file, to the function that
-// describes it.
+// describers maps each kind of public interface to the function that describes it. Each key is also the name of a
+// baseline file.
 var describers = map[string]func(*testing.T) any{
 	"options":  describeOptions,
 	"policies": describePolicies,

@@ -107,7 +107,8 @@ func newCloud(t *testing.T) *cloud {
 	return c
 }
 
-// buildPrograms builds the daemons in this module, and the example in another one that cannot import internal packages.
+// buildPrograms builds the daemons and the example agent. The example is built in a separate module, so that it cannot
+// import internal packages.
 func (c *cloud) buildPrograms() {
 	root, err := filepath.Abs("../../../..")
 	c.check(err)
@@ -147,7 +148,7 @@ func (c *cloud) run(cmd *exec.Cmd) string {
 	return string(out)
 }
 
-// start runs a daemon. kill sends SIGKILL to it and its children, as systemd does.
+// start runs a daemon. The returned function sends SIGKILL to the daemon and its children, as systemd does.
 func (c *cloud) start(program string, environ ...string) (kill func()) {
 	log, err := os.OpenFile(c.path("log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	c.check(err)
@@ -163,7 +164,8 @@ func (c *cloud) start(program string, environ ...string) (kill func()) {
 	return kill
 }
 
-// call sends an HTTP request and decodes the response into result, if that is not nil. It returns 0 without a response.
+// call sends an HTTP request and returns the status code, or 0 if no response arrives. If result is not nil, the body
+// is decoded into it.
 func (c *cloud) call(method, url, body string, result any) (status int) {
 	c.Helper()
 	request, err := http.NewRequestWithContext(c.Context(), method, url, strings.NewReader(body))

@@ -15,14 +15,14 @@ import (
 
 var errDead = errors.New("this process is dead")
 
-// life simulates an agent crash just before or after the n-th side effect. It captures the state directory at that
-// moment and makes all later side effects fail.
+// life simulates an agent crash just before or after a chosen side effect. It takes a snapshot of the state directory
+// at the crash and makes all later side effects fail.
 type life struct {
 	mu     sync.Mutex
-	left   int // steps until the kill; negative for never
+	left   int // number of crash points left before the agent is killed; negative for never
 	dead   bool
 	folder string
-	files  map[string][]byte // state directory at the kill
+	files  map[string][]byte // snapshot of the state directory when the agent was killed
 	kill   func()
 	count  int
 }
@@ -86,7 +86,7 @@ func readAll(folder string) map[string][]byte {
 	return files
 }
 
-// calls lets the agent be killed before or after each RPC.
+// calls is an RPC interceptor that can kill the agent before or after each call.
 func (l *life) calls(ctx context.Context, _ rpc.CallInfo, next func(context.Context) error) error {
 	return l.do(func() error { return next(ctx) })
 }
@@ -114,7 +114,7 @@ func (m mortal) Find(address string) (d nvmedriver.Drive, err error) {
 }
 
 func (m mortal) Claimed(address string) (bool, error) {
-	if err := m.life.alive(); err != nil { // read-only, so no kill point
+	if err := m.life.alive(); err != nil { // a read changes nothing, so no crash is injected here
 		return false, err
 	}
 	return m.Host.Claimed(address)
@@ -160,14 +160,14 @@ func (d mortalDrive) Zero(ctx context.Context, namespace uint32, offset, length 
 }
 
 func (d mortalDrive) ReadAt(ctx context.Context, namespace uint32, buf []byte, offset int64) error {
-	if err := d.life.alive(); err != nil { // read-only, so no kill point
+	if err := d.life.alive(); err != nil { // a read changes nothing, so no crash is injected here
 		return err
 	}
 	return d.drive.ReadAt(ctx, namespace, buf, offset)
 }
 
 func (d mortalDrive) WriteAt(ctx context.Context, namespace uint32, buf []byte, offset int64) error {
-	if err := d.life.alive(); err != nil { // canary writes are too numerous to test a crash at each one
+	if err := d.life.alive(); err != nil { // an erase writes too many test patterns to inject a crash at each write
 		return err
 	}
 	return d.drive.WriteAt(ctx, namespace, buf, offset)

@@ -14,7 +14,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// forced fails an erase by changing the firmware, then forces the drive available.
+// forced makes an erase fail by changing the firmware, and then marks the drive available without an erase.
 func (w *world) forced() {
 	request := w.bind()
 	pass(3 * time.Minute)

@@ -14,7 +14,8 @@ import (
 
 const card = "0000:01:00."
 
-// functions replaces the drive with one that has four functions, and counts later erases by address.
+// functions replaces the drive with one that has four PCI functions. The returned counter counts subsequent erases by
+// PCI address.
 func (w *world) functions() (erases *counter) {
 	erases = &counter{}
 	w.host.Pull(slotOne)

@@ -119,7 +119,7 @@ func TestHostDataIsNeitherErasedNorScheduled(t *testing.T) {
 				if reads++; reads == 350 {
 					go func() {
 						mount(w, slotOne)
-						_, _ = w.drives.Discover(w.t.Context()) // a real full read spans dozens of passes
+						_, _ = w.drives.Discover(w.t.Context()) // on real hardware, discovery runs dozens of times while a whole drive is read
 						w.host.Leave(slotOne)
 					}()
 				}

@@ -15,8 +15,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 )
 
-// trail records every change of the drive's state, attach handle and reservation. MariaDB writes it, so no brief state
-// is missed.
+// trail records every change of the drive's state, attach handle and reservation. MariaDB itself records the changes,
+// so even short-lived states are captured.
 type trail struct {
 	t  *testing.T
 	db *sql.DB

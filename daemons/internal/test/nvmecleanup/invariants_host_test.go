@@ -11,13 +11,13 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// This file adds the behavior of tenants and of a Linux host to the seeded runs.
+// This file simulates tenants and a Linux host for the randomized runs of TestInvariants.
 
 func (p *simulation) oneIn(n int) bool { return !p.calm && p.random.IntN(n) == 0 }
 
 func (p *simulation) addresses() []string { return slices.Sorted(maps.Keys(p.drives)) }
 
-// plugDrive adds a drive of a random kind and format. Some get a second port, which the rules do not select.
+// plugDrive adds a drive of a random kind and format. Some drives get a second port, which device_spec does not select.
 func (p *simulation) plugDrive(index int) {
 	address, c := fmt.Sprintf("0000:%02x:00.0", index+1), driveKinds()[p.random.IntN(len(driveKinds()))]
 	if p.calm {
@@ -59,7 +59,8 @@ func (p *simulation) readNamespace(address string) (n nvme.Namespace) {
 	return n
 }
 
-// changeLayout reformats, detaches, deletes or shrinks the namespace, as far as the drive lets a tenant.
+// changeLayout simulates a tenant that reformats, detaches, deletes or shrinks the namespace, if the drive supports
+// that.
 func (p *simulation) changeLayout(address string) {
 	c := p.drives[address].config
 	p.check(p.host.Tamper(address, func(d *nvmesim.Drive) {

@@ -26,11 +26,13 @@ var (
 	first = flag.Uint64("seed", 1, "seed of the first run")
 )
 
-// TestInvariants simulates guests that come, change their drives and go. Meanwhile the agent and the conductor are killed at
-// random points, the host reboots and activates guests' volumes, /dev goes stale, free drives are written, Placement and
-// the bus fail, a Python API deletes ARQs, and drives fail or only pretend to erase. These invariants must hold:
+// TestInvariants simulates guests that start, modify their drives and stop, while failures are injected. The agent and
+// the conductor are killed at random points. The host reboots, activates guests' volumes, gets a stale /dev and writes
+// to free drives. Placement and the message bus fail, and a Python API deletes ARQs. Drives fail or only pretend to
+// erase. These invariants must hold:
 //
-//  1. A guest gets a drive with its baseline layout and no earlier data. State, handle and reservation each block a dirty drive.
+//  1. A guest gets a drive with its baseline layout and no earlier data. The device state, the attach handle and
+//     the Placement reservation each keep a dirty drive from guests.
 //  2. Every drive ends available, or in error if it is faulty or its erase found a stale /dev.
 //  3. Placement has the desired reservations.
 //  4. No destructive command reaches a drive that is in use, or one that was written while free and not adopted.
@@ -62,8 +64,8 @@ func TestInvariants(t *testing.T) {
 	}
 }
 
-// TestLocks disables each safeguard of a dirty drive (reservation, state and handle) in turn, and checks that the
-// simulation detects it.
+// TestLocks checks that the simulation detects a missing safeguard. Three safeguards keep a dirty drive from guests:
+// the Placement reservation, the device state and the attach handle. The test disables each in turn.
 func TestLocks(t *testing.T) {
 	t.Parallel()
 	for name, open := range map[string]func(*simulation){
@@ -288,7 +290,7 @@ func (p *simulation) createGuest() {
 }
 
 // deleteGuest stops a guest and deletes its ARQ. If way is 1, the ARQ is deleted while the guest is still running. If
-// way is 2, it is deleted as the Python API does it, which frees the handle.
+// way is 2, the deletion imitates the Python API, which also frees the attach handle.
 func (p *simulation) deleteGuest(g *guest, way int) {
 	if way != 1 && g.running {
 		if p.host.Leave(g.address); p.oneIn(4) {
@@ -304,7 +306,7 @@ func (p *simulation) deleteGuest(g *guest, way int) {
 		p.drives[g.address].freed = true
 		p.Python++
 	} else if err := p.api.ARQDeleteByUUID(ctx, []string{g.request}); err != nil {
-		if _, gone := errors.AsType[*arq.NotFoundError](err); !gone { // Nova ignores it, and an operator deletes the request later
+		if _, gone := errors.AsType[*arq.NotFoundError](err); !gone { // Nova ignores the error, and an operator deletes the ARQ later
 			return
 		}
 	}

@@ -30,7 +30,8 @@ func (w *world) move(from, to string) {
 // second is another host.
 const second = "compute-2"
 
-// on makes newly started agents run on another machine. Call the returned function to switch back.
+// on switches the simulation to another host, so that agents started afterwards run there. Call the returned function
+// to switch back.
 func (w *world) on(named string) (back func()) {
 	host, folder, before := w.host, w.folder, w.named
 	w.host, w.folder, w.named = &simhost.Host{}, filepath.Join(filepath.Dir(folder), named), named
@@ -88,7 +89,7 @@ func TestMovedAllocatedDriveKeepsItsData(t *testing.T) {
 					w.check(err)
 				}
 				w.startAgent()
-				if tt.named != "" { // even an adopted drive is not erased while it is allocated under the former name
+				if tt.named != "" { // an allocation under the former host name blocks the erase, even after adoption
 					pass(90 * time.Second)
 					w.check(w.drives.Adopt(w.t.Context(), is, "S1"))
 				}

@@ -38,7 +38,7 @@ func TestChangedMissingOrBusyDriveEndsInError(t *testing.T) {
 				w.check(w.host.Plug(slotOne, good))
 				w.startConductor()
 				w.startAgent()
-				pass(2*time.Minute + 20*time.Second) // between two passes
+				pass(2*time.Minute + 20*time.Second) // end the wait between two of the agent's periodic scans
 				w.want(reconcile.StateAvailable, 0)
 				request := w.bind()
 				w.check(w.host.Assign(slotOne, uuid.NewString()))

@@ -18,9 +18,9 @@ func TestAgentRecoversFromEveryStoredState(t *testing.T) {
 		rows    []string      // SQL to run while the agent is down
 		killed  time.Duration // how long an agent erases before it is killed; 0 for none
 		away    time.Duration
-		erases  int // expected number of further sanitizes; -1 allows one or two
+		erases  int // expected number of additional Sanitize commands; -1 allows one or two
 		state   reconcile.DeviceState
-		unclean bool // the row says available, and a request has the device
+		unclean bool // the stored state is "available" although an ARQ holds the device
 	}{
 		"waits for its erase":                   {rows: []string{"UPDATE devices SET device_state = 'pending_cleaning'", "UPDATE attach_handles SET in_use = 1"}, erases: 1, state: reconcile.StateAvailable},
 		"its sanitize runs":                     {drive: nvmesim.Config{Steps: 12}, killed: 20 * time.Second, away: time.Second, erases: 0, state: reconcile.StateAvailable},

@@ -41,7 +41,7 @@ func (w *world) bind() (request string) {
 	if state != arq.Bound {
 		w.t.Fatalf("the request is %s", state)
 	}
-	// A report at the same simulated instant may take over writing the reservation. Let it finish.
+	// A concurrent report might be writing the Placement reservation on behalf of the bind. Let that report finish.
 	pass(time.Nanosecond)
 	return request
 }

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// settle lets the services run for d of simulated time, or for only three agent passes with -short. Use it when nothing
-// should change after the first few passes. If the duration matters, call the pass function instead.
+// settle lets the services run for d of simulated time. With -short, they run for only three of the agent's periodic
+// scans. Use settle when nothing should change after the first few scans. If the duration matters, call [pass] instead.
 func settle(d time.Duration) {
 	if testing.Short() {
 		d = min(d, 3*time.Minute)

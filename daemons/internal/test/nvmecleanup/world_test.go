@@ -62,12 +62,12 @@ type world struct {
 	listFails, addFails atomic.Bool // these methods of DriveRecords fail
 	beforeList          func()      // runs after the agent has read the inventory and before it checks the drives
 	beforeWithdraw      func()      // runs before the agent asks the conductor to withdraw a drive
-	lives               int         // steps until the next agent is killed; negative for never
+	lives               int         // number of crash points before the next agent is killed; negative for never
 	life                *life
 	down                atomic.Bool // agents cannot reach the bus
 	away                atomic.Bool // Placement is unreachable
 
-	statements atomic.Int64 // SQL fault points until the conductor is killed; negative for never
+	statements atomic.Int64 // number of SQL statements and commits before the conductor is killed; negative for never
 	unreserved bool         // Placement forgets reservations
 
 	client    *rpc.Client

@@ -1,6 +1,6 @@
-// Package peerstack starts the services that Cyborg depends on, for tests: a real Keystone and Placement from a chroot,
-// a Nova stub that accepts every event, and a private vhost and databases on the RabbitMQ and MariaDB of the
-// integration tests. The daemons of Cyborg 17 and the Go daemons run against them with the same cyborg.conf.
+// Package peerstack starts the services that Cyborg depends on, for tests. A real Keystone and Placement run in a
+// chroot, and a Nova stub accepts every event. Each stack gets its own RabbitMQ vhost and MariaDB databases on the
+// integration test servers. The Cyborg 17 daemons and the Go daemons use these services with the same cyborg.conf.
 //
 //	s := peerstack.New(t, peerstack.Config{})
 //	s.Inside("cyborg-dbsync", "--config-file", s.Dir+"/cyborg.conf", "upgrade")

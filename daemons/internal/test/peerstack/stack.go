@@ -61,7 +61,8 @@ type services struct {
 	placement *process
 }
 
-// For returns a view of the stack for a subtest. Errors fail that subtest, and processes it starts end with it.
+// For returns a view of the stack for a subtest. Errors fail that subtest. Processes started through the view stop when
+// the subtest ends.
 func (s *Stack) For(t *testing.T) *Stack {
 	part := *s
 	part.T = t

@@ -13,7 +13,7 @@ import (
 type driveSpec struct {
 	serial     string
 	controller string // extra options of QEMU's nvme device, each with a leading comma
-	namespace  string // the same for nvme-ns
+	namespace  string // extra options of QEMU's nvme-ns device, each with a leading comma
 	filled     bool   // holds data at boot
 	dualPort   bool   // has a second controller, named serial+secondPort
 	split      bool   // has a second namespace, whose image is named serial+secondNamespace
@@ -25,7 +25,8 @@ const (
 	secondNamespace = "/ns2"
 	blocks4K        = ",logical_block_size=4096,physical_block_size=4096"
 
-	// hostData is a drive of every Debian machine. It holds data and is never adopted, so nothing may write to it.
+	// hostData is the serial number of a drive that every Debian machine has. The drive holds the host's own data, so
+	// it must never be written.
 	hostData = "HOSTDATA"
 )
 
@@ -140,7 +141,8 @@ func (d *debian) controller(serial string) string {
 func (d *debian) blockDevice(serial string) (path string) {
 	d.t.Helper()
 	waitFor(d.t, "the block device of "+serial, func() bool {
-		// With native multipath, the controller has the hidden path nvme1c0n1 to the device nvme1n1.
+		// With native multipath, the controller lists a hidden name such as nvme1c0n1. The usable device is then
+		// nvme1n1.
 		path = d.sh(`for n in %s; do n=${n##*/}; n=/dev/${n/c*n/n}; if [ -b $n ]; then echo $n; break; fi; done`,
 			sysfsPath(d.address[serial], "nvme/*/nvme*n*"))
 		return path != ""

@@ -6,5 +6,5 @@
 //   - The other tests boot Debian with systemd, udev, LVM, mdadm and multipathd, and run the agent under the shipped
 //     unit. Each of their subtests can run alone.
 //
-// Every subtest names the drives that it may change, and fails if a byte of any other drive changes.
+// Every subtest lists the drives that it is allowed to change. The subtest fails if any other drive changes.
 package vm

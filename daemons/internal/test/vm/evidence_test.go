@@ -13,7 +13,8 @@ func TestVMFreeDrives(t *testing.T) {
 	d.waitClean("UNTOUCHED", "WRITTEN")
 	written := []string{"WRITTEN"}
 
-	// checkWithdrawn runs detect, checks that WRITTEN is withdrawn with its data intact, and adopts it.
+	// checkWithdrawn calls detect and checks that the drive WRITTEN is unschedulable and still has its data. It then
+	// adopts the drive, which allows an erase.
 	checkWithdrawn := func(t *testing.T, detect func()) {
 		t.Helper()
 		checkUnchanged := d.snapshot("WRITTEN")

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestVMBlockFormats erases and verifies drives in formats that the block layer cannot read, or fails to read because the
-// protection information is wrong. Both need passthrough commands.
+// TestVMBlockFormats erases and verifies drives that the kernel's block layer cannot read. Either the block format is
+// unsupported, or the protection information is wrong. Both cases need NVMe passthrough commands.
 func TestVMBlockFormats(t *testing.T) {
 	t.Parallel()
 	drives := []driveSpec{

@@ -8,8 +8,9 @@ import (
 
 var releaseCommand = regexp.MustCompile(`\(release it with: ([^)]+)\)`)
 
-// checkErasedAfterRelease deletes the ARQs of drives that the host uses. It checks that the drives wait untouched, runs
-// the release commands from the status of the first one, and waits for the erase. want is part of one of the commands.
+// checkErasedAfterRelease deletes the ARQs of drives that the host is using, and checks that the drives stay unchanged.
+// The status of the first drive recommends commands that release the drives. The function runs those commands and waits
+// for the erase. One of the commands must contain want.
 func (d *debian) checkErasedAfterRelease(want string, arqs []string, serials ...string) {
 	d.t.Helper()
 	checkUnchanged, holders := d.snapshot(serials...), d.listHolders(serials...)

@@ -19,7 +19,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/agent/explain"
 )
 
-// waitLimit bounds every wait. It only ends a test that hangs, so it allows for emulation on an overloaded machine.
+// waitLimit is the timeout of every wait. Its only purpose is to end a hung test, so it is long enough for emulation on
+// an overloaded machine.
 const waitLimit = 4 * time.Minute
 
 // machine is a compute host that QEMU emulates. The tests control it through the guest program.

@@ -184,8 +184,9 @@ func connectSimulator(t *testing.T, m *machine, d *nvmesim.Drive, serial string)
 	return control
 }
 
-// testNamespaceRecreation restores the baseline of a drive whose tenant shrank one namespace, deleted the other and changed
-// the block size. QEMU cannot create namespaces, so the drive is simulated. The kernel replaces its block devices meanwhile.
+// testNamespaceRecreation checks that an erase restores a drive's original namespaces. The tenant has shrunk one
+// namespace, deleted the other and changed the block size. The kernel replaces the drive's block devices during the
+// restore. QEMU cannot create namespaces, so the drive is simulated.
 func testNamespaceRecreation(t *testing.T, m *machine) {
 	const baseline = `{"namespaces": [{"nsid": 1, "blocks": 64, "block_size": 4096, "attached": true},
 		{"nsid": 2, "blocks": 64, "block_size": 4096, "attached": true}]}`

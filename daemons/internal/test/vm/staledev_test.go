@@ -7,14 +7,16 @@ import (
 
 const staleMessage = "/dev is stale"
 
-// copyDev copies /dev to /container/dev, as the start of a privileged container does. In the copy, node has the device
-// number of other. That happens on a real host when drives are rebound or repartitioned after the container has started.
+// copyDev copies /dev to /container/dev, as starting a privileged container does. In the copy, the first given device
+// node points to the second given device. On a real host, such stale nodes appear when drives are rebound or
+// repartitioned after the container has started.
 func (d *debian) copyDev(node, other string) {
 	d.t.Helper()
 	d.sh("rm -rf /container; mkdir /container; cp -ax /dev /container/; cp -a --remove-destination %s /container%s", other, node)
 }
 
-// runStaleDevCases checks that nothing is written through a node that leads to another drive. TARGET must be available.
+// runStaleDevCases checks that the agent never writes through a stale device node that points to another drive. The
+// drive TARGET must be available beforehand.
 func runStaleDevCases(d *debian) {
 	const target, victim = "TARGET", "VICTIM"
 	d.assign(victim)

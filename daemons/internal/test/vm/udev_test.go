@@ -10,8 +10,8 @@ import (
 const (
 	udevWarning = "udev rules are missing"
 
-	// oddSerial has leading padding and every character that is special to udev. If they were not escaped, its rule
-	// would match hostData.
+	// oddSerial is a serial number with leading padding and every character that is special to udev. Without escaping,
+	// the udev rule for this serial number would also match the hostData drive.
 	oddSerial = `  H*|"[a]?\$%'\`
 )
 
@@ -37,8 +37,9 @@ func (d *debian) restartGuest(serials ...string) {
 	d.stopGuest(serials...)
 }
 
-// disableNativeMultipath reloads the driver so that each namespace appears below its PCI device, as with most
-// single-port drives. multipathd ignores the other kind. It also makes multipathd claim every drive that is not blacklisted.
+// disableNativeMultipath lets multipathd claim all drives except those in blacklist. multipathd ignores drives that use
+// the kernel's native NVMe multipath, so the driver is reloaded without that feature. Each namespace then appears below
+// its PCI device, as with most single-port drives.
 func (d *debian) disableNativeMultipath(blacklist string) {
 	d.t.Helper()
 	d.write("/etc/multipath.conf", "defaults {\nfind_multipaths greedy\n}\nblacklist {\ndevnode \"!^nvme\"\n"+blacklist+"\n}\n")
@@ -58,7 +59,7 @@ func TestVMUdevRules(t *testing.T) {
 	t.Parallel()
 	d := bootDebian(t, driveSpec{serial: "MD1"}, driveSpec{serial: "MD2"}, driveSpec{serial: "LVM"},
 		driveSpec{serial: oddSerial}, driveSpec{serial: " X MD1"})
-	const hostMounted = " X MD1" // its serial number ends in that of a managed drive
+	const hostMounted = " X MD1" // this serial number ends with the serial number of a managed drive
 	d.sh("mkfs.ext4 -q -L host %[1]s; mount -o ro %[1]s /mnt", d.blockDevice(hostMounted))
 	d.startService(allDrives)
 	tenant := []string{"MD1", "MD2", "LVM"}
@@ -82,7 +83,7 @@ func TestVMUdevRules(t *testing.T) {
 		if holders := d.listHolders(tenant...); len(holders) != len(tenant) {
 			t.Errorf("got holders %s, want one for each drive", holders)
 		}
-		d.installUdevRules() // the active volumes must not exclude these drives
+		d.installUdevRules() // the drives must get rules even though they have active volumes
 		d.sh("mdadm --stop --scan; vgchange -an tenant-vg")
 	})
 	d.installUdevRules()

@@ -96,7 +96,7 @@ type Function struct {
 type Holder struct {
 	Handle string    `json:"attach_handle"` // attach handle UUID; "openstack accelerator arq list" shows the guest
 	Since  time.Time `json:"since"`
-	// Instance and ARQ are empty during cleanup and with an older conductor.
+	// Instance and ARQ are empty while the device is being cleaned, or if the conductor is too old to supply them.
 	Instance string `json:"instance_uuid,omitempty"`
 	ARQ      string `json:"arq_uuid,omitempty"`
 }

@@ -52,7 +52,8 @@ type pageView struct {
 	SharedGroups map[int][]*Function
 }
 
-// findSharedGroups returns the members of each IOMMU group in which a matched function is not alone.
+// findSharedGroups returns the members of each shared IOMMU group. A group is shared if it contains a matched PCI
+// function and at least one other function.
 func (h *Host) findSharedGroups() map[int][]*Function {
 	groups := map[int][]*Function{}
 	for i := range h.Functions {
@@ -78,7 +79,7 @@ type socket struct {
 	Others []*Function // unmatched functions
 }
 
-// group is the cards behind a bridge, or those at the root.
+// group holds the cards behind one PCI bridge, or the cards on a root bus.
 type group struct {
 	Bridge string
 	Cards  []cardView

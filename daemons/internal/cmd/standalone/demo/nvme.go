@@ -142,13 +142,14 @@ func driveName(address string) string { return hostName + "_" + address }
 // stateTimeout is how long a drive may take to reach a state.
 const stateTimeout = 30 * time.Second
 
-// waitForState polls a drive until it reaches the wanted state, and returns the states that it saw. It fails if an
-// unavailable drive is schedulable. For the state available, it also waits until the drive is schedulable.
+// waitForState polls a drive until it reaches the wanted state, and returns the observed states. It is an error for the
+// drive to be schedulable in any state other than "available". If the wanted state is "available", waitForState also
+// waits until the drive is schedulable.
 func (w *scenario) waitForState(ctx context.Context, address string, want cyborg.DeviceState) (seen []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stateTimeout)
 	defer cancel()
 	for {
-		offered, err := w.isSchedulable(ctx, address) // read Placement first: the state only moves towards available
+		offered, err := w.isSchedulable(ctx, address) // read Placement before the state, in case the drive becomes available in between
 		if err != nil {
 			return seen, err
 		}

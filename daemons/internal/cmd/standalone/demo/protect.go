@@ -30,8 +30,8 @@ func (w *scenario) toggleManaged(ctx context.Context) (before, after *cyborg.Att
 	return before, after, refusal, err
 }
 
-// showConflict shows that changing the managed mode of a bound device prevents startup and modifies no attach handle, not
-// even those of free devices.
+// showConflict shows that changing the managed mode of a bound device prevents startup. All attach handles stay
+// unchanged, including those of free devices.
 func (w *scenario) showConflict(ctx context.Context, d detail) error {
 	all, err := w.readAttachInfos(ctx)
 	if err != nil {
@@ -85,7 +85,8 @@ func (w *scenario) countReports() int {
 	return n
 }
 
-// showInPlaceUpdate shows that, once the device is unbound, the same change updates attach_info and keeps the attach handle.
+// showInPlaceUpdate shows that the managed mode can be changed once the device is unbound. The change updates
+// attach_info and keeps the attach handle.
 func (w *scenario) showInPlaceUpdate(ctx context.Context, d detail) error {
 	if err := w.patch(ctx, "remove"); err != nil {
 		return err

@@ -187,8 +187,8 @@ func (w *scenario) showIndirection(ctx context.Context, d detail) error {
 	)
 }
 
-// showVersionCap shows that with a version cap of 1.0, an object call and an agent that needs one both fail without sending
-// anything.
+// showVersionCap shows the effect of an RPC version cap of 1.0. A remotable object call fails, and so does an agent
+// that needs such calls. No message is sent in either case.
 func (w *scenario) showVersionCap(ctx context.Context, d detail) error {
 	capped, err := w.first.withManaged(w.rule)
 	if err != nil {

@@ -74,7 +74,7 @@ func erase(ctx context.Context, args []string) error {
 	return errors.Join(err, json.NewEncoder(os.Stdout).Encode(record))
 }
 
-// idleHost is an nvme.Host that reports no users. The exclusive open has already ruled them out.
+// idleHost is an nvme.Host that reports the drive as unused. This is safe because the drive was opened exclusively.
 type idleHost struct{}
 
 func (idleHost) Users(context.Context, string) ([]string, error) { return nil, nil }
