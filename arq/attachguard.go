@@ -1,6 +1,6 @@
 package arq
 
-// Whereabouts describes where an instance's Placement allocations are, relative to the host of its bound requests.
+// Whereabouts says whether an instance's Placement allocations are on the same host as the instance's bound requests.
 type Whereabouts int
 
 // The values of [Whereabouts].
@@ -45,7 +45,7 @@ const (
 func DecideAttach(e AttachEvidence) AttachDecision {
 	switch e.Instance.Presence {
 	case ServerDeleted:
-		return AttachAllowed // nothing can be attached to it
+		return AttachAllowed // no device can be attached to the instance
 	case ServerExists:
 		isArriving := e.Evacuating || e.Instance.Host == ""
 		if e.OnHost || isArriving && !e.SeveralHosts {

@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// CleanerMark is the prefix of std_board_info for a device whose driver cleans it between guests. Keeping it in the
-// device's row ensures that the device is never stored without it. A prefix is used because every database can match
-// one.
+// CleanerMark marks a device that its driver cleans between guests. The mark is a prefix of the std_board_info column,
+// so the device and the mark are always stored together. A prefix is used because every database supports prefix
+// matching.
 const CleanerMark = `{"cleanup": "required"`
 
 // HasCleanerMark reports whether a std_board_info begins with [CleanerMark].

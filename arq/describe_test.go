@@ -6,7 +6,8 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// Node 0 is a valid node. False or unknown values leave the bytes unchanged, and removing the keys restores them.
+// NUMA node 0 is a valid node. A false flag or an unknown node leaves attach_info unchanged. Removing the added keys
+// restores the original attach_info.
 func TestDescribe(t *testing.T) {
 	t.Parallel()
 	const plain = `{"bus": "25", "device": "00", "domain": "0000", "function": "0"}`

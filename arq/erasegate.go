@@ -7,7 +7,8 @@ type EraseEvidence struct {
 	DriveAllocated    bool // Placement allocates the drive to the instance
 	HasAllocations    bool // Placement allocates anything to the instance
 	Instance          Instance
-	// HasNewerRequests is set if the instance has requests that were bound after it lost the drive, all on Instance.Host.
+	// HasNewerRequests is set if the instance bound new requests after it lost the drive, and all of those requests are
+	// on Instance.Host.
 	HasNewerRequests bool
 }
 
@@ -26,8 +27,8 @@ const (
 	WaitForRestore         EraseDecision = "it still exists and has no newer ARQs on its host"
 )
 
-// DecideErase decides whether a drive may be erased. A missing allocation is not enough, because a nova-compute that
-// restarts during an evacuation drops the allocation on the source before the outcome is known.
+// DecideErase decides whether a drive may be erased. A missing allocation does not prove that the instance has left. If
+// nova-compute restarts during an evacuation, it drops the allocation on the source host before the outcome is known.
 func DecideErase(e EraseEvidence) EraseDecision {
 	switch {
 	case !e.PlacementAnswered:

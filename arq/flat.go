@@ -5,9 +5,9 @@ import "strings"
 // maxFlat is the maximum number of members that [scanFlat] parses.
 const maxFlat = 16
 
-// scanFlat is a fast path, five times faster than encoding/json, for the objects that drivers write: ASCII only, at
-// most maxFlat distinct keys, and values that are unescaped strings, integers, booleans or null. For any other input ok
-// is false and the caller falls back to [decodeObject].
+// scanFlat parses the simple JSON objects that drivers write, five times faster than encoding/json. The object must be
+// ASCII and have at most maxFlat distinct keys. Its values must be unescaped strings, integers, booleans or null. For
+// any other input, ok is false and the caller falls back to [decodeObject].
 func scanFlat(s string) (members []member, ok bool) {
 	i := skipSpace(s, 0)
 	if i >= len(s) || s[i] != '{' {

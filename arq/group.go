@@ -52,10 +52,9 @@ func CheckProfileName(name string) error {
 // supportedClasses are the predefined resource classes that a group may request.
 var supportedClasses = []string{"FPGA", "GPU", "VGPU", "PGPU", "CUSTOM_QAT", "CUSTOM_NIC", "CUSTOM_SSD"}
 
-// CheckGroups applies the rules of POST /v2/device_profiles to groups as
-// decoded by [ParseGroups] and returns them with blanks around trait and class
-// names stripped; a rewritten property moves to the end of its group, as in
-// Cyborg 17. The error is a *[GroupError].
+// CheckGroups validates the result of [ParseGroups] by the rules of POST /v2/device_profiles. In the returned groups,
+// spaces around trait and class names are removed. As in Cyborg 17, a rewritten property moves to the end of its group.
+// The error is a *[GroupError].
 func CheckGroups(groups []Group) ([]Group, error) {
 	if len(groups) == 0 {
 		return nil, &GroupError{Group: -1, Reason: "DeviceProfile needs groups field.", WrongType: true}

@@ -29,7 +29,7 @@ type HandleInfo struct {
 
 type member struct {
 	key   string
-	value string // JSON text, a part of raw where possible
+	value string // JSON text of the value; usually a substring of HandleInfo.raw
 }
 
 // InfoError reports an invalid attach_info.
@@ -144,8 +144,8 @@ func (h HandleInfo) Text(key string) (string, error) {
 	return s, nil
 }
 
-// Address returns the PCI address: the strings domain, bus, device (the slot)
-// and function, leading zeros optional. Anything else gives an *[InfoError].
+// Address returns the PCI address that is stored in the keys domain, bus, device (the slot) and function. Each value
+// must be a string; leading zeros are optional. A missing or invalid value results in an *[InfoError].
 func (h HandleInfo) Address() (pci.Address, error) {
 	var v [4]string
 	for i, key := range [4]string{"domain", "bus", "device", "function"} {

@@ -9,10 +9,9 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
-// ParseGroups reads the JSON list of groups of a request body: flat objects
-// whose values are strings, numbers, booleans or null, turned into text as
-// Cyborg's objects do (1 is "1", true is "True"). Anything else gives a
-// *[GroupError] with WrongType. Call [CheckGroups] before storing the result.
+// ParseGroups parses the JSON list of groups in a request body. Each group must be an object whose values are strings,
+// numbers, booleans or null. Values are converted to strings as in Python Cyborg: 1 becomes "1" and true becomes
+// "True". Other input results in a *[GroupError] with WrongType set. Call [CheckGroups] before storing the result.
 func ParseGroups(list []byte) ([]Group, error) {
 	var raw []json.RawMessage
 	if err := json.Unmarshal(list, &raw); err != nil {

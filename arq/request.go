@@ -37,7 +37,8 @@ type Handle struct {
 	ConsumerCreated bool
 }
 
-// MdevDriverName is the driver_name of the generic mdev driver's deployables. Their handles have no host operation.
+// MdevDriverName is the driver_name of the generic mdev driver's deployables. Binding their handles requires no work by
+// the agent.
 const MdevDriverName = "mdev"
 
 // HasAgentMdev reports whether the agent creates a mediated device when the handle is bound and removes it afterwards.
@@ -94,7 +95,7 @@ type Bind struct {
 	// Refused means that the profile cannot be satisfied. Once the deployable is found, the request is recorded as
 	// BindFailed without taking a handle.
 	Refused bool
-	// Uncleaned means that cleanup is unavailable, so binding a device that needs it fails.
+	// Uncleaned means that device cleanup is unavailable. The bind then fails if the device needs cleanup.
 	Uncleaned bool
 	// Pin, if set, keeps ProjectID from being corrected to the instance's project later.
 	Pin Pin

@@ -14,8 +14,7 @@ const (
 	// SettleClean moves the device to pending_cleaning. Until the device is erased, the handle stays in use without an
 	// owner and the deployable cannot be bound.
 	SettleClean Settlement = "clean"
-	// SettleRemove: the handle stays in use until its host has removed the mediated device that the request had
-	// ([StepRemove]).
+	// SettleRemove keeps the handle in use until the host has removed the request's mediated device; see [StepRemove].
 	SettleRemove Settlement = "remove"
 )
 

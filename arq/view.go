@@ -101,9 +101,10 @@ func (r Request) View(v Microversion, self string) (View, error) {
 	return view, nil
 }
 
-// View returns attach_handle_info at a microversion. Stored values appear as strings. From 2.4 it adds the metadata
-// keys with their JSON types and defaults: managed for PCI handles, stateful and numa_node for all. From 2.4 an empty
-// PCI handle is an error, because its managed mode is unknown.
+// View returns attach_handle_info at a microversion. Stored values appear as strings.
+//
+// From 2.4, View adds the metadata keys with their JSON types and defaults. All handles get stateful and numa_node, and
+// PCI handles also get managed. An empty PCI handle is then an error, because its managed mode is unknown.
 func (h Handle) View(v Microversion) (Mapping, error) {
 	m := make(Mapping, 0, len(h.Info.members)+3)
 	for _, e := range h.Info.members {

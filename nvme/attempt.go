@@ -36,8 +36,8 @@ func (e *eraser) runMethod(ctx context.Context, m Method) error {
 	return e.zeroAll(ctx, m)
 }
 
-// sendErase sends a destructive command, checking identity and users before each try. A busy drive is retried until the
-// timeout.
+// sendErase sends a destructive command. Before each try, it checks that the drive is the expected one and is unused.
+// If the drive is busy, the command is retried until the timeout.
 func (e *eraser) sendErase(ctx context.Context, m Method, command func() Command) error {
 	errs, unreserved := 0, false
 	for try := 0; ; try++ {

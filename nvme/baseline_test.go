@@ -148,7 +148,7 @@ func TestPollingAllocatesNothing(t *testing.T) {
 // otherFormat is a drive that supports a second LBA format, with 4096-byte blocks.
 type otherFormat struct {
 	*nvmesim.Drive
-	made []byte // the formats of the namespaces that were made
+	made []byte // LBA format index of each created namespace
 }
 
 func (d *otherFormat) Admin(ctx context.Context, c nvme.Command, buf []byte) error {

@@ -32,7 +32,7 @@ type Command struct {
 	CDW10     uint32
 	CDW11     uint32
 	CDW12     uint32
-	Timeout   time.Duration // 0 = the kernel's default of 60 s; negative = expired, see [Command.Validate]
+	Timeout   time.Duration // 0 selects the kernel's default of 60 s; [Command.Validate] rejects a negative value
 	DataLen   uint32        // bytes transferred
 }
 

@@ -16,9 +16,9 @@ const defaultTimeout = 15 * time.Minute
 // Erase erases the drive with serial number o.Serial and verifies the result. The drive is clean if the error is nil.
 // The record describes the attempt in either case; it is the zero Record if the initial checks failed.
 //
-// No destructive command is sent to a different drive or while the host reports a user. The methods allowed by the
-// policy are tried strongest first. If the drive rejects a method that it advertises, no weaker method is tried. A
-// method that fails after starting is an error.
+// Before each destructive command, Erase checks that the serial number matches and that the drive is unused. The
+// methods allowed by the policy are tried strongest first. If the drive rejects a method that it advertises, no weaker
+// method is tried. A method that fails after starting is an error.
 //
 // With a Journal, another process can resume an interrupted erase: it waits for a running sanitize and restarts any
 // other method.
@@ -138,8 +138,8 @@ func (e *eraser) restoreAndVerify(ctx context.Context) error {
 		return err
 	}
 	markedBytes := totalBytes(slices.DeleteFunc(slices.Clone(e.namespaces), func(s namespace) bool { return !e.isMarked(s) }))
-	// A new namespace can occupy any part of the drive, so the canaries prove it erased only if they were spread over
-	// the whole capacity.
+	// A new namespace can occupy any part of the drive. The canaries therefore prove that the namespace is erased only
+	// if they covered the whole capacity.
 	markedAll := markedBytes > 0 && isNear(uint64(markedBytes), uint64(totalBytes(e.namespaces))+e.controller.FreeCapacity)
 	if err := e.deleteTemporary(ctx); err != nil {
 		return err

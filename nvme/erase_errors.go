@@ -101,8 +101,8 @@ func (e *ChangedError) Error() string {
 	return "the drive was erased but must not be reused: " + e.Reason
 }
 
-// LayoutError reports that the namespaces differ from the baseline. If there is no baseline, it reports that the erase
-// changed them.
+// LayoutError reports that the namespaces after an erase differ from the baseline. Without a baseline, they are
+// compared with the namespaces before the erase.
 type LayoutError struct{ Before, After string }
 
 func (e *LayoutError) Error() string {

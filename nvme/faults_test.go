@@ -210,7 +210,7 @@ func TestErasedBlocksThatCannotBeRead(t *testing.T) {
 	}
 }
 
-// An empty controller list of a multi-controller drive does not prove that the others are idle.
+// If a multi-controller drive returns an empty controller list, its other controllers may still be in use.
 func TestEmptyControllerListPreventsSanitize(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true, Format: true, Siblings: []uint16{7}})
@@ -297,8 +297,8 @@ type moved struct{ host }
 
 func (moved) Serial(context.Context, string) (string, error) { return "S2", nil }
 
-// If another drive is now at the address, checking that address for users does not show that the opened drive is
-// unused.
+// Another drive has taken the opened drive's address. A check for users at that address then says nothing about the
+// opened drive.
 func TestAddressOfAnotherDrive(t *testing.T) {
 	t.Parallel()
 	d := nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true})
@@ -326,7 +326,7 @@ func (d worn) ReadAt(ctx context.Context, id uint32, buf []byte, offset int64) e
 	return d.Drive.ReadAt(ctx, id, buf, offset)
 }
 
-// A block that cannot be read may not have been zeroed either.
+// An unreadable block could still hold data, so it must not count as zeroed.
 func TestZeroesMustBeRead(t *testing.T) {
 	t.Parallel()
 	d := worn{nvmesim.New(nvmesim.Config{Serial: serial, Namespaces: 2}), new(bool)}

@@ -5,10 +5,11 @@ import (
 	"fmt"
 )
 
-// protectedForever is the value of FeatureWriteProtect that no command or power cycle clears.
+// protectedForever is the value of FeatureWriteProtect for permanent protection. No command or power cycle can remove
+// this protection.
 const protectedForever = 3
 
-// restoreFeatures resets the features that a guest may have saved to their defaults.
+// restoreFeatures resets drive features to their defaults, because a guest may have saved other values.
 func (e *eraser) restoreFeatures(ctx context.Context) error {
 	t, ok := e.t.(Resulter)
 	if !ok {
@@ -27,8 +28,8 @@ func (e *eraser) restoreFeatures(ctx context.Context) error {
 	return nil
 }
 
-// restoreThresholds resets the upper and lower threshold of each temperature sensor. A guest can set one so that the drive
-// reports a critical warning at any temperature.
+// restoreThresholds resets the upper and lower threshold of each temperature sensor. By changing a threshold, a guest
+// can make the drive report a critical warning at any temperature.
 func (e *eraser) restoreThresholds(ctx context.Context) error {
 	const featureThreshold, sensors = 0x04, 9 // the composite temperature and eight sensors
 	t, ok := e.t.(Resulter)

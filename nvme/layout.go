@@ -154,8 +154,8 @@ func (e *eraser) checkLayoutUnchanged() error {
 	return nil
 }
 
-// restoreFormats formats those of the given namespaces whose block size, metadata or protection differs from the baseline.
-// A namespace that cannot be formatted is left for recreateNamespaces.
+// restoreFormats reformats each given namespace if its block size, metadata or protection differs from the baseline. A
+// namespace that cannot be formatted is left for recreateNamespaces.
 func (e *eraser) restoreFormats(ctx context.Context, spaces []namespace) (changed bool, err error) {
 	for _, s := range spaces {
 		want, ok := e.findWanted(s.ID)
@@ -237,8 +237,8 @@ func (e *eraser) recreateNamespaces(ctx context.Context) error {
 	return nil
 }
 
-// readCommonFormats returns the formats available to a new namespace. If the drive does not report them, it uses those of
-// an existing namespace, or assumes that format 0 has 512-byte blocks.
+// readCommonFormats returns the formats available to a new namespace. If the drive does not report these formats, the
+// formats of an existing namespace are used. As a last resort, format 0 is assumed to have 512-byte blocks.
 func (e *eraser) readCommonFormats(ctx context.Context) (formatTable, error) {
 	err := e.query(ctx, Identify(cnsNamespace, AllNamespaces), e.page)
 	if err != nil && statusOf(err) == StatusSuccess {

@@ -10,7 +10,7 @@ import (
 )
 
 // Marks hold the evidence for verifying an erase: canaries (patterns written before the erase) and salted hashes of the
-// old content. They contain no tenant data and work whatever value erased blocks read as.
+// old content. Marks contain no tenant data. They do not depend on the value that the drive returns for erased blocks.
 type Marks struct {
 	Key      []byte `json:"key,omitempty"` // random per erase; seeds the canaries and salts the hashes
 	Patterns []Mark `json:"patterns,omitempty"`
@@ -105,8 +105,9 @@ func isConstant(b []byte) bool { return len(b) == 0 || bytes.Count(b, b[:1]) == 
 // isFillPattern reports whether b repeats one 32-bit value, as erased blocks may.
 func isFillPattern(b []byte) bool { return len(b) <= 4 || bytes.Equal(b[4:], b[:len(b)-4]) }
 
-// placeMarks writes the canaries and hashes samples of the old content. If a namespace rejects I/O, for example after a
-// failed sanitize, that is recorded and the namespace is erased without them.
+// placeMarks writes the canaries (test patterns) and computes hashes of samples of the old content. A namespace can
+// reject I/O, for example after a failed sanitize. The failure is then recorded, and the namespace is erased without
+// canaries or hashes.
 func (e *eraser) placeMarks(ctx context.Context) error {
 	if e.o.Verify == VerifyNone {
 		return nil

@@ -31,8 +31,8 @@ func (e *eraser) prepareNamespaces(ctx context.Context, first Method) error {
 	return e.refreshDrive(ctx)
 }
 
-// reformatUnreadable restores the baseline format of each namespace that a guest left in a format which the transport
-// cannot read.
+// reformatUnreadable restores the baseline format of each unreadable namespace. A guest can leave a namespace in a
+// format that the transport does not support.
 func (e *eraser) reformatUnreadable(ctx context.Context) error {
 	var unreadable []namespace
 	for _, s := range e.namespaces {
@@ -95,7 +95,8 @@ func (e *eraser) attach(ctx context.Context, id uint32) error {
 	return ignoreStatus(e.sendChange(ctx, Attach(id), ControllerList(e.controller.ID)), StatusAttached)
 }
 
-// sendChange sends a command that changes namespaces or features, checking identity and users before each try.
+// sendChange sends a command that changes namespaces or features. Before each try, it checks that the drive is the
+// expected one and is unused.
 func (e *eraser) sendChange(ctx context.Context, c Command, page []byte) error {
 	if err := e.checkTarget(ctx); err != nil {
 		return err
@@ -166,7 +167,8 @@ func (e *eraser) chooseCoverFormat(ctx context.Context) (Namespace, error) {
 	return slices.MinFunc(formats.entries, func(a, b Namespace) int { return int(a.MetadataSize) - int(b.MetadataSize) }), nil
 }
 
-// createNamespace creates a namespace with the size and format of n. If the drive lacks the capacity, up to 1 % less is tried.
+// createNamespace creates a namespace with the size and format of n. If the drive lacks the capacity, createNamespace
+// retries with sizes up to 1 % smaller.
 func (e *eraser) createNamespace(ctx context.Context, n Namespace) error {
 	blocks := n.Size
 	for less := max(blocks>>17, 1); ; less *= 2 { // for an 8 TiB namespace, the first reduction is 64 MiB

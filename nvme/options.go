@@ -17,8 +17,8 @@ type Options struct {
 	Address string
 	// Policy restricts the erase methods. The zero value selects the strongest safe method.
 	Policy Policy
-	// Idle lists other controllers of the subsystem that the caller declares unused. If the subsystem has controllers
-	// that are not known to be idle, only methods that cannot affect them are used.
+	// Idle lists other controllers of the subsystem that the caller declares unused. Any remaining controller could be
+	// in use, so Erase avoids the methods that could affect such a controller.
 	Idle []uint16
 	// Timeout limits the erase, excluding the final read of [VerifyFull]; 0 means 15 minutes. A sanitize continues in
 	// the drive after the timeout.

@@ -47,7 +47,8 @@ func fixedExtents(n Namespace) []extent {
 	if size <= 2*edgeSize {
 		return []extent{{0, size}}
 	}
-	// ZFS uberblocks and second label, a first partition at 1 MiB, the btrfs mirror, the ext4 backup, the BlueStore copy.
+	// These offsets cover the ZFS uberblocks and second label, and a first partition at 1 MiB. They also cover the
+	// backup metadata of btrfs, ext4 and BlueStore.
 	offsets := []int64{128 << 10, 272 << 10, 1 << 20, 1<<20 + 4<<10, 1<<20 + 64<<10, 64 << 20, 128 << 20, 1 << 30}
 	for i := range int64(spread) {
 		offsets = append(offsets, size/spread*i)
@@ -82,8 +83,8 @@ type skippedBytes struct {
 func (s skippedBytes) total() int64 { return s.unwritten + s.protection }
 
 // readErased reads from an erased namespace. Deallocated blocks are counted and returned as zeroes. If afterCrypto is
-// true, so are blocks that fail their protection check. A single such block fails the whole command, so a failed range
-// is read again block by block.
+// true, blocks that fail their protection check are treated the same way. A single such block fails the whole command,
+// so a failed range is read again block by block.
 func (e *eraser) readErased(ctx context.Context, s namespace, buf []byte, offset int64, afterCrypto bool) (skippedBytes, error) {
 	isAccepted := func(err error) bool {
 		return statusOf(err).Code() == StatusUnwritten || afterCrypto && statusOf(err).isProtectionError()

@@ -10,8 +10,8 @@ import (
 
 const (
 	firstRetryPause = 250 * time.Millisecond
-	// busyLimit limits how long a non-erase command is retried on a busy drive. Without it, a drive that stays busy
-	// until it is erased would never be erased.
+	// busyLimit limits how long a non-erase command is retried on a busy drive. Some drives stay busy until they are
+	// erased, so unlimited retries would prevent the erase.
 	busyLimit = 2 * time.Minute
 )
 

@@ -58,8 +58,8 @@ func (s Status) Type() uint8 { return uint8(s >> 8 & 7) }
 // DoNotRetry reports the DNR bit: the same command would fail again.
 func (s Status) DoNotRetry() bool { return s>>14&1 == 1 }
 
-// Unsupported reports whether a drive rejected an erase command before starting it, so that the next attempt of a
-// plan may run.
+// Unsupported reports whether a drive rejected an erase command without starting it. In that case, the next erase
+// method of the plan can be tried.
 func (s Status) Unsupported() bool {
 	return s.Code() == StatusInvalidOpcode || s.Code() == StatusInvalidField
 }
@@ -74,7 +74,7 @@ func (s Status) Busy() bool {
 	return false
 }
 
-// isTransient reports whether the failure may not recur on a retry.
+// isTransient reports whether a retry of the failed command could succeed.
 func (s Status) isTransient() bool {
 	return !s.DoNotRetry() && (s.Code() == StatusTransfer || s.Code() == StatusInternal || s.Code() == StatusSequence)
 }

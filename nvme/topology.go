@@ -90,9 +90,9 @@ func (e *eraser) mayHaveUnseenNamespaces() bool {
 	return !e.hasAllocatedList && (e.totalCapacity == 0 || seen < e.totalCapacity)
 }
 
-// checkOwnership fails if a namespace is attached to a controller that is not idle. It also fails for a namespace that
-// is attached only to an idle port and is not in the baseline. Such data belongs to that port, even if it is not
-// mounted.
+// checkOwnership checks that no namespace belongs to another controller. A namespace that is attached to a non-idle
+// controller belongs to that controller. A namespace that is attached only to an idle port belongs to that port, even
+// if it is unmounted, unless the baseline lists the namespace.
 func (e *eraser) checkOwnership(ctx context.Context, s namespace, exclusive bool) error {
 	want, _ := e.findWanted(s.ID)
 	mayBelongToPort := s.Detached && !want.Attached && len(e.idlePorts) > 0

@@ -71,7 +71,8 @@ type Port struct {
 // [Erase] then checks that those ports have no namespaces of their own. Before each destructive command, it also checks
 // that they have no users.
 //
-// A stopped guest is not a user, so a port that is itself assigned to guests must never be declared idle.
+// Never declare a port idle if it can be assigned to guests. The port could belong to a stopped guest, which
+// [Host.Users] does not report.
 type PortLister interface {
 	// OtherPorts returns the other visible ports of the drive at address. Virtual functions are not ports.
 	OtherPorts(ctx context.Context, address string) ([]Port, error)

@@ -28,7 +28,7 @@ type erasedContent struct {
 	fill  []byte // a sector filled with a vendor's 32-bit pattern
 }
 
-// learn records in c what a location that is known to be erased contains.
+// learn records the content of an erased location, as an example of how erased blocks look on this drive.
 func (c *erasedContent) learn(content []byte) {
 	for sector := range slices.Chunk(content, sectorSize) {
 		switch {
@@ -160,7 +160,7 @@ func (e *eraser) verifyLayout(ctx context.Context, erased erasedContent, isProve
 		err := e.probeNamespace(ctx, s)
 		switch {
 		case errors.Is(err, ErrNoDevice) && e.o.Baseline == nil && e.o.Verify != VerifyFull && found.Patterns > 0:
-			// Linux hides some namespaces. The canaries of the others show that the erase command works.
+			// Linux hides some namespaces. The canaries in the visible namespaces show that the erase command works.
 			found.Skipped++
 			e.addNote("namespace %d was not verified: %v", s.ID, ErrNoDevice)
 			continue

@@ -11,16 +11,18 @@ import (
 	"time"
 )
 
-// Apply executes a plan made by [Diff]. Devices fail independently, and the result has an outcome for each. A device is
-// read and planned again, for at most three rounds, if it changed concurrently or needs a name or PCI function that the
-// plan frees. When ctx ends, Apply stops between two writes; unfinished deployables stay withdrawn until the next
-// report repairs them.
+// Apply executes a plan made by [Diff]. Devices fail independently, and the result has an outcome for each device.
+//
+// Apply reads and plans a device again if the device changed concurrently, or if it needs a name or PCI function that
+// the plan frees. There are at most three rounds. When ctx ends, Apply stops between two writes. Unfinished deployables
+// then stay withdrawn until the next report repairs them.
 func (r *Runner) Apply(ctx context.Context, p Plan) Result {
 	return r.ApplyThen(ctx, p, func() {})
 }
 
-// ApplyThen is like [Runner.Apply], but calls durable once, after the rows of all new devices are inserted. The caller
-// may acknowledge the report at that point, because the next report publishes any rows that a crash leaves unpublished.
+// ApplyThen is like [Runner.Apply], but calls the function durable once, after the rows of all new devices are
+// inserted. The caller can safely acknowledge the report at that point. If the process then crashes, the next report
+// publishes the rows.
 func (r *Runner) ApplyThen(ctx context.Context, p Plan, durable func()) Result {
 	durable = sync.OnceFunc(durable)
 	defer durable()
@@ -121,7 +123,7 @@ type run struct {
 	mu       sync.Mutex
 	problems []Problem
 	noOps    map[key]bool   // processed devices; true if the device needed no change
-	kept     map[int64]bool // free, missing devices whose removal Placement refused, by id
+	kept     map[int64]bool // IDs of missing devices that were kept because Placement refused their removal
 }
 
 // setTree replaces the run's view of the provider tree.
@@ -136,9 +138,9 @@ func (u *run) setTree(t Tree) {
 type task struct {
 	index int
 	plan  *DevicePlan
-	have  Device              // current stored state, including claims and new IDs
-	skip  []bool              // steps that need not be done
-	claim map[int64]time.Time // timestamp of each claim, by deployable ID
+	have  Device              // the device as currently stored, updated after each write
+	skip  []bool              // true for each step of the plan that can be skipped
+	claim map[int64]time.Time // updated_at of each row that this task has claimed, by deployable ID
 
 	changed bool     // the task changed a provider
 	wrote   []string // names of providers written
@@ -240,8 +242,8 @@ func (u *run) insertChunk(ctx context.Context, chunk []*task, outcomes []Outcome
 	}
 }
 
-// claimDeployables withdraws and claims the deployables whose providers the chunk will write. It uses one statement, and falls
-// back to one per device if a row changed concurrently.
+// claimDeployables withdraws the deployables whose providers are about to be written, and takes a [Claim] on each row.
+// It uses one statement for the whole chunk. If a row changed concurrently, it uses one statement per device instead.
 func (u *run) claimDeployables(ctx context.Context, chunk []*task, outcomes []Outcome) {
 	var all []Version
 	for _, t := range chunk {
@@ -279,8 +281,8 @@ func (u *run) claimDeployables(ctx context.Context, chunk []*task, outcomes []Ou
 	}
 }
 
-// versionsToClaim lists the rows whose providers will be written. It marks a step as skipped if its provider is unchanged
-// since this process last wrote it.
+// versionsToClaim lists the deployable rows whose providers will be written. If a provider is unchanged since this
+// process last wrote it, the plan's step for that provider is marked as skipped.
 func (u *run) versionsToClaim(t *task) []Version {
 	t.skip = make([]bool, len(t.plan.Steps))
 	ids := map[int64]bool{}
@@ -322,7 +324,7 @@ func (u *run) isProviderUnchanged(name, class string, total, reserved int) bool 
 	return ok && u.isLastWrite(id, lastWrite{p.Generation, total, reserved, class})
 }
 
-// recordClaims records the claims on the task's rows.
+// recordClaims stores in the task the [Claim] of each of its deployables.
 func (t *task) recordClaims(claims []Claim) {
 	t.have.Deployables = slices.Clone(t.have.Deployables)
 	for _, c := range claims {

@@ -69,7 +69,7 @@ func (u *run) updateDevice(ctx context.Context, t *task) error {
 	return u.commitRows(ctx, t, t.withoutRefused(rows))
 }
 
-// commitRows writes row steps and updates the task with the resulting rows.
+// commitRows writes planned changes to the database and updates the task with the resulting rows.
 func (u *run) commitRows(ctx context.Context, t *task, steps []Step) error {
 	if len(steps) == 0 {
 		return nil
@@ -165,8 +165,8 @@ func (u *run) syncProvider(ctx context.Context, t *task, s SyncProvider) error {
 	return u.keepDescription(ctx, t, p, s)
 }
 
-// keepDescription rewrites a provider with its stored class and traits after Placement rejected the reported ones as
-// unknown. The row keeps them too.
+// keepDescription rewrites a provider with its stored class and traits. It is used when Placement does not know the
+// reported class or traits. The database also keeps the stored values.
 func (u *run) keepDescription(ctx context.Context, t *task, p *Deployable, s SyncProvider) error {
 	u.failures.Store(0)
 	t.undescribed = append(t.undescribed, p.ID)
@@ -175,7 +175,7 @@ func (u *run) keepDescription(ctx context.Context, t *task, p *Deployable, s Syn
 	return u.writeProvider(ctx, t, state, u.Placement.Sync)
 }
 
-// unknownNameProblem returns the problem for a class or trait that Placement does not know.
+// unknownNameProblem returns the [Problem] for a class or trait that Placement does not know.
 func (p *DevicePlan) unknownNameProblem(name string, err *UnknownNameError) Problem {
 	q := Problem{Reason: ReasonInvalid, Device: p.Device(), Deployable: name, Reported: err.Name, Detail: err.Error()}
 	for i := range p.Want.Deployables {
@@ -189,7 +189,8 @@ func (p *DevicePlan) unknownNameProblem(name string, err *UnknownNameError) Prob
 	return q
 }
 
-// desiredState returns the provider state for a step. After a conflict, its inventory is recomputed from the row.
+// desiredState returns the provider state that a step of the plan should write. After a write conflict, the provider's
+// inventory is recomputed from the deployable's row.
 func (u *run) desiredState(t *task, p *Deployable, s *SyncProvider) *ProviderState {
 	state := u.initialState(s.Name)
 	state.Class, state.Traits, state.OldTraits, state.SameTraits = s.Class, s.Traits, s.oldTraits, s.sameTraits
@@ -255,8 +256,8 @@ func (u *run) reserveProvider(ctx context.Context, t *task, s Reserve) error {
 	return err
 }
 
-// raiseReservation raises a provider's reservation to the required amount. It does not claim the row: reserving more
-// never makes a device schedulable, and the row is read again after a conflict.
+// raiseReservation raises a provider's reservation to the required amount. It needs no [Claim] on the deployable's row,
+// because reserving more never makes a device schedulable. After a write conflict, the row is read again.
 func (u *run) raiseReservation(ctx context.Context, t *task, s Hold) error {
 	state := u.initialState(s.Name)
 	state.Class, state.Total, state.Reserved, state.KeepReserved, state.OldReserved = s.Class, s.Total, s.Reserved, true, s.Reserved
@@ -274,8 +275,8 @@ func (u *run) raiseReservation(ctx context.Context, t *task, s Hold) error {
 	return u.ensureReservation(ctx, t, &state)
 }
 
-// ensureReservation makes sure that a provider has the required reservation. If this process had already written the
-// reservation and had to write it again, it is counted in [Result.Restored].
+// ensureReservation makes sure that a provider has the required reservation. [Result.Restored] counts the reservations
+// that this process had to write a second time.
 func (u *run) ensureReservation(ctx context.Context, t *task, state *ProviderState) error {
 	again := state.KeepReserved && u.isLastInventory(state.UUID, lastWrite{0, state.Total, state.Reserved, state.Class})
 	err := u.writeProvider(ctx, t, state, u.Placement.Reserve)
@@ -309,8 +310,8 @@ func (u *run) initialState(name string) ProviderState {
 	return ProviderState{UUID: id, Name: name, Parent: u.root, Generation: p.Generation, Known: ok}
 }
 
-// newRefresh returns the callback for generation conflicts. If the claim is still valid, the callback recomputes the
-// inventory from the current row and stores it in last.
+// newRefresh returns the callback for generation conflicts. If the deployable's [Claim] is still valid, the callback
+// recomputes the inventory from the current row. It stores the result in the argument last.
 func (u *run) newRefresh(t *task, id int64, last *ProviderState, reported bool, retained, accelerators int) func(context.Context) (ProviderState, error) {
 	claim := t.claim[id]
 	return func(ctx context.Context) (ProviderState, error) {

@@ -6,9 +6,8 @@ import (
 	"slices"
 )
 
-// InventoryChecker is an optional interface of a [Placement]. With
-// [Runner.KeepProviders] it lets a runner recognize providers that another
-// process emptied; without it, they are reported as [ReasonOrphan].
+// InventoryChecker is an optional interface of a [Placement]. A runner with [Runner.KeepProviders] uses it to recognize
+// providers that another process emptied. Without this interface, such providers are reported as [ReasonOrphan].
 type InventoryChecker interface {
 	// HasInventory reports whether a provider exists and has any inventory.
 	HasInventory(ctx context.Context, uuid string) (bool, error)
@@ -24,8 +23,8 @@ func (u *run) retireProvider(ctx context.Context, t *task, s DropProvider) error
 	if p == nil {
 		return ErrStale
 	}
-	// The tree does not show that a provider is empty. Withdraw the row first,
-	// so that a later report refills the provider if the row survives this run.
+	// An empty provider looks like any other in the provider tree. Withdraw the deployable first. If its row is then
+	// not deleted, a later report will restore the provider's inventory.
 	if _, claimed := t.claim[p.ID]; !claimed {
 		claims, err := u.Store.Withdraw(ctx, []Version{{ID: p.ID, UpdatedAt: p.UpdatedAt}})
 		if err != nil {

@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// deleteProvider deletes the named provider. If the provider was not in the tree, its root is checked first: a concurrent run may
-// have created it, or it may belong to another host that reported the name first.
+// deleteProvider deletes the named provider. If the provider was not in the host's tree, its root provider is checked
+// first. A concurrent run could have created the provider, but it could also belong to another host that reported the
+// same name.
 func (u *run) deleteProvider(ctx context.Context, name string) error {
 	id, root := ProviderUUID(name), u.root
 	if _, ours := u.tree[id]; ours {

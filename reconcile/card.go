@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// card identifies the hardware at an address. Bus numbers shift when a card is added, so the address alone does not
-// prove that it is the card a guest was given.
+// card identifies the hardware at a PCI address. Bus numbers shift when a card is added, so a different card can appear
+// at the address of a guest's card.
 type card struct{ typ, vendor, product string }
 
 // identifyCards returns the stored and reported cards for comparison. The product is the ID from the board info, or the model

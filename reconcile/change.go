@@ -107,8 +107,8 @@ func (c *change) planInsert(q *Deployable) {
 	c.providers = append(c.providers, syncNew(c.h, q))
 }
 
-// mayCreate reports whether the new handles of a reported deployable may be inserted. If not, the whole deployable
-// waits. stored is nil for a new deployable.
+// mayCreate reports whether the new handles of a reported deployable can be inserted. If not, all changes to the
+// deployable are postponed. The stored argument is nil for a new deployable.
 func (c *change) mayCreate(stored, q *Deployable, m handleMatch) bool {
 	var created []*Handle
 	for i := range m.stored {
@@ -144,12 +144,12 @@ func (c *change) hasUnreadableHeldHandle(q *Deployable, m handleMatch) bool {
 	return false
 }
 
-// needsErase reports whether new handles of the device must not be handed out.
+// needsErase reports whether the device must be erased before guests can get its new handles.
 func (c *change) needsErase() bool {
 	return c.w.NeedsCleanup() && c.h.State != StateAvailable
 }
 
-// planMissing plans a stored deployable that is not reported.
+// planMissing plans the changes for a stored deployable that is missing from the report.
 func (c *change) planMissing(p *Deployable) {
 	if p.Held() {
 		c.addProblem(Problem{Reason: ReasonMissing, Deployable: p.Name})
@@ -238,9 +238,9 @@ func (c *change) diffDeployable(p, q *Deployable) {
 	})
 }
 
-// storedReservation returns the number of reserved units that a published deployable's row explains. Any further units
-// were reserved by an operator. A deployable without units may still have one reserved unit, kept for existing
-// allocations.
+// storedReservation returns the number of units that should be reserved according to a published deployable's row. Any
+// further units were reserved by an operator. A deployable without units can still have one reserved unit, which is
+// kept for existing allocations.
 func storedReservation(h *Device, p *Deployable) int {
 	total, reserved := DesiredReserved(h, p, true, max(0, len(p.Handles)-p.NumAccelerators))
 	if total == 0 {
@@ -249,9 +249,10 @@ func storedReservation(h *Device, p *Deployable) int {
 	return reserved
 }
 
-// countExtraUnits returns the number of units to add for held handles that are missing from the report and not counted
-// in num_accelerators. Some drivers keep counting a missing handle. It gets no extra unit, because its return would not
-// trigger an update that removes the unit again. The number of available units is the same in both cases.
+// countExtraUnits returns the number of units to add for held handles that are missing from the report.
+//
+// Some drivers still count a missing handle in num_accelerators. Such a handle gets no extra unit, because no update
+// would remove the unit when the handle reappears. The number of available units is the same with both kinds of driver.
 func countExtraUnits(q *Deployable, missing int) int {
 	return max(0, min(missing, len(q.Handles)+missing-q.NumAccelerators))
 }

@@ -6,9 +6,9 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// diffHandles compares the attach handles of a deployable; m is empty if they are identical. missing counts the held
-// handles that are not reported. removed is true if a free handle is deleted without replacement, which may change the
-// inventory.
+// diffHandles compares the stored and reported attach handles of a deployable. The result m is empty if the handles are
+// identical. The result missing counts the held handles that are not reported. The result removed is true if a free
+// handle is deleted without replacement, which can change the inventory.
 func (c *change) diffHandles(p, q *Deployable, m handleMatch) (missing int, removed bool) {
 	for i, group := range m.stored {
 		switch {
@@ -38,8 +38,8 @@ func (c *change) diffHandles(p, q *Deployable, m handleMatch) (missing int, remo
 
 // handleMatch pairs the handles of one deployable.
 type handleMatch struct {
-	stored  [][]*Handle // indexed by reported handle; several entries are duplicates
-	missing [][]*Handle // stored, not reported
+	stored  [][]*Handle // stored rows that match each reported handle
+	missing [][]*Handle // stored handles that are missing from the report
 }
 
 // matchHandles pairs handles by exact attach_info, then by canonical key.
@@ -70,8 +70,8 @@ func matchHandles(have, want []Handle) handleMatch {
 	return m
 }
 
-// dedupeHandles chooses which of several rows for one function to keep (the held one, else the lowest ID) and plans to
-// delete the rest. ok is false if more than one is held.
+// dedupeHandles plans to delete duplicate handle rows of one PCI function. It keeps the held row, or the row with the
+// lowest ID if all are free. ok is false if more than one row is held.
 func (c *change) dedupeHandles(p *Deployable, group []*Handle) (keep *Handle, doubled, ok bool) {
 	held := 0
 	for _, h := range group {

@@ -6,8 +6,9 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// hasChangedKind reports whether a held handle is of a kind that the deployable no longer has, such as an mdev of a card
-// that now has another vGPU type or is passed through whole. It records the problem.
+// hasChangedKind reports whether the deployable no longer offers the kind of handle that a guest holds. For example, a
+// guest holds a vGPU, but the card now has another vGPU type or is passed through whole. In that case, hasChangedKind
+// records a [Problem].
 func (c *change) hasChangedKind(p, q *Deployable, m handleMatch) bool {
 	for _, h := range slices.Concat(m.missing...) {
 		if !h.Held() || len(q.Handles) == 0 || checkReadable(h) != nil {
@@ -32,7 +33,8 @@ func handleKind(h *Handle) string {
 	return string(h.Type)
 }
 
-// isChangeUnderGuest reports whether a problem leaves a deployable stored with a configuration that the host no longer has.
+// isChangeUnderGuest reports whether p describes a configuration change that was refused because the deployable is in
+// use.
 func isChangeUnderGuest(p Problem) bool {
 	return p.Reason == ReasonClassHeld || p.Reason == ReasonHandleHeld
 }

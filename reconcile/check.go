@@ -20,9 +20,12 @@ func (p *DevicePlan) deletesDevice() bool {
 	return slices.ContainsFunc(p.Steps, func(s Step) bool { _, ok := s.(DeleteDevice); return ok })
 }
 
-// SameStructure reports whether two reads of a device have the same IDs, type, contents, offers and deployable
-// updated_at values. updated_at reveals that another run withdrew and republished a deployable. It ignores in_use, ARQ
-// references, status, device_state and the board fields, so that a bind does not invalidate unrelated steps.
+// SameStructure reports whether two reads of a device have the same IDs, type and contents. It also compares each
+// deployable's Offer and updated_at. A different updated_at reveals that another run withdrew and republished the
+// deployable.
+//
+// SameStructure ignores in_use, ARQ references, status, device_state and the board fields, so that a bind does not
+// invalidate unrelated changes.
 func (d *Device) SameStructure(now *Device) bool {
 	return d.ID == now.ID && d.Type == now.Type &&
 		d.ControlPath.ID == now.ControlPath.ID && d.ControlPath.Info == now.ControlPath.Info &&
@@ -37,7 +40,7 @@ func (d *Device) SameStructure(now *Device) bool {
 		})
 }
 
-// blocksStep reports whether a held row prevents the step.
+// blocksStep reports whether a planned change is blocked because the row to change is in use.
 func (d *Device) blocksStep(s Step) bool {
 	switch s := s.(type) {
 	case DeleteDevice:
@@ -67,8 +70,8 @@ func (d *Device) isHandleHeld(handle int64) bool {
 	return false
 }
 
-// Touched lists the stored deployables whose row, attributes or handles p changes. The store must advance their
-// updated_at.
+// Touched lists the stored deployables that the plan changes, including changes to their attributes or handles. The
+// store must advance updated_at of these deployables.
 func (p *DevicePlan) Touched() []int64 {
 	var ids []int64
 	for _, s := range p.Steps {

@@ -96,16 +96,16 @@ func (d *differ) sharedFunctions() (all [][]functionRow) {
 	return all
 }
 
-// survivingRows returns the rows that survive this report.
+// survivingRows returns the rows that will still exist after this report is applied.
 func (d *differ) survivingRows(rows []functionRow) []functionRow {
 	return slices.DeleteFunc(slices.Clone(rows), func(r functionRow) bool {
 		return d.twin[r.device] == twinFrozen || d.found[r.device] < 0 && !d.stub[r.device] && !d.have.Devices[r.device].isHeldOrDisabled()
 	})
 }
 
-// mayShare is a cheap check for whether two handles might share a function. It compares string prefixes without
-// parsing, because drivers always spell an address the same way. Mediated devices have another format, so any of them
-// makes the result true.
+// mayShare is a cheap check for whether two handles might share a PCI function. It compares string prefixes without
+// parsing, because drivers always spell an address the same way. It returns true if any handle is a mediated device,
+// because those handles have another format.
 func mayShare(ds []Device) bool {
 	n := 0
 	for i := range ds {

@@ -11,9 +11,8 @@ import (
 // without Placement use [DiffInventory]. Diff is pure, deterministic and linear in the number of devices and handles.
 // The plan refers to the arguments but does not modify them.
 //
-// A report never changes device_state, in_use, status, ids or uuids of stored
-// rows. Devices that the report must not or cannot change are left alone and
-// named in the plan's problems.
+// A report never changes device_state, in_use, status, IDs or UUIDs of stored rows. If a change to a device is
+// forbidden or impossible, the device is left unchanged and the plan lists a [Problem] for it.
 func Diff(have Inventory, want []Device, tree Tree) Plan {
 	return diff(have, want, tree, surroundings{})
 }
@@ -22,13 +21,15 @@ func Diff(have Inventory, want []Device, tree Tree) Plan {
 type surroundings struct {
 	// forgotten means that the host is being removed, including its disabled devices.
 	forgotten bool
-	// elsewhere maps deployables under this host's root provider to the other host that stores them.
+	// elsewhere lists deployables that are stored under another host name, although their providers are under this
+	// host's root provider. The value is the other host name.
 	elsewhere map[string]string
 	// taken holds the PCI functions of the deployables in elsewhere.
 	taken map[key]foreignFunction
 	// former holds the IDs of devices stored under this host's former name.
 	former map[int64]bool
-	// blockedNames maps the lower-case names of held deployables to their host, for hosts that are missing from Placement.
+	// blockedNames lists the held deployables of hosts that are missing from Placement. It maps the lower-case
+	// deployable name to the host.
 	blockedNames map[string]string
 }
 
@@ -65,7 +66,7 @@ type differ struct {
 	stub  []bool
 	stubs map[int]bool // reported devices that are also reported as a stub
 	twin  []twinRole
-	keeps map[int]int // duplicate row -> surviving row (the first, if several are held)
+	keeps map[int]int // maps each duplicate device row to the row that is kept
 
 	owners    map[string]int        // device number by case-folded deployable name; see [differ.claimNames]
 	functions map[key][]functionRow // see [differ.rowsOf]
@@ -206,8 +207,8 @@ func (d *differ) survivingRow(group []int) int {
 	return group[0]
 }
 
-// resolveDuplicates chooses which of several duplicate rows to keep: the held or disabled one, else the lowest ID. If several are
-// held or disabled, none is changed.
+// resolveDuplicates chooses which of several duplicate device rows to keep. It prefers a held or disabled row, and then
+// the lowest ID. If several rows are held or disabled, all rows stay unchanged.
 func (d *differ) resolveDuplicates(group []int) {
 	keep, held := group[0], 0
 	for _, j := range group {
@@ -286,7 +287,7 @@ func (d *differ) orderByID() []int {
 	return order
 }
 
-// planReportedDevice plans a stored device that is reported.
+// planReportedDevice plans the changes for a device that is both stored and reported.
 func (d *differ) planReportedDevice(j int, w *Device) {
 	h := &d.have.Devices[j]
 	if !d.clash[j] && d.isUnchanged(h, w) {
@@ -323,9 +324,11 @@ func (d *differ) planReportedDevice(j int, w *Device) {
 	d.plan.Unchanged++
 }
 
-// claimNames claims the deployable names of a reported device. number identifies the device: its index if stored, or
-// len(have) plus its index if new. A name used by another device is refused. The comparison ignores case, as MariaDB
-// does.
+// claimNames reserves the deployable names of a reported device, and refuses names that another device uses. The
+// comparison ignores case, as MariaDB does.
+//
+// The number argument identifies the device. A stored device's number is its index. A new device's number is len(have)
+// plus its index in the report.
 func (d *differ) claimNames(w *Device, number int) (Problem, bool) {
 	if d.owners == nil {
 		d.owners = make(map[string]int, len(d.have.Devices)+len(d.want))
@@ -410,8 +413,9 @@ func (d *differ) planNewDevices() {
 	}
 }
 
-// claimNamesAndFunctions claims the deployable names and PCI functions of a new device. It claims the free ones even if
-// others are taken, so that a conflict between two reported devices has the same result regardless of the stored state.
+// claimNamesAndFunctions reserves the deployable names and PCI functions of a new device. If some are already taken, it
+// still reserves the rest. A conflict between two reported devices then has the same result regardless of the stored
+// state.
 func (d *differ) claimNamesAndFunctions(w *Device, number int) (Problem, bool) {
 	name, named := d.claimNames(w, number)
 	function, free := d.claimAllFunctions(number, w)

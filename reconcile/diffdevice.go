@@ -65,7 +65,7 @@ func (d *differ) survivorHasName(j int, name string) bool {
 	return slices.ContainsFunc(stays, func(p Deployable) bool { return p.Name == name })
 }
 
-// planRetain plans a stored device that stays although it is not reported.
+// planRetain plans to keep a stored device that is missing from the report.
 func (d *differ) planRetain(h *Device) {
 	p := Problem{Reason: ReasonMissing}
 	if !h.Held() {
@@ -74,8 +74,8 @@ func (d *differ) planRetain(h *Device) {
 	d.withholdDevice(h, p)
 }
 
-// planChangedCard plans a held device whose address now has a different card. The row is kept, because it describes the card
-// that the guest was given.
+// planChangedCard handles a held device whose address now has a different card. The device row is kept, because it
+// describes the card that the guest was given.
 func (d *differ) planChangedCard(h *Device, have, want card) {
 	p := Problem{
 		Reason: ReasonCardHeld, Field: "vendor and product", Stored: have.String(), Reported: want.String(),
@@ -90,7 +90,7 @@ func (d *differ) planChangedCard(h *Device, have, want card) {
 	d.withholdDevice(h, p)
 }
 
-// withholdDevice plans to withdraw and fully reserve a stored device, and records the problem.
+// withholdDevice plans to withdraw and fully reserve a stored device, and records the reason as a [Problem].
 func (d *differ) withholdDevice(h *Device, why Problem) {
 	var steps []Step
 	for k := range h.Deployables {
@@ -133,8 +133,8 @@ func newReserveStep(h *Device, p *Deployable) Reserve {
 	return Reserve{Deployable: p.ID, Name: p.Name, Class: p.Class(), Total: total, Reserved: reserved, retained: retained}
 }
 
-// planSkippedDevice plans a device that is not compared with the report. The plan only ensures that its deployables
-// stay unschedulable if they are disabled or their PCI function belongs to another deployable.
+// planSkippedDevice handles a stored device that is not compared with the report. It only keeps two kinds of deployable
+// unschedulable: those that are disabled, and those whose PCI function belongs to another deployable.
 func (d *differ) planSkippedDevice(j int) {
 	h := &d.have.Devices[j]
 	var steps []Step
@@ -152,8 +152,8 @@ func (d *differ) planSkippedDevice(j int) {
 	}
 }
 
-// holdSteps returns the step that ensures the reservation of a disabled deployable. Another writer may have removed it, or
-// Placement may have been down when the device was disabled.
+// holdSteps plans to restore the reservation of a disabled deployable. Another writer could have removed the
+// reservation, or Placement could have been down when the device was disabled.
 func (d *differ) holdSteps(h *Device, p *Deployable) []Step {
 	retained := max(0, len(p.Handles)-p.NumAccelerators)
 	total, reserved := DesiredReserved(h, p, true, retained)
@@ -226,8 +226,8 @@ func sameReport(a, b *Device) bool {
 		})
 }
 
-// findOrphans reports providers that Cyborg created (their UUID derives from their name) but that are neither stored nor
-// reported.
+// findOrphans reports Cyborg's providers that belong to no stored or reported deployable. A provider is recognized as
+// Cyborg's if its UUID is derived from its name.
 func (d *differ) findOrphans() {
 	if d.known >= len(d.tree.Providers)-1 {
 		return // every provider but the root belongs to an unchanged row

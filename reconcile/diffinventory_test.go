@@ -117,8 +117,8 @@ func drives(t *testing.T, host string, s pci.Selector) []reconcile.Device {
 	return devices
 }
 
-// A drive that the caller erases gets type NVME and cannot be bound before its erase. A drive admitted by the
-// workaround is an ordinary device, as in Cyborg's generic driver.
+// If the caller erases drives, a drive gets type NVME and cannot be bound before its erase. A drive that is selected
+// through allow_unsafe_devices is an ordinary device, as in Cyborg's generic driver.
 func TestFromPCIType(t *testing.T) {
 	t.Parallel()
 	for want, s := range map[string]pci.Selector{

@@ -10,11 +10,10 @@
 //
 // # Terms
 //
-// An [Inventory] describes one host: each [Device] with its [ControlPath], its
-// [Deployable] resources, their [Attribute] pairs (resource class and traits
-// among them) and their attach handles ([Handle]). A reported device is a stored
-// one without ids. A handle is held when it is in use or any accelerator request
-// refers to it.
+// An [Inventory] lists the devices of one host. Each [Device] has a [ControlPath] and [Deployable] resources. Each
+// deployable has attach handles ([Handle]) and [Attribute] pairs, which include its resource class and traits. A
+// reported device has the same form as a stored device, but no IDs. A handle is held when it is in use or an
+// accelerator request refers to it.
 //
 // [Diff] compares the stored devices, the reported devices and the provider [Tree]. The resulting [Plan] has a
 // [DevicePlan] for each device that needs changes, and a [Problem] for each change it refuses. [Runner.Apply] executes
@@ -23,9 +22,12 @@
 // # Publishing and withdrawing
 //
 // A deployable is published when its Offer field (the rp_uuid column) is set. Otherwise it is withdrawn and cannot be
-// bound. A writer withdraws and claims the row, using updated_at as the claim, then writes Placement, and publishes the
-// row last. A crash therefore leaves a withdrawn deployable that the next report completes, without a journal or a host
-// lock. Two concurrent runs for a host, on one conductor or two, end in the result of one of them.
+// bound.
+//
+// A runner changes a deployable in three stages. First it withdraws the deployable and remembers the row's updated_at
+// as its [Claim]. Then it writes to Placement. Finally it publishes the deployable. A crash therefore leaves the
+// deployable withdrawn, and the next report completes the change. No journal or host lock is needed. If two runs for a
+// host overlap, even on different conductors, the final state is the result of one of the runs.
 //
 // # Preserved state
 //
@@ -36,22 +38,23 @@
 // [DesiredReserved] determines every inventory write. The failure of one device is a [Problem] and does not fail the
 // report.
 //
-// A held device whose address shows another vendor, product or type keeps its
-// stored identity and is withheld; a free one is replaced.
+// A card with another vendor, product or type can appear at a stored device's address. If the stored device is held, it
+// keeps its identity and becomes unschedulable. If it is free, it is replaced.
 //
 // # Shared PCI functions
 //
-// A PCI function is published only once, either as a whole or as the parent of mediated devices. Other devices that
-// report it wait, and a problem names the owner. If the store is a [Renamer], a host keeps its devices when its
-// resource provider is renamed.
+// A PCI function is published only once, either as a whole or as the parent of mediated devices. If a second device is
+// reported with the same function, that device is not published. The plan then contains a [Problem] that says where the
+// function is already used.
+//
+// If the store is a [Renamer], a host keeps its devices when the host's resource provider is renamed.
 //
 // # Managed mode
 //
-// [Managed] compares the metadata of stored PCI handles with what an agent
-// discovered, before it reports (specification "Support VFIO variant driver
-// managed mode"); [ApplyManaged] makes the updates it plans. Nothing else
-// changes managed, stateful and numa_node of a stored handle: a report may be
-// older than the last update.
+// Before an agent reports, [Managed] compares the metadata of the stored PCI handles with the discovered metadata.
+// [ApplyManaged] makes the resulting updates. This is the only way to change managed, stateful and numa_node of a
+// stored handle. Reports never change these keys, because a report can be older than the last update. See the
+// specification "Support VFIO variant driver managed mode".
 //
 // # Testing
 //

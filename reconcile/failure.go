@@ -36,7 +36,7 @@ func (u *run) addProblem(p Problem) {
 	}
 }
 
-// recordFailure records a device's error as a problem.
+// recordFailure adds a device's error to the result as a [Problem].
 func (u *run) recordFailure(d *DevicePlan, err error) {
 	var (
 		transport *TransportError

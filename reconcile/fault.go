@@ -2,11 +2,12 @@ package reconcile
 
 import "strings"
 
-// FaultPrefix starts the VendorBoardInfo of a stub for a faulty device; the cause follows. [Diff] keeps the rows of such a
-// device, but withdraws it and reserves all its units. Older conductors treat it as any other stub.
+// FaultPrefix marks a stub in a report as a faulty device. The stub's VendorBoardInfo consists of this prefix and the
+// cause of the fault. [Diff] keeps the device's rows, but withdraws the device and reserves all its units. Older
+// conductors ignore the prefix and see an ordinary stub.
 const FaultPrefix = "fault: "
 
-// Fault returns the cause if d is the stub of a faulty device.
+// Fault returns the cause of the fault if d was reported as faulty; see [FaultPrefix].
 func (d *Device) Fault() (cause string, isFaulty bool) {
 	if !d.Stub || d.VendorBoardInfo == nil {
 		return "", false
@@ -14,7 +15,7 @@ func (d *Device) Fault() (cause string, isFaulty bool) {
 	return strings.CutPrefix(*d.VendorBoardInfo, FaultPrefix)
 }
 
-// planStub plans stored device j, which is reported as a stub.
+// planStub plans the changes for the stored device with index j, which was reported as a stub (a placeholder).
 func (d *differ) planStub(j int) {
 	if i := d.found[j]; i >= 0 {
 		if cause, isFaulty := d.want[i].Fault(); isFaulty {

@@ -31,8 +31,8 @@ func (w *world) namesake(t *testing.T, others ...reconcile.Device) (report func(
 	return report
 }
 
-// A name that two hosts report belongs to the first. The provider is unaffected when the second host stops reporting
-// it.
+// If two hosts report the same deployable name, the provider belongs to the first host. The provider is unaffected when
+// the second host stops reporting the name.
 func TestForeignProviderStays(t *testing.T) {
 	t.Parallel()
 	provider := reconcile.ProviderUUID(vf(0).Deployables[0].Name)

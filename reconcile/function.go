@@ -22,8 +22,8 @@ func functionOf(h *Handle) key {
 	return handleKeyOf(h)
 }
 
-// rowsOf returns the stored rows of a function, ignoring free duplicates, which are removed first. The index is built
-// lazily, because an unchanged report rarely needs it.
+// rowsOf returns the stored handle rows of a PCI function. It ignores free duplicates, because they are removed before
+// any other change. The index is built lazily, because an unchanged report rarely needs it.
 func (d *differ) rowsOf(k key) []functionRow {
 	if d.functions == nil {
 		d.functions = map[key][]functionRow{}

@@ -121,7 +121,8 @@ func TestOneRowForOneFunction(t *testing.T) {
 	}
 }
 
-// A row with an unreadable control path keeps its held function, and the device reported in its place is refused.
+// A stored device has an unreadable control path, and a guest holds its PCI function. The stored device keeps the
+// function, and a newly reported device with that function is refused.
 func TestUnreadableControlPath(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -144,7 +145,8 @@ func TestUnreadableControlPath(t *testing.T) {
 	}
 }
 
-// A held handle with an unreadable address could be any reported handle, so none is inserted. A free one is replaced.
+// If a held handle has an unreadable address, any reported handle could be the same function, so no handle is inserted.
+// A free handle with an unreadable address is replaced.
 func TestUnreadableHandle(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"{not JSON", "{}", "[]", "", `{"bus": "00", "device": "00", "domain": "0000"}`} {
@@ -211,8 +213,8 @@ func (w *world) offered(t *testing.T) (names []string) {
 	return names
 }
 
-// Two drivers report one card, as a PCI device and as an mdev parent. Only one is published, in either order and even
-// if another conductor stored both. A guest keeps its device.
+// Two drivers report one card, as a PCI device and as an mdev parent. Only one of the two devices is published. This
+// holds for either report order, and even if another conductor stored both devices. A guest keeps its device.
 func TestOneOfferForOneFunction(t *testing.T) {
 	t.Parallel()
 	whole, parent := vf(1), mdevs(0, 1, 2)

@@ -7,8 +7,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// A held handle disappears and returns, both with a driver that counts visible handles and with one that reports a
-// fixed count. The available units always match the report, and nothing stays reserved.
+// A held handle disappears and returns. The available units must always match the report, and no unit may stay
+// reserved. The test covers a driver that counts the visible handles and a driver that reports a fixed count.
 func TestHandleComesBack(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {

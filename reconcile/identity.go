@@ -110,8 +110,9 @@ func canonicalJSON(info arq.HandleInfo, drop map[string]string) string {
 // metadataKeys are never part of a handle's identity.
 var metadataKeys = map[string]string{arq.KeyManaged: "", arq.KeyStateful: "", arq.KeyNUMANode: ""}
 
-// handleKeyOf returns a handle's canonical identity: the address for a PCI handle, otherwise all keys except metadata,
-// or the raw string if it is not a JSON object.
+// handleKeyOf returns a handle's canonical identity. A PCI handle is identified by its address. Other handles are
+// identified by their attach_info without the metadata keys. If attach_info is not a JSON object, the raw string is
+// used.
 func handleKeyOf(h *Handle) key {
 	info, err := arq.ParseHandleInfo(h.Info)
 	if err != nil {
@@ -134,7 +135,8 @@ func checkReadable(h *Handle) error {
 	return err
 }
 
-// handleName returns the handle's address, or else its attach_info, for use in problems.
+// handleName returns the name of a handle for use in a [Problem]. The name is the handle's address or, if it has none,
+// its attach_info.
 func handleName(h *Handle) string {
 	if info, err := arq.ParseHandleInfo(h.Info); err == nil {
 		if a, err := info.Address(); err == nil {

@@ -12,21 +12,21 @@ import (
 // Store is the database interface of a [Runner]. Every method is one transaction without other side effects, so an
 // implementation may retry it.
 type Store interface {
-	// Inventory reads the host's devices in one snapshot. The result's Host is spelled as in the stored rows, or is
-	// host if there are none.
+	// Inventory reads the host's devices in one snapshot. The result's Host is spelled as in the stored rows. If there
+	// are no rows, it equals the host argument.
 	Inventory(ctx context.Context, host string) (Inventory, error)
 	// Insert atomically creates devices and their child rows, unpublished, and returns them with their IDs. It returns
 	// ErrStale if one exists, and a *FieldError if the database rejects a value.
 	Insert(ctx context.Context, host string, ds []Device) ([]Device, error)
-	// Withdraw sets rp_uuid of the deployables to NULL and claims their rows. If a row was deleted or changed since it
-	// was read, Withdraw writes nothing and returns ErrStale.
+	// Withdraw sets rp_uuid of the deployables to NULL and takes a [Claim] on each row. If a row was deleted or changed
+	// since it was read, Withdraw writes nothing and returns ErrStale.
 	Withdraw(ctx context.Context, seen []Version) ([]Claim, error)
 	// Commit writes the row steps of one device and returns the updated device, including new IDs. It advances
 	// updated_at of the deployables in [DevicePlan.Touched], so that older plans cannot claim them. It returns ErrStale
 	// or ErrHeld as described at [DevicePlan.Check].
 	Commit(ctx context.Context, p DevicePlan) (Device, error)
-	// Offer publishes each deployable whose claim is still valid by setting its rp_uuid. It returns the claims that are
-	// no longer valid.
+	// Offer publishes deployables by setting their rp_uuid. It skips each deployable whose [Claim] is no longer valid,
+	// and returns those claims.
 	Offer(ctx context.Context, claims []Claim) (lost []Claim, err error)
 	// Remove deletes the whole device. It returns ErrHeld if the device is held, and ErrStale if it no longer matches
 	// d.
@@ -85,8 +85,8 @@ type ProviderState struct {
 	OldTraits []string
 	// Total and Reserved are the amounts of the provider's single inventory. Its max_unit is set to Total.
 	Total, Reserved int
-	// KeepReserved preserves manual reservations: any amount reserved in Placement beyond OldReserved, the stored row's
-	// reservation, is added to Reserved.
+	// KeepReserved preserves manual reservations. OldReserved is the reservation according to the stored row. If
+	// Placement has more units reserved than that, the excess is added to Reserved.
 	KeepReserved bool
 	OldReserved  int
 	// SameTraits skips writing the traits, because only the inventory of a published deployable changed.

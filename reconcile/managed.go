@@ -12,8 +12,8 @@ import (
 // ManagedPlan lists the handle updates needed before a host's discovered devices may be reported. It is made by
 // [Managed] and follows the specification "Support VFIO variant driver managed mode".
 type ManagedPlan struct {
-	// Report is a copy of the discovered devices. Its cpid_info and attach_info use the stored bytes where they are
-	// equivalent, and the new bytes where Updates changes them.
+	// Report is a copy of the discovered devices. Each cpid_info or attach_info is replaced by the stored string if the
+	// two are equivalent. A handle listed in Updates has its updated attach_info.
 	Report []Device
 	// Updates lists the in-place changes to handles. For a held handle, only stateful and numa_node can change. Do not
 	// apply the updates if Err returns an error.
@@ -112,7 +112,7 @@ type managed struct {
 	keep []string         // metadata keys whose stored values are preserved
 }
 
-// chooseDuplicate chooses among duplicate device rows: a held one, else the lowest ID.
+// chooseDuplicate chooses among duplicate device rows. It prefers a held row, and then the lowest ID.
 func chooseDuplicate(group []*Device) *Device {
 	keep := group[0]
 	for _, d := range group[1:] {
@@ -182,7 +182,8 @@ func readInfo(h *Handle) (arq.HandleInfo, pci.Address, error) {
 	return info, address, err
 }
 
-// firstAddress returns the deployable's first readable address, for errors about a handle that has none.
+// firstAddress returns the deployable's first readable address. Error messages use it when a handle's own address is
+// unreadable.
 func firstAddress(p *Deployable) pci.Address {
 	for i := range p.Handles {
 		if _, address, err := readInfo(&p.Handles[i]); err == nil {

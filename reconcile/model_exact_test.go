@@ -42,8 +42,8 @@ func (w *world) checkInventories(report []reconcile.Device, res reconcile.Result
 	return nil
 }
 
-// checkInventory checks one provider. A provider without units may keep one reserved unit for its allocations. With more
-// handles than units, a returned handle cannot be detected.
+// checkInventory checks one provider. A provider without units is allowed to keep one reserved unit for its
+// allocations. If a deployable has more handles than units, the reappearance of a missing handle cannot be detected.
 func (w *world) checkInventory(d *reconcile.Device, p, q *reconcile.Deployable) error {
 	if q.NumAccelerators < len(q.Handles) {
 		return nil

@@ -65,8 +65,8 @@ func (w *world) run(m backendWrapper, report []reconcile.Device) reconcile.Resul
 	return res
 }
 
-// settle repeats a report until it takes full effect. Reusing a name and replacing a device with an NVMe drive each
-// need an extra report.
+// settle repeats a report until it takes full effect. An extra report is needed when a name is reused, and when an NVMe
+// drive replaces another device.
 func (w *world) settle(m backendWrapper, report []reconcile.Device) (last reconcile.Result) {
 	for range 3 {
 		last = w.run(m, report)
@@ -190,7 +190,7 @@ func (w *world) checkSafety() error {
 func (w *world) described(d *reconcile.Device, p *reconcile.Deployable) error {
 	inventories, _, err := w.placement.Inventories(p.Offer)
 	if err != nil {
-		return nil // visibly missing from the tree
+		return nil // the provider is missing, which the next report can detect
 	}
 	traits, _, _ := w.placement.ProviderTraits(p.Offer)
 	for _, t := range p.Traits() {

@@ -145,7 +145,7 @@ func mutated(t *rapid.T, ds []reconcile.Device) []reconcile.Device {
 	for _, d := range ds {
 		switch rapid.IntRange(0, 6).Draw(t, "fate") {
 		case 0:
-		case 6: // a driver that counts units, not the handles it sees
+		case 6: // simulate a driver whose unit count does not depend on the visible handles
 			d.Deployables = slices.Clone(d.Deployables)
 			for k := range d.Deployables {
 				if p := &d.Deployables[k]; len(p.Handles) > 0 {

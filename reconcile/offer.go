@@ -13,8 +13,8 @@ const (
 	prefixTrait = "trait"
 )
 
-// Offered reports whether the deployables of d should be published. The device must be reported, have no host operation
-// that outlived its request and, if it needs cleanup, be in service.
+// Offered reports whether the deployables of d should be published. The device must be in the report. It must have no
+// host operation that outlived its request. A device that needs cleanup must also be in service.
 func Offered(d *Device, reported bool) bool {
 	if !reported || d.hasOrphanedOperation() {
 		return false
@@ -22,9 +22,12 @@ func Offered(d *Device, reported bool) bool {
 	return !d.NeedsCleanup() || nvme.State(d.State).InService()
 }
 
-// DesiredReserved returns the Placement inventory for a deployable; every inventory write uses it. retained is the
-// number of held handles that are neither reported nor counted in num_accelerators. They count in total because they
-// have allocations, and in reserved so that they are not scheduled again.
+// DesiredReserved returns the total and reserved units of a deployable. Every write of a Placement inventory uses these
+// amounts.
+//
+// The retained argument is the number of held handles that are neither reported nor counted in num_accelerators. These
+// handles are added to the total, because they have allocations. They are also reserved, so that they are not scheduled
+// again.
 //
 // All units are reserved while the device is missing, is disabled, or has a host operation that outlived its request. A
 // device that needs cleanup is also fully reserved whenever it is not available. That reservation starts at the bind,
@@ -37,8 +40,8 @@ func DesiredReserved(d *Device, p *Deployable, reported bool, retained int) (tot
 	return total, retained
 }
 
-// hasOrphanedOperation reports whether d has a host operation that outlived its request and may be writing to the whole card.
-// Removing an mdev affects only its own handle and is ignored.
+// hasOrphanedOperation reports whether a host operation on d has outlived its request. Such an operation could still be
+// writing to the whole card. The removal of an mdev is ignored, because it affects only one handle.
 func (d *Device) hasOrphanedOperation() bool {
 	for i := range d.Deployables {
 		for k := range d.Deployables[i].Handles {

@@ -55,7 +55,7 @@ func (p *DevicePlan) Device() string {
 	return p.Want.ControlPath.Info
 }
 
-// Refuse adds problems for reported devices that could not be decoded.
+// Refuse adds a [Problem] to the plan for each reported device that could not be decoded.
 func (p *Plan) Refuse(problems ...Problem) {
 	p.Problems = append(p.Problems, problems...)
 	p.refused = append(p.refused, problems...)

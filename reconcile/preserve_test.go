@@ -128,8 +128,8 @@ func TestRemovedReservationIsRestored(t *testing.T) {
 	}
 }
 
-// A disabled GPU that drops off the bus is still disabled when it returns, even if the whole bus was missing. Enabling
-// it while it is missing removes it.
+// A disabled GPU that drops off the bus is still disabled when it returns, even if the whole bus was missing. If an
+// operator enables the missing GPU, the GPU is removed from the inventory.
 func TestDisabledVanishesAndComesBack(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -176,8 +176,8 @@ func card(vendor, product, typ string) mutation {
 	}
 }
 
-// Bus numbers shift when a card is added. A held device keeps its identity, is reserved and raises a problem. A free
-// device is replaced.
+// Bus numbers shift when a card is added. A held device keeps its identity, is reserved, and is listed in
+// Result.Problems. A free device is replaced.
 func TestAnotherCardAtTheAddress(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -230,8 +230,8 @@ func TestAnotherCardAtTheAddress(t *testing.T) {
 	}
 }
 
-// A restarted agent updates a handle's metadata. A late report from before the restart must not undo that, whenever it
-// was planned.
+// A restarted agent updates a handle's metadata. A delayed report from before the restart must not undo the update,
+// regardless of when the report was planned.
 func TestOldReportWritesNoMetadata(t *testing.T) {
 	t.Parallel()
 	for _, texts := range [][2]string{
@@ -313,7 +313,7 @@ func TestHostOperationKeepsDeviceReserved(t *testing.T) {
 func TestHostRenamed(t *testing.T) {
 	t.Parallel()
 	const now = "compute-1.cloud.example"
-	for _, names := range []bool{false, true} { // whether [DEFAULT] host, and with it the deployables, changes too
+	for _, names := range []bool{false, true} { // if true, [DEFAULT] host and the deployable names also change
 		w := newWorld(t)
 		w.report(t, vf(0), vf(1))
 		w.store.Bind(reconcile.ProviderUUID(vf(0).Deployables[0].Name), "guest")
@@ -354,8 +354,8 @@ func TestHostRenamed(t *testing.T) {
 	}
 }
 
-// Placement also has the former host name, so ownership is ambiguous. The functions are not published again, and the
-// problem names both hosts.
+// Placement has both the former and the new host name, so it is unclear which host owns the devices. The PCI functions
+// are not published again, and the resulting Problem mentions both hosts.
 func TestTwoHostsBelowOneRoot(t *testing.T) {
 	t.Parallel()
 	const now = "compute-1.cloud.example"

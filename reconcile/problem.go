@@ -46,7 +46,7 @@ const (
 	ReasonMissing ProblemReason = "missing_but_held"
 	// ReasonDisabled: a disabled device is not reported; it is retained until it is enabled or the host is forgotten.
 	ReasonDisabled ProblemReason = "missing_but_disabled"
-	// ReasonFaulty: the agent cannot read or describe the device; it is retained, reserved in full.
+	// ReasonFaulty means that the agent cannot read or describe the device. The device is kept and fully reserved.
 	ReasonFaulty ProblemReason = "device_faulty"
 	// ReasonManaged: the reported managed mode differs from the stored one, which is kept. Only the agent's in-place
 	// update changes it.
@@ -55,8 +55,8 @@ const (
 	ReasonInfo ProblemReason = "invalid_attach_info"
 	// ReasonHandleHeld means that the report would change a held handle. Its deployable is kept and fully reserved.
 	ReasonHandleHeld ProblemReason = "handle_change_while_held"
-	// ReasonClassHeld: the resource class of a deployable may not change while
-	// something is allocated from it; the old class stays. A held deployable is reserved in full.
+	// ReasonClassHeld means that the report would change the resource class of a deployable that has allocations. The
+	// deployable keeps its old class. If the deployable is held, it is also fully reserved.
 	ReasonClassHeld ProblemReason = "class_change_while_held"
 	// ReasonNoClass: a stored deployable has no resource class, so its
 	// inventory cannot be reserved.
@@ -65,8 +65,7 @@ const (
 	ReasonOrphan ProblemReason = "provider_without_row"
 	// ReasonForeign: the provider's name or uuid belongs to another host or service.
 	ReasonForeign ProblemReason = "foreign_provider"
-	// ReasonAllocated: Placement refused to delete the provider of a missing
-	// device; it is retained.
+	// ReasonAllocated means that Placement refused to delete the provider of a missing device. The device is kept.
 	ReasonAllocated ProblemReason = "missing_but_allocated"
 	// ReasonUnreachable: Placement was unreachable or failed; the next report retries.
 	ReasonUnreachable ProblemReason = "placement_unreachable"

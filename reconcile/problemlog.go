@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// origin is the phase in which a problem occurred.
+// origin is the phase of reconciliation in which a [Problem] occurred.
 type origin int
 
 const (
@@ -14,9 +14,11 @@ const (
 	applying                // the plan could not be carried out
 )
 
-// diffProblems compares a host's problems with those of the previous run and returns the current, new and solved ones. A
-// problem whose device was skipped or failed in this run stays current, unless a new problem replaced it. planned is
-// the number of leading entries of res.Problems that come from the plan.
+// diffProblems compares a host's [Problem] list with the list from the previous run. It returns the current, new and
+// solved problems. If a device was skipped or failed in this run, its old problem stays current unless a new problem
+// replaces it.
+//
+// res.Problems starts with the problems found during planning; the argument planned is their number.
 func diffProblems(before map[Problem]origin, res *Result, plan *Plan, planned int) (now map[Problem]origin, fresh, solved []Problem) {
 	now = make(map[Problem]origin, len(res.Problems))
 	type place struct {
@@ -59,7 +61,7 @@ func diffProblems(before map[Problem]origin, res *Result, plan *Plan, planned in
 	return now, fresh, solved
 }
 
-// isNoOp reports whether the task changed nothing: all its steps only verified state that Placement already had.
+// isNoOp reports whether the task only verified the state in Placement and changed nothing.
 func (t *task) isNoOp() bool {
 	sure := map[int64]bool{}
 	for _, s := range t.plan.Steps {
@@ -78,7 +80,7 @@ func (t *task) isNoOp() bool {
 			return !sure[s.Deployable]
 		case SyncProvider:
 			return !sure[s.Deployable]
-		case Withdraw: // only temporary, around a provider write
+		case Withdraw: // the deployable is withdrawn only while its provider is written
 			return !sure[s.Deployable]
 		case Hold:
 			return false
@@ -125,7 +127,7 @@ func (r *Runner) logProblems(res *Result, plan *Plan, planned int) {
 	}
 }
 
-// fewDevices is the largest number of devices with a common failure that are logged individually.
+// fewDevices limits per-device logging. If more devices than this have the same failure, one summary is logged instead.
 const fewDevices = 5
 
 // outage summarizes a failure shared by many devices, such as an unreachable service.

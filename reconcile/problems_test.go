@@ -27,7 +27,7 @@ func TestProblemsAreLoggedOncePerChange(t *testing.T) {
 	}
 }
 
-// The problem of a stubbed or skipped device is neither resolved nor logged again.
+// If a device is skipped or reported as a stub, its earlier Problem stays open and is not logged again.
 func TestSkippedDeviceKeepsItsProblem(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// unknownDeployables lists the deployables that are not stored for this host but either have a provider under its root
-// or are added by the plan.
+// unknownDeployables lists deployables that could be stored under another host name. Such a deployable has no row on
+// this host. It either has a provider under this host's root provider or is added by the plan.
 func (p *Plan) unknownDeployables(have *Inventory) []string {
 	names := slices.Clone(p.rowless)
 	for i := range p.Devices {
@@ -39,10 +39,12 @@ func (p *Plan) unknownDeployables(have *Inventory) []string {
 
 // findFormerNames checks whether the unknown deployables are stored under other host names.
 //
-// A name that is missing from Placement is treated as this host's former name if its providers are under this host's
-// root or none of its devices is held. Its devices are then added to the inventory, have. A host that is still in
-// Placement keeps its devices, and their functions are recorded so that they are not published twice. The error is
-// [ErrStale] if this host gained those rows after the inventory was read.
+// If the other host name is missing from Placement, it can be this host's former name. It is treated that way if its
+// providers are under this host's root, or if all of its devices are free. Those devices are then added to the
+// inventory, have.
+//
+// If the other host is still in Placement, it keeps its devices. Their PCI functions are recorded, so that they are not
+// published twice. The error is [ErrStale] if this host gained the deployables' rows after the inventory was read.
 func (r *Runner) findFormerNames(ctx context.Context, store Renamer, have *Inventory, around *surroundings, plan *Plan, unknown []string) (renamed []string, err error) {
 	owners, err := store.Owners(ctx, unknown)
 	if err != nil {
@@ -107,7 +109,7 @@ type foreignFunction struct {
 	handle     *Handle
 }
 
-// blockHeldNames blocks the deployable names of held devices whose host is uncertain.
+// blockHeldNames prevents this host from using the deployable names of held devices that might belong to another host.
 func (a *surroundings) blockHeldNames(other *Inventory) {
 	if a.blockedNames == nil {
 		a.blockedNames = map[string]string{}

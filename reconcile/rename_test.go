@@ -54,8 +54,9 @@ func (w *world) available(t *testing.T, hosts ...string) (units int) {
 	return units
 }
 
-// An older conductor stored a renamed host under both names, with one root provider. Only one copy of its function may
-// be schedulable, and neither copy while a guest holds one.
+// An older conductor stored a renamed host under both names, with one root provider. The host's PCI function is
+// therefore stored twice. At most one copy may be schedulable. While a guest holds either copy, both must be
+// unschedulable.
 func TestBothNamesStored(t *testing.T) {
 	t.Parallel()
 	const now = "new"
@@ -138,7 +139,8 @@ func TestRenamedByCase(t *testing.T) {
 	}
 }
 
-// Two hosts share a [DEFAULT] host, and the root of the first is briefly missing. It keeps its rows.
+// Two hosts have the same [DEFAULT] host value. The first host must keep its rows while its root provider is briefly
+// missing.
 func TestHostWithSameDeployableNamesKeepsItsRows(t *testing.T) {
 	t.Parallel()
 	const other = "compute-1.rack2"

@@ -28,14 +28,13 @@ type Runner struct {
 	Parallel int
 	// Forget also removes unreported devices that are disabled. Set it to decommission a host.
 	Forget bool
-	// KeepProviders makes a [DropProvider] step empty the provider instead of
-	// deleting it; a device that returns reuses it. Set it under Nova:
-	// nova-compute caches the providers of its host, and fails builds and
-	// deletes while a cached one is missing.
+	// KeepProviders makes a [DropProvider] step empty the provider instead of deleting it. If the device comes back,
+	// the provider is reused. Set KeepProviders when running with Nova, because nova-compute caches the providers of
+	// its host. While a cached provider is missing, nova-compute cannot create or delete instances.
 	KeepProviders bool
 
 	mu       sync.Mutex
-	problems map[string]map[Problem]origin // by host, as last logged
+	problems map[string]map[Problem]origin // problems that were last logged for each host
 	written  map[string]lastWrite          // by provider uuid
 }
 
@@ -49,7 +48,7 @@ type lastWrite struct {
 type Result struct {
 	Host      string
 	Devices   []Outcome // in the order of the plan
-	Problems  []Problem // from planning and from applying
+	Problems  []Problem // changes that were refused during planning or failed afterwards
 	Unchanged int
 	Retained  int // devices kept although they are not reported
 	// Standing is the number of entries in Devices that needed no change, because an earlier report had already

@@ -160,7 +160,7 @@ func TestMissingWhileBound(t *testing.T) {
 		t.Error("a freed, missing device was handed out")
 	}
 
-	w.report(t, vf(0), vf(2)) // allocation still there: reserved again as its row says
+	w.report(t, vf(0), vf(2)) // the allocation still exists, so the reservation is written again
 	if total, reserved := w.reserved(t, 0); total != 1 || reserved != 0 {
 		t.Errorf("back: total %d, reserved %d", total, reserved)
 	}

@@ -15,7 +15,7 @@ type Step interface {
 	step()
 }
 
-// Row steps, written by [Store.Insert], [Store.Commit] and [Store.Remove].
+// Steps that change database rows. [Store.Insert], [Store.Commit] and [Store.Remove] execute them.
 type (
 	// InsertDevice creates the device row and everything below it.
 	InsertDevice struct {
@@ -106,16 +106,16 @@ type (
 	}
 )
 
-// Steps that withdraw deployables and write providers, executed by [Runner.Apply]. A deployable is claimed before its
-// provider is written, so it cannot be bound during the write.
+// Steps that withdraw deployables and write providers. [Runner.Apply] executes them. A deployable is withdrawn before
+// its provider is written, so it cannot be bound during the write.
 type (
 	// Withdraw clears a deployable's rp_uuid so that it cannot be bound.
 	Withdraw struct {
 		Deployable int64  `json:"deployable_id"`
 		Name       string `json:"name"`
 	}
-	// SyncProvider writes a deployable's provider and then, if Offer is set, publishes the deployable. Deployable is 0
-	// if the same plan inserts it.
+	// SyncProvider writes a deployable's provider. If Offer is set, it then publishes the deployable. The Deployable
+	// field is 0 if the deployable is new in this plan.
 	SyncProvider struct {
 		Deployable int64    `json:"deployable_id"`
 		Name       string   `json:"name"`

@@ -20,7 +20,7 @@ const (
 	maxInteger      = math.MaxInt32
 )
 
-// maxShown is how many characters of a refused value a problem shows.
+// maxShown is the maximum number of characters of an invalid value that appear in a [Problem].
 const maxShown = 255
 
 var (
@@ -75,7 +75,7 @@ func invalid(field, value, detail string) (Problem, bool) {
 	return Problem{Reason: ReasonInvalid, Field: field, Reported: truncateValue(value), Detail: detail}, false
 }
 
-// truncateValue truncates a value for display in a problem.
+// truncateValue truncates a value for display in a [Problem].
 func truncateValue(value string) string {
 	if len(value) <= maxShown || utf8.RuneCountInString(value) <= maxShown {
 		return value

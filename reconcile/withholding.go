@@ -1,8 +1,8 @@
 package reconcile
 
-// Withholding records how many units of a provider were reserved because they are bound to an instance that has no
-// allocation for them. Placement stores only the total reserved amount, so this record is needed to release those units
-// later.
+// Withholding records units of a provider that were reserved to make up for missing allocations. Such a unit is bound
+// to an instance, but Placement does not allocate it to the instance. Placement stores only the total reserved amount,
+// so this record is needed to release those units later.
 type Withholding struct {
 	Units  int // upper bound of the units that were reserved for this reason
 	Manual int // units that an operator had reserved by hand

@@ -34,10 +34,11 @@ type Mediator interface {
 	RemoveMdev(ctx context.Context, parent pci.Address, kind, uuid string) error
 }
 
-// ConcurrentDriver is an optional interface for a [Programmer] or [Mediator]. Without it, one slow card delays all cards of
-// the driver.
+// ConcurrentDriver is an optional interface that lets a [Programmer] or [Mediator] work on several cards at once.
+// Without this interface, one slow card delays all cards of the driver.
 type ConcurrentDriver interface {
-	// IsConcurrent reports whether operations on different cards may overlap each other and Discover.
+	// IsConcurrent reports whether the agent may run operations on different cards at the same time, and during
+	// Discover.
 	IsConcurrent() bool
 }
 
@@ -58,13 +59,15 @@ func (a *Agent) Program(ctx context.Context, driverName string, path ControlPath
 	return false, fmt.Errorf("program a device of driver %q: %w", driverName, ErrUnable)
 }
 
-// CreateMdev creates a mediated device, using the [Mediator] that reports the parent, or else the first one.
+// CreateMdev creates a mediated device. It uses the [Mediator] that reports the parent card. If no Mediator reports
+// that card, it uses the first Mediator.
 func (a *Agent) CreateMdev(ctx context.Context, parent pci.Address, kind, uuid string) error {
 	a.requestedMdevs.Store(uuid, true)
 	return a.withMediator(ctx, parent, nil, func(m Mediator) error { return m.CreateMdev(ctx, parent, kind, uuid) })
 }
 
-// RemoveMdev removes a mediated device, using the same driver as CreateMdev or else Config.FallbackMediator.
+// RemoveMdev removes a mediated device. It chooses the driver as CreateMdev does. If no driver is a [Mediator], it uses
+// Config.FallbackMediator.
 func (a *Agent) RemoveMdev(ctx context.Context, parent pci.Address, kind, uuid string) error {
 	a.requestedMdevs.Store(uuid, true)
 	return a.withMediator(ctx, parent, a.cfg.FallbackMediator, func(m Mediator) error { return m.RemoveMdev(ctx, parent, kind, uuid) })
@@ -82,7 +85,8 @@ func (a *Agent) withMediator(ctx context.Context, parent pci.Address, fallback M
 	return a.cardLocks.run(ctx, card, mdevLimit, func() error { return do(fallback) })
 }
 
-// findMediator returns the index of the [Mediator] that reports a card, else of the first one, else -1.
+// findMediator returns the index of the [Mediator] that reports a card. If no Mediator reports the card, it returns the
+// index of the first Mediator. It returns -1 if no driver is a Mediator.
 func (a *Agent) findMediator(card deviceKey) int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -95,7 +99,8 @@ func (a *Agent) findMediator(card deviceKey) int {
 	return slices.IndexFunc(a.cfg.Drivers, isMediator)
 }
 
-// runOperation runs an operation of the driver with the given index. It locks only the card if the driver allows that.
+// runOperation runs an operation of the driver with the given index. If the driver supports concurrent operations, only
+// the card is locked. Otherwise the whole driver is locked.
 func (a *Agent) runOperation(ctx context.Context, driver int, card deviceKey, limit time.Duration, do func() error) error {
 	if d, ok := a.cfg.Drivers[driver].(ConcurrentDriver); ok && d.IsConcurrent() {
 		return a.cardLocks.run(ctx, card, limit, do)

@@ -25,11 +25,11 @@ type Agent struct {
 
 	cleanups cleanupJobs
 
-	driverLocks lockTable[int] // by index in cfg.Drivers
+	driverLocks lockTable[int] // one lock per driver, keyed by the driver's index in cfg.Drivers
 	cardLocks   lockTable[deviceKey]
 
 	restoredHost   string               // host name under which missingMdevs was read
-	missingMdevs   map[string]boundMdev // still to be recreated, by UUID
+	missingMdevs   map[string]boundMdev // mediated devices that must still be recreated, by UUID
 	requestedMdevs sync.Map             // set of the UUIDs passed to CreateMdev or RemoveMdev
 
 	mu        sync.Mutex

@@ -18,14 +18,15 @@ type Cleaner interface {
 	// last instance has left, and only while no guest has the device open. After five failures, the device is
 	// quarantined.
 	//
-	// CleanDevice must be safe to repeat after an interruption, and must return when ctx ends, which it does after an
-	// hour. It runs concurrently with the driver's other methods and with calls for other devices.
+	// CleanDevice must be safe to repeat after an interruption. It must return when ctx ends; ctx times out after an
+	// hour. CleanDevice runs concurrently with the driver's other methods and with calls for other devices.
 	CleanDevice(ctx context.Context, device CleanupTarget) error
 }
 
-// UseDetector is an optional interface for a [Cleaner] whose devices can be in use without being open through VFIO.
+// UseDetector is an optional interface for a [Cleaner]. Implement it if the devices can be used by other means than
+// VFIO.
 type UseDetector interface {
-	// IsInUse reports whether the device is in use. The cleanup waits if it returns true or an error.
+	// IsInUse reports whether the device is in use. If IsInUse returns true or an error, the cleanup waits.
 	IsInUse(ctx context.Context, device CleanupTarget) (bool, error)
 }
 

@@ -91,8 +91,8 @@ func (j *cleanupJob) cleanWithRetries(ctx context.Context) (failure, err error) 
 	}
 }
 
-// waitUntilUnused waits up to 30 seconds, enough for a guest to shut down, for the device to become unused. After that
-// a later job must try again, because the device may be given back to its instance meanwhile.
+// waitUntilUnused waits up to 30 seconds for the device to become unused, which is enough for a guest to shut down. A
+// longer wait would be unsafe, because the device could be given back to its instance. A later job tries again instead.
 func (j *cleanupJob) waitUntilUnused(ctx context.Context) error {
 	for try := 0; ; try++ {
 		err := j.checkUnused(ctx)
@@ -120,8 +120,8 @@ func (j *cleanupJob) checkUnused(ctx context.Context) error {
 	return nil
 }
 
-// chooseAttempt returns the token of the interrupted attempt, or saves a new one. A lost token only delays recovery
-// until the lease expires.
+// chooseAttempt returns the token that identifies this cleanup attempt. It reuses the token of an interrupted attempt,
+// or else saves a new token. If a token is lost, the cleanup is only delayed until the old attempt's lease expires.
 func (j *cleanupJob) chooseAttempt() string {
 	attempt := uuid.NewString()
 	if j.stateDir == "" {

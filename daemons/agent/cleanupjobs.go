@@ -19,8 +19,8 @@ type cleanupJobs struct {
 	mu      sync.Mutex
 	spawn   func(job func(context.Context)) // nil unless the agent is running
 	running map[string]bool                 // by device UUID; false for a job that has finished
-	owners  map[string]Driver               // by device UUID
-	status  map[deviceKey]string            // prevents repeated log messages
+	owners  map[string]Driver               // driver that cleans each device, by device UUID
+	status  map[deviceKey]string            // last status of each device, kept to avoid repeated log messages
 }
 
 // startCleaners lets cleanup jobs run until ctx is done. wait blocks until all have returned.
@@ -72,7 +72,7 @@ func (a *Agent) startPendingCleanup(owner Driver, row *reconcile.Device) {
 		c.mu.Unlock()
 		isNew := c.noteStatus(deviceKey{pci: job.target.Address}, fmt.Sprint(err))
 		if err == nil {
-			a.requestResync() // publishes the device
+			a.requestResync() // the next report publishes the device
 		} else if isNew && ctx.Err() == nil {
 			job.log.Warn("device cleanup postponed", "reason", err)
 		}

@@ -44,8 +44,8 @@ func (d *discovery) noteOwner(driver Driver, devices []*cyborg.DriverDevice) {
 	}
 }
 
-// needsMark reports whether a device needs [arq.CleanerMark], which is the case if its driver cleans it and it is not
-// an NVMe drive.
+// needsMark reports whether a device needs [arq.CleanerMark]. Every device that is cleaned by its driver needs the
+// mark, except NVMe drives.
 func (d *discovery) needsMark(device *cyborg.DriverDevice) bool {
 	return len(d.owners) > 0 && device.Type.Value() != cyborg.NVME && d.owners[reportedKey(device)] != nil
 }
@@ -91,8 +91,9 @@ func (a *Agent) previewCleanup(ctx context.Context, found *discovery) error {
 	return err
 }
 
-// markDevices adds [arq.CleanerMark] to the devices that need it. If their cleanup is not guaranteed, it withholds them
-// instead and returns the reasons. stored is nil if the conductor has no object operations.
+// markDevices adds [arq.CleanerMark] to the devices that need the mark. A device whose cleanup is not guaranteed is
+// withheld from new guests instead, and the reason is returned. The stored argument is nil if the conductor does not
+// support object operations.
 func (a *Agent) markDevices(ctx context.Context, stored map[deviceKey]*reconcile.Device, found *discovery) (withheld map[deviceKey]string, err error) {
 	var isEnforced bool
 	if stored != nil && slices.ContainsFunc(found.devices, found.needsMark) {

@@ -37,23 +37,25 @@ type Config struct {
 	// PCI is used to find reported functions that cannot be assigned at the same time; see [pci.Topology]. If nil, the
 	// agent reads /sys.
 	PCI PCITree
-	// FallbackMediator, if not nil, removes and recreates the mediated devices of existing guests when no driver is a
-	// [Mediator]. It may be called concurrently for different cards.
+	// FallbackMediator is optional and is used only if no driver is a [Mediator]. It removes and recreates the mediated
+	// devices of existing guests. The agent may call it concurrently for different cards.
 	FallbackMediator Mediator
 	// NUMANodes adds each device's NUMA node to its attach handles. Cyborg 17 conductors would replace such handles, so
 	// set it only after all conductors are permanently upgraded.
 	NUMANodes bool
-	// StateDir is a private directory in which the agent records running [Cleaner] calls, so that it can repeat them
-	// immediately after a crash. If it is empty, the agent first waits 90 s for their leases to expire.
+	// StateDir is a private directory in which the agent records running [Cleaner] calls. After a crash, the agent can
+	// then repeat those calls immediately. If StateDir is "", the agent first waits 90 s for the leases of the
+	// interrupted cleanups to expire.
 	StateDir string
-	// Sysfs is the sysfs mount point used to check that no guest has a [Cleaner]'s device open. Empty means /sys.
+	// Sysfs is the mount point of sysfs; empty means /sys. Before a device is cleaned, the agent uses sysfs to check
+	// that no guest has the device open.
 	Sysfs string
 	// Interval is the time between two reports; 0 means [DefaultInterval].
 	Interval time.Duration
 	// Ready, if not nil, is called once after the first report attempt, unless that failed with a ConfigError.
 	Ready func()
-	// NoRules, if not nil, is called on every report with an error that wraps the drivers' *[NoRulesError] values, or
-	// with nil if all drivers have rules.
+	// NoRules is an optional callback that runs on every report. Its argument wraps the drivers' *[NoRulesError]
+	// values. The argument is nil if all drivers have selection rules.
 	NoRules func(error)
 	// Discovered, if not nil, is called before every report with the devices by driver name. It must not modify them.
 	Discovered func(map[string][]*cyborg.DriverDevice)

@@ -10,8 +10,9 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Custodian is an optional interface for a [Driver] that erases its devices between guests and manages their
-// state itself. Most drivers should implement [Cleaner] instead, whose limits on devices also apply here.
+// Custodian is an optional interface for a [Driver] that erases its devices between guests and manages their state
+// itself. Most drivers should implement [Cleaner] instead. The device requirements documented on Cleaner also apply to
+// a Custodian.
 type Custodian interface {
 	// Start launches the driver's background work, which runs until ctx is done; wait blocks until the work has
 	// stopped. Start is called before the first report, and an error aborts startup. The driver can call resync to
@@ -64,8 +65,8 @@ func (a *Agent) requestResync() {
 	}
 }
 
-// syncCustodians passes the stored inventory to every [Custodian]. If it cannot be read, the report must be skipped,
-// because known drives would look new.
+// syncCustodians passes the stored inventory to every [Custodian]. If the inventory cannot be read, the report must be
+// skipped, because known drives would look new.
 func (a *Agent) syncCustodians(ctx context.Context, store *storedState) error {
 	if !slices.ContainsFunc(a.cfg.Drivers, CleansDevices) {
 		return nil

@@ -18,7 +18,7 @@ type discovery struct {
 	devices []*cyborg.DriverDevice
 	failed  error              // joined transient errors; the state of those drivers' devices is unknown
 	noRules error              // joined *[NoRulesError] values
-	present map[deviceKey]bool // functions on the bus, as seen by drivers without rules
+	present map[deviceKey]bool // PCI functions seen by the drivers that have no selection rules
 
 	byDriver map[string][]*cyborg.DriverDevice
 }
@@ -78,10 +78,12 @@ func (a *Agent) discoverDriver(ctx context.Context, d Driver) ([]*cyborg.DriverD
 	return found, err
 }
 
-// addStubs adds a stub for each unreported stored device that may still exist, so that the conductor leaves it
-// unchanged instead of deleting it. While a driver is failing, that is every unreported device; otherwise only those
-// that a driver without rules sees on the bus. An inventory already read for this report is reused, since
-// reconciliation does not modify unreported devices.
+// addStubs adds stubs (placeholders) for stored devices that were not discovered but may still exist. The conductor
+// leaves such devices unchanged instead of deleting them. While any driver is failing, every undiscovered device gets a
+// stub. Otherwise a device gets a stub only if a driver that has no selection rules sees it on the bus.
+//
+// If the inventory was already read for this report, it is reused, because reconciliation does not modify undiscovered
+// devices.
 func (a *Agent) addStubs(ctx context.Context, store *storedState, found *discovery) error {
 	if store.last == nil {
 		if _, err := store.Inventory(ctx, a.hostname()); err != nil {

@@ -31,10 +31,14 @@ type Driver interface {
 	// InitHost validates the driver's configuration and returns its requirements on the conductor. It runs before any
 	// discovery or RPC. It must return a *[ConfigError] for an invalid configuration.
 	InitHost(ctx context.Context, conductor Caps) (Needs, error)
-	// Discover lists the host's devices. A *[ConfigError] aborts startup or, later, withholds the report. A
-	// *[NoRulesError] means that no selection rules are configured. Any other error is transient and leaves stored
-	// devices unchanged. If the host cannot be read, Discover must return an error, not an empty list. For a single bad
-	// card, list a [FaultyDevice] instead. After a minute, the agent reports without the driver, unless it is a [Custodian].
+	// Discover lists the host's devices. If the host cannot be read, Discover must return an error, not an empty list.
+	// If only one card is bad, Discover should list that card as a [FaultyDevice].
+	//
+	// A *[ConfigError] aborts startup, or makes a running agent withhold its report. A *[NoRulesError] means that no
+	// selection rules are configured. Any other error is transient and leaves stored devices unchanged.
+	//
+	// If Discover takes more than a minute, the agent sends its report without waiting for the result. This time limit
+	// does not apply to a [Custodian].
 	Discover(ctx context.Context) ([]*cyborg.DriverDevice, error)
 }
 
@@ -48,8 +52,8 @@ type Caps interface {
 
 // Needs lists the conductor features that a driver's configuration requires.
 type Needs struct {
-	// Indirection names a configured feature that requires the conductor's object operations, or is empty. If it is set
-	// and the conductor is too old, the agent withholds the report instead of falling back.
+	// Indirection is the name of a configured feature that needs to access stored objects through the conductor. It is
+	// empty if there is no such feature. If the conductor is too old for the feature, the agent sends no report.
 	Indirection string
 }
 

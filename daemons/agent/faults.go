@@ -14,14 +14,16 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// FaultyDevice returns the entry that [Driver.Discover] should list for a card that it cannot describe, instead of failing
-// for all cards. The conductor keeps the stored device and its guests, but gives it no new guests until it is reported
-// normally again. Older conductors leave it unchanged.
+// FaultyDevice returns a report entry for a card that the driver cannot describe. [Driver.Discover] should list this
+// entry instead of returning an error, which would affect all cards. The conductor keeps the stored device and its
+// guests. The device gets no new guests until it is reported normally again. Older conductors leave the device
+// unchanged.
 func FaultyDevice(address pci.Address, cause error) *cyborg.DriverDevice {
 	return newStub(reconcile.ControlPath{Type: pci.HandleType, Info: pci.CPIDInfo(address)}, cause)
 }
 
-// newStub returns a stub, which is marked as faulty unless cause is nil. Conductors ignore a stub's type.
+// newStub returns a placeholder for a device in a report. If cause is set, the device is marked as faulty. Conductors
+// ignore the placeholder's device type.
 func newStub(path reconcile.ControlPath, cause error) *cyborg.DriverDevice {
 	d := reconcile.Device{Type: string(cyborg.GPU), ControlPath: path}
 	if cause != nil {
@@ -72,14 +74,15 @@ func (a *Agent) discoverLocked(ctx context.Context, i int) ([]*cyborg.DriverDevi
 		defer unlock()
 		return a.discoverDriver(ctx, d)
 	}
-	if _, ok := d.(Custodian); ok { // the next Stored call must not overlap an abandoned Discover
+	if _, ok := d.(Custodian); ok { // no time limit, because Discover must return before the next call of Stored
 		return discover()
 	}
 	return callWithin(discoverLimit, discover)
 }
 
-// stubUnsettledCards replaces the cards that could not be read reliably during a discovery that began at start. A card
-// with a running operation is left unchanged, and a hung or unreadable one is reported as faulty.
+// stubUnsettledCards puts stubs in place of the cards that discovery could not read reliably. start is the time at
+// which the discovery began. A card that was busy with an operation gets a plain stub, which leaves the stored device
+// unchanged. A hung or unreadable card is reported as faulty.
 func (a *Agent) stubUnsettledCards(found *discovery, start time.Time) {
 	causes := a.cardLocks.heldSince(start)
 	if tree, ok := a.cfg.PCI.(faultLister); ok {
@@ -106,12 +109,12 @@ func (a *Agent) stubUnsettledCards(found *discovery, start time.Time) {
 	}
 }
 
-// newStoredStubs returns the stubs for stored devices whose driver may have failed. Those that have left the bus are
-// marked as faulty, so that they do not stay schedulable until the driver recovers.
+// newStoredStubs returns the stubs for stored devices whose driver may have failed. A device that has left the PCI bus
+// is marked as faulty. It would otherwise stay schedulable until the driver recovers.
 func (a *Agent) newStoredStubs(stored []reconcile.Device) []*cyborg.DriverDevice {
 	var present []pci.Device
 	if a.cfg.PCI != nil && len(stored) > 0 {
-		present, _, _ = a.cfg.PCI.Scan() // a failed scan proves no absence
+		present, _, _ = a.cfg.PCI.Scan() // if the scan fails, no device is treated as missing
 	}
 	stubs := make([]*cyborg.DriverDevice, len(stored))
 	for i, d := range stored {

@@ -51,7 +51,8 @@ func newAgentWith(t *testing.T, drivers ...agent.Driver) *agent.Agent {
 	return a
 }
 
-// wantStubs checks that both cards are reported, and that stuckCard is a stub only if a stub's board info is given.
+// wantStubs checks that both cards are reported. stuckCard must be a stub if the expected board info is given, and a
+// normal device otherwise.
 func wantStubs(t *testing.T, a *agent.Agent, boardInfo ...string) {
 	t.Helper()
 	got, want := map[string]string{}, map[string]string{}

@@ -15,8 +15,8 @@ type Inventory interface {
 	ControlpathIDs(ctx context.Context, hostname string) (*cyborg.ControlpathIDList, error)
 	Deployables(ctx context.Context, hostname string) (*cyborg.DeployableList, error)
 	AttachHandles(ctx context.Context, hostname string) (handles, referenced *cyborg.AttachHandleList, err error)
-	// UpdateAttachInfo updates a handle if it is unchanged since it was read; see [cyborg.AttachHandles]. Otherwise it
-	// returns a *[cyborg.StaleHandleError] or a *[cyborg.HandleNotFoundError].
+	// UpdateAttachInfo updates a handle; see [cyborg.AttachHandles]. If the handle was changed or deleted after it was
+	// read, the error is a *[cyborg.StaleHandleError] or a *[cyborg.HandleNotFoundError].
 	UpdateAttachInfo(ctx context.Context, u cyborg.AttachInfoUpdate) (*cyborg.AttachHandle, error)
 }
 

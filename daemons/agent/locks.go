@@ -7,20 +7,20 @@ import (
 	"time"
 )
 
-// Times after which a driver call counts as hung.
+// A driver call is considered hung when it exceeds its time limit.
 const (
 	discoverLimit = time.Minute
 	mdevLimit     = 30 * time.Second
-	programLimit  = 11 * time.Minute // vendor tools are killed after ten
+	programLimit  = 11 * time.Minute // vendor tools are killed after ten minutes
 )
 
 var errHung = errors.New("a driver call has not returned")
 
-// lockTable holds one lock for each key. Waiting for an overdue holder fails, so that calls do not pile up behind a hung
-// card. The zero value is ready to use.
+// lockTable has one lock for each key. Once a lock's holder has exceeded its time limit, waiting callers get errHung.
+// Calls therefore do not pile up behind a hung card. The zero value is ready to use.
 type lockTable[K comparable] struct {
 	mu    sync.Mutex
-	holds map[K]*hold // the latest hold of each key
+	holds map[K]*hold // most recent acquisition of each key's lock
 }
 
 type hold struct {
@@ -29,7 +29,7 @@ type hold struct {
 	done     chan struct{}
 }
 
-// lock takes the lock of key for a call that should end within limit.
+// lock acquires the lock for key. The caller is considered hung if it holds the lock for longer than limit.
 func (t *lockTable[K]) lock(ctx context.Context, key K, limit time.Duration) (unlock func(), err error) {
 	for {
 		h, isOwn := t.tryLock(key, limit)
@@ -51,7 +51,7 @@ func (t *lockTable[K]) lock(ctx context.Context, key K, limit time.Duration) (un
 	}
 }
 
-// run calls do with the lock of key held.
+// run calls the function do while holding the lock for key.
 func (t *lockTable[K]) run(ctx context.Context, key K, limit time.Duration, do func() error) error {
 	unlock, err := t.lock(ctx, key, limit)
 	if err != nil {
@@ -74,7 +74,8 @@ func (t *lockTable[K]) tryLock(key K, limit time.Duration) (_ *hold, isOwn bool)
 	return t.holds[key], true
 }
 
-// heldSince returns the keys that were locked at any time after start. The value is errHung for an overdue holder, or nil.
+// heldSince returns the keys that were locked at any time after start. A key maps to errHung if its current holder has
+// exceeded the time limit, and to nil otherwise.
 func (t *lockTable[K]) heldSince(start time.Time) map[K]error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -90,8 +91,9 @@ func (t *lockTable[K]) heldSince(start time.Time) map[K]error {
 	return held
 }
 
-// callWithin returns the result of call, or errHung after limit. A call that is stuck in the kernel cannot be canceled.
-// It must hold a lock, so that it is not started again.
+// callWithin runs call and returns its result, or errHung if call takes longer than limit. A hung call keeps running,
+// because it cannot be canceled in the kernel. The function call must therefore hold a lock that keeps a second call
+// from starting.
 func callWithin[T any](limit time.Duration, call func() (T, error)) (none T, _ error) {
 	var value T
 	done := make(chan error, 1)

@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// boundMdev is the mediated device of an attach handle that an ARQ references.
+// boundMdev describes a mediated device that is bound to an ARQ.
 type boundMdev struct {
 	parent pci.Address
 	kind   string
@@ -40,9 +40,9 @@ func listBoundMdevs(have *reconcile.Inventory) map[string]boundMdev {
 	return bound
 }
 
-// restoreMdevs recreates the mediated devices that were bound when the agent started, because they do not survive a
-// reboot. Each report retries failures, since the vGPU driver may load late. Later binds create their own devices.
-// have is nil if the stored state could not be read.
+// restoreMdevs recreates mediated devices, which do not survive a reboot. It covers only the devices that were bound
+// when the agent started; later binds create their own devices. Failures are retried at each report, because the vGPU
+// driver may load late. The stored inventory, have, is nil if it could not be read.
 func (a *Agent) restoreMdevs(ctx context.Context, have *reconcile.Inventory) {
 	if have == nil {
 		return
@@ -56,7 +56,8 @@ func (a *Agent) restoreMdevs(ctx context.Context, have *reconcile.Inventory) {
 	})
 }
 
-// restoreWithoutReport recreates mediated devices after discovery failed with cause, unless that is a configuration error.
+// restoreWithoutReport recreates mediated devices after a failed discovery. It does nothing if the cause of the failure
+// is a configuration error.
 func (a *Agent) restoreWithoutReport(ctx context.Context, store *storedState, cause error) {
 	_, isFatal := errors.AsType[*ConfigError](cause)
 	hasMediator := a.cfg.FallbackMediator != nil || a.findMediator(deviceKey{}) >= 0
@@ -71,7 +72,7 @@ func (a *Agent) restoreWithoutReport(ctx context.Context, store *storedState, ca
 func (a *Agent) restoreMdev(ctx context.Context, uuid string, m boundMdev) (isDone bool) {
 	isCreated, err := callWithin(mdevLimit, func() (isCreated bool, err error) {
 		err = a.withMediator(ctx, m.parent, a.cfg.FallbackMediator, func(mediator Mediator) error {
-			if _, ok := a.requestedMdevs.Load(uuid); ok { // a bind or teardown is newer than the stored state
+			if _, ok := a.requestedMdevs.Load(uuid); ok { // the agent has since been asked to create or remove this device
 				return nil
 			}
 			isCreated = true

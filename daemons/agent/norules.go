@@ -16,14 +16,14 @@ import (
 // treated as missing otherwise. If the stored devices cannot be read from the conductor, the report is withheld.
 type NoRulesError struct {
 	Reason string // the missing option and how to set it
-	// Present lists the functions on the bus that earlier rules could have selected.
+	// Present lists the host's PCI functions that the driver could have reported under an earlier configuration.
 	Present []pci.Address
 }
 
 func (e *NoRulesError) Error() string { return e.Reason }
 
-// handleNoRules warns once about drivers without rules and calls Config.NoRules. err is the result of
-// [Agent.prepareReport]. If it shows that the conductor cannot list stored devices, the returned error also wraps the
+// handleNoRules warns once about drivers without selection rules and calls Config.NoRules. err is the result of
+// [Agent.prepareReport]. If err shows that the conductor cannot list stored devices, the returned error also wraps the
 // *[NoRulesError].
 func (a *Agent) handleNoRules(found *discovery, err error) error {
 	missing := found.noRules

@@ -13,8 +13,10 @@ import (
 )
 
 // reconcile compares discovered devices with stored state, applies in-place updates, and copies the stored strings into
-// the devices. All updates are planned before the first write. If the conductor is too old, reconcile warns once and
-// skips this work, or fails if feature is not empty.
+// the devices. All updates are planned before the first write.
+//
+// If the conductor is too old, reconcile normally warns once and skips this work. It fails instead if the feature
+// argument names a feature that depends on this work.
 func (a *Agent) reconcile(ctx context.Context, store *storedState, devices []*cyborg.DriverDevice, feature string) error {
 	discovered, err := toReconcileDevices(devices)
 	if err != nil {

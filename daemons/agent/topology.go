@@ -21,8 +21,8 @@ type PCITree interface {
 	Attribute(a pci.Address, name string) (string, error)
 }
 
-// FactConductor is an optional interface of a [Conductor]. Without it, the conductor does not learn which devices
-// exclude each other.
+// FactConductor is an optional interface of a [Conductor]. The agent uses it to tell the conductor which devices cannot
+// be assigned at the same time.
 type FactConductor interface {
 	HostFacts() cyborg.HostFacts
 }
@@ -30,8 +30,8 @@ type FactConductor interface {
 // HostFacts implements [FactConductor].
 func (r *Remote) HostFacts() cyborg.HostFacts { return r.objects.HostFact }
 
-// sendTopology tells the conductor how the reported functions are related, whichever driver reports them. It precedes
-// the report, so that no device can be bound before its conflicts are stored.
+// sendTopology tells the conductor how the PCI functions of all drivers are related. It runs before the report is sent,
+// so that a device's conflicts are stored before the device can be bound.
 func (a *Agent) sendTopology(ctx context.Context, devices []*cyborg.DriverDevice) error {
 	uses := listUses(devices)
 	if len(uses) == 0 {
@@ -87,8 +87,9 @@ func listUses(devices []*cyborg.DriverDevice) (uses []pci.Use) {
 	return uses
 }
 
-// readTopology returns the topology around the used functions. It includes virtual functions that are not enabled now,
-// because a guest may hold one from before the agent's first scan.
+// readTopology returns the topology of the reported PCI functions and their related functions. It includes virtual
+// functions that are currently disabled, because a guest may have received such a function before the agent's first
+// scan.
 func (a *Agent) readTopology(uses []pci.Use) (pci.Topology, error) {
 	tree := a.cfg.PCI
 	if tree == nil {

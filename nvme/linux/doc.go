@@ -10,8 +10,9 @@
 //
 // [nvme.Erase] needs the PCI address in its options, because a [Host] finds the users of a drive by its address.
 //
-// Names in /dev are never trusted. Each descriptor's device number is compared with sysfs, and each namespace is identified
-// through its descriptor, again after every reset, format or namespace change. A mismatch is a [*nvme.StaleNodeError].
+// Names in /dev are never trusted. Each descriptor's device number is compared with sysfs, and each namespace is
+// identified through its descriptor. Namespaces are identified again after every reset, format or namespace change. A
+// mismatch is a [*nvme.StaleNodeError].
 //
 // The package needs CAP_SYS_ADMIN, /sys and the host's /dev. On other systems [Open] returns an error that wraps
 // [errors.ErrUnsupported]. Constants and layouts follow linux/nvme_ioctl.h and linux/fs.h.

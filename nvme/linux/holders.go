@@ -16,8 +16,9 @@ import (
 // maxStackDepth bounds the walk through stacked block devices.
 const maxStackDepth = 16
 
-// blockUsers describes the users of the disk or partition with sysfs directory dir, and of everything stacked on it. Each
-// description ends with the command that releases the user. Upper layers come first, in the order of release.
+// blockUsers describes the users of a disk or partition, given its sysfs directory. It includes the users of devices
+// that are stacked on the disk. Each description ends with the command that stops the use. Upper layers come first, so
+// the commands can be run in order.
 func (h Host) blockUsers(dir string, depth int) ([]string, error) {
 	if depth > maxStackDepth {
 		return nil, fmt.Errorf("more than %d block devices are stacked below %s", maxStackDepth, dir)

@@ -135,8 +135,9 @@ func (h Host) Serial(_ context.Context, address string) (string, error) {
 // pciAddress matches a complete address. Any other string could name a different sysfs directory.
 var pciAddress = regexp.MustCompile(`^[0-9a-f]{4,8}:[0-9a-f]{2}:[0-9a-f]{2}\.[0-7]$`)
 
-// Users implements [nvme.Host]. It reports mounts, swap, volumes and arrays on the drive, each with the command that
-// releases it; a guest that has the drive; and any driver whose users cannot be determined.
+// Users implements [nvme.Host]. It reports the mounts, swap areas, volumes and arrays on the drive, each with a command
+// that stops the use. It also reports a guest that has the drive open. A driver whose users cannot be determined counts
+// as a user too.
 func (h Host) Users(_ context.Context, address string) ([]string, error) {
 	if !pciAddress.MatchString(address) {
 		return nil, fmt.Errorf("%q is not the PCI address of a drive, such as 0000:5e:00.0", address)

@@ -224,8 +224,8 @@ func (t *Transport) requestRescan() {
 	_, _, _ = unix.Syscall(unix.SYS_IOCTL, t.control.Fd(), ioctlRescan, 0)
 }
 
-// awaitReadOnlyFlag gives the kernel time to notice that the write protection of a namespace changed. If it does not, the
-// next write fails.
+// awaitReadOnlyFlag gives the kernel time to notice that the write protection of a namespace changed. If the kernel
+// misses the change, the next write fails.
 func (t *Transport) awaitReadOnlyFlag(ctx context.Context, id uint32, want bool) {
 	t.invalidateNamespaces()
 	t.requestRescan()

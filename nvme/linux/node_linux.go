@@ -38,7 +38,8 @@ func openNode(path, dir string, kind fs.FileMode, flags int) (*node, error) {
 	if err != nil || want == "" {
 		return nil, nvme.ErrNoDevice
 	}
-	// The path is checked first, because even opening a foreign device exclusively or for writing disturbs its owner.
+	// Check the path before opening it. If it leads to the wrong device, an exclusive or writable open would disturb
+	// that device's user.
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, &nvme.StaleNodeError{Path: path, Reason: reasonMissing}

@@ -105,9 +105,11 @@ func (h Host) resolveController(f *os.File) (string, error) {
 	return dir, nil
 }
 
-// Open opens the drive at a PCI address. With claim, its namespaces are opened exclusively, which fails if one is in use.
-// Without it they are read-only and remain available to others. A node that is missing or leads to a different device is a
-// [*nvme.StaleNodeError]. If the controller disappears, as some do after an aborted format, it is reopened under its new name.
+// Open opens the drive at a PCI address. If claim is true, the namespaces are opened exclusively, and Open fails if a
+// namespace is in use. Otherwise the namespaces are opened read-only and remain available to other programs.
+//
+// Open returns a [*nvme.StaleNodeError] if a device node is missing or leads to a different device. Some controllers
+// disappear after an aborted format; the transport then reopens the controller under its new name.
 func (h Host) Open(address string, claim bool) (*Transport, error) {
 	t := &Transport{host: h, address: address, claim: claim, gone: true, namespaces: map[uint32]*blockNode{}, hidden: map[uint32]bool{}}
 	if err := t.reopen(context.Background()); err != nil {
@@ -133,7 +135,7 @@ func (t *Transport) reopen(ctx context.Context) error {
 	if t.control != nil && serial != t.serial {
 		return errors.Join(&nvme.IdentityError{Want: t.serial, Have: serial}, control.Close())
 	}
-	_ = t.closeNodes() // they belong to a removed controller
+	_ = t.closeNodes() // the open device nodes belong to a removed controller
 	t.dir, t.serial, t.control = dir, serial, control.File
 	err = t.openActive(ctx)
 	t.gone = err != nil

@@ -39,8 +39,8 @@ type Config struct {
 	VolatileCounters bool // [Drive.PowerCycle] resets the write counters, as a restart of QEMU does
 	NoSavedFeatures  bool // Set Features rejects the Save bit
 	BusyEvery        int  // every nth admin or I/O command fails with "namespace not ready"; 0 = never
-	// ErasedStatus, if not 0, is the error status for reading a block that has not been written since a sanitize or
-	// format.
+	// ErasedStatus, if set, makes reads of erased blocks fail with this status. A block counts as erased from a
+	// sanitize or format until its next write.
 	ErasedStatus nvme.Status
 
 	// Reject maps opcodes to the status with which they fail, regardless of the advertised capabilities. A frozen drive

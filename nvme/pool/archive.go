@@ -34,8 +34,8 @@ func (m *Manager) syncArchive(ctx context.Context, drives []*observation) {
 	}
 }
 
-// archiveState stores a checkpoint in the archive and reports whether that succeeded. After a failure, the next pass
-// tries again.
+// archiveState stores a checkpoint in the archive and reports whether that succeeded. A failure is retried at the next
+// periodic check of the drives.
 func (m *Manager) archiveState(ctx context.Context, device string, c *checkpoint) bool {
 	err := m.archive.SaveState(ctx, device, c.archivedForm())
 	if err != nil && ctx.Err() == nil && !errors.Is(err, errors.ErrUnsupported) {
@@ -44,8 +44,8 @@ func (m *Manager) archiveState(ctx context.Context, device string, c *checkpoint
 	return err == nil
 }
 
-// runRecordSender copies erase records to the archive until ctx ends, including those of drives that are gone. After a
-// failure it tries again in the next pass.
+// runRecordSender copies erase records to the archive until ctx ends. It also copies the records of removed drives. A
+// failure is retried at the next periodic check of the drives.
 func (m *Manager) runRecordSender(ctx context.Context) {
 	for {
 		select {

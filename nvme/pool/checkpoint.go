@@ -110,7 +110,8 @@ func parseCheckpoint(content []byte) (checkpoint, error) {
 	return c, nil
 }
 
-// archivedForm encodes the part of the checkpoint that stays valid without the rest of the state directory.
+// archivedForm encodes the checkpoint for the archive. It omits Attempt and Plugged, which are valid only together with
+// the rest of the state directory.
 func (c *checkpoint) archivedForm() string {
 	archived := *c
 	archived.Version, archived.Attempt, archived.Plugged = checkpointVersion, nil, ""
@@ -133,8 +134,8 @@ func (c *checkpoint) isEraseAfterOwner() bool {
 // predates reports whether both the admission and the last erase happened before t.
 func (c *checkpoint) predates(t time.Time) bool { return t.After(c.AdmittedAt) && t.After(c.CleanedAt) }
 
-// canEnterLedger reports whether a drive without a ledger entry may be added on the basis of its saved admission. If
-// not, the drive must be inspected again, because data may have been written to it elsewhere.
+// canEnterLedger reports whether the drive's saved permission to erase is sufficient for adding the drive to the
+// ledger. If not, the drive must be inspected again, because data may have been written to it elsewhere.
 func (c *checkpoint) canEnterLedger() bool {
 	if c.Failed || c.Withdrawal != "" {
 		return false

@@ -24,8 +24,8 @@ type Config struct {
 	Host string
 	// Timeout limits one erase. Zero means 15 minutes.
 	Timeout time.Duration
-	// AdoptNonempty lets new drives be erased even if they hold data. It does not apply to withdrawn drives, nor to drives
-	// that can be erased only because their other controllers are idle or declared unused.
+	// AdoptNonempty lets new drives be erased even if they hold data. It does not apply to withdrawn drives. It also
+	// does not apply if the erase relies on the drive's other controllers being idle or declared unused.
 	AdoptNonempty bool
 	// Notify, if set, receives the status of all drives after a change. Calls come from one goroutine, and changes made
 	// during a call are combined into the next one. The first call may come before [Open] returns.

@@ -20,8 +20,9 @@ const (
 	reasonSilent       = "its controller does not answer"
 )
 
-// Discover returns the drives that belong in the ledger. It inspects new drives in the background, and requests another
-// pass when one is admitted. [Manager.List] says why a selected drive is missing from the result.
+// Discover returns the drives that belong in the ledger. New drives are inspected in the background. When a new drive
+// is admitted, the manager asks the caller to run Reconcile and Discover again. [Manager.List] says why a selected
+// drive is missing from the result.
 func (m *Manager) Discover(ctx context.Context) ([]Candidate, error) {
 	drives, err := m.scan(ctx, freshSnapshot)
 	if err != nil {
@@ -57,7 +58,8 @@ func (o *observation) candidate() Candidate {
 	return c
 }
 
-// announce requests one extra pass for a new candidate, so that its first erase starts as soon as it is in the ledger.
+// announce requests one extra check of the drives when a new drive is admitted. The drive's first erase then starts as
+// soon as the drive is in the ledger.
 func (m *Manager) announce(o *observation) {
 	if !o.isInLedger() && !m.drive(o.address).isAnnounced {
 		m.updateDrive(o.address, func(d *driveState) { d.isAnnounced = true })

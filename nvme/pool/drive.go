@@ -18,13 +18,13 @@ type driveState struct {
 
 	probe             <-chan probeResult // a probe whose result has not been used yet
 	probeError        string             // error message of the last probe
-	isVerified        bool               // the fingerprint was taken or checked since the process started and the drive was plugged in
-	isSanitizeChecked bool               // the sanitize log was checked in that same period
+	isVerified        bool               // the fingerprint was taken or checked; reset by a restart or a replug
+	isSanitizeChecked bool               // the sanitize log was checked; reset by a restart or a replug
 
 	isPlanned      bool // this process has checked that the drive can be erased
-	isAnnounced    bool // a pass was requested for the drive's first erase
+	isAnnounced    bool // an extra call of Reconcile was requested to start the drive's first erase
 	isEraseGranted bool // the ledger has accepted Begin for the pending erase
-	isInconsistent bool // an earlier pass found the ledger entry contradictory
+	isInconsistent bool // an earlier call of Reconcile found the ledger entry contradictory
 
 	blockedSince    time.Time // when the host or the drive began to block the pending erase
 	usersAskedAt    time.Time // when the pending erase last checked for users

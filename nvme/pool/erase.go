@@ -71,9 +71,11 @@ func (j *job) prepareAttempt(ctx context.Context) bool {
 	return true
 }
 
-// waitsForUsers reports whether the erase should keep waiting for the drive to become unused, without calling the
-// ledger. It returns false until the ledger has permitted the erase once, so that the status shows the ledger's refusal
-// and the waiting time is not limited.
+// waitsForUsers reports whether the erase should keep waiting for the drive to become unused. It does not call the
+// ledger.
+//
+// The wait starts only after the ledger has permitted the erase once. Until then, the status shows the ledger's
+// refusal, and no time limit applies.
 func (j *job) waitsForUsers(ctx context.Context) bool {
 	j.updateDrive(j.address, func(d *driveState) {
 		if time.Since(d.usersAskedAt) > 5*pollInterval { // the drive may have been idle in between
@@ -139,8 +141,8 @@ func (j *job) renewLease(ctx context.Context, attempt string) error {
 	return err
 }
 
-// postpone moves a drive back to the pending state if the attempt has not written to it. Otherwise the next pass
-// resumes the attempt.
+// postpone moves a drive back to the pending state if the erase attempt has not written to the drive. Otherwise the
+// next call of Reconcile resumes the attempt.
 func (j *job) postpone(ctx context.Context) {
 	c := &j.saved
 	if journaled, err := j.dir.journal(c.location()).Load(); err != nil || hasWritten(journaled) {

@@ -11,8 +11,8 @@ import (
 // Once the host uses a drive, the drive may hold the operator's data. It therefore loses its permission to be erased
 // (its admission) and is inspected like a new drive.
 
-// watchHostUse scans periodically for drives that the host uses, until ctx ends. It is needed because the caller runs
-// no passes while the ledger is unreachable.
+// watchHostUse scans periodically for drives that the host uses, until ctx ends. These scans are needed because
+// Reconcile is not called while the ledger is unreachable.
 func (m *Manager) watchHostUse(ctx context.Context) {
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
@@ -26,7 +26,8 @@ func (m *Manager) watchHostUse(ctx context.Context) {
 	}
 }
 
-// watchUnselected records the host's use of known drives that no rule selects, because later rules may select them again.
+// watchUnselected records when the host uses a known drive that is no longer selected. A later configuration could
+// select the drive again.
 func (m *Manager) watchUnselected(ctx context.Context, found []pci.Device) {
 	for _, device := range found {
 		if device.Driver != hostDriver || m.drive(device.Address).isSelected || !m.isRunning() {
@@ -41,8 +42,8 @@ func (m *Manager) watchUnselected(ctx context.Context, found []pci.Device) {
 	}
 }
 
-// findHostUsers returns the users of a drive on the host. It returns none if they could be the drive's current or last
-// owner.
+// findHostUsers returns the users of a drive on the host. The result is empty if the use could come from the drive's
+// current or last owner.
 func (m *Manager) findHostUsers(ctx context.Context, o *observation, mode scanMode) []string {
 	mayBeOwner := !o.isOnHost() && (mode == agedSnapshot || o.entry.Held)
 	if mayBeOwner || o.isForeign() || o.entry.State == nvme.Allocated {
@@ -89,8 +90,8 @@ func (m *Manager) checkIdle(ctx context.Context, address pci.Address) error {
 	return err
 }
 
-// noteHostUse records that the host uses a drive, and revokes any earlier adoption. It ignores use between a release
-// and the following erase, which only means that the host has activated the owner's volumes.
+// noteHostUse records that the host uses a drive, and revokes any earlier adoption. It ignores use between the drive's
+// release and the following erase. Such use only means that the host has activated the last owner's volumes.
 func (m *Manager) noteHostUse(ctx context.Context, o *observation) {
 	if !m.isRunning() || needsErase(o.entry.State) && o.saved.isEraseAfterOwner() {
 		return

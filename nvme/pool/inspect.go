@@ -11,7 +11,8 @@ import (
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
-// errAdopted stops the read of a whole drive when an operator adopts it, because its content no longer matters.
+// errAdopted means that an operator has adopted the drive, allowing its content to be destroyed. It stops a running
+// read of the whole drive.
 var errAdopted = errors.New("the drive was adopted")
 
 // inspect decides whether a new drive can be erased and whether its content may be destroyed.
@@ -36,7 +37,7 @@ func (j *job) inspect(ctx context.Context) {
 
 // checkErasable returns the reason why the drive cannot be erased, or "".
 func (j *job) checkErasable(ctx context.Context) (obstacle string, err error) {
-	if !j.isOnHost() { // the operator may have set it aside for another purpose
+	if !j.isOnHost() { // the operator may have set the drive aside for another purpose
 		return "it is new and is bound to " + cmp.Or(j.decision.Device.Driver, "no driver") + ": bind it to the nvme driver for inspection", nil
 	}
 	switch drive, err := j.cfg.Machine.Find(j.address.String()); {
@@ -44,7 +45,7 @@ func (j *job) checkErasable(ctx context.Context) (obstacle string, err error) {
 		return "", err
 	case drive.Serial == "":
 		return "it has no serial number, so it cannot be told apart from other drives", nil
-	case drive != j.current: // the next pass applies the rules to this drive
+	case drive != j.current: // the next scan applies the selection rules to this drive
 		return reasonNotInspected, nil
 	}
 	if users, err := j.findUsers(ctx, &j.observation); err != nil || len(users) > 0 {
@@ -64,7 +65,7 @@ func (j *job) admit(ctx context.Context) (obstacle string, err error) {
 		granted, began, err = admittedByAdopt, time.Now().UTC(), nil
 	}
 	if granted == "" {
-		j.pauseFor(pauseDuration) // the operator may wipe it in the meantime
+		j.pauseFor(pauseDuration) // the operator might wipe the drive in the meantime
 	}
 	switch {
 	case err != nil:

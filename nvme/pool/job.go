@@ -31,7 +31,7 @@ type job struct {
 	observation
 	subsystem   *subsystem
 	device      string      // ledger ID of the device to erase; empty for an inspection
-	needsResync atomic.Bool // request a pass when the job ends
+	needsResync atomic.Bool // if set, another call of Reconcile is requested when the job ends
 }
 
 func (m *Manager) subsystemLocked(key string) *subsystem {

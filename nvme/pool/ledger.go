@@ -14,12 +14,14 @@ import (
 type Ledger interface {
 	// State returns the current state of a device.
 	State(ctx context.Context, device string) (nvme.State, error)
-	// Begin moves a pending device to cleaning and leases it to an attempt. It is repeated every 30 seconds to renew the
-	// lease. A ledger may refuse for any length of time: the drive stays untouched and does not fail.
+	// Begin moves a pending device to the cleaning state and leases the device to an erase attempt. The manager repeats
+	// the call every 30 seconds to renew the lease. A ledger is allowed to refuse indefinitely. The drive then stays
+	// untouched and is not marked as failed.
 	Begin(ctx context.Context, device, attempt string) error
 	// Finish ends an attempt with the outcome [nvme.Available] or [nvme.Failed].
 	Finish(ctx context.Context, device, attempt string, outcome nvme.State, reason string) error
-	// Postpone returns a device that the attempt has not touched to [nvme.PendingCleaning].
+	// Postpone moves a device back to [nvme.PendingCleaning]. It is called only if the erase attempt has not written to
+	// the device.
 	Postpone(ctx context.Context, device, attempt string) error
 	// MarkDirty moves an available device to [nvme.PendingCleaning]. It refuses a device that has an owner.
 	MarkDirty(ctx context.Context, device, reason string) error
@@ -49,7 +51,7 @@ type ArchiveStatus int
 const (
 	ArchiveAbsent      ArchiveStatus = iota // there is no archive
 	ArchiveIncluded                         // the entries carry the archive's data
-	ArchiveUnreachable                      // reading failed; new erases and drives without local state wait for a later pass
+	ArchiveUnreachable                      // the archive could not be read; work that needs its data is postponed
 )
 
 // Entry is the ledger's data on the device at one address.
@@ -71,8 +73,9 @@ type Entry struct {
 	SavedState, LastRecord string
 }
 
-// Candidate is a drive that belongs in the ledger. The caller adds a new candidate as [nvme.PendingCleaning], and removes
-// an entry that is neither a candidate nor held.
+// Candidate is a drive that belongs in the ledger. The caller adds each new candidate to the ledger as
+// [nvme.PendingCleaning]. The caller also removes the entries of all other drives, except entries with [Entry.Held]
+// set.
 type Candidate struct {
 	Decision pci.Decision
 	Drive    Drive

@@ -35,8 +35,8 @@ var ErrStopped = errors.New("the drive pool is not running")
 // goroutine. A pass consists of [Manager.Reconcile] with a fresh snapshot, followed by [Manager.Discover]. The other
 // methods are safe for concurrent use.
 //
-// A Manager that was not started is an observer: its passes change nothing, so a command-line tool can use one beside the
-// running process.
+// A Manager that was not started only observes: Reconcile and Discover change nothing. A command-line tool can
+// therefore use such a Manager while the service is running.
 type Manager struct {
 	cfg     Config
 	rules   rules
@@ -52,7 +52,7 @@ type Manager struct {
 
 	mu         sync.Mutex
 	run        *run     // nil unless running
-	snapshot   Snapshot // Entries is nil before the first pass, and is replaced rather than modified
+	snapshot   Snapshot // latest ledger snapshot, if any; its Entries are never modified in place
 	drives     map[pci.Address]*driveState
 	subsystems map[string]*subsystem
 	warnings   []pci.Warning // warnings of the last scan
@@ -85,8 +85,9 @@ func NewManager(cfg Config, ledger Ledger) (*Manager, error) {
 	}, nil
 }
 
-// Start locks the state directory and enables background work until ctx ends. The manager calls resync, which must not
-// block, when it needs another pass soon. The caller must call wait, which returns after ctx and the work have ended.
+// Start locks the state directory and enables background work until ctx ends. The manager calls resync to ask for an
+// early call of Reconcile and Discover; resync must not block. The caller must call wait, which returns after ctx and
+// the background work have ended.
 func (m *Manager) Start(ctx context.Context, resync func()) (wait func(), err error) {
 	if err := os.MkdirAll(m.cfg.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create the nvme state directory %q: %w", m.cfg.Dir, err)
@@ -126,8 +127,8 @@ func (m *Manager) awaitShutdown(r *run, lock io.Closer) {
 	}
 }
 
-// Wake requests a pass because a device may be ready for its erase. It reports whether a job is already working on the
-// device, and returns [ErrStopped] if the manager is not running.
+// Wake requests an early check of the drives, because a device may be ready for its erase. It reports whether a job is
+// already working on the device. It returns [ErrStopped] if the manager is not running.
 func (m *Manager) Wake(device string) (isBusy bool, err error) {
 	m.mu.Lock()
 	r := m.run
@@ -190,7 +191,7 @@ func (m *Manager) lastSnapshot() Snapshot {
 	return m.snapshot
 }
 
-// saveOrLog saves a checkpoint and only logs a failure. Use it for changes that a later pass can recompute.
+// saveOrLog saves a checkpoint. A failure is only logged, so use saveOrLog for changes that can be recomputed later.
 func (m *Manager) saveOrLog(c checkpoint) {
 	if err := m.dir.save(c); err != nil {
 		m.log.Warn("cannot save drive state", "address", c.Address, "error", err)

@@ -21,9 +21,9 @@ type observation struct {
 	entry      Entry      // zero if the address is not in the ledger
 
 	isBusy      bool // a job owns the checkpoint, so saved may be out of date
-	isOutdated  bool // the ledger entry changed during the pass
+	isOutdated  bool // the ledger entry changed after the snapshot was taken
 	isStateLost bool // the drive is in the ledger, but its checkpoint is missing
-	isRestored  bool // saved comes from the archive and has not been written yet
+	isRestored  bool // the checkpoint came from the archive and is not on disk yet
 	isStale     bool // the ledger says free, but the drive was used on the host or at another address since its erase
 
 	movedFrom string        // another address at which this drive is allocated

@@ -94,7 +94,7 @@ func (m *Manager) eraseOptions(ctx context.Context, o *observation) (nvme.Option
 	return options, nil
 }
 
-// dependsOnIdlePorts reports whether a drive would be refused if its other controllers did not count as idle.
+// dependsOnIdlePorts reports whether the drive can be erased only because its other controllers are considered idle.
 func (m *Manager) dependsOnIdlePorts(ctx context.Context, o *observation, t nvme.Transport) (bool, error) {
 	plan, err := nvme.Explain(ctx, t, m.cfg.Machine, nvme.Options{Address: o.address.String(), Serial: o.serial(), Policy: o.rule.policy})
 	if isError[*nvme.RefusedError](err) || isError[*nvme.InUseError](err) {

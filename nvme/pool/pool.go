@@ -16,7 +16,7 @@ import (
 type Pool struct {
 	manager *Manager
 	ledger  *fileLedger
-	turn    chan struct{} // lock that is held during a pass and during a change of ownership
+	turn    chan struct{} // lock that serializes checks of the drives and changes of ownership
 	wake    chan struct{}
 	closed  <-chan struct{}
 	close   func()
@@ -73,7 +73,7 @@ func (p *Pool) Assign(ctx context.Context, address string, owner Owner) error {
 	}
 	return p.changeDrive(ctx, address, func(at pci.Address) error {
 		if driver, err := p.manager.cfg.Machine.Driver(ctx, at.String()); err == nil && driver == hostDriver {
-			p.manager.updateDrive(at, func(d *driveState) { d.isVerified = false }) // the pass may skip the check
+			p.manager.updateDrive(at, func(d *driveState) { d.isVerified = false }) // require a fresh fingerprint check
 		}
 		if err := cmp.Or(p.runPass(ctx), ctx.Err()); err != nil {
 			return err
@@ -120,7 +120,8 @@ func (p *Pool) Forget(ctx context.Context, address string) error {
 	return p.changeDrive(ctx, address, func(at pci.Address) error { return p.ledger.forget(at.String()) })
 }
 
-// changeDrive runs change between two passes and makes its effect visible in [Pool.List].
+// changeDrive calls change while the periodic check of the drives is locked out. It then makes the effect visible in
+// [Pool.List].
 func (p *Pool) changeDrive(ctx context.Context, address string, change func(pci.Address) error) error {
 	at, err := pci.ParseAddress(address)
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// probeWait is how long a pass waits for the probes of free drives. If a probe takes longer, a later pass uses its
-// result.
+// probeWait is how long Reconcile waits for the probes (read-only checks) of free drives. The result of a slower probe
+// is used by a later call of Reconcile.
 const probeWait = 10 * time.Second
 
 // errRebound means that the drive's driver changed during a probe. The result is discarded, because the drive may have
@@ -29,7 +29,7 @@ type probeResult struct {
 	err          error    // if set, the fingerprint could not be taken
 }
 
-// startProbe probes a drive in the background, so that a hung drive does not block the pass.
+// startProbe probes a drive in the background, so that a hung drive does not block Reconcile.
 func (m *Manager) startProbe(o *observation) {
 	l, expected := o.location(), m.expectedFingerprint(o)
 	m.mu.Lock()
@@ -135,8 +135,8 @@ func (m *Manager) confirmClean(o *observation, r probeResult) {
 	m.updateDrive(o.address, func(d *driveState) { d.isVerified, d.isSanitizeChecked = true, true })
 }
 
-// noteProbeError logs an error once. An unreadable drive is not known to have changed, so it is not withdrawn, but
-// Discover withholds it after [unreadableLimit].
+// noteProbeError logs an error once. The drive is not withdrawn, because a read error is no evidence of a change. If
+// the drive stays unreadable for [unreadableLimit], Discover omits it.
 func (m *Manager) noteProbeError(ctx context.Context, o *observation, err error) {
 	text := ""
 	if err != nil && ctx.Err() == nil && !errors.Is(err, errRebound) {

@@ -11,7 +11,8 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// blockedLimit is how long a drive that needs an erase may be missing or in use before the erase fails.
+// blockedLimit is how long a pending erase waits for a drive that is missing or in use. After this time the erase
+// fails.
 const blockedLimit = time.Hour
 
 // Reconcile acts on a fresh snapshot of the ledger: it starts and resumes erases in the background, checks the
@@ -116,7 +117,7 @@ func (m *Manager) handleAvailable(ctx context.Context, o *observation) {
 	switch d := m.drive(o.address); {
 	case o.saved.Withdrawal != "": // the ledger has not acknowledged the withdrawal yet
 		m.withdraw(ctx, o, o.saved.Withdrawal)
-	case len(o.users) > 0 || o.isStale: // Discover removes it from the ledger
+	case len(o.users) > 0 || o.isStale: // Discover removes the drive from the ledger
 	case o.saved.Fingerprint == nil && !o.saved.AwaitsFingerprint:
 		m.withdraw(ctx, o, reasonEvidenceLost)
 	case o.isOnHost():

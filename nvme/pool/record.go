@@ -12,8 +12,8 @@ import (
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
-// Owner identifies the user of a drive. The pool only compares and records the fields; outside OpenStack they can name a
-// pod, its namespace and its claim.
+// Owner identifies the user of a drive. The pool only compares and records the fields. In Kubernetes, for example, they
+// can name a pod, its namespace and its resource claim.
 type Owner struct {
 	Instance string `json:"instance_uuid,omitempty"`
 	Project  string `json:"project_id,omitempty"`
@@ -35,9 +35,9 @@ type Record struct {
 	Host    string `json:"host"`
 	// Cause classifies a failure in one word. It is "" after a successful erase.
 	Cause string `json:"cause,omitempty"`
-	// IsRepeat is true if the drive was already considered clean after Owner released it, as with a withdrawn drive. It
-	// is false for an erase requested by [Manager.Erase], because the running service cannot distinguish that from a
-	// release.
+	// IsRepeat is true if the drive had already been considered clean since Owner released it. The erase of a withdrawn
+	// drive is an example. IsRepeat is false for an erase requested by [Manager.Erase], because such a request looks
+	// like a release to the running service.
 	IsRepeat bool `json:"repeat,omitempty"`
 	// Owner is the drive's last owner. It is zero if the drive had no owner or the owner is unknown.
 	Owner

@@ -30,7 +30,8 @@ type Status struct {
 
 	// Undelivered is true if an erase has finished and the ledger has not acknowledged the result.
 	Undelivered bool `json:"undelivered,omitempty"`
-	// Withdrawn is true if the drive changed while it was free, or lost its fingerprint, and waits for adoption.
+	// Withdrawn is true if the drive is out of service until an operator adopts it. A free drive is withdrawn when its
+	// content changes or its saved fingerprint is lost.
 	Withdrawn bool `json:"withdrawn,omitempty"`
 	// Reason says why the drive cannot be assigned or why its erase waits.
 	Reason string `json:"reason"`

@@ -28,7 +28,8 @@ func (m *Manager) withdraw(ctx context.Context, o *observation, reason string) {
 }
 
 // handleWithdrawn puts the reason for a withdrawal in the drive's status. It also records the drive as used by the host
-// rather than released by an owner, so that an older release will not erase it after a rollback.
+// rather than released by an owner. This keeps an older version of the software from erasing the drive after a
+// downgrade.
 func (m *Manager) handleWithdrawn(ctx context.Context, o *observation) {
 	if o.saved.Admission == admittedByLedger {
 		o.saved.Admission = admittedByRecord

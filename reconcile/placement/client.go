@@ -30,9 +30,8 @@ const (
 type Config struct {
 	// Timeout limits each request. Zero means 10 s.
 	Timeout time.Duration
-	// Observe, if set, is called after every request with its method, a path
-	// without uuids and names, its status (0: no answer) and how long it took.
-	// It must be safe for concurrent use.
+	// Observe, if set, is called after every request with the method, path, status and duration. UUIDs and names are
+	// left out of the path. The status is 0 if there was no response. Observe must be safe for concurrent use.
 	Observe func(method, route string, status int, took time.Duration)
 }
 

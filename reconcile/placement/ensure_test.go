@@ -55,7 +55,8 @@ func TestSyncsEnsureOnce(t *testing.T) {
 	})
 }
 
-// A caller waiting for another's request does not inherit its failure, and returns when canceled.
+// One caller waits for a request that another caller sent. The waiting caller must not fail when that request fails,
+// and must return when its own context is canceled.
 func TestSyncDoesNotInheritNameCreationFailure(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-// isOptionalTrait reports whether a trait is one that drivers add by themselves and that an older Placement lacks.
-// Standard traits cannot be created, so the provider is published without it.
+// isOptionalTrait reports whether a provider can be published without the trait. Drivers add these standard traits
+// automatically. Older Placement versions do not know them, and clients cannot create standard traits.
 func isOptionalTrait(name string) bool {
 	return name == "OWNER_CYBORG" || strings.HasPrefix(name, "HW_NVME_")
 }
 
-// sendKnownTraits calls send, and repeats the call without the optional traits that Placement rejects as unknown. The
-// rejection is not cached, so the first write after an upgrade of Placement adds them.
+// sendKnownTraits calls send. If Placement rejects optional traits as unknown, the call is repeated without those
+// traits. The rejection is not cached, so the first write after a Placement upgrade adds the traits.
 func sendKnownTraits(traits []string, send func([]string) error) error {
 	for {
 		err := send(traits)

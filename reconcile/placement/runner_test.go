@@ -172,8 +172,8 @@ func TestUnknownNames(t *testing.T) {
 	}
 }
 
-// A response with the right status but the wrong body, as from a proxy, is a failure. Nothing is published that
-// Placement lacks, and the next report recovers.
+// A proxy can return the expected status with the wrong body. Such a response must count as a failure. A deployable is
+// published only if its provider exists in Placement, and the next report completes the work.
 func TestGarbledAnswers(t *testing.T) {
 	t.Parallel()
 	report := []reconcile.Device{function(0), function(1)}
@@ -233,7 +233,7 @@ func TestRunnerDrops(t *testing.T) {
 	get, del := "GET /resource_providers/"+host+"_0", "DELETE /resource_providers/"+host+"_0"
 	for name, c := range map[string]struct {
 		late string   // owner of a provider that is created after the tree was read
-		want []string // requests
+		want []string // expected requests
 		left bool
 	}{
 		"gone":           {want: []string{get}},

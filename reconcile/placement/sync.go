@@ -60,7 +60,8 @@ func (c *Client) Reserve(ctx context.Context, s reconcile.ProviderState) (int, e
 }
 
 // retry rewrites the whole provider after a conflict, because the other writer may have changed any part. It reads the
-// provider before the row, so the state written is never older than its generation.
+// provider's generation first and the deployable's row second. The data that it writes is therefore at least as new as
+// that generation.
 func (c *Client) retry(ctx context.Context, s reconcile.ProviderState, write func(*reconcile.ProviderState) error) (int, error) {
 	for try := 1; ; try++ {
 		err := write(&s)
@@ -299,8 +300,8 @@ func isUnknownName(err error) bool {
 	return hasStatus(err, http.StatusBadRequest) && strings.Contains(errorDetail(err), "No such ")
 }
 
-// ensureName creates a custom trait or class. Concurrent callers share one request. If it fails, each sends its own, so
-// that one failure does not affect other providers.
+// ensureName creates a custom trait or class. Concurrent callers share one request. If the shared request fails, each
+// caller sends its own request, so that one failure does not affect other providers.
 func (c *Client) ensureName(ctx context.Context, kind, name string, again bool) error {
 	if !strings.HasPrefix(name, "CUSTOM_") {
 		return nil // standard names exist; Placement refuses to create them

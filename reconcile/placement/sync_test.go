@@ -44,7 +44,7 @@ func TestSync(t *testing.T) {
 	s.Known, s.SameTraits, s.Total, s.Reserved = true, true, 2, 1 // only the amounts change
 	s.Generation = sync(s, []string{"PUT /resource_providers/p/inventories"}, "generation 3, [CUSTOM_T1 OWNER_CYBORG], CUSTOM_PCI 1/2 of 2")
 
-	// A foreign trait is kept and the row's old trait is removed.
+	// Another service's trait is kept, and the deployable's former trait is removed.
 	_, _ = w.service.Placement.EnsureTrait("CUSTOM_FOREIGN")
 	s.Generation, _ = w.service.Placement.PutTraits(s.UUID, s.Generation, []string{"CUSTOM_T1", "OWNER_CYBORG", "CUSTOM_FOREIGN"})
 	s.SameTraits, s.Traits, s.OldTraits = false, []string{"OWNER_CYBORG", "CUSTOM_T2"}, []string{"OWNER_CYBORG", "CUSTOM_T1"}
@@ -135,7 +135,8 @@ func TestSyncConflict(t *testing.T) {
 	}
 }
 
-// Another run created the provider after the tree was read, so the claim must be checked again.
+// Another run created the provider after the tree was read. The client must check that it still has the right to
+// publish the deployable.
 func TestSyncCreatedMeanwhile(t *testing.T) {
 	t.Parallel()
 	w, ctx := newWire(t), context.Background()

@@ -34,8 +34,8 @@ type Driver struct {
 	Name string
 	// Options declares the options in the driver's section of cyborg.conf.
 	Options []Option
-	// New creates the driver. An error is reported as an invalid configuration. Configuration checks and sub-commands
-	// also create the driver and call InitHost and Discover, so none of the three may change the host.
+	// New creates the driver. An error is reported as an invalid configuration. New, InitHost and Discover must not
+	// change the host, because configuration checks and sub-commands also call them.
 	New func(Host) (agent.Driver, error)
 }
 

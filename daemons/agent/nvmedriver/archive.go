@@ -12,16 +12,17 @@ const (
 	// listTries is the number of calls after which the agent concludes that no conductor supports drive records. One
 	// call is not enough, because old and new conductors take turns answering during a rolling upgrade.
 	listTries = 5
-	// maxFailedPasses is the number of passes for which a failing archive may delay erases and withdrawals.
+	// maxFailedPasses limits how long unreadable drive records can delay erases and withdrawals. It is counted in
+	// passes, the periodic checks of all drives.
 	maxFailedPasses = 5
 )
 
-// archiveReader reads the conductor's drive records once per pass.
+// archiveReader reads the conductor's drive records once for each periodic check of the drives.
 type archiveReader struct {
 	records cyborg.DriveRecords
 	log     *slog.Logger
 
-	isUnsupported bool // no conductor supported drive records in the previous pass
+	isUnsupported bool // no conductor supported drive records at the previous check
 	failedPasses  int
 }
 

@@ -78,7 +78,7 @@ func (d *Driver) Stored(ctx context.Context, have reconcile.Inventory) {
 	_ = d.manager.Reconcile(ctx, pool.Snapshot{Entries: ledgerEntries(have, archived), Archive: status}) // Discover returns the same error
 }
 
-// Discover implements [agent.Driver]. A new drive is inspected in the background and reported in a later pass.
+// Discover implements [agent.Driver]. A new drive is inspected in the background and is returned by a later call.
 func (d *Driver) Discover(ctx context.Context) ([]*cyborg.DriverDevice, error) {
 	candidates, err := d.manager.Discover(ctx)
 	if err != nil {

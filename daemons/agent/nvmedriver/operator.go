@@ -35,8 +35,8 @@ func (d *Driver) Sample(ctx context.Context, address string) (nvme.Sampled, erro
 	return sample, driverError(err)
 }
 
-// Adopt allows the agent to erase a new drive with data, a withdrawn drive, or one whose firmware a guest changed. The
-// serial number must match and the drive must be unused. Call [Driver.Stored] first.
+// Adopt allows the agent to erase a drive. Use it if a new drive holds data, if a drive was withdrawn, or if a guest
+// changed the firmware. The serial number must match and the drive must be unused. Call [Driver.Stored] first.
 func (d *Driver) Adopt(ctx context.Context, address, serial string) error {
 	return driverError(d.manager.Adopt(ctx, address, serial))
 }

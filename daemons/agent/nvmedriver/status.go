@@ -22,7 +22,8 @@ type Standing struct {
 	Stalled  bool          `json:"stalled,omitempty"`
 	// Undelivered is true if an erase has finished and the conductor has not acknowledged the result.
 	Undelivered bool `json:"undelivered,omitempty"`
-	// Withdrawn is true if the drive changed while it was free, or lost its fingerprint, and waits for [Driver.Adopt].
+	// Withdrawn is true if the drive is out of service until [Driver.Adopt] is called. A free drive is withdrawn when
+	// its content changes or its saved fingerprint is lost.
 	Withdrawn bool `json:"withdrawn,omitempty"`
 	// Reason says why the drive is unschedulable or why its erase waits.
 	Reason string `json:"reason"`

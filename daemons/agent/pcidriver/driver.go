@@ -22,8 +22,8 @@ const Name = "pci_driver"
 const NoRules = "[pci] device_spec is not set, so devices reported earlier stay as they are: write rules, or device_spec = [] for no " +
 	"device, or remove pci_driver from [agent] enabled_drivers (the last two remove the devices that nobody uses)"
 
-// Scanner reads the host's PCI functions. If the host cannot be read, Scan must return an error, not an empty list.
-// For rules with vgpu_type, it must set [pci.Device.VGPUType] or implement [sysfs.AttributeReader].
+// Scanner reads the host's PCI functions. If the host cannot be read, Scan must return an error, not an empty list. To
+// support rules with vgpu_type, the Scanner must set [pci.Device.VGPUType] or implement [sysfs.AttributeReader].
 type Scanner interface {
 	Scan() ([]pci.Device, []pci.Warning, error)
 }
@@ -150,7 +150,8 @@ func (d *Driver) specOptionName() string {
 	return cmp.Or(d.selector.Names.DeviceSpec, "the rules")
 }
 
-// eligibleAddresses returns the host's functions that are not in exclude_list, which applies even without rules.
+// eligibleAddresses returns the host's PCI functions, except those in exclude_list. The exclusions apply even if no
+// selection rules are configured.
 func (d *Driver) eligibleAddresses(all pci.Selection) []pci.Address {
 	var out []pci.Address
 	for _, decision := range all.Decisions {

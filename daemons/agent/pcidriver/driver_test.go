@@ -30,7 +30,8 @@ func vectorsDir() string {
 	return filepath.Join("..", "..", "..", "pci", "testdata", "vectors", "pci")
 }
 
-// TestPrimitives compares the whole object tree with the recorded one, for every recording that has it.
+// TestPrimitives compares the reported object tree with the recorded tree. It covers every recording that includes a
+// tree.
 func TestPrimitives(t *testing.T) {
 	t.Parallel()
 	raw, err := os.ReadFile(filepath.Join(vectorsDir(), "discovery.json"))
@@ -65,7 +66,7 @@ func TestPrimitives(t *testing.T) {
 			t.Fatal(err)
 		}
 		var want []any
-		if err := json.Unmarshal(c.Primitive, &want); err != nil { // one primitive, or the list of them
+		if err := json.Unmarshal(c.Primitive, &want); err != nil { // the recording holds either one serialized object or a list
 			var one any
 			if err := json.Unmarshal(c.Primitive, &one); err != nil {
 				t.Fatal(err)
@@ -167,8 +168,8 @@ type caps struct{ minor int }
 func (c caps) SupportsObjectIndirection() bool { return c.minor >= 1 }
 func (c caps) Cap() rpc.Version                { return rpc.Version{Major: 1, Minor: c.minor} }
 
-// TestManagedNeedsIndirection checks that RPC 1.1 is required exactly if a rule sets "managed", with either value and
-// under either option name.
+// TestManagedNeedsIndirection checks that RPC 1.1 is required if and only if a rule sets "managed". It covers both
+// values of "managed" and both option names.
 func TestManagedNeedsIndirection(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -222,7 +223,7 @@ func TestDiscover(t *testing.T) {
 	for name, tt := range map[string]struct {
 		cfg       pcidriver.Config
 		addresses []string
-		config    bool // a configuration error
+		config    bool // true if a configuration error is expected
 		words     []string
 	}{
 		"selected by id":            {cfg: pcidriver.Config{DeviceSpec: values(`{"vendor_id": "8086"}`)}, addresses: []string{"h_0000:01:00.0"}},
