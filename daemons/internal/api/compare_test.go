@@ -255,7 +255,8 @@ func compareHeaders(t *testing.T, s *step, got http.Header, length int) {
 	}
 }
 
-// fixedLength reports whether Content-Length is comparable, which it is not if our message may differ.
+// fixedLength reports whether Content-Length must match the recording. It returns false if our message is allowed to
+// differ from the recorded one.
 func fixedLength(body json.RawMessage) bool {
 	free := regexp.MustCompile(`\\"Server\\"|Value should be one of|\+00:00|not a valid list`)
 	return !free.Match(body)

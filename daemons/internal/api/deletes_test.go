@@ -25,7 +25,7 @@ func (s *hookedStore) Requests(ctx context.Context, f store.RequestFilter) ([]ar
 	return rows, err
 }
 
-// Nova binds a request while its owner deletes it. Only Nova may delete a bound request.
+// Nova binds an ARQ while the ARQ's owner is deleting it. Only Nova is allowed to delete a bound ARQ.
 func TestBoundWhileItIsDeleted(t *testing.T) {
 	t.Parallel()
 	owner, nova := []string{"X-Auth-Token", "demo"}, []string{"X-Auth-Token", "demo", "X-Service-Token", "nova"}

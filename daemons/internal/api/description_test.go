@@ -117,7 +117,7 @@ func match(template, path []string) map[string]string {
 func (d *Description) CheckRequest(method, target string, body []byte) error {
 	item, operation, values := d.operation(method, target)
 	if method == http.MethodOptions {
-		return nil // the introduction allows this method on every path
+		return nil // the OpenAPI document's introduction allows this method on every path
 	}
 	if operation == nil {
 		return errors.New("there is no such operation")
@@ -166,7 +166,7 @@ func (d *Description) checkParameter(p object, path map[string]string, query url
 	}
 	for _, value := range values {
 		if value == "" {
-			continue // without effect
+			continue // the parameter has no effect
 		}
 		if err := d.checkText(schema, value); err != nil {
 			return fmt.Errorf("the parameter %s: %w", name, err)
@@ -218,7 +218,8 @@ func (d *Description) CheckAnswer(method, path string, status int, header http.H
 	return d.check(d.at(content, "schema"), body, answered(header))
 }
 
-// elsewhere returns the response that the introduction specifies for undocumented paths and methods.
+// elsewhere returns the expected response for an undocumented path or method. The introduction of the OpenAPI document
+// specifies these responses.
 func (d *Description) elsewhere(method string, status int, header http.Header) object {
 	message := object{"content": object{"application/json": object{"schema": object{"$ref": "#/components/schemas/Message"}}}}
 	switch {
@@ -251,7 +252,7 @@ func (d *Description) checkText(schema object, value string) error {
 	return d.check(schema, text, nil)
 }
 
-// check validates JSON against a schema. If a microversion is given, properties that it does not define are errors.
+// check validates JSON against a schema. If a microversion is given, every property must exist in that microversion.
 func (d *Description) check(schema object, text []byte, version *arq.Microversion) error {
 	whole := maps.Clone(d.rewrite(schema, version).(object))
 	source, err := json.Marshal(whole)

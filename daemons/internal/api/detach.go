@@ -9,8 +9,8 @@ import (
 // detachedTimeout bounds the work that continues after the client has disconnected.
 const detachedTimeout = 5 * time.Minute
 
-// detach makes a DELETE or PATCH outlive its client. Nova does not repeat either, so stopping halfway would leak
-// devices. The caller must call done when the request has been served.
+// detach lets a DELETE or PATCH continue after the client disconnects. Nova never retries these requests, so stopping
+// halfway would leak devices. The caller must call done when the request has been served.
 func detach(r *http.Request) (_ *http.Request, done func()) {
 	if r.Method != http.MethodDelete && r.Method != http.MethodPatch {
 		return r, func() {}

@@ -42,7 +42,7 @@ func deviceResource() resource {
 	}
 }
 
-// deviceView is a device; status is absent below 2.3.
+// deviceView is the REST form of a device. The status is omitted before microversion 2.3.
 type deviceView struct {
 	UUID            string     `json:"uuid"`
 	Type            string     `json:"type"`
@@ -117,7 +117,8 @@ func (c *call) enableDevice() (int, any, error) {
 	return c.setDeviceStatus("cyborg:device:enable", statusEnabled)
 }
 
-// setDeviceStatus saves the status, then updates Placement. If that fails, the host's next report updates it.
+// setDeviceStatus saves the status, then updates Placement. If the Placement update fails, the host's next report
+// repairs Placement.
 func (c *call) setDeviceStatus(rule, status string) (int, any, error) {
 	if err := c.authorize(rule); err != nil {
 		return 0, nil, err

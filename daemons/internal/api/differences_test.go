@@ -23,11 +23,12 @@ import (
 type difference struct {
 	// what names the row in docs/operator/api.md that explains this difference.
 	what string
-	// of reports whether the difference applies to a step.
+	// of reports whether the difference applies to a recorded request.
 	of func(r *replay, s *step) bool
 	// check returns a failure message, or "". It is nil if our response should equal the recording.
 	check func(r *replay, s *step, ours *httptest.ResponseRecorder) string
-	// then, if set, writes the rows that the Python API wrote, because later steps depend on them.
+	// then is an optional hook that writes the same rows as the Python API did. Later recorded requests depend on those
+	// rows.
 	then func(t *testing.T, r *replay, s *step)
 }
 
@@ -143,7 +144,7 @@ var (
 	listedName = regexp.MustCompile(`:\[("[^"]*")\]`)
 )
 
-// is reports whether the step has this method, collection and status.
+// is reports whether the recorded request has this method, collection and status.
 func (s *step) is(method, collection string, status int) bool {
 	of, _, _ := s.target()
 	return s.Request.Method == method && of == collection && s.Response.Status == status
@@ -157,7 +158,7 @@ func (s *step) findsNoDeployable() bool {
 	return s.is(http.MethodPatch, "accelerator_requests", http.StatusNotFound) && s.fails("Deployable not found")
 }
 
-// stayStarted puts requests in the state in which the Python API leaves them when it finds no deployable.
+// stayStarted imitates a Python bind that finds no deployable, by putting the ARQs in the same state.
 func (r *replay) stayStarted(t *testing.T) {
 	t.Helper()
 	r.exec(t, "UPDATE extended_accelerator_requests SET state = 'BindStarted' "+

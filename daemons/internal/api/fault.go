@@ -33,7 +33,7 @@ func badRequest(format string, args ...any) error {
 	return refuse(http.StatusBadRequest, format, args...)
 }
 
-// wrongType returns the fault for invalid input that raises an exception in the Python API, and so has status 500.
+// wrongType returns a fault with status 500. It is used for invalid input that makes the Python API raise an exception.
 func wrongType(format string, args ...any) error {
 	return &fault{status: http.StatusInternalServerError, text: fmt.Sprintf(format, args...), isClientError: true}
 }
@@ -98,8 +98,8 @@ func duplicateFault(e *store.DuplicateError) *fault {
 	return &fault{status: http.StatusInternalServerError, text: fmt.Sprintf("%s with uuid %s already exists.", strings.ReplaceAll(e.Resource, " ", ""), e.Value), isClientError: true}
 }
 
-// remoteFault maps an RPC error. Cyborg exceptions keep their status; any other class becomes a 500 that names it. Only
-// the first line is sent, because the rest is a traceback.
+// remoteFault converts an RPC error to a fault. Cyborg exceptions keep their status. Any other exception becomes a 500
+// that names the exception class. Only the first line of the message is sent, because the rest is a traceback.
 func remoteFault(e *rpc.RemoteError) *fault {
 	message, _, _ := strings.Cut(e.Message, "\n")
 	var detail string

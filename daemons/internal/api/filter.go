@@ -20,8 +20,9 @@ func filterFields() []string {
 // filterArguments returns the names of the filter query parameters.
 func filterArguments() []string { return []string{"filters", "filters.field", "filters.value"} }
 
-// filters maps each filters.field to its filters.value, or to nil if it has none. A nil map means no filter; any
-// filter, even one without effect, reverses the list order.
+// filters maps each filters.field parameter to its filters.value. A field without a value maps to nil. A nil map means
+// that the request has no filter. The presence of any filter reverses the list order, even if the filter excludes
+// nothing.
 type filters map[string]*string
 
 // parseFilters pairs the n-th field with the n-th value.

@@ -102,7 +102,7 @@ type call struct {
 	request *http.Request
 	caller  Caller
 	version arq.Microversion
-	path    []string // below the resource
+	path    []string // path segments after the collection name
 }
 
 // ServeHTTP answers one request.
@@ -146,7 +146,7 @@ func (n *responseRecorder) Write(b []byte) (int, error) {
 	return written, err
 }
 
-// serve answers a request and returns its context, with the caller when it is known.
+// serve answers a request and returns the request's context. The context includes the caller's identity, if known.
 func (h *Handler) serve(w http.ResponseWriter, r *http.Request) context.Context {
 	if r.Method == http.MethodOptions {
 		writeJSON(w, http.StatusOK, nil)

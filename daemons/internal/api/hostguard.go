@@ -8,14 +8,16 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// HostGuard decides whether the ARQs of an instance are on the host that the instance is on or moving to.
+// HostGuard checks that an instance's ARQs are bound on the right host: the instance's current host, or the destination
+// of a move.
 type HostGuard interface {
-	// Check returns an error only together with [arq.AttachUnverified], to give its cause.
+	// Check returns an error only if the decision is [arq.AttachUnverified]. The error explains why verification
+	// failed.
 	Check(ctx context.Context, instance string, requests []arq.Request) (arq.AttachDecision, error)
 }
 
-// checkHost fails the listing of an instance's ARQs if Nova could attach them on the wrong host. Filtering them would
-// make Nova boot the guest with devices missing.
+// checkHost refuses to list an instance's ARQs if Nova could attach them on the wrong host. Silently omitting those
+// ARQs would make Nova boot the guest with devices missing.
 func (c *call) checkHost(instance string, rows []arq.Request) error {
 	if c.HostGuard == nil {
 		return nil

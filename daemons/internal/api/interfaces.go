@@ -36,7 +36,7 @@ type Requests interface {
 type Devices interface {
 	Devices(ctx context.Context, f store.DeviceFilter) ([]cyborg.DeviceRow, error)
 	DeviceByUUID(ctx context.Context, id string) (cyborg.DeviceRow, error)
-	// SetDeviceStatus returns the deployables that it withdrew.
+	// SetDeviceStatus sets a device's status and returns the deployables that the change unpublished.
 	SetDeviceStatus(ctx context.Context, id, status string) (withdrawn []reconcile.Claim, err error)
 }
 
@@ -73,13 +73,13 @@ type Leaver interface {
 	DeleteUnbound(ctx context.Context, requests ...arq.Request) error
 }
 
-// Inventories updates Placement after a device's status changed, and republishes the deployables that the change
-// withdrew.
+// Inventories updates Placement after a device's status has changed. If the status change unpublished any deployables,
+// Inventories publishes them again.
 type Inventories interface {
 	SyncDevice(ctx context.Context, device string, withdrawn []reconcile.Claim) error
 }
 
-// Programmer has a host's agent load an image onto a deployable, and waits for completion.
+// Programmer asks a host's agent to load an image onto a deployable, and waits for completion.
 type Programmer interface {
 	Program(ctx context.Context, d store.Deployable, image string) error
 }

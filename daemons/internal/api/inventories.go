@@ -8,8 +8,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// DeviceOffers reads a device with its deployables, handles and host, and publishes deployables whose claim is still
-// valid.
+// DeviceOffers is the part of the store that [DeviceInventories] uses. It reads a device with its deployables, handles
+// and host. It also republishes deployables, unless another writer has changed them.
 type DeviceOffers interface {
 	Device(ctx context.Context, id string) (d reconcile.Device, host string, err error)
 	Offer(ctx context.Context, claims []reconcile.Claim) (lost []reconcile.Claim, err error)
@@ -20,9 +20,11 @@ type Reserver interface {
 	Reserve(ctx context.Context, p reconcile.ProviderState) (generation int, err error)
 }
 
-// DeviceInventories implements [Inventories]. It writes the Placement inventory of each deployable that is published,
-// or that this status change withdrew. The other deployables stay reserved, because a report is updating them or their
-// device is missing. A device that needs cleanup stays withdrawn.
+// DeviceInventories implements [Inventories]. It writes the Placement inventory of published deployables, and of
+// deployables that this status change unpublished.
+//
+// All other deployables stay reserved, because a report is updating them or their device is missing. A device that
+// needs cleanup stays unpublished.
 type DeviceInventories struct {
 	Devices   DeviceOffers
 	Placement Reserver
@@ -55,7 +57,7 @@ func (i DeviceInventories) SyncDevice(ctx context.Context, device string, withdr
 	if !reconcile.Offered(&d, true) {
 		return nil
 	}
-	_, err = i.Devices.Offer(ctx, written) // if a claim was lost, a report is now responsible for that deployable
+	_, err = i.Devices.Offer(ctx, written) // if a report has taken over a deployable, that report publishes it
 	return err
 }
 
@@ -70,9 +72,12 @@ func (i DeviceInventories) refresh(ctx context.Context, device string, deployabl
 	return state, err
 }
 
-// providerState returns the desired state of a deployable's resource provider. The deployable must be published, or
-// still claimed by this status change, in which case the claim is returned too. Otherwise the error is
-// [reconcile.ErrStale]. Handles beyond num_accelerators are held by guests but no longer reported by the agent.
+// providerState returns the desired state of a deployable's resource provider. If this status change unpublished the
+// deployable and still has the right to republish it (a claim), providerState also returns the claim. For any other
+// unpublished deployable, it returns [reconcile.ErrStale].
+//
+// A deployable can have more handles than num_accelerators. Guests hold the extra handles, but the agent no longer
+// reports them.
 func providerState(d *reconcile.Device, deployable int64, withdrawn []reconcile.Claim) (reconcile.ProviderState, *reconcile.Claim, error) {
 	at := slices.IndexFunc(d.Deployables, func(p reconcile.Deployable) bool { return p.ID == deployable })
 	if at < 0 {

@@ -12,7 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// reserver records writes; meanwhile runs before each write.
+// reserver is a fake that records Placement writes. It calls the hook "meanwhile" before each write.
 type reserver struct {
 	written   []reconcile.ProviderState
 	meanwhile func()
@@ -90,7 +90,7 @@ func TestStatusStaysWhenPlacementFails(t *testing.T) {
 	}
 }
 
-// An enabled device stays withdrawn until Placement is updated. If the update fails, the next report publishes it.
+// An enabled device stays withdrawn until Placement is updated. If the update fails, the next report publishes the device.
 func TestEnabledDeviceIsPublishedAgain(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{}, policy.Config{})

@@ -44,7 +44,7 @@ type seenAttribute struct {
 	DeployableID int64 `json:"deployable_id"`
 }
 
-// seenHandle is an attach handle that a request had.
+// seenHandle is an attach handle that appears in a recorded ARQ.
 type seenHandle struct {
 	Provider string          `json:"device_rp_uuid"`
 	UUID     string          `json:"attach_handle_uuid"`
@@ -57,8 +57,8 @@ type times struct {
 	Updated *string `json:"updated_at"`
 }
 
-// inventories returns the reconstructed inventories, keyed by the first step that sees each. A change in a complete
-// listing implies an agent report, unless a client caused it.
+// inventories reconstructs the device inventories of a recording. Each inventory is keyed by the first recorded step
+// that uses it. If a complete listing changes and no client caused the change, an agent must have sent a report.
 func (r *recording) inventories() map[int]*inventory {
 	now := &inventory{}
 	all := map[int]*inventory{0: now}
@@ -132,7 +132,8 @@ func (s *step) written() []string {
 	return nil
 }
 
-// learn adds a newly seen object. If a client changed it, only its other fields are original.
+// learn adds an object from a recorded response to the inventory. Fields that a client changed do not show the object's
+// original values.
 func (v *inventory) learn(collection string, object json.RawMessage, changed bool) {
 	switch collection {
 	case "devices":
@@ -173,7 +174,7 @@ func (v *inventory) bindings(r *recording) {
 			continue
 		}
 		var patches map[string][]struct{ Path, Value string }
-		_ = json.Unmarshal(s.Request.Body, &patches) // one that is malformed binds nothing
+		_ = json.Unmarshal(s.Request.Body, &patches) // a malformed body binds nothing
 		for _, operations := range patches {
 			host, provider := "", ""
 			for _, o := range operations {
@@ -212,7 +213,8 @@ func (r *recording) handles() (out []seenHandle) {
 	return out
 }
 
-// capacity infers a deployable's handle count: the number bound when it ran out, or else the fake driver's count.
+// capacity infers a deployable's number of handles. If the deployable ran out of handles in the recording, the result
+// is the number that were bound then. Otherwise it is the fake driver's handle count.
 func (r *recording) capacity(p *seenDeployable) int64 {
 	if slices.ContainsFunc(r.Steps, func(s step) bool { return exhausted.Match(s.Response.Body) }) {
 		return int64(len(p.handles(&inventory{Handles: r.handles()})))
@@ -220,7 +222,7 @@ func (r *recording) capacity(p *seenDeployable) int64 {
 	return 16
 }
 
-// complete adds the rows implied by those seen, and assigns IDs.
+// complete adds the rows that must exist although no response shows them, and assigns IDs.
 func (v *inventory) complete(before *inventory) {
 	var devices, deployables []int64
 	for _, p := range v.Deployables {

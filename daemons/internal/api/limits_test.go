@@ -26,7 +26,7 @@ func (c *counted) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// A body with an excessive Content-Length is not read. Any other is read only up to the limit.
+// A body with an excessive Content-Length is not read. Any other body is read only up to the limit.
 func TestLargeBodyIsRefused(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{}, policy.Config{})

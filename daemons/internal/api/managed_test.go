@@ -92,7 +92,8 @@ func TestManagedByMicroversion(t *testing.T) {
 	}
 }
 
-// A service that reads below 2.4 cannot see managed = false. Each user is logged once, and every read is counted.
+// A service that uses a microversion before 2.4 cannot see managed = false. The API logs this once per user and counts
+// every such read.
 func TestServiceThatDoesNotSeeManaged(t *testing.T) {
 	t.Parallel()
 	var log bytes.Buffer
@@ -114,7 +115,7 @@ func TestServiceThatDoesNotSeeManaged(t *testing.T) {
 		{"2.3", []string{"X-Auth-Token", "admin"}, 0}, // the caller is not a service
 		{"2.4", []string{"X-Auth-Token", "admin", "X-Service-Token", "nova"}, 0},
 		{"2.3", []string{"X-Auth-Token", "admin", "X-Service-Token", "nova"}, 2},
-		{"2.0", []string{"X-Auth-Token", "cyborg"}, 2}, // the role is enough
+		{"2.0", []string{"X-Auth-Token", "cyborg"}, 2}, // the user's role alone identifies a service
 	} {
 		before := seen
 		for _, path := range []string{"/" + id, ""} {

@@ -77,8 +77,8 @@ func (c *call) patchRequests() (int, any, error) {
 	return http.StatusAccepted, nil, c.Conductor.ApplyPatches(c.request.Context(), patches)
 }
 
-// checkPatchedExist fails if one of several patches names an ARQ that the caller cannot see. A Python or older
-// conductor would apply the patches before that one.
+// checkPatchedExist checks that the caller can see every ARQ in a request with several patches. Without this check, a
+// Python or older conductor would apply some of the patches and then fail.
 func (c *call) checkPatchedExist(patches []Patch) error {
 	if len(patches) == 1 {
 		return nil
@@ -268,7 +268,7 @@ func (p *Patch) set(o Operation) error {
 	return nil
 }
 
-// completeBind defaults the project of a bind to the caller's and checks the three required fields.
+// completeBind checks the three required fields of a bind. If the bind names no project, it uses the caller's project.
 func (c *call) completeBind(p *Patch) error {
 	if !p.Bind() {
 		return nil

@@ -31,7 +31,8 @@ var (
 	novaCode   = regexp.MustCompile(`Unexpected event code (\d{3})`)
 )
 
-// follow derives Nova's response from the recorded error, or from the step's note if there was none.
+// follow derives Nova's response from the recorded error. If no error was recorded, it uses the note of the recorded
+// step.
 func (n *novaPlayer) follow(s *step) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -122,13 +123,13 @@ type fault struct {
 	Text string `json:"faultstring"`
 }
 
-// faultOf reads the error in a body; it is empty where there is none.
+// faultOf extracts the error from a response body. It returns the zero value if the body contains no error.
 func faultOf(body []byte) (f fault) {
 	var outer struct {
 		Message string `json:"error_message"`
 	}
 	if json.Unmarshal(body, &outer) == nil {
-		_ = json.Unmarshal([]byte(outer.Message), &f) // another shape of error has no fault
+		_ = json.Unmarshal([]byte(outer.Message), &f) // errors in other formats leave f empty
 	}
 	return f
 }

@@ -47,7 +47,7 @@ func FollowPolicy(ctx context.Context, c *config.Config, e *policy.Enforcer, log
 	}
 }
 
-// AdvisePolicy warns about policy settings that have no effect or probably an unintended one.
+// AdvisePolicy warns about policy settings that are ineffective or probably mistaken.
 func AdvisePolicy(c *config.Config, e *policy.Enforcer, log *slog.Logger) {
 	if path := c.String("oslo_policy", "policy_file"); c.IsSet("oslo_policy", "policy_file") {
 		if _, ok := findConfigPath(c, path); !ok {

@@ -20,7 +20,7 @@ type recording struct {
 	About string
 	Vars  map[string]any
 	Steps []step
-	// Commands are those of a command line client, each with the requests that it sent.
+	// Commands lists the recorded runs of a command-line client, each with the requests that it sent.
 	Commands []struct {
 		Command  string
 		Exit     int
@@ -115,7 +115,7 @@ func (r *recording) newDefaults() bool {
 	return strings.Contains(r.About, "enforce_new_defaults true") || strings.HasPrefix(r.Name, "03b")
 }
 
-// keystone is the address that the Python API's 401s name.
+// keystone returns the Keystone address from the recorded 401 responses.
 func (r *recording) keystone() string {
 	for _, s := range r.Steps {
 		if _, uri, ok := strings.Cut(s.Response.Headers["WWW-Authenticate"], `uri="`); ok {
@@ -137,7 +137,7 @@ func (r *recording) host() string {
 	return "127.0.0.1:16666"
 }
 
-// projects are the ids of the projects whose members created requests, by the project's name.
+// projects maps project names to IDs. It covers the projects whose members created ARQs in the recording.
 func (r *recording) projects() map[string]string {
 	out := map[string]string{}
 	for name, value := range r.Vars {

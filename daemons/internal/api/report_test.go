@@ -14,8 +14,8 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// loadInventory loads an inventory by having every host report its devices. It then gives the rows their recorded IDs and, for
-// the first inventory, their recorded times and status.
+// loadInventory loads an inventory by making every host report its devices. It then gives the rows their recorded IDs.
+// The rows of the first inventory also get their recorded times and status.
 func (s *stack) loadInventory(t *testing.T, v *inventory, beginning bool) {
 	t.Helper()
 	hosts := s.column(t, "SELECT DISTINCT hostname FROM devices")
@@ -146,7 +146,7 @@ func (s *stack) identify(t *testing.T, v *inventory, beginning bool) {
 	}
 }
 
-// setIdentity gives a row its UUID and, where they are older than the report, its times.
+// setIdentity sets a row's recorded UUID. It also sets the recorded timestamps if they predate the report.
 func (s *stack) setIdentity(t *testing.T, table string, id int64, uuid string, at times, older bool) {
 	t.Helper()
 	if uuid != "" {
@@ -175,7 +175,7 @@ func (s *stack) renumber(t *testing.T, from, to int64, columns ...string) {
 	for _, column := range columns {
 		table, column, _ := strings.Cut(column, ".")
 		query := "UPDATE " + table + " SET " + column + " = ? WHERE " + column + " = ?"
-		s.exec(t, query, to+moved, to) // move the row that has the ID aside; it is renumbered later
+		s.exec(t, query, to+moved, to) // give the current owner of this ID a temporary ID until it is renumbered
 		s.exec(t, query, to, from)
 	}
 }

@@ -94,7 +94,7 @@ func (c *call) listRequests() (int, any, error) {
 	if err := c.checkHost(instance, rows); err != nil {
 		return 0, nil, err
 	}
-	// Fail rather than omit an invalid ARQ, or Nova would boot the guest with devices missing.
+	// An invalid ARQ fails the listing. If the ARQ were omitted, Nova would boot the guest with devices missing.
 	view, err := c.requestsView(rows)
 	return http.StatusOK, view, err
 }

@@ -70,8 +70,8 @@ func methodPage(method string) page {
 	}
 }
 
-// acceptPage returns the 406 page. It reproduces the Python API's unclosed parenthesis and, without an Accept header,
-// its unexpanded variable.
+// acceptPage returns the 406 page. It reproduces two mistakes in the Python API's text: an unclosed parenthesis, and a
+// variable that stays unexpanded if the request has no Accept header.
 func acceptPage(accept, detail string) page {
 	if accept == "" {
 		accept = "${HTTP_ACCEPT}"

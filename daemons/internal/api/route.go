@@ -28,8 +28,8 @@ func (h *Handler) resources() map[string]resource {
 	}
 }
 
-// crud is a collection whose elements are listed, shown, created and deleted. POST
-// also works below the collection, and DELETE on the collection itself.
+// crud is a collection that supports list, show, create and delete. POST is also accepted on paths below the
+// collection. DELETE is also accepted on the collection's own path.
 func crud(list, show, create, remove action) resource {
 	return resource{
 		methods: []string{http.MethodDelete, http.MethodGet, http.MethodPost},

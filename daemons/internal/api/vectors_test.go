@@ -102,8 +102,8 @@ func (r *replay) play(t *testing.T, at int) (different string) {
 	return different
 }
 
-// pairCreated maps the first new UUID that a client requests to the object it just created. Client recordings lack the
-// response bodies that would show it.
+// pairCreated maps a recorded UUID to the object that our API has just created. Client recordings have no response
+// bodies, so pairCreated assumes that the first new UUID in a request refers to that object.
 func (r *replay) pairCreated(s *step) {
 	if id := uuidForm.FindString(s.Request.Path); s.Bare && r.created != "" && id != "" && r.pairs[id] == "" {
 		r.pairs[id] = r.created
@@ -128,7 +128,7 @@ func (r *replay) send(s *step) *httptest.ResponseRecorder {
 			request.Host = value
 			continue
 		}
-		if value == "<token>" { // the commands were an administrator's
+		if value == "<token>" { // an administrator ran the recorded commands
 			value = "<token of admin>"
 		}
 		request.Header.Set(name, value)

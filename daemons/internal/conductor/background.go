@@ -40,8 +40,8 @@ func (b *background) isClosed() bool {
 	return b.closed
 }
 
-// close rejects new work and waits for running work. If ctx ends first, close cancels that work, which stops between
-// two writes, and returns the context's error.
+// close rejects new work and waits for running work. If ctx ends first, close cancels the running work and returns the
+// context's error. Canceled work stops between two writes.
 func (b *background) close(ctx context.Context) error {
 	b.mu.Lock()
 	b.closed = true

@@ -9,8 +9,8 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// bindRequest moves a request to Bound, or to BindStarted if it needs programming, which runs after the reply. A failed bind
-// is recorded before its error is returned.
+// bindRequest moves an ARQ to Bound. An ARQ that needs programming moves to BindStarted instead, and is programmed
+// after the RPC reply. A failed bind is recorded before its error is returned.
 func (m *Manager) bindRequest(ctx context.Context, current arq.Request, b arq.Bind) (arq.Request, error) {
 	if _, err := current.Group.Class(); err != nil {
 		return arq.Request{}, err // Python Cyborg also checks the class before it changes the row
@@ -38,8 +38,9 @@ func (m *Manager) bindRequest(ctx context.Context, current arq.Request, b arq.Bi
 	return m.runOperation(ctx, begun)
 }
 
-// unbindOrDelete unbinds or deletes a request. An unbind first removes the mediated device; if that fails, the request is
-// unchanged and the caller must retry. A mediated device that is still being created is removed by that operation.
+// unbindOrDelete unbinds or deletes an ARQ. An unbind first removes the mediated device. If the removal fails, the ARQ
+// is unchanged and the caller must retry. If the mediated device is still being created, the creating operation removes
+// it afterwards.
 func (m *Manager) unbindOrDelete(ctx context.Context, current arq.Request, how arq.Leave) error {
 	defer m.busy.begin(string(how) + " of " + current.UUID)()
 	start := time.Now()

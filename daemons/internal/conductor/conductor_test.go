@@ -124,7 +124,7 @@ func TestUnidentifiedRejectedDeviceRemovesNothing(t *testing.T) {
 	}
 }
 
-// A rejected device with a control path protects only its own rows.
+// If a rejected device has a control path, only that device's rows are protected from removal.
 func TestIdentifiedRejectedDeviceKeepsItsRows(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -149,8 +149,8 @@ func TestIdentifiedRejectedDeviceKeepsItsRows(t *testing.T) {
 	}
 }
 
-// Next to a device without a control path, a device whose address is spelled differently from its row is not
-// duplicated.
+// The report has one device without a control path, and another whose address is spelled differently in the database.
+// The second device must not be stored twice.
 func TestRespelledDeviceIsNotDuplicated(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -210,7 +210,8 @@ func TestOnlyBindsSendEvents(t *testing.T) {
 	}
 }
 
-// Earlier requests stay bound, the failed one is BindFailed, later ones are unchanged, and Nova is not notified.
+// One bind in a patch fails, and its ARQ becomes BindFailed. Earlier ARQs stay bound and later ARQs are unchanged. Nova
+// is not notified.
 func TestPatchStopsAtFirstFailure(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -359,7 +360,7 @@ func TestIncompleteProfileIsRejected(t *testing.T) {
 	}
 }
 
-// This covers both methods of the manager and undeclared object methods.
+// This test covers two kinds of calls: methods of the manager, and undeclared object methods.
 func TestUnregisteredMethodsAreNotCallable(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -7,13 +7,13 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// conflictWait bounds the delay that the reservation of conflicting units adds to a bind.
+// conflictWait limits how long a bind waits for conflicting devices to be reserved in Placement.
 const conflictWait = 3 * time.Second
 
 const conflictsFailed = "cannot update the reservations of conflicting devices; will retry"
 
-// Conflicts reserves in Placement the devices that cannot be used while a related device, such as one in the same IOMMU
-// group, is in use.
+// Conflicts reserves conflicting devices in Placement. A device is in conflict while a related device is in use, for
+// example a device in the same IOMMU group.
 type Conflicts interface {
 	UpdateConflicts(ctx context.Context, host string) error
 	// UpdateDeviceConflicts updates these reservations for the host that has the device.

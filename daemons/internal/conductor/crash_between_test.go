@@ -11,8 +11,8 @@ import (
 // binds returns the requests of all patches.
 func (s *crashScene) binds() []crashBind { return slices.Concat(s.patches...) }
 
-// between returns the expected state when only some requests are bound, according to got. The devices of bound requests
-// are as after the patches, and all others as before.
+// between returns the expected state after a partly applied patch. It reads from got which requests are bound. The
+// devices of those requests are expected in their final state, and all other devices in their initial state.
 func (s *crashScene) between(before, after, got []string) []string {
 	want := slices.Clone(before)
 	for _, b := range s.binds() {
@@ -35,8 +35,8 @@ func (s *crashScene) between(before, after, got []string) []string {
 	return want
 }
 
-// programmed adds the result of programming to want. After a failed bind the progress is unknown: the loaded image is
-// known only if programming never started, and the function's trait may exist.
+// programmed adds the result of programming to want. After a failed bind, it is unknown how far programming got. The
+// loaded image is then known only if programming never started. The function's trait may or may not exist.
 func programmed(want, before, after, got []string, state arq.State) []string {
 	trait := func(line string) bool {
 		return strings.HasPrefix(line, "custom trait ") || strings.HasPrefix(line, "traits "+crashName(crashFPGA)+":")

@@ -46,8 +46,8 @@ type crashBind struct {
 	Instance string
 }
 
-// writePoints counts the points around each side effect: write statements, commits, and the start and end of requests
-// to other services.
+// writePoints counts the places at which the child process can be killed. They surround each side effect: a write
+// statement, a commit, or a request to another service.
 type writePoints struct {
 	http.RoundTripper
 	kill int64

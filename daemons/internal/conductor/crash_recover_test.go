@@ -79,8 +79,8 @@ func (r recovery) String() string {
 	return [...]string{"swept, then reported", "reported, then swept"}[r]
 }
 
-// recover runs the sequence after a restart: resent events and a sweep, one report, then the sweeps that fail abandoned
-// binds and free leaked handles.
+// recover simulates the recovery after a restart. It resends events, runs a sweep and applies one report. It then runs
+// the later sweeps, which fail abandoned binds and free leaked handles.
 func (s *crashScene) recover(t *testing.T, report []*cyborg.DriverDevice, how recovery) []string {
 	t.Helper()
 	c := s.start(t)
@@ -103,7 +103,8 @@ func (s *crashScene) recover(t *testing.T, report []*cyborg.DriverDevice, how re
 	return s.state(t, c, report)
 }
 
-// operate releases a programming operation as an operator would. No other kind of operation may need that.
+// operate releases a programming operation as an operator would. All other kinds of operation must recover without an
+// operator.
 func (s *crashScene) operate(t *testing.T, c *crashConductor) {
 	t.Helper()
 	steps, err := c.store.Steps(t.Context())

@@ -96,8 +96,9 @@ func (c *crashes) run(t *testing.T, what string) {
 	}
 }
 
-// killedAt returns the scene after a job was killed at a write point. Devices that become ready together are published
-// in one transaction, so a job can end before that point; killedAt then tries again.
+// killedAt kills a job at a write point and returns the resulting scene. The number of write points varies, because
+// devices that become ready together are published in one transaction. If the job ends before the chosen point,
+// killedAt tries again.
 func (c *crashes) killedAt(t *testing.T, point int) *crashScene {
 	t.Helper()
 	for range 20 {

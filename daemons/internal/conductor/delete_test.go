@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// The handle stays in use until the mediated device is removed, which both the API and the conductor retry.
+// The handle stays in use until the mediated device is removed. Both the API and the conductor retry the removal.
 func TestDeleteSucceedsWhileAgentIsDown(t *testing.T) {
 	t.Parallel()
 	mdev := device(hostname, 0, 1)

@@ -137,7 +137,7 @@ func TestDriveBindFailsUnderAgentCap(t *testing.T) {
 	}
 }
 
-// The message appears only if drives are stored and the cap applies.
+// The message about [upgrade_levels] agent appears only if drives are stored and the option prevents erasing them.
 func TestAgentCapIsLoggedOnce(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -188,7 +188,7 @@ func TestEachHostIsRemindedOnce(t *testing.T) {
 				}
 			}
 		}
-		w.sweepFor(t, 150*time.Second) // at once, after one minute and after two
+		w.sweepFor(t, 150*time.Second) // sweeps run at 0, 60 and 120 seconds
 		reminded := map[string]int{}
 		for _, told := range w.agents.told {
 			host, _, _ := strings.Cut(told, " ")

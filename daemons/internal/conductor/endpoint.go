@@ -27,8 +27,8 @@ func (m *Manager) Endpoint() (*rpc.Endpoint, error) {
 	return ep, nil
 }
 
-// serveObjects registers the object methods. A call of an undeclared method raises an exception that does not trigger
-// the fallback in Python clients.
+// serveObjects registers the object methods. Calling an undeclared method raises an exception. The exception class is
+// chosen so that Python clients do not try a fallback.
 func (m *Manager) serveObjects(ep *rpc.Endpoint, objects ovorpc.Methods) {
 	d := m.cfg.Dispatcher
 	objects.ClassAction.Handle(ep, func(ctx context.Context, a ovorpc.ClassActionArgs) (json.RawMessage, error) {

@@ -26,8 +26,9 @@ func (m *Manager) resendRecentEvents(ctx context.Context) {
 	}
 }
 
-// notifyInstances sends one notification per instance. It stops when Nova is unavailable, because each attempt may take 10 s, and
-// leaves the rest to the sweeps. It continues after other errors, which may affect only one instance or cell.
+// notifyInstances sends one notification per instance. If Nova is unavailable, it stops, because each attempt can take
+// 10 s. Later sweeps send the remaining notifications. Other errors do not stop it, because they might affect only one
+// instance or cell.
 func (m *Manager) notifyInstances(ctx context.Context, requests []arq.Request) error {
 	var failed error
 	instances := m.pending.rotateInstances(groupByInstance(requests))
@@ -47,7 +48,8 @@ func (m *Manager) notifyInstances(ctx context.Context, requests []arq.Request) e
 	return failed
 }
 
-// notifyInstance sends the notification of one instance. The sweeps resend it if Nova neither accepts nor rejects it.
+// notifyInstance sends one instance's notification to Nova. If Nova gives no definite answer, later sweeps resend the
+// notification.
 func (m *Manager) notifyInstance(ctx context.Context, requests []arq.Request) error {
 	events, err := nova.Events(requests)
 	if err != nil {
@@ -104,8 +106,8 @@ func (u *pendingEvents) noteUnavailable(instance string) {
 	u.last = instance
 }
 
-// rotateInstances moves the instance whose notification failed most recently to the end of the list by rotating it.
-// That instance's Nova cell may be the only one that hangs.
+// rotateInstances rotates the list so that the instance with the most recent failed notification comes last. That
+// instance's Nova cell might be the only one that hangs.
 func (u *pendingEvents) rotateInstances(instances [][]arq.Request) [][]arq.Request {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -28,7 +28,7 @@ type unreachable struct {
 	*nova.Recorder
 	down   atomic.Bool
 	tried  atomic.Int32
-	answer error // returned for the instance odd; nil accepts its events
+	answer error // returned for the instance in the field "odd"; nil means success
 }
 
 const odd = "5b1e6a1c-0000-0000-0000-000000000001"
@@ -173,8 +173,8 @@ func (u unconfirmed) Abandon(ctx context.Context, stuck arq.Request) (arq.Reques
 	return arq.Request{}, errors.Join(err, errLost)
 }
 
-// A sweep tries an unavailable Nova once, however many binds it fails. All events are sent later, even if the database
-// did not confirm the commit.
+// If Nova is unavailable, a sweep contacts it only once, regardless of the number of failed binds. All events are sent
+// later, even if the database did not confirm the commit.
 func TestSweepTriesNovaOnce(t *testing.T) {
 	t.Parallel()
 	for name, store := range map[string]func(conductor.Store) conductor.Store{

@@ -58,11 +58,12 @@ var placementFaults = map[string]func(http.RoundTripper, *http.Request) (*http.R
 	},
 }
 
-// lookUp identifies the read of the host's provider or tree. It comes first, and only its failure fails the whole
-// report.
+// lookUp identifies the Placement request that reads the host's provider or provider tree. A report sends this request
+// first. It is the only request whose failure fails the whole report.
 const lookUp = "GET /resource_providers"
 
-// refused checks the reply to a report with a failed request, and reports whether the whole report failed.
+// refused checks the conductor's reply after a Placement request has failed. It returns true if the whole report
+// failed.
 func (b *broken) refused(t *testing.T, err error, before, after []string) bool {
 	t.Helper()
 	if err == nil {

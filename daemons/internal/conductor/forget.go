@@ -21,7 +21,8 @@ type Forgetter struct {
 // ForgetStore is the part of the store that [Forgetter] uses.
 type ForgetStore interface {
 	reconcile.Store
-	// RemoveHalfMade deletes a host's devices that have no control path, which reports ignore, and returns their UUIDs.
+	// RemoveHalfMade deletes a host's devices that have no control path, and returns their UUIDs. Reports ignore such
+	// devices.
 	RemoveHalfMade(ctx context.Context, host string) ([]string, error)
 	// RemoveUncleaned deletes an NVMe device that needs an erase and has no ARQ.
 	RemoveUncleaned(ctx context.Context, device string) error
@@ -31,7 +32,7 @@ type ForgetStore interface {
 
 // Forgotten lists the removed devices and providers.
 type Forgotten struct {
-	Devices   []string // control paths; the uuid of a device without one
+	Devices   []string // control path of each device, or its UUID if it has no control path
 	Providers []string // names of providers without a row
 }
 
@@ -45,9 +46,11 @@ func (e *HeldError) Error() string {
 	return fmt.Sprintf("cannot forget host %s, it still has: %s; delete or unbind these first", e.Host, strings.Join(e.Holds, "; "))
 }
 
-// Forget removes a host's rows and providers. With orphans, it removes only the providers that Cyborg created and that
-// have no row. If anything is allocated, it removes nothing and returns a *[HeldError]. It also works for a host that
-// Placement no longer knows. The host's agent must be stopped.
+// Forget removes a host's database rows and resource providers. If orphans is true, it removes only the Cyborg
+// providers that have no database row. The host's agent must be stopped first.
+//
+// If anything is allocated, Forget removes nothing and returns a *[HeldError]. Forget also works for a host that
+// Placement no longer knows.
 func (f Forgetter) Forget(ctx context.Context, host string, orphans bool) (Forgotten, error) {
 	runner := &reconcile.Runner{Store: f.Store, Placement: f.Placement, Forget: true}
 	plan, err := runner.Plan(ctx, host, nil)
@@ -185,8 +188,8 @@ func (f Forgetter) checkUnused(ctx context.Context, host string, ours func(deplo
 	return nil
 }
 
-// forgetRootlessHost forgets a host that has no root provider. Its providers may be under a renamed root, so an allocation blocks the
-// removal wherever the provider is.
+// forgetRootlessHost forgets a host that has no root provider. The root might have been renamed, so the host's
+// providers are looked up under every root. An allocation on any of them blocks the removal.
 func (f Forgetter) forgetRootlessHost(ctx context.Context, host string) (out Forgotten, err error) {
 	if err := f.checkUnused(ctx, host, func(string) bool { return true }); err != nil {
 		return out, err

@@ -15,8 +15,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/reconciletest"
 )
 
-// Two hosts report the same name and the first owns the provider. Forgetting the second keeps the provider, whether or
-// not it has allocations.
+// Two hosts report the same deployable name, and the first host owns the provider. Forgetting the second host must keep
+// the provider, with or without allocations.
 func TestForgetLeavesForeignProviders(t *testing.T) {
 	t.Parallel()
 	for name, allocated := range map[string]bool{"free": false, "allocated": true} {

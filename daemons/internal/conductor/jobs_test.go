@@ -86,9 +86,10 @@ func (w *world) states(t *testing.T, requests []string) (out []arq.State) {
 	return out
 }
 
-// The reply does not wait for programming. Nova gets one notification with all committed states. A failed request frees
-// its handle; one that times out keeps it, because programming may continue. A second request for the card waits, and
-// fails if the first times out.
+// The RPC reply does not wait for programming. Nova gets one notification with all committed states.
+//
+// A failed request frees its handle. A request that times out keeps its handle, because programming might still be
+// running. A second request for the same card waits for the first, and fails if the first times out.
 func TestProgrammingRunsAfterReply(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -154,8 +155,8 @@ func TestProgrammingRunsAfterReply(t *testing.T) {
 	}
 }
 
-// Nova is notified of a bound request although a second was deleted and the result of a third could not be stored. The
-// sweep fails the third and sends its event.
+// A patch has three requests. The first is bound, the second is deleted, and the result of the third cannot be stored.
+// Nova must still be notified of the first. A sweep later fails the third and sends its event.
 func TestEventIsSentDespiteFailedSiblings(t *testing.T) {
 	t.Parallel()
 	broken := &unfinishable{}

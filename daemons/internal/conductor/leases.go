@@ -22,7 +22,7 @@ type leaseKeeper struct {
 
 	mu       sync.Mutex
 	held     map[string]bool   // by attempt
-	finished map[string]string // bitstream by attempt, for finished operations that the store has not recorded yet
+	finished map[string]string // finished operations not yet recorded in the store; maps attempt to bitstream
 	cancel   context.CancelFunc
 	ended    chan struct{}
 }

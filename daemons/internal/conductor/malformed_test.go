@@ -51,8 +51,9 @@ func damaged(v any) map[string]any {
 	return out
 }
 
-// Each node of a serialized device is damaged in turn. The device is accepted, or rejected with host, device and field.
-// Its neighbor is always applied, and no stored device that it could be is treated as missing.
+// Each JSON node of a serialized device is damaged in turn. The device must either be accepted, or be rejected with an
+// error that names the host, device and field. The other reported device must always be applied. Stored devices that
+// could match the damaged one must not be treated as missing.
 func TestMalformedDeviceDoesNotAffectOthers(t *testing.T) {
 	t.Parallel()
 	registry, err := cyborg.NewRegistry()

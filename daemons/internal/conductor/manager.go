@@ -33,7 +33,7 @@ type Requests interface {
 	Release(ctx context.Context, uuid string, how arq.Leave) (arq.Released, error)
 	// DeleteUnbound deletes a request unless it is bound to an instance.
 	DeleteUnbound(ctx context.Context, uuid string) (arq.Released, error)
-	// ReleaseToStep is like Release, but acts only if a host operation holds the handle.
+	// ReleaseToStep is like Release, but acts only if a host operation, such as programming, holds the ARQ's handle.
 	ReleaseToStep(ctx context.Context, uuid string, how arq.Leave) (released bool, err error)
 }
 
@@ -45,7 +45,7 @@ type Steps interface {
 	// StartProgramming is like AskHost, but also marks the loaded image as unknown. It returns a
 	// *[store.DeviceBusyError] while another operation programs the device.
 	StartProgramming(ctx context.Context, started arq.Request) error
-	// RenewSteps renews leases and returns the attempts that have lost theirs.
+	// RenewSteps renews the leases of the given attempts. It returns the attempts that no longer hold a lease.
 	RenewSteps(ctx context.Context, attempts []string) (lost []string, err error)
 	// EndStep removes the lease of an operation that outlived its bind.
 	EndStep(ctx context.Context, attempt, bitstream string) error
@@ -104,28 +104,28 @@ type Config struct {
 	Agents     Agents              // required
 	Registry   *ovo.Registry       // required: the current classes
 	Dispatcher *ovo.Dispatcher     // required: the remotable methods that this conductor runs
-	// ReplyBudget is how long report_data waits for Placement before it replies and continues in the background; 0
-	// means 5 s ([conductor] report_reply_budget).
+	// ReplyBudget is how long report_data waits for Placement ([conductor] report_reply_budget). After that time,
+	// report_data replies and continues in the background. Zero means 5 s.
 	ReplyBudget time.Duration
 	// PlacementWorkers is the number of devices written to Placement at once; 0 means the runner's default
 	// ([conductor] placement_workers).
 	PlacementWorkers int
 	// Images finds bitstreams; without it binds that need one fail.
 	Images Images
-	// Providers writes function traits and reads usage. Without it, binds that need such a trait fail and leaked
-	// handles are not freed.
+	// Providers writes FPGA function traits to Placement and reads provider usage. If it is nil, binds that need a
+	// function trait fail, and leaked handles are not freed.
 	Providers Providers
 	// BindTimeout bounds the programming of one patch; 0 means 60 s ([DEFAULT] bind_timeout).
 	BindTimeout time.Duration
-	// StepTimeout bounds the other operations of a bind, for which the caller waits; 0 means 60 s ([DEFAULT]
-	// rpc_response_timeout).
+	// StepTimeout limits the host operations of a bind other than programming ([DEFAULT] rpc_response_timeout). The RPC
+	// caller waits for these operations. Zero means 60 s.
 	StepTimeout time.Duration
 	// AnswerTimeout is how long the conductor waits for a host's reply, even after the bind has timed out; 0 means 1 h.
 	AnswerTimeout time.Duration
 	// BindWorkers is the number of FPGAs programmed at once; 0 means 10 ([DEFAULT] thread_pool_size).
 	BindWorkers int
-	// Moved, if set, is called after each transition of a request with the new state, or "Deleted", and the duration.
-	// It must be safe for concurrent use.
+	// Moved, if set, is called after each state change of an ARQ. It receives the new state (or "Deleted") and the
+	// duration. It must be safe for concurrent use.
 	Moved func(to string, took time.Duration)
 	// Instances, if set, ties ARQs to their instances. Without it a bound ARQ belongs to the caller's project.
 	Instances Instances
@@ -135,8 +135,8 @@ type Config struct {
 	SweepInterval time.Duration
 	// Overdue, if set, is called by each sweep with the number of NVMe drives whose erase has been pending for an hour.
 	Overdue func(n int)
-	// Restored, if set, is called with the number of Placement reservations that another writer had removed. It must be
-	// safe for concurrent use.
+	// Restored, if set, is called after restoring Placement reservations that another writer had removed. It receives
+	// their number, and must be safe for concurrent use.
 	Restored func(n int)
 	// Now is the clock of the sweeps; nil is time.Now.
 	Now    func() time.Time

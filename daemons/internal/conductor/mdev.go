@@ -10,8 +10,9 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/teardown"
 )
 
-// prepareMdev prepares the creation of a mediated device. The operation holds the handle, so an existing device is stale
-// and is recreated: a Python service left it behind, or an operator released the operation that created it.
+// prepareMdev prepares the creation of a mediated device. The operation holds the handle, so any existing device must
+// be stale and is recreated. A stale device can be left by a Python service, or by an operation that an operator
+// released.
 func (m *Manager) prepareMdev(ctx context.Context, r arq.Request) (hostCall, error) {
 	args, err := teardown.MdevArgs(*r.Handle)
 	if err != nil {

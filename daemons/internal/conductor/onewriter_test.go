@@ -59,8 +59,9 @@ func (c *cards) writing(card string) bool {
 	return c.writers[card] > 0
 }
 
-// The simulation has two conductors, one with a clock ten minutes ahead, an agent that takes ten minutes, random binds,
-// unbinds and deletes, sweeps, and crashes. No card may have two writers, or a guest during programming.
+// The simulation runs random binds, unbinds, deletes, sweeps and crashes on two conductors. One conductor's clock is
+// ten minutes ahead. The agent takes ten minutes to program a card. A card must never be programmed twice at once, or
+// have a guest during programming.
 func TestCardNeverHasTwoWriters(t *testing.T) {
 	t.Parallel()
 	rounds := 1000
@@ -163,7 +164,7 @@ func (s *simulation) leave(t *testing.T, c *simulated, request *string) {
 	}
 }
 
-// steps returns the requests whose handle an operation holds.
+// steps returns the requests whose handle is held by a host operation.
 func (s *simulation) steps(t *testing.T) (out []string) {
 	t.Helper()
 	steps, err := s.conductors[0].store.Steps(t.Context())
@@ -194,8 +195,9 @@ func (s *simulation) operate(t *testing.T) {
 	}
 }
 
-// look runs both sweeps, collects the bindable requests, and checks that no guest has a card that is being programmed.
-// The last card is exempt: as in Cyborg 17, it is programmed for one handle while the other has a guest.
+// look runs both sweeps and collects the bindable requests. It checks that no guest has a card that is being
+// programmed. The last card is exempt, because it has two handles. As in Cyborg 17, such a card can be programmed for
+// one handle while a guest uses the other.
 func (s *simulation) look(t *testing.T) {
 	t.Helper()
 	for _, c := range s.conductors {

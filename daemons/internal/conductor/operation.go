@@ -15,8 +15,9 @@ import (
 // hostOperation is a kind of work that a bind needs outside the database. It holds the attach handle until its outcome is known,
 // even if the ARQ is deleted or this conductor stops.
 type hostOperation struct {
-	// prepare does the work that needs no host, records that the host is about to be called, and returns that call, or
-	// nil if none is needed. An error fails both the operation and the bind.
+	// prepare does the part of the work that does not involve the compute host. It then records that the host is about
+	// to be called, and returns the call to make. The call is nil if the host is not needed. An error fails both the
+	// operation and the bind.
 	prepare func(ctx context.Context, r arq.Request) (do hostCall, err error)
 	// undo removes anything that the call may have created on the host. If undo is nil, an operator must resolve an
 	// operation whose outcome is unknown.
@@ -69,7 +70,7 @@ func (m *Manager) runOperation(ctx context.Context, r arq.Request) (arq.Request,
 		}
 		return m.finishBind(ctx, r, "", err)
 	}
-	var over atomic.Bool // the goroutine that sets it records the bind's result
+	var over atomic.Bool // the first goroutine to set this flag records the bind's result
 	result := make(chan bindResult, 1)
 	if !m.hostCalls.start(ctx, func(ctx context.Context) {
 		defer m.leases.drop(r)
@@ -126,8 +127,9 @@ func (m *Manager) finishBind(ctx context.Context, r arq.Request, bitstream strin
 	return finished, err
 }
 
-// resolveOperation ends an operation that outlived its bind, because the ARQ was deleted or timed out, and rolls it back if
-// possible. Without a reply from the host the lease is left to expire, and a sweep or an operator resolves it.
+// resolveOperation ends a host operation whose ARQ was deleted or timed out in the meantime. It rolls the operation
+// back if possible. If the host did not reply, the lease is left to expire. A sweep or an operator then resolves the
+// operation.
 func (m *Manager) resolveOperation(ctx context.Context, r arq.Request, bitstream string, stepErr error) {
 	ctx = context.WithoutCancel(ctx)
 	if isNoReply(stepErr) {

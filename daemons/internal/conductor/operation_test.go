@@ -14,8 +14,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// newCard returns a world with a one-handle FPGA and three requests that need programming. Each programming signals
-// begun, and ends when release is closed.
+// newCard returns a test world with a one-handle FPGA and three requests that need programming. Each programming call
+// signals the channel "begun", then blocks until the channel "release" is closed.
 func newCard(t *testing.T) (w *world, requests []string, begun chan struct{}, release chan struct{}) {
 	t.Helper()
 	w, requests = newFPGA(t, nil)
@@ -145,8 +145,8 @@ func TestSecondProgrammingWaits(t *testing.T) {
 	}
 }
 
-// The next conductor's sweep fails the bind. The operation holds the card until an operator releases it; neither an
-// unbind nor later sweeps free it.
+// The next conductor's sweep fails the bind. The card stays held until an operator releases the programming operation.
+// Neither an unbind nor later sweeps free the card.
 func TestCrashDuringProgrammingNeedsOperator(t *testing.T) {
 	t.Parallel()
 	s := newSweeper(t, time.Hour, fpgaDevice(0))

@@ -14,7 +14,7 @@ import (
 type Instances interface {
 	// Project returns an instance's project, or "" if it is unknown.
 	Project(ctx context.Context, instance string) string
-	// Sweep corrects the projects of stored ARQs and handles those of deleted instances.
+	// Sweep corrects the projects of stored ARQs and handles the ARQs of deleted instances.
 	Sweep(ctx context.Context) error
 }
 
@@ -48,8 +48,8 @@ func (m *Manager) resolveBinds(ctx context.Context, a cyborgrpc.ARQApplyPatchArg
 	return binds, nil
 }
 
-// namesProject reports whether the caller set project_id. The validated fields do not show it, because the API
-// defaults them to the caller's project.
+// namesProject reports whether the caller set project_id explicitly. The validated fields cannot answer this, because
+// the API fills in the caller's project by default.
 func namesProject(patch cyborgrpc.ARQPatch) bool {
 	return slices.ContainsFunc(patch.Ops, func(op cyborgrpc.PatchOp) bool {
 		return strings.TrimLeft(op.Path, "/") == "project_id" && deref(op.Value) != ""

@@ -20,8 +20,8 @@ import (
 // functionTrait is the prefix of the trait that names the function loaded on an FPGA.
 const functionTrait = "CUSTOM_FPGA_FUNCTION_ID"
 
-// prepareProgramming prepares the programming of an FPGA. Programming cannot be undone and rewrites the whole card, so only one
-// runs per device at a time.
+// prepareProgramming prepares the programming of an FPGA. Programming rewrites the whole card and cannot be undone, so
+// each device is programmed by only one operation at a time.
 func (m *Manager) prepareProgramming(ctx context.Context, r arq.Request) (hostCall, error) {
 	image, err := m.findImage(ctx, r)
 	if err != nil {
@@ -108,7 +108,8 @@ func (m *Manager) findImage(ctx context.Context, r arq.Request) (glance.Image, e
 
 var invalidTraitChars = regexp.MustCompile(`[^A-Z0-9_]`)
 
-// functionTraitOf returns the trait of a function. Cyborg 17 writes "_-" for a dash, which Placement rejects.
+// functionTraitOf returns the trait for an FPGA function. Cyborg 17 replaces each dash with "_-", and Placement rejects
+// the resulting name.
 func functionTraitOf(driver, function string) string {
 	return invalidTraitChars.ReplaceAllString(strings.ToUpper(functionTrait+"_"+driver+"_"+function), "_")
 }

@@ -7,9 +7,10 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// PruneProviders deletes the empty resource providers that removed devices left under a host and returns their names.
-// It skips providers that Cyborg did not create, and those that have a deployable or may have inventory. With dryRun
-// it only returns the names. After an error, names holds the providers deleted so far.
+// PruneProviders deletes a host's empty resource providers, which are left over from removed devices. It returns their
+// names. It skips a provider that Cyborg did not create, that has a deployable, or that might have inventory.
+//
+// If dryRun is true, nothing is deleted. After an error, names holds the providers deleted so far.
 func (f Forgetter) PruneProviders(ctx context.Context, host string, dryRun bool) (names []string, err error) {
 	checker, ok := f.Placement.(reconcile.InventoryChecker)
 	if !ok {

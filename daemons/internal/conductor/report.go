@@ -55,8 +55,8 @@ func (r *reportRun) applyReport(ctx context.Context, host string, reported []cyb
 	return ctx.Err()
 }
 
-// PlanReport returns the changes that a report would make, without writing. Undecodable devices become problems of the
-// plan.
+// PlanReport returns the changes that a report would make, without writing. Devices that cannot be decoded appear in
+// the plan's list of problems.
 func PlanReport(ctx context.Context, runner *reconcile.Runner, host string, reported []cyborgrpc.ReportedDevice) (reconcile.Plan, error) {
 	want, refused, nameless := decodeDevices(host, reported)
 	if nameless {
@@ -71,8 +71,11 @@ func PlanReport(ctx context.Context, runner *reconcile.Runner, host string, repo
 	return plan, err
 }
 
-// decodeDevices decodes the reported devices. An undecodable device becomes a problem, keeps its stored rows and does not affect
-// the others. nameless is true if such a device has no control path, so that it could be any unreported stored device.
+// decodeDevices decodes the reported devices. A device that cannot be decoded is returned as a [reconcile.Problem]. Its
+// stored rows are kept, and the other devices are unaffected.
+//
+// nameless is true if an undecodable device has no control path. That device could be any of the stored devices that
+// the report seems to omit.
 func decodeDevices(host string, reported []cyborgrpc.ReportedDevice) (want []reconcile.Device, refused []reconcile.Problem, nameless bool) {
 	for i, d := range reported {
 		device, err := reconcile.Device{ControlPath: inventory.Path(d.Path)}, d.Err

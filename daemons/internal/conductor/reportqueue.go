@@ -13,8 +13,8 @@ import (
 // errClosing rejects work that arrives during shutdown. The agent repeats its report to another conductor.
 var errClosing = errors.New("conductor is stopping: report again")
 
-// applyFunc applies one report. It calls durable as soon as enough is stored that, after a crash, the next report could
-// finish the work.
+// applyFunc applies one report. It calls durable once it has stored enough to survive a crash, meaning that the next
+// report could finish the work.
 type applyFunc func(ctx context.Context, host string, reported []cyborgrpc.ReportedDevice, durable func()) error
 
 // reportQueue applies the reports of each host one at a time within this process. A report that equals the running one
@@ -46,8 +46,8 @@ func newRun(reported []cyborgrpc.ReportedDevice) *run {
 	return r
 }
 
-// submit queues a report and waits until it is applied. It returns early if the reply budget has elapsed and the report
-// has called durable; the work then continues in the background.
+// submit queues a report and waits until it is applied. It returns early if [Config.ReplyBudget] has elapsed and the
+// [applyFunc] has called durable. The work then continues in the background.
 func (s *reportQueue) submit(ctx context.Context, host string, reported []cyborgrpc.ReportedDevice, budget time.Duration) error {
 	r, err := s.join(ctx, host, reported)
 	if err != nil {
@@ -98,8 +98,8 @@ func (s *reportQueue) join(ctx context.Context, host string, reported []cyborgrp
 	return h.waiting, nil
 }
 
-// processHost executes a host's runs until none is waiting. It retires a run before waking its callers, so that their next
-// report cannot join the finished run.
+// processHost applies a host's queued reports until the queue is empty. It removes each finished run from the queue
+// before waking the callers. Otherwise a caller's next report could receive the old run's result.
 func (s *reportQueue) processHost(ctx context.Context, host string, h *hostRuns) {
 	for r := h.current; r != nil; {
 		r.err = s.apply(ctx, host, r.reported, r.durable)

@@ -54,8 +54,8 @@ func TestRunsOfOneHostAreCoalesced(t *testing.T) {
 	})
 }
 
-// A repeated report gets the result of the running one within the budget, instead of queuing behind a run that may take
-// minutes.
+// A report that equals the running report shares its result and is answered within the reply budget. Queuing the
+// duplicate could delay it by minutes.
 func TestEqualReportJoinsRun(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -80,7 +80,8 @@ func TestEqualReportJoinsRun(t *testing.T) {
 		if carried != 1 {
 			t.Errorf("%d runs of one report", carried)
 		}
-		// A different report gets its own run, and the first report cannot join the old run after it.
+		// A different report is applied separately. If the first report is then repeated, it must not share the result
+		// of its original run.
 		answers := make(chan error, 2)
 		go func() { answers <- s.submit(t.Context(), "h", report(2), budget) }()
 		wait(time.Second)
@@ -99,7 +100,7 @@ func TestEqualReportJoinsRun(t *testing.T) {
 	})
 }
 
-// A report that arrives after the reply to an equal one gets its own run.
+// A report is applied again if it is repeated after the first reply.
 func TestFinishedRunIsNotJoined(t *testing.T) {
 	t.Parallel()
 	const reports = 20000
@@ -118,7 +119,7 @@ func TestFinishedRunIsNotJoined(t *testing.T) {
 	}
 }
 
-// A report does not wait for that of another host.
+// Reports of different hosts do not wait for each other.
 func TestHostsRunConcurrently(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -139,7 +140,8 @@ func TestHostsRunConcurrently(t *testing.T) {
 	})
 }
 
-// The reply comes when the run ends, or after the budget once the rows are durable.
+// The reply is sent when the report has been applied. It is sent earlier if the reply budget has elapsed and the rows
+// are safely stored.
 func TestReplyBudget(t *testing.T) {
 	t.Parallel()
 	const budget = 5 * time.Second

@@ -91,9 +91,11 @@ func visibleProject(ctx context.Context) *string {
 	return &caller.ProjectID
 }
 
-// arqApplyPatch applies binds and unbinds in order. The first error stops the remaining patches; as in Cyborg 17,
-// earlier binds continue and Nova is not notified. Programming runs after the reply, and Nova is notified of the whole
-// patch when it ends.
+// arqApplyPatch applies binds and unbinds in order. Programming runs after the reply. When programming ends, Nova is
+// notified of all binds in the patch.
+//
+// The first error stops the remaining patches. As in Cyborg 17, the earlier binds then continue, but Nova is not
+// notified.
 func (m *Manager) arqApplyPatch(ctx context.Context, a cyborgrpc.ARQApplyPatchArgs) error {
 	if err := m.checkPatchedExist(ctx, a.Patches); err != nil {
 		return err
@@ -138,7 +140,8 @@ func (m *Manager) arqApplyPatch(ctx context.Context, a cyborgrpc.ARQApplyPatchAr
 	return m.cfg.Notifier.Notify(ctx, events)
 }
 
-// checkPatchedExist fails if one of several patches names an ARQ that the caller cannot see, so that none is applied.
+// checkPatchedExist checks that the caller can see every ARQ in a call with several patches. If the check fails, no
+// patch is applied.
 func (m *Manager) checkPatchedExist(ctx context.Context, patches cyborgrpc.ARQPatches) error {
 	if len(patches) == 1 {
 		return nil

@@ -14,9 +14,12 @@ func (m *Manager) prepareReservation(ctx context.Context, r arq.Request) (hostCa
 	return nil, m.reserveDrive(ctx, r)
 }
 
-// reserveDrive reserves the whole inventory of an NVMe device at bind, so that it is not schedulable when its guest leaves.
-// It reads Placement before the row, and the row again after a conflict, so it never writes stale state. Losing the
-// claim on the deployable is not an error: the new holder read the row after the bind and writes the right inventory.
+// reserveDrive reserves the whole Placement inventory of an NVMe device during a bind. This keeps the device
+// unschedulable after its guest leaves.
+//
+// To avoid writing stale state, reserveDrive reads Placement first and the database row second. After a conflict it
+// rereads the row. It is not an error if another writer takes over the deployable: that writer has seen the bind and
+// writes the correct inventory.
 func (m *Manager) reserveDrive(ctx context.Context, r arq.Request) error {
 	_, host, err := m.cfg.Store.Device(ctx, r.Device.UUID)
 	if err != nil {

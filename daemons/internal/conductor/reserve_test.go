@@ -34,8 +34,8 @@ func (p *interrupted) Reserve(ctx context.Context, s reconcile.ProviderState) (i
 	return p.Placement.Reserve(ctx, s)
 }
 
-// Between the reads of an NVMe bind and its reservation, the request is deleted or a report claims the deployable.
-// Placement must end up matching the rows.
+// An NVMe bind is interrupted just before it writes its reservation: either the ARQ is deleted, or a report takes over
+// the deployable. Placement must end up matching the database.
 func TestReserveStopsAfterLosingClaim(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {

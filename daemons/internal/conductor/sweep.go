@@ -34,8 +34,8 @@ const (
 	stuckMargin = 30 * time.Second
 )
 
-// Run sweeps at the configured interval until ctx ends. It also resends the events that a previous conductor may have
-// lost, concurrently, because Nova may be slow. Several conductors may run at once.
+// Run sweeps at the configured interval until ctx ends. It also resends the Nova events that a previous conductor might
+// have lost. Resending runs alongside the sweeps, because Nova can be slow. Several conductors can call Run at once.
 func (m *Manager) Run(ctx context.Context) error {
 	var announcing sync.WaitGroup
 	defer announcing.Wait()

@@ -66,7 +66,7 @@ func (m *Manager) logOverdueErases(pending []store.OwedCleanup) {
 	}
 }
 
-// logAgentCap logs once that the RPC version cap makes the stored NVMe drives unusable.
+// logAgentCap logs that [upgrade_levels] agent is too low to use the stored NVMe drives. It logs this only once.
 func (m *Manager) logAgentCap(ctx context.Context) error {
 	if m.cfg.Agents.SupportsCleaning() || m.capLogged {
 		return nil

@@ -14,7 +14,8 @@ import (
 
 var uuidText = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}`)
 
-// call reconstructs a step's call: the method from its name, and the requests from its rows and error.
+// call reconstructs the RPC call of a recorded step. It infers the method from the step's name, and the ARQs from the
+// step's rows and error.
 func (f *flow) call(i int, before, after tables) vectorCall {
 	s := &f.steps[i]
 	if s.Rows != nil {
@@ -96,8 +97,8 @@ func (f *flow) arqReport(devices []vectorDevice) vectorCall {
 	}
 }
 
-// bindCall binds requests with the values that their rows have afterwards, or else with those of another row in the
-// flow.
+// bindCall reconstructs a recorded bind. It takes the arguments from the ARQs' rows after the bind. If those rows lack
+// them, it uses another row of the recording.
 func (f *flow) bindCall(i int, uuids []string, after tables) vectorCall {
 	valid := map[string]cyborgrpc.ARQFields{}
 	text := func(q map[string]any, column string) *string {

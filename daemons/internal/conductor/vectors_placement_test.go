@@ -93,8 +93,8 @@ var (
 	setupHandles    = regexp.MustCompile(`attach handle\(s\) allocated: \[(.*?)\](;|$)`)
 )
 
-// setup repeats the recorder's changes to Placement before a step. If a provider with allocations was deleted
-// successfully, the recorder must have removed them.
+// setup repeats the changes that the recording script made to Placement before a step. If a provider with allocations
+// was deleted successfully, the script must have removed the allocations first.
 func (s *vectorStep) setup(t *testing.T, h *memory.Handler) {
 	t.Helper()
 	text := ""

@@ -48,7 +48,7 @@ func (f *flow) rows(t *testing.T, i int) (before, after tables) {
 	return before, after
 }
 
-// unbound adds to before the requests that a step created itself before it bound them.
+// unbound handles a recorded step that both creates and binds ARQs. It adds those ARQs to the initial rows in "before".
 func (f *flow) unbound(before, after tables) {
 	const table = "extended_accelerator_requests"
 	for _, q := range after[table] {
@@ -116,7 +116,8 @@ func cloneRows(rows []map[string]any) (out []map[string]any) {
 	return out
 }
 
-// offers returns the deployables at a step, from this or a later step, or else inferred from handles and requests.
+// offers returns the deployables that exist at a recorded step. It takes them from that step or a later one. If none
+// were recorded, it infers them from the handles and ARQs.
 func (f *flow) offers(i int) (out []map[string]any) {
 	recorded := map[string]map[string]any{}
 	for j := range f.steps {

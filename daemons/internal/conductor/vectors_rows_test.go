@@ -160,8 +160,8 @@ func (ts tables) lines(before map[string]bool) (lines []string) {
 	return lines
 }
 
-// sameChoice renames the handles in got as if our binds had taken the same handles as Python Cyborg, and then the first
-// free ones. The choice among free handles is unspecified.
+// sameChoice renames the handles in got to make them comparable, because a bind can choose any free handle. Our binds
+// are given the handles that Python Cyborg chose. Any further binds are given the first free handles.
 func sameChoice(before, want, got tables) {
 	inUse := func(ts tables) map[string]bool {
 		taken := map[string]bool{}

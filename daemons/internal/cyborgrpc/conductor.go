@@ -16,13 +16,12 @@ const ConductorTopic = "cyborg-conductor"
 // ConductorVersion is the highest version of the conductor interface that this package supports.
 const ConductorVersion = upgradelevels.ConductorVersion
 
-// heartbeatTimeout is how long a watched call may go without a heartbeat before it is sent again. Only RPC 1.0 methods
-// are watched, because a Python conductor sends heartbeats forever for a method that it lacks.
+// heartbeatTimeout is how long a client waits for a heartbeat before it resends a call. Only RPC 1.0 methods are
+// watched for heartbeats, because a Python conductor sends heartbeats forever when it receives an unknown method.
 const heartbeatTimeout = 10 * time.Second
 
-// The conductor's version 1.0 methods. Idempotent methods are resent after a lost connection, and watched methods also
-// when heartbeats stop. The unwatched deletions are not resent just because the reply is slow, since the duplicate
-// could fail with "not found".
+// The conductor's version 1.0 methods. Idempotent methods are resent after a lost connection. Watched methods are also
+// resent when heartbeats stop. Some deletions are not watched, because a duplicate call could fail with "not found".
 var (
 	ReportData              = rpc.NewMethod[ReportDataArgs, rpc.Null]("report_data", "1.0").Idempotent().Watched(heartbeatTimeout)
 	DeviceProfileCreate     = rpc.NewMethod[DeviceProfileArgs, json.RawMessage]("device_profile_create", "1.0")

@@ -162,9 +162,9 @@ func (e *UnsupportedMethodError) Error() string {
 	return fmt.Sprintf("Object action %s failed because: %s", e.Method, e.Reason)
 }
 
-// Unsupported converts a dispatcher's undeclared-method or not-implemented error to *[UnsupportedMethodError] and
-// returns other errors unchanged. It ignores wrapped errors: those come from inside a method and do not mean that the
-// conductor needs an upgrade.
+// Unsupported converts a dispatcher's undeclared-method or not-implemented error to *[UnsupportedMethodError]. It
+// returns all other errors unchanged, including wrapped ones. A wrapped error comes from inside a method, so it does
+// not mean that the conductor needs an upgrade.
 func Unsupported(method string, err error) error {
 	switch err.(type) { //nolint:errorlint // wrapped errors must not match
 	case *ovo.UndeclaredMethodError, *ovo.NotImplementedError:

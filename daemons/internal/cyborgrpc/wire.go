@@ -68,7 +68,8 @@ func (w Wire) appendObject(dst []byte, o ovo.Object) ([]byte, error) {
 	return out, err
 }
 
-// Reply serializes result at the object versions used by received and its children.
+// Reply serializes result for a reply. It uses the same object versions as the request's object (received) and that
+// object's children.
 func (w Wire) Reply(received, result ovo.Object) (json.RawMessage, error) {
 	versions := ovo.Manifest{}
 	name, err := w.collectVersions(received, versions)

@@ -22,8 +22,9 @@ type allocationRepair struct {
 	warnings        []string
 }
 
-// planAllocation keeps the server's allocations on its host and on shared storage, drops those on other hosts, and adds
-// those that a restarting nova-compute has removed.
+// planAllocation computes the Placement allocations that a restored server should have. It keeps the allocations on the
+// server's host and on shared storage, and drops the allocations on other hosts. It also adds back allocations that
+// nova-compute removed during a restart.
 func planAllocation(have placement.Allocations, server nova.Server, tree reconcile.Tree, bound []arq.Request) (allocationRepair, error) {
 	devices, err := sumDeviceResources(bound)
 	if err != nil {
@@ -42,7 +43,7 @@ func planAllocation(have placement.Allocations, server nova.Server, tree reconci
 			want[provider] = resources
 		case len(resources) == 1 && resources["DISK_GB"] > 0:
 			want[provider], hasSharedDisk = resources, true
-		case resources["MEMORY_MB"] > 0: // the target node, whose amounts Nova has calculated
+		case resources["MEMORY_MB"] > 0: // this provider is the evacuation's target node; Nova calculated its amounts
 			node = maps.Clone(resources)
 		}
 	}

@@ -34,8 +34,8 @@ type Cloud struct {
 // novaTimeout leaves time to ask Placement when Nova hangs.
 const novaTimeout = 10 * time.Second
 
-// findInstance looks up an instance in Nova. The result is valid even with an error, which gives the cause of
-// [arq.NovaUnreachable].
+// findInstance looks up an instance in Nova. The result is valid even if an error is returned. The error only explains
+// why the result is [arq.NovaUnreachable].
 func (c Cloud) findInstance(ctx context.Context, id string) (arq.Instance, error) {
 	switch {
 	case c.Standalone:
@@ -67,7 +67,8 @@ func (c Cloud) findInstance(ctx context.Context, id string) (arq.Instance, error
 func nodeOf(s nova.Server) string { return cmp.Or(s.Node, s.Host) }
 
 // areOnHost reports whether all ARQs are bound on the given compute node. Renaming an agent changes the hostname of its
-// ARQs, so an ARQ also matches by its hostname at bind time, or if its provider is in the node's provider tree.
+// ARQs, so the current hostname is not the only test. An ARQ also matches if its hostname matched at bind time, or if
+// its provider is in the node's provider tree.
 func (c Cloud) areOnHost(ctx context.Context, bound []arq.Request, history []store.Assignment, node string) bool {
 	others := slices.DeleteFunc(slices.Clone(bound), func(q arq.Request) bool {
 		return strings.EqualFold(q.Hostname, node) ||

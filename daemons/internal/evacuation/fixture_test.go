@@ -52,7 +52,7 @@ func (n *fakeNova) LastEvacuation(context.Context, string) (nova.Evacuation, err
 	return n.evacuation, nil
 }
 
-// fixture has two hosts with one drive each, and a server that holds the drive of the source.
+// fixture has a source host and a target host with one drive each. A server holds the source host's drive.
 type fixture struct {
 	*testing.T
 	file           string
@@ -185,7 +185,7 @@ func (f *fixture) deleteARQs() {
 	}
 }
 
-// startEvacuation makes Nova's calls up to the spawn on the target.
+// startEvacuation simulates Nova's calls during an evacuation, up to the start of the guest on the target host.
 func (f *fixture) startEvacuation() {
 	f.nova.server.Task, f.nova.evacuation = "rebuilding", nova.Evacuation{Status: "pre-migrating", DestNode: target}
 	f.allocate(source, target)

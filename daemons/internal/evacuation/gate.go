@@ -27,8 +27,8 @@ type GateStore interface {
 	PruneAssignments(ctx context.Context, before time.Time) error
 }
 
-// Gate delays the erase of a drive until its last instance has left it. All exported fields are required. A Gate is
-// safe for concurrent use.
+// Gate delays the erase of a drive until the instance that last used the drive no longer needs it. All exported fields
+// are required. A Gate is safe for concurrent use.
 type Gate struct {
 	Store GateStore
 	Cloud Cloud
@@ -62,8 +62,8 @@ func (r ruling) reason(device string) string {
 	return text
 }
 
-// Check returns nil if an erase of the device may begin or has begun. Otherwise it returns a *[cyborg.CleanupError]
-// with the reason, and [Gate.Run] notifies the agent when the wait is over.
+// Check returns nil if the device's erase is allowed or has already begun. Otherwise it returns a
+// *[cyborg.CleanupError] with the reason. [Gate.Run] then notifies the agent as soon as the erase is allowed.
 func (g *Gate) Check(ctx context.Context, device string) error {
 	c, err := g.Store.EraseCandidate(ctx, device)
 	if err != nil || c.State == nvme.Cleaning {
@@ -102,7 +102,8 @@ func (g *Gate) decide(ctx context.Context, c store.EraseCandidate) (ruling, erro
 	if c.Allowed {
 		return ruling{decision: arq.EraseNow}, nil
 	}
-	// Any consumer blocks the erase: an older conductor may have bound the drive without a record.
+	// Any Placement allocation of the drive blocks the erase, because an older conductor might have bound the drive
+	// without recording the instance.
 	for _, provider := range c.Providers {
 		bounded, cancel := context.WithTimeout(ctx, evidenceTimeout)
 		consumers, err := g.Cloud.Placement.ProviderAllocations(bounded, provider)
@@ -126,8 +127,8 @@ func (g *Gate) decide(ctx context.Context, c store.EraseCandidate) (ruling, erro
 	return ruling{decision: arq.EraseNow}, nil
 }
 
-// decideForHolder decides whether the last instance of a drive has left it, once Placement has no allocation for the
-// drive.
+// decideForHolder decides whether a drive's last instance has given up the drive. It is called only when Placement has
+// no allocation for the drive.
 func (g *Gate) decideForHolder(ctx context.Context, holder store.Assignment) (r ruling, err error) {
 	ctx, cancel := context.WithTimeout(ctx, evidenceTimeout)
 	defer cancel()
@@ -146,8 +147,8 @@ func (g *Gate) decideForHolder(ctx context.Context, holder store.Assignment) (r 
 	return r, err
 }
 
-// hasNewerRequests reports whether the holder's instance has replaced the drive with ARQs on the given node. ARQs that
-// it held together with the drive do not count: they remain when a deletion is interrupted.
+// hasNewerRequests reports whether the drive's last instance has since received new ARQs on the given node. ARQs from
+// the same period as the drive are ignored, because an interrupted deletion can leave them behind.
 func (g *Gate) hasNewerRequests(ctx context.Context, holder store.Assignment, node string) (bool, error) {
 	requests, err := g.Store.Requests(ctx, store.RequestFilter{Instance: holder.InstanceUUID})
 	bound := filterBound(requests)
@@ -169,9 +170,12 @@ func (g *Gate) hasNewerRequests(ctx context.Context, holder store.Assignment, no
 	return err == nil && !strings.EqualFold(holder.Hostname, node) && !hasProvider(tree, holder.ProviderUUID), nil
 }
 
-// isAllocatedWithout reports whether Placement allocates the devices of all bound ARQs to the instance, but not its
-// former drive. Nova drops all allocations on a host at once, so this proves that the instance was scheduled again. The
-// check tells old ARQs from new ones when the assignment history cannot, for example without the extension tables.
+// isAllocatedWithout reports whether the instance's Placement allocation includes the devices of all its bound ARQs but
+// excludes its former drive. Nova drops all allocations on a host at once, so such an allocation proves that the
+// instance was scheduled again.
+//
+// This check is a fallback for when the assignment history cannot distinguish old ARQs from new ones, for example
+// without the extension tables.
 func (g *Gate) isAllocatedWithout(ctx context.Context, holder store.Assignment, bound []arq.Request) bool {
 	allocations, err := g.Cloud.Placement.Allocations(ctx, holder.InstanceUUID)
 	isMissing := func(q arq.Request) bool { return !allocations.Has(q.DeviceRPUUID) }

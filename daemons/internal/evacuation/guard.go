@@ -18,8 +18,9 @@ type GuardStore interface {
 	HasExtensions(ctx context.Context) (bool, error)
 }
 
-// Guard checks that the ARQs of an instance are on the host that the instance is on or moving to. It caches nothing,
-// because an evacuation can fail at any moment. A healthy instance costs one request to Nova.
+// Guard checks that an instance's ARQs are bound on the right host: the instance's current host, or the destination of
+// a move. It caches nothing, because an evacuation can fail at any moment. Checking a healthy instance takes one
+// request to Nova.
 type Guard struct {
 	Store GuardStore
 	Cloud Cloud
@@ -72,9 +73,9 @@ func (g Guard) Check(ctx context.Context, instance string, requests []arq.Reques
 	return decision, fmt.Errorf("locate instance %s: %w", instance, errors.Join(novaErr, placementErr))
 }
 
-// isEvacuating reports whether a server that is being rebuilt is being evacuated to the host of its ARQs. If Nova
-// denies access to its records, the Placement allocation is used instead: Nova removes it from the target when an
-// evacuation fails.
+// isEvacuating reports whether a server's current rebuild is an evacuation to the host of its ARQs. If Nova denies
+// access to its records, isEvacuating checks Placement instead. That works because Nova removes the target host's
+// allocation when an evacuation fails.
 func (g Guard) isEvacuating(ctx context.Context, instance string, bound []arq.Request) (bool, error) {
 	inPlace, actionsErr := g.Cloud.Nova.IsRebuiltInPlace(ctx, instance)
 	last, recordErr := g.Cloud.Nova.LastEvacuation(ctx, instance)

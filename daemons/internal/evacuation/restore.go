@@ -14,7 +14,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
 
-// Restorer rebinds a server to the devices that it last held on its current host, as reported by Nova.
+// Restorer rebinds a server to the devices that it last held on its current host. Nova determines the current host.
 type Restorer struct {
 	Store *store.Store
 	Cloud Cloud
@@ -28,8 +28,9 @@ type Result struct {
 	Warnings           []string
 }
 
-// Restore repairs the server's allocation and then its ARQs, so that the scheduler cannot give a device away in
-// between. Running it again completes an interrupted run. The caller creates and removes mediated devices.
+// Restore repairs the server's allocation first and its ARQs second. This order keeps the scheduler from giving a
+// device to another server. If Restore is interrupted, calling it again completes the work. The caller must create and
+// remove any mediated devices.
 func (r Restorer) Restore(ctx context.Context, instance string, audit store.AuditEntry, dryRun bool) (out Result, err error) {
 	server, warnings, err := r.readIdleServer(ctx, instance)
 	if err != nil {

@@ -30,9 +30,11 @@ const (
 	historyRetention = 30 * 24 * time.Hour
 )
 
-// Run polls the waiting drives, finds those that a Python API has released, and maintains the assignment history until
-// ctx ends. The list of waiting drives need not survive a restart: a starting conductor notifies the agents, which then
-// ask again.
+// Run does the gate's background work until ctx ends. It polls the drives whose erase is delayed, finds drives that a
+// Python API has released, and maintains the assignment history.
+//
+// The list of delayed drives is kept only in memory. After a restart the conductor notifies the agents, and they
+// request their erases again.
 func (g *Gate) Run(ctx context.Context) error {
 	var tasks sync.WaitGroup
 	repeat := func(interval time.Duration, name string, task func(context.Context) error) {
@@ -80,7 +82,8 @@ func (g *Gate) scheduleReleased(ctx context.Context, tasks *sync.WaitGroup) erro
 	return failed
 }
 
-// pollDrive checks a waiting drive again. The notification runs in tasks, so that a dead agent delays no other drive.
+// pollDrive rechecks a drive whose erase is delayed. It notifies the agent from a goroutine in tasks, so that a dead
+// agent does not delay other drives.
 func (g *Gate) pollDrive(ctx context.Context, device string, tasks *sync.WaitGroup) error {
 	c, err := g.Store.EraseCandidate(ctx, device)
 	_, isRefused := errors.AsType[*cyborg.CleanupError](err)

@@ -102,8 +102,8 @@ func TestCheckReportsSourcePositions(t *testing.T) {
 	}
 }
 
-// TestReplyRetry checks that the reply retry time is read from the option, its deprecated name or, with priority, the
-// transport_url query.
+// TestReplyRetry checks the three sources of the reply retry time: the option, its deprecated name, and the
+// transport_url query. The query takes precedence.
 func TestReplyRetry(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {

@@ -25,7 +25,8 @@ func (s *sweep) checkInstance(ctx context.Context, i *instance) error {
 	if err != nil {
 		return fmt.Errorf("read allocations of instance %s: %w", i.uuid, err)
 	}
-	// Nova deletes ARQs before allocations. Reading in the opposite order keeps an ordinary delete from looking like a leak.
+	// Nova deletes ARQs first and allocations second. Read them in the opposite order, so that a deletion in progress
+	// does not look like a leak.
 	bindings, err := s.cfg.Store.Bindings(ctx, store.BindingFilter{Instance: i.uuid})
 	if err != nil {
 		return err

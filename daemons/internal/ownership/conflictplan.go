@@ -12,7 +12,8 @@ type allocatedFunc func(provider, instance string) int
 
 func nothingAllocated(string, string) int { return 0 }
 
-// conflictPlan finds the free units of a host that new instances cannot use because they conflict with units in use.
+// conflictPlan finds a host's free units (attach handles) that conflict with units in use. New instances cannot use
+// such units.
 type conflictPlan struct {
 	usage     store.Usage
 	allocated allocatedFunc
@@ -21,8 +22,8 @@ type conflictPlan struct {
 	held      map[[2]string]int // number of units by provider and instance
 }
 
-// countConflicts returns the number of units to reserve by provider. It calls allocated only for units that can be in
-// conflict.
+// countConflicts returns the number of units to reserve on each provider. It calls the function "allocated" only for
+// units that could have a conflict.
 func countConflicts(usage store.Usage, allocated allocatedFunc) map[string]int {
 	p := conflictPlan{usage: usage, allocated: allocated, isHeld: map[int64]bool{}, held: map[[2]string]int{}}
 	p.findHolders()
@@ -46,8 +47,8 @@ func countConflicts(usage store.Usage, allocated allocatedFunc) map[string]int {
 	return counts
 }
 
-// findHolders adds the held units. A unit without an ARQ is still held while its former instance has the allocation,
-// because that guest may be running or be restored.
+// findHolders adds the units in use to the plan. A unit without an ARQ still counts as in use while Placement allocates
+// it to its former instance. That instance might still be running, or might be restored later.
 func (p *conflictPlan) findHolders() {
 	for _, u := range p.usage.Units {
 		if u.Held && u.IsFunction {
@@ -68,12 +69,13 @@ func (p *conflictPlan) findHolders() {
 func (p *conflictPlan) addHolder(u store.Unit, instance string) {
 	u.Use.Instance = instance
 	p.holders, p.isHeld[u.ID] = append(p.holders, u.Use), true
-	if u.Capacity > 1 { // the allocation of a single unit covers all its handles
+	if u.Capacity > 1 { // with a capacity of 1, one allocation covers all handles of the deployable
 		p.held[[2]string{u.Provider, instance}]++
 	}
 }
 
-// hasUnboundAllocation reports whether an instance is allocated more units of u's provider than it is known to hold.
+// hasUnboundAllocation reports whether an instance's allocation on u's provider exceeds the units that the instance is
+// known to hold there.
 func (p *conflictPlan) hasUnboundAllocation(u store.Unit, instance string) bool {
 	return instance != "" && p.allocated(u.Provider, instance) > p.held[[2]string{u.Provider, instance}]
 }

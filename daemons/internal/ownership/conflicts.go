@@ -31,8 +31,8 @@ func (t *Tracker) UpdateDeviceConflicts(ctx context.Context, device string) erro
 	return t.UpdateConflicts(ctx, host)
 }
 
-// settleHost updates a host's reservations repeatedly until a pass writes nothing. Repeating fixes a race: this
-// conductor may remove a reservation just after another conductor has bound a device and relied on that reservation.
+// settleHost updates a host's reservations repeatedly until an update changes nothing. The repetition fixes a race
+// between conductors: this conductor might remove a reservation that another conductor's new bind relies on.
 func (t *Tracker) settleHost(ctx context.Context, host string, cache *hostCache) error {
 	cache.settled = false
 	for pass := 0; pass < maxPasses && !cache.settled; pass++ {
@@ -50,7 +50,7 @@ func (t *Tracker) settleHost(ctx context.Context, host string, cache *hostCache)
 	return nil
 }
 
-// reserveConflicts updates each provider that has or needs an extra reservation (a withholding) once.
+// reserveConflicts makes one update of each provider that has or needs an extra reservation (a withholding).
 func (t *Tracker) reserveConflicts(ctx context.Context, v *hostView) (settled bool, err error) {
 	units := slices.CompactFunc(slices.Clone(v.usage.Units), func(a, b store.Unit) bool { return a.Provider == b.Provider })
 	units = slices.DeleteFunc(units, func(u store.Unit) bool { return v.conflicts[u.Provider]+v.usage.Withholdings[u.Provider].Units == 0 })
@@ -81,8 +81,8 @@ func (t *Tracker) reserveConflicts(ctx context.Context, v *hostView) (settled bo
 	return settled && err == nil, err
 }
 
-// updateConflicts updates the hosts whose stored reservations no longer match their conflicts. For the other hosts it
-// reads only the database, because Placement is checked after each of their reports.
+// updateConflicts updates the hosts whose stored reservations no longer match their device conflicts. It sends no
+// Placement requests for the other hosts, because Placement is checked whenever a host reports.
 func (s *sweep) updateConflicts(ctx context.Context) error {
 	hosts, err := s.cfg.Store.TopologyHosts(ctx)
 	rand.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })

@@ -8,9 +8,11 @@
 //   - reserves the units that conflict with held ones, until the holder's ARQ, allocation and cleanup are gone;
 //   - deletes an ARQ if Nova lists its instance as DELETED and the instance has no allocation.
 //
-// Placement cannot list the allocations of many consumers at once. A sweep finds suspects with three batched queries
-// instead (Nova's recently deleted servers, providers with more capacity than their ARQs leave, and projects with less
-// usage than their ARQs hold), and checks a fixed number of other instances in turn. Its cost does not grow with the
+// Placement cannot list the allocations of many consumers at once. A sweep therefore finds suspicious instances with
+// three batched queries. The first lists Nova's recently deleted servers. The second finds providers that show more
+// free capacity than they should. The third finds projects whose usage is lower than their ARQs imply.
+//
+// Each sweep also checks a fixed number of other instances in rotation. The cost of a sweep does not grow with the
 // number of healthy ARQs.
 //
 // All writes are conditional, so several conductors can sweep at the same time.

@@ -7,7 +7,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
 
-// hostCache avoids Placement requests for providers whose generation has not changed. Losing it only costs requests.
+// hostCache avoids Placement requests for providers whose generation has not changed. The cache is safe to discard.
 type hostCache struct {
 	lock      chan struct{} // guards the other fields
 	consumers map[string]consumers
@@ -15,7 +15,8 @@ type hostCache struct {
 	settled   bool // the last update succeeded
 }
 
-// consumers are a provider's allocations. While the generation stays the same, some may be deleted but none is added.
+// consumers holds a provider's cached allocations. Adding an allocation changes the provider's generation, but deleting
+// one might not.
 type consumers struct {
 	generation int
 	byInstance map[string]placement.Resources

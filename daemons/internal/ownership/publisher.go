@@ -7,8 +7,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
 
-// Publisher is a Placement client whose inventory writes include the reservation of conflicting units, so that a new,
-// cleaned or enabled device is not schedulable before [Tracker.UpdateConflicts] runs.
+// Publisher is a Placement client that reserves conflicting units as part of each inventory write. Otherwise a new,
+// cleaned or enabled device with a conflict would be schedulable until [Tracker.UpdateConflicts] runs.
 type Publisher struct {
 	*placement.Client
 	tracker *Tracker
@@ -27,7 +27,7 @@ func (p Publisher) Reserve(ctx context.Context, s reconcile.ProviderState) (int,
 	return p.Client.Reserve(ctx, p.prepareWrite(ctx, s))
 }
 
-// prepareWrite adds the conflicts to a write and to each of its retries.
+// prepareWrite makes an inventory write reserve the conflicting units. This also applies to retries of the write.
 func (p Publisher) prepareWrite(ctx context.Context, s reconcile.ProviderState) reconcile.ProviderState {
 	first := p.addConflicts(ctx, s)
 	first.Refresh = func(ctx context.Context) (next reconcile.ProviderState, err error) {
@@ -42,7 +42,8 @@ func (p Publisher) prepareWrite(ctx context.Context, s reconcile.ProviderState) 
 	return first
 }
 
-// addConflicts returns s unchanged after a failure, because the store refuses conflicting binds anyway.
+// addConflicts adds the conflicting units to the reservation in s. On failure it returns s unchanged. That is safe,
+// because the store refuses conflicting binds anyway.
 func (p Publisher) addConflicts(ctx context.Context, s reconcile.ProviderState) reconcile.ProviderState {
 	if s.Reserved >= s.Total {
 		return s
@@ -63,7 +64,8 @@ func (p Publisher) addConflicts(ctx context.Context, s reconcile.ProviderState) 
 	return s
 }
 
-// raiseReservation stores the withholding before it changes s. Otherwise the units would count as reserved by hand.
+// raiseReservation increases the reservation in s. It first records the extra units in the database, so that they are
+// not mistaken for an operator's manual reservation.
 func (p Publisher) raiseReservation(ctx context.Context, s *reconcile.ProviderState, device string, v *hostView) error {
 	have, err := p.Reservation(ctx, s.UUID, s.Class)
 	if err != nil {
@@ -71,7 +73,7 @@ func (p Publisher) raiseReservation(ctx context.Context, s *reconcile.ProviderSt
 	}
 	if s.KeepReserved && have.Total == 0 {
 		if hasOtherClass, err := p.HasInventory(ctx, s.UUID); err != nil || hasOtherClass {
-			return err // the write carries the old class's reservation over
+			return err // the resource class is changing, and the write copies the old class's reservation
 		}
 	}
 	w, planned := v.usage.Withholdings[s.UUID], s.Reservation(have.Reserved)

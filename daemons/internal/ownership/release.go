@@ -15,7 +15,7 @@ const (
 	// listOverlap is how far consecutive listings of deleted servers overlap, to allow for clock skew, slow deletions
 	// and short cell outages.
 	listOverlap = 10 * time.Minute
-	// maxLookBack limits how far into the past the first listing after a start or an outage reaches.
+	// maxLookBack limits how far back Nova is asked for deleted servers. It matters after a restart or an outage.
 	maxLookBack = 24 * time.Hour
 )
 
@@ -64,8 +64,9 @@ func (s *sweep) logNovaStatus() {
 	s.novaFailing = s.novaErr != nil
 }
 
-// releaseInstance deletes the ARQs of a deleted instance. The store records the pending erase or mdev removal, and the
-// conductor's other sweeps send it to the host, so that an unreachable host does not delay further releases.
+// releaseInstance deletes the ARQs of a deleted instance. It does not call the compute host, because an unreachable
+// host would delay further releases. The store records any pending erase or mdev removal, and the conductor's other
+// sweeps contact the host.
 func (s *sweep) releaseInstance(ctx context.Context, i *instance) error {
 	for _, b := range i.bindings {
 		out, err := s.cfg.Store.DeleteOfInstance(ctx, b.UUID, b.Instance, nil)

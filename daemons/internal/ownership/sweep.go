@@ -12,7 +12,8 @@ import (
 	"github.com/go-cyborg/cyborg/internal/backoff"
 )
 
-// Limits of one sweep. A healthy deployment uses only maxProbes, maxProjects and maxRoutine, at one request each.
+// Limits of one sweep. In a healthy deployment only maxProbes, maxProjects and maxRoutine apply. Each item that they
+// count costs one request.
 const (
 	maxProbes    = 12  // capacity queries
 	maxProjects  = 20  // usage queries
@@ -31,7 +32,7 @@ const (
 // sweep is one call of [Tracker.Sweep].
 type sweep struct {
 	*Tracker
-	exposed      map[string]string // device UUID by provider, for providers with a bound unit that is schedulable
+	exposed      map[string]string // providers that show a bound unit as free, mapped to their device UUID
 	conflicts    map[string]int    // units in conflict with held ones, by provider
 	checked      map[*instance]bool
 	novaFailures int // number of consecutive failures
@@ -99,8 +100,8 @@ func (t *Tracker) knownOrphans() (orphans []store.Binding) {
 	return orphans
 }
 
-// pickInstances takes up to limit matching instances that this sweep has not taken yet, least recently checked first.
-// Ties are in random map order, so that conductors start with different instances.
+// pickInstances selects up to limit matching instances, least recently checked first. It skips instances that this
+// sweep has already selected. Ties are broken randomly, so that different conductors start with different instances.
 func (s *sweep) pickInstances(limit int, match func(*instance) bool) []*instance {
 	picked := slices.DeleteFunc(slices.Collect(maps.Values(s.instances)), func(i *instance) bool { return s.checked[i] || !match(i) })
 	slices.SortFunc(picked, func(a, b *instance) int { return a.checkedAt.Compare(b.checkedAt) })
@@ -124,8 +125,9 @@ func (s *sweep) checkRoutinely(ctx context.Context) error {
 	return forEach(ctx, picked, s.cfg.Interval/pacesPerInterval, s.checkInstance)
 }
 
-// forEach calls do for each item, after a pause, and returns the first error. It stops after maxFailures consecutive
-// failures, so that an outage costs few timeouts while one bad item does not block the others.
+// forEach calls do for each item, pausing before each call, and returns the first error. It continues after a failure,
+// so that one bad item does not block the others. It stops after maxFailures consecutive failures, to limit the time
+// lost in an outage.
 func forEach[T any](ctx context.Context, items []T, pause time.Duration, do func(context.Context, T) error) (first error) {
 	failures := 0
 	for _, item := range items {

@@ -93,7 +93,8 @@ func TestReleaseKeepsUnusableUnitReserved(t *testing.T) {
 	}
 }
 
-// The orphan is deleted and a second conductor sweeps in the middle of a sweep. This is tried before each HTTP request.
+// In the middle of a sweep, the orphaned ARQ is deleted and a second conductor runs its own sweep. The test tries this
+// interruption before each HTTP request.
 func TestOverlappingSweepsLeakNoReservation(t *testing.T) {
 	withCloud(t, func(c *cloud) {
 		c.report(1, 2)

@@ -56,7 +56,7 @@ type instance struct {
 	bindings  []store.Binding
 	orphans   map[string]bool // by ARQ UUID, as of the last check
 	checkedAt time.Time       // zero before the first check
-	suspected bool            // since the last check, a provider of its ARQs was found without an allocation for it
+	suspected bool            // one of the instance's ARQs was seen without an allocation since the last check
 	deleted   bool            // DeletedSince has returned the instance
 }
 
@@ -78,6 +78,6 @@ func (t *Tracker) Project(ctx context.Context, instance string) string {
 	return allocations.ProjectID
 }
 
-// settledBefore returns the time before which an ARQ must have been bound to count as an orphan. Call it before
-// reading allocations: a later bind may belong to an allocation that the response lacks.
+// settledBefore returns a cutoff time. Only ARQs bound before the cutoff can count as orphans. Call settledBefore
+// before reading allocations, because the response might lack the allocation of a later bind.
 func (t *Tracker) settledBefore() time.Time { return time.Now().Add(-t.cfg.Interval / 4) }

@@ -12,7 +12,8 @@ import (
 )
 
 // project tracks a project whose ARQs hold devices. The project's usage in Placement omits ARQs that are orphaned or
-// stored under the wrong project, so one usage request shows whether its instances must be checked individually.
+// stored under the wrong project. One usage request therefore shows whether the project's instances must be checked
+// individually.
 type project struct {
 	id         string
 	comparedAt time.Time
@@ -24,8 +25,9 @@ func (p *project) needsCheck(i *instance) bool {
 	return p != nil && p.shortfall > 0 && i.checkedAt.Before(p.grewAt)
 }
 
-// searchProjects compares the ARQs of some projects with their usage in Placement. Where the ARQs hold more, it checks
-// the project's instances. Projects with few unchecked instances go first, so that a large one does not delay them.
+// searchProjects compares the ARQs of some projects with their usage in Placement. If a project's ARQs hold more units
+// than Placement shows, searchProjects checks that project's instances. Projects with few unchecked instances go first,
+// so that a large project does not delay them.
 func (s *sweep) searchProjects(ctx context.Context) error {
 	if len(s.instances) <= maxRoutine {
 		return nil // the routine checks cover every instance

@@ -115,7 +115,7 @@ func (s *sweep) updateProvider(ctx context.Context, w store.Withholding) error {
 			orphans, err := s.findOrphans(ctx, w.Provider)
 			for _, b := range orphans {
 				if i := s.instances[b.Instance]; i != nil {
-					i.suspected = true // once its unit is reserved, findExposed no longer finds it
+					i.suspected = true // remember the instance, because findExposed cannot detect an orphan whose unit is reserved
 				}
 			}
 			return len(orphans) + v.conflicts[w.Provider], err
@@ -127,8 +127,8 @@ func (s *sweep) updateProvider(ctx context.Context, w store.Withholding) error {
 	})
 }
 
-// updateReservation reserves as many extra units of a provider as count returns. Reports keep the extra units, because
-// they treat them as reserved by an operator.
+// updateReservation reserves extra units of a provider. The function "count" returns their number. Agent reports
+// preserve the extra reservation, because it looks like an operator's.
 func (t *Tracker) updateReservation(ctx context.Context, w store.Withholding, count func() (int, error)) (wrote bool, err error) {
 	p, _, err := t.readRequired(ctx, w)
 	if err != nil {
@@ -138,7 +138,8 @@ func (t *Tracker) updateReservation(ctx context.Context, w store.Withholding, co
 	if err != nil || have.Total == 0 {
 		return false, err
 	}
-	// Everything that decides the write is read after the provider's generation, so a concurrent change causes a conflict.
+	// Read the provider's generation first and all other inputs afterwards. A concurrent change then makes the write
+	// fail with a conflict.
 	units, err := count()
 	if err != nil {
 		return false, err
@@ -161,7 +162,8 @@ func (t *Tracker) updateReservation(ctx context.Context, w store.Withholding, co
 	if w.Version, err = t.cfg.Store.SaveWithholding(ctx, w); err != nil {
 		return false, err
 	}
-	// Write even an unchanged value: the new generation stops the pending write of another conductor.
+	// Write the value even if it is unchanged. The write advances the provider's generation, which makes another
+	// conductor's pending write fail.
 	if err := t.cfg.Placement.SetReserved(ctx, have, reserved); err != nil {
 		return false, err
 	}

@@ -150,9 +150,9 @@ func requireFound(resource, id string) func(bool, error) error {
 // SetDeviceStatus enables a device or puts it into maintenance. A missing
 // device is an [*arq.NotFoundError].
 //
-// Enabling also withdraws the device's deployables, because Placement still has them fully reserved. The caller updates
-// Placement and publishes them with the returned claims; otherwise the next report does. A device in maintenance stays
-// published, because every report reserves it.
+// Enabling also unpublishes the device's deployables, because Placement still has them fully reserved. The caller
+// should update Placement and then pass the returned claims to [Store.Offer]. If the caller does not, the next report
+// publishes the deployables. A device in maintenance stays published, because every report reserves its inventory.
 func (s *Store) SetDeviceStatus(ctx context.Context, id, status string) (withdrawn []reconcile.Claim, err error) {
 	err = s.write(ctx, "SetDeviceStatus", func(t *tx) error {
 		withdrawn = nil
@@ -280,7 +280,7 @@ func (s *Store) CreateAttribute(ctx context.Context, a Attribute) (row Attribute
 	a.UUID = orDefault(a.UUID, uuid.NewString())
 	err = s.write(ctx, "CreateAttribute", func(t *tx) error {
 		row = Attribute{}
-		if t.maybeCommitted { // an unacknowledged commit may have stored it
+		if t.maybeCommitted { // an earlier attempt might have committed the attribute
 			_, err := t.selectOne(ctx, &row, selectAttributes+" WHERE a.uuid = ?", a.UUID)
 			if err != nil || row.DeployableID == a.DeployableID && row.Key == a.Key && row.Value == a.Value {
 				return err

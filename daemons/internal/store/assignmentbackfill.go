@@ -9,8 +9,9 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// BackfillAssignments records the bindings made by older or Python conductors, so that they survive a deletion by an
-// older or Python API. It also imports the drive holders that were recorded before the extension tables existed.
+// BackfillAssignments adds binds made by older or Python conductors to the assignment history. The history then
+// survives if an older or Python API deletes the ARQ. BackfillAssignments also imports the records of each drive's last
+// instance that predate the extension tables.
 func (s *Store) BackfillAssignments(ctx context.Context) error {
 	extended, err := s.HasExtensions(ctx)
 	if extended {

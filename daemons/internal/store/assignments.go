@@ -27,7 +27,7 @@ type Assignment struct {
 	BitstreamID  string `db:"bitstream_id"` // image that the deployable carried
 	// SetSize is the number of ARQs that the instance had on the host, including this one.
 	SetSize int `db:"set_size"`
-	// Erases counts the erases begun since the bind, except those that ended without touching the drive.
+	// Erases counts the erases begun since the bind. An erase that ended without touching the drive is not counted.
 	Erases int `db:"erases"`
 }
 
@@ -51,13 +51,14 @@ func assignmentTable() extensionTable {
 	}
 }
 
-// Describes reports whether a records the current binding of q.
+// Describes reports whether the assignment matches the current binding of q.
 func (a Assignment) Describes(q arq.Request) bool {
 	return q.Handle != nil && a.HandleUUID == q.Handle.UUID && a.ARQUUID == q.UUID && a.InstanceUUID == q.InstanceUUID
 }
 
-// LastSet returns the assignments that an instance last held together on a host, oldest first. The history is the
-// result of [Store.Assignments]. The result is shorter than its last element's SetSize if records are missing.
+// LastSet returns the assignments that an instance last held together on a host, oldest first. The history must come
+// from [Store.Assignments]. To detect missing records, compare the result's length with the SetSize of its last
+// element.
 func LastSet(history []Assignment, host string) []Assignment {
 	var set []Assignment
 	for _, a := range slices.Backward(history) {
@@ -137,8 +138,8 @@ func (t *tx) insertAssignment(ctx context.Context, a Assignment) error {
 	}})
 }
 
-// ensureAssignments records the binding of a locked ARQ that an older or Python conductor has bound. It records the
-// instance's other ARQs too, while their number is still known.
+// ensureAssignments records the assignment of a locked ARQ that an older or Python conductor has bound. It also records
+// the instance's other ARQs, because they cannot be counted once some are deleted.
 func (t *tx) ensureAssignments(ctx context.Context, q arq.Request) error {
 	if q.State != arq.Bound || q.InstanceUUID == "" {
 		return nil
@@ -189,8 +190,8 @@ func (t *tx) countErase(ctx context.Context, deviceUUID string, delta int) error
 	return err
 }
 
-// PruneAssignments deletes the assignments whose handle was bound again before the given time, unless their instance
-// still has an ARQ.
+// PruneAssignments deletes old assignments. An assignment is old if its handle was bound again before the given time.
+// Assignments of an instance that still has an ARQ are kept.
 func (s *Store) PruneAssignments(ctx context.Context, before time.Time) error {
 	return s.write(ctx, "PruneAssignments", func(t *tx) error {
 		if extended, err := t.hasExtensions(ctx); !extended {

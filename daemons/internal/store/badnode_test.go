@@ -126,7 +126,7 @@ func agreeable() (net.Conn, error) {
 // down, killed, and rolled back by group replication.
 var departures = []uint16{1047, 1290, 1053, 1927, 3101}
 
-// Callers see no error when all pooled sessions lead to a node that has left.
+// All pooled sessions lead to a node that has left the database cluster. Callers must see no error.
 func TestSessionsOfDepartedNodeAreReplaced(t *testing.T) {
 	t.Parallel()
 	for _, code := range departures {
@@ -172,7 +172,7 @@ func fillPool(t *testing.T, s *store.Store, n int) {
 	}
 }
 
-// TestSessionsOfDepartedNodeAreReplacedIntegration is the same with the rows of a real server.
+// TestSessionsOfDepartedNodeAreReplacedIntegration checks the replacement of unusable sessions against a real server.
 func TestSessionsOfDepartedNodeAreReplacedIntegration(t *testing.T) {
 	t.Parallel()
 	direct := freshDatabase(t, needs(t, "mysql"))

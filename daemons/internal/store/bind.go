@@ -75,7 +75,8 @@ func (s *Store) Begin(ctx context.Context, b arq.Bind) (arq.Request, error) {
 	return q, refused
 }
 
-// isBoundAs reports whether the request is already bound as b asks, as it is after an unacknowledged commit.
+// isBoundAs reports whether the request is already bound as b specifies. This happens when a transaction is retried
+// after an unacknowledged commit.
 func isBoundAs(q arq.Request, b arq.Bind) bool {
 	return (q.State == arq.Bound || q.State == arq.BindStarted) && isSameBind(q, b)
 }
@@ -228,10 +229,12 @@ func (t *tx) saveRequest(ctx context.Context, q *arq.Request, at time.Time) erro
 	return err
 }
 
-// allocateHandle takes a free handle of a deployable, or returns nil if there is none. It skips leased handles and handles
-// that a request references, because Python Cyborg clears in_use before it clears the reference. The handle is read
-// only after it is locked: an earlier read could miss a changed attach_info or a new lease.
-// If among is not empty, only those handles are considered.
+// allocateHandle takes a free handle of a deployable, or returns nil if there is none. If the list "among" is not
+// empty, only the handles in that list are considered.
+//
+// Leased handles are skipped. So are handles that a request references, because Python Cyborg clears in_use before it
+// clears the reference. The handle is read only after it is locked, because an earlier read could miss a changed
+// attach_info or a new lease.
 func (t *tx) allocateHandle(ctx context.Context, deployable int64, among []int64) (*arq.Handle, error) {
 	filter, args := "", []any{deployable}
 	if len(among) > 0 {

@@ -56,8 +56,9 @@ func (s *Store) Bindings(ctx context.Context, f BindingFilter) (bindings []Bindi
 // ErrRebound means that an ARQ no longer belongs to the instance that the caller checked.
 var ErrRebound = errors.New("the ARQ was bound or unbound in the meantime")
 
-// DeleteOfInstance is [Store.Release] with [arq.LeaveDelete], but returns [ErrRebound] unless the ARQ still names the
-// instance. An audit entry, if given, is stored in the same transaction and needs the extension tables.
+// DeleteOfInstance deletes an ARQ like [Store.Release] with [arq.LeaveDelete]. It returns [ErrRebound] if the ARQ no
+// longer belongs to the instance. An optional audit entry is stored in the same transaction, which requires the
+// extension tables.
 func (s *Store) DeleteOfInstance(ctx context.Context, id, instance string, audit *AuditEntry) (arq.Released, error) {
 	out, _, err := s.release(ctx, "DeleteOfInstance", id, arq.LeaveDelete, func(t *tx, q arq.Request) (bool, error) {
 		if q.InstanceUUID != instance {

@@ -20,9 +20,11 @@ const (
 )
 
 // stampClean marks the handles of a cleaned device as unused by setting updated_at to created_at. Older and Python
-// conductors bind a device without changing its state, but they change updated_at, which reveals the use. stampClean
-// also clears bitstream_id, because the cleaner may have removed the image. It skips NVMe drives, whose agent detects
-// use from their content.
+// conductors do not change the device's state when they bind it. They do change updated_at, so the timestamps reveal
+// that the device was used.
+//
+// stampClean also clears bitstream_id, because the cleaner might have removed the image. It skips NVMe drives, because
+// the agent detects use from a drive's content.
 func (t *tx) stampClean(ctx context.Context, device int64) error {
 	const ofDevice = "device_id IN (SELECT d.id FROM devices d WHERE d.id = ? AND " + hasCleaner + ")"
 	n, err := t.exec(ctx, "UPDATE attach_handles SET updated_at = COALESCE(created_at, updated_at)"+
@@ -46,8 +48,8 @@ func (t *tx) markDirtyIfUsed(ctx context.Context, device int64) (bool, error) {
 	return true, t.markPendingCleanup(ctx, device)
 }
 
-// applyCleanerChange updates the state of a locked device that gains a cleaner or is replaced by another card. A held
-// device cannot lose its cleaner.
+// applyCleanerChange updates the state of a locked device when cleanup is enabled for it, or when another card replaces
+// it. Cleanup cannot be disabled while the device is in use.
 func (t *tx) applyCleanerChange(ctx context.Context, before *reconcile.Device, steps []reconcile.Step) error {
 	had := arq.HasCleanerMark(value(before.StdBoardInfo))
 	for _, step := range steps {

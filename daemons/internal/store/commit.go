@@ -26,8 +26,8 @@ func (s *Store) Commit(ctx context.Context, p reconcile.DevicePlan) (reconcile.D
 		if err := p.Check(now); err != nil {
 			return err
 		}
-		// The device row is written in any case: Galera finds two conflicting
-		// transactions only by the rows that both of them wrote.
+		// Always write the device row. Galera detects a conflict between two transactions only if both write the same
+		// row.
 		if _, err := t.exec(ctx, "UPDATE devices SET updated_at = ? WHERE id = ?", t.now(), now.ID); err != nil {
 			return err
 		}
@@ -181,7 +181,7 @@ func (t *tx) setDeployable(ctx context.Context, d *reconcile.Device, id int64, c
 	return t.requireMatch(t.exec(ctx, "UPDATE deployables SET "+column+" = ? WHERE id = ?", v, id))
 }
 
-// advanceVersions gives changed deployables a new version, so that older plans cannot claim them.
+// advanceVersions gives changed deployables a new row version. This invalidates plans that were based on the old rows.
 func (t *tx) advanceVersions(ctx context.Context, d *reconcile.Device, ids []int64) error {
 	for _, id := range ids {
 		p := findDeployable(d, id)

@@ -36,17 +36,18 @@ type Config struct {
 	// PoolSize is the number of idle connections kept ([database]
 	// max_pool_size). Zero means 5.
 	PoolSize int
-	// Overflow is the number of connections allowed above PoolSize ([database] max_overflow). Zero means 50, negative
-	// none. The total is also capped at 10 or PoolSize, whichever is larger; further transactions wait.
+	// Overflow is the number of connections allowed above PoolSize ([database] max_overflow). Zero means 50, and a
+	// negative value means none. The total number of connections is also capped at 10 or PoolSize, whichever is larger.
+	// Further transactions wait for a connection.
 	Overflow int
 	// Unlimited removes the connection limit ([database] max_overflow = -1 or max_pool_size = 0).
 	Unlimited bool
-	// Recycle is the age at which a pooled connection is replaced ([database]
-	// connection_recycle_time). Zero means one hour, negative never.
+	// Recycle is the age at which a pooled connection is replaced ([database] connection_recycle_time). Zero means one
+	// hour, and a negative value means never.
 	Recycle time.Duration
 
-	// Attempts bounds how often the first connection is tried ([database]
-	// max_retries). Zero means 10, negative for ever.
+	// Attempts limits the attempts to make the first connection ([database] max_retries). Zero means 10, and a negative
+	// value means no limit.
 	Attempts int
 	// RetryInterval is the pause between those attempts ([database]
 	// retry_interval). Zero means 10 seconds.
@@ -65,9 +66,9 @@ type Config struct {
 type Point struct {
 	// Op is the name of the transaction: the Store method that runs it.
 	Op string
-	// Stage is the next action or, for StageCommitted, the completed one.
+	// Stage is the action about to run. StageCommitted is the exception: it follows the commit.
 	Stage Stage
-	// N counts the points of one attempt of the transaction from zero.
+	// N is the zero-based index of this point within the current attempt of the transaction.
 	N int
 	// SQL is the statement about to be sent; empty at the other stages.
 	SQL string

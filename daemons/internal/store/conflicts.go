@@ -8,8 +8,8 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// awaitsCleanup is true for a device d that may hold a guest's data. Its handles alone do not show that, because a
-// Python service frees them with the ARQ.
+// awaitsCleanup is the SQL condition that device d might hold a guest's data. Checking the device's handles is not
+// enough, because a Python service frees them when it deletes the ARQ.
 const awaitsCleanup = "(" + needsCleanup + " AND COALESCE(d.device_state, 'available') <> 'available')"
 
 // findCompatibleHandles locks the host against other binds and returns the free handles of a deployable that an
@@ -66,8 +66,8 @@ func (t *tx) lockRestoredHosts(ctx context.Context, r Restoration) (locked []str
 	return locked, nil
 }
 
-// checkRestoredConflicts refuses a restoration if one of its new ARQs has a conflict. It runs after all are bound, because
-// the instance's own drives block each other while they await cleanup.
+// checkRestoredConflicts refuses a restoration if one of the new ARQs has a device conflict. It must run after all the
+// ARQs are bound. Until then, the instance's own drives await cleanup and would block each other.
 func (t *tx) checkRestoredConflicts(ctx context.Context, r Restoration, hosts []string) error {
 	for _, host := range hosts {
 		usage, err := t.readUsage(ctx, host)
@@ -86,9 +86,11 @@ func (t *tx) checkRestoredConflicts(ctx context.Context, r Restoration, hosts []
 	return nil
 }
 
-// checkNoHeldRelative refuses to clean a function while a guest holds a conflicting one, such as its parent.
-// That happens when a device is first reported, or gains a cleaner, beside existing guests. A parent also waits for
-// the cleanup of its virtual functions, whose guests may outlive their ARQs.
+// checkNoHeldRelative refuses to clean a PCI function while a guest holds a conflicting function, such as its parent.
+// This can happen on a host with running guests, when a device is first reported or cleanup is first enabled for it.
+//
+// A parent function also waits until its virtual functions are cleaned, because their guests can keep running after the
+// ARQs are deleted.
 func (t *tx) checkNoHeldRelative(ctx context.Context, d lockedDrive) error {
 	var host string
 	if found, err := t.selectOne(ctx, &host, "SELECT d.hostname FROM devices d WHERE d.id = ? AND "+hasCleaner, d.ID); !found {

@@ -11,9 +11,9 @@ import (
 type Counts struct {
 	Requests map[arq.State]int
 	Devices  map[DeviceKind]int
-	// Retained counts the withdrawn devices that are kept because a guest holds them or an operator disabled them.
-	// Their host no longer reports them, or another card has their address. NVMe drives that are not clean are
-	// excluded, because they are always withdrawn.
+	// Retained counts the devices that are gone but still stored, because a guest holds them or an operator disabled
+	// them. A device is gone if its host no longer reports it or another card has its address. NVMe drives that are not
+	// clean are excluded, because they are unpublished even when present.
 	Retained int
 }
 

@@ -13,14 +13,15 @@ type Drive struct {
 	// Path is the control path, a PCI address as JSON; empty if there is none.
 	Path  string
 	State reconcile.DeviceState
-	// Since is the time when the holder got the drive or, without a holder, when the row last changed.
+	// Since is the time when the holder got the drive. If there is no holder, it is the time of the row's last change.
 	Since time.Time
 	// Request and Instance are the UUIDs of the ARQ that holds the drive and of its instance.
 	Request, Instance string
 	// Attempt identifies the erase in progress. Running is true while its lease has not expired.
 	Attempt string
 	Running bool
-	// WaitReason explains why the erase gate delays the erase. Instance is then the instance that it waits for.
+	// WaitReason explains why the conductor is delaying the erase. If it is set, Instance names the instance that
+	// blocks the erase.
 	WaitReason string
 }
 

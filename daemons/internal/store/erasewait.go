@@ -7,8 +7,8 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// eraseWaitTable has a row for each drive whose erase the gate has refused or an operator has allowed. The row applies
-// only while assignment_id is the drive's last assignment.
+// eraseWaitTable has a row for each drive whose erase was delayed by the conductor or explicitly allowed by an
+// operator. A row applies only while assignment_id is the drive's last assignment.
 func eraseWaitTable() extensionTable {
 	return extensionTable{
 		name: "go_cyborg_erase_waits",
@@ -24,8 +24,8 @@ func eraseWaitTable() extensionTable {
 type EraseCandidate struct {
 	Host  string
 	State nvme.State
-	// The remaining fields are set only in state pending_cleaning. They include the rows that other hosts have of
-	// the same drive.
+	// The remaining fields are set only in state pending_cleaning. If the same drive is also stored under other hosts,
+	// the fields cover those rows too.
 
 	Providers []string
 	Holders   []Assignment // last assignments whose data is still on the drive
@@ -113,8 +113,8 @@ func (s *Store) SetEraseWait(ctx context.Context, device, instance, reason strin
 	})
 }
 
-// AllowErase overrides the erase gate for a drive in state pending_cleaning, until the drive is clean or bound again.
-// It stores the audit entry in the same transaction.
+// AllowErase lets a drive in state pending_cleaning be erased even if the conductor would delay the erase. The override
+// lasts until the drive is clean or bound again. The audit entry is stored in the same transaction.
 func (s *Store) AllowErase(ctx context.Context, device string, audit AuditEntry) error {
 	return s.withLockedDrive(ctx, "AllowErase", device, "", func(t *tx, d lockedDrive) error {
 		if d.checkPending() != nil {

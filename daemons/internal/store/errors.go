@@ -196,13 +196,13 @@ func endsSession(err error) bool {
 		return false
 	}
 	if my, ok := errors.AsType[*mysql.MySQLError](err); ok && my.Number == rolledBackByPlugin {
-		return true // a conflict, or a node that is leaving its group: it rolls back everything
+		return true // possibly just a conflict, but a node that is leaving its group returns the same error
 	}
 	return isKind(err, Unavailable) || isKind(err, ReadOnly)
 }
 
-// wrapError converts a database error into an [*Error]. If ctx has ended it returns the context's error, which PostgreSQL's
-// driver would report as query_canceled.
+// wrapError converts a database error into an [*Error]. If ctx has ended, it returns the context's error instead,
+// because PostgreSQL's driver reports only query_canceled.
 func wrapError(ctx context.Context, op string, err error) error {
 	if err == nil {
 		return nil

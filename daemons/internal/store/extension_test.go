@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// dropExtensions drops the extension tables. Only a store that is opened afterwards notices.
+// dropExtensions drops the extension tables. Stores that are already open do not notice the change.
 func dropExtensions(t testing.TB, s *store.Store) {
 	t.Helper()
 	for _, name := range store.ExtensionTableNames() {

@@ -4,9 +4,9 @@ import (
 	"context"
 )
 
-// RemoveHalfMade deletes the devices of a host that have no control path and returns their UUIDs. A Python conductor
-// that crashes while creating a device leaves such a row, which no report can match. It returns [reconcile.ErrHeld] if
-// another row references one.
+// RemoveHalfMade deletes a host's devices that have no control path, and returns their UUIDs. A Python conductor leaves
+// such a device behind if it crashes while creating it. No report can match these devices. RemoveHalfMade returns
+// [reconcile.ErrHeld] if another row references one of them.
 func (s *Store) RemoveHalfMade(ctx context.Context, host string) (removed []string, err error) {
 	err = s.write(ctx, "RemoveHalfMade", func(t *tx) error {
 		removed = nil

@@ -13,8 +13,8 @@ type UnownedRequest struct {
 	Instance string `db:"instance_uuid"`
 }
 
-// UnownedRequests returns up to limit unowned requests with an id above after, in id order. It skips requests in
-// BindStarted, because changing their updated_at would make the running bind look superseded.
+// UnownedRequests returns up to limit ARQs that have no project, in id order, starting after the given id. It skips
+// ARQs in BindStarted, because changing their updated_at would make the running bind look superseded.
 func (s *Store) UnownedRequests(ctx context.Context, after int64, limit int) (rows []UnownedRequest, err error) {
 	err = s.read(ctx, "UnownedRequests", func(t *tx) error {
 		rows = nil

@@ -20,8 +20,8 @@ var ownIndexes = []ownIndex{
 	{"go_cyborg_deployables_rp_uuid", "deployables", "rp_uuid", 32},
 }
 
-// MissingIndexes returns the unindexed columns, as table.column, that every report or bind searches. [Store.Upgrade]
-// creates the indexes.
+// MissingIndexes returns the columns that lack an index although every report or bind searches them. Each has the form
+// table.column. [Store.Upgrade] creates the indexes.
 func (s *Store) MissingIndexes(ctx context.Context) (columns []string, err error) {
 	err = s.read(ctx, "MissingIndexes", func(t *tx) error {
 		missing, err := t.missingIndexes(ctx)

@@ -18,9 +18,11 @@ const (
 	insertHandle     = "uuid, deployable_id, cpid_id, in_use, attach_type, attach_info, created_at"
 )
 
-// Insert creates devices and their child rows, unpublished, in ten statements, and returns them with their ids. UUIDs
-// come from [reconcile.DeviceUUID], so a second conductor with the same report violates the unique constraint and gets
-// [reconcile.ErrStale]. A value that the database rejects gives a [*reconcile.FieldError].
+// Insert creates unpublished devices and their child rows, and returns them with their ids. It uses ten statements. A
+// value that the database rejects gives a [*reconcile.FieldError].
+//
+// The UUIDs are deterministic ([reconcile.DeviceUUID]). A second conductor that inserts the same devices therefore
+// violates the unique constraint and gets [reconcile.ErrStale].
 func (s *Store) Insert(ctx context.Context, host string, ds []reconcile.Device) ([]reconcile.Device, error) {
 	if len(ds) == 0 {
 		return nil, nil

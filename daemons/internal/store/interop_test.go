@@ -23,7 +23,7 @@ import (
 type peer struct {
 	*testing.T
 	root string // chroot directory
-	dir  string // inside it
+	dir  string // working directory inside the chroot
 }
 
 // newPeer skips the test when CYBORG_PEERS has no chroot with Cyborg.
@@ -194,7 +194,7 @@ func theirs(t *testing.T, p *peer, s *store.Store) {
 	}
 }
 
-// ours has Python Cyborg read and delete rows written by the store.
+// ours checks that Python Cyborg can read and delete rows written by the store.
 func ours(t *testing.T, p *peer, s *store.Store) {
 	t.Helper()
 	ctx := context.Background()

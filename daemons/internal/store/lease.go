@@ -102,7 +102,8 @@ func (t *tx) renewLease(ctx context.Context, attempt string) error {
 	return err
 }
 
-// RenewSteps renews the leases of the attempts in one statement and returns the attempts that have lost theirs.
+// RenewSteps renews the leases of the given attempts in one statement. It returns the attempts that no longer hold a
+// lease.
 func (s *Store) RenewSteps(ctx context.Context, attempts []string) (lost []string, err error) {
 	if len(attempts) == 0 {
 		return nil, nil
@@ -181,7 +182,8 @@ func (t *tx) lockLeasedHandles(ctx context.Context, attempt string) (ids []int64
 	return ids, err
 }
 
-// findProgrammingLease returns the UUID of a handle for which another attempt is programming the device.
+// findProgrammingLease checks whether another attempt is programming the device. If so, it returns the UUID of a handle
+// that the other attempt has leased.
 func (t *tx) findProgrammingLease(ctx context.Context, device int64, ownAttempt string) (handle string, found bool, err error) {
 	found, err = t.selectOne(ctx, &handle, "SELECT h.uuid FROM quota_usages u JOIN attach_handles h ON h.id = u.reserved"+
 		" JOIN deployables p ON p.id = h.deployable_id WHERE p.device_id = ? AND u.in_use = 1 AND u.resource = ? AND u.user_id <> ? ORDER BY u.id LIMIT 1",
@@ -206,8 +208,8 @@ func (t *tx) readDriveHandles(ctx context.Context, device int64) (handles []driv
 	return handles, err
 }
 
-// A drive holder is the last [Assignment] of an NVMe drive in a database without the extension tables. The erase gate
-// cannot work without it, so it is a row of quota_usages:
+// A drive holder records the last [Assignment] of an NVMe drive when the database has no extension tables. The
+// conductor needs this record to decide whether an erase is safe. It is stored as a row of quota_usages:
 //
 //	resource       holderResource
 //	project_id     UUID of the device

@@ -9,8 +9,8 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// BeginCleanup moves a device from pending_cleaning to cleaning and gives the attempt a lease. Calling it again
-// renews the lease; after [StepExpiry], another attempt may take it over.
+// BeginCleanup moves a device from pending_cleaning to cleaning and gives the erase attempt a lease. A repeated call
+// renews the lease. If the lease is not renewed within [StepExpiry], another attempt can take it over.
 //
 // It returns a *[cyborg.CleanupError] and changes nothing if an ARQ holds the device, the state is wrong, or the same
 // drive is allocated on another host. A missing device gives an [*arq.NotFoundError].
@@ -53,8 +53,8 @@ func (s *Store) BeginCleanup(ctx context.Context, device, attempt string) error 
 	})
 }
 
-// ReleaseCleanup returns a device that the attempt has not touched to pending_cleaning. It fails like
-// [Store.BeginCleanup], and also if the attempt does not hold the lease.
+// ReleaseCleanup moves a device back to pending_cleaning. Call it only if the erase attempt has not modified the
+// device. It returns the same errors as [Store.BeginCleanup], and also fails if the attempt does not hold the lease.
 func (s *Store) ReleaseCleanup(ctx context.Context, device, attempt string) error {
 	return s.withLockedDrive(ctx, "ReleaseCleanup", device, attempt, func(t *tx, d lockedDrive) error {
 		if d.State == nvme.PendingCleaning && d.Attempt == "" { // a repeated call
@@ -67,9 +67,11 @@ func (s *Store) ReleaseCleanup(ctx context.Context, device, attempt string) erro
 	})
 }
 
-// FinishCleanup records the outcome of an erase: available, which frees the handles, or error, which only an operator
-// can clear. An available device stays withdrawn until the next report lifts its reservation in Placement. The call is
-// idempotent until the device is bound again. It fails like [Store.ReleaseCleanup].
+// FinishCleanup records the outcome of an erase. The outcome "available" frees the handles, but the device stays
+// unpublished until the next report lifts its reservation in Placement. The outcome "error" remains until an operator
+// clears it.
+//
+// The call is idempotent until the device is bound again. It returns the same errors as [Store.ReleaseCleanup].
 func (s *Store) FinishCleanup(ctx context.Context, device, attempt string, outcome cyborg.DeviceState, reason string) error {
 	event := nvme.EventFail
 	if outcome == cyborg.Available {

@@ -133,7 +133,8 @@ type schemaState struct {
 	revision string
 }
 
-// hasUnversionedTables reports whether a database without a revision has tables other than those of an interrupted first migration.
+// hasUnversionedTables reports whether a database has tables but no revision. It ignores tables left by an interrupted
+// first migration.
 func (st schemaState) hasUnversionedTables() bool {
 	started := slices.Contains(st.tables, "alembic_version")
 	for _, name := range st.tables {

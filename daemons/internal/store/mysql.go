@@ -108,8 +108,9 @@ func (c initConnector) Connect(ctx context.Context) (driver.Conn, error) {
 	return conn, nil
 }
 
-// mysqlTLS follows PyMySQL: with a CA, the chain and the host name are verified, unless ssl_check_hostname=false skips
-// the name. Without a CA, the connection is encrypted but not verified.
+// mysqlTLS builds the TLS configuration as PyMySQL does. With a CA, the certificate chain and the host name are
+// verified. ssl_check_hostname=false skips the host name check. Without a CA, the connection is encrypted but not
+// verified.
 func mysqlTLS(u dbURL) (*tls.Config, error) {
 	ca, cert, key := u.take("ssl_ca"), u.take("ssl_cert"), u.take("ssl_key")
 	capath, cipher := u.take("ssl_capath"), u.take("ssl_cipher")

@@ -112,8 +112,8 @@ func (s *Store) UpdateAttachInfo(ctx context.Context, u cyborg.AttachInfoUpdate)
 	return &row, nil
 }
 
-// isAlreadyUpdated reports whether the handle is as expected but already has the new attach_info, as it does after an
-// unacknowledged commit.
+// isAlreadyUpdated reports whether the handle already has the new attach_info and otherwise matches the caller's
+// expectation. This happens after an unacknowledged commit.
 func isAlreadyUpdated(u cyborg.AttachInfoUpdate, now cyborg.HandleExpectation) bool {
 	u.Expected.AttachInfo = u.AttachInfo
 	return u.Expected == now

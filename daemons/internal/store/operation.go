@@ -21,8 +21,8 @@ var ErrStepLost = errors.New("the lease of the host operation was lost")
 // ErrLoaded reports that the device already has the requested image.
 var ErrLoaded = errors.New("the device already has the image")
 
-// DeviceBusyError reports that a device cannot be programmed because another programming is running or has an unknown
-// outcome.
+// DeviceBusyError reports that another programming operation blocks a device. That operation is still running, or its
+// outcome is unknown.
 type DeviceBusyError struct {
 	Device string // uuid
 	Handle string // UUID of the attach handle that the other programming has leased
@@ -50,10 +50,11 @@ func (s *Store) AskHost(ctx context.Context, attempt string) error {
 	return s.write(ctx, "AskHost", func(t *tx) error { return t.markHostCalled(ctx, attempt) })
 }
 
-// StartProgramming records that the FPGA of a started bind is about to be programmed. It clears bitstream_id until
-// [Store.Finish] or [Store.EndStep] records the image, so that a later bind repeats an interrupted programming. It
-// returns an [*arq.BadStateError] if the bind is no longer in progress, a [*DeviceBusyError] while the device is being
-// programmed, and [ErrLoaded] if no programming is needed.
+// StartProgramming records that a bind is about to program its FPGA. It clears bitstream_id until [Store.Finish] or
+// [Store.EndStep] records the new image. If programming is interrupted, a later bind therefore programs the FPGA again.
+//
+// It returns an [*arq.BadStateError] if the bind is no longer in progress, a [*DeviceBusyError] while the device is
+// being programmed, and [ErrLoaded] if no programming is needed.
 func (s *Store) StartProgramming(ctx context.Context, started arq.Request) error {
 	return s.write(ctx, "StartProgramming", func(t *tx) error {
 		q, err := t.lockRequestWithHandle(ctx, started.UUID)
@@ -130,7 +131,8 @@ func (s *Store) EndStep(ctx context.Context, attempt, bitstream string) error {
 	})
 }
 
-// freeUnreferenced frees a handle that no request references. If its device needs cleanup, it stays in use until then.
+// freeUnreferenced frees a handle if no request references it. If the device needs cleanup, the handle stays in use
+// until the device is clean.
 func (t *tx) freeUnreferenced(ctx context.Context, handle int64) error {
 	_, err := t.exec(ctx, "UPDATE attach_handles SET in_use = FALSE, updated_at = ? WHERE id = ? AND in_use = TRUE AND NOT EXISTS"+
 		" (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = attach_handles.id) AND NOT EXISTS"+

@@ -39,7 +39,7 @@ func OptionsOf(o Options) Config {
 	case c.Overflow == 0: // in Config, zero would select the default
 		c.Overflow = -1
 	}
-	if c.Attempts == 0 { // likewise
+	if c.Attempts == 0 { // in Config, zero would select the default
 		c.Attempts = 1
 	}
 	return c

@@ -7,8 +7,8 @@ import (
 	"github.com/jmoiron/sqlx"
 )
 
-// busyConnections limits the concurrent transactions of a Store, unless its pool is larger. More do not increase
-// throughput, and MariaDB allows only 151 connections in total by default.
+// busyConnections limits the concurrent transactions of a Store. A larger pool size overrides it. More connections do
+// not increase throughput, and MariaDB allows only 151 in total by default.
 const busyConnections = 10
 
 // maxConnections is the number of connections that may be open at once, each with one transaction; 0 means no limit.
@@ -19,9 +19,9 @@ func (c Config) maxConnections() int {
 	return min(max(busyConnections, c.PoolSize), c.PoolSize+c.Overflow)
 }
 
-// withConnection calls fn with a connection. If fn's error makes the connection unusable, it is discarded together with the
-// idle ones, which may lead to the same server. SQLite connections are never discarded, because that would destroy an
-// in-memory database.
+// withConnection calls fn with a connection. If fn's error shows that the connection is unusable, the connection is
+// discarded. Idle connections are discarded too, because they might lead to the same server. SQLite connections are
+// never discarded, because that would destroy an in-memory database.
 func (s *Store) withConnection(ctx context.Context, fn func(*sqlx.Conn) error) error {
 	conn, err := s.db.Connx(ctx)
 	if err != nil {

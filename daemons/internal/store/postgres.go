@@ -48,8 +48,8 @@ type postgresDriverConn interface {
 	driver.Validator
 }
 
-// postgresConn begins transactions under the caller's deadline: lib/pq watches
-// it only from the first statement on.
+// postgresConn applies the caller's deadline to the start of a transaction. lib/pq alone ignores the deadline until the
+// first statement.
 type postgresConn struct {
 	postgresDriverConn
 	dialer *cancelDialer
@@ -68,7 +68,8 @@ func (c postgresConnector) Driver() driver.Driver { return &pq.Driver{} }
 // cancelGrace is the time that a cancelled query gets to finish.
 const cancelGrace = 2 * time.Second
 
-// cancelDialer is the dialer of one connection. Once that is established, any further dial is a cancel request.
+// cancelDialer is the dialer of one connection. After the connection is established, lib/pq dials again only to cancel
+// a query.
 type cancelDialer struct {
 	mu          sync.Mutex
 	conn        net.Conn // the main connection, or the latest attempt to establish it

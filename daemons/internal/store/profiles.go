@@ -55,7 +55,7 @@ func (s *Store) CreateProfile(ctx context.Context, p Profile) (Profile, error) {
 	var row profileRow
 	err := s.write(ctx, "CreateProfile", func(t *tx) error {
 		row = profileRow{}
-		if t.maybeCommitted { // an unacknowledged commit may have stored it
+		if t.maybeCommitted { // an earlier attempt might have committed the profile
 			if done, err := t.selectOne(ctx, &row, selectProfiles+" WHERE uuid = ?", p.UUID); done || err != nil {
 				return err
 			}

@@ -7,9 +7,9 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// projectPinTable lists the pinned ARQs, whose project must not be changed to that of their instance. Other releases
-// delete and rebind ARQs without updating the table, so a row applies only while its ARQ has the same instance and
-// project.
+// projectPinTable lists the pinned ARQs. A pinned ARQ keeps its project even if its instance belongs to another
+// project. Other releases delete and rebind ARQs without updating this table. A row therefore applies only while the
+// ARQ's instance and project still match the row.
 func projectPinTable() extensionTable {
 	return extensionTable{
 		name: "go_cyborg_project_pins",

@@ -9,8 +9,9 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Withdraw unpublishes deployables and claims their rows by advancing updated_at. If any row differs from the version
-// in seen, it changes nothing and returns [reconcile.ErrStale].
+// Withdraw unpublishes deployables and advances their row version (updated_at). The new version gives the caller a
+// claim: the right to publish the deployable again. If any row's version differs from the one in "seen", Withdraw
+// changes nothing and returns [reconcile.ErrStale].
 func (s *Store) Withdraw(ctx context.Context, seen []reconcile.Version) ([]reconcile.Claim, error) {
 	if len(seen) == 0 {
 		return nil, nil
@@ -47,7 +48,7 @@ func (s *Store) Withdraw(ctx context.Context, seen []reconcile.Version) ([]recon
 	return claims, nil
 }
 
-// isWithdrawn reports whether an unacknowledged commit has already claimed the rows.
+// isWithdrawn reports whether an earlier, unacknowledged commit has already withdrawn the deployables.
 func (t *tx) isWithdrawn(ctx context.Context, part []reconcile.Version, at time.Time) bool {
 	mine := make([]reconcile.Version, len(part))
 	for i, v := range part {
@@ -92,8 +93,8 @@ func (s *Store) buildVersionCondition(vs []reconcile.Version) (where string, arg
 	return b.String(), args
 }
 
-// Offer publishes the deployables whose claims are still valid and returns the other claims. It does not change their
-// versions.
+// Offer publishes the claimed deployables without changing their row versions. It skips a deployable whose row has
+// changed since the claim was made, and returns the claims that it skipped.
 func (s *Store) Offer(ctx context.Context, claims []reconcile.Claim) (lost []reconcile.Claim, err error) {
 	if len(claims) == 0 {
 		return nil, nil
@@ -128,7 +129,8 @@ func (t *tx) publishClaims(ctx context.Context, claims []reconcile.Claim) (int64
 	return t.exec(ctx, "UPDATE deployables SET rp_uuid = CASE id"+set.String()+" END WHERE rp_uuid IS NULL AND ("+where+")", append(args, more...)...)
 }
 
-// findLostClaims returns the claims whose rows do not have the claimed provider and version.
+// findLostClaims returns the claims that are no longer valid, because the deployable's row has a different provider or
+// version.
 func (t *tx) findLostClaims(ctx context.Context, claims []reconcile.Claim) (lost []reconcile.Claim, err error) {
 	var rows []struct {
 		ID        int64      `db:"id"`

@@ -13,9 +13,9 @@ import (
 // Finish records the outcome of a bind's host operation; started is the result of [Store.Begin]. It returns an
 // [*arq.BadStateError] if that bind is no longer in progress, or if a successful operation has lost its lease.
 //
-// A failure frees the handle. After a timeout, the request keeps the handle until it is unbound, and the lease remains
-// until [Store.EndStep]. A bound NVMe device is published again, unless another writer has claimed its deployable; the
-// next report publishes it then.
+// A failure frees the handle. After a timeout, the handle stays in use until the request is unbound, and the lease
+// remains until [Store.EndStep]. After a successful bind, an NVMe device is published again. If another writer has
+// taken over its deployable, publishing is left to the next report.
 func (s *Store) Finish(ctx context.Context, started arq.Request, o arq.Outcome) (arq.Request, error) {
 	var q arq.Request
 	err := s.write(ctx, "Finish", func(t *tx) error {
@@ -98,9 +98,11 @@ func (e *supersededError) Error() string {
 
 func (e *supersededError) Unwrap() error { return &e.BadStateError }
 
-// Release unbinds or deletes a request. Its handle is freed, or stays in use until the NVMe device is erased
-// ([arq.Settle]) or, after a deletion, until the mediated device is removed. The removal gets a lease under the
-// [Attempt] of the old request; the caller performs it and calls [Store.EndStep]. An existing lease is kept.
+// Release unbinds or deletes a request and normally frees its handle. Any existing lease is kept.
+//
+// The handle of an NVMe device stays in use until the device is erased ([arq.Settle]). After a deletion, the handle of
+// a mediated device stays in use until that device is removed. Release creates a lease for the removal under the old
+// request's [Attempt]. The caller must remove the mediated device and then call [Store.EndStep].
 func (s *Store) Release(ctx context.Context, id string, how arq.Leave) (arq.Released, error) {
 	out, _, err := s.release(ctx, "Release", id, how, nil)
 	return out, err
@@ -132,14 +134,14 @@ func (s *Store) ReleaseToStep(ctx context.Context, id string, how arq.Leave) (re
 	return released, err
 }
 
-// release locks and releases a request. If the callback "may" is not nil and returns false, it changes nothing.
+// release locks and releases a request. The optional callback "may" can prevent the release by returning false.
 func (s *Store) release(ctx context.Context, op, id string, how arq.Leave, may func(*tx, arq.Request) (bool, error)) (out arq.Released, released bool, err error) {
 	err = s.write(ctx, op, func(t *tx) error {
 		released = true
 		q, err := t.lockRequestWithHandle(ctx, id)
 		if err != nil {
 			if missing := new(arq.NotFoundError); how == arq.LeaveDelete && t.maybeCommitted && errors.As(err, &missing) {
-				return nil // an unacknowledged commit deleted it
+				return nil // an earlier, unacknowledged commit deleted the request
 			}
 			return err
 		}
@@ -219,9 +221,11 @@ func (t *tx) releaseHandle(ctx context.Context, q *arq.Request, leave arq.Leave)
 	return how, t.freeHandle(ctx, q)
 }
 
-// freeHandle frees a request's handle unless another request references it: Python Cyborg can create such rows, and the other
-// guest may be running. An allocated NVMe device becomes available and is withdrawn, so that the next report lifts its
-// reservation in Placement.
+// freeHandle frees a request's handle. An allocated NVMe device becomes available and is unpublished, so that the next
+// report lifts its reservation in Placement.
+//
+// The handle is not freed if another request references it, because that request's guest might be running. Python
+// Cyborg can create such duplicate references.
 func (t *tx) freeHandle(ctx context.Context, q *arq.Request) error {
 	if q.Handle == nil {
 		return nil
@@ -241,8 +245,9 @@ func (t *tx) freeHandle(ctx context.Context, q *arq.Request) error {
 	return err
 }
 
-// markPendingCleanup blocks a device until it is erased: it sets pending_cleaning, marks the handles in use and withdraws the
-// deployables. The previous state need not be allocated. A device that is already in cleanup keeps its state.
+// markPendingCleanup blocks a device until it is erased. It sets the state pending_cleaning, marks the handles in use
+// and unpublishes the deployables. The device does not have to be in state "allocated". A device that is already in
+// cleanup keeps its state.
 func (t *tx) markPendingCleanup(ctx context.Context, device int64) error {
 	if _, err := t.exec(ctx, "UPDATE devices SET device_state = ?, updated_at = ? WHERE id = ?"+
 		" AND (device_state IS NULL OR device_state IN "+inServiceStates()+")", string(nvme.PendingCleaning), t.now(), device); err != nil {
@@ -256,8 +261,8 @@ func (t *tx) markPendingCleanup(ctx context.Context, device int64) error {
 	return err
 }
 
-// withdrawDevice withdraws all deployables of a device and advances their versions, which invalidates existing claims.
-// It returns new claims for those that were published.
+// withdrawDevice unpublishes all deployables of a device. It advances their row versions, so that earlier writers can
+// no longer publish them. For each deployable that was published, it returns a claim to pass to [Store.Offer].
 func (t *tx) withdrawDevice(ctx context.Context, device int64) (offered []reconcile.Claim, err error) {
 	var versions []struct {
 		ID        int64      `db:"id"`

@@ -65,7 +65,8 @@ func allReturned(t *testing.T, s *store.Store) {
 	}
 }
 
-// killAmongBinds kills the server at the 60th point of a stage and starts it again after a time.
+// killAmongBinds kills the server when the binds reach a transaction stage for the 60th time. It restarts the server
+// after a delay.
 func killAmongBinds(t *testing.T, server *ownServer, s *store.Store, fault *atomic.Pointer[func(store.Point)], stage store.Stage, away time.Duration) {
 	binds := raceBinds(t, s)
 	back := make(chan struct{})

@@ -15,7 +15,7 @@ import (
 // Restoration asks to bind an instance to devices that it held before.
 type Restoration struct {
 	InstanceUUID, ProjectID, Hostname string
-	// Devices are the former assignments to bind again. One that is still bound is left as it is.
+	// Devices are the former assignments to bind again. An assignment that is still bound is left unchanged.
 	Devices []Assignment
 	// Current lists the instance's ARQs as the caller read them. ARQs that match no entry of Devices are deleted.
 	Current []arq.Request
@@ -184,7 +184,8 @@ func (t *tx) reclaimDrive(ctx context.Context, a Assignment, h formerHandle) err
 	return t.clearEraseWait(ctx, d.UUID)
 }
 
-// reclaimHandle takes the former handle of a device that stores no data, or else another handle of its deployable.
+// reclaimHandle takes back an instance's former handle, for a device that stores no data. If that handle is
+// unavailable, it takes another handle of the same deployable.
 func (t *tx) reclaimHandle(ctx context.Context, a Assignment, former formerHandle) (int64, error) {
 	n, err := t.exec(ctx, "UPDATE attach_handles SET in_use = TRUE, updated_at = ? WHERE id = ? AND in_use = FALSE AND NOT EXISTS"+
 		" (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = attach_handles.id)", t.now(), former.ID)

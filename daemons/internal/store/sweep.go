@@ -35,9 +35,11 @@ type OwedCleanup struct {
 const hasNoRequest = "NOT EXISTS (SELECT 1 FROM deployables p JOIN attach_handles h ON h.deployable_id = p.id" +
 	" JOIN extended_accelerator_requests e ON e.attach_handle_id = h.id WHERE p.device_id = d.id)"
 
-// OwedCleanups returns the devices whose erase is pending or running. It also returns two kinds of devices that the
-// caller must pass to [Store.OweCleanup]: devices allocated before the given time whose ARQ a Python service has
-// deleted, and devices still marked available although an older conductor has bound them.
+// OwedCleanups returns the devices whose erase is pending or running.
+//
+// It also returns two kinds of devices that the caller must pass to [Store.OweCleanup]. The first kind was allocated
+// before the given time, and a Python service has since deleted its ARQ. The second kind was bound by an older
+// conductor but is still marked available.
 func (s *Store) OwedCleanups(ctx context.Context, before time.Time) (out []OwedCleanup, err error) {
 	err = s.read(ctx, "OwedCleanups", func(t *tx) error {
 		out = nil
@@ -90,8 +92,9 @@ type LeakedHandle struct {
 	Deployable string `db:"name"` // its provider's name
 }
 
-// LeakedHandles returns the non-NVMe handles that have been in use since before the given time without a request. A
-// Python service leaves them behind when it crashes between its two writes.
+// LeakedHandles returns the non-NVMe handles that are in use but have no request. It includes only handles that have
+// been in use since before the given time. A Python service leaks a handle if it crashes between writing the handle and
+// writing the request.
 func (s *Store) LeakedHandles(ctx context.Context, before time.Time) (out []LeakedHandle, err error) {
 	err = s.read(ctx, "LeakedHandles", func(t *tx) error {
 		out = nil

@@ -123,8 +123,9 @@ func (s *Store) RemoveTopology(ctx context.Context, host string) error {
 	})
 }
 
-// FindConflictCandidate returns the device and host of the named deployable. Both are empty if no handle of that host
-// has or had a holder, which spares a new host the cost of [Store.Usage] for each deployable.
+// FindConflictCandidate returns the device and host of the named deployable. Both results are empty if none of the
+// host's handles has a current or former holder. On a new host, the caller can thus skip calling [Store.Usage] for each
+// deployable.
 func (s *Store) FindConflictCandidate(ctx context.Context, deployable string) (device, host string, err error) {
 	var row struct {
 		Device string `db:"uuid"`

@@ -64,7 +64,8 @@ func (t *tx) checkNoAllocatedTwin(ctx context.Context, d lockedDrive) error {
 		with[0].UUID, with[0].Host))
 }
 
-// markTwinsDirty marks the available twins of a newly bound device dirty, so that they are erased before reuse.
+// markTwinsDirty is called for a newly bound drive. If other hosts list the same drive as available, it marks their
+// rows dirty, so that the drive is erased before reuse.
 func (t *tx) markTwinsDirty(ctx context.Context, device int64) error {
 	free, err := t.findTwins(ctx, device, nvme.Available)
 	if err != nil {
@@ -79,7 +80,8 @@ func (t *tx) markTwinsDirty(ctx context.Context, device int64) error {
 	return nil
 }
 
-// countTwinErases records that an erase of d also destroys the data of its twins, so that they cannot be restored.
+// countTwinErases records an erase of d in other hosts' rows for the same drive. This prevents restoring the erased
+// drive to a former instance through those rows.
 func (t *tx) countTwinErases(ctx context.Context, d lockedDrive) error {
 	pending, err := t.findTwins(ctx, d.ID, nvme.PendingCleaning)
 	if err != nil {

@@ -14,8 +14,9 @@ import (
 
 // Limits for retrying a transaction.
 const (
-	// maxAttempts is counted separately for conflicts and for lost connections. After a server restart, all clients
-	// reconnect at once and conflict, so the outage must not have used up their retries.
+	// maxAttempts applies separately to conflicts and to lost connections. After a server restart, all clients
+	// reconnect at once and their transactions conflict. Separate counts ensure that retries are left for those
+	// conflicts.
 	maxAttempts = 8
 	firstPause  = 5 * time.Millisecond
 	maxPause    = 250 * time.Millisecond

@@ -16,7 +16,8 @@ type MetadataHandle struct {
 	Keys []string `db:"-"`
 }
 
-// hasMetadata preselects the attach handles h that may have a metadata key. Only parsing attach_info can confirm it.
+// hasMetadata is the SQL condition that attach handle h might have a metadata key. The caller must parse attach_info to
+// be sure.
 const hasMetadata = "(h.attach_info LIKE '%managed%' OR h.attach_info LIKE '%stateful%' OR h.attach_info LIKE '%numa_node%')"
 
 // MetadataHandles returns the attach handles whose attach_info has managed, stateful or numa_node, in id order.

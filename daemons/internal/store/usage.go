@@ -19,11 +19,12 @@ type Unit struct {
 	Capacity     int    `db:"num_accelerators"` // number of accelerators of the handle's deployable
 	Provider     string `db:"provider"`
 	Device       string `db:"device_uuid"`
-	// Held means that the handle is bound or awaits cleanup. ARQ and Instance are empty in the second case.
+	// Held means that the handle is bound or awaits cleanup. ARQ and Instance are empty while the handle awaits
+	// cleanup.
 	Held     bool   `db:"held"`
 	ARQ      string `db:"arq_uuid"`
 	Instance string `db:"instance_uuid"`
-	// IsFunction means that the handle names a PCI function, so that Use is valid.
+	// IsFunction is true if the handle identifies a PCI function. The Use field is valid only in that case.
 	IsFunction bool    `db:"-"`
 	Use        pci.Use `db:"-"`
 }
@@ -32,7 +33,8 @@ type Unit struct {
 type Usage struct {
 	Topology pci.Topology
 	Units    []Unit // ordered by deployable
-	// Former lists the instances that have held a free handle, in lower case, by handle UUID.
+	// Former maps the UUID of a free handle to the instances that previously held it. The instance UUIDs are in lower
+	// case.
 	Former       map[string][]string
 	Withholdings map[string]Withholding // by provider
 }

@@ -19,7 +19,8 @@ func TellOfCleanup(ctx context.Context, agents Agents, host string, d arq.Device
 	})
 }
 
-// Clean calls [TellOfCleanup] if [upgrade_levels] agent allows it, even after ctx has ended. It logs failures.
+// Clean notifies the host's agent that a device needs an erase, and logs any failure. Canceling ctx does not stop the
+// notification. Clean does nothing if the RPC version in [upgrade_levels] agent is too low.
 func (l *Leaver) Clean(ctx context.Context, host string, d arq.Device) {
 	if !l.Agents.SupportsCleaning() {
 		return

@@ -42,8 +42,8 @@ func (l *Leaver) log() *slog.Logger {
 // agentTimeout is the timeout of a call to an agent.
 const agentTimeout = 10 * time.Second
 
-// Delete deletes requests in order and runs their host operations concurrently. It stops at the first database error. A
-// request that is already gone and a failed host operation are not errors.
+// Delete deletes requests in order and runs their host operations concurrently. It stops at the first database error.
+// Delete returns no error if a request is already gone or if a host operation fails.
 func (l *Leaver) Delete(ctx context.Context, requests ...arq.Request) error {
 	return l.delete(ctx, requests, func(id string) (arq.Released, error) { return l.Store.Release(ctx, id, arq.LeaveDelete) })
 }
@@ -105,7 +105,8 @@ func Ask(ctx context.Context, undo Undo, host string, h arq.Handle) error {
 	return undo(ctx, host, h)
 }
 
-// TakeBack takes over an expired lease and rolls its operation back, unless another process has taken it over.
+// TakeBack takes over the expired lease of a host operation and rolls the operation back. It does nothing if another
+// process took the lease first.
 func (l *Leaver) TakeBack(ctx context.Context, s store.Step, undo Undo) error {
 	by := uuid.NewString()
 	taken, err := l.Store.TakeStep(ctx, s.Attempt, by)

@@ -63,7 +63,7 @@ func (a *Authenticator) Authenticate(r *http.Request) (api.Caller, error) {
 	if token == "" {
 		return api.Caller{}, api.ErrUnauthorized
 	}
-	// A service may use an expired user token, because its work can outlast the token.
+	// A service may use an expired user token, because the service's work can outlast the token.
 	user, err := a.tokens.lookup(r.Context(), token, byService)
 	if err != nil {
 		return api.Caller{}, err

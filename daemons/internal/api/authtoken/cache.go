@@ -44,8 +44,8 @@ func (c *cache[T]) put(k key, value T, until time.Time) {
 // evictionSample is the number of entries examined per eviction.
 const evictionSample = 16
 
-// evict samples a few entries and removes those that have expired, or else the one that expires first. A full scan
-// would block readers for too long.
+// evict samples a few entries and removes the expired ones. If none has expired, it removes the sampled entry that
+// expires first. A full scan would block readers for too long.
 func (c *cache[T]) evict() {
 	var first key
 	var until time.Time

@@ -20,7 +20,8 @@ type Options struct {
 	Keystone keystone.Options
 	// ServiceRoles lists the accepted roles; a service token must have at least one.
 	ServiceRoles []string
-	// AnyServiceToken ignores a service token that has none of ServiceRoles, instead of rejecting the request.
+	// AnyServiceToken controls service tokens that have none of ServiceRoles. If true, such a token is ignored. If
+	// false, the request is rejected.
 	AnyServiceToken bool
 	// ServiceType is the name of this service in the access rules of application credentials; empty means "accelerator".
 	ServiceType string

@@ -67,8 +67,8 @@ func (r *records) take() string {
 	return text
 }
 
-// TestOutage checks that cached tokens keep working, that others fail without ErrUnauthorized, and that the start and
-// end of the outage are each logged once.
+// TestOutage simulates a Keystone outage. Cached tokens must keep working. Uncached tokens must fail with an error
+// other than ErrUnauthorized. The start and the end of the outage must each be logged once.
 func TestOutage(t *testing.T) {
 	t.Parallel()
 	broken := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }

@@ -82,7 +82,7 @@ func (t *tokenCache) storeResult(k key, h *tokenInfo, err error, expired bool) {
 	}
 }
 
-// key is a hash of a token and of whether expiry is allowed.
+// key is a cache key. It is a hash of the token and of the flag that allows expired tokens.
 type key [sha256.Size]byte
 
 func keyOf(token string, expired bool) key {

@@ -69,8 +69,8 @@ func TestTokenCacheExpiry(t *testing.T) {
 	}
 }
 
-// TestAllowExpiredIsCachedSeparately checks that an expired token accepted from a service is still rejected from its
-// user.
+// TestAllowExpiredIsCachedSeparately checks that a user cannot use an expired token, even after a service has
+// successfully presented the same token.
 func TestAllowExpiredIsCachedSeparately(t *testing.T) {
 	t.Parallel()
 	a := &countingValidator{ends: time.Now().Add(-time.Minute)}

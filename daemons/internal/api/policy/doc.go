@@ -8,8 +8,8 @@
 //	e, err := policy.New(policy.Defaults(), overrides, policy.Config{EnforceScope: true})
 //	err = e.Authorize("cyborg:arq:create", target, credentials)
 //
-// As in oslo.policy, a rule that is not overridden also passes if its deprecated predecessor passes, unless
-// EnforceNewDefaults is set.
+// As in oslo.policy, a default rule also passes if its deprecated predecessor passes. Overriding the rule or setting
+// EnforceNewDefaults disables the predecessor.
 //
 // The package does no I/O; http: and https: checks are unsupported and fail closed. An Enforcer is safe for concurrent
 // use. The behavior follows the oslo.policy shipped with Cyborg 17.0.0.

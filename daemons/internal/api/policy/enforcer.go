@@ -14,8 +14,8 @@ type Rule struct {
 	Name string
 	// Check is the rule's text.
 	Check string
-	// Deprecated is the rule's former check, if any. It also grants access unless EnforceNewDefaults is set or the rule
-	// is overridden.
+	// Deprecated is the rule's former check, if any. Passing the former check also grants access. The former check is
+	// ignored if EnforceNewDefaults is set or the rule is overridden.
 	Deprecated string
 	// ProjectScope rejects system-scoped and domain-scoped tokens.
 	ProjectScope bool

@@ -19,7 +19,8 @@ import (
 type Rules map[string]check
 
 // ParseFile parses a policy file, a YAML or JSON mapping from names to rules. If a name occurs twice, the last rule
-// wins. A rule is a string or, in the legacy format, a list of lists that passes if all checks in any inner list pass.
+// wins. A rule is normally a string. In the legacy format it is a list of lists of checks. Such a rule passes if all
+// checks of at least one inner list pass.
 //
 // A file that is not UTF-8 yields a *[textfile.EncodingError]. Otherwise the error lists every invalid rule. Curly
 // quotes are rejected, because they would become part of the rule and it would never match.

@@ -27,9 +27,9 @@ const identityType = "identity"
 // apis lists the API version used for each service type. Placement is absent because its API is at the root URL.
 var apis = map[string]api{"compute": {major: 2}, identityType: {major: 3, fallbackPath: "v3"}, "image": {major: 2, fallbackPath: "v2"}}
 
-// resolveBaseURL returns the service's base URL, cached per login. An endpoint that has the wanted version is used
-// unchanged. Otherwise it runs version discovery like keystoneauth (discover.py): a wrong version is stripped from a
-// catalog URL, and the endpoint is kept if there is no version document.
+// resolveBaseURL returns the service's base URL, which is cached per login. An endpoint that has the wanted version is
+// used unchanged. Other endpoints go through version discovery, as in keystoneauth's discover.py. Discovery strips a
+// wrong version from a catalog URL. If there is no version document, the original endpoint is used.
 func (s *service) resolveBaseURL(ctx context.Context, l *login) (*url.URL, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -223,8 +223,8 @@ func (a api) chooseVersion(at *url.URL, versions []version) (found *url.URL, ok 
 	return found, found != nil
 }
 
-// resolveLink resolves a version's link against at. Links often name a backend behind a proxy, so the scheme and host
-// of at are kept, and a link to another host contributes only its version.
+// resolveLink resolves a version's link relative to the URL "at". The result keeps that URL's scheme and host, because
+// links often name a backend behind a proxy. If the link names another host, only the link's version is used.
 func resolveLink(at *url.URL, href string) (*url.URL, error) {
 	link, err := at.JoinPath("/").Parse(href)
 	if err != nil {

@@ -10,10 +10,12 @@
 //
 // # Endpoints
 //
-// The endpoint is endpoint_override, with %(project_id)s and %(user_id)s filled in from the token, or else the first
-// catalog entry that matches valid_interfaces. For an unversioned endpoint such as http://nova:8774, where Nova would
-// respond with 300, the session discovers the newest matching version once per login. As in keystoneauth, hosts in
-// version links are ignored, and an endpoint without a version document is kept. Placement needs no discovery.
+// If endpoint_override is set, it is the endpoint, with %(project_id)s and %(user_id)s filled in from the token.
+// Otherwise the endpoint is the first catalog entry that matches valid_interfaces.
+//
+// Nova responds with 300 at an unversioned endpoint such as http://nova:8774. For such an endpoint, the session
+// discovers the newest matching version once per login. As in keystoneauth, hosts in version links are ignored, and an
+// endpoint without a version document is used unchanged. Placement needs no discovery.
 //
 // # Authentication
 //

@@ -91,7 +91,7 @@ func isSafeRedirect(from, to *url.URL) bool {
 	return from.Hostname() == to.Hostname() && (from.Scheme != "https" || to.Scheme == "https")
 }
 
-// refuseRedirect stops net/http from following redirects that send declined.
+// refuseRedirect stops net/http from following redirects. The send method has already followed the safe ones.
 func refuseRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 // rewriteError replaces the placeholder in an error with the real URL. It is a [gophercloud.RetryFunc] that never

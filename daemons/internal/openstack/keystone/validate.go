@@ -112,7 +112,8 @@ func (o Options) guessPlugin() string {
 	return authPassword
 }
 
-// requireOption returns an error if value is empty. with names the plugin or option that requires it.
+// requireOption returns an error if value is empty. The parameter "with" names the plugin or option that makes the
+// value required.
 func (o Options) requireOption(with, option, value string) error {
 	if value != "" {
 		return nil

@@ -23,7 +23,8 @@ func (c *Client) DeletedSince(ctx context.Context, since time.Time) ([]string, e
 	if err != nil {
 		return changed, err
 	}
-	// Nova deletes a server that has no host yet without writing updated_at or vm_state, so changes-since misses it.
+	// If a server is deleted before it gets a host, Nova does not write updated_at or vm_state. The changes-since
+	// filter therefore misses that server.
 	unbuilt, err := c.listDeleted(ctx, "vm_state=building", since.Add(-maxBuildTime))
 	return append(changed, unbuilt...), err
 }

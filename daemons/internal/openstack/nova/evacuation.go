@@ -14,8 +14,8 @@ type Evacuation struct {
 // HasFailed reports whether Nova has recorded a failure. Some failures leave the record open instead.
 func (e Evacuation) HasFailed() bool { return e.Status == "failed" || e.Status == "error" }
 
-// IsOpen reports whether Nova has recorded no outcome. If the source's nova-compute starts in this state, it destroys
-// the guest and drops the allocation on the source.
+// IsOpen reports whether the evacuation has no recorded outcome yet. If nova-compute starts on the source host while
+// the record is open, it destroys the guest and drops the source host's allocation.
 func (e Evacuation) IsOpen() bool { return e.Status == "accepted" || e.Status == "pre-migrating" }
 
 // LastEvacuation returns the newest evacuation of a server, or the zero value if there is none.

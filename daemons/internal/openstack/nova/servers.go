@@ -38,7 +38,7 @@ type serverBody struct {
 	UserID    string          `json:"user_id"`
 	Status    string          `json:"status"`
 	Task      string          `json:"OS-EXT-STS:task_state"`
-	Host      json.RawMessage `json:"OS-EXT-SRV-ATTR:host"` // null without a host, absent without the permission
+	Host      json.RawMessage `json:"OS-EXT-SRV-ATTR:host"` // null if the server has no host; absent if the caller lacks permission
 	Node      string          `json:"OS-EXT-SRV-ATTR:hypervisor_hostname"`
 	Flavor    Flavor          `json:"flavor"`
 	Image     json.RawMessage `json:"image"` // "" for a server that boots from a volume
@@ -76,7 +76,7 @@ func (c *Client) Server(ctx context.Context, id string) (Server, error) {
 // soft-deleted, archived or unknown server, and for a server whose cell is down.
 func (c *Client) IsDeleted(ctx context.Context, id string) (bool, error) {
 	servers, err := c.listServers(ctx, "deleted=true&uuid="+url.QueryEscape(id))
-	// Nova silently drops filters that the caller may not use, so the list can hold other servers.
+	// Nova silently ignores filters that the caller is not allowed to use, so the list can contain other servers.
 	return slices.ContainsFunc(servers, func(s serverBody) bool { return strings.EqualFold(s.ID, id) && s.Status == "DELETED" }), err
 }
 

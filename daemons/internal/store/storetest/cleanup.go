@@ -179,7 +179,8 @@ func unerasableDrive(t *testing.T, target Target) {
 	f.wantDevice(true, reconcile.StateAvailable, false, reconcile.ProviderUUID(p.Name))
 }
 
-// movedDrive checks a moved drive that is available on two hosts: binding it on one marks it dirty on the other.
+// movedDrive simulates a drive that was moved and is stored as available on both hosts. Binding the drive on one host
+// must mark it dirty on the other.
 func movedDrive(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	serial := uuid.NewString()

@@ -160,7 +160,8 @@ func lostCommit(t *testing.T, target Target) {
 	createdOnce(f, p, lose)
 }
 
-// createdOnce creates rows with unacknowledged commits. lose drops the next acknowledgement.
+// createdOnce checks that rows are created only once when a commit is not acknowledged. Calling lose drops the next
+// acknowledgement.
 func createdOnce(f *fixture, p reconcile.Deployable, lose func()) {
 	f.Helper()
 	lose()

@@ -91,7 +91,7 @@ func offerClaims(f *rows) {
 	ds, err := f.Insert(f.ctx, f.host, []reconcile.Device{f.device(1, 1), f.device(2, 1)})
 	f.ok(err)
 	fresh := ds[0].Deployables[0]
-	// A second report claims the new rows, which invalidates the claim of the report that inserted them.
+	// A second report takes over the new rows, so the first report can no longer publish them.
 	claims, err := f.Withdraw(f.ctx, []reconcile.Version{{ID: fresh.ID}})
 	f.ok(err)
 	lost, err := f.Offer(f.ctx, []reconcile.Claim{
@@ -117,7 +117,7 @@ func offerClaims(f *rows) {
 	if f.inventory()[1].Deployables[0].Offer == "" {
 		t.Error("a stale withdrawal wrote")
 	}
-	// Consecutive claims of a row get different versions, however close together they are.
+	// Each withdrawal gives the row a new version, even if two withdrawals happen at the same instant.
 	versions := map[string]bool{}
 	v := seen(now[0])
 	for range 5 {
@@ -211,7 +211,7 @@ func commitStale(f *rows) {
 			t.Errorf("remove, %s: %v", name, err)
 		}
 	}
-	// The version is checked only where another run may hold the claim.
+	// The row version is checked only if another report could have taken over the deployable.
 	claims, err := f.Withdraw(f.ctx, []reconcile.Version{{ID: have.Deployables[0].ID, UpdatedAt: have.Deployables[0].UpdatedAt}})
 	f.ok(err)
 	d := clone(have)

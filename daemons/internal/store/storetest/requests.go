@@ -333,8 +333,8 @@ func sharedHandle(t *testing.T, target Target) {
 // sameInfo compares attach_info texts byte by byte.
 var sameInfo = cmp.Comparer(func(a, b arq.HandleInfo) bool { return a.String() == b.String() })
 
-// withdrawnMeanwhile lets a report withdraw an NVMe device in the middle of a
-// bind: the bind is refused and the report's claim still holds.
+// withdrawnMeanwhile lets a report withdraw an NVMe device in the middle of a bind. The bind must be refused, and the
+// report must still be able to publish the device.
 func withdrawnMeanwhile(t *testing.T, target Target) {
 	if target.Engine == "sqlite" {
 		return // SQLite cannot interleave writers

@@ -51,8 +51,8 @@ func (f *fixture) step(handle string) (store.Step, bool) {
 	return steps[i], true
 }
 
-// stepKeepsHandle checks that a leased handle is not reused, however its request is released, until the operation ends
-// and records its image.
+// stepKeepsHandle checks that a leased handle is not reused until its host operation ends and records the image. It
+// tries each way of releasing the request.
 func stepKeepsHandle(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	p, q := f.fpga(1)
@@ -65,7 +65,7 @@ func stepKeepsHandle(t *testing.T, target Target) {
 				t.Error("the step does not have the handle")
 			}
 		},
-		func() { // a Python API
+		func() { // release the request as a Python API does
 			f.raw("UPDATE attach_handles SET in_use = FALSE WHERE id = %d", q.Handle.ID)
 			f.raw("DELETE FROM extended_accelerator_requests WHERE uuid = '%s'", q.UUID)
 		},
@@ -128,8 +128,9 @@ func stepMeanwhile(t *testing.T, target Target) {
 	}
 }
 
-// onePerDevice checks that a second programming of a device is refused, for any handle and even after the first lease
-// expires. Other devices and programmings that have not started do not block it.
+// onePerDevice checks that a device cannot be programmed by two operations at once. This holds for every handle of the
+// device, even after the first lease expires. Operations on other devices, and operations that have not started
+// programming, do not block the device.
 func onePerDevice(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	p, first := f.fpga(2)
