@@ -129,6 +129,8 @@ func (Tree) Shrink() {}
 
 type Driver interface{ Name() string }
 
+type Config struct{ Tree Tree }
+
 func Parse() *Tree { return nil }
 func Gone()        {}
 `)
@@ -143,6 +145,8 @@ import "`+module+`/moved"
 type Tree = moved.Tree
 
 type Driver interface{ Name() string; New() }
+
+type Config struct{ Tree Tree }
 
 func Parse() *moved.Tree { return nil }
 func Added()             {}

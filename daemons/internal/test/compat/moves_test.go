@@ -17,7 +17,7 @@ import (
 type move struct{ from, name, to, newName string }
 
 var (
-	movedType = regexp.MustCompile(`^\./(\S+)\.(\w+): changed from (\w+) to (` + module + `/\S+)\.(\w+)$`)
+	movedType = regexp.MustCompile(`^\./([\w/]+)\.(\w+): changed from (\w+) to (` + module + `/\S+)\.(\w+)$`)
 	respelled = regexp.MustCompile(`: changed from (.+) to (.+)$`)
 	subject   = regexp.MustCompile(`^\(?\*?(\w+)`)
 )
