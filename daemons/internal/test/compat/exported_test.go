@@ -17,8 +17,8 @@ const (
 	exportedFile = "exported.zip" // the output of `apidiff -m -w`, without internal packages
 )
 
-// checkExported uses apidiff to compare the exported names of all importable packages. Adding a method to an interface is a
-// loss, because it breaks external implementations.
+// checkExported uses apidiff to compare the exported names of all importable packages. Adding a method to an interface
+// is incompatible, because it breaks external implementations.
 func checkExported(t *testing.T, known *corrections) {
 	t.Helper()
 	if *apidiff == "" {
@@ -129,6 +129,8 @@ func (Tree) Shrink() {}
 
 type Driver interface{ Name() string }
 
+type Config struct{ Tree Tree }
+
 func Parse() *Tree { return nil }
 func Gone()        {}
 `)
@@ -143,6 +145,8 @@ import "`+module+`/moved"
 type Tree = moved.Tree
 
 type Driver interface{ Name() string; New() }
+
+type Config struct{ Tree Tree }
 
 func Parse() *moved.Tree { return nil }
 func Added()             {}
