@@ -40,7 +40,8 @@ func (s *sweep) checkInstance(ctx context.Context, i *instance) error {
 	for _, b := range bindings {
 		i.orphans[b.UUID] = isOrphan(b, allocations.Has(strings.ToLower(b.Provider)), settled)
 		if i.orphans[b.UUID] && !logged[b.UUID] {
-			s.log.Warn("ARQ holds a device that is not allocated to its instance; if the instance is gone, run cyborg-manage arq release",
+			s.log.Warn("ARQ holds a device that is not allocated to its instance; if the instance is gone, run cyborg-manage arq release;"+
+				" after a failed evacuation, run cyborg-manage arq restore",
 				"arq", b.UUID, "instance", b.Instance, "host", b.Host, "provider", b.Provider)
 		}
 		if arq.NeedsNewOwner(b.Project, allocations.ProjectID) {

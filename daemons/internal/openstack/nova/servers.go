@@ -90,7 +90,7 @@ func (c *Client) CheckReadServers(ctx context.Context) error {
 		if deleted, err := c.IsDeleted(ctx, servers[0].ID); err != nil || deleted {
 			return err
 		}
-		return fmt.Errorf("read server %s of another project: %w", servers[0].ID, ErrForbidden)
+		return fmt.Errorf("the credentials cannot read servers of other projects, such as %s: %w", servers[0].ID, ErrForbidden)
 	}
 	return err
 }
