@@ -128,6 +128,7 @@ func (t *tx) requireExtensions(ctx context.Context) error {
 // createExtensions creates the extension tables. The version is written last, so the next upgrade completes an
 // interrupted one. Missing privileges only cause a warning, because the services run without the tables.
 func (s *Store) createExtensions(ctx context.Context) error {
+	s.extended.Store(false) // an upgrade inspects the database, not the cached answer
 	if present, err := s.HasExtensions(ctx); err != nil || present {
 		return err
 	}
