@@ -119,7 +119,7 @@ func readFunction[T any](f FS, a pci.Address, read func(root directory) (T, erro
 		card := f.findCard(a)
 		f.guard.addHung(card, 1)
 		go func() {
-			<-done
+			<-done //nolint:errcheck // the read was already reported as hung
 			f.guard.addHung(card, -1)
 		}()
 	}

@@ -39,7 +39,8 @@ func (f *fault) apply(operation string) bool {
 	return f.fail
 }
 
-func (c cloud) holdSpawn() *fault           { return c.injectFault(&c.ledger.spawnFault, "spawn", false) }
+func (c cloud) holdSpawn() *fault { return c.injectFault(&c.ledger.spawnFault, "spawn", false) }
+
 func (c cloud) holdAndFailSpawn() *fault    { return c.injectFault(&c.ledger.spawnFault, "spawn", true) }
 func (c cloud) holdCall(call string) *fault { return c.injectFault(&c.proxy.fault, call, false) }
 
