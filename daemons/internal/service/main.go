@@ -4,7 +4,9 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"math"
 	"strings"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -65,6 +67,7 @@ func Open(v Invocation, schema *config.Schema, source config.Source) (*Process, 
 		Program: v.Program, Config: c, Logger: logger, Registry: prometheus.NewRegistry(),
 		Readiness: NewReadiness(log), Reports: &Reports{},
 		schema: schema, source: source, log: log, notify: systemdNotifier(log), invocation: v,
+		startLimit: time.NewTimer(math.MaxInt64),
 	}
 	p.registerMetrics()
 	p.logStartup()

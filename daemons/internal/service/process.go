@@ -60,7 +60,7 @@ type Process struct {
 	reload     *reloadMetrics
 	invocation Invocation
 
-	startLimit <-chan time.Time // see LimitStartWait
+	startLimit *time.Timer // does not fire unless LimitStartWait resets it
 }
 
 // runningPart is a started part.
@@ -119,7 +119,7 @@ func (p *Process) serve(ctx context.Context, parts []*runningPart, ended <-chan 
 			ready = nil
 			p.notify(notifyReady)
 			p.log.Info("service is ready")
-		case <-p.startLimit:
+		case <-p.startLimit.C:
 			if ready != nil {
 				p.notify(notifyReady)
 				p.log.Warn("still not ready; startup continues in the background")

@@ -24,5 +24,5 @@ func (r *Readiness) hasBeenReady() bool {
 }
 
 // LimitStartWait limits to d how long systemd waits for startup. After that time, the process tells systemd that it has
-// started, even if the daemon is not ready. /readyz is unaffected. Call LimitStartWait before the parts run.
-func (p *Process) LimitStartWait(d time.Duration) { p.startLimit = time.After(d) }
+// started, even if the daemon is not ready. /readyz is unaffected. It may be called while the process runs.
+func (p *Process) LimitStartWait(d time.Duration) { p.startLimit.Reset(d) }

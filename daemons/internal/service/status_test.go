@@ -38,11 +38,12 @@ func TestStartWaitEndsWithoutReadiness(t *testing.T) {
 		b, told := newTestProcess(t, ""), make(chan string, 9)
 		b.notify = func(state string) { told <- state }
 		b.Readiness.Require("reports")
-		b.LimitStartWait(time.Minute)
 		ctx, cancel := context.WithCancel(t.Context())
 		start, done := time.Now(), make(chan error)
 		var r recorder
 		go func() { done <- b.Run(ctx, r.part("x", 0)) }()
+		synctest.Wait() // daemons set the limit while the process is already waiting
+		b.LimitStartWait(time.Minute)
 		if got := <-told; got != "READY=1" || time.Since(start) != time.Minute || len(b.Readiness.Reasons()) != 1 {
 			t.Errorf("systemd was told %q after %s; unmet conditions: %v", got, time.Since(start), b.Readiness.Reasons())
 		}
