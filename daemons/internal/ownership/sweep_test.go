@@ -166,6 +166,9 @@ func TestWithoutExtensionTablesOnlyReleaseRuns(t *testing.T) {
 }
 
 func TestRequestRateWithTenThousandARQs(t *testing.T) {
+	if testing.Short() {
+		t.Skip("stores thousands of ARQs; make check runs it")
+	}
 	t.Parallel()
 	const arqs = 10_000
 	for _, units := range []int{1, 16} {
@@ -212,6 +215,9 @@ func TestRequestRateWithTenThousandARQs(t *testing.T) {
 
 // Reserved providers hide their orphans from the capacity queries, and Nova's listings omit old deletions.
 func TestProjectUsageRevealsFaultsAmongThousandsOfARQs(t *testing.T) {
+	if testing.Short() {
+		t.Skip("stores thousands of ARQs; make check runs it")
+	}
 	withCloud(t, func(c *cloud) {
 		const devices, units = 100, 40
 		instances := c.fillDevices(devices, units)
