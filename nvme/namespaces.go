@@ -55,11 +55,11 @@ func (e *eraser) exposeAll(ctx context.Context, m Method) ([]namespace, error) {
 	if err := e.attachAll(ctx, m); err != nil {
 		return nil, err
 	}
-	err := e.coverFreeCapacity(ctx)
+	err := e.coverAllCapacity(ctx)
 	if statusOf(err) != StatusSuccess && e.needsRebuild() {
 		// The guest may have used up the namespace identifiers, or left less capacity than the drive can allocate.
 		if err = e.recreateNamespaces(ctx); err == nil {
-			err = e.coverFreeCapacity(ctx)
+			err = e.coverAllCapacity(ctx)
 		}
 	}
 	if err != nil {
@@ -110,6 +110,17 @@ func ignoreStatus(err error, codes ...Status) error {
 		return nil
 	}
 	return err
+}
+
+// coverAllCapacity repeats coverFreeCapacity while it makes progress. A remainder that the drive cannot allocate must be
+// found before the canaries are written, because rebuilding the namespaces later would destroy them.
+func (e *eraser) coverAllCapacity(ctx context.Context) error {
+	for {
+		before := e.controller.FreeCapacity
+		if err := e.coverFreeCapacity(ctx); err != nil || e.controller.FreeCapacity >= before {
+			return err
+		}
+	}
 }
 
 // coverFreeCapacity creates and attaches a namespace over the unallocated capacity, if there is any.

@@ -64,6 +64,12 @@ func TestInvariants(t *testing.T) {
 	}
 }
 
+// In this run a guest's layout leaves a remainder of capacity that the drive cannot allocate.
+func TestUnallocatableRemainderDoesNotFailTheErase(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) { newSimulation(t, 230).run() })
+}
+
 // TestLocks checks that the simulation detects a missing safeguard. Three safeguards keep a dirty drive from guests:
 // the Placement reservation, the device state and the attach handle. The test disables each in turn.
 func TestLocks(t *testing.T) {
