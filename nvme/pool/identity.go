@@ -31,6 +31,9 @@ func (m *Manager) identify(device pci.Device) Drive {
 		drive = m.dir.findPlugged(address, plugged)
 	}
 	m.updateDrive(device.Address, func(d *driveState) {
+		if device.Driver != hostDriver && d.identity.Serial != "" && d.plugged == plugged {
+			drive = d.identity // a job identified the drive while the state directory was being read
+		}
 		if d.identity.Serial != drive.Serial || d.plugged != plugged {
 			d.isVerified, d.isSanitizeChecked, d.isPlanned, d.probe = false, false, false, nil
 		}
