@@ -7,7 +7,8 @@ LINT := $(BIN)/golangci-lint-$(GOLANGCI_LINT_VERSION)
 APIDIFF_VERSION := v0.0.0-20261211212107-2c960c75c82f
 APIDIFF := $(BIN)/apidiff-$(APIDIFF_VERSION)
 # The packages that must build on other systems: all outside daemons/ and bench/, and those that driver authors import.
-LIBRARIES = $(shell $(GO) list ./... | grep -vE '/(daemons|bench)(/|$$)') ./daemons/agent ./daemons/agent/nvmedriver ./daemons/agent/pcidriver
+# The example gpu-cleanup-agent is a complete daemon, so it is left out like the others.
+LIBRARIES = $(shell $(GO) list ./... | grep -vE '/(daemons|bench|gpu-cleanup-agent)(/|$$)') ./daemons/agent ./daemons/agent/nvmedriver ./daemons/agent/pcidriver
 
 .DEFAULT_GOAL := help
 .PHONY: help demo sample test seeded release-check reproducible build check format vet cross lint compat consumers baseline race vectors fuzz bench integration interop vm clean
