@@ -96,7 +96,7 @@ func (p *simulation) releaseVolumes() {
 // useStaleDev makes /dev stale for two minutes.
 func (p *simulation) useStaleDev() {
 	p.host.SetStaleDev(true)
-	pass(2 * time.Minute)
+	passExactly(2 * time.Minute)
 	p.host.SetStaleDev(false)
 	p.StaleDevs++
 }
@@ -110,7 +110,7 @@ func (p *simulation) writeWhileAgentIsDown() {
 	}
 	data := fmt.Append(nil, "written by rescue system ", p.OfflineWrites)
 	p.reboot(func() { p.check(p.host.Write(address, data, 1024)) })
-	pass(4 * time.Minute)
+	passExactly(4 * time.Minute)
 	if state, kept := p.device(address).State, p.host.Holds(address, data); state == reconcile.StateAvailable || !kept {
 		p.complain(fmt.Sprintf("%s was written while free: state %s, data kept: %t", address, state, kept))
 	}

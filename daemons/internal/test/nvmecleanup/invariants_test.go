@@ -182,8 +182,11 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 	return p
 }
 
-// pass lets simulated time pass.
-func pass(d time.Duration) { <-time.After(d) }
+// pass lets simulated time pass, plus one nanosecond so that a poll that is due at the same instant finishes first.
+func pass(d time.Duration) { passExactly(d + time.Nanosecond) }
+
+// passExactly lets simulated time pass. The caller's next action may race with a poll, which the seeded runs want.
+func passExactly(d time.Duration) { <-time.After(d) }
 
 func (p *simulation) run() {
 	defer p.close()
@@ -193,13 +196,13 @@ func (p *simulation) run() {
 	}
 	p.startConductor()
 	p.startAgent()
-	pass(2 * time.Minute)
+	passExactly(2 * time.Minute)
 	if p.without != nil {
 		p.without(p)
 	}
 	for range 16 {
 		p.runRandomEvent()
-		pass(time.Duration(p.random.IntN(100)) * time.Second)
+		passExactly(time.Duration(p.random.IntN(100)) * time.Second)
 		p.checkInvariants(false)
 		if p.oneIn(2) {
 			p.releaseVolumes()
@@ -344,7 +347,7 @@ func (p *simulation) killAgent(effects int) {
 	p.life.mu.Lock()
 	p.life.left = effects
 	p.life.mu.Unlock()
-	pass(time.Duration(p.random.IntN(90)) * time.Second)
+	passExactly(time.Duration(p.random.IntN(90)) * time.Second)
 	p.stopAgent()
 	p.startAgent()
 	p.AgentsKilled++
@@ -364,7 +367,7 @@ func (p *simulation) stopAgent() {
 // killConductor kills the conductor at some statement or commit, and starts the next one.
 func (p *simulation) killConductor(points int) {
 	p.statements.Store(int64(points))
-	pass(time.Duration(p.random.IntN(90)) * time.Second)
+	passExactly(time.Duration(p.random.IntN(90)) * time.Second)
 	p.statements.Store(0)
 	p.conductor.end()
 	p.statements.Store(-1)
@@ -381,7 +384,7 @@ func (p *simulation) reboot(whileDown func()) {
 	for _, g := range p.guests {
 		g.running = false
 	}
-	pass(time.Duration(p.random.IntN(120)) * time.Second)
+	passExactly(time.Duration(p.random.IntN(120)) * time.Second)
 	p.startAgent()
 	p.Reboots++
 }
@@ -391,10 +394,10 @@ func (p *simulation) recoverAll() {
 	p.releaseVolumes()
 	p.down.Store(false)
 	p.away.Store(false)
-	pass(3 * time.Minute)
+	passExactly(3 * time.Minute)
 	for len(p.guests) > 0 {
 		p.deleteGuest(p.guests[0], 0)
-		pass(time.Second)
+		passExactly(time.Second)
 	}
 	p.releaseVolumes()
 	settled := func() bool {
@@ -405,12 +408,12 @@ func (p *simulation) recoverAll() {
 		})
 	}
 	for range 60 { // three hours
-		pass(3 * time.Minute)
+		passExactly(3 * time.Minute)
 		if settled() {
 			break
 		}
 	}
-	pass(2 * time.Minute)
+	passExactly(2 * time.Minute)
 }
 
 // checkInvariants reports violations. During an outage Placement may lag, but must never offer a dirty drive.
