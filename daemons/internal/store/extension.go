@@ -9,10 +9,17 @@ import (
 	"strings"
 )
 
-// ExtensionVersion is the version of the extension tables that this release needs. Extension tables belong to this
+// ExtensionVersion is the version of the extension tables that this release creates. Extension tables belong to this
 // project: they are outside the alembic revision and have no foreign keys into Cyborg's tables. A later version only
 // adds to an earlier one, so a release also runs on tables of a higher version.
-const ExtensionVersion = 2
+const ExtensionVersion = hostsVersion
+
+// A feature requires only the version that added its table, so it stays on between the installation of a release and
+// the upgrade of the database.
+const (
+	baseVersion  = 2
+	hostsVersion = 3
+)
 
 const (
 	extensionPrefix       = "go_cyborg_"
@@ -31,6 +38,7 @@ type extensionTable struct {
 	columns []string
 	indexes []string // one index per entry: column names separated by ", "
 	feature string   // the feature that is off without the table
+	since   int32    // the version that added the table, if later than baseVersion
 }
 
 func extensionTables() []extensionTable {
@@ -43,14 +51,25 @@ func extensionTables() []extensionTable {
 		projectPinTable(),
 		withholdingTable(),
 		topologyTable(),
+		hostTable(),
 	}
 }
 
 // ExtensionFeatures lists the features that are off without the extension tables.
-func ExtensionFeatures() []string {
+func ExtensionFeatures() []string { return listFeaturesAfter(0) }
+
+// MissingFeatures lists the features that are off until cyborg-dbsync upgrade has run.
+func (s *Store) MissingFeatures(ctx context.Context) ([]string, error) {
+	if _, err := s.hasVersion(ctx, ExtensionVersion); err != nil {
+		return nil, err
+	}
+	return listFeaturesAfter(s.extensionVersion.Load()), nil
+}
+
+func listFeaturesAfter(version int32) []string {
 	var features []string
 	for _, table := range extensionTables() {
-		if table.feature != "" && !slices.Contains(features, table.feature) {
+		if max(table.since, baseVersion) > version && table.feature != "" && !slices.Contains(features, table.feature) {
 			features = append(features, table.feature)
 		}
 	}
@@ -81,44 +100,62 @@ func (e extensionTable) createStatements(d dialect) []string {
 	return append([]string{create}, indexes...)
 }
 
-// HasExtensions reports whether the extension tables exist at [ExtensionVersion] or later. Only a positive answer is
-// cached, so a running service notices an upgrade at once.
-func (s *Store) HasExtensions(ctx context.Context) (present bool, err error) {
-	if s.extended.Load() {
+// HasExtensions reports whether the extension tables of version 2 exist. [Store.MissingFeatures] also covers later
+// versions.
+func (s *Store) HasExtensions(ctx context.Context) (bool, error) {
+	return s.hasVersion(ctx, baseVersion)
+}
+
+// hasVersion reports whether the extension tables have at least the given version. Only a positive answer comes from
+// the cache, so a running service notices an upgrade at once.
+func (s *Store) hasVersion(ctx context.Context, version int32) (present bool, err error) {
+	if s.extensionVersion.Load() >= version {
 		return true, nil
 	}
 	err = s.readWithoutTx(ctx, "HasExtensions", func(t *tx) error {
-		present, err = t.hasExtensions(ctx)
+		present, err = t.hasVersion(ctx, version)
 		return err
 	})
 	return present, err
 }
 
 // hasExtensions is [Store.HasExtensions] within a transaction.
-func (t *tx) hasExtensions(ctx context.Context) (bool, error) {
-	if t.s.extended.Load() {
+func (t *tx) hasExtensions(ctx context.Context) (bool, error) { return t.hasVersion(ctx, baseVersion) }
+
+func (t *tx) hasVersion(ctx context.Context, version int32) (bool, error) {
+	cached := t.s.extensionVersion.Load()
+	if cached >= version {
 		return true, nil
 	}
-	// Ask the catalog first: on PostgreSQL, a query of a missing table aborts the transaction.
+	if cached == 0 { // on PostgreSQL, a query of a missing table aborts the transaction
+		if found, err := t.hasVersionTable(ctx); !found {
+			return false, err
+		}
+	}
+	var stored int32
+	if _, err := t.selectOne(ctx, &stored, "SELECT COALESCE(MAX(version), 0) FROM "+extensionVersionTable); err != nil {
+		return false, err
+	}
+	t.s.extensionVersion.CompareAndSwap(cached, max(cached, stored))
+	return stored >= version, nil
+}
+
+func (t *tx) hasVersionTable(ctx context.Context) (bool, error) {
 	query := map[string]string{
 		"mysql":      "SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = ?",
 		"postgresql": "SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = current_schema() AND table_name = ?",
 		"sqlite":     "SELECT COUNT(*) FROM sqlite_master WHERE name = ?",
 	}[t.s.d.name]
-	var tables, version int
-	if _, err := t.selectOne(ctx, &tables, query, extensionVersionTable); err != nil || tables == 0 {
-		return false, err
-	}
-	if _, err := t.selectOne(ctx, &version, "SELECT COALESCE(MAX(version), 0) FROM "+extensionVersionTable); err != nil || version < ExtensionVersion {
-		return false, err
-	}
-	t.s.extended.Store(true)
-	return true, nil
+	var tables int
+	_, err := t.selectOne(ctx, &tables, query, extensionVersionTable)
+	return tables > 0, err
 }
 
-// requireExtensions returns [ErrNoExtensions] unless the extension tables exist.
-func (t *tx) requireExtensions(ctx context.Context) error {
-	present, err := t.hasExtensions(ctx)
+// requireExtensions returns [ErrNoExtensions] unless the extension tables of version 2 exist.
+func (t *tx) requireExtensions(ctx context.Context) error { return t.requireVersion(ctx, baseVersion) }
+
+func (t *tx) requireVersion(ctx context.Context, version int32) error {
+	present, err := t.hasVersion(ctx, version)
 	if err == nil && !present {
 		return ErrNoExtensions
 	}
@@ -128,8 +165,8 @@ func (t *tx) requireExtensions(ctx context.Context) error {
 // createExtensions creates the extension tables. The version is written last, so the next upgrade completes an
 // interrupted one. Missing privileges only cause a warning, because the services run without the tables.
 func (s *Store) createExtensions(ctx context.Context) error {
-	s.extended.Store(false) // an upgrade inspects the database, not the cached answer
-	if present, err := s.HasExtensions(ctx); err != nil || present {
+	s.extensionVersion.Store(0) // an upgrade inspects the database, not the cached answer
+	if present, err := s.hasVersion(ctx, ExtensionVersion); err != nil || present {
 		return err
 	}
 	s.log.LogAttrs(ctx, slog.LevelInfo, "creating the extension tables", slog.Int("version", ExtensionVersion))
@@ -150,9 +187,11 @@ func (s *Store) createExtensions(ctx context.Context) error {
 	})
 	if isKind(err, Denied) || isKind(err, ReadOnly) {
 		s.log.LogAttrs(ctx, slog.LevelWarn, "cannot create the extension tables; some features stay off",
-			slog.String("features", strings.Join(ExtensionFeatures(), "; ")), slog.Any("error", err))
+			slog.String("features", strings.Join(listFeaturesAfter(s.extensionVersion.Load()), "; ")), slog.Any("error", err))
 		return nil
 	}
-	s.extended.Store(err == nil)
+	if err == nil {
+		s.extensionVersion.Store(ExtensionVersion)
+	}
 	return err
 }

@@ -33,8 +33,8 @@ type Store struct {
 	idle   int           // maximum number of idle connections
 	// asFound is the value of [Config.Existing].
 	asFound bool
-	// extended caches a positive answer of [Store.HasExtensions].
-	extended atomic.Bool
+	// extensionVersion is the highest version of the extension tables seen so far.
+	extensionVersion atomic.Int32
 }
 
 // Open connects to a database whose schema is at revision [Head]. It returns a [*SchemaError] or an error of [Connect].

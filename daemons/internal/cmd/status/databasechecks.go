@@ -106,13 +106,13 @@ func (c *checks) checkExtensions(ctx context.Context) Result {
 	if r := c.skipWithoutDatabase(ctx); r != nil {
 		return *r
 	}
-	present, err := c.store.HasExtensions(ctx)
+	missing, err := c.store.MissingFeatures(ctx)
 	if err != nil {
 		return newResult(Failure, "Cannot read the version of the go_cyborg_* tables: %v", err)
 	}
-	if present {
+	if len(missing) == 0 {
 		return newResult(Success, "The go_cyborg_* tables are up to date.")
 	}
 	return newResult(Warning, "The go_cyborg_* tables are missing or outdated, so these features are off: %s. Run: cyborg-dbsync upgrade",
-		strings.Join(store.ExtensionFeatures(), "; "))
+		strings.Join(missing, "; "))
 }

@@ -18,9 +18,9 @@ func Open(ctx context.Context, cfg *config.Config, log *slog.Logger) (*store.Sto
 	if err != nil {
 		return nil, err
 	}
-	if present, err := db.HasExtensions(ctx); err == nil && !present && log != nil {
-		log.WarnContext(ctx, "the go_cyborg_* tables are missing, so some features are off; run cyborg-dbsync upgrade",
-			"features", strings.Join(store.ExtensionFeatures(), "; "))
+	if missing, err := db.MissingFeatures(ctx); err == nil && len(missing) > 0 && log != nil {
+		log.WarnContext(ctx, "the go_cyborg_* tables are missing or outdated, so some features are off; run cyborg-dbsync upgrade",
+			"features", strings.Join(missing, "; "))
 	}
 	return db, nil
 }

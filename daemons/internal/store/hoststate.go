@@ -1,0 +1,115 @@
+package store
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// hostTable must not be joined with Cyborg's tables: on MySQL, the collations of the host names can differ.
+func hostTable() extensionTable {
+	return extensionTable{
+		name: "go_cyborg_hosts",
+		columns: []string{
+			"hostname VARCHAR(255) NOT NULL PRIMARY KEY", "created_at {time} NOT NULL", "version BIGINT NOT NULL DEFAULT 0",
+			"reported_at {time} NULL", "report {blob}", "stale_at {time} NULL", "suspended BOOLEAN NOT NULL DEFAULT FALSE",
+			"drained_at {time} NULL", "drain_reason {blob}",
+		},
+		feature: "report times, stale hosts and host drain",
+		since:   hostsVersion,
+	}
+}
+
+// HostState is the recorded state of a compute host. Its times come from the database's clock.
+type HostState struct {
+	Host       string
+	ReportedAt time.Time // zero if no report was recorded
+	Report     ReportSummary
+	StaleAt    time.Time // when a conductor marked the host stale; zero if it is not stale
+	// Suspended means that the host is stale and that its devices which need the agent are unschedulable.
+	Suspended   bool
+	DrainedAt   time.Time // zero if the host is not drained
+	DrainReason string
+}
+
+// IsStale reports whether a conductor has marked the host stale.
+func (h HostState) IsStale() bool { return !h.StaleAt.IsZero() }
+
+// IsDrained reports whether an operator has taken the host out of scheduling.
+func (h HostState) IsDrained() bool { return !h.DrainedAt.IsZero() }
+
+// ReportSummary is the result of a host's last report. It is stored as JSON.
+type ReportSummary struct {
+	Error    string              `json:"error,omitempty"` // why the whole report failed
+	Problems []reconcile.Problem `json:"problems,omitempty"`
+	Omitted  int                 `json:"omitted,omitempty"` // number of further problems that were not stored
+}
+
+// HostStates returns the recorded hosts by name, with one query. A host that has devices can be missing for a while. It
+// returns [ErrNoExtensions] without the host table.
+func (s *Store) HostStates(ctx context.Context) (hosts []HostState, err error) {
+	err = s.readWithoutTx(ctx, "HostStates", func(t *tx) error {
+		hosts, err = t.readHostStates(ctx, " ORDER BY hostname")
+		return err
+	})
+	return hosts, err
+}
+
+// HostState returns the state of one host, or the zero value if none is recorded. It returns [ErrNoExtensions] without
+// the host table.
+func (s *Store) HostState(ctx context.Context, host string) (state HostState, err error) {
+	err = s.readWithoutTx(ctx, "HostState", func(t *tx) error {
+		state, err = t.readHostState(ctx, host)
+		return err
+	})
+	return state, err
+}
+
+func (t *tx) readHostState(ctx context.Context, host string) (HostState, error) {
+	hosts, err := t.readHostStates(ctx, " WHERE hostname = ?", host)
+	if len(hosts) == 0 {
+		return HostState{}, err
+	}
+	return hosts[0], nil
+}
+
+func (t *tx) readHostStates(ctx context.Context, clause string, args ...any) ([]HostState, error) {
+	if err := t.requireVersion(ctx, hostsVersion); err != nil {
+		return nil, err
+	}
+	var rows []struct {
+		Host        string     `db:"hostname"`
+		ReportedAt  *time.Time `db:"reported_at"`
+		Report      *string    `db:"report"`
+		StaleAt     *time.Time `db:"stale_at"`
+		Suspended   bool       `db:"suspended"`
+		DrainedAt   *time.Time `db:"drained_at"`
+		DrainReason *string    `db:"drain_reason"`
+	}
+	const query = "SELECT hostname, reported_at, report, stale_at, suspended, drained_at, drain_reason FROM go_cyborg_hosts"
+	if err := t.selectAll(ctx, &rows, query+clause, args...); err != nil {
+		return nil, err
+	}
+	hosts := make([]HostState, len(rows))
+	for i, r := range rows {
+		hosts[i] = HostState{
+			Host: r.Host, ReportedAt: utc(r.ReportedAt), Report: decodeSummary(r.Report), StaleAt: utc(r.StaleAt),
+			Suspended: r.Suspended, DrainedAt: utc(r.DrainedAt), DrainReason: value(r.DrainReason),
+		}
+	}
+	return hosts, nil
+}
+
+// decodeSummary does not fail, so that one damaged row does not hide the other hosts.
+func decodeSummary(text *string) (summary ReportSummary) {
+	if text == nil {
+		return summary
+	}
+	if err := json.Unmarshal([]byte(*text), &summary); err != nil {
+		return ReportSummary{Error: fmt.Sprintf("cannot decode the stored result of the report: %v", err)}
+	}
+	return summary
+}
