@@ -18,8 +18,8 @@ func (s *Store) Seed(host string, ds ...reconcile.Device) []reconcile.Device {
 func (s *Store) Bind(provider, request string) (handle reconcile.Handle, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i := range s.devices {
-		d := &s.devices[i].device
+	for r := range s.devices.all() {
+		d := &r.device
 		if d.NeedsCleanup() && d.State != reconcile.StateAvailable {
 			continue
 		}
@@ -47,8 +47,8 @@ func (s *Store) Bind(provider, request string) (handle reconcile.Handle, ok bool
 func (s *Store) Unbind(request string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i := range s.devices {
-		d := &s.devices[i].device
+	for r := range s.devices.all() {
+		d := &r.device
 		for k := range d.Deployables {
 			for n := range d.Deployables[k].Handles {
 				h := &d.Deployables[k].Handles[n]
@@ -65,9 +65,9 @@ func (s *Store) Unbind(request string) {
 func (s *Store) Edit(host string, edit func(*reconcile.Device)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i := range s.devices {
-		if s.devices[i].host == host {
-			edit(&s.devices[i].device)
+	for r := range s.devices.all() {
+		if r.host == host {
+			s.devices.update(r, edit)
 		}
 	}
 }

@@ -14,9 +14,13 @@ func (s *Store) Owners(_ context.Context, deployables []string) ([]reconcile.Inv
 	s.before("Owners")
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	wanted := make(map[string]bool, len(deployables))
+	for _, name := range deployables {
+		wanted[name] = true
+	}
 	var hosts []string
-	for _, r := range s.devices {
-		has := func(p reconcile.Deployable) bool { return slices.Contains(deployables, p.Name) }
+	for r := range s.devices.all() {
+		has := func(p reconcile.Deployable) bool { return wanted[p.Name] }
 		if slices.ContainsFunc(r.device.Deployables, has) {
 			hosts = append(hosts, r.host)
 		}
@@ -37,9 +41,9 @@ func (s *Store) RenameHost(_ context.Context, from, to string) error {
 	if err := s.fault("RenameHost"); err != nil {
 		return err
 	}
-	for i := range s.devices {
-		if s.devices[i].host == from {
-			s.devices[i].host = to
+	for r := range s.devices.all() {
+		if r.host == from {
+			r.host = to
 		}
 	}
 	return nil

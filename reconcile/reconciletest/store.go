@@ -23,14 +23,9 @@ type Store struct {
 	Before func(op string)
 
 	mu      sync.Mutex
-	devices []row
+	devices table
 	lastID  int64
 	clock   time.Duration // since epoch
-}
-
-type row struct {
-	host   string
-	device reconcile.Device
 }
 
 var _ reconcile.Store = (*Store)(nil)
@@ -75,9 +70,9 @@ func (s *Store) Inventory(ctx context.Context, host string) (reconcile.Inventory
 
 func (s *Store) inventory(host string) reconcile.Inventory {
 	inv := reconcile.Inventory{Host: host}
-	for i := range s.devices {
-		if s.devices[i].host == host {
-			inv.Devices = append(inv.Devices, clone(s.devices[i].device))
+	for r := range s.devices.all() {
+		if r.host == host {
+			inv.Devices = append(inv.Devices, clone(r.device))
 		}
 	}
 	return inv
@@ -93,9 +88,9 @@ func (s *Store) Insert(ctx context.Context, host string, ds []reconcile.Device) 
 	defer s.mu.Unlock()
 	ds = slices.Clone(ds)
 	for i := range ds {
-		switch at := slices.IndexFunc(s.devices, func(r row) bool { return r.device.UUID == ds[i].UUID }); {
-		case at < 0:
-		case s.devices[at].host == host:
+		switch taken := s.devices.byUUID[ds[i].UUID]; {
+		case len(taken) == 0:
+		case taken[0].host == host:
 			return nil, reconcile.ErrStale
 		default:
 			ds[i].UUID = "" // the UUID is taken by a host that used to have this name
@@ -125,7 +120,7 @@ func (s *Store) insert(host string, ds []reconcile.Device) []reconcile.Device {
 		for k := range d.Deployables {
 			s.identify(&d.Deployables[k])
 		}
-		s.devices = append(s.devices, row{host, d})
+		s.devices.insert(&row{host: host, device: d})
 		out[i] = clone(d)
 	}
 	return out
@@ -152,7 +147,7 @@ func (s *Store) Withdraw(ctx context.Context, seen []reconcile.Version) ([]recon
 	defer s.mu.Unlock()
 	rows := make([]*reconcile.Deployable, len(seen))
 	for i, v := range seen {
-		p := s.deployable(v.ID)
+		p := s.devices.findDeployable(v.ID)
 		if p == nil || !p.UpdatedAt.Equal(v.UpdatedAt) {
 			return nil, reconcile.ErrStale
 		}
@@ -182,7 +177,7 @@ func (s *Store) Offer(ctx context.Context, claims []reconcile.Claim) ([]reconcil
 	}
 	var lost []reconcile.Claim
 	for _, c := range claims {
-		p := s.deployable(c.ID)
+		p := s.devices.findDeployable(c.ID)
 		if p == nil || p.Offer != "" || !p.UpdatedAt.Equal(c.UpdatedAt) {
 			lost = append(lost, c)
 			continue
@@ -200,18 +195,18 @@ func (s *Store) Remove(ctx context.Context, d *reconcile.Device) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	i := s.index(d.ID)
-	if i < 0 {
+	r := s.devices.byID[d.ID]
+	if r == nil {
 		return reconcile.ErrStale
 	}
 	p := reconcile.DevicePlan{Have: d, Steps: []reconcile.Step{reconcile.DeleteDevice{}}}
-	if err := p.Check(&s.devices[i].device); err != nil {
+	if err := p.Check(&r.device); err != nil {
 		return err
 	}
 	if err := s.fault("Remove"); err != nil {
 		return err
 	}
-	s.devices = slices.Delete(s.devices, i, i+1)
+	s.devices.delete(r)
 	return nil
 }
 
@@ -223,17 +218,17 @@ func (s *Store) Commit(ctx context.Context, p reconcile.DevicePlan) (reconcile.D
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	i := s.index(p.Have.ID)
-	if i < 0 {
+	r := s.devices.byID[p.Have.ID]
+	if r == nil {
 		return reconcile.Device{}, reconcile.ErrStale
 	}
-	if err := p.Check(&s.devices[i].device); err != nil {
+	if err := p.Check(&r.device); err != nil {
 		return reconcile.Device{}, err
 	}
 	if err := s.fault("Commit"); err != nil {
 		return reconcile.Device{}, err
 	}
-	d := clone(s.devices[i].device)
+	d := clone(r.device)
 	for _, step := range p.Steps {
 		if err := s.apply(&d, step); err != nil {
 			return reconcile.Device{}, err
@@ -244,7 +239,7 @@ func (s *Store) Commit(ctx context.Context, p reconcile.DevicePlan) (reconcile.D
 			d.Deployables[k].UpdatedAt = s.now()
 		}
 	}
-	s.devices[i].device = d
+	s.devices.update(r, func(stored *reconcile.Device) { *stored = d })
 	return clone(d), nil
 }
 
@@ -321,21 +316,6 @@ func onHandle(id int64, do func(*reconcile.Handle)) func(*reconcile.Deployable) 
 			}
 		}
 	}
-}
-
-func (s *Store) index(id int64) int {
-	return slices.IndexFunc(s.devices, func(r row) bool { return r.device.ID == id })
-}
-
-func (s *Store) deployable(id int64) *reconcile.Deployable {
-	for i := range s.devices {
-		for k := range s.devices[i].device.Deployables {
-			if p := &s.devices[i].device.Deployables[k]; p.ID == id {
-				return p
-			}
-		}
-	}
-	return nil
 }
 
 // clone deep-copies a device, so that later writes do not affect returned values.

@@ -67,7 +67,8 @@ type Placement struct {
 	Before func(op string)
 
 	mu        sync.Mutex
-	providers map[string]*provider
+	providers map[string]*provider // by UUID
+	byName    map[string]*provider
 	classes   map[string]bool // custom resource classes
 	traits    map[string]bool // custom traits
 	consumers map[string]*Consumer
@@ -79,6 +80,7 @@ type provider struct {
 	order       int // creation order
 	inventories map[string]ResourceInventory
 	traits      []string
+	children    map[string]*provider // by UUID
 	consumers   map[string]*Consumer // consumers with allocations on this provider
 }
 
@@ -118,7 +120,7 @@ func (p *Placement) CreateProvider(id, name, parent string) (ResourceProvider, e
 	duplicate := ""
 	if _, ok := p.providers[id]; ok {
 		duplicate = "uuid: " + id
-	} else if p.hasProviderNamed(name) {
+	} else if p.byName[name] != nil {
 		duplicate = "name: " + name
 	}
 	if duplicate != "" {
@@ -127,25 +129,13 @@ func (p *Placement) CreateProvider(id, name, parent string) (ResourceProvider, e
 	if err := p.fault("CreateProvider"); err != nil {
 		return ResourceProvider{}, err
 	}
-	if p.providers == nil {
-		p.providers = map[string]*provider{}
-	}
 	p.nextID++
 	q := &provider{
 		ResourceProvider: ResourceProvider{UUID: id, Name: name, Parent: parent, Root: root},
 		order:            p.nextID, inventories: map[string]ResourceInventory{}, consumers: map[string]*Consumer{},
 	}
-	p.providers[id] = q
+	p.addProvider(q)
 	return q.ResourceProvider, nil
-}
-
-func (p *Placement) hasProviderNamed(name string) bool {
-	for _, q := range p.providers {
-		if q.Name == name {
-			return true
-		}
-	}
-	return false
 }
 
 // Provider is GET /resource_providers/{uuid}.
@@ -174,12 +164,9 @@ func (p *Placement) Providers(name, id, inTree string) []ResourceProvider {
 		}
 		root = q.Root
 	}
-	var found []*provider
-	for _, q := range p.providers {
-		if (name == "" || q.Name == name) && (id == "" || q.UUID == id) && (root == "" || q.Root == root) {
-			found = append(found, q)
-		}
-	}
+	found := slices.DeleteFunc(p.lookUpProviders(name, id, root), func(q *provider) bool {
+		return id != "" && q.UUID != id || root != "" && q.Root != root
+	})
 	slices.SortFunc(found, func(a, b *provider) int { return a.order - b.order })
 	list := make([]ResourceProvider, len(found))
 	for i, q := range found {
@@ -193,13 +180,12 @@ func (p *Placement) DeleteProvider(id string) error {
 	p.before("DeleteProvider")
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if _, ok := p.providers[id]; !ok {
+	q, ok := p.providers[id]
+	if !ok {
 		return &PlacementError{404, CodeUndefined, fmt.Sprintf("No resource provider with uuid %s found for delete", id)}
 	}
-	for _, q := range p.providers {
-		if q.Parent == id {
-			return &PlacementError{409, CodeParent, fmt.Sprintf("Unable to delete parent resource provider %s: It has child resource providers.", id)}
-		}
+	if len(q.children) > 0 {
+		return &PlacementError{409, CodeParent, fmt.Sprintf("Unable to delete parent resource provider %s: It has child resource providers.", id)}
 	}
 	if len(p.usages(id)) > 0 {
 		return &PlacementError{409, CodeProviderInUse, fmt.Sprintf("Unable to delete resource provider %s: Resource provider has allocations.", id)}
@@ -207,7 +193,7 @@ func (p *Placement) DeleteProvider(id string) error {
 	if err := p.fault("DeleteProvider"); err != nil {
 		return err
 	}
-	delete(p.providers, id)
+	p.removeProvider(q)
 	return nil
 }
 

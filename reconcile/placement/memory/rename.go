@@ -11,12 +11,13 @@ func (p *Placement) RenameProvider(id, name string) error {
 	if !ok {
 		return notFound(id)
 	}
-	if q.Name != name && p.hasProviderNamed(name) {
+	if q.Name != name && p.byName[name] != nil {
 		return &PlacementError{409, CodeDuplicateName, fmt.Sprintf("Conflicting resource provider name: %s already exists.", name)}
 	}
 	if err := p.fault("RenameProvider"); err != nil {
 		return err
 	}
-	q.Name = name
+	delete(p.byName, q.Name)
+	q.Name, p.byName[name] = name, q
 	return nil
 }

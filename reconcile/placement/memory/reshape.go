@@ -84,7 +84,7 @@ func (p *Placement) checkReshape(id string, want newInventories, allocations map
 			return badRequestf("malformed reshaper data: No such resource class %s.", class)
 		}
 	}
-	for consumer, c := range p.consumers {
+	for consumer, c := range q.consumers {
 		if _, replaced := allocations[consumer]; replaced {
 			continue
 		}
