@@ -27,7 +27,7 @@ func (r *Runner) ApplyThen(ctx context.Context, p Plan, durable func()) Result {
 	durable = sync.OnceFunc(durable)
 	defer durable()
 	res := Result{Host: p.Host, Unchanged: p.Unchanged, Retained: p.Retained()}
-	run := &run{Runner: r, host: p.Host, durable: durable}
+	run := &run{Runner: r, host: p.Host, durable: durable, recorded: map[Problem]bool{}}
 	run.setTree(p.tree)
 	problems := p.Problems
 	devices := p.Devices
@@ -42,15 +42,17 @@ func (r *Runner) ApplyThen(ctx context.Context, p Plan, durable func()) Result {
 		outcomes := run.applyRound(ctx, devices)
 		again := map[key]bool{}
 		gone := false // a name or function may have been freed for a waiting device
+		final := make([]Outcome, 0, len(outcomes))
 		for i, o := range outcomes {
 			if (errors.Is(o.Err, ErrStale) || errors.Is(o.Err, ErrHeld)) && round < maxRounds {
 				again[devices[i].key()] = true
 				continue
 			}
 			gone = gone || o.Err == nil && o.Verdict != Add
-			res.recordOutcome(o, round)
+			final = append(final, o)
 			run.recordFailure(&devices[i], o.Err)
 		}
+		res.recordOutcomes(final)
 		if round == 1 && gone {
 			maps.Copy(again, p.waiting)
 		}
@@ -80,16 +82,19 @@ func (r *Runner) ApplyThen(ctx context.Context, p Plan, durable func()) Result {
 	return res
 }
 
-// recordOutcome records a device's outcome, replacing any from an earlier round.
-func (r *Result) recordOutcome(o Outcome, round int) {
-	if round > 1 {
-		same := func(d Outcome) bool { return d.Device == o.Device && d.Verdict == o.Verdict }
-		if i := slices.IndexFunc(r.Devices, same); i >= 0 {
+// recordOutcomes records the outcomes of a round. They replace the same devices' outcomes from earlier rounds.
+func (r *Result) recordOutcomes(outcomes []Outcome) {
+	earlier := make(map[Outcome]int, len(r.Devices))
+	for i, o := range slices.Backward(r.Devices) {
+		earlier[Outcome{Device: o.Device, Verdict: o.Verdict}] = i
+	}
+	for _, o := range outcomes {
+		if i, ok := earlier[Outcome{Device: o.Device, Verdict: o.Verdict}]; ok {
 			r.Devices[i] = o
-			return
+		} else {
+			r.Devices = append(r.Devices, o)
 		}
 	}
-	r.Devices = append(r.Devices, o)
 }
 
 // key identifies the device of a plan across rounds.
@@ -122,8 +127,9 @@ type run struct {
 
 	mu       sync.Mutex
 	problems []Problem
-	noOps    map[key]bool   // processed devices; true if the device needed no change
-	kept     map[int64]bool // IDs of missing devices that were kept because Placement refused their removal
+	recorded map[Problem]bool // the elements of problems
+	noOps    map[key]bool     // processed devices; true if the device needed no change
+	kept     map[int64]bool   // IDs of missing devices that were kept because Placement refused their removal
 }
 
 // setTree replaces the run's view of the provider tree.

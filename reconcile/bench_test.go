@@ -9,11 +9,15 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
+// bench/reconcile/report also compiles this file alone against an older commit, so it must not use other test files.
+
+const benchHost = "compute-1"
+
 // fleet returns the stored inventory, report and provider tree of a host with n devices, each with one handle and four
 // attributes.
 func fleet(n int) (reconcile.Inventory, []reconcile.Device, reconcile.Tree) {
-	inv := reconcile.Inventory{Host: host}
-	tree := reconcile.Tree{Root: "root", Providers: []reconcile.Provider{{UUID: "root", Name: host}}}
+	inv := reconcile.Inventory{Host: benchHost}
+	tree := reconcile.Tree{Root: "root", Providers: []reconcile.Provider{{UUID: "root", Name: benchHost}}}
 	want := make([]reconcile.Device, n)
 	for i := range n {
 		info := fmt.Sprintf(`{"bus": "%02x", "device": "%02x", "domain": "%04x", "function": "%d"}`, i>>8&255, i>>3&31, i>>16, i&7)
@@ -22,7 +26,7 @@ func fleet(n int) (reconcile.Inventory, []reconcile.Device, reconcile.Tree) {
 			Type: "GPU", Vendor: "10de", Model: "25b6", StdBoardInfo: &board,
 			ControlPath: reconcile.ControlPath{Type: "PCI", Info: info},
 			Deployables: []reconcile.Deployable{{
-				Name: fmt.Sprintf("%s_%d", host, i), NumAccelerators: 1, DriverName: &driver,
+				Name: fmt.Sprintf("%s_%d", benchHost, i), NumAccelerators: 1, DriverName: &driver,
 				Attributes: []reconcile.Attribute{
 					{Key: "rc", Value: "CUSTOM_PCI"},
 					{Key: "trait0", Value: "OWNER_CYBORG"},
@@ -87,7 +91,7 @@ func BenchmarkDiffAdded(b *testing.B) {
 			_, want, _ := fleet(n)
 			b.ReportAllocs()
 			for b.Loop() {
-				if p := reconcile.Diff(reconcile.Inventory{Host: host}, want, reconcile.Tree{}); len(p.Devices) != n {
+				if p := reconcile.Diff(reconcile.Inventory{Host: benchHost}, want, reconcile.Tree{}); len(p.Devices) != n {
 					b.Fatalf("%d of %d added", len(p.Devices), n)
 				}
 			}
@@ -117,7 +121,7 @@ func BenchmarkDiffRespelt(b *testing.B) {
 
 // BenchmarkManaged measures the managed-mode comparison that precedes an unchanged report.
 func BenchmarkManaged(b *testing.B) {
-	for _, n := range []int{1000, 10000} {
+	for _, n := range []int{1000, 10000, 100000} {
 		b.Run(fmt.Sprintf("handles=%d", n), func(b *testing.B) {
 			have, want, _ := fleet(n)
 			b.ReportAllocs()

@@ -41,7 +41,7 @@ func diff(have Inventory, want []Device, tree Tree, around surroundings) Plan {
 	}
 	d.stub = make([]bool, len(have.Devices))
 	d.twin = make([]twinRole, len(have.Devices))
-	d.keeps, d.stubs, d.given = map[int]int{}, map[int]bool{}, map[key]int{}
+	d.keeps, d.stubs, d.given = map[int]int{}, map[int]bool{}, make(map[key]int, d.growth())
 	d.matchDevices()
 	d.keepFormer()
 	d.findClashes()
@@ -68,6 +68,7 @@ type differ struct {
 	twin  []twinRole
 	keeps map[int]int // maps each duplicate device row to the row that is kept
 
+	newKeys   []key                 // control path of each new device, by its index in the report
 	owners    map[string]int        // device number by case-folded deployable name; see [differ.claimNames]
 	functions map[key][]functionRow // see [differ.rowsOf]
 	clash     map[int]bool          // stored devices whose PCI function belongs to another deployable; see [differ.findClashes]
@@ -98,6 +99,9 @@ func fill(n, v int) []int {
 	}
 	return s
 }
+
+// growth estimates the number of new devices, for sizing maps and slices.
+func (d *differ) growth() int { return max(0, len(d.want)-len(d.have.Devices)) }
 
 // matchDevices pairs reported and stored devices by exact control path, then by its canonical form.
 func (d *differ) matchDevices() {
@@ -169,17 +173,18 @@ func (d *differ) markRepeated(i, first int) {
 
 // matchCanonical pairs the remaining devices by canonical key and finds stored duplicates.
 func (d *differ) matchCanonical() {
-	groups := make(map[key][]int, len(d.have.Devices))
-	for j := range d.have.Devices {
-		k := d.have.Devices[j].ControlPath.key()
+	stored := storedKeys(d.have.Devices)
+	groups := make(map[key][]int, len(stored))
+	for j, k := range stored {
 		groups[k] = append(groups[k], j)
 	}
-	for j := range d.have.Devices {
-		if g := groups[d.have.Devices[j].ControlPath.key()]; len(g) > 1 && g[0] == j {
+	for j, k := range stored {
+		if g := groups[k]; len(g) > 1 && g[0] == j {
 			d.resolveDuplicates(g)
 		}
 	}
-	fresh := map[key]int{}
+	fresh := make(map[key]int, d.growth())
+	d.newKeys = make([]key, len(d.want))
 	for i := range d.want {
 		if d.match[i] != -1 {
 			continue
@@ -193,7 +198,7 @@ func (d *differ) matchCanonical() {
 			d.pairDevices(i, d.survivingRow(g))
 			continue
 		}
-		fresh[k] = i
+		fresh[k], d.newKeys[i] = i, k
 	}
 }
 
@@ -242,25 +247,25 @@ func (d *differ) resolveDuplicates(group []int) {
 	}
 }
 
-// isGroupReported reports whether any row in j's group of duplicates is in the report.
-func (d *differ) isGroupReported(j int) bool {
-	for k, keep := range d.keeps {
-		if keep == d.keeps[j] && d.found[k] >= 0 {
-			return true
-		}
+// findReportedGroups returns the groups of duplicates that have a row in the report, keyed by the row that is kept.
+func (d *differ) findReportedGroups() map[int]bool {
+	reported := map[int]bool{}
+	for j, keep := range d.keeps {
+		reported[keep] = reported[keep] || d.found[j] >= 0
 	}
-	return false
+	return reported
 }
 
 // planStoredDevices plans every stored device, in the order of their ids.
 func (d *differ) planStoredDevices() {
+	reportedGroups := d.findReportedGroups()
 	for _, j := range d.orderByID() {
 		h := &d.have.Devices[j]
 		i := d.found[j]
 		switch {
 		case d.stub[j]:
 			d.planStub(j)
-		case d.twin[j] == twinFrozen && d.isGroupReported(j):
+		case d.twin[j] == twinFrozen && reportedGroups[d.keeps[j]]:
 			d.planSkippedDevice(j)
 		case d.twin[j] == twinDrop:
 			d.planRemove(j)
@@ -395,6 +400,7 @@ func (d *differ) controlPathOf(number int) string {
 
 // planNewDevices plans the new devices in report order.
 func (d *differ) planNewDevices() {
+	added := make([]DevicePlan, 0, d.growth())
 	for i := range d.want {
 		w := &d.want[i]
 		if d.match[i] != -1 || w.Stub || d.stubs[i] {
@@ -409,8 +415,9 @@ func (d *differ) planNewDevices() {
 			d.refuseDevice(w.ControlPath, p)
 			continue
 		}
-		d.plan.Devices = append(d.plan.Devices, d.planAdd(w))
+		added = append(added, d.planAdd(w, d.newKeys[i]))
 	}
+	d.plan.Devices = append(d.plan.Devices, added...)
 }
 
 // claimNamesAndFunctions reserves the deployable names and PCI functions of a new device. If some are already taken, it

@@ -6,9 +6,9 @@ import (
 
 // planAdd plans the insertion of a new device. If the device needs cleanup and has no reported state, it may contain
 // data, so it starts as pending_cleaning with its handles in use.
-func (d *differ) planAdd(w *Device) DevicePlan {
+func (d *differ) planAdd(w *Device, path key) DevicePlan {
 	fresh := *w
-	fresh.UUID = DeviceUUID(d.have.Host, w.ControlPath)
+	fresh.UUID = path.deviceUUID(d.have.Host)
 	if w.NeedsCleanup() {
 		if fresh.State == StateUnset {
 			fresh.State = StatePendingCleaning
@@ -17,7 +17,8 @@ func (d *differ) planAdd(w *Device) DevicePlan {
 			fresh.Deployables = inUse(w.Deployables)
 		}
 	}
-	steps := []Step{InsertDevice{Device: &fresh, Info: fresh.ControlPath.Info}}
+	steps := make([]Step, 0, 1+len(fresh.Deployables))
+	steps = append(steps, InsertDevice{Device: &fresh, Info: fresh.ControlPath.Info})
 	for i := range fresh.Deployables {
 		steps = append(steps, syncNew(&fresh, &fresh.Deployables[i]))
 	}

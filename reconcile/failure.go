@@ -3,7 +3,6 @@ package reconcile
 import (
 	"context"
 	"errors"
-	"slices"
 )
 
 // errCircuit reports that a device was skipped because the circuit breaker is open.
@@ -31,7 +30,8 @@ func (u *run) addProblem(p Problem) {
 	p.Host = u.host
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if !slices.Contains(u.problems, p) {
+	if !u.recorded[p] {
+		u.recorded[p] = true
 		u.problems = append(u.problems, p)
 	}
 }

@@ -62,24 +62,23 @@ func (d *differ) claimFunctions(number int, stored, q *Deployable, created []*Ha
 		if !ok {
 			continue // still claim the remaining functions
 		}
-		p = Problem{Reason: ReasonFunctionTaken, Deployable: q.Name, Handle: handleName(h), Field: "attach_info"}
+		var detail string
 		if other, taken := d.taken[k]; taken {
-			p.Detail = "is an attach handle of " + other.String()
-			ok = false
-		} else if row := d.findBlockingRow(number, stored, h); row != nil {
-			p.Detail = "is an attach handle of device " + d.controlPathOf(row.device) + ", deployable " + row.deployable.Name
-			ok = false
+			detail = "is an attach handle of " + other.String()
+		} else if row := findBlockingRow(d.rowsOf(k), number, stored, h); row != nil {
+			detail = "is an attach handle of device " + d.controlPathOf(row.device) + ", deployable " + row.deployable.Name
 		} else if owner != number {
-			p.Detail = "is reported by device " + d.controlPathOf(owner) + " too"
-			ok = false
+			detail = "is reported by device " + d.controlPathOf(owner) + " too"
+		}
+		if detail != "" {
+			p, ok = Problem{Reason: ReasonFunctionTaken, Deployable: q.Name, Handle: handleName(h), Field: "attach_info", Detail: detail}, false
 		}
 	}
 	return p, ok
 }
 
-// findBlockingRow returns the stored row that prevents inserting h, or nil.
-func (d *differ) findBlockingRow(number int, stored *Deployable, h *Handle) *functionRow {
-	rows := d.rowsOf(functionOf(h))
+// findBlockingRow returns the stored row of h's function that prevents inserting h, or nil.
+func findBlockingRow(rows []functionRow, number int, stored *Deployable, h *Handle) *functionRow {
 	for i := range rows {
 		r := &rows[i]
 		switch {

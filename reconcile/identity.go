@@ -38,9 +38,7 @@ func Unnamed(have Inventory, report []Device) []Device {
 
 // DeviceUUID derives a device's UUID from its host name, as stored, and its canonical control path. Two conductors that
 // add the same device therefore collide on the unique index.
-func DeviceUUID(host string, p ControlPath) string {
-	return uuid.NewSHA1(deviceNamespace, []byte(host+"\x00"+p.key().String())).String()
-}
+func DeviceUUID(host string, p ControlPath) string { return p.key().deviceUUID(host) }
 
 // key is the canonical, comparable identity of a control path or handle. Equivalent spellings have equal keys.
 type key struct {
@@ -50,12 +48,13 @@ type key struct {
 	text    string
 }
 
-// String returns the input of [DeviceUUID]. Its format must never change.
-func (k key) String() string {
+// deviceUUID implements [DeviceUUID]. The format of the hashed string must never change.
+func (k key) deviceUUID(host string) string {
+	value := k.text
 	if k.kind == keyPCI {
-		return k.typ + "\x00" + k.kind + ":" + k.address.String()
+		value = k.address.String()
 	}
-	return k.typ + "\x00" + k.kind + ":" + k.text
+	return uuid.NewSHA1(deviceNamespace, []byte(host+"\x00"+k.typ+"\x00"+k.kind+":"+value)).String()
 }
 
 const (
@@ -77,6 +76,15 @@ func (p ControlPath) key() key {
 	}
 	k.kind, k.text = keyJSON, canonicalJSON(info, nil)
 	return k
+}
+
+// storedKeys returns the key of each stored device's control path.
+func storedKeys(devices []Device) []key {
+	keys := make([]key, len(devices))
+	for i := range devices {
+		keys[i] = devices[i].ControlPath.key()
+	}
+	return keys
 }
 
 // cpidType is the only valid control path type.

@@ -87,17 +87,22 @@ func Managed(stored Inventory, discovered []Device) ManagedPlan {
 // managedKeeping is like [Managed], but preserves the stored values of the keys in keep.
 func managedKeeping(stored Inventory, discovered []Device, keep []string) ManagedPlan {
 	m := &managed{host: stored.Host, seen: map[*Handle]bool{}, keep: keep}
-	byPath := make(map[key][]*Device, len(stored.Devices))
-	for i := range stored.Devices {
-		d := &stored.Devices[i]
-		k := d.ControlPath.key()
-		byPath[k] = append(byPath[k], d)
+	keys := storedKeys(stored.Devices)
+	byPath := make(map[key]*Device, len(keys))
+	for i, k := range keys {
+		byPath[k] = chooseDuplicate(byPath[k], &stored.Devices[i])
+	}
+	findStored := func(i int) *Device {
+		if i < len(keys) && stored.Devices[i].ControlPath.same(&discovered[i].ControlPath) {
+			return byPath[keys[i]] // the usual case needs no parsing
+		}
+		return byPath[discovered[i].ControlPath.key()]
 	}
 	m.plan.Report = make([]Device, len(discovered))
 	for i := range discovered {
 		m.plan.Report[i] = copyDevice(discovered[i])
-		if group := byPath[discovered[i].ControlPath.key()]; len(group) > 0 && !discovered[i].Stub {
-			m.diffDevice(chooseDuplicate(group), &m.plan.Report[i])
+		if have := findStored(i); have != nil && !discovered[i].Stub {
+			m.diffDevice(have, &m.plan.Report[i])
 		}
 	}
 	m.findMissing(stored.Devices)
@@ -108,19 +113,24 @@ func managedKeeping(stored Inventory, discovered []Device, keep []string) Manage
 type managed struct {
 	host string
 	plan ManagedPlan
-	seen map[*Handle]bool // stored handles that were discovered
+	seen map[*Handle]bool // held handles that were discovered
 	keep []string         // metadata keys whose stored values are preserved
 }
 
-// chooseDuplicate chooses among duplicate device rows. It prefers a held row, and then the lowest ID.
-func chooseDuplicate(group []*Device) *Device {
-	keep := group[0]
-	for _, d := range group[1:] {
-		if d.Held() && !keep.Held() || d.Held() == keep.Held() && d.ID < keep.ID {
-			keep = d
-		}
+// chooseDuplicate chooses between two rows of a device; keep may be nil. It prefers a held row, and then the lower ID.
+func chooseDuplicate(keep, d *Device) *Device {
+	switch {
+	case keep == nil, d.Held() && !keep.Held(), d.Held() == keep.Held() && d.ID < keep.ID:
+		return d
 	}
 	return keep
+}
+
+// markSeen records that a stored handle was discovered. Only held handles can be reported as missing.
+func (m *managed) markSeen(h *Handle) {
+	if h.Held() {
+		m.seen[h] = true
+	}
 }
 
 func (m *managed) diffDevice(have, report *Device) {
@@ -137,6 +147,12 @@ func (m *managed) diffDevice(have, report *Device) {
 // diffDeployable pairs handles by address. A stored handle with an unreadable address could be any discovered handle, so it
 // is reported as invalid.
 func (m *managed) diffDeployable(d *Device, have, report *Deployable) {
+	if sameHandles(have.Handles, report.Handles) && areValidAndDistinct(have.Handles) {
+		for i := range have.Handles {
+			m.markSeen(&have.Handles[i])
+		}
+		return
+	}
 	byAddress := map[pci.Address]*Handle{}
 	for i := range have.Handles {
 		h := &have.Handles[i]
@@ -145,7 +161,7 @@ func (m *managed) diffDeployable(d *Device, have, report *Deployable) {
 		}
 		_, address, err := readInfo(h)
 		if err != nil {
-			m.seen[h] = true
+			m.markSeen(h)
 			m.addInvalid(h, firstAddress(report), err)
 			continue
 		}
@@ -167,10 +183,24 @@ func (m *managed) diffDeployable(d *Device, have, report *Deployable) {
 			continue
 		}
 		if h := byAddress[address]; h != nil {
-			m.seen[h] = true
+			m.markSeen(h)
 			m.diffHandle(InfoUpdate{Host: m.host, Device: d, Deployable: have, Handle: h}, q, address, want)
 		}
 	}
+}
+
+// areValidAndDistinct reports whether every handle has valid metadata and an address of its own.
+func areValidAndDistinct(handles []Handle) bool {
+	addresses := make([]pci.Address, len(handles))
+	for i := range handles {
+		info, address, err := readInfo(&handles[i])
+		if err != nil || checkMetadata(handles[i].Type, info) != nil {
+			return false
+		}
+		addresses[i] = address
+	}
+	slices.SortFunc(addresses, pci.Address.Compare)
+	return len(slices.Compact(addresses)) == len(handles)
 }
 
 func readInfo(h *Handle) (arq.HandleInfo, pci.Address, error) {

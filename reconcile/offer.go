@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/go-cyborg/cyborg/arq"
@@ -66,12 +67,10 @@ func (p *Deployable) Class() string {
 // Traits returns the distinct values of the attributes whose key starts with "trait".
 func (p *Deployable) Traits() []string {
 	var traits []string
-	seen := map[string]bool{}
 	for i := range p.Attributes {
 		a := &p.Attributes[i]
-		if strings.HasPrefix(a.Key, prefixTrait) && firstOfKey(p.Attributes, i) && !seen[a.Value] {
-			seen[a.Value] = true
-			traits = append(traits, a.Value)
+		if strings.HasPrefix(a.Key, prefixTrait) && firstOfKey(p.Attributes, i) && !slices.Contains(traits, a.Value) {
+			traits = append(slices.Grow(traits, len(p.Attributes)-i), a.Value)
 		}
 	}
 	return traits
