@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"net/http"
 	"strings"
 
@@ -79,8 +80,9 @@ func (c *call) baseURL() string {
 	if c.request.TLS != nil {
 		scheme = "https"
 	}
-	if forwarded := c.request.Header.Get("X-Forwarded-Proto"); c.TrustForwardedProto && forwarded == "https" {
-		scheme = forwarded
+	if c.TrustProxyHeaders {
+		proxyScheme, proxyHost := forwardedOrigin(c.request.Header)
+		return cmp.Or(proxyScheme, scheme) + "://" + cmp.Or(proxyHost, c.request.Host)
 	}
 	return scheme + "://" + c.request.Host
 }

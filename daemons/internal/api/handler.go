@@ -14,6 +14,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
+	"github.com/go-cyborg/cyborg/daemons/internal/api/policyfile"
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
@@ -25,6 +26,10 @@ type Config struct {
 	Leaver        Leaver
 	Authenticator Authenticator
 	Policy        *policy.Enforcer
+	// PolicyFiles is the source of Policy, if [Settings] loaded it. The caller runs its Watch method.
+	PolicyFiles *policyfile.Loader
+	// CORS selects the origins that may call the API from a browser.
+	CORS CORS
 	// Inventories, if set, updates Placement when a device's status changes.
 	Inventories Inventories
 	// HostGuard checks the listing of an instance's ARQs; nil allows every listing.
@@ -41,9 +46,9 @@ type Config struct {
 	// MaxLimit is the highest number of devices or deployables in one list; 0 sets no
 	// limit.
 	MaxLimit int
-	// TrustForwardedProto takes the scheme of links from X-Forwarded-Proto. Set it
-	// only behind a proxy that removes the header from clients' requests.
-	TrustForwardedProto bool
+	// TrustProxyHeaders takes the scheme and host of links from the Forwarded or X-Forwarded headers. Set it only behind
+	// a proxy that removes them from clients' requests.
+	TrustProxyHeaders bool
 	// DisableByFile is a file whose existence makes /healthcheck answer 503.
 	DisableByFile string
 	// Answered, if set, is called after every response. ctx holds the caller's request context, if known.
@@ -148,11 +153,12 @@ func (n *responseRecorder) Write(b []byte) (int, error) {
 
 // serve answers a request and returns the request's context. The context includes the caller's identity, if known.
 func (h *Handler) serve(w http.ResponseWriter, r *http.Request) context.Context {
+	h.CORS.setHeaders(w, r)
 	if r.Method == http.MethodOptions {
 		writeJSON(w, http.StatusOK, nil)
 		return r.Context()
 	}
-	if r.URL.Path == healthPath {
+	if isHealthPath(r.URL.Path) {
 		h.serveHealth(w, r)
 		return r.Context()
 	}

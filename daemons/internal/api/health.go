@@ -9,6 +9,11 @@ import (
 // healthPath answers like oslo.middleware's healthcheck, without a token.
 const healthPath = "/healthcheck"
 
+// isHealthPath accepts the health check's path with or without the service prefix and a trailing slash.
+func isHealthPath(path string) bool {
+	return strings.TrimSuffix(strings.TrimPrefix(path, "/"+serviceType), "/") == healthPath
+}
+
 func (h *Handler) serveHealth(w http.ResponseWriter, r *http.Request) {
 	status, reason := http.StatusOK, "OK"
 	if h.DisableByFile != "" {

@@ -98,4 +98,6 @@ type Caller struct {
 	// Service is set if the request has a valid service token, meaning that another service (Nova) sent it on the
 	// user's behalf.
 	Service bool
+	// ServiceUser is the read-only identity of the service token, or nil. Policy rules see it even if Service is false.
+	ServiceUser *rpc.RequestContext
 }

@@ -1,12 +1,13 @@
 package api
 
 import (
+	"github.com/go-cyborg/cyborg/daemons/internal/api/policyfile"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 )
 
 // Settings builds a Config from the configuration and policy files. The caller fills in the interfaces.
 func Settings(c *config.Config) (Config, error) {
-	enforcer, err := loadPolicy(c)
+	files, err := policyfile.Load(c)
 	if err != nil {
 		return Config{}, err
 	}
@@ -15,10 +16,10 @@ func Settings(c *config.Config) (Config, error) {
 		keystone = c.String("keystone_authtoken", "auth_url")
 	}
 	return Config{
-		Policy: enforcer, KeystoneURL: keystone,
-		PublicEndpoint:      c.String("api", "public_endpoint"),
-		TrustForwardedProto: c.Bool("oslo_middleware", "enable_proxy_headers_parsing"),
-		MaxLimit:            int(c.Int("api", "max_limit")),
-		DisableByFile:       c.String("healthcheck", "disable_by_file_path"),
+		Policy: files.Enforcer(), PolicyFiles: files, CORS: newCORS(c), KeystoneURL: keystone,
+		PublicEndpoint:    c.String("api", "public_endpoint"),
+		TrustProxyHeaders: c.Bool("oslo_middleware", "enable_proxy_headers_parsing"),
+		MaxLimit:          int(c.Int("api", "max_limit")),
+		DisableByFile:     c.String("healthcheck", "disable_by_file_path"),
 	}, nil
 }

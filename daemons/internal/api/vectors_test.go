@@ -63,7 +63,7 @@ func newReplay(t *testing.T, r *recording) *replay {
 		personas: who,
 		stack: newStack(t, api.Config{
 			Authenticator: who, Highest: recordedHighest,
-			TrustForwardedProto: true, KeystoneURL: r.keystone(),
+			TrustProxyHeaders: true, KeystoneURL: r.keystone(),
 		}, policy.Config{EnforceNewDefaults: r.newDefaults()}),
 		pairs: pairs{}, recording: r, host: r.host(),
 	}

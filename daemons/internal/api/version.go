@@ -79,7 +79,7 @@ func parseVersion(text string) (major, minor int, ok bool) {
 // setVersionHeaders sets Vary and the supported version range.
 func setVersionHeaders(h http.Header, highest arq.Microversion) {
 	// The map is written directly to keep the spelling.
-	h["Vary"] = []string{headerVersion}
+	h.Add("Vary", headerVersion)
 	h[headerMinimum] = []string{arq.MicroversionMin.String()}
 	h[headerMaximum] = []string{highest.String()}
 }

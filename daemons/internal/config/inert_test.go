@@ -49,7 +49,7 @@ func TestOptionsOfTheAPI(t *testing.T) {
 	t.Parallel()
 	const text = "[api]\nauth_strategy = noauth\nhost_ip = 0.0.0.0\nport = 1\npublic_endpoint = https://a\n[keystone_authtoken]\n" +
 		"www_authenticate_uri = https://k\nservice_token_roles = a\nregion_name = r\nauth_url = https://k\nmemcached_servers = m:11211\n" +
-		"delay_auth_decision = true\nauth_version = v3\ntoken_cache_time = 60\n[oslo_policy]\npolicy_default_rule = a\n" +
+		"delay_auth_decision = true\nauth_version = v3\ntoken_cache_time = 60\n[oslo_policy]\nremote_ssl_ca_crt_file = a\n" +
 		"policy_file = p.yaml\n[healthcheck]\ndisable_by_file_path = /x\n"
 	c := readFiles(t, map[string]string{"cyborg.conf": text})
 	var out, problems strings.Builder
@@ -58,7 +58,7 @@ func TestOptionsOfTheAPI(t *testing.T) {
 	}
 	for _, want := range []string{
 		"warning: option [keystone_authtoken] delay_auth_decision at ", "no effect: option [keystone_authtoken] memcached_servers at ",
-		"no effect: option [keystone_authtoken] auth_version at ", "no effect: option [oslo_policy] policy_default_rule at ",
+		"no effect: option [keystone_authtoken] auth_version at ", "no effect: option [oslo_policy] remote_ssl_ca_crt_file at ",
 	} {
 		if !strings.Contains(problems.String(), want) {
 			t.Errorf("check-config does not say %q:\n%s", want, &problems)

@@ -28,6 +28,7 @@ func Options(f Facts) []Option {
 		notificationOptions(),
 		policyOptions(),
 		middlewareOptions(),
+		corsOptions(),
 		pciOptions(),
 		mdevOptions(),
 		adapterOptions("placement", "placement"),

@@ -17,7 +17,7 @@ func agentOptions(f Facts) []Option {
 
 func apiOptions() []Option {
 	return group("api", []Option{
-		{Name: "api_paste_config", Default: "api-paste.ini", Inert: true, Help: "paste file, searched in config dirs"},
+		{Name: "api_paste_config", Default: "api-paste.ini", Help: "paste file, read only to warn about unsupported filters"},
 		{Name: "api_workers", Kind: Int, Inert: true, Help: "workers (default CPU count)"},
 		{Name: "enable_ssl_api", Kind: Bool, Default: false, Help: "serve HTTPS with the files of [ssl]"},
 		{Name: "host_ip", Kind: HostAddr, Default: "127.0.0.1", Help: "listen address of cyborg-api"},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/keystone"
+	"github.com/go-cyborg/cyborg/rpc"
 )
 
 // Authenticator checks the tokens of requests. It is an [api.Authenticator].
@@ -44,11 +45,13 @@ func (a *Authenticator) Close() { a.session.Close() }
 // and a different error if Keystone is unavailable.
 func (a *Authenticator) Authenticate(r *http.Request) (api.Caller, error) {
 	byService := false
+	var serviceUser *rpc.RequestContext
 	if token := firstHeader(r, "X-Service-Token"); token != "" {
 		service, err := a.tokens.lookup(r.Context(), token, false)
 		if err != nil {
 			return api.Caller{}, err
 		}
+		serviceUser = &service.context
 		byService = slices.ContainsFunc(a.options.ServiceRoles, func(role string) bool {
 			return slices.Contains(service.context.Roles, role)
 		})
@@ -71,7 +74,7 @@ func (a *Authenticator) Authenticate(r *http.Request) (api.Caller, error) {
 	if !byService && !user.allows(r.Method, r.URL.Path) {
 		return api.Caller{}, api.ErrUnauthorized
 	}
-	caller := api.Caller{Context: user.context, Service: byService}
+	caller := api.Caller{Context: user.context, Service: byService, ServiceUser: serviceUser}
 	caller.Context.AuthToken = token
 	return caller, nil
 }

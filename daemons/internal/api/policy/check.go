@@ -18,14 +18,31 @@ func pythonStr(v any) string {
 
 // check is one node of a rule.
 type check interface {
-	allows(r request) bool
+	allows(r *request) bool
 }
 
-// request is the input to one rule evaluation.
+// request holds the input and the state of one rule evaluation.
 type request struct {
 	target, creds Values
 	rules         map[string]check
+	fallback      check // decides references to undefined rules; nil means that they do not match
+	usedFallback  bool
 	depth         int
+	// failure is the reason why a check could not be evaluated. Like an exception in oslo.policy, it denies the whole
+	// request, even below a negation.
+	failure string
+}
+
+// resolve returns the check that a reference stands for.
+func (r *request) resolve(name string) check {
+	if rule, ok := r.rules[name]; ok {
+		return rule
+	}
+	if r.fallback == nil {
+		return constant(false)
+	}
+	r.usedFallback = true
+	return r.fallback
 }
 
 // maxDepth limits recursion, so that circular rule references deny instead of looping.
@@ -33,6 +50,7 @@ const maxDepth = 64
 
 type (
 	constant bool
+	invalid  struct{ name string } // a rule that could not be parsed
 	allOf    []check
 	anyOf    []check
 	negation struct{ of check }
@@ -41,34 +59,49 @@ type (
 	valueIs  struct{ kind, match string }
 )
 
-func (c constant) allows(request) bool { return bool(c) }
+func (c constant) allows(*request) bool { return bool(c) }
 
-func (a allOf) allows(r request) bool {
+func (c invalid) allows(r *request) bool {
+	r.failure = "rule " + c.name + " is invalid"
+	return false
+}
+
+func (a allOf) allows(r *request) bool {
 	return !slices.ContainsFunc(a, func(c check) bool { return !c.allows(r) })
 }
 
-func (a anyOf) allows(r request) bool {
+func (a anyOf) allows(r *request) bool {
 	return slices.ContainsFunc(a, func(c check) bool { return c.allows(r) })
 }
 
-func (n negation) allows(r request) bool { return !n.of.allows(r) }
+func (n negation) allows(r *request) bool { return !n.of.allows(r) }
 
 // Role names are case-insensitive.
-func (c roleIs) allows(r request) bool {
+func (c roleIs) allows(r *request) bool {
 	role, ok := expand(c.role, r.target)
 	roles, _ := r.creds["roles"].([]string)
-	return ok && slices.ContainsFunc(roles, func(have string) bool { return strings.EqualFold(have, role) })
+	return ok && slices.ContainsFunc(roles, func(have string) bool { return isSameRole(have, role) })
 }
 
-func (c ruleIs) allows(r request) bool {
-	rule, ok := r.rules[c.name]
+// isSameRole compares names like Python's lower(). Case folding alone would equate "ſ" with "s", and lowercasing alone
+// "İ" with "i".
+func isSameRole(a, b string) bool {
+	lowerA, lowerB := strings.ToLower(a), strings.ToLower(b)
+	return lowerA == lowerB && strings.EqualFold(a, b)
+}
+
+func (c ruleIs) allows(r *request) bool {
+	if r.depth >= maxDepth {
+		r.failure = "rule:" + c.name + " is circular or nested too deeply"
+	}
 	r.depth++
-	return ok && r.depth < maxDepth && rule.allows(r)
+	defer func() { r.depth-- }()
+	return r.failure == "" && r.resolve(c.name).allows(r)
 }
 
 // If kind is a Python literal (True, 'Member', 7), its value is compared. Otherwise kind names an attribute of the
 // caller.
-func (c valueIs) allows(r request) bool {
+func (c valueIs) allows(r *request) bool {
 	match, ok := expand(c.match, r.target)
 	if !ok {
 		return false
@@ -76,8 +109,13 @@ func (c valueIs) allows(r request) bool {
 	if literal, is := literalText(c.kind); is {
 		return literal == match
 	}
-	value, ok := r.creds[c.kind]
+	name, _, isNested := strings.Cut(c.kind, ".")
+	value, ok := r.creds[name]
 	if !ok {
+		return false
+	}
+	if isNested {
+		r.failure = name + " has no attributes"
 		return false
 	}
 	if list, many := value.([]string); many {
@@ -115,7 +153,7 @@ func literalText(kind string) (string, bool) {
 	switch {
 	case kind == "True", kind == "False", kind == "None":
 		return kind, true
-	case len(kind) >= 2 && strings.ContainsRune(`"'`, rune(kind[0])) && kind[len(kind)-1] == kind[0]:
+	case isQuoted(kind):
 		return kind[1 : len(kind)-1], true
 	case kind != "" && strings.Trim(kind, "0123456789") == "":
 		return kind, true

@@ -4,6 +4,11 @@ package policy
 // passes for any authenticated caller.
 const legacyOwner = "is_admin:True or project_id:%(project_id)s"
 
+// legacyOwnerName is the name under which Cyborg registers legacyOwner as deprecated. The prefix is part of the name.
+const legacyOwnerName = "rule:admin_or_owner"
+
+const builtInDefault = "default"
+
 // Defaults returns the default rules of Cyborg 17.0.0.
 func Defaults() []Rule {
 	return append(baseRules(), apiRules()...)
@@ -17,14 +22,14 @@ func baseRules() []Rule {
 		{Name: "project_reader_api", Check: "role:reader and project_id:%(project_id)s"},
 		{Name: "project_manager_api", Check: "role:manager and project_id:%(project_id)s"},
 		{Name: "service_api", Check: "role:service"},
-		{Name: "project_member_or_admin", Check: "rule:project_member_api or rule:admin_api", Deprecated: legacyOwner},
-		{Name: "project_reader_or_admin", Check: "rule:project_reader_api or rule:admin_api", Deprecated: legacyOwner},
-		{Name: "project_manager_or_admin", Check: "rule:project_manager_api or rule:admin_api", Deprecated: legacyOwner},
-		{Name: "project_member_or_service", Check: "rule:project_member_api or rule:service_api", Deprecated: legacyOwner},
+		{Name: "project_member_or_admin", Check: "rule:project_member_api or rule:admin_api", Deprecated: legacyOwner, DeprecatedName: legacyOwnerName},
+		{Name: "project_reader_or_admin", Check: "rule:project_reader_api or rule:admin_api", Deprecated: legacyOwner, DeprecatedName: legacyOwnerName},
+		{Name: "project_manager_or_admin", Check: "rule:project_manager_api or rule:admin_api", Deprecated: legacyOwner, DeprecatedName: legacyOwnerName},
+		{Name: "project_member_or_service", Check: "rule:project_member_api or rule:service_api", Deprecated: legacyOwner, DeprecatedName: legacyOwnerName},
 		{Name: "public_api", Check: "is_public_api:True"},
 		{Name: "allow", Check: "@"},
 		{Name: "deny", Check: "!"},
-		{Name: "default", Check: "rule:admin_or_owner"},
+		{Name: builtInDefault, Check: "rule:admin_or_owner"},
 		{Name: "is_admin", Check: "rule:admin_api"},
 		{Name: "admin_or_owner", Check: legacyOwner},
 		{Name: "admin_or_user", Check: "is_admin:True or user_id:%(user_id)s"},

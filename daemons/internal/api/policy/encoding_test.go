@@ -43,7 +43,7 @@ func FuzzParseFile(f *testing.F) {
 			return
 		}
 		_, encoding := errors.AsType[*textfile.EncodingError](err)
-		if _, parser := errors.AsType[*yamlError](err); (parser || encoding) && strings.Contains(err.Error(), "\n") || rules != nil {
+		if _, parser := errors.AsType[*SyntaxError](err); (parser || encoding) && (strings.Contains(err.Error(), "\n") || rules != nil) {
 			t.Fatalf("%v, %v", rules, err)
 		}
 	})

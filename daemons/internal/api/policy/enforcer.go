@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"sync/atomic"
 )
@@ -17,6 +18,8 @@ type Rule struct {
 	// Deprecated is the rule's former check, if any. Passing the former check also grants access. The former check is
 	// ignored if EnforceNewDefaults is set or the rule is overridden.
 	Deprecated string
+	// DeprecatedName is the rule's former name, if any. An override of that name applies to this rule.
+	DeprecatedName string
 	// ProjectScope rejects system-scoped and domain-scoped tokens.
 	ProjectScope bool
 }
@@ -27,6 +30,8 @@ type Config struct {
 	EnforceNewDefaults bool
 	// EnforceScope refuses tokens whose scope a rule does not allow.
 	EnforceScope bool
+	// DefaultRule names the rule that decides references to undefined rules.
+	DefaultRule string
 }
 
 // Enforcer evaluates policy rules. It is safe for concurrent use.
@@ -37,6 +42,10 @@ type ruleSet struct {
 	rules    map[string]check
 	scoped   map[string]bool
 	warnings []string
+	fallback check // the default rule, or nil
+	// fallbackGrants is set if the operator chose the default rule. The built-in one passes for every caller, so it may
+	// only deny; otherwise a misspelled reference would open an operation to everyone.
+	fallbackGrants bool
 }
 
 // Replace atomically replaces e's rules with those of other.
@@ -73,13 +82,27 @@ func New(defaults []Rule, overrides Rules, c Config) (*Enforcer, error) {
 		if r.Deprecated != "" && !c.EnforceNewDefaults {
 			e.rules[r.Name] = anyOf{e.rules[r.Name], read(r.Name, r.Deprecated)}
 		}
+		if old, ok := overrides[r.DeprecatedName]; ok && r.inherits(old) {
+			e.rules[r.Name] = old
+		}
 	}
 	known := slices.Sorted(maps.Keys(e.rules))
 	maps.Copy(e.rules, overrides)
-	e.warnings = lintOverrides(known, overrides, e.rules)
+	if c.DefaultRule != "" {
+		e.fallback = e.rules[c.DefaultRule]
+		e.fallbackGrants = e.fallback != nil && (c.DefaultRule != builtInDefault || overrides[builtInDefault] != nil)
+	}
+	e.warnings = e.lintOverrides(known, overrides)
 	out := &Enforcer{}
 	out.current.Store(e)
 	return out, errors.Join(problems...)
+}
+
+// inherits reports whether an override of the rule's former name replaces the default. It does not if it repeats the
+// former check or refers to the new name.
+func (r Rule) inherits(override check) bool {
+	former, _ := parse(r.Deprecated)
+	return r.DeprecatedName != "" && !reflect.DeepEqual(override, former) && formatCheck(override) != "rule:"+r.Name
 }
 
 // Authorize returns nil when the rule passes, else a *[DeniedError]. A rule that
@@ -93,10 +116,21 @@ func (e *ruleSet) authorize(rule string, target, creds Values) error {
 	if !known || e.scoped[rule] && !isProjectScoped(creds) {
 		return &DeniedError{Rule: rule}
 	}
-	if !c.allows(request{target: target, creds: creds, rules: e.rules}) {
+	if _, allowed := e.evaluate(c, target, creds); !allowed {
 		return &DeniedError{Rule: rule}
 	}
 	return nil
+}
+
+// evaluate runs a check and returns the final state of the evaluation.
+func (e *ruleSet) evaluate(c check, target, creds Values) (r *request, allowed bool) {
+	r = &request{target: target, creds: creds, rules: e.rules, fallback: e.fallback}
+	allowed = c.allows(r)
+	if allowed && r.usedFallback && !e.fallbackGrants {
+		r.fallback = nil
+		allowed = c.allows(r)
+	}
+	return r, allowed && r.failure == ""
 }
 
 // isProjectScoped reports whether the token has neither system nor domain scope. As in oslo.policy, an unscoped token

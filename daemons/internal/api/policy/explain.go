@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -31,17 +32,19 @@ func (e *ruleSet) explain(rule string, target, creds Values) Answer {
 	case !known:
 		a.By = "there is no such rule"
 	case a.Allowed:
-		a.By = tracePassingCheck(c, request{target: target, creds: creds, rules: e.rules})
+		r, _ := e.evaluate(c, target, creds)
+		a.By = tracePassingCheck(c, r)
 	case e.scoped[rule] && !isProjectScoped(creds):
 		a.By = "a token for a project is needed: [oslo_policy] enforce_scope"
 	default:
-		a.By = formatCheck(c)
+		r, _ := e.evaluate(c, target, creds)
+		a.By = cmp.Or(r.failure, formatCheck(c))
 	}
 	return a
 }
 
 // tracePassingCheck follows rule references and passing "or" branches to the check that granted access.
-func tracePassingCheck(c check, r request) string {
+func tracePassingCheck(c check, r *request) string {
 	switch c := c.(type) {
 	case anyOf:
 		for _, part := range c {
@@ -51,7 +54,7 @@ func tracePassingCheck(c check, r request) string {
 		}
 	case ruleIs:
 		r.depth++
-		return formatCheck(c) + " > " + tracePassingCheck(r.rules[c.name], r)
+		return formatCheck(c) + " > " + tracePassingCheck(r.resolve(c.name), r)
 	}
 	return formatCheck(c)
 }

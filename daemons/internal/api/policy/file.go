@@ -22,19 +22,27 @@ type Rules map[string]check
 // wins. A rule is normally a string. In the legacy format it is a list of lists of checks. Such a rule passes if all
 // checks of at least one inner list pass.
 //
-// A file that is not UTF-8 yields a *[textfile.EncodingError]. Otherwise the error lists every invalid rule. Curly
-// quotes are rejected, because they would become part of the rule and it would never match.
+// If the file as a whole is unusable, the rules are nil; see *[textfile.EncodingError] and *[SyntaxError]. Otherwise the
+// error lists every invalid rule, and those rules deny. Curly quotes are rejected, because they would become part of the
+// rule and it would never match.
 func ParseFile(content []byte) (Rules, error) {
+	if len(content) > MaxFileSize {
+		return nil, fmt.Errorf("policy file exceeds the limit of %d bytes", MaxFileSize)
+	}
 	text, err := textfile.Decode(content)
 	if err != nil {
 		return nil, err
 	}
+	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
 	if err := checkLimits(text); err != nil {
+		return nil, err
+	}
+	if err := checkDialect(text); err != nil {
 		return nil, err
 	}
 	read := map[string]any{}
 	if err := yaml.UnmarshalWithOptions([]byte(text), &read, yaml.AllowDuplicateMapKey()); err != nil {
-		return nil, fmt.Errorf("policy file is not a mapping from rule names to rules: %w", &yamlError{err, text})
+		return nil, fmt.Errorf("policy file is not a mapping from rule names to rules: %w", &SyntaxError{err, text})
 	}
 	rules := Rules{}
 	var problems []error
@@ -42,17 +50,16 @@ func ParseFile(content []byte) (Rules, error) {
 		text, _ := read[name].(string)
 		odd := cmp.Or(spelling.Lookalike(name), spelling.Lookalike(text))
 		if odd != "" {
+			rules[name] = invalid{name}
 			problems = append(problems, fmt.Errorf("rule %s: %s", name, odd))
 			continue
 		}
 		if rules[name], err = parseValue(read[name]); err != nil {
+			rules[name] = invalid{name}
 			problems = append(problems, fmt.Errorf("rule %s: %w", name, err))
 		}
 	}
-	if err := errors.Join(problems...); err != nil {
-		return nil, err
-	}
-	return rules, nil
+	return rules, errors.Join(problems...)
 }
 
 // parseValue parses a rule from its decoded YAML value. A null rule allows access, like an empty one.
@@ -91,25 +98,27 @@ func parseList(rule []any) (check, error) {
 			}
 			all = append(all, parsed)
 		}
-		if all != nil {
+		if len(all) == 1 {
+			alternatives = append(alternatives, all[0])
+		} else if all != nil {
 			alternatives = append(alternatives, all)
 		}
+	}
+	if len(alternatives) <= 1 {
+		return firstOrDeny(alternatives), nil
 	}
 	return alternatives, nil
 }
 
 // Limits on policy files. Cyborg's default policy is 6 KiB and has no nested brackets.
 const (
-	maxSize    = 1 << 20 // bytes
-	maxNesting = 16
+	MaxFileSize = 1 << 20 // bytes
+	maxNesting  = 16
 )
 
-// checkLimits rejects oversized or deeply nested input, which could make the YAML parser use gigabytes of memory.
+// checkLimits rejects deeply nested input, which could make the YAML parser use gigabytes of memory.
 // Brackets in quotes and comments are ignored.
 func checkLimits(text string) error {
-	if len(text) > maxSize {
-		return fmt.Errorf("policy file of %d bytes exceeds the limit of %d", len(text), maxSize)
-	}
 	depth := 0
 	for i, line := range strings.Split(text, "\n") {
 		line = quotedOrComment.ReplaceAllString(line, "")
@@ -132,13 +141,13 @@ func checkLimits(text string) error {
 
 var quotedOrComment = regexp.MustCompile(`"(\\.|[^"\\])*"|'[^']*'|(^|\s)#.*`)
 
-// yamlError formats a YAML error on one line, omitting the parser's source excerpt.
-type yamlError struct {
+// SyntaxError reports invalid YAML on one line, omitting the parser's source excerpt.
+type SyntaxError struct {
 	err  error
 	text string
 }
 
-func (e *yamlError) Error() string {
+func (e *SyntaxError) Error() string {
 	at, ok := errors.AsType[yaml.Error](e.err)
 	if !ok || at.GetToken() == nil || at.GetToken().Position == nil {
 		return strings.ReplaceAll(e.err.Error(), "\n", " ")
@@ -151,4 +160,4 @@ func (e *yamlError) Error() string {
 }
 
 // Unwrap returns the parser's error.
-func (e *yamlError) Unwrap() error { return e.err }
+func (e *SyntaxError) Unwrap() error { return e.err }

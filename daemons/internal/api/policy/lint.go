@@ -11,13 +11,17 @@ import (
 
 // lintOverrides returns warnings about overrides that refer to undefined rules, and about "cyborg:" rules that are
 // never used. Other unused names are accepted as helper rules.
-func lintOverrides(known []string, overrides Rules, all map[string]check) (out []string) {
+func (e *ruleSet) lintOverrides(known []string, overrides Rules) (out []string) {
+	effect := "denies"
+	if e.fallbackGrants {
+		effect = "is decided by the default rule"
+	}
 	used := map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(overrides)) {
 		for _, other := range referencedRules(overrides[name]) {
 			used[other] = true
-			if _, there := all[other]; !there {
-				out = append(out, fmt.Sprintf("%s refers to rule:%s, which does not exist and denies%s", name, other, suggestName(other, known)))
+			if _, there := e.rules[other]; !there {
+				out = append(out, fmt.Sprintf("%s refers to rule:%s, which does not exist and %s%s", name, other, effect, suggestName(other, known)))
 			}
 		}
 	}

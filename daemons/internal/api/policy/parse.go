@@ -3,6 +3,7 @@ package policy
 import (
 	"fmt"
 	"strings"
+	"unicode"
 )
 
 // A rule is: expression = term { "or" term }, term = factor { "and" factor },
@@ -35,7 +36,7 @@ func parse(rule string) (check, error) {
 // contains them.
 func tokenize(rule string) []string {
 	var out []string
-	for word := range strings.FieldsSeq(rule) {
+	for word := range strings.FieldsFuncSeq(rule, isPythonSpace) {
 		for strings.HasPrefix(word, "(") {
 			out = append(out, "(")
 			word = word[1:]
@@ -50,6 +51,8 @@ func tokenize(rule string) []string {
 	}
 	return out
 }
+
+func isPythonSpace(r rune) bool { return unicode.IsSpace(r) || r >= 0x1c && r <= 0x1f }
 
 func (p *parser) parseExpression() (check, error) {
 	parts, err := p.parseOperands("or", p.parseTerm)
@@ -106,6 +109,9 @@ func (p *parser) parseFactor() (check, error) {
 		p.at++
 		return c, nil
 	}
+	if isQuoted(token) {
+		return nil, fmt.Errorf("%q is a quoted string, not a check; remove the quotes", token)
+	}
 	return parseCheck(token)
 }
 
@@ -126,6 +132,9 @@ func parseCheck(token string) (check, error) {
 	kind, match, ok := strings.Cut(token, ":")
 	if !ok {
 		return nil, fmt.Errorf("%q is not of the form kind:match", token)
+	}
+	if err := checkOperands(kind, match); err != nil {
+		return nil, err
 	}
 	switch kind {
 	case "role":

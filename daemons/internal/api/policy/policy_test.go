@@ -181,7 +181,7 @@ func FuzzParse(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, rule string) {
 		c, err := parse(rule)
-		allowed := c.allows(request{target: Values{"x": nil}, creds: Values{"roles": []string{"a"}}, rules: map[string]check{}})
+		allowed := c.allows(&request{target: Values{"x": nil}, creds: Values{"roles": []string{"a"}}, rules: map[string]check{}})
 		if err != nil && allowed {
 			t.Fatalf("refused rule %q allows", rule)
 		}

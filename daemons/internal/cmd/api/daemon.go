@@ -8,7 +8,8 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
 	"github.com/go-cyborg/cyborg/daemons/internal/api/authtoken"
-	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
+	"github.com/go-cyborg/cyborg/daemons/internal/api/paste"
+	"github.com/go-cyborg/cyborg/daemons/internal/api/policyfile"
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
@@ -34,15 +35,19 @@ func Main(ctx context.Context, v service.Invocation) int {
 		messaging.Advise(cfg, log)
 		storeconfig.Advise(cfg, log)
 		if settings, err := api.Settings(cfg); err == nil {
-			logAPIWarnings(cfg, settings.Policy, log)
+			logAPIWarnings(cfg, settings.PolicyFiles, log)
 		}
 	}
 	return service.Main(ctx, v, start)
 }
 
 // logAPIWarnings logs the startup warnings about the API's own options.
-func logAPIWarnings(cfg *config.Config, enforcer *policy.Enforcer, log *slog.Logger) {
-	api.AdvisePolicy(cfg, enforcer, log)
+func logAPIWarnings(cfg *config.Config, policy *policyfile.Loader, log *slog.Logger) {
+	policy.Log(log)
+	path, warnings := paste.Check(cfg)
+	for _, text := range warnings {
+		log.Warn("paste configuration: "+text, "file", path)
+	}
 	if text := cfg.String("api", "public_endpoint"); text != "" && !strings.HasPrefix(text, "http://") && !strings.HasPrefix(text, "https://") {
 		log.Warn("[api] public_endpoint is not a URL, so clients cannot follow the links in responses: use https://HOST", "value", text)
 	}
@@ -56,7 +61,7 @@ func checkConfig(cfg *config.Config) error {
 		problems = append(problems, keystone.OptionsOf(cfg, "placement").CheckFiles())
 	}
 	if needsTokens(cfg) {
-		problems = append(problems, authtoken.OptionsOf(cfg).Keystone.CheckFiles())
+		problems = append(problems, authtoken.OptionsOf(cfg).Keystone.CheckFiles(), authtoken.CheckTokenBinding(cfg))
 	}
 	return errors.Join(problems...)
 }
@@ -73,7 +78,7 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 	if err != nil {
 		return nil, err
 	}
-	logAPIWarnings(p.Config, settings.Policy, log)
+	logAPIWarnings(p.Config, settings.PolicyFiles, log)
 	if settings.Authenticator, err = newAuthenticator(p); err != nil {
 		return nil, err
 	}
@@ -119,7 +124,7 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 		service.Held("message bus", remote.client.Close, remote.bus.Close),
 		{Name: "health", Run: newHealth(p, db.Ping, remote.bus.Impediment).run},
 		{Name: "ARQ teardown", Run: leaver.Run},
-		{Name: "policy", Run: func(ctx context.Context) error { return api.FollowPolicy(ctx, p.Config, settings.Policy, log) }},
+		{Name: "policy", Run: func(ctx context.Context) error { return settings.PolicyFiles.Watch(ctx, log) }},
 		newServerPart(p.Config, listener, handler, log),
 	}, nil
 }

@@ -121,7 +121,9 @@ func (f serveFlags) start(ctx context.Context, p *service.Process) ([]service.Pa
 		log.Info(f.assumed)
 	}
 	log.Info("serving", "api", services.URL(), "placement", services.PlacementURL(), "host", host)
+	settings.PolicyFiles.Log(log)
 	return []service.Part{
+		{Name: "policy", Run: func(ctx context.Context) error { return settings.PolicyFiles.Watch(ctx, log) }},
 		{Name: "services", Run: services.Run},
 		{Name: "agent", Run: func(ctx context.Context) error { return f.runAgent(ctx, services, p, log) }},
 	}, nil

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -24,11 +23,9 @@ var calledDrivers = []string{"nvidia_gpu_driver", "intel_fpga_driver", "inspur_f
 // checkPolicyFile fails if the policy file is JSON, as in Python Cyborg. It also fails if the file cannot be read.
 func (c *checks) checkPolicyFile(context.Context) Result {
 	name := c.config.String("oslo_policy", "policy_file")
-	for _, path := range c.searchPaths(name) {
+	if paths := c.config.FindFile(name); len(paths) > 0 {
+		path := paths[0]
 		content, err := os.ReadFile(path)
-		if errors.Is(err, os.ErrNotExist) {
-			continue
-		}
 		if err == nil {
 			_, err = policy.ParseFile(content)
 		}
@@ -40,21 +37,8 @@ func (c *checks) checkPolicyFile(context.Context) Result {
 				" Use the ``oslopolicy-convert-json-to-yaml`` tool to convert the existing JSON-formatted files to YAML in a backwards-compatible manner:"+
 				" https://docs.openstack.org/oslo.policy/latest/cli/oslopolicy-convert-json-to-yaml.html.")
 		}
-		break
 	}
 	return Result{Code: Success}
-}
-
-// searchPaths returns the paths at which to look for a file named in the configuration.
-func (c *checks) searchPaths(name string) []string {
-	if name == "" || filepath.IsAbs(name) {
-		return []string{name}
-	}
-	var out []string
-	for _, file := range c.config.Files() {
-		out = append(out, filepath.Join(filepath.Dir(file), name))
-	}
-	return append(out, filepath.Join("/etc/cyborg", name), filepath.Join("/etc", name))
 }
 
 // checkIgnoredOptions fails on misspelled option names, which prevent startup, and warns about options that are ignored.

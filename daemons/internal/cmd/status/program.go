@@ -105,6 +105,8 @@ func (p Program) runChecks(ctx context.Context, c *config.Config) []Result {
 		{"Extension tables", all.checkExtensions},
 		{"Nova permissions", all.checkNovaPermissions},
 		{"NVMe devices", all.checkDrives},
+		{"Policy rules", all.checkPolicyRules},
+		{"API middleware", all.checkPasteFile},
 	} {
 		r := check.run(ctx)
 		r.Check = check.name

@@ -1,0 +1,100 @@
+package policyfile
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
+	"github.com/go-cyborg/cyborg/daemons/internal/config"
+)
+
+const (
+	rule  = "cyborg:device:get_all"
+	allow = rule + ": '@'"
+	deny  = rule + ": '!'"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// write gives every file the same modification time.
+func write(t *testing.T, path, text string) {
+	t.Helper()
+	must(t, os.MkdirAll(filepath.Dir(path), 0o700))
+	must(t, os.WriteFile(path, []byte(text), 0o600))
+	must(t, os.Chtimes(path, time.Unix(1, 0), time.Unix(1, 0)))
+}
+
+func load(t *testing.T, root string) *Loader {
+	t.Helper()
+	schema, err := config.NewSchema(config.Options(config.Facts{Hostname: "h"}))
+	must(t, err)
+	c, err := config.Load(schema, config.Source{Root: root})
+	must(t, err)
+	l, err := Load(c)
+	must(t, err)
+	return l
+}
+
+func TestWatchAppliesChanges(t *testing.T) {
+	t.Parallel()
+	root := t.TempDir()
+	main, extra := root+"/etc/policy.yaml", root+"/etc/policy.d/a"
+	write(t, main, allow)
+	l := load(t, root)
+	var log strings.Builder
+	synctest.Test(t, func(t *testing.T) {
+		go l.Watch(t.Context(), slog.New(slog.NewTextHandler(&log, nil)))
+		expect := func(step string, polls time.Duration, want bool) {
+			time.Sleep(polls * pollInterval)
+			synctest.Wait()
+			if err := l.Enforcer().Authorize(rule, nil, policy.Values{"roles": []string{"admin"}}); (err == nil) != want {
+				t.Errorf("%s: error %v", step, err)
+			}
+		}
+		write(t, main, deny)
+		expect("same size and time", 2, false)
+		write(t, main, "")
+		expect("briefly empty", 1, false)
+		write(t, main, allow)
+		expect("rewritten", 2, true)
+		write(t, main, "a: [")
+		expect("invalid YAML", 2, true)
+		write(t, extra, deny)
+		expect("restriction beside invalid YAML", 2, false)
+		write(t, extra, rule+": not rule:a\na: (")
+		expect("negated invalid rule", 2, false)
+		must(t, os.Remove(extra))
+		expect("removed", 2, true)
+		must(t, os.Symlink(root+"/target", extra))
+		expect("dangling link", 2, false)
+		must(t, os.Mkdir(root+"/target", 0o700))
+		expect("link to a directory", 2, true)
+	})
+	for _, want := range []string{"files=[" + main + "]", "reloaded with errors", "all operations are denied"} {
+		if !strings.Contains(log.String(), want) {
+			t.Errorf("log lacks %q:\n%s", want, &log)
+		}
+	}
+}
+
+func TestFilesThatAreNotReadWarn(t *testing.T) {
+	t.Parallel()
+	for used, ignored := range map[string]string{"policy.yaml": "policy.yaml", "policy.d/a": "policy.d/a", "other": "policy.json"} {
+		root := t.TempDir()
+		write(t, root+"/etc/cyborg/"+used, allow)
+		write(t, root+"/etc/"+ignored, deny)
+		if got := load(t, root).Warnings(); len(got) != 1 || !strings.Contains(got[0], "/etc/policy.") {
+			t.Errorf("%s: %q", ignored, got)
+		}
+	}
+}
