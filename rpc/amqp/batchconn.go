@@ -3,6 +3,7 @@ package amqp
 import (
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -18,11 +19,32 @@ type batchConn struct {
 	net.Conn
 	timeout time.Duration
 
+	received atomic.Bool // data has arrived; cleared by the watchdog
+	writing  atomic.Bool // a socket write is in progress
+
 	mu       sync.Mutex // serializes writes
 	batching bool
 	buffer   []byte
 	renewed  time.Time // when the deadline was set
 	failed   error     // first write error; writing after a partial frame would corrupt the stream
+}
+
+// Read reads from the socket and records that data has arrived.
+func (p *batchConn) Read(b []byte) (int, error) {
+	n, err := p.Conn.Read(b)
+	if n > 0 {
+		p.received.Store(true)
+	}
+	return n, err
+}
+
+// abort closes the socket and discards unsent data, so that the kernel does not deliver stale requests when a network
+// partition heals.
+func (p *batchConn) abort() {
+	if tcp, ok := p.Conn.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0) // fails only if the socket is already closed
+	}
+	p.Close()
 }
 
 // beginBatch starts buffering writes. The caller must call endBatch before it blocks.
@@ -75,6 +97,8 @@ func (p *batchConn) write(b []byte) (n int, err error) {
 		}
 		p.renewed = now
 	}
+	p.writing.Store(true)
 	n, p.failed = p.Conn.Write(b)
+	p.writing.Store(false)
 	return n, p.failed
 }

@@ -20,7 +20,8 @@ type Config struct {
 	Options Options
 	// Name is the connection name shown by the broker; "" means the program name.
 	Name string
-	// OpTimeout bounds every operation on the broker: connecting, declaring, writing, closing. 0 = 10 s.
+	// OpTimeout bounds every operation on the broker: connecting, declaring, writing, closing. A node that is silent
+	// for this long, or leaves a message unconfirmed for twice as long, is abandoned. 0 means 10 s.
 	OpTimeout time.Duration
 	// Tick is how often a listener redeclares its exchanges, bindings and private queues. The broker does not notify
 	// consumers when an exchange or binding is deleted or a queue crashes. 0 means 10 s.

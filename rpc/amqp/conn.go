@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
@@ -17,7 +19,7 @@ import (
 // conn is an AMQP connection and its main channel. To abort it, close the socket directly: the AMQP library's Close can
 // hang on a lock held by a blocked write.
 type conn struct {
-	broker  string
+	host    Host
 	timeout time.Duration
 	socket  *batchConn
 	amqp    *amqp091.Connection
@@ -29,6 +31,10 @@ type conn struct {
 	lost          chan *amqp091.Error
 	channelClosed chan *amqp091.Error
 	blocked       chan amqp091.Blocking // nil unless the session publishes
+
+	timedOut   atomic.Bool // runWithTimeout closed the socket
+	watchdog   watchdog
+	background sync.WaitGroup // the watchdog's goroutines, which exit when the connection closes
 }
 
 // errLost is returned when a connection closes and the library reports no reason.
@@ -42,7 +48,7 @@ func dial(ctx context.Context, c *resolvedConfig, host Host, link string) (*conn
 	if err != nil {
 		return nil, err
 	}
-	s := &conn{broker: host.Address(), timeout: c.OpTimeout, socket: &batchConn{Conn: raw, timeout: c.OpTimeout}}
+	s := &conn{host: host, timeout: c.OpTimeout, socket: &batchConn{Conn: raw, timeout: c.OpTimeout}}
 	var stream net.Conn = s.socket
 	if c.Options.TLS {
 		config, err := c.Options.tlsConfig(host.Name)
@@ -98,12 +104,15 @@ func (s *conn) watchChannel(ctx context.Context) (context.Context, context.Cance
 
 // runWithTimeout runs synchronous broker operations and closes the socket if they exceed the timeout.
 func (s *conn) runWithTimeout(what string, f func() error) error {
-	watchdog := time.AfterFunc(s.timeout, func() { s.socket.Close() })
+	deadline := time.AfterFunc(s.timeout, func() {
+		s.timedOut.Store(true)
+		s.socket.Close()
+	})
 	err := s.socket.endBatch()
 	if err == nil {
 		err = f()
 	}
-	if !watchdog.Stop() && err != nil {
+	if !deadline.Stop() && err != nil {
 		return fmt.Errorf("%s took longer than %s: %w", what, s.timeout, err)
 	}
 	if err != nil {
@@ -135,6 +144,7 @@ func (s *conn) kill() {
 	for range s.lost {
 		continue
 	}
+	s.background.Wait()
 }
 
 // closeGracefully performs the AMQP close handshake and then closes the socket.
@@ -155,7 +165,7 @@ func closeReason(e *amqp091.Error) error {
 // rootCause replaces a generic "closed" error with the broker's reason for closing the channel, if there is one. Call
 // it only after kill.
 func (s *conn) rootCause(err error) error {
-	if !errors.Is(err, amqp091.ErrClosed) {
+	if !errors.Is(err, amqp091.ErrClosed) || errors.As(err, new(*UnavailableQueueError)) {
 		return err
 	}
 	for e := range s.channelClosed {

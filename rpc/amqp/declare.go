@@ -53,7 +53,15 @@ func (k *consumer) declareQueue(q queue) error {
 	case asMismatch(err) == nil:
 		k.failed[q.Name]++
 	}
+	if k.needsOperator(q) && k.conn.isQueueUnavailable(err) {
+		return &UnavailableQueueError{Queue: q.Name, VHost: k.link.config.url.VHost, Err: err}
+	}
 	return fmt.Errorf("declare queue %s: %w", q.Name, err)
+}
+
+// needsOperator reports whether q is stuck and is neither replicated nor subject to [consumer.deleteIfStuck].
+func (k *consumer) needsOperator(q queue) bool {
+	return k.failed[q.Name] >= stuckAfter && !q.Owned && !hasType(q)
 }
 
 func (k *consumer) bindQueue(q queue) error {

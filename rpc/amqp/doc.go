@@ -13,11 +13,18 @@
 //
 // # Connections
 //
-// A link is a connection with one channel and one purpose. There is one link for publishing, one for replies and one
+// A link is a connection with one purpose. There is one link for publishing, one for replies and one
 // for each server. Any error, cancelled consumer or refused declaration closes the connection. The link then reconnects
 // and redeclares everything under the same names, retrying indefinitely. [Transport.Health] returns the state of each
 // link. Errors that need an operator, such as bad credentials or a mismatched queue, are logged when they change and at
 // the interval [Config.Remind].
+//
+// # Clusters
+//
+// A link probes its node when the connection is quiet, and moves to another node if there is no response within
+// [Config.OpTimeout]. It does not leave a broker that has announced that it blocks publishers. The node that failed is
+// dialed last, and a slow dial does not hold up the next. A shared queue that was lost with its node is reported as an
+// [UnavailableQueueError].
 //
 // # Lost connections
 //

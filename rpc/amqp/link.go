@@ -17,7 +17,7 @@ var (
 )
 
 // stableUptime is how long a connection must last to count as stable. If a stable connection is lost, the link
-// reconnects immediately to the same host.
+// reconnects immediately.
 const stableUptime = 2 * time.Second
 
 // shutdownTimeout is how long a link may take to shut down. Its cleanup is optional, and an unresponsive broker must
@@ -28,7 +28,7 @@ const shutdownTimeout = 2 * time.Second
 // the connection is lost, or nil after a clean shutdown when ctx is done.
 type session func(ctx context.Context, c *conn, ready func()) error
 
-// link maintains one connection and reconnects indefinitely. Only its goroutine calls the AMQP library.
+// link maintains one connection and reconnects indefinitely. Only its goroutine uses the main channel.
 type link struct {
 	name    string
 	config  *resolvedConfig
@@ -61,22 +61,25 @@ func (l *link) run(ctx context.Context) {
 	hosts := l.config.url.brokers()
 	shuffle := func() { rand.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] }) }
 	shuffle() // as oslo.messaging does for each connection, so that the nodes of a cluster share the load
-	next, schedule := 0, newReconnectBackoff(l.config.Options)
+	schedule := newReconnectBackoff(l.config.Options)
 	for ctx.Err() == nil {
-		host := hosts[next%len(hosts)]
-		l.setState(StateDialing, host.Address(), nil)
-		up, err := l.runConnection(ctx, host, schedule.reset)
+		var up time.Duration
+		r := l.connect(ctx, hosts)
+		err := r.err
+		if err == nil {
+			up, err = l.runConnection(ctx, r.conn, schedule.reset)
+		}
 		if ctx.Err() != nil || err == nil {
 			return
 		}
-		if up >= stableUptime {
-			continue
-		}
-		l.setState(StateWaiting, host.Address(), err)
-		next++
 		if l.config.Options.Shuffle {
 			shuffle()
 		}
+		hosts = rotatePast(hosts, r.host)
+		if up >= stableUptime {
+			continue
+		}
+		l.setState(StateWaiting, r.host.Address(), err)
 		select {
 		case <-ctx.Done():
 		case <-time.After(schedule.nextDelay()):
@@ -84,13 +87,24 @@ func (l *link) run(ctx context.Context) {
 	}
 }
 
-// runConnection dials, runs the session and closes the connection. It returns how long the connection was up.
-func (l *link) runConnection(ctx context.Context, host Host, reset func()) (up time.Duration, err error) {
-	c, err := dial(ctx, l.config, host, l.name)
-	if err != nil {
-		l.logError(ctx, host, "cannot connect to the broker", err)
-		return 0, err
+// connect dials the hosts and logs each failure. If no host accepts, it returns the first failure.
+func (l *link) connect(ctx context.Context, hosts []Host) dialResult {
+	l.setState(StateDialing, hosts[0].Address(), nil)
+	c, failures := dialAny(ctx, l.config, hosts, l.name)
+	for _, f := range failures {
+		l.logError(ctx, f.host, "cannot connect to the broker", f.err)
 	}
+	if c == nil {
+		return failures[0]
+	}
+	l.setState(StateDialing, c.host.Address(), nil)
+	return dialResult{host: c.host, conn: c}
+}
+
+// runConnection runs the session and closes the connection. It returns how long the connection was up.
+func (l *link) runConnection(ctx context.Context, c *conn, reset func()) (up time.Duration, err error) {
+	host := c.host
+	c.startWatchdog()
 	over := make(chan struct{})
 	defer close(over)
 	stop := context.AfterFunc(ctx, func() { // exits when runConnection returns
@@ -114,7 +128,7 @@ func (l *link) runConnection(ctx context.Context, host Host, reset func()) (up t
 		return 0, nil
 	}
 	c.kill()
-	err = c.rootCause(err)
+	err = c.watchdog.explain(c.rootCause(err))
 	if other, ok := errors.AsType[*durabilityError](err); ok {
 		l.config.Logger.WarnContext(ctx, "queue declaration refused; retrying with the opposite durability", "link", l.name, "error", err)
 		return stableUptime, other.err
@@ -183,7 +197,7 @@ func (l *link) setState(state, broker string, err error) {
 func (l *link) logError(ctx context.Context, host Host, message string, err error) {
 	refused := errors.As(err, new(*MismatchError)) || errors.As(err, new(*TransientQueueError))
 	level := slog.LevelWarn
-	if refused || errors.As(err, new(*loginError)) {
+	if refused || errors.As(err, new(*loginError)) || errors.As(err, new(*UnavailableQueueError)) {
 		level = slog.LevelError
 	}
 	l.mu.Lock()

@@ -192,6 +192,7 @@ func TestOperatorErrorsAreLoggedRepeatedly(t *testing.T) {
 	}{
 		"a queue that the broker refuses": {&TransientQueueError{Queue: "q", Options: Options{}.missingDurabilityOptions()}, 5},
 		"a queue of other properties":     {&MismatchError{Object: "queue 'q'", Field: "durable"}, 5},
+		"a queue on a dead node":          {&UnavailableQueueError{Queue: "q", VHost: "/"}, 5},
 		"a log-in":                        {&loginError{"refused", errLost}, 5},
 		"an unreachable broker":           {errLost, 1},
 	} {

@@ -3,7 +3,6 @@ package amqp
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 )
@@ -19,6 +18,14 @@ func (e *ConsumedError) Error() string {
 // decommissioned server. A missing queue is not an error. A queue with a consumer is kept, and a [*ConsumedError] is
 // returned.
 func DeleteQueue(ctx context.Context, c Config, name string) error {
+	err := withConnection(ctx, c, "delete queue", func(s *conn) error { return s.deleteUnusedQueue(name) })
+	if refused, ok := errors.AsType[*amqp091.Error](err); !ok || refused.Code != amqp091.NotImplemented {
+		return err
+	}
+	// Quorum queues do not support conditional deletion. A server that starts after the check redeclares its queue.
+	if err := CheckUnused(ctx, c, name); err != nil {
+		return err
+	}
 	return withConnection(ctx, c, "delete queue", func(s *conn) error { return s.deleteQueue(name) })
 }
 
@@ -33,17 +40,12 @@ func withConnection(ctx context.Context, c Config, what string, do func(*conn) e
 	if err != nil {
 		return err
 	}
-	var unreachable error
-	for _, host := range r.url.brokers() {
-		s, err := dial(ctx, &r, host, what)
-		if err != nil {
-			unreachable = errors.Join(unreachable, fmt.Errorf("connect to %s: %w", host.Address(), err))
-			continue
-		}
-		defer s.closeGracefully()
-		return do(s)
+	s, failures := dialAny(ctx, &r, r.url.brokers(), what)
+	if s == nil {
+		return joinDialErrors(failures)
 	}
-	return unreachable
+	defer s.closeGracefully()
+	return do(s)
 }
 
 func (s *conn) checkUnused(name string) error {
@@ -64,6 +66,13 @@ func (s *conn) checkUnused(name string) error {
 }
 
 func (s *conn) deleteQueue(name string) error {
+	return s.runWithTimeout("delete queue "+name, func() error {
+		_, err := s.channel.QueueDelete(name, false, false, false)
+		return err
+	})
+}
+
+func (s *conn) deleteUnusedQueue(name string) error {
 	err := s.runWithTimeout("delete queue "+name, func() error {
 		_, err := s.channel.QueueDelete(name, true, false, false)
 		return err

@@ -10,9 +10,15 @@ import (
 // TestIntegrationDeleteQueue checks that DeleteQueue deletes an unused queue, keeps a queue with a consumer and ignores
 // a missing queue.
 func TestIntegrationDeleteQueue(t *testing.T) {
+	for _, queueType := range []string{"classic", "quorum"} {
+		t.Run(queueType, func(t *testing.T) { testDeleteQueue(t, queueType) })
+	}
+}
+
+func testDeleteQueue(t *testing.T, queueType string) {
 	ch := rawChannel(t)
 	name := "delete-" + t.Name()
-	q, err := ch.QueueDeclare(name, false, false, false, false, nil)
+	q, err := ch.QueueDeclare(name, true, false, false, false, map[string]any{"x-queue-type": queueType})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -64,6 +64,8 @@ func (s *settler) run() {
 // awaitConfirm waits for a message's confirmation. While waiting, it collects returned messages, so that the library's
 // reader never blocks.
 func (s *settler) awaitConfirm(w pendingConfirm) {
+	s.conn.watchdog.awaited.Store(w.item.confirm)
+	defer s.conn.watchdog.awaited.Store(nil)
 	for {
 		select {
 		case <-w.item.confirm.Done():

@@ -1,0 +1,129 @@
+//go:build unix
+
+package amqp_test
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/go-cyborg/cyborg/rpc"
+	"github.com/go-cyborg/cyborg/rpc/amqp"
+)
+
+const failoverTimeout = 2 * time.Second
+
+// openForFailover returns a transport with a short operation timeout. Its heartbeats are too rare
+// to reveal a silent node.
+func openForFailover(t *testing.T, transportURL string, observe func(rpc.Event)) *amqp.Transport {
+	t.Helper()
+	tr, err := amqp.Open(amqp.Config{
+		URL: transportURL, ControlExchange: "failover", OpTimeout: failoverTimeout, Observe: observe,
+		Options: amqp.Options{Heartbeat: time.Hour},
+	})
+	must(t, err)
+	t.Cleanup(func() { must(t, tr.Close(context.Background())) })
+	return tr
+}
+
+// newRelayedNodes returns two relays to the test broker, by address, and a transport URL that names both.
+func newRelayedNodes(t *testing.T) (map[string]*relay, string) {
+	t.Helper()
+	u, err := amqp.ParseURL(brokerURL(t))
+	must(t, err)
+	broker, relays := u.Hosts[0], map[string]*relay{}
+	var hosts []string
+	for range 2 {
+		r := newRelay(t, broker.Address())
+		relays[r.address()] = r
+		hosts = append(hosts, url.UserPassword(broker.User, broker.Password).String()+"@"+r.address())
+	}
+	return relays, "rabbit://" + strings.Join(hosts, ",") + "/" + url.PathEscape(u.VHost)
+}
+
+// startSend sends a message and returns a function that waits for the result.
+func startSend(t *testing.T, tr *amqp.Transport, m rpc.Message) (wait func() error) {
+	result := make(chan error, 1)
+	tr.Send(t.Context(), m, func(err error) { result <- err })
+	return func() error {
+		select {
+		case err := <-result:
+			return err
+		case <-time.After(time.Minute):
+			return errors.New("the message is still pending")
+		}
+	}
+}
+
+func TestIntegrationSilentNodeResendsOnlyRepeatableMessages(t *testing.T) {
+	t.Parallel()
+	relays, transportURL := newRelayedNodes(t)
+	tr, raw := openForFailover(t, transportURL, nil), rawChannel(t)
+	q, err := raw.QueueDeclare("", false, false, true, false, nil)
+	must(t, err)
+	to := rpc.Address{Queue: q.Name}
+	must(t, sendTo(t, tr, rpc.Message{To: to, Body: []byte("before")}))
+
+	relays[tr.Health()[0].Broker].freeze()
+	once := startSend(t, tr, rpc.Message{To: to, Body: []byte("once")})
+	repeatable := startSend(t, tr, rpc.Message{To: to, Body: []byte("repeatable"), Resend: true})
+	if err := once(); !errors.Is(err, rpc.ErrUnconfirmed) {
+		t.Fatalf("message that must not be repeated: %v, want %v", err, rpc.ErrUnconfirmed)
+	}
+	must(t, repeatable())
+
+	var got []string
+	for {
+		d, ok, err := raw.Get(q.Name, true)
+		must(t, err)
+		if !ok {
+			break
+		}
+		got = append(got, string(d.Body))
+	}
+	if want := []string{"before", "repeatable"}; !slices.Equal(slices.Compact(got), want) {
+		t.Errorf("delivered %q, want %q", got, want)
+	}
+}
+
+func TestIntegrationIdlePublisherLeavesSilentNode(t *testing.T) {
+	t.Parallel()
+	relays, transportURL := newRelayedNodes(t)
+	tr := openForFailover(t, transportURL, nil)
+	must(t, sendTo(t, tr, rpc.Message{To: rpc.Address{Topic: "failover", Fanout: true}}))
+	silent := tr.Health()[0].Broker
+	relays[silent].freeze()
+	waitUntil(t, time.Minute, "the publisher to use the other node", func() bool {
+		link := tr.Health()[0]
+		return link.State == amqp.StateUp && link.Broker != silent
+	})
+}
+
+func TestIntegrationBlockedPublisherKeepsItsConnection(t *testing.T) {
+	t.Parallel()
+	n := startNode(t)
+	var losses atomic.Int32
+	tr := openForFailover(t, n.transportURL(n.address()), func(e rpc.Event) {
+		if e.Kind == rpc.EventLost {
+			losses.Add(1)
+		}
+	})
+	n.ctl("set_vm_memory_high_watermark", "0.0000001")
+	waitUntil(t, time.Minute, "the broker to block publishing", func() bool {
+		startSend(t, tr, rpc.Message{To: rpc.Address{Queue: "missing"}, Body: []byte("{}")})
+		return tr.Health()[0].State == amqp.StateBlocked
+	})
+	losses.Store(0)
+	held := startSend(t, tr, rpc.Message{To: rpc.Address{Topic: "failover", Fanout: true}, Resend: true})
+	pause(3 * failoverTimeout) // longer than the deadlines for silence and for confirmations
+	if link := tr.Health()[0]; link.State != amqp.StateBlocked || losses.Load() > 0 {
+		t.Errorf("link is %s after %d lost connections: %v", link.State, losses.Load(), link.LastError)
+	}
+	n.ctl("set_vm_memory_high_watermark", "0.4")
+	must(t, held())
+}
