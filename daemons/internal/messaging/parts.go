@@ -82,6 +82,17 @@ func Consuming(up bool) error {
 	return errNotConsuming
 }
 
+// ListenImpediment returns a function that reports why this host's server for topic cannot consume, if t knows.
+func ListenImpediment(cfg *config.Config, t rpc.Transport, topic string) func() error {
+	source := rpc.Source{Topic: topic, Server: cfg.String("DEFAULT", "host")}
+	return func() error {
+		if bus, ok := t.(*amqp.Transport); ok {
+			return bus.ListenImpediment(source)
+		}
+		return nil
+	}
+}
+
 // pingEndpoint answers oslo.messaging's ping.
 func pingEndpoint() *rpc.Endpoint {
 	ep := rpc.NewEndpoint("", "1.0")

@@ -14,6 +14,7 @@ type Readiness struct {
 
 	mu         sync.Mutex
 	conditions []condition
+	causes     map[string]func() error // by condition; see Explain
 	warnings   []Reason
 	ready      chan struct{} // closed when all required conditions are met for the first time
 	wasReady   bool
@@ -41,7 +42,7 @@ func NewReadiness(log *slog.Logger) *Readiness {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	return &Readiness{log: log, ready: make(chan struct{})}
+	return &Readiness{log: log, causes: map[string]func() error{}, ready: make(chan struct{})}
 }
 
 // Require adds conditions that are unmet until [Readiness.Set] reports success. Call it before the parts run.
@@ -69,6 +70,14 @@ func (r *Readiness) Lack(name string, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.conditions = append(r.conditions, condition{name: name, err: err, watched: true})
+}
+
+// Explain registers a function that returns the current cause of an unmet condition, or nil if it is unknown.
+// [Readiness.Reasons] appends the cause to the reason. The function must not block or call r.
+func (r *Readiness) Explain(name string, cause func() error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.causes[name] = cause
 }
 
 // Warn adds a warning to /readyz without affecting readiness.
@@ -117,10 +126,20 @@ func (r *Readiness) Reasons() []Reason {
 	var out []Reason
 	for _, c := range r.conditions {
 		if c.err != nil {
-			out = append(out, Reason{c.name, c.err.Error()})
+			out = append(out, Reason{c.name, r.describe(c)})
 		}
 	}
 	return out
+}
+
+// describe returns the reason why c is unmet. The caller holds r.mu.
+func (r *Readiness) describe(c condition) string {
+	if cause := r.causes[c.name]; cause != nil {
+		if err := cause(); err != nil {
+			return c.err.Error() + ": " + err.Error()
+		}
+	}
+	return c.err.Error()
 }
 
 // signalIfReady closes r.ready the first time that all required conditions are met. The caller holds r.mu.

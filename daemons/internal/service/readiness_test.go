@@ -90,3 +90,21 @@ func TestOpenReportsAllProblems(t *testing.T) {
 		}
 	}
 }
+
+func TestUnmetConditionShowsItsCurrentCause(t *testing.T) {
+	t.Parallel()
+	var cause error
+	r := NewReadiness(nil)
+	r.Require("broker")
+	r.Explain("broker", func() error { return cause })
+	for want, err := range map[string]error{"starting": nil, "starting: queue unavailable": errors.New("queue unavailable")} {
+		cause = err
+		if got := r.Reasons(); len(got) != 1 || got[0].Reason != want {
+			t.Errorf("reasons: %v, want %q", got, want)
+		}
+	}
+	r.Set("broker", nil)
+	if got := r.Reasons(); len(got) != 0 {
+		t.Errorf("reasons after the condition is met: %v", got)
+	}
+}

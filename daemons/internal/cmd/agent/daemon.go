@@ -192,6 +192,7 @@ func (d Daemon) start(ctx context.Context, p *service.Process) ([]service.Part, 
 // The provider names are needed because conductors address the agent by the provider name in Nova's bind request.
 func newServers(p *service.Process, bus rpc.Transport, names []string, s messaging.Service) ([]service.Part, error) {
 	s.Ready = func(up bool) { p.Readiness.Set(conditionBus, messaging.Consuming(up)) }
+	p.Readiness.Explain(conditionBus, messaging.ListenImpediment(p.Config, bus, s.Topic))
 	server, err := messaging.NewServer(p.Config, bus, s)
 	if err != nil {
 		return nil, err

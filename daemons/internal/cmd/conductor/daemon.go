@@ -139,5 +139,6 @@ func newServer(p *service.Process, bus rpc.Transport, manager *conductor.Manager
 	p.Readiness.Require(conditionBus)
 	s.Topic, s.Endpoint = cyborgrpc.ConductorTopic, endpoint
 	s.Ready = func(up bool) { p.Readiness.Set(conditionBus, messaging.Consuming(up)) }
+	p.Readiness.Explain(conditionBus, messaging.ListenImpediment(p.Config, bus, s.Topic))
 	return messaging.NewServer(p.Config, bus, s)
 }
