@@ -195,6 +195,9 @@ func (u *run) desiredState(t *task, p *Deployable, s *SyncProvider) *ProviderSta
 	state := u.initialState(s.Name)
 	state.Class, state.Traits, state.OldTraits, state.SameTraits = s.Class, s.Traits, s.oldTraits, s.sameTraits
 	state.Total, state.Reserved = s.Total, s.Reserved
+	if t.have.Suspended { // for a new device, this is known only after the insert
+		state.Reserved = s.Total
+	}
 	state.KeepReserved, state.OldReserved = s.keepManual, s.oldReserved
 	state.Refresh = u.newRefresh(t, p.ID, &state, true, s.retained, s.accelerators)
 	return &state

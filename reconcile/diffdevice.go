@@ -158,7 +158,7 @@ func (d *differ) planSkippedDevice(j int) {
 func (d *differ) holdSteps(h *Device, p *Deployable) []Step {
 	retained := max(0, len(p.Handles)-p.NumAccelerators)
 	total, reserved := DesiredReserved(h, p, true, retained)
-	if h.Status != StatusMaintaining || reserved == 0 || p.Class() == "" || !d.inTree(p) {
+	if !h.isDisabledOrSuspended() || reserved == 0 || p.Class() == "" || !d.inTree(p) {
 		return nil
 	}
 	return []Step{Hold{Deployable: p.ID, Name: p.Name, Class: p.Class(), Total: total, Reserved: reserved, retained: retained}}

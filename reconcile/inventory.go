@@ -28,6 +28,9 @@ type Device struct {
 	Deployables                   []Deployable
 	// Stub marks a placeholder in a report. The matching stored device is left unchanged.
 	Stub bool
+	// Suspended means that the state of the host, such as a drain, makes the device unschedulable. A [Store] sets it in
+	// the results of Inventory and Insert. Unlike a disabled device, a suspended one is removed when it is not reported.
+	Suspended bool
 }
 
 // ControlPath says how Cyborg reaches a device; Info is its identity on the
@@ -110,6 +113,8 @@ func (d *Device) Held() bool {
 	}
 	return false
 }
+
+func (d *Device) isDisabledOrSuspended() bool { return d.Status == StatusMaintaining || d.Suspended }
 
 // isHeldOrDisabled reports whether the device is held or disabled. Such a device is kept even if it is not reported, so
 // that a disabled card that drops off the bus is still disabled when it returns.

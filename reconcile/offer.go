@@ -30,12 +30,12 @@ func Offered(d *Device, reported bool) bool {
 // handles are added to the total, because they have allocations. They are also reserved, so that they are not scheduled
 // again.
 //
-// All units are reserved while the device is missing, is disabled, or has a host operation that outlived its request. A
-// device that needs cleanup is also fully reserved whenever it is not available. That reservation starts at the bind,
+// All units are reserved while the device is missing, disabled or suspended, or has a host operation that outlived its
+// request. A device that needs cleanup is also fully reserved whenever it is not available. That reservation starts at the bind,
 // so that the device is never schedulable between its release and its erase.
 func DesiredReserved(d *Device, p *Deployable, reported bool, retained int) (total, reserved int) {
 	total = p.NumAccelerators + retained
-	if !reported || d.Status == StatusMaintaining || d.NeedsCleanup() && !nvme.State(d.State).Usable() || d.hasOrphanedOperation() {
+	if !reported || d.isDisabledOrSuspended() || d.NeedsCleanup() && !nvme.State(d.State).Usable() || d.hasOrphanedOperation() {
 		return total, total
 	}
 	return total, retained

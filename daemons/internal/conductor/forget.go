@@ -28,6 +28,8 @@ type ForgetStore interface {
 	RemoveUncleaned(ctx context.Context, device string) error
 	// RemoveTopology deletes the PCI topology of a host that has no devices.
 	RemoveTopology(ctx context.Context, host string) error
+	// RemoveHostState deletes the report time and the drain of a host that has no devices.
+	RemoveHostState(ctx context.Context, host string) error
 }
 
 // Forgotten lists the removed devices and providers.
@@ -145,14 +147,15 @@ func isHeldOnlyForErase(d *reconcile.Device) bool {
 	return true
 }
 
-// removeRemainingRows removes the devices that a Python conductor did not finish creating, and the host's topology.
+// removeRemainingRows removes the devices that a Python conductor did not finish creating, and the host's topology
+// and state.
 func (f Forgetter) removeRemainingRows(ctx context.Context, host string, out Forgotten) (Forgotten, error) {
 	uuids, err := f.Store.RemoveHalfMade(ctx, host)
 	out.Devices = append(out.Devices, uuids...)
 	if err != nil {
 		return out, fmt.Errorf("devices without a control path: %w", err)
 	}
-	return out, f.Store.RemoveTopology(ctx, host)
+	return out, errors.Join(f.Store.RemoveTopology(ctx, host), f.Store.RemoveHostState(ctx, host))
 }
 
 // checkUnused returns a *[HeldError] if a device is in use according to the database or Placement. It checks only the

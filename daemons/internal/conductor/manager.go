@@ -131,6 +131,8 @@ type Config struct {
 	Instances Instances
 	// Conflicts, if set, is called after binds and reports.
 	Conflicts Conflicts
+	// Hosts, if set, is called after each report.
+	Hosts Hosts
 	// SweepInterval is the time between sweeps; 0 means one minute ([conductor] sweep_interval).
 	SweepInterval time.Duration
 	// Overdue, if set, is called by each sweep with the number of NVMe drives whose erase has been pending for an hour.
@@ -211,7 +213,7 @@ func New(cfg Config) (*Manager, error) {
 		arq.StepRemove:  {undo: m.leaver.RemoveMdev}, // started by the process that deletes the ARQ
 	}
 	runner := &reconcile.Runner{Store: cfg.Store, Placement: cfg.Placement, Log: cfg.Logger, Parallel: cfg.PlacementWorkers, KeepProviders: true}
-	m.reports.apply = (&reportRun{runner: runner, log: cfg.Logger, busy: &m.busy, restored: cfg.Restored, conflicts: cfg.Conflicts}).applyReport
+	m.reports.apply = (&reportRun{runner: runner, log: cfg.Logger, busy: &m.busy, restored: cfg.Restored, conflicts: cfg.Conflicts, hosts: cfg.Hosts}).applyReport
 	return m, nil
 }
 

@@ -21,6 +21,12 @@ func (m *Manager) reportData(ctx context.Context, a cyborgrpc.ReportDataArgs) er
 	return toReportException(err)
 }
 
+// Hosts records the reports of hosts.
+type Hosts interface {
+	// RecordReport stores the result of a report. It returns true if the host's devices were suspended until now.
+	RecordReport(ctx context.Context, host string, problems []reconcile.Problem, failure error) (resumed bool)
+}
+
 // reportRun plans and applies reports.
 type reportRun struct {
 	runner *reconcile.Runner
@@ -29,13 +35,25 @@ type reportRun struct {
 	// restored is [Config.Restored].
 	restored  func(n int)
 	conflicts Conflicts
+	hosts     Hosts
 }
 
 func (r *reportRun) applyReport(ctx context.Context, host string, reported []cyborgrpc.ReportedDevice, durable func()) error {
 	defer r.busy.begin(fmt.Sprintf("report of host %s, %d devices", host, len(reported)))()
+	problems, err := r.reconcileHost(ctx, host, reported, durable)
+	if r.hosts == nil {
+		return err
+	}
+	if resumed := r.hosts.RecordReport(ctx, host, problems, err); resumed && err == nil {
+		_, err = r.reconcileHost(ctx, host, reported, durable)
+	}
+	return err
+}
+
+func (r *reportRun) reconcileHost(ctx context.Context, host string, reported []cyborgrpc.ReportedDevice, durable func()) ([]reconcile.Problem, error) {
 	plan, err := PlanReport(ctx, r.runner, host, reported)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	result := r.runner.ApplyThen(ctx, plan, durable)
 	r.updateConflicts(ctx, host)
@@ -52,7 +70,7 @@ func (r *reportRun) applyReport(ctx context.Context, host string, reported []cyb
 			r.restored(result.Restored)
 		}
 	}
-	return ctx.Err()
+	return result.Problems, ctx.Err()
 }
 
 // PlanReport returns the changes that a report would make, without writing. Devices that cannot be decoded appear in

@@ -30,6 +30,14 @@ const (
 // matches [errors.ErrUnsupported].
 var ErrNoExtensions = fmt.Errorf("%w: the go_cyborg_* tables are missing or outdated; run cyborg-dbsync upgrade", errors.ErrUnsupported)
 
+// IgnoreNoExtensions returns nil for [ErrNoExtensions], and err otherwise.
+func IgnoreNoExtensions(err error) error {
+	if errors.Is(err, ErrNoExtensions) {
+		return nil
+	}
+	return err
+}
+
 // extensionTable declares an extension table for all engines.
 type extensionTable struct {
 	name string // including extensionPrefix

@@ -18,7 +18,7 @@ const (
 	insertHandle     = "uuid, deployable_id, cpid_id, in_use, attach_type, attach_info, created_at"
 )
 
-// Insert creates unpublished devices and their child rows, and returns them with their ids. It uses ten statements. A
+// Insert creates unpublished devices and their child rows, and returns them with their ids. It uses twelve statements. A
 // value that the database rejects gives a [*reconcile.FieldError].
 //
 // The UUIDs are deterministic ([reconcile.DeviceUUID]). A second conductor that inserts the same devices therefore
@@ -36,6 +36,11 @@ func (s *Store) Insert(ctx context.Context, host string, ds []reconcile.Device) 
 				out[i].UUID = deriveUUID(out[i].UUID)
 			}
 		}
+		state, err := t.lockHostState(ctx, host) // a concurrent drain or resume must see the new devices
+		if IgnoreNoExtensions(err) != nil {
+			return err
+		}
+		state.suspension().markDevices(out)
 		return t.insertDevices(ctx, host, out)
 	}
 	err := s.write(ctx, "Insert", insert)

@@ -16,6 +16,8 @@ type deviceJoin struct {
 	PathUUID string `db:"path_uuid"`
 	PathType string `db:"path_type"`
 	PathInfo string `db:"path_info"`
+	// Suspension is read only by readInventory.
+	Suspension suspension `db:"suspension"`
 }
 
 const (
@@ -24,7 +26,8 @@ const (
 	handleColumns     = "h.id, h.uuid, h.deployable_id, h.cpid_id, h.attach_type, h.attach_info, COALESCE(h.in_use, FALSE) AS in_use, h.created_at, h.updated_at"
 	attributeColumns  = "a.id, a.uuid, a.deployable_id, a.`key`, a.value, a.created_at, a.updated_at"
 
-	inventoryDevices = "SELECT " + deviceColumns + ", c.id AS path_id, c.uuid AS path_uuid, c.cpid_type AS path_type, c.cpid_info AS path_info" +
+	inventoryDevices = "SELECT " + devicesWithPaths
+	devicesWithPaths = deviceColumns + ", c.id AS path_id, c.uuid AS path_uuid, c.cpid_type AS path_type, c.cpid_info AS path_info" +
 		" FROM devices d JOIN controlpath_ids c ON c.device_id = d.id"
 )
 
@@ -50,14 +53,17 @@ func (s *Store) Inventory(ctx context.Context, host string) (inv reconcile.Inven
 func (t *tx) readInventory(ctx context.Context, host string) (reconcile.Inventory, error) {
 	inv := reconcile.Inventory{Host: host}
 	var rows []deviceJoin
-	if err := t.selectAll(ctx, &rows, inventoryDevices+" WHERE d.hostname = ? ORDER BY d.id, c.id", host); err != nil {
+	query, args := inventoryDevices, []any{host}
+	if t.s.extensionVersion.Load() >= hostsVersion { // costs no statement; recording each report refreshes the version
+		query, args = "SELECT "+selectSuspension+", "+devicesWithPaths, []any{host, host}
+	}
+	if err := t.selectAll(ctx, &rows, query+" WHERE d.hostname = ? ORDER BY d.id, c.id", args...); err != nil || len(rows) == 0 {
 		return inv, err
 	}
-	if len(rows) > 0 {
-		inv.Host = rows[0].Hostname
-	}
+	inv.Host = rows[0].Hostname
 	var err error
 	inv.Devices, err = t.readChildren(ctx, rows, "")
+	rows[0].Suspension.markDevices(inv.Devices)
 	return inv, err
 }
 
@@ -72,10 +78,13 @@ func (s *Store) Device(ctx context.Context, id string) (d reconcile.Device, host
 			return notFound("Device", "uuid", id)
 		}
 		ds, err := t.readChildren(ctx, rows, "")
-		if err == nil {
-			d, host = ds[0], rows[0].Hostname
+		if err != nil {
+			return err
 		}
-		return err
+		state, err := t.readHostState(ctx, rows[0].Hostname)
+		state.suspension().markDevices(ds)
+		d, host = ds[0], rows[0].Hostname
+		return IgnoreNoExtensions(err)
 	})
 	return d, host, err
 }

@@ -37,6 +37,9 @@ const (
 	selectBindLease = "SELECT 1 FROM quota_usages u WHERE u.reserved = e.attach_handle_id AND u.until_refresh = e.id AND " + isLease
 	hasBindLease    = "EXISTS (" + selectBindLease + ")"
 
+	// hasRequestLease also finds the lease of an operation that outlived the ARQ's bind.
+	hasRequestLease = "EXISTS (SELECT 1 FROM quota_usages u WHERE u.until_refresh = extended_accelerator_requests.id AND " + isLease + ")"
+
 	// selectLeaseReferences selects each lease as a row that scans into a [reference].
 	selectLeaseReferences = "SELECT 0, '', u.reserved, u.resource FROM quota_usages u WHERE " + isLease
 )

@@ -48,6 +48,9 @@ func (s *Store) Owners(ctx context.Context, deployables []string) (owners []reco
 // agent.
 func (s *Store) RenameHost(ctx context.Context, from, to string) error {
 	return s.write(ctx, "RenameHost", func(t *tx) error {
+		if err := t.moveHostState(ctx, from, to); err != nil {
+			return err
+		}
 		if _, err := t.exec(ctx, "UPDATE devices SET hostname = ? WHERE hostname = ?", to, from); err != nil {
 			return err
 		}

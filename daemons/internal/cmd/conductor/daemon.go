@@ -81,7 +81,8 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 	if err != nil {
 		return nil, err
 	}
-	manager, gate, err := newGatedManager(p.Config, db, place, registry, agents, own, log)
+	hosts := newHostMonitor(p, db, place, client, registry)
+	manager, gate, err := newGatedManager(p.Config, db, place, registry, agents, hosts, own, log)
 	if err != nil {
 		return nil, err
 	}
@@ -96,6 +97,7 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 		{Name: "health", Run: newHealth(p, db, place.Ping, own).run},
 		{Name: "heal", Run: func(ctx context.Context) error { return migrateData(ctx, p.Config, db, log) }},
 		{Name: "erase gate", Run: gate.Run},
+		{Name: "host monitor", Run: hosts.Run},
 		{Name: "sweep", Run: manager.Run},
 		{Name: "rpc server", Run: func(ctx context.Context) error {
 			return serveThenFinish(ctx, p.Config.Seconds("DEFAULT", "graceful_shutdown_timeout"), log, server.Run, manager.Close)
@@ -104,7 +106,10 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 }
 
 // newManager creates the conductor. The conductor runs remotable methods itself and never forwards them over RPC.
-func newManager(cfg *config.Config, db gatedStore, place *placement.Client, registry *ovo.Registry, agents *cyborgrpc.AgentAPI, measured *metrics, log *slog.Logger) (*conductor.Manager, error) {
+func newManager(
+	cfg *config.Config, db gatedStore, place *placement.Client, registry *ovo.Registry, agents *cyborgrpc.AgentAPI,
+	hosts conductor.Hosts, measured *metrics, log *slog.Logger,
+) (*conductor.Manager, error) {
 	dispatcher, err := cyborg.Local(db).Dispatcher(registry)
 	if err != nil {
 		return nil, err
@@ -125,7 +130,7 @@ func newManager(cfg *config.Config, db gatedStore, place *placement.Client, regi
 		BindTimeout: cfg.Seconds("DEFAULT", "bind_timeout"), BindWorkers: int(cfg.Int("DEFAULT", "thread_pool_size")),
 		StepTimeout: cfg.Seconds("DEFAULT", "rpc_response_timeout"),
 		Moved:       func(to string, took time.Duration) { measured.moves.WithLabelValues(to).Observe(took.Seconds()) },
-		Instances:   tracker, Conflicts: tracker, SweepInterval: cfg.Seconds("conductor", "sweep_interval"),
+		Instances:   tracker, Conflicts: tracker, Hosts: hosts, SweepInterval: cfg.Seconds("conductor", "sweep_interval"),
 		Overdue:  func(n int) { measured.overdue.Set(float64(n)) },
 		Restored: func(n int) { measured.restored.Add(float64(n)) },
 	})

@@ -24,7 +24,8 @@ type gatedStore struct {
 // newGatedManager creates the conductor and its erase gate, which delays an erase while an instance may still need the
 // data. The caller must run both.
 func newGatedManager(
-	cfg *config.Config, db *store.Store, place *placement.Client, registry *ovo.Registry, agents *cyborgrpc.AgentAPI, measured *metrics, log *slog.Logger,
+	cfg *config.Config, db *store.Store, place *placement.Client, registry *ovo.Registry, agents *cyborgrpc.AgentAPI,
+	hosts conductor.Hosts, measured *metrics, log *slog.Logger,
 ) (*conductor.Manager, *evacuation.Gate, error) {
 	cloud, err := evacuation.NewCloud(cfg, place)
 	if err != nil {
@@ -32,7 +33,7 @@ func newGatedManager(
 	}
 	notifier := &teardown.Leaver{Agents: agents, Log: log}
 	gate := &evacuation.Gate{Store: db, Cloud: cloud, Notify: notifier.Clean, Log: log}
-	manager, err := newManager(cfg, gatedStore{db, gate}, place, registry, agents, measured, log)
+	manager, err := newManager(cfg, gatedStore{db, gate}, place, registry, agents, hosts, measured, log)
 	return manager, gate, err
 }
 

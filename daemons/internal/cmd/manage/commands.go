@@ -26,10 +26,13 @@ func (t Tool) Main(ctx context.Context, v service.Invocation) int {
 			t.arqListCommand(),
 			t.arqReleaseCommand(),
 			t.arqRestoreCommand(),
+			t.arqPurgeCommand(),
 		}},
 		t.auditLogCommand(),
 		{Use: "host", Short: "Manage compute hosts", Commands: []cli.Command{
 			t.hostPlanCommand(),
+			t.hostDrainCommand(),
+			t.hostResumeCommand(),
 			t.hostForgetCommand(),
 		}},
 		{Use: "nvme", Short: "Manage NVMe drives and their erase records", Commands: []cli.Command{

@@ -9,6 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/rpc/amqp"
 )
@@ -29,6 +30,9 @@ func (t Tool) hostForgetCommand() cli.Command {
 func (s *session) requireKnownHost(ctx context.Context) error {
 	host := s.Args[0]
 	if devices, err := s.store.DevicesByHostname(ctx, host); err != nil || len(devices) > 0 {
+		return err
+	}
+	if state, err := s.store.HostState(ctx, host); store.IgnoreNoExtensions(err) != nil || state.Host != "" {
 		return err
 	}
 	_, err := s.placement.Tree(ctx, host)

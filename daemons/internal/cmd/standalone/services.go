@@ -18,6 +18,7 @@ import (
 	apicmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/api"
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
+	"github.com/go-cyborg/cyborg/daemons/internal/hoststate"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
 	"github.com/go-cyborg/cyborg/daemons/internal/ownership"
@@ -150,12 +151,13 @@ func (s *Services) openConductor(db Store) (err error) {
 	if err != nil {
 		return err
 	}
+	hosts := hoststate.New(hoststate.Config{Store: s.store, Placement: s.client, Logger: s.log})
 	s.conductor, err = conductor.New(conductor.Config{
 		Store: db, Placement: applyWrapper[reconcile.Placement](seams.Placement, s.conflicts.Publisher()),
 		Notifier: applyWrapper[conductor.Notifier](seams.Notifier, s.notified),
 		Agents:   s.agents,
 		Registry: s.registry, Dispatcher: dispatcher, Logger: s.log,
-		ReplyBudget: replyBudget, Conflicts: s.conflicts,
+		ReplyBudget: replyBudget, Conflicts: s.conflicts, Hosts: hosts,
 	})
 	if err != nil {
 		return err
@@ -172,7 +174,7 @@ func (s *Services) openConductor(db Store) (err error) {
 	if err != nil {
 		return err
 	}
-	s.parts = append(s.parts, service.Part{Name: "conductor", Run: s.serveConductor})
+	s.parts = append(s.parts, service.Part{Name: "conductor", Run: s.serveConductor}, service.Part{Name: "host monitor", Run: hosts.Run})
 	return nil
 }
 

@@ -1,0 +1,128 @@
+package manage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/api"
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
+	"github.com/go-cyborg/cyborg/daemons/internal/hoststate"
+	"github.com/go-cyborg/cyborg/daemons/internal/ownership"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+const drainWarning = "older conductors and APIs, including Python Cyborg's, ignore a drain and can make devices schedulable again"
+
+func (t Tool) hostDrainCommand() cli.Command {
+	return cli.Command{
+		Use: "drain HOST", Short: "Take a host's devices out of scheduling, including devices added later",
+		Long:    "Running guests keep their devices. The command is audited and safe to repeat. Note that " + drainWarning + ".",
+		Example: Program + " host drain compute-1 --reason firmware", MinArgs: 1, MaxArgs: 1,
+		Flags: append(cli.OutputFlags(), cli.StringFlag("reason TEXT", "note for other operators, shown by host show")),
+		Run:   t.runActions((*session).connectPlacement, (*session).openStore, (*session).requireKnownHost, (*session).drainHost),
+	}
+}
+
+func (t Tool) hostResumeCommand() cli.Command {
+	return cli.Command{
+		Use: "resume HOST", Short: "Put a drained host back into scheduling",
+		Long:    "Devices that were disabled singly stay disabled. Units that were reserved by hand in Placement become schedulable.",
+		Example: Program + " host resume compute-1", MinArgs: 1, MaxArgs: 1, Flags: cli.OutputFlags(),
+		Run: t.runActions((*session).connectPlacement, (*session).openStore, (*session).requireKnownHost, (*session).resumeHost),
+	}
+}
+
+func (s *session) drainHost(ctx context.Context) error {
+	host, reason := s.Args[0], s.String("reason")
+	if err := s.store.DrainHost(ctx, host, reason); err != nil {
+		return fmt.Errorf("cannot drain host %q: %w", host, err)
+	}
+	fmt.Fprintln(s.Stderr, "warning:", drainWarning)
+	auditErr := s.store.AppendAudit(ctx, s.newAuditEntry("host drain", host, reason))
+	if err := (hoststate.Reserver{Store: s.store, Placement: s.placement}).ReserveHost(ctx, host); err != nil {
+		return fmt.Errorf("the drain is stored, but devices may be schedulable until a conductor reaches Placement; repeat the command to be sure: %w", err)
+	}
+	return errors.Join(auditErr, s.writeDrainStatus(ctx, drainStatus{Host: host, Drained: true}))
+}
+
+func (s *session) resumeHost(ctx context.Context) error {
+	host := s.Args[0]
+	state, err := s.store.HostState(ctx, host)
+	if err == nil && state.IsDrained() {
+		err = s.endDrain(ctx, host)
+	}
+	if err != nil {
+		return fmt.Errorf("resume host %q: %w", host, err)
+	}
+	if state.Suspended {
+		fmt.Fprintln(s.Stderr, "warning: the host is stale; devices that need the agent stay unschedulable until it reports")
+	}
+	return s.writeDrainStatus(ctx, drainStatus{Host: host})
+}
+
+func (s *session) endDrain(ctx context.Context, host string) error {
+	if err := s.placement.Ping(ctx); err != nil {
+		return fmt.Errorf("the host stays drained: %w", err)
+	}
+	withdrawn, err := s.store.ResumeHost(ctx, host)
+	if err != nil {
+		return err
+	}
+	auditErr := s.store.AppendAudit(ctx, s.newAuditEntry("host resume", host, ""))
+	if err := s.publishHost(ctx, host, withdrawn); err != nil {
+		return fmt.Errorf("the drain has ended, but devices may be unschedulable until the host's next report: %w", err)
+	}
+	return auditErr
+}
+
+// publishHost writes the inventories of a host in the way that enabling each device does.
+func (s *session) publishHost(ctx context.Context, host string, withdrawn []reconcile.Claim) error {
+	inventory, err := s.store.Inventory(ctx, host)
+	if err != nil {
+		return err
+	}
+	tracker := ownership.New(ownership.Config{Store: s.store, Placement: s.placement})
+	inventories := api.DeviceInventories{Devices: s.store, Placement: tracker.Publisher()}
+	for _, d := range inventory.Devices {
+		if err := inventories.SyncDevice(ctx, d.UUID, withdrawn); err != nil {
+			return err
+		}
+	}
+	return tracker.UpdateConflicts(ctx, host)
+}
+
+// drainStatus is the output of "host drain" and "host resume". It counts devices.
+type drainStatus struct {
+	Host     string `json:"host"`
+	Drained  bool   `json:"drained"`
+	Devices  int    `json:"devices"`
+	InUse    int    `json:"in_use"`
+	Disabled int    `json:"disabled"`
+}
+
+func (s *session) writeDrainStatus(ctx context.Context, status drainStatus) error {
+	inventory, err := s.store.Inventory(ctx, status.Host)
+	if err != nil {
+		return err
+	}
+	for _, d := range inventory.Devices {
+		status.Devices++
+		if d.Held() {
+			status.InUse++
+		}
+		if d.Status == reconcile.StatusMaintaining {
+			status.Disabled++
+		}
+	}
+	if s.Format() == "json" {
+		return cli.WriteJSON(s.Stdout, status)
+	}
+	state := "in service"
+	if status.Drained {
+		state = "drained"
+	}
+	_, err = fmt.Fprintf(s.Stdout, "host %s is %s; devices: %d, in use or awaiting cleanup: %d, disabled: %d\n",
+		cli.Printable(status.Host), state, status.Devices, status.InUse, status.Disabled)
+	return err
+}

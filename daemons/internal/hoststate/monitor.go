@@ -1,0 +1,223 @@
+package hoststate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/reconcile"
+	"github.com/go-cyborg/cyborg/reconcile/placement"
+)
+
+const (
+	latePeriods  = 2 // report periods without a report after which the monitor suspects an outage
+	stalePeriods = 5
+	// minFleet is the number of hosts from which the silence of all of them counts as an outage.
+	minFleet = 3
+)
+
+var errFleetSilent = errors.New("no host reports; check that the agents run and can reach the message bus")
+
+// Config configures a [Monitor].
+type Config struct {
+	Store     *store.Store      // required
+	Placement *placement.Client // required
+	// Probe sends a call along the path of a report, and fails unless a conductor answers. It is nil without a broker.
+	Probe   func(context.Context) error
+	Period  time.Duration // time between the reports of a host; 0 means one minute
+	Suspend bool          // make the devices of stale hosts unschedulable if they need the agent
+	// Observe, if set, receives all hosts after each check, and the number of hosts that are late but not stale.
+	Observe func(hosts []store.HostState, late int)
+	Logger  *slog.Logger // nil discards
+}
+
+// Monitor records reports and marks hosts stale. It does so only after five periods in which a report could have
+// arrived and been recorded. Several conductors can each run a monitor.
+type Monitor struct {
+	cfg         Config
+	log         *slog.Logger
+	interrupted atomic.Bool // a report may have been missed since the last check
+
+	// Only Run uses the following fields.
+	listeningSince time.Time
+	checkedAt      time.Time
+	reserved       map[suspension]bool // suspensions that this monitor has written to Placement
+}
+
+// suspension identifies one period in which devices of a host are unschedulable.
+type suspension struct {
+	host               string
+	staleAt, drainedAt time.Time
+}
+
+// New returns a monitor. It starts nothing.
+func New(cfg Config) *Monitor {
+	cfg.Period = cmp.Or(cfg.Period, time.Minute)
+	return &Monitor{cfg: cfg, log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))}
+}
+
+// noteInterruption records that reports may have been lost. Every host gets five more periods.
+func (m *Monitor) noteInterruption() { m.interrupted.Store(true) }
+
+// RecordReport stores the result of a report. It returns true if that lifted a suspension; applying the report again
+// then makes the devices schedulable.
+func (m *Monitor) RecordReport(ctx context.Context, host string, problems []reconcile.Problem, failure error) (resumed bool) {
+	summary := store.ReportSummary{Problems: problems}
+	if failure != nil {
+		summary.Error = failure.Error()
+	}
+	former, err := m.cfg.Store.RecordReport(ctx, host, summary)
+	if store.IgnoreNoExtensions(err) != nil {
+		m.noteInterruption()
+		if failure == nil && ctx.Err() == nil {
+			m.log.WarnContext(ctx, "cannot record the time of a report", "host", host, "error", err)
+		}
+		return false
+	}
+	if former.IsStale() {
+		m.log.InfoContext(ctx, "stale host reports again", "host", host)
+	}
+	return former.Suspended
+}
+
+// Run checks the hosts twice per period until ctx ends.
+func (m *Monitor) Run(ctx context.Context) error {
+	ticker := time.NewTicker(m.cfg.Period / 2)
+	defer ticker.Stop()
+	var isFailing bool
+	for {
+		err := store.IgnoreNoExtensions(m.checkHosts(ctx))
+		if err != nil && !isFailing && ctx.Err() == nil {
+			m.log.Warn("check for stale hosts failed; will retry", "error", err)
+		}
+		isFailing = err != nil
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-ticker.C:
+		}
+	}
+}
+
+func (m *Monitor) checkHosts(ctx context.Context) error {
+	late, markErr := m.markStaleHosts(ctx)
+	if markErr != nil {
+		m.noteInterruption()
+	}
+	hosts, err := m.cfg.Store.HostStates(ctx)
+	if err != nil {
+		return err
+	}
+	if m.cfg.Observe != nil {
+		m.cfg.Observe(hosts, late)
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.cfg.Period) // a slow Placement must not delay the next check
+	defer cancel()
+	return errors.Join(markErr, m.reserveHosts(ctx, hosts))
+}
+
+// markStaleHosts returns the number of hosts that remain late.
+func (m *Monitor) markStaleHosts(ctx context.Context) (int, error) {
+	late, err := m.findLateHosts(ctx)
+	remaining, limit := len(late), stalePeriods*m.cfg.Period
+	if err != nil || m.updateListeningTime() < limit {
+		return remaining, err
+	}
+	for _, h := range late {
+		marked, err := m.cfg.Store.MarkStale(ctx, h.Host, limit)
+		if err != nil {
+			return remaining, err
+		}
+		if marked {
+			remaining--
+			m.log.Warn("host is stale; start its cyborg-agent, or run cyborg-manage host forget", "host", h.Host, "no_report_for", limit)
+		}
+	}
+	return remaining, nil
+}
+
+// updateListeningTime returns the time since the last start, outage or pause of this process.
+func (m *Monitor) updateListeningTime() time.Duration {
+	now := time.Now()
+	if m.interrupted.Swap(false) || now.Sub(m.checkedAt) > latePeriods*m.cfg.Period {
+		m.listeningSince = now
+	}
+	m.checkedAt = now
+	return now.Sub(m.listeningSince)
+}
+
+// findLateHosts also returns an error if an outage could explain the missing reports.
+func (m *Monitor) findLateHosts(ctx context.Context) ([]store.HostState, error) {
+	hosts, err := m.cfg.Store.HostStates(ctx)
+	if err != nil {
+		return nil, err
+	}
+	late, err := m.cfg.Store.SilentHosts(ctx, latePeriods*m.cfg.Period)
+	if err == nil {
+		err = m.addUnrecordedHosts(ctx, hosts)
+	}
+	if err != nil || len(late) == 0 || m.cfg.Probe == nil {
+		return late, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.cfg.Period)
+	defer cancel()
+	if err := m.cfg.Probe(ctx); err != nil {
+		return late, fmt.Errorf("the message bus does not deliver calls to the conductors: %w", err)
+	}
+	if len(late) >= max(minFleet, len(slices.DeleteFunc(hosts, store.HostState.IsStale))) {
+		return late, errFleetSilent
+	}
+	return late, nil
+}
+
+// addUnrecordedHosts adds the hosts that have reported only to older conductors.
+func (m *Monitor) addUnrecordedHosts(ctx context.Context, recorded []store.HostState) error {
+	isRecorded := make(map[string]bool, len(recorded))
+	for _, h := range recorded {
+		isRecorded[h.Host] = true
+	}
+	hosts, err := m.cfg.Store.DeviceHosts(ctx)
+	for _, host := range hosts {
+		if err == nil && !isRecorded[host] {
+			err = m.cfg.Store.AddHost(ctx, host)
+		}
+	}
+	return err
+}
+
+// reserveHosts writes each suspension to Placement once. It includes drained hosts, because the drain command can fail
+// halfway on a host that sends no reports.
+func (m *Monitor) reserveHosts(ctx context.Context, hosts []store.HostState) (first error) {
+	reserved := map[suspension]bool{}
+	for _, h := range hosts {
+		key := suspension{h.Host, h.StaleAt, h.DrainedAt}
+		switch {
+		case m.reserved[key]:
+			reserved[key] = true
+		case h.IsDrained(), h.Suspended, h.IsStale() && m.cfg.Suspend:
+			err := m.reserveHost(ctx, h)
+			reserved[key], first = err == nil, cmp.Or(first, err)
+		}
+	}
+	m.reserved = reserved
+	return first
+}
+
+func (m *Monitor) reserveHost(ctx context.Context, h store.HostState) error {
+	if h.IsStale() && m.cfg.Suspend {
+		changed, err := m.cfg.Store.SuspendHost(ctx, h.Host)
+		if err != nil {
+			return err
+		}
+		if changed {
+			m.log.Info("suspending the devices that need the agent until the host reports again", "host", h.Host)
+		}
+	}
+	return Reserver{m.cfg.Store, m.cfg.Placement}.ReserveHost(ctx, h.Host)
+}

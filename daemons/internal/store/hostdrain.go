@@ -1,0 +1,83 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// DrainHost suspends all present and future devices of a host. The caller must reserve them in Placement. Repeating the
+// call keeps the time of the drain, and an empty reason keeps the stored one.
+func (s *Store) DrainHost(ctx context.Context, host, reason string) error {
+	return s.write(ctx, "DrainHost", func(t *tx) error {
+		former, err := t.lockHostState(ctx, host)
+		if err != nil {
+			return err
+		}
+		_, err = t.exec(ctx, "UPDATE go_cyborg_hosts SET drained_at = COALESCE(drained_at, "+s.d.clock(0)+"), drain_reason = ? WHERE hostname = ?",
+			[]byte(cmp.Or(reason, former.DrainReason)), host)
+		return err
+	})
+}
+
+// ResumeHost ends a drain. Like [Store.SetDeviceStatus], it withdraws the deployables and returns the claims on them:
+// if the caller fails to update Placement, the next report does.
+func (s *Store) ResumeHost(ctx context.Context, host string) (withdrawn []reconcile.Claim, err error) {
+	err = s.write(ctx, "ResumeHost", func(t *tx) error {
+		if !t.maybeCommitted {
+			withdrawn = nil
+		}
+		former, err := t.lockHostState(ctx, host)
+		if err != nil || !former.IsDrained() {
+			return err
+		}
+		if _, err := t.exec(ctx, "UPDATE go_cyborg_hosts SET drained_at = NULL, drain_reason = NULL WHERE hostname = ?", host); err != nil {
+			return err
+		}
+		withdrawn, err = t.withdrawHost(ctx, host, func(*reconcile.Device) bool { return true })
+		return err
+	})
+	return withdrawn, err
+}
+
+// NeedsAgent reports whether a bind or release of the device can involve its agent: to clean it, to program it, or to
+// create a mediated device.
+func NeedsAgent(d *reconcile.Device) bool {
+	return d.NeedsCleanup() || d.Type == "FPGA" || slices.ContainsFunc(d.Deployables, func(p reconcile.Deployable) bool {
+		return slices.ContainsFunc(p.Handles, func(h reconcile.Handle) bool {
+			return arq.Handle{Type: h.Type, ConsumerCreated: value(p.DriverName) == arq.MdevDriverName}.HasAgentMdev()
+		})
+	})
+}
+
+// suspension says which devices of a host are unschedulable.
+type suspension int
+
+const (
+	suspendNone suspension = iota
+	suspendAgentDevices
+	suspendAll
+)
+
+// selectSuspension is [HostState.suspension] as an SQL column. Its parameter is the host name.
+const selectSuspension = "COALESCE((SELECT CASE WHEN drained_at IS NOT NULL THEN 2 WHEN suspended THEN 1 END" +
+	" FROM go_cyborg_hosts WHERE hostname = ?), 0) AS suspension"
+
+func (h HostState) suspension() suspension {
+	switch {
+	case h.IsDrained():
+		return suspendAll
+	case h.Suspended:
+		return suspendAgentDevices
+	}
+	return suspendNone
+}
+
+func (s suspension) markDevices(devices []reconcile.Device) {
+	for i := range devices {
+		devices[i].Suspended = s == suspendAll || s == suspendAgentDevices && NeedsAgent(&devices[i])
+	}
+}
