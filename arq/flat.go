@@ -8,7 +8,9 @@ const maxFlat = 16
 // scanFlat parses the simple JSON objects that drivers write, five times faster than encoding/json. The object must be
 // ASCII and have at most maxFlat distinct keys. Its values must be unescaped strings, integers, booleans or null. For
 // any other input, ok is false and the caller falls back to [decodeObject].
-func scanFlat(s string) (members []member, ok bool) {
+//
+// The members are appended to the empty slice buf.
+func scanFlat(s string, buf []member) (members []member, ok bool) {
 	i := skipSpace(s, 0)
 	if i >= len(s) || s[i] != '{' {
 		return nil, false
@@ -16,7 +18,7 @@ func scanFlat(s string) (members []member, ok bool) {
 	if i = skipSpace(s, i+1); i < len(s) && s[i] == '}' {
 		return nil, skipSpace(s, i+1) == len(s)
 	}
-	members = make([]member, 0, min(strings.Count(s, ":"), maxFlat))
+	members = buf
 	for len(members) < maxFlat {
 		end, ok := scanString(s, i)
 		if !ok {

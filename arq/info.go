@@ -53,7 +53,15 @@ func (e *InfoError) Error() string {
 // ParseHandleInfo parses an attach_info or cpid_info column. It accepts any JSON object and returns an *[InfoError] for
 // other input. If a key is repeated, the last value wins, as in Python.
 func ParseHandleInfo(text string) (HandleInfo, error) {
-	if m, ok := scanFlat(text); ok {
+	// This function is inlined, so the members stay on the stack of a caller that does not keep the result.
+	return parseHandleInfo(text, make([]member, 0, usualMembers))
+}
+
+// usualMembers is the number of address and metadata keys.
+const usualMembers = 7
+
+func parseHandleInfo(text string, buf []member) (HandleInfo, error) {
+	if m, ok := scanFlat(text, buf); ok {
 		return HandleInfo{raw: text, members: m}, nil
 	}
 	m, err := decodeObject(text)
@@ -105,6 +113,12 @@ func (h HandleInfo) String() string {
 	return h.raw
 }
 
+// newError describes an invalid member. It copies the text, because a reference would move every HandleInfo's members
+// to the heap.
+func (h HandleInfo) newError(key, value, reason string) *InfoError {
+	return &InfoError{Text: strings.Clone(h.raw), Key: key, Value: value, Reason: reason}
+}
+
 // Keys lists the keys in the order of the text.
 func (h HandleInfo) Keys() []string {
 	keys := make([]string, len(h.members))
@@ -129,17 +143,17 @@ func (h HandleInfo) Value(key string) (json string, ok bool) {
 func (h HandleInfo) Text(key string) (string, error) {
 	v, ok := h.Value(key)
 	if !ok {
-		return "", &InfoError{Text: h.raw, Key: key, Reason: "is missing"}
+		return "", h.newError(key, "", "is missing")
 	}
 	if len(v) < 2 || v[0] != '"' {
-		return "", &InfoError{Text: h.raw, Key: key, Value: v, Reason: "want a string"}
+		return "", h.newError(key, v, "want a string")
 	}
 	if !strings.ContainsRune(v, '\\') {
 		return v[1 : len(v)-1], nil
 	}
 	var s string
 	if err := json.Unmarshal([]byte(v), &s); err != nil {
-		return "", &InfoError{Text: h.raw, Key: key, Value: v, Reason: "want a string"}
+		return "", h.newError(key, v, "want a string")
 	}
 	return s, nil
 }
@@ -156,7 +170,7 @@ func (h HandleInfo) Address() (pci.Address, error) {
 	}
 	a, err := pci.ParseAddressFields(v[0], v[1], v[2], v[3])
 	if err != nil {
-		return pci.Address{}, &InfoError{Text: h.raw, Key: "address", Value: strings.Join(v[:], " "), Reason: err.Error()}
+		return pci.Address{}, h.newError("address", strings.Join(v[:], " "), err.Error())
 	}
 	return a, nil
 }
@@ -176,7 +190,7 @@ func (h HandleInfo) boolValue(key string, absent bool) (bool, error) {
 	case v == "true", v == "false":
 		return v == "true", nil
 	default:
-		return false, &InfoError{Text: h.raw, Key: key, Value: v, Reason: "want true or false"}
+		return false, h.newError(key, v, "want true or false")
 	}
 }
 
@@ -189,7 +203,7 @@ func (h HandleInfo) NUMANode() (node int, known bool, err error) {
 	}
 	n, err := strconv.Atoi(v)
 	if err != nil || n < 0 {
-		return 0, false, &InfoError{Text: h.raw, Key: KeyNUMANode, Value: v, Reason: "want a non-negative integer or null"}
+		return 0, false, h.newError(KeyNUMANode, v, "want a non-negative integer or null")
 	}
 	return n, true, nil
 }

@@ -2,6 +2,7 @@ package pci
 
 import (
 	"cmp"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"strconv"
@@ -92,7 +93,9 @@ func parseFields(fields [4]string, exact [4]bool) (Address, string) {
 		case len(f) > width[i], exact[i] && len(f) != width[i]:
 			return Address{}, "width"
 		}
-		v[i], _ = strconv.ParseUint(f, 16, 16) // cannot fail: f has at most four hexadecimal digits
+		for _, digit := range []byte(f) {
+			v[i] = v[i]<<4 | uint64(hexValue(digit))
+		}
 	}
 	switch {
 	case v[2] > maxSlot:
@@ -140,13 +143,28 @@ func allHex(s string) bool {
 	return true
 }
 
+// hexValue returns the value of a valid hexadecimal digit.
+func hexValue(digit byte) byte {
+	switch {
+	case digit >= 'a':
+		return digit - 'a' + 10
+	case digit >= 'A':
+		return digit - 'A' + 10
+	}
+	return digit - '0'
+}
+
 func isHexDigit(r rune) bool {
 	return r >= '0' && r <= '9' || r >= 'a' && r <= 'f' || r >= 'A' && r <= 'F'
 }
 
 // String formats the address as the kernel does in /sys/bus/pci/devices, for example "0000:af:1f.7".
 func (a Address) String() string {
-	return fmt.Sprintf("%04x:%02x:%02x.%x", a.Domain, a.Bus, a.Slot, a.Function)
+	b := make([]byte, 0, len("0000:00:00.0"))
+	b = hex.AppendEncode(b, []byte{byte(a.Domain >> 8), byte(a.Domain)})
+	b = hex.AppendEncode(append(b, ':'), []byte{a.Bus})
+	b = hex.AppendEncode(append(b, ':'), []byte{a.Slot})
+	return string(strconv.AppendUint(append(b, '.'), uint64(a.Function), 16))
 }
 
 // fields returns domain, bus, slot and function as zero-padded hexadecimal strings.
