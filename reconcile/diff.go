@@ -173,10 +173,11 @@ func (d *differ) markRepeated(i, first int) {
 
 // matchCanonical pairs the remaining devices by canonical key and finds stored duplicates.
 func (d *differ) matchCanonical() {
-	stored := storedKeys(d.have.Devices)
+	stored := make([]key, len(d.have.Devices))
 	groups := make(map[key][]int, len(stored))
-	for j, k := range stored {
-		groups[k] = append(groups[k], j)
+	for j := range stored {
+		k := d.have.Devices[j].ControlPath.key()
+		stored[j], groups[k] = k, append(groups[k], j)
 	}
 	for j, k := range stored {
 		if g := groups[k]; len(g) > 1 && g[0] == j {
@@ -400,7 +401,6 @@ func (d *differ) controlPathOf(number int) string {
 
 // planNewDevices plans the new devices in report order.
 func (d *differ) planNewDevices() {
-	added := make([]DevicePlan, 0, d.growth())
 	for i := range d.want {
 		w := &d.want[i]
 		if d.match[i] != -1 || w.Stub || d.stubs[i] {
@@ -415,9 +415,11 @@ func (d *differ) planNewDevices() {
 			d.refuseDevice(w.ControlPath, p)
 			continue
 		}
-		added = append(added, d.planAdd(w, d.newKeys[i]))
+		if d.plan.Devices == nil {
+			d.plan.Devices = make([]DevicePlan, 0, d.growth())
+		}
+		d.plan.Devices = append(d.plan.Devices, d.planAdd(w, d.newKeys[i]))
 	}
-	d.plan.Devices = append(d.plan.Devices, added...)
 }
 
 // claimNamesAndFunctions reserves the deployable names and PCI functions of a new device. If some are already taken, it

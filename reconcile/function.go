@@ -12,12 +12,15 @@ type functionRow struct {
 // functionOf returns the key of the PCI function that a handle occupies, directly or as an mdev parent. For a handle
 // without an address it returns the handle's own key.
 func functionOf(h *Handle) key {
+	if a, ok := parsePlainAddress(h.Info); ok {
+		return key{hasAddress: true, address: a}
+	}
 	info, err := arq.ParseHandleInfo(h.Info)
 	if err != nil {
-		return key{kind: keyText, text: h.Info}
+		return newTextKey("", "text", h.Info)
 	}
 	if a, err := info.Address(); err == nil {
-		return key{kind: keyPCI, address: a}
+		return key{hasAddress: true, address: a}
 	}
 	return handleKeyOf(h)
 }

@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"bytes"
+	"crypto/sha1"
 	"encoding/json"
 	"strings"
 
@@ -40,51 +41,46 @@ func Unnamed(have Inventory, report []Device) []Device {
 // add the same device therefore collide on the unique index.
 func DeviceUUID(host string, p ControlPath) string { return p.key().deviceUUID(host) }
 
-// key is the canonical, comparable identity of a control path or handle. Equivalent spellings have equal keys.
+// key is the canonical, comparable identity of a control path or handle. Equivalent spellings have equal keys. It is
+// small, because the maps of keys dominate the cost of a large diff.
 type key struct {
-	kind    string // "pci", "json" or "text"
-	typ     string // control path type
-	address pci.Address
-	text    string
+	address    pci.Address
+	hasAddress bool
+	text       string // with an address, only the type of a control path; otherwise see [newTextKey]
 }
 
-// deviceUUID implements [DeviceUUID]. The format of the hashed string must never change.
+// newTextKey returns the key of a value without a PCI address. The format is "json" or "text", and pathType is empty
+// for a handle.
+func newTextKey(pathType, format, value string) key {
+	return key{text: pathType + "\x00" + format + ":" + value}
+}
+
+// deviceUUID implements [DeviceUUID]. The hashed string must never change.
 func (k key) deviceUUID(host string) string {
-	value := k.text
-	if k.kind == keyPCI {
-		value = k.address.String()
+	input := append(make([]byte, 0, 256), deviceNamespace[:]...)
+	input = append(append(append(input, host...), 0), k.text...)
+	if k.hasAddress {
+		input = append(input, "\x00pci:"+k.address.String()...)
 	}
-	return uuid.NewSHA1(deviceNamespace, []byte(host+"\x00"+k.typ+"\x00"+k.kind+":"+value)).String()
+	sum := sha1.Sum(input)                              // like uuid.NewSHA1, but without allocations
+	sum[6], sum[8] = sum[6]&0x0f|0x50, sum[8]&0x3f|0x80 // version 5, RFC 4122 variant
+	return uuid.UUID(sum[:16]).String()
 }
-
-const (
-	keyPCI  = "pci"
-	keyJSON = "json"
-	keyText = "text"
-)
 
 // key returns the identity of a control path, which consists of its type and PCI address. Without an address it uses
 // the canonical JSON or, failing that, the raw string.
 func (p ControlPath) key() key {
-	k := key{kind: keyText, typ: p.Type, text: p.Info}
+	if a, ok := parsePlainAddress(p.Info); ok {
+		return key{hasAddress: true, address: a, text: p.Type}
+	}
 	info, err := arq.ParseHandleInfo(p.Info)
 	if err != nil {
-		return k
+		return newTextKey(p.Type, "text", p.Info)
 	}
 	if a, err := info.Address(); err == nil {
-		return key{kind: keyPCI, typ: p.Type, address: a}
+		return key{hasAddress: true, address: a, text: p.Type}
 	}
-	k.kind, k.text = keyJSON, canonicalJSON(info, nil)
-	return k
-}
-
-// storedKeys returns the key of each stored device's control path.
-func storedKeys(devices []Device) []key {
-	keys := make([]key, len(devices))
-	for i := range devices {
-		keys[i] = devices[i].ControlPath.key()
-	}
-	return keys
+	return newTextKey(p.Type, "json", canonicalJSON(info, nil))
 }
 
 // cpidType is the only valid control path type.
@@ -124,14 +120,14 @@ var metadataKeys = map[string]string{arq.KeyManaged: "", arq.KeyStateful: "", ar
 func handleKeyOf(h *Handle) key {
 	info, err := arq.ParseHandleInfo(h.Info)
 	if err != nil {
-		return key{kind: keyText, text: h.Info}
+		return newTextKey("", "text", h.Info)
 	}
 	if h.Type == arq.HandlePCI || h.Type == arq.HandleTestPCI {
 		if a, err := info.Address(); err == nil {
-			return key{kind: keyPCI, address: a}
+			return key{hasAddress: true, address: a}
 		}
 	}
-	return key{kind: keyJSON, text: canonicalJSON(info, metadataKeys)}
+	return newTextKey("", "json", canonicalJSON(info, metadataKeys))
 }
 
 // checkReadable returns an error if the handle's attach_info does not identify its function.

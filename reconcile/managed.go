@@ -87,14 +87,15 @@ func Managed(stored Inventory, discovered []Device) ManagedPlan {
 // managedKeeping is like [Managed], but preserves the stored values of the keys in keep.
 func managedKeeping(stored Inventory, discovered []Device, keep []string) ManagedPlan {
 	m := &managed{host: stored.Host, seen: map[*Handle]bool{}, keep: keep}
-	keys := storedKeys(stored.Devices)
-	byPath := make(map[key]*Device, len(keys))
-	for i, k := range keys {
+	byPath := make(map[key]*Device, len(stored.Devices))
+	for i := range stored.Devices {
+		k := stored.Devices[i].ControlPath.key()
 		byPath[k] = chooseDuplicate(byPath[k], &stored.Devices[i])
 	}
+	hasDuplicates := len(byPath) < len(stored.Devices)
 	findStored := func(i int) *Device {
-		if i < len(keys) && stored.Devices[i].ControlPath.same(&discovered[i].ControlPath) {
-			return byPath[keys[i]] // the usual case needs no parsing
+		if !hasDuplicates && i < len(stored.Devices) && stored.Devices[i].ControlPath.same(&discovered[i].ControlPath) {
+			return &stored.Devices[i] // the usual case needs no parsing
 		}
 		return byPath[discovered[i].ControlPath.key()]
 	}
@@ -193,11 +194,13 @@ func (m *managed) diffDeployable(d *Device, have, report *Deployable) {
 func areValidAndDistinct(handles []Handle) bool {
 	addresses := make([]pci.Address, len(handles))
 	for i := range handles {
-		info, address, err := readInfo(&handles[i])
+		info, err := arq.ParseHandleInfo(handles[i].Info)
+		if err == nil {
+			addresses[i], err = info.Address()
+		}
 		if err != nil || checkMetadata(handles[i].Type, info) != nil {
 			return false
 		}
-		addresses[i] = address
 	}
 	slices.SortFunc(addresses, pci.Address.Compare)
 	return len(slices.Compact(addresses)) == len(handles)

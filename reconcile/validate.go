@@ -124,10 +124,13 @@ func validateAttributes(d *Deployable) (Problem, bool) {
 		if why := badColumn(a.Key); why != "" {
 			return invalid("attribute key", a.Key, why)
 		}
+		if isPlacementName(a.Value) {
+			continue // valid for every key
+		}
 		if why := badColumn(a.Value); why != "" {
 			return invalid("attribute "+truncateValue(a.Key), a.Value, why)
 		}
-		if strings.HasPrefix(a.Key, prefixTrait) && !isPlacementName(a.Value) {
+		if strings.HasPrefix(a.Key, prefixTrait) {
 			return invalid("attribute "+truncateValue(a.Key), a.Value, "invalid trait: want at most 255 characters from A-Z, 0-9 and _")
 		}
 	}
@@ -135,6 +138,9 @@ func validateAttributes(d *Deployable) (Problem, bool) {
 }
 
 func validateHandle(h *Handle) (Problem, bool) {
+	if _, isPlain := parsePlainAddress(h.Info); isPlain && h.Type.Valid() {
+		return Problem{}, true
+	}
 	field, value, why := "attach_info", h.Info, badText(h.Info, maxText)
 	switch {
 	case !h.Type.Valid():
