@@ -160,7 +160,7 @@ func (s *Store) SetDeviceStatus(ctx context.Context, id, status string) (withdra
 			ID     int64  `db:"id"`
 			Status string `db:"status"`
 		}
-		if err := requireFound("Device", id)(t.selectOne(ctx, &was, "SELECT id, status FROM devices WHERE uuid = ?"+s.d.forUpdate, id)); err != nil {
+		if err := requireFound("Device", id)(t.lockOne(ctx, &was, "id, status", "devices", "uuid = ?", id)); err != nil {
 			return err
 		}
 		if _, err := t.exec(ctx, "UPDATE devices SET status = ?, updated_at = ? WHERE id = ?", status, t.now(), was.ID); err != nil {

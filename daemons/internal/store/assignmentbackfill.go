@@ -68,8 +68,8 @@ func (t *tx) importHolders(ctx context.Context) error {
 		return err
 	}
 	for _, holder := range holders {
-		var id int64 // the lock blocks concurrent binds and erases of the drive
-		if _, err := t.selectOne(ctx, &id, "SELECT id FROM devices WHERE uuid = ?"+t.s.d.forUpdate, holder.DeviceUUID); err != nil {
+		// The lock blocks concurrent binds and erases of the drive.
+		if err := t.lockRows(ctx, "devices", "uuid = ?", holder.DeviceUUID); err != nil {
 			return err
 		}
 		last, found, err := t.lastAssignment(ctx, holder.DeviceUUID)

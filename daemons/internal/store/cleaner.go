@@ -37,10 +37,10 @@ func (t *tx) stampClean(ctx context.Context, device int64) error {
 
 // markDirtyIfUsed schedules the cleanup of an available device that may have had a guest, and reports whether it did.
 func (t *tx) markDirtyIfUsed(ctx context.Context, device int64) (bool, error) {
-	var id int64
-	if _, err := t.selectOne(ctx, &id, "SELECT id FROM devices WHERE id = ?"+t.s.d.forUpdate, device); err != nil {
+	if err := t.lockRows(ctx, "devices", "id = ?", device); err != nil {
 		return false, err
 	}
+	var id int64
 	isUsed, err := t.selectOne(ctx, &id, "SELECT d.id FROM devices d WHERE d.id = ? AND "+isUsedUnrecorded, device)
 	if err != nil || !isUsed {
 		return false, err

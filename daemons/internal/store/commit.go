@@ -26,8 +26,6 @@ func (s *Store) Commit(ctx context.Context, p reconcile.DevicePlan) (reconcile.D
 		if err := p.Check(now); err != nil {
 			return err
 		}
-		// Always write the device row. Galera detects a conflict between two transactions only if both write the same
-		// row.
 		if _, err := t.exec(ctx, "UPDATE devices SET updated_at = ? WHERE id = ?", t.now(), now.ID); err != nil {
 			return err
 		}
@@ -42,7 +40,7 @@ func (s *Store) Commit(ctx context.Context, p reconcile.DevicePlan) (reconcile.D
 		if err := t.applyCleanerChange(ctx, now, p.Steps); err != nil {
 			return err
 		}
-		read, err := t.readDevice(ctx, now.ID, "")
+		read, err := t.readDevice(ctx, now.ID)
 		if err == nil {
 			after = *read
 		}
@@ -101,25 +99,25 @@ func toReconcileError(err error) error {
 // lockDevice locks a device's row and then its handles, and reads the device.
 // A device that is gone is [reconcile.ErrStale].
 func (t *tx) lockDevice(ctx context.Context, id int64) (*reconcile.Device, error) {
-	if t.s.d.forUpdate != "" {
-		var locked int64
-		found, err := t.selectOne(ctx, &locked, "SELECT id FROM devices WHERE id = ?"+t.s.d.forUpdate, id)
-		if err != nil {
-			return nil, err
-		}
-		if !found {
-			return nil, reconcile.ErrStale
-		}
+	if err := t.lockRows(ctx, "devices", "id = ?", id); err != nil {
+		return nil, err
 	}
-	return t.readDevice(ctx, id, t.s.d.forUpdate)
+	var deployables []int64 // with a subquery instead, MySQL might scan and wait for the handles of other devices
+	if err := t.selectAll(ctx, &deployables, "SELECT id FROM deployables WHERE device_id = ?", id); err != nil {
+		return nil, err
+	}
+	if err := lockRowsIn(ctx, t, "attach_handles", "deployable_id", deployables); err != nil {
+		return nil, err
+	}
+	return t.readDevice(ctx, id)
 }
 
-func (t *tx) readDevice(ctx context.Context, id int64, lock string) (*reconcile.Device, error) {
+func (t *tx) readDevice(ctx context.Context, id int64) (*reconcile.Device, error) {
 	var rows []deviceJoin
 	if err := t.selectAll(ctx, &rows, inventoryDevices+" WHERE d.id = ? ORDER BY c.id", id); err != nil {
 		return nil, err
 	}
-	ds, err := t.readChildren(ctx, rows, lock)
+	ds, err := t.readChildren(ctx, rows)
 	if err != nil {
 		return nil, err
 	}

@@ -24,8 +24,13 @@ type Config struct {
 	// long strings.
 	ServerSQLMode bool
 	// WsrepSyncWait is Galera's wsrep_sync_wait for every session ([database]
-	// mysql_wsrep_sync_wait). Zero sets nothing.
+	// mysql_wsrep_sync_wait). Zero turns on causal reads if the server is a Galera node.
 	WsrepSyncWait int
+	// NoCausalReads turns causal reads off instead (mysql_wsrep_sync_wait = 0).
+	NoCausalReads bool
+	// ResponseTimeout is how long a server may stay silent before its connection counts as lost ([database]
+	// response_timeout). Zero means 15 seconds.
+	ResponseTimeout time.Duration
 	// Unsynced makes SQLite commit without syncing ([database] sqlite_synchronous = false). A power loss can then lose
 	// commits or corrupt the file.
 	Unsynced bool
@@ -101,6 +106,9 @@ func (c Config) withDefaults() Config {
 		c.Recycle = time.Hour
 	case c.Recycle < 0:
 		c.Recycle = 0
+	}
+	if c.ResponseTimeout <= 0 {
+		c.ResponseTimeout = defaultResponseTimeout
 	}
 	if c.Attempts == 0 {
 		c.Attempts = 10

@@ -64,7 +64,7 @@ func dropOldTable(name string) ddl {
 
 // apply makes the change unless it has been made.
 func (d ddl) apply(ctx context.Context, s *Store) error {
-	return s.write(ctx, "upgrade", func(t *tx) error {
+	return s.write(ctx, opUpgrade, func(t *tx) error {
 		if d.pending != "" {
 			var pending bool
 			if _, err := t.selectOne(ctx, &pending, d.pending, d.args...); err != nil || !pending {

@@ -27,9 +27,12 @@
 // order ARQ, device, handle, and update by compare-and-set. Readers of several tables see one snapshot. Transactions
 // wait only for the database and are not exposed to callers.
 //
+// Every lock changes a row on Galera, so that it also holds across nodes; see lock.go.
+//
 // A transaction is retried after a deadlock, a serialization failure, a lock timeout or a lost connection, even if
-// COMMIT reports it (Galera). There are at most 8 attempts, with randomized backoff. Errors are classified by their
-// code, never by their message.
+// COMMIT reports it (Galera). A silent server counts as lost after [Config.ResponseTimeout]. If a COMMIT was not
+// acknowledged, the retry looks for its effects; if no retry reaches the database, the error matches
+// [ErrUnknownOutcome]. Errors are classified by their code, never by their message.
 //
 // # Errors
 //

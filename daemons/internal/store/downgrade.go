@@ -39,6 +39,9 @@ func (s *Store) PrepareDowngrade(ctx context.Context) (changed int, err error) {
 		if err := t.selectAll(ctx, &refused.Drives, "SELECT d.uuid FROM devices d WHERE "+needsCleanup+" ORDER BY d.id"); err != nil {
 			return err
 		}
+		if err := t.lockRows(ctx, "attach_handles h", hasMetadata+" ORDER BY h.id"); err != nil {
+			return err
+		}
 		var rows []struct {
 			ID   int64  `db:"id"`
 			UUID string `db:"uuid"`
@@ -46,7 +49,7 @@ func (s *Store) PrepareDowngrade(ctx context.Context) (changed int, err error) {
 			Info string `db:"attach_info"`
 		}
 		if err := t.selectAll(ctx, &rows, "SELECT h.id, h.uuid, d.hostname, h.attach_info FROM attach_handles h JOIN deployables p ON p.id = h.deployable_id"+
-			" JOIN devices d ON d.id = p.device_id WHERE "+hasMetadata+" ORDER BY h.id"+t.s.d.forUpdate); err != nil {
+			" JOIN devices d ON d.id = p.device_id WHERE "+hasMetadata+" ORDER BY h.id"); err != nil {
 			return err
 		}
 		for _, r := range rows {

@@ -2,15 +2,12 @@ package store
 
 import (
 	"database/sql/driver"
-	"errors"
 	"fmt"
 	"net/url"
 	"path/filepath"
 	"strconv"
 	"strings"
 
-	"github.com/go-sql-driver/mysql"
-	"github.com/lib/pq"
 	"modernc.org/sqlite"
 )
 
@@ -18,30 +15,9 @@ import (
 func (c Config) newConnector(u dbURL) (driver.Connector, error) {
 	switch u.backend {
 	case "mysql":
-		cfg, err := c.mysqlConfig(u)
-		if err != nil {
-			return nil, err
-		}
-		connector, err := mysql.NewConnector(cfg)
-		if command := u.take("init_command"); command != "" && err == nil {
-			connector = initConnector{connector, command}
-		}
-		return connector, errors.Join(err, u.rejectRemaining())
+		return c.newMySQLConnector(u)
 	case "postgresql":
-		dsn, err := c.postgresDSN(u)
-		if err != nil {
-			return nil, err
-		}
-		cfg, err := pq.NewConfig(dsn)
-		if err != nil {
-			return nil, err
-		}
-		if ca := cfg.SSLRootCert; strings.HasPrefix(string(cfg.SSLMode), "verify-") && ca != "" && ca != "system" {
-			if _, err := loadCertPool("sslrootcert", ca); err != nil {
-				return nil, err
-			}
-		}
-		return postgresConnector{dsn}, nil
+		return c.newPostgresConnector(u)
 	default:
 		dsn, err := c.sqliteDSN(u)
 		if err != nil {

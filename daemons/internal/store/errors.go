@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 
 	"github.com/go-sql-driver/mysql"
 	"github.com/lib/pq"
@@ -99,9 +100,28 @@ func kindOf(err error) (k Kind, ok bool) {
 
 // isConnectionLost reports whether a driver error means a broken connection.
 func isConnectionLost(err error) bool {
-	var n net.Error
-	return errors.Is(err, driver.ErrBadConn) || errors.Is(err, mysql.ErrInvalidConn) || errors.Is(err, sql.ErrConnDone) ||
-		errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, &n)
+	if _, ok := errors.AsType[net.Error](err); ok {
+		return true
+	}
+	causes := []error{driver.ErrBadConn, mysql.ErrInvalidConn, sql.ErrConnDone, io.EOF, io.ErrUnexpectedEOF, errTimeout}
+	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
+}
+
+// Errors of a Galera node that is cut off from its cluster.
+const (
+	errorDuringCommit = 1180 // the other nodes may have received the transaction
+	nodeNotReady      = 1047
+)
+
+func isPartitioned(err error) bool {
+	my, ok := errors.AsType[*mysql.MySQLError](err)
+	return ok && (my.Number == errorDuringCommit || my.Number == nodeNotReady)
+}
+
+// isDuplicate reports whether the engine or the store has found that a unique value exists already.
+func isDuplicate(err error) bool {
+	_, ok := errors.AsType[*DuplicateError](err)
+	return ok || isKind(err, Duplicate)
 }
 
 // rolledBackByPlugin is the error with which MySQL's group replication rejects a COMMIT.
@@ -111,7 +131,8 @@ const rolledBackByPlugin = 3101
 var mysqlKinds = map[uint16]Kind{
 	1213: Contention, 1205: Contention, 1020: Contention, // deadlock, lock wait, record changed
 	rolledBackByPlugin: Contention, // group replication found a conflict at COMMIT
-	1047:               Unavailable, 1040: Unavailable, 1053: Unavailable, 1203: Unavailable, 1927: Unavailable, 1317: Unavailable,
+	nodeNotReady:       Unavailable, errorDuringCommit: Unavailable,
+	1040: Unavailable, 1053: Unavailable, 1203: Unavailable, 1927: Unavailable, 1317: Unavailable,
 	3169: Unavailable, 4031: Unavailable, // session killed, or closed because it was idle (MySQL 8)
 	1044: Denied, 1045: Denied, 1698: Denied, 1142: Denied, 1143: Denied, 1227: Denied,
 	1290: ReadOnly, 1792: ReadOnly, 1836: ReadOnly,

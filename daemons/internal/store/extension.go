@@ -185,7 +185,7 @@ func (s *Store) createExtensions(ctx context.Context) error {
 	}
 	statements = append(statements,
 		fmt.Sprintf("INSERT INTO %s (version) VALUES (%d)%s", extensionVersionTable, ExtensionVersion, s.d.onConflict("version")))
-	err := s.write(ctx, "upgrade", func(t *tx) error {
+	err := s.write(ctx, opUpgrade, func(t *tx) error {
 		for _, statement := range statements {
 			if _, err := t.exec(ctx, statement); err != nil {
 				return err

@@ -62,7 +62,7 @@ func (t *tx) readInventory(ctx context.Context, host string) (reconcile.Inventor
 	}
 	inv.Host = rows[0].Hostname
 	var err error
-	inv.Devices, err = t.readChildren(ctx, rows, "")
+	inv.Devices, err = t.readChildren(ctx, rows)
 	rows[0].Suspension.markDevices(inv.Devices)
 	return inv, err
 }
@@ -77,7 +77,7 @@ func (s *Store) Device(ctx context.Context, id string) (d reconcile.Device, host
 		if len(rows) == 0 {
 			return notFound("Device", "uuid", id)
 		}
-		ds, err := t.readChildren(ctx, rows, "")
+		ds, err := t.readChildren(ctx, rows)
 		if err != nil {
 			return err
 		}
@@ -89,8 +89,8 @@ func (s *Store) Device(ctx context.Context, id string) (d reconcile.Device, host
 	return d, host, err
 }
 
-// readChildren reads the child rows of the devices. lock is appended to the query for the handles.
-func (t *tx) readChildren(ctx context.Context, rows []deviceJoin, lock string) ([]reconcile.Device, error) {
+// readChildren reads the child rows of the devices.
+func (t *tx) readChildren(ctx context.Context, rows []deviceJoin) ([]reconcile.Device, error) {
 	if len(rows) == 0 {
 		return nil, nil
 	}
@@ -112,7 +112,7 @@ func (t *tx) readChildren(ctx context.Context, rows []deviceJoin, lock string) (
 	if err := t.fillAttributes(ctx, at, ids); err != nil {
 		return nil, err
 	}
-	return devices, t.fillHandles(ctx, at, ids, lock)
+	return devices, t.fillHandles(ctx, at, ids)
 }
 
 // fillDeployables appends the deployables to their devices and returns them by id.
@@ -159,9 +159,9 @@ func (t *tx) fillAttributes(ctx context.Context, at map[int64]*reconcile.Deploya
 	return nil
 }
 
-func (t *tx) fillHandles(ctx context.Context, at map[int64]*reconcile.Deployable, ids []int64, lock string) error {
+func (t *tx) fillHandles(ctx context.Context, at map[int64]*reconcile.Deployable, ids []int64) error {
 	var rows []cyborg.AttachHandleRow
-	query := "SELECT " + handleColumns + " FROM attach_handles h WHERE h.deployable_id IN ? ORDER BY h.id" + lock
+	query := "SELECT " + handleColumns + " FROM attach_handles h WHERE h.deployable_id IN ? ORDER BY h.id"
 	if err := selectAllIn(ctx, t, &rows, query, ids); err != nil || len(rows) == 0 {
 		return err
 	}

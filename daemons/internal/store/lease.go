@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -84,10 +85,11 @@ func (t *tx) insertLease(ctx context.Context, l newLease) error {
 }
 
 func (t *tx) markHostCalled(ctx context.Context, attempt string) error {
-	n, err := t.exec(ctx, "UPDATE quota_usages SET in_use = 1, updated_at = "+t.s.d.clock(0)+" WHERE user_id = ?", attempt)
-	if err == nil && n == 0 {
-		return ErrStepLost
+	handles, err := t.lockLeasedHandles(ctx, attempt) // a repeated call within one second changes no value
+	if err != nil || len(handles) == 0 {
+		return cmp.Or(err, ErrStepLost)
 	}
+	_, err = t.exec(ctx, "UPDATE quota_usages SET in_use = 1, updated_at = "+t.s.d.clock(0)+" WHERE user_id = ?", attempt)
 	return err
 }
 
@@ -168,20 +170,20 @@ func (t *tx) listLeases(ctx context.Context) ([]leaseRow, error) {
 }
 
 func (t *tx) lockHandleLease(ctx context.Context, handle string) (row leaseRow, found bool, err error) {
-	found, err = t.selectOne(ctx, &row, "SELECT u.resource, u.reserved AS h_id, "+t.s.d.expiredColumn()+
-		" FROM quota_usages u WHERE u.project_id = ? AND "+isLease+t.s.d.forUpdate, handle)
+	found, err = t.lockOne(ctx, &row, "u.resource, u.reserved AS h_id, "+t.s.d.expiredColumn(),
+		"quota_usages u", "u.project_id = ? AND "+isLease, handle)
 	return row, found, err
 }
 
 func (t *tx) lockBindLease(ctx context.Context, q arq.Request) (row leaseRow, found bool, err error) {
-	found, err = t.selectOne(ctx, &row, "SELECT u.user_id, u.in_use, "+t.s.d.expiredColumn()+
-		" FROM quota_usages u WHERE u.project_id = ? AND u.until_refresh = ? AND "+isLease+t.s.d.forUpdate, q.Handle.UUID, q.ID)
+	found, err = t.lockOne(ctx, &row, "u.user_id, u.in_use, "+t.s.d.expiredColumn(),
+		"quota_usages u", "u.project_id = ? AND u.until_refresh = ? AND "+isLease, q.Handle.UUID, q.ID)
 	return row, found, err
 }
 
 // lockLeasedHandles locks the leases of an attempt and returns the ids of their handles.
 func (t *tx) lockLeasedHandles(ctx context.Context, attempt string) (ids []int64, err error) {
-	err = t.selectAll(ctx, &ids, "SELECT reserved FROM quota_usages WHERE user_id = ? ORDER BY id"+t.s.d.forUpdate, attempt)
+	err = t.lockAll(ctx, &ids, "reserved", "quota_usages", "user_id = ? ORDER BY id", attempt)
 	return ids, err
 }
 

@@ -213,7 +213,7 @@ func (t *tx) lockDrive(ctx context.Context, device string) (lockedDrive, error) 
 		State        *string `db:"device_state"`
 		NeedsCleanup bool    `db:"needs_cleanup"`
 	}
-	found, err := t.selectOne(ctx, &row, "SELECT id, `type`, device_state, "+needsCleanup+" AS needs_cleanup FROM devices d WHERE uuid = ?"+t.s.d.forUpdate, device)
+	found, err := t.lockOne(ctx, &row, "id, `type`, device_state, "+needsCleanup+" AS needs_cleanup", "devices d", "uuid = ?", device)
 	d := lockedDrive{ID: row.ID, UUID: device, State: nvme.State(value(row.State))}
 	switch {
 	case err != nil:

@@ -185,7 +185,7 @@ func (s *Store) createTables(ctx context.Context) error {
 		return err
 	}
 	s.log.LogAttrs(ctx, slog.LevelInfo, "creating the schema", slog.String("revision", Head))
-	return s.write(ctx, "upgrade", func(t *tx) error {
+	return s.write(ctx, opUpgrade, func(t *tx) error {
 		// Another process or an unacknowledged commit may have created the schema.
 		query := "SELECT COUNT(*) FROM sqlite_master WHERE name = 'devices'"
 		if s.d.name == "postgresql" {
@@ -228,7 +228,7 @@ func (s *Store) upgradeMySQL(ctx context.Context, st schemaState, to int) error 
 }
 
 func (s *Store) moveVersion(ctx context.Context, from, to string) error {
-	return s.write(ctx, "upgrade", func(t *tx) error {
+	return s.write(ctx, opUpgrade, func(t *tx) error {
 		if t.maybeCommitted { // an unacknowledged commit may have updated the version
 			var now string
 			if _, err := t.selectOne(ctx, &now, "SELECT version_num FROM alembic_version"); err != nil || now == to {

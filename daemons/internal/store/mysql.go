@@ -15,6 +15,39 @@ import (
 	"github.com/go-sql-driver/mysql"
 )
 
+func (c Config) newMySQLConnector(u dbURL) (driver.Connector, error) {
+	cfg, err := c.mysqlConfig(u)
+	if err != nil {
+		return nil, err
+	}
+	initCommand := u.take("init_command")
+	_, err = mysql.NewConnector(cfg) // validates cfg
+	return sessionConnector{
+		driver: &mysql.MySQLDriver{},
+		open: func(ctx context.Context, dial dialFunc) (driver.Conn, error) {
+			own := cfg.Clone()
+			own.DialFunc, own.ReadTimeout, own.WriteTimeout = dial, 0, 0 // the session applies the timeouts
+			connector, err := mysql.NewConnector(own)
+			if err != nil {
+				return nil, err
+			}
+			return connector.Connect(ctx)
+		},
+		prepare: func(ctx context.Context, s *session) error {
+			if err := c.prepareGalera(ctx, s); err != nil || initCommand == "" {
+				return err
+			}
+			if _, err := s.ExecContext(ctx, initCommand, nil); err != nil {
+				return fmt.Errorf("init_command: %w", err)
+			}
+			return nil
+		},
+		dial:           cfg.DialFunc,
+		connectTimeout: cfg.Timeout,
+		timeouts:       timeouts{orDefault(cfg.ReadTimeout, c.ResponseTimeout), orDefault(cfg.WriteTimeout, c.ResponseTimeout)},
+	}, errors.Join(err, u.rejectRemaining())
+}
+
 // mysqlConfig converts PyMySQL's URL options for the Go driver. With clientFoundRows, the server counts matched rows
 // instead of changed rows. Interpolating parameters avoids preparing and closing each statement.
 func (c Config) mysqlConfig(u dbURL) (*mysql.Config, error) {
@@ -26,6 +59,7 @@ func (c Config) mysqlConfig(u dbURL) (*mysql.Config, error) {
 	}
 	cfg.ParseTime, cfg.ClientFoundRows, cfg.InterpolateParams = true, true, true
 	cfg.Logger = &mysql.NopLogger{}
+	cfg.DialFunc = new(net.Dialer).DialContext
 	if local := u.take("bind_address"); local != "" {
 		cfg.DialFunc = dialFrom(local)
 	}
@@ -53,7 +87,7 @@ func (c Config) mysqlConfig(u dbURL) (*mysql.Config, error) {
 		*field = time.Duration(n) * time.Second
 	}
 	if cfg.Timeout == 0 {
-		cfg.Timeout = 10 * time.Second // PyMySQL's default
+		cfg.Timeout = defaultConnectTimeout
 	}
 	if mode := u.take("sql_mode"); mode != "" {
 		cfg.Params["sql_mode"] = quoteSQL(mode)
@@ -76,7 +110,7 @@ func (c Config) mysqlConfig(u dbURL) (*mysql.Config, error) {
 }
 
 // dialFrom returns a dialer that binds to a local address or host name.
-func dialFrom(local string) func(ctx context.Context, network, address string) (net.Conn, error) {
+func dialFrom(local string) dialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		var d net.Dialer
 		if network == "tcp" {
@@ -88,24 +122,6 @@ func dialFrom(local string) func(ctx context.Context, network, address string) (
 		}
 		return d.DialContext(ctx, network, address)
 	}
-}
-
-// initConnector sends one statement on every new connection.
-type initConnector struct {
-	driver.Connector
-	command string
-}
-
-// Connect implements driver.Connector.
-func (c initConnector) Connect(ctx context.Context) (driver.Conn, error) {
-	conn, err := c.Connector.Connect(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if _, err := conn.(driver.ExecerContext).ExecContext(ctx, c.command, nil); err != nil {
-		return nil, errors.Join(fmt.Errorf("init_command: %w", err), conn.Close())
-	}
-	return conn, nil
 }
 
 // mysqlTLS builds the TLS configuration as PyMySQL does. With a CA, the certificate chain and the host name are

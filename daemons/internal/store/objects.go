@@ -80,7 +80,7 @@ func (s *Store) UpdateAttachInfo(ctx context.Context, u cyborg.AttachInfoUpdate)
 	var row cyborg.AttachHandleRow
 	err := s.write(ctx, "UpdateAttachInfo", func(t *tx) error {
 		row = cyborg.AttachHandleRow{}
-		found, err := t.selectOne(ctx, &row, "SELECT "+handleColumns+" FROM attach_handles h WHERE h.uuid = ?"+s.d.forUpdate, u.UUID)
+		found, err := t.lockOne(ctx, &row, handleColumns, "attach_handles h", "h.uuid = ?", u.UUID)
 		if err != nil {
 			return err
 		}

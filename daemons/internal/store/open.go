@@ -35,6 +35,8 @@ type Store struct {
 	asFound bool
 	// extensionVersion is the highest version of the extension tables seen so far.
 	extensionVersion atomic.Int32
+	// galera is set once a connection has led to a Galera node.
+	galera atomic.Bool
 }
 
 // Open connects to a database whose schema is at revision [Head]. It returns a [*SchemaError] or an error of [Connect].
@@ -107,7 +109,7 @@ func Connect(ctx context.Context, cfg Config) (*Store, error) {
 
 func (s *Store) firstConnection(ctx context.Context, cfg Config) error {
 	for attempt := 1; ; attempt++ {
-		err := wrapError(ctx, "connect", s.db.PingContext(ctx))
+		err := s.ping(ctx, "connect")
 		if err == nil {
 			return nil
 		}
@@ -132,8 +134,11 @@ func (s *Store) Close() error {
 }
 
 // Ping reports whether the database answers.
-func (s *Store) Ping(ctx context.Context) error {
-	return wrapError(ctx, "ping", s.withConnection(ctx, func(conn *sqlx.Conn) error { return conn.PingContext(ctx) }))
+func (s *Store) Ping(ctx context.Context) error { return s.ping(ctx, "ping") }
+
+func (s *Store) ping(ctx context.Context, op string) error {
+	err := s.withConnection(ctx, op, time.Now().Add(retryFor), func(conn *sqlx.Conn) error { return conn.PingContext(ctx) })
+	return wrapError(ctx, op, err)
 }
 
 // Engine is the database engine: mysql, postgresql or sqlite.

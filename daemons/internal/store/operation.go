@@ -95,8 +95,7 @@ func (t *tx) isImageLoaded(ctx context.Context, q arq.Request) (bool, error) {
 
 // lockForProgramming locks a device and fails if another attempt is programming it.
 func (t *tx) lockForProgramming(ctx context.Context, d arq.Device, attempt string) error {
-	var id int64
-	if _, err := t.selectOne(ctx, &id, "SELECT id FROM devices WHERE id = ?"+t.s.d.forUpdate, d.ID); err != nil {
+	if err := t.lockRows(ctx, "devices", "id = ?", d.ID); err != nil {
 		return err
 	}
 	handle, busy, err := t.findProgrammingLease(ctx, d.ID, attempt)

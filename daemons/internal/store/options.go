@@ -12,6 +12,7 @@ type Options interface {
 	Bool(group, option string) bool
 	Int(group, option string) int64
 	IsSet(group, option string) bool
+	Value(group, option string) (any, error)
 }
 
 // OptionsOf converts the [database] section. As in Python Cyborg, the default connection is the file cyborg.sqlite in
@@ -26,7 +27,10 @@ func OptionsOf(o Options) Config {
 		PoolSize: int(o.Int(group, "max_pool_size")), Overflow: int(o.Int(group, "max_overflow")),
 		Recycle:  seconds("connection_recycle_time"),
 		Attempts: int(o.Int(group, "max_retries")), RetryInterval: seconds("retry_interval"),
+		ResponseTimeout: seconds("response_timeout"),
 	}
+	syncWait, _ := o.Value(group, "mysql_wsrep_sync_wait") // nil if the option is unset, empty or invalid
+	c.NoCausalReads = syncWait == int64(0)
 	c.ServerSQLMode = strings.TrimSpace(c.SQLMode) == "" && o.IsSet(group, "mysql_sql_mode")
 	if c.URL == "" {
 		c.URL = "sqlite:///" + o.String("DEFAULT", "state_path") + "/cyborg.sqlite"

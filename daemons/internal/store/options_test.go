@@ -30,6 +30,8 @@ func (o options) Bool(_, option string) bool     { b, _ := o.value(option).(bool
 func (o options) Int(_, option string) int64     { n, _ := o.value(option).(int64); return n }
 func (o options) IsSet(_, option string) bool    { _, ok := o[option]; return ok }
 
+func (o options) Value(_, option string) (any, error) { return o.value(option), nil }
+
 func TestOptionsOf(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -45,6 +47,9 @@ func TestOptionsOf(t *testing.T) {
 		"one attempt":    {options{"max_retries": int64(0)}, func(c *store.Config) { c.Attempts = 1 }},
 		"for ever":       {options{"max_retries": int64(-1)}, func(c *store.Config) { c.Attempts = -1 }},
 		"never recycled": {options{"connection_recycle_time": int64(-1)}, func(c *store.Config) { c.Recycle = -time.Second }},
+		"stale reads":    {options{"mysql_wsrep_sync_wait": int64(0)}, func(c *store.Config) { c.NoCausalReads = true }},
+		"empty mask":     {options{"mysql_wsrep_sync_wait": nil}, func(*store.Config) {}},
+		"slow server":    {options{"response_timeout": int64(60)}, func(c *store.Config) { c.ResponseTimeout = time.Minute }},
 		"unsynced":       {options{"sqlite_synchronous": false}, func(c *store.Config) { c.Unsynced = true }},
 	} {
 		t.Run(name, func(t *testing.T) {

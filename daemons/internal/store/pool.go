@@ -3,6 +3,8 @@ package store
 import (
 	"context"
 	"database/sql/driver"
+	"fmt"
+	"time"
 
 	"github.com/jmoiron/sqlx"
 )
@@ -22,17 +24,50 @@ func (c Config) maxConnections() int {
 // withConnection calls fn with a connection. If fn's error shows that the connection is unusable, the connection is
 // discarded. Idle connections are discarded too, because they might lead to the same server. SQLite connections are
 // never discarded, because that would destroy an in-memory database.
-func (s *Store) withConnection(ctx context.Context, fn func(*sqlx.Conn) error) error {
-	conn, err := s.db.Connx(ctx)
+func (s *Store) withConnection(ctx context.Context, op string, acquireBy time.Time, fn func(*sqlx.Conn) error) error {
+	conn, err := s.acquireConnection(ctx, acquireBy)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = conn.Close() }() // returns the connection to the pool unless it was discarded
-	err = fn(conn)
-	if s.d.name != "sqlite" && endsSession(err) {
+	remote := sessionOf(conn)
+	if remote == nil {
+		return fn(conn)
+	}
+	if remote.isGalera && s.galera.CompareAndSwap(false, true) {
+		s.log.DebugContext(ctx, "detected a Galera cluster")
+	}
+	isReusable, err := remote.run(ctx, op == opUpgrade, func() error { return fn(conn) })
+	isServerLost := err != nil && endsSession(err)
+	if !isReusable || isServerLost {
 		_ = conn.Raw(func(any) error { return driver.ErrBadConn })
+	}
+	if isServerLost {
 		s.db.SetMaxIdleConns(0)
 		s.db.SetMaxIdleConns(s.idle)
 	}
 	return err
+}
+
+// acquireConnection takes a connection from the pool, or opens one.
+func (s *Store) acquireConnection(ctx context.Context, deadline time.Time) (*sqlx.Conn, error) {
+	if s.d.name == "sqlite" {
+		return s.db.Connx(ctx)
+	}
+	limited, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	conn, err := s.db.Connx(limited)
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		return nil, fmt.Errorf("%w waiting for a connection", errTimeout)
+	}
+	return conn, err
+}
+
+// sessionOf returns the session behind a connection, or nil on SQLite.
+func sessionOf(conn *sqlx.Conn) (s *session) {
+	_ = conn.Raw(func(raw any) error { // fails only for a closed connection
+		s, _ = raw.(*session)
+		return nil
+	})
+	return s
 }

@@ -45,9 +45,9 @@ func (s *Store) ProgramDeployable(ctx context.Context, deployable string) (devic
 			UUID  string `db:"uuid"`
 			InUse bool   `db:"held"`
 		}
-		if err := t.selectAll(ctx, &handles, "SELECT h.id, h.uuid, CASE WHEN h.in_use = TRUE OR "+hasLease+
-			" OR EXISTS (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = h.id) THEN TRUE ELSE FALSE END AS held"+
-			" FROM attach_handles h WHERE h.deployable_id = ? ORDER BY h.id"+t.s.d.forUpdate, p.ID); err != nil {
+		if err := t.lockAll(ctx, &handles, "h.id, h.uuid, CASE WHEN h.in_use = TRUE OR "+hasLease+
+			" OR EXISTS (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = h.id) THEN TRUE ELSE FALSE END AS held",
+			"attach_handles h", "h.deployable_id = ? ORDER BY h.id", p.ID); err != nil {
 			return err
 		}
 		for _, h := range handles {

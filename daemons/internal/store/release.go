@@ -198,7 +198,7 @@ func (t *tx) releaseHandle(ctx context.Context, q *arq.Request, leave arq.Leave)
 	if q.Device.NeedsCleanup() {
 		// The result depends on device_state, so read it again while the row is locked.
 		var state *string
-		if _, err := t.selectOne(ctx, &state, "SELECT device_state FROM devices WHERE id = ?"+t.s.d.forUpdate, q.Device.ID); err != nil {
+		if _, err := t.lockOne(ctx, &state, "device_state", "devices", "id = ?", q.Device.ID); err != nil {
 			return "", err
 		}
 		q.Device.State = value(state)
@@ -269,7 +269,7 @@ func (t *tx) withdrawDevice(ctx context.Context, device int64) (offered []reconc
 		Offer     *string    `db:"rp_uuid"`
 		UpdatedAt *time.Time `db:"updated_at"`
 	}
-	if err := t.selectAll(ctx, &versions, "SELECT id, rp_uuid, updated_at FROM deployables WHERE device_id = ? ORDER BY id"+t.s.d.forUpdate, device); err != nil {
+	if err := t.lockAll(ctx, &versions, "id, rp_uuid, updated_at", "deployables", "device_id = ? ORDER BY id", device); err != nil {
 		return nil, err
 	}
 	for _, v := range versions {

@@ -124,7 +124,7 @@ func (t *tx) readRequest(ctx context.Context, id string) (arq.Request, error) {
 // reads are at least as recent.
 func (t *tx) lockRequest(ctx context.Context, id string) (arq.Request, error) {
 	var row requestRow
-	found, err := t.selectOne(ctx, &row, "SELECT "+requestColumns+" FROM extended_accelerator_requests e WHERE e.uuid = ?"+t.s.d.forUpdate, id)
+	found, err := t.lockOne(ctx, &row, requestColumns, "extended_accelerator_requests e", "e.uuid = ?", id)
 	if err != nil {
 		return arq.Request{}, err
 	}
@@ -141,15 +141,8 @@ func (t *tx) lockRequest(ctx context.Context, id string) (arq.Request, error) {
 
 // lockRequestWithHandle locks an ARQ's row and reads the ARQ with the handle it owns.
 func (t *tx) lockRequestWithHandle(ctx context.Context, id string) (arq.Request, error) {
-	if t.s.d.forUpdate != "" {
-		var locked int64
-		found, err := t.selectOne(ctx, &locked, "SELECT id FROM extended_accelerator_requests WHERE uuid = ?"+t.s.d.forUpdate, id)
-		if err != nil {
-			return arq.Request{}, err
-		}
-		if !found {
-			return arq.Request{}, notFound("ExtArq", "uuid", id)
-		}
+	if err := t.lockRows(ctx, "extended_accelerator_requests", "uuid = ?", id); err != nil {
+		return arq.Request{}, err
 	}
 	return t.readRequest(ctx, id)
 }

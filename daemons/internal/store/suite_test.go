@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -54,7 +55,7 @@ func engines(t testing.TB) map[string]string {
 // when the test ends, and returns its URL.
 func freshDatabase(t testing.TB, server string) string {
 	t.Helper()
-	s, err := store.Connect(context.Background(), store.Config{URL: server})
+	s, err := store.Connect(context.Background(), store.Config{URL: server, ResponseTimeout: 5 * time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}

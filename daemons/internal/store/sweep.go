@@ -112,7 +112,7 @@ func (s *Store) FreeLeakedHandle(ctx context.Context, handle string, before time
 	err = s.write(ctx, "FreeLeakedHandle", func(t *tx) error {
 		freed = false
 		var id int64
-		found, err := t.selectOne(ctx, &id, "SELECT h.id FROM attach_handles h WHERE h.uuid = ?"+s.d.forUpdate, handle)
+		found, err := t.lockOne(ctx, &id, "h.id", "attach_handles h", "h.uuid = ?", handle)
 		if err != nil || !found {
 			return err
 		}

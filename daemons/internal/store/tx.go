@@ -4,25 +4,12 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"log/slog"
-	"time"
 
 	"github.com/jmoiron/sqlx"
-
-	"github.com/go-cyborg/cyborg/internal/backoff"
 )
 
-// Limits for retrying a transaction.
-const (
-	// maxAttempts applies separately to conflicts and to lost connections. After a server restart, all clients
-	// reconnect at once and their transactions conflict. Separate counts ensure that retries are left for those
-	// conflicts.
-	maxAttempts = 8
-	firstPause  = 5 * time.Millisecond
-	maxPause    = 250 * time.Millisecond
-	// retryFor limits the total retry time. It matters when every attempt waits for the server's lock timeout.
-	retryFor = 30 * time.Second
-)
+// opUpgrade names the transactions that change the schema. They may run for [migrationTimeout].
+const opUpgrade = "upgrade"
 
 var (
 	writeOptions = sql.TxOptions{Isolation: sql.LevelReadCommitted}
@@ -41,6 +28,7 @@ type tx struct {
 	autocommit bool
 	// wrote is set when a statement that writes was sent.
 	wrote bool
+	locks []rowLock
 }
 
 // querier runs statements: a transaction, or a connection outside of one.
@@ -69,8 +57,10 @@ func (s *Store) write(ctx context.Context, op string, fn func(*tx) error) error 
 
 // writeOne is like [Store.write] for an fn with a single write, which needs no explicit transaction. After an
 // unacknowledged write, the retry has maybeCommitted set.
+//
+// On Galera it does use a transaction: a hung node could otherwise run the statement long after the retry.
 func (s *Store) writeOne(ctx context.Context, op string, fn func(*tx) error) error {
-	if s.d.oneWriter {
+	if s.d.oneWriter || s.galera.Load() {
 		return s.write(ctx, op, fn)
 	}
 	return s.runWithRetry(ctx, op, nil, fn)
@@ -91,37 +81,7 @@ func (s *Store) readWithoutTx(ctx context.Context, op string, fn func(*tx) error
 	return err
 }
 
-func (s *Store) runWithRetry(ctx context.Context, op string, opts *sql.TxOptions, fn func(*tx) error) error {
-	start := time.Now()
-	var unknown bool
-	var conflicts, losses int
-	for {
-		var committing bool
-		err := s.withConnection(ctx, func(conn *sqlx.Conn) (err error) {
-			committing, err = s.runOnce(ctx, conn, op, opts, unknown, fn)
-			return err
-		})
-		if err == nil {
-			return nil
-		}
-		failures := &losses
-		if isKind(err, Contention) {
-			failures = &conflicts
-		}
-		*failures++
-		if !isRetryable(err) || ctx.Err() != nil || *failures == maxAttempts || time.Since(start) > retryFor {
-			return wrapError(ctx, op, err)
-		}
-		unknown = unknown || committing && !isKind(err, Contention)
-		s.log.LogAttrs(ctx, slog.LevelDebug, "running a transaction again",
-			slog.String("op", op), slog.Int("failures", *failures), slog.Any("error", err))
-		if (backoff.Policy{Initial: firstPause, Max: maxPause, Jitter: 1}).Wait(ctx, *failures) != nil {
-			return wrapError(ctx, op, err)
-		}
-	}
-}
-
-// runOnce runs fn once; committing reports whether COMMIT had been sent.
+// runOnce runs fn once; committing reports whether the server was asked to commit a write.
 func (s *Store) runOnce(
 	ctx context.Context, conn *sqlx.Conn, op string, opts *sql.TxOptions, unknown bool, fn func(*tx) error,
 ) (committing bool, err error) {
@@ -143,13 +103,19 @@ func (s *Store) runOnce(
 	if err := fn(t); err != nil {
 		return false, err
 	}
+	if err := t.replicateLocks(ctx); err != nil {
+		return false, err
+	}
 	if err := t.injectFault(StageCommit, ""); err != nil {
 		return false, err
 	}
-	if err := q.Commit(); err != nil {
-		return true, err
+	if err := ctx.Err(); err != nil {
+		return false, err
 	}
-	return true, t.injectFault(StageCommitted, "")
+	if err := q.Commit(); err != nil {
+		return t.wrote, err
+	}
+	return t.wrote, t.injectFault(StageCommitted, "")
 }
 
 func (t *tx) injectFault(stage Stage, query string) error {

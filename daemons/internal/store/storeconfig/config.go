@@ -14,7 +14,7 @@ func Config(c *config.Config, log *slog.Logger) (store.Config, error) {
 	var errs []error
 	for _, option := range []string{
 		"connection", "connection_parameters", "mysql_sql_mode", "mysql_wsrep_sync_wait", "max_pool_size", "max_overflow", "max_retries",
-		"connection_recycle_time", "retry_interval", "sqlite_synchronous",
+		"connection_recycle_time", "retry_interval", "response_timeout", "sqlite_synchronous",
 	} {
 		if _, err := c.Value("database", option); err != nil {
 			errs = append(errs, err)
