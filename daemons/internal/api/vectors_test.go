@@ -1,6 +1,7 @@
 package api_test
 
 import (
+	"crypto/tls"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -63,7 +64,7 @@ func newReplay(t *testing.T, r *recording) *replay {
 		personas: who,
 		stack: newStack(t, api.Config{
 			Authenticator: who, Highest: recordedHighest,
-			TrustProxyHeaders: true, KeystoneURL: r.keystone(),
+			KeystoneURL: r.keystone(),
 		}, policy.Config{EnforceNewDefaults: r.newDefaults()}),
 		pairs: pairs{}, recording: r, host: r.host(),
 	}
@@ -132,6 +133,10 @@ func (r *replay) send(s *step) *httptest.ResponseRecorder {
 			value = "<token of admin>"
 		}
 		request.Header.Set(name, value)
+	}
+	// The recorded API ran without enable_proxy_headers_parsing, but its web server, gunicorn, applied this header.
+	if request.Header.Get("X-Forwarded-Proto") == "https" {
+		request.TLS = &tls.ConnectionState{}
 	}
 	w := httptest.NewRecorder()
 	r.ServeHTTP(w, request)
