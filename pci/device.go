@@ -18,6 +18,8 @@ type Device struct {
 	Driver string
 	// NUMANode is the host NUMA node, nil when the host does not know it.
 	NUMANode *int
+	// PCIeRoot names the root complex above the function as sysfs does, such as "pci0000:80".
+	PCIeRoot string
 	// IOMMUGroup is the number of the function's IOMMU group, or nil if the kernel uses no IOMMU. Functions in a group
 	// are not isolated from each other. While the host uses one of them, the others cannot be assigned to a guest.
 	IOMMUGroup *int

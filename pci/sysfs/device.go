@@ -46,6 +46,7 @@ func readDevice(root directory, at string, address pci.Address) (pci.Device, []p
 		Class:      r.readClass(),
 		Driver:     r.readDriver(),
 		NUMANode:   r.readNUMANode(),
+		PCIeRoot:   readPCIeRoot(root, at),
 		IOMMUGroup: r.readIOMMUGroup(),
 		Parent:     r.readParent(),
 		NetDevs:    r.listOptional("net"),
@@ -150,6 +151,17 @@ func (r *reader) readNUMANode() *int {
 		return nil
 	}
 	return &node
+}
+
+// readPCIeRoot finds the root complex in the target of the device's link in bus/pci/devices.
+func readPCIeRoot(root directory, at string) string {
+	target, _ := root.link(at) // a copied tree has no links, and later reads detect a removed device
+	for name := range strings.SplitSeq(target, "/") {
+		if strings.HasPrefix(name, "pci") && strings.Contains(name, ":") {
+			return name
+		}
+	}
+	return ""
 }
 
 // readTotalVFs reads sriov_totalvfs, which only physical functions have.

@@ -95,15 +95,15 @@ func TestScanRecordedTrees(t *testing.T) {
 		compare(t, got,
 			pci.Device{
 				Address: *address(t, "0000:01:00.0"), VendorID: "8086", ProductID: "10c9", Class: ethernet,
-				Driver: "igb", IOMMUGroup: new(7), TotalVFs: 7, NetDevs: []string{"eth0"},
+				Driver: "igb", PCIeRoot: "pci0000:00", IOMMUGroup: new(7), TotalVFs: 7, NetDevs: []string{"eth0"},
 			},
 			pci.Device{
 				Address: *address(t, "0000:81:10.2"), VendorID: "8086", ProductID: "10ca", Class: ethernet,
-				NUMANode: new(1), IOMMUGroup: new(16), Parent: address(t, "0000:81:00.0"),
+				NUMANode: new(1), PCIeRoot: "pci0000:80", IOMMUGroup: new(16), Parent: address(t, "0000:81:00.0"),
 			},
 			pci.Device{
 				Address: *address(t, "0000:82:00.1"), VendorID: "1b36", ProductID: "0010", Class: nvme,
-				NUMANode: new(1), IOMMUGroup: new(18), Parent: address(t, "0000:82:00.0"),
+				NUMANode: new(1), PCIeRoot: "pci0000:80", IOMMUGroup: new(18), Parent: address(t, "0000:82:00.0"),
 			},
 		)
 	})
