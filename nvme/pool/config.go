@@ -14,6 +14,8 @@ type Config struct {
 	// DeviceSpec holds the rules that select drives, one JSON object each. The keys are address, vendor_id, product_id,
 	// serial, exclude_serial, clear_action, clear_strategy and unused_controllers. The first matching rule applies.
 	DeviceSpec []pci.OptionValue
+	// Exclude holds the addresses of drives that no rule may select.
+	Exclude pci.ExcludeList
 	// Dir is the state directory. It must survive restarts and reboots.
 	Dir string
 	// Scanner lists the PCI functions; see package pci/sysfs. Required.

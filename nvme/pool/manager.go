@@ -76,6 +76,7 @@ func NewManager(cfg Config, ledger Ledger) (*Manager, error) {
 	if err != nil {
 		return nil, err
 	}
+	parsed.selector.Exclude = cfg.Exclude
 	archive, _ := ledger.(Archive)
 	return &Manager{
 		cfg: cfg, rules: parsed, dir: stateDir(cfg.Dir), ledger: ledger, archive: archive, log: cfg.Logger,
