@@ -24,7 +24,7 @@ func newHostFacts(devices []Device, names Names) *hostFacts {
 		if d.PhysicalFunction() {
 			f.pfs[d.Address] = true
 		}
-		if d.IOMMUGroup != nil && d.isHeldByHost() {
+		if d.IOMMUGroup != nil && d.IsHeldByHost() {
 			f.held[*d.IOMMUGroup] = append(f.held[*d.IOMMUGroup], d)
 		}
 	}
@@ -119,7 +119,7 @@ func decisionWarnings(d Decision, matching []*Rule, vfs int, facts *hostFacts) [
 			"the device is a bridge (class %s) selected by a vendor-only rule; assigning it to a guest removes the devices behind it "+
 				"from the host: add a product_id to the rule", d.Device.Class)})
 	}
-	if !d.Managed && !d.Device.isAssignable() {
+	if !d.Managed && !d.Device.HasVFIODriver() {
 		out = append(out, Warning{WarnNotAssignable, where, fmt.Sprintf(
 			"managed is false, but the device is not bound to an assignment-capable driver (kernel driver %s); "+
 				"bind it before a guest uses it", driverText(d.Device.Driver))})

@@ -12,19 +12,21 @@ const (
 	classPCISemiBridge = 0x0609
 )
 
-// isHeldByHost reports whether the device prevents the rest of its IOMMU group from being assigned to guests. As in the
-// kernel's VFIO, bridges, unbound devices and devices bound to a VFIO driver or pci-stub are exempt.
-func (d Device) isHeldByHost() bool {
-	switch d.Class.Code() >> 8 {
-	case classPCIBridge, classCardBus, classPCISemiBridge:
-		return false
-	}
-	return d.Driver != "" && d.Driver != "pci-stub" && !d.isAssignable()
+// IsForwardingBridge reports whether devices of this class only connect buses. VFIO cannot assign such a device.
+func (c Class) IsForwardingBridge() bool {
+	subclass := c.code >> 8
+	return subclass == classPCIBridge || subclass == classCardBus || subclass == classPCISemiBridge
 }
 
-// isAssignable reports whether the device's driver supports assignment to guests. Kernels before 6.1 have no vfio-dev
+// IsHeldByHost reports whether the device prevents the rest of its IOMMU group from being assigned to guests. As in the
+// kernel's VFIO, bridges, unbound devices and devices bound to a VFIO driver or pci-stub are exempt.
+func (d Device) IsHeldByHost() bool {
+	return !d.Class.IsForwardingBridge() && d.Driver != "" && d.Driver != "pci-stub" && !d.HasVFIODriver()
+}
+
+// HasVFIODriver reports whether the device's driver supports assignment to guests. Kernels before 6.1 have no vfio-dev
 // directory, so the driver name is checked too.
-func (d Device) isAssignable() bool { return d.VFIODev != "" || strings.Contains(d.Driver, "vfio") }
+func (d Device) HasVFIODriver() bool { return d.VFIODev != "" || strings.Contains(d.Driver, "vfio") }
 
 // blockingDevices returns the other functions in d's IOMMU group that are bound to a host driver.
 func (f *hostFacts) blockingDevices(d Device) []Device {

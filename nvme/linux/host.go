@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -14,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/go-cyborg/cyborg/internal/pcibind"
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
@@ -190,45 +190,24 @@ func (h Host) driverUsers(address string) ([]string, error) {
 
 // Driver implements [nvme.Host].
 func (h Host) Driver(_ context.Context, address string) (string, error) {
-	target, err := os.Readlink(filepath.Join(h.deviceDir(address), "driver"))
-	if errors.Is(err, fs.ErrNotExist) {
-		_, err = os.Stat(h.deviceDir(address))
-		return "", err
-	}
-	return filepath.Base(target), err
+	return h.function(address).Driver()
+}
+
+func (h Host) function(address string) pcibind.Function {
+	return pcibind.Function{Sysfs: h.path("sys"), Address: address, Write: pcibind.WriteAttribute}
 }
 
 // Bind implements [nvme.Host]. Unbinding from vfio-pci blocks until the guest closes the device, so call [Host.Users]
 // first.
 func (h Host) Bind(ctx context.Context, address, driver string) error {
-	at := h.deviceDir(address)
-	write := func(path, text string) error {
-		if err := os.WriteFile(path, []byte(text), 0o200); err != nil {
-			return fmt.Errorf("bind %s to %q: %w", address, driver, err)
-		}
-		return nil
-	}
 	has, err := h.Driver(ctx, address)
 	if err != nil || has == driver {
 		return err
 	}
-	if driver != "" {
-		if err := write(filepath.Join(at, "driver_override"), driver); err != nil {
-			return err
-		}
-	}
-	if has != "" {
-		if err := write(filepath.Join(at, "driver", "unbind"), address); err != nil {
-			return err
-		}
-	}
-	if driver == "" {
-		return nil
-	}
-	if err := write(h.path("sys/bus/pci/drivers_probe"), address); err != nil {
+	if err := h.function(address).Rebind(driver); err != nil || driver == "" {
 		return err
 	}
-	return errors.Join(h.awaitDriver(ctx, address, driver), write(filepath.Join(at, "driver_override"), "\n"))
+	return h.awaitDriver(ctx, address, driver)
 }
 
 // awaitDriver waits until the device is bound to driver and, for the nvme driver, the controller is live.

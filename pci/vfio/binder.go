@@ -1,0 +1,229 @@
+package vfio
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/go-cyborg/cyborg/internal/statedir"
+)
+
+// ErrInUse means that a process, such as a guest, has a group open. Try again after the process has exited.
+var ErrInUse = errors.New("a process has the IOMMU group open")
+
+// ErrLocked means that another process is using the state directory.
+var ErrLocked = statedir.ErrLocked
+
+// Config configures a [Binder].
+type Config struct {
+	// Dir is the state directory, which must survive restarts. It is created if necessary. Required.
+	Dir string
+	// Root is the directory that contains sys, dev and proc. It defaults to "/".
+	Root string
+	// Kernel replaces the running kernel in tests; see package vfiotest.
+	Kernel Kernel
+	// Logger receives the results of crash recovery. If nil, logs are discarded.
+	Logger *slog.Logger
+}
+
+// Binder gives IOMMU groups to owners. It is safe for concurrent use and runs one operation at a time. A context stops
+// an operation only between steps, because the kernel cannot cancel a change of driver.
+type Binder struct {
+	host      host
+	bootID    string
+	statePath string
+
+	mu       sync.Mutex
+	lock     io.Closer // nil after Close
+	bindings map[string]binding
+}
+
+// Open locks the state directory and restores the groups whose Bind or Restore was interrupted. If a group cannot be
+// restored, the error is logged and the group keeps its owner until [Binder.Restore] succeeds.
+func Open(cfg Config) (*Binder, error) {
+	if cfg.Dir == "" {
+		return nil, errors.New("vfio: Config.Dir is required")
+	}
+	root := cmp.Or(cfg.Root, "/")
+	bootID, err := os.ReadFile(filepath.Join(root, "proc/sys/kernel/random/boot_id"))
+	if err != nil {
+		return nil, err
+	}
+	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
+		return nil, err
+	}
+	b := &Binder{host: newHost(root, cfg.Kernel), bootID: strings.TrimSpace(string(bootID)), statePath: filepath.Join(cfg.Dir, stateFile)}
+	if b.lock, err = statedir.Lock(cfg.Dir); err != nil {
+		return nil, err
+	}
+	if b.bindings, err = loadBindings(b.statePath); err != nil {
+		return nil, errors.Join(err, b.Close())
+	}
+	b.restoreInterrupted(cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)))
+	return b, nil
+}
+
+func (b *Binder) restoreInterrupted(log *slog.Logger) {
+	for address, r := range b.bindings {
+		if r.Complete {
+			continue
+		}
+		if err := b.restore(r); err != nil {
+			log.Error("cannot restore drivers after an interrupted vfio operation", "address", address, "owner", r.Owner, "error", err)
+		} else {
+			log.Info("restored drivers after an interrupted vfio operation", "address", address, "owner", r.Owner)
+		}
+	}
+}
+
+// Close unlocks the state directory. Groups stay bound. Later operations return [fs.ErrClosed].
+func (b *Binder) Close() error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	lock := b.lock
+	if b.lock = nil; lock == nil {
+		return nil
+	}
+	return lock.Close()
+}
+
+// Owners maps the address of each function that has an owner to that owner.
+func (b *Binder) Owners() map[string]string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	owners := map[string]string{}
+	for _, r := range b.bindings {
+		for _, f := range r.Functions {
+			owners[f.Address] = r.Owner
+		}
+	}
+	return owners
+}
+
+// Bind gives a group to owner and returns its device nodes. It checks the group against a new scan first. An owner is any
+// nonempty string and can have several groups. Repeating the call for the current owner succeeds.
+//
+// Bind returns a [*RefusedError] if the group is unsafe or has another owner, and [ErrInUse] if it is open. After a
+// failure the former drivers are restored. If that fails too, owner keeps the group until [Binder.Restore] succeeds.
+func (b *Binder) Bind(ctx context.Context, owner string, g Group) (nodes []string, err error) {
+	if owner == "" || len(g.Functions) == 0 {
+		return nil, errors.New("vfio: Bind needs an owner and at least one function")
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.lock == nil {
+		return nil, fs.ErrClosed
+	}
+	g, members, err := b.host.inspect(g)
+	if err != nil {
+		return nil, err
+	}
+	earlier, err := b.findBindings(owner, g, members)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range earlier {
+		if r.isInEffect(g) {
+			return g.DeviceNodes(), nil
+		}
+		if err := b.restore(r); err != nil {
+			return nil, err
+		}
+		if g, _, err = b.host.inspect(g); err != nil { // the drivers have changed
+			return nil, err
+		}
+	}
+	if err := b.bind(ctx, owner, g); err != nil {
+		return nil, err
+	}
+	return g.DeviceNodes(), nil
+}
+
+// findBindings returns the bindings that include a member of g's IOMMU group. They must all belong to owner.
+func (b *Binder) findBindings(owner string, g Group, members []string) ([]binding, error) {
+	var found []binding
+	for _, r := range b.bindings {
+		if !slices.ContainsFunc(members, r.contains) {
+			continue
+		}
+		if r.Owner != owner {
+			return nil, g.refuse(fmt.Sprintf("its IOMMU group still belongs to %q", r.Owner))
+		}
+		found = append(found, r)
+	}
+	return found, nil
+}
+
+func (b *Binder) bind(ctx context.Context, owner string, g Group) error {
+	functions, err := b.host.snapshot(g)
+	if err != nil {
+		return err
+	}
+	if err := b.host.checkIdle(functions); err != nil {
+		return err
+	}
+	r := binding{Owner: owner, BootID: b.bootID, Functions: functions}
+	if err := b.save(r); err != nil {
+		return err
+	}
+	if err = b.host.bindAll(ctx, functions); err == nil {
+		complete := r
+		complete.Complete = true
+		err = b.save(complete)
+	}
+	if err != nil {
+		return errors.Join(err, b.restore(r))
+	}
+	return nil
+}
+
+// Restore returns the functions of all of owner's groups to their former drivers. If owner has no group, Restore does
+// nothing, so a late or repeated call cannot disturb the next owner. A group that is open ([ErrInUse]) or cannot be
+// restored keeps its owner; call Restore again later.
+//
+// Stop the owner's processes first. If one opens the group during the call, the kernel blocks until it is closed.
+func (b *Binder) Restore(ctx context.Context, owner string) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.lock == nil {
+		return fs.ErrClosed
+	}
+	var errs []error
+	for _, r := range b.bindings {
+		if r.Owner != owner {
+			continue
+		}
+		if err := ctx.Err(); err != nil {
+			return errors.Join(append(errs, err)...)
+		}
+		errs = append(errs, b.restore(r))
+	}
+	return errors.Join(errs...)
+}
+
+func (b *Binder) restore(r binding) error {
+	if err := b.host.checkIdle(r.Functions); err != nil {
+		return err
+	}
+	if r.Complete {
+		r.Complete = false
+		if err := b.save(r); err != nil {
+			return err
+		}
+	}
+	if r.BootID == b.bootID { // a reboot has already undone the changes
+		if err := b.host.restoreAll(r.Functions); err != nil {
+			return err
+		}
+	}
+	return b.updateState(func(all map[string]binding) { delete(all, r.key()) })
+}

@@ -1,0 +1,19 @@
+// Package vfio binds the PCI functions of an IOMMU group to vfio-pci and restores their former drivers.
+//
+// [Groups] divides a selection into units of assignment. [Binder.Bind] gives one group to an owner and returns the
+// device nodes that the owner must open. [Binder.Restore] undoes that. Binding needs Linux, root, a writable /sys, the
+// host's /dev/vfio and a loaded vfio-pci module.
+//
+// # Which functions change
+//
+// Only selected, managed functions that have no VFIO driver are rebound. A group is refused if another endpoint in it is
+// bound to a host driver, if a selected physical function has virtual functions, or if an unmanaged function has no VFIO
+// driver. The package does not check whether the host uses a selected function, and it erases nothing; see package
+// nvme/pool for drives.
+//
+// # Failures and crashes
+//
+// Each function's driver and driver_override are saved before the first change. A failed Bind restores them. If the
+// process dies during Bind or Restore, the next [Open] restores them. Finished bindings outlive the process. A reboot
+// resets the drivers but not the owners: call Bind again, or Restore.
+package vfio

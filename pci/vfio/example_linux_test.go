@@ -1,0 +1,53 @@
+package vfio_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/pci/sysfs"
+	"github.com/go-cyborg/cyborg/pci/vfio"
+	"github.com/go-cyborg/cyborg/pci/vfio/vfiotest"
+)
+
+func Example() {
+	check := func(err error) {
+		if err != nil {
+			panic(err)
+		}
+	}
+	root, err := os.MkdirTemp("", "vfio")
+	check(err)
+	defer os.RemoveAll(root)
+	kernel, err := vfiotest.New(root, `
+		0000:41:00.0  10de  2204  0300  nouveau        0  iommu=7
+		0000:41:00.1  10de  1aef  0403  snd_hda_intel  0  iommu=7`)
+	check(err)
+	scan := func() []pci.Device {
+		devices, _, err := sysfs.New(kernel.Sysfs()).Scan() // "/sys" on a real host
+		check(err)
+		fmt.Println("drivers:", devices[0].Driver, devices[1].Driver)
+		return devices
+	}
+
+	spec, err := pci.ParseDeviceSpec([]pci.OptionValue{{Text: `{"vendor_id": "10de"}`}}, nil)
+	check(err)
+	groups := vfio.Groups(pci.Selector{Spec: spec}.Select(scan()))
+
+	binder, err := vfio.Open(vfio.Config{Dir: filepath.Join(root, "state"), Root: root, Kernel: kernel}) // only Dir on a real host
+	check(err)
+	defer binder.Close()
+	nodes, err := binder.Bind(context.Background(), "vm-1", groups[0])
+	check(err)
+	fmt.Println("nodes:", nodes)
+	scan()
+	check(binder.Restore(context.Background(), "vm-1"))
+	scan()
+	// Output:
+	// drivers: nouveau snd_hda_intel
+	// nodes: [/dev/vfio/vfio /dev/vfio/7]
+	// drivers: vfio-pci vfio-pci
+	// drivers: nouveau snd_hda_intel
+}

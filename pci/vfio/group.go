@@ -1,0 +1,130 @@
+package vfio
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/go-cyborg/cyborg/pci"
+)
+
+// Group is the selected part of an IOMMU group, which is the smallest unit that can be given to an owner.
+type Group struct {
+	// Functions holds at least one function, in address order. Name a group by an address, because group numbers can
+	// change at boot.
+	Functions []pci.Decision
+	// Exposed lists the unselected functions of the group that have a VFIO driver. The group's owner can open them too.
+	Exposed []pci.Address
+	// Err is a [*RefusedError] if the group could not be bound at the time of the scan.
+	Err error
+}
+
+// RefusedError means that a group cannot be bound safely.
+type RefusedError struct {
+	Address pci.Address // a selected function of the group
+	Reason  string
+}
+
+func (e *RefusedError) Error() string {
+	return fmt.Sprintf("cannot assign %s: %s", e.Address, e.Reason)
+}
+
+// Groups returns the groups that contain a selected function, in address order. The selection must cover the whole host,
+// as the result of [pci.Selector.Select] for a full scan does. Selected bridges are ignored.
+func Groups(selection pci.Selection) []Group {
+	var groups []Group
+	indexByNumber, parents := map[int]int{}, map[pci.Address]bool{}
+	others := map[int][]pci.Device{}
+	for _, decision := range selection.Decisions {
+		d := decision.Device
+		if d.Parent != nil {
+			parents[*d.Parent] = true
+		}
+		number := groupNumber(d)
+		if decision.Verdict != pci.Selected || d.Class.IsForwardingBridge() {
+			others[number] = append(others[number], d)
+			continue
+		}
+		i, exists := indexByNumber[number]
+		if !exists || number == noGroup {
+			i, groups = len(groups), append(groups, Group{})
+			indexByNumber[number] = i
+		}
+		groups[i].Functions = append(groups[i].Functions, decision)
+	}
+	delete(others, noGroup)
+	for i := range groups {
+		g := &groups[i]
+		unselected := others[groupNumber(g.Functions[0].Device)]
+		g.Err = g.check(unselected, parents)
+		for _, d := range unselected {
+			if d.HasVFIODriver() {
+				g.Exposed = append(g.Exposed, d.Address)
+			}
+		}
+	}
+	return groups
+}
+
+const noGroup = -1
+
+func groupNumber(d pci.Device) int {
+	if d.IOMMUGroup == nil {
+		return noGroup
+	}
+	return *d.IOMMUGroup
+}
+
+const reasonHasVFs = "it has virtual functions, which assigning it would destroy; set its sriov_numvfs to 0 or exclude it"
+
+func (g Group) check(unselected []pci.Device, parents map[pci.Address]bool) error {
+	for _, f := range g.Functions {
+		switch d := f.Device; {
+		case d.IOMMUGroup == nil:
+			return &RefusedError{d.Address, "it has no IOMMU group; enable the IOMMU in the firmware and the kernel"}
+		case parents[d.Address]:
+			return &RefusedError{d.Address, reasonHasVFs}
+		case !f.Managed && !d.HasVFIODriver():
+			return &RefusedError{d.Address, "managed is false and it has no VFIO driver; bind it to one or set managed to true"}
+		}
+	}
+	if i := slices.IndexFunc(unselected, pci.Device.IsHeldByHost); i >= 0 {
+		return g.refuse(fmt.Sprintf("%s in its IOMMU group is bound to the host driver %s; select or unbind that function",
+			unselected[i].Address, unselected[i].Driver))
+	}
+	return nil
+}
+
+func (g Group) refuse(reason string) error { return &RefusedError{g.Address(), reason} }
+
+// Address returns the address of the group's first function.
+func (g Group) Address() pci.Address { return g.Functions[0].Device.Address }
+
+// DeviceNodes returns the files that a process must open to use the group: the VFIO container and the group file. They
+// exist while the group is bound. The result is nil if there is no IOMMU.
+func (g Group) DeviceNodes() []string {
+	number := groupNumber(g.Functions[0].Device)
+	if number == noGroup {
+		return nil
+	}
+	return []string{"/dev/vfio/vfio", fmt.Sprintf("/dev/vfio/%d", number)}
+}
+
+// refresh returns the group as it is in a newer scan.
+func (g Group) refresh(devices []pci.Device) (Group, error) {
+	selection := pci.Selector{}.Select(devices)
+	for _, f := range g.Functions {
+		i := slices.IndexFunc(selection.Decisions, func(d pci.Decision) bool { return d.Device.Address == f.Device.Address })
+		if i < 0 || modelID(selection.Decisions[i].Device) != modelID(f.Device) {
+			return Group{}, &RefusedError{f.Device.Address, "it was removed or replaced; scan the host again"}
+		}
+		f.Device = selection.Decisions[i].Device
+		selection.Decisions[i] = f
+	}
+	groups := Groups(selection)
+	if len(groups) != 1 || len(groups[0].Functions) != len(g.Functions) {
+		return Group{}, g.refuse("the functions are not selected endpoints of one IOMMU group; scan the host again")
+	}
+	return groups[0], groups[0].Err
+}
+
+func modelID(d pci.Device) string { return d.VendorID + ":" + d.ProductID }
