@@ -196,6 +196,7 @@ func TestErrorsByOrigin(t *testing.T) {
 		{&arq.NotFoundError{Resource: "ExtArq", Msg: "with uuid=x"}, 404, "ExtArq not found with uuid=x"},
 		{&store.DuplicateError{Resource: "Device Profile", Key: "uuid", Value: "x"}, 500, "DeviceProfile with uuid x already exists."},
 		{&store.Error{Op: "X", Kind: store.Unavailable, Err: errors.New("SELECT secret")}, 503, "The database is not available."},
+		{&store.Error{Op: "X", Kind: store.Unavailable, Err: store.ErrUnknownOutcome}, 503, "The database is not available. The change may or may not have been saved."},
 		{&store.Error{Op: "X", Kind: store.Referenced, Err: errors.New("SELECT secret")}, 500, "Database error: row is referred to, or refers to a missing row."},
 		{&rpc.RemoteError{
 			Class: rpc.Class{Module: "cyborg.common.exception", Name: "ResourceNotFound"}, Message: "AttachHandle not found\nTraceback: secret",

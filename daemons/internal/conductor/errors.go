@@ -38,6 +38,8 @@ func toException(err error) error {
 	case errors.As(err, &duplicate):
 		return newException("DeviceProfileAlreadyExists", 500, fmt.Sprintf("DeviceProfile with uuid %s already exists.", duplicate.Value),
 			"uuid", duplicate.Value)
+	case errors.Is(err, store.ErrUnknownOutcome):
+		return newException("ServiceUnavailable", 503, fmt.Sprintf("%s: %v; see the conductor's log", store.Unavailable, store.ErrUnknownOutcome))
 	case errors.As(err, &engine) && engine.Kind == store.Unavailable: // callers retry during an outage
 		return newException("ServiceUnavailable", 503, fmt.Sprintf("%s: see the conductor's log", engine.Kind))
 	case errors.As(err, &engine) && engine.Kind == store.Referenced:

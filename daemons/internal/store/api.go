@@ -155,7 +155,9 @@ func requireFound(resource, id string) func(bool, error) error {
 // publishes the deployables. A device in maintenance stays published, because every report reserves its inventory.
 func (s *Store) SetDeviceStatus(ctx context.Context, id, status string) (withdrawn []reconcile.Claim, err error) {
 	err = s.write(ctx, "SetDeviceStatus", func(t *tx) error {
-		withdrawn = nil
+		if !t.maybeCommitted { // otherwise the earlier claims may be valid, and Offer skips those that are not
+			withdrawn = nil
+		}
 		var was struct {
 			ID     int64  `db:"id"`
 			Status string `db:"status"`

@@ -47,7 +47,8 @@ func (t *tx) findCompatibleHandles(ctx context.Context, host string, deployable 
 }
 
 // lockRestoredHosts blocks binds on the hosts of the devices being restored, and returns the hosts that have a stored
-// PCI topology. A device's host name can differ from the name that Nova uses.
+// PCI topology. A device's host name can differ from the name that Nova uses. It also locks the devices, so that two
+// restorations exclude each other on a host without a topology.
 func (t *tx) lockRestoredHosts(ctx context.Context, r Restoration) (locked []string, err error) {
 	var devices, hosts []string
 	for _, a := range r.Devices {
@@ -63,7 +64,7 @@ func (t *tx) lockRestoredHosts(ctx context.Context, r Restoration) (locked []str
 			locked = append(locked, host)
 		}
 	}
-	return locked, nil
+	return locked, lockRowsIn(ctx, t, "devices", "uuid", devices)
 }
 
 // checkRestoredConflicts refuses a restoration if one of the new ARQs has a device conflict. It must run after all the
@@ -94,6 +95,9 @@ func (t *tx) checkRestoredConflicts(ctx context.Context, r Restoration, hosts []
 func (t *tx) checkNoHeldRelative(ctx context.Context, d lockedDrive) error {
 	var host string
 	if found, err := t.selectOne(ctx, &host, "SELECT d.hostname FROM devices d WHERE d.id = ? AND "+hasCleaner, d.ID); !found {
+		return err
+	}
+	if _, err := t.lockTopology(ctx, host); err != nil { // waits for a bind of a relative
 		return err
 	}
 	usage, err := t.readUsage(ctx, host)

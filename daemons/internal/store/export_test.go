@@ -1,6 +1,14 @@
 package store
 
-import "database/sql"
+import (
+	"context"
+	"database/sql"
+)
+
+// Migrate runs a statement as a schema change.
+func (s *Store) Migrate(ctx context.Context, statement string) error {
+	return ddl{sql: statement}.apply(ctx, s)
+}
 
 // Raw gives tests the store's connections.
 func (s *Store) Raw() *sql.DB { return s.db.DB }

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 	"strings"
 
 	"github.com/go-cyborg/cyborg/arq"
@@ -137,8 +138,14 @@ func (s *Store) ForceAvailable(ctx context.Context, device string) error {
 // RemoveUncleaned deletes an unerased device of a decommissioned host. If the host returns, the drive is treated as new
 // and erased first. It returns a *[cyborg.CleanupError] if the device is bound, being erased or needs no erase.
 func (s *Store) RemoveUncleaned(ctx context.Context, device string) error {
-	err := s.withLockedDrive(ctx, "RemoveUncleaned", device, "", func(t *tx, d lockedDrive) error {
+	err := s.write(ctx, "RemoveUncleaned", func(t *tx) error {
+		d, err := t.lockDrive(ctx, device)
+		_, isGone := errors.AsType[*arq.NotFoundError](err)
 		switch {
+		case isGone && t.maybeCommitted: // an unacknowledged commit removed it
+			return nil
+		case err != nil:
+			return err
 		case d.Request:
 			return d.refuse("it is bound to an accelerator request")
 		case d.Running:

@@ -23,7 +23,7 @@ func (e *DeployableInUseError) Error() string {
 // ProgramDeployable leases all attach handles of a deployable for programming without an ARQ. It returns the device's
 // UUID and the attempt to pass to [Store.RenewSteps] and [Store.EndStep]. The deployable's image is unknown until
 // EndStep records it. It returns a [*DeployableInUseError] if a handle is not free, and a [*DeviceBusyError] while
-// another deployable of the device is being programmed.
+// another deployable of the device is being programmed. After [ErrUnknownOutcome], the caller must end the attempt.
 func (s *Store) ProgramDeployable(ctx context.Context, deployable string) (device, attempt string, err error) {
 	attempt = "program " + uuid.NewString()
 	err = s.write(ctx, "ProgramDeployable", func(t *tx) error {
@@ -39,6 +39,11 @@ func (s *Store) ProgramDeployable(ctx context.Context, deployable string) (devic
 		device = p.DeviceUUID
 		if err := t.lockForProgramming(ctx, arq.Device{ID: p.Device, UUID: p.DeviceUUID}, attempt); err != nil {
 			return err
+		}
+		if t.maybeCommitted { // an unacknowledged commit may have created the leases
+			if leased, err := t.lockLeasedHandles(ctx, attempt); err != nil || len(leased) > 0 {
+				return err
+			}
 		}
 		var handles []struct {
 			ID    int64  `db:"id"`

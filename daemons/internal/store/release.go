@@ -139,10 +139,15 @@ func (s *Store) release(ctx context.Context, op, id string, how arq.Leave, may f
 	err = s.write(ctx, op, func(t *tx) error {
 		released = true
 		q, err := t.lockRequestWithHandle(ctx, id)
-		if err != nil {
-			if missing := new(arq.NotFoundError); how == arq.LeaveDelete && t.maybeCommitted && errors.As(err, &missing) {
-				return nil // an earlier, unacknowledged commit deleted the request
+		if t.maybeCommitted && isReleased(out.Before, how, q, err) {
+			if out.Settlement == arq.SettleRemove {
+				// Another caller may have deleted the request and freed the handle, whose mediated device may now
+				// belong to a new guest. If the removal is still pending, a sweep takes over its lease.
+				out.Settlement = arq.SettleNothing
 			}
+			return nil
+		}
+		if err != nil {
 			return err
 		}
 		if may != nil {
@@ -150,13 +155,27 @@ func (s *Store) release(ctx context.Context, op, id string, how arq.Leave, may f
 				return err
 			}
 		}
-		out, err = t.release(ctx, q, how)
+		result, err := t.release(ctx, q, how)
+		if err == nil {
+			out = result
+		}
 		return err
 	})
 	if err != nil {
 		return arq.Released{}, false, err
 	}
 	return out, released, nil
+}
+
+// isReleased reports whether a request has been released since it was read as before. now and readErr are the results
+// of reading it again. A request that has been bound elsewhere in the meantime must not be unbound a second time.
+func isReleased(before arq.Request, how arq.Leave, now arq.Request, readErr error) bool {
+	if how == arq.LeaveDelete {
+		_, isGone := errors.AsType[*arq.NotFoundError](readErr)
+		return isGone
+	}
+	former := arq.Bind{Hostname: before.Hostname, DeviceRPUUID: before.DeviceRPUUID, InstanceUUID: before.InstanceUUID}
+	return readErr == nil && !isSameBind(now, former)
 }
 
 // isLeased reports whether a handle has a lease.

@@ -46,8 +46,17 @@ var errDryRun = errors.New("dry run")
 // The caller creates mediated devices.
 func (s *Store) Restore(ctx context.Context, r Restoration) (out Restored, err error) {
 	var refused *RestoreError
-	err = s.write(ctx, "Restore", func(t *tx) (err error) {
-		out, err = t.restore(ctx, r)
+	err = s.write(ctx, "Restore", func(t *tx) error {
+		if t.maybeCommitted { // an unacknowledged commit may have created the ARQs
+			current, err := t.readRequests(ctx, "e.instance_uuid = ?", r.InstanceUUID)
+			if err != nil || !isSameRequests(current, r.Current) && isSameRequests(current, out.Bound) {
+				return err
+			}
+		}
+		restored, err := t.restore(ctx, r)
+		if err == nil {
+			out = restored
+		}
 		if refused, _ = errors.AsType[*RestoreError](err); err == nil && r.DryRun {
 			return errDryRun
 		}
@@ -74,7 +83,7 @@ func (t *tx) restore(ctx context.Context, r Restoration) (out Restored, err erro
 	if err != nil {
 		return out, err
 	}
-	if !slices.EqualFunc(current, r.Current, func(a, b arq.Request) bool { return a.UUID == b.UUID && a.State == b.State }) {
+	if !isSameRequests(current, r.Current) {
 		return out, &RestoreError{Reason: "the ARQs of the instance have changed meanwhile; run the command again"}
 	}
 	for _, q := range current {
@@ -103,6 +112,10 @@ func (t *tx) restore(ctx context.Context, r Restoration) (out Restored, err erro
 	}
 	out.Bound, err = t.readRequests(ctx, "e.instance_uuid = ?", r.InstanceUUID)
 	return out, err
+}
+
+func isSameRequests(a, b []arq.Request) bool {
+	return slices.EqualFunc(a, b, func(p, q arq.Request) bool { return p.UUID == q.UUID && p.State == q.State })
 }
 
 // formerHandle is the current state of the attach handle of an assignment.

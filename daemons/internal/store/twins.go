@@ -54,8 +54,18 @@ func serialPattern(serial string) string {
 	}, serial) + "%"
 }
 
-// checkNoAllocatedTwin refuses a drive that is allocated on another host.
+// checkNoAllocatedTwin refuses a drive that is allocated on another host. It locks the twins that await an erase, so
+// that the drive cannot be restored through one row while it is erased through another.
 func (t *tx) checkNoAllocatedTwin(ctx context.Context, d lockedDrive) error {
+	pending, err := t.findTwins(ctx, d.ID, nvme.PendingCleaning)
+	if err != nil {
+		return err
+	}
+	for _, other := range pending {
+		if err := t.lockRows(ctx, "devices", "id = ?", other.ID); err != nil {
+			return err
+		}
+	}
 	with, err := t.findTwins(ctx, d.ID, nvme.Allocated)
 	if err != nil || len(with) == 0 {
 		return err

@@ -58,6 +58,13 @@ func (s *Store) SaveWithholding(ctx context.Context, w Withholding) (version str
 		version = uuid.NewString()
 	}
 	err = s.write(ctx, "SaveWithholding", func(t *tx) (err error) {
+		if t.maybeCommitted { // an unacknowledged commit may have saved or deleted the row
+			var stored string
+			_, err := t.selectOne(ctx, &stored, "SELECT version FROM go_cyborg_withholdings WHERE provider_uuid = ?", w.Provider)
+			if err != nil || stored == version {
+				return err
+			}
+		}
 		var n int64
 		switch {
 		case w.Units == 0:

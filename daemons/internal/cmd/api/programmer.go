@@ -34,6 +34,9 @@ var _ api.Programmer = (*programmer)(nil)
 // Program implements [api.Programmer]. The deployable's attach handles cannot be bound until the agent has replied.
 func (p *programmer) Program(ctx context.Context, d store.Deployable, image string) error {
 	id, attempt, err := p.store.ProgramDeployable(ctx, d.UUID)
+	if errors.Is(err, store.ErrUnknownOutcome) { // the leases may exist, but the agent has not been called
+		return errors.Join(err, p.store.EndStep(context.WithoutCancel(ctx), attempt, ""))
+	}
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,104 @@
+package store_test
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-sql-driver/mysql"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// partition simulates a Galera node that is cut off right after it has replicated a commit.
+type partition struct {
+	isArmed  bool
+	duration time.Duration // until the proxy fails over
+	end      time.Time
+	// beforeRetry, if set, runs before the first retry.
+	beforeRetry func()
+}
+
+func (p *partition) inject(at store.Point) error {
+	switch {
+	case p.isArmed && at.Stage == store.StageCommitted:
+		p.isArmed, p.end = false, time.Now().Add(p.duration)
+		if p.beforeRetry != nil {
+			p.beforeRetry()
+		}
+		return &mysql.MySQLError{Number: 1180}
+	case time.Now().Before(p.end):
+		return &mysql.MySQLError{Number: 1047}
+	}
+	return nil
+}
+
+func (p *partition) open(t *testing.T, url string) *store.Store {
+	s, err := store.Connect(t.Context(), store.Config{URL: url, Fault: p.inject, Unsynced: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { s.Close() })
+	upgrade(t, s)
+	return s
+}
+
+func TestUnacknowledgedCommitIsAppliedOnce(t *testing.T) {
+	t.Parallel()
+	// These transactions may report that another caller came first. Their callers then read the state again.
+	mayLoseRace := []string{"insert", "remove", "add deployable", "mark stale", "suspend"}
+	var p partition
+	s := p.open(t, "sqlite://")
+	for title, build := range scenarios() {
+		for name := range build(newStage(t, s)) {
+			plain, interrupted := newStage(t, s), newStage(t, s)
+			plain.require(build(plain)[name]()(s))
+			run := build(interrupted)[name]()
+			p.isArmed = true
+			err := run(s)
+			isLostRace := errors.Is(err, reconcile.ErrStale) || errors.Is(err, errDeclined)
+			if isLostRace && slices.Contains(mayLoseRace, name) {
+				err = nil
+			}
+			if got, want := interrupted.summarize(), plain.summarize(); err != nil || p.isArmed || !slices.Equal(got, want) {
+				t.Errorf("%s, %s: %v\n got %s\nwant %s", title, name, err, got, want)
+			}
+		}
+	}
+}
+
+func TestRetriedUnbindKeepsNewerBind(t *testing.T) {
+	t.Parallel()
+	var p partition
+	url := "sqlite:///" + t.TempDir() + "/cyborg.sqlite"
+	g, other := newStage(t, p.open(t, url)), opener(url)(t, nil)
+	q := g.startBind(g.addDevice(g.host, "GPU", 1, 1).Deployables[0], "")
+	p.isArmed, p.beforeRetry = true, func() {
+		g.require(errOf(other.Begin(t.Context(), arq.Bind{UUID: q.UUID, Hostname: g.host, DeviceRPUUID: q.DeviceRPUUID, InstanceUUID: "next"})))
+	}
+	g.require(errOf(g.store.Release(t.Context(), q.UUID, arq.LeaveUnbind)))
+	if now, err := other.Request(t.Context(), q.UUID); err != nil || now.State != arq.Bound {
+		t.Errorf("the newer bind is %s, %v", now.State, err)
+	}
+}
+
+func TestRetriesOutlastFailover(t *testing.T) {
+	t.Parallel()
+	for duration, want := range map[time.Duration]error{35 * time.Second: nil, time.Minute: store.ErrUnknownOutcome} {
+		synctest.Test(t, func(t *testing.T) {
+			p := partition{duration: duration}
+			s := p.open(t, "sqlite://")
+			p.isArmed = true
+			if _, err := s.CreateProfile(t.Context(), store.Profile{Name: "p"}); !errors.Is(err, want) {
+				t.Errorf("failover after %s: got %v, want %v", duration, err, want)
+			}
+			if profiles, err := s.Profiles(t.Context()); err != nil || len(profiles) != 1 {
+				t.Errorf("failover after %s: %d profiles, %v", duration, len(profiles), err)
+			}
+		})
+	}
+}
