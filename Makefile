@@ -11,7 +11,7 @@ APIDIFF := $(BIN)/apidiff-$(APIDIFF_VERSION)
 LIBRARIES = $(shell $(GO) list ./... | grep -vE '/(daemons|bench|gpu-cleanup-agent)(/|$$)') ./daemons/agent ./daemons/agent/nvmedriver ./daemons/agent/pcidriver
 
 .DEFAULT_GOAL := help
-.PHONY: help demo sample test seeded release-check reproducible build check format vet cross lint compat consumers baseline race vectors fuzz bench integration interop vm clean
+.PHONY: help demo sample test seeded release-check reproducible build check format vet cross lint compat consumers baseline race vectors fuzz bench integration mysql interop vm clean
 
 help: ## List the targets.
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -83,6 +83,9 @@ bench: ## Regenerate docs/benchmarks.md.
 integration: ## Tests against real RabbitMQ, MariaDB and PostgreSQL.
 	@.ci/integration
 
+mysql: ## Run the store suite on MySQL 8.4 (micromamba).
+	@.ci/mysql
+
 interop: ## Tests against the real Python services (debootstrap, root).
 	@.ci/interop
 
@@ -90,7 +93,7 @@ vm: ## Test managed mode and NVMe cleanup on real Linux kernels in QEMU. RUN=reg
 	@.ci/vm
 
 release-check: ## Run everything at full length, vet for arm64 and check that builds are reproducible.
-	SHORT= INTEROP=required $(MAKE) check consumers integration interop vm reproducible
+	SHORT= INTEROP=required $(MAKE) check consumers integration mysql interop vm reproducible
 	$(GO) test -count=1 -timeout 60m -run 'TestInvariants$$' ./daemons/internal/test/nvmecleanup -args -runs 1000
 	GOARCH=arm64 $(GO) vet ./...
 
