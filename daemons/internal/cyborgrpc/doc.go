@@ -11,7 +11,7 @@
 //
 // Agent, topic cyborg-agent ([AgentTopic]):
 //
-//	1.0  fpga_program, create_vgpu_mdev, remove_vgpu_mdev (17.0.0); preview_report (ours)
+//	1.0  fpga_program, create_vgpu_mdev, remove_vgpu_mdev (17.0.0); preview_report, list_drives (ours)
 //	1.1  cleanup_device (2027.1)
 //
 // # Version caps

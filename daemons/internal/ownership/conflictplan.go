@@ -22,6 +22,11 @@ type conflictPlan struct {
 	held      map[[2]string]int // number of units by provider and instance
 }
 
+// CountStoredConflicts returns, by provider, the number of units that conflict with the units held in the database.
+func CountStoredConflicts(usage store.Usage) map[string]int {
+	return countConflicts(usage, nothingAllocated)
+}
+
 // countConflicts returns the number of units to reserve on each provider. It calls the function "allocated" only for
 // units that could have a conflict.
 func countConflicts(usage store.Usage, allocated allocatedFunc) map[string]int {

@@ -1,0 +1,139 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+	"unicode/utf8"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+)
+
+const (
+	defaultTimeout = 10 * time.Second
+	maxRequests    = 8 // concurrent requests to Placement
+)
+
+var errNotConfigured = errors.New("not configured")
+
+// NotFoundError reports an unknown host or device profile.
+type NotFoundError struct{ Kind, Name string }
+
+func (e *NotFoundError) Error() string { return fmt.Sprintf("unknown %s %q", e.Kind, e.Name) }
+
+// isStorable reports whether every database accepts name as a parameter.
+func isStorable(name string) bool {
+	return name != "" && utf8.ValidString(name) && !strings.ContainsFunc(name, func(r rune) bool { return r == 0 || r > 0xffff })
+}
+
+// HostDetails is a host with the answers of Placement and its agent.
+type HostDetails struct {
+	Host
+	AgentResponds bool `json:"agent_responds"`
+	// Drives includes the NVMe drives that the agent has not admitted, which the database lacks.
+	Drives  []cyborgrpc.DriveStatus `json:"drives"`
+	Missing []Gap                   `json:"missing"`
+}
+
+// Host returns the details of one host, or a *[NotFoundError].
+func (r *Reader) Host(ctx context.Context, name string) (*HostDetails, error) {
+	if !isStorable(name) {
+		return nil, &NotFoundError{"host", name}
+	}
+	o, err := r.readOverview(ctx, store.FleetQuery{Host: name, Traits: true})
+	if err != nil {
+		return nil, err
+	}
+	if len(o.Hosts) == 0 {
+		return nil, &NotFoundError{"host", name}
+	}
+	h := &HostDetails{Host: o.Hosts[0], Missing: o.Missing}
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(r.Timeout, defaultTimeout))
+	defer cancel()
+	var placementErr error
+	var reading sync.WaitGroup
+	reading.Go(func() { placementErr = r.addInventories(ctx, h.Devices) })
+	drives, agentErr := r.listDrives(ctx, h.Name)
+	reading.Wait()
+	if placementErr != nil {
+		h.Missing = append(h.Missing, Gap{"Placement", "reservations and allocations", placementErr.Error()})
+	}
+	if agentErr != nil {
+		h.Missing = append(h.Missing, agentGap(h.Name, agentErr))
+	}
+	h.AgentResponds = agentErr == nil || isOlderAgent(agentErr)
+	h.addDrives(drives)
+	h.addMismatches()
+	return h, nil
+}
+
+func (r *Reader) addInventories(ctx context.Context, devices []Device) error {
+	if r.Placement == nil {
+		return cmp.Or(r.PlacementErr, errNotConfigured)
+	}
+	requests, ctx := errgroup.WithContext(ctx)
+	requests.SetLimit(maxRequests)
+	for _, d := range devices {
+		for i := range d.Providers {
+			requests.Go(func() error { return r.addInventory(ctx, &d.Providers[i]) })
+		}
+	}
+	return requests.Wait()
+}
+
+func (r *Reader) addInventory(ctx context.Context, p *Provider) error {
+	have, err := r.Placement.Reservation(ctx, p.UUID, p.Class)
+	if err != nil {
+		return err
+	}
+	allocations, err := r.Placement.ProviderAllocations(ctx, p.UUID)
+	if err != nil {
+		return err
+	}
+	v := &Inventory{Total: have.Total, Reserved: have.Reserved, Consumers: []string{}}
+	for consumer, resources := range allocations {
+		v.Used += resources[p.Class]
+		v.Consumers = append(v.Consumers, consumer)
+	}
+	slices.Sort(v.Consumers)
+	v.Free = max(0, v.Total-v.Reserved-v.Used)
+	p.Placement = v
+	return nil
+}
+
+func (h *HostDetails) addMismatches() {
+	for _, d := range h.Devices {
+		for _, p := range d.Providers {
+			if v := p.Placement; v != nil && v.Free != p.Units.Free {
+				detail := fmt.Sprintf("free units of %s: %d in the database, %d in Placement (total %d, reserved %d, allocated %d)",
+					p.Name, p.Units.Free, v.Free, v.Total, v.Reserved, v.Used)
+				h.addProblem(d.Address, Reason{CodeMismatch, detail, "unless an instance is being built or units were reserved by hand, " + auditRemedy})
+			}
+		}
+	}
+}
+
+func (h *HostDetails) addDrives(drives []cyborgrpc.DriveStatus) {
+	h.Drives = append([]cyborgrpc.DriveStatus{}, drives...)
+	for _, d := range h.Devices {
+		if d.Erase != nil {
+			d.Erase.setDrive(drives)
+		}
+	}
+	const remedy = "run `cyborg-agent nvme status` on the host and see the agent's log"
+	for _, drive := range drives {
+		if drive.Stalled {
+			h.addProblem(drive.Address, Reason{CodeDrive, "the erase has made no progress for minutes", remedy})
+		} else if drive.Reason != "" && drive.Activity == "" {
+			h.addProblem(drive.Address, Reason{CodeDrive, drive.Reason, remedy})
+		}
+	}
+}

@@ -1,0 +1,159 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers/pciids"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/reconcile/placement"
+)
+
+// Reader runs the queries. Only Store is required. A Reader is safe for concurrent use.
+type Reader struct {
+	Store     *store.Store
+	Placement *placement.Client
+	Agents    Agents
+	// PlacementErr and AgentsErr say why the corresponding client is nil.
+	PlacementErr, AgentsErr error
+	// PCIIDs provides the names of models that are stored as PCI IDs.
+	PCIIDs pciids.Files
+	// Timeout limits the wait for the details of a host and for the progress of erases. The default is 10 seconds.
+	Timeout time.Duration
+}
+
+// Agents is the part of [cyborgrpc.AgentAPI] that a [Reader] uses.
+type Agents interface {
+	ListDrives(ctx context.Context, server, hostname string) ([]cyborgrpc.DriveStatus, error)
+}
+
+// Overview reads all hosts from the database.
+func (r *Reader) Overview(ctx context.Context) (*Overview, error) {
+	return r.readOverview(ctx, store.FleetQuery{})
+}
+
+func (r *Reader) readOverview(ctx context.Context, q store.FleetQuery) (*Overview, error) {
+	rows, err := r.Store.Fleet(ctx, q)
+	if err != nil {
+		return nil, fmt.Errorf("read devices: %w", err)
+	}
+	s := snapshot{Fleet: rows, models: nameModels(rows.Devices, r.PCIIDs), now: time.Now()}
+	return s.buildOverview(), nil
+}
+
+// snapshot holds all inputs of an overview.
+type snapshot struct {
+	store.Fleet
+	models map[product]string
+	now    time.Time
+}
+
+// hostRows is the part of a snapshot that belongs to one host.
+type hostRows struct {
+	*snapshot
+	state     store.HostState
+	devices   []*store.FleetDevice
+	conflicts map[string]conflict // by provider; nil until needed
+}
+
+func (s *snapshot) buildOverview() *Overview {
+	hosts := s.groupByHost()
+	o := &Overview{Hosts: make([]Host, len(hosts)), Missing: s.findGaps()}
+	for i, rows := range hosts {
+		o.Hosts[i] = rows.buildHost()
+		o.Units.add(o.Hosts[i].Units)
+	}
+	return o
+}
+
+func (s *snapshot) groupByHost() (hosts []*hostRows) {
+	byKey := make(map[string]*hostRows, len(s.HostStates))
+	findOrAdd := func(state store.HostState) *hostRows {
+		key := s.HostKey(state.Host)
+		if byKey[key] == nil {
+			byKey[key] = &hostRows{snapshot: s, state: state}
+			hosts = append(hosts, byKey[key])
+		}
+		return byKey[key]
+	}
+	for _, state := range s.HostStates {
+		findOrAdd(state)
+	}
+	for i := range s.Devices {
+		h := findOrAdd(store.HostState{Host: s.Devices[i].Host})
+		h.devices = append(h.devices, &s.Devices[i])
+	}
+	slices.SortFunc(hosts, func(a, b *hostRows) int { return strings.Compare(a.state.Host, b.state.Host) })
+	return hosts
+}
+
+func (s *snapshot) findGaps() []Gap {
+	const cause = "the go_cyborg_* tables are missing or outdated; run cyborg-dbsync upgrade"
+	gaps := []Gap{}
+	if !s.HasHostStates {
+		gaps = append(gaps, Gap{"database", "report times, report problems, and stale and drained hosts", cause})
+	}
+	if !s.HasExtensions {
+		gaps = append(gaps, Gap{"database", "conflicts, withheld units and the reasons of delayed erases", cause})
+	}
+	return gaps
+}
+
+func (h *hostRows) buildHost() Host {
+	host := Host{
+		Name: h.state.Host, ReportedAt: h.state.ReportedAt, Stale: h.state.IsStale(), Drained: h.state.IsDrained(),
+		DrainReason: h.state.DrainReason, Problems: describeReport(h.state.Host, h.state.Report), Devices: make([]Device, len(h.devices)),
+	}
+	for i, d := range h.devices {
+		host.Devices[i] = h.buildDevice(d, host.Problems)
+		host.Units.add(host.Devices[i].Units)
+	}
+	slices.SortFunc(host.Devices, func(a, b Device) int {
+		return cmp.Or(strings.Compare(a.Address, b.Address), strings.Compare(a.UUID, b.UUID))
+	})
+	if host.Stale {
+		host.Problems = slices.Insert(host.Problems, 0, Problem{Host: host.Name, Reason: staleReason(host.Name)})
+	}
+	for i := range host.Devices {
+		host.addDeviceProblems(&host.Devices[i], h.now)
+	}
+	return host
+}
+
+func (h *Host) addDeviceProblems(d *Device, now time.Time) {
+	for _, reason := range d.Reasons {
+		if reason.Code.isProblem() {
+			h.addProblem(d.Address, reason)
+		}
+		if reason.Code == CodeErasePending && now.Sub(d.Erase.Since) > time.Hour {
+			h.addProblem(d.Address, Reason{
+				CodeEraseOverdue, "the erase has been pending for over an hour", "ask the agent with " + formatCommand("host show", h.Name),
+			})
+		}
+	}
+}
+
+func (h *Host) addProblem(address string, reason Reason) {
+	if p := (Problem{h.Name, address, reason}); !slices.Contains(h.Problems, p) {
+		h.Problems = append(h.Problems, p)
+	}
+}
+
+// AddressOf extracts the PCI address from a control path or attach_info. It returns text unchanged if there is none.
+func AddressOf(text string) string {
+	info, err := arq.ParseHandleInfo(text)
+	if err != nil {
+		return text
+	}
+	address, err := info.Address()
+	if err != nil {
+		return text
+	}
+	return address.String()
+}

@@ -1,0 +1,128 @@
+package fleet
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// Reason explains a problem, or why units are unschedulable.
+type Reason struct {
+	Code   Code   `json:"code"`
+	Detail string `json:"detail"`
+	Remedy string `json:"remedy,omitempty"` // empty if the condition ends by itself; commands are in backquotes
+}
+
+// Code identifies a kind of [Reason]. The problems of a report use the values of [reconcile.ProblemReason].
+type Code string
+
+// The reasons why units are unschedulable. docs/operator/fleet.md describes them.
+const (
+	CodeDrained          Code = "drained"
+	CodeStale            Code = "stale"
+	CodeDisabled         Code = "disabled"
+	CodeErasePending     Code = "erase_pending"
+	CodeEraseWaiting     Code = "erase_waiting"
+	CodeErasing          Code = "erasing"
+	CodeEraseFailed      Code = "erase_failed"
+	CodeExclusive        Code = "exclusive"
+	CodeOperation        Code = "operation"
+	CodeOperationUnknown Code = "operation_unknown"
+	CodeWithdrawn        Code = "withdrawn"
+	CodeConflict         Code = "conflict"
+	CodeWithheld         Code = "withheld"
+	CodeLeaked           Code = "handle_leaked"
+	CodeReserved         Code = "reserved"
+)
+
+// Further codes, for problems and for providers that a profile cannot use.
+const (
+	CodeReportFailed Code = "report_failed"
+	CodeMoreProblems Code = "more_problems"
+	CodeEraseOverdue Code = "erase_overdue"
+	CodeDrive        Code = "drive"
+	CodeMismatch     Code = "placement_mismatch"
+	CodeInUse        Code = "in_use"
+	CodeTooSmall     Code = "too_small"
+)
+
+// isProblem reports whether a device's reason needs an operator. A stale host is one problem, not one per device.
+func (c Code) isProblem() bool {
+	switch c {
+	case CodeEraseWaiting, CodeEraseFailed, CodeOperationUnknown, CodeWithdrawn, CodeWithheld, CodeLeaked:
+		return true
+	}
+	return false
+}
+
+const auditRemedy = "run `cyborg-manage audit`"
+
+var plainWord = regexp.MustCompile(`^[\w.:-]+$`)
+
+// formatCommand returns a cyborg-manage command that is safe to paste into a shell.
+func formatCommand(command, argument string, flags ...string) string {
+	if !plainWord.MatchString(argument) {
+		argument = "'" + strings.ReplaceAll(argument, "'", `'\''`) + "'"
+	}
+	return "`cyborg-manage " + strings.Join(append([]string{command, argument}, flags...), " ") + "`"
+}
+
+func staleReason(host string) Reason {
+	return Reason{
+		CodeStale, "the agent has stopped reporting",
+		"check cyborg-agent on the host; remove a decommissioned host with " + formatCommand("host forget", host),
+	}
+}
+
+// describeReport returns the problems that the conductor found in a host's report.
+func describeReport(host string, report store.ReportSummary) []Problem {
+	problems := []Problem{}
+	if report.Error != "" {
+		problems = append(problems, Problem{Host: host, Reason: Reason{
+			CodeReportFailed, "the last report failed: " + report.Error, "see the conductor's log; the agent retries every period",
+		}})
+	}
+	for _, p := range report.Problems {
+		meaning, remedy := adviseOn(p.Reason, host)
+		if subject := strings.TrimSpace(cmp.Or(p.Handle, p.Deployable) + " " + p.Field); subject != "" {
+			meaning += " (" + subject + ")"
+		}
+		if p.Stored != "" || p.Reported != "" {
+			meaning += fmt.Sprintf(": stored %q, reported %q", p.Stored, p.Reported)
+		}
+		if p.Detail != "" {
+			meaning += ": " + p.Detail
+		}
+		problems = append(problems, Problem{host, AddressOf(p.Device), Reason{Code(p.Reason), meaning, remedy}})
+	}
+	if report.Omitted > 0 {
+		problems = append(problems, Problem{Host: host, Reason: Reason{
+			CodeMoreProblems, fmt.Sprintf("further problems of the last report: %d", report.Omitted), "run " + formatCommand("host plan", host),
+		}})
+	}
+	return problems
+}
+
+func adviseOn(reason reconcile.ProblemReason, host string) (meaning, remedy string) {
+	switch reason {
+	case reconcile.ReasonMissing, reconcile.ReasonAllocated:
+		return "the device is in use but no longer reported", "restore the device or its device_spec entry, or delete or shelve its instance"
+	case reconcile.ReasonDisabled:
+		return "the disabled device is no longer reported", "restore the device, or enable it so that the next report removes it"
+	case reconcile.ReasonFaulty:
+		return "the agent cannot read the device", "check the device and the kernel log on the host"
+	case reconcile.ReasonTypeHeld, reconcile.ReasonCardHeld, reconcile.ReasonHandleHeld, reconcile.ReasonClassHeld, reconcile.ReasonManaged:
+		return "a change of the device was not applied", "undo the change on the host, or delete or shelve the device's instance"
+	case reconcile.ReasonDuplicate, reconcile.ReasonNameTaken, reconcile.ReasonFunctionTaken:
+		return "two devices claim the same name or PCI function", "check that host names are unique and that only one driver selects the device"
+	case reconcile.ReasonUnreachable, reconcile.ReasonRefused:
+		return "Placement was not updated", "check Placement and the conductor's [placement] options; the next report retries"
+	case reconcile.ReasonOrphan, reconcile.ReasonForeign, reconcile.ReasonTwins:
+		return "the stored rows or providers are inconsistent", auditRemedy
+	}
+	return "the conductor cannot apply part of the report", "run " + formatCommand("host plan", host) + " and see the conductor's log"
+}
