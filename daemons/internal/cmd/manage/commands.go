@@ -29,7 +29,13 @@ func (t Tool) Main(ctx context.Context, v service.Invocation) int {
 			t.arqPurgeCommand(),
 		}},
 		t.auditLogCommand(),
+		t.capacityCommand(),
+		{Use: "device", Short: "Inspect devices", Commands: []cli.Command{
+			t.deviceListCommand(),
+		}},
 		{Use: "host", Short: "Manage compute hosts", Commands: []cli.Command{
+			t.hostListCommand(),
+			t.hostShowCommand(),
 			t.hostPlanCommand(),
 			t.hostDrainCommand(),
 			t.hostResumeCommand(),
@@ -47,6 +53,9 @@ func (t Tool) Main(ctx context.Context, v service.Invocation) int {
 		{Use: "operation", Short: "Manage operations that run on hosts", Commands: []cli.Command{
 			t.operationListCommand(),
 			t.operationReleaseCommand(),
+		}},
+		{Use: "profile", Short: "Inspect device profiles", Commands: []cli.Command{
+			t.profileExplainCommand(),
 		}},
 		{Use: "provider", Short: "Manage resource providers in Placement", Commands: []cli.Command{
 			t.providerPruneCommand(),

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 	"text/tabwriter"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
@@ -86,7 +85,7 @@ func (s *session) requestReport(ctx context.Context, host string) (_ []cyborgrpc
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, disconnect()) }()
-	reported, err := previewReport(rpc.WithRequest(ctx, rpc.AdminContext()), agents, host)
+	reported, err := cyborgrpc.AskHost(rpc.WithRequest(ctx, rpc.AdminContext()), host, agents.PreviewReport)
 	switch {
 	case errors.Is(err, rpc.ErrNoSuchMethod), errors.Is(err, rpc.ErrUnsupportedVersion):
 		return nil, fmt.Errorf("the agent of %s does not support report previews and is probably Cyborg 17: %s (%w)", host, reportFileAdvice, err)
@@ -122,17 +121,6 @@ func (s *session) connectAgents(ctx context.Context) (_ *cyborgrpc.AgentAPI, dis
 		return nil, nil, errors.Join(err, disconnect())
 	}
 	return agents, disconnect, nil
-}
-
-// previewReport requests a report preview from the host's agent. It first addresses the agent by the host's Placement
-// name. If that request is undeliverable, it tries the short host name, which is the default of [DEFAULT] host. An
-// agent answers only for its own host.
-func previewReport(ctx context.Context, agents *cyborgrpc.AgentAPI, host string) ([]cyborgrpc.ReportedDevice, error) {
-	reported, err := agents.PreviewReport(ctx, host, host)
-	if short, _, long := strings.Cut(host, "."); long && errors.Is(err, rpc.ErrUndeliverable) {
-		return agents.PreviewReport(ctx, short, host)
-	}
-	return reported, err
 }
 
 // writePlan prints one row for each change and each problem.

@@ -1,0 +1,58 @@
+package manage
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
+	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
+)
+
+func (t Tool) capacityCommand() cli.Command {
+	by := cli.StringFlag("by COLUMNS", "group by model, class or host; separate several with commas")
+	by.Default = "model"
+	return cli.Command{
+		Use: "capacity", Short: "Count the free, used and unschedulable units", Example: Program + " capacity --by host --class PGPU",
+		Flags: append(slices.Concat(cli.OutputFlags(), hardwareFlags()), by), Run: t.withStore((*session).showCapacity),
+	}
+}
+
+func parseGrouping(columns string) (by fleet.Grouping, err error) {
+	for column := range strings.SplitSeq(columns, ",") {
+		switch column {
+		case "host":
+			by.Host = true
+		case "model":
+			by.Model = true
+		case "class": // part of every grouping
+		default:
+			return by, cli.Usagef("--by: unknown column %q; use model, class or host", column)
+		}
+	}
+	return by, nil
+}
+
+func (s *session) showCapacity(ctx context.Context) error {
+	by, err := parseGrouping(s.String("by"))
+	if err != nil {
+		return err
+	}
+	o, err := s.readOverview(ctx)
+	if err != nil {
+		return err
+	}
+	keyCells := func(host, model, class string) (cells []string) {
+		if by.Host {
+			cells = append(cells, host)
+		}
+		if by.Model {
+			cells = append(cells, model)
+		}
+		return append(cells, class)
+	}
+	header := append(keyCells("HOST", "MODEL", "CLASS"), "TOTAL", "FREE", "USED", "UNSCHEDULABLE")
+	return cli.WriteList(s.Call, o.Capacity(by, s.deviceFilter()), header, func(c fleet.Capacity) []string {
+		return append(keyCells(c.Host, c.Model, c.Class), formatNumbers(c.Total, c.Free, c.Used, c.Unschedulable)...)
+	})
+}

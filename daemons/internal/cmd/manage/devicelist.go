@@ -1,0 +1,88 @@
+package manage
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
+	"github.com/go-cyborg/cyborg/daemons/internal/config"
+	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
+)
+
+func (t Tool) deviceListCommand() cli.Command {
+	state := cli.StringFlag("state", "only devices in this state: ")
+	for _, s := range fleet.States() {
+		state.Choices = append(state.Choices, string(s))
+	}
+	state.Help += strings.Join(state.Choices, ", ")
+	return cli.Command{
+		Use: "list", Short: "List the devices with their state and holders", Example: Program + " device list --type GPU --unschedulable",
+		Flags: slices.Concat(cli.OutputFlags("table", "wide", "json"), hardwareFlags(), []config.Option{
+			state,
+			cli.StringFlag("address", "only devices with a PCI function whose address contains this text"),
+			cli.StringFlag("instance", "only devices held by the instance with this UUID"),
+			cli.StringFlag("project", "only devices held by the project with this ID"),
+			cli.BoolFlag("unschedulable", "only devices with units that are neither free nor used"),
+		}),
+		Run: t.withStore((*session).listDevices),
+	}
+}
+
+// hardwareFlags declares the filters that "device list" and "capacity" share.
+func hardwareFlags() []config.Option {
+	return []config.Option{
+		cli.StringFlag("host", "only devices of this host"),
+		cli.StringFlag("type", "only devices of this type, such as GPU or NVME"),
+		cli.StringFlag("model", "only devices whose model name or VENDOR:PRODUCT contains this text"),
+		cli.StringFlag("class", "only this resource class"),
+	}
+}
+
+func (s *session) deviceFilter() fleet.Filter {
+	return fleet.Filter{
+		Host: s.String("host"), Type: s.String("type"), Model: s.String("model"), Class: s.String("class"), Address: s.String("address"),
+		Instance: s.String("instance"), Project: s.String("project"), State: fleet.State(s.String("state")), Unschedulable: s.Bool("unschedulable"),
+	}
+}
+
+func (s *session) listDevices(ctx context.Context) error {
+	o, err := s.readOverview(ctx)
+	if err != nil {
+		return err
+	}
+	devices := o.Devices(s.deviceFilter())
+	if s.Format() == "json" {
+		return cli.WriteList(s.Call, devices, nil, nil)
+	}
+	return cli.WriteTable(s.Stdout, tabulateDevices(devices, s.Format() == "wide"))
+}
+
+// tabulateDevices returns a header and the rows of the devices. A shared device has one row per instance.
+func tabulateDevices(devices []*fleet.Device, isWide bool) [][]string {
+	rows := [][]string{{"HOST", "ADDRESS", "MODEL", "STATE", "FREE", "REASON", "INSTANCE", "PROJECT"}}
+	if isWide {
+		rows[0] = append(rows[0], "DEVICE", "TYPE", "CLASS", "DETAIL")
+	}
+	for _, d := range devices {
+		holders := slices.SortedFunc(slices.Values(d.Holders), func(a, b fleet.Holder) int { return strings.Compare(a.Instance, b.Instance) })
+		holders = slices.CompactFunc(holders, func(a, b fleet.Holder) bool { return a.Instance == b.Instance })
+		if len(holders) == 0 {
+			holders = []fleet.Holder{{}}
+		}
+		for _, h := range holders {
+			row := []string{
+				d.Host, d.Address, d.Model, string(d.State), fmt.Sprintf("%d/%d", d.Units.Free, d.Units.Total),
+				joinDistinct(d.Reasons, func(r fleet.Reason) string { return string(r.Code) }), h.Instance, h.Project,
+			}
+			if isWide {
+				row = append(row, d.UUID, d.Type,
+					joinDistinct(d.Providers, func(p fleet.Provider) string { return p.Class }),
+					joinDistinct(d.Reasons, func(r fleet.Reason) string { return r.Detail }))
+			}
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}

@@ -1,0 +1,146 @@
+package manage
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
+	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
+	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
+)
+
+func (t Tool) hostShowCommand() cli.Command {
+	return cli.Command{
+		Use: "show HOST", Short: "Show a host's devices, Placement inventories, erases and problems",
+		Example: Program + " host show compute-1", MinArgs: 1, MaxArgs: 1, Flags: cli.OutputFlags(), Run: t.withStore((*session).showHost),
+	}
+}
+
+func (s *session) showHost(ctx context.Context) error {
+	r := s.newFleetReader(ctx)
+	defer s.attachAgents(ctx, r)()
+	stop := s.announceWait("Placement and the agent")
+	h, err := r.Host(ctx, s.Args[0])
+	stop()
+	if err != nil {
+		return adviseListing(err, Program+" host list")
+	}
+	defer s.warnOfGaps(h.Missing)
+	if s.Format() == "json" {
+		return cli.WriteJSON(s.Stdout, h)
+	}
+	return writeHost(s.Stdout, h)
+}
+
+// announceWait prints a notice unless stop is called within two seconds.
+func (s *session) announceWait(subject string) (stop func()) {
+	printed := make(chan struct{})
+	timer := time.AfterFunc(2*time.Second, func() {
+		fmt.Fprintf(s.Stderr, "waiting for %s...\n", subject)
+		close(printed)
+	})
+	return func() {
+		if !timer.Stop() {
+			<-printed
+		}
+	}
+}
+
+func writeHost(w io.Writer, h *fleet.HostDetails) error {
+	var devices []*fleet.Device
+	var reasons []fleet.Problem
+	for _, d := range h.Devices {
+		devices = append(devices, &d)
+		for _, reason := range d.Reasons {
+			if p := (fleet.Problem{Host: h.Name, Address: d.Address, Reason: reason}); !slices.Contains(h.Problems, p) {
+				reasons = append(reasons, p)
+			}
+		}
+	}
+	if err := cli.WriteTable(w, summarizeHost(h)); err != nil {
+		return err
+	}
+	for _, table := range [][][]string{tabulateDevices(devices, false), tabulateProviders(h.Devices), tabulateDrives(h.Drives)} {
+		if len(table) == 1 {
+			continue
+		}
+		fmt.Fprintln(w)
+		if err := cli.WriteTable(w, table); err != nil {
+			return err
+		}
+	}
+	_, err := fmt.Fprint(w, formatReasons("Unschedulable", reasons), formatReasons("Problems", h.Problems))
+	return err
+}
+
+func summarizeHost(h *fleet.HostDetails) [][]string {
+	agent := "not reached"
+	if h.AgentResponds {
+		agent = "responds"
+	}
+	return [][]string{
+		{"Host:", h.Name},
+		{"Status:", strings.TrimSuffix(h.Status()+": "+h.DrainReason, ": ")},
+		{"Last report:", formatAge(h.ReportedAt)},
+		{"Agent:", agent},
+		{"Units:", fmt.Sprintf("%d free, %d used, %d unschedulable", h.Units.Free, h.Units.Used, h.Units.Unschedulable)},
+	}
+}
+
+func tabulateProviders(devices []fleet.Device) [][]string {
+	rows := [][]string{{"PROVIDER", "CLASS", "TOTAL", "RESERVED", "ALLOCATED", "TRAITS"}}
+	for _, d := range devices {
+		for _, p := range d.Providers {
+			amounts := []string{"?", "?", "?"}
+			if v := p.Placement; v != nil {
+				amounts = formatNumbers(v.Total, v.Reserved, v.Used)
+			}
+			rows = append(rows, slices.Concat([]string{p.Name, p.Class}, amounts, []string{strings.Join(p.Traits, ",")}))
+		}
+	}
+	return rows
+}
+
+func tabulateDrives(drives []cyborgrpc.DriveStatus) [][]string {
+	rows := [][]string{{"DRIVE", "SERIAL", "ACTIVITY", "METHOD", "PROGRESS"}}
+	for _, d := range drives {
+		var progress string
+		if d.Activity != "" {
+			progress = fmt.Sprintf("%.1f %%", 100*d.Progress)
+		}
+		if d.SecondsLeft > 0 {
+			progress += fmt.Sprintf(", %s left", time.Duration(d.SecondsLeft)*time.Second)
+		}
+		rows = append(rows, []string{d.Address, d.Serial, d.Activity, d.Method, progress})
+	}
+	return rows
+}
+
+// formatReasons prints each distinct reason once, with the addresses that it applies to.
+func formatReasons(title string, problems []fleet.Problem) string {
+	if len(problems) == 0 {
+		return ""
+	}
+	var order []fleet.Reason
+	addresses := map[fleet.Reason][]string{}
+	for _, p := range problems {
+		if addresses[p.Reason] == nil {
+			order = append(order, p.Reason)
+		}
+		addresses[p.Reason] = append(addresses[p.Reason], p.Address)
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "\n%s:\n", title)
+	for _, r := range order {
+		subject := strings.TrimSpace(string(r.Code) + " " + strings.Join(addresses[r], " "))
+		fmt.Fprintf(&b, "  %s\n", cli.Printable(subject+": "+r.Detail))
+		if r.Remedy != "" {
+			fmt.Fprintf(&b, "    remedy: %s\n", cli.Printable(r.Remedy))
+		}
+	}
+	return b.String()
+}
