@@ -2,9 +2,11 @@ package conductor
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
+	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
@@ -27,11 +29,18 @@ type health struct {
 	counts    func(context.Context) (store.Counts, error)
 	placement func(context.Context) error // nil in development mode
 	metrics   *metrics
+	overview  func(context.Context) (*fleet.Overview, error)
+	units     *units
+	log       *slog.Logger
 }
 
 // newHealth creates the health checker and registers its readiness conditions.
 func newHealth(p *service.Process, db *store.Store, ping func(context.Context) error, m *metrics) *health {
-	h := &health{readiness: p.Readiness, counts: db.Counts, metrics: m}
+	h := &health{
+		readiness: p.Readiness, counts: db.Counts, metrics: m,
+		overview: (&fleet.Reader{Store: db}).Overview, units: newUnits(), log: p.Logger.Named("cyborg.conductor.manager"),
+	}
+	p.Registry.MustRegister(h.units)
 	p.Readiness.Watch(conditionDatabase)
 	if !deployment.Conductor(p.Config).Trial {
 		h.placement = ping
@@ -63,8 +72,10 @@ func (h *health) checkOnce(ctx context.Context) {
 	h.readiness.Set(conditionDatabase, err)
 	if err == nil {
 		h.metrics.rows.setCounts(&counts)
+		defer h.countUnits(ctx) // the readiness checks come first
 	} else {
 		h.metrics.rows.setCounts(nil)
+		h.units.dropCounts()
 	}
 	if h.placement == nil {
 		return
@@ -73,5 +84,11 @@ func (h *health) checkOnce(ctx context.Context) {
 	defer cancel()
 	if err := h.placement(ping); ctx.Err() == nil {
 		h.readiness.Set(conditionPlacement, err)
+	}
+}
+
+func (h *health) countUnits(ctx context.Context) {
+	if err := h.units.refreshIfDue(ctx, h.overview); err != nil && ctx.Err() == nil {
+		h.log.WarnContext(ctx, "cannot count schedulable units", "error", err)
 	}
 }

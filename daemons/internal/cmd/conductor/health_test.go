@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -44,6 +45,8 @@ func TestHealth(t *testing.T) {
 			readiness: service.NewReadiness(nil), metrics: newMetrics(prometheus.NewRegistry()),
 			counts:    func(context.Context) (store.Counts, error) { return store.Counts{Retained: 3}, state(&database) },
 			placement: func(context.Context) error { return state(&placement) },
+			units:     newUnits(),
+			overview:  func(context.Context) (*fleet.Overview, error) { return newOverview(), nil },
 		}
 		h.readiness.Watch(conditionDatabase, conditionPlacement)
 		ctx, cancel := context.WithCancel(t.Context())
@@ -63,11 +66,12 @@ func TestHealth(t *testing.T) {
 			t.Helper()
 			to := make(chan prometheus.Metric, 16)
 			h.metrics.rows.Collect(to)
+			h.units.Collect(to)
 			if len(to) != want {
 				t.Errorf("got %d row count metrics, want %d", len(to), want)
 			}
 		}
-		lines(7)
+		lines(11)
 		become(nil, errors.New("log in with [placement]: connection refused"))
 		<-time.After(healthInterval)
 		if diff := cmp.Diff([]string{"placement: log in with [placement]: connection refused"}, reasons()); diff != "" {
