@@ -66,5 +66,7 @@ func (d Daemon) Assemble(a Assembly) (*agent.Agent, *rpc.Endpoint, error) {
 	if c.OtherName != "" {
 		names = append(names, c.OtherName)
 	}
-	return runner, newEndpoint(runner, names, newImageFetcher(a.Config)), nil
+	endpoint := newEndpoint(runner, names, newImageFetcher(a.Config))
+	handleListDrives(endpoint, names, metrics.driver.Load())
+	return runner, endpoint, nil
 }

@@ -10,6 +10,7 @@
 // The agent serves the RPC topic cyborg-agent under two server names, which may be the same: [DEFAULT] host and its
 // resource provider name. The method preview_report returns the report that the agent would send. The method
 // cleanup_device requests the erase of an NVMe drive. The Cyborg 17 methods program FPGAs and manage mediated devices.
+// The method list_drives returns the status of the NVMe drives.
 //
 // # Host names
 //

@@ -33,8 +33,8 @@ type imageFetcher func(ctx context.Context, id string) (file string, remove func
 func newEndpoint(h agentOperations, names []string, fetch imageFetcher) *rpc.Endpoint {
 	ep := rpc.NewEndpoint("", cyborgrpc.AgentVersion)
 	cyborgrpc.PreviewReport.Handle(ep, func(ctx context.Context, a cyborgrpc.PreviewReportArgs) ([]cyborgrpc.ReportedDevice, error) {
-		if !slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, a.Hostname) }) {
-			return nil, toRemoteError(fmt.Errorf("this agent reports the devices of %s, not those of %s", strings.Join(names, " or "), a.Hostname))
+		if err := checkOwnHost(names, a.Hostname); err != nil {
+			return nil, toRemoteError(err)
 		}
 		devices, err := h.Preview(ctx)
 		if err != nil {
@@ -71,6 +71,14 @@ func newEndpoint(h agentOperations, names []string, fetch imageFetcher) *rpc.End
 	cyborgrpc.CreateVGPUMdev.Handle(ep, mdev(h.CreateMdev))
 	cyborgrpc.RemoveVGPUMdev.Handle(ep, mdev(h.RemoveMdev))
 	return ep
+}
+
+// checkOwnHost returns an error unless host is one of the names of the agent's host.
+func checkOwnHost(names []string, host string) error {
+	if slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, host) }) {
+		return nil
+	}
+	return fmt.Errorf("this agent reports the devices of %s, not those of %s", strings.Join(names, " or "), host)
 }
 
 // handleCleanup registers clean as the handler of cleanup_device.
