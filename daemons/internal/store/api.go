@@ -99,20 +99,8 @@ type DeviceFilter struct {
 }
 
 // Devices returns devices.
-func (s *Store) Devices(ctx context.Context, f DeviceFilter) (rows []cyborg.DeviceRow, err error) {
-	order, err := f.buildClause("d", deviceColumns)
-	if err != nil {
-		return nil, err
-	}
-	if f.Type != "" && !slices.Contains(deviceTypeNames, f.Type) {
-		return nil, nil // PostgreSQL refuses a value that is not in the enum
-	}
-	where, args := buildWhere("d.`type`", f.Type, "d.vendor", f.Vendor, "d.hostname", f.Hostname)
-	err = s.read(ctx, "Devices", func(t *tx) error {
-		rows = nil
-		return t.selectAll(ctx, &rows, "SELECT "+deviceColumns+" FROM devices d"+where+order, args...)
-	})
-	return rows, err
+func (s *Store) Devices(ctx context.Context, f DeviceFilter) ([]cyborg.DeviceRow, error) {
+	return queryDevices[cyborg.DeviceRow](ctx, s, "Devices", deviceColumns, f)
 }
 
 var deviceTypeNames = []string{"GPU", "FPGA", "AICHIP", "QAT", "NIC", "SSD", "MDEV", "PCI", arq.DeviceTypeNVMe}

@@ -50,8 +50,13 @@ const (
 
 // readRequests reads ARQs and, in a second statement, the profiles they name.
 func (t *tx) readRequests(ctx context.Context, where string, args ...any) ([]arq.Request, error) {
+	return t.queryRequests(ctx, selectRequests+" WHERE "+where+" ORDER BY e.id", args...)
+}
+
+// queryRequests is like [tx.readRequests] for a whole statement that begins with selectRequests.
+func (t *tx) queryRequests(ctx context.Context, query string, args ...any) ([]arq.Request, error) {
 	var rows []requestRow
-	if err := t.selectAll(ctx, &rows, selectRequests+" WHERE "+where+" ORDER BY e.id", args...); err != nil || len(rows) == 0 {
+	if err := t.selectAll(ctx, &rows, query, args...); err != nil || len(rows) == 0 {
 		return nil, err
 	}
 	profiles := map[int64]*Profile{}

@@ -1,0 +1,60 @@
+package store_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+)
+
+func TestPagesIntegration(t *testing.T) {
+	for engine, url := range engines(t) {
+		t.Run(engine, func(t *testing.T) {
+			s, ctx := opener(url)(t, nil), t.Context()
+			for i, owner := range []string{"'a', NULL", "NULL, NULL", "'a', 'instance'", "'a', NULL"} {
+				id := fmt.Sprintf("%d, '%[1]d'", i+1)
+				for _, insert := range []string{
+					"device_profiles (id, uuid, name, profile_json) VALUES (" + id + fmt.Sprintf(", 'p%d', '{}')", i),
+					"devices (id, uuid, type, vendor, model, hostname, status) VALUES (" + id + ", 'GPU', 'v', 'm', 'h', 'enabled')",
+					"deployables (id, uuid, name, num_accelerators, device_id) VALUES (" + id + ", 'n', 1, 1)",
+					"extended_accelerator_requests (id, uuid, project_id, instance_uuid, state, substate, device_profile_id, device_profile_group_id)" +
+						" VALUES (" + id + ", " + owner + ", 'Initial', 'Initial', 1, 0)",
+				} {
+					if _, err := s.Raw().Exec("INSERT INTO " + insert); err != nil {
+						t.Fatal(err)
+					}
+				}
+				if _, err := s.CreateAttribute(ctx, store.Attribute{DeployableID: 1, Key: "k", Value: "v"}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			page, order := store.Page{After: 1, Size: 2}, store.Order{Newest: true, Limit: new(3)}
+			if rows, err := s.RequestPage(ctx, new("a"), page); len(rows) != 2 || rows[0].ID != 3 {
+				t.Errorf("RequestPage: %v, %v", rows, err)
+			}
+			if rows, err := s.ProfilePage(ctx, page); len(rows) != 2 || rows[0].ID != 2 {
+				t.Errorf("ProfilePage: %v, %v", rows, err)
+			}
+			if rows, err := s.AttributePage(ctx, new(int64(1)), page); len(rows) != 2 || rows[0].ID <= 1 {
+				t.Errorf("AttributePage: %v, %v", rows, err)
+			}
+			if ids, err := s.DeviceIDs(ctx, store.DeviceFilter{Type: "GPU", Order: order}); fmt.Sprint(ids) != "[4 3 2]" {
+				t.Errorf("DeviceIDs: %v, %v", ids, err)
+			}
+			if ids, err := s.DeployableIDs(ctx, store.DeployableFilter{Name: "n", Order: order}); fmt.Sprint(ids) != "[4 3 2]" {
+				t.Errorf("DeployableIDs: %v, %v", ids, err)
+			}
+			if rows, err := s.DevicesByID(ctx, []int64{3, 9, 1}); len(rows) != 2 || rows[0].ID != 3 {
+				t.Errorf("DevicesByID: %v, %v", rows, err)
+			}
+			if rows, err := s.DeployablesByID(ctx, []int64{3, 9, 1}); len(rows) != 2 || len(rows[1].Attributes) != 4 {
+				t.Errorf("DeployablesByID: %v, %v", rows, err)
+			}
+			for project, want := range map[string]int{"a": 2, "": 1, "b": 0} {
+				if n, err := s.CountUnbound(ctx, project); n != want || err != nil {
+					t.Errorf("CountUnbound(%q): %d, %v", project, n, err)
+				}
+			}
+		})
+	}
+}
