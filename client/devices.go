@@ -33,10 +33,8 @@ type Deployable struct {
 
 // ListDevices returns the matching devices.
 func (c *Client) ListDevices(ctx context.Context, f DeviceFilter) ([]Device, error) {
-	var body struct{ Devices []Device }
 	path := withQuery("/devices", map[string]string{"type": f.Type, "vendor": f.Vendor, "hostname": f.Hostname})
-	err := c.sendRequest(ctx, http.MethodGet, path, nil, &body)
-	return body.Devices, err
+	return listAll[Device](ctx, c, path)
 }
 
 // GetDevice returns one device.
@@ -57,7 +55,5 @@ func (c *Client) EnableDevice(ctx context.Context, uuid string) error {
 
 // ListDeployables returns all deployables.
 func (c *Client) ListDeployables(ctx context.Context) ([]Deployable, error) {
-	var body struct{ Deployables []Deployable }
-	err := c.sendRequest(ctx, http.MethodGet, "/deployables", nil, &body)
-	return body.Deployables, err
+	return listAll[Deployable](ctx, c, "/deployables")
 }
