@@ -39,6 +39,11 @@ info:
     Every response has a request ID in `x-openstack-request-id`. If the caller sends a `req-UUID` in the same header,
     that ID is also logged and passed on to other services.
 
+    ## Lists
+
+    Long lists are streamed. If the server fails midway, it closes the connection and leaves the JSON unterminated.
+    A list of devices or deployables is complete only if it has no `next` link. Other lists are never shortened.
+
     ## Values
 
     UUIDs are lower case with hyphens, but rows written by Cyborg 17 may hold any string instead. Times have the
@@ -370,7 +375,8 @@ paths:
       description: |
         Policy `cyborg:arq:create`. Creates one ARQ per resource unit in each group of the profile, or two with the
         trait `CUSTOM_FPGA_XILINX`. They belong to the caller's project and start in state `Initial`. An error does
-        not remove ARQs that were already created.
+        not remove ARQs that were already created. Returns 403 and creates nothing if the project would exceed its limit
+        of unbound ARQs, which is 100,000 by default.
       requestBody: {$ref: "#/components/requestBodies/NewAcceleratorRequests"}
       responses: &requested
         "201":
@@ -519,6 +525,7 @@ paths:
         - {name: hostname, in: query, description: Only those of this host., schema: {type: string}, example: compute-1}
         - {$ref: "#/components/parameters/FilterField"}
         - {$ref: "#/components/parameters/FilterValue"}
+        - {$ref: "#/components/parameters/Marker"}
       responses:
         "200":
           description: The devices, the oldest first; with any parameter the newest first.
@@ -530,6 +537,7 @@ paths:
                 required: [devices]
                 properties:
                   devices: {type: array, items: {$ref: "#/components/schemas/Device"}}
+                  next: {$ref: "#/components/schemas/NextLink"}
               example:
                 devices:
                   - &device
@@ -632,6 +640,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/FilterField"}
         - {$ref: "#/components/parameters/FilterValue"}
+        - {$ref: "#/components/parameters/Marker"}
       responses:
         "200":
           description: The deployables, the oldest first; with a filter the newest first.
@@ -643,6 +652,7 @@ paths:
                 required: [deployables]
                 properties:
                   deployables: {type: array, items: {$ref: "#/components/schemas/Deployable"}}
+                  next: {$ref: "#/components/schemas/NextLink"}
               example:
                 deployables:
                   - &deployable
@@ -915,6 +925,14 @@ components:
           enum: [limit, sort_key, sort_dir, name,
                  parent_uuid, root_uuid, board, availability, interface_type, instance_uuid, marker]
       example: [sort_key, limit]
+    Marker:
+      name: marker
+      in: query
+      description: |
+        An opaque position, taken from a `next` link. In a filtered or sorted list it returns 400 if the last item of
+        the previous page was deleted.
+      schema: {type: string}
+      example: 0-0
     FilterValue:
       name: filters.value
       in: query
@@ -1110,8 +1128,15 @@ components:
           example:
             error_message: '{"faultcode": "Server", "faultstring": "DeviceProfile name needed.", "debuginfo": null}'
     Unavailable:
-      description: The database or the identity service is unavailable. Retry later.
-      headers: {x-openstack-request-id: {$ref: "#/components/headers/RequestID"}}
+      description: |
+        The database or the identity service is unavailable, or the server or the caller's project has too many
+        requests in progress. Retry later.
+      headers:
+        x-openstack-request-id: {$ref: "#/components/headers/RequestID"}
+        Retry-After:
+          description: Seconds to wait before retrying.
+          schema: {type: string, pattern: "^[0-9]+$"}
+          example: "2"
       content:
         application/json:
           schema: {$ref: "#/components/schemas/Fault"}
@@ -1119,6 +1144,10 @@ components:
             error_message: '{"faultcode": "Server", "faultstring": "The database is not available.", "debuginfo": null}'
 
   schemas:
+    NextLink:
+      description: The URL of the remaining items. Present only if the server's `[api] max_limit` shortened the list.
+      type: string
+      format: uri
     Links:
       type: array
       items:

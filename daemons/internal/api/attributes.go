@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -46,7 +47,7 @@ func (c *call) listAttributes() (int, any, error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	var f store.AttributeFilter
+	var deployable *int64
 	if text, given := args.lookupTyped("deployable_id"); given {
 		id, err := pytext.ParseInt(text)
 		if len(args["deployable_id"]) > 1 {
@@ -59,21 +60,22 @@ func (c *call) listAttributes() (int, any, error) {
 		if number := id.Int64(); !id.IsInt64() {
 			return http.StatusOK, attributesView{[]attributeView{}}, nil
 		} else if number != 0 { // the Python API treats 0 as no filter
-			f.DeployableID = &number
+			deployable = &number
 		}
 	}
-	rows, err := c.Store.Attributes(c.request.Context(), f)
-	if err != nil {
-		return 0, nil, err
-	}
-	views := make([]attributeView, 0, len(rows))
-	for _, a := range rows {
+	key := args.text("key")
+	return http.StatusOK, listing[store.Attribute, attributeView]{
+		name: attributeCollection,
+		pages: &fullPager[store.Attribute]{
+			read: func(ctx context.Context, p store.Page) ([]store.Attribute, error) {
+				return c.Store.AttributePage(ctx, deployable, p)
+			},
+			id: func(a store.Attribute) int64 { return a.ID },
+		},
 		// Match keys case-insensitively, like the Python API on MariaDB.
-		if key := args.text("key"); key == "" || strings.EqualFold(a.Key, key) {
-			views = append(views, c.attributeView(a))
-		}
-	}
-	return http.StatusOK, attributesView{views}, nil
+		keep: func(a store.Attribute) bool { return key == "" || strings.EqualFold(a.Key, key) },
+		view: func(a store.Attribute) (attributeView, error) { return c.attributeView(a), nil },
+	}, nil
 }
 
 func (c *call) showAttribute() (int, any, error) {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"net/http"
 
 	"github.com/go-cyborg/cyborg/arq"
@@ -69,7 +70,7 @@ func (c *call) deployableView(d store.Deployable) (deployableView, error) {
 }
 
 func (c *call) listDeployables() (int, any, error) {
-	args, err := c.authorizeWithQuery("cyborg:deployable:get_all", filterArguments()...)
+	args, err := c.authorizeWithQuery("cyborg:deployable:get_all", append(filterArguments(), markerArgument)...)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -81,7 +82,6 @@ func (c *call) listDeployables() (int, any, error) {
 	if f.Order, err = filters.order(); err != nil {
 		return 0, nil, err
 	}
-	f.Order = c.capLimit(f.Order)
 	if name, given := filters["name"]; given {
 		switch {
 		case name == nil:
@@ -91,12 +91,14 @@ func (c *call) listDeployables() (int, any, error) {
 		}
 		f.Name = *name
 	}
-	rows, err := c.Store.Deployables(c.request.Context(), f)
-	if err != nil {
-		return 0, nil, err
-	}
-	list, err := views(rows, c.deployableView)
-	return http.StatusOK, deployablesView{list}, err
+	pages, err := sortedList[store.Deployable]{
+		collection: deployableCollection, order: f.Order, readRows: c.Store.DeployablesByID,
+		readIDs: func(ctx context.Context, o store.Order) ([]int64, error) {
+			f.Order = o
+			return c.Store.DeployableIDs(ctx, f)
+		},
+	}.newPager(c, args)
+	return http.StatusOK, listing[store.Deployable, deployableView]{name: deployableCollection, pages: pages, view: c.deployableView}, err
 }
 
 func (c *call) showDeployable() (int, any, error) {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"strings"
@@ -70,7 +71,7 @@ func (c *call) deviceView(d cyborg.DeviceRow) deviceView {
 }
 
 func (c *call) listDevices() (int, any, error) {
-	args, err := c.authorizeWithQuery("cyborg:device:get_all", append(filterArguments(), "type", "vendor", "hostname")...)
+	args, err := c.authorizeWithQuery("cyborg:device:get_all", append(filterArguments(), "type", "vendor", "hostname", markerArgument)...)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -84,18 +85,17 @@ func (c *call) listDevices() (int, any, error) {
 		return 0, nil, err
 	}
 	f.Newest = f.Newest || f.Type != "" || f.Vendor != "" || f.Hostname != ""
-	f.Order = c.capLimit(f.Order)
-	rows, err := c.Store.Devices(c.request.Context(), f)
-	if err != nil {
-		return 0, nil, err
-	}
-	views := make([]deviceView, len(rows))
-	for i, d := range rows {
-		views[i] = c.deviceView(d)
-	}
-	return http.StatusOK, struct {
-		Devices []deviceView `json:"devices"`
-	}{views}, nil
+	pages, err := sortedList[cyborg.DeviceRow]{
+		collection: deviceCollection, order: f.Order, readRows: c.Store.DevicesByID,
+		readIDs: func(ctx context.Context, o store.Order) ([]int64, error) {
+			f.Order = o
+			return c.Store.DeviceIDs(ctx, f)
+		},
+	}.newPager(c, args)
+	return http.StatusOK, listing[cyborg.DeviceRow, deviceView]{
+		name: deviceCollection, pages: pages,
+		view: func(d cyborg.DeviceRow) (deviceView, error) { return c.deviceView(d), nil },
+	}, err
 }
 
 func (c *call) showDevice() (int, any, error) {

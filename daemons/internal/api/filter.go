@@ -55,14 +55,6 @@ func parseFilters(args arguments) (filters, error) {
 	return out, nil
 }
 
-// capLimit caps the limit of a list at MaxLimit.
-func (c *call) capLimit(o store.Order) store.Order {
-	if c.MaxLimit > 0 && (o.Limit == nil || *o.Limit > c.MaxLimit) {
-		o.Limit = &c.MaxLimit
-	}
-	return o
-}
-
 // order returns the sort order and limit. A filtered list defaults to newest first.
 func (f filters) order() (store.Order, error) {
 	o := store.Order{Newest: f != nil}

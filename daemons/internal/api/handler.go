@@ -13,6 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/api/admission"
 	"github.com/go-cyborg/cyborg/daemons/internal/api/policy"
 	"github.com/go-cyborg/cyborg/daemons/internal/api/policyfile"
 	"github.com/go-cyborg/cyborg/rpc"
@@ -43,7 +44,11 @@ type Config struct {
 	// Highest is the highest microversion served; zero means
 	// [arq.MicroversionMax].
 	Highest arq.Microversion
-	// MaxLimit is the highest number of devices or deployables in one list; 0 sets no
+	// Budget bounds the requests in progress. Nil means a new budget of the default size.
+	Budget *admission.Budget
+	// MaxUnbound is the highest number of unbound ARQs that a project may create; 0 sets no limit.
+	MaxUnbound int
+	// MaxLimit is the highest number of devices or deployables in one response, which then links to the rest; 0 sets no
 	// limit.
 	MaxLimit int
 	// TrustProxyHeaders takes the scheme and host of links from the Forwarded or X-Forwarded headers. Set it only behind
@@ -73,6 +78,7 @@ type Handler struct {
 	Config
 	routes      map[string]resource
 	warnedUsers userSet // service users already logged for [ManagedUnseen]
+	unbound     unboundCounts
 }
 
 // New checks the configuration and builds the API. The error joins everything that
@@ -96,6 +102,9 @@ func New(c Config) (*Handler, error) {
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
+	if c.Budget == nil {
+		c.Budget = admission.NewBudget(admission.DefaultSize)
+	}
 	h := &Handler{Config: c}
 	h.routes = h.resources()
 	return h, nil
@@ -107,21 +116,27 @@ type call struct {
 	request *http.Request
 	caller  Caller
 	version arq.Microversion
-	path    []string // path segments after the collection name
+	path    []string          // path segments after the collection name
+	ticket  *admission.Ticket // nil for the version documents
+	aborted bool              // the response is incomplete
 }
 
 // ServeHTTP answers one request.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r, done := detach(escapeQuery(r))
 	defer done()
-	if h.Answered == nil {
-		h.serve(w, r)
-		return
-	}
 	start := time.Now()
 	note := &responseRecorder{ResponseWriter: w}
-	ctx := h.serve(note, r)
-	a := Answer{Status: note.status, Bytes: note.bytes, Took: time.Since(start)}
+	ctx, aborted := h.serve(note, r)
+	if h.Answered != nil {
+		h.reportAnswer(ctx, r, Answer{Status: note.status, Bytes: note.bytes, Took: time.Since(start)})
+	}
+	if aborted {
+		panic(http.ErrAbortHandler) // net/http closes the connection without the final chunk
+	}
+}
+
+func (h *Handler) reportAnswer(ctx context.Context, r *http.Request, a Answer) {
 	path := splitPath(r.URL.Path)
 	if len(path) > 0 && path[0] == "v2" {
 		path = path[1:]
@@ -152,26 +167,38 @@ func (n *responseRecorder) Write(b []byte) (int, error) {
 }
 
 // serve answers a request and returns the request's context. The context includes the caller's identity, if known.
-func (h *Handler) serve(w http.ResponseWriter, r *http.Request) context.Context {
+// aborted reports that the response is incomplete.
+//
+// Health checks and version documents are never refused. They are charged to their connection instead of a project.
+func (h *Handler) serve(w http.ResponseWriter, r *http.Request) (_ context.Context, aborted bool) {
 	h.CORS.setHeaders(w, r)
 	if r.Method == http.MethodOptions {
 		writeJSON(w, http.StatusOK, nil)
-		return r.Context()
+		return r.Context(), false
 	}
 	if isHealthPath(r.URL.Path) {
 		h.serveHealth(w, r)
-		return r.Context()
+		return r.Context(), false
 	}
 	id := "req-" + uuid.NewString()
 	w.Header()[headerRequestID] = []string{id}
 	path := splitPath(r.URL.Path)
+	if !isPublicPath(path) {
+		done := admission.Protect(r.Context())
+		defer done()
+	}
 	caller, ok := h.authenticate(w, r, path, id)
 	ctx := rpc.WithRequest(r.Context(), &caller.Context)
-	if ok {
-		c := &call{Handler: h, request: r.WithContext(ctx), caller: caller, path: path}
-		c.serve(w)
+	if !ok {
+		return ctx, false
 	}
-	return ctx
+	c := &call{Handler: h, request: r.WithContext(ctx), caller: caller, path: path}
+	if isPublicPath(path) {
+		c.serve(w)
+	} else {
+		c.serveWithinBudget(w)
+	}
+	return ctx, c.aborted
 }
 
 // authenticate identifies the caller. If ok is false, it has already sent an error response.
@@ -183,6 +210,8 @@ func (h *Handler) authenticate(w http.ResponseWriter, r *http.Request, path []st
 		switch {
 		case errors.Is(err, ErrUnauthorized):
 			writeUnauthorized(w, h.KeystoneURL)
+			return caller, false
+		case h.answerOverload(w, err):
 			return caller, false
 		case err != nil:
 			h.Log.DebugContext(r.Context(), "token validation failed", "error", err, "request_id", id) // the authenticator logs the outage once
@@ -231,35 +260,53 @@ func (c *call) serve(w http.ResponseWriter) {
 	default:
 		setVersionHeaders(w.Header(), c.Highest)
 		w.Header()[headerVersion] = []string{serviceType + " " + version.String()}
-		c.runAction(w, handle)
+		if err := c.runAction(w, handle); err != nil {
+			c.sendError(w, err)
+		}
 	}
 }
 
-// runAction runs the action and sends its response.
-func (c *call) runAction(w http.ResponseWriter, handle action) {
+// runAction runs the action and sends its response. If it returns an error, it has sent nothing.
+func (c *call) runAction(w http.ResponseWriter, handle action) error {
 	status, value, err := handle(c)
-	var body []byte
-	if err == nil && value != nil {
-		body, err = encode(value)
-	}
 	if err != nil {
-		f := asFault(err)
-		if f.status >= http.StatusInternalServerError {
-			level, text := slog.LevelError, "request failed"
-			if f.isClientError {
-				level, text = slog.LevelInfo, "request refused: client error"
-			}
-			c.Log.Log(c.request.Context(), level, text, "method", c.request.Method, "path", c.request.URL.EscapedPath(),
-				"status", f.status, "error", escapeForLog(loggedError(f, err).Error()))
-		}
-		writeFault(w, f)
-		return
+		return err
 	}
 	if status == http.StatusLocked {
 		writeMessage(w, status, "null")
-		return
+		return nil
+	}
+	if list, ok := value.(streamer); ok {
+		return c.sendList(w, list)
+	}
+	var body []byte
+	if value != nil {
+		if body, err = encode(value); err != nil {
+			return err
+		}
+	}
+	if c.ticket != nil {
+		c.ticket.Overdraw(int64(cap(body)))
 	}
 	writeJSON(w, status, body)
+	return nil
+}
+
+// sendError sends the response for an error, and logs the cause of a 5xx status.
+func (c *call) sendError(w http.ResponseWriter, err error) {
+	if c.answerOverload(w, err) {
+		return
+	}
+	f := asFault(err)
+	if f.status >= http.StatusInternalServerError {
+		level, text := slog.LevelError, "request failed"
+		if f.isClientError {
+			level, text = slog.LevelInfo, "request refused: client error"
+		}
+		c.Log.Log(c.request.Context(), level, text, "method", c.request.Method, "path", c.request.URL.EscapedPath(),
+			"status", f.status, "error", escapeForLog(loggedError(f, err).Error()))
+	}
+	writeFault(w, f)
 }
 
 // loggedError returns the error to log for a fault.

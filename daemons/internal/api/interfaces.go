@@ -22,7 +22,7 @@ type Store interface {
 
 // Profiles reads device profiles.
 type Profiles interface {
-	Profiles(ctx context.Context) ([]store.Profile, error)
+	ProfilePage(ctx context.Context, p store.Page) ([]store.Profile, error)
 	ProfileByUUID(ctx context.Context, id string) (store.Profile, error)
 	ProfileByName(ctx context.Context, name string) (store.Profile, error)
 }
@@ -30,11 +30,14 @@ type Profiles interface {
 // Requests reads accelerator requests.
 type Requests interface {
 	Requests(ctx context.Context, f store.RequestFilter) ([]arq.Request, error)
+	RequestPage(ctx context.Context, project *string, p store.Page) ([]arq.Request, error)
+	CountUnbound(ctx context.Context, project string) (int, error)
 }
 
 // Devices reads devices and sets their status.
 type Devices interface {
-	Devices(ctx context.Context, f store.DeviceFilter) ([]cyborg.DeviceRow, error)
+	DeviceIDs(ctx context.Context, f store.DeviceFilter) ([]int64, error)
+	DevicesByID(ctx context.Context, ids []int64) ([]cyborg.DeviceRow, error)
 	DeviceByUUID(ctx context.Context, id string) (cyborg.DeviceRow, error)
 	// SetDeviceStatus sets a device's status and returns the deployables that the change unpublished.
 	SetDeviceStatus(ctx context.Context, id, status string) (withdrawn []reconcile.Claim, err error)
@@ -42,13 +45,14 @@ type Devices interface {
 
 // Deployables reads deployables.
 type Deployables interface {
-	Deployables(ctx context.Context, f store.DeployableFilter) ([]store.Deployable, error)
+	DeployableIDs(ctx context.Context, f store.DeployableFilter) ([]int64, error)
+	DeployablesByID(ctx context.Context, ids []int64) ([]store.Deployable, error)
 	DeployableByUUID(ctx context.Context, id string) (store.Deployable, error)
 }
 
 // Attributes reads and writes attributes of deployables.
 type Attributes interface {
-	Attributes(ctx context.Context, f store.AttributeFilter) ([]store.Attribute, error)
+	AttributePage(ctx context.Context, deployable *int64, p store.Page) ([]store.Attribute, error)
 	AttributeByUUID(ctx context.Context, id string) (store.Attribute, error)
 	CreateAttribute(ctx context.Context, a store.Attribute) (store.Attribute, error)
 	DeleteAttribute(ctx context.Context, id string) error

@@ -11,17 +11,22 @@ import (
 // byte for byte.
 func encode(v any) ([]byte, error) {
 	var compact bytes.Buffer
-	encoder := json.NewEncoder(&compact)
-	encoder.SetEscapeHTML(false)
-	if err := encoder.Encode(v); err != nil {
+	if err := newEncoder(&compact).Encode(v); err != nil {
 		return nil, err
 	}
-	return respace(bytes.TrimSuffix(compact.Bytes(), []byte("\n"))), nil
+	return appendRespaced(make([]byte, 0, compact.Len()+compact.Len()/8), compact.Bytes()), nil
 }
 
-// respace adds a space after commas and colons outside strings, and escapes non-ASCII characters.
-func respace(compact []byte) []byte {
-	out := make([]byte, 0, len(compact)+len(compact)/8)
+func newEncoder(compact *bytes.Buffer) *json.Encoder {
+	encoder := json.NewEncoder(compact)
+	encoder.SetEscapeHTML(false)
+	return encoder
+}
+
+// appendRespaced appends an encoder's output without its newline. It adds a space after commas and colons outside
+// strings, and escapes non-ASCII characters.
+func appendRespaced(out, compact []byte) []byte {
+	compact = bytes.TrimSuffix(compact, []byte("\n"))
 	inString := false
 	for i := 0; i < len(compact); {
 		c := compact[i]

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/api/admission"
 )
 
 // Size limits of requests and error messages.
@@ -19,11 +21,19 @@ const (
 	maxText    = 4 << 10 // bytes of an error message, which may echo the input
 )
 
-// readBody reads the request body. It reads nothing if Content-Length exceeds the limit.
+// readBody reads the request body and charges the budget for decoding it. It reads nothing if Content-Length exceeds the
+// limit or the budget.
 func (c *call) readBody() ([]byte, error) {
 	large := refuse(http.StatusRequestEntityTooLarge, "The request body is larger than %d bytes.", maxBody)
 	if c.request.ContentLength > maxBody {
 		return nil, large
+	}
+	length := c.request.ContentLength
+	if length < 0 { // chunked
+		length = maxBody
+	}
+	if err := c.ticket.Grow(2 * length); err != nil { // ReadAll copies the content
+		return nil, err
 	}
 	content, err := io.ReadAll(http.MaxBytesReader(nil, c.request.Body, maxBody))
 	if _, over := errors.AsType[*http.MaxBytesError](err); over {
@@ -32,7 +42,7 @@ func (c *call) readBody() ([]byte, error) {
 	if err != nil {
 		return nil, badRequest("The request body cannot be read: %v", err)
 	}
-	return content, nil
+	return content, c.ticket.Grow(admission.JSONCost(content))
 }
 
 // checkJSON rejects invalid or too deeply nested JSON.

@@ -17,6 +17,8 @@ const (
 	// ManagedUnseen: a service read an attach handle with managed = false at a microversion that hides the flag. Nova
 	// then lets the hypervisor rebind the device's driver.
 	ManagedUnseen Event = "managed_unseen"
+	// ListAborted: a list ended early after its status 200 was sent, because the database or the client failed.
+	ListAborted Event = "list_aborted"
 )
 
 func (h *Handler) emitEvent(e Event) {

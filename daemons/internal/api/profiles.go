@@ -45,10 +45,6 @@ type profileDetail struct {
 	Links       []arq.Link  `json:"links"`
 }
 
-type profilesView struct {
-	Profiles []profileView `json:"device_profiles"`
-}
-
 func (c *call) profileView(p store.Profile) (profileView, error) {
 	if err := checkReadable(p); err != nil {
 		return profileView{}, err
@@ -65,18 +61,14 @@ func (c *call) listProfiles() (int, any, error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	rows, err := c.Store.Profiles(c.request.Context())
-	if err != nil {
-		return 0, nil, err
-	}
-	wanted, given := args.lookup("name")
-	if !given {
-		return http.StatusOK, profilesView{validViews(c, rows, c.profileView)}, nil
-	}
+	wanted, byName := args.lookup("name")
 	names := strings.Split(wanted, ",")
-	rows = slices.DeleteFunc(rows, func(p store.Profile) bool { return !slices.Contains(names, p.Name) })
-	list, err := views(rows, c.profileView) // a corrupt profile is an error when requested by name
-	return http.StatusOK, profilesView{list}, err
+	return http.StatusOK, listing[store.Profile, profileView]{
+		name: profileCollection, view: c.profileView,
+		pages:       &fullPager[store.Profile]{read: c.Store.ProfilePage, id: func(p store.Profile) int64 { return p.ID }},
+		keep:        func(p store.Profile) bool { return !byName || slices.Contains(names, p.Name) },
+		omitInvalid: !byName, // a corrupt profile is an error when requested by name
+	}, nil
 }
 
 // checkReadable returns a fault if the profile's stored groups are invalid.

@@ -1,9 +1,11 @@
 package api
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -40,7 +42,7 @@ func requestResource() resource {
 	}
 }
 
-// requestsView is the body of every list of ARQs.
+// requestsView is the body of a list of ARQs that is sent whole.
 type requestsView struct {
 	ARQs []arq.View `json:"arqs"`
 }
@@ -76,27 +78,37 @@ func (c *call) listRequests() (int, any, error) {
 	if state != "" && state != "resolved" {
 		return 0, nil, wrongType("Bad state: %s for ARQ: None. Expected state(s): ['resolved']", state)
 	}
+	if !one {
+		return http.StatusOK, c.requestListing(state != ""), nil
+	}
 	rows, err := c.Store.Requests(c.request.Context(), store.RequestFilter{Instance: instance, Project: c.caller.projectScope()})
 	if err != nil {
 		return 0, nil, err
 	}
-	if state != "" {
-		resolved := slices.DeleteFunc(slices.Clone(rows), func(r arq.Request) bool { return !isResolved(r.State) })
-		if instance != "" && len(resolved) < len(rows) {
-			return http.StatusLocked, nil, nil
-		}
-		rows = resolved
+	if state != "" && slices.ContainsFunc(rows, func(r arq.Request) bool { return !isResolved(r.State) }) {
+		return http.StatusLocked, nil, nil
 	}
 	c.watchManaged(rows)
-	if !one {
-		return http.StatusOK, requestsView{validViews(c, rows, c.requestView)}, nil
-	}
 	if err := c.checkHost(instance, rows); err != nil {
 		return 0, nil, err
 	}
 	// An invalid ARQ fails the listing. If the ARQ were omitted, Nova would boot the guest with devices missing.
 	view, err := c.requestsView(rows)
 	return http.StatusOK, view, err
+}
+
+// requestListing returns the list of all ARQs that the caller may see.
+func (c *call) requestListing(onlyResolved bool) streamer {
+	read := func(ctx context.Context, p store.Page) ([]arq.Request, error) {
+		rows, err := c.Store.RequestPage(ctx, c.caller.projectScope(), p)
+		c.watchManaged(rows)
+		return rows, err
+	}
+	return listing[arq.Request, arq.View]{
+		name: "arqs", view: c.requestView, omitInvalid: true,
+		pages: &fullPager[arq.Request]{read: read, id: func(r arq.Request) int64 { return r.ID }},
+		keep:  func(r arq.Request) bool { return !onlyResolved || isResolved(r.State) },
+	}
 }
 
 // isResolved reports whether the bind has finished, successfully or not.
@@ -127,13 +139,13 @@ func (c *call) findVisibleRequests(ids []string) ([]arq.Request, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := make([]arq.Request, len(ids))
-	for i, id := range ids {
+	out := make([]arq.Request, 0, len(rows))
+	for _, id := range ids {
 		at := slices.IndexFunc(rows, func(r arq.Request) bool { return strings.EqualFold(r.UUID, id) })
 		if at < 0 {
 			return nil, &arq.NotFoundError{Resource: "ExtArq", Msg: "with uuid=" + id}
 		}
-		out[i] = rows[at]
+		out = append(out, rows[at])
 	}
 	return out, nil
 }
@@ -155,7 +167,17 @@ func (c *call) createRequests() (int, any, error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	rows, err := c.createFor(p)
+	n, err := countRequests(p)
+	if err != nil {
+		return 0, nil, err
+	}
+	var rows []arq.Request
+	err = c.withinUnboundLimit(n, func() (err error) {
+		if err = c.ticket.Grow(int64(n) * int64(rowCost+4*len(c.baseURL()))); err == nil { // each row has a link
+			rows, err = c.createFor(p)
+		}
+		return err
+	})
 	if err != nil {
 		return 0, nil, err
 	}
@@ -170,6 +192,19 @@ func (c *call) profileNamed(name string) (store.Profile, error) {
 		err = checkReadable(p)
 	}
 	return p, renameMissing(err, "name", name)
+}
+
+// countRequests returns the number of requests that a profile asks for, capped to prevent overflow.
+func countRequests(p store.Profile) (int, error) {
+	total := 0
+	for _, group := range p.Groups {
+		n, err := group.Requests()
+		if err != nil {
+			return 0, err
+		}
+		total += min(n, math.MaxInt32-total)
+	}
+	return total, nil
 }
 
 // createFor creates a profile's requests with one conductor call each. As in the Python API, a failure does not undo

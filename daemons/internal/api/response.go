@@ -38,6 +38,9 @@ func writeFault(w http.ResponseWriter, f *fault) {
 	if err != nil {
 		inner = []byte(f.faultCode())
 	}
+	if f.status == http.StatusServiceUnavailable {
+		w.Header()["Retry-After"] = []string{retryAfter}
+	}
 	writeMessage(w, f.status, string(inner))
 }
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// action handles a request. It returns a status and a body to encode (nil for none), or an error.
+// action handles a request. It returns a status and a body (a value to encode, a [streamer] or nil), or an error.
 type action func(*call) (status int, body any, err error)
 
 // resource is a REST collection and its routes.

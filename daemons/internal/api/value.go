@@ -51,21 +51,6 @@ func scalarText(raw json.RawMessage) *string {
 	return &text
 }
 
-// validViews is like [views], but omits invalid rows so that one of them does not fail the whole list.
-func validViews[R, V any](c *call, rows []R, view func(R) (V, error)) []V {
-	out := make([]V, 0, len(rows))
-	for _, r := range rows {
-		v, err := view(r)
-		if err != nil {
-			c.Log.ErrorContext(c.request.Context(), "invalid row omitted from list", "error", escapeForLog(err.Error()))
-			c.emitEvent(RowLeftOut)
-			continue
-		}
-		out = append(out, v)
-	}
-	return out
-}
-
 // views converts rows to their REST form.
 func views[R, V any](rows []R, view func(R) (V, error)) ([]V, error) {
 	out := make([]V, len(rows))

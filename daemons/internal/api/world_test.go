@@ -28,7 +28,7 @@ const (
 )
 
 // seed writes the recorded inventory.
-func seed(t *testing.T, db *sql.DB) {
+func seed(t testing.TB, db *sql.DB) {
 	t.Helper()
 	const at = "2026-11-29 14:08:48.000000"
 	statements := []string{
@@ -65,7 +65,7 @@ type world struct {
 	db    *sql.DB
 }
 
-func newWorld(t *testing.T, c Config, p policy.Config) *world {
+func newWorld(t testing.TB, c Config, p policy.Config) *world {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "cyborg.sqlite")
 	s, err := store.Connect(t.Context(), store.Config{URL: "sqlite:///" + file, Unsynced: true})

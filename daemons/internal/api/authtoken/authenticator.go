@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
+	"github.com/go-cyborg/cyborg/daemons/internal/api/admission"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/keystone"
 	"github.com/go-cyborg/cyborg/rpc"
 )
@@ -17,6 +18,7 @@ type Authenticator struct {
 	options Options
 	session *keystone.Session
 	tokens  *tokenCache
+	queues  *queues
 }
 
 // New validates o.Keystone and returns an Authenticator. It does not contact Keystone, so an outage does not prevent
@@ -29,32 +31,33 @@ func New(o Options) (*Authenticator, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
+	if o.Budget == nil {
+		o.Budget = admission.NewBudget(admission.DefaultSize)
+	}
 	o.ServiceType = cmp.Or(o.ServiceType, accelerator)
 	if o.AnyServiceToken {
 		o.Log.Warn("[" + section + "] service_token_roles_required is false: " +
 			"any valid token is accepted as a service token; set it to true")
 	}
 	k := &validator{client: session.Service("identity"), options: o}
-	return &Authenticator{options: o, session: session, tokens: newTokenCache(k.validate, o.CacheTime)}, nil
+	return &Authenticator{options: o, session: session, tokens: newTokenCache(k.validate, o.CacheTime), queues: newQueues()}, nil
 }
 
 // Close closes idle connections.
 func (a *Authenticator) Close() { a.session.Close() }
 
 // Authenticate identifies the caller of a request. It returns [api.ErrUnauthorized] if a token is missing or invalid,
-// and a different error if Keystone is unavailable.
+// an *[admission.OverloadError] if too many tokens await validation, and a different error if Keystone is unavailable.
 func (a *Authenticator) Authenticate(r *http.Request) (api.Caller, error) {
 	byService := false
 	var serviceUser *rpc.RequestContext
 	if token := firstHeader(r, "X-Service-Token"); token != "" {
-		service, err := a.tokens.lookup(r.Context(), token, false)
+		service, err := a.lookupService(r, token)
 		if err != nil {
 			return api.Caller{}, err
 		}
 		serviceUser = &service.context
-		byService = slices.ContainsFunc(a.options.ServiceRoles, func(role string) bool {
-			return slices.Contains(service.context.Roles, role)
-		})
+		byService = a.hasServiceRole(service)
 		if !byService && !a.options.AnyServiceToken {
 			a.options.Log.WarnContext(r.Context(), "a service token has none of the roles in ["+section+"] "+
 				"service_token_roles; grant one of them to the calling service's user",
@@ -67,7 +70,7 @@ func (a *Authenticator) Authenticate(r *http.Request) (api.Caller, error) {
 		return api.Caller{}, api.ErrUnauthorized
 	}
 	// A service may use an expired user token, because the service's work can outlast the token.
-	user, err := a.tokens.lookup(r.Context(), token, byService)
+	user, err := a.lookupUser(r, token, byService)
 	if err != nil {
 		return api.Caller{}, err
 	}
@@ -77,6 +80,10 @@ func (a *Authenticator) Authenticate(r *http.Request) (api.Caller, error) {
 	caller := api.Caller{Context: user.context, Service: byService, ServiceUser: serviceUser}
 	caller.Context.AuthToken = token
 	return caller, nil
+}
+
+func (a *Authenticator) hasServiceRole(token *tokenInfo) bool {
+	return slices.ContainsFunc(a.options.ServiceRoles, func(role string) bool { return slices.Contains(token.context.Roles, role) })
 }
 
 // firstHeader returns the value of the first of the named headers that is present. Repeated values are joined with

@@ -4,8 +4,10 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/api/admission"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/keystone"
+	"github.com/go-cyborg/cyborg/internal/backoff"
 )
 
 // section is the configuration section that this package reads.
@@ -13,6 +15,9 @@ const section = "keystone_authtoken"
 
 // accelerator is the type of this service in Keystone's catalog.
 const accelerator = "accelerator"
+
+// maxLoginPause is the longest delay after a failed login of this service.
+const maxLoginPause = 15 * time.Second
 
 // Options configures token validation.
 type Options struct {
@@ -31,14 +36,18 @@ type Options struct {
 	Retries int
 	// NoCatalog leaves the image service out of the callers' contexts.
 	NoCatalog bool
+	// Budget is charged for requests that wait for Keystone. Nil means a separate budget of the default size.
+	Budget *admission.Budget
 	// Log receives warnings and outage messages. If nil, they are discarded.
 	Log *slog.Logger
 }
 
 // OptionsOf reads [keystone_authtoken].
 func OptionsOf(cfg *config.Config) Options {
+	login := keystone.OptionsOf(cfg, section)
+	login.LoginBackoff = backoff.Policy{Initial: firstPause, Max: maxLoginPause, Jitter: 0.2}
 	return Options{
-		Keystone: keystone.OptionsOf(cfg, section), ServiceType: cfg.String(section, "service_type"),
+		Keystone: login, ServiceType: cfg.String(section, "service_type"),
 		ServiceRoles:    cfg.List(section, "service_token_roles"),
 		AnyServiceToken: !cfg.Bool(section, "service_token_roles_required"),
 		CacheTime:       cfg.Seconds(section, "token_cache_time"), Retries: int(cfg.Int(section, "http_request_max_retries")),

@@ -10,8 +10,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
+	"github.com/go-cyborg/cyborg/internal/backoff"
 )
 
 // TestConcurrentCallersShareValidation checks that one validation serves all callers, even if the first one cancels.
@@ -104,6 +106,12 @@ func TestOutage(t *testing.T) {
 				t.Errorf("the log says\n%s, want one line with %s", text, tt.why)
 			}
 			c.set(func() { tt.end(c) })
+			for range 600 { // outlast the delay after a failed login
+				if _, err := call(a, "GET", "/v2/devices", "X-Auth-Token", "bob"); err == nil {
+					break
+				}
+				_ = backoff.Sleep(t.Context(), 50*time.Millisecond)
+			}
 			see("bob", true)
 			see("alice", true)
 			if after := log.take(); strings.Count(after, "\n") != 1 || !strings.Contains(after, "recovered") || strings.Contains(text+after, "bob") {

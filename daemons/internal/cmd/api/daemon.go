@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
+	"github.com/go-cyborg/cyborg/daemons/internal/api/admission"
 	"github.com/go-cyborg/cyborg/daemons/internal/api/authtoken"
 	"github.com/go-cyborg/cyborg/daemons/internal/api/paste"
 	"github.com/go-cyborg/cyborg/daemons/internal/api/policyfile"
@@ -79,7 +80,7 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 		return nil, err
 	}
 	logAPIWarnings(p.Config, settings.PolicyFiles, log)
-	if settings.Authenticator, err = newAuthenticator(p); err != nil {
+	if settings.Authenticator, err = newAuthenticator(p, settings.Budget); err != nil {
 		return nil, err
 	}
 	place, err := newPlacement(p.Config)
@@ -95,7 +96,7 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 			err = errors.Join(err, db.Close())
 		}
 	}()
-	listener, err := listen(p.Config) // listen only after the database is up, so that clients fail over instead of hanging
+	listener, err := listen(p.Config, settings.Budget) // listen only after the database is up, so that clients fail over instead of hanging
 	if err != nil {
 		return nil, err
 	}
@@ -160,12 +161,12 @@ func newRPCClients(p *service.Process) (r rpcClients, err error) {
 	return r, err
 }
 
-func newAuthenticator(p *service.Process) (api.Authenticator, error) {
+func newAuthenticator(p *service.Process, budget *admission.Budget) (api.Authenticator, error) {
 	if !needsTokens(p.Config) {
 		return api.NoAuth(), nil
 	}
 	o := authtoken.OptionsOf(p.Config)
-	o.Log = p.Logger.Named("cyborg.api.identity")
+	o.Budget, o.Log = budget, p.Logger.Named("cyborg.api.identity")
 	return authtoken.New(o)
 }
 

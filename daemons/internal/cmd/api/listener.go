@@ -10,10 +10,10 @@ import (
 	"net/http"
 	"os"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
+	"github.com/go-cyborg/cyborg/daemons/internal/api/admission"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
@@ -36,7 +36,7 @@ func listenAddress(cfg *config.Config) string {
 }
 
 // listen opens the listener, with the configured connection limit and TLS.
-func listen(cfg *config.Config) (net.Listener, error) {
+func listen(cfg *config.Config, budget *admission.Budget) (net.Listener, error) {
 	secure, err := tlsConfig(cfg)
 	if err != nil {
 		return nil, err
@@ -50,13 +50,7 @@ func listen(cfg *config.Config) (net.Listener, error) {
 			return nil, errors.Join(err, l.Close())
 		}
 	}
-	if most := cfg.Int("api", "max_connections"); most > 0 {
-		l = &limitedListener{Listener: l, slots: make(chan struct{}, most)}
-	}
-	if secure != nil {
-		l = tls.NewListener(l, secure)
-	}
-	return l, nil
+	return &admission.Listener{Listener: l, Budget: budget, MaxConnections: int(cfg.Int("api", "max_connections")), TLS: secure}, nil
 }
 
 // checkListener validates the listener options. It does not check whether the address is in use.
@@ -96,59 +90,44 @@ func tlsConfig(cfg *config.Config) (*tls.Config, error) {
 	return out, nil
 }
 
-// limitedListener immediately closes connections beyond a limit, so that clients try another server instead of waiting.
-type limitedListener struct {
-	net.Listener
-	slots chan struct{} // one element per open connection
-}
-
-// Accept implements [net.Listener].
-func (l *limitedListener) Accept() (net.Conn, error) {
-	for {
-		c, err := l.Listener.Accept()
-		if err != nil {
-			return nil, err
-		}
-		select {
-		case l.slots <- struct{}{}:
-			return &countedConn{Conn: c, release: sync.OnceFunc(func() { <-l.slots })}, nil
-		default:
-			_ = c.Close()
-		}
-	}
-}
-
-type countedConn struct {
-	net.Conn
-	release func()
-}
-
-// Close implements [net.Conn].
-func (c *countedConn) Close() error {
-	defer c.release()
-	return c.Conn.Close()
-}
-
 // newServerPart returns the part that serves the API. At shutdown it waits for requests in progress.
 func newServerPart(cfg *config.Config, l net.Listener, handler http.Handler, log *slog.Logger) service.Part {
 	log.Info("serving the REST API", "address", l.Addr().String(), "tls", cfg.Bool("api", "enable_ssl_api"))
 	return service.Server("api", l, &http.Server{
 		Handler: withResponseTimeout(handler), MaxHeaderBytes: maxHeader, ReadHeaderTimeout: headerTimeout, ReadTimeout: requestTimeout, IdleTimeout: idleTimeout,
+		ConnContext: admission.ConnContext, ConnState: admission.ConnState,
 	}, log)
 }
 
-// withResponseTimeout limits the time a client may take to read the response. The timer starts when the handler begins
-// to write the response, because programming a device can take a long time.
+// withResponseTimeout limits the time a client may take to read the response. Only time spent in writes counts,
+// because programming a device or reading a long list from the database can take longer.
 func withResponseTimeout(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		next.ServeHTTP(&deadlineWriter{ResponseWriter: w}, r)
+		next.ServeHTTP(&deadlineWriter{ResponseWriter: w, remaining: responseTimeout}, r)
 	})
 }
 
-type deadlineWriter struct{ http.ResponseWriter }
+type deadlineWriter struct {
+	http.ResponseWriter
+	remaining time.Duration
+}
 
 // WriteHeader implements [http.ResponseWriter].
-func (b *deadlineWriter) WriteHeader(status int) {
-	_ = http.NewResponseController(b.ResponseWriter).SetWriteDeadline(time.Now().Add(responseTimeout)) // test recorders do not support deadlines
-	b.ResponseWriter.WriteHeader(status)
+func (w *deadlineWriter) WriteHeader(status int) {
+	w.setDeadline()
+	w.ResponseWriter.WriteHeader(status)
+}
+
+// Write implements [http.ResponseWriter].
+func (w *deadlineWriter) Write(p []byte) (int, error) {
+	deadline := w.setDeadline()
+	n, err := w.ResponseWriter.Write(p)
+	w.remaining = time.Until(deadline)
+	return n, err
+}
+
+func (w *deadlineWriter) setDeadline() time.Time {
+	deadline := time.Now().Add(w.remaining)
+	_ = http.NewResponseController(w.ResponseWriter).SetWriteDeadline(deadline) // test recorders do not support deadlines
+	return deadline
 }

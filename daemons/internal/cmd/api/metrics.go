@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
+	"github.com/go-cyborg/cyborg/daemons/internal/api/admission"
 )
 
 // metrics holds the API's Prometheus metrics.
@@ -23,6 +24,24 @@ type metrics struct {
 func Observe(settings *api.Config, registry prometheus.Registerer, access *slog.Logger) {
 	m := newMetrics(registry)
 	settings.Answered, settings.Happened = m.newAccessLogger(access), m.countEvent
+	if settings.Budget != nil {
+		registerBudgetMetrics(registry, settings.Budget)
+	}
+}
+
+func registerBudgetMetrics(registry prometheus.Registerer, budget *admission.Budget) {
+	for _, reason := range admission.Reasons() {
+		registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "cyborg_api_refusals_total", Help: "Requests refused and connections closed because of a limit.",
+			ConstLabels: prometheus.Labels{"reason": string(reason)},
+		}, func() float64 { return float64(budget.Refusals(reason)) }))
+	}
+	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "cyborg_api_budget_bytes", Help: "Size of the budget for requests and connections.",
+	}, func() float64 { return float64(budget.Size()) }))
+	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "cyborg_api_budget_used_bytes", Help: "Part of the budget that requests and connections hold.",
+	}, func() float64 { return float64(budget.Used()) }))
 }
 
 func newMetrics(registry prometheus.Registerer) *metrics {
@@ -34,10 +53,10 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 			Name: "cyborg_api_request_seconds", Help: "Duration of REST API requests.", Buckets: prometheus.DefBuckets,
 		}, []string{"method", "resource"}),
 		events: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "cyborg_api_events_total", Help: "Problems that are not visible in API responses: row_left_out, managed_unseen.",
+			Name: "cyborg_api_events_total", Help: "Problems that are not visible in API responses: row_left_out, managed_unseen, list_aborted.",
 		}, []string{"event"}),
 	}
-	for _, e := range []api.Event{api.RowLeftOut, api.ManagedUnseen} {
+	for _, e := range []api.Event{api.RowLeftOut, api.ManagedUnseen, api.ListAborted} {
 		m.events.WithLabelValues(string(e)) // export zero, so that alerts see the first increase
 	}
 	registry.MustRegister(m.requests, m.seconds, m.events)

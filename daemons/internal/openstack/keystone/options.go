@@ -12,6 +12,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
+	"github.com/go-cyborg/cyborg/internal/backoff"
 )
 
 // Options are the keystoneauth options of one section.
@@ -37,6 +38,9 @@ type Options struct {
 	credentials string                              // section that auth_type and Auth came from; empty means Section
 	override    string                              // section that EndpointOverride came from; empty means Section
 	place       func(section, option string) string // formats an option's source position; may be nil
+
+	// LoginBackoff sets the delays after failed logins. The zero value suits callers that pace their own retries.
+	LoginBackoff backoff.Policy
 }
 
 // authTokenSection is keystonemiddleware's section, in which some options have different names.

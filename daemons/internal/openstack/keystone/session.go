@@ -21,8 +21,16 @@ type Session struct {
 	bare        *http.Client // does not add the token
 	serviceHTTP *http.Client // like bare, with the TLS options of the service
 
-	mu    sync.Mutex
-	login *login // nil: not logged in
+	mu      sync.Mutex
+	login   *login // nil: not logged in
+	failure loginFailure
+}
+
+// loginFailure describes the failed logins since the last successful one.
+type loginFailure struct {
+	err     error // from the last attempt
+	count   int
+	retryAt time.Time
 }
 
 // New validates o and returns a session without contacting Keystone.
@@ -60,18 +68,24 @@ func (s *Session) Service(kind string) *gophercloud.ServiceClient {
 	}
 }
 
-// ensureLogin returns a valid login, authenticating if necessary. Concurrent callers wait for it to finish.
+// ensureLogin returns a valid login, authenticating if necessary. Concurrent callers wait for it to finish. During
+// the delay after a failed login, it returns the error of that login.
 func (s *Session) ensureLogin(ctx context.Context) (*login, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if l := s.login; l != nil && (l.expires.IsZero() || time.Until(l.expires) > renewalMargin) {
 		return l, nil
 	}
-	l, err := s.logIn(ctx)
-	if err == nil {
-		s.login = l
+	if time.Now().Before(s.failure.retryAt) {
+		return nil, s.failure.err
 	}
-	return l, err
+	l, err := s.logIn(ctx)
+	if err != nil {
+		s.failure = loginFailure{err, s.failure.count + 1, time.Now().Add(s.options.LoginBackoff.Delay(s.failure.count))}
+		return nil, err
+	}
+	s.login, s.failure = l, loginFailure{}
+	return l, nil
 }
 
 func (s *Session) invalidateLogin(l *login) {

@@ -1,0 +1,115 @@
+package admission
+
+import (
+	"bufio"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+)
+
+// pipeListener is an in-memory listener, which lets synctest wait until the server has read everything.
+type pipeListener chan net.Conn
+
+func (l pipeListener) Close() error   { close(l); return nil }
+func (l pipeListener) Addr() net.Addr { return &net.UnixAddr{} }
+
+func (l pipeListener) Accept() (net.Conn, error) {
+	if c, ok := <-l; ok {
+		return c, nil
+	}
+	return nil, net.ErrClosed
+}
+
+func (l pipeListener) send(text string) net.Conn {
+	client, server := net.Pipe()
+	l <- server
+	io.WriteString(client, text)
+	synctest.Wait()
+	return client
+}
+
+// startServer starts a server that reads only the bodies of POST requests.
+func startServer(t *testing.T, b *Budget, maxConnections int) pipeListener {
+	pipes := make(pipeListener)
+	server := &http.Server{ConnContext: ConnContext, ConnState: ConnState, Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		defer Protect(r.Context())()
+		if r.Method == http.MethodPost {
+			io.Copy(io.Discard, r.Body)
+		}
+	})}
+	go server.Serve(&Listener{Listener: pipes, Budget: b, MaxConnections: maxConnections})
+	t.Cleanup(func() {
+		server.Close()
+		synctest.Wait()
+		if b.Used() != 0 {
+			t.Errorf("%d bytes remain charged", b.Used())
+		}
+	})
+	return pipes
+}
+
+const (
+	unfinishedGet  = "GET / HTTP/1.1\r\nHost: a\r\n"
+	unfinishedPost = "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n"
+)
+
+// isServed sends the last two bytes of a request and reports whether a response arrives.
+func isServed(c net.Conn) bool {
+	io.WriteString(c, "\r\n")
+	_, err := http.ReadResponse(bufio.NewReader(c), nil)
+	return err == nil
+}
+
+func TestOldestStalledConnectionsAreClosed(t *testing.T) {
+	large := unfinishedGet + "Cookie: " + strings.Repeat("c", 10000) + "\r\n"
+	for reason, text := range map[Reason]string{UnfinishedHeaders: large, IdleConnection: large + "Content-Length: 2\r\n\r\n"} {
+		synctest.Test(t, func(t *testing.T) {
+			b := NewBudget(1 << 20)
+			pipes := startServer(t, b, 0)
+			admitted, small := pipes.send(unfinishedPost), pipes.send(unfinishedGet)
+			var stalled []net.Conn
+			for range 10 {
+				stalled = append(stalled, pipes.send(text))
+			}
+			if b.Used() > b.Size() || b.Refusals(reason) != 7 {
+				t.Errorf("%s: %d bytes used, %d connections closed", reason, b.Used(), b.Refusals(reason))
+			}
+			for i, c := range append(stalled, admitted, small) {
+				if got := isServed(c); got != (i >= 7) {
+					t.Errorf("%s: connection %d served: %t", reason, i, got)
+				}
+			}
+		})
+	}
+}
+
+func TestNewConnectionReplacesUnfinishedHeadersAtLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewBudget(DefaultSize)
+		pipes := startServer(t, b, 2)
+		conns := []net.Conn{pipes.send(unfinishedPost), pipes.send(unfinishedGet), pipes.send(unfinishedPost), pipes.send(unfinishedPost)}
+		for i, want := range []bool{true, false, true, false} {
+			if isServed(conns[i]) != want {
+				t.Errorf("connection %d: want served = %t", i, want)
+			}
+		}
+		if n := b.Refusals(ConnectionLimit); n != 1 {
+			t.Errorf("%d refusals", n)
+		}
+	})
+}
+
+func TestReusedConnectionDoesNotAccumulateCost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startServer(t, NewBudget(2*connectionCost), 0).send(unfinishedGet)
+		for i := range 200 {
+			if !isServed(c) {
+				t.Fatalf("request %d failed", i)
+			}
+			io.WriteString(c, unfinishedGet)
+		}
+	})
+}

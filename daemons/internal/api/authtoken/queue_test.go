@@ -1,0 +1,64 @@
+package authtoken
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/api"
+	"github.com/go-cyborg/cyborg/daemons/internal/api/admission"
+	"github.com/go-cyborg/cyborg/rpc"
+)
+
+func TestUnknownTokensAreBoundedAndDoNotDelayNova(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var validating, refused atomic.Int64
+		budget := admission.NewBudget(16 << 20)
+		a := &Authenticator{options: Options{Budget: budget, ServiceRoles: []string{"service"}}, queues: newQueues()}
+		a.tokens = newTokenCache(func(_ context.Context, token string, _ bool) (*tokenInfo, error) {
+			if strings.HasPrefix(token, "unknown") {
+				validating.Add(1)
+				time.Sleep(2 * maxQueueTime)
+				return nil, api.ErrUnauthorized
+			}
+			return &tokenInfo{expires: time.Now().Add(time.Hour), context: rpc.RequestContext{Roles: []string{token}}}, nil
+		}, time.Minute)
+		authenticate := func(user, service string) error {
+			r := httptest.NewRequest(http.MethodGet, "/v2/devices", nil)
+			r.Header = http.Header{"X-Auth-Token": {user}, "X-Service-Token": {service}}
+			_, err := a.Authenticate(r)
+			if _, ok := errors.AsType[*admission.OverloadError](err); ok {
+				refused.Add(1)
+			}
+			return err
+		}
+		authenticate("alice", "service")
+		time.Sleep(2 * time.Minute) // the service token leaves the cache
+		authenticate("cached", "")
+		var callers sync.WaitGroup
+		for i := range 200 {
+			callers.Go(func() { authenticate(fmt.Sprint("unknown user ", i), "") })
+			callers.Go(func() { authenticate("alice", fmt.Sprint("unknown service ", i)) })
+		}
+		synctest.Wait()
+		start := time.Now()
+		if err := errors.Join(authenticate("bob", "service"), authenticate("cached", "")); err != nil || time.Since(start) > 0 {
+			t.Errorf("error %v after %v", err, time.Since(start))
+		}
+		if refused.Load() == 0 {
+			t.Error("the budget does not bound the waiting requests")
+		}
+		callers.Wait()
+		if validating.Load() != 20 || refused.Load() != 380 || budget.Used() != 0 {
+			t.Errorf("%d validations, %d refusals, %d bytes remain charged", validating.Load(), refused.Load(), budget.Used())
+		}
+	})
+}

@@ -1,0 +1,166 @@
+//go:build integration && linux
+
+package overload
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/go-cyborg/cyborg/internal/backoff"
+)
+
+const (
+	maxMiB   = 300
+	listRows = 100_000
+	arqs     = "/v2/accelerator_requests"
+	headers  = " HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\n"
+	asBusy   = headers + "X-Auth-Token: " + busyToken + "\r\n"
+)
+
+func TestMemoryUnderOverloadIntegration(t *testing.T) {
+	installed := install(t)
+	var shortLines strings.Builder
+	for i := 0; shortLines.Len() < 60000; i++ {
+		shortLines.WriteString(strconv.FormatInt(int64(i), 36) + ":\r\n")
+	}
+	cookie := "Cookie: " + strings.Repeat("c", 60000) + "\r\n"
+	denseJSON := fmt.Sprintf("%1000000s", `{"a": [`+strings.Repeat(`{"":0},`, 140000)+`{}]}`)
+	for _, load := range []struct {
+		name string
+		run  func(*testing.T, *process)
+	}{
+		{"16 lists", listConcurrently},
+		{"1200 unfinished uploads", flood(1200, "project_share", "POST "+arqs+asBusy+"Content-Length: 1000000\r\n\r\n"+strings.Repeat(" ", 999000))},
+		{"5000 large headers", flood(5000, "unfinished_headers", "GET /v2"+headers+cookie)},
+		{"500 headers of short lines", flood(500, "unfinished_headers", "GET /v2"+headers+shortLines.String())},
+		{"500 unfinished uploads without a token", flood(500, "", "POST "+arqs+headers+shortLines.String()+"Content-Length: 9\r\n\r\n")},
+		{"32 dense bodies", flood(32, "", "PATCH "+arqs+asBusy+"Content-Length: 1000000\r\n\r\n"+denseJSON)},
+		{"slow readers", retryRefusedList},
+	} {
+		t.Run(load.name, func(t *testing.T) {
+			p := start(t, installed)
+			load.run(t, p)
+			waitUntil(t, "the budget is released", func() bool { return p.metric(t, "cyborg_api_budget_used_bytes") == 0 })
+			peak := p.peakMiB(t)
+			fmt.Printf("api memory: %s: %.0f MiB\n", load.name, peak)
+			if peak > maxMiB {
+				t.Errorf("the peak exceeds %d MiB", maxMiB)
+			}
+		})
+	}
+}
+
+// checkOthersServed checks the requests that must succeed at the first attempt while one project overloads the API.
+func checkOthersServed(t *testing.T, p *process) {
+	ctx := t.Context()
+	got := [...]int{
+		p.status(ctx, http.MethodGet, "/healthcheck"), p.status(ctx, http.MethodGet, arqs, otherToken),
+		p.status(ctx, http.MethodDelete, arqs+"?instance=11111111-0000-4000-8000-000000000000", busyToken, serviceToken),
+	}
+	if got != [...]int{200, 200, 204} {
+		t.Errorf("the health check, another project and Nova got %v", got)
+	}
+}
+
+// flood returns a load that sends text on n connections and holds them open. If reason is not empty, the API must count
+// refusals for it.
+func flood(n int, reason, text string) func(*testing.T, *process) {
+	return func(t *testing.T, p *process) {
+		var writers errgroup.Group
+		writers.SetLimit(200)
+		data := []byte(text)
+		for i := range n {
+			c, err := net.Dial("tcp", p.address)
+			check(t, err)
+			defer c.Close()
+			writers.Go(func() error { _, err := c.Write(data); return err })
+			if i == n/2 {
+				checkOthersServed(t, p)
+			}
+		}
+		writers.Wait() // writes to refused connections fail
+		if reason != "" {
+			waitUntil(t, "refusals are counted", func() bool { return p.metric(t, `cyborg_api_refusals_total{reason="`+reason+`"}`) > 0 })
+		}
+		checkOthersServed(t, p)
+	}
+}
+
+func listConcurrently(t *testing.T, p *process) {
+	var readers sync.WaitGroup
+	defer readers.Wait()
+	var responses []*http.Response
+	for range 16 {
+		responses = append(responses, beginList(t, p))
+	}
+	for _, response := range responses {
+		readers.Go(func() { checkCompleteList(t, response) })
+	}
+	checkOthersServed(t, p)
+}
+
+// retryRefusedList fills the busy project's share with lists that are never read.
+func retryRefusedList(t *testing.T, p *process) {
+	var stalled []*http.Response
+	for refused := false; !refused; {
+		if len(stalled) == 200 {
+			t.Fatal("no list was refused")
+		}
+		response, err := p.send(t.Context(), http.MethodGet, arqs, busyToken)
+		check(t, err)
+		stalled = append(stalled, response)
+		refused = response.StatusCode == http.StatusServiceUnavailable && response.Header.Get("Retry-After") != ""
+	}
+	checkOthersServed(t, p)
+	for _, response := range stalled {
+		response.Body.Close()
+	}
+	checkCompleteList(t, beginList(t, p))
+}
+
+// beginList requests the busy project's ARQs, and retries as Retry-After says.
+func beginList(t *testing.T, p *process) (response *http.Response) {
+	waitUntil(t, "the list is admitted", func() bool {
+		var err error
+		response, err = p.send(t.Context(), http.MethodGet, arqs, busyToken)
+		check(t, err)
+		if response.StatusCode != http.StatusServiceUnavailable {
+			return true
+		}
+		response.Body.Close()
+		delay, err := time.ParseDuration(response.Header.Get("Retry-After") + "s")
+		check(t, errors.Join(err, backoff.Sleep(t.Context(), delay)))
+		return false
+	})
+	return response
+}
+
+// checkCompleteList counts the rows of a response. Decoding the JSON would cost more than serving it.
+func checkCompleteList(t *testing.T, response *http.Response) {
+	defer response.Body.Close()
+	for body, rows := bufio.NewReaderSize(response.Body, 64<<10), 0; ; {
+		text, err := body.ReadSlice('{')
+		if bytes.HasPrefix(text, []byte(`"uuid"`)) {
+			rows++
+		}
+		if err == nil {
+			continue
+		}
+		if !errors.Is(err, io.EOF) || rows != listRows || !bytes.HasSuffix(text, []byte("}]}")) {
+			t.Errorf("status %d: the list ended after %d rows with %q: %v", response.StatusCode, rows, text, err)
+		}
+		return
+	}
+}
