@@ -9,9 +9,11 @@ APIDIFF := $(BIN)/apidiff-$(APIDIFF_VERSION)
 # The packages that must build on other systems: all outside daemons/ and bench/, and those that driver authors import.
 # The example gpu-cleanup-agent is a complete daemon, so it is left out like the others.
 LIBRARIES = $(shell $(GO) list ./... | grep -vE '/(daemons|bench|gpu-cleanup-agent)(/|$$)') ./daemons/agent ./daemons/agent/nvmedriver ./daemons/agent/pcidriver
+# A separate module, which ./... does not include.
+DRA_DRIVER := examples/dra-driver
 
 .DEFAULT_GOAL := help
-.PHONY: help demo sample test seeded release-check reproducible build check format vet cross lint compat consumers baseline race vectors fuzz bench integration mysql interop vm clean
+.PHONY: help demo sample test seeded release-check reproducible build check format vet cross lint compat consumers baseline race vectors fuzz bench integration mysql interop vm kubernetes clean
 
 help: ## List the targets.
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -39,6 +41,7 @@ format: ## Fail when gofmt would change a file.
 
 vet: ## go vet for this system.
 	$(GO) vet ./...
+	$(GO) -C $(DRA_DRIVER) vet ./...
 
 cross: ## go vet of libraries and examples for Windows and macOS.
 	GOOS=windows $(GO) vet $(LIBRARIES)
@@ -46,6 +49,7 @@ cross: ## go vet of libraries and examples for Windows and macOS.
 
 lint: $(LINT) ## Run golangci-lint.
 	$(LINT) run ./...
+	cd $(DRA_DRIVER) && $(LINT) run ./...
 
 $(LINT):
 	@mkdir -p $(BIN)
@@ -89,11 +93,15 @@ mysql: ## Run the store suite on MySQL 8.4 (micromamba).
 interop: ## Tests against the real Python services (debootstrap, root).
 	@.ci/interop
 
-vm: ## Test managed mode and NVMe cleanup on real Linux kernels in QEMU. RUN=regexp selects tests.
+vm: ## Test VFIO binding, managed mode and NVMe cleanup on real Linux kernels in QEMU. RUN=regexp selects tests.
 	@.ci/vm
 
+kubernetes: ## Test the example DRA driver against a real Kubernetes control plane (micromamba).
+	@prefix=$$(.ci/conda-prefix kubernetes kubernetes-server kubernetes-client etcd) && \
+	CYBORG_KUBERNETES_BIN=$$prefix/bin $(GO) -C $(DRA_DRIVER) test -count=1 -vet=off -v .
+
 release-check: ## Run everything at full length, vet for arm64 and check that builds are reproducible.
-	SHORT= INTEROP=required $(MAKE) check consumers integration mysql interop vm reproducible
+	SHORT= INTEROP=required $(MAKE) check consumers integration mysql interop vm kubernetes reproducible
 	$(GO) test -count=1 -timeout 60m -run 'TestInvariants$$' ./daemons/internal/test/nvmecleanup -args -runs 1000
 	GOARCH=arm64 $(GO) vet ./...
 

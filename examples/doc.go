@@ -14,4 +14,6 @@
 //
 // Run one with go run ./examples/NAME. Where present, output.txt holds the expected output. make consumers builds and
 // runs them from an external module.
+//
+// The directory dra-driver holds a Kubernetes driver in a module of its own; see docs/library/kubernetes.md.
 package examples

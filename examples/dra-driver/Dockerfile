@@ -1,0 +1,3 @@
+FROM scratch
+COPY dra-driver /dra-driver
+ENTRYPOINT ["/dra-driver"]
