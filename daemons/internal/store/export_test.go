@@ -21,3 +21,13 @@ func ExtensionTableNames() []string {
 	}
 	return names
 }
+
+// ExtensionTablesAfter lists the extension tables that were added after a version.
+func ExtensionTablesAfter(version int32) (names []string) {
+	for _, table := range extensionTables() {
+		if table.since > version {
+			names = append(names, table.name)
+		}
+	}
+	return names
+}

@@ -28,6 +28,7 @@ func (t Tool) Main(ctx context.Context, v service.Invocation) int {
 			t.arqRestoreCommand(),
 			t.arqPurgeCommand(),
 		}},
+		t.auditCommand(),
 		t.auditLogCommand(),
 		t.capacityCommand(),
 		{Use: "device", Short: "Inspect devices", Commands: []cli.Command{
@@ -59,6 +60,7 @@ func (t Tool) Main(ctx context.Context, v service.Invocation) int {
 		}},
 		{Use: "provider", Short: "Manage resource providers in Placement", Commands: []cli.Command{
 			t.providerPruneCommand(),
+			t.providerSyncCommand(),
 		}},
 	}})
 }

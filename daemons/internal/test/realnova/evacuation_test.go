@@ -143,6 +143,10 @@ func testFailedEvacuations(c cloud) {
 		run := func(c cloud, restartDuring bool) {
 			s := c.create(alice, "mixed", c.cn1)
 			c.failEvacuation(s, failure, restartDuring)
+			if !failure.keepsARQs {
+				c.resetState(s)
+				c.expectFinding("cyborg-manage arq restore " + s.id)
+			}
 			c.restore(s)
 			c.verify()
 		}

@@ -37,5 +37,8 @@ func TestInteropNova(t *testing.T) {
 		c.runLongCase("DisabledReleaseWaitsForOperator", testManualRelease)
 		c.runLongCase("UnknownConsumerWaitsForOperator", testUnknownConsumer)
 	})
+	c.runCase("DrainKeepsGuestsAndResumeSchedules", testDrain)
+	c.runCase("AuditRemediesWork", testAuditRemedies)
 	c.runCase("RandomSequenceLosesAndLeaksNothing", testRandomSequence)
+	c.expectCleanAudit()
 }

@@ -102,6 +102,7 @@ func (c cloud) releaseOrphan(arqID, device string) {
 	})
 	c.waitForLog("conductor", arqID, "cyborg-manage arq release")
 	c.expectText(c.manage("arq", "list", "--orphaned"), arqID)
+	c.expectFinding("arq_orphaned", "cyborg-manage arq release "+arqID)
 	c.manage("arq", "release", arqID, "--dry-run")
 	c.must(compareLists("ARQs after a dry run", c.column(arqDevices), []string{device}))
 	c.manage("arq", "release", arqID)

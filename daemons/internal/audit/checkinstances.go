@@ -1,0 +1,124 @@
+package audit
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+)
+
+const (
+	deleteAllocation = "openstack resource provider allocation delete"
+	releaseARQ       = "cyborg-manage arq release"
+	restoreARQs      = "cyborg-manage arq restore"
+	restoreRemedy    = "Give the server its devices back, then hard-reboot it. If the command refuses because they are unknown or taken, " +
+		"shelve and unshelve the server, which gives it new, erased devices."
+)
+
+// holding is the use of one provider by one instance.
+type holding struct {
+	server
+	instance, provider string
+	arqs               []store.Binding
+	allocated          int
+	// lacksAllocation and lacksARQ are false without evidence.
+	lacksAllocation, lacksARQ bool
+}
+
+func (h holding) String() string {
+	return fmt.Sprintf("instance %s has %d bound and %d allocated units of %s", h.instance, len(h.arqs), h.allocated, h.provider)
+}
+
+func (c *hostCheck) checkInstance(p *providerView, instance string) {
+	h := holding{server: c.servers[instance], instance: instance, provider: p.Name, arqs: p.bound[instance]}
+	for _, amount := range p.consumers[instance] {
+		h.allocated += amount
+	}
+	h.lacksAllocation, h.lacksARQ = c.placementRead && h.allocated < len(h.arqs), !p.isBinding && h.allocated > len(h.arqs)
+	node := cmp.Or(h.Node, h.Host)
+	if len(h.arqs)+h.allocated == 0 { // a former holder; a failed evacuation can delete both its ARQs and its allocation
+		h.lacksARQ = !p.isBinding && strings.EqualFold(node, c.host) && h.Flavor.ExtraSpecs["accel:device_profile"] != ""
+		if !h.lacksARQ {
+			return
+		}
+	}
+	switch {
+	case h.presence == serverUnread:
+		c.checkWithoutNova(h)
+	case h.presence == serverUnknown:
+		c.checkUnknownServer(h)
+	case h.presence == serverDeleted:
+		c.addLeftovers(h, "Nova has deleted server "+instance)
+	case h.Task != "" || h.Status == "BUILD":
+		if h.lacksAllocation || h.lacksARQ {
+			c.add(ServerBusy, instance, fmt.Sprintf("%s, and Nova is working on it (%s)", h, cmp.Or(h.Task, h.Status)),
+				"If the task never ends, reset the server and audit again.", command("openstack server set --state error", instance))
+		}
+	case node == "":
+		c.addLeftovers(h, fmt.Sprintf("server %s is %s and on no host", instance, h.Status))
+	case !strings.EqualFold(node, c.host) && c.hasRoot: // without a root, the host may have been renamed
+		c.addMovedServer(h, node)
+	default:
+		c.checkLocalServer(h)
+	}
+}
+
+// checkWithoutNova recommends only commands that verify the state of the server themselves.
+func (c *hostCheck) checkWithoutNova(h holding) {
+	const remedy = "Audit with Nova to learn the cause. If the server exists, restore it."
+	if h.lacksAllocation {
+		c.add(AllocationMissing, h.instance, h.String(), remedy+" Otherwise use "+releaseARQ+".", command(restoreARQs, h.instance))
+	}
+	if h.lacksARQ {
+		c.add(ARQMissing, h.instance, h.String(), remedy+" Otherwise delete its allocation.", command(restoreARQs, h.instance))
+	}
+}
+
+func (c *hostCheck) checkUnknownServer(h holding) {
+	detail := "Nova does not know instance " + h.instance
+	switch {
+	case len(h.arqs) > 0 && h.allocated > 0:
+		c.add(ConsumerUnknown, h.instance, detail+", which uses "+h.provider,
+			"If it belongs to no other service, delete its allocation and audit again.", command(deleteAllocation, h.instance))
+	case h.lacksAllocation, h.lacksARQ:
+		c.addLeftovers(h, detail)
+	}
+}
+
+// addLeftovers reports the ARQs and the allocation of an instance that is on no host.
+func (c *hostCheck) addLeftovers(h holding, evidence string) {
+	if h.allocated > 0 {
+		c.add(AllocationLeaked, h.instance, evidence+", but it has an allocation of "+h.provider,
+			"If no guest or other service uses the device, delete the allocation.", command(deleteAllocation, h.instance))
+	}
+	for _, b := range h.arqs {
+		c.add(ARQOrphaned, b.UUID, evidence+", but its ARQ holds "+h.provider,
+			"Release the ARQ once the instance has no allocation. This erases the data on an NVMe drive.", command(releaseARQ, b.UUID))
+	}
+}
+
+func (c *hostCheck) addMovedServer(h holding, node string) {
+	detail := fmt.Sprintf("%s, but is on host %s", h, node)
+	if len(h.arqs) > 0 {
+		c.add(ARQWrongHost, h.instance, detail, restoreRemedy, command(restoreARQs, h.instance))
+		return
+	}
+	c.add(ServerMoved, h.instance, detail, "After an evacuation, nova-compute on the old host removes the allocation when it starts.")
+}
+
+func (c *hostCheck) checkLocalServer(h holding) {
+	if h.lacksAllocation {
+		c.add(AllocationMissing, h.instance, h.String(), "Repair the server's allocation.", command(restoreARQs, h.instance))
+	}
+	if h.lacksARQ {
+		c.add(ARQMissing, h.instance, h.String(), restoreRemedy, command(restoreARQs, h.instance))
+	}
+	for _, b := range h.arqs {
+		if c.isPinned != nil && !c.isPinned[b.UUID] && arq.NeedsNewOwner(b.Project, h.ProjectID) {
+			c.add(ARQWrongProject, b.UUID, fmt.Sprintf("the ARQ belongs to project %q, but server %s to project %q", b.Project, h.instance, h.ProjectID),
+				"The sweeps of a running Go cyborg-conductor move the ARQ to the project of the server's allocation.")
+		}
+	}
+}

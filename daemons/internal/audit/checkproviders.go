@@ -1,0 +1,102 @@
+package audit
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// hostCheck collects the differences in one reading of a host. It does no I/O.
+type hostCheck struct {
+	*hostView
+	found []Finding
+}
+
+func (c *hostCheck) add(class Class, subject, detail, remedy string, commands ...string) {
+	c.found = append(c.found, Finding{Class: class, Host: c.host, Subject: subject, Detail: detail, Remedy: remedy, Commands: commands})
+}
+
+func checkHost(v *hostView) []Finding {
+	c := hostCheck{hostView: v}
+	if v.placementRead {
+		c.checkTree()
+	}
+	for _, p := range v.providers {
+		c.checkHandles(p)
+		for _, instance := range p.instances() {
+			c.checkInstance(p, instance)
+		}
+	}
+	return c.found
+}
+
+func (c *hostCheck) checkTree() {
+	if !c.hasRoot && len(c.providers) > 0 {
+		c.add(HostMissing, c.host, "the host has devices, but Placement has no provider of that name",
+			"Start nova-compute and cyborg-agent on the host. If the host is gone for good, forget it.", command("cyborg-manage host forget", c.host))
+		return
+	}
+	for _, name := range c.orphans {
+		c.add(ProviderOrphaned, name, "the provider has inventory but no device, so builds that it attracts fail",
+			"Once it has no allocations, remove it; then restart nova-compute on the host.", command("cyborg-manage host forget --orphans", c.host))
+	}
+	for _, p := range c.providers {
+		switch {
+		case p.Class() == "": // cannot be published; the host's report names the problem
+		case p.Offer == "":
+			c.checkUnpublished(p)
+		default:
+			c.checkPublished(p)
+		}
+	}
+}
+
+func (c *hostCheck) addProviderFinding(class Class, p *providerView, detail string) {
+	c.add(class, p.Name, detail, "Rewrite the provider from the database.", command("cyborg-manage provider sync", p.Name))
+}
+
+func (c *hostCheck) checkPublished(p *providerView) {
+	have := p.inventory
+	// Some drivers have more handles than units, so a surplus handle may or may not be a retained unit.
+	retained := min(max(0, have.Total-p.NumAccelerators), max(0, len(p.Handles)-p.NumAccelerators))
+	total, reserved := reconcile.DesiredReserved(p.device, p.Deployable, true, retained)
+	switch {
+	case !p.exists:
+		c.addProviderFinding(ProviderMissing, p, "the device has no provider under its host in Placement")
+	case total == 0 && have.Reserved == have.Total: // a reserved unit can remain for existing allocations
+	case have.Total != total:
+		c.addProviderFinding(InventoryMismatch, p, fmt.Sprintf("units of %s: %d in Placement, %d in the database", p.Class(), have.Total, total))
+	case have.Reserved < reserved:
+		c.addProviderFinding(ReservationMissing, p, fmt.Sprintf("reserved units: %d in Placement, but the state of the device requires %d", have.Reserved, reserved))
+	case have.Reserved > reserved+c.withholdings[p.id].Units:
+		c.add(ExtraReservation, p.Name, fmt.Sprintf("%d of %d units are reserved, which is more than Cyborg requires", have.Reserved, total),
+			"If no operator reserved them, rewrite the provider.", command("cyborg-manage provider sync", p.Name))
+	}
+	if len(p.missingTraits) > 0 {
+		c.addProviderFinding(TraitsMissing, p, "the provider lacks "+strings.Join(p.missingTraits, ", "))
+	}
+}
+
+// checkUnpublished accepts a fully reserved deployable that awaits cleanup, or that is kept for a guest or an operator.
+func (c *hostCheck) checkUnpublished(p *providerView) {
+	total, reserved := reconcile.DesiredReserved(p.device, p.Deployable, true, 0)
+	isSchedulable := p.inventory.Reserved < p.inventory.Total
+	isKept := reserved == total || p.device.Held() || len(p.consumers) > 0
+	switch {
+	case isSchedulable && reserved == total:
+		c.addProviderFinding(ReservationMissing, p, "the device is out of service, but Placement can schedule it")
+	case isSchedulable, !isKept:
+		c.add(Unpublished, p.Name, "the device cannot be bound, because no report has published it",
+			"The host's next successful report publishes or removes it. Fix the problems that the host shows.", command("cyborg-manage host show", c.host))
+	}
+}
+
+func (c *hostCheck) checkHandles(p *providerView) {
+	for _, h := range p.Handles {
+		if len(h.ARQs) > 1 {
+			c.add(HandleShared, h.UUID, "one attach handle of "+p.Name+" is bound to the ARQs "+strings.Join(h.ARQs, ", "),
+				"Only one guest can use it. Find the servers of these ARQs, and shelve or delete all but one.", "cyborg-manage arq list")
+		}
+	}
+}

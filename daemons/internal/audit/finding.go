@@ -1,0 +1,79 @@
+package audit
+
+import (
+	"strings"
+	"unicode"
+)
+
+// Class is a kind of finding. Scripts depend on the values.
+type Class string
+
+// The classes of findings. docs/operator/maintenance.md describes them.
+const (
+	HostStale          Class = "host_stale"
+	HostMissing        Class = "host_missing"
+	ProviderMissing    Class = "provider_missing"
+	ProviderOrphaned   Class = "provider_orphaned"
+	InventoryMismatch  Class = "inventory_mismatch"
+	TraitsMissing      Class = "traits_missing"
+	ReservationMissing Class = "reservation_missing"
+	Unpublished        Class = "deployable_unpublished"
+	ARQOrphaned        Class = "arq_orphaned"
+	ARQWrongHost       Class = "arq_wrong_host"
+	ARQWrongProject    Class = "arq_wrong_project"
+	ARQMissing         Class = "arq_missing"
+	AllocationMissing  Class = "allocation_missing"
+	AllocationLeaked   Class = "allocation_leaked"
+	HandleLeaked       Class = "handle_leaked"
+	HandleShared       Class = "handle_shared"
+	BindStuck          Class = "bind_stuck"
+	OperationUnknown   Class = "operation_unknown"
+)
+
+// The classes of notes: differences that also occur in a healthy deployment.
+const (
+	ExtraReservation Class = "extra_reservation"
+	ServerBusy       Class = "server_busy"
+	ServerMoved      Class = "server_moved"
+	ConsumerUnknown  Class = "consumer_unknown"
+)
+
+func (c Class) isNote() bool {
+	return c == ExtraReservation || c == ServerBusy || c == ServerMoved || c == ConsumerUnknown
+}
+
+// Finding is one difference with its remedy.
+type Finding struct {
+	Class   Class  `json:"class"`
+	Host    string `json:"host"`
+	Subject string `json:"subject"` // name of a host or provider, or UUID of an ARQ, handle or instance
+	Detail  string `json:"detail"`
+	Remedy  string `json:"remedy"`
+	// Commands are the shell commands of the remedy, in order. Remedy states when to run them.
+	Commands []string `json:"commands,omitempty"`
+}
+
+// Report is the result of an audit.
+type Report struct {
+	Hosts    int       `json:"hosts"`
+	Findings []Finding `json:"findings"`
+	Notes    []Finding `json:"notes"`
+	// Missing lists the services that did not answer. An audit with such an entry is incomplete.
+	Missing []string `json:"missing"`
+	// Skipped lists the checks that are off.
+	Skipped []string `json:"skipped"`
+}
+
+// command appends an argument to a command line. Tenants and agents choose some arguments, so it is quoted for a shell.
+func command(prefix, argument string) string {
+	if strings.HasPrefix(argument, "-") {
+		prefix += " --"
+	}
+	isSpecial := func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-_.:", r)
+	}
+	if argument == "" || strings.ContainsFunc(argument, isSpecial) {
+		argument = "'" + strings.ReplaceAll(argument, "'", `'\''`) + "'"
+	}
+	return prefix + " " + argument
+}

@@ -1,0 +1,193 @@
+package audit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/reconcile"
+	"github.com/go-cyborg/cyborg/reconcile/placement"
+)
+
+// hostView is one reading of a host in the database, Placement and Nova.
+type hostView struct {
+	*fleetRows
+	host          string
+	providers     []*providerView
+	placementRead bool // without it, the fields from Placement are invalid
+	hasRoot       bool
+	orphans       []string // names of Cyborg's providers that have inventory but no deployable
+	servers       map[string]server
+}
+
+// providerView is a deployable with its resource provider.
+type providerView struct {
+	*reconcile.Deployable
+	device *reconcile.Device
+	id     string
+	bound  map[string][]store.Binding // by lower-case instance UUID
+	// former lists the last holders of handles that now have no device at all.
+	former []string
+	// isBinding means that the instance of some ARQ is not known yet.
+	isBinding bool
+
+	exists        bool
+	inventory     placement.Reservation
+	missingTraits []string
+	consumers     map[string]placement.Resources
+}
+
+// instances returns the instances that have an ARQ or an allocation on the provider, and its former holders.
+func (p *providerView) instances() []string {
+	ids := slices.AppendSeq(slices.Collect(maps.Keys(p.bound)), maps.Keys(p.consumers))
+	ids = append(ids, p.former...)
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// presence is Nova's answer about an instance.
+type presence int
+
+const (
+	serverUnread  presence = iota // Nova was not asked, or did not answer
+	serverUnknown                 // archived, or not a Nova server
+	serverDeleted
+	serverExists
+)
+
+type server struct {
+	nova.Server
+	presence presence
+}
+
+func (a *auditor) readHost(ctx context.Context, rows *fleetRows, host string) (*hostView, error) {
+	inventory, err := a.Store.Inventory(ctx, host)
+	if err != nil {
+		return nil, err
+	}
+	v := &hostView{fleetRows: rows, host: inventory.Host, servers: map[string]server{}}
+	for _, d := range inventory.Devices {
+		for i := range d.Deployables {
+			v.providers = append(v.providers, newProviderView(&d, &d.Deployables[i], rows))
+		}
+	}
+	v.placementRead = a.placementCalls.call(func() error { return a.readPlacement(ctx, v) })
+	for _, p := range v.providers {
+		for _, id := range p.instances() {
+			if _, isRead := v.servers[id]; !isRead && a.Servers != nil {
+				v.servers[id] = a.readServer(ctx, id)
+			}
+		}
+	}
+	return v, a.dropOwnedOrphans(ctx, v)
+}
+
+func newProviderView(d *reconcile.Device, p *reconcile.Deployable, rows *fleetRows) *providerView {
+	v := &providerView{Deployable: p, device: d, id: cmp.Or(p.Offer, reconcile.ProviderUUID(p.Name)), bound: map[string][]store.Binding{}}
+	for _, h := range p.Handles {
+		if last := strings.ToLower(rows.lastHolders[h.UUID]); last != "" && !rows.hasDevice[last] {
+			v.former = append(v.former, last)
+		}
+		for _, id := range h.ARQs {
+			if b, ok := rows.bindings[id]; ok {
+				instance := strings.ToLower(b.Instance)
+				v.bound[instance] = append(v.bound[instance], b)
+			} else {
+				v.isBinding = true
+			}
+		}
+	}
+	return v
+}
+
+func (a *auditor) readPlacement(ctx context.Context, v *hostView) error {
+	tree, err := a.Placement.Tree(ctx, v.host)
+	if _, noRoot := errors.AsType[*reconcile.NoRootError](err); err != nil && !noRoot {
+		return err
+	}
+	v.hasRoot = err == nil
+	names, isStored := map[string]string{}, map[string]bool{tree.Root: true}
+	for _, p := range tree.Providers {
+		names[p.UUID] = p.Name
+	}
+	for _, p := range v.providers {
+		p.exists, isStored[p.id] = names[p.id] != "", true
+		if err := a.readProvider(ctx, p); err != nil {
+			return err
+		}
+	}
+	for id, name := range names {
+		if isStored[id] || id != reconcile.ProviderUUID(name) {
+			continue
+		}
+		hasInventory, err := a.Placement.HasInventory(ctx, id)
+		if err != nil {
+			return err
+		}
+		if hasInventory { // a removed device leaves an empty provider on purpose
+			v.orphans = append(v.orphans, name)
+		}
+	}
+	return nil
+}
+
+func (a *auditor) readProvider(ctx context.Context, p *providerView) (err error) {
+	if p.consumers, err = a.Placement.ProviderAllocations(ctx, p.id); err != nil || !p.exists {
+		return err
+	}
+	if p.inventory, err = a.Placement.Reservation(ctx, p.id, p.Class()); err == nil {
+		p.missingTraits, err = a.Placement.MissingTraits(ctx, p.id, RequiredTraits(p.Deployable))
+	}
+	return err
+}
+
+// RequiredTraits returns the stored traits that a deployable's provider must have. It omits the function of an FPGA,
+// which programming changes in Placement first.
+func RequiredTraits(p *reconcile.Deployable) []string {
+	return slices.DeleteFunc(p.Traits(), func(trait string) bool { return strings.HasPrefix(trait, "CUSTOM_FPGA_FUNCTION_ID") })
+}
+
+// dropOwnedOrphans spares the providers whose rows are stored under a former name of the host.
+func (a *auditor) dropOwnedOrphans(ctx context.Context, v *hostView) error {
+	if len(v.orphans) == 0 {
+		return nil
+	}
+	owners, err := a.Store.Owners(ctx, v.orphans)
+	for _, owner := range owners {
+		for _, d := range owner.Devices {
+			for _, p := range d.Deployables {
+				v.orphans = slices.DeleteFunc(v.orphans, func(name string) bool { return name == p.Name })
+			}
+		}
+	}
+	return err
+}
+
+func (a *auditor) readServer(ctx context.Context, id string) (s server) {
+	if uuid.Validate(id) != nil { // the Python API accepts any instance ID
+		return server{presence: serverUnknown}
+	}
+	answered := a.novaCalls.call(func() (err error) {
+		s.presence = serverExists
+		if s.Server, err = a.Servers.Server(ctx, id); !errors.Is(err, nova.ErrNotFound) {
+			return err
+		}
+		s.presence = serverUnknown
+		isDeleted, err := a.Servers.IsDeleted(ctx, id) // fails if the 404 was for lack of permission
+		if isDeleted {
+			s.presence = serverDeleted
+		}
+		return err
+	})
+	if !answered {
+		return server{}
+	}
+	return s
+}
