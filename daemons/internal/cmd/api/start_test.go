@@ -77,7 +77,7 @@ func TestEventsAreCounted(t *testing.T) {
 			}
 		}
 	}
-	if len(got) != 2 || got["row_left_out"] != 1 || got["managed_unseen"] != 0 {
+	if len(got) != 3 || got["row_left_out"] != 1 || got["managed_unseen"] != 0 || got["list_aborted"] != 0 {
 		t.Errorf("counted %v", got)
 	}
 }
