@@ -24,7 +24,7 @@ func BenchmarkRun(b *testing.B) {
 		{"held", (*benchRun).removeAllWithHalfHeld},
 		{"outage", (*benchRun).failPlacementWrites},
 	} {
-		for n := 512; n <= all; n *= 4 {
+		for n := 512; n <= all; n *= 8 {
 			b.Run(fmt.Sprintf("report=%s/devices=%d", scenario.name, n), func(b *testing.B) {
 				b.ReportAllocs()
 				for left := b.N; left > 0; left -= all / n {

@@ -142,7 +142,7 @@ func mayShare(ds []Device) bool {
 // addressPart returns the prefix of info that ends with the function number, or all of info if it is not in the
 // drivers' format.
 func addressPart(info string) string {
-	const last = `"function": "`
+	const last = `function": "` // without the opening quote, because a rare first byte is faster to find
 	if i := strings.Index(info, last); i >= 0 && i+len(last) < len(info) {
 		return info[:i+len(last)+1]
 	}

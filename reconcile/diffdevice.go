@@ -233,7 +233,7 @@ func (d *differ) findOrphans() {
 	if d.known >= len(d.tree.Providers)-1 {
 		return // every provider but the root belongs to an unchanged row
 	}
-	rows := make(map[string]bool)
+	rows := make(map[string]bool, len(d.have.Devices))
 	for j := range d.have.Devices {
 		for k := range d.have.Devices[j].Deployables {
 			rows[d.have.Devices[j].Deployables[k].Name] = true

@@ -69,11 +69,11 @@ func (s *Store) Inventory(ctx context.Context, host string) (reconcile.Inventory
 }
 
 func (s *Store) inventory(host string) reconcile.Inventory {
+	rows := slices.DeleteFunc(slices.Collect(s.devices.all()), func(r *row) bool { return r.host != host })
 	inv := reconcile.Inventory{Host: host}
-	for r := range s.devices.all() {
-		if r.host == host {
-			inv.Devices = append(inv.Devices, clone(r.device))
-		}
+	inv.Devices = slices.Grow(inv.Devices, len(rows))
+	for _, r := range rows {
+		inv.Devices = append(inv.Devices, clone(r.device))
 	}
 	return inv
 }

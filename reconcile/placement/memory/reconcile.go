@@ -24,8 +24,9 @@ func (p *Placement) Tree(ctx context.Context, host string) (reconcile.Tree, erro
 	if len(roots) != 1 {
 		return reconcile.Tree{}, &reconcile.NoRootError{Host: host}
 	}
-	t := reconcile.Tree{Root: roots[0].UUID}
-	for _, q := range p.Providers("", "", t.Root) {
+	providers := p.Providers("", "", roots[0].UUID)
+	t := reconcile.Tree{Root: roots[0].UUID, Providers: make([]reconcile.Provider, 0, len(providers))}
+	for _, q := range providers {
 		t.Providers = append(t.Providers, reconcile.Provider{UUID: q.UUID, Name: q.Name, Parent: q.Parent, Generation: q.Generation})
 	}
 	return t, nil
