@@ -81,8 +81,8 @@ vectors: ## Replay the recordings of the Python services ($$VECTORS_DIR replaces
 fuzz: ## Every fuzz target for FUZZTIME (default 30s) each.
 	@.ci/fuzz $(or $(FUZZTIME),30s)
 
-bench: ## Regenerate docs/benchmarks.md.
-	@bench/run docs/benchmarks.md
+bench: ## Regenerate docs/benchmarks.md. PARTS="NAME..." measures only some parts, PARTS=page none.
+	@bench/run $(PARTS)
 
 integration: ## Tests against real RabbitMQ, MariaDB and PostgreSQL.
 	@.ci/integration

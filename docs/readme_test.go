@@ -89,14 +89,3 @@ func TestPagePathsInSourceResolve(t *testing.T) {
 		}
 	}
 }
-
-// TestBenchmarksIncludeRecordedFigures checks that regenerating benchmarks.md keeps the separate measurements.
-func TestBenchmarksIncludeRecordedFigures(t *testing.T) {
-	t.Parallel()
-	if !strings.HasSuffix(read(t, "benchmarks.md"), read(t, "../bench/recorded.md")) {
-		t.Error("benchmarks.md must end with the content of bench/recorded.md")
-	}
-	if !strings.Contains(read(t, "../bench/run"), "cat bench/recorded.md") {
-		t.Error("bench/run does not append bench/recorded.md")
-	}
-}

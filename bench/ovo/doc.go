@@ -10,7 +10,7 @@
 //
 // Usage:
 //
-//	ovo [-peer CHROOT] [-rounds 7] [-seconds 1]
+//	ovo [-peer CHROOT] [-rounds 7] [-seconds 0.5]
 //
 // -peer names a chroot with oslo.versionedobjects (see .ci/peer-chroot); without it the Python column stays empty.
 // The Python classes are checked by fingerprint against the Go ones before anything is measured. Output is a section

@@ -7,12 +7,14 @@ import (
 	"runtime"
 	"slices"
 	"time"
+
+	"github.com/go-cyborg/cyborg/internal/benchreport"
 )
 
 func main() {
 	peer := flag.String("peer", "", "chroot with Python's oslo.versionedobjects; empty to skip Python")
 	rounds := flag.Int("rounds", 7, "rounds; medians are reported")
-	seconds := flag.Float64("seconds", 1, "seconds of one measurement")
+	seconds := flag.Float64("seconds", 0.5, "seconds of one measurement")
 	flag.Parse()
 	if err := run(*peer, *rounds, time.Duration(*seconds*float64(time.Second))); err != nil {
 		fmt.Fprintln(os.Stderr, "bench ovo:", err)
@@ -111,5 +113,9 @@ func report(table []*competitor, rounds, fields, bytes, plainBytes int) {
 		ratio := float64(m.each) / float64(ours.each)
 		fmt.Printf("| %s | %.2f ms | %.2f | %.1f | %s | %s |\n", c.name, float64(m.each)/1e6, 1/ratio, ratio, allocations, perField)
 	}
-	fmt.Println("\nTargets: at least a fifth less time than encoding/json needs for the same data in plain structs; 40 times as fast as Python; one allocation per set field.")
+	fmt.Println(benchreport.AtMost("object codec: allocations per set field", float64(ours.allocations)/float64(fields), 1))
+	fmt.Println(benchreport.AtMost("object codec: time ÷ encoding/json on plain structs", float64(ours.each)/float64(table[1].median().each), 0.8))
+	if len(table) > 2 {
+		fmt.Println(benchreport.AtLeast("object codec: Python's time ÷ Go's", float64(table[2].median().each)/float64(ours.each), 40))
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/go-cyborg/cyborg/internal/benchreport"
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/pci/sysfs"
 	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
@@ -29,8 +30,9 @@ func main() {
 
 // competitor is one way to scan the host.
 type competitor struct {
-	name string
-	read func(dir string) (functions int, err error)
+	name     string
+	read     func(dir string) (functions int, err error)
+	maxRatio float64 // target for our time divided by this one
 }
 
 func run(rounds, cards int) (err error) {
@@ -42,9 +44,9 @@ func run(rounds, cards int) (err error) {
 	if err := writeSysfs(dir, cards); err != nil {
 		return err
 	}
-	competitors := []competitor{{"scan and select", ours}, {"bare loop over the same files", bare}}
+	competitors := []competitor{{"scan and select", ours, 0}, {"bare loop over the same files", bare, 1.5}}
 	if _, err := exec.LookPath("lspci"); err == nil {
-		competitors = append(competitors, competitor{"lspci -nn -D", lspci})
+		competitors = append(competitors, competitor{"lspci -nn -D", lspci, 1})
 	}
 	times := make([][]time.Duration, len(competitors))
 	for range rounds + 1 { // the extra first round warms the caches
@@ -69,8 +71,10 @@ func run(rounds, cards int) (err error) {
 		slices.Sort(ratios)
 		took := slices.Sorted(slices.Values(times[i][1:]))[rounds/2]
 		fmt.Printf("| %s | %.1f ms | %.2f |\n", c.name, float64(took)/float64(time.Millisecond), ratios[rounds/2])
+		if c.maxRatio > 0 {
+			fmt.Println(benchreport.AtMost("PCI discovery: time ÷ "+c.name, ratios[rounds/2], c.maxRatio))
+		}
 	}
-	fmt.Println("\nTarget: at most 1.5 times the bare loop, and faster than lspci.")
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/go-cyborg/cyborg/internal/benchreport"
 	"github.com/go-cyborg/cyborg/ovo"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/ovo/ovorpc"
@@ -24,7 +25,7 @@ var sizes = []int{1, 10, 100}
 
 func main() {
 	url := flag.String("url", "rabbit://guest:guest@127.0.0.1:5672/", "transport_url of a real RabbitMQ")
-	rounds := flag.Int("rounds", 1000, "pairs of calls of each size; medians are reported")
+	rounds := flag.Int("rounds", 500, "pairs of calls of each size; medians are reported")
 	flag.Parse()
 	if err := run(context.Background(), *url, *rounds); err != nil {
 		fmt.Fprintln(os.Stderr, "bench remotable:", err)
@@ -37,7 +38,7 @@ func run(ctx context.Context, url string, rounds int) error {
 	fmt.Println()
 	fmt.Println("Ordinary: a purpose-built method that passes structs through encoding/json. Ready bytes: nothing is encoded or decoded at all.")
 	fmt.Println()
-	fmt.Printf("| members | answer, bytes | remotable, µs | ordinary, µs | remotable ÷ ordinary (promised ≤ %.1f) | ready bytes, µs | remotable ÷ ready bytes |\n", limit)
+	fmt.Println("| members | answer, bytes | remotable, µs | ordinary, µs | remotable ÷ ordinary | ready bytes, µs | remotable ÷ ready bytes |")
 	fmt.Println("|---|---|---|---|---|---|---|")
 	for _, n := range sizes {
 		p, err := newCompetitors(ctx, url, n)
@@ -51,6 +52,7 @@ func run(ctx context.Context, url string, rounds int) error {
 		}
 		fmt.Printf("| %d | %d | %.0f | %.0f | %.2f | %.0f | %.2f |\n", n, len(p.answer),
 			took[0], took[1], took[0]/took[1], took[2], took[0]/took[2])
+		fmt.Println(benchreport.AtMost(fmt.Sprintf("remotable call, list of %d: time ÷ ordinary RPC call", n), took[0]/took[1], limit))
 	}
 	return nil
 }

@@ -6,7 +6,7 @@
 // shows the median of each implementation and the median of each pair's per-round ratio, which cancels out changes in
 // machine load.
 //
-//	rpc -url rabbit://guest:guest@127.0.0.1:5672/vhost [-peer CHROOT] [-rounds 9] [-seconds 1.2]
+//	rpc -url rabbit://guest:guest@127.0.0.1:5672/vhost [-peer CHROOT] [-rounds 5] [-seconds 0.5]
 //
 // -peer names a chroot with oslo.messaging (see .ci/peer-chroot); without it the Python columns stay empty.
 package main

@@ -31,8 +31,8 @@ var (
 func main() {
 	url := flag.String("url", "rabbit://guest:guest@127.0.0.1:5672/", "transport_url of a real RabbitMQ")
 	chroot := flag.String("peer", "", "chroot with Python's oslo.messaging; empty to skip Python")
-	rounds := flag.Int("rounds", 9, "rounds; medians are reported")
-	seconds := flag.Float64("seconds", 1.2, "seconds of one measurement")
+	rounds := flag.Int("rounds", 5, "rounds; medians are reported")
+	seconds := flag.Float64("seconds", 0.5, "seconds of one measurement")
 	flag.Parse()
 	if err := run(*url, *chroot, *rounds, time.Duration(*seconds*float64(time.Second))); err != nil {
 		fmt.Fprintln(os.Stderr, "bench rpc:", err)

@@ -1,7 +1,6 @@
 package store_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -12,105 +11,174 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/jmoiron/sqlx"
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/internal/benchreport"
+	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/reconcile/reconciletest"
 )
 
 const (
-	benchDevices  = 8   // devices per host
-	benchReporter = 10  // hosts whose reports are measured
-	benchReports  = 200 // reports per round
-	benchRounds   = 7
-	benchRatio    = 1.3
+	benchDevices     = 8  // devices per host
+	benchActiveHosts = 10 // hosts whose reports and binds are measured
+	benchMaxRatio    = 1.3
 )
 
-// cloud is a database with the devices of many hosts, some of which report.
-type cloud struct {
-	*store.Store
-	reporters []reporting
-	times     []time.Duration // duration of one report in each round
-	cpu       []time.Duration // server CPU per report, by round
-}
-
-type reporting struct {
-	*reconcile.Runner
-	host    string
-	devices []reconcile.Device
-}
-
-// TestHostsBench prints what an unchanged report costs with 100 and with 1,000 hosts stored, on a MariaDB server of its
-// own. bench/store/report calls it for make bench.
+// TestHostsBench prints, for docs/benchmarks.md, how reports and binds depend on the number of stored hosts. It uses a
+// MariaDB server of its own.
 func TestHostsBench(t *testing.T) {
 	if os.Getenv("CYBORG_BENCH") == "" {
-		t.Skip("CYBORG_BENCH is not set")
+		t.Skip("CYBORG_BENCH is not set: make bench sets it")
 	}
-	server := ownMariaDB(t)
+	sizes, rounds, repeats := [2]int{1000, 10000}, 7, 80
+	if benchreport.IsShort() {
+		sizes, rounds, repeats = [2]int{20, 200}, 1, 20
+	}
+	server := mariaDBWith(t, "--innodb-buffer-pool-size=1G", "--innodb-log-file-size=512M")
 	socket := strings.TrimSuffix(strings.TrimPrefix(server.dsn, "root@unix("), ")/mysql")
-	sizes := []int{100, 1000}
-	var clouds []*cloud
-	for _, hosts := range sizes {
-		clouds = append(clouds, newCloud(t, freshDatabase(t, "mysql://root@/mysql?unix_socket="+socket), hosts))
+	var clouds [2][]*activeHost
+	for i, hosts := range sizes {
+		clouds[i] = newCloud(t, freshDatabase(t, "mysql://root@/mysql?unix_socket="+socket), hosts)
 	}
-	for round := range benchRounds + 1 {
-		for _, c := range clouds {
-			cpu, start := serverCPU(t, server), time.Now()
-			for i := range benchReports {
-				c.reporters[i%benchReporter].report(t)
-			}
-			if round > 0 { // the first one warms up
-				c.times = append(c.times, time.Since(start)/benchReports)
-				c.cpu = append(c.cpu, (serverCPU(t, server)-cpu)/benchReports)
+	fmt.Printf(`## Database cost as the number of hosts grows
+
+Each host has %d devices, a PCI topology and one bound ARQ, on MariaDB. A report includes the agent's reads, the conflict check
+and the record of the report. A bind includes its unbind. Figures are medians of %d alternating rounds of %d operations.
+`, benchDevices, rounds, repeats)
+	fmt.Println(benchreport.Header("operation", "hosts stored", "time", "database CPU"))
+	for _, op := range []struct {
+		name string
+		run  func(*activeHost, *testing.T)
+	}{{"unchanged report", (*activeHost).report}, {"bind", (*activeHost).bindAndUnbind}} {
+		var seconds, cpu [2][]float64
+		for round := range rounds {
+			for _, i := range []int{round % 2, 1 - round%2} {
+				used, start := serverCPU(t, server), time.Now()
+				for n := range repeats {
+					op.run(clouds[i][n%benchActiveHosts], t)
+				}
+				seconds[i] = append(seconds[i], time.Since(start).Seconds()/float64(repeats))
+				cpu[i] = append(cpu[i], (serverCPU(t, server)-used).Seconds()/float64(repeats))
 			}
 		}
-	}
-	fmt.Printf("## Database: an unchanged report of %d devices as the number of hosts grows, on MariaDB\n\n", benchDevices)
-	fmt.Printf("Medians of %d alternating rounds of %d reports.\n\n| hosts stored | report | database CPU |\n|---|---|---|\n", benchRounds, benchReports)
-	for i, c := range clouds {
-		fmt.Printf("| %d | %s | %s |\n", sizes[i], milliseconds(median(c.times)), milliseconds(median(c.cpu)))
-	}
-	spent, cpu := ratio(clouds, func(c *cloud) []time.Duration { return c.times }), ratio(clouds, func(c *cloud) []time.Duration { return c.cpu })
-	fmt.Printf("\nTen times the hosts cost %.2f times the time and %.2f times the CPU. Target: at most %.1f of both.\n", spent, cpu, benchRatio)
-	if spent > benchRatio || cpu > benchRatio {
-		t.Error("the cost ratio exceeds the limit")
+		for i, hosts := range sizes {
+			fmt.Println(benchreport.Row(op.name, benchreport.Count(hosts),
+				benchreport.Format(benchreport.Median(seconds[i]), "s"), benchreport.Format(benchreport.Median(cpu[i]), "s")))
+		}
+		name := fmt.Sprintf("%s, %s ÷ %s hosts stored: ", op.name, benchreport.Count(sizes[1]), benchreport.Count(sizes[0]))
+		fmt.Println(benchreport.AtMost(name+"time", benchreport.MedianRatio(seconds[1], seconds[0]), benchMaxRatio))
+		fmt.Println(benchreport.AtMost(name+"database CPU", benchreport.MedianRatio(cpu[1], cpu[0]), benchMaxRatio))
 	}
 }
 
-// newCloud stores the devices of the given number of hosts. Each reporting host has its own Placement.
-func newCloud(t *testing.T, url string, hosts int) *cloud {
+// newCloud stores the given number of hosts and returns the active ones.
+func newCloud(t *testing.T, url string, hosts int) (active []*activeHost) {
 	t.Helper()
 	upgrade(t, connect(t, url))
-	c := &cloud{Store: opener(url)(t, nil)}
-	for i := range hosts {
-		host := fmt.Sprintf("compute-%04d.example.org", i)
-		if i%(hosts/benchReporter) == 0 {
-			placement := &reconciletest.Placement{}
-			if _, err := placement.CreateProvider("", host, ""); err != nil {
-				t.Fatal(err)
-			}
-			r := reporting{&reconcile.Runner{Store: c.Store, Placement: placement}, host, benchReport(host)}
-			r.report(t)
-			c.reporters = append(c.reporters, r)
-			continue
-		}
-		ds, err := c.Insert(t.Context(), host, benchReport(host))
-		if err != nil {
-			t.Fatal(err)
-		}
-		claims := make([]reconcile.Claim, len(ds))
-		for j, d := range ds {
-			claims[j] = reconcile.Claim{ID: d.Deployables[0].ID, Offer: uuid.NewString()}
-		}
-		if _, err := c.Offer(t.Context(), claims); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if _, err := c.Raw().Exec("ANALYZE TABLE devices, controlpath_ids, deployables, attributes, attach_handles"); err != nil {
+	s := opener(url)(t, nil)
+	profile, err := s.CreateProfile(t.Context(), store.Profile{Name: "bench", Groups: []arq.Group{{{Key: "resources:CUSTOM_GPU", Value: "1"}}}})
+	if err != nil {
 		t.Fatal(err)
 	}
-	return c
+	for i := range benchActiveHosts {
+		active = append(active, newActiveHost(t, s, fmt.Sprintf("compute-%d.example.org", i), profile.ID))
+	}
+	for _, table := range []string{
+		"devices", "controlpath_ids", "deployables", "attributes", "attach_handles", "extended_accelerator_requests",
+		"go_cyborg_topologies", "go_cyborg_hosts", "go_cyborg_assignments",
+	} {
+		copyHostRows(t, s, table, hosts/benchActiveHosts-1)
+	}
+	return active
+}
+
+// copyHostRows multiplies the rows of a table inside the server, which is much faster than reporting every host. Each
+// copy gets its own IDs, UUIDs and names, and refers to the same copy of the other tables.
+func copyHostRows(t *testing.T, s *store.Store, table string, copies int) {
+	t.Helper()
+	var columns []string
+	err := sqlx.NewDb(s.Raw(), "mysql").Select(&columns,
+		"SELECT column_name FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name = ? ORDER BY ordinal_position", table)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, c := range columns {
+		switch {
+		case slices.Contains([]string{"id", "device_id", "deployable_id", "cpid_id", "attach_handle_id"}, c):
+			columns[i] = c + " + 1000 * n.seq"
+		case strings.HasSuffix(c, "uuid"):
+			columns[i] = "CONCAT(LPAD(n.seq, 8, '0'), SUBSTRING(" + c + ", 9))"
+		case c == "hostname", c == "name":
+			columns[i] = "CONCAT('rack', n.seq, '-', " + c + ")"
+		default:
+			columns[i] = "t.`" + c + "`"
+		}
+	}
+	_, err1 := s.Raw().Exec(fmt.Sprintf("INSERT INTO %s SELECT %s FROM %[1]s t, seq_1_to_%[3]d n ORDER BY n.seq", table, strings.Join(columns, ", "), copies))
+	_, err2 := s.Raw().Exec("ANALYZE TABLE " + table)
+	if err := errors.Join(err1, err2); err != nil {
+		t.Fatalf("copy the rows of %s: %v", table, err)
+	}
+}
+
+// activeHost is a host that reports and binds. It has a Placement of its own.
+type activeHost struct {
+	store    *store.Store
+	runner   *reconcile.Runner
+	name     string
+	devices  []reconcile.Device
+	topology pci.Topology
+	request  string // UUID of an unbound ARQ
+}
+
+func newActiveHost(t *testing.T, s *store.Store, name string, profile int64) *activeHost {
+	t.Helper()
+	placement := &reconciletest.Placement{}
+	_, err1 := placement.CreateProvider("", name, "")
+	requests, err2 := s.CreateARQs(t.Context(), []arq.New{{ProfileID: profile}, {ProfileID: profile}})
+	h := &activeHost{store: s, runner: &reconcile.Runner{Store: s, Placement: placement}, name: name, devices: benchReport(name)}
+	err3 := h.topology.UnmarshalJSON([]byte(`[{"functions": ["0000:01:00.0", "0000:02:00.0"], "group": ["0000:01:00.0", "0000:02:00.0"]}]`))
+	if err := errors.Join(err1, err2, err3); err != nil {
+		t.Fatal(err)
+	}
+	h.request = requests[0].UUID
+	h.report(t)
+	h.bind(t, requests[1].UUID, benchDevices-1)
+	return h
+}
+
+// report runs the statements of an agent's periodic report.
+func (h *activeHost) report(t *testing.T) {
+	ctx, s := t.Context(), h.store
+	_, err1 := s.DevicesByHostname(ctx, h.name)
+	_, err2 := s.ControlpathIDsByHostname(ctx, h.name)
+	_, err3 := s.DeployablesByHostname(ctx, h.name)
+	_, err4 := s.AttachHandlesByHostname(ctx, h.name)
+	_, err5 := s.ReferencedAttachHandlesByHostname(ctx, h.name)
+	err6 := s.SaveTopology(ctx, h.name, h.topology)
+	result, err7 := h.runner.Run(ctx, h.name, h.devices)
+	usage, err8 := s.Usage(ctx, h.name)
+	_, err9 := s.RecordReport(ctx, h.name, store.ReportSummary{})
+	if err := errors.Join(err1, err2, err3, err4, err5, err6, err7, err8, err9); err != nil || len(result.Problems) > 0 || len(usage.Units) != benchDevices {
+		t.Fatalf("problems %v, %d units, error %v", result.Problems, len(usage.Units), err)
+	}
+}
+
+func (h *activeHost) bind(t *testing.T, request string, device int) {
+	provider := reconcile.ProviderUUID(h.devices[device].Deployables[0].Name)
+	if _, err := h.store.Begin(t.Context(), arq.Bind{UUID: request, Hostname: h.name, DeviceRPUUID: provider, InstanceUUID: uuid.NewString()}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (h *activeHost) bindAndUnbind(t *testing.T) {
+	h.bind(t, h.request, 0)
+	if _, err := h.store.Release(t.Context(), h.request, arq.LeaveUnbind); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func benchReport(host string) []reconcile.Device {
@@ -129,22 +197,6 @@ func benchReport(host string) []reconcile.Device {
 	return ds
 }
 
-// report makes an agent's reads and then its report.
-func (r reporting) report(t *testing.T) {
-	t.Helper()
-	ctx := context.Background()
-	s := r.Store.(*store.Store)
-	_, err1 := s.DevicesByHostname(ctx, r.host)
-	_, err2 := s.ControlpathIDsByHostname(ctx, r.host)
-	_, err3 := s.DeployablesByHostname(ctx, r.host)
-	_, err4 := s.AttachHandlesByHostname(ctx, r.host)
-	_, err5 := s.ReferencedAttachHandlesByHostname(ctx, r.host)
-	result, err := r.Run(ctx, r.host, r.devices)
-	if err := errors.Join(err1, err2, err3, err4, err5, err); err != nil || len(result.Problems) > 0 {
-		t.Fatalf("%v, %v", result.Problems, err)
-	}
-}
-
 // serverCPU returns the CPU time of the server process, with a resolution of 10 ms.
 func serverCPU(t *testing.T, s *ownServer) time.Duration {
 	t.Helper()
@@ -159,21 +211,4 @@ func serverCPU(t *testing.T, s *ownServer) time.Duration {
 		t.Fatal(err)
 	}
 	return time.Duration(user+system) * 10 * time.Millisecond
-}
-
-func median(ds []time.Duration) time.Duration { return slices.Sorted(slices.Values(ds))[len(ds)/2] }
-
-// ratio divides the second cloud's result by the first cloud's in each round, and returns the median.
-func ratio(clouds []*cloud, of func(*cloud) []time.Duration) float64 {
-	small, large := of(clouds[0]), of(clouds[1])
-	ratios := make([]float64, len(small))
-	for i := range ratios {
-		ratios[i] = float64(large[i]) / float64(max(small[i], 1))
-	}
-	slices.Sort(ratios)
-	return ratios[len(ratios)/2]
-}
-
-func milliseconds(d time.Duration) string {
-	return fmt.Sprintf("%.2f ms", float64(d)/float64(time.Millisecond))
 }

@@ -5,7 +5,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,6 +13,7 @@ import (
 
 	apicmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/api"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
+	"github.com/go-cyborg/cyborg/internal/benchreport"
 )
 
 // load describes a benchmark workload and its promised speedup over Python.
@@ -88,33 +88,35 @@ func TestSpeedBesidePython(t *testing.T) {
 	defer pool.CloseIdleConnections()
 	client := &http.Client{Transport: pool}
 	create := load{method: http.MethodPost, path: "/accelerator_requests", body: `{"device_profile_name": "` + profile + `"}`}
+	stored, rounds := 1000, 5
+	if benchreport.IsShort() {
+		stored, rounds = 50, 1
+	}
 	fill := create
-	fill.callers, fill.requests = 8, 999
+	fill.callers, fill.requests = 8, stored-1
 	perSecond(t, client, s.URL("accelerator"), token, fill)
 
 	alone, together := create, create
 	alone.name, alone.callers, alone.requests, alone.promised = "create, 1 caller", 1, 40, 3
 	together.name, together.callers, together.requests, together.promised = "create, 32 callers", 32, 160, 10
 	show := "/accelerator_requests/" + one
-	fmt.Println("## REST API: Go and Cyborg 17 on the same database with 1,000 accelerator requests")
-	fmt.Println()
-	fmt.Println("| request | ours, requests/s | Python, requests/s | ours ÷ Python | promised |")
-	fmt.Println("|---|---|---|---|---|")
+	fmt.Printf("## REST API: Go and Cyborg 17 on the same database with %s accelerator requests\n\n", benchreport.Count(stored))
+	fmt.Printf("Medians of up to %d alternating rounds.\n\n", rounds)
+	fmt.Println("| request | ours, requests/s | Python, requests/s |")
+	fmt.Println("|---|---|---|")
 	for _, l := range []load{
-		{name: "list, 1 caller", callers: 1, requests: 8, method: http.MethodGet, path: "/accelerator_requests", promised: 50},
+		{name: "list, 1 caller", callers: 1, requests: 2, method: http.MethodGet, path: "/accelerator_requests", promised: 50},
 		{name: "show, 1 caller", callers: 1, requests: 100, method: http.MethodGet, path: show, promised: 10},
 		{name: "show, 32 callers", callers: 32, requests: 320, method: http.MethodGet, path: show, promised: 10},
 		alone, together,
 	} {
-		var fast, slow, ratios []float64
-		for range 5 {
+		var fast, slow []float64
+		for range benchreport.Rounds(rounds, 12*time.Second) {
 			f := perSecond(t, client, s.URL("accelerator"), token, l)
 			p := perSecond(t, client, s.URL("cyborg"), token, l)
-			fast, slow, ratios = append(fast, f), append(slow, p), append(ratios, f/p)
+			fast, slow = append(fast, f), append(slow, p)
 		}
-		for _, values := range [][]float64{fast, slow, ratios} {
-			slices.Sort(values)
-		}
-		fmt.Printf("| %s | %.0f | %.1f | %.1f | ≥ %.0f |\n", l.name, fast[2], slow[2], ratios[2], l.promised)
+		fmt.Printf("| %s | %.0f | %.1f |\n", l.name, benchreport.Median(fast), benchreport.Median(slow))
+		fmt.Println(benchreport.AtLeast("REST API, "+l.name+": Go's throughput ÷ Python's", benchreport.MedianRatio(fast, slow), l.promised))
 	}
 }

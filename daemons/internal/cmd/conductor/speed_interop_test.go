@@ -1,7 +1,6 @@
 package conductor_test
 
 import (
-	"cmp"
 	"database/sql"
 	"fmt"
 	"os"
@@ -10,48 +9,32 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
-	"github.com/go-cyborg/cyborg/ovo"
-	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
-// TestInteropSpeed compares the cost of reports and binds in the Go and Python conductors. They take turns on the same
-// Placement, Keystone and database server. To cancel out machine load and leftover state, each turn starts with empty
-// databases, the order is reversed every round, and medians are compared.
-//
-// With CYBORG_TEST_FULL=1 the test takes about fifteen minutes, mostly in Python. Otherwise it uses smaller sizes and
-// prints the ratios without checking them. With -short it checks only the counts of statements and requests.
+// TestInteropSpeed checks the numbers of statements and requests in a report, against a real Placement and MariaDB.
+// Without -short it also checks the reply budget. CYBORG_TEST_FULL=1 selects larger sizes, which take about five minutes.
 func TestInteropSpeed(t *testing.T) {
 	s := newSpeed(t)
 	full := os.Getenv("CYBORG_TEST_FULL") == "1"
-	size := speedSize{devices: 128, rounds: 1, large: 256, budget: time.Second}
+	size := speedSize{devices: 128, large: 256, budget: time.Second}
 	switch {
 	case testing.Short():
 		s.checkCounts(t, 64)
 		return
 	case full:
-		size = speedSize{devices: 512, rounds: 3, large: 4096, budget: 5 * time.Second}
+		size = speedSize{devices: 512, large: 4096, budget: 5 * time.Second}
 	}
 	s.checkCounts(t, size.devices)
 	s.checkReplyBudget(t, size)
-	s.RestartPlacement(placementProcesses)
-	c := s.sideBySide(t, size)
-	s.RestartPlacement(1)
-	s.oneProcess(t, c)
-	c.checkRatios(t, full)
 }
-
-// placementProcesses is the number of Placement workers during the comparison. A first report sends concurrent
-// requests, and real deployments run several workers. The single-worker time is printed separately.
-const placementProcesses = 2
 
 // speedSize sets the size of the measurements.
 type speedSize struct {
-	devices, rounds int
-	large           int           // number of devices in a report that takes longer than report_reply_budget
-	budget          time.Duration // value of report_reply_budget for the large report
+	devices int
+	large   int           // number of devices in a report that takes longer than report_reply_budget
+	budget  time.Duration // value of report_reply_budget for the large report
 }
 
 const unchangedReports = 5
@@ -206,137 +189,5 @@ func (s *speed) checkReplyBudget(t *testing.T, size speedSize) {
 	}
 	if unchanged > 10*time.Second {
 		t.Errorf("an unchanged report of %d devices took %s", size.large, unchanged)
-	}
-}
-
-// figures holds one conductor's times from all rounds.
-type figures struct{ first, unchanged, cycle, login []time.Duration }
-
-// turn measures one conductor for one round.
-func (s *speed) turn(t *testing.T, f *figures, start func(string) func(), host string, n, again int) {
-	t.Helper()
-	s.AddHost(host)
-	stop := start("speed.conf")
-	defer s.reset()
-	defer stop()
-	all := speedDevices(host, n)
-	f.first = append(f.first, report(t, s.api, host, all))
-	if on := s.countSchedulable(); on != n {
-		t.Errorf("%s: %d of %d devices are schedulable", host, on, n)
-	}
-	for range again {
-		f.unchanged = append(f.unchanged, report(t, s.api, host, all))
-	}
-	groups, err := cyborgrpc.GroupDicts([]arq.Group{{{Key: "resources:CUSTOM_PCI", Value: "1"}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	p, err := s.api.DeviceProfileCreate(speedContext(t), &cyborg.DeviceProfile{Name: ovo.Of("speed"), Groups: ovo.Of(groups)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for range 21 {
-		f.cycle = append(f.cycle, s.cycle(t, s.api, host, p.ID.Value()))
-		start := time.Now()
-		s.Login("cyborg", "service")
-		f.login = append(f.login, time.Since(start)) // Python Cyborg logs in for every bind
-	}
-}
-
-// comparison holds the times of both conductors and of the bare Placement requests.
-type comparison struct {
-	devices      int
-	ours, theirs figures
-	bare         []time.Duration
-}
-
-// oneProcess measures a first report with a single Placement worker.
-func (s *speed) oneProcess(t *testing.T, c *comparison) {
-	t.Helper()
-	var alone figures
-	s.turn(t, &alone, s.GoConductor, "speed-one", c.devices, 0)
-	bare := s.bare(t, c.devices)
-	s.reset()
-	theirs := median(c.theirs.first)
-	fmt.Fprintf(os.Stdout, "interop speed: Placement of one process: %d devices first: Go %s, bare requests %s; Python's %s is %.2f and %.2f times that; load %s\n",
-		c.devices, alone.first[0], bare, theirs, ratio(theirs, alone.first[0]), ratio(theirs, bare), machineLoad())
-}
-
-func (s *speed) sideBySide(t *testing.T, size speedSize) *comparison {
-	t.Helper()
-	s.config("speed.conf", "[conductor]\nreport_reply_budget = 3600\n", s.direct()...)
-	c := &comparison{devices: size.devices}
-	s.Front.Take()
-	for round := range size.rounds {
-		again := 1 // an unchanged report takes Python minutes, so measure it only once
-		if round > 0 {
-			again = 0
-		}
-		turns := []func(){
-			func() { s.turn(t, &c.ours, s.GoConductor, "speed-go", size.devices, unchangedReports) },
-			func() { c.bare = append(c.bare, s.bare(t, size.devices)); s.reset() },
-			func() { s.turn(t, &c.theirs, s.PythonConductor, "speed-python", size.devices, again) },
-		}
-		if round%2 == 1 {
-			slices.Reverse(turns)
-		}
-		for _, turn := range turns {
-			turn()
-		}
-		fmt.Fprintf(os.Stdout, "interop speed: round %d: %d devices first: Go %s, bare requests %s, Python %s; load %s\n",
-			round+1, size.devices, c.ours.first[round], c.bare[round], c.theirs.first[round], machineLoad())
-	}
-	if past := s.Front.Take(); len(past) > 0 {
-		t.Errorf("%d requests went through the front: %q", len(past), past[0])
-	}
-	return c
-}
-
-func median[T cmp.Ordered](all []T) T {
-	sorted := slices.Sorted(slices.Values(all))
-	return sorted[len(sorted)/2]
-}
-
-func ratio(a, b time.Duration) float64 { return float64(a) / float64(b) }
-
-// byRound computes the ratio of the two times in each round and returns the median. Comparing within a round keeps the
-// machine load similar.
-func byRound(a, b []time.Duration) float64 {
-	ratios := make([]float64, len(a))
-	for i := range a {
-		ratios[i] = ratio(a[i], b[i])
-	}
-	return median(ratios)
-}
-
-// checkRatios prints the results and, in a full run, checks the promised ratios.
-func (c *comparison) checkRatios(t *testing.T, full bool) {
-	t.Helper()
-	ours, theirs := c.ours, c.theirs
-	first, bare := byRound(theirs.first, ours.first), byRound(ours.first, c.bare)
-	unchanged := ratio(median(theirs.unchanged), median(ours.unchanged))
-	cycle, login := median(theirs.cycle), median(theirs.login)
-	raw, without := ratio(cycle, median(ours.cycle)), ratio(cycle-login, median(ours.cycle))
-	fmt.Fprintf(os.Stdout, "interop speed: %d devices first: Go %s, Python %s, ratio %.2f; bare requests %s, Go is %.2f times that (ratios by round)\n",
-		c.devices, median(ours.first), median(theirs.first), first, median(c.bare), bare)
-	fmt.Fprintf(os.Stdout, "interop speed: %d devices unchanged: Go %s, Python %s, ratio %.0f\n", c.devices, median(ours.unchanged), median(theirs.unchanged), unchanged)
-	fmt.Fprintf(os.Stdout, "interop speed: ARQ cycle: Go %s, Python %s, ratio %.1f; login %s, ratio without it %.1f\n",
-		median(ours.cycle), cycle, raw, login, without)
-	if !full {
-		return
-	}
-	for _, promise := range []struct {
-		what string
-		kept bool
-	}{
-		{"unchanged report 1,000 times faster", unchanged >= 1000},
-		{"first report 4 times faster", first >= 4},
-		{"first report within 1.3 bare requests", bare <= 1.3},
-		{"ARQ cycle 20 times faster", raw >= 20},
-		{"ARQ cycle 3 times faster without logins", without >= 3},
-	} {
-		if !promise.kept {
-			t.Errorf("missed: %s", promise.what)
-		}
 	}
 }

@@ -3,8 +3,6 @@ package conductor_test
 import (
 	"context"
 	"fmt"
-	"net/http"
-	"sync"
 	"testing"
 	"time"
 
@@ -21,7 +19,12 @@ import (
 // client returns an RPC client for the stack's conductor.
 func (s *stack) client(t *testing.T) *cyborgrpc.ConductorAPI {
 	t.Helper()
-	bus, err := amqp.Open(amqp.Config{URL: "rabbit://guest:guest@127.0.0.1:5672/" + s.Name, ControlExchange: "cyborg"})
+	return newConductorClient(t, "rabbit://guest:guest@127.0.0.1:5672/"+s.Name)
+}
+
+func newConductorClient(t *testing.T, url string) *cyborgrpc.ConductorAPI {
+	t.Helper()
+	bus, err := amqp.Open(amqp.Config{URL: url, ControlExchange: "cyborg"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,45 +78,6 @@ func report(t *testing.T, api *cyborgrpc.ConductorAPI, host string, all []*cybor
 	if err := api.ReportData(speedContext(t), host, all); err != nil {
 		t.Fatal(err)
 	}
-	return time.Since(start)
-}
-
-// bare measures the minimum Placement work for n new providers: three requests each, four providers at a time.
-func (s *stack) bare(t *testing.T, n int) time.Duration {
-	t.Helper()
-	root := reconcile.ProviderUUID("bare-root")
-	if status, answer := s.Placement(http.MethodPost, "/resource_providers", map[string]string{"uuid": root, "name": "bare-root"}); status != http.StatusOK {
-		t.Fatal(status, answer)
-	}
-	send := func(method, path string, body any) {
-		if status, answer := s.Placement(method, path, body); status >= http.StatusBadRequest {
-			t.Errorf("%s %s: %d %v", method, path, status, answer)
-		}
-	}
-	queue := make(chan int)
-	var workers sync.WaitGroup
-	start := time.Now()
-	for range 4 {
-		workers.Go(func() {
-			for i := range queue {
-				name := fmt.Sprintf("bare_%04d", i)
-				id := reconcile.ProviderUUID(name)
-				send(http.MethodPost, "/resource_providers", map[string]string{"uuid": id, "name": name, "parent_provider_uuid": root})
-				send(http.MethodPut, "/resource_providers/"+id+"/traits", map[string]any{
-					"resource_provider_generation": 0, "traits": []string{"OWNER_CYBORG", "CUSTOM_PCI_PRODUCT_ID_BEEF"},
-				})
-				send(http.MethodPut, "/resource_providers/"+id+"/inventories", map[string]any{
-					"resource_provider_generation": 1,
-					"inventories":                  map[string]any{"CUSTOM_PCI": map[string]int{"total": 1, "max_unit": 1, "reserved": 0}},
-				})
-			}
-		})
-	}
-	for i := range n {
-		queue <- i
-	}
-	close(queue)
-	workers.Wait()
 	return time.Since(start)
 }
 

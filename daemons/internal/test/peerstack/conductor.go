@@ -57,10 +57,17 @@ func (s *Stack) GoConductor(config string) (stop func()) {
 // PythonConductor runs the conductor of Cyborg 17.
 func (s *Stack) PythonConductor(config string) (stop func()) {
 	s.T.Helper()
+	_, stop = s.PythonConductorProcess(config)
+	return stop
+}
+
+// PythonConductorProcess is like [Stack.PythonConductor], but also returns the ID of the process and its group.
+func (s *Stack) PythonConductorProcess(config string) (pid int, stop func()) {
+	s.T.Helper()
 	log := s.Dir + "/python-conductor.log"
 	p := s.start("cyborg-conductor", "cyborg-conductor", "--config-file", s.Dir+"/"+config, "--log-file", log)
 	s.waitForConductor(p.log, s.Root+log)
-	return p.stop
+	return p.cmd.Process.Pid, p.stop
 }
 
 // waitForConductor waits until exactly one conductor serves the topic.

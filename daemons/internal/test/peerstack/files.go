@@ -93,6 +93,9 @@ func (s *Stack) configureServer(name string, workers int) {
 	s.T.Helper()
 	text := fmt.Sprintf("wsgi_app = '%s.wsgi.api:application'\nbind = '127.0.0.1:%d'\nworkers = %d\nthreads = 4\n"+
 		"keepalive = 75\ntimeout = 600\ngraceful_timeout = 1\n", name, s.ports[name], workers)
+	if workers > 1 { // persistent connections could all stay with one worker
+		text += "keepalive = 0\n"
+	}
 	if name == keystone && s.config.SerialKeystone {
 		text += "threads = 1\n"
 	}

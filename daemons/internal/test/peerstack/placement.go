@@ -93,6 +93,9 @@ func (s *Stack) RestartPlacement(workers int) {
 	s.services.placement = s.For(s.services.t).startGunicorn(placement)
 }
 
+// PlacementPID returns the ID of Placement's main process and of its process group.
+func (s *Stack) PlacementPID() int { return s.services.placement.cmd.Process.Pid }
+
 // Placement sends a request directly to Placement, bypassing the proxy.
 func (s *Stack) Placement(method, path string, body any) (int, map[string]any) {
 	s.T.Helper()

@@ -1,0 +1,63 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/go-cyborg/cyborg/internal/benchreport"
+)
+
+const maxExponent = 1.15
+
+// reportRuns shows how the cost of a whole run grows with the number of devices.
+func reportRuns(c config) error {
+	fmt.Printf(`
+### Whole runs
+
+A run reads, plans and applies a report on the in-memory store and Placement. "Half held" is an empty report while guests hold
+every second device. "Outage" is a first report whose Placement writes fail. Small hosts are measured many at a time, so that
+every size has the same heap and cold caches. Cells give time and allocated memory as medians of up to %d rounds; the exponents in the
+summary are least-squares fits to their logarithms.
+`, c.runRounds)
+	header := []string{"report"}
+	for _, n := range c.devices {
+		header = append(header, benchreport.Count(n)+" devices")
+	}
+	fmt.Println(benchreport.Header(header...))
+	chart := benchreport.Chart{Name: "whole-runs", Title: "Whole run in memory", Unit: "s"}
+	for _, s := range []struct{ name, id string }{
+		{"first report", "first"}, {"1 % changed", "changed"}, {"all removed", "removed"}, {"half held", "held"}, {"outage", "outage"},
+	} {
+		bySize, err := measureRuns(c, s.id)
+		if err != nil {
+			return err
+		}
+		row := []string{s.name}
+		var times, bytes []benchreport.Point
+		for i, n := range c.devices {
+			row = append(row, bySize[i].String())
+			times = append(times, benchreport.Point{X: float64(n), Y: benchreport.Median(bySize[i].seconds)})
+			bytes = append(bytes, benchreport.Point{X: float64(n), Y: benchreport.Median(bySize[i].mebibytes)})
+		}
+		fmt.Println(benchreport.Row(row...))
+		fmt.Println(benchreport.AtMost("whole run, "+s.name+": exponent of time", benchreport.Exponent(times), maxExponent))
+		fmt.Println(benchreport.AtMost("whole run, "+s.name+": exponent of allocated bytes", benchreport.Exponent(bytes), maxExponent))
+		chart.Series = append(chart.Series, benchreport.Series{Name: s.name, Points: times})
+	}
+	fmt.Println(chart)
+	return nil
+}
+
+func measureRuns(c config, scenario string) ([]samples, error) {
+	bySize := make([]samples, len(c.devices))
+	for range benchreport.Rounds(c.runRounds, 18*time.Second) {
+		for i, n := range c.devices {
+			name := fmt.Sprintf("BenchmarkRun/report=%s/devices=%d", scenario, n)
+			if err := bySize[i].measure(c.current, name, slices.Max(c.devices)/n); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return bySize, nil
+}

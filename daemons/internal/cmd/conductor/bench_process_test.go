@@ -1,0 +1,88 @@
+package conductor_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+)
+
+func requireBench(t *testing.T) {
+	t.Helper()
+	if os.Getenv("CYBORG_BENCH") == "" {
+		t.Skip("CYBORG_BENCH is not set: make bench sets it")
+	}
+}
+
+// startConductorProgram runs the cyborg-conductor that make bench built, so that its memory excludes the test's.
+func startConductorProgram(t *testing.T, config string) (pid int, stop func()) {
+	t.Helper()
+	log := &logBuffer{}
+	cmd := exec.Command(filepath.Join(os.Getenv("BIN"), "cyborg-conductor"), "--config-file", config)
+	cmd.Stdout, cmd.Stderr = log, log
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	stop = sync.OnceFunc(func() {
+		_ = cmd.Process.Signal(syscall.SIGTERM)
+		if err := cmd.Wait(); err != nil || t.Failed() {
+			text := log.String()
+			t.Errorf("conductor exited with %v; its log ends with:\n%s", cmd.ProcessState, text[max(0, len(text)-4000):])
+		}
+	})
+	t.Cleanup(stop)
+	waitUntil(t, time.Minute, "the conductor", func() bool { return strings.Contains(log.String(), "service is ready") })
+	return cmd.Process.Pid, stop
+}
+
+// readProcFiles reads a file in /proc for a process and for the members of the group that it leads.
+func readProcFiles(t *testing.T, leader int, name string) (files []string) {
+	t.Helper()
+	entries, err := os.ReadDir("/proc")
+	for _, entry := range entries {
+		pid, _ := strconv.Atoi(entry.Name())
+		if group, _ := syscall.Getpgid(pid); pid != leader && group != leader {
+			continue
+		}
+		if text, err := os.ReadFile(filepath.Join("/proc", entry.Name(), name)); err == nil { // a member may have exited
+			files = append(files, string(text))
+		}
+	}
+	if len(files) == 0 {
+		t.Fatalf("cannot read %s of process %d: %v", name, leader, err)
+	}
+	return files
+}
+
+// peakMebibytes returns the peak resident memory of a process, or of the largest member of its group.
+func peakMebibytes(t *testing.T, leader int) (peak float64) {
+	t.Helper()
+	for _, status := range readProcFiles(t, leader, "status") {
+		_, value, _ := strings.Cut(status, "VmHWM:")
+		var kibibytes float64
+		_, _ = fmt.Sscan(value, &kibibytes) // a zombie has none
+		peak = max(peak, kibibytes/1024)
+	}
+	return peak
+}
+
+// cpuSeconds returns the user and system time of a process group.
+func cpuSeconds(t *testing.T, leader int) (sum float64) {
+	t.Helper()
+	for _, stat := range readProcFiles(t, leader, "stat") {
+		for _, field := range strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])[11:13] {
+			ticks, err := strconv.ParseFloat(field, 64)
+			if err != nil {
+				t.Fatal(err)
+			}
+			sum += ticks / 100
+		}
+	}
+	return sum
+}
