@@ -49,17 +49,24 @@ type funnel struct {
 
 func explainGroups(groups []requestGroup, policy GroupPolicy, pool *candidatePool) *Explanation {
 	f := funnel{pool: pool}
-	eligible := map[*candidate][]int{} // indexes of the groups that a provider can serve
+	eligible := map[*candidate][]int{} // indexes of the requested groups that a provider can serve
+	var requested []requestGroup
 	for i, g := range groups {
 		f.group, f.left = fmt.Sprint(i), slices.Clone(pool.all)
-		f.applyGroup(g)
-		for _, c := range f.left {
-			eligible[c] = append(eligible[c], i)
+		if f.applyGroup(g); g.isEmpty() {
+			continue
 		}
+		for _, c := range f.left {
+			eligible[c] = append(eligible[c], len(requested))
+		}
+		requested = append(requested, g)
+	}
+	if len(requested) == 0 {
+		return &Explanation{Steps: f.steps, Hosts: []string{}, Verdict: "The profile requests no devices from Placement."}
 	}
 	f.group, f.left = allGroups, slices.DeleteFunc(slices.Clone(pool.all), func(c *candidate) bool { return eligible[c] == nil })
-	if len(groups) != 1 {
-		f.requireOneHost(groups, policy, eligible)
+	if len(requested) > 1 {
+		f.requireOneHost(requested, policy, eligible)
 	}
 	if pool.placement != nil {
 		f.applyFilter("compute service enabled", func(c *candidate) bool { return !pool.isDisabled[c.host] })
@@ -76,8 +83,9 @@ func (f *funnel) applyFilter(requirement string, keep func(*candidate) bool) *St
 }
 
 func (f *funnel) applyGroup(g requestGroup) {
-	if len(g.demands) == 0 {
-		f.applyFilter("resources", func(*candidate) bool { return false }).Hint = "the group requests no positive amount of a resource class"
+	if len(g.demands) == 0 { // Placement rejects a group that has only traits
+		step := f.applyFilter("no resources", func(*candidate) bool { return g.isEmpty() })
+		step.Hint = "Nova ignores amounts below 1 and the class GPU (use PGPU or VGPU)"
 	}
 	for i, d := range g.demands {
 		if step := f.requireClass(d.class); i > 0 && step.Providers == 0 {

@@ -88,12 +88,16 @@ func (r *Reader) readGroups(ctx context.Context, name string) ([]requestGroup, e
 	return groups, nil
 }
 
-// parseGroup ignores amounts that are not positive numbers, as Nova does.
+// isEmpty reports whether Nova leaves the group out of its request.
+func (g requestGroup) isEmpty() bool { return len(g.demands)+len(g.traits) == 0 }
+
+// parseGroup skips the resources that Nova ignores: amounts that are not positive numbers, and the class GPU, which
+// Cyborg accepts although it is not a standard class.
 func parseGroup(properties arq.Group) (g requestGroup) {
 	for _, p := range properties {
 		switch kind, name, _ := strings.Cut(p.Key, ":"); kind {
 		case "resources":
-			if amount, err := (arq.Group{p}).Requests(); err == nil && amount > 0 {
+			if amount, err := (arq.Group{p}).Requests(); err == nil && amount > 0 && name != "GPU" {
 				g.demands = append(g.demands, demand{name, amount})
 			}
 		case "trait":
