@@ -1,0 +1,186 @@
+package store_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers/pciids"
+	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/pci"
+)
+
+func fleetHost(n int) string { return fmt.Sprintf("compute-%05d.example.org", n) }
+
+// fillFleet stores the hosts with the numbers [from, to). Each has 8 GPUs with two traits; 4 are bound and 1 is disabled.
+func fillFleet(t *testing.T, s *store.Store, from, to int) {
+	t.Helper()
+	insert := func(table string, first, end int, row func(i int) string) {
+		for ; first < end; first += 2000 {
+			var rows []string
+			for i := first; i < min(first+2000, end); i++ {
+				rows = append(rows, row(i))
+			}
+			query := "INSERT INTO " + table + " VALUES (" + strings.Join(rows, "), (") + ")"
+			if s.Engine() != "mysql" {
+				query = strings.ReplaceAll(query, "`", `"`)
+			}
+			if _, err := s.Raw().Exec(query); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	id := func(i int) string { return fmt.Sprintf("'00000000-0000-4000-8000-%012d'", i) }
+	key := func(i int) string { return fmt.Sprintf("%d, %s, CURRENT_TIMESTAMP, ", i+1, id(i)) }
+	address := func(i int) string {
+		return fmt.Sprintf(`'{"bus": "%02x", "device": "00", "domain": "0000", "function": "0"}'`, i%8)
+	}
+	const keys = " (id, uuid, created_at, "
+	insert("device_profiles"+keys+"name, profile_json)", from, 1, func(i int) string { return key(i) + `'p', '{"groups": []}'` })
+	insert("devices"+keys+"type, vendor, model, hostname, status, device_state)", 8*from, 8*to, func(i int) string {
+		return key(i) + fmt.Sprintf("'GPU', '10de', '20b%d', '%s', '%s', 'available'", i/8%4, fleetHost(i/8), []string{"enabled", "maintaining"}[i%8/7])
+	})
+	insert("controlpath_ids"+keys+"device_id, cpid_type, cpid_info)", 8*from, 8*to, func(i int) string {
+		return key(i) + fmt.Sprintf("%d, 'PCI', %s", i+1, address(i))
+	})
+	insert("deployables"+keys+"device_id, name, num_accelerators, rp_uuid)", 8*from, 8*to, func(i int) string {
+		return key(i) + fmt.Sprintf("%d, '%s_0000:%02x:00.0', 1, %s", i+1, fleetHost(i/8), i%8, id(i))
+	})
+	insert("attributes"+keys+"deployable_id, `key`, value)", 24*from, 24*to, func(i int) string {
+		return key(i) + fmt.Sprintf("%d, %s", i/3+1, []string{"'rc', 'PGPU'", "'trait0', 'CUSTOM_A'", "'trait1', 'CUSTOM_B'"}[i%3])
+	})
+	insert("attach_handles"+keys+"deployable_id, cpid_id, attach_type, attach_info, in_use)", 8*from, 8*to, func(i int) string {
+		return key(i) + fmt.Sprintf("%d, %[1]d, 'PCI', %s, %t", i+1, address(i), i%2 == 0)
+	})
+	const requestColumns = "state, substate, device_profile_id, device_profile_group_id, attach_handle_id, instance_uuid, project_id)"
+	insert("extended_accelerator_requests"+keys+requestColumns, 4*from, 4*to, func(i int) string {
+		return key(i) + fmt.Sprintf("'Bound', 'Initial', 1, 0, %d, %s, %s", 2*i+1, id(i), id(i%50))
+	})
+	insert("go_cyborg_hosts (hostname, created_at, reported_at, report)", from, to, func(i int) string {
+		return "'" + fleetHost(i) + "', CURRENT_TIMESTAMP, CURRENT_TIMESTAMP, '{}'"
+	})
+	var scan []pci.Device
+	for bus := range 8 {
+		scan = append(scan, pci.Device{Address: pci.Address{Bus: uint8(bus)}, IOMMUGroup: &bus})
+	}
+	topology, _ := json.Marshal(pci.NewTopology(scan))
+	insert("go_cyborg_topologies (hostname, topology, version)", from, to, func(i int) string { return fmt.Sprintf("'%s', '%s', 1", fleetHost(i), topology) })
+}
+
+// countingReader counts the queries of a [fleet.Reader].
+type countingReader struct {
+	fleet.Reader
+	queries int
+}
+
+func newCountingReader(t *testing.T, url string) *countingReader {
+	r := &countingReader{}
+	r.Store = opener(url)(t, func(c *store.Config) {
+		c.Fault = func(p store.Point) error {
+			if p.SQL != "" {
+				r.queries++
+			}
+			return nil
+		}
+	})
+	return r
+}
+
+// checkOverview reads the overview and checks the units of the hosts that fillFleet stored.
+func (r *countingReader) checkOverview(t *testing.T, hosts int) *fleet.Overview {
+	t.Helper()
+	r.queries = 0
+	o, err := r.Overview(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := (fleet.Units{Total: 8 * hosts, Free: 3 * hosts, Used: 4 * hosts, Unschedulable: hosts}); o.Units != want || len(o.Hosts) != hosts {
+		t.Fatalf("%d hosts with %+v, want %d with %+v", len(o.Hosts), o.Units, hosts, want)
+	}
+	return o
+}
+
+func TestFleetIntegration(t *testing.T) {
+	for engine, url := range engines(t) {
+		r := newCountingReader(t, url)
+		t.Run(engine+"/the number of queries is constant", func(t *testing.T) {
+			r.checkOverview(t, 0) // caches the version of the extension tables
+			fillFleet(t, r.Store, 0, 1)
+			r.checkOverview(t, 1)
+			want := r.queries
+			fillFleet(t, r.Store, 1, 130)
+			if r.checkOverview(t, 130); r.queries != want || want == 0 {
+				t.Errorf("%d queries for 130 hosts, %d for one", r.queries, want)
+			}
+		})
+		t.Run(engine+"/one host", func(t *testing.T) {
+			h, err := r.Host(t.Context(), fleetHost(7))
+			if err != nil || h.Status() != "up" || h.Units.Used != 4 || len(h.Devices[0].Providers[0].Traits) != 2 {
+				t.Errorf("%+v, %v", h, err)
+			}
+		})
+		t.Run(engine+"/missing extension tables are named", func(t *testing.T) {
+			for i, statements := range [][]string{
+				{"DROP TABLE go_cyborg_hosts", "DELETE FROM go_cyborg_version", "INSERT INTO go_cyborg_version VALUES (2)"},
+				{"DROP TABLE go_cyborg_version", "DROP TABLE go_cyborg_withholdings", "DROP TABLE go_cyborg_topologies", "DROP TABLE go_cyborg_erase_waits"},
+			} {
+				for _, statement := range statements {
+					if _, err := r.Store.Raw().Exec(statement); err != nil {
+						t.Fatal(err)
+					}
+				}
+				if o := newCountingReader(t, url).checkOverview(t, 130); len(o.Missing) != i+1 || o.Hosts[0].Status() != "unknown" {
+					t.Errorf("gaps %v, status %s", o.Missing, o.Hosts[0].Status())
+				}
+			}
+		})
+	}
+}
+
+// TestFleetBench prints the section of bench/fleet/report.
+func TestFleetBench(t *testing.T) {
+	if os.Getenv("CYBORG_BENCH") == "" {
+		t.Skip("CYBORG_BENCH is not set")
+	}
+	sizes, rounds := [2]int{1000, 10000}, 7
+	if os.Getenv("SHORT") == "1" {
+		sizes, rounds = [2]int{20, 200}, 1
+	}
+	socket := strings.TrimSuffix(strings.TrimPrefix(mariaDBWith(t, "--innodb-buffer-pool-size=512M").dsn, "root@unix("), ")/mysql")
+	var readers [2]*countingReader
+	for i, hosts := range sizes {
+		url := freshDatabase(t, "mysql://root@/mysql?unix_socket="+socket)
+		upgrade(t, connect(t, url))
+		readers[i] = newCountingReader(t, url)
+		readers[i].PCIIDs = pciids.System()
+		fillFleet(t, readers[i].Store, 0, hosts)
+		readers[i].checkOverview(t, hosts)
+	}
+	var times [2][]float64
+	for range rounds {
+		for i, r := range readers {
+			runtime.GC() // the small fleet must not profit from the heap of the large one
+			start := time.Now()
+			o := r.checkOverview(t, sizes[i])
+			if len(o.Capacity(fleet.Grouping{Model: true}, fleet.Filter{})) == 0 || len(o.Problems())+len(o.Erases()) > 0 {
+				t.Fatal("unexpected capacity, problems or erases")
+			}
+			times[i] = append(times[i], 1000*time.Since(start).Seconds())
+		}
+	}
+	fmt.Printf("## Fleet overview and capacity, on MariaDB\n\nEach host has 8 GPUs, half of them bound. One call reads the overview and derives "+
+		"capacity, problems and erases, without rendering.\nMedians of %d alternating rounds.\n\n| hosts | time | queries |\n|---|---|---|\n", rounds)
+	for i, r := range readers {
+		slices.Sort(times[i])
+		fmt.Printf("| %d | %.0f ms | %d |\n", sizes[i], times[i][rounds/2], r.queries)
+	}
+	small, large := times[0][rounds/2], times[1][rounds/2]
+	fmt.Printf(`@target {"name":"fleet overview and capacity of %d hosts","value":%.0f,"unit":"ms","max":300}`+"\n", sizes[0], small)
+	fmt.Printf(`@target {"name":"fleet overview and capacity, %d against %d hosts","value":%.1f,"unit":"×","max":12}`+"\n", sizes[1], sizes[0], large/small)
+}
