@@ -91,3 +91,21 @@ func (s *Store) EraseRecords(ctx context.Context, f EraseFilter) (records []Eras
 	})
 	return records, err
 }
+
+// RecentEraseRecords returns up to limit records, the last stored first. A non-empty key selects the records whose
+// instance, serial number, host, device or attempt equals it, ignoring case.
+func (s *Store) RecentEraseRecords(ctx context.Context, key string, limit int) (records []EraseRecord, err error) {
+	query, args := "SELECT record, created_at, digest FROM go_cyborg_erase_records", []any(nil)
+	if key = searchKey(key); key != "" {
+		query += " WHERE instance_uuid = ? OR serial_number = ? OR hostname = ? OR device_uuid = ? OR attempt = ?"
+		args = []any{key, key, key, key, key}
+	}
+	err = s.read(ctx, "RecentEraseRecords", func(t *tx) error {
+		if err := t.requireExtensions(ctx); err != nil {
+			return err
+		}
+		records = nil
+		return t.selectAll(ctx, &records, fmt.Sprintf("%s ORDER BY id DESC LIMIT %d", query, limit), args...)
+	})
+	return records, err
+}

@@ -8,22 +8,14 @@ import (
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
+	"github.com/go-cyborg/cyborg/daemons/internal/erasure"
 )
 
 //go:embed page.html
 var pageTemplate string
 
-// page is a printable document: a title, a table and closing notes.
-type page struct {
-	Title   string
-	Invalid bool     // highlights the title as a warning
-	Header  []string // nil for a table of labels and values
-	Rows    [][]string
-	Notes   []string
-}
-
 // writeHTMLPages writes one self-contained HTML document with a page break after each page.
-func writeHTMLPages(w io.Writer, pages []page) error {
+func writeHTMLPages(w io.Writer, pages []erasure.Page) error {
 	t, err := template.New("page").Parse(pageTemplate)
 	if err != nil {
 		return err
@@ -31,7 +23,7 @@ func writeHTMLPages(w io.Writer, pages []page) error {
 	return t.Execute(w, pages)
 }
 
-func writeTextPages(w io.Writer, pages []page) error {
+func writeTextPages(w io.Writer, pages []erasure.Page) error {
 	for _, p := range pages {
 		fmt.Fprintf(w, "%s\n\n", p.Title)
 		if err := cli.WriteTable(w, p.Rows); err != nil {

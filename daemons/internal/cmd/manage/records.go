@@ -5,14 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
+	"github.com/go-cyborg/cyborg/daemons/internal/erasure"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
-	"github.com/go-cyborg/cyborg/nvme/pool"
 )
 
 var (
@@ -51,27 +49,13 @@ func (s *session) recordFilter() store.EraseFilter {
 }
 
 // loadRecords returns the selected records, oldest first, and all records of the same drives.
-func (s *session) loadRecords(ctx context.Context) (selected, history []checkedRecord, err error) {
+func (s *session) loadRecords(ctx context.Context) (selected, history []erasure.Record, err error) {
 	filter := s.recordFilter()
-	stored, err := s.store.EraseRecords(ctx, filter)
-	if err != nil {
-		return nil, nil, err
+	selected, history, err = erasure.Archive{Store: s.store}.Load(ctx, filter)
+	if err == nil && len(selected) == 0 && filter.Host != "" {
+		err = s.requireStoredHost(ctx, filter.Host)
 	}
-	matches := len(stored)
-	if matches == 0 && filter.Host != "" {
-		if err := s.requireStoredHost(ctx, filter.Host); err != nil {
-			return nil, nil, err
-		}
-	}
-	if filter != (store.EraseFilter{}) {
-		if stored, err = s.appendDriveHistories(ctx, stored); err != nil {
-			return nil, nil, err
-		}
-	}
-	history = checkRecords(stored)
-	selected = slices.Clone(history[:matches])
-	slices.SortStableFunc(selected, func(a, b checkedRecord) int { return a.Finished.Compare(b.Finished) })
-	return selected, history, nil
+	return selected, history, err
 }
 
 // requireStoredHost checks that the database has devices or erase records for a host. Erase records remain after "host
@@ -86,48 +70,23 @@ func (s *session) requireStoredHost(ctx context.Context, host string) error {
 	return fmt.Errorf("unknown host %q: it has no devices and no erase records; see %s nvme list", host, Program)
 }
 
-// appendDriveHistories appends the remaining records of each drive that appears in records.
-func (s *session) appendDriveHistories(ctx context.Context, records []store.EraseRecord) ([]store.EraseRecord, error) {
-	var serials []string
-	loaded := map[string]bool{}
-	for _, r := range records {
-		loaded[r.Digest] = true
-		if parsed, err := pool.ParseRecord(r.Line); err == nil {
-			serials = append(serials, parsed.Serial)
-		}
-	}
-	slices.Sort(serials)
-	for _, serial := range slices.Compact(serials) {
-		history, err := s.store.EraseRecords(ctx, store.EraseFilter{Serial: serial})
-		if err != nil {
-			return nil, err
-		}
-		for _, r := range history {
-			if !loaded[r.Digest] {
-				records, loaded[r.Digest] = append(records, r), true
-			}
-		}
-	}
-	return records, nil
-}
-
 func (s *session) listRecords(ctx context.Context) error {
 	records, _, err := s.loadRecords(ctx)
 	if err != nil {
 		return err
 	}
 	header := []string{"FINISHED", "HOST", "SERIAL", "INSTANCE", "METHOD", "RESULT", "ATTEMPT", "CHAIN"}
-	row := func(r checkedRecord) []string {
-		return []string{formatRecordTime(r.Finished), r.Host, r.Serial, r.Instance, string(r.Method), r.Result, r.Attempt, cmp.Or(r.ChainProblem, "intact")}
+	row := func(r erasure.Record) []string {
+		return []string{erasure.FormatTime(r.Finished), r.Host, r.Serial, r.Instance, string(r.Method), r.Result, r.Attempt, cmp.Or(r.ChainProblem, "intact")}
 	}
 	if s.Format() != "html" {
 		return cli.WriteList(s.Call, records, header, row)
 	}
-	p := page{Title: "NVMe erase records", Header: header, Notes: []string{chainProves, chainDoesNotProve}}
+	p := erasure.Page{Title: "NVMe erase records", Header: header, Notes: []string{erasure.ChainProves, erasure.ChainDoesNotProve}}
 	for _, r := range records {
 		p.Rows = append(p.Rows, row(r))
 	}
-	return writeHTMLPages(s.Stdout, []page{p})
+	return writeHTMLPages(s.Stdout, []erasure.Page{p})
 }
 
 func (s *session) verifyChain(ctx context.Context) error {
@@ -138,28 +97,14 @@ func (s *session) verifyChain(ctx context.Context) error {
 	if len(history) == 0 {
 		return errNoRecords
 	}
-	summary := summarizeChains(history)
+	summary := erasure.SummarizeChains(history)
 	if s.Format() == "json" {
 		err = cli.WriteJSON(s.Stdout, summary)
 	} else {
-		err = writeTextPages(s.Stdout, []page{{Title: "NVMe erase records", Rows: chainRows(summary), Notes: []string{chainProves, chainDoesNotProve}}})
+		err = writeTextPages(s.Stdout, []erasure.Page{{Title: "NVMe erase records", Rows: summary.Rows(), Notes: []string{erasure.ChainProves, erasure.ChainDoesNotProve}}})
 	}
 	if err == nil && len(summary.Problems) > 0 {
 		return errBrokenChain
 	}
 	return err
 }
-
-func chainRows(summary chainSummary) [][]string {
-	verdict := "intact"
-	if len(summary.Problems) > 0 {
-		verdict = "BROKEN"
-	}
-	rows := [][]string{{"Hash chain", fmt.Sprintf("%s (records: %d, chains: %d)", verdict, summary.Records, summary.Chains)}}
-	for _, problem := range summary.Problems {
-		rows = append(rows, []string{"Chain problem", problem})
-	}
-	return rows
-}
-
-func formatRecordTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -1,4 +1,4 @@
-package manage
+package erasure
 
 import (
 	"time"
@@ -9,15 +9,15 @@ import (
 
 // These texts explain the scope of the hash chain check. They are printed with its result.
 const (
-	chainProves = "An intact chain shows that no record was changed, and none was removed from the start or the middle of a chain, " +
+	ChainProves = "An intact chain shows that no record was changed, and none was removed from the start or the middle of a chain, " +
 		"unless all later hashes were recomputed."
-	chainDoesNotProve = "The chain is not signed. It does not reveal the removal of the newest records or of a whole chain, or a rewrite by " +
+	ChainDoesNotProve = "The chain is not signed. It does not reveal the removal of the newest records or of a whole chain, or a rewrite by " +
 		"a person with access to the host, the message bus or the database. It does not prove that the drive's firmware erased " +
 		"areas that the host cannot read."
 )
 
-// checkedRecord is a stored erase record with the result of the chain check.
-type checkedRecord struct {
+// Record is a stored erase record with the result of the chain check.
+type Record struct {
 	pool.Record
 	SHA256       string    `json:"sha256"` // hash of the stored line
 	Stored       time.Time `json:"stored"`
@@ -27,12 +27,12 @@ type checkedRecord struct {
 // checkRecords verifies each erase record and its link to the previous record. The previous record is found by hash,
 // because records can arrive in any order. A drive can also have several chains: a new chain starts when the drive
 // moves or its host loses the state directory.
-func checkRecords(stored []store.EraseRecord) []checkedRecord {
-	records := make([]checkedRecord, len(stored))
+func checkRecords(stored []store.EraseRecord) []Record {
+	records := make([]Record, len(stored))
 	lines := make(map[string][]byte, 2*len(stored))
 	for i, s := range stored {
 		parsed, _ := pool.ParseRecord(s.Line) // VerifyLink reports the error below
-		records[i] = checkedRecord{Record: parsed, SHA256: pool.HashLine(s.Line), Stored: s.Stored.UTC()}
+		records[i] = Record{Record: parsed, SHA256: pool.HashLine(s.Line), Stored: s.Stored.UTC()}
 		lines[records[i].SHA256] = s.Line
 		for _, hash := range pool.LegacyHashes(s.Line) {
 			lines[hash] = s.Line
@@ -52,8 +52,8 @@ func checkRecords(stored []store.EraseRecord) []checkedRecord {
 	return records
 }
 
-// chainSummary is the result of the chain check for a set of records.
-type chainSummary struct {
+// ChainSummary is the result of the chain check for a set of records.
+type ChainSummary struct {
 	Records      int      `json:"records"`
 	Chains       int      `json:"chains"`
 	Problems     []string `json:"problems"`
@@ -61,8 +61,9 @@ type chainSummary struct {
 	DoesNotProve string   `json:"does_not_prove"`
 }
 
-func summarizeChains(records []checkedRecord) chainSummary {
-	summary := chainSummary{Records: len(records), Problems: []string{}, Proves: chainProves, DoesNotProve: chainDoesNotProve}
+// SummarizeChains counts the chains of the records and collects their problems.
+func SummarizeChains(records []Record) ChainSummary {
+	summary := ChainSummary{Records: len(records), Problems: []string{}, Proves: ChainProves, DoesNotProve: ChainDoesNotProve}
 	for _, r := range records {
 		if r.IsChainStart() {
 			summary.Chains++

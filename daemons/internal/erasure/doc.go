@@ -1,0 +1,2 @@
+// Package erasure verifies stored NVMe erase records and builds certificates from them.
+package erasure

@@ -1,0 +1,75 @@
+package erasure
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+)
+
+// Page is a printable document: a title, a table and closing notes.
+type Page struct {
+	Title   string
+	Invalid bool     // highlights the title as a warning
+	Header  []string // nil for a table of labels and values
+	Rows    [][]string
+	Notes   []string
+}
+
+// Page returns the text of the certificate.
+func (c Certificate) Page() Page {
+	const notRecorded = "none recorded"
+	r, v := c.Record, c.Record.Verification
+	p := Page{Title: "Certificate of NVMe erasure", Notes: []string{c.Scope, ChainProves, ChainDoesNotProve}}
+	if !c.Valid {
+		p.Title, p.Invalid = "NOT A CERTIFICATE: the erase failed, or it or its record cannot be verified", true
+	}
+	add := func(label, value string) {
+		if value != "" {
+			p.Rows = append(p.Rows, []string{label, value})
+		}
+	}
+	add("Result", r.Result)
+	add("Reason", r.Reason)
+	add("Serial number", r.Serial)
+	add("Model", r.Model)
+	add("Firmware", r.Firmware)
+	add("Host", r.Host)
+	add("PCI address", r.Address)
+	add("Device", r.Device)
+	add("Instance", cmp.Or(r.Instance, notRecorded))
+	add("Project", cmp.Or(r.Project, notRecorded))
+	add("ARQ", cmp.Or(r.ARQ, notRecorded))
+	add("Method", string(r.Method))
+	add("Assurance", string(r.Assurance))
+	add("Verification", fmt.Sprintf("%s; %d test patterns and %d samples of old data checked", cmp.Or(v.Mode, "none"), v.Patterns, v.Hashes))
+	if v.BytesTotal > 0 {
+		add("Read back", fmt.Sprintf("%d of %d bytes; %d reads returned no data", v.BytesRead, v.BytesTotal, v.Unreadable))
+	} else {
+		add("Read back", "amount not recorded")
+	}
+	for _, note := range r.Notes {
+		add("Note", note)
+	}
+	add("Started", FormatTime(r.Started))
+	add("Finished", FormatTime(r.Finished))
+	add("Attempt", r.Attempt)
+	add("Record SHA-256", r.SHA256)
+	p.Rows = append(p.Rows, c.Chain.Rows()...)
+	return p
+}
+
+// Rows returns the summary as labels and values.
+func (s ChainSummary) Rows() [][]string {
+	verdict := "intact"
+	if len(s.Problems) > 0 {
+		verdict = "BROKEN"
+	}
+	rows := [][]string{{"Hash chain", fmt.Sprintf("%s (records: %d, chains: %d)", verdict, s.Records, s.Chains)}}
+	for _, problem := range s.Problems {
+		rows = append(rows, []string{"Chain problem", problem})
+	}
+	return rows
+}
+
+// FormatTime formats a time of a record.
+func FormatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
