@@ -16,6 +16,6 @@ func main() {
 	os.Exit(service.Invocation{
 		Program: "cyborg-standalone", Args: os.Args[1:], Environ: os.Environ(), Home: home, Stdout: os.Stdout, Stderr: os.Stderr,
 	}.Execute(context.Background(), cli.Command{
-		Short: "Run Cyborg in one process with embedded defaults", Commands: []cli.Command{standalone.ServeCommand(), demo.Command()},
+		Short: "Run Cyborg in one process with embedded defaults", Commands: []cli.Command{demo.AddFleetFlag(standalone.ServeCommand()), demo.Command()},
 	}))
 }

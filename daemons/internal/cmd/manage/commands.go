@@ -31,6 +31,7 @@ func (t Tool) Main(ctx context.Context, v service.Invocation) int {
 		t.auditCommand(),
 		t.auditLogCommand(),
 		t.capacityCommand(),
+		t.dashboardCommand(),
 		{Use: "device", Short: "Inspect devices", Commands: []cli.Command{
 			t.deviceListCommand(),
 		}},

@@ -36,6 +36,7 @@ const conditionRules = "device rules"
 // serveFlags holds the flags that are specific to the serve command.
 type serveFlags struct {
 	sysfs, stateDir, listen string
+	dashboardListen         string
 	assumed                 string // message that describes the default configuration, if it is used
 }
 
@@ -54,15 +55,17 @@ func ServeCommand() cli.Command {
 		cli.StringFlag("sysfs", "root of the PCI tree (default "+defaultSysfs+")"),
 		cli.StringFlag("state-dir DIR", "directory for the database and the NVMe state (default "+defaultStateDir+")"),
 		cli.StringFlag("listen ADDR", "address:port of the API (default "+defaultListen+")"),
+		cli.StringFlag("dashboard-listen ADDRESS", "address:port or unix:PATH of the dashboard (default: a free port of 127.0.0.1)"),
 	}
 	return command
 }
 
 func describeDaemon(ctx context.Context, call *cli.Call) (service.Invocation, service.Start) {
 	f := serveFlags{
-		sysfs:    cmp.Or(call.String("sysfs"), defaultSysfs),
-		stateDir: cmp.Or(call.String("state-dir"), defaultStateDir),
-		listen:   cmp.Or(call.String("listen"), defaultListen),
+		sysfs:           cmp.Or(call.String("sysfs"), defaultSysfs),
+		stateDir:        cmp.Or(call.String("state-dir"), defaultStateDir),
+		listen:          cmp.Or(call.String("listen"), defaultListen),
+		dashboardListen: call.String("dashboard-listen"),
 	}
 	var assumed string
 	assumed, f.assumed = f.defaultConfig(ctx, call)
@@ -112,7 +115,7 @@ func (f serveFlags) start(ctx context.Context, p *service.Process) ([]service.Pa
 	services, err := Open(ctx, Config{
 		Limits:   limits,
 		StateDir: f.stateDir, Listen: f.listen, Hosts: []string{host}, Logger: log, Metrics: messaging.NewMetrics(p.Registry, p.Program),
-		API: settings,
+		API: settings, DashboardListen: f.dashboardListen,
 	})
 	if err != nil {
 		return nil, err
@@ -120,7 +123,7 @@ func (f serveFlags) start(ctx context.Context, p *service.Process) ([]service.Pa
 	if f.assumed != "" {
 		log.Info(f.assumed)
 	}
-	log.Info("serving", "api", services.URL(), "placement", services.PlacementURL(), "host", host)
+	log.Info("serving", "api", services.URL(), "placement", services.PlacementURL(), "host", host, "dashboard", services.DashboardURL())
 	settings.PolicyFiles.Log(log)
 	return []service.Part{
 		{Name: "policy", Run: func(ctx context.Context) error { return settings.PolicyFiles.Watch(ctx, log) }},

@@ -28,6 +28,9 @@ func (s *Services) release() error {
 	if s.placement != nil {
 		s.placement.Close()
 	}
+	if s.dashboard != nil {
+		s.dashboard.Close()
+	}
 	if s.store != nil {
 		problems = append(problems, s.store.Close())
 	}

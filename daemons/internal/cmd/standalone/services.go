@@ -1,6 +1,7 @@
 package standalone
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	apicmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/api"
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
+	"github.com/go-cyborg/cyborg/daemons/internal/dashboard"
 	"github.com/go-cyborg/cyborg/daemons/internal/hoststate"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
@@ -43,6 +45,8 @@ type Config struct {
 	API      api.Config         // from [api.Settings]; Open adds the dependencies and a default Policy
 	Limits   cyborgrpc.Limits   // RPC version caps of the conductor and the API; a zero cap means 1.1
 	Seams    Seams
+	// DashboardListen is the address of the dashboard. The default is a free loopback port.
+	DashboardListen string
 }
 
 // Services holds the API, the conductor and their embedded dependencies. It is safe for concurrent use.
@@ -62,6 +66,7 @@ type Services struct {
 	server    *rpc.Server
 	api       net.Listener
 	placement net.Listener
+	dashboard net.Listener
 	parts     []service.Part
 
 	serving chan struct{} // closed once the conductor accepts requests
@@ -100,6 +105,9 @@ func Open(ctx context.Context, cfg Config) (_ *Services, err error) {
 	s.rpc = s.newClient(s.bus)
 	db := applyWrapper[Store](cfg.Seams.Store, s.store)
 	if err := s.openConductor(db); err != nil {
+		return nil, err
+	}
+	if err := s.openDashboard(); err != nil {
 		return nil, err
 	}
 	return s, s.openAPI(db)
@@ -231,12 +239,15 @@ func (s *Services) limits() cyborgrpc.Limits {
 	return limits
 }
 
-// listen opens the REST API's listener.
+// listen opens the listeners of the REST API and the dashboard.
 func (s *Services) listen() (err error) {
 	if err := checkLoopback(s.cfg.Listen); err != nil {
 		return err
 	}
-	s.api, err = service.Listen(s.cfg.Listen)
+	if s.api, err = service.Listen(s.cfg.Listen); err != nil {
+		return err
+	}
+	s.dashboard, err = dashboard.Listen(cmp.Or(s.cfg.DashboardListen, "127.0.0.1:0"))
 	return err
 }
 

@@ -5,4 +5,6 @@
 // and runs the steps over REST and RPC. Each step verifies its result and records the actual responses, RPC envelopes
 // and error messages. The NVMe drive is always simulated; the demo writes only to its temporary directory and connects
 // only to loopback.
+//
+// [AddFleetFlag] adds "serve --demo", which keeps a simulated fleet running for the dashboard.
 package demo

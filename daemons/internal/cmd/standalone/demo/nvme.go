@@ -119,7 +119,7 @@ func (w *scenario) freeSlot() string {
 // bindDrive binds the drive to a new instance.
 func (w *scenario) bindDrive(ctx context.Context, address string) (instance string, shown answer, err error) {
 	instance = uuid.NewString()
-	request, err := w.createRequest(ctx, driveProfile)
+	request, err := w.api.createRequest(ctx, driveProfile)
 	if err != nil {
 		return "", answer{}, err
 	}

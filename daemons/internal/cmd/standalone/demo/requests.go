@@ -34,7 +34,7 @@ func (w *scenario) showBind(ctx context.Context, d detail) error {
 		return err
 	}
 	var err error
-	if w.request, err = w.createRequest(ctx, profileName); err != nil {
+	if w.request, err = w.api.createRequest(ctx, profileName); err != nil {
 		return err
 	}
 	if err := w.patch(ctx, "add"); err != nil {
@@ -76,8 +76,8 @@ func (w *scenario) createProfile(ctx context.Context, name, class string) error 
 }
 
 // createRequest creates the single ARQ of a device profile and returns its UUID.
-func (w *scenario) createRequest(ctx context.Context, profile string) (request string, err error) {
-	made, err := w.api.want(ctx, http.StatusCreated, http.MethodPost, "/v2/accelerator_requests",
+func (r rest) createRequest(ctx context.Context, profile string) (request string, err error) {
+	made, err := r.want(ctx, http.StatusCreated, http.MethodPost, "/v2/accelerator_requests",
 		map[string]any{"device_profile_name": profile})
 	if err != nil {
 		return "", err

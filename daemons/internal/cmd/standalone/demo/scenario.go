@@ -96,15 +96,20 @@ func (w *scenario) stopAgent() error {
 
 // load writes the configuration file and reads it as the agent's process would.
 func (w *scenario) load(s settings) (*config.Config, error) {
-	file := filepath.Join(w.dir, "cyborg.conf")
-	if err := os.WriteFile(file, []byte(s.conf()), 0o600); err != nil {
+	return loadAgentConfig(w.dir, hostName, s.conf())
+}
+
+// loadAgentConfig writes text to a file in dir and loads it. It reads neither other files nor the environment.
+func loadAgentConfig(dir, host, text string) (*config.Config, error) {
+	file := filepath.Join(dir, "cyborg.conf")
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		return nil, err
 	}
-	schema, err := config.NewSchema(config.Options(config.Facts{Hostname: hostName, FQDN: hostName, Program: "cyborg-agent"}))
+	schema, err := config.NewSchema(config.Options(config.Facts{Hostname: host, FQDN: host, Program: "cyborg-agent"}))
 	if err != nil {
 		return nil, err
 	}
-	return config.Load(schema, config.Source{Program: "cyborg-agent", Args: []string{"--config-file", file}, Root: w.dir})
+	return config.Load(schema, config.Source{Program: "cyborg-agent", Args: []string{"--config-file", file}, Root: dir})
 }
 
 // readHandle reads the bound device's attach handle through the conductor.

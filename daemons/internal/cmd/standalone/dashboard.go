@@ -1,0 +1,30 @@
+package standalone
+
+import (
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/dashboard"
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers/pciids"
+	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
+	"github.com/go-cyborg/cyborg/daemons/internal/service"
+)
+
+// fleetTimeout is short because Placement and the agents run in this process.
+const fleetTimeout = 3 * time.Second
+
+// Fleet returns a reader of the services' database, Placement and agents.
+func (s *Services) Fleet() *fleet.Reader {
+	return &fleet.Reader{Store: s.store, Placement: s.client, Agents: s.agents, PCIIDs: pciids.System(), Timeout: fleetTimeout}
+}
+
+// DashboardURL returns the address of the dashboard.
+func (s *Services) DashboardURL() string { return dashboard.URL(s.dashboard) }
+
+func (s *Services) openDashboard() error {
+	handler, err := dashboard.New(s.Fleet(), s.log)
+	if err != nil {
+		return err
+	}
+	s.parts = append(s.parts, service.HTTP("dashboard", s.dashboard, handler, s.log))
+	return nil
+}

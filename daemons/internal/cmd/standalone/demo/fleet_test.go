@@ -1,0 +1,76 @@
+package demo
+
+import (
+	"bufio"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/standalone"
+	"github.com/go-cyborg/cyborg/daemons/internal/service"
+)
+
+// startDemoFleet runs "serve --demo" until the test ends, with a configuration that would break it if it were read.
+func startDemoFleet(t *testing.T) (dashboard, database string) {
+	t.Helper()
+	home := t.TempDir()
+	if err := os.WriteFile(filepath.Join(home, "cyborg.conf"), []byte("[unparsable"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	output, stdout := io.Pipe()
+	exited := make(chan int, 1)
+	go func() {
+		defer stdout.Close()
+		exited <- service.Invocation{
+			Program: "cyborg-standalone", Args: []string{"--demo", "--config-dir", home}, Home: home, Stdout: stdout, Stderr: t.Output(),
+			Environ: []string{"OS_AGENT__ENABLED_DRIVERS=missing", "OS_DATABASE__CONNECTION=invalid", "OS_DEFAULT__TRANSPORT_URL=invalid"},
+		}.Execute(t.Context(), AddFleetFlag(standalone.ServeCommand()))
+	}()
+	printed := map[string]string{}
+	for lines := bufio.NewScanner(output); printed["Database"] == "" && lines.Scan(); {
+		label, value, _ := strings.Cut(lines.Text(), ":")
+		printed[label] = strings.TrimSpace(value)
+	}
+	if printed["Database"] == "" {
+		t.Fatalf("the demo ended with exit code %d", <-exited)
+	}
+	t.Cleanup(func() {
+		code := <-exited
+		if _, err := os.Stat(filepath.Dir(strings.TrimPrefix(printed["Database"], "sqlite:///"))); code != 0 || err == nil {
+			t.Errorf("exit code %d; state directory remains: %t", code, err == nil)
+		}
+	})
+	return printed["Dashboard"], printed["Database"]
+}
+
+func TestFleetIgnoresConfigurationAndShowsEveryState(t *testing.T) {
+	t.Parallel()
+	dashboard, _ := startDemoFleet(t)
+	for path, texts := range map[string][]string{
+		"":                       {`: free"`, `: partial"`, `: used"`, `: cleaning"`, `: error"`, `: unschedulable"`},
+		"problems":               {"stopped reporting", "no longer reported", "nvme retry"},
+		"profile?name=a100-typo": {"did you mean CUSTOM_NVIDIA_20B2"},
+	} {
+		page, err := rest{dashboard}.want(t.Context(), http.StatusOK, http.MethodGet, path, nil)
+		for _, text := range texts {
+			if err != nil || !strings.Contains(string(page.Body), text) {
+				t.Errorf("/%s lacks %q: %v", path, text, err)
+			}
+		}
+	}
+}
+
+func TestFleetRejectsArgumentsThatNameRealState(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for _, argument := range []string{"--sysfs=" + dir, "--state-dir=" + dir, "check-config"} {
+		var out strings.Builder
+		v := service.Invocation{Program: "cyborg-standalone", Args: []string{"--demo", "--listen=invalid", argument}, Stdout: &out, Stderr: &out}
+		if code := v.Execute(t.Context(), AddFleetFlag(standalone.ServeCommand())); code == 0 || !strings.Contains(out.String(), ": --demo") {
+			t.Errorf("%s: exit code %d:\n%s", argument, code, &out)
+		}
+	}
+}

@@ -1,0 +1,90 @@
+package demo
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/cli"
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/standalone"
+)
+
+// AddFleetFlag adds --demo to the serve command. The flag bypasses the daemon's startup, so that no configuration file
+// or environment variable can direct the demo to a real device, database or bus.
+func AddFleetFlag(serve cli.Command) cli.Command {
+	serve.Flags = append(serve.Flags, cli.BoolFlag("demo", "serve a simulated fleet from a temporary directory; reads no configuration"))
+	divertDemo(&serve, serveFleet)
+	for i := range serve.Commands {
+		divertDemo(&serve.Commands[i], func(context.Context, *cli.Call) error { return cli.Usagef("--demo has no configuration") })
+	}
+	return serve
+}
+
+// divertDemo makes a command run demo instead of its own body if --demo is set.
+func divertDemo(command *cli.Command, demo func(context.Context, *cli.Call) error) {
+	run := command.Run
+	command.Run = func(ctx context.Context, call *cli.Call) error {
+		if call.Bool("demo") {
+			return demo(ctx, call)
+		}
+		return run(ctx, call)
+	}
+}
+
+func serveFleet(ctx context.Context, call *cli.Call) (err error) {
+	for _, flag := range []string{"sysfs", "state-dir"} {
+		if call.String(flag) != "" {
+			return cli.Usagef("--demo uses only simulated devices and a temporary directory; remove --%s", flag)
+		}
+	}
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+	dir, err := os.MkdirTemp("", "cyborg-demo-")
+	if err != nil {
+		return fmt.Errorf("create the demo's temporary directory: %w", err)
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	if err := runFleet(ctx, call, dir); ctx.Err() == nil {
+		return err
+	}
+	return nil
+}
+
+func runFleet(ctx context.Context, call *cli.Call, dir string) error {
+	hosts := fleetHosts()
+	cfg := standalone.Config{
+		StateDir: dir, Listen: cmp.Or(call.String("listen"), "127.0.0.1:0"), DashboardListen: call.String("dashboard-listen"),
+		Logger: slog.New(slog.DiscardHandler), Seams: standalone.Seams{Options: separateDriveState},
+	}
+	if call.Bool("debug") {
+		cfg.Logger = slog.New(slog.NewTextHandler(call.Stderr, nil))
+	}
+	for _, h := range hosts {
+		cfg.Hosts = append(cfg.Hosts, h.name)
+	}
+	services, err := standalone.Open(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(call.Stdout, "Starting %d simulated hosts...\n", len(hosts))
+	group, ctx := errgroup.WithContext(ctx)
+	s := &simulation{Reader: services.Fleet(), services: services, api: rest{services.URL()}, dir: dir, group: group, log: cfg.Logger}
+	group.Go(func() error { return services.Run(ctx) })
+	group.Go(func() error {
+		if err := s.startFleet(ctx, hosts); err != nil {
+			return fmt.Errorf("start the simulated fleet: %w; --debug shows the log", err)
+		}
+		_, err := fmt.Fprintf(call.Stdout, "Dashboard: %s\nAPI:       %s\nDatabase:  sqlite:///%s\nPress Ctrl-C to stop and delete the fleet.\n",
+			services.DashboardURL(), services.URL(), filepath.Join(dir, "cyborg.sqlite"))
+		return err
+	})
+	return group.Wait()
+}

@@ -1,0 +1,171 @@
+package demo
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver"
+	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver/simhost"
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/standalone"
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers/pciids"
+	"github.com/go-cyborg/cyborg/nvme/nvmesim"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
+)
+
+const (
+	fleetPCIIDs = "10de  NVIDIA\n\t2330  H100 SXM5 80GB\n\t20b2  A100 SXM4 80GB\n\t26b9  L40S\n\t1eb8  Tesla T4\n" +
+		"C 03  Display controller\n\t02  3D controller\n"
+	hostBridge = "0000:00:00.0  8086  2020  0600  -  0" // the agent rejects an empty PCI tree
+	vgpuType   = "nvidia-233"
+)
+
+// hardware is a kind of simulated device.
+type hardware struct{ profile, class, productID string }
+
+// incident is an event that happens to a host after its instances have started.
+type incident int
+
+const (
+	noIncident incident = iota
+	agentStops
+	hostIsDrained
+	cardDisappears
+)
+
+// fleetHost describes a simulated host.
+type fleetHost struct {
+	name string
+	hardware
+	instances []int // the number of instances on each device
+	incident  incident
+	drives    map[int]nvmesim.Config // slow and faulty drives, by slot
+}
+
+func fleetHosts() []fleetHost {
+	h100, a100, l40s := hardware{"h100", "PGPU", "2330"}, hardware{"a100", "PGPU", "20b2"}, hardware{"l40s", "PGPU", "26b9"}
+	vgpu, drive := hardware{"t4-vgpu", "VGPU", "1eb8"}, hardware{"nvme-scratch", nvmedriver.ResourceClass, ""}
+	return []fleetHost{
+		{name: "gpu-01", hardware: h100, instances: []int{1, 1, 1, 1, 1, 1, 1, 0}},
+		{name: "gpu-02", hardware: h100, instances: []int{1, 1, 1, 1, 0, 1, 1, 1}},
+		{name: "gpu-03", hardware: a100, instances: []int{1, 1, 1, 0, 0, 1, 0, 0}, incident: cardDisappears},
+		{name: "gpu-04", hardware: a100, instances: []int{1, 1, 0, 0, 0, 0, 0, 0}, incident: hostIsDrained},
+		{name: "gpu-05", hardware: a100, instances: []int{1, 1, 1, 1, 0, 0, 0, 0}},
+		{name: "gpu-06", hardware: l40s, instances: []int{1, 0, 0, 0}, incident: agentStops},
+		{name: "gpu-07", hardware: l40s, instances: []int{1, 1, 0, 1}},
+		{name: "gpu-08", hardware: l40s, instances: []int{0, 0, 0, 0}},
+		{name: "nvme-01", hardware: drive, instances: []int{0, 1, 1, 0, 0, 0}, drives: map[int]nvmesim.Config{3: {Steps: 9}, 4: {Steps: 24}}},
+		{name: "nvme-02", hardware: drive, instances: []int{0, 1, 0, 0, 1, 0}, drives: map[int]nvmesim.Config{2: {Fail: true}, 5: {Steps: 14}}},
+		{name: "vdi-01", hardware: vgpu, instances: []int{4, 3, 1, 0}},
+		{name: "vdi-02", hardware: vgpu, instances: []int{4, 2, 0, 0}},
+	}
+}
+
+// profileGroups are the groups of a device profile.
+type profileGroups []map[string]string
+
+// fleetProfiles returns a profile for each kind of hardware, and two that find no host.
+func fleetProfiles(hosts []fleetHost) map[string]profileGroups {
+	profiles := map[string]profileGroups{"a100-typo": {{"resources:PGPU": "1", "trait:CUSTOM_NVIDA_20B2": "required"}}}
+	for _, h := range hosts {
+		group := map[string]string{"resources:" + h.class: "1"}
+		if h.class == "PGPU" {
+			group["trait:CUSTOM_NVIDIA_"+strings.ToUpper(h.productID)] = "required"
+		}
+		profiles[h.profile] = profileGroups{group}
+	}
+	profiles["h100-pair"] = profileGroups{profiles["h100"][0], profiles["h100"][0]}
+	return profiles
+}
+
+func slotAddress(slot int) string { return fmt.Sprintf("0000:%02x:00.0", 0x1b+0x10*slot) }
+
+func slotPath(slot int) string { return path.Join("bus/pci/devices", slotAddress(slot)) }
+
+func (h fleetHost) hasDrives() bool { return h.class == nvmedriver.ResourceClass }
+
+// separateDriveState gives each agent its own NVMe state directory.
+func separateDriveState(o drivers.Options) drivers.Options {
+	o.NVMe.Folder = filepath.Join(o.NVMe.Folder, o.Host)
+	return o
+}
+
+// buildMachine writes the host's files into dir and returns the configuration of an agent that sees only those files
+// and simulated drives.
+func (h fleetHost) buildMachine(dir string) (a standalone.AgentConfig, err error) {
+	a.Sysfs = filepath.Join(dir, "sys")
+	files := recorded.Tree{"pci.ids": {Content: []byte(fleetPCIIDs)}}
+	if err := files.Expand(dir); err != nil {
+		return a, err
+	}
+	drives := &simhost.Host{}
+	if h.hasDrives() {
+		err = errors.Join(writeDevices(a.Sysfs, hostBridge), h.plugDrives(drives))
+	} else {
+		err = h.writeCards(a.Sysfs)
+	}
+	if err != nil {
+		return a, err
+	}
+	a.Host = func(host drivers.Host) drivers.Host {
+		host.PCI, host.Drives = withDrives{host.PCI, drives}, drives
+		host.Names, host.Machine = pciids.Files{filepath.Join(dir, "pci.ids")}, h.name
+		return host
+	}
+	a.Config, err = loadAgentConfig(dir, h.name, h.formatConfig(dir))
+	return a, err
+}
+
+func (h fleetHost) plugDrives(drives *simhost.Host) error {
+	for slot := range h.instances {
+		c := h.drives[slot]
+		c.Model, c.Serial, c.SanitizeBlock = "Simulated NVMe SSD", fmt.Sprintf("SIM-%s-%d", strings.ToUpper(h.name), slot), true
+		if err := drives.Plug(slotAddress(slot), c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (h fleetHost) writeCards(sysfs string) error {
+	var table strings.Builder
+	mdevTypes := recorded.Tree{}
+	for slot := range h.instances {
+		driver := "vfio-pci"
+		if h.class == "VGPU" {
+			driver = "nvidia"
+			for name, content := range map[string]string{"name": "GRID T4-4Q", "available_instances": "4", "create": ""} {
+				mdevTypes[path.Join(slotPath(slot), "mdev_supported_types", vgpuType, name)] = recorded.Node{Content: []byte(content)}
+			}
+		}
+		fmt.Fprintf(&table, "%s  10de  %s  0302  %s  0  iommu=%d\n", slotAddress(slot), h.productID, driver, slot)
+	}
+	return errors.Join(writeDevices(sysfs, table.String()), mdevTypes.Expand(sysfs))
+}
+
+func writeDevices(sysfs, table string) error {
+	tree, err := recorded.ParseDevices(table)
+	if err != nil {
+		return err
+	}
+	return tree.Expand(sysfs)
+}
+
+func (h fleetHost) formatConfig(dir string) string {
+	text := fmt.Sprintf("[DEFAULT]\nstate_path = %s\n[agent]\nnova_config_files =\n", strings.ReplaceAll(dir, "$", "$$"))
+	if h.hasDrives() {
+		return text + "enabled_drivers = nvme_driver\n[nvme]\ndevice_spec = {\"vendor_id\": \"144d\", \"product_id\": \"a824\"}\n"
+	}
+	text += "enabled_drivers = nvidia_gpu_driver\n"
+	if h.class != "VGPU" {
+		return text
+	}
+	var addresses []string
+	for slot := range h.instances {
+		addresses = append(addresses, slotAddress(slot))
+	}
+	return text + fmt.Sprintf("[gpu_devices]\nenabled_vgpu_types = %s\n[vgpu_%[1]s]\ndevice_addresses = %s\n", vgpuType, strings.Join(addresses, ","))
+}

@@ -1,0 +1,100 @@
+package demo
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"github.com/google/uuid"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
+	"github.com/go-cyborg/cyborg/reconcile"
+	"github.com/go-cyborg/cyborg/reconcile/placement"
+)
+
+func isSchedulable(d fleet.Device) bool {
+	return d.Units.Free > 0 && d.Providers[0].Placement != nil && d.Providers[0].Placement.Free > 0
+}
+
+// populateHost starts the host's instances. It also has the first drive used and erased, which yields a certificate.
+func (s *simulation) populateHost(ctx context.Context, h fleetHost) error {
+	for slot, instances := range h.instances {
+		for range instances {
+			if _, err := s.createInstance(ctx, h, slot); err != nil {
+				return err
+			}
+		}
+	}
+	if !h.hasDrives() {
+		return nil
+	}
+	for slot, drive := range h.drives {
+		if !drive.Fail {
+			continue
+		}
+		if err := s.waitForDevice(ctx, h, slot, func(d fleet.Device) bool { return d.State == fleet.StateError }); err != nil {
+			return err
+		}
+	}
+	if err := s.useDrive(ctx, h, 0); err != nil {
+		return err
+	}
+	return s.waitForDevice(ctx, h, 0, isSchedulable)
+}
+
+// createInstance waits for a free unit, allocates it and binds an ARQ to it, as Nova does.
+func (s *simulation) createInstance(ctx context.Context, h fleetHost, slot int) (instance string, err error) {
+	if err := s.waitForDevice(ctx, h, slot, isSchedulable); err != nil {
+		return "", fmt.Errorf("wait for device %s: %w", slotAddress(slot), err)
+	}
+	instance, provider := uuid.NewString(), reconcile.ProviderUUID(h.name+"_"+slotAddress(slot))
+	project := uuid.NewSHA1(uuid.Nil, []byte(h.profile)).String()
+	if err := s.Placement.SetAllocations(ctx, instance, placement.Allocations{
+		ProjectID: project, UserID: project, Providers: map[string]placement.Resources{provider: {h.class: 1}},
+	}); err != nil {
+		return "", err
+	}
+	request, err := s.api.createRequest(ctx, h.profile)
+	if err != nil {
+		return "", err
+	}
+	var patch []map[string]string
+	for path, value := range map[string]string{"/hostname": h.name, "/device_rp_uuid": provider, "/instance_uuid": instance, "/project_id": project} {
+		patch = append(patch, map[string]string{"op": "add", "path": path, "value": value})
+	}
+	if _, err := s.api.want(ctx, http.StatusAccepted, http.MethodPatch, "/v2/accelerator_requests", map[string]any{request: patch},
+		"OpenStack-API-Version", "accelerator 2.1"); err != nil {
+		return "", err
+	}
+	return instance, pollUntil(ctx, func() (bool, error) {
+		q, err := s.Store.Request(ctx, request)
+		if q.State == "BindFailed" {
+			return false, fmt.Errorf("cannot bind device %s", slotAddress(slot))
+		}
+		return q.State == "Bound", err
+	})
+}
+
+// useDrive creates and deletes an instance, which starts an erase.
+func (s *simulation) useDrive(ctx context.Context, h fleetHost, slot int) error {
+	instance, err := s.createInstance(ctx, h, slot)
+	if err != nil {
+		return err
+	}
+	if _, err := (rest{s.services.PlacementURL()}).want(ctx, http.StatusNoContent, http.MethodDelete, "/allocations/"+instance, nil); err != nil {
+		return err
+	}
+	_, err = s.api.want(ctx, http.StatusNoContent, http.MethodDelete, "/v2/accelerator_requests?instance="+instance, nil)
+	return err
+}
+
+// keepErasing uses a drive whenever it becomes free, so that the dashboard always has an erase to show. A failure does
+// not end the demo, because the user can cause one through the API.
+func (s *simulation) keepErasing(ctx context.Context, h fleetHost, slot int) error {
+	for {
+		if err := s.useDrive(ctx, h, slot); err != nil {
+			s.log.Info("stopped using simulated drive", "host", h.name, "address", slotAddress(slot), "error", err)
+			return nil
+		}
+	}
+}

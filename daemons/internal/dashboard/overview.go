@@ -1,0 +1,101 @@
+package dashboard
+
+import (
+	"context"
+	"net/url"
+	"slices"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
+)
+
+// These limits make the size of the overview independent of the size of the fleet.
+const (
+	previewHosts    = 48
+	previewModels   = 12
+	previewProblems = 5
+	previewErases   = 5
+	previewCells    = 32 // per host
+)
+
+// withOverview returns the loader of a page that reads only the database.
+func (s *site) withOverview(build func(*fleet.Overview, url.Values) view) loader {
+	return func(ctx context.Context, query url.Values) (view, error) {
+		o, err := s.fleet.Overview(ctx)
+		if err != nil {
+			return view{}, err
+		}
+		v := build(o, query)
+		v.Missing = o.Missing
+		return v, nil
+	}
+}
+
+type overviewPage struct {
+	Units          fleet.Units
+	Stale, Drained int
+	Capacity       listing[fleet.Capacity]
+	Hosts          listing[*fleet.Host]
+	Problems       listing[fleet.Problem]
+	Erases         listing[fleet.Erase]
+}
+
+func buildOverview(o *fleet.Overview, _ url.Values) view {
+	hosts := slices.Concat(selectHosts(o, "problems"), selectHosts(o, "healthy"))
+	return view{Title: "Overview", Section: "Overview", Body: overviewPage{
+		Units: o.Units, Stale: len(selectHosts(o, "stale")), Drained: len(selectHosts(o, "drained")),
+		Capacity: previewList(sumByModel(o), previewModels, "/capacity"),
+		Hosts:    previewList(hosts, previewHosts, "/hosts"),
+		Problems: previewList(o.Problems(), previewProblems, "/problems"),
+		Erases:   previewList(o.Erases(), previewErases, "/erases"),
+	}}
+}
+
+func sumByModel(o *fleet.Overview) []fleet.Capacity {
+	return o.Capacity(fleet.Grouping{Model: true}, fleet.Filter{})
+}
+
+func buildCapacity(o *fleet.Overview, query url.Values) view {
+	return view{Title: "Capacity", Section: "Overview", Body: paginateList(sumByModel(o), query, "page")}
+}
+
+func buildProblems(o *fleet.Overview, query url.Values) view {
+	return view{Title: "Problems", Section: "Problems", Body: paginateList(o.Problems(), query, "page")}
+}
+
+// hostFilter names a subset of the hosts. An unknown filter selects all hosts.
+type hostFilter string
+
+func (f hostFilter) matches(h *fleet.Host) bool {
+	switch f {
+	case "free":
+		return h.Units.Free > 0
+	case "problems":
+		return len(h.Problems) > 0
+	case "healthy":
+		return len(h.Problems) == 0
+	case "stale":
+		return h.Stale
+	case "drained":
+		return h.Drained
+	}
+	return true
+}
+
+func selectHosts(o *fleet.Overview, filter hostFilter) (hosts []*fleet.Host) {
+	for i := range o.Hosts {
+		if filter.matches(&o.Hosts[i]) {
+			hosts = append(hosts, &o.Hosts[i])
+		}
+	}
+	return hosts
+}
+
+type hostsPage struct {
+	Filter hostFilter
+	Hosts  listing[*fleet.Host]
+}
+
+func buildHosts(o *fleet.Overview, query url.Values) view {
+	filter := hostFilter(query.Get("show"))
+	return view{Title: "Hosts", Section: "Hosts", Body: hostsPage{filter, paginateList(selectHosts(o, filter), query, "page")}}
+}
