@@ -3,6 +3,9 @@ package store_test
 import (
 	"encoding/json"
 	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"runtime"
 	"slices"
@@ -10,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/dashboard"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/pciids"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
@@ -183,4 +187,35 @@ func TestFleetBench(t *testing.T) {
 	small, large := times[0][rounds/2], times[1][rounds/2]
 	fmt.Printf(`@target {"name":"fleet overview and capacity of %d hosts","value":%.0f,"unit":"ms","max":300}`+"\n", sizes[0], small)
 	fmt.Printf(`@target {"name":"fleet overview and capacity, %d against %d hosts","value":%.1f,"unit":"×","max":12}`+"\n", sizes[1], sizes[0], large/small)
+	benchDashboard(t, readers, sizes, rounds)
+}
+
+// benchDashboard prints the cost of the rendered overview.
+func benchDashboard(t *testing.T, readers [2]*countingReader, sizes [2]int, rounds int) {
+	var times [2][]float64
+	var pageBytes [2]int
+	for range rounds {
+		for i, r := range readers {
+			handler, err := dashboard.New(&r.Reader, slog.Default())
+			if err != nil {
+				t.Fatal(err)
+			}
+			r.queries = 0
+			runtime.GC()
+			start, page := time.Now(), httptest.NewRecorder()
+			handler.ServeHTTP(page, httptest.NewRequest(http.MethodGet, "http://localhost/", nil))
+			times[i], pageBytes[i] = append(times[i], 1000*time.Since(start).Seconds()), page.Body.Len()
+			if page.Code != http.StatusOK || !strings.Contains(page.Body.String(), fleetHost(0)) {
+				t.Fatalf("status %d:\n%s", page.Code, page.Body)
+			}
+		}
+	}
+	fmt.Print("\nThe dashboard's overview, from the request to the rendered HTML:\n\n| hosts | time | queries | page size |\n|---|---|---|---|\n")
+	for i, r := range readers {
+		slices.Sort(times[i])
+		fmt.Printf("| %d | %.0f ms | %d | %d kB |\n", sizes[i], times[i][rounds/2], r.queries, pageBytes[i]/1000)
+	}
+	small, large := times[0][rounds/2], times[1][rounds/2]
+	fmt.Printf(`@target {"name":"dashboard overview of %d hosts","value":%.0f,"unit":"ms","max":300}`+"\n", sizes[0], small)
+	fmt.Printf(`@target {"name":"dashboard overview, %d against %d hosts","value":%.1f,"unit":"×","max":12}`+"\n", sizes[1], sizes[0], large/small)
 }
