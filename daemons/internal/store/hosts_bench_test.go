@@ -33,15 +33,14 @@ func TestHostsBench(t *testing.T) {
 	if os.Getenv("CYBORG_BENCH") == "" {
 		t.Skip("CYBORG_BENCH is not set: make bench sets it")
 	}
-	sizes, rounds, repeats := [2]int{1000, 10000}, 7, 80
+	sizes, rounds, repeats := [2]int{1000, 10000}, 7, 50
 	if benchreport.IsShort() {
 		sizes, rounds, repeats = [2]int{20, 200}, 1, 20
 	}
 	server := mariaDBWith(t, "--innodb-buffer-pool-size=1G", "--innodb-log-file-size=512M")
-	socket := strings.TrimSuffix(strings.TrimPrefix(server.dsn, "root@unix("), ")/mysql")
 	var clouds [2][]*activeHost
 	for i, hosts := range sizes {
-		clouds[i] = newCloud(t, freshDatabase(t, "mysql://root@/mysql?unix_socket="+socket), hosts)
+		clouds[i] = newCloud(t, server, hosts)
 	}
 	fmt.Printf(`## Database cost as the number of hosts grows
 
@@ -75,8 +74,15 @@ and the record of the report. A bind includes its unbind. Figures are medians of
 }
 
 // newCloud stores the given number of hosts and returns the active ones.
-func newCloud(t *testing.T, url string, hosts int) (active []*activeHost) {
+func newCloud(t *testing.T, server *ownServer, hosts int) (active []*activeHost) {
 	t.Helper()
+	name := fmt.Sprint("cloud", hosts)
+	bulk := sqlx.MustOpen(server.driver, server.dsn) // unlike the store's connections, it has no response timeout
+	defer bulk.Close()
+	bulk.SetMaxOpenConns(1)
+	bulk.MustExec("CREATE DATABASE " + name)
+	bulk.MustExec("USE " + name)
+	url := "mysql://root@/" + name + "?unix_socket=" + strings.TrimSuffix(strings.TrimPrefix(server.dsn, "root@unix("), ")/mysql")
 	upgrade(t, connect(t, url))
 	s := opener(url)(t, nil)
 	profile, err := s.CreateProfile(t.Context(), store.Profile{Name: "bench", Groups: []arq.Group{{{Key: "resources:CUSTOM_GPU", Value: "1"}}}})
@@ -90,17 +96,17 @@ func newCloud(t *testing.T, url string, hosts int) (active []*activeHost) {
 		"devices", "controlpath_ids", "deployables", "attributes", "attach_handles", "extended_accelerator_requests",
 		"go_cyborg_topologies", "go_cyborg_hosts", "go_cyborg_assignments",
 	} {
-		copyHostRows(t, s, table, hosts/benchActiveHosts-1)
+		copyHostRows(t, bulk, table, hosts/benchActiveHosts-1)
 	}
 	return active
 }
 
 // copyHostRows multiplies the rows of a table inside the server, which is much faster than reporting every host. Each
 // copy gets its own IDs, UUIDs and names, and refers to the same copy of the other tables.
-func copyHostRows(t *testing.T, s *store.Store, table string, copies int) {
+func copyHostRows(t *testing.T, db *sqlx.DB, table string, copies int) {
 	t.Helper()
 	var columns []string
-	err := sqlx.NewDb(s.Raw(), "mysql").Select(&columns,
+	err := db.Select(&columns,
 		"SELECT column_name FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name = ? ORDER BY ordinal_position", table)
 	if err != nil {
 		t.Fatal(err)
@@ -117,8 +123,8 @@ func copyHostRows(t *testing.T, s *store.Store, table string, copies int) {
 			columns[i] = "t.`" + c + "`"
 		}
 	}
-	_, err1 := s.Raw().Exec(fmt.Sprintf("INSERT INTO %s SELECT %s FROM %[1]s t, seq_1_to_%[3]d n ORDER BY n.seq", table, strings.Join(columns, ", "), copies))
-	_, err2 := s.Raw().Exec("ANALYZE TABLE " + table)
+	_, err1 := db.Exec(fmt.Sprintf("INSERT INTO %s SELECT %s FROM %[1]s t, seq_1_to_%[3]d n ORDER BY n.seq", table, strings.Join(columns, ", "), copies))
+	_, err2 := db.Exec("ANALYZE TABLE " + table)
 	if err := errors.Join(err1, err2); err != nil {
 		t.Fatalf("copy the rows of %s: %v", table, err)
 	}

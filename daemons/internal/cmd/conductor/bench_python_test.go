@@ -56,9 +56,9 @@ func TestConductorsBench(t *testing.T) {
 	s := newBenchStack(t)
 	ours := &contender{limit: 3600, repeats: 5, start: func() (int, func()) { return startConductorProgram(t, s.File(benchConfig)) }}
 	python := &contender{limit: 60, repeats: 1, start: func() (int, func()) { return s.PythonConductorProcess(benchConfig) }}
-	sizes, cycles := []int{8, 32, 128, 512}, 7
+	sizes, cycles := []int{8, 32, 128, 256, 512}, 7
 	if benchreport.IsShort() {
-		sizes, cycles, python.limit = []int{2, 4, 8}, 1, 0
+		sizes, cycles, python.limit = []int{2, 4, 8}, 3, 0
 	}
 	order := []*contender{ours, python}
 	for _, n := range sizes {
