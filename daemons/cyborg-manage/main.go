@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/manage"
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers/pciids"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
@@ -15,7 +16,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	home, _ := os.UserHomeDir() // without a home directory, only /etc is searched
-	os.Exit(manage.Tool{}.Main(ctx, service.Invocation{
+	os.Exit(manage.Tool{PCIIDs: pciids.System()}.Main(ctx, service.Invocation{
 		Args: os.Args[1:], Environ: os.Environ(), Home: home, Stdout: os.Stdout, Stderr: os.Stderr,
 	}))
 }

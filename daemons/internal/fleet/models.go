@@ -1,15 +1,20 @@
 package fleet
 
 import (
+	"cmp"
 	"maps"
 	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/drivers/pciids"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/pci"
 )
+
+// Catalog names PCI products, keyed by "VENDOR:PRODUCT". The type pciids.Files implements it.
+type Catalog interface {
+	ProductNames(devices []pci.Device) (map[string]string, error)
+}
 
 // product holds the columns of a device that determine its model name.
 type product struct{ kind, vendor, model string }
@@ -20,7 +25,7 @@ var (
 )
 
 // nameModels returns a name for each product. Drivers store a name, a PCI product ID or a placeholder as the model.
-func nameModels(devices []store.FleetDevice, files pciids.Files) map[product]string {
+func nameModels(devices []store.FleetDevice, catalog Catalog) map[product]string {
 	models := map[product]string{}
 	for i := range devices {
 		d := &devices[i]
@@ -34,15 +39,13 @@ func nameModels(devices []store.FleetDevice, files pciids.Files) map[product]str
 			models[p] = strings.TrimSpace(p.vendor + " " + p.kind)
 		}
 	}
-	if len(unnamed) == 0 {
-		return models
+	var names map[string]string
+	if catalog != nil && len(unnamed) > 0 {
+		names, _ = catalog.ProductNames(slices.Collect(maps.Values(unnamed))) // without pci.ids, the IDs serve as the name
 	}
-	names, _ := files.Find(slices.Collect(maps.Values(unnamed))) // without pci.ids, the IDs serve as the name
 	for p, d := range unnamed {
-		models[p] = d.VendorID + ":" + d.ProductID
-		if name := names.Device(d.VendorID, d.ProductID); name != names.Device(d.VendorID, "") {
-			models[p] = name
-		}
+		ids := d.VendorID + ":" + d.ProductID
+		models[p] = cmp.Or(names[ids], ids)
 	}
 	return models
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
-	"github.com/go-cyborg/cyborg/daemons/internal/drivers/pciids"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
@@ -23,7 +22,7 @@ type Reader struct {
 	// PlacementErr and AgentsErr say why the corresponding client is nil.
 	PlacementErr, AgentsErr error
 	// PCIIDs provides the names of models that are stored as PCI IDs.
-	PCIIDs pciids.Files
+	PCIIDs Catalog
 	// Timeout limits the wait for the details of a host and for the progress of erases. The default is 10 seconds.
 	Timeout time.Duration
 }

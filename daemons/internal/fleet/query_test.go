@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers/pciids"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/rpc"
 )
@@ -59,8 +60,9 @@ func TestFiltersSearchAndCapacity(t *testing.T) {
 func TestModelsStoredAsIDsAreNamed(t *testing.T) {
 	c := newCloud(t)
 	c.addHost("cn1", gpuA)
-	c.PCIIDs = []string{filepath.Join(t.TempDir(), "pci.ids")}
-	c.ok(os.WriteFile(c.PCIIDs[0], []byte("10de  NVIDIA\n\t20b5  A100\n"), 0o600))
+	file := filepath.Join(t.TempDir(), "pci.ids")
+	c.PCIIDs = pciids.Files{file}
+	c.ok(os.WriteFile(file, []byte("10de  NVIDIA\n\t20b5  A100\n"), 0o600))
 	for stored, want := range map[string]string{"20b5": "NVIDIA A100", "0x1EB8": "10de:1eb8", "miss model info": "10de GPU", "T4": "T4"} {
 		c.done(c.db.Exec("UPDATE devices SET model = ?", stored))
 		c.equal(stored, c.device("cn1", 0).Model, want)

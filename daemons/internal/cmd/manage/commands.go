@@ -5,6 +5,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
+	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
@@ -16,6 +17,8 @@ const Program = "cyborg-manage"
 type Tool struct {
 	// OpenBus connects to the message bus; nil uses [DEFAULT] transport_url.
 	OpenBus func(*config.Config) (messaging.Bus, error)
+	// PCIIDs names device models; nil shows their PCI IDs.
+	PCIIDs fleet.Catalog
 }
 
 // Main runs a command and returns the exit code: 0 on success, 1 on failure, 2 for a wrong command line.

@@ -9,14 +9,13 @@ import (
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
-	"github.com/go-cyborg/cyborg/daemons/internal/drivers/pciids"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 )
 
 // newFleetReader returns a reader of the database and, if it is configured, Placement. It sends no request.
 func (s *session) newFleetReader(ctx context.Context) *fleet.Reader {
 	err := s.connectPlacement(ctx)
-	return &fleet.Reader{Store: s.store, Placement: s.placement, PlacementErr: err, PCIIDs: pciids.System()}
+	return &fleet.Reader{Store: s.store, Placement: s.placement, PlacementErr: err, PCIIDs: s.pciIDs}
 }
 
 // attachAgents lets r ask agents, or records why it cannot.
@@ -37,7 +36,7 @@ func (s *session) attachAgents(ctx context.Context, r *fleet.Reader) (disconnect
 // readOverview reads the fleet from the database and warns of missing information. It rejects an unknown --host,
 // because an empty result would look like a host without devices.
 func (s *session) readOverview(ctx context.Context) (*fleet.Overview, error) {
-	o, err := (&fleet.Reader{Store: s.store, PCIIDs: pciids.System()}).Overview(ctx)
+	o, err := (&fleet.Reader{Store: s.store, PCIIDs: s.pciIDs}).Overview(ctx)
 	if err != nil {
 		return nil, err
 	}

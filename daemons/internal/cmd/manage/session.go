@@ -8,6 +8,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
+	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/keystone"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
@@ -24,6 +25,7 @@ type session struct {
 	store     *store.Store
 	placement *placement.Client // nil before connectPlacement
 	openBus   func(*config.Config) (messaging.Bus, error)
+	pciIDs    fleet.Catalog
 }
 
 // action is the body of a command, or one step of it.
@@ -41,7 +43,7 @@ func (t Tool) withPlacement(body action) func(context.Context, *cli.Call) error 
 
 func (t Tool) runActions(actions ...action) func(context.Context, *cli.Call) error {
 	return func(ctx context.Context, call *cli.Call) (err error) {
-		s := &session{Call: call, openBus: t.OpenBus}
+		s := &session{Call: call, openBus: t.OpenBus, pciIDs: t.PCIIDs}
 		if s.openBus == nil {
 			s.openBus = messaging.OpenBus
 		}
