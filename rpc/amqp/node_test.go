@@ -59,7 +59,7 @@ func startNodeWith(t *testing.T, plugins, more string) *node {
 		"HOME="+dir, "RABBITMQ_NODENAME="+n.name, fmt.Sprintf("RABBITMQ_NODE_PORT=%d", n.port), "RABBITMQ_NODE_IP_ADDRESS=127.0.0.1",
 		fmt.Sprintf("RABBITMQ_DIST_PORT=%d", freePort(t)), "RABBITMQ_MNESIA_BASE="+dir+"/data", "RABBITMQ_LOG_BASE="+dir+"/log",
 		"RABBITMQ_PID_FILE="+dir+"/pid", "RABBITMQ_ENABLED_PLUGINS_FILE="+dir+"/plugins", "RABBITMQ_CONFIG_FILE="+dir+"/rabbit.conf",
-		"RABBITMQ_ADVANCED_CONFIG_FILE="+dir+"/advanced.config", "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=+S 1:1",
+		"RABBITMQ_ADVANCED_CONFIG_FILE="+dir+"/advanced.config", "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=+S 1:1 +sbwt none +sbwtdcpu none +sbwtdio none",
 	)
 	server := exec.Command(filepath.Join(n.bin, "rabbitmq-server"))
 	server.Env, server.SysProcAttr = n.env, &syscall.SysProcAttr{Setpgid: true}
@@ -88,7 +88,7 @@ func freePort(t *testing.T) int {
 // waitReady blocks until the node accepts a login.
 func (n *node) waitReady() {
 	n.t.Helper()
-	waitUntil(n.t, 60*time.Second, "the broker to start", func() bool {
+	waitUntil(n.t, 3*time.Minute, "the broker to start", func() bool {
 		c, err := amqp091.DialConfig(n.url(n.address()), amqp091.Config{Heartbeat: 10 * time.Second})
 		if err != nil {
 			return false
