@@ -34,7 +34,7 @@ type conn struct {
 
 	timedOut   atomic.Bool // runWithTimeout closed the socket
 	watchdog   watchdog
-	background sync.WaitGroup // the watchdog's goroutines, which exit when the connection closes
+	background sync.WaitGroup // goroutines that exit when the connection closes
 }
 
 // errLost is returned when a connection closes and the library reports no reason.
@@ -87,11 +87,10 @@ func (s *conn) open(stream net.Conn, c *resolvedConfig, host Host, link string) 
 	return nil
 }
 
-// watchChannel returns a child of ctx that is cancelled when the channel closes or one of its consumers is cancelled.
-func (s *conn) watchChannel(ctx context.Context) (context.Context, context.CancelFunc) {
-	ctx, stop := context.WithCancel(ctx)
-	closed := s.channel.NotifyClose(make(chan *amqp091.Error, 1))
-	cancelled := s.channel.NotifyCancel(make(chan string, maxQueues))
+// watchChannel calls stop when the channel closes or one of its consumers is cancelled.
+func watchChannel(channel *amqp091.Channel, stop context.CancelFunc) {
+	closed := channel.NotifyClose(make(chan *amqp091.Error, 1))
+	cancelled := channel.NotifyCancel(make(chan string, maxQueues))
 	go func() { // exits when the connection closes
 		defer stop()
 		select {
@@ -99,7 +98,6 @@ func (s *conn) watchChannel(ctx context.Context) (context.Context, context.Cance
 		case <-cancelled:
 		}
 	}()
-	return ctx, stop
 }
 
 // runWithTimeout runs synchronous broker operations and closes the socket if they exceed the timeout.

@@ -76,6 +76,7 @@ type consumer struct {
 	*listener
 	conn       *conn
 	deliveries [maxQueues]<-chan amqp091.Delivery
+	stream     streamState
 	flush      <-chan time.Time // fires when the batch is due; nil if the batch is empty
 	unacked    int              // number of processed replies that await acknowledgement
 	lastTag    uint64           // delivery tag of the latest unacknowledged reply
@@ -85,9 +86,13 @@ type consumer struct {
 // listener's private queues. The broker requeues unsettled messages when the connection closes.
 func (l *listener) runSession(ctx context.Context, c *conn, ready func()) error {
 	k := &consumer{listener: l, conn: c}
-	delivering, stop := c.watchChannel(ctx)
+	delivering, stop := context.WithCancel(ctx)
 	defer stop()
-	if err := c.runWithTimeout("declare and consume", k.start); err != nil {
+	watchChannel(c.channel, stop)
+	if err := c.runWithTimeout("declare and consume", func() error { return k.start(stop) }); err != nil {
+		return err
+	}
+	if err := k.awaitStream(); err != nil {
 		return err
 	}
 	clear(l.flipped) // the next session starts from the configured durability
@@ -101,7 +106,7 @@ func (l *listener) runSession(ctx context.Context, c *conn, ready func()) error 
 	return c.runWithTimeout("delete own queues", k.shutDown)
 }
 
-func (k *consumer) start() error {
+func (k *consumer) start(interrupt context.CancelFunc) error {
 	if err := k.declareAll(false); err != nil {
 		return err
 	}
@@ -111,11 +116,11 @@ func (k *consumer) start() error {
 		}
 	}
 	for i, q := range k.queues {
-		args := amqp091.Table(q.Consume)
-		if _, stream := args[streamOffset]; stream && k.offset > 0 {
-			args = amqp091.Table{streamOffset: k.offset}
+		if k.isStream(i) {
+			k.startStream(i, interrupt)
+			continue
 		}
-		deliveries, err := k.conn.channel.Consume(q.Name, strconv.Itoa(i+1), false, false, false, false, args)
+		deliveries, err := k.conn.channel.Consume(q.Name, strconv.Itoa(i+1), false, false, false, false, q.Consume)
 		if err != nil {
 			return fmt.Errorf("consume %s: %w", q.Name, err)
 		}
@@ -141,6 +146,12 @@ func (k *consumer) consume(ctx, delivering context.Context) error {
 			if err := k.conn.runWithTimeout("declare again", func() error { return k.declareAll(true) }); err != nil {
 				return err
 			}
+		case s := <-k.stream.result:
+			if err := k.useSubscription(s); err != nil {
+				return err
+			}
+		case <-k.stream.overdue:
+			return errStreamOverdue
 		case <-k.flush:
 			if err := k.ackBatch(); err != nil {
 				return err
@@ -165,7 +176,7 @@ func (k *consumer) deliver(ctx context.Context, queue int, d amqp091.Delivery, o
 	if !ok {
 		return k.handleConsumerEnd(queue)
 	}
-	delivery := rpc.Delivery{TTL: parseTTL(d.Expiration), Settle: k.settleFunc(d.DeliveryTag)}
+	delivery := rpc.Delivery{TTL: parseTTL(d.Expiration), Settle: k.settleFunc(d.Acknowledger, d.DeliveryTag)}
 	delivery.Body, delivery.Invalid = readBody(d)
 	if k.isStream(queue) {
 		if ctx.Err() != nil {
@@ -188,6 +199,8 @@ func (k *consumer) handleConsumerEnd(queue int) error {
 	select {
 	case e := <-k.conn.channelClosed:
 		return closeReason(e)
+	case e := <-k.stream.closed:
+		return closeReason(e)
 	default:
 	}
 	if k.isStream(queue) {
@@ -196,32 +209,15 @@ func (k *consumer) handleConsumerEnd(queue int) error {
 	return errCancelled
 }
 
-func (k *consumer) isStream(queue int) bool {
-	_, ok := k.queues[queue].Consume[streamOffset]
-	return ok
-}
-
-// advanceOffsetOnSettle wraps settle so that the stream offset moves past a message only once it is settled. The broker
-// does not redeliver stream messages, so advancing earlier could lose one.
-func (k *consumer) advanceOffsetOnSettle(offset int64, settle func(bool) error) func(bool) error {
-	return func(ok bool) error {
-		err := settle(ok)
-		if err == nil {
-			k.offset = offset + 1
-		}
-		return err
-	}
-}
-
 // settleFunc returns the Settle function for a delivery. Requests are acknowledged immediately, and replies are
 // acknowledged in batches. Receivers call the function before Deliver returns.
-func (k *consumer) settleFunc(tag uint64) func(bool) error {
+func (k *consumer) settleFunc(channel amqp091.Acknowledger, tag uint64) func(bool) error {
 	return func(ok bool) error {
 		switch {
 		case !ok:
-			return k.conn.channel.Reject(tag, false)
+			return channel.Reject(tag, false)
 		case k.batch == 0:
-			return k.conn.channel.Ack(tag, false)
+			return channel.Ack(tag, false)
 		}
 		if k.unacked == 0 {
 			k.flush = time.After(ackDelay)
