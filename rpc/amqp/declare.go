@@ -9,19 +9,24 @@ const stuckAfter = 2
 // because the broker does not announce a deleted exchange, a deleted binding or a crashed queue. The periodic calls
 // skip shared queues, which another service may have redeclared with different properties.
 func (k *consumer) declareAll(again bool) error {
-	for _, q := range k.queues {
+	for i, q := range k.queues {
 		if err := k.deleteIfStuck(q); err != nil {
 			return err
 		}
 		if err := k.declareExchange(q); err != nil {
 			return err
 		}
-		if !again || q.Owned {
+		// Declaring a stream can block like subscribing to it. The binding is enough to show that it still exists.
+		isKnownStream := k.subscribed && k.isStream(i)
+		if q.Owned || !again && !isKnownStream {
 			if err := k.declareQueue(q); err != nil {
 				return err
 			}
 		}
 		if err := k.bindQueue(q); err != nil {
+			if isKnownStream && isMissingQueue(err) {
+				k.forgetStream()
+			}
 			return err
 		}
 	}

@@ -31,6 +31,8 @@ type listener struct {
 	failed map[string]int // consecutive failed declarations, by queue
 	// flipped holds the queues whose durability [consumer.flipDurability] has inverted.
 	flipped map[string]bool
+	// subscribed is set once a session has subscribed to the fanout stream, until the stream is deleted.
+	subscribed bool
 }
 
 // maxBody is the maximum body size in bytes, both before and after decompression.
@@ -193,8 +195,7 @@ func (k *consumer) deliver(ctx context.Context, queue int, d amqp091.Delivery, o
 	return nil
 }
 
-// handleConsumerEnd returns the reason why a consumer stopped. It resets the offset of a deleted stream, because a
-// recreated stream restarts its offsets.
+// handleConsumerEnd returns the reason why a consumer stopped.
 func (k *consumer) handleConsumerEnd(queue int) error {
 	select {
 	case e := <-k.conn.channelClosed:
@@ -204,7 +205,7 @@ func (k *consumer) handleConsumerEnd(queue int) error {
 	default:
 	}
 	if k.isStream(queue) {
-		k.offset = 0
+		k.forgetStream()
 	}
 	return errCancelled
 }

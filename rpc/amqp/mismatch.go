@@ -95,6 +95,12 @@ func asAccessError(err error) *AccessError {
 // missingExchange returns the exchange that err reports as missing, or "".
 func missingExchange(err error) string { return refusedExchange(err, amqp091.NotFound) }
 
+// isMissingQueue reports whether the broker refused an operation because its queue does not exist.
+func isMissingQueue(err error) bool {
+	refused, ok := errors.AsType[*amqp091.Error](err)
+	return ok && refused.Code == amqp091.NotFound && strings.Contains(refused.Reason, "no queue")
+}
+
 // asRefusal checks whether the broker refused a single operation and closed only the channel. If so, it returns err,
 // converted to a [*MismatchError] where possible. It returns nil for connection errors.
 func asRefusal(err error) error {

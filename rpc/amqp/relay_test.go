@@ -1,6 +1,7 @@
 package amqp_test
 
 import (
+	"bytes"
 	"net"
 	"sync"
 	"testing"
@@ -15,6 +16,9 @@ type relay struct {
 	frozen chan struct{} // non-nil while frozen; closed by thaw
 	conns  map[net.Conn]bool
 	wg     sync.WaitGroup
+
+	marker []byte // see holdNext
+	held   chan func()
 }
 
 func newRelay(t *testing.T, target string) *relay {
@@ -79,7 +83,7 @@ func (r *relay) pump(from, to net.Conn) {
 		if frozen != nil {
 			<-frozen
 		}
-		if n > 0 {
+		if n > 0 && !r.hold(buf[:n], to) {
 			if _, err := to.Write(buf[:n]); err != nil {
 				return
 			}
@@ -88,6 +92,27 @@ func (r *relay) pump(from, to net.Conn) {
 			return
 		}
 	}
+}
+
+// holdNext holds back the next chunk of data that contains marker, while later data passes. The channel receives a
+// function that forwards the chunk.
+func (r *relay) holdNext(marker string) <-chan func() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.marker, r.held = []byte(marker), make(chan func(), 1)
+	return r.held
+}
+
+// hold reports whether it has held back the chunk.
+func (r *relay) hold(chunk []byte, to net.Conn) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.marker == nil || !bytes.Contains(chunk, r.marker) {
+		return false
+	}
+	r.marker, chunk = nil, bytes.Clone(chunk)
+	r.held <- func() { to.Write(chunk) }
+	return true
 }
 
 // cut closes every connection.

@@ -14,7 +14,7 @@ import (
 // until the cluster declares the node down, which takes up to 75 s; quorum queues recover within seconds. The fanout
 // stream therefore has its own channel, and calls are served while the subscription is pending.
 const (
-	streamGraceDivisor = 5  // a session waits OpTimeout/5 for the subscription before it starts without
+	streamGraceDivisor = 5  // after a reconnect, a session waits OpTimeout/5 for the subscription
 	streamTimeouts     = 12 // a session ends if the subscription takes 12 times OpTimeout
 )
 
@@ -59,15 +59,20 @@ func (k *consumer) subscribe(queue int, args amqp091.Table, interrupt context.Ca
 	return s
 }
 
-// awaitStream waits briefly for a pending subscription, so that on a healthy broker a ready listener has subscribed.
+// awaitStream waits a limited time for a pending subscription. It waits longer for the first one, which starts at the
+// end of the stream and could miss messages that are sent once the listener is ready.
 func (k *consumer) awaitStream() error {
 	if k.stream.result == nil {
 		return nil
 	}
+	grace := k.conn.timeout
+	if k.subscribed {
+		grace /= streamGraceDivisor
+	}
 	select {
 	case s := <-k.stream.result:
 		return k.useSubscription(s)
-	case <-time.After(k.conn.timeout / streamGraceDivisor):
+	case <-time.After(grace):
 		k.link.config.Logger.Warn("fanout stream is not available yet; serving other requests", "link", k.link.name)
 		return nil
 	}
@@ -78,8 +83,12 @@ func (k *consumer) useSubscription(s subscription) error {
 		return fmt.Errorf("consume %s: %w", k.queues[s.queue].Name, s.err)
 	}
 	k.deliveries[s.queue], k.stream = s.deliveries, streamState{closed: s.closed}
+	k.subscribed = true
 	return nil
 }
+
+// forgetStream records that the stream was deleted. The next session recreates it, and its offsets restart.
+func (k *consumer) forgetStream() { k.offset, k.subscribed = 0, false }
 
 func (k *consumer) isStream(queue int) bool {
 	_, ok := k.queues[queue].Consume[streamOffset]

@@ -63,7 +63,7 @@ func expectNumbers(t *testing.T, r *recorder, first, last int) {
 }
 
 // TestIntegrationStreamResumesAfterReconnect checks that the fanout stream resumes at its offset, without lost or
-// duplicate messages.
+// duplicate messages, and that other requests are served while the broker delays the subscription.
 func TestIntegrationStreamResumesAfterReconnect(t *testing.T) {
 	n := startNode(t)
 	way := newRelay(t, n.address())
@@ -81,6 +81,25 @@ func TestIntegrationStreamResumesAfterReconnect(t *testing.T) {
 	n.ctl("close_all_connections", "test")
 	broadcastNumbers(t, speaker, 11, 12)
 	expectNumbers(t, r, 11, 12)
+
+	held := way.holdNext("x-stream-offset")
+	way.cut()
+	releaseSubscription := <-held
+	broadcastNumbers(t, speaker, 14, 15)
+	must(t, sendTo(t, speaker, rpc.Message{To: rpc.Address{Topic: streamTopic}, Body: []byte("13")}))
+	expectNumbers(t, r, 13, 13)
+	releaseSubscription()
+	expectNumbers(t, r, 14, 15)
+
+	// A stream that is deleted while the listener is disconnected is recreated.
+	way.freeze()
+	n.ctl("delete_queue", streamTopic+"_fanout")
+	held = way.holdNext("x-stream-offset")
+	way.cut()
+	way.thaw()
+	(<-held)()
+	broadcastNumbers(t, speaker, 16, 16)
+	expectNumbers(t, r, 16, 16)
 	stop()
 }
 
