@@ -13,7 +13,7 @@ LIBRARIES = $(shell $(GO) list ./... | grep -vE '/(daemons|bench|gpu-cleanup-age
 DRA_DRIVER := examples/dra-driver
 
 .DEFAULT_GOAL := help
-.PHONY: help demo sample test seeded release-check reproducible build check format vet cross lint compat consumers baseline race vectors fuzz bench integration mysql interop vm kubernetes clean
+.PHONY: help demo sample test seeded release-check reproducible build check format vet cross lint compat consumers baseline race vectors fuzz bench integration mysql interop cluster vm kubernetes clean
 
 help: ## List the targets.
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -93,6 +93,9 @@ mysql: ## Run the store suite on MySQL 8.4 (micromamba).
 interop: ## Tests against the real Python services (debootstrap, root).
 	@.ci/interop
 
+cluster: ## Test on Galera and RabbitMQ clusters while nodes fail (root, micromamba). SEED=n orders the faults.
+	@.ci/cluster
+
 vm: ## Test VFIO binding, managed mode and NVMe cleanup on real Linux kernels in QEMU. RUN=regexp selects tests.
 	@.ci/vm
 
@@ -101,7 +104,7 @@ kubernetes: ## Test the example DRA driver against a real Kubernetes control pla
 	CYBORG_KUBERNETES_BIN=$$prefix/bin $(GO) -C $(DRA_DRIVER) test -count=1 -vet=off -v .
 
 release-check: ## Run everything at full length, vet for arm64 and check that builds are reproducible.
-	SHORT= INTEROP=required $(MAKE) check consumers integration mysql interop vm kubernetes reproducible
+	SHORT= INTEROP=required $(MAKE) check consumers integration mysql interop cluster vm kubernetes reproducible
 	$(GO) test -count=1 -timeout 60m -run 'TestInvariants$$' ./daemons/internal/test/nvmecleanup -args -runs 1000
 	GOARCH=arm64 $(GO) vet ./...
 
