@@ -2,12 +2,16 @@ package demo
 
 import (
 	"bufio"
+	"errors"
 	"io"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/standalone"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
@@ -61,6 +65,19 @@ func TestFleetIgnoresConfigurationAndShowsEveryState(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestFleetStopsDespiteAnUnansweredCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		answer := make(chan error)
+		defer close(answer)
+		group, ctx := errgroup.WithContext(t.Context())
+		group.Go(func() error { return <-answer })
+		group.Go(func() error { return io.EOF })
+		if err := waitForShutdown(ctx, group); !errors.Is(err, io.EOF) {
+			t.Errorf("got %v, want the first failure", err)
+		}
+	})
 }
 
 func TestFleetRejectsArgumentsThatNameRealState(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"syscall"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -86,5 +87,21 @@ func runFleet(ctx context.Context, call *cli.Call, dir string) error {
 			services.DashboardURL(), services.URL(), filepath.Join(dir, "cyborg.sqlite"))
 		return err
 	})
-	return group.Wait()
+	return waitForShutdown(ctx, group)
+}
+
+const stopTimeout = 3 * time.Second
+
+// waitForShutdown waits until the group's context ends, and then at most stopTimeout. The conductor and the agents stop
+// together, so a call between them may never be answered. Such a call ends with the process; its state is disposable.
+func waitForShutdown(ctx context.Context, group *errgroup.Group) error {
+	ended := make(chan error, 1)
+	go func() { ended <- group.Wait() }()
+	<-ctx.Done()
+	select {
+	case err := <-ended:
+		return err
+	case <-time.After(stopTimeout):
+		return context.Cause(ctx)
+	}
 }
