@@ -25,10 +25,9 @@ var (
 )
 
 // nameModels returns a name for each product. Drivers store a name, a PCI product ID or a placeholder as the model.
-func nameModels(devices []store.FleetDevice, catalog Catalog) map[product]string {
+func nameModels(devices []*store.FleetDevice, catalog Catalog) map[product]string {
 	models := map[product]string{}
-	for i := range devices {
-		d := &devices[i]
+	for _, d := range devices {
 		models[product{d.Type, d.Vendor, d.Model}] = d.Model
 	}
 	unnamed := map[product]pci.Device{}

@@ -84,9 +84,9 @@ func (s *snapshot) groupByHost() (hosts []*hostRows) {
 	for _, state := range s.HostStates {
 		findOrAdd(state)
 	}
-	for i := range s.Devices {
-		h := findOrAdd(store.HostState{Host: s.Devices[i].Host})
-		h.devices = append(h.devices, &s.Devices[i])
+	for _, d := range s.Devices {
+		h := findOrAdd(store.HostState{Host: d.Host})
+		h.devices = append(h.devices, d)
 	}
 	slices.SortFunc(hosts, func(a, b *hostRows) int { return strings.Compare(a.state.Host, b.state.Host) })
 	return hosts

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"strings"
 	"time"
@@ -18,7 +19,7 @@ type FleetQuery struct {
 
 // Fleet is a snapshot of the stored devices and of the rows that decide whether they are schedulable.
 type Fleet struct {
-	Devices []FleetDevice
+	Devices []*FleetDevice
 	Holders map[int64][]FleetHolder // by attach handle ID
 	Leases  map[int64]Step          // by attach handle ID
 
@@ -46,16 +47,13 @@ func (f *Fleet) HostKey(name string) string {
 type FleetDevice struct {
 	reconcile.Device
 	Host      string
-	ChangedAt time.Time // last change of the device's row
+	ChangedAt time.Time // last change of the row; zero for a device that needs no cleanup or is available
 }
 
 // FleetHolder is an ARQ that references an attach handle.
 type FleetHolder struct {
-	Handle   int64     `db:"attach_handle_id"`
-	ARQ      string    `db:"uuid"`
-	State    arq.State `db:"state"`
-	Instance string    `db:"instance_uuid"`
-	Project  string    `db:"project_id"`
+	ARQ, Instance, Project string
+	State                  arq.State
 }
 
 // Fleet reads a snapshot with one query per table, whatever the number of hosts. The rows are joined in memory, so that
@@ -65,7 +63,7 @@ func (s *Store) Fleet(ctx context.Context, q FleetQuery) (f Fleet, err error) {
 		f = Fleet{ignoresCase: s.d.name == "mysql"}
 		r := fleetReader{t: t, query: q, out: &f}
 		for _, read := range []func(context.Context) error{
-			r.readDevices, r.readControlPaths, r.readDeployables, r.readAttributes, r.readHandles,
+			r.readDevices, r.readChangeTimes, r.readControlPaths, r.readDeployables, r.readAttributes, r.readHandles,
 			r.readHolders, r.readLeases, r.readExtensions, r.readHostStates,
 		} {
 			if err := read(ctx); err != nil {
@@ -93,79 +91,90 @@ const (
 	fleetHandleIDs     = "(SELECT id FROM attach_handles WHERE deployable_id IN " + fleetDeployableIDs + ")"
 )
 
-// selectRows runs a query. hostClause is appended only if one host is selected.
-func (r *fleetReader) selectRows(ctx context.Context, dest any, query, hostClause, order string) error {
-	if r.query.Host == "" {
-		return r.t.selectAll(ctx, dest, query+order)
+// fleetSelect is a query whose hostClause applies only if one host is selected.
+type fleetSelect struct{ query, hostClause, order string }
+
+// scanRows scans each row into the same columns and calls visit. It allocates far less than [tx.selectAll].
+func (r *fleetReader) scanRows(ctx context.Context, s fleetSelect, columns []any, visit func()) error {
+	var args []any
+	if r.query.Host != "" {
+		s.query, args = s.query+s.hostClause, []any{r.query.Host}
 	}
-	return r.t.selectAll(ctx, dest, query+hostClause+order, r.query.Host)
+	query := r.t.s.d.rebind(s.query + s.order)
+	if err := r.t.injectFault(StageRead, query); err != nil {
+		return err
+	}
+	rows, err := r.t.q.QueryContext(ctx, query, args...)
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	for rows.Next() {
+		if err := rows.Scan(columns...); err != nil {
+			return err
+		}
+		visit()
+	}
+	return rows.Err()
 }
 
 func (r *fleetReader) readDevices(ctx context.Context) error {
-	var rows []*struct {
-		ID         int64      `db:"id"`
-		UUID       string     `db:"uuid"`
-		Type       string     `db:"type"`
-		Vendor     string     `db:"vendor"`
-		Model      string     `db:"model"`
-		Host       string     `db:"hostname"`
-		Status     string     `db:"status"`
-		State      *string    `db:"device_state"`
-		HasCleaner bool       `db:"has_cleaner"`
-		Created    *time.Time `db:"created_at"`
-		Updated    *time.Time `db:"updated_at"`
-	}
-	err := r.selectRows(ctx, &rows, "SELECT d.id, d.uuid, d.`type`, d.vendor, d.model, d.hostname, d.status, d.created_at, d.updated_at,"+
-		" d.device_state, "+hasCleaner+" AS has_cleaner FROM devices d", " WHERE d.hostname = ?", "")
-	r.out.Devices, r.devices = make([]FleetDevice, len(rows)), make(map[int64]*FleetDevice, len(rows))
-	for i, row := range rows {
-		d := &r.out.Devices[i]
-		d.Device = reconcile.Device{
-			ID: row.ID, UUID: row.UUID, Type: row.Type, Vendor: row.Vendor, Model: row.Model, Status: row.Status,
-			State: reconcile.DeviceState(value(row.State)),
-		}
-		d.Host, d.ChangedAt = row.Host, lastChange(row.Created, row.Updated)
-		if row.HasCleaner {
+	var row FleetDevice
+	var state sql.NullString
+	var isMarked bool
+	r.devices = map[int64]*FleetDevice{}
+	return r.scanRows(ctx, fleetSelect{
+		"SELECT d.id, d.uuid, d.`type`, d.vendor, d.model, d.hostname, d.status, d.device_state, " + hasCleaner + " FROM devices d",
+		" WHERE d.hostname = ?", "",
+	}, []any{&row.ID, &row.UUID, &row.Type, &row.Vendor, &row.Model, &row.Host, &row.Status, &state, &isMarked}, func() {
+		d := row
+		d.State = reconcile.DeviceState(state.String)
+		if isMarked {
 			d.StdBoardInfo = new(arq.CleanerMark)
 		}
-		r.devices[row.ID] = d
-	}
-	return err
+		r.out.Devices, r.devices[d.ID] = append(r.out.Devices, &d), &d
+	})
+}
+
+// readChangeTimes is separate from readDevices, because times are costly to parse and few devices need them.
+func (r *fleetReader) readChangeTimes(ctx context.Context) error {
+	var device int64
+	var created, updated *time.Time
+	return r.scanRows(ctx, fleetSelect{
+		"SELECT d.id, d.created_at, d.updated_at FROM devices d WHERE (d.device_state IS NULL OR d.device_state <> 'available') AND " + needsCleanup,
+		" AND d.hostname = ?", "",
+	}, []any{&device, &created, &updated}, func() {
+		if d := r.devices[device]; d != nil {
+			d.ChangedAt = lastChange(created, updated)
+		}
+	})
 }
 
 func (r *fleetReader) readControlPaths(ctx context.Context) error {
-	var rows []struct {
-		Device int64  `db:"device_id"`
-		Info   string `db:"cpid_info"`
-	}
-	err := r.selectRows(ctx, &rows, "SELECT device_id, cpid_info FROM controlpath_ids", " WHERE device_id IN "+fleetDeviceIDs, " ORDER BY id")
-	for _, row := range rows {
-		if d := r.devices[row.Device]; d != nil {
-			d.ControlPath.Info = row.Info
+	var device int64
+	var info string
+	return r.scanRows(ctx, fleetSelect{
+		"SELECT device_id, cpid_info FROM controlpath_ids",
+		" WHERE device_id IN " + fleetDeviceIDs, " ORDER BY id",
+	}, []any{&device, &info}, func() {
+		if d := r.devices[device]; d != nil {
+			d.ControlPath.Info = info
 		}
-	}
-	return err
+	})
 }
 
 func (r *fleetReader) readDeployables(ctx context.Context) error {
-	var rows []*struct {
-		ID       int64   `db:"id"`
-		Device   int64   `db:"device_id"`
-		Name     string  `db:"name"`
-		Units    int64   `db:"num_accelerators"`
-		Provider string  `db:"provider"`
-		Driver   *string `db:"driver_name"`
-	}
-	err := r.selectRows(ctx, &rows, "SELECT id, device_id, name, num_accelerators, driver_name, COALESCE(rp_uuid, '') AS provider FROM deployables",
-		" WHERE device_id IN "+fleetDeviceIDs, " ORDER BY id")
-	for _, row := range rows {
-		if d := r.devices[row.Device]; d != nil {
-			d.Deployables = append(d.Deployables, reconcile.Deployable{
-				ID: row.ID, Name: row.Name, NumAccelerators: int(row.Units), Offer: row.Provider, DriverName: row.Driver,
-			})
+	var device int64
+	var p reconcile.Deployable
+	err := r.scanRows(ctx, fleetSelect{
+		"SELECT device_id, id, name, num_accelerators, driver_name, COALESCE(rp_uuid, '') FROM deployables",
+		" WHERE device_id IN " + fleetDeviceIDs, " ORDER BY id",
+	}, []any{&device, &p.ID, &p.Name, &p.NumAccelerators, &p.DriverName, &p.Offer}, func() {
+		if d := r.devices[device]; d != nil {
+			d.Deployables = append(d.Deployables, p)
 		}
-	}
-	r.deployables = make(map[int64]*reconcile.Deployable, len(rows))
+	})
+	r.deployables = make(map[int64]*reconcile.Deployable, len(r.devices))
 	for _, d := range r.out.Devices {
 		for i := range d.Deployables {
 			r.deployables[d.Deployables[i].ID] = &d.Deployables[i]
@@ -175,53 +184,46 @@ func (r *fleetReader) readDeployables(ctx context.Context) error {
 }
 
 func (r *fleetReader) readAttributes(ctx context.Context) error {
-	var rows []struct {
-		Deployable int64  `db:"deployable_id"`
-		Key        string `db:"key"`
-		Value      string `db:"value"`
-	}
+	var deployable int64
+	var a reconcile.Attribute
 	condition := "a.`key` = 'rc'"
 	if r.query.Traits {
 		condition = "(" + condition + " OR a.`key` LIKE 'trait%')"
 	}
-	err := r.selectRows(ctx, &rows, "SELECT a.deployable_id, a.`key`, a.value FROM attributes a WHERE "+condition,
-		" AND a.deployable_id IN "+fleetDeployableIDs, " ORDER BY a.id")
-	for _, row := range rows {
-		if p := r.deployables[row.Deployable]; p != nil {
-			p.Attributes = append(p.Attributes, reconcile.Attribute{Key: row.Key, Value: row.Value})
+	return r.scanRows(ctx, fleetSelect{
+		"SELECT a.deployable_id, a.`key`, a.value FROM attributes a WHERE " + condition,
+		" AND a.deployable_id IN " + fleetDeployableIDs, " ORDER BY a.id",
+	}, []any{&deployable, &a.Key, &a.Value}, func() {
+		if p := r.deployables[deployable]; p != nil {
+			p.Attributes = append(p.Attributes, a)
 		}
-	}
-	return err
+	})
 }
 
 func (r *fleetReader) readHandles(ctx context.Context) error {
-	var rows []*struct {
-		ID         int64  `db:"id"`
-		Deployable int64  `db:"deployable_id"`
-		Type       string `db:"attach_type"`
-		Info       string `db:"attach_info"`
-		InUse      bool   `db:"in_use"`
-	}
-	err := r.selectRows(ctx, &rows, "SELECT id, deployable_id, attach_type, attach_info, COALESCE(in_use, FALSE) AS in_use FROM attach_handles",
-		" WHERE deployable_id IN "+fleetDeployableIDs, " ORDER BY id")
-	for _, row := range rows {
-		if p := r.deployables[row.Deployable]; p != nil {
-			p.Handles = append(p.Handles, reconcile.Handle{ID: row.ID, Type: arq.HandleType(row.Type), Info: row.Info, InUse: row.InUse})
+	var deployable int64
+	var h reconcile.Handle
+	return r.scanRows(ctx, fleetSelect{
+		"SELECT deployable_id, id, attach_type, attach_info, COALESCE(in_use, FALSE) FROM attach_handles",
+		" WHERE deployable_id IN " + fleetDeployableIDs, " ORDER BY id",
+	}, []any{&deployable, &h.ID, &h.Type, &h.Info, &h.InUse}, func() {
+		if p := r.deployables[deployable]; p != nil {
+			p.Handles = append(p.Handles, h)
 		}
-	}
-	return err
+	})
 }
 
 func (r *fleetReader) readHolders(ctx context.Context) error {
-	var rows []*FleetHolder
-	err := r.selectRows(ctx, &rows, "SELECT attach_handle_id, uuid, state, COALESCE(instance_uuid, '') AS instance_uuid,"+
-		" COALESCE(project_id, '') AS project_id FROM extended_accelerator_requests WHERE attach_handle_id IS NOT NULL",
-		" AND attach_handle_id IN "+fleetHandleIDs, " ORDER BY id")
-	r.out.Holders = make(map[int64][]FleetHolder, len(rows))
-	for _, row := range rows {
-		r.out.Holders[row.Handle] = append(r.out.Holders[row.Handle], *row)
-	}
-	return err
+	var handle int64
+	var h FleetHolder
+	r.out.Holders = map[int64][]FleetHolder{}
+	return r.scanRows(ctx, fleetSelect{
+		"SELECT attach_handle_id, uuid, state, COALESCE(instance_uuid, ''), COALESCE(project_id, '')" +
+			" FROM extended_accelerator_requests WHERE attach_handle_id IS NOT NULL",
+		" AND attach_handle_id IN " + fleetHandleIDs, " ORDER BY id",
+	}, []any{&handle, &h.ARQ, &h.State, &h.Instance, &h.Project}, func() {
+		r.out.Holders[handle] = append(r.out.Holders[handle], h)
+	})
 }
 
 func (r *fleetReader) readLeases(ctx context.Context) error {
@@ -241,16 +243,24 @@ func (r *fleetReader) readExtensions(ctx context.Context) (err error) {
 	if err := r.t.selectAll(ctx, &withholdings, selectWithholdings); err != nil {
 		return err
 	}
-	var waits, topologies []namedText
-	if err := r.t.selectAll(ctx, &waits, "SELECT device_uuid AS name, reason AS content FROM go_cyborg_erase_waits WHERE reason <> ''"); err != nil {
+	r.out.Withholdings, r.out.EraseWaits, r.out.Topologies = indexWithholdings(withholdings), map[string]string{}, map[string]string{}
+	var waits []struct {
+		Device string `db:"device_uuid"`
+		Reason string `db:"reason"`
+	}
+	if err := r.t.selectAll(ctx, &waits, "SELECT device_uuid, reason FROM go_cyborg_erase_waits WHERE reason <> ''"); err != nil {
 		return err
 	}
-	err = r.selectRows(ctx, &topologies, "SELECT hostname AS name, topology AS content FROM go_cyborg_topologies", " WHERE hostname = ?", "")
-	for i := range topologies {
-		topologies[i].Name = r.out.HostKey(topologies[i].Name)
+	for _, w := range waits {
+		r.out.EraseWaits[w.Device] = w.Reason
 	}
-	r.out.Withholdings, r.out.EraseWaits, r.out.Topologies = indexWithholdings(withholdings), indexTexts(waits), indexTexts(topologies)
-	return err
+	var host, topology string
+	return r.scanRows(ctx, fleetSelect{
+		"SELECT hostname, topology FROM go_cyborg_topologies",
+		" WHERE hostname = ?", "",
+	}, []any{&host, &topology}, func() {
+		r.out.Topologies[r.out.HostKey(host)] = topology
+	})
 }
 
 func (r *fleetReader) readHostStates(ctx context.Context) (err error) {
@@ -263,17 +273,4 @@ func (r *fleetReader) readHostStates(ctx context.Context) (err error) {
 		return nil
 	}
 	return err
-}
-
-type namedText struct {
-	Name    string `db:"name"`
-	Content string `db:"content"`
-}
-
-func indexTexts(rows []namedText) map[string]string {
-	byName := make(map[string]string, len(rows))
-	for _, row := range rows {
-		byName[row.Name] = row.Content
-	}
-	return byName
 }

@@ -152,11 +152,12 @@ func TestFleetBench(t *testing.T) {
 	if os.Getenv("CYBORG_BENCH") == "" {
 		t.Skip("CYBORG_BENCH is not set")
 	}
-	sizes, rounds := [2]int{1000, 10000}, 7
+	sizes, rounds := [2]int{1000, 10000}, 5
 	if os.Getenv("SHORT") == "1" {
 		sizes, rounds = [2]int{20, 200}, 1
 	}
-	socket := strings.TrimSuffix(strings.TrimPrefix(mariaDBWith(t, "--innodb-buffer-pool-size=512M").dsn, "root@unix("), ")/mysql")
+	server := mariaDBWith(t, "--innodb-buffer-pool-size=512M", "--innodb-log-file-size=512M")
+	socket := strings.TrimSuffix(strings.TrimPrefix(server.dsn, "root@unix("), ")/mysql")
 	var readers [2]*countingReader
 	for i, hosts := range sizes {
 		url := freshDatabase(t, "mysql://root@/mysql?unix_socket="+socket)
