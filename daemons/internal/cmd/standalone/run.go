@@ -5,6 +5,8 @@ import (
 	"errors"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/service"
 )
 
 // Run serves until ctx ends and then releases all resources. It returns nil after a graceful shutdown and must be
@@ -16,6 +18,16 @@ func (s *Services) Run(ctx context.Context) error {
 		group.Go(func() error { return part.Run(running) })
 	}
 	return errors.Join(group.Wait(), s.rpc.Close(context.WithoutCancel(ctx)), s.release())
+}
+
+// startAfterConductor delays a part until the conductor has a queue, because an earlier call to it would fail.
+func (s *Services) startAfterConductor(part service.Part) service.Part {
+	return service.Part{Name: part.Name, Run: func(ctx context.Context) error {
+		if err := s.waitUntilServing(ctx); err != nil {
+			return err
+		}
+		return part.Run(ctx)
+	}}
 }
 
 // release closes the listeners and the database. Listeners that were served are already closed, so their errors are

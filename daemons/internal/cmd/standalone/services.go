@@ -224,7 +224,7 @@ func (s *Services) openAPI(db Store) error {
 	if err != nil {
 		return err
 	}
-	s.parts = append(s.parts, service.HTTP("api", s.api, applyWrapper[http.Handler](s.cfg.Seams.Handler, handler), s.log),
+	s.parts = append(s.parts, s.startAfterConductor(service.HTTP("api", s.api, applyWrapper[http.Handler](s.cfg.Seams.Handler, handler), s.log)),
 		service.Part{Name: "ARQ teardown", Run: leaver.Run})
 	return nil
 }
