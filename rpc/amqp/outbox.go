@@ -24,6 +24,7 @@ type item struct {
 	stop     func() bool // stops watching ctx; nil if ctx is not watched
 	confirm  *amqp091.DeferredConfirmation
 	wire     []byte // the body as published
+	overdue  bool   // a connection was abandoned because it did not confirm this message
 }
 
 // remainingTTL returns the time until the message expires. ok is false if it has expired.

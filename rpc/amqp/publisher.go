@@ -85,6 +85,9 @@ func (p *publisher) runSession(ctx context.Context, c *conn, ready func()) error
 		err = c.rootCause(err)
 	}
 	<-s.finished
+	if errors.Is(c.watchdog.explain(err), errConfirmOverdue) {
+		s.unsettled = failStalledDestination(s.unsettled)
+	}
 	p.requeueUnconfirmed(s.unsettled, err)
 	return err
 }

@@ -49,6 +49,28 @@ func (p *publisher) requeueUnconfirmed(unsettled []*item, cause error) {
 	p.resend = append(p.resend, again...)
 }
 
+// failStalledDestination handles an overdue confirmation of the first unsettled message, and returns the messages to
+// requeue. The first time, the node may be at fault. The second time, the queue is, and all messages to it fail:
+// resending them would stall every later connection too.
+func failStalledDestination(unsettled []*item) (rest []*item) {
+	if len(unsettled) == 0 {
+		return nil
+	}
+	oldest := unsettled[0]
+	if !oldest.overdue {
+		oldest.overdue = true
+		return unsettled
+	}
+	for _, i := range unsettled {
+		if i.To == oldest.To {
+			i.done(rpc.ErrUnconfirmed)
+		} else {
+			rest = append(rest, i)
+		}
+	}
+	return rest
+}
+
 // firstUndelivered returns the index of the first item that is known to be undelivered; all later items are undelivered
 // too. That is the first item larger than limit, or else the last item sent to exchange. If there is no such item, it
 // returns len(items).

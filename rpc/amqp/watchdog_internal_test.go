@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
+
+	"github.com/go-cyborg/cyborg/rpc"
 )
 
 func TestLiveness(t *testing.T) {
@@ -39,6 +41,21 @@ func TestLiveness(t *testing.T) {
 				t.Errorf("last check: %v, want %v", err, c.want)
 			}
 		})
+	}
+}
+
+func TestStalledDestinationFailsOnSecondConnection(t *testing.T) {
+	t.Parallel()
+	var failed []string
+	message := func(queue string) *item {
+		return &item{Message: rpc.Message{To: rpc.Address{Queue: queue}}, done: func(error) { failed = append(failed, queue) }}
+	}
+	all := []*item{message("stalled"), message("healthy"), message("stalled")}
+	if rest := failStalledDestination(all); !slices.Equal(rest, all) || failed != nil {
+		t.Fatalf("first connection: %d requeued, failed %q", len(rest), failed)
+	}
+	if rest := failStalledDestination(all); !slices.Equal(rest, all[1:2]) || !slices.Equal(failed, []string{"stalled", "stalled"}) {
+		t.Errorf("second connection: %d requeued, failed %q", len(rest), failed)
 	}
 }
 
