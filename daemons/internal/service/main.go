@@ -81,7 +81,15 @@ func (p *Process) registerMetrics() {
 		ConstLabels: prometheus.Labels{"program": p.Program, "version": Version()},
 	})
 	build.Set(1)
-	p.Registry.MustRegister(build, collectors.NewGoCollector(),
+	ready := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "cyborg_ready", Help: "Whether /readyz reports that the service is ready (1) or not (0).",
+	}, func() float64 {
+		if len(p.Readiness.Reasons()) > 0 {
+			return 0
+		}
+		return 1
+	})
+	p.Registry.MustRegister(build, ready, collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	p.reload = newReloadMetrics(p.Registry)
 	p.reload.recordResult(true)

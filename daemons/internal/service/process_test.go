@@ -393,7 +393,13 @@ func TestOperationsPages(t *testing.T) {
 	if code, body := get("/readyz"); code != 503 || !strings.Contains(body, `{"condition":"broker","reason":"starting"}`) {
 		t.Errorf("readyz %d %s", code, body)
 	}
+	if _, body := get("/metrics"); !strings.Contains(body, "\ncyborg_ready 0\n") {
+		t.Errorf("metrics before the service is ready: %s", body)
+	}
 	b.Readiness.Set("broker", nil)
+	if _, body := get("/metrics"); !strings.Contains(body, "\ncyborg_ready 1\n") {
+		t.Errorf("metrics of a ready service: %s", body)
+	}
 	if code, body := get("/readyz"); code != 200 || !strings.Contains(body, `"ready":true`) {
 		t.Errorf("readyz %d %s", code, body)
 	}

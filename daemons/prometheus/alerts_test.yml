@@ -1,0 +1,64 @@
+# Run with: promtool test rules alerts_test.yml
+rule_files: [alerts.yml]
+tests:
+  # Each fault fires exactly one alert, even if several services report it.
+  - interval: 1m
+    input_series:
+      - {series: 'up{instance="a"}', values: '1 0x200'}
+      - {series: 'cyborg_build_info{instance="a"}', values: '1'}
+      - {series: 'up{instance="other"}', values: '0x200'}
+      - {series: 'cyborg_ready', values: '0x200'}
+      - {series: 'cyborg_amqp_blocked', values: '1x200'}
+      - {series: 'cyborg_config_last_reload_successful', values: '0x200'}
+      - {series: 'cyborg_api_requests_total{code="503"}', values: '0+10x200'}
+      - {series: 'cyborg_api_requests_total{code="200"}', values: '0+90x200'}
+      - {series: 'cyborg_host_stale{host="h",instance="a"}', values: '1x200'}
+      - {series: 'cyborg_host_stale{host="h",instance="b"}', values: '1x200'}
+      - {series: 'cyborg_schedulable_units{resource_class="PGPU"}', values: '0x200'}
+      - {series: 'cyborg_hosts_late', values: '3x200'}
+      - {series: 'cyborg_arq_orphaned', values: '1x200'}
+      - {series: 'cyborg_placement_reserved_mismatch_total', values: '0x60 1x140'}
+      - {series: 'cyborg_nvme_devices{state="error"}', values: '1x200'}
+      - {series: 'cyborg_nvme_cleanup_stalled', values: '1x200'}
+      - {series: 'cyborg_nvme_cleanups_overdue', values: '1x200'}
+      - {series: 'cyborg_nvme_drives_waiting', values: '1x200'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 90m
+        exp_samples:
+          - {labels: '{alertname="CyborgHostsLate"}', value: 1}
+          - {labels: '{alertname="CyborgServiceDown"}', value: 1}
+          - {labels: '{alertname="CyborgServiceNotReady"}', value: 1}
+          - {labels: '{alertname="CyborgBrokerBlocked"}', value: 1}
+          - {labels: '{alertname="CyborgConfigReloadFailed"}', value: 1}
+          - {labels: '{alertname="CyborgAPIErrors"}', value: 1}
+          - {labels: '{alertname="CyborgHostStale"}', value: 1}
+          - {labels: '{alertname="CyborgNoSchedulableUnits"}', value: 1}
+          - {labels: '{alertname="CyborgOrphanedARQs"}', value: 1}
+          - {labels: '{alertname="CyborgReservationsChanged"}', value: 1}
+          - {labels: '{alertname="CyborgEraseFailed"}', value: 1}
+          - {labels: '{alertname="CyborgEraseStalled"}', value: 1}
+          - {labels: '{alertname="CyborgEraseOverdue"}', value: 1}
+          - {labels: '{alertname="CyborgDriveNeedsOperator"}', value: 1}
+
+  # A healthy deployment fires none.
+  - interval: 1m
+    input_series:
+      - {series: 'up', values: '1x200'}
+      - {series: 'cyborg_build_info', values: '1x200'}
+      - {series: 'cyborg_ready', values: '1x200'}
+      - {series: 'cyborg_amqp_blocked', values: '0x200'}
+      - {series: 'cyborg_config_last_reload_successful', values: '1x200'}
+      - {series: 'cyborg_api_requests_total{code="500"}', values: '0+1x200'}
+      - {series: 'cyborg_api_requests_total{code="404"}', values: '0+99x200'}
+      - {series: 'cyborg_schedulable_units', values: '4x200'}
+      - {series: 'cyborg_hosts_late', values: '0x200'}
+      - {series: 'cyborg_arq_orphaned', values: '0x200'}
+      - {series: 'cyborg_placement_reserved_mismatch_total', values: '3x200'}
+      - {series: 'cyborg_nvme_devices{state="error"}', values: '0x200'}
+      - {series: 'cyborg_nvme_devices{state="available"}', values: '2x200'}
+      - {series: 'cyborg_nvme_cleanup_stalled', values: '0x200'}
+      - {series: 'cyborg_nvme_cleanups_overdue', values: '0x200'}
+      - {series: 'cyborg_nvme_drives_waiting', values: '0x200'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 90m, exp_samples: []}
