@@ -1,7 +1,7 @@
 version: "2"
 run:
   timeout: 15m
-  build-tags: [vmguest]
+  build-tags: [packages, vmguest]
 linters:
   default: standard
   enable:

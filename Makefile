@@ -6,6 +6,8 @@ GOLANGCI_LINT_VERSION := v2.15.0
 LINT := $(BIN)/golangci-lint-$(GOLANGCI_LINT_VERSION)
 APIDIFF_VERSION := v0.0.0-20261211212107-2c960c75c82f
 APIDIFF := $(BIN)/apidiff-$(APIDIFF_VERSION)
+NFPM_VERSION := v2.48.0
+NFPM := $(BIN)/nfpm-$(NFPM_VERSION)
 # The packages that must build on other systems: all outside daemons/ and bench/, and those that driver authors import.
 # The example gpu-cleanup-agent is a complete daemon, so it is left out like the others.
 LIBRARIES = $(shell $(GO) list ./... | grep -vE '/(daemons|bench|gpu-cleanup-agent)(/|$$)') ./daemons/agent ./daemons/agent/nvmedriver ./daemons/agent/pcidriver
@@ -104,14 +106,27 @@ kubernetes: ## Test the example DRA driver against a real Kubernetes control pla
 	CYBORG_KUBERNETES_BIN=$$prefix/bin $(GO) -C $(DRA_DRIVER) test -count=1 -vet=off -v .
 
 release-check: ## Run everything at full length, vet for arm64 and check that builds are reproducible.
-	SHORT= INTEROP=required $(MAKE) check consumers integration mysql interop cluster vm kubernetes reproducible
+	SHORT= INTEROP=required $(MAKE) check consumers integration mysql interop cluster vm kubernetes packages reproducible
 	$(GO) test -count=1 -timeout 60m -run 'TestInvariants$$' ./daemons/internal/test/nvmecleanup -args -runs 1000
 	GOARCH=arm64 $(GO) vet ./...
 
-reproducible: ## Build the programs twice, once without the build cache, and compare them.
-	@set -e; out=$$(mktemp -d); trap 'rm -rf "$$out"' EXIT; export CGO_ENABLED=0; \
-	$(GO) build -trimpath -o "$$out/a/" ./daemons/...; $(GO) build -a -trimpath -o "$$out/b/" ./daemons/...; \
-	diff -r "$$out/a" "$$out/b"; echo "reproducible:" $$(ls "$$out/a")
+.PHONY: dist packages
+dist: $(NFPM) ## Build static programs, .deb and .rpm packages and checksums in dist/. ARCHES selects architectures.
+	@NFPM=$(NFPM) packaging/build dist
+
+$(NFPM):
+	@mkdir -p $(BIN)
+	GOBIN=$(BIN) GOFLAGS= $(GO) install -trimpath github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM_VERSION)
+	@mv $(BIN)/nfpm $(NFPM)
+
+packages: $(NFPM) ## Install the packages on Debian, run the installation and migration pages, and check the alert rules.
+	@NFPM=$(NFPM) ARCHES=$$($(GO) env GOHOSTARCH) packaging/build $(BIN)/packages
+	@.ci/packages $(BIN)/packages
+
+reproducible: dist ## Repeat make dist in another clone with an empty build cache, and compare the checksums.
+	@set -e; out=$$(mktemp -d); trap 'rm -rf "$$out"' EXIT; umask 077; git clone -q . "$$out/clone"; \
+	GOCACHE=$$out/cache NFPM=$(NFPM) "$$out/clone/packaging/build" "$$out/dist" >/dev/null; \
+	diff dist/SHA256SUMS "$$out/dist/SHA256SUMS"; echo "reproducible: the checksums match"
 
 clean: ## Remove build output.
-	rm -rf $(BIN) coverage.out
+	rm -rf $(BIN) dist coverage.out

@@ -39,7 +39,7 @@ groups:
         annotations:
           summary: Host {{ $labels.host }} has stopped reporting. Check its cyborg-agent.
       - alert: CyborgHostsLate
-        expr: max(cyborg_hosts_late) > 0 unless max(cyborg_hosts_stale) >= max(cyborg_hosts_late)
+        expr: max(cyborg_hosts_late) > 0
         for: 15m
         labels: {severity: critical}
         annotations:

@@ -1,0 +1,3 @@
+// Package packages tests the output of `make dist` on Debian systems that run under systemd-nspawn. The tests run the
+// commands of the installation and migration pages. They have the build tag "packages"; run them with `make packages`.
+package packages

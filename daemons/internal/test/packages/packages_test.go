@@ -1,0 +1,104 @@
+//go:build packages
+
+package packages
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+const (
+	goUnits       = " go-cyborg-agent go-cyborg-api go-cyborg-conductor"
+	showState     = "systemctl show --value -p ActiveState"
+	showEnabled   = "systemctl show --value -p UnitFileState"
+	showPID       = "systemctl show --value -p MainPID"
+	describeFiles = "find /etc/cyborg -printf '%p %u %g %m\n' -type f -exec sha256sum {} + | sort"
+)
+
+func TestInstallPageEndsWithBoundARQ(t *testing.T) {
+	page := pageScripts(t, "install.md", 3)
+	install, start, bind := page[0], page[1], page[2]
+	s := bootSystem(t)
+
+	s.run(install)
+	s.expect(showState+goUnits, "inactive inactive inactive")
+	s.expect(showEnabled+goUnits, "disabled disabled disabled")
+	s.expect("ls -A /etc/cyborg; stat -c '%U:%G %a' /etc/cyborg /var/lib/cyborg", "root:cyborg 750 cyborg:cyborg 750")
+	s.expect("ldd /usr/libexec/go-cyborg/* 2>&1 | grep -c 'not a dynamic executable' || true", "7")
+	s.run(". /usr/share/bash-completion/completions/cyborg-manage; complete -p cyborg-manage")
+
+	s.run(start)
+	s.expect(bind, "one-fpga Bound")
+	s.run("systemctl reload" + goUnits)
+	s.run("apt-get install -y logrotate; logrotate --force /etc/logrotate.d/go-cyborg; test -s /var/log/go-cyborg/cyborg-api.log.1")
+
+	files, pids := s.run(describeFiles), s.run(showPID+goUnits)
+	s.run(`dpkg --install go-cyborg_*_"$(dpkg --print-architecture)".deb; cyborg-manage --version`)
+	if got := s.run(showPID + goUnits); got != pids {
+		t.Errorf("an upgrade changed the services' processes from %q to %q", pids, got)
+	}
+
+	s.run("apt-get purge -y go-cyborg; test -s /var/lib/cyborg/cyborg.sqlite")
+	s.expect("pgrep -u cyborg || true; find /usr/bin /usr/libexec /etc/systemd -name '*cyborg*'", "")
+	if got := s.run(describeFiles); got != files {
+		t.Errorf("upgrading and purging changed /etc/cyborg from\n%s\nto\n%s", files, got)
+	}
+}
+
+func TestMigrationPageSwitchesOneServiceAndRollsBack(t *testing.T) {
+	page := pageScripts(t, "migrate.md", 4)
+	prepare, switchToGo, rollBack, removePython := page[0], page[1], page[2], page[3]
+	const conductors = showState + " cyborg-conductor go-cyborg-conductor"
+	s := bootSystem(t)
+	s.run(`apt-get install -y rabbitmq-server curl logrotate cyborg-conductor cyborg-agent
+		systemctl stop cyborg-conductor cyborg-agent
+		printf '[DEFAULT]\ntransport_url = rabbit://guest:guest@127.0.0.1/\n[database]\nconnection = sqlite:////var/lib/cyborg/test.sqlite\n' >/etc/cyborg/cyborg.conf
+		runuser -u cyborg -- cyborg-dbsync create_schema
+		systemctl reset-failed; systemctl start cyborg-conductor`)
+
+	files := s.run(describeFiles)
+	if out := s.run(pageScripts(t, "install.md", 3)[0]); !strings.Contains(out, "another Cyborg is installed") {
+		t.Errorf("the installation does not mention the Python packages:\n%s", out)
+	}
+	s.expect("dpkg --verify python3-cyborg cyborg-agent cyborg-conductor", "")
+	s.run("logrotate --debug /etc/logrotate.conf; cyborg-manage --version")
+	s.expect(conductors, "active inactive")
+
+	s.run(prepare + switchToGo)
+	s.expect(conductors, "inactive active")
+	s.expect(showEnabled+" cyborg-agent go-cyborg-agent", "enabled disabled")
+	s.run(rollBack)
+	s.expect(conductors, "active inactive")
+	s.run("systemctl start go-cyborg-conductor")
+	s.expect(conductors, "inactive active")
+
+	s.run(removePython)
+	s.expect(conductors, "inactive active")
+	s.expect("readlink /usr/bin/cyborg-dbsync", "/usr/libexec/go-cyborg/cyborg-dbsync")
+	if got := s.run(describeFiles); got != files {
+		t.Errorf("the migration changed /etc/cyborg from\n%s\nto\n%s", files, got)
+	}
+}
+
+func TestRPMInstallsUpgradesAndErases(t *testing.T) {
+	const rpm = ` --nodeps go-cyborg-*."$(uname -m)".rpm; `
+	s := bootSystem(t)
+	s.run("apt-get install -y rpm passwd; mkdir /etc/cyborg; echo original >/etc/cyborg/cyborg.conf")
+	s.run("rpm --install" + rpm + "rpm --verify --nodeps go-cyborg; runuser -u cyborg -- cyborg-agent --version")
+	s.expect(showEnabled+goUnits, "disabled disabled disabled")
+	s.run("rpm --reinstall" + rpm + "cyborg-agent --version")
+	s.run("rpm --erase go-cyborg")
+	s.expect("find /usr/bin /usr/libexec -name '*cyborg*'; cat /etc/cyborg/cyborg.conf", "original")
+}
+
+func TestInstalledAlertRulesPassPromtool(t *testing.T) {
+	cases, err := os.ReadFile("../../../prometheus/alerts_test.yml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := bootSystem(t)
+	s.run(pageScripts(t, "install.md", 3)[0])
+	t.Log(s.run("apt-get install -y promtool >&2; cd /usr/share/go-cyborg; cat >cases.yml <<'EOF'\n" + string(cases) +
+		"EOF\npromtool check rules alerts.yml; promtool test rules cases.yml"))
+}

@@ -1,0 +1,127 @@
+//go:build packages
+
+package packages
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+var (
+	rootDir = flag.String("root", "", "Debian root directory with systemd")
+	distDir = flag.String("dist", "", "output directory of make dist")
+)
+
+// system is a booted, disposable copy of the Debian root. Its only network interface is its own loopback.
+type system struct {
+	t   *testing.T
+	pid string // of its systemd
+}
+
+func bootSystem(t *testing.T) *system {
+	t.Helper()
+	if *rootDir == "" || *distDir == "" {
+		t.Fatal("-root and -dist are required; run make packages")
+	}
+	console, err := os.Create(filepath.Join(t.TempDir(), "console"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer console.Close()
+	nspawn := exec.CommandContext(t.Context(), "systemd-nspawn", "--boot", "--directory", *rootDir, "--volatile=overlay",
+		"--private-network", "--register=no", "--keep-unit", "--link-journal=no", "--console=read-only", "--hostname=localhost",
+		"--bind-ro", *distDir+":/dist")
+	nspawn.Env = append(os.Environ(), "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1")
+	nspawn.Stdout, nspawn.Stderr = console, console
+	nspawn.Cancel = func() error { return nspawn.Process.Signal(syscall.SIGTERM) }
+	if err := nspawn.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { nspawn.Wait() })
+
+	deadline := time.After(3 * time.Minute)
+	for {
+		if pid := findSystemd(nspawn.Process.Pid); pid != "" {
+			s := &system{t: t, pid: pid}
+			// Without policy-rc.d, packages can start services as they do on a real host.
+			s.run("systemctl is-system-running --wait || true; rm /usr/sbin/policy-rc.d; echo localhost >/etc/hostname; echo '127.0.0.1 localhost' >/etc/hosts")
+			return s
+		}
+		select {
+		case <-time.After(200 * time.Millisecond):
+		case <-deadline:
+			output, _ := os.ReadFile(console.Name())
+			t.Fatalf("the system did not boot:\n%s", output)
+		}
+	}
+}
+
+// findSystemd returns the process ID of the systemd that parent started, once it accepts commands.
+func findSystemd(parent int) string {
+	out, err := exec.Command("pgrep", "--parent", fmt.Sprint(parent), "--exact", "systemd").Output()
+	if err != nil {
+		return ""
+	}
+	pid := strings.TrimSpace(string(out))
+	if _, err := os.Stat(filepath.Join("/proc", pid, "root", "run", "systemd", "private")); err != nil {
+		return ""
+	}
+	return pid
+}
+
+func (s *system) command(ctx context.Context, script string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, "nsenter", "--target", s.pid, "--all", "--root", "bash", "-euxo", "pipefail", "-c", "cd /dist\n"+script)
+	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin", "DEBIAN_FRONTEND=noninteractive", "LC_ALL=C.UTF-8"}
+	cmd.WaitDelay = 5 * time.Second
+	return cmd
+}
+
+// run runs a script as root and returns its standard output. The test fails if any command fails.
+func (s *system) run(script string) string {
+	s.t.Helper()
+	ctx, cancel := context.WithTimeout(s.t.Context(), 15*time.Minute)
+	defer cancel()
+	var trace strings.Builder
+	cmd := s.command(ctx, script)
+	cmd.Stderr = &trace
+	out, err := cmd.Output()
+	if err != nil {
+		logs, _ := s.command(s.t.Context(), "journalctl -n 30; tail -n 15 /var/log/go-cyborg/*").Output()
+		s.t.Fatalf("%v\n%s\n%s\n%s", err, out, &trace, logs)
+	}
+	return strings.TrimSpace(string(out))
+}
+
+// expect checks the words that a script prints.
+func (s *system) expect(script, want string) {
+	s.t.Helper()
+	if got := strings.Join(strings.Fields(s.run(script)), " "); got != want {
+		s.t.Errorf("%s\n got: %s\nwant: %s", script, got, want)
+	}
+}
+
+// pageScripts returns the sh code blocks of an operator page. The count ensures that no block is left untested.
+func pageScripts(t *testing.T, page string, count int) []string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("../../../../docs/operator", page))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var scripts []string
+	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllSubmatch(text, -1) {
+		scripts = append(scripts, string(block[1]))
+	}
+	if len(scripts) != count {
+		t.Fatalf("%s has %d sh blocks, but the test runs %d", page, len(scripts), count)
+	}
+	return scripts
+}

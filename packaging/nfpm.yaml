@@ -1,0 +1,42 @@
+# The .deb and .rpm packages. Source paths are relative to the staging directory of packaging/build.
+# The package shares no file with Python Cyborg's packages, and has no file in /etc/cyborg.
+name: go-cyborg
+arch: ${ARCH}
+version: ${VERSION}
+version_schema: none
+section: admin
+priority: optional
+maintainer: go-cyborg project
+homepage: https://github.com/go-cyborg/cyborg
+license: Apache-2.0
+description: |
+  Accelerator management services for OpenStack
+  Replacements for the API, conductor and agent of OpenStack Cyborg,
+  and tools to inspect and repair a deployment.
+contents:
+  - {dst: /usr/libexec/go-cyborg, type: dir}
+  - {dst: /usr/share/go-cyborg, type: dir}
+  - {dst: /usr/share/doc/go-cyborg, type: dir}
+  - {src: go-cyborg/bin/*, dst: /usr/libexec/go-cyborg/}
+  - {src: go-cyborg/systemd/*, dst: /usr/lib/systemd/system/}
+  - {src: go-cyborg/logrotate/go-cyborg, dst: /etc/logrotate.d/go-cyborg, type: config|noreplace}
+  - {src: go-cyborg/completions/bash/*, dst: /usr/share/bash-completion/completions/}
+  - {src: go-cyborg/completions/fish/*, dst: /usr/share/fish/vendor_completions.d/}
+  - {src: go-cyborg/completions/zsh/*, dst: /usr/share/zsh/vendor-completions/, packager: deb}
+  - {src: go-cyborg/completions/zsh/*, dst: /usr/share/zsh/site-functions/, packager: rpm}
+  - {src: go-cyborg/cyborg.conf.sample, dst: /usr/share/go-cyborg/cyborg.conf.sample}
+  - {src: go-cyborg/alerts.yml, dst: /usr/share/go-cyborg/alerts.yml}
+  - {src: go-cyborg/LICENSE, dst: /usr/share/doc/go-cyborg/copyright}
+  - {src: go-cyborg/NOTICE, dst: /usr/share/doc/go-cyborg/NOTICE}
+scripts:
+  postinstall: scripts/postinstall
+  preremove: scripts/preremove
+  postremove: scripts/postremove
+recommends: [ca-certificates, logrotate]
+overrides:
+  deb:
+    depends: [passwd, pci.ids, procps] # useradd, model names, kill
+  rpm:
+    depends: [shadow-utils, hwdata, util-linux, coreutils]
+rpm:
+  buildhost: localhost
