@@ -55,7 +55,7 @@ lint: $(LINT) ## Run golangci-lint.
 
 $(LINT):
 	@mkdir -p $(BIN)
-	GOBIN=$(BIN) GOFLAGS= $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI_LINT_VERSION)
+	GOBIN=$(BIN) GOFLAGS= $(GO) install -trimpath github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI_LINT_VERSION)
 	@mv $(BIN)/golangci-lint $(LINT)
 
 compat: $(APIDIFF) ## Check compatibility with the interfaces and stored data of earlier releases.
@@ -69,7 +69,7 @@ baseline: $(APIDIFF) ## Record the interfaces and stored data of a release: make
 
 $(APIDIFF):
 	@mkdir -p $(BIN)
-	GOBIN=$(BIN) GOFLAGS= $(GO) install golang.org/x/exp/cmd/apidiff@$(APIDIFF_VERSION)
+	GOBIN=$(BIN) GOFLAGS= $(GO) install -trimpath golang.org/x/exp/cmd/apidiff@$(APIDIFF_VERSION)
 	@mv $(BIN)/apidiff $(APIDIFF)
 
 race: ## All tests under the race detector.
