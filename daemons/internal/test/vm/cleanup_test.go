@@ -71,8 +71,9 @@ func deleteARQOfRunningGuest(t *testing.T, m *machine, outside *cloud) {
 	}
 	outside.delete(request)
 	m.waitForLog("a guest has " + drive)
-	if state := outside.state(drive); state != "pending_cleaning" || !m.hasSecret() {
-		t.Errorf("the drive is %s, data present: %t", state, m.hasSecret())
+	waitFor(t, "the erase to be postponed", func() bool { return outside.state(drive) == "pending_cleaning" })
+	if !m.hasSecret() {
+		t.Error("the drive was erased while its guest had it")
 	}
 	m.stopCleanly()
 	m.release()
