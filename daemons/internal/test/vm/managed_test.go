@@ -41,6 +41,8 @@ func bootSRIOVMachine(t *testing.T) *machine {
  -device igb,bus=rp2,addr=0,mac=52:54:00:00:00:02,romfile=
  -device nvme,serial=plain0,bus=rp1,addr=0,drive=disk
  -device e1000,netdev=out,bus=pcie.0,addr=9,romfile=
+ -device e1000,bus=pcie.0,addr=b.0,multifunction=on,romfile=
+ -device pci-serial,bus=pcie.0,addr=b.1
  -device pcie-root-port,id=rp4,bus=pcie.0,addr=a,chassis=5,slot=5
  -device nvme,serial=broken0,bus=rp4,addr=0,drive=broken -no-reboot`)
 	args = append(args,
@@ -95,7 +97,7 @@ const (
 	managed = "device_spec = {\"vendor_id\": \"8086\", \"address\": \"0000:81:*.*\", \"managed\": true}\nexclude_list = " + farCard + "\n"
 )
 
-// TestVM covers managed mode and the erase commands on the SR-IOV machine. Each subtest depends on the earlier ones.
+// TestVM covers VFIO binding, managed mode and the erase commands on the SR-IOV machine. Each subtest depends on the earlier ones.
 func TestVM(t *testing.T) {
 	t.Parallel()
 	m := bootSRIOVMachine(t)
@@ -109,6 +111,7 @@ func TestVM(t *testing.T) {
 			m.runCase(name, targets, test)
 		}
 	}
+	part("vfio binds and restores an IOMMU group", func(t *testing.T) { testVFIOGroup(t, m) })
 	part("the class guard refuses a drive and nothing is sent", func(t *testing.T) {
 		m.configure("device_spec = {\"address\": \"" + drive + "\"}\n")
 		before := m.countConnections()
