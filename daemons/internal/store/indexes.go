@@ -55,7 +55,7 @@ func (s *Store) makeIndexes(ctx context.Context) error {
 	if missing, err := s.MissingIndexes(ctx); err != nil || len(missing) == 0 {
 		return err
 	}
-	err := s.write(ctx, "upgrade", func(t *tx) error {
+	err := s.write(ctx, opUpgrade, func(t *tx) error {
 		missing, err := t.missingIndexes(ctx)
 		if err != nil {
 			return err

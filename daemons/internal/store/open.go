@@ -31,6 +31,8 @@ type Store struct {
 	fault  func(Point) error
 	writer chan struct{} // semaphore for engines that allow only one writer
 	idle   int           // maximum number of idle connections
+	// queue admits transactions to the connection pool.
+	queue connectionQueue
 	// asFound is the value of [Config.Existing].
 	asFound bool
 	// extensionVersion is the highest version of the extension tables seen so far.
@@ -100,6 +102,9 @@ func Connect(ctx context.Context, cfg Config) (*Store, error) {
 	s := &Store{
 		db: sqlx.NewDb(db, d.driver), d: d, now: cfg.Now, log: cfg.Log, fault: cfg.Fault,
 		writer: make(chan struct{}, 1), idle: cfg.PoolSize, asFound: cfg.Existing,
+	}
+	if n := cfg.maxConnections(); n > 0 && d.name != "sqlite" {
+		s.queue = make(connectionQueue, n)
 	}
 	if err := s.firstConnection(ctx, cfg); err != nil {
 		return nil, errors.Join(u.fileError(err), db.Close())

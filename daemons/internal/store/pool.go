@@ -21,10 +21,39 @@ func (c Config) maxConnections() int {
 	return min(max(busyConnections, c.PoolSize), c.PoolSize+c.Overflow)
 }
 
+// connectionQueue is a semaphore that admits callers in order of arrival. database/sql gives a free connection to a
+// random waiter, so in a long queue some would time out although the server is healthy. A nil queue has no limit.
+type connectionQueue chan struct{}
+
+// enter waits for the caller's turn. After a nil result, the caller must call leave.
+func (q connectionQueue) enter(ctx context.Context, deadline time.Time) error {
+	if q == nil {
+		return nil
+	}
+	select {
+	case q <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(time.Until(deadline)):
+		return fmt.Errorf("%w waiting for a connection", errTimeout)
+	}
+}
+
+func (q connectionQueue) leave() {
+	if q != nil {
+		<-q
+	}
+}
+
 // withConnection calls fn with a connection. If fn's error shows that the connection is unusable, the connection is
 // discarded. Idle connections are discarded too, because they might lead to the same server. SQLite connections are
 // never discarded, because that would destroy an in-memory database.
 func (s *Store) withConnection(ctx context.Context, op string, acquireBy time.Time, fn func(*sqlx.Conn) error) error {
+	if err := s.queue.enter(ctx, acquireBy); err != nil {
+		return err
+	}
+	defer s.queue.leave()
 	conn, err := s.acquireConnection(ctx, acquireBy)
 	if err != nil {
 		return err
