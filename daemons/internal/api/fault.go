@@ -125,6 +125,8 @@ func generalFault(err error) *fault {
 	var engine *store.Error
 	var timeout *rpc.TimeoutError
 	switch {
+	case errors.Is(err, policy.ErrSuspended):
+		return &fault{status: http.StatusServiceUnavailable, text: "The service cannot load its policy. Ask the operator to correct the policy files."}
 	case errors.Is(err, store.ErrUnknownOutcome):
 		return &fault{status: http.StatusServiceUnavailable, text: "The database is not available. The change may or may not have been saved."}
 	case errors.As(err, &engine) && engine.Kind == store.Unavailable:

@@ -230,7 +230,7 @@ func (c *call) createFor(p store.Profile) ([]arq.Request, error) {
 }
 
 func (c *call) deleteRequests() (int, any, error) {
-	args, err := c.authorizeWithQuery("cyborg:arq:delete", "arqs", "instance")
+	args, err := c.authorizeWithQuery(ruleDeleteARQ, "arqs", "instance")
 	if err != nil {
 		return 0, nil, err
 	}

@@ -7,8 +7,13 @@ import (
 	"github.com/go-cyborg/cyborg/ovo/pytext"
 )
 
+const ruleDeleteARQ = "cyborg:arq:delete"
+
 // authorize checks a policy rule for the caller.
 func (c *call) authorize(rule string) error {
+	if rule == ruleDeleteARQ && c.caller.Service { // Nova does not retry, so an unusable policy file would leak the device
+		return c.Policy.AuthorizeWithLastRules(rule, c.caller.target(), c.caller.credentials())
+	}
 	return c.Policy.Authorize(rule, c.caller.target(), c.caller.credentials())
 }
 

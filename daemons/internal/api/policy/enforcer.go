@@ -46,6 +46,7 @@ type ruleSet struct {
 	// fallbackGrants is set if the operator chose the default rule. The built-in one passes for every caller, so it may
 	// only deny; otherwise a misspelled reference would open an operation to everyone.
 	fallbackGrants bool
+	suspended      error // see Enforcer.Suspend
 }
 
 // Replace atomically replaces e's rules with those of other.
@@ -106,12 +107,15 @@ func (r Rule) inherits(override check) bool {
 }
 
 // Authorize returns nil when the rule passes, else a *[DeniedError]. A rule that
-// does not exist never passes.
+// does not exist never passes. A suspended enforcer returns [Enforcer.Err].
 func (e *Enforcer) Authorize(rule string, target, creds Values) error {
 	return e.current.Load().authorize(rule, target, creds)
 }
 
 func (e *ruleSet) authorize(rule string, target, creds Values) error {
+	if e.suspended != nil {
+		return e.suspended
+	}
 	c, known := e.rules[rule]
 	if !known || e.scoped[rule] && !isProjectScoped(creds) {
 		return &DeniedError{Rule: rule}

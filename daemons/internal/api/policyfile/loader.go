@@ -68,8 +68,8 @@ func (l *Loader) reload(files []file, log *slog.Logger) {
 	switch err := l.apply(files); {
 	case err == nil:
 		l.Log(log)
-	case len(l.enforcer.Operations()) == 0:
-		log.Error("policy reload failed; all operations are denied until the file is corrected", "error", err)
+	case l.enforcer.Err() != nil:
+		log.Error("policy reload failed; all operations are refused until the file is corrected, except ARQ deletion by services", "error", err)
 	default:
 		log.Error("policy reloaded with errors; invalid rules deny, and files with invalid YAML keep their previous rules", "error", err)
 	}
@@ -82,7 +82,8 @@ func isOutOfDescriptors(f file) bool {
 // apply updates the enforcer even if it returns an error, so that one mistake does not hold back other restrictions.
 func (l *Loader) apply(files []file) error {
 	var problems []error
-	defaults, overrides, byPath := policy.Defaults(), policy.Rules{}, map[string]policy.Rules{}
+	overrides, byPath := policy.Rules{}, map[string]policy.Rules{}
+	l.files = files
 	isComplete := true
 	for _, f := range files {
 		rules, err := l.parse(f)
@@ -94,15 +95,17 @@ func (l *Loader) apply(files []file) error {
 		maps.Copy(overrides, rules)
 	}
 	if !isComplete { // the unknown rules could restrict any operation
-		defaults, overrides = nil, nil
+		err := errors.Join(problems...)
+		l.enforcer.Suspend(err)
+		return err
 	}
-	enforcer, err := policy.New(defaults, overrides, policy.Config{
+	enforcer, err := policy.New(policy.Defaults(), overrides, policy.Config{
 		EnforceNewDefaults: l.config.Bool(section, "enforce_new_defaults"),
 		EnforceScope:       l.config.Bool(section, "enforce_scope"),
 		DefaultRule:        l.config.String(section, "policy_default_rule"),
 	})
 	l.enforcer.Replace(enforcer)
-	l.files, l.rules = files, byPath
+	l.rules = byPath
 	return errors.Join(append(problems, err)...)
 }
 

@@ -79,8 +79,17 @@ func TestWatchAppliesChanges(t *testing.T) {
 		expect("dangling link", 2, false)
 		must(t, os.Mkdir(root+"/target", 0o700))
 		expect("link to a directory", 2, true)
+		must(t, os.Remove(extra))
+		write(t, extra, deny)
+		expect("restricted", 2, false)
+		must(t, os.RemoveAll(filepath.Dir(extra)))
+		write(t, filepath.Dir(extra), "")
+		expect("unreadable directory", 2, false)
+		must(t, os.Remove(filepath.Dir(extra)))
+		write(t, extra, "a: [")
+		expect("invalid YAML after an unreadable directory", 2, false)
 	})
-	for _, want := range []string{"files=[" + main + "]", "reloaded with errors", "all operations are denied"} {
+	for _, want := range []string{"files=[" + main + "]", "reloaded with errors", "all operations are refused"} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("log lacks %q:\n%s", want, &log)
 		}

@@ -123,7 +123,7 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 	return []service.Part{
 		service.Held("database", func(context.Context) error { return db.Close() }),
 		service.Held("message bus", remote.client.Close, remote.bus.Close),
-		{Name: "health", Run: newHealth(p, db.Ping, remote.bus.Impediment).run},
+		{Name: "health", Run: newHealth(p, db.Ping, remote.bus.Impediment, settings.Policy.Err).run},
 		{Name: "ARQ teardown", Run: leaver.Run},
 		{Name: "policy", Run: func(ctx context.Context) error { return settings.PolicyFiles.Watch(ctx, log) }},
 		newServerPart(p.Config, listener, handler, log),

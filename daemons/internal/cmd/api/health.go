@@ -11,6 +11,7 @@ import (
 const (
 	conditionDatabase = "database"
 	conditionBus      = "message bus"
+	conditionPolicy   = "policy"
 )
 
 const (
@@ -18,17 +19,19 @@ const (
 	healthTimeout  = 10 * time.Second // timeout of one check
 )
 
-// health periodically checks the database and the message bus. Keystone is not polled; its outages appear in the log.
+// health periodically checks the database, the message bus and the policy. Keystone is not polled; its outages appear
+// in the log.
 type health struct {
 	readiness *service.Readiness
 	database  func(context.Context) error
 	bus       func() error
+	policy    func() error
 }
 
-func newHealth(p *service.Process, database func(context.Context) error, bus func() error) *health {
+func newHealth(p *service.Process, database func(context.Context) error, bus, policy func() error) *health {
 	p.Readiness.Require(conditionDatabase)
-	p.Readiness.Watch(conditionBus)
-	return &health{readiness: p.Readiness, database: database, bus: bus}
+	p.Readiness.Watch(conditionBus, conditionPolicy)
+	return &health{readiness: p.Readiness, database: database, bus: bus, policy: policy}
 }
 
 func (h *health) run(ctx context.Context) error {
@@ -39,6 +42,7 @@ func (h *health) run(ctx context.Context) error {
 		err := h.database(look)
 		cancel()
 		if ctx.Err() == nil {
+			h.readiness.Set(conditionPolicy, h.policy())
 			h.readiness.Set(conditionDatabase, err)
 			h.readiness.Set(conditionBus, h.bus())
 		}
