@@ -160,11 +160,15 @@ func isHexDigit(r rune) bool {
 
 // String formats the address as the kernel does in /sys/bus/pci/devices, for example "0000:af:1f.7".
 func (a Address) String() string {
-	b := make([]byte, 0, len("0000:00:00.0"))
+	// This method is inlined, so a caller that does not keep the result allocates nothing.
+	return string(a.appendTo(make([]byte, 0, len("0000:00:00.0"))))
+}
+
+func (a Address) appendTo(b []byte) []byte {
 	b = hex.AppendEncode(b, []byte{byte(a.Domain >> 8), byte(a.Domain)})
 	b = hex.AppendEncode(append(b, ':'), []byte{a.Bus})
 	b = hex.AppendEncode(append(b, ':'), []byte{a.Slot})
-	return string(strconv.AppendUint(append(b, '.'), uint64(a.Function), 16))
+	return strconv.AppendUint(append(b, '.'), uint64(a.Function), 16)
 }
 
 // fields returns domain, bus, slot and function as zero-padded hexadecimal strings.

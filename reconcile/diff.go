@@ -351,16 +351,16 @@ func (d *differ) claimNames(w *Device, number int) (Problem, bool) {
 		}
 	}
 	for k := range w.Deployables {
-		p := Problem{Reason: ReasonNameTaken, Deployable: w.Deployables[k].Name, Field: "name"}
-		name := strings.ToLower(p.Deployable)
+		refuse := func(detail string) (Problem, bool) {
+			return Problem{Reason: ReasonNameTaken, Deployable: w.Deployables[k].Name, Field: "name", Detail: detail}, false
+		}
+		name := strings.ToLower(w.Deployables[k].Name)
 		if host := d.blockedNames[name]; host != "" {
-			p.Detail = "in use or in cleanup on host " + host + ", which is missing from Placement: " +
-				"check whether that is this host's former name or another host with the same [DEFAULT] host"
-			return p, false
+			return refuse("in use or in cleanup on host " + host + ", which is missing from Placement: " +
+				"check whether that is this host's former name or another host with the same [DEFAULT] host")
 		}
 		if o, ok := d.owners[name]; ok && o != number {
-			p.Detail = "used by device " + d.controlPathOf(o)
-			return p, false
+			return refuse("used by device " + d.controlPathOf(o))
 		}
 	}
 	for k := range w.Deployables {
@@ -401,6 +401,18 @@ func (d *differ) controlPathOf(number int) string {
 
 // planNewDevices plans the new devices in report order.
 func (d *differ) planNewDevices() {
+	accepted := d.acceptNewDevices()
+	copies := make([]Device, len(accepted))
+	d.plan.Devices = slices.Grow(d.plan.Devices, len(accepted))
+	for n, i := range accepted {
+		copies[n] = d.want[i]
+		d.plan.Devices = append(d.plan.Devices, d.planAdd(&copies[n], d.newKeys[i]))
+	}
+}
+
+// acceptNewDevices returns the report indexes of the new devices that can be inserted, and refuses the others.
+func (d *differ) acceptNewDevices() []int {
+	accepted := make([]int, 0, d.growth())
 	for i := range d.want {
 		w := &d.want[i]
 		if d.match[i] != -1 || w.Stub || d.stubs[i] {
@@ -415,11 +427,9 @@ func (d *differ) planNewDevices() {
 			d.refuseDevice(w.ControlPath, p)
 			continue
 		}
-		if d.plan.Devices == nil {
-			d.plan.Devices = make([]DevicePlan, 0, d.growth())
-		}
-		d.plan.Devices = append(d.plan.Devices, d.planAdd(w, d.newKeys[i]))
+		accepted = append(accepted, i)
 	}
+	return accepted
 }
 
 // claimNamesAndFunctions reserves the deployable names and PCI functions of a new device. If some are already taken, it

@@ -5,24 +5,24 @@ import (
 )
 
 // planAdd plans the insertion of a new device. If the device needs cleanup and has no reported state, it may contain
-// data, so it starts as pending_cleaning with its handles in use.
-func (d *differ) planAdd(w *Device, path key) DevicePlan {
-	fresh := *w
+// data, so it starts as pending_cleaning with its handles in use. The plan takes ownership of fresh, a shallow copy of
+// the reported device.
+func (d *differ) planAdd(fresh *Device, path key) DevicePlan {
 	fresh.UUID = path.deviceUUID(d.have.Host)
-	if w.NeedsCleanup() {
+	if fresh.NeedsCleanup() {
 		if fresh.State == StateUnset {
 			fresh.State = StatePendingCleaning
 		}
 		if fresh.State != StateAvailable {
-			fresh.Deployables = inUse(w.Deployables)
+			fresh.Deployables = inUse(fresh.Deployables)
 		}
 	}
 	steps := make([]Step, 0, 1+len(fresh.Deployables))
-	steps = append(steps, InsertDevice{Device: &fresh, Info: fresh.ControlPath.Info})
+	steps = append(steps, InsertDevice{Device: fresh, Info: fresh.ControlPath.Info})
 	for i := range fresh.Deployables {
-		steps = append(steps, syncNew(&fresh, &fresh.Deployables[i]))
+		steps = append(steps, syncNew(fresh, &fresh.Deployables[i]))
 	}
-	return DevicePlan{Verdict: Add, Want: &fresh, Steps: steps}
+	return DevicePlan{Verdict: Add, Want: fresh, Steps: steps}
 }
 
 // inUse returns a copy of the deployables in which every handle is marked as in use.

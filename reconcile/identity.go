@@ -60,7 +60,7 @@ func (k key) deviceUUID(host string) string {
 	input := append(make([]byte, 0, 256), deviceNamespace[:]...)
 	input = append(append(append(input, host...), 0), k.text...)
 	if k.hasAddress {
-		input = append(input, "\x00pci:"+k.address.String()...)
+		input = append(append(input, "\x00pci:"...), k.address.String()...)
 	}
 	sum := sha1.Sum(input)                              // like uuid.NewSHA1, but without allocations
 	sum[6], sum[8] = sum[6]&0x0f|0x50, sum[8]&0x3f|0x80 // version 5, RFC 4122 variant

@@ -70,7 +70,10 @@ func (p *Deployable) Traits() []string {
 	for i := range p.Attributes {
 		a := &p.Attributes[i]
 		if strings.HasPrefix(a.Key, prefixTrait) && firstOfKey(p.Attributes, i) && !slices.Contains(traits, a.Value) {
-			traits = append(slices.Grow(traits, len(p.Attributes)-i), a.Value)
+			if traits == nil {
+				traits = make([]string, 0, len(p.Attributes)-i)
+			}
+			traits = append(traits, a.Value)
 		}
 	}
 	return traits
