@@ -22,8 +22,9 @@ const heartbeatTimeout = 10 * time.Second
 
 // The conductor's version 1.0 methods. Idempotent methods are resent after a lost connection. Watched methods are also
 // resent when heartbeats stop. Some deletions are not watched, because a duplicate call could fail with "not found".
+// [ConductorAPI.ReportData] decides for each report whether it can be resent.
 var (
-	ReportData              = rpc.NewMethod[ReportDataArgs, rpc.Null]("report_data", "1.0").Idempotent().Watched(heartbeatTimeout)
+	ReportData              = rpc.NewMethod[ReportDataArgs, rpc.Null]("report_data", "1.0")
 	DeviceProfileCreate     = rpc.NewMethod[DeviceProfileArgs, json.RawMessage]("device_profile_create", "1.0")
 	DeviceProfileDelete     = rpc.NewMethod[DeviceProfileArgs, rpc.Null]("device_profile_delete", "1.0").Idempotent().RepeatAfter(-1)
 	ARQCreate               = rpc.NewMethod[ARQCreateArgs, json.RawMessage]("arq_create", "1.0")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/ovo/ovorpc"
@@ -16,6 +17,9 @@ type ConductorAPI struct {
 	remote  rpc.Remote
 	objects ovorpc.Methods
 	wire    Wire
+
+	lastReport    atomic.Pointer[reportDigest] // nil unless the latest report succeeded
+	servesObjects atomic.Bool                  // a conductor has run a class method, and none has refused RPC 1.1 since
 }
 
 // NewConductorAPI returns a client with the version cap limits.Conductor. An unsupported cap yields a *[CapError].
@@ -47,23 +51,12 @@ func (c *ConductorAPI) Cap() rpc.Version { return c.remote.Cap }
 // Indirection returns a client that runs object methods in a conductor. Calls fail locally if the version cap is below
 // 1.1, and with a *[TooOldError] if the conductor does not support them.
 func (c *ConductorAPI) Indirection() *Indirection {
-	return &Indirection{client: &ovorpc.Client{Methods: c.objects, Remote: c.remote, Reads: c.isReadOnly}}
+	return &Indirection{client: &ovorpc.Client{Methods: c.objects, Remote: c.remote, Reads: c.isReadOnly}, isServed: &c.servesObjects}
 }
 
 // isReadOnly reports whether a class method is declared read-only.
 func (c *ConductorAPI) isReadOnly(object, method string) bool {
 	return c.wire.registry.Highest(object).ReadsOnly(method)
-}
-
-// ReportData sends a host's devices to be stored and published to Placement. hostname is the name of the host's
-// resource provider; if it does not exist, the error is a *[reconcile.NoRootError].
-func (c *ConductorAPI) ReportData(ctx context.Context, hostname string, devices []*cyborg.DriverDevice) error {
-	reported := make([]ReportedDevice, len(devices))
-	for i, d := range devices {
-		reported[i].Device = d
-	}
-	_, err := ReportData.Call(ctx, c.remote, ReportDataArgs{Hostname: hostname, Devices: reported})
-	return err
 }
 
 // DeviceProfileCreate stores an unsaved device profile and returns it as stored.

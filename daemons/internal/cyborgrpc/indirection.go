@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/go-cyborg/cyborg/ovo"
 	"github.com/go-cyborg/cyborg/ovo/ovorpc"
@@ -30,13 +31,19 @@ func (e *TooOldError) Unwrap() error { return e.Err }
 func (e *TooOldError) Is(target error) bool { return target == errors.ErrUnsupported }
 
 // Indirection is the [ovo.Indirection] of an agent.
-type Indirection struct{ client *ovorpc.Client }
+type Indirection struct {
+	client   *ovorpc.Client
+	isServed *atomic.Bool // see ConductorAPI.servesObjects
+}
 
 var _ ovo.Indirection = (*Indirection)(nil)
 
 // ObjectClassActionVersions implements [ovo.Indirection].
 func (i *Indirection) ObjectClassActionVersions(ctx context.Context, object, method string, versions ovo.Manifest, args, kwargs json.RawMessage) (json.RawMessage, error) {
 	raw, err := i.client.ObjectClassActionVersions(ctx, object, method, versions, args, kwargs)
+	if err == nil || errors.Is(err, rpc.ErrUnsupportedVersion) || errors.Is(err, rpc.ErrNoSuchMethod) {
+		i.isServed.Store(err == nil)
+	}
 	return raw, wrapTooOld(object+"."+method, err)
 }
 

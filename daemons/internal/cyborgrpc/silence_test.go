@@ -77,7 +77,7 @@ func TestOnlyIdempotentCallsAreResent(t *testing.T) {
 			got[name] = len(bus.requests()) - before
 		}
 		if diff := cmp.Diff(map[string]int{
-			"report_data": 3, "arq_delete_by_instance_uuid": 3,
+			"report_data": 1, "arq_delete_by_instance_uuid": 3,
 			"DeviceList.get_by_hostname": 4, "DeployableList.get_by_hostname": 4, "ControlpathIDList.get_by_hostname": 4,
 			"AttachHandleList.get_by_hostname": 4, "AttachHandleList.get_referenced_by_hostname": 4,
 			"device_profile_create": 1, "device_profile_delete": 1, "arq_create": 1, "arq_delete_by_uuid": 1, "arq_apply_patch": 1,
