@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-var seed = flag.Uint64("seed", 1, "seed for the order of the faults and the choice of nodes")
+var seed = flag.Uint64("seed", 2, "seed for the order of the faults and the choice of nodes")
 
 const agentCount = 3
 
