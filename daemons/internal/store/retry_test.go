@@ -50,7 +50,7 @@ func (p *partition) open(t *testing.T, url string) *store.Store {
 func TestUnacknowledgedCommitIsAppliedOnce(t *testing.T) {
 	t.Parallel()
 	// These transactions may report that another caller came first. Their callers then read the state again.
-	mayLoseRace := []string{"insert", "remove", "add deployable", "mark stale", "suspend"}
+	mayLoseRace := []string{"insert", "remove", "add deployable", "mark stale", "suspend", "sweep"}
 	var p partition
 	s := p.open(t, "sqlite://")
 	for title, build := range scenarios() {

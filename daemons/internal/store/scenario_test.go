@@ -33,7 +33,8 @@ func scenarios() map[string]scenario {
 		"available drive": availableDriveScenario, "released drive": releasedDriveScenario, "moved drive": movedDriveScenario,
 		"expired erase": expiredEraseScenario, "failed drive": failedDriveScenario, "unused ARQ": unusedARQScenario,
 		"profile": profileScenario, "withholding": withholdingScenario, "new host": newHostScenario,
-		"silent host": silentHostScenario, "stale host": staleHostScenario,
+		"silent host": silentHostScenario, "stale host": staleHostScenario, "growing host": growingHostScenario,
+		"leaked handle": leakedHandleScenario, "orphaned drive": orphanedDriveScenario, "parent with cleaner": parentWithCleanerScenario,
 	}
 }
 
@@ -247,9 +248,14 @@ func releasedGPUScenario(g *stage) transactions {
 	return transactions{"restore": g.evacuate(d), "bind": g.bind(d.Deployables[0]), "remove": g.remove(d)}
 }
 
-func relatedFunctionsScenario(g *stage) transactions {
-	parent, child := g.addDevice(g.host, "GPU", 1, 1), g.addDevice(g.host, "GPU", 1, 1)
+func (g *stage) addRelatedFunctions() (parent, child reconcile.Device) {
+	parent, child = g.addDevice(g.host, "GPU", 1, 1), g.addDevice(g.host, "GPU", 1, 1)
 	g.require(g.store.SaveTopology(g.Context(), g.host, pci.NewTopology([]pci.Device{{}, {Address: pci.Address{Bus: 1}, Parent: &pci.Address{}}})))
+	return parent, child
+}
+
+func relatedFunctionsScenario(g *stage) transactions {
+	parent, child := g.addRelatedFunctions()
 	return transactions{"restore parent": g.evacuate(parent), "bind parent": g.bind(parent.Deployables[0]), "bind child": g.bind(child.Deployables[0])}
 }
 
@@ -416,4 +422,59 @@ func staleHostScenario(g *stage) transactions {
 		"rename":  prepared(func(s *store.Store) error { return s.RenameHost(g.Context(), g.host, g.otherHost()) }),
 		"report":  g.report(),
 	}
+}
+
+// growingHostScenario checks that an insert sees a drain, or the drain's caller sees the new device. Otherwise neither
+// would reserve the device in Placement. Each transaction succeeds only if it does not see the other.
+func growingHostScenario(g *stage) transactions {
+	g.require(g.report()()(g.store))
+	devices := []reconcile.Device{g.describeDevice("GPU", 1, 1)}
+	return transactions{
+		"insert": prepared(func(s *store.Store) error {
+			inserted, err := s.Insert(g.Context(), g.host, devices)
+			return errUnless(err == nil && !inserted[0].Suspended, err)
+		}),
+		"start drain": prepared(func(s *store.Store) error {
+			g.require(s.DrainHost(g.Context(), g.host, ""))
+			inventory, err := s.Inventory(g.Context(), g.host)
+			return errUnless(len(inventory.Devices) == 0, err)
+		}),
+	}
+}
+
+// chain runs first, ignoring errDeclined, and then next.
+func chain(first transaction, next func() transaction) func() transaction {
+	return func() transaction {
+		run := next()
+		return func(s *store.Store) error {
+			if err := first(s); err != nil && !errors.Is(err, errDeclined) {
+				return err
+			}
+			return run(s)
+		}
+	}
+}
+
+func leakedHandleScenario(g *stage) transactions {
+	p := g.addDevice(g.host, "GPU", 1, 1).Deployables[0]
+	g.require(errOf(g.store.Raw().Exec("UPDATE attach_handles SET in_use = TRUE, updated_at = '2001-01-01 00:00:00' WHERE deployable_id = ?", p.ID)))
+	sweep := func(s *store.Store) error {
+		return errUnless(s.FreeLeakedHandle(g.Context(), p.Handles[0].UUID, time.Now().Add(-time.Hour)))
+	}
+	return transactions{"sweep": prepared(sweep), "sweep and bind": chain(sweep, g.bind(p))}
+}
+
+// orphanedDriveScenario has an allocated drive whose ARQ a Python service has deleted.
+func orphanedDriveScenario(g *stage) transactions {
+	d := g.addDevice(g.host, "NVME", 1, 1)
+	g.require(errOf(g.store.Raw().Exec("UPDATE devices SET device_state = 'allocated' WHERE id = ?", d.ID)))
+	sweep := func(s *store.Store) error { return errUnless(s.OweCleanup(g.Context(), d.UUID)) }
+	return transactions{"sweep": prepared(sweep), "sweep and erase": chain(sweep, g.erase(d)), "disable": g.disable(d)}
+}
+
+func parentWithCleanerScenario(g *stage) transactions {
+	parent, child := g.addRelatedFunctions()
+	g.require(errOf(g.store.Raw().Exec("UPDATE devices SET std_board_info = ? WHERE id = ?", arq.CleanerMark+"}", parent.ID)))
+	markDirty := func(s *store.Store) error { return s.DoubtDevice(g.Context(), parent.UUID, "") }
+	return transactions{"bind child": g.bind(child.Deployables[0]), "clean parent": chain(markDirty, g.erase(parent))}
 }
