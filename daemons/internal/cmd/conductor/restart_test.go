@@ -92,11 +92,11 @@ func TestIntegrationConductorKilledUnderLoad(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	var connections, channels int
-	waitUntil(t, 10*time.Second, "the caller to leave the broker's lists", func() bool {
-		connections, channels = countOnBroker(t, bus)
-		return connections == 2 && channels == 2
-	})
+	hasOnlyConductor := func() bool {
+		connections, channels := countOnBroker(t, bus)
+		return connections == 2 && channels <= 2*connections // a quiet connection opens a second channel for probes
+	}
+	waitUntil(t, 10*time.Second, "the caller to leave the broker's lists", hasOnlyConductor)
 
 	var total loadStats
 	t.Run("load", func(t *testing.T) { // the subtest's cleanup closes the agents' connections
@@ -124,10 +124,7 @@ func TestIntegrationConductorKilledUnderLoad(t *testing.T) {
 	if total.late.Load() != agents || total.answered.Load() < agents {
 		t.Errorf("%d agents were answered after the last restart, %d calls in all", total.late.Load(), total.answered.Load())
 	}
-	waitUntil(t, 20*time.Second, "the broker's lists to be as before", func() bool {
-		nowConnections, nowChannels := countOnBroker(t, bus)
-		return nowConnections == connections && nowChannels == channels
-	})
+	waitUntil(t, 20*time.Second, "the broker's lists to be as before", hasOnlyConductor)
 }
 
 // agent makes calls until finish has passed and one call has succeeded after the last restart.
