@@ -45,7 +45,7 @@ func (s *sweep) checkInstance(ctx context.Context, i *instance) error {
 				"arq", b.UUID, "instance", b.Instance, "host", b.Host, "provider", b.Provider)
 		}
 		if arq.NeedsNewOwner(b.Project, allocations.ProjectID) {
-			err = errors.Join(err, ignoreMissingTables(s.correctProject(ctx, b, allocations.ProjectID)))
+			err = errors.Join(err, store.IgnoreNoExtensions(s.correctProject(ctx, b, allocations.ProjectID)))
 		}
 	}
 	return err

@@ -50,27 +50,19 @@ func (t *Tracker) Sweep(ctx context.Context) error {
 	s.markDeleted(ctx)
 	err = errors.Join(
 		forEach(ctx, s.pickInstances(maxDeleted, func(i *instance) bool { return i.deleted }), 0, s.checkInstance),
-		ignoreMissingTables(s.updateConflicts(ctx)),
+		store.IgnoreNoExtensions(s.updateConflicts(ctx)),
 		s.findExposed(ctx),
 		forEach(ctx, s.pickInstances(maxSuspects, s.isSuspect), 0, s.checkInstance),
-		ignoreMissingTables(s.updateReservations(ctx)),
+		store.IgnoreNoExtensions(s.updateReservations(ctx)),
 		s.searchProjects(ctx),
 		s.checkRoutinely(ctx),
-		ignoreMissingTables(t.cfg.Store.PruneProjectPins(ctx)),
+		store.IgnoreNoExtensions(t.cfg.Store.PruneProjectPins(ctx)),
 	)
 	if ctx.Err() == nil {
 		s.logNovaStatus()
 	}
 	if t.cfg.Orphaned != nil {
 		t.cfg.Orphaned(len(t.knownOrphans()))
-	}
-	return err
-}
-
-// ignoreMissingTables drops [store.ErrNoExtensions]; the conductor logs the affected features at start.
-func ignoreMissingTables(err error) error {
-	if errors.Is(err, store.ErrNoExtensions) {
-		return nil
 	}
 	return err
 }

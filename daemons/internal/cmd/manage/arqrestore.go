@@ -13,6 +13,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/evacuation"
+	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/teardown"
 	"github.com/go-cyborg/cyborg/rpc"
 )
@@ -44,7 +45,7 @@ func (s *session) restoreARQs(ctx context.Context) error {
 	}
 	for _, q := range result.Bound {
 		fmt.Fprintf(s.Stdout, "bind %s device %s at %s on %s\n",
-			q.Device.Type, q.Device.UUID, cli.Printable(addressOf(q.Handle.Info.String())), cli.Printable(result.Host))
+			q.Device.Type, q.Device.UUID, cli.Printable(fleet.AddressOf(q.Handle.Info.String())), cli.Printable(result.Host))
 	}
 	for _, r := range result.Released {
 		fmt.Fprintf(s.Stdout, "release ARQ %s on %s\n", r.Before.UUID, cli.Printable(r.Before.Hostname))

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
+	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -50,7 +51,7 @@ type forcedRecord struct {
 func (s *session) newForcedRecord(d reconcile.Device, host string) forcedRecord {
 	r := forcedRecord{
 		Version: 1, Outcome: outcomeAsked, Assurance: "unverified",
-		Device: d.UUID, Host: host, Address: addressOf(d.ControlPath.Info), Serial: store.SerialOf(d.VendorBoardInfo), Model: d.Model,
+		Device: d.UUID, Host: host, Address: fleet.AddressOf(d.ControlPath.Info), Serial: store.SerialOf(d.VendorBoardInfo), Model: d.Model,
 	}
 	r.User, r.SudoUser = s.currentUser()
 	return r

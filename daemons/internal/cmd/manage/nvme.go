@@ -10,6 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
+	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/logging"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/teardown"
@@ -59,7 +60,7 @@ type driveView struct {
 }
 
 func viewOfDrive(d store.Drive) driveView {
-	v := driveView{Host: d.Host, Address: addressOf(d.Path), Device: d.UUID, State: d.State, Since: d.Since, Request: d.Request, Instance: d.Instance}
+	v := driveView{Host: d.Host, Address: fleet.AddressOf(d.Path), Device: d.UUID, State: d.State, Since: d.Since, Request: d.Request, Instance: d.Instance}
 	v.Waiting = d.WaitReason
 	switch {
 	case d.Running:
@@ -68,19 +69,6 @@ func viewOfDrive(d store.Drive) driveView {
 		v.Erase = "unknown"
 	}
 	return v
-}
-
-// addressOf extracts the PCI address from a control path. It returns path unchanged if there is none.
-func addressOf(path string) string {
-	info, err := arq.ParseHandleInfo(path)
-	if err != nil {
-		return path
-	}
-	address, err := info.Address()
-	if err != nil {
-		return path
-	}
-	return address.String()
 }
 
 // describeHolder describes the ARQ or erase that holds the drive.
