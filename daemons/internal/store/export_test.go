@@ -13,6 +13,9 @@ func (s *Store) Migrate(ctx context.Context, statement string) error {
 // Raw gives tests the store's connections.
 func (s *Store) Raw() *sql.DB { return s.db.DB }
 
+// AssumeGalera makes the store treat its server as a Galera node.
+func (s *Store) AssumeGalera() { s.galera.Store(true) }
+
 // ExtensionTableNames lists the extension tables.
 func ExtensionTableNames() []string {
 	names := []string{extensionVersionTable}

@@ -92,7 +92,8 @@ func checkPairs(t *testing.T, build scenario, firstURL, secondURL string) {
 	second := opener(secondURL)(t, func(c *store.Config) { c.Now = now })
 	first := opener(firstURL)(t, func(c *store.Config) {
 		c.Now, c.Fault = now, func(p store.Point) error {
-			if run := beforeCommit; run != nil && p.Stage == store.StageCommit {
+			commitsItself := p.Op == "RecordReport" && p.Stage == store.StageWrite
+			if run := beforeCommit; run != nil && (p.Stage == store.StageCommit || commitsItself) {
 				beforeCommit = nil
 				run()
 			}

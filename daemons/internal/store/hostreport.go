@@ -29,7 +29,8 @@ func (s *Store) RecordReport(ctx context.Context, host string, summary ReportSum
 	}
 	update := "UPDATE go_cyborg_hosts SET reported_at = " + s.d.clock(0) + ", report = ?, stale_at = NULL, suspended = FALSE WHERE hostname = ?"
 	var updated int64
-	err = s.writeOne(ctx, "RecordReport", func(t *tx) (err error) {
+	// If this statement runs late, it counts as one more report. It cannot end a suspension, because it skips stale hosts.
+	err = s.writeWithoutTx(ctx, "RecordReport", func(t *tx) (err error) {
 		if err = t.requireVersion(ctx, hostsVersion); err == nil {
 			updated, err = t.exec(ctx, update+" AND stale_at IS NULL", report, host)
 		}

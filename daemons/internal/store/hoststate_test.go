@@ -12,11 +12,11 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// hostStateTest is a store that counts its statements, BEGIN and COMMIT excluded.
+// hostStateTest is a store that counts its commits and, without BEGIN and COMMIT, its statements.
 type hostStateTest struct {
 	*testing.T
 	*store.Store
-	statements int
+	statements, commits int
 }
 
 func openHostStateTest(t *testing.T, url string) *hostStateTest {
@@ -25,6 +25,9 @@ func openHostStateTest(t *testing.T, url string) *hostStateTest {
 	h.Store, err = store.Open(t.Context(), store.Config{URL: url, Unsynced: true, Fault: func(p store.Point) error {
 		if p.SQL != "" {
 			h.statements++
+		}
+		if p.Stage == store.StageCommit {
+			h.commits++
 		}
 		return nil
 	}})
@@ -77,7 +80,20 @@ func TestIntegrationHostState(t *testing.T) {
 			h := openHostStateTest(t, url)
 			testStaleAndDrainSurviveRename(h)
 			testPurgeSparesARQBoundMeanwhile(h)
+			if strings.HasPrefix(url, "mysql") {
+				testReportNeedsNoTransactionOnGalera(h)
+			}
 		})
+	}
+}
+
+func testReportNeedsNoTransactionOnGalera(h *hostStateTest) {
+	h.AssumeGalera()
+	h.must(h.RecordReport(h.Context(), "cn9", store.ReportSummary{}))
+	h.statements, h.commits = 0, 0
+	h.must(h.RecordReport(h.Context(), "cn9", store.ReportSummary{}))
+	if h.statements != 1 || h.commits != 0 {
+		h.Errorf("%d statements and %d commits, want one statement", h.statements, h.commits)
 	}
 }
 

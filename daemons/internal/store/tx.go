@@ -61,7 +61,16 @@ func (s *Store) write(ctx context.Context, op string, fn func(*tx) error) error 
 //
 // On Galera it does use a transaction: a hung node could otherwise run the statement long after the retry.
 func (s *Store) writeOne(ctx context.Context, op string, fn func(*tx) error) error {
-	if s.d.oneWriter || s.galera.Load() {
+	if s.galera.Load() {
+		return s.write(ctx, op, fn)
+	}
+	return s.writeWithoutTx(ctx, op, fn)
+}
+
+// writeWithoutTx is like [Store.writeOne], but uses no transaction on Galera either. The write must be harmless if a
+// hung node runs it late.
+func (s *Store) writeWithoutTx(ctx context.Context, op string, fn func(*tx) error) error {
+	if s.d.oneWriter {
 		return s.write(ctx, op, fn)
 	}
 	return s.runWithRetry(ctx, op, nil, fn)
