@@ -102,7 +102,7 @@ vm: ## Test VFIO binding, managed mode and NVMe cleanup on real Linux kernels in
 	@.ci/vm
 
 kubernetes: ## Test the example DRA driver against a real Kubernetes control plane (micromamba).
-	@prefix=$$(.ci/conda-prefix kubernetes kubernetes-server kubernetes-client etcd) && \
+	@prefix=$$(.ci/conda-prefix kubernetes kubernetes-server=1.34 kubernetes-client=1.34 etcd) && \
 	CYBORG_KUBERNETES_BIN=$$prefix/bin $(GO) -C $(DRA_DRIVER) test -count=1 -vet=off -v .
 
 release-check: ## Run everything at full length, vet for arm64 and check that builds are reproducible.
