@@ -77,10 +77,10 @@ func eachFile(t *testing.T, look func(path string, file *ast.File)) {
 	}
 }
 
-// isPrometheus reports whether f is a prometheus.New* function that creates a metric.
+// isPrometheus reports whether f is a prometheus.New* function that declares a metric.
 func isPrometheus(f ast.Expr) bool {
 	s, ok := f.(*ast.SelectorExpr)
-	if !ok || !strings.HasPrefix(s.Sel.Name, "New") || s.Sel.Name == "NewRegistry" {
+	if !ok || !strings.HasPrefix(s.Sel.Name, "New") || s.Sel.Name == "NewRegistry" || s.Sel.Name == "NewConstMetric" {
 		return false
 	}
 	x, ok := s.X.(*ast.Ident)
