@@ -77,7 +77,7 @@ race: ## All tests under the race detector.
 
 vectors: ## Replay the recordings of the Python services ($$VECTORS_DIR replaces testdata).
 	@out=$$(mktemp); trap 'rm -f "$$out"' EXIT; \
-	if $(GO) test -count=1 -run Vectors -v ./... >"$$out" 2>&1; then grep -E '^[a-z]+ vectors: .*passed' "$$out"; \
+	if $(GO) test -count=1 -run Vectors -v $$(.ci/test-packages Vectors) >"$$out" 2>&1; then grep -E '^[a-z]+ vectors: .*passed' "$$out"; \
 	else grep -vE '^(=== |ok |\?|--- (PASS|SKIP)| +--- (PASS|SKIP))' "$$out"; exit 1; fi
 
 fuzz: ## Every fuzz target for FUZZTIME (default 30s) each.
