@@ -72,7 +72,7 @@ func (k kind) sectionTypes() []string {
 	if k == filter {
 		return []string{"filter"}
 	}
-	return []string{"app", "application", "pipeline", "composite", "composit", "filter-app"}
+	return []string{"app", "application", "pipeline", "composite", "composit", "filter-app"} //nolint:misspell // Paste accepts both spellings
 }
 
 // walker follows the references between sections.
@@ -164,5 +164,5 @@ func (w *walker) checkOptions(s *ini.Section) {
 func isFactoryKey(name string) bool { return name == "use" || strings.HasPrefix(name, "paste.") }
 
 func isReferenceKey(s *ini.Section, name string) bool {
-	return slices.Contains([]string{"pipeline", "next", "filter-with"}, name) || strings.HasPrefix(s.Name(), "composit")
+	return slices.Contains([]string{"pipeline", "next", "filter-with"}, name) || strings.HasPrefix(s.Name(), "composit") //nolint:misspell // both spellings
 }
