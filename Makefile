@@ -72,8 +72,13 @@ $(APIDIFF):
 	GOBIN=$(BIN) GOFLAGS= $(GO) install -trimpath golang.org/x/exp/cmd/apidiff@$(APIDIFF_VERSION)
 	@mv $(BIN)/apidiff $(APIDIFF)
 
-race: ## All tests under the race detector.
-	$(GO) test -race $(if $(filter 1,$(SHORT)),-short) -timeout 25m ./...
+race: ## All tests under the race detector. SHORT=1 omits the slow NVMe cleanup simulation and the documentation tests.
+ifeq ($(SHORT),1)
+	@echo "race: nvmecleanup and docs are omitted; make test runs them without the detector, and make release-check with it"
+	$(GO) test -race -vet=off -short -timeout 25m $$($(GO) list ./... | grep -vE '/(nvmecleanup|docs)$$')
+else
+	$(GO) test -race -timeout 25m ./...
+endif
 
 vectors: ## Replay the recordings of the Python services ($$VECTORS_DIR replaces testdata).
 	@out=$$(mktemp); trap 'rm -f "$$out"' EXIT; \
