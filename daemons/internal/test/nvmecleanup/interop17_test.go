@@ -27,6 +27,7 @@ func TestInteropPythonAPIDeletes(t *testing.T) {
 	c.use(guest, secret)
 	way, calls := newTrail(c.Stack), listen(c.Stack)
 
+	allowErase := way.blockErase()
 	if status, answer := c.api.Do(http.MethodDelete, "/accelerator_requests?arqs="+request, nil); status != http.StatusNoContent {
 		t.Fatalf("delete: %d %v", status, answer)
 	}
@@ -34,9 +35,10 @@ func TestInteropPythonAPIDeletes(t *testing.T) {
 		t.Errorf("a request for the drive that the Python API has freed is %s", state)
 	}
 	if diff := cmp.Diff([]string{"handle free"}, way.steps()); diff != "" {
-		t.Errorf("before anybody but the Python API has touched the drive (-want +got):\n%s", diff)
+		t.Errorf("changes before the erase is scheduled (-want +got):\n%s", diff)
 	}
-	c.UntilWithin(sweeps, "the drive is being erased", func() bool { return way.has("cleaning") }, c.logs()...)
+	allowErase()
+	c.Until("the drive is being erased", func() bool { return way.has("cleaning") }, c.logs()...)
 	if _, state := c.bind(uuid.NewString()); state != "BindFailed" {
 		t.Errorf("a request for the drive that is being erased is %s", state)
 	}
@@ -48,7 +50,7 @@ func TestInteropPythonAPIDeletes(t *testing.T) {
 	if diff := cmp.Diff([]string{
 		"handle free", "pending_cleaning", "handle in use", "cleaning", "available", "handle free", "reserved 0",
 	}, way.steps()); diff != "" {
-		t.Errorf("the way of the drive (-want +got):\n%s", diff)
+		t.Errorf("changes of the drive (-want +got):\n%s", diff)
 	}
 	if !eraseCalls.MatchString(calls.String()) {
 		t.Errorf("the calls are %s; want %s", calls, eraseCalls)

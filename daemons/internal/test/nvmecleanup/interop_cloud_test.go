@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/http"
 	"testing"
-	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver/simhost"
 	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
@@ -16,10 +15,6 @@ import (
 	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
-
-// sweeps is long enough for two conductor sweeps and an erase. The first sweep skips a device that was allocated less
-// than a minute ago.
-const sweeps = 150 * time.Second
 
 // cloud has the API of Cyborg 17, our conductor, and our agent on a host with one drive.
 type cloud struct {

@@ -39,6 +39,15 @@ func newTrail(s *peerstack.Stack) *trail {
 	return r
 }
 
+// blockErase makes the database reject the state pending_cleaning until allow is called. The conductor looks for
+// released drives every few seconds, so a test could not otherwise observe the period before it finds one.
+func (r *trail) blockErase() (allow func()) {
+	r.t.Helper()
+	r.run("CREATE TRIGGER block_erase BEFORE UPDATE ON devices FOR EACH ROW" +
+		" IF NEW.device_state = 'pending_cleaning' THEN SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'blocked by the test'; END IF")
+	return func() { r.run("DROP TRIGGER block_erase") }
+}
+
 func (r *trail) run(statement string) {
 	r.t.Helper()
 	if _, err := r.db.Exec(statement); err != nil {
