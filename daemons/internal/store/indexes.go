@@ -18,9 +18,10 @@ type ownIndex struct {
 var ownIndexes = []ownIndex{
 	{"go_cyborg_devices_hostname", "devices", "hostname", 64},
 	{"go_cyborg_deployables_rp_uuid", "deployables", "rp_uuid", 32},
+	{"go_cyborg_deployables_name", "deployables", "name", 128},
 }
 
-// MissingIndexes returns the columns that lack an index although every report or bind searches them. Each has the form
+// MissingIndexes returns the columns that lack an index although reports or binds search them. Each has the form
 // table.column. [Store.Upgrade] creates the indexes.
 func (s *Store) MissingIndexes(ctx context.Context) (columns []string, err error) {
 	err = s.read(ctx, "MissingIndexes", func(t *tx) error {

@@ -11,7 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
-var indexedColumns = []string{"devices.hostname", "deployables.rp_uuid"}
+var indexedColumns = []string{"devices.hostname", "deployables.rp_uuid", "deployables.name"}
 
 // dropIndexes reduces the schema to that of Python Cyborg.
 func dropIndexes(t testing.TB, s *store.Store) {
@@ -68,7 +68,7 @@ func TestUpgradeSucceedsWithoutIndexPrivilege(t *testing.T) {
 	if err := refused.Upgrade(t.Context(), ""); err != nil {
 		t.Error(err)
 	}
-	if missing, err := s.MissingIndexes(t.Context()); err != nil || len(missing) != 2 {
+	if missing, err := s.MissingIndexes(t.Context()); err != nil || len(missing) != len(indexedColumns) {
 		t.Errorf("%v, %v", missing, err)
 	}
 }
@@ -79,11 +79,14 @@ func TestLaterRevisionsIntegration(t *testing.T) {
 	for engine, statements := range map[string][]string{
 		"mysql": {
 			"ALTER TABLE devices ROW_FORMAT = COMPACT", "ALTER TABLE devices CONVERT TO CHARACTER SET utf8mb4",
+			"ALTER TABLE deployables ROW_FORMAT = COMPACT", "ALTER TABLE deployables MODIFY name TEXT CHARACTER SET utf8mb4",
+			"ALTER TABLE deployables DROP COLUMN name",
 			"CREATE INDEX devices_hostname_idx ON devices (hostname(190))", "CREATE INDEX ix_deployables_rp_uuid ON deployables (rp_uuid)",
 			"DROP INDEX devices_hostname_idx ON devices", "ALTER TABLE devices MODIFY hostname TEXT NOT NULL", "DROP INDEX ix_deployables_rp_uuid ON deployables",
 			"ALTER TABLE deployables MODIFY rp_uuid TEXT", "ALTER TABLE deployables DROP COLUMN rp_uuid", "ALTER TABLE devices DROP COLUMN hostname",
 		},
 		"postgres": {
+			"ALTER TABLE deployables ALTER name TYPE TEXT", "ALTER TABLE deployables DROP COLUMN name",
 			"CREATE INDEX devices_hostname_idx ON devices (hostname)", "CREATE INDEX ix_deployables_rp_uuid ON deployables (rp_uuid)",
 			"ALTER TABLE devices ALTER hostname TYPE TEXT", "ALTER TABLE deployables DROP COLUMN rp_uuid", "ALTER TABLE devices DROP COLUMN hostname",
 		},

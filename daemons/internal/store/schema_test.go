@@ -117,7 +117,7 @@ func (c *tally) print(area string) {
 	fmt.Printf("%s vectors: %d passed, %d failed, %d skipped\n", area, c.passed, c.failed, c.skipped)
 }
 
-// TestSchemaVectorsIntegration compares our schema without its two indexes with
+// TestSchemaVectorsIntegration compares our schema without its additional indexes with
 // Python Cyborg's, field by field. Without a server its engine is skipped.
 func TestSchemaVectorsIntegration(t *testing.T) {
 	t.Parallel()
