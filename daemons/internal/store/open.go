@@ -66,11 +66,18 @@ func (s *Store) enableWAL(ctx context.Context) error {
 	if s.d.name != "sqlite" || s.asFound {
 		return nil
 	}
-	_, err := s.db.ExecContext(ctx, "PRAGMA journal_mode = WAL")
-	if isKind(err, ReadOnly) {
-		return nil // a read-only file keeps its mode
+	// The switch upgrades a read lock, so SQLite ignores busy_timeout and fails at once while another process writes.
+	policy := backoff.Policy{Initial: firstPause, Max: maxPause, Jitter: 1}
+	deadline := time.Now().Add(retryFor)
+	for attempt := 1; ; attempt++ {
+		_, err := s.db.ExecContext(ctx, "PRAGMA journal_mode = WAL")
+		if isKind(err, ReadOnly) {
+			return nil // a read-only file keeps its mode
+		}
+		if !isKind(err, Contention) || time.Now().After(deadline) || backoff.Sleep(ctx, policy.Delay(attempt)) != nil {
+			return wrapError(ctx, "open", err)
+		}
 	}
-	return wrapError(ctx, "open", err)
 }
 
 // Connect connects to the database without checking its schema. It retries an unreachable server up to
