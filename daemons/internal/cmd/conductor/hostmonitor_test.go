@@ -20,10 +20,10 @@ func TestIntegrationStoppedAgentIsSuspendedUntilItsNextReport(t *testing.T) {
 	waitForLog := func(log *logBuffer, text string) {
 		waitUntil(t, 2*time.Minute, text, func() bool { return strings.Contains(log.String(), text) })
 	}
-	reportOnce := func() {
+	startAgent := func() (stop func() int) {
 		log, stop := startDaemon(t, agentcmd.Daemon{Sysfs: t.TempDir()}.Main, configFile(t, bus, "[upgrade_levels]\nconductor = 1.0\n"))
 		waitForLog(log, "service is ready")
-		stop()
+		return stop
 	}
 	log, _ := startDaemon(t, conductorcmd.Daemon{}.Main, file)
 	waitForLog(log, "service is ready")
@@ -32,15 +32,16 @@ func TestIntegrationStoppedAgentIsSuspendedUntilItsNextReport(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	reportOnce()
+	stopAgent := startAgent()
+	stopAgent()
 	if _, err := db.Exec("DELETE FROM go_cyborg_hosts"); err != nil { // as if an older conductor had taken the report
 		t.Fatal(err)
 	}
 	waitForLog(log, "suspending the devices")
 	wantMetrics(t, socket, "cyborg_hosts_stale 1", `cyborg_host_stale{host="compute-1"} 1`, "cyborg_hosts_late 0", "cyborg_hosts_drained 0")
-	reportOnce()
+	startAgent() // its second report is a minute away
 	waitForLog(log, "stale host reports again")
-	waitUntil(t, time.Minute, "the same report to publish the device", func() bool {
+	waitUntil(t, 45*time.Second, "the same report to publish the device", func() bool {
 		return db.QueryRow("SELECT rp_uuid FROM deployables").Scan(new(string)) == nil
 	})
 }

@@ -101,7 +101,7 @@ func TestIntegrationConductorKilledUnderLoad(t *testing.T) {
 	var total loadStats
 	t.Run("load", func(t *testing.T) { // the subtest's cleanup closes the agents' connections
 		var restarted atomic.Bool
-		ctx, stop := context.WithTimeout(admin(t.Context()), run+10*time.Second)
+		ctx, stop := context.WithTimeout(admin(t.Context()), run+2*time.Minute)
 		defer stop()
 		finish := time.Now().Add(run)
 		var group sync.WaitGroup

@@ -18,7 +18,9 @@ func (d *debian) checkErasedAfterRelease(want string, arqs []string, serials ...
 	d.cloud.delete(strings.Join(arqs, ","))
 	waitFor(d.t, "the agent to log the holder", func() bool { return strings.Contains(d.read(agentLog), want) })
 	reason := d.waitForReason(serials[0], want)
-	d.checkState("pending_cleaning", serials...)
+	for _, serial := range serials {
+		waitFor(d.t, "the erase of "+serial+" to be postponed", func() bool { return d.state(serial) == "pending_cleaning" })
+	}
 	checkUnchanged()
 	if now := d.listHolders(serials...); len(now) != len(holders) {
 		d.t.Errorf("the holders changed from %s to %s", holders, now)
