@@ -29,6 +29,8 @@ type listener struct {
 	batch  int
 	offset int64          // next offset to read from the fanout stream; 0 starts at the stream's last message
 	failed map[string]int // consecutive failed declarations, by queue
+	// stalled counts the consecutive attempts to consume that found a quorum queue unavailable, by queue.
+	stalled map[string]int
 	// flipped holds the queues whose durability [consumer.flipDurability] has inverted.
 	flipped map[string]bool
 	// subscribed is set once a session has subscribed to the fanout stream, until the stream is deleted.
@@ -42,7 +44,7 @@ const maxBody = 64 << 20
 const maxQueues = 3
 
 func newListener(config *resolvedConfig, s rpc.Source, r rpc.Receiver, fanout string) *listener {
-	l := &listener{receiver: r, prefetch: s.Prefetch, failed: map[string]int{}, flipped: map[string]bool{}}
+	l := &listener{receiver: r, prefetch: s.Prefetch, failed: map[string]int{}, stalled: map[string]int{}, flipped: map[string]bool{}}
 	if s.ReplyQueue != "" {
 		l.queues = []queue{config.Options.replyQueue(s.ReplyQueue)}
 	} else {
@@ -124,8 +126,9 @@ func (k *consumer) start(interrupt context.CancelFunc) error {
 		}
 		deliveries, err := k.conn.channel.Consume(q.Name, strconv.Itoa(i+1), false, false, false, false, q.Consume)
 		if err != nil {
-			return fmt.Errorf("consume %s: %w", q.Name, err)
+			return k.recordConsumeFailure(q, err)
 		}
+		delete(k.stalled, q.Name)
 		k.deliveries[i] = deliveries
 	}
 	return nil

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -123,7 +124,7 @@ func start(ctx context.Context, p *service.Process) (_ []service.Part, err error
 	return []service.Part{
 		service.Held("database", func(context.Context) error { return db.Close() }),
 		service.Held("message bus", remote.client.Close, remote.bus.Close),
-		{Name: "health", Run: newHealth(p, db.Ping, remote.bus.Impediment, settings.Policy.Err).run},
+		{Name: "health", Run: newHealth(p, db.Ping, remote.checkBus, settings.Policy.Err).run},
 		{Name: "ARQ teardown", Run: leaver.Run},
 		{Name: "policy", Run: func(ctx context.Context) error { return settings.PolicyFiles.Watch(ctx, log) }},
 		newServerPart(p.Config, listener, handler, log),
@@ -137,6 +138,9 @@ type rpcClients struct {
 	conductor *cyborgrpc.ConductorAPI
 	agents    *cyborgrpc.AgentAPI
 }
+
+// checkBus returns the reason why requests cannot be sent or replies cannot be received, or nil.
+func (r rpcClients) checkBus() error { return cmp.Or(r.bus.Impediment(), r.bus.ReplyImpediment()) }
 
 // newRPCClients creates the RPC clients. It succeeds even if the message bus is unreachable.
 func newRPCClients(p *service.Process) (r rpcClients, err error) {

@@ -56,9 +56,16 @@ func firstPort(t *testing.T) int {
 // control applies a verb of the cluster's script to a node and returns the output.
 func (c cluster) control(t *testing.T, verb string, node int, args ...string) string {
 	t.Helper()
-	dir := filepath.Join(os.Getenv("CYBORG_TEST_CLUSTER_DIR"), c.name)
 	script := filepath.Join(repositoryRoot, ".ci", "clusters", c.name)
-	return run(t, script, append([]string{dir, strconv.Itoa(c.port), verb, strconv.Itoa(node)}, args...)...)
+	return run(t, script, append([]string{c.dir(), strconv.Itoa(c.port), verb, strconv.Itoa(node)}, args...)...)
+}
+
+func (c cluster) dir() string { return filepath.Join(os.Getenv("CYBORG_TEST_CLUSTER_DIR"), c.name) }
+
+func (c cluster) restart(t *testing.T, node int) {
+	t.Helper()
+	c.control(t, "stop", node)
+	c.control(t, "start", node)
 }
 
 // busiestNode returns the node with the most client connections.

@@ -30,7 +30,7 @@ func TestNodeFailuresLoseAndLeakNothing(t *testing.T) {
 		startingUsage[d] = d.measureUsage(t)
 	}
 
-	runFaults(t, nova, planFaults(galera, rabbitMQ, *seed, testing.Short()))
+	runFaults(t, nova, rabbitMQ, planFaults(galera, rabbitMQ, *seed, testing.Short()))
 
 	c.waitUntilReady()
 	deleteUnacknowledgedARQs(t, nova)
@@ -56,11 +56,12 @@ func startDaemons(c *cloud) *compute {
 }
 
 // runFaults runs the faults under load. Just before each fault it boots a guest that must keep its handle to the end.
-func runFaults(t *testing.T, nova *compute, faults []fault) {
+func runFaults(t *testing.T, nova *compute, rabbitMQ cluster, faults []fault) {
 	ctx, l := t.Context(), startLoad(nova)
 	var residents []*guest
 	var outages []outage
 	for n, f := range faults {
+		restartDamagedBrokers(t, rabbitMQ)
 		eventually(t, func() error {
 			g := nova.newGuest(n)
 			if err := nova.boot(ctx, g); err != nil {

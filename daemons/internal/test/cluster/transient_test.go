@@ -27,21 +27,19 @@ func TestTransientQueueOnDeadNodeIsReportedWithRemedy(t *testing.T) {
 
 	rabbitMQ.control(t, "kill", victim)
 	t.Cleanup(func() { rabbitMQ.control(t, "start", victim) })
-	remedy := waitForRemedy(t, conductor)
-	if !regexp.MustCompile(`ERROR.*` + regexp.QuoteMeta(remedy)).MatchString(conductor.readLog(t)) {
-		t.Errorf("no ERROR in the log recommends %s", remedy)
-	}
+	remedy := waitForRemedy(t, conductor, "`rabbitmqctl (.*?)`.*rabbit_quorum_queue")
 
-	rabbitMQ.control(t, "ctl", survivor, strings.Fields(strings.ReplaceAll(remedy, "'", ""))...)
+	rabbitMQ.control(t, "ctl", survivor, remedy...)
 	conductor.waitUntilReady(t)
 	api := c.start("cyborg-api", "api-1")
 	eventually(t, func() error { return createProfile(t.Context(), api, uniqueName()) })
 }
 
-// waitForRemedy returns the arguments of the rabbitmqctl command that /readyz recommends.
-func waitForRemedy(t *testing.T, d *daemon) (arguments string) {
+// waitForRemedy returns the arguments of the command that /readyz and the log recommend. pattern must capture them.
+func waitForRemedy(t *testing.T, d *daemon, pattern string) []string {
 	t.Helper()
-	command := regexp.MustCompile("`rabbitmqctl (.*?)`.*rabbit_quorum_queue")
+	command := regexp.MustCompile(pattern)
+	var arguments string
 	eventually(t, func() error {
 		state := fmt.Sprint(d.checkReady(t.Context()))
 		match := command.FindStringSubmatch(state)
@@ -52,5 +50,8 @@ func waitForRemedy(t *testing.T, d *daemon) (arguments string) {
 		arguments = match[1]
 		return nil
 	})
-	return arguments
+	if !regexp.MustCompile(`ERROR.*` + regexp.QuoteMeta(arguments)).MatchString(d.readLog(t)) {
+		t.Errorf("no ERROR in the log recommends %s", arguments)
+	}
+	return strings.Fields(strings.ReplaceAll(arguments, "'", ""))
 }
