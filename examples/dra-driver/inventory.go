@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/go-cyborg/cyborg/nvme"
@@ -63,11 +64,11 @@ func (inv *inventory) notify() {
 	}
 }
 
-// scan returns all selected groups, including those that are in use or refused.
-func (inv *inventory) scan() ([]device, error) {
-	functions, _, err := inv.cfg.drives.Scanner.Scan()
+// scan returns all selected groups, including those that are in use or refused, and the warnings about the rules.
+func (inv *inventory) scan() ([]device, []pci.Warning, error) {
+	functions, _, err := inv.cfg.drives.Scanner.Scan() // the pool logs the scanner's warnings
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	drives := map[string]pool.Status{}
 	for _, s := range inv.drives.List() {
@@ -80,14 +81,19 @@ func (inv *inventory) scan() ([]device, error) {
 		}
 	}
 	if err := selection.Err(); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	var devices []device
 	owners := inv.binder.Owners()
 	for _, g := range vfio.Groups(selection) {
 		devices = append(devices, newDevice(g, owners, drives))
 	}
-	return devices, nil
+	return devices, slices.DeleteFunc(slices.Concat(inv.cfg.selector.Spec.Warnings, selection.Warnings), isDecidedByGroup), nil
+}
+
+// isDecidedByGroup reports whether w is about assigning a single function. For whole groups, Group.Err replaces it.
+func isDecidedByGroup(w pci.Warning) bool {
+	return w.Code == pci.WarnBlocked || w.Code == pci.WarnNotAssignable || w.Code == pci.WarnParentWithVFs
 }
 
 func newDevice(g vfio.Group, owners map[string]string, drives map[string]pool.Status) device {

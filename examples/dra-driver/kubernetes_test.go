@@ -44,6 +44,13 @@ func TestKubernetes(t *testing.T) {
 	first := n.waitScheduled("sample")
 	n.checkContainerEdits(n.startTenant(first, "operator data", "first secret"))
 
+	t.Log("a selection warning is logged once, although every change causes a scan")
+	log, err := os.ReadFile(n.path("driver-2.log"))
+	n.must(err)
+	if strings.Count(string(log), "code=unused_key") != 1 || strings.Contains(string(log), "where="+gpu) {
+		t.Errorf("want one warning about the unused key and none about the GPU; got:\n%s", log)
+	}
+
 	t.Log("after a forced deletion the next pod waits while the old guest runs")
 	n.must(n.kernel.SetOpen(drive, true))
 	n.forceDelete("sample", first)
@@ -59,7 +66,7 @@ func TestKubernetes(t *testing.T) {
 	current := n.waitPublished(gpu)
 	n.killDriver()
 	current.Spec.Devices, current.ResourceVersion = full.Spec.Devices, ""
-	_, err := n.admin.ResourceV1().ResourceSlices().Update(t.Context(), &current, metav1.UpdateOptions{})
+	_, err = n.admin.ResourceV1().ResourceSlices().Update(t.Context(), &current, metav1.UpdateOptions{})
 	n.must(err)
 	second := n.waitScheduled("second")
 	n.restartDriver()

@@ -73,7 +73,8 @@ func (n *node) driverCommand(ctx context.Context) *exec.Cmd {
 	self, err := os.Executable()
 	n.must(err)
 	cmd := exec.CommandContext(ctx, self, "--kubeconfig", n.path("driver.conf"), "--kubelet-dir", n.dir,
-		"--state-dir", n.path("state"), "--cdi-dir", n.path("cdi"), "--exclude-list", excluded)
+		"--state-dir", n.path("state"), "--cdi-dir", n.path("cdi"), "--exclude-list", excluded,
+		"--device-spec", `{"vendor_id": "1234", "physical_network": "causes-a-warning"}`)
 	for _, arg := range pod.Containers[0].Args {
 		cmd.Args = append(cmd.Args, strings.ReplaceAll(arg, "$(NODE_NAME)", nodeName))
 	}

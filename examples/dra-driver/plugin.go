@@ -76,7 +76,7 @@ func (p *plugin) releaseDeletedClaims(ctx context.Context) error {
 }
 
 func (p *plugin) PrepareResourceClaims(ctx context.Context, claims []*resourceapi.ResourceClaim) (map[types.UID]kubeletplugin.PrepareResult, error) {
-	devices, err := p.devices.scan()
+	devices, _, err := p.devices.scan()
 	if err != nil {
 		return nil, err
 	}

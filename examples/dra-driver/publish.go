@@ -10,6 +10,8 @@ import (
 	"k8s.io/dynamic-resource-allocation/deviceattribute"
 	"k8s.io/dynamic-resource-allocation/kubeletplugin"
 	"k8s.io/dynamic-resource-allocation/resourceslice"
+
+	"github.com/go-cyborg/cyborg/pci"
 )
 
 // publish keeps the node's ResourceSlices current until ctx ends.
@@ -17,15 +19,19 @@ func (p *plugin) publish(ctx context.Context, helper *kubeletplugin.Helper) erro
 	ticker := time.NewTicker(time.Minute)
 	defer ticker.Stop()
 	var refusals []string
+	var logged []pci.Warning
 	for {
 		if err := p.devices.applyRequests(ctx); err != nil {
 			p.log.Error("cannot apply operator request", "error", err)
 		}
-		devices, err := p.devices.scan()
+		devices, warnings, err := p.devices.scan()
 		if err != nil {
 			p.log.Error("scan failed; publishing no devices", "error", err)
 		}
-		refusals = p.logNewRefusals(devices, refusals)
+		for _, w := range pci.NewWarnings(warnings, logged) {
+			p.log.Warn(w.Message, "where", w.Where, "code", string(w.Code))
+		}
+		logged, refusals = warnings, p.logNewRefusals(devices, refusals)
 		pools := map[string]resourceslice.Pool{p.cfg.node: {Slices: buildSlices(devices)}}
 		if err := helper.PublishResources(ctx, resourceslice.DriverResources{Pools: pools}); err != nil {
 			return err
