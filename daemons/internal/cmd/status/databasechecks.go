@@ -98,7 +98,7 @@ func (c *checks) checkIndexes(ctx context.Context) Result {
 		return newResult(Success, "The indexes for reports and binds exist.")
 	}
 	return newResult(Warning, "No index on %s: reports or binds read the whole table, which gets slower as hosts are added."+
-		" Run: cyborg-dbsync upgrade", strings.Join(missing, " and "))
+		" Run: cyborg-dbsync upgrade", strings.Join(missing, ", "))
 }
 
 // checkExtensions names the features that are off because the extension tables are missing.

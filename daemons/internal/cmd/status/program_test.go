@@ -266,7 +266,7 @@ func TestMissingIndexes(t *testing.T) {
 	w := newFixture(t, "").store(nil)
 	w.want("Database indexes", statuscmd.Success)
 	execSQL(t, w.url(), "DROP INDEX go_cyborg_devices_hostname; DROP INDEX go_cyborg_deployables_rp_uuid")
-	w.want("Database indexes", statuscmd.Warning, "devices.hostname and deployables.rp_uuid", "cyborg-dbsync upgrade")
+	w.want("Database indexes", statuscmd.Warning, "devices.hostname, deployables.rp_uuid", "cyborg-dbsync upgrade")
 }
 
 func TestCommandLine(t *testing.T) {
