@@ -24,7 +24,7 @@
 // A link probes its node when the connection is quiet, and moves to another node if there is no response within
 // [Config.OpTimeout]. It does not leave a broker that has announced that it blocks publishers. The node that failed is
 // dialed last, and a slow dial does not hold up the next. A shared queue that was lost with its node, or a quorum
-// queue without a majority, is reported as an [UnavailableQueueError].
+// queue on which no consumer can start, is reported as an [UnavailableQueueError].
 //
 // # Lost connections
 //

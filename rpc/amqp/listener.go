@@ -29,7 +29,7 @@ type listener struct {
 	batch  int
 	offset int64          // next offset to read from the fanout stream; 0 starts at the stream's last message
 	failed map[string]int // consecutive failed declarations, by queue
-	// stalled counts the consecutive attempts to consume that found a quorum queue unavailable, by queue.
+	// stalled counts how often each quorum queue was unavailable since a consumer last started on it.
 	stalled map[string]int
 	// flipped holds the queues whose durability [consumer.flipDurability] has inverted.
 	flipped map[string]bool

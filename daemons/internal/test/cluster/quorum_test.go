@@ -39,8 +39,8 @@ func TestStalledQuorumQueueIsReportedWithRemedy(t *testing.T) {
 	must(t, createProfile(t.Context(), api, uniqueName()))
 }
 
-// restartDamagedBrokers restarts each node whose write-ahead log has crashed since the node started. Such a node no
-// longer counts toward a majority; see "Stalled quorum queues" in docs/operator/high-availability.md.
+// restartDamagedBrokers restarts each node whose write-ahead log has crashed since the node started. Replicas on such
+// a node can stop writing; see "Stalled quorum queues" in docs/operator/high-availability.md.
 func restartDamagedBrokers(t *testing.T, rabbitMQ cluster) {
 	t.Helper()
 	for node := 1; node <= nodeCount; node++ {
