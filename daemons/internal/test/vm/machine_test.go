@@ -40,13 +40,26 @@ func newMachine(t *testing.T) *machine {
 		t.Skip("CYBORG_VM_KERNEL is not set: run make vm")
 	}
 	return &machine{
-		t: t, cloud: newCloud(t), images: map[string]string{}, exited: make(chan struct{}),
+		t: t, cloud: newCloud(t), images: map[string]string{},
 		http: http.Client{Timeout: waitLimit, Transport: &http.Transport{DisableKeepAlives: true}},
 	}
 }
 
 // startQEMU boots the machine and waits until the guest program responds. args must attach a card to the netdev "out".
+// An emulated kernel occasionally hangs during boot. No program under test has run by then, so the boot is retried once.
 func (m *machine) startQEMU(args []string) {
+	m.t.Helper()
+	kill := m.launchQEMU(args)
+	if poll(func() bool { return m.hasBooted("") }) {
+		return
+	}
+	m.t.Logf("the machine did not boot within %v; retrying. End of the console:\n%s", waitLimit, kill())
+	m.launchQEMU(args)
+	m.waitForBoot("")
+}
+
+// launchQEMU runs QEMU until the test ends or kill is called. kill returns the end of the console output.
+func (m *machine) launchQEMU(args []string) (kill func() string) {
 	t := m.t
 	t.Helper()
 	port, console := freePort(t), filepath.Join(t.TempDir(), "console")
@@ -61,22 +74,27 @@ func (m *machine) startQEMU(args []string) {
 	if err := qemu.Start(); err != nil {
 		t.Fatal(err)
 	}
+	exited := make(chan struct{})
+	m.exited = exited
 	go func() {
-		defer close(m.exited)
+		defer close(exited)
 		_ = qemu.Wait()
 	}()
+	kill = func() string {
+		_ = qemu.Process.Kill()
+		<-exited
+		text, _ := os.ReadFile(console)
+		return tail(string(text), 3000) + stderr.String()
+	}
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Logf("end of the kernel log:\n%s", tail(m.tryGet("/log"), 3000))
 		}
-		_ = qemu.Process.Kill()
-		<-m.exited
-		if t.Failed() {
-			text, _ := os.ReadFile(console)
-			t.Logf("end of the console:\n%s%s", tail(string(text), 3000), &stderr)
+		if output := kill(); t.Failed() {
+			t.Logf("end of the console:\n%s", output)
 		}
 	})
-	m.waitForBoot("")
+	return kill
 }
 
 const bootIDFile = "/proc/sys/kernel/random/boot_id"
@@ -84,15 +102,18 @@ const bootIDFile = "/proc/sys/kernel/random/boot_id"
 // waitForBoot waits until the machine responds with a boot ID other than previous.
 func (m *machine) waitForBoot(previous string) {
 	m.t.Helper()
-	waitFor(m.t, "the machine to boot", func() bool {
-		select {
-		case <-m.exited:
-			m.t.Fatal("QEMU has exited")
-		default:
-		}
-		id := m.tryGet("/file?path=" + bootIDFile)
-		return id != "" && id != previous
-	})
+	waitFor(m.t, "the machine to boot", func() bool { return m.hasBooted(previous) })
+}
+
+func (m *machine) hasBooted(previous string) bool {
+	m.t.Helper()
+	select {
+	case <-m.exited:
+		m.t.Fatal("QEMU has exited")
+	default:
+	}
+	id := m.tryGet("/file?path=" + bootIDFile)
+	return id != "" && id != previous
 }
 
 // tryGet returns the guest program's response, or "" if the machine does not respond promptly.
@@ -122,11 +143,19 @@ func freePort(t *testing.T) int {
 
 func waitFor(t *testing.T, what string, ok func() bool) {
 	t.Helper()
+	if !poll(ok) {
+		t.Fatalf("waited %v for %s", waitLimit, what)
+	}
+}
+
+// poll reports whether ok returns true within waitLimit.
+func poll(ok func() bool) bool {
 	for deadline := time.Now().Add(waitLimit); !ok(); <-time.After(100 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("waited %v for %s", waitLimit, what)
+			return false
 		}
 	}
+	return true
 }
 
 // request sends an HTTP request to the guest program.
