@@ -20,7 +20,7 @@ type connState int
 const (
 	smallHeaders connState = iota
 	largeHeaders
-	answered
+	unprotected // idle, or with complete headers but outside [Protect]
 	protected
 	closed
 
@@ -83,7 +83,7 @@ func (c *conn) awaitRequest() {
 	c.listener.Budget.mu.Lock()
 	defer c.listener.Budget.unlockAndEvict()
 	c.headersDone, c.headerBytes = false, min(c.lastRead, readAhead)
-	c.moveLocked(answered)
+	c.moveLocked(unprotected)
 }
 
 // Close implements [net.Conn].
@@ -142,7 +142,7 @@ func (b *Budget) evictLocked(fullest connState, others ...connState) *conn {
 	if oldest == nil {
 		return nil
 	}
-	if fullest == answered {
+	if fullest == unprotected {
 		b.refusals[IdleConnection]++
 	} else {
 		b.refusals[UnfinishedHeaders]++
@@ -157,7 +157,7 @@ func (b *Budget) evictLocked(fullest connState, others ...connState) *conn {
 func (b *Budget) unlockAndEvict() {
 	var evicted []*conn
 	for b.usedLocked() > max(b.size, b.requests+b.size/5) {
-		evicted = append(evicted, b.evictLocked(smallHeaders, largeHeaders, answered))
+		evicted = append(evicted, b.evictLocked(smallHeaders, largeHeaders, unprotected))
 	}
 	b.mu.Unlock()
 	for _, c := range evicted {

@@ -67,8 +67,13 @@ func ConnContext(ctx context.Context, c net.Conn) context.Context {
 
 // ConnState is the [http.Server.ConnState] hook for a [Listener].
 func ConnState(c net.Conn, state http.ConnState) {
-	if c, ok := unwrapTLS(c).(*conn); ok && state == http.StateIdle {
-		c.awaitRequest()
+	tracked, ok := unwrapTLS(c).(*conn)
+	switch {
+	case !ok:
+	case state == http.StateActive: // net/http reports this state after it has read the headers
+		tracked.endHeaders(unprotected)
+	case state == http.StateIdle:
+		tracked.awaitRequest()
 	}
 }
 
@@ -88,5 +93,5 @@ func Protect(ctx context.Context) (done func()) {
 	}
 	c.endHeaders(protected)
 	// After the handler has returned, the server can still block on an unfinished body or a slow reader.
-	return func() { c.endHeaders(answered) }
+	return func() { c.endHeaders(unprotected) }
 }

@@ -31,11 +31,13 @@ func (l pipeListener) send(text string) net.Conn {
 	return client
 }
 
-// startServer starts a server that reads only the bodies of POST requests.
+// startServer starts a server that reads only the bodies of POST requests. It protects all paths but /public.
 func startServer(t *testing.T, b *Budget, maxConnections int) pipeListener {
 	pipes := make(pipeListener)
 	server := &http.Server{ConnContext: ConnContext, ConnState: ConnState, Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		defer Protect(r.Context())()
+		if r.URL.Path != "/public" {
+			defer Protect(r.Context())()
+		}
 		if r.Method == http.MethodPost {
 			io.Copy(io.Discard, r.Body)
 		}
@@ -98,6 +100,19 @@ func TestNewConnectionReplacesUnfinishedHeadersAtLimit(t *testing.T) {
 		}
 		if n := b.Refusals(ConnectionLimit); n != 1 {
 			t.Errorf("%d refusals", n)
+		}
+	})
+}
+
+func TestUnprotectedRequestIsNotReplacedAtLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pipes := startServer(t, NewBudget(DefaultSize), 1)
+		first := pipes.send("GET /public HTTP/1.1\r\nHost: a\r\n\r\n") // the server blocks until the response is read
+		if isServed(pipes.send(unfinishedGet)) {
+			t.Error("a connection beyond the limit is served")
+		}
+		if _, err := http.ReadResponse(bufio.NewReader(first), nil); err != nil {
+			t.Errorf("the request in progress failed: %v", err)
 		}
 	})
 }

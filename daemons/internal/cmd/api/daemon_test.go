@@ -132,7 +132,6 @@ func TestServesWithoutMessageBus(t *testing.T) {
 // Closing a connection must free a slot for a new one.
 func TestConnectionsBeyondLimitAreClosed(t *testing.T) {
 	d := newDaemon(t, "max_connections = 2", nil)
-	d.http.CloseIdleConnections()
 	dial := func() net.Conn {
 		c, err := net.Dial("unix", filepath.Join(d.dir, "s"))
 		if err != nil {
@@ -147,17 +146,15 @@ func TestConnectionsBeyondLimitAreClosed(t *testing.T) {
 		n, _ := c.Read(make([]byte, 1))
 		return n == 1
 	}
-	var first net.Conn
-	for first = dial(); !served(first); first = dial() { // retry until a slot is free
-	}
-	if !served(dial()) {
-		t.Error("the second connection is not served")
+	first := dial()
+	if !served(first) || !served(dial()) {
+		t.Fatal("a connection within the limit is not served")
 	}
 	if served(dial()) {
-		t.Error("the third connection is served")
+		t.Fatal("the third connection is served")
 	}
 	_ = first.Close()
-	for end := time.Now().Add(30 * time.Second); !served(dial()); {
+	for end := time.Now().Add(30 * time.Second); !served(dial()); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("closing a connection did not free a slot")
 		}
