@@ -90,3 +90,11 @@ func TestNoAuthPassesEveryRule(t *testing.T) {
 		}
 	}
 }
+
+func TestSettingsReadOverloadLimits(t *testing.T) {
+	t.Parallel()
+	s, err := Settings(readConfig(t, t.TempDir(), "[api]\nmax_unbound_arqs = 7\nrequest_budget_mib = 64\n"))
+	if err != nil || s.MaxUnbound != 7 || s.Budget.Size() != 64<<20 {
+		t.Errorf("settings %+v, error %v", s, err)
+	}
+}

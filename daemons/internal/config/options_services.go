@@ -23,7 +23,7 @@ func apiOptions() []Option {
 		{Name: "host_ip", Kind: HostAddr, Default: "127.0.0.1", Help: "listen address of cyborg-api"},
 		{Name: "port", Kind: Port, Default: 6666, Help: "listen port of cyborg-api"},
 		{Name: "unix_socket", Ours: true, Help: "path of a unix socket to listen on instead of host_ip and port"},
-		{Name: "max_connections", Kind: Int, Default: 10000, Min: new(0.0), Ours: true, Help: "maximum concurrent connections, beyond which new ones are closed; 0 sets no limit"},
+		{Name: "max_connections", Kind: Int, Default: 10000, Min: new(0.0), Ours: true, Help: "maximum concurrent connections, beyond which idle or new ones are closed; 0 sets no limit"},
 		{Name: "max_limit", Kind: Int, Default: 0, Min: new(0.0), Ours: true, Help: "maximum devices or deployables in one response, which links to the rest; 0 sets no limit"},
 		{Name: "max_unbound_arqs", Kind: Int, Default: 100000, Min: new(0.0), Ours: true, Help: "maximum unbound accelerator requests per project; 0 sets no limit"},
 		{Name: "request_budget_mib", Kind: Int, Default: 160, Min: new(64.0), Max: new(65536.0), Ours: true, Help: "memory in MiB for requests and connections in progress; raise GOMEMLIMIT with it"},

@@ -22,6 +22,8 @@ type Owner struct {
 	Name string
 	// Reserved is set for callers with a validated service token. They may use the reserve, and have no share limit.
 	Reserved bool
+	// Provisional is set for callers whose service token awaits validation. They may use an eighth of the reserve.
+	Provisional bool
 }
 
 // Budget accounts for requests and connections. It is safe for concurrent use.
@@ -99,7 +101,7 @@ func (t *Ticket) Grow(cost int64) error {
 	if a == nil {
 		a = &account{scans: semaphore.NewWeighted(maxOwnerScans)}
 	}
-	if err := checkUsage(b.size, b.requests+cost, a.held+cost, t.owner.Reserved); err != nil {
+	if err := checkUsage(b.size, b.requests+cost, a.held+cost, t.owner); err != nil {
 		return err
 	}
 	b.accounts[t.owner], t.account = a, a
@@ -109,10 +111,11 @@ func (t *Ticket) Grow(cost int64) error {
 
 // checkUsage decides whether all requests may hold total bytes while one owner holds owned bytes. An owner may hold as
 // much as it leaves free. Shares therefore shrink as more owners become busy, and space remains for a new owner.
-func checkUsage(size, total, owned int64, reserved bool) error {
-	free := size/5*3 - total
+func checkUsage(size, total, owned int64, owner Owner) error {
+	free, reserve := size/5*3-total, size/5
+	reserved := owner.Reserved || owner.Provisional && owned <= reserve/8
 	if reserved {
-		free += size / 5
+		free += reserve
 	}
 	switch {
 	case free < 0:

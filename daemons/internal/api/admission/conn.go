@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"errors"
 	"net"
+	"time"
 )
 
 const (
@@ -11,6 +12,8 @@ const (
 	largeHeaderSize = 8 << 10
 	// readAhead is the size of net/http's read buffer.
 	readAhead = 4 << 10
+	// replaceAfter is how long a connection is kept at the connection limit while it is idle or serves a public request.
+	replaceAfter = time.Second
 )
 
 // connState is the state of a connection. Each evictable state has its own queue, so that a flood of one kind of
@@ -20,12 +23,25 @@ type connState int
 const (
 	smallHeaders connState = iota
 	largeHeaders
-	unprotected // idle, or with complete headers but outside [Protect]
+	unprotected      // idle, or with complete headers but outside [Protect]
+	largeUnprotected // like unprotected, but still holding large headers
 	protected
 	closed
 
 	queueCount = protected
 )
+
+// forSize returns the variant of s for a connection that holds the given number of header bytes.
+func (s connState) forSize(headerBytes int) connState {
+	switch {
+	case headerBytes <= largeHeaderSize:
+	case s == smallHeaders:
+		return largeHeaders
+	case s == unprotected:
+		return largeUnprotected
+	}
+	return s
+}
 
 // queue holds the connections in one state, oldest first.
 type queue struct {
@@ -41,6 +57,7 @@ type conn struct {
 	// The remaining fields are guarded by Budget.mu.
 	state       connState
 	element     *list.Element // nil unless the connection is in a queue
+	queuedAt    time.Time
 	held        int64
 	headersDone bool
 	headerBytes int
@@ -63,11 +80,8 @@ func (c *conn) chargeRead(n int) {
 	if c.headersDone {
 		return
 	}
-	if c.headerBytes += n; c.headerBytes > largeHeaderSize {
-		c.moveLocked(largeHeaders)
-	} else {
-		c.moveLocked(smallHeaders)
-	}
+	c.headerBytes += n
+	c.moveLocked(smallHeaders)
 }
 
 // endHeaders stops charging for reads and enters the given state.
@@ -105,6 +119,7 @@ func (c *conn) moveLocked(state connState) {
 	if c.state == closed {
 		return
 	}
+	state = state.forSize(c.headerBytes)
 	queues := &c.listener.Budget.queues
 	if c.element != nil {
 		queues[c.state].held -= c.held
@@ -125,7 +140,7 @@ func (c *conn) moveLocked(state connState) {
 		}
 		queues[state].held += c.held
 		if c.element == nil {
-			c.element = queues[state].conns.PushBack(c)
+			c.element, c.queuedAt = queues[state].conns.PushBack(c), time.Now()
 		}
 	}
 }
@@ -142,7 +157,7 @@ func (b *Budget) evictLocked(fullest connState, others ...connState) *conn {
 	if oldest == nil {
 		return nil
 	}
-	if fullest == unprotected {
+	if fullest >= unprotected {
 		b.refusals[IdleConnection]++
 	} else {
 		b.refusals[UnfinishedHeaders]++
@@ -152,12 +167,26 @@ func (b *Budget) evictLocked(fullest connState, others ...connState) *conn {
 	return c
 }
 
+// replaceLocked removes a connection to make room at the connection limit. The caller must close it. The result is nil
+// if no connection may be replaced.
+func (b *Budget) replaceLocked() *conn {
+	if c := b.evictLocked(smallHeaders, largeHeaders); c != nil {
+		return c
+	}
+	for _, state := range []connState{largeUnprotected, unprotected} {
+		if oldest := b.queues[state].conns.Front(); oldest != nil && time.Since(oldest.Value.(*conn).queuedAt) >= replaceAfter {
+			return b.evictLocked(state)
+		}
+	}
+	return nil
+}
+
 // unlockAndEvict unlocks the budget and closes the connections that no longer fit. Connections keep their fifth of the
 // budget even if requests have overdrawn theirs.
 func (b *Budget) unlockAndEvict() {
 	var evicted []*conn
 	for b.usedLocked() > max(b.size, b.requests+b.size/5) {
-		evicted = append(evicted, b.evictLocked(smallHeaders, largeHeaders, unprotected))
+		evicted = append(evicted, b.evictLocked(smallHeaders, largeHeaders, unprotected, largeUnprotected))
 	}
 	b.mu.Unlock()
 	for _, c := range evicted {

@@ -12,7 +12,8 @@ type Listener struct {
 	net.Listener
 	Budget *Budget
 	// MaxConnections limits open connections; 0 sets no limit. At the limit, a new connection replaces one with
-	// unfinished headers. If there is none, the new connection is closed, so that the client tries another server.
+	// unfinished headers, or else one that has been unprotected for a second. If there is none, the new connection is
+	// closed, so that the client tries another server.
 	MaxConnections int
 	// TLS, if not nil, makes the listener serve TLS.
 	TLS *tls.Config
@@ -48,7 +49,7 @@ func (l *Listener) addConn(c *conn) (excess *conn) {
 	b.mu.Lock()
 	defer b.unlockAndEvict()
 	if l.MaxConnections > 0 && l.open >= l.MaxConnections {
-		if excess = b.evictLocked(smallHeaders, largeHeaders); excess == nil {
+		if excess = b.replaceLocked(); excess == nil {
 			b.refusals[ConnectionLimit]++
 			return c
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 // pipeListener is an in-memory listener, which lets synctest wait until the server has read everything.
@@ -113,6 +114,42 @@ func TestUnprotectedRequestIsNotReplacedAtLimit(t *testing.T) {
 		}
 		if _, err := http.ReadResponse(bufio.NewReader(first), nil); err != nil {
 			t.Errorf("the request in progress failed: %v", err)
+		}
+	})
+}
+
+func TestNewConnectionReplacesStalledPublicRequestAtLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pipes := startServer(t, NewBudget(DefaultSize), 2)
+		admitted, stalled := pipes.send(unfinishedPost), pipes.send(strings.Replace(unfinishedPost, "/", "/public", 1))
+		time.Sleep(replaceAfter)
+		fresh := pipes.send(unfinishedGet)
+		if got := [...]bool{isServed(fresh), isServed(admitted), isServed(stalled)}; got != [...]bool{true, true, false} {
+			t.Errorf("the new, the protected and the stalled connection are served: %v", got)
+		}
+	})
+}
+
+func TestClosedConnectionFreesItsSlot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pipes := startServer(t, NewBudget(DefaultSize), 1)
+		pipes.send(unfinishedPost).Close()
+		synctest.Wait()
+		if !isServed(pipes.send(unfinishedGet)) {
+			t.Error("the next connection is not served")
+		}
+	})
+}
+
+func TestLargeStalledRequestsDoNotDisplaceHealthCheck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pipes := startServer(t, NewBudget(1<<20), 0)
+		check := pipes.send("GET /public HTTP/1.1\r\nHost: a\r\n\r\n")
+		for range 10 {
+			pipes.send(unfinishedGet + "Cookie: " + strings.Repeat("c", 10000) + "\r\nContent-Length: 2\r\n\r\n")
+		}
+		if _, err := http.ReadResponse(bufio.NewReader(check), nil); err != nil {
+			t.Errorf("the health check failed: %v", err)
 		}
 	})
 }

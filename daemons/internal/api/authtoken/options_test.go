@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -47,6 +48,14 @@ func TestOptionValidation(t *testing.T) {
 				t.Errorf("%s: %q, want %q", text, got[i], want[i])
 			}
 		}
+	}
+}
+
+func TestOptionsDelayRepeatedLogins(t *testing.T) {
+	t.Parallel()
+	policy := authtoken.OptionsOf(read(t, complete)).Keystone.LoginBackoff
+	if policy.Initial != 500*time.Millisecond || policy.Max != 15*time.Second {
+		t.Errorf("login backoff %+v", policy)
 	}
 }
 

@@ -32,7 +32,7 @@ type queues struct {
 func newQueues() *queues {
 	return &queues{
 		users:         queue{admission.Owner{Name: "unvalidated user tokens"}, semaphore.NewWeighted(16), maxQueueTime},
-		services:      queue{admission.Owner{Name: "unvalidated service tokens"}, semaphore.NewWeighted(4), maxQueueTime},
+		services:      queue{admission.Owner{Name: "unvalidated service tokens", Provisional: true}, semaphore.NewWeighted(4), maxQueueTime},
 		reserved:      queue{admission.Owner{Reserved: true}, semaphore.NewWeighted(16), time.Minute},
 		knownServices: newCache[struct{}](cacheSize),
 	}

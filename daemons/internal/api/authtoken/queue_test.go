@@ -62,3 +62,21 @@ func TestUnknownTokensAreBoundedAndDoNotDelayNova(t *testing.T) {
 		}
 	})
 }
+
+func TestRenewedServiceTokenIsValidatedWhileProjectsFillTheBudget(t *testing.T) {
+	budget := admission.NewBudget(admission.DefaultSize)
+	for project := 0; ; project++ {
+		if _, err := budget.Admit(admission.Owner{Name: fmt.Sprint(project)}, 16<<10); err != nil {
+			break
+		}
+	}
+	a := &Authenticator{options: Options{Budget: budget, ServiceRoles: []string{"service"}}, queues: newQueues()}
+	a.tokens = newTokenCache(func(_ context.Context, token string, _ bool) (*tokenInfo, error) {
+		return &tokenInfo{expires: time.Now().Add(time.Hour), context: rpc.RequestContext{Roles: []string{token}}}, nil
+	}, time.Minute)
+	r := httptest.NewRequest(http.MethodDelete, "/v2/accelerator_requests", nil)
+	r.Header = http.Header{"X-Auth-Token": {"alice"}, "X-Service-Token": {"service"}}
+	if _, err := a.Authenticate(r); err != nil {
+		t.Error(err)
+	}
+}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"crypto/ecdsa"
@@ -16,12 +17,14 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
+	"github.com/go-cyborg/cyborg/internal/backoff"
 )
 
 // daemon is a running cyborg-api with its own Unix socket and database. Its message bus is unreachable.
@@ -129,8 +132,7 @@ func TestServesWithoutMessageBus(t *testing.T) {
 	}
 }
 
-// Closing a connection must free a slot for a new one.
-func TestConnectionsBeyondLimitAreClosed(t *testing.T) {
+func TestNewConnectionReplacesIdleOneAtLimit(t *testing.T) {
 	d := newDaemon(t, "max_connections = 2", nil)
 	dial := func() net.Conn {
 		c, err := net.Dial("unix", filepath.Join(d.dir, "s"))
@@ -140,23 +142,42 @@ func TestConnectionsBeyondLimitAreClosed(t *testing.T) {
 		t.Cleanup(func() { _ = c.Close() })
 		return c
 	}
-	served := func(c net.Conn) bool {
-		_ = c.SetDeadline(time.Now().Add(10 * time.Second))
+	isServed := func(c net.Conn) bool {
+		_ = c.SetDeadline(time.Now().Add(30 * time.Second))
 		_, _ = io.WriteString(c, "GET /healthcheck HTTP/1.1\r\nHost: a\r\n\r\n")
-		n, _ := c.Read(make([]byte, 1))
-		return n == 1
+		response, err := http.ReadResponse(bufio.NewReader(c), nil)
+		return err == nil && response.Body.Close() == nil
 	}
-	first := dial()
-	if !served(first) || !served(dial()) {
+	first, second := dial(), dial()
+	if !isServed(first) || !isServed(second) {
 		t.Fatal("a connection within the limit is not served")
 	}
-	if served(dial()) {
-		t.Fatal("the third connection is served")
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	for !isServed(dial()) {
+		if backoff.Sleep(ctx, 100*time.Millisecond) != nil {
+			t.Fatal("idle connections lock out a health check")
+		}
 	}
-	_ = first.Close()
-	for end := time.Now().Add(30 * time.Second); !served(dial()); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("closing a connection did not free a slot")
+	if isServed(first) && isServed(second) {
+		t.Error("three connections are open")
+	}
+}
+
+func TestStartLogsPolicyFilesAndUnsupportedFilters(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"policy.yaml":   "cyborg:device:get_all: '!'\n",
+		"api-paste.ini": "[pipeline:main]\npipeline = audit api\n[filter:audit]\npaste.filter_factory = keystonemiddleware.audit:filter_factory\n",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	d := newDaemon(t, "api_paste_config = "+dir+"/api-paste.ini\n[oslo_policy]\npolicy_file = "+dir+"/policy.yaml", nil)
+	for _, want := range []string{"policy loaded.*" + regexp.QuoteMeta(dir+"/policy.yaml"), "WARN.*paste configuration.*audit"} {
+		if !regexp.MustCompile(want).MatchString(d.log.String()) {
+			t.Errorf("the log lacks %q:\n%s", want, d.log)
 		}
 	}
 }

@@ -45,7 +45,7 @@ func TestMemoryUnderOverloadIntegration(t *testing.T) {
 		{"1200 unfinished uploads", flood(1200, "project_share", "POST "+arqs+asBusy+"Content-Length: 1000000\r\n\r\n"+strings.Repeat(" ", 999000))},
 		{"5000 large headers", flood(5000, "unfinished_headers", "GET /v2"+headers+cookie)},
 		{"500 headers of short lines", flood(500, "unfinished_headers", "GET /v2"+headers+shortLines.String())},
-		{"500 unfinished uploads without a token", flood(500, "", "POST "+arqs+headers+shortLines.String()+"Content-Length: 9\r\n\r\n")},
+		{"500 unfinished uploads without a token", flood(500, "idle_connection", "POST "+arqs+headers+shortLines.String()+"Content-Length: 9\r\n\r\n")},
 		{"32 dense bodies", flood(32, "", "PATCH "+arqs+asBusy+"Content-Length: 1000000\r\n\r\n"+denseJSON)},
 		{"slow readers", retryRefusedList},
 	} {
@@ -75,7 +75,7 @@ func checkOthersServed(t *testing.T, p *process) {
 }
 
 // flood returns a load that sends text on n connections and holds them open. If reason is not empty, the API must count
-// refusals for it.
+// refusals for it. Otherwise it must answer or close every connection.
 func flood(n int, reason, text string) func(*testing.T, *process) {
 	return func(t *testing.T, p *process) {
 		var writers errgroup.Group
@@ -85,7 +85,13 @@ func flood(n int, reason, text string) func(*testing.T, *process) {
 			c, err := net.Dial("tcp", p.address)
 			check(t, err)
 			defer c.Close()
-			writers.Go(func() error { _, err := c.Write(data); return err })
+			writers.Go(func() error {
+				_, err := c.Write(data)
+				if err == nil && reason == "" {
+					_, err = c.Read(make([]byte, 1))
+				}
+				return err
+			})
 			if i == n/2 {
 				checkOthersServed(t, p)
 			}

@@ -76,18 +76,23 @@ type process struct {
 	address, operations string
 }
 
-func freeAddress(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	check(t, err)
-	defer l.Close()
-	return l.Addr().String()
+// freeAddresses returns two different loopback addresses.
+func freeAddresses(t *testing.T) (addresses [2]string) {
+	for i := range addresses {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		check(t, err)
+		defer l.Close()
+		addresses[i] = l.Addr().String()
+	}
+	return addresses
 }
 
 // start runs the API with its data segment capped at 1 GiB.
 func start(t *testing.T, installed string) *process {
 	keystone := httptest.NewServer(http.HandlerFunc(serveKeystone))
 	t.Cleanup(keystone.Close)
-	p, dir := &process{address: freeAddress(t), operations: freeAddress(t)}, t.TempDir()
+	addresses := freeAddresses(t)
+	p, dir := &process{address: addresses[0], operations: addresses[1]}, t.TempDir()
 	_, port, _ := net.SplitHostPort(p.address)
 	login := "auth_type = password\nauth_url = " + keystone.URL + "/v3\nusername = c\npassword = p\nuser_domain_id = default\nproject_id = services"
 	check(t, os.WriteFile(dir+"/cyborg.conf", []byte(strings.Join([]string{
