@@ -65,6 +65,11 @@ func (l *Loader) reload(files []file, log *slog.Logger) {
 		log.Warn("cannot check the policy files: too many open files; will retry")
 		return
 	}
+	for _, path := range l.Paths() {
+		if !slices.ContainsFunc(files, func(f file) bool { return f.path == path }) && l.rules[path] != nil {
+			log.Error("policy file is no longer found; its rules no longer apply", "file", path)
+		}
+	}
 	switch err := l.apply(files); {
 	case err == nil:
 		l.Log(log)
@@ -110,7 +115,7 @@ func (l *Loader) apply(files []file) error {
 }
 
 // parse returns the rules to enforce for a file, or nil if they are unknown. As in oslo.policy, invalid YAML leaves the
-// file's previous rules in effect.
+// file's previous rules in effect. A new or renamed file has none.
 func (l *Loader) parse(f file) (policy.Rules, error) {
 	if f.err != nil {
 		return nil, f.err
@@ -119,10 +124,7 @@ func (l *Loader) parse(f file) (policy.Rules, error) {
 	if _, ok := errors.AsType[*policy.SyntaxError](err); !ok {
 		return rules, err
 	}
-	if previous, ok := l.rules[f.path]; ok {
-		return previous, err
-	}
-	return policy.Rules{}, err
+	return l.rules[f.path], err
 }
 
 // Paths returns the loaded files in order of application.

@@ -88,8 +88,13 @@ func TestWatchAppliesChanges(t *testing.T) {
 		must(t, os.Remove(filepath.Dir(extra)))
 		write(t, extra, "a: [")
 		expect("invalid YAML after an unreadable directory", 2, false)
+		must(t, os.Rename(extra, extra+"2"))
+		expect("renamed with invalid YAML", 2, false)
+		must(t, os.Remove(extra+"2"))
+		must(t, os.Remove(main))
+		expect("no files", 2, true)
 	})
-	for _, want := range []string{"files=[" + main + "]", "reloaded with errors", "all operations are refused"} {
+	for _, want := range []string{"files=[" + main + "]", "reloaded with errors", "all operations are refused", `no longer apply" file=` + main} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("log lacks %q:\n%s", want, &log)
 		}
