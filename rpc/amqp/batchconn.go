@@ -1,7 +1,9 @@
 package amqp
 
 import (
+	"errors"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -45,6 +47,13 @@ func (p *batchConn) abort() {
 		_ = tcp.SetLinger(0) // fails only if the socket is already closed
 	}
 	p.Close()
+}
+
+// hasTimedOut reports whether a write has exceeded its deadline.
+func (p *batchConn) hasTimedOut() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return errors.Is(p.failed, os.ErrDeadlineExceeded)
 }
 
 // beginBatch starts buffering writes. The caller must call endBatch before it blocks.

@@ -3,11 +3,14 @@
 package amqp_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"net"
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -67,7 +70,7 @@ func TestIntegrationSilentNodeResendsOnlyRepeatableMessages(t *testing.T) {
 	q, err := raw.QueueDeclare("", false, false, true, false, nil)
 	must(t, err)
 	to := rpc.Address{Queue: q.Name}
-	must(t, sendTo(t, tr, rpc.Message{To: to, Body: []byte("before")}))
+	must(t, sendTo(t, tr, rpc.Message{To: to, Body: []byte("before"), Resend: true}))
 
 	relays[tr.Health()[0].Broker].freeze()
 	once := startSend(t, tr, rpc.Message{To: to, Body: []byte("once")})
@@ -95,13 +98,61 @@ func TestIntegrationIdlePublisherLeavesSilentNode(t *testing.T) {
 	t.Parallel()
 	relays, transportURL := newRelayedNodes(t)
 	tr := openForFailover(t, transportURL, nil)
-	must(t, sendTo(t, tr, rpc.Message{To: rpc.Address{Topic: "failover", Fanout: true}}))
+	must(t, sendTo(t, tr, rpc.Message{To: rpc.Address{Topic: "failover", Fanout: true}, Resend: true}))
 	silent := tr.Health()[0].Broker
 	relays[silent].freeze()
 	waitUntil(t, time.Minute, "the publisher to use the other node", func() bool {
 		link := tr.Health()[0]
 		return link.State == amqp.StateUp && link.Broker != silent
 	})
+}
+
+// dropConfirms removes a basic.ack frame from a chunk.
+func dropConfirms(_ net.Conn, chunk []byte) []byte {
+	const prefixSize, frameSize = 3, 21 // the prefix holds the frame's type and channel
+	at := bytes.Index(chunk, []byte("\x00\x00\x00\x0d\x00\x3c\x00\x50")) - prefixSize
+	if at < 0 || at+frameSize > len(chunk) {
+		return chunk
+	}
+	return slices.Delete(chunk, at, at+frameSize)
+}
+
+func TestIntegrationMessageThatStallsTwoConnectionsFails(t *testing.T) {
+	t.Parallel()
+	const body = "to a stalled queue"
+	var unread sync.Map
+	stopReading := func(from net.Conn, chunk []byte) []byte {
+		if bytes.Contains(chunk, []byte(body)) {
+			unread.Store(from, true)
+		}
+		if _, ok := unread.Load(from); ok {
+			return nil
+		}
+		return chunk
+	}
+	for name, filter := range map[string]func(net.Conn, []byte) []byte{"no confirmation": dropConfirms, "flow control": stopReading} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			relays, transportURL := newRelayedNodes(t)
+			var losses atomic.Int32
+			tr := openForFailover(t, transportURL, func(e rpc.Event) {
+				if e.Kind == rpc.EventLost {
+					losses.Add(1)
+				}
+			})
+			to := rpc.Address{Topic: "failover", Fanout: true}
+			for _, r := range relays {
+				r.setFilter(filter)
+			}
+			if err := startSend(t, tr, rpc.Message{To: to, Body: []byte(body), Resend: true})(); !errors.Is(err, rpc.ErrUnconfirmed) || losses.Load() == 0 {
+				t.Fatalf("got %v after %d lost connections, want %v after a failover", err, losses.Load(), rpc.ErrUnconfirmed)
+			}
+			for _, r := range relays {
+				r.setFilter(nil)
+			}
+			must(t, startSend(t, tr, rpc.Message{To: to, Body: []byte("next"), Resend: true})())
+		})
+	}
 }
 
 func TestIntegrationBlockedPublisherKeepsItsConnection(t *testing.T) {

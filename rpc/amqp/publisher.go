@@ -85,7 +85,7 @@ func (p *publisher) runSession(ctx context.Context, c *conn, ready func()) error
 		err = c.rootCause(err)
 	}
 	<-s.finished
-	if errors.Is(c.watchdog.explain(err), errConfirmOverdue) {
+	if c.isStalled() {
 		s.unsettled = failStalledDestination(s.unsettled)
 	}
 	p.requeueUnconfirmed(s.unsettled, err)

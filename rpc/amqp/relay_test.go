@@ -19,6 +19,8 @@ type relay struct {
 
 	marker []byte // see holdNext
 	held   chan func()
+
+	filter func(from net.Conn, chunk []byte) []byte // see setFilter
 }
 
 func newRelay(t *testing.T, target string) *relay {
@@ -78,13 +80,17 @@ func (r *relay) pump(from, to net.Conn) {
 	for {
 		n, err := from.Read(buf)
 		r.mu.Lock()
-		frozen := r.frozen
+		frozen, filter := r.frozen, r.filter
 		r.mu.Unlock()
 		if frozen != nil {
 			<-frozen
 		}
-		if n > 0 && !r.hold(buf[:n], to) {
-			if _, err := to.Write(buf[:n]); err != nil {
+		chunk := buf[:n]
+		if filter != nil {
+			chunk = filter(from, chunk)
+		}
+		if len(chunk) > 0 && !r.hold(chunk, to) {
+			if _, err := to.Write(chunk); err != nil {
 				return
 			}
 		}
@@ -92,6 +98,13 @@ func (r *relay) pump(from, to net.Conn) {
 			return
 		}
 	}
+}
+
+// setFilter makes the relay forward the result of filter in place of each chunk of data. Nil removes the filter.
+func (r *relay) setFilter(filter func(from net.Conn, chunk []byte) []byte) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.filter = filter
 }
 
 // holdNext holds back the next chunk of data that contains marker, while later data passes. The channel receives a

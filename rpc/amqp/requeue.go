@@ -49,7 +49,7 @@ func (p *publisher) requeueUnconfirmed(unsettled []*item, cause error) {
 	p.resend = append(p.resend, again...)
 }
 
-// failStalledDestination handles an overdue confirmation of the first unsettled message, and returns the messages to
+// failStalledDestination handles a connection that stalled on the first unsettled message, and returns the messages to
 // requeue. The first time, the node may be at fault. The second time, the queue is, and all messages to it fail:
 // resending them would stall every later connection too.
 func failStalledDestination(unsettled []*item) (rest []*item) {

@@ -140,3 +140,7 @@ func (w *watchdog) explain(err error) error {
 	}
 	return err
 }
+
+// isStalled reports whether the connection was abandoned because the broker made no progress. A queue that does not
+// confirm can also look like a silent node: its flow control stops the node from reading the socket.
+func (s *conn) isStalled() bool { return s.watchdog.failure.Load() != nil || s.socket.hasTimedOut() }
