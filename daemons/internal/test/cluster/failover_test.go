@@ -60,8 +60,13 @@ func runFaults(t *testing.T, nova *compute, rabbitMQ cluster, faults []fault) {
 	ctx, l := t.Context(), startLoad(nova)
 	var residents []*guest
 	var outages []outage
+	var thawedBroker int
 	for n, f := range faults {
-		restartDamagedBrokers(t, rabbitMQ)
+		isBus := f.cluster.name == rabbitMQ.name
+		if isBus && thawedBroker != 0 { // see "Stalled quorum queues" in docs/operator/high-availability.md
+			rabbitMQ.restart(t, thawedBroker)
+			thawedBroker = 0
+		}
 		eventually(t, func() error {
 			g := nova.newGuest(n)
 			if err := nova.boot(ctx, g); err != nil {
@@ -71,7 +76,11 @@ func runFaults(t *testing.T, nova *compute, rabbitMQ cluster, faults []fault) {
 			residents = append(residents, g)
 			return nil
 		})
-		outages = append(outages, f.run(t, l))
+		o := f.run(t, l)
+		if isBus && f.inject == "freeze" {
+			thawedBroker = o.node
+		}
+		outages = append(outages, o)
 		l.waitForRecovery(t)
 	}
 	l.stop()

@@ -55,6 +55,7 @@ func planFaults(galera, rabbitMQ cluster, seed uint64, short bool) []fault {
 // outage is the period for which a node was lost.
 type outage struct {
 	name         string
+	node         int
 	began, ended time.Time
 }
 
@@ -64,12 +65,12 @@ func (f fault) run(t *testing.T, l *load) outage {
 	if f.node == 0 {
 		f.node = f.cluster.busiestNode(t)
 	}
-	o := outage{name: fmt.Sprintf("%s %s node %d", f.inject, f.cluster.name, f.node), began: time.Now()}
+	o := outage{name: fmt.Sprintf("%s %s node %d", f.inject, f.cluster.name, f.node), node: f.node, began: time.Now()}
 	t.Logf("%s %s", o.began.Format(time.TimeOnly), o.name)
 	f.cluster.control(t, f.inject, f.node)
 	defer func() {
 		f.cluster.control(t, f.repair, f.node)
-		f.cluster.control(t, "start", f.node) // waits until a thawed node serves clients again
+		f.cluster.control(t, "start", f.node) // waits until a thawed Galera node has rejoined
 	}()
 	<-time.After(f.hold)
 	l.waitForRecovery(t)

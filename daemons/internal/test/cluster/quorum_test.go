@@ -4,7 +4,6 @@ package cluster_test
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -37,18 +36,4 @@ func TestStalledQuorumQueueIsReportedWithRemedy(t *testing.T) {
 	}
 	api.waitUntilReady(t)
 	must(t, createProfile(t.Context(), api, uniqueName()))
-}
-
-// restartDamagedBrokers restarts each node whose write-ahead log has crashed since the node started. Replicas on such
-// a node can stop writing; see "Stalled quorum queues" in docs/operator/high-availability.md.
-func restartDamagedBrokers(t *testing.T, rabbitMQ cluster) {
-	t.Helper()
-	for node := 1; node <= nodeCount; node++ {
-		content, err := os.ReadFile(filepath.Join(rabbitMQ.dir(), fmt.Sprintf("%d/node%[1]d@localhost.log", node)))
-		must(t, err)
-		if log := string(content); strings.LastIndex(log, "cannot_extend") > strings.LastIndex(log, "Starting RabbitMQ") {
-			t.Logf("restarting RabbitMQ node %d because its write-ahead log crashed", node)
-			rabbitMQ.restart(t, node)
-		}
-	}
 }
