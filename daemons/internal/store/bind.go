@@ -46,18 +46,23 @@ const maxCandidates = 32
 func (s *Store) Begin(ctx context.Context, b arq.Bind) (arq.Request, error) {
 	var q arq.Request
 	var refused error
+	var version time.Time // of the request before the first commit
 	err := s.write(ctx, "Begin", func(t *tx) error {
 		var err error
 		refused = nil
 		if q, err = t.lockRequest(ctx, b.UUID); err != nil {
 			return err
 		}
-		if t.maybeCommitted && isBoundAs(q, b) {
+		switch {
+		case !t.maybeCommitted:
+			version = q.UpdatedAt
+		case isBoundAs(q, b):
 			q, err = t.readRequest(ctx, b.UUID)
 			return err
-		}
-		if t.maybeCommitted && q.State == arq.BindFailed && isSameBind(q, b) {
+		case q.State == arq.BindFailed && isSameBind(q, b):
 			q.State = arq.Initial // the unacknowledged commit stored a failure: try again
+		case q.State == arq.Unbound && !q.UpdatedAt.Equal(version): // binding again would undo a later unbind
+			return &Error{"Begin", Unavailable, fmt.Errorf("%w: ARQ %s was unbound before the retry", ErrUnknownOutcome, b.UUID)}
 		}
 		if _, err := q.State.Next(arq.EventBind); err != nil {
 			return badState(q, arq.EventBind)

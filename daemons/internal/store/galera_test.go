@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
@@ -51,6 +52,15 @@ func checkCausalReads(t *testing.T, first, second string) {
 		} else {
 			g.require(reader.DeleteProfile(t.Context(), g.profile.UUID))
 		}
+	}
+	g := newStage(t, writer)
+	p := g.addDevice(g.host, "GPU", 1, 1).Deployables[0]
+	for range 50 { // the API's DELETE ?instance= succeeds if this lookup finds nothing
+		q := g.startBind(p, "")
+		if found, err := reader.Requests(t.Context(), store.RequestFilter{Instance: q.InstanceUUID}); err != nil || len(found) != 1 {
+			t.Fatalf("the other node finds %d ARQs of the instance: %v", len(found), err)
+		}
+		g.require(errOf(reader.Release(t.Context(), q.UUID, arq.LeaveDelete)))
 	}
 }
 

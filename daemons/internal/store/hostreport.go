@@ -39,14 +39,18 @@ func (s *Store) RecordReport(ctx context.Context, host string, summary ReportSum
 	if err != nil || updated > 0 {
 		return former, err
 	}
-	err = s.write(ctx, "RecordReport", func(t *tx) (err error) {
-		if former, err = t.readHostState(ctx, host); err != nil || former.Host == "" && summary.Error != "" {
+	err = s.write(ctx, "RecordReport", func(t *tx) error {
+		state, err := t.readHostState(ctx, host)
+		if err != nil || state.Host == "" && summary.Error != "" {
 			return err
 		}
-		if former, err = t.lockHostState(ctx, host); err != nil {
+		if state, err = t.lockHostState(ctx, host); err != nil {
 			return err
 		}
-		if _, err = t.exec(ctx, update, report, host); err == nil && former.Suspended {
+		if !t.maybeCommitted || state.IsStale() { // an unacknowledged commit has already cleared the former state
+			former = state
+		}
+		if _, err = t.exec(ctx, update, report, host); err == nil && state.Suspended {
 			_, err = t.withdrawHost(ctx, host, NeedsAgent)
 		}
 		return err

@@ -64,13 +64,19 @@ func (r *retryState) recordFailure(err error) (time.Duration, bool) {
 
 // finalError converts the error of the last attempt.
 func (r *retryState) finalError(ctx context.Context, op string, err error) error {
-	if !r.maybeCommitted || !isRetryable(err) && ctx.Err() == nil {
+	if !r.maybeCommitted || isVerdict(err) && ctx.Err() == nil {
 		return wrapError(ctx, op, err)
 	}
 	if ctx.Err() != nil {
 		err = ctx.Err()
 	}
 	return &Error{op, Unavailable, fmt.Errorf("%w: %w", ErrUnknownOutcome, err)}
+}
+
+// isVerdict reports whether an error depends on the stored rows, and therefore shows that the attempt could read them.
+func isVerdict(err error) bool {
+	kind, isEngineError := kindOf(err)
+	return !isEngineError || kind == Duplicate || kind == Referenced || kind == Invalid
 }
 
 func (s *Store) runWithRetry(ctx context.Context, op string, opts *sql.TxOptions, fn func(*tx) error) error {

@@ -1,6 +1,7 @@
 package store_test
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"testing"
@@ -21,6 +22,8 @@ type partition struct {
 	end      time.Time
 	// beforeRetry, if set, runs before the first retry.
 	beforeRetry func()
+	// retryError is the error number until the failover; the default is 1047.
+	retryError uint16
 }
 
 func (p *partition) inject(at store.Point) error {
@@ -32,7 +35,7 @@ func (p *partition) inject(at store.Point) error {
 		}
 		return &mysql.MySQLError{Number: 1180}
 	case time.Now().Before(p.end):
-		return &mysql.MySQLError{Number: 1047}
+		return &mysql.MySQLError{Number: cmp.Or(p.retryError, 1047)}
 	}
 	return nil
 }
@@ -83,6 +86,56 @@ func TestRetriedUnbindKeepsNewerBind(t *testing.T) {
 	g.require(errOf(g.store.Release(t.Context(), q.UUID, arq.LeaveUnbind)))
 	if now, err := other.Request(t.Context(), q.UUID); err != nil || now.State != arq.Bound {
 		t.Errorf("the newer bind is %s, %v", now.State, err)
+	}
+}
+
+func TestRetriedBindKeepsNewerUnbind(t *testing.T) {
+	t.Parallel()
+	var p partition
+	url := "sqlite:///" + t.TempDir() + "/cyborg.sqlite"
+	g, other := newStage(t, p.open(t, url)), opener(url)(t, nil)
+	b := g.newBind(g.addDevice(g.host, "GPU", 1, 1).Deployables[0])
+	p.isArmed, p.beforeRetry = true, func() { g.require(errOf(other.Release(t.Context(), b.UUID, arq.LeaveUnbind))) }
+	if _, err := g.store.Begin(t.Context(), b); !errors.Is(err, store.ErrUnknownOutcome) {
+		t.Errorf("Begin() = %v, want an unknown outcome", err)
+	}
+	if now, err := other.Request(t.Context(), b.UUID); err != nil || now.State != arq.Unbound {
+		t.Errorf("the request is %s, %v", now.State, err)
+	}
+}
+
+func TestRefusedReconnectLeavesOutcomeUnknown(t *testing.T) {
+	t.Parallel()
+	for _, number := range []uint16{1045, 1049, 1129} { // access denied, unknown database, host blocked
+		p := partition{duration: time.Hour, retryError: number}
+		s := p.open(t, "sqlite://")
+		p.isArmed = true
+		if _, err := s.CreateProfile(t.Context(), store.Profile{Name: "p"}); !errors.Is(err, store.ErrUnknownOutcome) {
+			t.Errorf("error %d: got %v, want an unknown outcome", number, err)
+		}
+	}
+}
+
+func TestRetriedReportReturnsTheSuspension(t *testing.T) {
+	t.Parallel()
+	var p partition
+	var commits int
+	s, err := store.Connect(t.Context(), store.Config{URL: "sqlite://", Fault: func(at store.Point) error {
+		if at.Op == "RecordReport" && at.Stage == store.StageCommit {
+			commits++
+			p.isArmed = commits == 2 // the first statement skips a stale host
+		}
+		return p.inject(at)
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	upgrade(t, s)
+	g := newStage(t, s)
+	g.require(staleHostScenario(g)["suspend"]()(s))
+	if former, err := s.RecordReport(t.Context(), g.host, store.ReportSummary{}); err != nil || !former.Suspended || commits != 3 {
+		t.Errorf("RecordReport() = %+v, %v after %d commits", former, err, commits)
 	}
 }
 

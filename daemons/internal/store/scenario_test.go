@@ -35,6 +35,7 @@ func scenarios() map[string]scenario {
 		"profile": profileScenario, "withholding": withholdingScenario, "new host": newHostScenario,
 		"silent host": silentHostScenario, "stale host": staleHostScenario, "growing host": growingHostScenario,
 		"leaked handle": leakedHandleScenario, "orphaned drive": orphanedDriveScenario, "parent with cleaner": parentWithCleanerScenario,
+		"withdrawn drive": withdrawnDriveScenario, "attributes": attributesScenario,
 	}
 }
 
@@ -87,6 +88,7 @@ func (g *stage) summarize() []string {
 		"SELECT 'handle', LENGTH(hostname), status, device_state, rp_uuid IS NULL, bitstream_id, h.in_use, u.resource, u.in_use" +
 			handles + " LEFT JOIN quota_usages u ON u.reserved = h.id" + ofHosts,
 		fmt.Sprint("SELECT 'arq', state, project_id, attach_handle_id IS NULL FROM extended_accelerator_requests WHERE device_profile_id = ", g.profile.ID),
+		"SELECT 'attribute', a.value FROM attributes a JOIN deployables p ON p.id = a.deployable_id JOIN devices d ON d.id = p.device_id" + ofHosts,
 		"SELECT 'assignment', project_id, erases FROM go_cyborg_assignments" + ofHosts,
 		"SELECT 'host', LENGTH(hostname), stale_at IS NULL, suspended, drained_at IS NULL FROM go_cyborg_hosts" + ofHosts,
 		"SELECT 'topology', LENGTH(topology) FROM go_cyborg_topologies" + ofHosts + " UNION ALL SELECT 'record', 1 FROM go_cyborg_erase_records" + ofHosts +
@@ -305,6 +307,39 @@ func availableDriveScenario(g *stage) transactions {
 	}
 }
 
+func withdrawnDriveScenario(g *stage) transactions {
+	d := g.addDevice(g.host, "NVME", 1, 1)
+	p := d.Deployables[0]
+	claims, err := g.store.Withdraw(g.Context(), []reconcile.Version{{ID: p.ID}})
+	g.require(err)
+	claims[0].Offer = p.Offer
+	return transactions{
+		"publish": prepared(func(s *store.Store) error {
+			lost, err := s.Offer(g.Context(), claims)
+			return errUnless(len(lost) == 0, err)
+		}),
+		"withdraw": prepared(func(s *store.Store) error {
+			return errOf(s.Withdraw(g.Context(), []reconcile.Version{{ID: p.ID, UpdatedAt: claims[0].UpdatedAt}}))
+		}),
+		"disable":    g.disable(d),
+		"mark dirty": prepared(func(s *store.Store) error { return s.WithdrawDrive(g.Context(), d.UUID, "", "{}") }),
+	}
+}
+
+func attributesScenario(g *stage) transactions {
+	d := g.addDevice(g.host, "GPU", 1, 1)
+	attribute := store.Attribute{DeployableID: d.Deployables[0].ID, Key: "k", Value: "v"}
+	stored, err := g.store.CreateAttribute(g.Context(), attribute)
+	g.require(err)
+	d, _, err = g.store.Device(g.Context(), d.UUID)
+	g.require(err)
+	return transactions{
+		"create": prepared(func(s *store.Store) error { return errOf(s.CreateAttribute(g.Context(), attribute)) }),
+		"delete": prepared(func(s *store.Store) error { return s.DeleteAttribute(g.Context(), stored.UUID) }),
+		"remove": g.remove(d),
+	}
+}
+
 func releasedDriveScenario(g *stage) transactions {
 	d := g.addDevice(g.host, "NVME", 1, 1)
 	return transactions{
@@ -393,6 +428,7 @@ func newHostScenario(g *stage) transactions {
 	return transactions{
 		"insert":           prepared(func(s *store.Store) error { return errOf(s.Insert(g.Context(), g.host, devices)) }),
 		"add erase record": prepared(func(s *store.Store) error { return s.AddEraseRecord(g.Context(), g.host, `{"host": "`+g.host+`"}`) }),
+		"remove topology":  prepared(func(s *store.Store) error { return s.RemoveTopology(g.Context(), g.host) }),
 		"save topology": func() transaction {
 			g.devices++
 			topology := pci.NewTopology([]pci.Device{{}, {Address: pci.Address{Bus: uint8(g.devices)}, Parent: &pci.Address{}}})
