@@ -33,6 +33,8 @@ type Config struct {
 	Placement   *placement.Client // required
 	Servers     Servers           // nil skips the comparison with Nova
 	BindTimeout time.Duration     // [DEFAULT] bind_timeout
+	// ReportPeriod is the time between the reports of a host. The default is one minute.
+	ReportPeriod time.Duration
 	// Settle is how long a difference must last. An audit without differences does not wait.
 	Settle time.Duration
 	// Progress receives the number of hosts read, and Waiting is called before the wait. Both are required.
@@ -103,7 +105,7 @@ func (a *auditor) listHosts(ctx context.Context, rows *fleetRows) ([]string, err
 // checkHosts returns the sorted differences of one reading.
 func (a *auditor) checkHosts(ctx context.Context, rows *fleetRows, hosts []string) ([]Finding, error) {
 	var mu sync.Mutex
-	found, done := checkRows(rows), 0
+	found, done := checkRows(rows, time.Now(), a.ReportPeriod), 0
 	group, running := errgroup.WithContext(ctx)
 	group.SetLimit(parallelHosts)
 	for _, host := range hosts {

@@ -77,9 +77,16 @@ func (a *auditor) readExtensionRows(ctx context.Context, rows *fleetRows) error 
 }
 
 // checkRows returns the findings that the database alone shows.
-func checkRows(rows *fleetRows) (found []Finding) {
+func checkRows(rows *fleetRows, now time.Time, reportPeriod time.Duration) (found []Finding) {
 	for _, h := range rows.hosts {
-		if h.IsStale() && !h.IsDrained() {
+		switch {
+		case h.IsDrained():
+		case h.IsOverdue(now, reportPeriod):
+			found = append(found, Finding{
+				Class: HostStale, Host: h.Host, Subject: h.Host, Detail: "no report since " + h.ReportedAt.Format(time.RFC3339),
+				Remedy: "No conductor has marked the host stale. Check the conductors, the message bus and cyborg-agent on the host.",
+			})
+		case h.IsStale():
 			found = append(found, Finding{
 				Class: HostStale, Host: h.Host, Subject: h.Host, Detail: "stale since " + h.StaleAt.Format(time.RFC3339),
 				Remedy:   "Start cyborg-agent on the host. If the host is gone for good, forget it.",

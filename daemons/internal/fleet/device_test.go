@@ -137,6 +137,17 @@ func TestStaleHostLosesOnlyUnitsThatNeedTheAgent(t *testing.T) {
 	c.equal("suspended", summarize(c.details("cn1").Host), "free 1/0/0; unschedulable 0/0/1 stale; unschedulable 0/0/2 stale; !stale")
 }
 
+func TestSilentHostIsOverdueUntilItIsMarkedStale(t *testing.T) {
+	c := newCloud(t)
+	c.addHost("cn1", gpuA)
+	c.done(c.db.Exec("UPDATE go_cyborg_hosts SET reported_at = '2001-01-01 00:00:00'"))
+	host := c.details("cn1").Host
+	c.equal("overdue", host.Status()+" "+summarize(host), "overdue free 1/0/0; !report_overdue")
+	c.done(c.db.Exec("UPDATE go_cyborg_hosts SET stale_at = reported_at"))
+	host = c.details("cn1").Host
+	c.equal("stale", host.Status()+" "+summarize(host), "stale free 1/0/0; !stale")
+}
+
 func TestRemedyQuotesHostName(t *testing.T) {
 	c := newCloud(t)
 	c.addHost("rack 1's", gpuA)

@@ -43,6 +43,7 @@ type Host struct {
 	Name        string    `json:"name"`
 	ReportedAt  time.Time `json:"reported_at,omitzero"` // zero if unknown
 	Stale       bool      `json:"stale"`
+	Overdue     bool      `json:"overdue"` // silent for as long as a stale host, but not marked by a conductor
 	Drained     bool      `json:"drained"`
 	DrainReason string    `json:"drain_reason,omitempty"`
 	Units       Units     `json:"units"`
@@ -50,12 +51,15 @@ type Host struct {
 	Devices     []Device  `json:"devices,omitzero"` // by address
 }
 
-// Status returns "up", "stale" or "unknown", followed by ",drained" for a drained host.
+// Status returns "up", "stale", "overdue" or "unknown", followed by ",drained" for a drained host.
 func (h *Host) Status() string {
 	status := "up"
-	if h.Stale {
+	switch {
+	case h.Stale:
 		status = "stale"
-	} else if h.ReportedAt.IsZero() {
+	case h.Overdue:
+		status = "overdue"
+	case h.ReportedAt.IsZero():
 		status = "unknown"
 	}
 	if h.Drained {

@@ -25,6 +25,8 @@ type Reader struct {
 	PCIIDs Catalog
 	// Timeout limits the wait for the details of a host and for the progress of erases. The default is 10 seconds.
 	Timeout time.Duration
+	// ReportPeriod is the time between the reports of a host. The default is one minute.
+	ReportPeriod time.Duration
 }
 
 // Agents is the part of [cyborgrpc.AgentAPI] that a [Reader] uses.
@@ -42,7 +44,7 @@ func (r *Reader) readOverview(ctx context.Context, q store.FleetQuery) (*Overvie
 	if err != nil {
 		return nil, fmt.Errorf("read devices: %w", err)
 	}
-	s := snapshot{Fleet: rows, models: nameModels(rows.Devices, r.PCIIDs), now: time.Now()}
+	s := snapshot{Fleet: rows, models: nameModels(rows.Devices, r.PCIIDs), now: time.Now(), period: r.ReportPeriod}
 	return s.buildOverview(), nil
 }
 
@@ -51,6 +53,7 @@ type snapshot struct {
 	store.Fleet
 	models map[product]string
 	now    time.Time
+	period time.Duration
 }
 
 // hostRows is the part of a snapshot that belongs to one host.
@@ -108,6 +111,7 @@ func (h *hostRows) buildHost() Host {
 	host := Host{
 		Name: h.state.Host, ReportedAt: h.state.ReportedAt, Stale: h.state.IsStale(), Drained: h.state.IsDrained(),
 		DrainReason: h.state.DrainReason, Problems: describeReport(h.state.Host, h.state.Report), Devices: make([]Device, len(h.devices)),
+		Overdue: h.state.IsOverdue(h.now, h.period),
 	}
 	for i, d := range h.devices {
 		host.Devices[i] = h.buildDevice(d, host.Problems)
@@ -118,6 +122,11 @@ func (h *hostRows) buildHost() Host {
 	})
 	if host.Stale {
 		host.Problems = slices.Insert(host.Problems, 0, Problem{Host: host.Name, Reason: staleReason(host.Name)})
+	}
+	if host.Overdue {
+		host.Problems = slices.Insert(host.Problems, 0, Problem{Host: host.Name, Reason: Reason{
+			CodeReportOverdue, "no report was recorded for five periods", "check the conductors, the message bus and cyborg-agent on the host",
+		}})
 	}
 	for i := range host.Devices {
 		host.addDeviceProblems(&host.Devices[i], h.now)

@@ -41,13 +41,14 @@ const (
 
 // Further codes, for problems and for providers that a profile cannot use.
 const (
-	CodeReportFailed Code = "report_failed"
-	CodeMoreProblems Code = "more_problems"
-	CodeEraseOverdue Code = "erase_overdue"
-	CodeDrive        Code = "drive"
-	CodeMismatch     Code = "placement_mismatch"
-	CodeInUse        Code = "in_use"
-	CodeTooSmall     Code = "too_small"
+	CodeReportFailed  Code = "report_failed"
+	CodeReportOverdue Code = "report_overdue"
+	CodeMoreProblems  Code = "more_problems"
+	CodeEraseOverdue  Code = "erase_overdue"
+	CodeDrive         Code = "drive"
+	CodeMismatch      Code = "placement_mismatch"
+	CodeInUse         Code = "in_use"
+	CodeTooSmall      Code = "too_small"
 )
 
 // isProblem reports whether a device's reason needs an operator. A stale host is one problem, not one per device.

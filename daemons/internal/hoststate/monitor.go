@@ -16,13 +16,13 @@ import (
 )
 
 const (
-	latePeriods  = 2 // report periods without a report after which the monitor suspects an outage
-	stalePeriods = 5
-	// minFleet is the number of hosts from which the silence of all of them counts as an outage.
-	minFleet = 3
+	latePeriods = 2 // report periods without a report after which the monitor suspects an outage
+	// Late hosts count as an outage if there are at least minFleet, and they make up outagePercent of the fleet.
+	minFleet      = 3
+	outagePercent = 90
 )
 
-var errFleetSilent = errors.New("no host reports; check that the agents run and can reach the message bus")
+var errFleetSilent = errors.New("almost no host reports; check that the agents run and can reach the message bus")
 
 // Config configures a [Monitor].
 type Config struct {
@@ -125,7 +125,7 @@ func (m *Monitor) checkHosts(ctx context.Context) error {
 // markStaleHosts returns the number of hosts that remain late.
 func (m *Monitor) markStaleHosts(ctx context.Context) (int, error) {
 	late, err := m.findLateHosts(ctx)
-	remaining, limit := len(late), stalePeriods*m.cfg.Period
+	remaining, limit := len(late), store.StalePeriods*m.cfg.Period
 	if err != nil || m.updateListeningTime() < limit {
 		return remaining, err
 	}
@@ -170,7 +170,7 @@ func (m *Monitor) findLateHosts(ctx context.Context) ([]store.HostState, error) 
 	if err := m.cfg.Probe(ctx); err != nil {
 		return late, fmt.Errorf("the message bus does not deliver calls to the conductors: %w", err)
 	}
-	if len(late) >= max(minFleet, len(slices.DeleteFunc(hosts, store.HostState.IsStale))) {
+	if len(late) >= minFleet && 100*len(late) >= outagePercent*len(slices.DeleteFunc(hosts, store.HostState.IsStale)) {
 		return late, errFleetSilent
 	}
 	return late, nil

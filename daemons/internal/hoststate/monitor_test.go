@@ -209,6 +209,19 @@ func TestOutageMarksNoHostStale(t *testing.T) {
 	}
 }
 
+func TestOneReportingHostDoesNotHideAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		f.startMonitor(true)
+		hosts := strings.Fields("a b c d e f g h i j")
+		f.passMinutes(6, hosts...)
+		f.passMinutes(10, hosts[:1]...)
+		f.wantStale("", 0)
+		f.passMinutes(7, hosts[:2]...)
+		f.wantStale("c d e f g h i j", 8)
+	})
+}
+
 func TestSuspensionReservesOnlyDevicesThatNeedTheAgent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t)

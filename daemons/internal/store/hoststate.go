@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -37,6 +38,15 @@ type HostState struct {
 
 // IsStale reports whether a conductor has marked the host stale.
 func (h HostState) IsStale() bool { return !h.StaleAt.IsZero() }
+
+// StalePeriods is the number of report periods after which a silent host is stale.
+const StalePeriods = 5
+
+// IsOverdue reports whether the host has been silent for [StalePeriods] periods without being marked stale. Conductors
+// mark no host during an outage. A period of 0 means one minute.
+func (h HostState) IsOverdue(now time.Time, period time.Duration) bool {
+	return !h.IsStale() && !h.ReportedAt.IsZero() && now.Sub(h.ReportedAt) > StalePeriods*cmp.Or(period, time.Minute)
+}
 
 // IsDrained reports whether an operator has taken the host out of scheduling.
 func (h HostState) IsDrained() bool { return !h.DrainedAt.IsZero() }

@@ -37,6 +37,9 @@ func TestIntegrationStoppedAgentIsSuspendedUntilItsNextReport(t *testing.T) {
 	if _, err := db.Exec("DELETE FROM go_cyborg_hosts"); err != nil { // as if an older conductor had taken the report
 		t.Fatal(err)
 	}
+	waitUntil(t, 2*time.Minute, "the suspension", func() bool {
+		return db.QueryRow("SELECT hostname FROM go_cyborg_hosts WHERE suspended").Scan(new(string)) == nil
+	})
 	waitForLog(log, "suspending the devices")
 	wantMetrics(t, socket, "cyborg_hosts_stale 1", `cyborg_host_stale{host="compute-1"} 1`, "cyborg_hosts_late 0", "cyborg_hosts_drained 0")
 	startAgent() // its second report is a minute away
@@ -44,4 +47,23 @@ func TestIntegrationStoppedAgentIsSuspendedUntilItsNextReport(t *testing.T) {
 	waitUntil(t, 45*time.Second, "the same report to publish the device", func() bool {
 		return db.QueryRow("SELECT rp_uuid FROM deployables").Scan(new(string)) == nil
 	})
+}
+
+func TestUnreachableBusPostponesStaleMarks(t *testing.T) {
+	t.Parallel()
+	file := configFile(t, "rabbit://guest:guest@127.0.0.1:1/", "[conductor]\nagent_report_period = 1\n")
+	log, _ := startDaemon(t, conductorcmd.Daemon{}.Main, file)
+	db, err := sql.Open("sqlite", "file:"+filepath.Join(filepath.Dir(file), "cyborg.sqlite")+"?mode=rw&_pragma=busy_timeout(60000)")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	waitUntil(t, 2*time.Minute, "the host table", func() bool {
+		_, err := db.Exec("INSERT INTO go_cyborg_hosts (hostname, created_at) VALUES ('cn1', '2001-01-01 00:00:00')")
+		return err == nil
+	})
+	waitUntil(t, 2*time.Minute, "the probe to fail", func() bool { return strings.Contains(log.String(), "does not deliver calls") })
+	if strings.Contains(log.String(), "host is stale") {
+		t.Errorf("a host was marked during the outage:\n%s", log)
+	}
 }

@@ -54,7 +54,8 @@ func (s *session) newAuditConfig() (audit.Config, error) {
 	settle, err := s.parseDurationFlag("settle")
 	cfg := audit.Config{
 		Store: s.store, Placement: s.placement, Settle: settle, BindTimeout: s.cfg.Seconds("DEFAULT", "bind_timeout"),
-		Progress: s.newProgressCounter("read %d of %d hosts"),
+		ReportPeriod: s.cfg.Seconds("conductor", "agent_report_period"),
+		Progress:     s.newProgressCounter("read %d of %d hosts"),
 		Waiting: func(differences int) {
 			fmt.Fprintf(s.Stderr, "differences: %d; watching them for up to %s to rule out work in flight\n", differences, settle)
 		},

@@ -84,6 +84,14 @@ func TestAuditFindsEachPlantedClassAndItsRemedyWorks(t *testing.T) {
 			_, err = f.store.MarkStale(f.Context(), "cn2", 0)
 			f.ok(err)
 		}, nil},
+		"silent host that no conductor has marked": {classes{audit.HostStale}, func(f *cloudFixture, _ arq.Request) {
+			_, err := f.store.RecordReport(f.Context(), "cn1", store.ReportSummary{})
+			f.ok(err)
+			f.exec("UPDATE go_cyborg_hosts SET reported_at = " + longAgo)
+		}, func(f *cloudFixture) {
+			_, err := f.store.RecordReport(f.Context(), "cn1", store.ReportSummary{})
+			f.ok(err)
+		}},
 		"deleted compute node": {classes{audit.HostMissing}, func(f *cloudFixture, _ arq.Request) {
 			root := f.addSecondHost()
 			f.ok(f.placement.DeleteProvider(reconcile.ProviderUUID("cn2_0")))

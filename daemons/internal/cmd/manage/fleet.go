@@ -14,8 +14,14 @@ import (
 
 // newFleetReader returns a reader of the database and, if it is configured, Placement. It sends no request.
 func (s *session) newFleetReader(ctx context.Context) *fleet.Reader {
-	err := s.connectPlacement(ctx)
-	return &fleet.Reader{Store: s.store, Placement: s.placement, PlacementErr: err, PCIIDs: s.pciIDs}
+	r := s.newDatabaseReader()
+	r.PlacementErr = s.connectPlacement(ctx)
+	r.Placement = s.placement
+	return r
+}
+
+func (s *session) newDatabaseReader() *fleet.Reader {
+	return &fleet.Reader{Store: s.store, PCIIDs: s.pciIDs, ReportPeriod: s.cfg.Seconds("conductor", "agent_report_period")}
 }
 
 // attachAgents lets r ask agents, or records why it cannot.
@@ -36,7 +42,7 @@ func (s *session) attachAgents(ctx context.Context, r *fleet.Reader) (disconnect
 // readOverview reads the fleet from the database and warns of missing information. It rejects an unknown --host,
 // because an empty result would look like a host without devices.
 func (s *session) readOverview(ctx context.Context) (*fleet.Overview, error) {
-	o, err := (&fleet.Reader{Store: s.store, PCIIDs: s.pciIDs}).Overview(ctx)
+	o, err := s.newDatabaseReader().Overview(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -49,8 +49,12 @@ func (s *session) drainHost(ctx context.Context) error {
 func (s *session) resumeHost(ctx context.Context) error {
 	host := s.Args[0]
 	state, err := s.store.HostState(ctx, host)
-	if err == nil && state.IsDrained() {
+	switch {
+	case err != nil:
+	case state.IsDrained():
 		err = s.endDrain(ctx, host)
+	default:
+		err = s.checkPublished(ctx, host)
 	}
 	if err != nil {
 		return fmt.Errorf("resume host %q: %w", host, err)
@@ -74,6 +78,22 @@ func (s *session) endDrain(ctx context.Context, host string) error {
 		return fmt.Errorf("the drain has ended, but devices may be unschedulable until the host's next report: %w", err)
 	}
 	return auditErr
+}
+
+// checkPublished fails if an interrupted resume, or a report in progress, has left idle devices unpublished.
+func (s *session) checkPublished(ctx context.Context, host string) error {
+	inventory, err := s.store.Inventory(ctx, host)
+	if err != nil {
+		return err
+	}
+	for _, d := range inventory.Devices {
+		for _, p := range d.Deployables {
+			if p.Offer == "" && reconcile.Offered(&d, true) && !d.Held() && !d.Suspended && d.Status != reconcile.StatusMaintaining {
+				return fmt.Errorf("the host is not drained, but %q cannot be bound until the next report; check that cyborg-agent runs on the host", p.Name)
+			}
+		}
+	}
+	return nil
 }
 
 // publishHost writes the inventories of a host in the way that enabling each device does.

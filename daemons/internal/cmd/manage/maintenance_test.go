@@ -70,8 +70,10 @@ func TestReportCompletesInterruptedDrainAndResume(t *testing.T) {
 	f.wantReserved(1)
 	_, err := f.store.ResumeHost(t.Context(), "cn1")
 	f.ok(err)
+	f.run("host resume cn1", 1, "until the next report")
 	f.report(1)
 	f.wantReserved(0)
+	f.run("host resume cn1", 0, "in service")
 }
 
 func TestDrainOfEmptyHostLastsUntilItIsForgotten(t *testing.T) {
