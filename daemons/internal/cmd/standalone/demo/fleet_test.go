@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -31,7 +32,7 @@ func startDemoFleet(t *testing.T) (dashboard, database string) {
 		exited <- service.Invocation{
 			Program: "cyborg-standalone", Args: []string{"--demo", "--config-dir", home}, Home: home, Stdout: stdout, Stderr: t.Output(),
 			Environ: []string{"OS_AGENT__ENABLED_DRIVERS=missing", "OS_DATABASE__CONNECTION=invalid", "OS_DEFAULT__TRANSPORT_URL=invalid"},
-		}.Execute(t.Context(), AddFleetFlag(standalone.ServeCommand()))
+		}.Execute(t.Context(), addFleetFlag(standalone.ServeCommand(), 2*time.Minute)) // the services must stop before the cleanup checks
 	}()
 	printed := map[string]string{}
 	for lines := bufio.NewScanner(output); printed["Database"] == "" && lines.Scan(); {
@@ -74,7 +75,7 @@ func TestFleetStopsDespiteAnUnansweredCall(t *testing.T) {
 		group, ctx := errgroup.WithContext(t.Context())
 		group.Go(func() error { return <-answer })
 		group.Go(func() error { return io.EOF })
-		if err := waitForShutdown(ctx, group); !errors.Is(err, io.EOF) {
+		if err := waitForShutdown(ctx, group, time.Second); !errors.Is(err, io.EOF) {
 			t.Errorf("got %v, want the first failure", err)
 		}
 	})

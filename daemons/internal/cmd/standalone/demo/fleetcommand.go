@@ -20,9 +20,11 @@ import (
 
 // AddFleetFlag adds --demo to the serve command. The flag bypasses the daemon's startup, so that no configuration file
 // or environment variable can direct the demo to a real device, database or bus.
-func AddFleetFlag(serve cli.Command) cli.Command {
+func AddFleetFlag(serve cli.Command) cli.Command { return addFleetFlag(serve, 3*time.Second) }
+
+func addFleetFlag(serve cli.Command, stopTimeout time.Duration) cli.Command {
 	serve.Flags = append(serve.Flags, cli.BoolFlag("demo", "serve a simulated fleet from a temporary directory; reads no configuration"))
-	divertDemo(&serve, serveFleet)
+	divertDemo(&serve, func(ctx context.Context, call *cli.Call) error { return serveFleet(ctx, call, stopTimeout) })
 	for i := range serve.Commands {
 		divertDemo(&serve.Commands[i], func(context.Context, *cli.Call) error { return cli.Usagef("--demo has no configuration") })
 	}
@@ -40,7 +42,7 @@ func divertDemo(command *cli.Command, demo func(context.Context, *cli.Call) erro
 	}
 }
 
-func serveFleet(ctx context.Context, call *cli.Call) (err error) {
+func serveFleet(ctx context.Context, call *cli.Call, stopTimeout time.Duration) (err error) {
 	for _, flag := range []string{"sysfs", "state-dir"} {
 		if call.String(flag) != "" {
 			return cli.Usagef("--demo uses only simulated devices and a temporary directory; remove --%s", flag)
@@ -52,14 +54,18 @@ func serveFleet(ctx context.Context, call *cli.Call) (err error) {
 	if err != nil {
 		return fmt.Errorf("create the demo's temporary directory: %w", err)
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	if err := runFleet(ctx, call, dir); ctx.Err() == nil {
+	defer func() {
+		if os.RemoveAll(dir) != nil { // a service that has not stopped can create a file meanwhile
+			err = errors.Join(err, os.RemoveAll(dir))
+		}
+	}()
+	if err := runFleet(ctx, call, dir, stopTimeout); ctx.Err() == nil {
 		return err
 	}
 	return nil
 }
 
-func runFleet(ctx context.Context, call *cli.Call, dir string) error {
+func runFleet(ctx context.Context, call *cli.Call, dir string, stopTimeout time.Duration) error {
 	hosts := fleetHosts()
 	cfg := standalone.Config{
 		StateDir: dir, Listen: cmp.Or(call.String("listen"), "127.0.0.1:0"), DashboardListen: call.String("dashboard-listen"),
@@ -87,14 +93,12 @@ func runFleet(ctx context.Context, call *cli.Call, dir string) error {
 			services.DashboardURL(), services.URL(), filepath.Join(dir, "cyborg.sqlite"))
 		return err
 	})
-	return waitForShutdown(ctx, group)
+	return waitForShutdown(ctx, group, stopTimeout)
 }
-
-const stopTimeout = 3 * time.Second
 
 // waitForShutdown waits until the group's context ends, and then at most stopTimeout. The conductor and the agents stop
 // together, so a call between them may never be answered. Such a call ends with the process; its state is disposable.
-func waitForShutdown(ctx context.Context, group *errgroup.Group) error {
+func waitForShutdown(ctx context.Context, group *errgroup.Group, stopTimeout time.Duration) error {
 	ended := make(chan error, 1)
 	go func() { ended <- group.Wait() }()
 	<-ctx.Done()

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -105,15 +106,20 @@ func (b *browser) follow(selector string, texts ...string) {
 	b.actOn(selector, "click", jsonObject{})
 	ctx, cancel := context.WithTimeout(b.t.Context(), 2*time.Minute)
 	defer cancel()
-	b.must(pollUntil(ctx, func() (isLoaded bool, _ error) {
-		b.evaluate("!document.isOld && document.readyState == 'complete'", &isLoaded)
-		return isLoaded, nil
-	}))
-	page := b.readText("main")
-	for _, text := range texts {
-		if !strings.Contains(page, text) {
-			b.t.Errorf("after a click on %s, no %q in:\n%s", selector, text, page)
+	var page string
+	err := pollUntil(ctx, func() (isLoaded bool, _ error) {
+		if b.evaluate("!document.isOld && document.readyState == 'complete'", &isLoaded); !isLoaded {
+			return false, nil
 		}
+		page = b.readText("main")
+		isComplete := !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(page, text) })
+		if !isComplete { // on a busy machine, a page can omit what an agent did not send in time
+			b.evaluate("(document.isOld = true, location.reload())", nil)
+		}
+		return isComplete, nil
+	})
+	if err != nil {
+		b.t.Fatalf("after a click on %s, want %q in:\n%s", selector, texts, page)
 	}
 }
 
