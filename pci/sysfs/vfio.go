@@ -29,8 +29,10 @@ func IsOpenInVFIO(root string, a pci.Address) (bool, error) {
 		return false, err
 	case strings.Contains(driver, "uio"):
 		return false, fmt.Errorf("the driver %s does not reveal the users of %s; unbind it once the device is unused", driver, a)
-	case !strings.Contains(driver, "vfio"):
-		return false, nil
+	case !strings.Contains(driver, "vfio"): // a variant driver can have any name
+		if _, err := os.Stat(filepath.Join(devices, a.String(), "vfio-dev")); errors.Is(err, fs.ErrNotExist) {
+			return false, nil
+		}
 	}
 	group, err := os.Readlink(filepath.Join(devices, a.String(), "iommu_group"))
 	if err != nil {

@@ -32,3 +32,18 @@ func TestIsOpenInVFIOFailsWithoutEvidence(t *testing.T) {
 		}
 	}
 }
+
+func TestIsOpenInVFIOChecksTheGroupOfAVariantDriverWithAnyName(t *testing.T) {
+	t.Parallel()
+	root := filepath.Join(t.TempDir(), "sys")
+	function := filepath.Join(root, "bus/pci/devices/0000:00:00.0")
+	if err := errors.Join(
+		os.MkdirAll(filepath.Join(function, "vfio-dev/vfio0"), 0o700),
+		os.Symlink("nvidia", filepath.Join(function, "driver")), os.Symlink("8", filepath.Join(function, "iommu_group")),
+	); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := sysfs.IsOpenInVFIO(root, pci.Address{}); err == nil {
+		t.Error("the function counts as idle, although its group file is missing")
+	}
+}

@@ -142,7 +142,7 @@ func (b *Binder) Bind(ctx context.Context, owner string, g Group) (nodes []strin
 			return nil, err
 		}
 	}
-	if err := b.bind(ctx, owner, g); err != nil {
+	if err := b.bind(ctx, owner, g, members); err != nil {
 		return nil, err
 	}
 	return g.DeviceNodes(), nil
@@ -163,12 +163,12 @@ func (b *Binder) findBindings(owner string, g Group, members []string) ([]bindin
 	return found, nil
 }
 
-func (b *Binder) bind(ctx context.Context, owner string, g Group) error {
+func (b *Binder) bind(ctx context.Context, owner string, g Group, members []string) error {
 	functions, err := b.host.snapshot(g)
 	if err != nil {
 		return err
 	}
-	if err := b.host.checkIdle(functions); err != nil {
+	if err := b.host.checkIdle(members); err != nil { // the group can be open through an unselected function
 		return err
 	}
 	r := binding{Owner: owner, BootID: b.bootID, Functions: functions}
@@ -211,7 +211,11 @@ func (b *Binder) Restore(ctx context.Context, owner string) error {
 }
 
 func (b *Binder) restore(r binding) error {
-	if err := b.host.checkIdle(r.Functions); err != nil {
+	var addresses []string
+	for _, f := range r.Functions {
+		addresses = append(addresses, f.Address)
+	}
+	if err := b.host.checkIdle(addresses); err != nil {
 		return err
 	}
 	if r.Complete {

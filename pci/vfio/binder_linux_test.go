@@ -210,6 +210,26 @@ func TestFunctionsOnVFIODriversAreLeftAlone(t *testing.T) {
 	}
 }
 
+func TestOpenGroupOfVariantDriverWithAnyNameIsInUse(t *testing.T) {
+	t.Parallel()
+	const first, sibling = `{"product_id": "2204"}`, `{"product_id": "1ad8"}`
+	r := newRig(t, strings.NewReplacer("nouveau", "nvidia", "snd", "-").Replace(card))
+	r.must(os.MkdirAll(filepath.Join(r.Sysfs(), "bus/pci/devices", gpu, "vfio-dev/vfio0"), 0o700))
+	r.forbidWrites()
+	r.must(r.SetOpen(gpu, true))
+	for _, rule := range []string{first, sibling} {
+		if err := r.bind("a", rule); !errors.Is(err, vfio.ErrInUse) {
+			t.Errorf("binding %s: %v", rule, err)
+		}
+	}
+	r.must(r.SetOpen(gpu, false))
+	r.must(r.bind("a", first))
+	r.must(r.SetOpen(gpu, true))
+	if err := r.Restore(t.Context(), "a"); !errors.Is(err, vfio.ErrInUse) {
+		t.Errorf("restoring an open group: %v", err)
+	}
+}
+
 func TestFailureOrCrashAtEveryWriteIsUndone(t *testing.T) {
 	t.Parallel()
 	for _, fault := range []string{"failure", "crash"} {

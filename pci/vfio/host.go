@@ -103,13 +103,22 @@ func (h host) snapshot(g Group) ([]savedFunction, error) {
 	return functions, nil
 }
 
-// checkIdle returns [ErrInUse] if the group is open. Unbinding would then block in the kernel.
-func (h host) checkIdle(functions []savedFunction) error {
-	for _, f := range functions {
-		if driver, err := h.function(f.Address).Driver(); err == nil && !strings.Contains(driver, "vfio") {
+// mayHaveVFIODriver is like [pci.Device.HasVFIODriver], but is also true if the answer is unknown.
+func mayHaveVFIODriver(f pcibind.Function) bool {
+	if driver, err := f.Driver(); err != nil || strings.Contains(driver, "vfio") {
+		return true
+	}
+	_, err := os.Stat(f.Path("vfio-dev"))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// checkIdle returns [ErrInUse] if the group of the given functions is open. Unbinding would then block in the kernel.
+func (h host) checkIdle(addresses []string) error {
+	for _, text := range addresses {
+		if !mayHaveVFIODriver(h.function(text)) {
 			continue
 		}
-		address, err := pci.ParseAddress(f.Address)
+		address, err := pci.ParseAddress(text)
 		if err != nil {
 			return err
 		}
