@@ -138,7 +138,9 @@ func (inv *inventory) release(ctx context.Context, claim claimRef) error {
 	}
 	var errs []error
 	for _, s := range inv.drives.List() {
-		errs = append(errs, inv.drives.Release(ctx, s.Address, claim.driveOwner()))
+		if s.Owner == claim.driveOwner() { // each call waits for the pool's current scan
+			errs = append(errs, inv.drives.Release(ctx, s.Address, s.Owner))
+		}
 	}
 	return errors.Join(errs...)
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	authorizationv1 "k8s.io/api/authorization/v1"
 	resourceapi "k8s.io/api/resource/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/dynamic-resource-allocation/api/metadata/v1alpha1"
@@ -20,11 +21,12 @@ import (
 
 	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/nvme/pool"
+	"github.com/go-cyborg/cyborg/pci/vfio"
 )
 
 const hostDrivers, vfioDrivers = "nouveau snd nvme", "vfio-pci vfio-pci vfio-pci"
 
-// TestKubernetes passes one accelerator and one drive through three tenants. Every restart of the driver is a SIGKILL.
+// TestKubernetes passes one accelerator and one drive through four tenants. Every restart of the driver is a SIGKILL.
 func TestKubernetes(t *testing.T) {
 	n := newNode(t)
 
@@ -105,6 +107,7 @@ func TestKubernetes(t *testing.T) {
 	t.Log("a driver that may not read claims releases nothing")
 	n.killDriver()
 	n.kubectl("delete", "clusterrolebinding", "cyborg-dra")
+	n.waitAuthorized(false)
 	n.forceDelete("second", second)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -113,6 +116,7 @@ func TestKubernetes(t *testing.T) {
 	}
 	n.wantDrivers(vfioDrivers)
 	n.kubectl("apply", "-f", "deploy")
+	n.waitAuthorized(true)
 
 	t.Log("a claim that was deleted while the driver was down is released; a failed erase keeps the drive unpublished")
 	n.drive.lies.Store(true)
@@ -135,6 +139,52 @@ func TestKubernetes(t *testing.T) {
 	if left := n.readCDIDevices(); len(left) > 0 {
 		t.Errorf("CDI devices remain: %v", left)
 	}
+
+	t.Log("after a crash halfway through unprepare the drive is erased, even if a new claim has the old one's name")
+	n.forceDelete("third", third)
+	n.createPod("fourth")
+	fourth := n.waitScheduled("fourth")
+	n.startTenant(fourth, "third secret", "fourth secret")
+	n.killDriver()
+	n.restoreDrivers(fourth)
+	n.replaceClaim("fourth", fourth)
+	n.restartDriver()
+	n.waitPublished(gpu, drive)
+	n.wantData("fourth secret", false)
+}
+
+// restoreDrivers performs the first half of unprepare on the state of a stopped driver.
+func (n *node) restoreDrivers(claim *drapb.Claim) {
+	n.Helper()
+	binder, err := vfio.Open(vfio.Config{Dir: n.path("state/vfio"), Root: n.kernel.Root, Kernel: n.kernel})
+	n.must(err)
+	defer binder.Close()
+	n.must(binder.Restore(n.Context(), claimRef{claim.Namespace, claim.Name, claim.Uid}.String()))
+	n.wantDrivers(hostDrivers)
+}
+
+// replaceClaim deletes a pod and its claim, and creates an unused claim with the same name.
+func (n *node) replaceClaim(pod string, claim *drapb.Claim) {
+	n.Helper()
+	old, err := n.getClaim(claim.Name)
+	n.must(err)
+	n.forceDelete(pod, claim)
+	replacement := &resourceapi.ResourceClaim{ObjectMeta: metav1.ObjectMeta{Name: claim.Name}, Spec: old.Spec}
+	_, err = n.admin.ResourceV1().ResourceClaims(namespace).Create(n.Context(), replacement, metav1.CreateOptions{})
+	n.must(err)
+}
+
+// waitAuthorized waits until the authorizer's cache reflects a change of the driver's role binding.
+func (n *node) waitAuthorized(want bool) {
+	n.Helper()
+	review := &authorizationv1.SubjectAccessReview{Spec: authorizationv1.SubjectAccessReviewSpec{
+		User:               "system:serviceaccount:cyborg-dra:cyborg-dra",
+		ResourceAttributes: &authorizationv1.ResourceAttributes{Verb: "list", Group: resourceapi.GroupName, Resource: "resourceclaims"},
+	}}
+	n.waitFor("the role binding to take effect", func() bool {
+		result, err := n.admin.AuthorizationV1().SubjectAccessReviews().Create(n.Context(), review, metav1.CreateOptions{})
+		return err == nil && result.Status.Allowed == want
+	})
 }
 
 // startTenant prepares a claim, checks that the former data is gone, and writes new data.
