@@ -24,6 +24,7 @@ func testDrain(c cloud) {
 	c.must(compareLists("schedulable devices", c.inventories("reserved < total AND name LIKE '"+c.cn1.name+"%'"), nil))
 	c.hardReboot(s, alice)
 	c.expectCleanAudit()
+	c.evacuate(s)
 	c.manage("host", "resume", c.cn1.name)
 	c.create(bob, "pci", c.cn1)
 	c.verify()
