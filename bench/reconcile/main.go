@@ -26,7 +26,7 @@ func main() {
 	}
 	c := config{
 		current: os.Args[1], baseline: os.Args[2], commit: os.Args[3],
-		handles: 100000, planRounds: 5, devices: []int{512, 4096, 32768}, runRounds: 3,
+		handles: 100000, planRounds: 11, devices: []int{512, 4096, 32768}, runRounds: 3,
 	}
 	if benchreport.IsShort() {
 		c.handles, c.planRounds, c.devices, c.runRounds = 10000, 1, c.devices[:2], 1

@@ -10,7 +10,8 @@ import (
 // reportPlanning compares Diff and the managed-mode check with the baseline commit.
 func reportPlanning(c config) error {
 	handles := benchreport.Count(c.handles) + " handles"
-	fmt.Printf("\n### Planning for %s\n\nTime and allocated memory, as medians of up to %d alternating rounds. Commit `%s` is built from the history in the same run.\n",
+	fmt.Printf("\n### Planning for %s\n\nTime and allocated memory, as medians of up to %d alternating rounds. Commit `%s` is built from the history in the same run.\n"+
+		"The summary gives the median of the rounds' ratios, which can differ from the ratio of these medians.\n",
 		handles, c.planRounds, c.commit)
 	fmt.Println(benchreport.Header("operation", "current", "`"+c.commit+"`"))
 	for _, op := range []struct {
@@ -24,7 +25,7 @@ func reportPlanning(c config) error {
 	} {
 		var sides [2]samples
 		binaries := [2]string{c.current, c.baseline}
-		for round := range benchreport.Rounds(c.planRounds, 18*time.Second) {
+		for round := range benchreport.Rounds(c.planRounds, time.Minute) {
 			for _, i := range []int{round % 2, 1 - round%2} {
 				if err := sides[i].measure(binaries[i], fmt.Sprintf("%s/handles=%d", op.benchmark, c.handles), op.iterations); err != nil {
 					return err

@@ -19,6 +19,10 @@ A run reads, plans and applies a report on the in-memory store and Placement. "H
 every second device. "Outage" is a first report whose Placement writes fail. Small hosts are measured many at a time, so that
 every size has the same heap and cold caches. Cells give time and allocated memory as medians of up to %d rounds; the exponents in the
 summary are least-squares fits to their logarithms.
+
+These runs exclude the conductor's conflict check, which the conductor and database benchmarks include. Two recovery paths are
+not linear, because they need a fresh reading for each affected device: a concurrent change rereads the host's rows, and
+removing a device whose provider is missing rereads the provider tree.
 `, c.runRounds)
 	header := []string{"report"}
 	for _, n := range c.devices {

@@ -41,11 +41,13 @@ func (s *speed) reportFirst(t *testing.T, host string, n int) float64 {
 	return took.Seconds()
 }
 
+// The unchanged report is repeated up to maxRepeats times, until the repeats have taken repeatSeconds.
+const maxRepeats, repeatSeconds = 5, 20
+
 // contender is a conductor with its results.
 type contender struct {
-	start   func() (pid int, stop func())
-	limit   float64 // seconds; a report that is predicted to take longer is extrapolated
-	repeats int     // of the unchanged report
+	start func() (pid int, stop func())
+	limit float64 // seconds; a report that is predicted to take longer is extrapolated
 
 	first, unchanged, memory []benchreport.Point
 	cycles, logins           []float64
@@ -54,8 +56,8 @@ type contender struct {
 // TestConductorsBench prints the comparison with Cyborg 17's conductor for docs/benchmarks.md.
 func TestConductorsBench(t *testing.T) {
 	s := newBenchStack(t)
-	ours := &contender{limit: 3600, repeats: 5, start: func() (int, func()) { return startConductorProgram(t, s.File(benchConfig)) }}
-	python := &contender{limit: 60, repeats: 1, start: func() (int, func()) { return s.PythonConductorProcess(benchConfig) }}
+	ours := &contender{limit: 3600, start: func() (int, func()) { return startConductorProgram(t, s.File(benchConfig)) }}
+	python := &contender{limit: 60, start: func() (int, func()) { return s.PythonConductorProcess(benchConfig) }}
 	sizes, cycles := []int{8, 32, 128, 256, 512}, 7
 	if benchreport.IsShort() {
 		sizes, cycles, python.limit = []int{2, 4, 8}, 3, 0
@@ -72,9 +74,9 @@ func TestConductorsBench(t *testing.T) {
 
 The conductors take turns on the same RabbitMQ, MariaDB, Keystone and two Placement processes. For each size, a new conductor
 is warmed up with a small report and then starts from empty databases. A device has one deployable, one handle and three
-attributes. Each report is measured once, except Go's unchanged report, which is a median of %d. Python stops where a report
+attributes. The first report is measured once, and the unchanged report %d times or for %d s, as a median. Python stops where a report
 is predicted to take over %.0f s. Larger sizes are *extrapolated* by the power law through its last two measurements.
-`, ours.repeats, python.limit)
+`, maxRepeats, repeatSeconds, python.limit)
 	printComparison(benchreport.Chart{Name: "first-report", Title: "First report", Unit: "s"}, ours.first, python.first)
 	printSpeedup("first report", ours.first, python.first, 4)
 	printComparison(benchreport.Chart{Name: "unchanged-report", Title: "Unchanged report", Unit: "s"}, ours.unchanged, python.unchanged)
@@ -100,7 +102,7 @@ func (c *contender) measure(t *testing.T, s *speed, n, cycles int) {
 		c.unchanged = append(c.unchanged, benchreport.Extrapolate(c.unchanged, x))
 	} else {
 		var seconds []float64
-		for range c.repeats {
+		for start := time.Now(); len(seconds) < maxRepeats && time.Since(start).Seconds() < repeatSeconds; {
 			seconds = append(seconds, report(t, s.api, benchHost, speedDevices(benchHost, n)).Seconds())
 		}
 		c.unchanged = append(c.unchanged, benchreport.Point{X: x, Y: benchreport.Median(seconds)})
