@@ -24,13 +24,14 @@ var (
 // Store is an open database, created by [Open] or [Connect]. It is safe for concurrent use and holds connections until
 // [Store.Close].
 type Store struct {
-	db     *sqlx.DB
-	d      dialect
-	now    func() time.Time
-	log    *slog.Logger
-	fault  func(Point) error
-	writer chan struct{} // semaphore for engines that allow only one writer
-	idle   int           // maximum number of idle connections
+	db      *sqlx.DB
+	d       dialect
+	now     func() time.Time
+	log     *slog.Logger
+	fault   func(Point) error
+	writer  chan struct{} // semaphore for engines that allow only one writer
+	idle    int           // maximum number of idle connections
+	waiting atomic.Int32  // callers that wait for a connection
 	// queue admits transactions to the connection pool.
 	queue connectionQueue
 	// asFound is the value of [Config.Existing].

@@ -50,15 +50,11 @@ func (q connectionQueue) leave() {
 // discarded. Idle connections are discarded too, because they might lead to the same server. SQLite connections are
 // never discarded, because that would destroy an in-memory database.
 func (s *Store) withConnection(ctx context.Context, op string, acquireBy time.Time, fn func(*sqlx.Conn) error) error {
-	if err := s.queue.enter(ctx, acquireBy); err != nil {
-		return err
-	}
-	defer s.queue.leave()
-	conn, err := s.acquireConnection(ctx, acquireBy)
+	conn, err := s.awaitConnection(ctx, acquireBy)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = conn.Close() }() // returns the connection to the pool unless it was discarded
+	defer s.releaseConnection(conn)
 	remote := sessionOf(conn)
 	if remote == nil {
 		return fn(conn)
@@ -76,6 +72,30 @@ func (s *Store) withConnection(ctx context.Context, op string, acquireBy time.Ti
 		s.db.SetMaxIdleConns(s.idle)
 	}
 	return err
+}
+
+// awaitConnection waits for the caller's turn and returns a connection for [Store.releaseConnection].
+func (s *Store) awaitConnection(ctx context.Context, deadline time.Time) (*sqlx.Conn, error) {
+	s.waiting.Add(1)
+	defer s.waiting.Add(-1)
+	if err := s.queue.enter(ctx, deadline); err != nil {
+		return nil, err
+	}
+	conn, err := s.acquireConnection(ctx, deadline)
+	if err != nil {
+		s.queue.leave()
+	}
+	return conn, err
+}
+
+// releaseConnection returns a connection to the pool unless it was discarded. database/sql does not see the callers in
+// the queue, so the idle limit is raised for them. Otherwise it would close connections that they are about to need.
+func (s *Store) releaseConnection(conn *sqlx.Conn) {
+	if s.queue != nil && s.d.name != "sqlite" {
+		s.db.SetMaxIdleConns(s.idle + int(s.waiting.Load()))
+	}
+	_ = conn.Close()
+	s.queue.leave()
 }
 
 // acquireConnection takes a connection from the pool, or opens one.

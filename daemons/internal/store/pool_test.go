@@ -106,3 +106,27 @@ func TestBurstIntegration(t *testing.T) {
 		})
 	}
 }
+
+func TestBusyPoolReusesItsConnectionsIntegration(t *testing.T) {
+	const callers, calls = 64, 200
+	url := freshDatabase(t, needs(t, "mysql"))
+	upgrade(t, connect(t, url))
+	s := opener(url)(t, func(c *store.Config) { *c = store.OptionsOf(options{"connection": url, "max_pool_size": int64(1)}) })
+	var wg sync.WaitGroup
+	for range callers {
+		wg.Go(func() {
+			for range calls {
+				if _, err := s.Profiles(t.Context()); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	if closed := s.Raw().Stats().MaxIdleClosed; closed > callers {
+		t.Errorf("%d calls closed %d connections", callers*calls, closed)
+	}
+	if _, err := s.Profiles(t.Context()); err != nil || s.Raw().Stats().Idle != 1 {
+		t.Errorf("%d idle connections after the burst: %v", s.Raw().Stats().Idle, err)
+	}
+}
