@@ -94,28 +94,13 @@ const (
 // fleetSelect is a query whose hostClause applies only if one host is selected.
 type fleetSelect struct{ query, hostClause, order string }
 
-// scanRows scans each row into the same columns and calls visit. It allocates far less than [tx.selectAll].
+// scanRows is [tx.scanRows] for the selected hosts.
 func (r *fleetReader) scanRows(ctx context.Context, s fleetSelect, columns []any, visit func()) error {
 	var args []any
 	if r.query.Host != "" {
 		s.query, args = s.query+s.hostClause, []any{r.query.Host}
 	}
-	query := r.t.s.d.rebind(s.query + s.order)
-	if err := r.t.injectFault(StageRead, query); err != nil {
-		return err
-	}
-	rows, err := r.t.q.QueryContext(ctx, query, args...)
-	if err != nil {
-		return err
-	}
-	defer rows.Close()
-	for rows.Next() {
-		if err := rows.Scan(columns...); err != nil {
-			return err
-		}
-		visit()
-	}
-	return rows.Err()
+	return r.t.scanRows(ctx, columns, visit, s.query+s.order, args...)
 }
 
 func (r *fleetReader) readDevices(ctx context.Context) error {

@@ -24,12 +24,15 @@ func (p Page) buildClause(id string) string {
 
 // RequestPage returns a page of the ARQs of a project, or of all projects if project is nil.
 func (s *Store) RequestPage(ctx context.Context, project *string, p Page) (out []arq.Request, err error) {
-	tail, args := p.buildClause("e.id"), []any{p.After}
+	from, tail, args := selectFromRequests, p.buildClause("e.id"), []any{p.After}
 	if project != nil {
 		tail, args = "e.project_id = ? AND "+tail, []any{*project, p.After}
+		if s.d.name == "mysql" { // without the hint, MariaDB scans the project's earlier pages again
+			from += " USE INDEX (extArqs_project_id_idx)"
+		}
 	}
 	err = s.readWithoutTx(ctx, "RequestPage", func(t *tx) error {
-		out, err = t.queryRequests(ctx, selectRequests+" WHERE "+tail, args...)
+		out, err = t.queryRequests(ctx, from+requestJoins+" WHERE "+tail, args...)
 		return err
 	})
 	return out, err

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
@@ -56,5 +57,34 @@ func TestPagesIntegration(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestLatePageSkipsEarlierRowsIntegration(t *testing.T) {
+	const rows, size = 8192, 16
+	url := freshDatabase(t, needs(t, "mysql"))
+	upgrade(t, connect(t, url))
+	s := opener(url)(t, nil)
+	g := newStage(t, s)
+	s.Raw().SetMaxOpenConns(1) // the status counters belong to the session
+	g.require(errOf(s.CreateARQs(t.Context(), []arq.New{{ProfileID: g.profile.ID, ProjectID: "a"}})))
+	for n := 1; n < rows; n *= 2 {
+		g.require(errOf(s.Raw().Exec("INSERT INTO extended_accelerator_requests (id, uuid, project_id, state, substate, device_profile_id, device_profile_group_id)"+
+			" SELECT id + ?, id + ?, project_id, state, substate, device_profile_id, 0 FROM extended_accelerator_requests", n, n)))
+	}
+	countReads := func() (total int) {
+		status, err := s.Raw().Query("SHOW SESSION STATUS WHERE Variable_name IN ('Handler_read_next', 'Handler_icp_attempts')")
+		g.require(err)
+		defer status.Close()
+		for n := 0; status.Next(); total += n {
+			g.require(status.Scan(new(string), &n))
+		}
+		g.require(status.Err())
+		return total
+	}
+	before := countReads()
+	page, err := s.RequestPage(t.Context(), new("a"), store.Page{After: rows * 7 / 8, Size: size})
+	if reads := countReads() - before; err != nil || len(page) != size || reads > 4*size {
+		t.Errorf("%d rows for %d index reads: %v", len(page), reads, err)
 	}
 }

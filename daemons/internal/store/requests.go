@@ -42,21 +42,32 @@ type requestRow struct {
 const (
 	requestColumns = "e.id, e.uuid, e.state, e.project_id, e.hostname, e.device_rp_uuid, e.instance_uuid, e.device_profile_id," +
 		" e.device_profile_group_id, e.attach_handle_id, e.deployable_id, e.created_at, e.updated_at"
-	selectRequests = "SELECT " + requestColumns + ", h.uuid AS h_uuid, h.attach_type AS h_type, h.attach_info AS h_info," +
+	selectFromRequests = "SELECT " + requestColumns + ", h.uuid AS h_uuid, h.attach_type AS h_type, h.attach_info AS h_info," +
 		" p.uuid AS p_uuid, p.driver_name AS p_driver, d.id AS d_id, d.uuid AS d_uuid, d.`type` AS d_type, d.device_state AS d_state, " + hasCleaner + " AS d_cleaner" +
-		" FROM extended_accelerator_requests e LEFT JOIN attach_handles h ON h.id = e.attach_handle_id" +
+		" FROM extended_accelerator_requests e"
+	requestJoins = " LEFT JOIN attach_handles h ON h.id = e.attach_handle_id" +
 		" LEFT JOIN deployables p ON p.id = COALESCE(e.deployable_id, h.deployable_id) LEFT JOIN devices d ON d.id = p.device_id"
 )
 
-// readRequests reads ARQs and, in a second statement, the profiles they name.
-func (t *tx) readRequests(ctx context.Context, where string, args ...any) ([]arq.Request, error) {
-	return t.queryRequests(ctx, selectRequests+" WHERE "+where+" ORDER BY e.id", args...)
+// columns returns the scan targets for selectFromRequests.
+func (r *requestRow) columns() []any {
+	return []any{
+		&r.ID, &r.UUID, &r.State, &r.ProjectID, &r.Hostname, &r.DeviceRPUUID, &r.InstanceUUID, &r.ProfileID,
+		&r.GroupID, &r.HandleID, &r.DeployableID, &r.CreatedAt, &r.UpdatedAt, &r.HandleUUID, &r.HandleType, &r.HandleInfo,
+		&r.DeployableUUID, &r.DriverName, &r.DeviceID, &r.DeviceUUID, &r.DeviceType, &r.DeviceState, &r.HasCleaner,
+	}
 }
 
-// queryRequests is like [tx.readRequests] for a whole statement that begins with selectRequests.
+// readRequests reads ARQs and, in a second statement, the profiles they name.
+func (t *tx) readRequests(ctx context.Context, where string, args ...any) ([]arq.Request, error) {
+	return t.queryRequests(ctx, selectFromRequests+requestJoins+" WHERE "+where+" ORDER BY e.id", args...)
+}
+
+// queryRequests is like [tx.readRequests] for a whole statement that begins with selectFromRequests.
 func (t *tx) queryRequests(ctx context.Context, query string, args ...any) ([]arq.Request, error) {
 	var rows []requestRow
-	if err := t.selectAll(ctx, &rows, query, args...); err != nil || len(rows) == 0 {
+	var row requestRow // Scan allocates new values for its pointer fields
+	if err := t.scanRows(ctx, row.columns(), func() { rows = append(rows, row) }, query, args...); err != nil || len(rows) == 0 {
 		return nil, err
 	}
 	profiles := map[int64]*Profile{}

@@ -160,6 +160,26 @@ func (t *tx) selectAll(ctx context.Context, dest any, query string, args ...any)
 	return t.q.SelectContext(ctx, dest, query, args...)
 }
 
+// scanRows scans each row into the same columns and calls visit. It allocates far less than [tx.selectAll].
+func (t *tx) scanRows(ctx context.Context, columns []any, visit func(), query string, args ...any) error {
+	query = t.s.d.rebind(query)
+	if err := t.injectFault(StageRead, query); err != nil {
+		return err
+	}
+	rows, err := t.q.QueryContext(ctx, query, args...)
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	for rows.Next() {
+		if err := rows.Scan(columns...); err != nil {
+			return err
+		}
+		visit()
+	}
+	return rows.Err()
+}
+
 // selectOne reads at most one row into dest and reports whether there was one.
 func (t *tx) selectOne(ctx context.Context, dest any, query string, args ...any) (bool, error) {
 	query = t.s.d.rebind(query)
