@@ -72,10 +72,10 @@ $(APIDIFF):
 	GOBIN=$(BIN) GOFLAGS= $(GO) install -trimpath golang.org/x/exp/cmd/apidiff@$(APIDIFF_VERSION)
 	@mv $(BIN)/apidiff $(APIDIFF)
 
-race: ## All tests under the race detector. SHORT=1 omits the slow NVMe cleanup simulation and the documentation tests.
+race: ## All tests under the race detector. SHORT=1 omits the slowest packages.
 ifeq ($(SHORT),1)
-	@echo "race: nvmecleanup and docs are omitted; make test runs them without the detector, and make release-check with it"
-	$(GO) test -race -vet=off -short -timeout 25m $$($(GO) list ./... | grep -vE '/(nvmecleanup|docs)$$')
+	@echo "race: conductor, store, demo, nvmecleanup and docs are omitted; make test runs them without the detector, and make release-check with it"
+	$(GO) test -race -vet=off -short -timeout 25m $$($(GO) list ./... | grep -vE '/(internal/conductor|store|demo|nvmecleanup|docs)$$')
 else
 	$(GO) test -race -timeout 25m ./...
 endif
