@@ -14,36 +14,38 @@ import (
 
 // requestRow is an ARQ joined with its handle, deployable and device.
 type requestRow struct {
-	ID             int64      `db:"id"`
-	UUID           string     `db:"uuid"`
-	State          string     `db:"state"`
-	ProjectID      *string    `db:"project_id"`
-	Hostname       *string    `db:"hostname"`
-	DeviceRPUUID   *string    `db:"device_rp_uuid"`
-	InstanceUUID   *string    `db:"instance_uuid"`
-	ProfileID      int64      `db:"device_profile_id"`
-	GroupID        int        `db:"device_profile_group_id"`
-	HandleID       *int64     `db:"attach_handle_id"`
-	DeployableID   *int64     `db:"deployable_id"`
-	CreatedAt      *time.Time `db:"created_at"`
-	UpdatedAt      *time.Time `db:"updated_at"`
-	HandleUUID     *string    `db:"h_uuid"`
-	HandleType     *string    `db:"h_type"`
-	HandleInfo     *string    `db:"h_info"`
-	DeployableUUID *string    `db:"p_uuid"`
-	DriverName     *string    `db:"p_driver"`
-	DeviceID       *int64     `db:"d_id"`
-	DeviceUUID     *string    `db:"d_uuid"`
-	DeviceType     *string    `db:"d_type"`
-	DeviceState    *string    `db:"d_state"`
-	HasCleaner     bool       `db:"d_cleaner"`
+	ID           int64      `db:"id"`
+	UUID         string     `db:"uuid"`
+	State        string     `db:"state"`
+	ProjectID    *string    `db:"project_id"`
+	Hostname     *string    `db:"hostname"`
+	DeviceRPUUID *string    `db:"device_rp_uuid"`
+	InstanceUUID *string    `db:"instance_uuid"`
+	ProfileID    int64      `db:"device_profile_id"`
+	GroupID      int        `db:"device_profile_group_id"`
+	HandleID     *int64     `db:"attach_handle_id"`
+	DeployableID *int64     `db:"deployable_id"`
+	CreatedAt    *time.Time `db:"created_at"`
+	UpdatedAt    *time.Time `db:"updated_at"`
+
+	// The joined columns are read only through [requestRow.columns].
+	HandleUUID     *string
+	HandleType     *string
+	HandleInfo     *string
+	DeployableUUID *string
+	DriverName     *string
+	DeviceID       *int64
+	DeviceUUID     *string
+	DeviceType     *string
+	DeviceState    *string
+	HasCleaner     bool
 }
 
 const (
 	requestColumns = "e.id, e.uuid, e.state, e.project_id, e.hostname, e.device_rp_uuid, e.instance_uuid, e.device_profile_id," +
 		" e.device_profile_group_id, e.attach_handle_id, e.deployable_id, e.created_at, e.updated_at"
-	selectFromRequests = "SELECT " + requestColumns + ", h.uuid AS h_uuid, h.attach_type AS h_type, h.attach_info AS h_info," +
-		" p.uuid AS p_uuid, p.driver_name AS p_driver, d.id AS d_id, d.uuid AS d_uuid, d.`type` AS d_type, d.device_state AS d_state, " + hasCleaner + " AS d_cleaner" +
+	selectFromRequests = "SELECT " + requestColumns + ", h.uuid, h.attach_type, h.attach_info," +
+		" p.uuid, p.driver_name, d.id, d.uuid, d.`type`, d.device_state, " + hasCleaner +
 		" FROM extended_accelerator_requests e"
 	requestJoins = " LEFT JOIN attach_handles h ON h.id = e.attach_handle_id" +
 		" LEFT JOIN deployables p ON p.id = COALESCE(e.deployable_id, h.deployable_id) LEFT JOIN devices d ON d.id = p.device_id"
