@@ -63,6 +63,7 @@ func TestUnreachableBusPostponesStaleMarks(t *testing.T) {
 		return err == nil
 	})
 	waitUntil(t, 2*time.Minute, "the probe to fail", func() bool { return strings.Contains(log.String(), "does not deliver calls") })
+	<-time.After(7 * time.Second) // without the probe, the host would be marked after five periods
 	if strings.Contains(log.String(), "host is stale") {
 		t.Errorf("a host was marked during the outage:\n%s", log)
 	}
