@@ -124,9 +124,7 @@ func (h *hostRows) buildHost() Host {
 		host.Problems = slices.Insert(host.Problems, 0, Problem{Host: host.Name, Reason: staleReason(host.Name)})
 	}
 	if host.Overdue {
-		host.Problems = slices.Insert(host.Problems, 0, Problem{Host: host.Name, Reason: Reason{
-			CodeReportOverdue, "no report was recorded for five periods", "check the conductors, the message bus and cyborg-agent on the host",
-		}})
+		host.Problems = slices.Insert(host.Problems, 0, Problem{Host: host.Name, Reason: overdueReason()})
 	}
 	for i := range host.Devices {
 		host.addDeviceProblems(&host.Devices[i], h.now)

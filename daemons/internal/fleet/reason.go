@@ -79,6 +79,10 @@ func staleReason(host string) Reason {
 	}
 }
 
+func overdueReason() Reason {
+	return Reason{CodeReportOverdue, "no report was recorded for five periods", "check the conductors, the message bus and cyborg-agent on the host"}
+}
+
 // describeReport returns the problems that the conductor found in a host's report.
 func describeReport(host string, report store.ReportSummary) []Problem {
 	problems := []Problem{}

@@ -22,7 +22,7 @@ const (
 	outagePercent = 90
 )
 
-var errFleetSilent = errors.New("almost no host reports; check that the agents run and can reach the message bus")
+var errFleetSilent = errors.New("all or nearly all hosts have stopped reporting; check that the agents run and can reach the message bus")
 
 // Config configures a [Monitor].
 type Config struct {

@@ -46,7 +46,7 @@ const maxCandidates = 32
 func (s *Store) Begin(ctx context.Context, b arq.Bind) (arq.Request, error) {
 	var q arq.Request
 	var refused error
-	var version time.Time // of the request before the first commit
+	var version time.Time // the request's updated_at before any commit of this call
 	err := s.write(ctx, "Begin", func(t *tx) error {
 		var err error
 		refused = nil

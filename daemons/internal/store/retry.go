@@ -64,7 +64,7 @@ func (r *retryState) recordFailure(err error) (time.Duration, bool) {
 
 // finalError converts the error of the last attempt.
 func (r *retryState) finalError(ctx context.Context, op string, err error) error {
-	if !r.maybeCommitted || isVerdict(err) && ctx.Err() == nil {
+	if !r.maybeCommitted || dependsOnRows(err) && ctx.Err() == nil {
 		return wrapError(ctx, op, err)
 	}
 	if ctx.Err() != nil {
@@ -73,8 +73,8 @@ func (r *retryState) finalError(ctx context.Context, op string, err error) error
 	return &Error{op, Unavailable, fmt.Errorf("%w: %w", ErrUnknownOutcome, err)}
 }
 
-// isVerdict reports whether an error depends on the stored rows, and therefore shows that the attempt could read them.
-func isVerdict(err error) bool {
+// dependsOnRows reports whether the stored rows caused an error. Such an error shows that the attempt could read them.
+func dependsOnRows(err error) bool {
 	kind, isEngineError := kindOf(err)
 	return !isEngineError || kind == Duplicate || kind == Referenced || kind == Invalid
 }

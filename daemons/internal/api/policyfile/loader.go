@@ -115,7 +115,7 @@ func (l *Loader) apply(files []file) error {
 }
 
 // parse returns the rules to enforce for a file, or nil if they are unknown. As in oslo.policy, invalid YAML leaves the
-// file's previous rules in effect. A new or renamed file has none.
+// file's previous rules in effect. A new or renamed file has no previous rules, so its rules are unknown.
 func (l *Loader) parse(f file) (policy.Rules, error) {
 	if f.err != nil {
 		return nil, f.err

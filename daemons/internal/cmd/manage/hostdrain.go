@@ -88,12 +88,16 @@ func (s *session) checkPublished(ctx context.Context, host string) error {
 	}
 	for _, d := range inventory.Devices {
 		for _, p := range d.Deployables {
-			if p.Offer == "" && reconcile.Offered(&d, true) && !d.Held() && !d.Suspended && d.Status != reconcile.StatusMaintaining {
+			if p.Offer == "" && isIdleAndInService(&d) {
 				return fmt.Errorf("the host is not drained, but %q cannot be bound until the next report; check that cyborg-agent runs on the host", p.Name)
 			}
 		}
 	}
 	return nil
+}
+
+func isIdleAndInService(d *reconcile.Device) bool {
+	return !d.Held() && reconcile.Offered(d, true) && !d.Suspended && d.Status != reconcile.StatusMaintaining
 }
 
 // publishHost writes the inventories of a host in the way that enabling each device does.
