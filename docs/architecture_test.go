@@ -16,6 +16,8 @@ import (
 	"sort"
 	"strings"
 	"testing"
+
+	"github.com/goccy/go-yaml"
 )
 
 const module = "github.com/go-cyborg/cyborg"
@@ -51,47 +53,24 @@ func listPackages(t *testing.T) map[string]listed {
 	}
 }
 
-// readTable returns the rows of the Markdown table that follows heading, cells trimmed, without header and rule.
-func readTable(t *testing.T, heading string) [][]string {
-	t.Helper()
-	text, err := os.ReadFile("architecture.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, after, ok := strings.Cut(string(text), "\n## "+heading+"\n")
-	if !ok {
-		t.Fatalf("architecture.md has no section %q", heading)
-	}
-	var rows [][]string
-	for line := range strings.Lines(after) {
-		line = strings.TrimSpace(line)
-		if strings.HasPrefix(line, "## ") {
-			break
-		}
-		if !strings.HasPrefix(line, "|") {
-			continue
-		}
-		cells := strings.Split(strings.Trim(line, "|"), "|")
-		for i := range cells {
-			cells[i] = strings.TrimSpace(cells[i])
-		}
-		rows = append(rows, cells)
-	}
-	if len(rows) < 3 {
-		t.Fatalf("section %q has no table", heading)
-	}
-	return rows[2:]
+// importRules is the content of imports.yaml.
+type importRules struct {
+	Packages map[string][]string `yaml:"packages"` // package to the packages that it may import
+	Modules  map[string][]string `yaml:"modules"`  // third-party module to the packages that may import it
+	Links    map[string][]string `yaml:"links"`    // library to the third-party modules that it links
 }
 
-// parseNames splits a cell into its code-quoted names; "–" is none.
-func parseNames(cell string) []string {
-	var out []string
-	for i, part := range strings.Split(cell, "`") {
-		if i%2 == 1 {
-			out = append(out, part)
-		}
+// readRules reads imports.yaml. Duplicate keys and empty sections are errors.
+func readRules(t *testing.T) importRules {
+	t.Helper()
+	var rules importRules
+	if err := yaml.UnmarshalWithOptions([]byte(read(t, "imports.yaml")), &rules, yaml.Strict()); err != nil {
+		t.Fatalf("imports.yaml: %v", err)
 	}
-	return out
+	if len(rules.Packages) == 0 || len(rules.Modules) == 0 || len(rules.Links) == 0 {
+		t.Fatal("imports.yaml lacks a section")
+	}
+	return rules
 }
 
 func isAllowed(patterns []string, name string) bool {
@@ -111,23 +90,15 @@ func isAllowed(patterns []string, name string) bool {
 
 func TestEveryPackageIsListed(t *testing.T) {
 	t.Parallel()
-	found, rows := listPackages(t), map[string]bool{}
-	for _, row := range readTable(t, "Packages") {
-		name := parseNames(row[0])[0]
-		if len(row) != 5 {
-			t.Errorf("row %s has %d cells, want 5", name, len(row))
-		}
-		if rows[name] {
-			t.Errorf("%s has two rows", name)
-		}
-		rows[name] = true
+	found, rules := listPackages(t), readRules(t)
+	for name := range rules.Packages {
 		if _, ok := found[name]; !ok {
-			t.Errorf("architecture.md lists %s, which does not exist", name)
+			t.Errorf("imports.yaml lists %s, which does not exist", name)
 		}
 	}
 	for name := range found {
-		if !rows[name] {
-			t.Errorf("package %s has no row in architecture.md", name)
+		if _, ok := rules.Packages[name]; !ok {
+			t.Errorf("package %s is missing from imports.yaml", name)
 		}
 	}
 }
@@ -135,12 +106,10 @@ func TestEveryPackageIsListed(t *testing.T) {
 func TestPackagesImportOnlyAllowedPackages(t *testing.T) {
 	t.Parallel()
 	found := listPackages(t)
-	for _, row := range readTable(t, "Packages") {
-		name := parseNames(row[0])[0]
-		may := parseNames(row[4])
+	for name, may := range readRules(t).Packages {
 		for _, imported := range found[name].Imports {
 			if other, ok := strings.CutPrefix(imported, module+"/"); ok && !isAllowed(may, other) {
-				t.Errorf("%s imports %s; architecture.md allows %s", name, other, row[4])
+				t.Errorf("%s imports %s; imports.yaml allows %v", name, other, may)
 			}
 		}
 	}
@@ -149,10 +118,7 @@ func TestPackagesImportOnlyAllowedPackages(t *testing.T) {
 func TestModulesAreImportedOnlyWhereAllowed(t *testing.T) {
 	t.Parallel()
 	found := listPackages(t)
-	importers := map[string][]string{}
-	for _, row := range readTable(t, "Modules") {
-		importers[parseNames(row[0])[0]] = parseNames(row[1])
-	}
+	importers := readRules(t).Modules
 	used := map[string]bool{}
 	for name, p := range found {
 		for _, imported := range p.Imports {
@@ -163,9 +129,9 @@ func TestModulesAreImportedOnlyWhereAllowed(t *testing.T) {
 			mod := longestPrefix(importers, imported)
 			switch {
 			case mod == "":
-				t.Errorf("%s imports %s, whose module has no row in architecture.md", name, imported)
+				t.Errorf("%s imports %s, whose module is missing from imports.yaml", name, imported)
 			case !isAllowed(importers[mod], name):
-				t.Errorf("%s imports %s, which architecture.md restricts to %v", name, imported, importers[mod])
+				t.Errorf("%s imports %s, which imports.yaml restricts to %v", name, imported, importers[mod])
 			}
 			used[mod] = true
 		}
@@ -185,19 +151,18 @@ func TestModulesAreImportedOnlyWhereAllowed(t *testing.T) {
 // TestTransitiveDependenciesMatchTable fails on both missing and surplus modules.
 func TestTransitiveDependenciesMatchTable(t *testing.T) {
 	t.Parallel()
-	for _, row := range readTable(t, "Transitive dependencies") {
-		name := parseNames(row[0])[0]
+	for name, want := range readRules(t).Links {
 		cmd := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", "{{with .Module}}{{if not .Main}}{{.Path}}{{end}}{{end}}", "./"+name)
 		cmd.Dir = ".."
 		out, err := cmd.Output()
 		if err != nil {
 			t.Fatalf("go list -deps: %v", err)
 		}
-		linked, want := strings.Fields(string(out)), parseNames(row[1])
+		linked := strings.Fields(string(out))
 		slices.Sort(linked)
 		slices.Sort(want)
 		if linked = slices.Compact(linked); !slices.Equal(linked, want) {
-			t.Errorf("%s links %v; architecture.md says %v", name, linked, want)
+			t.Errorf("%s links %v; imports.yaml says %v", name, linked, want)
 		}
 	}
 }

@@ -29,6 +29,11 @@
 // names other than DEFAULT are compared without case; '-' and '_' in option
 // names are the same.
 //
+// The package has its own parser because errors and check-config name the line of each setting, and cyborg.conf must
+// yield the same values as in Python. gopkg.in/ini.v1 reports no line numbers and truncates a password that starts with
+// a backquote; only api-paste.ini, which yields nothing but warnings, is read with it. Package dburl parses MySQL option
+// files itself for the same reason. The flags are parsed apart from the cobra command trees, to keep oslo.config's syntax.
+//
 // # Errors
 //
 // [NameError] reports a misspelled critical option, [ParseError] a syntax error, [FileError] an unreadable file and

@@ -1,0 +1,380 @@
+# The import rules of this module. architecture_test.go compares them with "go list", so change them in the same commit as
+# the code. Test files are exempt.
+#
+# In a list of packages, dir/* means the packages directly in dir, dir/** means dir and its whole subtree, and "any" means
+# every package of this module.
+
+# Every package, with the packages of this module that it may import. The comment gives its responsibility.
+packages:
+  # accelerator requests as values: state machine, device-profile groups, typed attach-handle info, microversion views, hostdev
+  # translation. Out of scope: a database, HTTP.
+  arq: [nvme, ovo/pytext, pci]
+
+  # the client of the REST API. Out of scope: decisions.
+  client: [arq, internal/backoff]
+
+  # plans, runs, verifies and records an erase; cleanup states; the Transport, Host and Journal interfaces. Out of scope: ioctls,
+  # files.
+  nvme: [internal/backoff]
+  # the only code that issues ioctls; detects whether the host uses a drive. Out of scope: decisions.
+  nvme/linux: [internal/blockuse, internal/pcibind, internal/statedir, nvme]
+  # an in-memory simulated drive. Out of scope: decisions.
+  nvme/nvmesim: [nvme]
+  # serves a simulated drive to a Linux kernel over NVMe/TCP. Out of scope: decisions.
+  nvme/nvmesim/tcp: [nvme, nvme/nvmesim]
+  # the lifecycle of drives between owners: admission, background erase, fingerprints, erase records, the state directory. Out of
+  # scope: ioctls, RPC, objects.
+  nvme/pool: [internal/backoff, internal/spelling, internal/statedir, nvme, pci]
+  # connects nvme/pool to the drives of a Linux host. Out of scope: decisions.
+  nvme/pool/linuxhost: [nvme, nvme/linux, nvme/pool]
+  # udev rules that stop a host from activating volumes on tenants' drives. Out of scope: the choice of drives.
+  nvme/udev: []
+
+  # versioned objects: fields, registry, change tracking, serialization, backleveling, remotable dispatch, fingerprints. Out of
+  # scope: project-specific classes, transports.
+  ovo: [ovo/pyjson, ovo/pytext]
+  # Cyborg's object classes (17.0.0 and 2027.1), their remotable methods and store interfaces. Out of scope: SQL, RPC.
+  ovo/cyborg: [nvme, ovo, ovo/pytext]
+  # carries remotable calls over any rpc transport. Out of scope: Cyborg-specific names.
+  ovo/ovorpc: [ovo, rpc]
+  # test helpers that check fingerprints, version history and nested object versions. Out of scope: classes, transports.
+  ovo/ovotest: [ovo]
+  # reads and writes Python's JSON dialect (NaN, big integers, surrogates, duplicate keys), with a depth limit. Out of scope:
+  # objects, messages.
+  ovo/pyjson: []
+  # Python's int(), float(), repr(), str(), str.strip() and URL unquote() for scalars. Out of scope: containers, objects.
+  ovo/pytext: [ovo/pyjson]
+
+  # addresses, device_spec, exclude_list, the class guard, Selector, and the strings used in reports. Out of scope: reading the
+  # host.
+  pci: [internal/spelling, ovo/pyjson, ovo/pytext, pci/internal/pyre]
+  # remembers the interface names of functions that guests have. Out of scope: rule matching.
+  pci/devnames: [internal/statedir, pci]
+  # Python regular expressions for matching address fields. Out of scope: address parsing.
+  pci/internal/pyre: []
+  # lists, creates and removes mediated devices. Out of scope: selection rules.
+  pci/mdev: [pci]
+  # names from the system's pci.ids. Out of scope: scanning.
+  pci/pciids: [pci]
+  # the JSON Schema of device_spec entries; the only user of the schema library. Out of scope: matching.
+  pci/specschema: [pci]
+  # scans the host's PCI tree; the root directory is configurable. Out of scope: selection rules.
+  pci/sysfs: [internal/blockuse, internal/pcibind, pci]
+  # builds a sysfs directory from a text recording, for the demo and tests. Out of scope: reading a tree.
+  pci/sysfs/recorded: []
+  # deprecated alias of pci/sysfs/recorded.
+  pci/sysfs/sysfstest: [pci/sysfs/recorded]
+  # binds IOMMU groups to VFIO drivers for an owner and restores their drivers; no daemon uses it. Out of scope: selection rules,
+  # erasing.
+  pci/vfio: [internal/pcibind, internal/statedir, pci, pci/sysfs]
+  # a simulated sysfs tree that responds to unbind and probe. Out of scope: decisions.
+  pci/vfio/vfiotest: [internal/pcibind, pci, pci/sysfs/recorded]
+
+  # compares reported and stored inventory and applies the changes; decides which units are schedulable; the Store and Placement
+  # interfaces. Out of scope: SQL, HTTP, objects.
+  reconcile: [arq, nvme, pci]
+  # the Placement client. Out of scope: decisions.
+  reconcile/placement: [internal/backoff, reconcile]
+  # in-memory Placement service with the real rules and HTTP API, for development mode and tests. Out of scope: a client.
+  reconcile/placement/memory: [reconcile]
+  # deprecated alias of reconcile/placement/memory.
+  reconcile/placement/placementtest: [reconcile/placement/memory, reconcile/reconciletest]
+  # in-memory Store and Placement with fault injection. Out of scope: HTTP.
+  reconcile/reconciletest: [arq, reconcile, reconcile/placement/memory]
+
+  # RPC client and server, version caps, request context, exceptions; the Serializer and Transport interfaces. Out of scope: a
+  # broker, versioned objects.
+  rpc: [ovo/pyjson, ovo/pytext, rpc/internal/wire]
+  # RabbitMQ transport, byte-compatible with oslo.messaging's rabbit driver. Out of scope: correlation, retries of replies,
+  # versions.
+  rpc/amqp: [ovo/pytext, rpc, rpc/internal/wire]
+  # encodes and decodes envelopes, requests, replies and failures. Out of scope: I/O, correlation, dispatch.
+  rpc/internal/wire: [ovo/pyjson, ovo/pytext]
+  # in-process transport for standalone mode and tests, with the same codec and semantics. Out of scope: features that AMQP lacks.
+  rpc/memory: [rpc, rpc/internal/wire]
+  # the conformance suite that every transport runs. Out of scope: a transport.
+  rpc/transporttest: [rpc, rpc/internal/wire]
+
+  # delays between retries. Out of scope: which errors are retried.
+  internal/backoff: []
+  # the output format and statistics of benchmarks. Out of scope: the page.
+  internal/benchreport: []
+  # finds the mounts, swap areas, volumes and arrays on a block device. Out of scope: decisions.
+  internal/blockuse: []
+  # moves one PCI function to another kernel driver, and detects whether a guest has it open. Out of scope: whether that is safe.
+  internal/pcibind: []
+  # replays recorded test cases, each as a separate test. Out of scope: the recordings.
+  internal/recorded: []
+  # "did you mean" suggestions and detection of look-alike characters. Out of scope: lists of valid names.
+  internal/spelling: []
+  # atomic file writes and locks for state directories. Out of scope: file formats.
+  internal/statedir: []
+  # wakes a worker without blocking. Out of scope: the worker.
+  internal/wake: []
+
+  # the agent: the Driver interface, start-up phases, managed-mode check before a report, periodic report. Out of scope: a
+  # database.
+  daemons/agent: [arq, daemons/agent/internal/ledger, daemons/internal/cyborgrpc, daemons/internal/hardware,
+    daemons/internal/inventory, internal/backoff, internal/statedir, nvme, nvme/pool, ovo, ovo/cyborg, pci, pci/sysfs, reconcile,
+    rpc]
+  # runs a complete agent with custom drivers. Out of scope: driver logic.
+  daemons/agent/agentmain: [daemons/agent, daemons/internal/cmd/agent, daemons/internal/config, daemons/internal/drivers,
+    daemons/internal/service, ovo/cyborg]
+  # presents the conductor as the ledger of nvme/pool, for drives and cleaners. Out of scope: decisions.
+  daemons/agent/internal/ledger: [nvme, nvme/pool, ovo/cyborg, reconcile]
+  # the NVMe driver: selects drives and connects nvme/pool to the conductor. Out of scope: cleanup states, erase methods.
+  daemons/agent/nvmedriver: [arq, daemons/agent, daemons/agent/internal/ledger, internal/spelling, nvme, nvme/linux, nvme/pool,
+    nvme/pool/linuxhost, ovo, ovo/cyborg, pci, pci/sysfs, reconcile]
+  # a host with simulated drives, for the demo and for tests. Out of scope: decisions.
+  daemons/agent/nvmedriver/simhost: [nvme, nvme/nvmesim, nvme/pool, pci]
+  # the generic PCI driver: reports selected functions as DriverDevice objects. Out of scope: rule matching.
+  daemons/agent/pcidriver: [arq, daemons/agent, daemons/internal/inventory, ovo, ovo/cyborg, pci, pci/devnames, pci/sysfs]
+  daemons/cyborg-agent: [daemons/agent/agentmain]
+  daemons/cyborg-api: [daemons/internal/cmd/api, daemons/internal/service]
+  daemons/cyborg-conductor: [daemons/internal/**]
+  daemons/cyborg-dbsync: [daemons/internal/**]
+  daemons/cyborg-manage: [daemons/internal/**]
+  daemons/cyborg-standalone: [daemons/internal/**]
+  daemons/cyborg-status: [daemons/internal/**, pci/sysfs]
+  # REST handlers, microversions, error bodies. Out of scope: ARQ views (in arq).
+  daemons/internal/api: [arq, daemons/internal/api/admission, daemons/internal/api/policy, daemons/internal/api/policyfile,
+    daemons/internal/config, daemons/internal/store, ovo/cyborg, ovo/pytext, reconcile, rpc]
+  # the API's budget for requests and connections. Out of scope: HTTP responses.
+  daemons/internal/api/admission: []
+  # validates callers' tokens with Keystone and caches the results. Out of scope: authorization.
+  daemons/internal/api/authtoken: [daemons/internal/api, daemons/internal/api/admission, daemons/internal/config,
+    daemons/internal/openstack/keystone, internal/backoff, rpc]
+  # finds unsupported filters in api-paste.ini. Out of scope: running filters.
+  daemons/internal/api/paste: [daemons/internal/config, daemons/internal/config/textfile]
+  # oslo.policy rules and their defaults. Out of scope: authentication.
+  daemons/internal/api/policy: [daemons/internal/config/textfile, internal/spelling, ovo/pytext]
+  # finds, loads and reloads policy files. Out of scope: the rule language.
+  daemons/internal/api/policyfile: [daemons/internal/api/policy, daemons/internal/config]
+  # command trees, help, completion and output formats of all programs. Out of scope: a command.
+  daemons/internal/cli: [daemons/internal/config]
+  # cyborg-agent: setup, provider name lookup, readiness and sub-commands. Out of scope: a database driver.
+  daemons/internal/cmd/agent: [arq, daemons/agent, daemons/agent/nvmedriver, daemons/agent/pcidriver, daemons/internal/cli,
+    daemons/internal/cmd/agent/explain, daemons/internal/config, daemons/internal/cyborgrpc, daemons/internal/deployment,
+    daemons/internal/drivers, daemons/internal/drivers/cards, daemons/internal/drivers/pciids, daemons/internal/messaging,
+    daemons/internal/openstack/glance, daemons/internal/openstack/keystone, daemons/internal/service, internal/backoff, nvme,
+    nvme/udev, ovo/cyborg, pci, pci/sysfs, reconcile, reconcile/placement, rpc, rpc/amqp]
+  # renders PCI selection results as a table, JSON or HTML. Out of scope: a driver, a decision.
+  daemons/internal/cmd/agent/explain: [daemons/internal/cli]
+  # cyborg-api: opens the listener and the connections that cyborg.conf names. Out of scope: handlers, the PCI tree.
+  daemons/internal/cmd/api: [arq, daemons/internal/**, ovo, ovo/cyborg, reconcile, reconcile/placement, rpc, rpc/amqp]
+  # cyborg-conductor: opens the connections that cyborg.conf names. Out of scope: handlers, the PCI tree.
+  daemons/internal/cmd/conductor: [arq, daemons/internal/**, ovo, ovo/cyborg, reconcile, reconcile/**, rpc, rpc/amqp]
+  # the only assembly of the conductor, the API and the parts of operator commands; the table of periodic jobs. Out of scope:
+  # flags, listeners, the PCI tree.
+  daemons/internal/cmd/controlplane: [arq, daemons/internal/**, ovo, ovo/cyborg, reconcile, reconcile/**, rpc, rpc/amqp]
+  # cyborg-dbsync, including online data migrations. Out of scope: SQL.
+  daemons/internal/cmd/dbsync: [daemons/internal/cli, daemons/internal/config, daemons/internal/deployment,
+    daemons/internal/logging, daemons/internal/openstack/*, daemons/internal/service, daemons/internal/store,
+    daemons/internal/store/storeconfig]
+  # the program cyborg-manage. Out of scope: SQL, decisions.
+  daemons/internal/cmd/manage: [arq, daemons/internal/**, nvme, nvme/pool, ovo/cyborg, reconcile, reconcile/**, rpc, rpc/amqp]
+  # cyborg-standalone: all services in one process. Out of scope: service logic.
+  daemons/internal/cmd/standalone: [arq, daemons/agent, daemons/agent/nvmedriver, daemons/internal/**, nvme/pool, ovo, ovo/**,
+    pci, pci/sysfs, reconcile, reconcile/**, rpc, rpc/memory]
+  # the scenario and simulated host of make demo; the fleet of serve --demo. Out of scope: service logic.
+  daemons/internal/cmd/standalone/demo: [daemons/agent, daemons/agent/nvmedriver/**, daemons/agent/pcidriver, daemons/internal/**,
+    internal/backoff, nvme, nvme/nvmesim, ovo/cyborg, pci, pci/**, reconcile, reconcile/placement, rpc]
+  # cyborg-status and its checks. Out of scope: SQL, device selection.
+  daemons/internal/cmd/status: [daemons/agent/pcidriver, daemons/internal/api/paste, daemons/internal/api/policy,
+    daemons/internal/api/policyfile, daemons/internal/cli, daemons/internal/config, daemons/internal/cyborgrpc,
+    daemons/internal/deployment, daemons/internal/drivers, daemons/internal/drivers/*, daemons/internal/messaging,
+    daemons/internal/openstack/*, daemons/internal/service, daemons/internal/store, daemons/internal/store/storeconfig, ovo,
+    ovo/cyborg, pci, pci/specschema, rpc]
+  # RPC endpoints 1.0 and 1.1, which convert arguments and call lower layers. Out of scope: decisions.
+  daemons/internal/conductor: [arq, daemons/internal/control/capacity, daemons/internal/control/operations,
+    daemons/internal/cyborgrpc, daemons/internal/inventory, daemons/internal/openstack/glance, daemons/internal/openstack/nova,
+    daemons/internal/store, internal/backoff, internal/wake, nvme, ovo, ovo/**, reconcile, rpc]
+  # oslo.config files, environment and command line; the table of options; check-config. Out of scope: the meaning of an option.
+  daemons/internal/config: [daemons/internal/config/textfile, daemons/internal/config/upgradelevels, internal/spelling,
+    ovo/pytext]
+  # parses the [database] connection URL and MySQL option files. Out of scope: database drivers.
+  daemons/internal/config/dburl: [ovo/pytext]
+  # checks the encoding of configuration and policy files. Out of scope: parsing their content.
+  daemons/internal/config/textfile: []
+  # valid and default RPC version caps for [upgrade_levels]. Out of scope: parsing, clients.
+  daemons/internal/config/upgradelevels: []
+  # the only writer of inventories: brings Placement into line with reconcile.Assess. Out of scope: decisions, SQL.
+  daemons/internal/control/capacity: [daemons/internal/store, internal/backoff, reconcile, reconcile/placement]
+  # records reports and detects stale hosts. Out of scope: SQL.
+  daemons/internal/control/hosts: [arq, daemons/internal/control/capacity, daemons/internal/store, internal/wake, reconcile,
+    reconcile/placement]
+  # keeps ARQs consistent with their instances: projects, orphans, the erase gate, failed evacuations, restored databases. Out of
+  # scope: SQL.
+  daemons/internal/control/instances: [arq, daemons/internal/control/capacity, daemons/internal/openstack/nova,
+    daemons/internal/store, internal/backoff, nvme, ovo/cyborg, pci, reconcile, reconcile/placement]
+  # host operations: renews their leases, deletes ARQs, retries pending removals. Out of scope: decisions.
+  daemons/internal/control/operations: [arq, daemons/internal/control/capacity, daemons/internal/cyborgrpc,
+    daemons/internal/store, ovo, ovo/cyborg]
+  # conductor and agent RPC methods, version history and exceptions; the only place that builds their clients. Out of scope:
+  # handlers.
+  daemons/internal/cyborgrpc: [arq, daemons/internal/config/upgradelevels, ovo, ovo/**, reconcile, rpc]
+  # chooses development or production mode and checks required options. Out of scope: I/O, the embedded services.
+  daemons/internal/deployment: [daemons/internal/config, daemons/internal/config/dburl, daemons/internal/openstack/keystone,
+    rpc/amqp]
+  # creates the drivers named in [agent] enabled_drivers. Out of scope: driver logic.
+  daemons/internal/drivers: [arq, daemons/agent, daemons/agent/nvmedriver, daemons/agent/pcidriver, daemons/internal/config,
+    daemons/internal/drivers/*, daemons/internal/service, ovo/cyborg, pci, pci/specschema]
+  # the vendor drivers ported from Python Cyborg. Out of scope: device_spec rules.
+  daemons/internal/drivers/cards: [arq, daemons/agent, daemons/internal/drivers/pciids, ovo, ovo/cyborg, ovo/pyjson, pci,
+    pci/mdev]
+  # test hosts on which the Python drivers' output was recorded. Out of scope: a driver.
+  daemons/internal/drivers/driverstest: [daemons/internal/config, daemons/internal/drivers/pciids, pci, pci/sysfs/recorded]
+  # the fake driver. Out of scope: hardware access.
+  daemons/internal/drivers/fake: [daemons/agent, ovo, ovo/cyborg]
+  # formats PCI names as lspci does. Out of scope: reading pci.ids.
+  daemons/internal/drivers/pciids: [pci, pci/pciids]
+  # the read model of hosts, devices, capacity and profile candidates. Out of scope: SQL, writes, rendering.
+  daemons/internal/fleet: [arq, daemons/internal/control/instances, daemons/internal/cyborgrpc, daemons/internal/hardware,
+    daemons/internal/store, internal/spelling, pci, reconcile, reconcile/placement, rpc]
+  # compares the database with Placement and Nova, and names remedies. Out of scope: SQL, repairs.
+  daemons/internal/fleet/audit: [arq, daemons/internal/control/capacity, daemons/internal/control/instances,
+    daemons/internal/store, internal/backoff, reconcile, reconcile/placement]
+  # the read-only web pages and their listener. Out of scope: SQL, writes, scripts.
+  daemons/internal/fleet/dashboard: [daemons/internal/fleet, daemons/internal/fleet/erasure, daemons/internal/service,
+    daemons/internal/store, nvme/pool]
+  # verifies stored erase records; builds and exports certificates. Out of scope: SQL, HTML.
+  daemons/internal/fleet/erasure: [arq, daemons/internal/store, nvme, nvme/pool]
+  # decides which cards are lost or have new errors, from the agent's inspections. Out of scope: I/O.
+  daemons/internal/hardware: [arq, pci, reconcile]
+  # converts between objects and inventory values. Out of scope: decisions.
+  daemons/internal/inventory: [arq, ovo, ovo/cyborg, pci, reconcile]
+  # log formats, files, rotation and syslog. Out of scope: log messages.
+  daemons/internal/logging: [daemons/internal/config, rpc]
+  # builds the RPC transport, client, server and caps from the configuration. Out of scope: RPC methods.
+  daemons/internal/messaging: [daemons/internal/config, daemons/internal/cyborgrpc, rpc, rpc/amqp]
+  # finds and downloads FPGA images. Out of scope: programming cards.
+  daemons/internal/openstack/glance: []
+  # builds authenticated service clients from a configuration section. Out of scope: validation of callers' tokens.
+  daemons/internal/openstack/keystone: [daemons/internal/config, internal/backoff]
+  # the Nova client: bind events and server lookups. Out of scope: decisions.
+  daemons/internal/openstack/nova: [arq, internal/backoff]
+  # process lifecycle: signals, readiness, metrics, periodic jobs, ordered shutdown. Out of scope: service logic.
+  daemons/internal/service: [daemons/internal/cli, daemons/internal/config, daemons/internal/deployment, daemons/internal/logging,
+    rpc]
+  # SQL for MySQL, PostgreSQL and SQLite. Out of scope: decisions (made by arq, nvme and reconcile).
+  daemons/internal/store: [arq, daemons/internal/config/dburl, daemons/internal/hardware, internal/backoff, nvme, ovo/cyborg, pci,
+    reconcile]
+  # a simulated SQLite clock for tests. Out of scope: test cases.
+  daemons/internal/store/simclock: []
+  # opens the store from the [database] options. Out of scope: SQL.
+  daemons/internal/store/storeconfig: [daemons/internal/config, daemons/internal/store]
+  # the conformance suite that every engine runs. Out of scope: an engine.
+  daemons/internal/store/storetest: [arq, daemons/internal/store, nvme, ovo/cyborg, pci, reconcile]
+  # make cluster: tests the daemons on Galera and RabbitMQ clusters while nodes fail.
+  daemons/internal/test/cluster: []
+  # make compat: compares this tree with released versions.
+  daemons/internal/test/compat: []
+  # tests of the real daemons beside an externally built agent and beside the previous release.
+  daemons/internal/test/driverkit: []
+  # tests NVMe cleanup across agent, conductor and database, with simulated drives and injected faults.
+  daemons/internal/test/nvmecleanup: []
+  # tests the memory of a real cyborg-api under overload.
+  daemons/internal/test/overload: []
+  # make packages: installs the packages and runs the installation and migration pages.
+  daemons/internal/test/packages: []
+  # test environment: real Keystone, Placement, broker and databases, a Nova stub, and the Go and Python daemons. Out of scope:
+  # test cases.
+  daemons/internal/test/peerstack: [daemons/internal/cmd/conductor, daemons/internal/service, daemons/internal/test/testutil]
+  # tests server operations under real Nova, Keystone and Placement, with simulated drives.
+  daemons/internal/test/realnova: []
+  # the rig for tests of several parts: the shipped assembly, a fake Nova, simulated hosts and time. Out of scope: test cases,
+  # real services.
+  daemons/internal/test/testcloud: [any]
+  # small test helpers: waiting, errors, log buffers, free ports, temporary directories, PgBouncer, a relay that cuts off a
+  # client. Out of scope: imports of this module.
+  daemons/internal/test/testutil: []
+  # make vm: tests managed mode and NVMe erase on a Linux kernel in QEMU.
+  daemons/internal/test/vm: [daemons/internal/**, nvme/**]
+  # helper program that manipulates drives inside the test VM.
+  daemons/internal/test/vm/drives: [nvme, nvme/linux]
+  # helper program that binds IOMMU groups inside the test VM.
+  daemons/internal/test/vm/groups: [pci, pci/sysfs, pci/vfio]
+  # the init process of the test VM. Out of scope: a decision.
+  daemons/internal/test/vm/guest: []
+
+  # index of the examples, and a test that also builds them as an external module.
+  examples: []
+  # an agent with a custom driver and the generic PCI driver.
+  examples/custom-agent: [any]
+  # named devices with their VFs, mdevs and link health, as JSON.
+  examples/device-inventory: [any]
+  # a complete agent that cleans GPUs between tenants.
+  examples/gpu-cleanup-agent: [any]
+  # compares stored and discovered devices.
+  examples/inventory-diff: [any]
+  # the domain XML that gives an instance its accelerators.
+  examples/libvirt-hostdev: [any]
+  # calls object methods of a real nova-conductor.
+  examples/nova-pci-devices: [any]
+  # erases a simulated drive.
+  examples/nvme-plan: [any]
+  # erase the drives of this host.
+  examples/nvmectl: [any]
+  # an object in two versions.
+  examples/object-versions: [any]
+  # shows which PCI functions a rule selects.
+  examples/pci-selection: [any]
+  # objects with remotable methods, run locally and through a service.
+  examples/remotable: [any]
+  # a client of the example server, Go or Python.
+  examples/rpc-client: [any]
+  # a server and a client that exchange objects.
+  examples/rpc-pair: [any]
+  # a server that Go and Python clients call.
+  examples/rpc-server: [any]
+
+  # decoding and encoding a large report, compared with encoding/json and Python.
+  bench/ovo: [any]
+  # assembles the benchmarks page and its charts from kept results. Out of scope: measuring.
+  bench/page: [internal/benchreport]
+  # PCI discovery, compared with a bare loop, lspci and ghw.
+  bench/pci: [any]
+  # reconciliation without external services.
+  bench/reconcile: [any]
+  # a remotable call, compared with a plain RPC call.
+  bench/remotable: [any]
+  # RPC round trips, compared with bare amqp091-go, Python and encoding/json.
+  bench/rpc: [any]
+
+# Every third-party module, with the packages that may import it.
+modules:
+  github.com/coreos/go-systemd/v22: [daemons/internal/service]
+  github.com/go-sql-driver/mysql: [daemons/internal/store, daemons/internal/store/storetest, daemons/internal/test/peerstack]
+  github.com/goccy/go-yaml: [daemons/internal/api/policy]
+  github.com/google/go-cmp: [daemons/internal/store/storetest]
+  github.com/google/uuid: [daemons/**, reconcile, reconcile/**]
+  github.com/gophercloud/gophercloud/v2: [client, daemons/**, reconcile/placement]
+  github.com/jmoiron/sqlx: [daemons/internal/store]
+  github.com/kaptinlin/jsonschema: [pci/specschema]
+  github.com/lib/pq: [daemons/internal/store, daemons/internal/store/storetest]
+  github.com/prometheus/client_golang: [daemons/**]
+  github.com/rabbitmq/amqp091-go: [bench/**, rpc/amqp]
+  github.com/rs/cors: [daemons/internal/api]
+  github.com/spf13/cobra: [daemons/internal/cli]
+  go.uber.org/zap/exp: [daemons/**]
+  go.uber.org/zap: [daemons/**]
+  golang.org/x/sync: [daemons/**]
+  golang.org/x/sys: [bench/**, daemons/internal/test/vm/guest, nvme/linux]
+  gopkg.in/ini.v1: [daemons/internal/api/paste]
+  modernc.org/sqlite: [daemons/internal/store, daemons/internal/store/simclock]
+
+# Libraries, with exactly the third-party modules that importing one links, directly or not.
+links:
+  arq: []
+  daemons/agent/nvmedriver: [github.com/google/uuid, golang.org/x/sys]
+  daemons/agent/pcidriver: [github.com/google/uuid]
+  daemons/agent: [github.com/google/uuid]
+  nvme: []
+  ovo: []
+  pci/mdev: []
+  pci/pciids: []
+  pci/vfio: []
+  pci: []
+  reconcile: [github.com/google/uuid]
+  rpc/amqp: [github.com/rabbitmq/amqp091-go]
+  rpc: []
