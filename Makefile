@@ -28,9 +28,10 @@ help: ## List the targets.
 demo: ## Run the demonstration on a recorded PCI tree, in one process.
 	$(GO) run ./daemons/cyborg-standalone demo
 
-sample: ## Write the sample configuration from the table of options.
+sample: ## Regenerate the sample configuration, the reference pages and the man pages.
 	$(GO) run ./daemons/cyborg-agent sample-config >daemons/cyborg.conf.sample.new
 	mv daemons/cyborg.conf.sample.new daemons/cyborg.conf.sample
+	$(GO) test -count=1 -run TestReference ./daemons/internal/test/compat -args -update
 
 test: ## Run the tests that need no service, network or root, with short seeded runs.
 	$(GO) test -short ./...

@@ -27,8 +27,7 @@ const (
 	// WarnParentWithVFs is reported when a physical function and some of its virtual functions are both selected.
 	// Assigning the physical function to a guest destroys the virtual functions.
 	WarnParentWithVFs WarningCode = "parent_with_vfs"
-	// WarnUnsafe is reported when [Selector.AllowUnsafe] admits a device of an excluded class. The message is
-	// deliberately prominent.
+	// WarnUnsafe is reported when a device of an excluded class is selected because unsafe devices are allowed.
 	WarnUnsafe WarningCode = "unsafe"
 	// WarnGone is reported when a device vanished while it was read; it is left out.
 	WarnGone WarningCode = "gone"

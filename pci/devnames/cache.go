@@ -15,7 +15,7 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// WarnUnsaved is the code of the warning that the file of a [Cache] cannot be read or written.
+// WarnUnsaved is reported when the file that caches the PCI addresses of network interfaces cannot be read or written.
 const WarnUnsaved pci.WarningCode = "devname_cache"
 
 // Cache remembers the interface names of PCI functions. It is safe for concurrent use, but only one process may write

@@ -36,9 +36,9 @@ func rabbitOptions(f Facts) []Option {
 		{Name: "ssl_ca_file", Default: "", Help: "CA bundle for verifying the broker"},
 		{Name: "ssl_cert_file", Default: "", Help: "client certificate"},
 		{Name: "ssl_enforce_fips_mode", Kind: Bool, Default: false, Removal: "it has no effect here", Inert: true},
-		{Name: "ssl_enforce_hostname_verification", Kind: Bool, Default: true, Removal: "oslo.messaging will remove it"},
+		{Name: "ssl_enforce_hostname_verification", Kind: Bool, Default: true, Removal: "oslo.messaging will remove it", Help: "ignored; with ssl_ca_file, the broker's host name is always verified"},
 		{Name: "ssl_key_file", Default: "", Help: "client key"},
-		{Name: "ssl_version", Default: ""},
+		{Name: "ssl_version", Default: "", Help: "minimum TLS version: TLSv1_2 (also if unset or older) or TLSv1_3"},
 		{Name: "use_queue_manager", Kind: Bool, Default: false, Help: "use stable queue names instead of random ones"},
 	})
 }

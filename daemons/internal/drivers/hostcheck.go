@@ -13,14 +13,21 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// Codes of the warnings that need more than a PCI scan.
+// Codes of the warnings that need more than a PCI scan. docs/operator/reference/findings.md is generated from the comments.
 const (
-	warnExcluded    pci.WarningCode = "excluded_but_reported"
-	warnNoVGPUType  pci.WarningCode = "no_vgpu_type"
+	// warnExcluded means that the function is in `[pci] exclude_list`, which applies only to `pci_driver`.
+	warnExcluded pci.WarningCode = "excluded_but_reported"
+	// warnNoVGPUType means that `nvidia/current_vgpu_type` of a virtual function is 0.
+	warnNoVGPUType pci.WarningCode = "no_vgpu_type"
+	// warnUnsupported means that an enabled driver cannot handle a card of its kind, such as an Intel FPGA under `dfl-pci`.
 	warnUnsupported pci.WarningCode = "unsupported"
+	// warnHostDepends means that the host needs the function, for example for its default route or a mounted disk.
 	warnHostDepends pci.WarningCode = "host_depends"
+	// warnSharedGroup means that several selected cards are in one IOMMU group, so only one guest at a time can use them.
 	warnSharedGroup pci.WarningCode = "shared_group"
-	warnNova        pci.WarningCode = "nova_passthrough"
+	// warnNova means that Nova's `[pci] device_spec` selects the function or a conflicting one, or cannot be read.
+	warnNova pci.WarningCode = "nova_passthrough"
+	// warnNovaResumes means that Nova sets `resume_guests_state_on_host_boot`.
 	warnNovaResumes pci.WarningCode = "nova_resumes_guests"
 )
 

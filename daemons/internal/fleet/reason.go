@@ -34,18 +34,32 @@ const (
 	CodeLeaked           Code = "handle_leaked"
 )
 
-// Further codes, for problems and for providers that a profile cannot use.
+// The problems of hosts and cards. docs/operator/reference/findings.md is generated from the comments.
 const (
-	CodeReportFailed  Code = "report_failed"
+	// CodeReportFailed means that the conductor could not process the last report.
+	CodeReportFailed Code = "report_failed"
+	// CodeReportOverdue means that no report was recorded for five periods, but the host is not marked stale.
 	CodeReportOverdue Code = "report_overdue"
-	CodeMoreProblems  Code = "more_problems"
-	CodeEraseOverdue  Code = "erase_overdue"
-	CodeDrive         Code = "drive"
-	CodeMismatch      Code = "placement_mismatch"
-	CodeInUse         Code = "in_use"
-	CodeLost          Code = "card_lost"
-	CodePCIErrors     Code = "pci_errors"
-	CodeTooSmall      Code = "too_small"
+	// CodeMoreProblems means that the report had more problems than are stored; `host plan` lists them.
+	CodeMoreProblems Code = "more_problems"
+	// CodeEraseOverdue means that an erase has been pending for over an hour.
+	CodeEraseOverdue Code = "erase_overdue"
+	// CodeDrive means that the agent refuses a drive, or its erase has stalled (`host show` only).
+	CodeDrive Code = "drive"
+	// CodeMismatch means that Placement and the database count different free units (`host show` only).
+	CodeMismatch Code = "placement_mismatch"
+	// CodeLost means that the card of a stored device is absent or does not answer. Changing a rule or the number of VFs is
+	// no loss. The problem ends when the card returns, or with `device acknowledge`.
+	CodeLost Code = "card_lost"
+	// CodePCIErrors means that the card's count of uncorrectable AER errors has grown since its first report. The card
+	// stays schedulable. The problem ends with `device acknowledge`, a boot or a hot-plug.
+	CodePCIErrors Code = "pci_errors"
+)
+
+// The causes of providers that a profile cannot use.
+const (
+	CodeInUse    Code = "in_use"
+	CodeTooSmall Code = "too_small"
 )
 
 // isProblem reports whether a device's reason needs an operator. A stale host is one problem, not one per device.

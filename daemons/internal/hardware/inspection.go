@@ -47,10 +47,12 @@ type Code string
 
 // The kinds of findings.
 const (
-	NoVFIODriver      = Code(reconcile.CauseNoVFIODriver)
-	NoVGPUType        = Code(reconcile.CauseNoVGPUType)
-	Bridge            = Code(reconcile.CauseBridge)
-	NoIOMMU           = Code(reconcile.CauseNoIOMMU)
+	NoVFIODriver = Code(reconcile.CauseNoVFIODriver)
+	NoVGPUType   = Code(reconcile.CauseNoVGPUType)
+	Bridge       = Code(reconcile.CauseBridge)
+	NoIOMMU      = Code(reconcile.CauseNoIOMMU)
+	// LinkDegraded means that a link between card and root complex is narrower than both ends allow; its speed is ignored.
+	// The card stays schedulable. The problem ends with the full width, or with `device acknowledge` until the width changes.
 	LinkDegraded Code = "link_degraded"
 )
 

@@ -50,7 +50,7 @@ func NewJobRunner(registry prometheus.Registerer, log *slog.Logger) *JobRunner {
 			Name: "cyborg_job_last_success_timestamp_seconds", Help: "End of a periodic job's last successful run, or else the start of the service.",
 		}, []string{"name"}),
 		maxAge: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "cyborg_job_max_age_seconds", Help: "Time without a successful run after which a periodic job is overdue.",
+			Name: "cyborg_job_max_age_seconds", Help: "Time without a successful run after which a periodic job is overdue: three periods plus its deadline.",
 		}, []string{"name"}),
 	}
 	registry.MustRegister(r.runs, r.lastSuccess, r.maxAge)

@@ -32,7 +32,7 @@ func Observe(settings *api.Config, registry prometheus.Registerer, access *slog.
 func registerBudgetMetrics(registry prometheus.Registerer, budget *admission.Budget) {
 	for _, reason := range admission.Reasons() {
 		registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "cyborg_api_refusals_total", Help: "Requests refused and connections closed because of a limit.",
+			Name: "cyborg_api_refusals_total", Help: "Requests refused and connections closed because of a limit, by reason.",
 			ConstLabels: prometheus.Labels{"reason": string(reason)},
 		}, func() float64 { return float64(budget.Refusals(reason)) }))
 	}
@@ -53,7 +53,10 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 			Name: "cyborg_api_request_seconds", Help: "Duration of REST API requests.", Buckets: prometheus.DefBuckets,
 		}, []string{"method", "resource"}),
 		events: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "cyborg_api_events_total", Help: "Problems that are not visible in API responses: row_left_out, managed_unseen, list_aborted.",
+			Name: "cyborg_api_events_total",
+			Help: "Problems that are not visible in API responses: row_left_out (a list omitted a corrupt row), " +
+				"managed_unseen (a client read a device with managed: false below microversion 2.4), " +
+				"list_aborted (the server or the client cut off a list after its status 200).",
 		}, []string{"event"}),
 	}
 	for _, e := range []api.Event{api.RowLeftOut, api.ManagedUnseen, api.ListAborted} {

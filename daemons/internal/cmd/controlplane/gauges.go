@@ -67,7 +67,7 @@ func (m *metrics) declareGauges() {
 	m.units.declare("cyborg_units", "Units by resource class and state (free, used or unschedulable)"+countsAll, "resource_class", "state")
 	m.units.declare("cyborg_schedulable_units", "Units that a new instance can get, by resource class"+countsAll, "resource_class")
 	m.units.declare("cyborg_model_units", "Units by model, resource class and state"+countsAll, "model", "resource_class", "state")
-	m.units.declare("cyborg_project_units", "Used units by project, model and resource class"+countsAll, "project_id", "model", "resource_class")
+	m.units.declare("cyborg_project_units", "Used units by project, model and resource class, if [conductor] project_metrics is set"+countsAll, "project_id", "model", "resource_class")
 	m.units.declare("cyborg_card_problem", "1 for each problem of a card; health is lost, faulty or degraded.", "host", "address", "health", "problem")
 	m.hosts.declare("cyborg_host_drained", "1 for each drained host.", "host")
 	m.hosts.declare("cyborg_hosts_stale", "Hosts without a report for five periods"+countsAll)

@@ -38,7 +38,7 @@ type command struct {
 var commands = []command{
 	{"upgrade", "Create the schema or upgrade it to the newest revision (or to --revision)", (*session).upgrade, store.Connect, true},
 	{"stamp", "Write a revision into alembic_version and change nothing else", (*session).stamp, store.Connect, true},
-	{"version", "Print the revision of the database", (*session).printVersion, store.ConnectAsFound, false},
+	{"version", "Print the revision of the database, or None", (*session).printVersion, store.ConnectAsFound, false},
 	{"create_schema", "Create the tables in an empty database", (*session).createSchema, store.Connect, false},
 	{"prepare-downgrade", "Rewrite attach handles for a rollback to Cyborg 17.0.0; stop all agents first", (*session).prepareDowngrade, store.ConnectAsFound, false},
 	{"online_data_migrations", "Fill in project_id of old ARQs and device_state of old devices", (*session).migrateData, store.ConnectAsFound, false},
@@ -61,7 +61,9 @@ const exitMigrationFailed = 2
 func (p Program) Run(ctx context.Context) int {
 	root := cli.Command{
 		Short: "Create and migrate the Cyborg database",
-		Flags: []config.Option{{Group: "dbsync", Name: "revision", Flag: "revision", Help: "alembic revision to upgrade to or to stamp", Ours: true}},
+		Long: "All commands except version refuse a database of a newer Cyborg or of another service. Only upgrade, create_schema\n" +
+			"and stamp create a missing SQLite file. Exits with code 1 after an error, and 2 after a usage error or a failed data migration.",
+		Flags: []config.Option{{Group: "dbsync", Name: "revision", Flag: "revision", Help: "alembic revision to upgrade to (MySQL only) or to stamp: a revision, a unique prefix of one, or head (the default)", Ours: true}},
 	}
 	for _, cmd := range commands {
 		root.Commands = append(root.Commands, cli.Command{

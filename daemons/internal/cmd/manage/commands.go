@@ -24,10 +24,14 @@ type Tool struct {
 	PCIIDs fleet.Catalog
 }
 
+const programHelp = "Needs the conductor's configuration, because it connects to the database, Placement and Nova.\n" +
+	"ARQ, INSTANCE, DEVICE and HANDLE are UUIDs. Erase records, drains and audited commands need the extension tables,\n" +
+	"which cyborg-dbsync upgrade creates. Exits with code 0 on success, 1 on failure and 2 on a usage error."
+
 // Main runs a command and returns the exit code: 0 on success, 1 on failure, 2 for a wrong command line.
 func (t Tool) Main(ctx context.Context, v service.Invocation) int {
 	v.Program = Program
-	return v.Execute(ctx, cli.Command{Short: "Inspect and repair a Cyborg deployment", Commands: []cli.Command{
+	return v.Execute(ctx, cli.Command{Short: "Inspect and repair a Cyborg deployment", Long: programHelp, Commands: []cli.Command{
 		{Use: "arq", Short: "Inspect and repair accelerator requests (ARQs)", Commands: []cli.Command{
 			t.arqListCommand(),
 			t.arqReleaseCommand(),

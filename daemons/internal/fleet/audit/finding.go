@@ -9,36 +9,67 @@ import (
 // Class is a kind of finding. Scripts depend on the values.
 type Class string
 
-// The classes of findings. docs/operator/maintenance.md describes them.
+// The classes of findings. docs/operator/reference/findings.md is generated from the comments.
 const (
-	HostStale          Class = "host_stale"
-	HostMissing        Class = "host_missing"
-	ProviderMissing    Class = "provider_missing"
-	ProviderOrphaned   Class = "provider_orphaned"
-	InventoryMismatch  Class = "inventory_mismatch"
-	TraitsMissing      Class = "traits_missing"
+	// HostStale means that a host that is not drained sends no reports. Remedy: start its agent, or run `host forget`.
+	HostStale Class = "host_stale"
+	// HostMissing means that Placement does not know a host that has devices.
+	// Remedy: start `nova-compute` and the agent, or run `host forget`.
+	HostMissing Class = "host_missing"
+	// ProviderMissing means that Placement lacks a provider that the database has. Remedy: run `provider sync`.
+	ProviderMissing Class = "provider_missing"
+	// ProviderOrphaned means that a provider has inventory but no device.
+	// Remedy: run `host forget --orphans`, then restart `nova-compute`.
+	ProviderOrphaned Class = "provider_orphaned"
+	// InventoryMismatch means that a provider's inventory differs from the database. Remedy: run `provider sync`.
+	InventoryMismatch Class = "inventory_mismatch"
+	// TraitsMissing means that a provider lacks traits that the database has. Remedy: run `provider sync`.
+	TraitsMissing Class = "traits_missing"
+	// ReservationMissing means that a unit that is not free is schedulable. Remedy: run `provider sync`.
 	ReservationMissing Class = "reservation_missing"
-	ReservationLeaked  Class = "reservation_leaked"
-	Unpublished        Class = "deployable_unpublished"
-	ARQOrphaned        Class = "arq_orphaned"
-	ARQWrongHost       Class = "arq_wrong_host"
-	ARQWrongProject    Class = "arq_wrong_project"
-	ARQMissing         Class = "arq_missing"
-	ARQOutdated        Class = "arq_outdated"
-	AllocationMissing  Class = "allocation_missing"
-	AllocationLeaked   Class = "allocation_leaked"
-	HandleLeaked       Class = "handle_leaked"
-	HandleShared       Class = "handle_shared"
-	BindStuck          Class = "bind_stuck"
-	OperationUnknown   Class = "operation_unknown"
+	// ReservationLeaked means that a card with more attach handles than units is reserved without a cause.
+	// Remedy: run `provider sync`, unless you reserved the card.
+	ReservationLeaked Class = "reservation_leaked"
+	// Unpublished means that a device cannot be bound, because reports fail. Remedy: fix the problems in `host show`.
+	Unpublished Class = "deployable_unpublished"
+	// ARQOrphaned means that an ARQ holds a device, but its server is deleted, unknown or on no host.
+	// Remedy: run `arq release`.
+	ARQOrphaned Class = "arq_orphaned"
+	// ARQWrongHost means that a server's ARQ is bound on another host. Remedy: run `arq restore`.
+	ARQWrongHost Class = "arq_wrong_host"
+	// ARQWrongProject means that an ARQ and its server are in different projects.
+	// Remedy: wait until the conductor's sweeps correct it.
+	ARQWrongProject Class = "arq_wrong_project"
+	// ARQMissing means that a server has lost its ARQ. Remedy: run `arq restore`.
+	ARQMissing Class = "arq_missing"
+	// ARQOutdated means that Nova has unshelved or evacuated a server since its ARQs were bound. Remedy: run `arq restore`.
+	ARQOutdated Class = "arq_outdated"
+	// AllocationMissing means that a server has lost the allocation of its device. Remedy: run `arq restore`.
+	AllocationMissing Class = "allocation_missing"
+	// AllocationLeaked means that a server that is deleted, unknown or on no host has an allocation of a device.
+	// Remedy: run `openstack resource provider allocation delete` (osc-placement plugin).
+	AllocationLeaked Class = "allocation_leaked"
+	// HandleLeaked means that an attach handle is in use without an ARQ.
+	// Remedy: wait; the conductor frees it once the provider has no allocations.
+	HandleLeaked Class = "handle_leaked"
+	// HandleShared means that several ARQs have one attach handle. Remedy: shelve or delete all but one of the servers.
+	HandleShared Class = "handle_shared"
+	// BindStuck means that no conductor works on a started bind. Remedy: start a Go conductor.
+	BindStuck Class = "bind_stuck"
+	// OperationUnknown means that a host operation was abandoned. Remedy: run `operation release`.
+	OperationUnknown Class = "operation_unknown"
 )
 
 // The classes of notes: differences that also occur in a healthy deployment.
 const (
+	// ExtraReservation means that more units are reserved than Cyborg requires, usually by an operator.
 	ExtraReservation Class = "extra_reservation"
-	ServerBusy       Class = "server_busy"
-	ServerMoved      Class = "server_moved"
-	ConsumerUnknown  Class = "consumer_unknown"
+	// ServerBusy means that the ARQs and the allocation of a server differ while it has a task; check that the task is not stuck.
+	ServerBusy Class = "server_busy"
+	// ServerMoved means that an evacuated server still has an allocation on its old host.
+	ServerMoved Class = "server_moved"
+	// ConsumerUnknown means that an instance that Nova does not know has both an ARQ and an allocation.
+	ConsumerUnknown Class = "consumer_unknown"
 )
 
 func (c Class) isNote() bool {

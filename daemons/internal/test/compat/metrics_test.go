@@ -1,9 +1,11 @@
 package compat_test
 
 import (
+	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"path/filepath"
 	"regexp"
@@ -16,11 +18,20 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 )
 
-// describeMetrics returns the names and labels of all metrics. Most are read from the source code, because they have no series
-// until an event occurs. Message bus metrics are named at run time, so they are read from a registry.
-func describeMetrics(t *testing.T) any {
-	names := metricRecorder{}
-	messaging.NewMetrics(names, "program")
+// metric is the declaration of a metric.
+type metric struct {
+	name, help  string
+	labels      []string
+	constLabels []string // not in the baselines
+	maker       string   // the constructor or the collector's type
+	path        string   // the source file
+}
+
+// listMetrics returns all metrics. Most are read from the source code, because they have no series until an event
+// occurs. Message bus metrics are named at run time, so they are read from a registry.
+func listMetrics(t *testing.T) []metric {
+	var all metricRecorder
+	messaging.NewMetrics(&all, "program")
 	eachFile(t, func(path string, file *ast.File) {
 		if strings.Contains(path, "messaging") {
 			return
@@ -30,16 +41,24 @@ func describeMetrics(t *testing.T) any {
 				return false
 			}
 			if call, ok := n.(*ast.CallExpr); ok && isPrometheus(call.Fun) {
-				name, labels := parseMetric(call)
-				if len(name) != 1 {
-					t.Errorf("%s: metric names must be string literals for this check to find them", path)
-					return true
+				m := parseMetric(file, call)
+				if m.path = filepath.ToSlash(path); m.name == "" || m.help == "" {
+					t.Errorf("%s: the name and help of a metric must be string literals for this check to find them", path)
 				}
-				names[name[0]] = map[string]any{"labels": labels}
+				all = append(all, m)
 			}
 			return true
 		})
 	})
+	return all
+}
+
+// describeMetrics returns the names and labels of all metrics.
+func describeMetrics(t *testing.T) any {
+	names := map[string]any{}
+	for _, m := range listMetrics(t) {
+		names[m.name] = map[string]any{"labels": append([]string{}, m.labels...)}
+	}
 	return names
 }
 
@@ -96,26 +115,50 @@ func isPrometheus(f ast.Expr) bool {
 	return ok && x.Name == "prometheus"
 }
 
-// parseMetric extracts the name (the first argument or its Name field) and the label list from a constructor call.
-func parseMetric(call *ast.CallExpr) (name, labels []string) {
-	if len(call.Args) == 0 {
-		return nil, nil
-	}
-	name, labels = stringLiterals(call.Args[0]), []string{}
+// parseMetric reads a constructor call. Its arguments are an options struct, or a name and a help text, and then labels.
+func parseMetric(file *ast.File, call *ast.CallExpr) metric {
+	m := metric{maker: call.Fun.(*ast.SelectorExpr).Sel.Name}
+	fields, rest := map[string][]string{}, call.Args[1:]
 	if options, ok := call.Args[0].(*ast.CompositeLit); ok {
-		name = nil
 		for _, e := range options.Elts {
-			if pair, ok := e.(*ast.KeyValueExpr); ok && pair.Key.(*ast.Ident).Name == "Name" {
-				name = stringLiterals(pair.Value)
+			pair := e.(*ast.KeyValueExpr)
+			fields[pair.Key.(*ast.Ident).Name] = resolveStrings(file, pair.Value)
+		}
+	} else {
+		fields["Name"], fields["Help"], rest = stringLiterals(call.Args[0]), resolveStrings(file, rest[0]), rest[1:]
+	}
+	m.name, m.help, m.constLabels = strings.Join(fields["Name"], ""), strings.Join(fields["Help"], ""), fields["ConstLabels"]
+	for _, a := range rest {
+		m.labels = append(m.labels, resolveStrings(file, a)...)
+	}
+	return m
+}
+
+// resolveStrings returns the strings of a literal, a list, a concatenation, the keys of a map, or a name that the file
+// defines as one of these.
+func resolveStrings(file *ast.File, e ast.Expr) (out []string) {
+	switch e := e.(type) {
+	case *ast.BasicLit:
+		return stringLiterals(e)
+	case *ast.BinaryExpr:
+		return append(resolveStrings(file, e.X), resolveStrings(file, e.Y)...)
+	case *ast.KeyValueExpr:
+		return resolveStrings(file, e.Key)
+	case *ast.CompositeLit:
+		for _, element := range e.Elts {
+			out = append(out, resolveStrings(file, element)...)
+		}
+	case *ast.Ident:
+		for n := range ast.Preorder(file) {
+			if c, ok := n.(*ast.ValueSpec); ok && c.Names[0].Name == e.Name && len(c.Values) > 0 {
+				return stringLiterals(c.Values[0])
+			}
+			if a, ok := n.(*ast.AssignStmt); ok && types.ExprString(a.Lhs[0]) == e.Name {
+				return stringLiterals(a.Rhs[0])
 			}
 		}
 	}
-	for i, a := range call.Args[1:] {
-		if _, isList := a.(*ast.CompositeLit); isList || i > 0 {
-			labels = append(labels, stringLiterals(a)...)
-		}
-	}
-	return name, labels
+	return out
 }
 
 func stringLiterals(e ast.Expr) []string {
@@ -130,12 +173,12 @@ func stringLiterals(e ast.Expr) []string {
 	return out
 }
 
-// metricRecorder is a Prometheus registerer that records metric names and labels.
-type metricRecorder map[string]any
+// metricRecorder is a Prometheus registerer that records declarations.
+type metricRecorder []metric
 
-var description = regexp.MustCompile(`fqName: "([^"]+)".*variableLabels: \{([^}]*)\}`)
+var description = regexp.MustCompile(`fqName: "([^"]+)", help: "([^"]+)".*variableLabels: \{([^}]*)\}`)
 
-func (d metricRecorder) Register(c prometheus.Collector) error {
+func (d *metricRecorder) Register(c prometheus.Collector) error {
 	descriptions := make(chan *prometheus.Desc)
 	go func() {
 		c.Describe(descriptions)
@@ -143,15 +186,16 @@ func (d metricRecorder) Register(c prometheus.Collector) error {
 	}()
 	for one := range descriptions {
 		m := description.FindStringSubmatch(one.String())
-		d[m[1]] = map[string]any{"labels": strings.FieldsFunc(m[2], func(r rune) bool { return r == ',' })}
+		labels := strings.FieldsFunc(m[3], func(r rune) bool { return r == ',' })
+		*d = append(*d, metric{name: m[1], help: m[2], labels: labels, maker: fmt.Sprintf("%T", c), path: "messaging"})
 	}
 	return nil
 }
 
-func (d metricRecorder) MustRegister(all ...prometheus.Collector) {
+func (d *metricRecorder) MustRegister(all ...prometheus.Collector) {
 	for _, c := range all {
 		_ = d.Register(c)
 	}
 }
 
-func (metricRecorder) Unregister(prometheus.Collector) bool { return false }
+func (*metricRecorder) Unregister(prometheus.Collector) bool { return false }

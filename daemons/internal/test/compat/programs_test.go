@@ -35,10 +35,10 @@ func TestMain(m *testing.M) {
 // built records that TestMain must remove the build directory.
 var built atomic.Bool
 
-// programs returns the directory of the built programs. It skips the test unless it runs for make compat or make baseline.
+// programs returns the directory of the built programs. It skips the test unless it runs for make compat, baseline or sample.
 func programs(t *testing.T) string {
 	t.Helper()
-	if *apidiff == "" {
+	if *apidiff == "" && !*update {
 		t.Skip("needs the built programs; make compat runs it")
 	}
 	built.Store(true)
