@@ -115,7 +115,7 @@ func decisionWarnings(d Decision, matching []*Rule, vfs int, facts *hostFacts) [
 			"managed is %t because of %s; %s also matches and sets %t, but is ignored",
 			d.Managed, d.Rule, matching[later].Location, *matching[later].Managed)})
 	}
-	if d.Device.Class.isBridge() && matching[0].isVendorOnly() {
+	if d.Device.Class.IsForwardingBridge() && matching[0].isVendorOnly() {
 		out = append(out, Warning{WarnBridge, where, fmt.Sprintf(
 			"the device is a bridge (class %s) selected by a vendor-only rule; assigning it to a guest removes the devices behind it "+
 				"from the host: add a product_id to the rule", d.Device.Class)})

@@ -91,6 +91,3 @@ const classNVM = 0x0108
 // memory controllers, with any programming interface. See "Internal device-class exclusions" in the specification.
 // Excluded returns false for an unknown class; a [Selector] refuses such devices in a separate check.
 func (c Class) Excluded() bool { return c.known && c.code>>8 == classNVM }
-
-// isBridge reports whether the base class is 06 (bridge).
-func (c Class) isBridge() bool { return c.known && c.code>>16 == 0x06 }

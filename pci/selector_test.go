@@ -289,8 +289,10 @@ func TestOverbroadRulesWarn(t *testing.T) {
 	devices := []pci.Device{
 		{Address: pci.Address{Bus: 1}, VendorID: "8086", ProductID: "2030", Class: pci.NewClass(0x060400)},
 		{Address: pci.Address{Bus: 2}, VendorID: "8086", ProductID: "37c9", Class: pci.NewClass(0x0b4000)},
+		{Address: pci.Address{Bus: 3}, VendorID: "10de", ProductID: "1af1", Class: pci.NewClass(0x068000)}, // an NVSwitch forwards nothing
 	}
 	for rule, want := range map[string][]string{
+		`{"vendor_id": "10de"}`:                       nil,
 		`{"vendor_id": "8086"}`:                       {"bridge 0000:01:00.0"},
 		`{"vendor_id": "8086", "product_id": "2030"}`: nil,
 		`{"vendor_id": "8086", "address": "01:00.0"}`: nil,
@@ -301,7 +303,7 @@ func TestOverbroadRulesWarn(t *testing.T) {
 		if diff := cmp.Diff(want, codes(warnings)); diff != "" {
 			t.Errorf("%s: warnings (-want +got):\n%s", rule, diff)
 		}
-		if rule == "{}" && !strings.Contains(warnings[0].Message, "selects 2 of the host's 2") {
+		if rule == "{}" && !strings.Contains(warnings[0].Message, "selects 3 of the host's 3") {
 			t.Errorf("the warning does not count: %s", warnings[0])
 		}
 	}

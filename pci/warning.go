@@ -9,7 +9,7 @@ type WarningCode string
 const (
 	// WarnMatchesAll is reported when a rule without any property selects every device.
 	WarnMatchesAll WarningCode = "matches_all"
-	// WarnBridge is reported when a vendor-only rule selected a bridge.
+	// WarnBridge is reported when a vendor-only rule selected a forwarding bridge; see [Class.IsForwardingBridge].
 	WarnBridge WarningCode = "bridge"
 	// WarnDuplicateKey is reported when a JSON key occurs twice in an object; the last value is used.
 	WarnDuplicateKey WarningCode = "duplicate_key"
