@@ -28,6 +28,18 @@ func busyHost(n int) *reconcile.HostFacts {
 	return f
 }
 
+// hasBusyCapacities reports whether the first capacities are those of a blocked parent, a used child and a free child.
+func hasBusyCapacities(c []reconcile.Capacity) bool {
+	return c[0].Free == 0 && c[1].Used == 1 && c[2].Free == 1
+}
+
+func TestAssessBlocksTheParentsOfABusyHost(t *testing.T) {
+	t.Parallel()
+	if c := reconcile.Assess(busyHost(512)); !hasBusyCapacities(c) {
+		t.Errorf("capacities %+v", c[:3])
+	}
+}
+
 // BenchmarkAssess rotates through hosts with 32,768 devices in total, so that every size has the same heap.
 func BenchmarkAssess(b *testing.B) {
 	const all = 32768
@@ -39,7 +51,7 @@ func BenchmarkAssess(b *testing.B) {
 			}
 			b.ReportAllocs()
 			for next := 0; b.Loop(); next++ {
-				if c := reconcile.Assess(hosts[next%len(hosts)]); c[0].Free != 0 || c[1].Used != 1 || c[2].Free != 1 {
+				if c := reconcile.Assess(hosts[next%len(hosts)]); !hasBusyCapacities(c) {
 					b.Fatalf("capacities %+v", c[:3])
 				}
 			}

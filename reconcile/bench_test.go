@@ -9,8 +9,6 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// bench/reconcile/report also compiles this file alone against an older commit, so it must not use other test files.
-
 const benchHost = "compute-1"
 
 // fleet returns the stored inventory, report and provider tree of a host with n devices, each with one handle and four
@@ -107,7 +105,8 @@ func BenchmarkDiffRespelt(b *testing.B) {
 			have, want, tree := fleet(n)
 			for i := range want {
 				want[i].ControlPath.Info = strings.ReplaceAll(want[i].ControlPath.Info, " ", "")
-				want[i].Deployables[0].Handles[0].Info = want[i].ControlPath.Info
+				handle := &want[i].Deployables[0].Handles[0]
+				handle.Info = strings.ReplaceAll(handle.Info, " ", "")
 			}
 			b.ReportAllocs()
 			for b.Loop() {

@@ -3,8 +3,7 @@
 //
 // Usage:
 //
-//	reconcile CURRENT BASELINE COMMIT
+//	reconcile BINARY
 //
-// CURRENT and BASELINE are test binaries with the same benchmarks, built from this tree and from an older COMMIT.
-// bench/reconcile/report builds both.
+// BINARY is the test binary of that package, which bench/reconcile/report builds.
 package main

@@ -12,30 +12,24 @@ import (
 
 // config says what to measure.
 type config struct {
-	current, baseline, commit string
-
-	handles, planRounds int
-	devices             []int
-	runRounds           int
+	binary  string
+	devices []int
+	rounds  int
 }
 
 func main() {
-	if len(os.Args) != 4 {
-		fmt.Fprintln(os.Stderr, "usage: reconcile CURRENT BASELINE COMMIT")
+	if len(os.Args) != 2 {
+		fmt.Fprintln(os.Stderr, "usage: reconcile BINARY")
 		os.Exit(2)
 	}
-	c := config{
-		current: os.Args[1], baseline: os.Args[2], commit: os.Args[3],
-		handles: 100000, planRounds: 11, devices: []int{512, 4096, 32768}, runRounds: 3,
-	}
+	c := config{binary: os.Args[1], devices: []int{512, 4096, 32768}, rounds: 3}
 	if benchreport.IsShort() {
-		c.handles, c.planRounds, c.devices, c.runRounds = 10000, 1, c.devices[:2], 1
+		c.devices, c.rounds = c.devices[:2], 1
 	}
 	fmt.Println("## Reconciliation core\n\n" +
-		"These are ordinary Go benchmarks that need no services. To compare two commits with `benchstat`, run\n" +
-		"`go test -run '^$' -bench . -count 10 -timeout 0 ./reconcile` on each. A device has one deployable, one handle and four attributes.\n" +
-		"Its `attach_info` has `managed` and `numa_node`.")
-	for _, report := range []func(config) error{reportPlanning, reportRuns, reportAssess} {
+		"These are the Go benchmarks of package `reconcile`, which need no services. A device has one deployable, one handle and four\n" +
+		"attributes. Its `attach_info` has `managed` and `numa_node`.")
+	for _, report := range []func(config) error{reportRuns, reportAssess} {
 		if err := report(c); err != nil {
 			fmt.Fprintln(os.Stderr, "bench reconcile:", err)
 			os.Exit(1)

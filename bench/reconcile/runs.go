@@ -20,10 +20,10 @@ every second device. "Outage" is a first report whose Placement writes fail. Sma
 every size has the same heap and cold caches. Cells give time and allocated memory as medians of up to %d rounds; the exponents in the
 summary are least-squares fits to their logarithms.
 
-These runs exclude the conductor's conflict check, which the conductor and database benchmarks include. Two recovery paths are
+These runs exclude the conductor's capacity check, which the conductor and database benchmarks include. Two recovery paths are
 not linear, because they need a fresh reading for each affected device: a concurrent change rereads the host's rows, and
 removing a device whose provider is missing rereads the provider tree.
-`, c.runRounds)
+`, c.rounds)
 	header := []string{"report"}
 	for _, n := range c.devices {
 		header = append(header, benchreport.Count(n)+" devices")
@@ -72,10 +72,10 @@ func reportAssess(c config) error {
 
 func measureBySize(c config, benchmark string) ([]samples, error) {
 	bySize := make([]samples, len(c.devices))
-	for range benchreport.Rounds(c.runRounds, 18*time.Second) {
+	for range benchreport.Rounds(c.rounds, 18*time.Second) {
 		for i, n := range c.devices {
 			name := fmt.Sprintf("%s/devices=%d", benchmark, n)
-			if err := bySize[i].measure(c.current, name, slices.Max(c.devices)/n); err != nil {
+			if err := bySize[i].measure(c.binary, name, slices.Max(c.devices)/n); err != nil {
 				return nil, err
 			}
 		}

@@ -117,7 +117,7 @@ func newCloud(t *testing.T, server *ownServer, hosts, historyHours int) (active 
 	url := "mysql://root@/" + name + "?unix_socket=" + strings.TrimSuffix(strings.TrimPrefix(server.dsn, "root@unix("), ")/mysql")
 	upgrade(t, connect(t, url))
 	s := opener(url)(t, nil)
-	profile, err := s.CreateProfile(t.Context(), store.Profile{Name: "bench", Groups: []arq.Group{{{Key: "resources:CUSTOM_GPU", Value: "1"}}}})
+	profile, err := s.CreateProfile(t.Context(), benchProfile())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -270,4 +270,26 @@ func serverCPU(t *testing.T, s *ownServer) time.Duration {
 		t.Fatal(err)
 	}
 	return time.Duration(user+system) * 10 * time.Millisecond
+}
+
+// The operations are otherwise run only by make bench.
+func TestBenchmarkedOperationsSucceed(t *testing.T) {
+	t.Parallel()
+	url := "sqlite:///" + t.TempDir() + "/cyborg.sqlite"
+	upgrade(t, connect(t, url))
+	s := opener(url)(t, nil)
+	profile, err := s.CreateProfile(t.Context(), benchProfile())
+	testutil.Must(t, err)
+	for _, h := range []*activeHost{newActiveHost(t, s, "cn1", profile.ID), newActiveHost(t, s, "cn2", profile.ID)} {
+		for range 2 {
+			h.report(t)
+			h.bindAndUnbind(t)
+			h.drainAndResume(t)
+			h.sweep(t)
+		}
+	}
+}
+
+func benchProfile() store.Profile {
+	return store.Profile{Name: "bench", Groups: []arq.Group{{{Key: "resources:CUSTOM_GPU", Value: "1"}}}}
 }

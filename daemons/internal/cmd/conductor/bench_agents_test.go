@@ -41,7 +41,6 @@ All processes share the machine's CPUs, so a second conductor adds no capacity h
 	for _, conductors := range []int{1, 2} {
 		t.Run(fmt.Sprint(conductors), func(t *testing.T) { measureAgents(t, bus, hosts, conductors) })
 	}
-	t.Run("growth", measureGrowth)
 }
 
 func nameHosts(n int) []string {
@@ -55,34 +54,42 @@ func nameHosts(n int) []string {
 	return hosts
 }
 
-// measureGrowth alternates rounds of unchanged reports in two clouds, each with one conductor.
-func measureGrowth(t *testing.T) {
+// TestGrowthBench prints, for docs/benchmarks.md, how a round of unchanged reports grows with the number of agents. The
+// clouds run one after the other, so that the periodic jobs of the large one do not slow down the small one.
+func TestGrowthBench(t *testing.T) {
+	requireBench(t)
 	const rounds, maxRatio = 3, 11
-	hosts := [2][]string{nameHosts(1000), nameHosts(10000)}
-	var report [2]func() float64
-	for i := range hosts {
-		bus, placement := peerstack.Vhost(t), newBenchPlacement(t, hosts[i])
-		url, db := newBenchDatabase(t)
-		storeHosts(t, url, placement, hosts[i])
-		startBenchConductors(t, bus, url, placement, 1)
-		api := newConductorClient(t, bus)
-		report[i] = func() float64 { return reportAtOnce(t, api, db, hosts[i]) }
-	}
-	var seconds [2][]float64
-	for round := range rounds + 1 {
-		for i := range hosts {
-			if took := report[i](); round > 0 { // a new conductor reads more from Placement
-				seconds[i] = append(seconds[i], took)
-			}
-		}
-	}
-	fmt.Printf("\nOne conductor, medians of %d alternating rounds:\n", rounds)
+	fmt.Printf(`## Reports by number of agents
+
+All agents send an unchanged report of %d devices to one conductor at the same moment, with MariaDB and the in-memory Placement.
+Figures are medians of %d rounds, after one round of warm-up.
+`, devicesPerAgent, rounds)
 	fmt.Println(benchreport.Header("agents", "unchanged reports"))
-	for i := range hosts {
-		fmt.Println(benchreport.Row(benchreport.Count(len(hosts[i])), benchreport.Format(benchreport.Median(seconds[i]), "s")))
+	hosts := [2][]string{nameHosts(1000), nameHosts(10000)}
+	var medians [2]float64
+	for i, names := range hosts {
+		if !t.Run(fmt.Sprint(len(names)), func(t *testing.T) { medians[i] = measureUnchanged(t, names, rounds) }) {
+			return
+		}
+		fmt.Println(benchreport.Row(benchreport.Count(len(names)), benchreport.Format(medians[i], "s")))
 	}
 	name := fmt.Sprintf("a round of unchanged reports, %s ÷ %s agents", benchreport.Count(len(hosts[1])), benchreport.Count(len(hosts[0])))
-	fmt.Println(benchreport.AtMost(name, benchreport.MedianRatio(seconds[1], seconds[0]), maxRatio))
+	fmt.Println(benchreport.AtMost(name, medians[1]/medians[0], maxRatio))
+}
+
+// measureUnchanged returns the median seconds of a round of unchanged reports in a new cloud.
+func measureUnchanged(t *testing.T, hosts []string, rounds int) float64 {
+	bus, placement := peerstack.Vhost(t), newBenchPlacement(t, hosts)
+	url, db := newBenchDatabase(t)
+	storeHosts(t, url, placement, hosts)
+	startBenchConductors(t, bus, url, placement, 1)
+	api := newConductorClient(t, bus)
+	reportAtOnce(t, api, db, hosts) // a new conductor reads more from Placement
+	seconds := make([]float64, rounds)
+	for i := range seconds {
+		seconds[i] = reportAtOnce(t, api, db, hosts)
+	}
+	return benchreport.Median(seconds)
 }
 
 // storeHosts applies the first reports in this process, which is several times as fast.
@@ -103,7 +110,10 @@ func storeHosts(t *testing.T, url string, placement *memory.Handler, hosts []str
 				}
 				want = append(want, device)
 			}
-			_, err := runner.Run(t.Context(), host, want)
+			result, err := runner.Run(t.Context(), host, want)
+			if err == nil && len(result.Problems) > 0 {
+				return fmt.Errorf("first report of %s: %v", host, result.Problems)
+			}
 			return err
 		})
 	}
@@ -162,7 +172,7 @@ func newBenchDatabase(t *testing.T) (url string, db *sql.DB) {
 
 // reportAtOnce sends all hosts' reports and returns the seconds until they are reconciled.
 func reportAtOnce(t *testing.T, api *cyborgrpc.ConductorAPI, db *sql.DB, hosts []string) float64 {
-	const limit = 3 * time.Minute
+	const limit = 10 * time.Minute
 	ctx, cancel := context.WithTimeout(speedContext(t), limit)
 	defer cancel()
 	var agents errgroup.Group

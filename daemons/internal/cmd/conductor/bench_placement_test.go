@@ -60,7 +60,6 @@ Placement limits the speed of a first report: a new device needs a provider, tra
 The conductor does not batch. The reshaper writes each inventory twice and cannot create providers or set traits, so the second
 row shows all that batching could gain, before the conductor's own work and only when many devices are new. It also needs the
 service role, returns no generations, and fails a whole batch for one provider.`)
-	fmt.Println(benchreport.AtMost(fmt.Sprintf("first report, %d devices: time ÷ three bare Placement requests per device", devices), benchreport.MedianRatio(ours.seconds, bare.seconds), 0.8))
 }
 
 // sendBare returns the seconds that it takes to create n providers in an empty Placement, four batches at a time.

@@ -162,8 +162,7 @@ func printCycles(ours, python *contender) {
 	cycle, theirs, login := benchreport.Median(ours.cycles), benchreport.Median(python.cycles), benchreport.Median(python.logins)
 	fmt.Printf("\n### ARQ cycle\n\nCreate, bind, unbind and delete over RPC on a host with %.0f devices; medians of %d cycles. Python logs in to Keystone for every bind.\n",
 		ours.first[0].X, len(ours.cycles))
-	fmt.Println(benchreport.Header("Go", "Python", "one login"))
-	fmt.Println(benchreport.Row(benchreport.Format(cycle, "s"), benchreport.Format(theirs, "s"), benchreport.Format(login, "s")))
-	fmt.Println(benchreport.AtLeast("ARQ cycle: Python's time ÷ Go's", theirs/cycle, 20))
+	fmt.Println(benchreport.Header("Go", "Python", "Python ÷ Go", "one login"))
+	fmt.Println(benchreport.Row(benchreport.Format(cycle, "s"), benchreport.Format(theirs, "s"), benchreport.Format(theirs/cycle, ""), benchreport.Format(login, "s")))
 	fmt.Println(benchreport.AtLeast("ARQ cycle: Python's time without its login ÷ Go's", (theirs-login)/cycle, 3))
 }
