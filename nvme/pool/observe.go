@@ -131,6 +131,9 @@ func (m *Manager) observe(ctx context.Context, selected match, entries map[pci.A
 	if o.serial() != "" {
 		m.loadCheckpoint(o, o.serial())
 	}
+	if entries != nil && !o.isInLedger() {
+		m.noteDefinedOwner(o)
+	}
 	if o.users = m.findHostUsers(ctx, o, mode); o.serial() == "" {
 		return o
 	}

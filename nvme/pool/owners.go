@@ -41,6 +41,18 @@ func (m *Manager) updateCustody(ctx context.Context, o *observation) {
 	}
 }
 
+// noteDefinedOwner takes a guest's definition as evidence of a tenancy, for a clean drive that the ledger has lost. The
+// drive then returns to the ledger, where it can be given back to its owner.
+func (m *Manager) noteDefinedOwner(o *observation) {
+	c := &o.saved
+	if m.cfg.FindGuest == nil || c.Admission == "" || c.CleanedAt.IsZero() || !c.IsClean() {
+		return
+	}
+	if instance := m.cfg.FindGuest(o.address); instance != "" {
+		c.Tenancies = []Tenancy{{Owner: Owner{Instance: instance}}}
+	}
+}
+
 // noteUnlistedOwner handles a known drive that has an owner but is free or absent in the ledger.
 func (m *Manager) noteUnlistedOwner(ctx context.Context, o *observation) {
 	switch c := &o.saved; {

@@ -42,6 +42,8 @@ type Config struct {
 	// Owners asks the conductor whether the owners of a drive's data have given it up. If it is not set, a drive whose
 	// release is not in the database waits for [Driver.Adopt].
 	Owners cyborg.OwnerChecks
+	// FindGuest is [pool.Config.FindGuest]. It may be nil.
+	FindGuest func(pci.Address) string
 	// Scanner lists the PCI functions. Nil reads /sys.
 	Scanner Scanner
 	// Machine gives access to the drives. Nil means the running system.
@@ -67,7 +69,7 @@ type (
 func (c Config) poolConfig() pool.Config {
 	cfg := pool.Config{
 		DeviceSpec: c.DeviceSpec, Dir: c.Folder, Scanner: c.Scanner, Machine: c.Machine, Host: c.Host, Tool: c.Tool,
-		Timeout: c.Timeout, AdoptNonempty: c.AdoptNonempty, Logger: c.Logger,
+		Timeout: c.Timeout, AdoptNonempty: c.AdoptNonempty, FindGuest: c.FindGuest, Logger: c.Logger,
 		Terms: pool.Terms{
 			DeviceSpec: deviceSpecOption,
 			Timeout:    "[nvme] cleanup_timeout",

@@ -59,6 +59,8 @@ type Host struct {
 	Records cyborg.DriveRecords
 	// Owners checks the owners of a drive's data with the conductor. It may be unset.
 	Owners cyborg.OwnerChecks
+	// FindGuest returns the instance that is defined with a PCI function. It may be nil.
+	FindGuest func(pci.Address) string
 	// Erased, if not nil, is called after each erase ends.
 	Erased func(nvmedriver.Erasure)
 	// IsService is true in the running agent. Commands that inspect the host must not write its state files.
@@ -199,7 +201,7 @@ func newDriver(name string, o Options, host Host) (agent.Driver, error) {
 	case nvmedriver.Name:
 		c := o.NVMe
 		c.Host, c.Scanner, c.Machine, c.Logger = o.Host, host.PCI, host.Drives, host.Logger
-		c.Tool = "go-cyborg " + service.Version()
+		c.Tool, c.FindGuest = "go-cyborg "+service.Version(), host.FindGuest
 		c.Cleanups, c.Records, c.Owners, c.Ended = host.Cleanups, host.Records, host.Owners, host.Erased
 		return nvmedriver.New(c)
 	}

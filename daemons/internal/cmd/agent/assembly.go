@@ -10,6 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/cards"
+	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
@@ -46,6 +47,8 @@ func (d Daemon) Assemble(a Assembly) (*agent.Agent, *rpc.Endpoint, error) {
 	host.Cleanups, host.Records, host.Erased = a.Conductor.Cleanups(), a.Conductor.DriveRecords(), metrics.recordErase
 	host.IsService = true
 	host.Owners = a.Conductor.OwnerChecks()
+	guestDir := a.Config.String("agent", "libvirt_guest_dir")
+	host.FindGuest = func(address pci.Address) string { return findGuest(readGuests(guestDir), address) }
 	if a.WrapHost != nil {
 		host = a.WrapHost(host)
 	}
@@ -75,6 +78,6 @@ func (d Daemon) Assemble(a Assembly) (*agent.Agent, *rpc.Endpoint, error) {
 	exportHostNames(a.Registry, names)
 	endpoint := newEndpoint(runner, names, newImageFetcher(a.Config))
 	handleListDrives(endpoint, names, metrics.driver.Load())
-	handleListGuests(endpoint, names, a.Config.String("agent", "libvirt_guest_dir"))
+	handleListGuests(endpoint, names, guestDir)
 	return runner, endpoint, nil
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
+	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
@@ -47,6 +48,15 @@ func readGuests(dir string) []cyborgrpc.Guest {
 		guests = append(guests, guest)
 	}
 	return guests
+}
+
+// findGuest returns the instance that is defined with a PCI function, or "" unless there is exactly one.
+func findGuest(guests []cyborgrpc.Guest, address pci.Address) string {
+	guests = slices.DeleteFunc(guests, func(g cyborgrpc.Guest) bool { return !slices.Contains(g.Devices, address.String()) })
+	if len(guests) != 1 {
+		return ""
+	}
+	return guests[0].Instance
 }
 
 // domainDevice is a hostdev or interface element of libvirt's domain XML. Only its source is on the host.

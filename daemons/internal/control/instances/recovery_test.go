@@ -299,6 +299,38 @@ func TestLostDatabaseIsRebuiltFromAllocations(t *testing.T) {
 	})
 }
 
+func TestDriveIsRestoredToOwnerThatTheAgentNeverSaw(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"lost/running", "lost/stopped", "restored/running", "restored/stopped"} {
+		t.Run(name, func(t *testing.T) {
+			runRecovery(t, func(r *recovery) {
+				h, backup := r.hosts[0], r.empty
+				if strings.HasPrefix(name, "restored") {
+					backup = r.Backup()
+				}
+				h.StopAgent()
+				g := r.boot(h, testcloud.Drive)
+				if strings.HasSuffix(name, "running") {
+					r.Must(h.Drives.Assign(testcloud.Drive, g.ID))
+				}
+				r.rollBack(backup)
+				if exposed := r.listExposed(); len(exposed) > 0 {
+					r.Errorf("%v is schedulable before the restoration", exposed)
+				}
+				r.run(0, "restored: 1 of 1", "arq", "restore", "--all")
+				r.wantRecovered()
+				h.Drives.Leave(testcloud.Drive)
+				r.Pass(3 * time.Minute)
+				r.wantRecovered()
+				r.remove(g)
+				if drive := h.Provider(testcloud.Drive); drive.Units().Free() != 1 || h.Drives.Holds(drive.Address, []byte(g.ID)) {
+					r.Errorf("after the delete the drive is %s with %+v, want it erased and free", drive.Device().State, drive.Units())
+				}
+			})
+		})
+	}
+}
+
 func TestUnidentifiedDevicesAreWithheldUntilOperatorNamesThem(t *testing.T) {
 	for name, test := range map[string]struct {
 		address       string
