@@ -38,6 +38,8 @@ func TestDecodersRestoreTheValueOrFail(t *testing.T) {
 			rpc.RemoteError{},
 			ovo.Tuple{int64(1)},
 			ovo.History{ovo.V("1.0")},
+			ovo.FieldDefinition{Default: int64(1)},
+			ovo.TypeSpec{ElementDefault: int64(1)},
 		},
 	} {
 		for _, want := range values {

@@ -16,19 +16,42 @@ func (*Change) UnmarshalJSON([]byte) error { return refuseJSON("Change") }
 // UnmarshalJSON always fails, because the JSON form lacks the version and its changes.
 func (*Entry) UnmarshalJSON([]byte) error { return refuseJSON("Entry") }
 
+// checkLossless refuses decoded numbers and containers, each of which several types of the value model encode to.
+func checkLossless(owner string, values ...any) error {
+	for _, v := range values {
+		switch v.(type) {
+		case nil, string, bool:
+		default:
+			return refuseJSON(owner + " that holds a number or container")
+		}
+	}
+	return nil
+}
+
 // UnmarshalJSON accepts only strings, booleans and null, because JSON does not keep the types of other elements.
 func (t *Tuple) UnmarshalJSON(data []byte) error {
 	if err := json.Unmarshal(data, (*[]any)(t)); err != nil {
 		return err
 	}
-	for _, v := range *t {
-		switch v.(type) {
-		case nil, string, bool:
-		default:
-			return refuseJSON("Tuple that holds a number or container")
-		}
+	return checkLossless("Tuple", *t...)
+}
+
+// UnmarshalJSON fails unless the default is a string, a boolean or null; see [Tuple.UnmarshalJSON].
+func (d *FieldDefinition) UnmarshalJSON(data []byte) error {
+	type fields FieldDefinition
+	if err := json.Unmarshal(data, (*fields)(d)); err != nil {
+		return err
 	}
-	return nil
+	return checkLossless("FieldDefinition", d.Default)
+}
+
+// UnmarshalJSON fails unless ElementDefault is a string, a boolean or null; see [Tuple.UnmarshalJSON].
+func (s *TypeSpec) UnmarshalJSON(data []byte) error {
+	type fields TypeSpec
+	if err := json.Unmarshal(data, (*fields)(s)); err != nil {
+		return err
+	}
+	return checkLossless("TypeSpec", s.ElementDefault)
 }
 
 // valuesJSON has at most one field set.

@@ -42,10 +42,6 @@ type Definition struct {
 }
 
 // FieldDefinition describes a field.
-//
-// It has no JSON methods, because a struct that embeds it would inherit them and lose its other fields. Default and
-// [TypeSpec.ElementDefault] therefore decode like any interface value in encoding/json: a number becomes a float64 and a
-// set becomes a list. Fingerprints distinguish 1 from 1.0, so convert such defaults after decoding.
 type FieldDefinition struct {
 	Name       string
 	Type       TypeSpec
