@@ -33,9 +33,10 @@ type Config struct {
 	// withdrawn, or that something other than the host has used since their last erase. It also
 	// does not apply if the erase relies on the drive's other controllers being idle or declared unused.
 	AdoptNonempty bool
-	// FindGuest, if set, returns the instance whose guest is defined with the drive at an address, or "". It names an
-	// owner whose assignment the ledger lost before this host saw it.
-	FindGuest func(pci.Address) string
+	// FindGuest, if set, returns the instance whose guest has been defined with the drive at an address since the drive's
+	// last erase, or "". It names an owner whose assignment the ledger lost before this host saw it. The drive is erased
+	// without an inspection once that owner is cleared, so FindGuest must ignore older definitions.
+	FindGuest func(address pci.Address, since time.Time) string
 	// Notify, if set, receives the status of all drives after a change. Calls come from one goroutine, and changes made
 	// during a call are combined into the next one. The first call may come before [Open] returns.
 	Notify func([]Status)

@@ -48,7 +48,7 @@ func (m *Manager) noteDefinedOwner(o *observation) {
 	if m.cfg.FindGuest == nil || c.Admission == "" || c.CleanedAt.IsZero() || !c.IsClean() {
 		return
 	}
-	if instance := m.cfg.FindGuest(o.address); instance != "" {
+	if instance := m.cfg.FindGuest(o.address, c.CleanedAt); instance != "" {
 		c.Tenancies = []Tenancy{{Owner: Owner{Instance: instance}}}
 	}
 }

@@ -43,7 +43,7 @@ type Config struct {
 	// release is not in the database waits for [Driver.Adopt].
 	Owners cyborg.OwnerChecks
 	// FindGuest is [pool.Config.FindGuest]. It may be nil.
-	FindGuest func(pci.Address) string
+	FindGuest func(address pci.Address, since time.Time) string
 	// Scanner lists the PCI functions. Nil reads /sys.
 	Scanner Scanner
 	// Machine gives access to the drives. Nil means the running system.

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/agent"
 	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver"
@@ -59,8 +60,8 @@ type Host struct {
 	Records cyborg.DriveRecords
 	// Owners checks the owners of a drive's data with the conductor. It may be unset.
 	Owners cyborg.OwnerChecks
-	// FindGuest returns the instance that is defined with a PCI function. It may be nil.
-	FindGuest func(pci.Address) string
+	// FindGuest returns the instance that has been defined with a PCI function since a given time. It may be nil.
+	FindGuest func(address pci.Address, since time.Time) string
 	// Erased, if not nil, is called after each erase ends.
 	Erased func(nvmedriver.Erasure)
 	// IsService is true in the running agent. Commands that inspect the host must not write its state files.

@@ -3,6 +3,7 @@ package agent
 import (
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -48,7 +49,7 @@ func (d Daemon) Assemble(a Assembly) (*agent.Agent, *rpc.Endpoint, error) {
 	host.IsService = true
 	host.Owners = a.Conductor.OwnerChecks()
 	guestDir := a.Config.String("agent", "libvirt_guest_dir")
-	host.FindGuest = func(address pci.Address) string { return findGuest(readGuests(guestDir), address) }
+	host.FindGuest = func(address pci.Address, since time.Time) string { return findGuest(guestDir, address, since) }
 	if a.WrapHost != nil {
 		host = a.WrapHost(host)
 	}

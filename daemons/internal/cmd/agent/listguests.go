@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/pci"
@@ -21,23 +22,27 @@ func handleListGuests(ep *rpc.Endpoint, names []string, dir string) {
 		if err := checkOwnHost(names, a.Hostname); err != nil {
 			return nil, toRemoteError(err)
 		}
-		return readGuests(dir), nil
+		return readGuests(dir, time.Time{}), nil
 	})
 }
 
-// readGuests returns no guests if dir is "". One bad definition does not hide the others.
-func readGuests(dir string) []cyborgrpc.Guest {
+// readGuests skips the definitions that were last written before since, and returns no guests if dir is "". One bad
+// definition does not hide the others.
+func readGuests(dir string, since time.Time) []cyborgrpc.Guest {
 	guests := []cyborgrpc.Guest{}
 	files, err := os.ReadDir(dir)
 	if err != nil && dir != "" {
 		return []cyborgrpc.Guest{{Problem: "read [agent] libvirt_guest_dir: " + err.Error()}}
 	}
 	for _, file := range files {
-		if filepath.Ext(file.Name()) != ".xml" {
+		path := filepath.Join(dir, file.Name())
+		if filepath.Ext(path) != ".xml" {
+			continue
+		}
+		if info, err := os.Stat(path); err == nil && info.ModTime().Before(since) {
 			continue
 		}
 		var guest cyborgrpc.Guest
-		path := filepath.Join(dir, file.Name())
 		text, err := os.ReadFile(path)
 		if err == nil {
 			guest, err = parseDomain(text)
@@ -50,9 +55,13 @@ func readGuests(dir string) []cyborgrpc.Guest {
 	return guests
 }
 
-// findGuest returns the instance that is defined with a PCI function, or "" unless there is exactly one.
-func findGuest(guests []cyborgrpc.Guest, address pci.Address) string {
-	guests = slices.DeleteFunc(guests, func(g cyborgrpc.Guest) bool { return !slices.Contains(g.Devices, address.String()) })
+// findGuest returns the instance that has been defined with a PCI function since a given time, or "" unless there is
+// exactly one. An unreadable definition may have the function too. Older definitions are ignored, because that of a
+// deleted or evacuated server stays while nova-compute is down.
+func findGuest(dir string, address pci.Address, since time.Time) string {
+	guests := slices.DeleteFunc(readGuests(dir, since), func(g cyborgrpc.Guest) bool {
+		return g.Problem == "" && !slices.Contains(g.Devices, address.String())
+	})
 	if len(guests) != 1 {
 		return ""
 	}

@@ -6,9 +6,11 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
+	"github.com/go-cyborg/cyborg/pci"
 )
 
 const domainXML = `<!--
@@ -45,13 +47,13 @@ func TestGuestsListOnlyHostAddresses(t *testing.T) {
 		Instance: "392b6a46-6f33-5ecb-9304-a77cb8081da7", Devices: []string{"10000:5e:00.4", "c2177883-f1bb-47f0-914d-32a22e3a8804", "0000:81:02.1"},
 	}}
 	testutil.Must(t, os.WriteFile(filepath.Join(dir, "b.xml"), []byte(domainXML[:400]), 0o600))
-	if got := readGuests(dir); len(got) != 2 || !reflect.DeepEqual(got[:1], want) || !strings.Contains(got[1].Problem, "b.xml") {
+	if got := readGuests(dir, time.Time{}); len(got) != 2 || !reflect.DeepEqual(got[:1], want) || !strings.Contains(got[1].Problem, "b.xml") {
 		t.Errorf("guests = %v, want %v and the truncated file", got, want)
 	}
-	if got := readGuests(filepath.Join(dir, "missing")); len(got) != 1 || !strings.Contains(got[0].Problem, "libvirt_guest_dir") {
+	if got := readGuests(filepath.Join(dir, "missing"), time.Time{}); len(got) != 1 || !strings.Contains(got[0].Problem, "libvirt_guest_dir") {
 		t.Errorf("guests of a missing directory = %v", got)
 	}
-	if got := readGuests(""); len(got) > 0 {
+	if got := readGuests("", time.Time{}); len(got) > 0 {
 		t.Errorf("guests without a directory = %v", got)
 	}
 }
@@ -63,4 +65,24 @@ func FuzzParseDomain(f *testing.F) {
 			t.Errorf("devices %v despite the error %v", guest.Devices, err)
 		}
 	})
+}
+
+func TestOnlyOneRecentDefinitionNamesAGuest(t *testing.T) {
+	t.Parallel()
+	dir, address, erasedAt := t.TempDir(), pci.Address{Bus: 1}, time.Unix(1e9, 0)
+	want := func(situation, instance string) {
+		t.Helper()
+		if got := findGuest(dir, address, erasedAt); got != instance {
+			t.Errorf("%s: got %q, want %q", situation, got, instance)
+		}
+	}
+	testutil.Must(t, testutil.WriteGuestDefinition(dir, "former", []string{address.String()}))
+	testutil.Must(t, os.Chtimes(filepath.Join(dir, "former.xml"), time.Time{}, erasedAt.Add(-time.Second)))
+	want("a definition from before the erase", "")
+	testutil.Must(t, testutil.WriteGuestDefinition(dir, "owner", []string{address.String()}))
+	want("a recent definition", "owner")
+	testutil.Must(t, testutil.WriteGuestDefinition(dir, "second", []string{address.String()}))
+	want("two recent definitions", "")
+	testutil.Must(t, os.WriteFile(filepath.Join(dir, "second.xml"), []byte("<domain"), 0o600))
+	want("an unreadable definition", "")
 }

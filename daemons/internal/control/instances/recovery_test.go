@@ -331,6 +331,37 @@ func TestDriveIsRestoredToOwnerThatTheAgentNeverSaw(t *testing.T) {
 	}
 }
 
+// The definition of a former server stays while nova-compute is down. Meanwhile the drive is out of device_spec for a time.
+func TestLeftoverDefinitionNeitherErasesNorWithholdsADrive(t *testing.T) {
+	t.Parallel()
+	for name, isWritten := range map[string]bool{"written meanwhile": true, "untouched": false} {
+		t.Run(name, func(t *testing.T) {
+			runRecovery(t, func(r *recovery) {
+				h, data := r.hosts[0], []byte("the operator's data")
+				former, rules := r.boot(h, testcloud.Drive), h.Hardware.Config
+				r.Must(os.Chtimes(filepath.Join(h.Dir, "libvirt", former.ID+".xml"), time.Time{}, time.Now()))
+				former.Delete()
+				r.Pass(3 * time.Minute)
+				h.Hardware.Config = strings.Replace(rules, "144d", "144e", 1)
+				h.StartAgent()
+				r.Pass(2 * time.Minute)
+				if isWritten {
+					r.Must(h.Drives.Write(testcloud.Drive, data, 8192))
+				} else {
+					r.Nova.Forget(former.ID)
+				}
+				h.Hardware.Config = rules
+				h.StartAgent()
+				r.Pass(3 * time.Minute)
+				isFree, hasData := h.Provider(testcloud.Drive).Units().Free() == 1, h.Drives.Holds(testcloud.Drive, data)
+				if isFree == isWritten || hasData != isWritten {
+					r.Errorf("the drive is schedulable: %t; it holds the data: %t", isFree, hasData)
+				}
+			})
+		})
+	}
+}
+
 func TestUnidentifiedDevicesAreWithheldUntilOperatorNamesThem(t *testing.T) {
 	for name, test := range map[string]struct {
 		address       string
