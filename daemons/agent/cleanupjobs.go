@@ -103,6 +103,8 @@ func (a *Agent) advanceCleanup(ctx context.Context, owner Driver, row *reconcile
 		return nil
 	}
 	switch { // the conductor may have an owner that this host has lost
+	case snapshot.Archive == pool.ArchiveFailing && !entry.State.InService() && !store.hasRecord(address):
+		return nil
 	case snapshot.Archive != pool.ArchiveUnreachable, entry.State == nvme.Allocated:
 	case entry.State != nvme.Available:
 		return nil

@@ -177,5 +177,6 @@ func (m *Manager) loadCheckpoint(o *observation, serial string) {
 
 // awaitsArchive reports whether decisions on a drive must wait because the archive may hold its lost state.
 func (m *Manager) awaitsArchive(o *observation) bool {
-	return o.isStateLost && m.lastSnapshot().Archive == ArchiveUnreachable
+	status := m.lastSnapshot().Archive
+	return o.isStateLost && (status == ArchiveUnreachable || status == ArchiveFailing && needsErase(o.entry.State))
 }

@@ -13,7 +13,7 @@ const (
 	// call is not enough, because old and new conductors take turns answering during a rolling upgrade.
 	listTries = 5
 	// maxFailedPasses limits how long unreadable drive records can delay erases and withdrawals. It is counted in
-	// passes, the periodic checks of all drives.
+	// passes, the periodic checks of all drives. It does not apply to an erase if the host has lost its own record.
 	maxFailedPasses = 5
 )
 
@@ -49,7 +49,7 @@ func (r *Reader) Read(ctx context.Context, host string) ([]cyborg.StoredDrive, p
 		r.Log.Warn("reading drive records from the conductor failed; will retry", "error", err)
 	}
 	if r.failedPasses++; r.failedPasses > maxFailedPasses {
-		return nil, pool.ArchiveAbsent
+		return nil, pool.ArchiveFailing
 	}
 	return nil, pool.ArchiveUnreachable
 }

@@ -1,8 +1,7 @@
 package nvmecleanup_test
 
 import (
-	"os"
-	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -68,8 +67,7 @@ func TestCardCleanupSurvivesRestartsAndOutage(t *testing.T) {
 		pass(3 * time.Minute)
 		c.restartAgent(cardCleaner{c})
 		c.wantCalls(2)
-		w.StopAgent()
-		w.Must(os.RemoveAll(filepath.Join(w.Host.Dir, "cleanup")))
+		c.loseRecords()
 		c.restartAgent(cardCleaner{c})
 		c.wantCalls(2) // the lease has not expired
 		pass(3 * time.Minute)
@@ -160,5 +158,62 @@ func TestCardWithMediatedDevicesIsWithheld(t *testing.T) {
 		if d := w.Provider(slotOne).Device(); d.ID != 0 {
 			t.Errorf("the card was stored: %+v", d)
 		}
+	})
+}
+
+func TestCardOwnerIsRecordedWhileConductorRecordsAreUnreadable(t *testing.T) {
+	withCard(t, func(w *world, c *cardDriver) {
+		c.restartAgent(cardCleaner{c})
+		restore := w.backupAll()
+		server := c.runGuest()
+		c.restartAgent(cardCleaner{c}, c.hideRecords, c.mustReport)
+		w.StopAgent()
+		restore()
+		c.restartAgent(cardCleaner{c})
+		pass(3 * time.Minute)
+		c.wantCalls(1)
+		c.wantUnbindable()
+		server.Delete()
+		w.runNVMe("allow-erase", "--reason", "the owner is gone") // the agent could not learn the owner's name
+		pass(3 * time.Minute)
+		c.runGuest()
+	})
+}
+
+func TestCardWithLostRecordIsNotCleanedWhileConductorRecordsAreUnreadable(t *testing.T) {
+	withCard(t, func(w *world, c *cardDriver) {
+		c.restartAgent(cardCleaner{c})
+		restore := w.backupAll()
+		server := c.runGuest()
+		pass(time.Minute)
+		restore()
+		pass(3 * time.Minute)
+		w.want(reconcile.StatePendingCleaning, 1)
+		c.loseRecords()
+		c.restartAgent(cardCleaner{c}, c.hideRecords, c.mustReport)
+		pass(10 * time.Minute) // longer than unreadable records delay other cleanups
+		c.wantCalls(1)
+		c.restartAgent(cardCleaner{c})
+		pass(2 * time.Minute)
+		c.wantCalls(1)
+		server.Delete()
+		pass(3 * time.Minute)
+		c.runGuest()
+	})
+}
+
+func TestFreeCardIsReportedOnlyWithOneReadableRecord(t *testing.T) {
+	withCard(t, func(w *world, c *cardDriver) {
+		c.restartAgent(cardCleaner{c})
+		c.restartAgent(cardCleaner{c}, c.hideRecords, c.mustReport)
+		c.loseRecords()
+		c.restartAgent(cardCleaner{c}, c.hideRecords)
+		if !strings.Contains(w.Log.String(), "this host has no record of them") {
+			t.Error("no report failed, although neither record of the card's owners is readable")
+		}
+		w.Conductor.SetDatabaseFault(nil)
+		pass(2 * time.Minute)
+		c.wantCalls(1)
+		c.runGuest()
 	})
 }

@@ -3,6 +3,8 @@ package nvmecleanup_test
 import (
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -101,6 +103,22 @@ func (c *cardDriver) useOlderConductor(*agentcmd.Embedding) {
 		}
 		return nil
 	})
+}
+
+// hideRecords keeps the conductor from reading its copy of the card's owners, until the next restartAgent.
+func (c *cardDriver) hideRecords(*agentcmd.Embedding) {
+	c.w.Conductor.SetDatabaseFault(func(at store.Point) error {
+		if at.Op == "StoredDrives" {
+			return errors.New("injected failure")
+		}
+		return nil
+	})
+}
+
+// loseRecords stops the agent and removes its record of the card's owners.
+func (c *cardDriver) loseRecords() {
+	c.w.StopAgent()
+	c.w.Must(os.RemoveAll(filepath.Join(c.w.Host.Dir, "cleanup")))
 }
 
 // mustReport fails the test if a report fails.

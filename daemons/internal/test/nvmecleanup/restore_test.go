@@ -438,6 +438,22 @@ func TestOwnerSurvivesTheLossOfTheStateDirectory(t *testing.T) {
 	})
 }
 
+func TestDriveWithLostStateIsNotErasedWhileConductorRecordsAreUnreadable(t *testing.T) {
+	withUnrecordedServer(t, func(w *world, server *testcloud.Server) {
+		pass(2 * time.Minute)
+		w.loseStateDirectory()
+		w.listFails.Store(true)
+		w.StartAgent()
+		pass(10 * time.Minute) // longer than unreadable records delay other erases
+		w.wantTenantData(slotOne, true)
+		w.listFails.Store(false)
+		pass(2 * time.Minute)
+		w.wantWithheld(server.ID)
+		server.Delete()
+		w.wantErased()
+	})
+}
+
 func TestCleanerKeepsTheDataOfAnUnrecordedServer(t *testing.T) {
 	t.Parallel()
 	for _, state := range []reconcile.DeviceState{"empty", "available", "cleaning"} {
