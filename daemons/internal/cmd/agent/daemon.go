@@ -56,6 +56,8 @@ type Daemon struct {
 	Drives nvmedriver.Machine
 	// Custom holds the drivers that can be enabled besides the built-in ones.
 	Custom map[string]drivers.Factory
+	// OpenBus connects the interactive commands to the message bus; nil uses [DEFAULT] transport_url.
+	OpenBus func(*config.Config) (messaging.Bus, error)
 }
 
 // DriverHost returns the drivers' view of the machine. log may be nil.

@@ -20,14 +20,17 @@ import (
 const conductorTimeout = 5 * time.Second
 
 // callConductor connects to the conductor for an interactive command, calls question and disconnects.
-func callConductor(ctx context.Context, cfg *config.Config, question func(context.Context, *agent.Remote) error) (err error) {
+func (d Daemon) callConductor(ctx context.Context, cfg *config.Config, question func(context.Context, *agent.Remote) error) (err error) {
 	ctx, cancel := context.WithTimeout(rpc.WithRequest(ctx, rpc.AdminContext()), conductorTimeout)
 	defer cancel()
 	limits, err := messaging.Limits(cfg)
 	if err != nil {
 		return err
 	}
-	bus, err := messaging.OpenBus(cfg)
+	if d.OpenBus == nil {
+		d.OpenBus = messaging.OpenBus
+	}
+	bus, err := d.OpenBus(cfg)
 	if err != nil {
 		return err
 	}
@@ -63,9 +66,9 @@ func loadStoredInventory(ctx context.Context, cfg *config.Config, conductor *age
 
 // readHostState asks the conductor for the state of the host's devices. It also passes the stored inventory to drivers
 // that need it.
-func readHostState(ctx context.Context, cfg *config.Config, made []agent.Driver) (hostState, error) {
+func (d Daemon) readHostState(ctx context.Context, cfg *config.Config, made []agent.Driver) (hostState, error) {
 	state := hostState{holders: map[pci.Address][]explain.Holder{}, statuses: map[string]cyborg.HandleStatus{}}
-	err := callConductor(ctx, cfg, func(ctx context.Context, conductor *agent.Remote) error {
+	err := d.callConductor(ctx, cfg, func(ctx context.Context, conductor *agent.Remote) error {
 		for _, host := range hostNames(cfg) {
 			if err := state.addHost(ctx, conductor, host); err != nil {
 				return err

@@ -78,7 +78,7 @@ func (d Daemon) withDrives(body func(nvmeTool, context.Context) error) func(cont
 		options.Enabled = []string{nvmedriver.Name}
 		host := d.DriverHost(nil)
 		host.Cleanups.Doubt = func(ctx context.Context, device, reason string) error {
-			return callConductor(ctx, cfg, func(ctx context.Context, conductor *agent.Remote) error {
+			return d.callConductor(ctx, cfg, func(ctx context.Context, conductor *agent.Remote) error {
 				return conductor.Cleanups().Doubt(ctx, device, reason)
 			})
 		}
@@ -155,7 +155,7 @@ func (t nvmeTool) forceDrive(ctx context.Context) error {
 
 // stored passes the conductor's inventory of this host to the driver.
 func (t nvmeTool) stored(ctx context.Context) error {
-	return callConductor(ctx, t.cfg, func(ctx context.Context, conductor *agent.Remote) error {
+	return t.daemon.callConductor(ctx, t.cfg, func(ctx context.Context, conductor *agent.Remote) error {
 		return loadStoredInventory(ctx, t.cfg, conductor, t.drives)
 	})
 }

@@ -50,7 +50,7 @@ func (d Daemon) describeHost(ctx context.Context, cfg *config.Config) (_ *explai
 	var state hostState
 	if copied != "" {
 		h.Note = "Device allocations are unknown because a copy of sysfs was read."
-	} else if state, err = readHostState(ctx, cfg, made); err != nil {
+	} else if state, err = d.readHostState(ctx, cfg, made); err != nil {
 		h.Note = "Device allocations are unknown: " + err.Error()
 	}
 	applyDrivers(ctx, made, at)

@@ -11,6 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
+	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -24,6 +25,50 @@ func (c *processes) runNVMe(wantCode int, wantOutput string, args ...string) {
 	if code != wantCode || !strings.Contains(output.String(), wantOutput) {
 		c.Fatalf("nvme %s: got exit code %d and %q, want %d and %q", args, code, output.String(), wantCode, wantOutput)
 	}
+}
+
+// runOnHost runs "cyborg-agent nvme" beside the agent and checks its exit code and output. The drive must be at slotOne.
+func (w *world) runOnHost(wantCode int, wantOutput string, args ...string) {
+	w.Helper()
+	dir := w.TempDir()
+	tree, err := recorded.ParseDevices(slotOne + "  144d  a824  010802  nvme  0\n")
+	w.Must(err)
+	w.Must(tree.Expand(dir))
+	file := filepath.Join(dir, "cyborg.conf")
+	w.Must(os.WriteFile(file, []byte("[DEFAULT]\nhost = "+hostname+"\nstate_path = "+w.Host.Dir+
+		"\n[agent]\nresource_provider_name = "+hostname+"\nenabled_drivers = nvme_driver\n[nvme]\ndevice_spec = {}\n"), 0o600))
+	var output strings.Builder
+	code := agentcmd.Daemon{Sysfs: dir, Drives: w.Drives, OpenBus: w.Tool().OpenBus}.Main(w.Context(), service.Invocation{
+		Args: append([]string{"--config-file", file, "nvme"}, args...), Stdout: &output, Stderr: &output,
+	})
+	if code != wantCode || !strings.Contains(output.String(), wantOutput) {
+		w.Fatalf("nvme %s: got exit code %d and %q, want %d and %q", args, code, output.String(), wantCode, wantOutput)
+	}
+}
+
+func TestForceAvailableOnTheHostConfirmsOneFailedErase(t *testing.T) {
+	withDrive(t, nvmesim.Config{}, func(w *world) {
+		wantNoConsent := func() {
+			w.Helper()
+			w.runNVMe("force-available", "--force")
+			pass(2 * time.Minute)
+			w.wantWithheld("cyborg-agent nvme force-available " + slotOne + " --serial S1 --force")
+		}
+		w.withoutConsent.Store(true)
+		w.runOnHost(1, "no failed erase", "force-available", slotOne, "--serial", "S1", "--force")
+		w.failErase()
+		w.runOnHost(2, "--serial and --force are required", "force-available", slotOne, "--serial", "S1")
+		w.runOnHost(1, "serial number", "force-available", slotOne, "--serial", "S2", "--force")
+		wantNoConsent()
+
+		w.runOnHost(0, "is confirmed as clean", "force-available", slotOne, "--serial", "S1", "--force")
+		w.runNVMe("force-available", "--force")
+		w.settle(3 * time.Minute)
+		w.want(reconcile.StateAvailable, 0)
+
+		w.failErase()
+		wantNoConsent()
+	})
 }
 
 func TestIntegrationOperatorErasesAndAdoptsBesideTheAgent(t *testing.T) {
