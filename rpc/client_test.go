@@ -374,6 +374,27 @@ func TestRouteWaitRetriesSameMessage(t *testing.T) {
 	})
 }
 
+func TestRouteWaitCoversAnOutageUpToItsLimit(t *testing.T) {
+	t.Parallel()
+	const limit = 5 * time.Second
+	for outage, want := range map[time.Duration]error{limit: nil, limit + time.Millisecond: rpc.ErrUndeliverable} {
+		synctest.Test(t, func(t *testing.T) {
+			bus, start := newTap(), time.Now()
+			bus.outcome = func(rpc.Message) error {
+				if time.Since(start) < outage {
+					return &rpc.UndeliverableError{RoutingKey: "t"}
+				}
+				return nil
+			}
+			to := rpc.Remote{Client: rpc.NewClient(bus, rpc.ClientConfig{RouteWait: limit}), Target: rpc.Target{Topic: "t"}}
+			defer closeClient(t, to)
+			if err := ping.Cast(t.Context(), to, struct{}{}); !errors.Is(err, want) {
+				t.Errorf("no queue for %s: got %v, want %v", outage, err, want)
+			}
+		})
+	}
+}
+
 func TestCloseFailsPendingAndLaterCalls(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
