@@ -111,3 +111,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A drive at {{ $labels.instance }} is unschedulable until an operator acts. Run cyborg-agent nvme status there.
+      - alert: CyborgDriveHealthWarning
+        expr: cyborg_nvme_drive_health_warning == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Drive {{ $labels.address }} at {{ $labels.instance }} is worn or hot. Run cyborg-agent nvme status there.

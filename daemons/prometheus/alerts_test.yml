@@ -105,3 +105,16 @@ tests:
     promql_expr_test:
       - {expr: ALERTS, eval_time: 29m, exp_samples: []}
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 40m, exp_samples: [{labels: '{}', value: 2}]}
+
+  # A drive's health warning fires only if it lasts, and clears when it ends.
+  - interval: 1m
+    input_series:
+      - {series: 'cyborg_nvme_drive_health_warning{instance="a",address="1"}', values: '1x30 stale'}
+      - {series: 'cyborg_nvme_drive_health_warning{instance="a",address="2"}', values: '1x10 stale'}
+    promql_expr_test:
+      - expr: count by (alertname, address) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="CyborgDriveHealthWarning",address="1"}', value: 1}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: ALERTS, eval_time: 33m, exp_samples: []}
