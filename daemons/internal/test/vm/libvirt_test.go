@@ -111,7 +111,7 @@ device_spec = [{"address": %q%s}, {"address": %q, "managed": false}, {"address":
 		d.waitClean("ONE")
 	})
 
-	d.runCase("an erase waits for a late libvirt and survives its rebind", []string{"ONE", "TWO"}, func(t *testing.T) {
+	d.runCase("an erase waits for a late libvirt and succeeds", []string{"ONE", "TWO"}, func(t *testing.T) {
 		request := d.defineGuest("late", drive)[0]
 		d.bootGuest("late")
 		d.cloud.delete(request)
