@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -29,13 +30,10 @@ func (t *tx) findCompatibleHandles(ctx context.Context, host string, deployable 
 	if found, err := t.lockTopology(ctx, host); !found {
 		return nil, nil, err
 	}
-	read := t.readUsage
-	if hasUnusable, err := t.hasUnusable(ctx, host); hasUnusable {
-		read = t.readUsageWithUnusable
-	} else if err != nil {
-		return nil, nil, err
+	h, usage, err := t.readUsageWithUnusable(ctx, host)
+	if errors.Is(err, errDamagedTopology) {
+		return nil, refuseHandles(deployable, errDamagedTopology.Error()), nil
 	}
-	h, usage, err := read(ctx, host)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -46,9 +44,13 @@ func (t *tx) findCompatibleHandles(ctx context.Context, host string, deployable 
 		}
 	}
 	if len(ids) == 0 {
-		return nil, &arq.NotFoundError{Resource: "AttachHandle", Msg: strings.TrimSuffix(fmt.Sprintf("Matching deployable_id %d: %s", deployable, reason), ": ")}, nil
+		return nil, refuseHandles(deployable, reason), nil
 	}
 	return ids[:min(len(ids), maxCandidates)], nil, nil
+}
+
+func refuseHandles(deployable int64, reason string) error {
+	return &arq.NotFoundError{Resource: "AttachHandle", Msg: strings.TrimSuffix(fmt.Sprintf("Matching deployable_id %d: %s", deployable, reason), ": ")}
 }
 
 // lockRestoredHosts blocks binds on the hosts of the devices being restored, and returns the hosts that have a stored
@@ -72,11 +74,12 @@ func (t *tx) lockRestoredHosts(ctx context.Context, r Restoration) (locked []str
 	return locked, lockRowsIn(ctx, t, "devices", "uuid", devices)
 }
 
-// checkRestoredConflicts refuses a restoration if one of the new ARQs has a device conflict. It must run after all the
-// ARQs are bound. Until then, the instance's own drives await cleanup and would block each other.
+// checkRestoredConflicts refuses a restoration if one of the new ARQs has a device conflict, or an unusable handle in
+// place of its former one. It must run after all the ARQs are bound. Until then, the instance's own drives await cleanup
+// and would block each other.
 func (t *tx) checkRestoredConflicts(ctx context.Context, r Restoration, hosts []string) error {
 	for _, host := range hosts {
-		h, usage, err := t.readUsage(ctx, host)
+		h, usage, err := t.readUsageWithUnusable(ctx, host)
 		if err != nil {
 			return err
 		}
@@ -85,8 +88,16 @@ func (t *tx) checkRestoredConflicts(ctx context.Context, r Restoration, hosts []
 		}
 		for _, c := range reconcile.Assess(&h.HostFacts) {
 			for _, handle := range c.Deployable.Handles {
-				if b := usage.FindBlocker(handle.ID, r.InstanceUUID); b != nil && slices.ContainsFunc(h.Holders[handle.ID], isNew) {
-					return refuseRestore(Assignment{DeviceUUID: c.Device.UUID, Hostname: host}, "conflicts with "+b.String())
+				if !slices.ContainsFunc(h.Holders[handle.ID], isNew) {
+					continue
+				}
+				device := Assignment{DeviceUUID: c.Device.UUID, Hostname: host}
+				if b := usage.FindBlocker(handle.ID, r.InstanceUUID); b != nil {
+					return refuseRestore(device, "conflicts with "+b.String())
+				}
+				isFormer := slices.ContainsFunc(r.Devices, func(a Assignment) bool { return a.HandleUUID == handle.UUID })
+				if use, ok := arq.UseOf(handle.Type, handle.Info, ""); ok && !isFormer && !use.Mediated && h.Unusable[use.Address] != "" {
+					return refuseRestore(device, fmt.Sprintf("has no usable attach handle left: no guest can start with %s (%s)", use.Address, h.Unusable[use.Address]))
 				}
 			}
 		}

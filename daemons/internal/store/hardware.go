@@ -12,7 +12,6 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
-	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -86,7 +85,10 @@ func (s *Store) SaveInspection(ctx context.Context, host string, in hardware.Ins
 		}
 		next = former.Update(in, inventory.Devices, time.Now().UTC().Truncate(time.Second))
 		if next.Unusable() != nil { // binds and reports skip their checks on a host without a topology
-			if err := t.updateTopology(ctx, host, func(stored pci.Topology) pci.Topology { return stored }); err != nil {
+			if err := t.createTopology(ctx, host); err != nil {
+				return err
+			}
+			if _, err := t.lockTopology(ctx, host); err != nil {
 				return err
 			}
 		}
@@ -222,6 +224,11 @@ func (t *tx) hasUnusable(ctx context.Context, host string) (bool, error) {
 
 // readUsageWithUnusable is like readUsage, but also reads which functions are unusable.
 func (t *tx) readUsageWithUnusable(ctx context.Context, host string) (*Host, *reconcile.Usage, error) {
+	if hasUnusable, err := t.hasUnusable(ctx, host); err != nil {
+		return nil, nil, err
+	} else if !hasUnusable {
+		return t.readUsage(ctx, host)
+	}
 	f, err := t.readFleet(ctx, FleetQuery{Host: host})
 	if err != nil {
 		return nil, nil, err

@@ -3,10 +3,14 @@ package store
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"github.com/go-cyborg/cyborg/pci"
 )
+
+// errDamagedTopology means that a host's stored topology cannot be parsed.
+var errDamagedTopology = errors.New("the stored PCI topology is damaged, so binds on the host are refused until its agent reports again")
 
 func topologyTable() extensionTable {
 	return extensionTable{
@@ -16,7 +20,8 @@ func topologyTable() extensionTable {
 	}
 }
 
-// SaveTopology merges a host's topology with the stored one. It writes nothing if the result is unchanged.
+// SaveTopology merges a host's topology with the stored one, or replaces a damaged one. It writes nothing if the result is
+// unchanged.
 func (s *Store) SaveTopology(ctx context.Context, host string, topology pci.Topology) error {
 	var isCurrent bool
 	err := s.readWithoutTx(ctx, "SaveTopology", func(t *tx) error {
@@ -24,6 +29,10 @@ func (s *Store) SaveTopology(ctx context.Context, host string, topology pci.Topo
 			return err
 		}
 		stored, text, err := t.readTopology(ctx, host)
+		if errors.Is(err, errDamagedTopology) {
+			s.log.WarnContext(ctx, "stored PCI topology is damaged; replacing it", "host", host)
+			return nil
+		}
 		if err != nil {
 			return err
 		}
@@ -37,13 +46,19 @@ func (s *Store) SaveTopology(ctx context.Context, host string, topology pci.Topo
 	return s.write(ctx, "SaveTopology", func(t *tx) error { return t.updateTopology(ctx, host, topology.Merge) })
 }
 
+// createTopology stores an empty topology for a host, or locks the existing one.
+func (t *tx) createTopology(ctx context.Context, host string) error {
+	_, err := t.exec(ctx, "INSERT INTO go_cyborg_topologies (hostname, topology, version) VALUES (?, '[]', 0)"+t.s.d.onConflict("hostname"), host)
+	return err
+}
+
+// updateTopology treats a damaged topology as empty.
 func (t *tx) updateTopology(ctx context.Context, host string, update func(stored pci.Topology) pci.Topology) error {
-	if _, err := t.exec(ctx, "INSERT INTO go_cyborg_topologies (hostname, topology, version) VALUES (?, '[]', 0)"+
-		t.s.d.onConflict("hostname"), host); err != nil { // locks an existing row
+	if err := t.createTopology(ctx, host); err != nil {
 		return err
 	}
 	stored, _, err := t.readTopology(ctx, host)
-	if err != nil {
+	if err != nil && !errors.Is(err, errDamagedTopology) {
 		return err
 	}
 	text, err := json.Marshal(update(stored))
@@ -68,7 +83,7 @@ func (t *tx) readTopology(ctx context.Context, host string) (topology pci.Topolo
 
 func parseTopology(host, text string) (topology pci.Topology, err error) {
 	if err := json.Unmarshal([]byte(text), &topology); err != nil {
-		return topology, fmt.Errorf("go_cyborg_topologies row of host %s: %w", host, err)
+		return pci.Topology{}, fmt.Errorf("%w: go_cyborg_topologies row of host %s: %w", errDamagedTopology, host, err)
 	}
 	return topology, nil
 }
@@ -84,10 +99,10 @@ func (t *tx) lockTopology(ctx context.Context, host string) (found bool, err err
 }
 
 // moveTopology carries the stored PCI topology over to a host's new name, so that functions which are currently absent
-// are not forgotten.
+// are not forgotten. A damaged topology is dropped.
 func (t *tx) moveTopology(ctx context.Context, from, to string) error {
 	older, text, err := t.readTopology(ctx, from)
-	if err != nil || text == "" {
+	if !errors.Is(err, errDamagedTopology) && (err != nil || text == "") {
 		return err
 	}
 	if _, err := t.exec(ctx, "DELETE FROM go_cyborg_topologies WHERE hostname = ?", from); err != nil {

@@ -25,6 +25,8 @@ func RunAssignments(t *testing.T, target Target) {
 		{"owners are matched with assignments, and consent names the token", ownersAndConsent},
 		{"bindings of older conductors are recorded", backfillOlderBindings},
 		{"a handle in conflict is not restored", restoreRefusesConflict},
+		{"an unusable handle does not replace a taken one", restoreRefusesUnusableSubstitute},
+		{"a damaged topology refuses binds until it is replaced", damagedTopologyIsReplaced},
 		{"drives that await cleanup hold their IOMMU group", uncleanDrivesHoldTheirGroup},
 		{"a bind prefers the IOMMU group of its instance", bindPrefersOwnGroup},
 		{"a cleanup waits for the guest of a related function", cleanupWaitsForGuestOfRelative},

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -49,6 +50,54 @@ func restoreRefusesConflict(t *testing.T, target Target) {
 	f.deleteAll(blocking)
 	f.wantRestored(held)
 	f.wantConflict(ds[1])
+}
+
+// markUnusable stores an inspection in which only the function of h is unusable.
+func (f *fixture) markUnusable(h reconcile.Handle) {
+	f.Helper()
+	use, _ := arq.UseOf(h.Type, h.Info, "")
+	address := hardware.Address(use.Address)
+	f.ok(f.SaveInspection(f.ctx, f.host, hardware.Inspection{
+		Functions: []hardware.Function{{Address: address, IDs: "8086:347a", IsWatched: true}},
+		Findings:  []hardware.Finding{{Address: address, Code: hardware.Bridge}},
+	}))
+}
+
+func restoreRefusesUnusableSubstitute(t *testing.T, target Target) {
+	f, instance := newFixture(t, target, nil), uuid.NewString()
+	d := f.insert(f.device(1, 2))[0]
+	handles := d.Deployables[0].Handles
+	f.markUnusable(handles[1])
+	held := f.bindInstance(instance, d)
+	f.deleteAll(held)
+	other := f.bindInstance(uuid.NewString(), d)
+	f.wantRestoreRefused(instance, "no guest can start with")
+	f.deleteAll(other)
+	f.markUnusable(handles[0])
+	f.wantRestored(held) // the guest is still defined with its own function
+}
+
+func damagedTopologyIsReplaced(t *testing.T, target Target) {
+	f := newFixture(t, target, nil)
+	ds := f.insert(f.device(1, 1), f.device(2, 1), f.device(3, 1))
+	f.saveGroups(1, ds...)
+	damage := func() { f.raw("UPDATE go_cyborg_topologies SET topology = '[{' WHERE hostname = '%s'", f.host) }
+	wantRefused := func() {
+		t.Helper()
+		q, err := f.Begin(f.ctx, f.bindTo(f.requests(1)[0], ds[0].Deployables[0]))
+		if q.State != arq.BindFailed || err == nil || !strings.Contains(err.Error(), "topology is damaged") {
+			t.Fatalf("bind: %s, %v; want a refusal that names the topology", q.State, err)
+		}
+	}
+	damage()
+	wantRefused()
+	f.markUnusable(ds[2].Deployables[0].Handles[0])
+	wantRefused()
+	f.saveGroups(1, ds...)
+	f.bindInstance(uuid.NewString(), ds[0])
+	f.wantConflict(ds[1])
+	damage()
+	f.ok(f.RenameHost(f.ctx, f.host, f.host+"-new"))
 }
 
 func uncleanDrivesHoldTheirGroup(t *testing.T, target Target) {
