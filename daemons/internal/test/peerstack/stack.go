@@ -84,6 +84,7 @@ func New(t *testing.T, c Config) *Stack {
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	pool := http.DefaultTransport.(*http.Transport).Clone()
 	pool.MaxIdleConnsPerHost = 16
+	pool.IdleConnTimeout = time.Minute // gunicorn closes idle connections after 75 s, which would fail a concurrent request
 	t.Cleanup(pool.CloseIdleConnections)
 	s := &Stack{
 		T: t, Root: root, Dir: strings.TrimPrefix(dir, root), Name: "cyborg_test_" + uuid.NewString()[:8],
