@@ -105,6 +105,8 @@ func (p Program) runChecks(ctx context.Context, c *config.Config) []Result {
 		{"Database indexes", all.withDatabase(all.checkIndexes)},
 		{"Extension tables", all.withDatabase(all.checkExtensions)},
 		{"Nova permissions", all.checkNovaPermissions},
+		{"Placement user roles", all.checkRoles("placement")},
+		{"Nova user roles", all.checkRoles("nova")},
 		{"NVMe devices", all.withDatabase(all.checkDrives)},
 		{"Policy rules", all.checkPolicyRules},
 		{"API middleware", all.checkPasteFile},

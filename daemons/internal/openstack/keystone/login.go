@@ -19,6 +19,7 @@ type login struct {
 	token    string
 	expires  time.Time // zero if the token never expires
 	project  string    // project ID, or "" if the token has none
+	roles    []string  // names of the token's roles
 	endpoint *url.URL  // from the catalog or endpoint_override, before version discovery
 }
 
@@ -28,6 +29,7 @@ type tokenResult interface {
 	ExtractServiceCatalog() (*tokens.ServiceCatalog, error)
 	ExtractProject() (*tokens.Project, error)
 	ExtractUser() (*tokens.User, error)
+	ExtractRoles() ([]tokens.Role, error)
 }
 
 func (s *Session) logIn(ctx context.Context) (*login, error) {
@@ -92,6 +94,11 @@ func (o Options) parseLogin(answer tokenResult) (*login, error) {
 	l := &login{token: token.ID, expires: token.ExpiresAt}
 	if p, err := answer.ExtractProject(); err == nil && p != nil {
 		l.project = p.ID
+	}
+	if roles, err := answer.ExtractRoles(); err == nil {
+		for _, role := range roles {
+			l.roles = append(l.roles, role.Name)
+		}
 	}
 	user := ""
 	if u, err := answer.ExtractUser(); err == nil && u != nil {

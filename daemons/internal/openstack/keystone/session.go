@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -67,6 +68,15 @@ func (s *Session) Service(kind string) *gophercloud.ServiceClient {
 		},
 		Endpoint: placeholder, Type: kind,
 	}
+}
+
+// ListRoles logs in and returns the roles of the session's token, including implied ones.
+func (s *Session) ListRoles(ctx context.Context) ([]string, error) {
+	l, err := s.ensureLogin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return slices.Clone(l.roles), nil
 }
 
 // ensureLogin returns a valid login, authenticating if necessary. Concurrent callers wait for it to finish. During
