@@ -130,7 +130,7 @@ $(NFPM):
 	GOBIN=$(BIN) GOFLAGS= $(GO) install -trimpath github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM_VERSION)
 	@mv $(BIN)/nfpm $(NFPM)
 
-packages: $(NFPM) ## Install the packages on Debian, run the installation and migration pages, and check the alert rules.
+packages: $(NFPM) ## Install the packages on Debian, run the installation and migration pages, lintian and the container image.
 	@NFPM=$(NFPM) ARCHES=$$($(GO) env GOHOSTARCH) packaging/build $(BIN)/packages
 	@.ci/packages $(BIN)/packages
 

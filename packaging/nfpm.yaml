@@ -6,7 +6,7 @@ version: ${VERSION}
 version_schema: none
 section: admin
 priority: optional
-maintainer: go-cyborg project
+maintainer: go-cyborg project <go-cyborg@users.noreply.github.com>
 homepage: https://github.com/go-cyborg/cyborg
 license: Apache-2.0
 description: |
@@ -16,7 +16,9 @@ description: |
 contents:
   - {dst: /usr/libexec/go-cyborg, type: dir}
   - {dst: /usr/share/go-cyborg, type: dir}
-  - {dst: /usr/share/doc/go-cyborg, type: dir}
+  - {dst: /usr/share/licenses/go-cyborg, type: dir}
+  - {src: go-cyborg/doc, dst: /usr/share/doc/go-cyborg, type: tree}
+  - {src: go-cyborg/man/*, dst: /usr/share/man/man8/}
   - {src: go-cyborg/bin/*, dst: /usr/libexec/go-cyborg/}
   - {src: go-cyborg/systemd/*, dst: /usr/lib/systemd/system/}
   - {src: go-cyborg/logrotate/go-cyborg, dst: /etc/logrotate.d/go-cyborg, type: config|noreplace}
@@ -26,17 +28,22 @@ contents:
   - {src: go-cyborg/completions/zsh/*, dst: /usr/share/zsh/site-functions/, packager: rpm}
   - {src: go-cyborg/cyborg.conf.sample, dst: /usr/share/go-cyborg/cyborg.conf.sample}
   - {src: go-cyborg/alerts.yml, dst: /usr/share/go-cyborg/alerts.yml}
-  - {src: go-cyborg/LICENSE, dst: /usr/share/doc/go-cyborg/copyright}
-  - {src: go-cyborg/NOTICE, dst: /usr/share/doc/go-cyborg/NOTICE}
+  - {src: copyright, dst: /usr/share/doc/go-cyborg/copyright, packager: deb}
+  - {src: changelog.gz, dst: /usr/share/doc/go-cyborg/changelog.gz, packager: deb}
+  # Small images omit /usr/share/doc, but must keep the licences.
+  - {src: go-cyborg/LICENSE, dst: /usr/share/licenses/go-cyborg/LICENSE}
+  - {src: go-cyborg/NOTICE, dst: /usr/share/licenses/go-cyborg/NOTICE}
+  - {src: go-cyborg/THIRD-PARTY, dst: /usr/share/licenses/go-cyborg/THIRD-PARTY}
 scripts:
   postinstall: scripts/postinstall
-  preremove: scripts/preremove
   postremove: scripts/postremove
 recommends: [ca-certificates, logrotate]
 overrides:
   deb:
     depends: [passwd, pci.ids, procps] # useradd, model names, kill
+    scripts: {preremove: scripts/preremove-deb}
   rpm:
     depends: [shadow-utils, hwdata, util-linux, coreutils]
+    scripts: {preremove: scripts/preremove-rpm}
 rpm:
   buildhost: localhost

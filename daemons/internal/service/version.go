@@ -8,8 +8,15 @@ import (
 // Release is the version of this source tree and the newest version in CHANGELOG.md. See docs/contributor/release.md.
 const Release = "v0.1.0"
 
+// packagedCommit is the abbreviated hash of an untagged commit. packaging/build sets it with the linker, because Go's own
+// stamp depends on GOFLAGS and on untracked files.
+var packagedCommit string
+
 // Version returns [Release]. A build of any other commit appends "+" and the commit hash, if it is known.
 func Version() string {
+	if packagedCommit != "" {
+		return Release + "+" + packagedCommit
+	}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return Release

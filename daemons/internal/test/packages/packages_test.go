@@ -92,8 +92,8 @@ func TestRPMInstallsUpgradesAndErases(t *testing.T) {
 	s.run("rpm --install" + rpm + "rpm --verify --nodeps go-cyborg; runuser -u cyborg -- cyborg-agent --version")
 	s.expect(showEnabled+goUnits, "disabled disabled disabled")
 	s.run("rpm --reinstall" + rpm + "cyborg-agent --version")
-	s.run("rpm --erase go-cyborg")
-	s.expect("find /usr/bin /usr/libexec -name '*cyborg*'; cat /etc/cyborg/cyborg.conf", "original")
+	s.run("systemctl enable" + goUnits + "; rpm --erase go-cyborg")
+	s.expect("find /usr/bin /usr/libexec /etc/systemd -name '*cyborg*'; cat /etc/cyborg/cyborg.conf", "original")
 }
 
 func TestInstalledAlertRulesPassPromtool(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 
 var (
 	rootDir = flag.String("root", "", "Debian root directory with systemd")
+	baseDir = flag.String("base", "", "minimal Debian root directory for the base image")
 	distDir = flag.String("dist", "", "output directory of make dist")
 )
 
