@@ -17,19 +17,12 @@ func read(t *testing.T, name string) string {
 	return string(text)
 }
 
-// TestReadmeNamesGoVersionAndLinksEveryPage checks the README against go.mod and the pages under docs.
-func TestReadmeNamesGoVersionAndLinksEveryPage(t *testing.T) {
+func TestReadmeNamesGoVersion(t *testing.T) {
 	t.Parallel()
 	readme := read(t, "../README.md")
 	version := regexp.MustCompile(`(?m)^go (\S+)$`).FindStringSubmatch(read(t, "../go.mod"))
 	if version == nil || !strings.Contains(readme, "Go "+version[1]+" or newer") {
 		t.Errorf("README.md does not say \"Go %s or newer\"", version[1:])
-	}
-	for _, name := range pages(t) {
-		name = filepath.ToSlash(name)
-		if !strings.HasPrefix(name, "../") && !strings.Contains(readme, "](docs/"+name+")") {
-			t.Errorf("README.md has no link to docs/%s", name)
-		}
 	}
 }
 
@@ -66,17 +59,24 @@ func anchors(text string) map[string]bool {
 	return found
 }
 
-// TestPagePathsInSourceResolve checks the pages and headings that Go code, scripts and other pages name by path.
+// TestPagePathsInSourceResolve checks the pages and headings that Go code, scripts, units, alert rules and other pages name by path.
 func TestPagePathsInSourceResolve(t *testing.T) {
 	t.Parallel()
 	files := pages(t)
 	goFiles(t, func(name string) { files = append(files, name) })
-	for _, pattern := range []string{"../Makefile", "../bench/run", "../bench/*/report", "../daemons/*.sample", "../daemons/systemd/*.service"} {
+	for _, pattern := range []string{
+		"../Makefile", "../.ci/*", "../bench/run", "../bench/*/report", "../daemons/*.sample", "../daemons/systemd/*",
+		"../daemons/prometheus/*", "../daemons/man/*", "../packaging/*", "../packaging/scripts/*",
+	} {
 		names, err := filepath.Glob(pattern)
 		if err != nil {
 			t.Fatal(err)
 		}
-		files = append(files, names...)
+		for _, name := range names {
+			if info, err := os.Stat(name); err == nil && !info.IsDir() {
+				files = append(files, name)
+			}
+		}
 	}
 	reference := regexp.MustCompile(`docs/([\w/-]+\.(?:md|yaml|png))(?:#([\w-]+))?`)
 	for _, file := range files {

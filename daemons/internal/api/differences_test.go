@@ -21,7 +21,7 @@ import (
 
 // difference is an intentional deviation from the Python API.
 type difference struct {
-	// what names the row in docs/operator/api.md that explains this difference.
+	// what names the row in docs/api/README.md that explains this difference.
 	what string
 	// of reports whether the difference applies to a recorded request.
 	of func(r *replay, s *step) bool
@@ -303,14 +303,14 @@ func applyPatches(t *testing.T, r *replay, s *step) {
 // TestDifferencesHaveTheirReasons checks that the manual explains every intentional difference from the Python API.
 func TestDifferencesHaveTheirReasons(t *testing.T) {
 	t.Parallel()
-	manual, err := os.ReadFile("../../../docs/operator/api.md")
+	manual, err := os.ReadFile("../../../docs/api/README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, table, _ := strings.Cut(string(manual), "\n## Differences")
 	for _, d := range differences() {
 		if !strings.Contains(table, "\n| "+d.what+" |") {
-			t.Errorf("docs/operator/api.md has no row %q among the differences", d.what)
+			t.Errorf("docs/api/README.md has no row %q among the differences", d.what)
 		}
 	}
 }

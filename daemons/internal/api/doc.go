@@ -21,7 +21,7 @@
 //
 // # Differences from the Python API
 //
-// docs/operator/api.md lists the differences and their reasons, and the replay tests enforce that list. Responses never
+// docs/api/README.md lists the differences and their reasons, and the replay tests enforce that list. Responses never
 // contain tracebacks or SQL, and values that would break later reads are rejected.
 //
 // A [Handler] is safe for concurrent use.

@@ -46,5 +46,5 @@
 // [Config.Unknown] lists their options. Remote configuration sources are not read.
 //
 // A [Config] is immutable and safe for concurrent use. The behavior matches recordings of oslo.config 10.7
-// (docs/operator/config.md).
+// (docs/contributor/python-differences.md).
 package config

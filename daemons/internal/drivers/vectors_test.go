@@ -82,7 +82,7 @@ func play(t *testing.T, registry *ovo.Registry, driver string, raw json.RawMessa
 	return ""
 }
 
-// applyKnownDifferences adjusts a recording for the intentional differences listed in docs/operator/drivers.md.
+// applyKnownDifferences adjusts a recording for the intentional differences listed in docs/contributor/python-differences.md.
 func applyKnownDifferences(driver string, primitives []any) {
 	for _, p := range primitives {
 		data := p.(map[string]any)["cyborg_object.data"].(map[string]any)

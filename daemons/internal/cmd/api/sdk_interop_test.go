@@ -32,7 +32,7 @@ func checkSDK(c *cloud) {
 		"failed %t; methods not tried: %q\n", working, len(theirs), c.T.Failed(), missed)
 }
 
-// deployableUpdate matches updated_at, which differs as documented in docs/operator/api.md.
+// deployableUpdate matches updated_at, which differs as documented in docs/api/README.md.
 var deployableUpdate = regexp.MustCompile(`"updated_at": ?(null|"[^"]*")`)
 
 // callSDK calls all SDK methods and returns their results. A failed call has an empty result.

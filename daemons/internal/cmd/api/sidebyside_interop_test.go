@@ -17,7 +17,7 @@ import (
 )
 
 // compareAPIs sends the same requests to this API and the Cyborg 17 API, which share a database and message bus. The
-// responses must match, except for the differences listed in docs/operator/api.md.
+// responses must match, except for the differences listed in docs/api/README.md.
 func compareAPIs(c *cloud) {
 	c.start("cyborg.conf")
 	c.setDevice("enable") // set updated_at before either API reads it
@@ -39,21 +39,21 @@ func compareAPIs(c *cloud) {
 		}
 		met[differences()[which].what]++
 	}
-	manual, err := os.ReadFile("../../../../docs/operator/api.md")
+	manual, err := os.ReadFile("../../../../docs/api/README.md")
 	if err != nil {
 		c.T.Fatal(err)
 	}
 	_, table, _ := strings.Cut(string(manual), "\n## Differences")
 	for _, d := range differences() {
 		if !strings.Contains(table, "\n| "+d.what+" |") {
-			c.T.Errorf("docs/operator/api.md has no row %q among the differences", d.what)
+			c.T.Errorf("docs/api/README.md has no row %q among the differences", d.what)
 		}
 		if met[d.what] == 0 && !testing.Short() {
 			c.T.Errorf("no request shows the difference %q", d.what)
 		}
 	}
 	fmt.Fprintf(os.Stdout, "interop clients: the APIs side by side: %d requests, %d answered alike, the others as "+
-		"docs/operator/api.md says: failed %t\n", len(theirs), alike, c.T.Failed())
+		"docs/api/README.md says: failed %t\n", len(theirs), alike, c.T.Failed())
 }
 
 // exchange is a normalized request and its response.
@@ -70,7 +70,7 @@ type answer struct {
 
 // difference is an intended difference from Cyborg 17.
 type difference struct {
-	what string // identifies the difference by the first cell of its row in docs/operator/api.md
+	what string // identifies the difference by the first cell of its row in docs/api/README.md
 	of   func(theirs, ours exchange) bool
 }
 

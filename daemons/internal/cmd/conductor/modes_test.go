@@ -24,17 +24,17 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )
 
-// readme returns the sample configuration in README.md.
-func readme(t *testing.T) string {
+// readSampleConfig returns the sample configuration in docs/contributor/running.md.
+func readSampleConfig(t *testing.T) string {
 	t.Helper()
-	page, err := os.ReadFile("../../../../README.md")
+	page, err := os.ReadFile("../../../../docs/contributor/running.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, after, _ := strings.Cut(string(page), "\n```ini\n")
 	text, _, ok := strings.Cut(after, "```")
 	if !ok {
-		t.Fatal("README.md has no configuration file")
+		t.Fatal("docs/contributor/running.md has no configuration file")
 	}
 	return text
 }
@@ -63,15 +63,15 @@ func quietBroker(t *testing.T) (address string, taken *atomic.Int64) {
 	return l.Addr().String(), taken
 }
 
-// Both daemons must accept the README's sample unchanged, in development mode.
-func TestReadmeFile(t *testing.T) {
+// Both daemons must accept the documented sample unchanged, in development mode.
+func TestSampleConfigSelectsDevelopmentMode(t *testing.T) {
 	t.Parallel()
-	code, stderr := run(t, t.TempDir(), readme(t), "check-config")
+	code, stderr := run(t, t.TempDir(), readSampleConfig(t), "check-config")
 	if code != 0 || strings.Count(stderr, "warning: ") != 3 || strings.Contains(stderr, "error") {
 		t.Errorf("conductor: %d\n%s", code, stderr)
 	}
 	file := filepath.Join(t.TempDir(), "cyborg.conf")
-	if err := os.WriteFile(file, []byte(readme(t)), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(readSampleConfig(t)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	var problems strings.Builder
@@ -121,7 +121,7 @@ func TestDevelopmentModeWarns(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	broker, _ := quietBroker(t)
-	text := strings.NewReplacer("127.0.0.1:5672", broker, "/tmp/cyborg.sqlite", dir+"/cyborg.sqlite").Replace(readme(t))
+	text := strings.NewReplacer("127.0.0.1:5672", broker, "/tmp/cyborg.sqlite", dir+"/cyborg.sqlite").Replace(readSampleConfig(t))
 	file, socket := filepath.Join(dir, "cyborg.conf"), filepath.Join(dir, "s")
 	if err := os.WriteFile(file, []byte(text+"[operations]\nlisten = unix:"+socket+"\n"), 0o600); err != nil {
 		t.Fatal(err)

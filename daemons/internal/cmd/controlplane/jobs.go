@@ -19,7 +19,7 @@ const (
 	historyRetention = 30 * 24 * time.Hour
 )
 
-// selectJobs is the table of all periodic jobs; docs/operator/monitoring.md describes them. A job that calls Nova or
+// selectJobs is the table of all periodic jobs; docs/contributor/control-plane.md describes them. A job that calls Nova or
 // Placement does nothing that a job with only the database could do, so that a slow service delays no other work.
 // Every write is conditional, so any number of processes can run the same job.
 func (p *Plane) selectJobs() (jobs []service.Job) {

@@ -173,7 +173,7 @@ func TestEveryJobSucceedsInAHealthyCloud(t *testing.T) {
 
 func TestManualListsEveryJob(t *testing.T) {
 	testcloud.Run(t, testcloud.Options{}, func(c *testcloud.Cloud) {
-		page, err := os.ReadFile("../../../../docs/operator/monitoring.md")
+		page, err := os.ReadFile("../../../../docs/contributor/control-plane.md")
 		c.Must(err)
 		var want []string
 		for _, job := range slices.Concat(c.Conductor.Jobs, c.API.Jobs) {

@@ -79,7 +79,7 @@ func fpgaconf(a pci.Address, image string) []string {
 // xbmgmt returns the command that the Python driver runs to program a Xilinx card. The Xilinx runtime (XRT) rejects the
 // command, because the PCI address has a colon before the function number. Do not just fix the address: the command
 // would then write a tenant's image to the card's flash, or succeed without loading the image. See
-// docs/operator/drivers.md.
+// docs/contributor/python-differences.md.
 func xbmgmt(a pci.Address, image string) []string {
 	domain, bus, device, function := splitAddress(a)
 	return []string{"/opt/xilinx/xrt/bin/xbmgmt", "program", "--device", domain + ":" + bus + ":" + device + ":" + function, "--base", "--image", image}

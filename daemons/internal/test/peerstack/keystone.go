@@ -101,6 +101,12 @@ func (s *Stack) AddProject(name string) string {
 	return s.createResource("project", map[string]any{"name": name, "domain_id": "default"})
 }
 
+// FindProject returns the ID of a project.
+func (s *Stack) FindProject(name string) string {
+	s.T.Helper()
+	return s.findID("project", name)
+}
+
 // AddUser creates a user with roles in a project.
 func (s *Stack) AddUser(name, projectID string, roles ...string) {
 	s.T.Helper()
@@ -133,11 +139,17 @@ func (s *Stack) populateKeystone() {
 	for kind, at := range map[string]string{
 		"placement": s.Front.URL, "compute": compute + "/v2.1", "accelerator": s.URL(accelerator) + "/accelerator/v2",
 	} {
-		id := s.createResource("service", map[string]any{"name": kind, "type": kind})
-		for _, interfaceName := range []string{"public", "internal"} {
-			s.createResource("endpoint", map[string]any{
-				"service_id": id, "interface": interfaceName, "url": at, "region_id": "RegionOne",
-			})
-		}
+		s.AddService(kind, at)
+	}
+}
+
+// AddService puts a service into the catalog.
+func (s *Stack) AddService(kind, address string) {
+	s.T.Helper()
+	id := s.createResource("service", map[string]any{"name": kind, "type": kind})
+	for _, interfaceName := range []string{"public", "internal"} {
+		s.createResource("endpoint", map[string]any{
+			"service_id": id, "interface": interfaceName, "url": address, "region_id": "RegionOne",
+		})
 	}
 }

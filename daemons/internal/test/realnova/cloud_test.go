@@ -91,6 +91,8 @@ func newCloud(t *testing.T) cloud {
 	c.db = c.MySQL(c.Name + "_cyborg")
 	c.proxy = c.newCyborgProxy()
 	c.cn1, c.cn2 = c.newHost("cn1"), c.newHost("cn2")
+	c.projects[admin] = c.FindProject(admin)
+	c.neutron.defaultProject = c.projects[admin]
 	c.startLauncher()
 	for _, user := range []string{alice, bob} {
 		c.projects[user] = c.AddProject(user)
@@ -228,9 +230,9 @@ func (c cloud) manage(args ...string) string {
 }
 
 // openstack runs the OpenStack client as the administrator and confirms any question.
-func (c cloud) openstack(args ...string) {
+func (c cloud) openstack(args ...string) string {
 	c.T.Helper()
-	c.Inside(append([]string{
+	return c.Inside(append([]string{
 		"OS_AUTH_URL=" + c.URL("keystone") + "/v3", "OS_USERNAME=admin", "OS_PASSWORD=" + peerstack.Password,
 		"OS_PROJECT_NAME=admin", "OS_USER_DOMAIN_ID=default", "OS_PROJECT_DOMAIN_ID=default",
 		"sh", "-c", `echo y | openstack "$@"`, "sh",

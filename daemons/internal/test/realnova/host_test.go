@@ -73,8 +73,10 @@ func (h *host) agentMain() mainFunc {
 }
 
 // startAgent starts or restarts the cyborg-agent of a host.
-func (c cloud) startAgent(h *host) {
-	c.startDaemon(h.agentName(), h.agentMain(), fmt.Sprintf(`[DEFAULT]
+func (c cloud) startAgent(h *host) { c.startDaemon(h.agentName(), h.agentMain(), h.agentConfig()) }
+
+func (h *host) agentConfig() string {
+	return fmt.Sprintf(`[DEFAULT]
 host = %[1]s
 state_path = %[2]s
 [agent]
@@ -94,7 +96,7 @@ passthrough_whitelist = {"vendor_id": "1002"}
 passthrough_whitelist = {"vendor_id": "15b3", "resource_class": "port", "physical_network": "physnet1", "traits": "physnet1"}
 [nvme]
 device_spec = {"vendor_id": "144d"}
-`, h.name, h.agentState, gpuAddress, h.guestDir))
+`, h.name, h.agentState, gpuAddress, h.guestDir)
 }
 
 // startCompute starts or restarts the nova-compute of a host. Guests keep running.

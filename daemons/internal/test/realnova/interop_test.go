@@ -62,5 +62,6 @@ func TestInteropNova(t *testing.T) {
 	c.runLongCase("DrainKeepsGuestsAndResumeSchedules", testDrain)
 	c.runLongCase("AuditRemediesWork", testAuditRemedies)
 	c.runLongCase("RandomSequenceLosesAndLeaksNothing", testRandomSequence)
+	c.subtest("Manual", testManual)
 	c.expectCleanAudit()
 }

@@ -14,25 +14,36 @@ import (
 	"github.com/google/uuid"
 )
 
-const networkID = "33333333-3333-4333-8333-333333333333"
+const (
+	networkID = "33333333-3333-4333-8333-333333333333"
+	subnetID  = "44444444-4444-4444-8444-444444444444"
+)
 
 // neutron has one network, on physnet1, and keeps ports in memory.
 type neutron struct {
 	mu    sync.Mutex
 	ports map[string]object
+	// defaultProject owns the ports whose request names no project.
+	defaultProject string
 }
 
 // createPort returns the ID of a new port that requests a device profile.
 func (n *neutron) createPort(project, profile string) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	return n.addPort(object{"tenant_id": project, "device_profile": profile, "binding:vnic_type": "accelerator-direct"})
+}
+
+// addPort returns the ID of a new port with the given fields. The caller holds the lock.
+func (n *neutron) addPort(fields object) string {
 	id := uuid.NewString()
 	n.ports[id] = object{
-		"id": id, "network_id": networkID, "tenant_id": project, "mac_address": fmt.Sprintf("fa:16:3e:%s:%s:%s", id[:2], id[2:4], id[4:6]),
+		"id": id, "network_id": networkID, "tenant_id": n.defaultProject, "mac_address": fmt.Sprintf("fa:16:3e:%s:%s:%s", id[:2], id[2:4], id[4:6]),
 		"device_id": "", "device_owner": "", "fixed_ips": []string{}, "admin_state_up": true, "status": "ACTIVE",
-		"security_groups": []string{}, "ip_allocation": "none", "device_profile": profile,
-		"binding:vnic_type": "accelerator-direct", "binding:vif_type": "unbound", "binding:profile": object{},
+		"security_groups": []string{}, "ip_allocation": "none",
+		"binding:vnic_type": "normal", "binding:vif_type": "unbound", "binding:profile": object{},
 	}
+	maps.Copy(n.ports[id], fields)
 	return id
 }
 
@@ -48,7 +59,7 @@ func (n *neutron) answer(r *http.Request) object {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	network := object{
-		"id": networkID, "name": "provider", "shared": true, "tenant_id": "x", "subnets": []string{}, "mtu": 1500,
+		"id": networkID, "name": "provider", "shared": true, "tenant_id": "x", "subnets": []string{subnetID}, "mtu": 1500,
 		"port_security_enabled": false, "provider:physical_network": "physnet1", "provider:network_type": "vlan",
 	}
 	switch kind, id, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/v2.0/"), "/"); {
@@ -58,6 +69,12 @@ func (n *neutron) answer(r *http.Request) object {
 		return object{"network": network}
 	case kind == "networks" && strings.Contains(r.URL.RawQuery, networkID):
 		return object{"networks": []object{network}}
+	case kind == "ports" && r.Method == http.MethodPost:
+		var request struct{ Port object }
+		if json.NewDecoder(r.Body).Decode(&request) != nil {
+			return nil
+		}
+		return object{"port": viewPort(r, n.ports[n.addPort(request.Port)])}
 	case kind == "ports" && id == "":
 		return object{"ports": n.listPorts(r)}
 	case kind == "ports" && n.ports[id] != nil:

@@ -46,18 +46,17 @@ func TestMainTables(t *testing.T) {
 	}
 }
 
-// README.md and docs/operator/demo.md must show each step exactly as the command prints it.
+// The page must show each step exactly as the command prints it.
 func TestDocsShowEveryStep(t *testing.T) {
 	t.Parallel()
-	for _, page := range []string{"README.md", "docs/operator/demo.md"} {
-		text, err := os.ReadFile(filepath.Join("../../../../..", page))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, s := range allSteps() {
-			if n := strings.Count(string(text), "ok    "+s.name+": "+s.title+"\n"); n != 1 {
-				t.Errorf("%s shows %s %d times, want it once", page, s.name, n)
-			}
+	const page = "docs/contributor/running.md"
+	text, err := os.ReadFile(filepath.Join("../../../../..", page))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range allSteps() {
+		if n := strings.Count(string(text), "ok    "+s.name+": "+s.title+"\n"); n != 1 {
+			t.Errorf("%s shows %s %d times, want it once", page, s.name, n)
 		}
 	}
 }

@@ -1,0 +1,229 @@
+//go:build integration
+
+package realnova_test
+
+import (
+	"bytes"
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+
+	apicmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/api"
+	conductorcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/conductor"
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/manage"
+	"github.com/go-cyborg/cyborg/daemons/internal/cmd/status"
+	"github.com/go-cyborg/cyborg/daemons/internal/service"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
+	"github.com/go-cyborg/cyborg/nvme/nvmesim"
+)
+
+// testManual runs the commands of the tutorial and the task pages, except for the steps that need hardware.
+func testManual(c cloud) {
+	c.registerGlanceAndNeutron()
+	c.runLongCase("InstallRegistersTheService", testInstallPage)
+	c.runCase("TutorialStartsAServerWithAGPU", testTutorial)
+	c.runLongCase("PortGetsAVirtualFunction", testPortPage)
+	c.runLongCase("InspectionAndMaintenance", testInspectionPages)
+	c.runLongCase("AdoptedDriveIsCertified", testNVMePages)
+	c.runLongCase("WaitingAndFailedDrivesRecover", testDriveRecoveryPage)
+	c.runLongCase("ServerAndOrphanRecover", testRecoveryPage)
+	c.runLongCase("DeviceAndHostAreRemoved", testRemovalPage)
+	c.runLongCase("UpgradeAndRollback", testUpgradePage)
+}
+
+func runStatus(ctx context.Context, v service.Invocation) int {
+	return status.Program{Invocation: v}.Run(ctx)
+}
+
+// useOnly leaves the page's host as the only one with devices. The returned function restores both hosts.
+func (p *page) useOnly() (restore func()) {
+	other := p.otherHost(p.host).name
+	p.manage("host", "drain", other)
+	return func() {
+		p.manage("host", "resume", other)
+		p.startAgent(p.host)
+	}
+}
+
+// trackNamedServer waits for a server that the OpenStack client has created on the page's host.
+func (p *page) trackNamedServer(name, flavor string) *server {
+	s := p.trackServer(p.column("SELECT uuid FROM $nova.instances WHERE display_name = ?", name)[0], admin, flavor)
+	p.waitForSpawn(s, p.host)
+	return s
+}
+
+func (c cloud) waitForDriveState(device, state string) {
+	c.T.Helper()
+	c.eventually("the drive is "+state, func() error {
+		return compareLists("state", c.column("SELECT device_state FROM devices WHERE uuid = ?", device), []string{state})
+	})
+}
+
+// testInstallPage covers the installation in a cloud. Package packages runs the rest of the page.
+func testInstallPage(c cloud) {
+	const name = "second-cyborg"
+	p := c.openPage("install.md", c.cn1)
+	p.values["cyborg"], p.values["URL"] = name, c.URL("accelerator")+"/accelerator/v2"
+	p.runThrough("service create")
+	defer c.openstack("service", "delete", name)
+	c.expectText(p.runThrough("internal"), "accelerator", p.values["URL"])
+	c.Write("install.conf", unindent(p.steps[0][2]))
+	c.expectText(c.mustRun(conductorcmd.Daemon{}.Main, "install.conf", "check-config"), "controller")
+	c.expectText(c.mustRun(apicmd.Main, "install.conf", "check-config"), "controller")
+}
+
+func testTutorial(c cloud) {
+	p := c.openPage("first-gpu.md", c.cn2)
+	defer p.useOnly()()
+	c.expectText(p.runThrough("cyborg-agent explain"), cardAddresses[0])
+	c.expectText(p.runThrough("device list"), cardAddresses[0], "free")
+	c.expectText(p.runThrough("profile explain"), c.cn2.name)
+	p.runThrough("server create")
+	s := p.trackNamedServer("first-gpu", "pci")
+	isAttached := slices.ContainsFunc(cardAddresses, func(address string) bool { return c.cn2.attachedGuest(address) == s.id })
+	testutil.Must(c.T, errorUnless(isAttached, "the guest has no card"))
+	c.expectText(p.runThrough("arq list"), "Bound", "one-gpu")
+	c.expectText(p.runThrough("device list"), "used", s.id)
+	p.runThrough("server delete")
+	s.expect(deleted, nil)
+	capacity := p.runThrough("capacity")
+	testutil.Must(c.T, errorUnless(regexp.MustCompile(`CUSTOM_PCI +4 +4 +0`).MatchString(capacity), "not all cards are free: %s", capacity))
+}
+
+func testPortPage(c cloud) {
+	p := c.openPage("nova.md", c.cn2)
+	defer p.useOnly()()
+	c.expectText(p.runThrough("upgrade check"), "Nova")
+	port := regexp.MustCompile(`\| id +\| (\S+)`).FindStringSubmatch(p.runThrough("port create"))[1]
+	p.values["PORT"], p.values["FLAVOR"] = port, "plain"
+	p.runThrough("server create")
+	s := p.trackNamedServer("with-port", "plain")
+	s.ports = []string{port}
+	c.verifyPorts(s)
+	c.delete(s, admin)
+}
+
+func testInspectionPages(c cloud) {
+	s := c.create(alice, "pci", c.cn1)
+	p := c.openPage("fleet.md", c.cn1)
+	p.values["PROFILE"] = "pci"
+	c.expectText(p.runThrough("--by project"), c.projects[alice])
+	c.expectText(p.runThrough("host show"), s.id)
+	c.expectText(p.runThrough("profile explain"), "CUSTOM_PCI")
+
+	c.expectText(c.openPage("troubleshooting.md", c.cn1).runThrough("audit"), "findings: 0")
+
+	p = c.openPage("maintenance.md", c.cn1)
+	c.expectText(p.runThrough("device list"), s.id, "drained")
+	p.runThrough("--dry-run")
+	p.runThrough("arq purge")
+	c.verify()
+}
+
+func testNVMePages(c cloud) {
+	const address, content = "0000:5e:00.0", "the host's old data"
+	p := c.openPage("nvme.md", c.cn2)
+	defer p.useOnly()()
+	c.stopDaemon(c.cn2.agentName())
+	testutil.Must(c.T, c.cn2.drives.Write(address, []byte(content), 0))
+	p.values["SERIAL"] = "cn2-2"
+	c.expectText(p.runThrough("nvme plan"), address)
+	p.runThrough("nvme status")
+	drive := c.deviceUUID("cn2_" + address)
+	c.waitForDriveState(drive, "pending_cleaning")
+	p.runThrough("profile create")
+	c.waitForDriveState(drive, "available")
+	testutil.Must(c.T, errorUnless(!c.cn2.drives.Holds(address, []byte(content)), "the adopted drive was not erased"))
+
+	s := c.create(alice, "nvme", c.cn2)
+	c.delete(s, alice)
+	c.eventually("the erase is recorded", func() error {
+		code, output := c.runCommand(manage.Tool{}.Main, "cyborg.conf", "nvme", "certificate", "--instance", s.id)
+		return errorUnless(code == 0, "%s", output)
+	})
+	p = c.openPage("certificates.md", c.cn2)
+	p.values["SERVER"] = s.id
+	c.expectText(p.runThrough("-o html"), "<html", s.id)
+}
+
+func testDriveRecoveryPage(c cloud) {
+	s := c.create(alice, "nvme", c.cn1)
+	c.failEvacuation(s, spawnFails, false)
+	data := s.data
+	p := c.openPage("nvme-recovery.md", c.cn1)
+	c.expectText(p.runThrough("nvme list"), s.id)
+	c.expectText(p.runThrough("nvme status"), s.id)
+
+	// From now on the drive reports that it has erased its blocks, but keeps them.
+	s.data = nil
+	testutil.Must(c.T, c.cn1.drives.Change(data.address, func(d *nvmesim.Config) { d.Keep = true }))
+	testutil.Must(c.T, c.cn1.drives.Write(data.address, bytes.Repeat([]byte{0xa5}, 1<<20), 0))
+	drive := c.deviceUUID(data.device())
+	p.values["DEVICE"] = drive
+	p.runThrough("allow-erase")
+	c.waitForDriveState(drive, "error")
+	p.runThrough("nvme retry")
+	c.waitForDriveState(drive, "error")
+	testutil.Must(c.T, c.cn1.drives.Change(data.address, func(d *nvmesim.Config) { d.Keep = false }))
+	p.runThrough("force-available")
+	c.waitForDriveState(drive, "available")
+	c.expectText(c.manage("audit-log"), "the tenant has a backup", "force-available")
+}
+
+func testRecoveryPage(c cloud) {
+	s := c.create(alice, "mixed", c.cn1)
+	c.failEvacuation(s, spawnFails, false)
+	p := c.openPage("recover.md", c.cn1)
+	p.values["SERVER"] = s.id
+	p.runThrough("server reboot")
+	s.expect(active, c.cn1)
+	c.waitForNova(s)
+	c.verify()
+
+	c.startConductor("[conductor]\nrelease_orphaned_arqs = false\n")
+	defer c.startConductor("")
+	orphan := c.create(bob, "pci", c.cn1)
+	_, arqs, _ := c.listARQs(orphan, bob)
+	c.deleteWhileAPIIsDown(orphan, bob)
+	c.eventually("the allocation is removed", func() error { return compareLists("allocations", c.allocatedDevices(orphan), nil) })
+	p.values["ARQ"] = arqs[0].UUID
+	c.expectText(p.runThrough("--orphaned"), arqs[0].UUID)
+	p.runThrough("operation list")
+	c.verify()
+}
+
+func testRemovalPage(c cloud) {
+	h := c.cn2
+	p := c.openPage("remove-host.md", h)
+	p.agentConfig = h.agentConfig()
+	defer c.startAgent(h)
+	p.runThrough("restart go-cyborg-agent")
+	c.eventually("the card is removed", func() error {
+		return compareLists("deployables", c.column("SELECT name FROM deployables WHERE name = ?", h.firstCard()), nil)
+	})
+	c.expectText(p.runThrough("--dry-run"), h.firstCard())
+	p.runThrough("restart nova-compute")
+	testutil.Must(c.T, compareLists("provider after pruning", c.providerRows(h.firstCard()), nil))
+	p.runThrough("host forget")
+	testutil.Must(c.T, compareLists("devices of the removed host", c.column("SELECT uuid FROM devices WHERE hostname = ?", h.name), nil))
+	testutil.Must(c.T, compareLists("inventories of the removed host", c.inventories("name LIKE 'cn2%'"), nil))
+	c.startCompute(h)
+}
+
+func testUpgradePage(c cloud) {
+	p := c.openPage("upgrade.md", c.cn1)
+	p.runThrough("online_data_migrations")
+	for _, h := range c.hosts() {
+		c.T.Cleanup(func() { c.startAgent(h) })
+		c.startDaemon(h.agentName(), h.agentMain(), strings.Replace(h.agentConfig(), "nvme_driver, ", "", 1))
+	}
+	c.eventually("the drives are removed", func() error {
+		return compareLists("drives", c.column("SELECT uuid FROM devices WHERE type = 'NVME'"), nil)
+	})
+	p.runThrough("upgrade check")
+	for _, h := range c.hosts() {
+		c.stopDaemon(h.agentName())
+	}
+	c.expectText(p.runThrough("prepare-downgrade"), "passthrough_whitelist")
+}
