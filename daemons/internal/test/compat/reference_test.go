@@ -239,6 +239,7 @@ func renderConstants(t *testing.T, source string) (rows []string) {
 			c := spec.(*ast.ValueSpec)
 			code, err := strconv.Unquote(types.ExprString(c.Values[0]))
 			comment := strings.Join(strings.Fields(cmp.Or(c.Doc, block.Doc).Text()), " ")
+			comment, _, _ = strings.Cut(comment, "; see [") // a link for Go programmers
 			switch {
 			case err != nil || strings.Contains(comment, "is no longer reported;"): // an alias, or an obsolete code
 			case !commentLead.MatchString(comment):
