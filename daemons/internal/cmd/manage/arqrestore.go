@@ -148,7 +148,7 @@ func (r restoreRun) writeResult(result instances.Result) {
 	}
 	for _, device := range result.Disabled {
 		fmt.Fprintf(r.Stdout, "device %s is still disabled; if an earlier run did that and the audit names no other server of the host,"+
-			" run: openstack accelerator device enable %[1]s\n", device)
+			" run: cyborg-manage device enable %[1]s\n", device)
 	}
 	for _, warning := range result.Warnings {
 		fmt.Fprintln(r.Stderr, "warning:", cli.Printable(warning))

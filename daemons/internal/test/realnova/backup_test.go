@@ -90,16 +90,16 @@ func (c cloud) followRestorePage(databases []string) {
 	var loadedAt string
 	for _, command := range commands {
 		switch args := strings.Fields(command); {
-		case command == "systemctl stop cyborg-api cyborg-conductor":
+		case command == "systemctl stop go-cyborg-api go-cyborg-conductor":
 			c.stopDaemon("api")
 			c.stopDaemon("conductor")
-		case command == "systemctl start cyborg-conductor":
+		case command == "systemctl start go-cyborg-conductor":
 			c.startConductor(config)
-		case command == "systemctl restart cyborg-conductor":
+		case command == "systemctl restart go-cyborg-conductor":
 			c.startConductor("")
-		case command == "systemctl start cyborg-api":
+		case command == "systemctl start go-cyborg-api":
 			c.startAPI("")
-		case command == "systemctl restart cyborg-agent":
+		case command == "systemctl restart go-cyborg-agent":
 			c.startAgent(c.cn1)
 			c.startAgent(c.cn2)
 		case args[0] == "mariadb":
