@@ -26,15 +26,16 @@ var (
 type host struct {
 	*hypervisor
 	url        string // of the hypervisor
-	sysfs      string
 	agentState string
 	down       bool // forced down in Nova
 }
 
 func (c cloud) newHost(name string) *host {
 	h := &host{
-		hypervisor: &hypervisor{name: name, ledger: c.ledger, guests: map[string]bool{}, attached: map[string]string{}, guestDir: c.T.TempDir()},
-		sysfs:      c.T.TempDir(), agentState: c.T.TempDir(),
+		hypervisor: &hypervisor{
+			name: name, ledger: c.ledger, guests: map[string]bool{}, attached: map[string]string{}, guestDir: c.T.TempDir(), sysfs: c.T.TempDir(),
+		},
+		agentState: c.T.TempDir(),
 	}
 	var table strings.Builder
 	for i, address := range driveAddresses {

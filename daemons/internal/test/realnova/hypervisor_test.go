@@ -4,6 +4,7 @@ package realnova_test
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -77,6 +78,7 @@ type hypervisor struct {
 	drives       simhost.Host
 	computeReady atomic.Bool
 	guestDir     string // of libvirt's definitions
+	sysfs        string
 
 	guests   map[string]bool   // whether each defined guest is running
 	attached map[string]string // guest by PCI address
@@ -151,6 +153,7 @@ func (h *hypervisor) attach(guest string, a arq) error {
 	if !slices.Contains(driveAddresses, address) {
 		return nil
 	}
+	h.showDriver(address, "vfio-pci")
 	if err := h.drives.Assign(address, guest); err != nil {
 		return err
 	}
@@ -165,11 +168,22 @@ func (h *hypervisor) attach(guest string, a arq) error {
 	return h.drives.Write(address, []byte(s.text), int64(h.ledger.written%250)*4096)
 }
 
+// showDriver updates a drive's driver in sysfs. Otherwise the agent would take a guest for a user on the host.
+func (h *hypervisor) showDriver(address, driver string) {
+	link := filepath.Join(h.sysfs, "bus/pci/devices", address, "driver")
+	if err := errors.Join(os.Symlink("../../../bus/pci/drivers/"+driver, link+".new"), os.Rename(link+".new", link)); err != nil {
+		h.ledger.violations = append(h.ledger.violations, err.Error())
+	}
+}
+
 func (h *hypervisor) stopGuest(guest string) {
 	h.guests[guest] = false
 	for address, user := range h.attached {
 		if user == guest {
 			h.drives.Leave(address)
+			if slices.Contains(driveAddresses, address) {
+				h.showDriver(address, "nvme")
+			}
 			delete(h.attached, address)
 		}
 	}
