@@ -52,7 +52,7 @@ const (
 	ArchiveAbsent      ArchiveStatus = iota // there is no archive
 	ArchiveIncluded                         // the entries carry the archive's data
 	ArchiveUnreachable                      // the archive could not be read; work that needs its data is postponed
-	ArchiveFailing                          // the archive has long been unreachable; only erases of drives whose state is lost are postponed
+	ArchiveFailing                          // the archive has long been unreachable; only unavailable drives whose state is lost still wait
 )
 
 // Entry is the ledger's data on the device at one address.

@@ -178,5 +178,5 @@ func (m *Manager) loadCheckpoint(o *observation, serial string) {
 // awaitsArchive reports whether decisions on a drive must wait because the archive may hold its lost state.
 func (m *Manager) awaitsArchive(o *observation) bool {
 	status := m.lastSnapshot().Archive
-	return o.isStateLost && (status == ArchiveUnreachable || status == ArchiveFailing && needsErase(o.entry.State))
+	return o.isStateLost && (status == ArchiveUnreachable || status == ArchiveFailing && o.entry.State != nvme.Available)
 }

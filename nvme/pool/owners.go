@@ -49,7 +49,7 @@ func (m *Manager) noteDefinedOwner(o *observation) {
 		return
 	}
 	if instance := m.cfg.FindGuest(o.address, c.CleanedAt); instance != "" {
-		c.Tenancies = []Tenancy{{Owner: Owner{Instance: instance}}}
+		c.Tenancies, c.Token = []Tenancy{{Owner: Owner{Instance: instance}}}, "" // updateCustody saves it with a new token
 	}
 }
 

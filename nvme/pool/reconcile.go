@@ -30,8 +30,12 @@ func (m *Manager) Reconcile(ctx context.Context, snapshot Snapshot) error {
 		return nil
 	}
 	for _, o := range drives {
-		if !o.isBusy && !o.isOutdated && !m.awaitsArchive(o) {
+		switch {
+		case o.isBusy || o.isOutdated:
+		case !m.awaitsArchive(o):
 			m.reconcileDrive(ctx, o)
+		case needsErase(o.entry.State):
+			m.setReason(o.address, "on hold: this host has no record of its owners, and the archived copy is unreadable")
 		}
 	}
 	m.collectProbes(ctx, drives)

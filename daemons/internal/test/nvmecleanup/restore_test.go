@@ -439,19 +439,29 @@ func TestOwnerSurvivesTheLossOfTheStateDirectory(t *testing.T) {
 }
 
 func TestDriveWithLostStateIsNotErasedWhileConductorRecordsAreUnreadable(t *testing.T) {
-	withUnrecordedServer(t, func(w *world, server *testcloud.Server) {
-		pass(2 * time.Minute)
-		w.loseStateDirectory()
-		w.listFails.Store(true)
-		w.StartAgent()
-		pass(10 * time.Minute) // longer than unreadable records delay other erases
-		w.wantTenantData(slotOne, true)
-		w.listFails.Store(false)
-		pass(2 * time.Minute)
-		w.wantWithheld(server.ID)
-		server.Delete()
-		w.wantErased()
-	})
+	t.Parallel()
+	for _, state := range []string{"pending_cleaning", "error"} {
+		t.Run(state, func(t *testing.T) {
+			withUnrecordedServer(t, func(w *world, server *testcloud.Server) {
+				pass(2 * time.Minute)
+				w.loseStateDirectory()
+				w.Exec("UPDATE devices SET device_state = '" + state + "'")
+				w.listFails.Store(true)
+				w.StartAgent()
+				pass(10 * time.Minute) // longer than unreadable records delay other erases
+				if state == "error" {
+					w.Must(w.Store.RetryCleanup(w.Context(), w.Provider(slotOne).Device().UUID))
+					pass(2 * time.Minute)
+				}
+				w.wantWithheld("the archived copy is unreadable")
+				w.listFails.Store(false)
+				pass(2 * time.Minute)
+				w.wantWithheld(server.ID)
+				server.Delete()
+				w.wantErased()
+			})
+		})
+	}
 }
 
 func TestCleanerKeepsTheDataOfAnUnrecordedServer(t *testing.T) {
