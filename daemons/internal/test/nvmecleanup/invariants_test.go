@@ -64,6 +64,11 @@ func TestInvariants(t *testing.T) {
 	}
 }
 
+// In this run a guest detaches the namespace from one port of its drive, and the database then loses the drive.
+func TestOwnersLayoutDoesNotKeepItsDriveOutOfTheDatabase(t *testing.T) {
+	inSeededWorld(t, 517, func(w *world) { newSimulation(w).run() })
+}
+
 // In this run a guest's layout leaves a remainder of capacity that the drive cannot allocate.
 func TestUnallocatableRemainderDoesNotFailTheErase(t *testing.T) {
 	inSeededWorld(t, 230, func(w *world) { newSimulation(w).run() })
