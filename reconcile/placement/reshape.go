@@ -14,33 +14,15 @@ import (
 // another consumer. It then restores the reservations.
 //
 // Lowering a reservation uses POST /reshaper, which Placement's default policy
-// grants only to the service role.
+// grants only to the service role. The request is repeated if another writer
+// changes a provider meanwhile; an outdated a.Generation remains a conflict.
 func (c *Client) AllocateReserved(ctx context.Context, consumer string, a Allocations, providers ...string) error {
-	original, lowered := map[string]fullInventories{}, map[string]fullInventories{}
-	for _, id := range providers {
-		have, err := c.readInventories(ctx, id)
-		if err != nil {
+	original, lowered, err := c.reshape(ctx, consumer, a, providers)
+	for try := 1; len(lowered) > 0 && isWriteConflict(err) && try < maxTries; try++ {
+		if err := pause(ctx, try); err != nil {
 			return err
 		}
-		consumers, err := c.ProviderAllocations(ctx, id)
-		if err != nil {
-			return err
-		}
-		consumers[consumer] = a.Providers[id]
-		if want := lowerReservations(have, consumers); !maps.Equal(want.Inventories, have.Inventories) {
-			original[id], lowered[id] = have, want
-		}
-	}
-	if len(lowered) == 0 {
-		return c.SetAllocations(ctx, consumer, a)
-	}
-	err := c.do(ctx, request{
-		method: http.MethodPost, route: "/reshaper", path: "reshaper", microversion: allocationMicroversion,
-		body: map[string]any{"inventories": lowered, "allocations": map[string]allocationsBody{consumer: encodeAllocations(a)}},
-		ok:   []int{http.StatusNoContent},
-	})
-	if hasStatus(err, http.StatusForbidden) {
-		return fmt.Errorf("allocating a reserved device needs the service role for the Placement user: %w", err)
+		original, lowered, err = c.reshape(ctx, consumer, a, providers)
 	}
 	if err != nil {
 		return err
@@ -51,6 +33,37 @@ func (c *Client) AllocateReserved(ctx context.Context, consumer string, a Alloca
 		}
 	}
 	return err
+}
+
+// reshape writes the allocations together with the reservations that they need lowered, and returns those inventories.
+func (c *Client) reshape(ctx context.Context, consumer string, a Allocations, providers []string) (original, lowered map[string]fullInventories, err error) {
+	original, lowered = map[string]fullInventories{}, map[string]fullInventories{}
+	for _, id := range providers {
+		have, err := c.readInventories(ctx, id)
+		if err != nil {
+			return nil, nil, err
+		}
+		consumers, err := c.ProviderAllocations(ctx, id)
+		if err != nil {
+			return nil, nil, err
+		}
+		consumers[consumer] = a.Providers[id]
+		if want := lowerReservations(have, consumers); !maps.Equal(want.Inventories, have.Inventories) {
+			original[id], lowered[id] = have, want
+		}
+	}
+	if len(lowered) == 0 {
+		return nil, nil, c.SetAllocations(ctx, consumer, a)
+	}
+	err = c.do(ctx, request{
+		method: http.MethodPost, route: "/reshaper", path: "reshaper", microversion: allocationMicroversion,
+		body: map[string]any{"inventories": lowered, "allocations": map[string]allocationsBody{consumer: encodeAllocations(a)}},
+		ok:   []int{http.StatusNoContent},
+	})
+	if hasStatus(err, http.StatusForbidden) {
+		err = fmt.Errorf("allocating a reserved device needs the service role for the Placement user: %w", err)
+	}
+	return original, lowered, err
 }
 
 // lowerReservations returns inventories with just enough unreserved units for the consumers.

@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -71,7 +72,12 @@ func testAllocations(t *testing.T, endpoint string, transport http.RoundTripper)
 			t.Errorf("allocation by another consumer: %v, want a capacity error", err)
 		}
 	}
-	watched := placement.NewNoAuth(endpoint, &http.Client{Transport: serviceUser{transport, wantUnschedulable}}, placement.Config{})
+	race := sync.OnceFunc(func() { // changes the provider's generation after the first read
+		r, err := c.Reservation(ctx, childUUID, "FPGA")
+		noError(t, err)
+		noError(t, c.SetReserved(ctx, r, 1))
+	})
+	watched := placement.NewNoAuth(endpoint, &http.Client{Transport: serviceUser{transport, func() { race(); wantUnschedulable() }}}, placement.Config{})
 	noError(t, watched.AllocateReserved(ctx, guestUUID, want, childUUID))
 	got, err := c.Allocations(ctx, guestUUID)
 	if err != nil || !got.Has(childUUID) || got.ProjectID != "p" || got.UserID != "u" {
