@@ -18,7 +18,7 @@ import (
 // changes a provider meanwhile; an outdated a.Generation remains a conflict.
 func (c *Client) AllocateReserved(ctx context.Context, consumer string, a Allocations, providers ...string) error {
 	original, lowered, err := c.reshape(ctx, consumer, a, providers)
-	for try := 1; len(lowered) > 0 && isWriteConflict(err) && try < maxTries; try++ {
+	for try := 1; isWriteConflict(err) && try < maxTries; try++ {
 		if err := pause(ctx, try); err != nil {
 			return err
 		}

@@ -3,6 +3,8 @@ package instances_test
 import (
 	"maps"
 	"net/http"
+	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/go-cyborg/cyborg/arq"
@@ -23,6 +25,25 @@ func TestSourceDriveIsErasedOnlyAfterTheServerSettlesOnTheTarget(t *testing.T) {
 		s.server.RunOn(s.target.Host)
 		s.wantErased(s.source)
 		s.wantListing(allowed)
+	})
+}
+
+func TestRestoreOutlastsConcurrentWritersOfAProvider(t *testing.T) {
+	runScenario(t, func(s scenario) {
+		s.startEvacuation()
+		s.failEvacuation()
+		var writes atomic.Int32
+		s.PlacementAPI.SetFault(func(r *http.Request) int {
+			isWrite := r.Method == http.MethodPost || r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/allocations/")
+			if isWrite && writes.Add(1) <= 3 {
+				return testcloud.ConcurrentUpdate
+			}
+			return 0
+		})
+		s.restore(0, "")
+		if writes.Load() <= 3 {
+			t.Errorf("%d writes of the allocation, want one after the three conflicts", writes.Load())
+		}
 	})
 }
 

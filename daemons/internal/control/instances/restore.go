@@ -185,13 +185,13 @@ func (r *restoration) planDevices(ctx context.Context) (err error) {
 }
 
 // writeAllocation writes the server's allocation. It tries an ordinary write first, because allocating reserved units
-// requires the service role.
+// requires the service role. The second write also outlasts concurrent writers of a provider.
 func (r Restorer) writeAllocation(ctx context.Context, instance string, repair allocationRepair) error {
 	if !repair.isChange {
 		return nil
 	}
 	err := r.Cloud.Placement.SetAllocations(ctx, instance, repair.want)
-	if refused, ok := errors.AsType[*placement.Error](err); ok && refused.Status == http.StatusConflict && !placement.IsConflict(err) {
+	if refused, ok := errors.AsType[*placement.Error](err); ok && refused.Status == http.StatusConflict {
 		return r.Capacity.RestoreAllocation(ctx, instance, repair.want, repair.deviceProviders...)
 	}
 	return err
