@@ -102,10 +102,11 @@ func (a *Agent) advanceCleanup(ctx context.Context, owner Driver, row *reconcile
 	if store == nil || !isListed || conductor.Cleanups.Begin == nil {
 		return nil
 	}
-	isUnreadable := snapshot.Archive == pool.ArchiveUnreachable || snapshot.Archive == pool.ArchiveFailing
 	switch { // the conductor may have an owner that this host has lost
-	case isUnreadable && entry.State != nvme.Available && !store.hasRecord(address):
-		a.log.Warn("cleanup is on hold: this host has no record of the device's owners, and the conductor's copy is unreadable", "device", row.UUID)
+	case snapshot.Archive == pool.ArchiveFailing && !entry.State.InService() && !store.hasRecord(address):
+		if a.cleanups.noteStatus(deviceKey{pci: address}, "on hold") {
+			a.log.Warn("cleanup is on hold: this host has no record of the device's owners, and the conductor's copy is unreadable", "device", row.UUID)
+		}
 		return nil
 	case snapshot.Archive != pool.ArchiveUnreachable, entry.State == nvme.Allocated:
 	case entry.State != nvme.Available:

@@ -82,14 +82,12 @@ func (m *Manager) needsInspection(o *observation) bool {
 }
 
 // needsPlan reports whether the erase plan of an admitted drive must be checked again. That is the case after a
-// refusal or a fault, and once after each start, because the rules may have changed. A drive with an owner's data may
-// also have that owner's layout, which only the erase can judge and restore.
+// refusal or a fault, and once after each start, because the rules may have changed.
 func (m *Manager) needsPlan(o *observation) bool {
 	if !m.canExamine(o) || o.saved.Admission == "" || o.current.Serial == "" || !o.isOnHost() {
 		return false
 	}
-	isDue := len(o.saved.Tenancies) == 0 && (!m.drive(o.address).isPlanned || o.saved.Baseline == nil)
-	return isDue || o.saved.Refusal != "" || o.saved.Fault != ""
+	return !m.drive(o.address).isPlanned || o.saved.Baseline == nil || o.saved.Refusal != "" || o.saved.Fault != ""
 }
 
 // obstacle returns the reason why a drive does not belong in the ledger, or "" if there is none.

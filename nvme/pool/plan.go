@@ -14,8 +14,11 @@ import (
 // planErase checks whether a drive can be erased under its rule, and saves the answer in the checkpoint.
 func (m *Manager) planErase(ctx context.Context, o *observation) error {
 	c := &o.saved
-	switch plan, err := m.explainErase(ctx, o); {
-	case isError[*nvme.RefusedError](err), isError[*nvme.InUseError](err): // InUseError here means that a namespace is shared
+	plan, err := m.explainErase(ctx, o)
+	switch isRefused := isError[*nvme.RefusedError](err) || isError[*nvme.InUseError](err); { // InUseError here means that a namespace is shared
+	case isRefused && len(c.Tenancies) > 0: // the cause may be the owner's layout, which only the erase can judge and restore
+		c.Refusal = ""
+	case isRefused:
 		c.Refusal = err.Error()
 	case err != nil:
 		return err
@@ -33,7 +36,7 @@ func (m *Manager) planErase(ctx context.Context, o *observation) error {
 	if !m.isRunning() {
 		return nil
 	}
-	err := m.dir.save(*c)
+	err = m.dir.save(*c)
 	m.updateDrive(o.address, func(d *driveState) { d.isPlanned = err == nil })
 	return err
 }

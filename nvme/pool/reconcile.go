@@ -34,7 +34,7 @@ func (m *Manager) Reconcile(ctx context.Context, snapshot Snapshot) error {
 		case o.isBusy || o.isOutdated:
 		case !m.awaitsArchive(o):
 			m.reconcileDrive(ctx, o)
-		case needsErase(o.entry.State):
+		case !o.entry.State.InService():
 			m.setReason(o.address, "on hold: this host has no record of its owners, and the archived copy is unreadable")
 		}
 	}
