@@ -75,6 +75,9 @@ func (m *Manager) portAdvice(ctx context.Context, o *observation, refusal error)
 	if i := slices.IndexFunc(ports, m.isAssignablePort); i >= 0 {
 		return "; its other port, " + ports[i].Address + ", is selected too: select only one"
 	}
+	if strings.Contains(refusal.Error(), "attached only to") { // as after a guest detached it, if the drive has since moved
+		return "; if that port does not need the namespace, attach it to this controller"
+	}
 	if len(ports) == 0 && strings.Contains(refusal.Error(), "controller") {
 		return "; if a controller that this host cannot see is unused, list its ID in the rule's " + keyUnusedControllers
 	}

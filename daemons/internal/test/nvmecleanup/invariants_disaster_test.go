@@ -11,6 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet/audit"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 	"github.com/go-cyborg/cyborg/nvme"
+	"github.com/go-cyborg/cyborg/nvme/nvmesim"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -152,6 +153,13 @@ func (p *simulation) followAdvice() (hasActed bool) {
 	for _, s := range p.driver.Drives() {
 		if strings.Contains(s.Reason, "bind it to the nvme driver") {
 			p.Must(p.Drives.Bind(p.Context(), s.Address, "nvme"))
+		}
+		if strings.Contains(s.Reason, "attach it to this controller") {
+			p.Must(p.Drives.Tamper(s.Address, func(d *nvmesim.Drive) {
+				for range 2 { // a busy drive refuses one command
+					_ = d.Admin(p.Context(), nvme.Attach(1), nvme.ControllerList(0))
+				}
+			}))
 		}
 		if strings.Contains(s.Reason, "nvme adopt") {
 			p.Must(p.driver.Adopt(p.Context(), s.Address, s.Serial))

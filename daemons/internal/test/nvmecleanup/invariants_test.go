@@ -69,6 +69,11 @@ func TestOwnersLayoutDoesNotKeepItsDriveOutOfTheDatabase(t *testing.T) {
 	inSeededWorld(t, 517, func(w *world) { newSimulation(w).run() })
 }
 
+// In this run such a drive also moves before the agent has seen its owner.
+func TestMovedDriveWithDetachedNamespaceHasARemedy(t *testing.T) {
+	inSeededWorld(t, 895, func(w *world) { newSimulation(w).run() })
+}
+
 // In this run a guest's layout leaves a remainder of capacity that the drive cannot allocate.
 func TestUnallocatableRemainderDoesNotFailTheErase(t *testing.T) {
 	inSeededWorld(t, 230, func(w *world) { newSimulation(w).run() })
