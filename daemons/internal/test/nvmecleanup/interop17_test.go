@@ -12,7 +12,7 @@ import (
 
 // eraseCalls matches the sequence of RPCs for one erase. The sequence ends with the report that makes the drive
 // schedulable.
-var eraseCalls = regexp.MustCompile(`(cleanup_device|DeviceList\.get_by_hostname) (.* )?DeviceCleanup\.begin (.* )?DeviceCleanup\.finish (.* )?report_data`)
+var eraseCalls = regexp.MustCompile(`(cleanup_device|DeviceList\.get_by_hostname) (.* )?OwnerCheck\.begin (.* )?DeviceCleanup\.finish (.* )?report_data`)
 
 // The Cyborg 17 API frees the attach handle without an erase. The drive must still be erased before its next bind.
 func TestInteropPythonAPIDeletes(t *testing.T) {
