@@ -59,7 +59,7 @@ func dial(ctx context.Context, c *resolvedConfig, host Host, link string) (*conn
 	}
 	stop := context.AfterFunc(ctx, func() { s.socket.Close() })
 	defer stop()
-	err = s.open(stream, c, host, link)
+	err = s.open(ctx, stream, c, host, link)
 	if !stop() { // the socket was closed during login; report the cause instead of the library's error
 		err = context.Cause(ctx)
 	}
@@ -70,7 +70,12 @@ func dial(ctx context.Context, c *resolvedConfig, host Host, link string) (*conn
 	return s, nil
 }
 
-func (s *conn) open(stream net.Conn, c *resolvedConfig, host Host, link string) error {
+func (s *conn) open(ctx context.Context, stream net.Conn, c *resolvedConfig, host Host, link string) error {
+	if secure, ok := stream.(*tls.Conn); ok { // the library can replace a failed handshake's error with "not open"
+		if err := secure.HandshakeContext(ctx); err != nil {
+			return explainLogin(err, c, host)
+		}
+	}
 	connection, err := amqp091.Open(stream, amqp091.Config{
 		SASL: saslMechanisms(c.Options.Login, host), Vhost: c.url.VHost, Heartbeat: c.heartbeat, Locale: "en_US",
 		FrameSize: 131072, ChannelMax: 2047, Properties: clientProperties(c.Name, link),
