@@ -14,6 +14,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/agent/internal/ledger"
 	"github.com/go-cyborg/cyborg/internal/statedir"
+	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/nvme/pool"
 	"github.com/go-cyborg/cyborg/pci"
 )
@@ -33,13 +34,29 @@ type custodyStore struct {
 	encoded map[pci.Address]string
 }
 
+// custodyRecord is the content of a device's custody file.
+type custodyRecord struct {
+	pool.Custody
+	// IsPartial is true if the record was started while the conductor's copy was unreadable. That copy may name other owners.
+	IsPartial bool `json:"partial,omitempty"`
+}
+
+// complete applies the owners of a partial record to the conductor's copy, as if that copy had always been readable.
+func (r custodyRecord) complete(savedState string) (c pool.Custody) {
+	_ = json.Unmarshal([]byte(savedState), &c) // without a copy, the device has no history
+	for _, t := range r.Tenancies {
+		c.Observe(pool.Entry{Device: t.Device, State: nvme.Allocated, HasOwner: true, Owner: t.Owner, Binding: t.Binding})
+	}
+	return c
+}
+
 func (s *custodyStore) path(address pci.Address, suffix string) string {
 	return filepath.Join(s.dir, address.String()+suffix)
 }
 
 // observe applies a ledger entry and an operator's consent to a device's record.
-func (s *custodyStore) observe(address pci.Address, entry pool.Entry) (pool.Custody, error) {
-	return s.update(address, entry, func(c *pool.Custody) {
+func (s *custodyStore) observe(address pci.Address, entry pool.Entry, archive pool.ArchiveStatus) (pool.Custody, error) {
+	return s.update(address, entry, archive, func(c *pool.Custody) {
 		if onHost := s.readConsent(address); onHost.Token != "" && onHost.Token == c.Token {
 			entry.Consent = onHost
 		}
@@ -50,32 +67,33 @@ func (s *custodyStore) observe(address pci.Address, entry pool.Entry) (pool.Cust
 	})
 }
 
-// update changes a device's record and saves it. If the record is lost, it starts from the conductor's copy.
-func (s *custodyStore) update(address pci.Address, entry pool.Entry, change func(*pool.Custody)) (c pool.Custody, err error) {
+// update changes a device's record and saves it. A lost record is rebuilt from the conductor's copy once that is readable.
+func (s *custodyStore) update(address pci.Address, entry pool.Entry, archive pool.ArchiveStatus, change func(*pool.Custody)) (pool.Custody, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before, err := s.load(address)
 	if err != nil {
-		return c, err
+		return pool.Custody{}, err
 	}
-	if json.Unmarshal([]byte(before), &c) != nil {
-		_ = json.Unmarshal([]byte(entry.SavedState), &c) // without a copy, the device has no history
+	r := decodeCustody(before)
+	if r.IsPartial && archive != pool.ArchiveUnreachable && archive != pool.ArchiveFailing {
+		r = custodyRecord{Custody: r.complete(entry.SavedState)}
 	}
-	change(&c)
-	after := encodeCustody(c)
-	if before == "" && after == encodeCustody(pool.Custody{}) { // the conductor's copy may still turn up
-		return c, nil
+	change(&r.Custody)
+	after := r.encode()
+	if before == "" && after == (custodyRecord{IsPartial: r.IsPartial}).encode() { // the conductor's copy may still turn up
+		return r.Custody, nil
 	}
 	if after != before && s.dir != "" {
 		if err := statedir.WriteFile(s.path(address, custodyFile), []byte(after)); err != nil {
-			return c, fmt.Errorf("save the owners of the device: %w", err)
+			return r.Custody, fmt.Errorf("save the owners of the device: %w", err)
 		}
 	}
 	if s.encoded == nil {
 		s.encoded = map[pci.Address]string{}
 	}
 	s.encoded[address] = after
-	return c, nil
+	return r.Custody, nil
 }
 
 // load returns "" for an unknown device.
@@ -90,12 +108,12 @@ func (s *custodyStore) load(address pci.Address) (string, error) {
 	return string(content), nil
 }
 
-// hasRecord reports whether this host has a readable record of the device.
+// hasRecord reports whether this host has a complete record of the device.
 func (s *custodyStore) hasRecord(address pci.Address) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	encoded, err := s.load(address)
-	return err == nil && json.Valid([]byte(encoded))
+	return err == nil && !decodeCustody(encoded).IsPartial
 }
 
 func (s *custodyStore) readConsent(address pci.Address) pool.Consent {
@@ -115,14 +133,22 @@ func (s *custodyStore) describeConsent(address pci.Address, kind pool.ConsentKin
 	return fmt.Sprintf("run echo %s %s > %s", kind, c.Token, s.path(address, consentFile))
 }
 
-func encodeCustody(c pool.Custody) string {
-	content, _ := json.Marshal(c) // all fields can be encoded
+// decodeCustody treats a missing or damaged record as a partial record without owners.
+func decodeCustody(encoded string) (r custodyRecord) {
+	if json.Unmarshal([]byte(encoded), &r) != nil {
+		return custodyRecord{IsPartial: true}
+	}
+	return r
+}
+
+func (r custodyRecord) encode() string {
+	content, _ := json.Marshal(r) // all fields can be encoded
 	return string(content)
 }
 
 // archiveCustody updates the conductor's copy of a record. A failure is retried by the next report.
 func archiveCustody(ctx context.Context, conductor ledger.Conductor, entry pool.Entry, c pool.Custody, log *slog.Logger) {
-	if state := encodeCustody(c); state != entry.SavedState {
+	if state := (custodyRecord{Custody: c}).encode(); state != entry.SavedState {
 		if err := conductor.SaveState(ctx, entry.Device, state); err != nil && ctx.Err() == nil {
 			log.Warn("archiving the owners of a device failed; will retry", "device", entry.Device, "error", err)
 		}

@@ -93,7 +93,7 @@ func (j *cleanupJob) saveOutcome(ctx context.Context, failure error) error {
 			return err
 		}
 	}
-	custody, err := j.store.update(j.target.Address, entry, func(c *pool.Custody) {
+	custody, err := j.store.update(j.target.Address, entry, j.snapshot.Archive, func(c *pool.Custody) {
 		if failure != nil {
 			c.MarkFailed()
 		} else {
@@ -119,7 +119,7 @@ func (j *cleanupJob) reportLostFailure(ctx context.Context) error {
 	if err := j.recordOutcome(ctx, attempt, nvme.Failed, reason); err != nil {
 		return err
 	}
-	_, err := j.store.observe(j.target.Address, pool.Entry{State: nvme.Failed})
+	_, err := j.store.observe(j.target.Address, pool.Entry{State: nvme.Failed}, j.snapshot.Archive)
 	return err
 }
 

@@ -105,7 +105,7 @@ func (a *Agent) advanceCleanup(ctx context.Context, owner Driver, row *reconcile
 	switch { // the conductor may have an owner that this host has lost
 	case snapshot.Archive == pool.ArchiveFailing && !entry.State.InService() && !store.hasRecord(address):
 		if a.cleanups.noteStatus(deviceKey{pci: address}, "on hold") {
-			a.log.Warn("cleanup is on hold: this host has no record of the device's owners, and the conductor's copy is unreadable", "device", row.UUID)
+			a.log.Warn("cleanup is on hold: this host's record of the device's owners was lost, and the conductor's copy is unreadable", "device", row.UUID)
 		}
 		return nil
 	case snapshot.Archive != pool.ArchiveUnreachable, entry.State == nvme.Allocated:
@@ -114,7 +114,7 @@ func (a *Agent) advanceCleanup(ctx context.Context, owner Driver, row *reconcile
 	case !store.hasRecord(address):
 		return errors.New("cannot read the device's owners from the conductor, and this host has no record of them")
 	}
-	custody, err := store.observe(address, entry)
+	custody, err := store.observe(address, entry, snapshot.Archive)
 	if err != nil {
 		return err
 	}
@@ -134,7 +134,7 @@ func (a *Agent) advanceCleanup(ctx context.Context, owner Driver, row *reconcile
 }
 
 // noteUnstored records that the database lacks a [Cleaner]'s device, so that its new row does not look like a release.
-func (a *Agent) noteUnstored(key deviceKey) error {
+func (a *Agent) noteUnstored(key deviceKey, archive pool.ArchiveStatus) error {
 	if a.cleanups.noteStatus(key, "new") {
 		a.requestResync() // this report stores the device, and the next one starts its cleanup
 	}
@@ -144,7 +144,7 @@ func (a *Agent) noteUnstored(key deviceKey) error {
 	if store == nil {
 		return nil
 	}
-	_, err := store.observe(key.pci, pool.Entry{})
+	_, err := store.observe(key.pci, pool.Entry{}, archive)
 	return err
 }
 

@@ -202,6 +202,39 @@ func TestCardWithLostRecordIsNotCleanedWhileConductorRecordsAreUnreadable(t *tes
 	})
 }
 
+func TestCardOwnersAreMergedAfterItsRecordWasLost(t *testing.T) {
+	for name, isReadableAtRelease := range map[string]bool{"readable at release": true, "unreadable at release": false} {
+		t.Run(name, func(t *testing.T) {
+			withCard(t, func(w *world, c *cardDriver) {
+				c.restartAgent(cardCleaner{c})
+				former := c.runGuest()
+				restore := w.backupAll()
+				former.Delete()
+				pass(3 * time.Minute)
+				current := c.runGuest()
+				pass(time.Minute)
+				w.StopAgent()
+				restore() // the database names the former server again
+				c.restartAgent(cardCleaner{c})
+				c.loseRecords() // only the conductor's copy now names the current server
+				c.restartAgent(cardCleaner{c}, c.hideRecords, c.mustReport)
+				if isReadableAtRelease {
+					c.restartAgent(cardCleaner{c})
+				}
+				former.Delete()
+				pass(10 * time.Minute)
+				w.want(reconcile.StatePendingCleaning, 1)
+				c.restartAgent(cardCleaner{c})
+				pass(3 * time.Minute)
+				c.wantCalls(2)
+				current.Delete()
+				pass(3 * time.Minute)
+				c.runGuest()
+			})
+		})
+	}
+}
+
 func TestFreeCardIsReportedOnlyWithOneReadableRecord(t *testing.T) {
 	withCard(t, func(w *world, c *cardDriver) {
 		c.restartAgent(cardCleaner{c})
