@@ -37,17 +37,23 @@ type custodyStore struct {
 // custodyRecord is the content of a device's custody file.
 type custodyRecord struct {
 	pool.Custody
-	// IsPartial is true if the record was started while the conductor's copy was unreadable. That copy may name other owners.
+	// IsPartial is true until the record has been merged with the conductor's copy, which may name other owners.
 	IsPartial bool `json:"partial,omitempty"`
 }
 
-// complete applies the owners of a partial record to the conductor's copy, as if that copy had always been readable.
-func (r custodyRecord) complete(savedState string) (c pool.Custody) {
-	_ = json.Unmarshal([]byte(savedState), &c) // without a copy, the device has no history
+// mergeWithCopy returns the conductor's copy with this record's owners and failure added.
+func (r custodyRecord) mergeWithCopy(savedState string) custodyRecord {
+	var c pool.Custody
+	if json.Unmarshal([]byte(savedState), &c) != nil { // the conductor has no copy
+		return custodyRecord{Custody: r.Custody}
+	}
 	for _, t := range r.Tenancies {
 		c.Observe(pool.Entry{Device: t.Device, State: nvme.Allocated, HasOwner: true, Owner: t.Owner, Binding: t.Binding})
 	}
-	return c
+	if r.Failed {
+		c.MarkFailed()
+	}
+	return custodyRecord{Custody: c}
 }
 
 func (s *custodyStore) path(address pci.Address, suffix string) string {
@@ -76,14 +82,14 @@ func (s *custodyStore) update(address pci.Address, entry pool.Entry, archive poo
 		return pool.Custody{}, err
 	}
 	r := decodeCustody(before)
-	if r.IsPartial && archive != pool.ArchiveUnreachable && archive != pool.ArchiveFailing {
-		r = custodyRecord{Custody: r.complete(entry.SavedState)}
+	if r.IsPartial && (archive == pool.ArchiveIncluded || entry.SavedState != "") {
+		r = r.mergeWithCopy(entry.SavedState)
 	}
 	change(&r.Custody)
-	after := r.encode()
-	if before == "" && after == (custodyRecord{IsPartial: r.IsPartial}).encode() { // the conductor's copy may still turn up
+	if before == "" && r.IsClean() && r.Bindings == nil { // nothing is known yet, and the conductor's copy may still turn up
 		return r.Custody, nil
 	}
+	after := r.encode()
 	if after != before && s.dir != "" {
 		if err := statedir.WriteFile(s.path(address, custodyFile), []byte(after)); err != nil {
 			return r.Custody, fmt.Errorf("save the owners of the device: %w", err)
@@ -108,12 +114,12 @@ func (s *custodyStore) load(address pci.Address) (string, error) {
 	return string(content), nil
 }
 
-// hasRecord reports whether this host has a complete record of the device.
-func (s *custodyStore) hasRecord(address pci.Address) bool {
+// read returns a device's record. An unreadable record counts as missing.
+func (s *custodyStore) read(address pci.Address) custodyRecord {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	encoded, err := s.load(address)
-	return err == nil && !decodeCustody(encoded).IsPartial
+	encoded, _ := s.load(address) // update reports the error
+	return decodeCustody(encoded)
 }
 
 func (s *custodyStore) readConsent(address pci.Address) pool.Consent {

@@ -119,7 +119,7 @@ func (j *cleanupJob) reportLostFailure(ctx context.Context) error {
 	if err := j.recordOutcome(ctx, attempt, nvme.Failed, reason); err != nil {
 		return err
 	}
-	_, err := j.store.observe(j.target.Address, pool.Entry{State: nvme.Failed}, j.snapshot.Archive)
+	_, err := j.store.observe(j.target.Address, pool.Entry{State: nvme.Failed}, pool.ArchiveAbsent)
 	return err
 }
 

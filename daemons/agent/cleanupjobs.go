@@ -102,16 +102,17 @@ func (a *Agent) advanceCleanup(ctx context.Context, owner Driver, row *reconcile
 	if store == nil || !isListed || conductor.Cleanups.Begin == nil {
 		return nil
 	}
-	switch { // the conductor may have an owner that this host has lost
-	case snapshot.Archive == pool.ArchiveFailing && !entry.State.InService() && !store.hasRecord(address):
+	switch record := store.read(address); { // the conductor may have an owner that this host has lost
+	case snapshot.Archive == pool.ArchiveFailing && !entry.State.InService() && record.IsPartial:
 		if a.cleanups.noteStatus(deviceKey{pci: address}, "on hold") {
-			a.log.Warn("cleanup is on hold: this host's record of the device's owners was lost, and the conductor's copy is unreadable", "device", row.UUID)
+			a.log.Warn("cleanup is on hold: this host has no complete record of the device's owners, and the conductor's copy is unreadable",
+				"device", row.UUID, "remedy", `fix the error in the warning "reading drive records from the conductor failed"`)
 		}
 		return nil
 	case snapshot.Archive != pool.ArchiveUnreachable, entry.State == nvme.Allocated:
 	case entry.State != nvme.Available:
 		return nil
-	case !store.hasRecord(address):
+	case record.IsPartial && record.IsClean():
 		return errors.New("cannot read the device's owners from the conductor, and this host has no record of them")
 	}
 	custody, err := store.observe(address, entry, snapshot.Archive)
@@ -134,7 +135,7 @@ func (a *Agent) advanceCleanup(ctx context.Context, owner Driver, row *reconcile
 }
 
 // noteUnstored records that the database lacks a [Cleaner]'s device, so that its new row does not look like a release.
-func (a *Agent) noteUnstored(key deviceKey, archive pool.ArchiveStatus) error {
+func (a *Agent) noteUnstored(key deviceKey) error {
 	if a.cleanups.noteStatus(key, "new") {
 		a.requestResync() // this report stores the device, and the next one starts its cleanup
 	}
@@ -144,7 +145,7 @@ func (a *Agent) noteUnstored(key deviceKey, archive pool.ArchiveStatus) error {
 	if store == nil {
 		return nil
 	}
-	_, err := store.observe(key.pci, pool.Entry{}, archive)
+	_, err := store.observe(key.pci, pool.Entry{}, pool.ArchiveAbsent)
 	return err
 }
 

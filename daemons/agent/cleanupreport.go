@@ -75,7 +75,7 @@ func (a *Agent) applyCleanup(ctx context.Context, have *reconcile.Inventory, fou
 				return fmt.Errorf("device %s: %w", key.pci, err)
 			}
 		case isCleaner(owner):
-			if err := a.noteUnstored(key, snapshot.Archive); err != nil {
+			if err := a.noteUnstored(key); err != nil {
 				return fmt.Errorf("device %s: %w", key.pci, err)
 			}
 		}

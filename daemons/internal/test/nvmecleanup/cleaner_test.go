@@ -1,6 +1,7 @@
 package nvmecleanup_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -162,22 +163,31 @@ func TestCardWithMediatedDevicesIsWithheld(t *testing.T) {
 }
 
 func TestCardOwnerIsRecordedWhileConductorRecordsAreUnreadable(t *testing.T) {
-	withCard(t, func(w *world, c *cardDriver) {
-		c.restartAgent(cardCleaner{c})
-		restore := w.backupAll()
-		server := c.runGuest()
-		c.restartAgent(cardCleaner{c}, c.hideRecords, c.mustReport)
-		w.StopAgent()
-		restore()
-		c.restartAgent(cardCleaner{c})
-		pass(3 * time.Minute)
-		c.wantCalls(1)
-		c.wantUnbindable()
-		server.Delete()
-		w.runNVMe("allow-erase", "--reason", "the owner is gone") // the agent could not learn the owner's name
-		pass(3 * time.Minute)
-		c.runGuest()
-	})
+	for name, isRecordLost := range map[string]bool{"record kept": false, "record lost": true} {
+		t.Run(name, func(t *testing.T) {
+			withCard(t, func(w *world, c *cardDriver) {
+				c.restartAgent(cardCleaner{c})
+				restore := w.backupAll()
+				server := c.runGuest()
+				if isRecordLost {
+					c.loseRecords()
+				}
+				c.restartAgent(cardCleaner{c}, c.hideRecords, c.mustReport)
+				w.StopAgent()
+				restore()
+				c.restartAgent(cardCleaner{c}, c.hideRecords, c.mustReport)
+				c.wantUnbindable()
+				c.restartAgent(cardCleaner{c})
+				pass(3 * time.Minute)
+				c.wantCalls(1)
+				c.wantUnbindable()
+				server.Delete()
+				w.runNVMe("allow-erase", "--reason", "the owner is gone") // the agent could not learn the owner's name
+				pass(3 * time.Minute)
+				c.runGuest()
+			})
+		})
+	}
 }
 
 func TestCardWithLostRecordIsNotCleanedWhileConductorRecordsAreUnreadable(t *testing.T) {
@@ -203,7 +213,7 @@ func TestCardWithLostRecordIsNotCleanedWhileConductorRecordsAreUnreadable(t *tes
 }
 
 func TestCardOwnersAreMergedAfterItsRecordWasLost(t *testing.T) {
-	for name, isReadableAtRelease := range map[string]bool{"readable at release": true, "unreadable at release": false} {
+	for _, name := range []string{"readable at release", "unreadable at release", "older conductor"} {
 		t.Run(name, func(t *testing.T) {
 			withCard(t, func(w *world, c *cardDriver) {
 				c.restartAgent(cardCleaner{c})
@@ -218,7 +228,10 @@ func TestCardOwnersAreMergedAfterItsRecordWasLost(t *testing.T) {
 				c.restartAgent(cardCleaner{c})
 				c.loseRecords() // only the conductor's copy now names the current server
 				c.restartAgent(cardCleaner{c}, c.hideRecords, c.mustReport)
-				if isReadableAtRelease {
+				if name == "older conductor" {
+					c.restartAgent(cardCleaner{c}, c.failRecords(errors.ErrUnsupported), c.mustReport)
+				}
+				if name != "unreadable at release" {
 					c.restartAgent(cardCleaner{c})
 				}
 				former.Delete()

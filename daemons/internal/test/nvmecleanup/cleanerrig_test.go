@@ -106,13 +106,20 @@ func (c *cardDriver) useOlderConductor(*agentcmd.Embedding) {
 }
 
 // hideRecords keeps the conductor from reading its copy of the card's owners, until the next restartAgent.
-func (c *cardDriver) hideRecords(*agentcmd.Embedding) {
-	c.w.Conductor.SetDatabaseFault(func(at store.Point) error {
-		if at.Op == "StoredDrives" {
-			return errors.New("injected failure")
-		}
-		return nil
-	})
+func (c *cardDriver) hideRecords(e *agentcmd.Embedding) {
+	c.failRecords(errors.New("injected failure"))(e)
+}
+
+// failRecords is like hideRecords, with a given error.
+func (c *cardDriver) failRecords(err error) func(*agentcmd.Embedding) {
+	return func(*agentcmd.Embedding) {
+		c.w.Conductor.SetDatabaseFault(func(at store.Point) error {
+			if at.Op == "StoredDrives" {
+				return err
+			}
+			return nil
+		})
+	}
 }
 
 // loseRecords stops the agent and removes its record of the card's owners.
