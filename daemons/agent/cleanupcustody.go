@@ -41,7 +41,8 @@ type custodyRecord struct {
 	IsPartial bool `json:"partial,omitempty"`
 }
 
-// mergeWithCopy returns the conductor's copy with this record's owners and failure added.
+// mergeWithCopy returns the conductor's copy with this record's owners and failure added. An operator must give any
+// consent again, because it did not cover the owners in the copy.
 func (r custodyRecord) mergeWithCopy(savedState string) custodyRecord {
 	var c pool.Custody
 	if json.Unmarshal([]byte(savedState), &c) != nil { // the conductor has no copy
@@ -52,8 +53,15 @@ func (r custodyRecord) mergeWithCopy(savedState string) custodyRecord {
 	}
 	if r.Failed {
 		c.MarkFailed()
+		c.IsFailureLost = r.IsFailureLost
 	}
 	return custodyRecord{Custody: c}
+}
+
+// markErased also completes the record, because no owner in the conductor's copy has data on the device any more.
+func (r *custodyRecord) markErased(entry pool.Entry) {
+	r.MarkErased(entry)
+	r.IsPartial = false
 }
 
 func (s *custodyStore) path(address pci.Address, suffix string) string {
@@ -62,19 +70,19 @@ func (s *custodyStore) path(address pci.Address, suffix string) string {
 
 // observe applies a ledger entry and an operator's consent to a device's record.
 func (s *custodyStore) observe(address pci.Address, entry pool.Entry, archive pool.ArchiveStatus) (pool.Custody, error) {
-	return s.update(address, entry, archive, func(c *pool.Custody) {
+	return s.update(address, entry, archive, func(c *custodyRecord) {
 		if onHost := s.readConsent(address); onHost.Token != "" && onHost.Token == c.Token {
 			entry.Consent = onHost
 		}
 		if c.IsForced(entry) {
-			c.MarkErased(pool.Entry{})
+			c.markErased(pool.Entry{})
 		}
 		c.Observe(entry)
 	})
 }
 
 // update changes a device's record and saves it. A lost record is rebuilt from the conductor's copy once that is readable.
-func (s *custodyStore) update(address pci.Address, entry pool.Entry, archive pool.ArchiveStatus, change func(*pool.Custody)) (pool.Custody, error) {
+func (s *custodyStore) update(address pci.Address, entry pool.Entry, archive pool.ArchiveStatus, change func(*custodyRecord)) (pool.Custody, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before, err := s.load(address)
@@ -85,7 +93,7 @@ func (s *custodyStore) update(address pci.Address, entry pool.Entry, archive poo
 	if r.IsPartial && (archive == pool.ArchiveIncluded || entry.SavedState != "") {
 		r = r.mergeWithCopy(entry.SavedState)
 	}
-	change(&r.Custody)
+	change(&r)
 	if before == "" && r.IsClean() && r.Bindings == nil { // nothing is known yet, and the conductor's copy may still turn up
 		return r.Custody, nil
 	}

@@ -93,11 +93,11 @@ func (j *cleanupJob) saveOutcome(ctx context.Context, failure error) error {
 			return err
 		}
 	}
-	custody, err := j.store.update(j.target.Address, entry, j.snapshot.Archive, func(c *pool.Custody) {
+	custody, err := j.store.update(j.target.Address, entry, j.snapshot.Archive, func(c *custodyRecord) {
 		if failure != nil {
 			c.MarkFailed()
 		} else {
-			c.MarkErased(entry)
+			c.markErased(entry)
 		}
 	})
 	if err == nil && j.snapshot.Archive == pool.ArchiveIncluded {

@@ -113,7 +113,7 @@ func (a *Agent) advanceCleanup(ctx context.Context, owner Driver, row *reconcile
 	case entry.State != nvme.Available:
 		return nil
 	case record.IsPartial && record.IsClean():
-		return errors.New("cannot read the device's owners from the conductor, and this host has no record of them")
+		return errors.New("cannot read the device's owners from the conductor, and this host has no complete record of them")
 	}
 	custody, err := store.observe(address, entry, snapshot.Archive)
 	if err != nil {

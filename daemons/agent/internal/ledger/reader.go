@@ -43,7 +43,7 @@ func (r *Reader) Read(ctx context.Context, host string) ([]cyborg.StoredDrive, p
 		if !r.isUnsupported {
 			r.Log.Warn("erase records and fingerprints are stored only on this host; upgrade the conductors and run cyborg-dbsync upgrade")
 		}
-		r.isUnsupported = true
+		r.isUnsupported, r.failedPasses = true, 0
 		return nil, pool.ArchiveAbsent
 	case ctx.Err() == nil:
 		r.Log.Warn("reading drive records from the conductor failed; will retry", "error", err)

@@ -248,13 +248,25 @@ func TestCardOwnersAreMergedAfterItsRecordWasLost(t *testing.T) {
 	}
 }
 
+func TestCleanedCardNeedsNoConductorRecords(t *testing.T) {
+	withCard(t, func(w *world, c *cardDriver) {
+		c.restartAgent(cardCleaner{c}, c.failRecords(errors.ErrUnsupported))
+		server := c.runGuest()
+		pass(time.Minute)
+		server.Delete()
+		pass(3 * time.Minute)
+		c.restartAgent(cardCleaner{c}, c.hideRecords, c.mustReport)
+		c.runGuest()
+	})
+}
+
 func TestFreeCardIsReportedOnlyWithOneReadableRecord(t *testing.T) {
 	withCard(t, func(w *world, c *cardDriver) {
 		c.restartAgent(cardCleaner{c})
 		c.restartAgent(cardCleaner{c}, c.hideRecords, c.mustReport)
 		c.loseRecords()
 		c.restartAgent(cardCleaner{c}, c.hideRecords)
-		if !strings.Contains(w.Log.String(), "this host has no record of them") {
+		if !strings.Contains(w.Log.String(), "this host has no complete record of them") {
 			t.Error("no report failed, although neither record of the card's owners is readable")
 		}
 		w.Conductor.SetDatabaseFault(nil)
