@@ -15,7 +15,8 @@ import (
 
 const (
 	udevWarning = "udev rules are missing for nvme drives; the host may activate guests' volumes, which blocks the erase"
-	udevRemedy  = Program + " nvme udev-rules >" + udev.Path + " && udevadm control --reload"
+	// udevRemedy keeps the installed rules if the command fails. udev ignores files that do not end in .rules.
+	udevRemedy = "rules=" + udev.Path + "; " + Program + " nvme udev-rules >$rules.new && mv $rules.new $rules && udevadm control --reload"
 )
 
 // findMissingUdevRules returns the serial numbers of the managed drives that have no udev rule.
