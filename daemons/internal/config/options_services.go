@@ -73,7 +73,7 @@ func nvmeOptions() []Option {
 		{Name: "adopt_nonempty", Kind: Bool, Default: false, Ours: true, Help: "erase newly discovered drives that contain data, without operator confirmation"},
 		{Name: "certificate_organization", Kind: Str, Ours: true, Help: "organization that erasure certificates name as their issuer"},
 		{Name: "cleanup_timeout", Kind: Int, Default: 900, Min: new(60.0), Help: "seconds allowed for erasing a drive between guests"},
-		{Name: "device_spec", Kind: MultiStr, Help: "JSON object selecting NVMe drives of nvme_driver (vendor_id, product_id, address, serial, exclude_serial) and saying how they are erased (clear_action auto, sanitize or zero; clear_strategy auto, crypto or block; unused_controllers) and scheduled (resource_class, traits)"},
+		{Name: "device_spec", Kind: MultiStr, Help: "JSON object selecting NVMe drives of nvme_driver (vendor_id, product_id, address, serial, exclude_serial, duplicate_serials) and saying how they are erased (clear_action auto, sanitize or zero; clear_strategy auto, crypto or block; unused_controllers) and scheduled (resource_class, traits)"},
 		{Name: "resource_class_per_product", Kind: Bool, Default: false, Ours: true, Help: "use the resource class CUSTOM_NVME_VENDOR_PRODUCT, as upstream Cyborg specifies, instead of CUSTOM_NVME"},
 	})
 }

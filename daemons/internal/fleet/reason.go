@@ -126,13 +126,13 @@ func describeReport(host string, report store.ReportSummary) []Problem {
 func adviseOn(reason reconcile.ProblemReason, host string) (meaning, remedy string) {
 	switch reason {
 	case reconcile.ReasonMissing, reconcile.ReasonAllocated:
-		return "the device is in use but no longer reported", "restore the device or its device_spec entry, or delete or shelve its instance"
+		return "the device is in use but no longer reported", "restore the device or its device_spec entry, or delete or shelve its instance, which erases its NVMe drives"
 	case reconcile.ReasonDisabled:
 		return "the disabled device is no longer reported", "restore the device, or enable it so that the next report removes it"
 	case reconcile.ReasonFaulty:
 		return "the agent cannot read the device", "check the device and the kernel log on the host"
 	case reconcile.ReasonTypeHeld, reconcile.ReasonCardHeld, reconcile.ReasonHandleHeld, reconcile.ReasonClassHeld, reconcile.ReasonManaged:
-		return "a change of the device was not applied", "undo the change on the host, or delete or shelve the device's instance"
+		return "a change of the device was not applied", "undo the change on the host, or delete or shelve the device's instance, which erases its NVMe drives"
 	case reconcile.ReasonDuplicate, reconcile.ReasonNameTaken, reconcile.ReasonFunctionTaken:
 		return "two devices claim the same name or PCI function", "check that host names are unique and that only one driver selects the device"
 	case reconcile.ReasonUnreachable, reconcile.ReasonRefused:

@@ -100,7 +100,7 @@ func (c *hostCheck) checkHandles(p *providerView) {
 	for _, h := range p.Handles {
 		if len(h.ARQs) > 1 {
 			c.add(HandleShared, h.UUID, "one attach handle of "+p.Name+" is bound to the ARQs "+strings.Join(h.ARQs, ", "),
-				"Only one guest can use it. Find the servers of these ARQs, and shelve or delete all but one.", "cyborg-manage arq list")
+				"Only one guest can use it. Find the servers of these ARQs, and shelve or delete all but one, which erases their NVMe drives.", "cyborg-manage arq list")
 		}
 	}
 }
