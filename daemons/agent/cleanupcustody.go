@@ -93,11 +93,12 @@ func (s *custodyStore) update(address pci.Address, entry pool.Entry, archive poo
 	if r.IsPartial && (archive == pool.ArchiveIncluded || entry.SavedState != "") {
 		r = r.mergeWithCopy(entry.SavedState)
 	}
+	merged := r.encode()
 	change(&r)
-	if before == "" && r.IsClean() && r.Bindings == nil { // nothing is known yet, and the conductor's copy may still turn up
+	after := r.encode()
+	if before == "" && after == merged && r.IsClean() && r.Bindings == nil { // nothing is known yet, and the conductor's copy may still turn up
 		return r.Custody, nil
 	}
-	after := r.encode()
 	if after != before && s.dir != "" {
 		if err := statedir.WriteFile(s.path(address, custodyFile), []byte(after)); err != nil {
 			return r.Custody, fmt.Errorf("save the owners of the device: %w", err)

@@ -251,10 +251,7 @@ func TestCardOwnersAreMergedAfterItsRecordWasLost(t *testing.T) {
 func TestCleanedCardNeedsNoConductorRecords(t *testing.T) {
 	withCard(t, func(w *world, c *cardDriver) {
 		c.restartAgent(cardCleaner{c}, c.failRecords(errors.ErrUnsupported))
-		server := c.runGuest()
-		pass(time.Minute)
-		server.Delete()
-		pass(3 * time.Minute)
+		c.wantCalls(1)
 		c.restartAgent(cardCleaner{c}, c.hideRecords, c.mustReport)
 		c.runGuest()
 	})
