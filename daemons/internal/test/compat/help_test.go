@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -56,7 +57,8 @@ func helpOfCommands(t *testing.T) map[string]string {
 func TestEveryCommandHasHelpWithAnExample(t *testing.T) {
 	all := helpOfCommands(t)
 	for command, help := range all {
-		if !strings.Contains(help, "Example:\n  "+strings.Fields(command)[0]) {
+		example := regexp.MustCompile(`Example:\n  (\w+=\S+; )?` + strings.Fields(command)[0]) // it may set a shell variable first
+		if !example.MatchString(help) {
 			t.Errorf("%s has no example:\n%s", command, help)
 		}
 		if strings.Contains(help, "\n\nList ") && !strings.Contains(help, "same as -o json") {
