@@ -18,7 +18,8 @@ import (
 // changes a provider meanwhile; an outdated a.Generation remains a conflict.
 func (c *Client) AllocateReserved(ctx context.Context, consumer string, a Allocations, providers ...string) error {
 	original, lowered, err := c.reshape(ctx, consumer, a, providers)
-	for try := 1; isWriteConflict(err) && try < maxTries; try++ {
+	// A provider that needed no lowering is sent without a generation. If it is reserved meanwhile, the answer is a plain 409.
+	for try := 1; (isWriteConflict(err) || hasStatus(err, http.StatusConflict)) && try < maxTries; try++ {
 		if err := pause(ctx, try); err != nil {
 			return err
 		}

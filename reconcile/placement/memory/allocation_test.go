@@ -95,7 +95,31 @@ func testAllocations(t *testing.T, endpoint string, transport http.RoundTripper)
 		t.Errorf("Allocations() after the removal = %+v, %v", got, err)
 	}
 	wantUnschedulable() // the reservation was restored
+	testLateReservation(t, c, endpoint, transport, want)
+	wantUnschedulable()
 	testInventories(t, c)
+}
+
+// testLateReservation reserves the provider childUUID after AllocateReserved has found it unreserved.
+func testLateReservation(t *testing.T, c *placement.Client, endpoint string, transport http.RoundTripper, want placement.Allocations) {
+	ctx := t.Context()
+	reserve := func(units int) {
+		r, err := c.Reservation(ctx, childUUID, "FPGA")
+		noError(t, err)
+		noError(t, c.SetReserved(ctx, r, units))
+	}
+	reserve(0)
+	watched := placement.NewNoAuth(endpoint, &http.Client{Transport: serviceUser{transport, sync.OnceFunc(func() { reserve(1) })}}, placement.Config{})
+	noError(t, watched.AllocateReserved(ctx, guestUUID, want, childUUID))
+	if err := c.AllocateReserved(ctx, "33333333-3333-4333-8333-333333333333", want, childUUID); err == nil {
+		t.Error("a second consumer got the only unit")
+	}
+	got, err := c.Allocations(ctx, guestUUID)
+	if err != nil || !got.Has(childUUID) {
+		t.Fatalf("Allocations() = %+v, %v", got, err)
+	}
+	got.Providers = nil
+	noError(t, c.SetAllocations(ctx, guestUUID, got))
 }
 
 // testInventories lifts the reservation of the provider childUUID, then empties it.
