@@ -23,6 +23,7 @@ import (
 //	12  backports of objects that are old enough     deviationOlder
 //	13  old names of renamed fields                  comparer.hasOldNames; no recorded case has one
 //	14  versions that a class never had              comparer.outcome; recorded classes may have had any
+//	15  malformed versions of nested objects         comparer.read; no recorded case has one
 
 // deviationGap checks a target version that lies between two entries of child_versions. Go uses the earlier entry,
 // whereas Python raises a TypeError because of a bug.

@@ -228,6 +228,10 @@ func (c *comparer) compareErrors(what string, err error, theirs outcome) bool {
 // gap is Python's error for a version between two child_versions entries. Go uses the earlier entry; see docs/library/ovo.md.
 const gap = "'dict_items' object is not subscriptable"
 
+// malformedVersion starts Python's error for an object whose own version is malformed, such as "v1.1". Go does not read the
+// version of a nested object that it converts; see docs/library/ovo.md.
+const malformedVersion = "invalid literal for int()"
+
 func (c *comparer) outcome(what string, got []byte, err error, theirs outcome) {
 	if theirs.Message == gap {
 		return
@@ -278,6 +282,9 @@ func (c *comparer) read(r reading, theirs readOutcome) {
 	c.text("text of "+r.Text, v.String(), theirs.Text)
 	c.equal("changes of "+r.Text, fmt.Sprint(v.Changes()), fmt.Sprint(theirs.Changes))
 	got, err := c.reg.AppendAt(nil, o, r.Target, r.Manifest)
+	if err == nil && strings.HasPrefix(theirs.Own.Message, malformedVersion) && theirs.Back.Message == theirs.Own.Message {
+		return
+	}
 	c.outcome("read and written at "+plainJSON(r), got, err, theirs.Back)
 }
 
