@@ -24,6 +24,7 @@ import (
 const (
 	gpu, audio, drive = "0000:41:00.0", "0000:41:00.1", "0000:5e:00.0"
 	serial            = "EXAMPLE1"
+	driveSize         = 1 << 20
 	excluded          = "0000:42:00.0,0000:5f:00.0"
 	hostTable         = `
 		0000:41:00.0  10de  2204  0300    nouveau   1  iommu=7
@@ -107,10 +108,14 @@ func (s *driveServer) Execute(e Exchange, reply *Exchange) (err error) {
 	return err
 }
 
-func (s *driveServer) write(data string) error {
+// write puts data into every block, because an erase first overwrites randomly chosen blocks with canaries.
+func (s *driveServer) write(data string) (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.drive.Write(1, []byte(data), 4096)
+	for offset := int64(0); offset < driveSize && err == nil; offset += 4096 {
+		err = s.drive.Write(1, []byte(data), offset)
+	}
+	return err
 }
 
 func (s *driveServer) holds(data string) bool {

@@ -41,7 +41,7 @@ type node struct {
 
 // newNode applies the shipped manifests to a new cluster. It does not start the driver.
 func newNode(t *testing.T) *node {
-	n := &node{cluster: startCluster(t), drive: &driveServer{drive: nvmesim.New(nvmesim.Config{Serial: serial, SanitizeBlock: true})}}
+	n := &node{cluster: startCluster(t), drive: &driveServer{drive: nvmesim.New(nvmesim.Config{Serial: serial, NamespaceSize: driveSize, SanitizeBlock: true})}}
 	var err error
 	n.kernel, err = vfiotest.New(n.path("host"), hostTable)
 	n.must(err)
