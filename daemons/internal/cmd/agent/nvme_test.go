@@ -68,7 +68,10 @@ func (h *driveHost) run(t *testing.T, args ...string) (code int, stdout, stderr 
 	t.Helper()
 	var out, problems strings.Builder
 	synctest.Test(t, func(t *testing.T) {
-		code = h.daemon.Main(t.Context(), service.Invocation{Args: append([]string{"--config-file", h.config}, args...), Stdout: &out, Stderr: &problems})
+		code = h.daemon.Main(t.Context(), service.Invocation{
+			Args: append([]string{"--config-file", h.config}, args...), Stdout: &out, Stderr: &problems,
+			Hostname: "compute-1", // a DNS lookup would tie the resolver's global state to this bubble
+		})
 	})
 	return code, out.String(), problems.String()
 }
