@@ -39,7 +39,7 @@ func (w *world) runOnHost(wantCode int, wantOutput string, args ...string) {
 		"\n[agent]\nresource_provider_name = "+hostname+"\nenabled_drivers = nvme_driver\n[nvme]\ndevice_spec = {}\n"), 0o600))
 	var output strings.Builder
 	code := agentcmd.Daemon{Sysfs: dir, Drives: w.Drives, OpenBus: w.Tool().OpenBus}.Main(w.Context(), service.Invocation{
-		Args: append([]string{"--config-file", file, "nvme"}, args...), Stdout: &output, Stderr: &output,
+		Args: append([]string{"--config-file", file, "nvme"}, args...), Hostname: hostname, Stdout: &output, Stderr: &output,
 	})
 	if code != wantCode || !strings.Contains(output.String(), wantOutput) {
 		w.Fatalf("nvme %s: got exit code %d and %q, want %d and %q", args, code, output.String(), wantCode, wantOutput)
