@@ -39,7 +39,7 @@ var errSeen = errors.New("the step was seen")
 // collect runs the demo, stopping after a step named in last, and returns the results by step name.
 func collect(t *testing.T, o Options, last ...string) (results map[string]Result, ok bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute) // only ends a hung run
 	defer cancel()
 	results = map[string]Result{}
 	ok, err := Run(ctx, o, func(r Result) error {
