@@ -82,6 +82,7 @@ func (s *custodyStore) observe(address pci.Address, entry pool.Entry, archive po
 }
 
 // update changes a device's record and saves it. A lost record is rebuilt from the conductor's copy once that is readable.
+// A caller that has not read the copy passes [pool.ArchiveAbsent], which postpones the merge.
 func (s *custodyStore) update(address pci.Address, entry pool.Entry, archive pool.ArchiveStatus, change func(*custodyRecord)) (pool.Custody, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
