@@ -50,7 +50,7 @@ func Deprecated(cfg *config.Config) []string {
 	if !cfg.IsSet("workarounds", "allow_unsafe_devices") {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s: [workarounds] allow_unsafe_devices is deprecated: it will be removed in 2027.2 at the earliest; "+
+	return []string{fmt.Sprintf("%s: [workarounds] allow_unsafe_devices is deprecated: Python Cyborg may remove it in 2027.2 at the earliest; "+
 		"manage NVMe drives with %s, which erases them between tenants",
 		cfg.Origin("workarounds", "allow_unsafe_devices"), nvmedriver.Name)}
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The warning must give the option's location and the earliest release that may remove it.
+// The warning must give the option's location and the earliest Python release that may remove it.
 func TestUnsafeDevicesAreDeprecated(t *testing.T) {
 	t.Parallel()
 	const rules = pciDriver + "device_spec = []\n"
