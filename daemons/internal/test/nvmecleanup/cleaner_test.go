@@ -249,12 +249,22 @@ func TestCardOwnersAreMergedAfterItsRecordWasLost(t *testing.T) {
 }
 
 func TestCleanedCardNeedsNoConductorRecords(t *testing.T) {
-	withCard(t, func(w *world, c *cardDriver) {
-		c.restartAgent(cardCleaner{c}, c.failRecords(errors.ErrUnsupported))
-		c.wantCalls(1)
-		c.restartAgent(cardCleaner{c}, c.hideRecords, c.mustReport)
-		c.runGuest()
-	})
+	for name, guests := range map[string]int64{"new card": 0, "after a guest": 1} {
+		t.Run(name, func(t *testing.T) {
+			withCard(t, func(w *world, c *cardDriver) {
+				c.restartAgent(cardCleaner{c}, c.failRecords(errors.ErrUnsupported))
+				for range guests {
+					server := c.runGuest()
+					pass(time.Minute)
+					server.Delete()
+					pass(3 * time.Minute)
+				}
+				c.wantCalls(1 + guests)
+				c.restartAgent(cardCleaner{c}, c.hideRecords, c.mustReport)
+				c.runGuest()
+			})
+		})
+	}
 }
 
 func TestFreeCardIsReportedOnlyWithOneReadableRecord(t *testing.T) {
