@@ -10,8 +10,8 @@ import (
 const (
 	// OptionDeviceSpec holds the inclusion rules.
 	OptionDeviceSpec = "device_spec"
-	// OptionPassthroughWhitelist is the deprecated name of OptionDeviceSpec,
-	// accepted in 2027.1 and gone in 2027.2.
+	// OptionPassthroughWhitelist is the deprecated name of OptionDeviceSpec.
+	// It keeps working here; Python Cyborg drops it in 2027.2.
 	OptionPassthroughWhitelist = "passthrough_whitelist"
 	// OptionExcludeList holds the excluded addresses.
 	OptionExcludeList = "exclude_list"
