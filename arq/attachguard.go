@@ -48,7 +48,7 @@ func DecideAttach(e AttachEvidence) AttachDecision {
 		return AttachAllowed // no device can be attached to the instance
 	case ServerExists:
 		isArriving := e.Evacuating || e.Instance.Host == ""
-		if e.OnHost || isArriving && !e.SeveralHosts {
+		if e.OnHost || (isArriving && !e.SeveralHosts) {
 			return AttachAllowed
 		}
 		return AttachWrongHost
@@ -67,9 +67,12 @@ func decideAttachByAllocations(e AttachEvidence) AttachDecision {
 	case AllocatedOnBoth: // this occurs both during an evacuation and after an evacuation whose cleanup failed
 		isDoubtful = isNovaDown
 	case AllocatedNowhere, AllocationsUnknown:
-		isDoubtful = e.HasMoved && e.Instance.Presence != ServerUnknown || isNovaDown && !e.HasHistory
+		mayHaveMoved := isNovaDown && !e.HasHistory
+		isMovedAndKnown := e.HasMoved && e.Instance.Presence != ServerUnknown
+		isDoubtful = isMovedAndKnown || mayHaveMoved
 	}
-	if isDoubtful || e.HasMoved && e.Allocations == AllocationsUnknown {
+	hasMovedUnchecked := e.HasMoved && e.Allocations == AllocationsUnknown
+	if isDoubtful || hasMovedUnchecked {
 		return AttachUnverified
 	}
 	return AttachAllowed

@@ -6,7 +6,7 @@ import "strconv"
 // string that is not a JSON object is returned unchanged.
 func Describe(info string, stateful bool, numaNode *int) string {
 	h, err := ParseHandleInfo(info)
-	if err != nil || !stateful && numaNode == nil {
+	if err != nil || (!stateful && numaNode == nil) {
 		return info
 	}
 	set := map[string]string{}

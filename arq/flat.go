@@ -105,7 +105,8 @@ func scanInteger(s string, i int) (end int, ok bool) {
 	for i < len(s) && s[i] >= '0' && s[i] <= '9' {
 		i++
 	}
-	if i == first || s[first] == '0' && i > first+1 {
+	hasLeadingZero := i > first+1 && s[first] == '0'
+	if i == first || hasLeadingZero {
 		return 0, false
 	}
 	if i < len(s) && (s[i] == '.' || s[i] == 'e' || s[i] == 'E') {

@@ -110,7 +110,7 @@ func checkTrait(p Property) (Property, *GroupError) {
 	if name == "" {
 		return p, &GroupError{Reason: "Unsupported trait name format: the name is empty"}
 	}
-	if p.Null || p.Value != "required" && p.Value != "forbidden" {
+	if p.Null || (p.Value != "required" && p.Value != "forbidden") {
 		v := p.Value
 		if p.Null {
 			v = "None"
@@ -222,5 +222,6 @@ func (g Group) Program() (Program, error) {
 
 // Needed reports whether a deployable must be programmed before the bind, given its current bitstream.
 func (p Program) Needed(current string) bool {
-	return p.FunctionID != "" || p.BitstreamID != "" && p.BitstreamID != current
+	needsOtherBitstream := p.BitstreamID != "" && p.BitstreamID != current
+	return p.FunctionID != "" || needsOtherBitstream
 }

@@ -85,7 +85,8 @@ func (e ReleaseEvidence) isSuperseded() bool {
 	case i.Status == statusBuild && i.Task == "scheduling": // the next attempt is always on another host
 		return !e.DeviceAllocated
 	case i.Status == statusOffloaded && i.Task == "unshelving": // may get the same provider
-		return !e.DeviceAllocated || !e.BoundAt.IsZero() && e.BoundAt.Before(e.RetriedAt)
+		wasBoundBeforeRetry := !e.BoundAt.IsZero() && e.BoundAt.Before(e.RetriedAt)
+		return !e.DeviceAllocated || wasBoundBeforeRetry
 	}
 	return false
 }

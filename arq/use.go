@@ -10,7 +10,7 @@ import (
 // input to [pci.Topology.Conflict]. ok is true only for a PCI or MDEV handle that has an address.
 func UseOf(kind HandleType, attachInfo, instance string) (use pci.Use, ok bool) {
 	info, err := ParseHandleInfo(attachInfo)
-	if err != nil || kind != HandlePCI && kind != HandleMDEV {
+	if err != nil || (kind != HandlePCI && kind != HandleMDEV) {
 		return pci.Use{}, false
 	}
 	address, err := info.Address()

@@ -54,7 +54,7 @@ func (r *Registry) newArgCodec(t reflect.Type) (argCodec, error) {
 type modelArgCodec struct{ goType reflect.Type }
 
 func (modelArgCodec) encode(e *encoder, v reflect.Value) error {
-	if !v.IsValid() || v.Kind() == reflect.Pointer && v.IsNil() {
+	if !v.IsValid() || (v.Kind() == reflect.Pointer && v.IsNil()) {
 		return e.writeValue(nil)
 	}
 	return e.writeValue(v.Interface())
@@ -126,7 +126,7 @@ type typedArgCodec struct {
 }
 
 func (c *typedArgCodec) encode(e *encoder, v reflect.Value) error {
-	if v.Kind() == reflect.Pointer && v.IsNil() || v.Kind() == reflect.Interface && v.IsNil() {
+	if (v.Kind() == reflect.Pointer && v.IsNil()) || (v.Kind() == reflect.Interface && v.IsNil()) {
 		return e.writeValue(nil)
 	}
 	if c.nullable {

@@ -74,7 +74,7 @@ func isOvoType(t reflect.Type) bool {
 	case reflect.TypeFor[Dict](), reflect.TypeFor[Set](), reflect.TypeFor[Record]():
 		return true
 	}
-	return isObjectType(t) || t.Kind() == reflect.Struct && isObjectType(reflect.PointerTo(t))
+	return isObjectType(t) || (t.Kind() == reflect.Struct && isObjectType(reflect.PointerTo(t)))
 }
 
 // hasOwnJSON reports whether t defines its own JSON encoding.
@@ -337,7 +337,7 @@ func (r *Registry) newStructArgCodec(t reflect.Type) (argCodec, error) {
 func (c *structArgCodec) encode(e *encoder, v reflect.Value) error {
 	set := make([]int, 0, len(c.fields))
 	for i, f := range c.fields {
-		if x := v.FieldByIndex(f.index); f.omitZero && x.IsZero() || f.omitEmpty && isEmpty(x) {
+		if x := v.FieldByIndex(f.index); (f.omitZero && x.IsZero()) || (f.omitEmpty && isEmpty(x)) {
 			continue
 		}
 		set = append(set, i)

@@ -42,7 +42,9 @@ func (e *encoder) writeObjectAt(c *Class, o slot, target string, m Manifest) err
 	if err != nil {
 		return err
 	}
-	if targetTuple.compare(ownTuple) > 0 || e.strict && target != own && !c.hadVersion(targetTuple) {
+	isNewer := targetTuple.compare(ownTuple) > 0
+	isUnknown := e.strict && target != own && !c.hadVersion(targetTuple)
+	if isNewer || isUnknown {
 		return c.targetError(own, target, &InvalidTargetError{target})
 	}
 	return e.convert(c, o, conversion{label: target, targetVersions: targetVersions{targetTuple, m}, top: true})
@@ -195,7 +197,7 @@ func pickChildVersion(pairs []versionPair, target versionTuple) childVersion {
 func (d *Data) planChildren() error {
 	for i := range d.c.fields {
 		f := &d.c.fields[i]
-		if f.kind == kindValue || d.c.isList && !f.alwaysSet || !d.isSet(f) {
+		if f.kind == kindValue || (d.c.isList && !f.alwaysSet) || !d.isSet(f) {
 			continue
 		}
 		child, err := d.c.childVersion(f, d.to)

@@ -171,7 +171,7 @@ func objectKind(t reflect.Type) fieldKind {
 
 // isObjectType reports whether t is the Object interface or a pointer type that implements it.
 func isObjectType(t reflect.Type) bool {
-	return t.Kind() == reflect.Pointer && t.Implements(reflect.TypeFor[Object]()) || t == reflect.TypeFor[Object]()
+	return (t.Kind() == reflect.Pointer && t.Implements(reflect.TypeFor[Object]())) || t == reflect.TypeFor[Object]()
 }
 
 // finish sets the class version, indexes the fields and validates the history.

@@ -175,7 +175,7 @@ func (c intCodec) decode(d *decoder, s slot) error {
 		return err
 	}
 	v, ok := pyjson.ParseInt(text)
-	if !integer || !ok || c.nonNegative && v < 0 {
+	if !integer || !ok || (c.nonNegative && v < 0) {
 		d.r = saved
 		return errSlow
 	}

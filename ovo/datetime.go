@@ -95,7 +95,7 @@ var isoTime = regexp.MustCompile(`^([0-9]{4})` +
 // parseTime parses an ISO 8601 string as leniently as Python's iso8601 library.
 func parseTime(text string) (time.Time, error) {
 	m := isoTime.FindStringSubmatch(text)
-	if m == nil || m[3] != "" && m[4]+m[5] == "" { // YYYYMM is rejected because it could be YYMMDD
+	if m == nil || (m[3] != "" && m[4]+m[5] == "") { // YYYYMM is rejected because it could be YYMMDD
 		return time.Time{}, &ValueError{"Unable to parse date string " + pytext.Repr(text)}
 	}
 	year, month, day := atoiOr(m[1], 0), atoiOr(m[2]+m[3], 1), atoiOr(m[4]+m[5], 1)

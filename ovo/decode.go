@@ -187,7 +187,7 @@ func (d *decoder) readNumber() (any, error) {
 	if v, ok := pyjson.ParseInt(text); ok {
 		return v, nil
 	}
-	if len(text) > pytext.MaxDigits+1 || len(text) == pytext.MaxDigits+1 && text[0] != '-' {
+	if len(text) > pytext.MaxDigits+1 || (len(text) == pytext.MaxDigits+1 && text[0] != '-') {
 		return nil, &ValueError{fmt.Sprintf("Exceeds the limit (%d digits) for integer string conversion", pytext.MaxDigits)}
 	}
 	i, _ := new(big.Int).SetString(string(text), 10)

@@ -158,7 +158,10 @@ func (e *encoder) writeUpdates(before, v View) error {
 	for i := range v.c.fields {
 		f := &v.c.fields[i]
 		key, ok := renamed.key(f)
-		if !ok || !v.isSet(f) || before.isSet(f) && pyEqual(before.load(f), v.load(f)) {
+		if !ok || !v.isSet(f) {
+			continue
+		}
+		if before.isSet(f) && pyEqual(before.load(f), v.load(f)) {
 			continue
 		}
 		e.b = append(e.b, key...)

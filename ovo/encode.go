@@ -175,7 +175,7 @@ func (e *encoder) writeFields(c *Class, st slot, renamed renamings, changes *fie
 		if err := e.writeField(f, st, s); err != nil {
 			return err
 		}
-		if s&stateChanged != 0 || f.mayHoldChanges(c) && f.holdsChanges(c, st, 0) {
+		if s&stateChanged != 0 || (f.mayHoldChanges(c) && f.holdsChanges(c, st, 0)) {
 			changes.add(i)
 		}
 	}
@@ -248,7 +248,7 @@ func (c *Class) namesOf(mask fieldSet) []string {
 // object, only changes in its members propagate.
 func (c *Class) changedFields(st slot) (mask fieldSet) {
 	for i := range c.fields {
-		if f := &c.fields[i]; f.isFlagged(st) || f.mayHoldChanges(c) && f.holdsChanges(c, st, 0) {
+		if f := &c.fields[i]; f.isFlagged(st) || (f.mayHoldChanges(c) && f.holdsChanges(c, st, 0)) {
 			mask.add(i)
 		}
 	}
@@ -262,7 +262,7 @@ func (c *Class) hasChanges(st slot, depth int) bool {
 	}
 	for i := range c.fields {
 		f := &c.fields[i]
-		if f.isFlagged(st) || f.mayHoldChanges(c) && f.holdsChanges(c, st, depth) {
+		if f.isFlagged(st) || (f.mayHoldChanges(c) && f.holdsChanges(c, st, depth)) {
 			return true
 		}
 	}
@@ -271,7 +271,9 @@ func (c *Class) hasChanges(st slot, depth int) bool {
 
 func (f *field) isFlagged(st slot) bool { return *as[state](st.plus(f.state))&stateChanged != 0 }
 
-func (f *field) mayHoldChanges(c *Class) bool { return f.alwaysSet || f.propagatesChanges && !c.isList }
+func (f *field) mayHoldChanges(c *Class) bool {
+	return f.alwaysSet || (f.propagatesChanges && !c.isList)
+}
 
 // holdsChanges reports whether an object in the field has changes.
 func (f *field) holdsChanges(c *Class, st slot, depth int) bool {

@@ -132,7 +132,7 @@ func (t ipNetworkType) fromPrimitive(at location, v any) (any, error) { return t
 func (t ipNetworkType) parse(s string) (any, error) {
 	base, suffix, hasSuffix := strings.Cut(s, "/")
 	a, ok := parseAddr(base)
-	if !ok || t.version != 0 && t.version != ipVersion(a) {
+	if !ok || (t.version != 0 && t.version != ipVersion(a)) {
 		if t.version != 0 {
 			return nil, &ValueError{"base address " + pytext.Repr(base) + " is not IPv" + strconv.Itoa(t.version)}
 		}

@@ -183,7 +183,8 @@ func (t nonNegativeIntegerType) coerce(at location, v any) (any, error) {
 		return nil, err
 	}
 	n, small := i.(int64)
-	if b, ok := i.(*big.Int); small && n < 0 || ok && b.Sign() < 0 {
+	b, large := i.(*big.Int)
+	if (small && n < 0) || (large && b.Sign() < 0) {
 		return nil, negativeValueError(at)
 	}
 	return i, nil

@@ -60,7 +60,8 @@ func (t *tag) defaultValue(spec *TypeSpec, nullable bool) any {
 		return set
 	}
 	v, err := parseLiteral(t.def)
-	if err != nil || isText(spec) && (v != nil || !nullable) {
+	isNull := v == nil && nullable
+	if err != nil || (isText(spec) && !isNull) {
 		return t.def
 	}
 	return v
@@ -79,7 +80,7 @@ func parseSetDefault(text string, spec *TypeSpec) (*Set, bool) {
 	var items []any
 	for word := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' }) {
 		item, err := parseLiteral(strings.TrimSpace(word))
-		if _, isString := item.(string); err != nil || isText(spec.Element) && !isString {
+		if _, isString := item.(string); err != nil || (isText(spec.Element) && !isString) {
 			item = word
 		}
 		items = append(items, item)

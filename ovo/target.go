@@ -11,7 +11,7 @@ import (
 // version.
 func (c *Class) hadVersion(t versionTuple) bool {
 	return !c.hasFullHistory || t.compare(c.versions[len(c.versions)-1]) > 0 || slices.ContainsFunc(c.versions, func(known versionTuple) bool {
-		return t.compare(known) == 0 || len(t) == 3 && t[:2].compare(known) == 0
+		return t.compare(known) == 0 || (len(t) == 3 && t[:2].compare(known) == 0)
 	})
 }
 

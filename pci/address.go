@@ -192,7 +192,7 @@ func hexValue(digit byte) byte {
 }
 
 func isHexDigit(r rune) bool {
-	return r >= '0' && r <= '9' || r >= 'a' && r <= 'f' || r >= 'A' && r <= 'F'
+	return (r >= '0' && r <= '9') || (r >= 'a' && r <= 'f') || (r >= 'A' && r <= 'F')
 }
 
 // String formats the address as the kernel does in /sys/bus/pci/devices, for example "0000:af:1f.7".

@@ -39,7 +39,8 @@ func (s Selector) decide(d Device, matching []*Rule, facts *hostFacts) Decision 
 	}
 	first := matching[0]
 	out := Decision{Device: d, Rule: &first.Location, Managed: first.isManaged(), ManagedExplicit: first.Managed != nil}
-	guarded := d.Class.Excluded() && !s.ErasesNVMe || !d.Class.Known()
+	isExcludedClass := d.Class.Excluded() && !s.ErasesNVMe
+	guarded := isExcludedClass || !d.Class.Known()
 	switch {
 	case s.Exclude.Contains(d.Address):
 		out.Verdict = Excluded

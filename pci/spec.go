@@ -76,7 +76,9 @@ func (r *Rule) matchesWholeVendor() bool {
 // matches reports whether d satisfies all properties of the rule. With withParent, the exact address of a physical
 // function also matches its virtual functions.
 func (r *Rule) matches(d Device, facts *hostFacts, withParent bool) bool {
-	if r.vendor != "" && r.vendor != d.VendorID || r.product != "" && r.product != d.ProductID {
+	isOtherVendor := r.vendor != "" && r.vendor != d.VendorID
+	isOtherProduct := r.product != "" && r.product != d.ProductID
+	if isOtherVendor || isOtherProduct {
 		return false
 	}
 	if r.vgpuType != 0 && r.vgpuType != d.VGPUType {

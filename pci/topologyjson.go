@@ -35,7 +35,7 @@ func convertAddresses[To, From Address | textAddress](from []From) []To {
 }
 
 func (r relatives) equals(other relatives) bool {
-	sameParent := r.parent == other.parent || r.parent != nil && other.parent != nil && *r.parent == *other.parent
+	sameParent := r.parent == other.parent || (r.parent != nil && other.parent != nil && *r.parent == *other.parent)
 	return sameParent && (r.group == nil) == (other.group == nil) && slices.Equal(r.group, other.group)
 }
 

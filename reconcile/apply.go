@@ -52,7 +52,9 @@ func (r *Runner) ApplyThen(ctx context.Context, p Plan, durable func()) Result {
 				again[devices[i].key()] = true
 				continue
 			}
-			gone = gone || o.Err == nil && o.Verdict != Add
+			if o.Err == nil && o.Verdict != Add {
+				gone = true
+			}
 			final = append(final, o)
 			run.recordFailure(&devices[i], o.Err)
 		}

@@ -85,7 +85,7 @@ func (u *run) commitRows(ctx context.Context, t *task, steps []Step) error {
 	t.have = now
 	for k := range now.Deployables {
 		p := &now.Deployables[k]
-		if _, ok := t.claim[p.ID]; ok || p.Offer == "" && t.isNew(p) {
+		if _, ok := t.claim[p.ID]; ok || (p.Offer == "" && t.isNew(p)) {
 			t.claim[p.ID] = p.UpdatedAt
 		}
 	}
@@ -138,7 +138,7 @@ func (u *run) applyProviderSteps(ctx context.Context, t *task) error {
 func (t *task) findDeployable(id int64, name string) *Deployable {
 	for k := range t.have.Deployables {
 		p := &t.have.Deployables[k]
-		if id != 0 && p.ID == id || id == 0 && p.Name == name {
+		if (id != 0 && p.ID == id) || (id == 0 && p.Name == name) {
 			return p
 		}
 	}
@@ -158,7 +158,11 @@ func (u *run) syncProvider(ctx context.Context, t *task, s SyncProvider) error {
 		return u.keepInventory(ctx, t, p, s, used.Generation)
 	}
 	unknown := new(UnknownNameError)
-	if !errors.As(err, &unknown) || t.plan.Verdict != Update || s.Class == p.Class() && sameSet(s.Traits, p.Traits()) {
+	if !errors.As(err, &unknown) || t.plan.Verdict != Update {
+		return err
+	}
+	isSameDescription := s.Class == p.Class() && sameSet(s.Traits, p.Traits())
+	if isSameDescription {
 		return err
 	}
 	u.addProblem(t.plan.unknownNameProblem(s.Name, unknown))

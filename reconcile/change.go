@@ -229,12 +229,13 @@ func (c *change) diffDeployable(p, q *Deployable) {
 		return
 	}
 	c.planWithdraw(p)
+	staysWithdrawn := !changed && !offered
 	c.providers = append(c.providers, SyncProvider{
 		Deployable: p.ID, Name: p.Name, Class: class, Traits: traits, Total: total, Reserved: reserved, Offer: offered,
 		accelerators: q.NumAccelerators, retained: retained, oldTraits: p.Traits(),
 		sameTraits: known && p.Offer != "" && sameTraits,
 		repeated:   known && !changed && (p.Offer != "" || !offered),
-		keepManual: known && (p.Offer != "" || !changed && !offered), oldReserved: storedReservation(c.h, p),
+		keepManual: known && (p.Offer != "" || staysWithdrawn), oldReserved: storedReservation(c.h, p),
 	})
 }
 
@@ -271,7 +272,7 @@ func (c *change) diffAttributes(p, q *Deployable) (class string, traits []string
 	}
 	for i := range p.Attributes {
 		a := &p.Attributes[i]
-		if !firstOfKey(p.Attributes, i) || keepClass && a.Key == keyClass {
+		if !firstOfKey(p.Attributes, i) || (keepClass && a.Key == keyClass) {
 			continue
 		}
 		switch b := attribute(q.Attributes, a.Key); {

@@ -9,7 +9,8 @@ func (p *DevicePlan) Check(now *Device) error {
 	if !p.Have.SameStructure(now) {
 		return ErrStale
 	}
-	if slices.ContainsFunc(p.Steps, now.blocksStep) || p.deletesDevice() && now.Status == StatusMaintaining && p.Have.Status != StatusMaintaining {
+	isNewlyDisabled := now.Status == StatusMaintaining && p.Have.Status != StatusMaintaining
+	if slices.ContainsFunc(p.Steps, now.blocksStep) || (isNewlyDisabled && p.deletesDevice()) {
 		return ErrHeld
 	}
 	return nil

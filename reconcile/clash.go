@@ -25,7 +25,7 @@ func (d *differ) findClashes() {
 				-compareBool(a.handle.Held(), b.handle.Held()), cmp.Compare(x.ID, y.ID))
 		})
 		for _, r := range rows {
-			if r.deployable == keep.deployable || r.device == keep.device && areSiblingMdevs(r.handle, keep.handle) {
+			if r.deployable == keep.deployable || (r.device == keep.device && areSiblingMdevs(r.handle, keep.handle)) {
 				continue
 			}
 			d.markLost(r, "device "+d.controlPathOf(keep.device)+", deployable "+keep.deployable.Name)
@@ -99,7 +99,9 @@ func (d *differ) sharedFunctions() (all [][]functionRow) {
 // survivingRows returns the rows that will still exist after this report is applied.
 func (d *differ) survivingRows(rows []functionRow) []functionRow {
 	return slices.DeleteFunc(slices.Clone(rows), func(r functionRow) bool {
-		return d.twin[r.device] == twinFrozen || d.found[r.device] < 0 && !d.stub[r.device] && !d.have.Devices[r.device].isHeldOrDisabled()
+		isUnreported := d.found[r.device] < 0 && !d.stub[r.device]
+		willBeRemoved := isUnreported && !d.have.Devices[r.device].isHeldOrDisabled()
+		return d.twin[r.device] == twinFrozen || willBeRemoved
 	})
 }
 

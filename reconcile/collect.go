@@ -68,7 +68,7 @@ func (c *collector) publishBatch(ctx context.Context, batch []*task) {
 	for _, t := range batch {
 		for i, s := range t.plan.Steps {
 			sync, ok := s.(SyncProvider)
-			if !ok || !sync.Offer || t.skip != nil && t.skip[i] {
+			if !ok || !sync.Offer || (t.skip != nil && t.skip[i]) {
 				continue
 			}
 			p := t.findDeployable(sync.Deployable, sync.Name)

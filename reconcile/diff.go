@@ -270,7 +270,7 @@ func (d *differ) planStoredDevices() {
 			d.planSkippedDevice(j)
 		case d.twin[j] == twinDrop:
 			d.planRemove(j)
-		case i < 0 && (h.Held() || h.Status == StatusMaintaining && !d.forgotten):
+		case i < 0 && (h.Held() || (h.Status == StatusMaintaining && !d.forgotten)):
 			d.planRetain(h)
 		case i < 0:
 			d.planRemove(j)
@@ -301,7 +301,7 @@ func (d *differ) planReportedDevice(j int, w *Device) {
 		return
 	}
 	p, ok := validateDevice(w)
-	if ok && (h.Held() || h.Status == StatusMaintaining && w.NeedsCleanup()) {
+	if ok && (h.Held() || (h.Status == StatusMaintaining && w.NeedsCleanup())) {
 		if have, want := identifyCards(h, w); have != want {
 			d.planChangedCard(h, have, want)
 			return

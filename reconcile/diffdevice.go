@@ -184,9 +184,11 @@ func (d *differ) isUnchanged(h, w *Device) bool {
 	known := 0
 	for i := range h.Deployables {
 		p, q := &h.Deployables[i], &w.Deployables[i]
-		if p.Name != q.Name || p.NumAccelerators != q.NumAccelerators || p.Offer == "" ||
-			p.DriverName == nil && q.DriverName != nil ||
-			!sameAttributes(p.Attributes, q.Attributes) || !sameHandles(p.Handles, q.Handles) {
+		gainsDriverName := p.DriverName == nil && q.DriverName != nil
+		if p.Name != q.Name || p.NumAccelerators != q.NumAccelerators || p.Offer == "" || gainsDriverName {
+			return false
+		}
+		if !sameAttributes(p.Attributes, q.Attributes) || !sameHandles(p.Handles, q.Handles) {
 			return false
 		}
 		if v, ok := d.find.find(p.Offer); !ok || v.Name != p.Name {
@@ -207,7 +209,7 @@ func sameBoard(h, w *Device) bool {
 }
 
 func sameText(a, b *string) bool {
-	return a == b || a != nil && b != nil && *a == *b
+	return a == b || (a != nil && b != nil && *a == *b)
 }
 
 func sameAttributes(a, b []Attribute) bool {

@@ -170,7 +170,7 @@ func (m *managed) diffDeployable(d *Device, have, report *Deployable) {
 			m.addInvalid(h, firstAddress(report), err)
 			continue
 		}
-		if other := byAddress[address]; other == nil || h.Held() && !other.Held() {
+		if other := byAddress[address]; other == nil || (h.Held() && !other.Held()) {
 			byAddress[address] = h
 		}
 	}

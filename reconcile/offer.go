@@ -43,7 +43,8 @@ func DesiredReserved(d *Device, p *Deployable, reported bool, retained int) (tot
 
 // isBlocked reports whether the stored state of d, or of its host, reserves all units.
 func (d *Device) isBlocked() bool {
-	return d.isDisabledOrSuspended() || d.NeedsCleanup() && !nvme.State(d.State).Usable()
+	isUnusable := d.NeedsCleanup() && !nvme.State(d.State).Usable()
+	return d.isDisabledOrSuspended() || isUnusable
 }
 
 // hasOrphanedOperation reports whether a host operation on d has outlived its request. Such an operation could still be

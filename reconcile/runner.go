@@ -124,7 +124,8 @@ func (r *Runner) plan(ctx context.Context, host string, want []Device) (Plan, er
 		return plan, nil
 	}
 	renamed, err := r.findFormerNames(ctx, renamer, &have, &around, &plan, unknown)
-	if err != nil || renamed == nil && around.elsewhere == nil && around.blockedNames == nil {
+	foundNothing := renamed == nil && around.elsewhere == nil && around.blockedNames == nil
+	if err != nil || foundNothing {
 		return plan, err
 	}
 	plan = diff(have, want, tree, around)

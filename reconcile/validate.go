@@ -190,7 +190,9 @@ func validateUniqueHandles(d *Device) (Problem, bool) {
 			h := &p.Handles[j]
 			k, f := handleKeyOf(h), functionOf(h)
 			_, twice := same[k]
-			if other := whose[f]; twice || other != nil && !areSiblingMdevs(other, h) {
+			other := whose[f]
+			sharesFunction := other != nil && !areSiblingMdevs(other, h)
+			if twice || sharesFunction {
 				return Problem{
 					Reason: ReasonInvalid, Deployable: p.Name, Handle: handleName(h),
 					Field: "attach_info", Detail: "reported twice",

@@ -35,7 +35,7 @@ func (seen pointerCheck) checkType(t reflect.Type) error {
 		return seen.checkType(t.Elem())
 	case reflect.Struct:
 		for f := range t.Fields() {
-			if !f.IsExported() && !f.Anonymous || f.Tag.Get("json") == "-" {
+			if (!f.IsExported() && !f.Anonymous) || f.Tag.Get("json") == "-" {
 				continue
 			}
 			if err := seen.checkType(f.Type); err != nil {

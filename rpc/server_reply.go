@@ -208,7 +208,8 @@ func (s *replySender) scheduleRetry(p *pendingReply) bool {
 		s.markQueueDead(p.queue, now)
 		return false
 	}
-	if s.closing || len(s.retrying) >= maxRetrying || s.bytes > 0 && s.bytes+len(p.body) > maxRetryingBytes {
+	exceedsBytes := s.bytes > 0 && s.bytes+len(p.body) > maxRetryingBytes
+	if s.closing || len(s.retrying) >= maxRetrying || exceedsBytes {
 		return false
 	}
 	s.bytes += len(p.body)

@@ -101,7 +101,8 @@ func (a *Agent) CleanupDevice(ctx context.Context, device string) (answer string
 	if c, ok := owner.(Custodian); ok {
 		return c.Clean(ctx, device), nil
 	}
-	if owner != nil || hasCleaner && len(custodians) == 0 {
+	hasOnlyCleaners := hasCleaner && len(custodians) == 0
+	if owner != nil || hasOnlyCleaners {
 		return "accepted", nil
 	}
 	if len(custodians) == 0 {

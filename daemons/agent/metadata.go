@@ -36,9 +36,13 @@ func removeAttachInfoKeys(devices []*cyborg.DriverDevice, keys ...string) (state
 					continue
 				}
 				h.AttachInfo.Set(plain)
-				stateful = stateful || arq.Undescribed(info, arq.KeyStateful) != info && arq.Undescribed(plain, arq.KeyStateful) == plain
+				if hasStatefulKey(info) && !hasStatefulKey(plain) {
+					stateful = true
+				}
 			}
 		}
 	}
 	return stateful
 }
+
+func hasStatefulKey(info string) bool { return arq.Undescribed(info, arq.KeyStateful) != info }

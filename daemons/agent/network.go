@@ -45,7 +45,8 @@ func (a *Agent) hideNetworks(found *discovery) {
 	}
 	for i, d := range found.devices {
 		path := controlPathOf(d)
-		mayHaveKey := slices.Contains(a.networks.addresses, formatAddress(path)) || a.networks.isUnknown && slices.Contains(devices, d)
+		isListed := slices.Contains(a.networks.addresses, formatAddress(path))
+		mayHaveKey := isListed || (a.networks.isUnknown && slices.Contains(devices, d))
 		if mayHaveKey && !d.Stub.Value() {
 			found.devices[i] = newStub(path, nil)
 			a.warnOnce("devices stored with a physical_network are left unchanged without conductor RPC 1.1; "+

@@ -117,7 +117,7 @@ func newDevice(g vfio.Group, owners map[string]string, drives map[string]pool.St
 		if isDrive {
 			d.drives = append(d.drives, address)
 		}
-		if owners[address] != "" || isDrive && !drive.IsAssignable() {
+		if owners[address] != "" || (isDrive && !drive.IsAssignable()) {
 			d.isFree = false
 		}
 	}

@@ -13,7 +13,8 @@ const curlyQuotes = "“”„‟«»‘’‚‛"
 // quote. It returns a message with the character, its position and the fix, or "" if there is no such character.
 func Lookalike(text string) string {
 	i := strings.IndexFunc(text, func(r rune) bool {
-		return strings.ContainsRune(curlyQuotes, r) || r > unicode.MaxASCII && (unicode.IsSpace(r) || unicode.Is(unicode.Cf, r))
+		isInvisible := r > unicode.MaxASCII && (unicode.IsSpace(r) || unicode.Is(unicode.Cf, r))
+		return isInvisible || strings.ContainsRune(curlyQuotes, r)
 	})
 	if i < 0 {
 		return ""

@@ -79,7 +79,7 @@ type HostFactStore interface {
 // because it is too old or its database lacks the required tables. The call may succeed later or on another conductor.
 func IsHostFactsUnsupported(err error) bool {
 	unsupported, ok := errors.AsType[*ovo.UnsupportedObjectError](err)
-	return ok && unsupported.Object == NameHostFact || errors.Is(err, errors.ErrUnsupported)
+	return (ok && unsupported.Object == NameHostFact) || errors.Is(err, errors.ErrUnsupported)
 }
 
 func localHostFacts(db any) HostFacts {

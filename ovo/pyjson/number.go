@@ -16,7 +16,7 @@ func (r *Reader) ReadNumber() (text []byte, integer bool, err error) {
 	}
 	digits := i
 	i = skipDigits(data, i)
-	if i == digits || data[digits] == '0' && i > digits+1 {
+	if i == digits || (data[digits] == '0' && i > digits+1) {
 		return nil, false, r.syntaxError("want a number")
 	}
 	integer = true

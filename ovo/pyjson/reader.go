@@ -59,7 +59,7 @@ func (r *Reader) Rewind(offset int) { r.pos = offset }
 func (r *Reader) skipSpace() byte {
 	for r.pos < len(r.data) {
 		c := r.data[r.pos]
-		if c > ' ' || c != ' ' && c != '\n' && c != '\t' && c != '\r' {
+		if c > ' ' || (c != ' ' && c != '\n' && c != '\t' && c != '\r') {
 			return c
 		}
 		r.pos++

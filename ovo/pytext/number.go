@@ -45,7 +45,7 @@ func ParseFloat(text string) (float64, error) {
 	}
 	f, err := strconv.ParseFloat(strings.ReplaceAll(s, "_", ""), 64)
 	// Unlike Python, strconv accepts hexadecimal numbers.
-	if err != nil && !math.IsInf(f, 0) || !hasValidUnderscores(digits) || strings.ContainsAny(digits, "xX") {
+	if (err != nil && !math.IsInf(f, 0)) || !hasValidUnderscores(digits) || strings.ContainsAny(digits, "xX") {
 		return 0, &ValueError{"could not convert string to float: " + Repr(text)}
 	}
 	return f, nil
@@ -98,7 +98,7 @@ func digitValue(r rune) rune {
 
 // IsSpace reports whether r is white space for str.strip() and \s. This includes U+001C to U+001F, which are not
 // trimmed from numbers.
-func IsSpace(r rune) bool { return unicode.IsSpace(r) || r >= 0x1c && r <= 0x1f }
+func IsSpace(r rune) bool { return unicode.IsSpace(r) || (r >= 0x1c && r <= 0x1f) }
 
 // TrimSpace removes leading and trailing white space, like Python's str.strip().
 func TrimSpace(text string) string { return strings.TrimFunc(text, IsSpace) }

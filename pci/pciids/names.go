@@ -96,7 +96,7 @@ func Read(r io.Reader, devices []pci.Device) (Names, error) {
 		}
 		parents = parents[:depth]
 		key, name := parseEntry(string(entry), parents)
-		if name != "" && (wanted[key] || strings.HasPrefix(key, "class:") && depth < 2) {
+		if name != "" && (wanted[key] || (strings.HasPrefix(key, "class:") && depth < 2)) {
 			names[key], parents = name, append(parents, key)
 		}
 	}

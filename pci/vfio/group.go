@@ -69,7 +69,7 @@ func Groups(selection pci.Selection) []Group {
 
 // isReady reports whether a guest can open a function with its current driver. A vGPU must stay on NVIDIA's driver, even
 // if the kernel is too old to show that this driver provides VFIO.
-func isReady(d pci.Device) bool { return d.HasVFIODriver() || d.VGPUType != 0 && d.Driver != "" }
+func isReady(d pci.Device) bool { return d.HasVFIODriver() || (d.VGPUType != 0 && d.Driver != "") }
 
 const noGroup = -1
 

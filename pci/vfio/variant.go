@@ -75,7 +75,8 @@ const graceModule = "nvgrace_gpu_vfio_pci"
 // aliases. The error says what to do if the driver is not loaded.
 func (h host) chooseDriver(f pcibind.Function, override string, aliases []alias) (string, error) {
 	isOverride := func(a alias) bool { return h.findDriver(a.module) == override }
-	if strings.Contains(override, "vfio") || override != "" && slices.ContainsFunc(aliases, isOverride) {
+	namesVFIODriver := strings.Contains(override, "vfio") || (override != "" && slices.ContainsFunc(aliases, isOverride))
+	if namesVFIODriver {
 		if !h.hasDriver(override) {
 			return "", fmt.Errorf("its driver_override names %s, which is not loaded; load its module or clear the override", override)
 		}

@@ -28,7 +28,7 @@ func (f *Fault) Next(op string) error {
 	n := f.count
 	f.count++
 	f.ops = append(f.ops, op)
-	if f.At >= 0 && (n == f.At || f.Crash && n > f.At) {
+	if f.At >= 0 && (n == f.At || (f.Crash && n > f.At)) {
 		return ErrFault
 	}
 	return nil

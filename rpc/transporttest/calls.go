@@ -198,7 +198,7 @@ func testVersions(t *testing.T, p Pair) {
 		{echo, rpc.Remote{Client: f.client, Target: rpc.Target{Topic: f.topic, Namespace: "ctl"}, Timeout: waitTimeout}, rpc.ErrUnsupportedVersion},
 	} {
 		got, err := c.method.Call(t.Context(), c.to, textArgs{"x"})
-		if c.want == nil && (err != nil || got != "x") || c.want != nil && !errors.Is(err, c.want) {
+		if (c.want == nil && (err != nil || got != "x")) || (c.want != nil && !errors.Is(err, c.want)) {
 			t.Errorf("%s %s: %q, %v, want %v", c.method.Name(), c.method.Version(), got, err, c.want)
 		}
 	}

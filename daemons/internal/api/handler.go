@@ -233,7 +233,7 @@ var globalID = regexp.MustCompile(`^req-[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F
 
 // isPublicPath reports whether a path needs no token: the root and the version document.
 func isPublicPath(path []string) bool {
-	return len(path) == 0 || len(path) == 1 && path[0] == "v2"
+	return len(path) == 0 || (len(path) == 1 && path[0] == "v2")
 }
 
 func (c *call) serve(w http.ResponseWriter) {

@@ -29,7 +29,8 @@ func (h *Handler) emitEvent(e Event) {
 
 // watchManaged reports [ManagedUnseen] if it applies to any of the rows.
 func (c *call) watchManaged(rows []arq.Request) {
-	if c.version >= arq.MicroversionMetadata || !c.caller.Service && !slices.Contains(c.caller.Context.Roles, serviceRole) {
+	isService := c.caller.Service || slices.Contains(c.caller.Context.Roles, serviceRole)
+	if c.version >= arq.MicroversionMetadata || !isService {
 		return
 	}
 	i := slices.IndexFunc(rows, func(r arq.Request) bool {

@@ -101,7 +101,7 @@ func checkIDs(patches []Patch) error {
 	for _, p := range patches {
 		for _, o := range p.Operations {
 			field := o.field()
-			if o.Value == nil || field == "hostname" || field == "project_id" && *o.Value == "" {
+			if o.Value == nil || field == "hostname" || (field == "project_id" && *o.Value == "") {
 				continue
 			}
 			if !isUUID(*o.Value) {

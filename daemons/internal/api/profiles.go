@@ -256,7 +256,7 @@ func (c *call) deleteProfiles() (int, any, error) {
 func isReferenced(err error) bool {
 	engine, ours := errors.AsType[*store.Error](err)
 	remote, theirs := errors.AsType[*rpc.RemoteError](err)
-	return ours && engine.Kind == store.Referenced || theirs && remote.Class.Name == "DBReferenceError"
+	return (ours && engine.Kind == store.Referenced) || (theirs && remote.Class.Name == "DBReferenceError")
 }
 
 // looseTimestamp is Python's str() of a time or of None.

@@ -59,7 +59,9 @@ func (c *unboundCount) reserve(n, limit int, count func() (int, error)) (bool, e
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	fits := func() bool { return n <= limit-c.stored-c.creating }
-	if age := called.Sub(c.counted); age > unboundCountTTL || age >= 0 && !fits() {
+	age := called.Sub(c.counted)
+	wouldRefuseOnOldCount := age >= 0 && !fits()
+	if age > unboundCountTTL || wouldRefuseOnOldCount {
 		started := time.Now()
 		stored, err := count()
 		if err != nil {

@@ -139,7 +139,8 @@ func isHeldOnlyForErase(d *reconcile.Device) bool {
 	}
 	for i := range d.Deployables {
 		for _, h := range d.Deployables[i].Handles {
-			if len(h.ARQs) > 0 || h.Step != "" && h.Step != string(arq.StepClean) {
+			hasOtherOperation := h.Step != "" && h.Step != string(arq.StepClean)
+			if len(h.ARQs) > 0 || hasOtherOperation {
 				return false
 			}
 		}

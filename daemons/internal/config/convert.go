@@ -163,7 +163,7 @@ func (d declared) parseString(text string) (string, error) {
 		return "", fmt.Errorf("value %q doesn't match regex %q", text, d.Pattern)
 	}
 	if len(d.Choices) == 0 || slices.ContainsFunc(d.Choices, func(choice string) bool {
-		return choice == text || d.IgnoreCase && strings.EqualFold(choice, text)
+		return choice == text || (d.IgnoreCase && strings.EqualFold(choice, text))
 	}) {
 		return text, nil
 	}

@@ -98,7 +98,8 @@ func cutAssignment(line string) (key, value string, found bool) {
 	}
 	key = pytext.TrimSpace(line[:i])
 	value = pytext.TrimSpace(line[i+1:])
-	if value == "" || value[0] != '"' && value[0] != '\'' || value[0] != value[len(value)-1] {
+	startsWithQuote := value != "" && (value[0] == '"' || value[0] == '\'')
+	if !startsWithQuote || value[0] != value[len(value)-1] {
 		return key, value, true
 	}
 	// oslo.config treats a lone quote character as an empty quoted string.

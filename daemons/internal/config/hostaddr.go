@@ -38,7 +38,7 @@ func isValidHostName(name string) bool {
 	return strings.ContainsFunc(last, func(r rune) bool { return r < 0x80 && !isDigit(byte(r)) })
 }
 
-func isLetter(c byte) bool { return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' }
+func isLetter(c byte) bool { return ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') }
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 

@@ -95,7 +95,7 @@ func (s Source) search(base string) (string, bool) {
 	for _, dir := range s.searchPath() {
 		path := filepath.Join(dir, base)
 		_, err := os.Stat(path)
-		if err == nil || errors.Is(err, fs.ErrPermission) && strings.HasPrefix(path, system) {
+		if err == nil || (errors.Is(err, fs.ErrPermission) && strings.HasPrefix(path, system)) {
 			return path, true
 		}
 	}
@@ -133,7 +133,7 @@ func listConfigDir(path string) ([]configPath, error) {
 }
 
 func (s Source) expandHome(path string) string {
-	if s.Home == "" || path != "~" && !strings.HasPrefix(path, "~/") {
+	if s.Home == "" || (path != "~" && !strings.HasPrefix(path, "~/")) {
 		return path
 	}
 	return s.Home + path[1:]

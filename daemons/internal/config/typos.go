@@ -71,7 +71,9 @@ func (c *Config) reportMisspelledSection(right string, here []unknownName) {
 		if !known && spelling.Meant(moved.Option, c.schema.namesIn(right)) != "" {
 			c.reportUnknownOption(s, moved)
 		}
-		refused = refused || known && d.Decides && !c.isConfigured(d)
+		if known && d.Decides && !c.isConfigured(d) {
+			refused = true
+		}
 	}
 	first := here[0].entries[0].Origin
 	c.recordUnknownName(Name{Group: first.As.Group}, []Origin{first}, Name{Group: right}, refused)

@@ -37,8 +37,10 @@ func (c *ConductorAPI) ReportData(ctx context.Context, hostname string, devices 
 		return fmt.Errorf("encode the arguments of report_data: %w", err)
 	}
 	method := rpc.NewMethod[encodedReportArgs, rpc.Null](ReportData.Name(), ReportData.Version().String())
-	digest, previous := reportDigest{hostname, sha256.Sum256(encoded)}, c.lastReport.Swap(nil)
-	if c.servesObjects.Load() || previous != nil && *previous == digest {
+	digest := reportDigest{hostname, sha256.Sum256(encoded)}
+	previous := c.lastReport.Swap(nil)
+	isRepeated := previous != nil && *previous == digest
+	if c.servesObjects.Load() || isRepeated {
 		method = method.Idempotent().Watched(heartbeatTimeout)
 	}
 	if _, err := method.Call(ctx, c.remote, encodedReportArgs{hostname, encoded}); err != nil {

@@ -94,7 +94,9 @@ func (f *logFile) followPath() (fs.FileInfo, error) {
 
 // needsRotation reports whether the file must be rotated before it grows to size.
 func (f *logFile) needsRotation(size int64) bool {
-	return f.rotation.MaxBytes > 0 && f.rotation.Keep > 0 && size >= f.rotation.MaxBytes || !f.next.IsZero() && !time.Now().Before(f.next)
+	isFull := f.rotation.MaxBytes > 0 && f.rotation.Keep > 0 && size >= f.rotation.MaxBytes
+	isDue := !f.next.IsZero() && !time.Now().Before(f.next)
+	return isFull || isDue
 }
 
 func (f *logFile) Close() error {

@@ -116,7 +116,8 @@ func (l *Logger) openOutputs(c Config) (output, error) {
 		out = append(out, w)
 		l.syslogErr = w.checkConnection()
 	}
-	if len(out) == 0 || c.AlsoStderr || l.syslogErr != nil && c.File == "" {
+	needsFallback := l.syslogErr != nil && c.File == ""
+	if len(out) == 0 || c.AlsoStderr || needsFallback {
 		out = append(out, stderr)
 	}
 	return out, nil

@@ -199,7 +199,8 @@ func (s *Store) CreateAttribute(ctx context.Context, a Attribute) (row Attribute
 		row = Attribute{}
 		if t.maybeCommitted { // an earlier attempt might have committed the attribute
 			_, err := t.selectOne(ctx, &row, selectAttributes+" WHERE a.uuid = ?", a.UUID)
-			if err != nil || row.DeployableID == a.DeployableID && row.Key == a.Key && row.Value == a.Value {
+			isStored := row.DeployableID == a.DeployableID && row.Key == a.Key && row.Value == a.Value
+			if err != nil || isStored {
 				return err
 			}
 		}

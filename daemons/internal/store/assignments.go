@@ -113,7 +113,7 @@ func (t *tx) recordAssignment(ctx context.Context, q arq.Request) error {
 		return nil
 	}
 	extended, err := t.hasExtensions(ctx)
-	if err != nil || !extended && !q.Device.NeedsCleanup() {
+	if err != nil || (!extended && !q.Device.NeedsCleanup()) {
 		return err
 	}
 	a := Assignment{

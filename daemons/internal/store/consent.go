@@ -130,7 +130,8 @@ func (t *tx) addFormerHosts(ctx context.Context, c *EraseCandidate, d lockedDriv
 		if err != nil {
 			return err
 		}
-		if r.Serial != serial || own.ErasedAt.After(r.ErasedAt) || own.Model != "" && own.Model != r.Model {
+		isOtherModel := own.Model != "" && own.Model != r.Model
+		if r.Serial != serial || isOtherModel || own.ErasedAt.After(r.ErasedAt) {
 			continue
 		}
 		c.IsWithdrawn = c.IsWithdrawn || r.Withdrawal != ""

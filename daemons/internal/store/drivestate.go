@@ -80,7 +80,7 @@ func (t *tx) readOwner(ctx context.Context, device string) (Assignment, error) {
 		" COALESCE(e.project_id, '') AS project_id, e.state FROM devices d JOIN deployables p ON p.device_id = d.id"+
 		" JOIN attach_handles h ON h.deployable_id = p.id JOIN extended_accelerator_requests e ON e.attach_handle_id = h.id"+
 		" WHERE d.uuid = ? ORDER BY e.id LIMIT 1", device)
-	if err != nil || isReferenced && current.State == arq.BindStarted {
+	if err != nil || (isReferenced && current.State == arq.BindStarted) {
 		return Assignment{}, err
 	}
 	last, _, err := t.lastAssignment(ctx, device)

@@ -56,6 +56,6 @@ func needsAgent(d *reconcile.Device) bool {
 // markSuspended marks the devices that the state of their host makes unschedulable.
 func (h HostState) markSuspended(devices []reconcile.Device) {
 	for i := range devices {
-		devices[i].Suspended = h.IsDrained() || h.Suspended && needsAgent(&devices[i])
+		devices[i].Suspended = h.IsDrained() || (h.Suspended && needsAgent(&devices[i]))
 	}
 }

@@ -71,8 +71,9 @@ func (t *tx) readHandleStatus(ctx context.Context, host string) ([]cyborg.Handle
 		}
 		codes = slices.Compact(codes)
 		for _, h := range c.Deployable.Handles {
+			isHeld := h.Held() || (c.Device.NeedsCleanup() && c.Device.Held())
 			status := cyborg.HandleStatus{
-				Handle: h.UUID, Held: h.Held() || c.Device.NeedsCleanup() && c.Device.Held(), Withheld: c.Withholding.Units > 0, Free: new(c.Free),
+				Handle: h.UUID, Held: isHeld, Withheld: c.Withholding.Units > 0, Free: new(c.Free),
 			}
 			status.Causes = strings.Join(codes, ",")
 			if holders := f.Holders[h.ID]; len(holders) > 0 {

@@ -41,7 +41,7 @@ func (s *Store) RecordReport(ctx context.Context, host string, summary ReportSum
 	}
 	err = s.write(ctx, "RecordReport", func(t *tx) error {
 		state, err := t.readHostState(ctx, host)
-		if err != nil || state.Host == "" && summary.Error != "" {
+		if err != nil || (state.Host == "" && summary.Error != "") {
 			return err
 		}
 		if state, err = t.lockHostState(ctx, host); err != nil {

@@ -18,7 +18,9 @@ func (s *Store) AssignedAt(ctx context.Context, a Assignment) (time.Time, error)
 func (t *tx) deleteStale(ctx context.Context, r Restoration) (released []arq.Released, err error) {
 	for _, holder := range r.Stale {
 		q, err := t.lockRequestWithHandle(ctx, holder.ARQ)
-		if _, isGone := errors.AsType[*arq.NotFoundError](err); isGone || err == nil && q.InstanceUUID != holder.Instance {
+		_, isGone := errors.AsType[*arq.NotFoundError](err)
+		hasOtherInstance := err == nil && q.InstanceUUID != holder.Instance
+		if isGone || hasOtherInstance {
 			continue
 		}
 		if err != nil {

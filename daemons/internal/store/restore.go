@@ -54,8 +54,12 @@ func (s *Store) Restore(ctx context.Context, r Restoration) (out Restored, err e
 	err = s.write(ctx, "Restore", func(t *tx) error {
 		if t.maybeCommitted { // an unacknowledged commit may have created the ARQs
 			current, err := t.readRequests(ctx, "e.instance_uuid = ?", r.InstanceUUID)
-			if err != nil || !isSameRequests(current, r.Current) && isSameRequests(current, out.Bound) {
+			if err != nil {
 				return err
+			}
+			wasCommitted := !isSameRequests(current, r.Current) && isSameRequests(current, out.Bound)
+			if wasCommitted {
+				return nil
 			}
 		}
 		restored, err := t.restore(ctx, r)
@@ -194,7 +198,7 @@ func (t *tx) reclaimDrive(ctx context.Context, a Assignment, h formerHandle) err
 		return err
 	case d.Request || last.ARQUUID != a.ARQUUID || last.InstanceUUID != a.InstanceUUID:
 		return refuseRestore(a, "has been bound again since")
-	case last.Erases > 0 || d.State != nvme.PendingCleaning && d.State != nvme.Allocated:
+	case last.Erases > 0 || (d.State != nvme.PendingCleaning && d.State != nvme.Allocated):
 		return refuseRestore(a, "no longer holds the instance's data: its erase has started")
 	}
 	return t.allocateDrive(ctx, d, h)

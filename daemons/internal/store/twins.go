@@ -47,7 +47,7 @@ func (t *tx) findTwins(ctx context.Context, device int64, state nvme.State) ([]t
 	}
 	return slices.DeleteFunc(all, func(other twin) bool {
 		board := parseBoard(other.Board)
-		return board.Serial != serial || board.Distinct && own.Distinct
+		return board.Serial != serial || (board.Distinct && own.Distinct)
 	}), nil
 }
 
@@ -55,7 +55,8 @@ func (t *tx) findTwins(ctx context.Context, device int64, state nvme.State) ([]t
 // become wildcards, because JSON may escape them and LIKE may interpret them. The pattern can therefore match too much.
 func serialPattern(serial string) string {
 	return "%" + strings.Map(func(r rune) rune {
-		if r < '0' || r > '9' && r < 'A' || r > 'Z' && r < 'a' || r > 'z' {
+		isAlphanumeric := ('0' <= r && r <= '9') || ('A' <= r && r <= 'Z') || ('a' <= r && r <= 'z')
+		if !isAlphanumeric {
 			return '%'
 		}
 		return r

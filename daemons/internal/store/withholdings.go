@@ -55,7 +55,7 @@ func (s *Store) SaveWithholding(ctx context.Context, w Withholding) (version str
 			n, err = t.exec(ctx, "UPDATE go_cyborg_withholdings SET units = ?, manual_units = ?, version = ? WHERE provider_uuid = ? AND version = ?",
 				w.Units, w.Manual, version, w.Provider, w.Version)
 		}
-		if err == nil && n == 0 || isKind(err, Duplicate) {
+		if (err == nil && n == 0) || isKind(err, Duplicate) {
 			return reconcile.ErrStale
 		}
 		return err

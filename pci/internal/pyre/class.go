@@ -193,13 +193,13 @@ func (p *parser) parseCharacterEscape(token string) rune {
 	case 'N':
 		return p.parseNamedCharacter()
 	}
-	if r < utf8.RuneSelf && (isASCIILetter(r) || '0' <= r && r <= '9') {
+	if r < utf8.RuneSelf && (isASCIILetter(r) || ('0' <= r && r <= '9')) {
 		p.fail(len(token), "bad escape %s", token)
 	}
 	return r
 }
 
-func isASCIILetter(r rune) bool { return 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' }
+func isASCIILetter(r rune) bool { return ('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z') }
 
 func (p *parser) parseHex(token string, n int) rune {
 	digits := p.tokens.readWhile(n, "0123456789abcdefABCDEF")

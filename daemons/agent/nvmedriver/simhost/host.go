@@ -206,7 +206,7 @@ func (h *Host) Users(_ context.Context, address string) ([]string, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	s, err := h.slot(address)
-	if err != nil || s.user == "" || h.Secretive && s.driver == "nvme" {
+	if err != nil || s.user == "" || (h.Secretive && s.driver == "nvme") {
 		return nil, err
 	}
 	return []string{s.user}, nil

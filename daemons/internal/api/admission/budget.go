@@ -118,7 +118,7 @@ func checkUsage(size, total, owned int64, owner Owner) error {
 	if owner.Provisional {
 		share *= 2
 	}
-	reserved := owner.Reserved || owner.Provisional && owned <= reserve/8
+	reserved := owner.Reserved || (owner.Provisional && owned <= reserve/8)
 	if reserved {
 		free += reserve
 	}

@@ -117,7 +117,7 @@ func (e *ruleSet) authorize(rule string, target, creds Values) error {
 		return e.suspended
 	}
 	c, known := e.rules[rule]
-	if !known || e.scoped[rule] && !isProjectScoped(creds) {
+	if !known || (e.scoped[rule] && !isProjectScoped(creds)) {
 		return &DeniedError{Rule: rule}
 	}
 	if _, allowed := e.evaluate(c, target, creds); !allowed {

@@ -52,7 +52,7 @@ func tokenize(rule string) []string {
 	return out
 }
 
-func isPythonSpace(r rune) bool { return unicode.IsSpace(r) || r >= 0x1c && r <= 0x1f }
+func isPythonSpace(r rune) bool { return unicode.IsSpace(r) || (r >= 0x1c && r <= 0x1f) }
 
 func (p *parser) parseExpression() (check, error) {
 	parts, err := p.parseOperands("or", p.parseTerm)

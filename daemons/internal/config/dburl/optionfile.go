@@ -16,7 +16,7 @@ import (
 // is an [*Error], because the missing settings might have required TLS.
 func (u URL) WithOptionFile() (URL, error) {
 	path, group := u.option("read_default_file"), u.option("read_default_group")
-	if u.Backend != "mysql" || path == "" && group == "" {
+	if u.Backend != "mysql" || (path == "" && group == "") {
 		return u, nil
 	}
 	file, err := readOptionFile(cmp.Or(path, "/etc/my.cnf"))

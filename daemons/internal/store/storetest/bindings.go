@@ -83,7 +83,7 @@ func testWithholdings(t *testing.T, target Target) {
 		w.Version = version
 		all, err := f.Fleet(f.ctx, store.FleetQuery{})
 		f.ok(err)
-		if got, found := all.Withholdings[w.Provider]; found != (w.Units > 0) || found && got != w {
+		if got, found := all.Withholdings[w.Provider]; found != (w.Units > 0) || (found && got != w) {
 			t.Errorf("stored %+v, want %+v", got, w)
 		}
 	}

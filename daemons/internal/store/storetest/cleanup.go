@@ -53,8 +53,12 @@ func lifeCycle(t *testing.T, target Target) {
 			if op.event == nvme.EventFail && state == nvme.PendingCleaning { // only a started erase can fail
 				want, refused = state, errors.ErrUnsupported
 			}
-			same := name == "doubt" && state == nvme.PendingCleaning || name == "begin" && state == nvme.Cleaning || name == "finish clean" && state == nvme.Available ||
-				name == "finish failed" && state == nvme.Failed || name == "release" && state == nvme.PendingCleaning || name == "request is gone"
+			same := (name == "doubt" && state == nvme.PendingCleaning) ||
+				(name == "begin" && state == nvme.Cleaning) ||
+				(name == "finish clean" && state == nvme.Available) ||
+				(name == "finish failed" && state == nvme.Failed) ||
+				(name == "release" && state == nvme.PendingCleaning) ||
+				name == "request is gone"
 			err := op.do(d.UUID)
 			if ok := refused == nil || same; ok != (err == nil) {
 				t.Errorf("%s of a device that is %q: %v", name, state, err)
@@ -67,7 +71,7 @@ func lifeCycle(t *testing.T, target Target) {
 			if after.State != reconcile.DeviceState(want) || after.Deployables[0].Handles[0].InUse != (want != nvme.Available) {
 				t.Errorf("%s of a device that is %q: it is %q, its handle in use: %t", name, state, after.State, after.Deployables[0].Handles[0].InUse)
 			}
-			if step, has := f.step(handle.UUID); has != (want == nvme.Cleaning) || has && (step.Attempt != mine || step.Kind != arq.StepClean) {
+			if step, has := f.step(handle.UUID); has != (want == nvme.Cleaning) || (has && (step.Attempt != mine || step.Kind != arq.StepClean)) {
 				t.Errorf("%s of a device that is %q: step %+v", name, state, step)
 			}
 		}
@@ -209,7 +213,7 @@ func removeUnerasedDrives(t *testing.T, target Target) {
 		all := f.insert(d)
 		id := all[len(all)-1].UUID
 		err := f.RemoveUncleaned(f.ctx, id)
-		if refused := new(cyborg.CleanupError); state.InService() != errors.As(err, &refused) || !state.InService() && err != nil {
+		if refused := new(cyborg.CleanupError); state.InService() != errors.As(err, &refused) || (!state.InService() && err != nil) {
 			t.Errorf("a drive that is %s: %v", state, err)
 		}
 		if _, _, err := f.Device(f.ctx, id); (err == nil) != state.InService() {

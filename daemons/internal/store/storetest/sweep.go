@@ -98,7 +98,7 @@ func (f *fixture) leaks(bound arq.Request, past, future time.Time) {
 	f.ok(err)
 	seen := false
 	for _, l := range leaks {
-		seen = seen || l.UUID == bound.Handle.UUID && l.Host == f.host
+		seen = seen || (l.UUID == bound.Handle.UUID && l.Host == f.host)
 	}
 	if !seen {
 		f.Errorf("leaked handles: %+v", leaks)
@@ -154,7 +154,7 @@ func healing(t *testing.T, target Target) {
 	f.raw("UPDATE extended_accelerator_requests SET state = 'BindStarted' WHERE uuid = '%s'", q.UUID)
 	set, err := f.SetRequestProject(f.ctx, q.ID, "owner")
 	f.ok(err)
-	if rows, err = f.UnownedRequests(f.ctx, q.ID-1, 1); err != nil || len(rows) > 0 && rows[0].UUID == q.UUID || set {
+	if rows, err = f.UnownedRequests(f.ctx, q.ID-1, 1); err != nil || (len(rows) > 0 && rows[0].UUID == q.UUID) || set {
 		t.Errorf("a request whose bind is under way was touched: %+v, %v, %v", rows, set, err)
 	}
 	f.raw("UPDATE extended_accelerator_requests SET state = 'Bound' WHERE uuid = '%s'", q.UUID)

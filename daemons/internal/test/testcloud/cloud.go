@@ -157,7 +157,7 @@ func (c *Cloud) createDatabase() {
 }
 
 func (c *Cloud) close() {
-	if c.Failed() || testing.Verbose() && os.Getenv("CYBORG_TEST_LOG") != "" {
+	if c.Failed() || (testing.Verbose() && os.Getenv("CYBORG_TEST_LOG") != "") {
 		c.Logf("log of the services:\n%s", &c.Log)
 	}
 	for _, h := range c.hosts {

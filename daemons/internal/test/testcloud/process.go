@@ -157,7 +157,7 @@ func (p *Process) checkDatabase(at store.Point) error {
 }
 
 func (p *Process) isManual(job string) bool {
-	return slices.Contains(p.options.Manual, job) || p.options.Periodic != nil && !slices.Contains(p.options.Periodic, job)
+	return slices.Contains(p.options.Manual, job) || (p.options.Periodic != nil && !slices.Contains(p.options.Periodic, job))
 }
 
 // RunJob runs a manual job once.
