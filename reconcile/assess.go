@@ -1,7 +1,6 @@
 package reconcile
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -23,21 +22,21 @@ import (
 // Call Assess first with the stored facts only, then read from Placement what the results ask for, and call it again.
 func Assess(f *HostFacts) []Capacity {
 	a := assessment{HostFacts: f}
-	for i := range f.Devices {
-		d := &f.Devices[i]
-		causes := a.checkDevice(d)
-		for k := range d.Deployables {
-			p := &d.Deployables[k]
-			isBlocked := d.isBlocked() || p.Offer == "" && d.hasOrphanedOperation()
-			a.results = append(a.results, Capacity{
-				Device: d, Deployable: p, Provider: p.Provider(), Causes: slices.Clip(causes), Blocked: isBlocked, Publishable: Offered(d, true),
-			})
-		}
-	}
-	a.indexConflicts()
-	hasEvidence := !slices.ContainsFunc(a.results, func(c Capacity) bool { return c.NeedsAllocations && !a.hasAllocations(&c) })
+
+	// Phase 1: find the devices whose state blocks all of their units.
+	a.checkDevices()
+
+	// Phase 2: find the PCI functions in use. Such a function conflicts with its physical function, with its virtual
+	// functions and, for other instances, with its IOMMU group. A function is in use if
+	//   - its handle is held, or its device awaits cleanup; or
+	//   - it was bound before and is allocated to an instance without an ARQ, because that guest may still be running.
+	// The second case is why a provider with such a function needs its allocations read.
+	a.findFunctionsInUse()
+	a.hasConflictEvidence = a.hasNeededAllocations()
+
+	// Phase 3: count the units of each deployable.
 	for i := range a.results {
-		a.countUnits(&a.results[i], hasEvidence)
+		a.countUnits(&a.results[i])
 	}
 	return a.results
 }
@@ -46,16 +45,61 @@ func Assess(f *HostFacts) []Capacity {
 type assessment struct {
 	*HostFacts
 	results []Capacity
-	usage   *Usage // nil if nothing on the host can conflict
+	// usage is set by phase 2. It stays nil if nothing on the host can conflict.
+	usage *Usage
+	// hasConflictEvidence is set by phase 2. It is true if all allocations that could cause a conflict were read.
+	hasConflictEvidence bool
 }
 
+// hasAllocations reports whether the allocations of a provider were read.
 func (a *assessment) hasAllocations(c *Capacity) bool {
-	_, ok := a.Allocations[c.Provider]
-	return ok
+	_, wasRead := a.Allocations[c.Provider]
+	return wasRead
 }
 
-// checkDevice returns the causes that come from the state of a device and of its host operations.
-func (a *assessment) checkDevice(d *Device) (causes []Cause) {
+func (a *assessment) hasNeededAllocations() bool {
+	for i := range a.results {
+		if c := &a.results[i]; c.NeedsAllocations && !a.hasAllocations(c) {
+			return false
+		}
+	}
+	return true
+}
+
+// checkDevices creates the result of each deployable, with the causes that come from its device.
+func (a *assessment) checkDevices() {
+	deployables := 0
+	for i := range a.Devices {
+		deployables += len(a.Devices[i].Deployables)
+	}
+	a.results = slices.Grow(a.results, deployables)
+
+	for i := range a.Devices {
+		d := &a.Devices[i]
+		causes := slices.Clip(a.listDeviceCauses(d)) // shared by the deployables, so an append must copy
+		// The device is disabled, is suspended by a drain or a stale host, or needs cleanup and is not available.
+		isBlocked := d.isBlocked()
+		// A host operation without an ARQ, other than the removal of an mdev, may still be writing to the whole card.
+		mayBeWritten := d.hasOrphanedOperation()
+		isPublishable := Offered(d, true)
+		for k := range d.Deployables {
+			p := &d.Deployables[k]
+			isWithdrawn := p.Offer == ""
+			a.results = append(a.results, Capacity{
+				Device:     d,
+				Deployable: p,
+				Provider:   p.Provider(),
+				Causes:     causes,
+				// The units of a published card that may be written are withheld instead, which leaves a record.
+				Blocked:     isBlocked || (mayBeWritten && isWithdrawn),
+				Publishable: isPublishable,
+			})
+		}
+	}
+}
+
+// listDeviceCauses returns the causes that come from the state of a device and of its host operations.
+func (a *assessment) listDeviceCauses(d *Device) (causes []Cause) {
 	switch {
 	case d.Suspended && a.Drained:
 		causes = append(causes, Cause{Code: CauseDrained})
@@ -65,12 +109,15 @@ func (a *assessment) checkDevice(d *Device) (causes []Cause) {
 	if d.Status == StatusMaintaining {
 		causes = append(causes, Cause{Code: CauseDisabled})
 	}
+
 	var hasHolder, isErasing bool
 	for _, p := range d.Deployables {
 		for _, h := range p.Handles {
-			hasHolder = hasHolder || len(h.ARQs) > 0
+			if len(h.ARQs) > 0 {
+				hasHolder = true
+			}
 			switch {
-			case h.Step == "":
+			case h.Step == "": // no host operation
 			case h.Step == string(arq.StepClean):
 				isErasing = !a.Expired[h.ID]
 			case a.Expired[h.ID]:
@@ -86,6 +133,7 @@ func (a *assessment) checkDevice(d *Device) (causes []Cause) {
 	return causes
 }
 
+// checkCleanup returns the cause that the cleanup between instances gives a device, or "" if there is none.
 func checkCleanup(d *Device, hasHolder, isErasing bool) CauseCode {
 	switch {
 	case !d.NeedsCleanup() || d.State == StateAvailable:
@@ -96,191 +144,205 @@ func checkCleanup(d *Device, hasHolder, isErasing bool) CauseCode {
 		return CauseExclusive
 	case isErasing:
 		return CauseErasing
-	case d.State == StateCleaning:
+	case d.State == StateCleaning: // no valid lease confirms that the erase is still running
 		return CauseOperationUnknown
-	}
-	return CauseErasePending
-}
-
-// indexConflicts finds the functions in use. A function that was bound before also counts as in use while Placement
-// allocates it to an instance without an ARQ, because that instance may still be running after its ARQ was deleted.
-func (a *assessment) indexConflicts() {
-	if a.Topology.IsEmpty() || !a.wasUsed() {
-		return
-	}
-	a.usage = NewUsage(a.HostFacts)
-	all := functionIndex{topology: a.Topology}
-	for _, fn := range a.usage.functions {
-		all.add(fn)
-	}
-	claimed := map[int64]string{} // instances by handle ID
-	for i := range a.results {
-		c := &a.results[i]
-		for _, h := range c.Deployable.Handles {
-			if fn := a.usage.functions[h.ID]; fn != nil && !fn.isHeld && !a.NeverBound[h.ID] && !c.NeedsAllocations {
-				relative, _ := all.findConflict(fn.Use, func(other *function) bool { return other.deployable != fn.deployable })
-				c.NeedsAllocations = relative != nil && c.Deployable.Class() != ""
-			}
-		}
-		a.claimHandles(c, claimed)
-	}
-	for handle, instance := range claimed {
-		if fn := a.usage.functions[handle]; fn != nil && a.NeverBound[handle] {
-			fn.isHeld = true // the allocation covers the unit, but blocks no other
-		} else if fn != nil {
-			a.usage.hold(handle, Holder{Instance: instance})
-		}
+	default:
+		return CauseErasePending
 	}
 }
 
-func (a *assessment) wasUsed() bool {
-	return slices.ContainsFunc(a.results, func(c Capacity) bool {
-		return c.Device.awaitsCleanup() || slices.ContainsFunc(c.Deployable.Handles, func(h Handle) bool { return h.Held() || !a.NeverBound[h.ID] })
-	})
+// unitCounts holds the units of one deployable that are not free although the device is not blocked.
+type unitCounts struct {
+	// unbindable units have no ARQ, and a bind would not get them. They are withheld.
+	unbindable int
+	// unusable is the part of unbindable with which no guest can start, whatever the allocations are.
+	unusable int
+	// orphaned units have an ARQ but no allocation, so Placement takes them for free. They are used, and withheld.
+	orphaned int
+	// allocated units have an allocation but no ARQ, as during a build. The allocation covers them.
+	allocated int
+	// binding units have a handle that a bind has just taken, and no ARQ yet. That bind's allocation covers them.
+	binding int
 }
 
-// claimHandles assigns free handles to the allocations that have no ARQ. It skips handles that the instance cannot bind.
-func (a *assessment) claimHandles(c *Capacity, claimed map[int64]string) {
-	if len(a.Allocations[c.Provider]) == 0 {
-		return
-	}
-	uncovered := a.compareAllocations(c)
-	for _, instance := range slices.Sorted(maps.Keys(uncovered)) {
-		units := -uncovered[instance]
-		if units <= 0 {
-			continue
-		}
-		free, _ := a.usage.ChooseHandles(c.Deployable, instance)
-		free = slices.DeleteFunc(free, func(id int64) bool { return claimed[id] != "" })
-		isNew := func(id int64) bool { return a.NeverBound[id] }
-		if slices.ContainsFunc(free, isNew) { // a guest without an ARQ has a handle that was bound before
-			free = append(slices.DeleteFunc(slices.Clone(free), isNew), slices.DeleteFunc(free, func(id int64) bool { return !isNew(id) })...)
-		}
-		if c.Deployable.NumAccelerators > 1 { // otherwise the allocation covers all handles
-			free = free[:min(units, len(free))]
-		}
-		for _, id := range free {
-			claimed[id] = instance
-		}
-	}
-}
+// countUnits completes a result.
+func (a *assessment) countUnits(c *Capacity) {
+	p := c.Deployable
+	units := p.NumAccelerators
 
-// compareAllocations returns, for each instance, the units that its ARQs hold minus those that Placement allocates to it.
-func (a *assessment) compareAllocations(c *Capacity) map[string]int {
-	uncovered := map[string]int{}
-	for _, h := range c.Deployable.Handles {
-		for _, holder := range a.Holders[h.ID] {
-			instance := strings.ToLower(holder.Instance)
-			uncovered[instance] = min(uncovered[instance]+1, max(1, c.Deployable.NumAccelerators)) // one unit can have several handles
-		}
-	}
-	for instance, units := range a.Allocations[c.Provider] {
-		uncovered[instance] -= units
-	}
-	return uncovered
-}
+	// A report adds a reserved unit for each held handle that has disappeared. Such a unit is retained while Placement
+	// has it and the deployable has a handle for it.
+	surplusInPlacement := max(0, a.Inventories[c.Provider].Total-units)
+	retained := min(surplusInPlacement, countSpareHandles(p))
+	c.Total = units + retained
 
-// countUnits completes a result. hasEvidence is false if allocations that could cause a conflict were not read.
-func (a *assessment) countUnits(c *Capacity, hasEvidence bool) {
-	p, stored := c.Deployable, a.Withholdings[c.Provider]
-	units, have := p.NumAccelerators, a.Inventories[c.Provider]
-	retained := min(max(0, have.Total-units), max(0, len(p.Handles)-units))
-	c.Total, c.Reserved = units+retained, units+retained
 	for _, h := range p.Handles {
-		if len(h.ARQs) > 0 && c.Used < units {
+		if len(h.ARQs) > 0 && c.Used < units { // one unit can have several handles
 			c.Used++
 		}
 	}
-	if p.Offer == "" || p.Class() == "" {
+
+	isWithdrawn := p.Offer == "" || p.Class() == ""
+	if isWithdrawn {
 		c.Causes = append(c.Causes, Cause{Code: CauseWithdrawn})
 	}
 	if c.Blocked {
+		c.Reserved = c.Total
 		return
 	}
-	unbindable, unusable, binding := a.countUnbindable(c)
-	orphans, pending := a.countUncovered(c)
-	if unexplained := stored.Units - unbindable - orphans; unexplained > 0 && (!hasEvidence || !a.hasAllocations(c)) {
-		if n := min(unexplained, c.Used); n > 0 && !a.hasAllocations(c) {
-			orphans, unexplained = c.addCause(Cause{Code: CauseOrphan, Units: n}), unexplained-n
-		}
-		unbindable += c.addCause(Cause{Code: CauseConflict, Units: unexplained})
+
+	var n unitCounts
+	a.countUnbindable(c, &n)
+	a.countMismatches(c, &n)
+	a.keepUnverifiedWithholding(c, &n)
+	a.setReserved(c, n, retained)
+
+	// No bind gets a withdrawn deployable. Its units are not reserved for that reason here: whoever withdrew it does so.
+	if isWithdrawn {
+		return
 	}
-	withheld := min(units, unbindable+orphans)
-	if a.CannotWithhold {
-		withheld = 0
-	}
-	if have.Total == 0 {
-		have.Reserved = retained + stored.Manual + stored.Units
-	}
-	c.Withholding, c.Reserved = stored.Next(withheld, c.Total, have.Reserved, retained)
-	c.NeedsAllocations = c.NeedsAllocations || max(withheld, stored.Units) > unusable
-	manual := c.addCause(Cause{Code: CauseManual, Units: c.Withholding.Manual})
-	if !c.Has(CauseWithdrawn) {
-		c.Free = max(0, units-c.Used-unbindable-max(pending, binding)-manual)
-	}
+	starting := max(n.allocated, n.binding) // a build that is binding also has an allocation, so count it once
+	c.Free = max(0, units-c.Used-n.unbindable-starting-c.Withholding.Manual)
 }
 
-// addCause ignores a cause without units. It returns the number of units.
-func (c *Capacity) addCause(cause Cause) int {
-	if cause.Units <= 0 {
-		return 0
-	}
-	c.Causes = append(c.Causes, cause)
-	return cause.Units
+// countSpareHandles returns the number of handles beyond one for each unit.
+func countSpareHandles(p *Deployable) int {
+	return max(0, len(p.Handles)-p.NumAccelerators)
 }
 
-// countUnbindable returns the number of units that have no ARQ and that a bind would not get, and how many of
-// them are unusable. It counts separately the handles that were just taken, because a Python conductor stores the ARQ only afterwards.
-func (a *assessment) countUnbindable(c *Capacity) (unbindable, unusable, binding int) {
-	units, handles := c.Deployable.NumAccelerators, c.Deployable.Handles
-	var leased, leaked, blocked int
+// countUnbindable sets the unbindable, unusable and binding units.
+func (a *assessment) countUnbindable(c *Capacity, n *unitCounts) {
+	p := c.Deployable
+	var leased, leaked, unusable, conflicting int // handles; the first case that applies counts
 	var blocker *Blocker
-	for _, h := range handles {
+	for i := range p.Handles {
+		h := &p.Handles[i]
 		switch {
-		case len(h.ARQs) > 0:
-		case h.Step != "":
+		case len(h.ARQs) > 0: // used
+		case h.Step != "": // phase 1 has added the cause
 			leased++
 		case h.InUse && a.TakenAt[h.ID].After(a.OrphanedBefore):
-			binding += c.addCause(Cause{Code: CauseLeaked, Units: 1})
+			// A Python conductor takes the handle first and stores the ARQ afterwards.
+			n.binding++
+			c.addCause(Cause{Code: CauseLeaked, Units: 1})
 		case h.InUse:
 			leaked++
-		case a.checkUsable(&h) != "":
-			unusable += c.addCause(Cause{Code: a.checkUsable(&h), Units: 1, Handle: h.ID})
-		case a.usage != nil && a.usage.functions[h.ID] != nil && !a.usage.functions[h.ID].isHeld:
-			if b := a.usage.FindBlocker(h.ID, ""); b != nil {
-				blocked, blocker = blocked+1, b
+		case a.checkUsable(h) != "": // the function is in Unusable, and is not the parent of an mdev
+			unusable++
+			c.addCause(Cause{Code: a.checkUsable(h), Units: 1, Handle: h.ID})
+		default:
+			if b := a.findBlocker(h); b != nil {
+				conflicting++
+				blocker = b
 			}
 		}
 	}
-	spare := max(0, len(handles)-units) // a unit with two handles is bindable while one of them is usable and has no conflict
-	unusable, spare = max(0, unusable-spare), max(0, spare-unusable)
-	n := leased + unusable + c.addCause(Cause{Code: CauseLeaked, Units: leaked}) +
-		c.addCause(Cause{Code: CauseConflict, Units: blocked - spare, Blocker: blocker}) +
-		c.addCause(Cause{Code: CauseTooSmall, Units: units - len(handles)})
-	if c.Device.hasOrphanedOperation() { // it could still be writing to the whole card
-		n = units
+
+	// A unit with two handles is bindable while one of them is usable and has no conflict. So each spare handle makes up
+	// for an unusable handle, or else for a conflicting one.
+	spare := countSpareHandles(p)
+	n.unusable = max(0, unusable-spare)
+	spareLeft := max(0, spare-unusable)
+	inConflict := max(0, conflicting-spareLeft)
+	withoutHandle := max(0, p.NumAccelerators-len(p.Handles))
+
+	c.addCause(Cause{Code: CauseLeaked, Units: leaked})
+	c.addCause(Cause{Code: CauseConflict, Units: inConflict, Blocker: blocker})
+	c.addCause(Cause{Code: CauseTooSmall, Units: withoutHandle})
+
+	unused := p.NumAccelerators - c.Used
+	if c.Device.hasOrphanedOperation() { // it may still be writing to the whole card
+		n.unbindable = unused
+		return
 	}
-	return min(n, units-c.Used), unusable, binding
+	n.unbindable = min(unused, leased+leaked+n.unusable+inConflict+withoutHandle)
 }
 
-// countUncovered returns the number of units that have an ARQ but no allocation, and of those that have an allocation but
-// no ARQ. Both are 0 if the allocations were not read.
-func (a *assessment) countUncovered(c *Capacity) (orphans, pending int) {
+// countMismatches sets the orphaned and allocated units. Both stay 0 if the allocations were not read.
+func (a *assessment) countMismatches(c *Capacity, n *unitCounts) {
 	if !a.hasAllocations(c) {
-		return 0, 0
+		return
 	}
-	uncovered := a.compareAllocations(c)
+	excess := a.compareAllocations(c)
 	for _, h := range c.Deployable.Handles {
 		for _, holder := range a.Holders[h.ID] {
 			instance := strings.ToLower(holder.Instance)
-			if uncovered[instance] > 0 && holder.State != arq.BindStarted && holder.Since.Before(a.OrphanedBefore) {
-				uncovered[instance]--
-				orphans += c.addCause(Cause{Code: CauseOrphan, Units: 1, Blocker: &Blocker{Holder: holder}})
+			lacksAllocation := excess[instance] > 0
+			// The allocation of an unfinished or recent bind may be newer than the reading of the allocations.
+			isOldBind := holder.State != arq.BindStarted && holder.Since.Before(a.OrphanedBefore)
+			if lacksAllocation && isOldBind {
+				excess[instance]--
+				n.orphaned++
+				c.addCause(Cause{Code: CauseOrphan, Units: 1, Blocker: &Blocker{Holder: holder}})
 			}
 		}
 	}
-	for _, units := range uncovered {
-		pending += max(0, -units)
+	for _, units := range excess {
+		n.allocated += max(0, -units)
 	}
-	return orphans, c.addCause(Cause{Code: CauseAllocated, Units: pending})
+	c.addCause(Cause{Code: CauseAllocated, Units: n.allocated})
+}
+
+// compareAllocations returns, for each instance, the units that its ARQs hold minus those that Placement allocates to it.
+func (a *assessment) compareAllocations(c *Capacity) (excess map[string]int) {
+	excess = map[string]int{}
+	mostUnits := max(1, c.Deployable.NumAccelerators) // one unit can have several handles, each with an ARQ
+	for _, h := range c.Deployable.Handles {
+		for _, holder := range a.Holders[h.ID] {
+			instance := strings.ToLower(holder.Instance)
+			excess[instance] = min(excess[instance]+1, mostUnits)
+		}
+	}
+	for instance, units := range a.Allocations[c.Provider] {
+		excess[instance] -= units
+	}
+	return excess
+}
+
+// keepUnverifiedWithholding keeps the units that were withheld earlier, if unread allocations may still justify them.
+func (a *assessment) keepUnverifiedWithholding(c *Capacity, n *unitCounts) {
+	unexplained := a.Withholdings[c.Provider].Units - n.unbindable - n.orphaned
+	hasAllEvidence := a.hasConflictEvidence && a.hasAllocations(c)
+	if unexplained <= 0 || hasAllEvidence {
+		return
+	}
+	// The record does not say why units were withheld. Without the provider's own allocations, each used unit may be
+	// orphaned. The rest may conflict with an allocation on another provider.
+	if !a.hasAllocations(c) {
+		n.orphaned = min(unexplained, c.Used)
+		unexplained -= n.orphaned
+		c.addCause(Cause{Code: CauseOrphan, Units: n.orphaned})
+	}
+	n.unbindable += unexplained
+	c.addCause(Cause{Code: CauseConflict, Units: unexplained})
+}
+
+// setReserved sets Reserved to the sum of the retained, withheld and manually reserved units, but at most to the total.
+func (a *assessment) setReserved(c *Capacity, n unitCounts, retained int) {
+	withheld := min(c.Deployable.NumAccelerators, n.unbindable+n.orphaned)
+	if a.CannotWithhold { // without a record, the units would later look like an operator's and stay reserved
+		withheld = 0
+	}
+
+	stored := a.Withholdings[c.Provider]
+	inventory := a.Inventories[c.Provider]
+	reservedNow := inventory.Reserved
+	if inventory.Total == 0 { // not read, or missing: assume that Placement has what was last written
+		reservedNow = retained + stored.Manual + stored.Units
+	}
+	// The manual units are those that Placement reserves now and that are neither retained nor recorded as withheld.
+	c.Withholding, c.Reserved = stored.Next(withheld, c.Total, reservedNow, retained)
+	c.addCause(Cause{Code: CauseManual, Units: c.Withholding.Manual})
+
+	// Allocations can begin or end every withholding except that of an unusable function.
+	if max(withheld, stored.Units) > n.unusable {
+		c.NeedsAllocations = true
+	}
+}
+
+// addCause adds a cause, unless it affects no unit.
+func (c *Capacity) addCause(cause Cause) {
+	if cause.Units > 0 {
+		c.Causes = append(c.Causes, cause)
+	}
 }

@@ -28,10 +28,14 @@ func (b *Blocker) String() string {
 	return fmt.Sprintf("%s (%s), which awaits cleanup", b.Address, b.Conflict)
 }
 
-// Usage indexes the PCI functions that are in use on a host, to find the attach handles that conflict with them.
+// Usage indexes the PCI functions of a host, to find the attach handles that conflict with those in use.
 type Usage struct {
+	topology  pci.Topology
 	functions map[int64]*function // by handle ID
-	held      functionIndex
+
+	// With these two maps, the time to find a conflict does not depend on the size of the host.
+	byAddress  map[pci.Address][]*function
+	byRelative map[pci.Address][]*function // by each address in their relatives
 }
 
 // function is an attach handle that names a PCI function.
@@ -39,14 +43,23 @@ type function struct {
 	pci.Use
 	handle     int64
 	deployable *Deployable
-	holder     Holder
-	isHeld     bool
+	relatives  []pci.Address // the other members of its IOMMU group, and its parent
 	unusable   CauseCode
+	// isTaken means that no new bind gets the function.
+	isTaken bool
+	// holder is set if the function is in use, and so blocks those that conflict with it. It is then also taken.
+	holder *Holder
 }
 
 // NewUsage indexes the stored facts of a host. It ignores the facts from Placement.
 func NewUsage(f *HostFacts) *Usage {
-	u := &Usage{functions: map[int64]*function{}, held: functionIndex{topology: f.Topology}}
+	handles := countHandles(f.Devices)
+	u := &Usage{
+		topology:   f.Topology,
+		functions:  make(map[int64]*function, handles),
+		byAddress:  make(map[pci.Address][]*function, handles),
+		byRelative: map[pci.Address][]*function{},
+	}
 	for i := range f.Devices {
 		d := &f.Devices[i]
 		for k := range d.Deployables {
@@ -56,7 +69,7 @@ func NewUsage(f *HostFacts) *Usage {
 				if !isFunction {
 					continue
 				}
-				u.functions[h.ID] = &function{Use: use, handle: h.ID, deployable: p, unusable: f.checkUsable(&h)}
+				u.add(&function{Use: use, handle: h.ID, deployable: p, unusable: f.checkUsable(&h)})
 				if holders := f.Holders[h.ID]; len(holders) > 0 {
 					u.hold(h.ID, holders[0])
 				} else if h.Held() || d.awaitsCleanup() {
@@ -68,6 +81,15 @@ func NewUsage(f *HostFacts) *Usage {
 	return u
 }
 
+func countHandles(devices []Device) (handles int) {
+	for i := range devices {
+		for k := range devices[i].Deployables {
+			handles += len(devices[i].Deployables[k].Handles)
+		}
+	}
+	return handles
+}
+
 func useOf(h *Handle) (pci.Use, bool) {
 	if address, ok := parsePlainAddress(h.Info); ok && h.Type == arq.HandlePCI {
 		return pci.Use{Address: address}, true
@@ -75,10 +97,30 @@ func useOf(h *Handle) (pci.Use, bool) {
 	return arq.UseOf(h.Type, h.Info, "")
 }
 
+// add indexes a function.
+func (u *Usage) add(fn *function) {
+	for _, member := range u.topology.Group(fn.Address) {
+		if member != fn.Address {
+			fn.relatives = append(fn.relatives, member)
+		}
+	}
+	if parent, hasParent := u.topology.Parent(fn.Address); hasParent {
+		fn.relatives = append(fn.relatives, parent)
+	}
+
+	u.functions[fn.handle] = fn
+	u.byAddress[fn.Address] = append(u.byAddress[fn.Address], fn)
+	for _, address := range fn.relatives {
+		u.byRelative[address] = append(u.byRelative[address], fn)
+	}
+}
+
+// hold records that the function of an attach handle is in use.
 func (u *Usage) hold(handle int64, holder Holder) {
 	fn := u.functions[handle]
-	fn.holder, fn.isHeld, fn.Instance = holder, true, strings.ToLower(holder.Instance)
-	u.held.add(fn)
+	fn.isTaken = true
+	fn.holder = &holder
+	fn.Instance = strings.ToLower(holder.Instance)
 }
 
 // FindBlocker returns the use that prevents an instance from using an attach handle, or nil if there is none. An empty
@@ -88,13 +130,12 @@ func (u *Usage) FindBlocker(handle int64, instance string) *Blocker {
 	if fn == nil {
 		return nil
 	}
-	use := fn.Use
-	use.Instance = strings.ToLower(instance)
-	other, conflict := u.held.findConflict(use, func(other *function) bool { return other != fn })
+	isOtherInUse := func(other *function) bool { return other != fn && other.holder != nil }
+	other, conflict := u.findConflict(fn, strings.ToLower(instance), isOtherInUse)
 	if other == nil {
 		return nil
 	}
-	return &Blocker{other.holder, other.Address, conflict}
+	return &Blocker{*other.holder, other.Address, conflict}
 }
 
 // ChooseHandles returns the IDs of the free attach handles of p from which a bind for the instance should choose. It
@@ -105,7 +146,8 @@ func (u *Usage) ChooseHandles(p *Deployable, instance string) (ids []int64, reas
 	var inOwnGroup []int64
 	for _, h := range p.Handles {
 		fn := u.functions[h.ID]
-		if h.Held() || fn != nil && fn.isHeld {
+		isTaken := fn != nil && fn.isTaken
+		if h.Held() || isTaken {
 			continue
 		}
 		if fn != nil && fn.unusable != "" {
@@ -140,61 +182,41 @@ func (u *Usage) FindCleanupBlocker(d *Device) *Blocker {
 		}
 	}
 	for _, fn := range own {
-		other, conflict := u.held.findConflict(fn.Use, func(other *function) bool {
-			parent, hasParent := u.held.topology.Parent(other.Address)
-			return !slices.Contains(own, other) && (other.holder.ARQ != "" || hasParent && parent == fn.Address)
-		})
-		if other != nil {
-			return &Blocker{other.holder, other.Address, conflict}
+		preventsCleanup := func(other *function) bool {
+			if other.holder == nil || slices.Contains(own, other) {
+				return false
+			}
+			parent, hasParent := u.topology.Parent(other.Address)
+			isVirtualFunction := hasParent && parent == fn.Address
+			return other.holder.ARQ != "" || isVirtualFunction
+		}
+		if other, conflict := u.findConflict(fn, fn.Instance, preventsCleanup); other != nil {
+			return &Blocker{*other.holder, other.Address, conflict}
 		}
 	}
 	return nil
 }
 
-// functionIndex finds conflicts in a time that does not depend on the size of the host.
-type functionIndex struct {
-	topology pci.Topology
-	at       map[pci.Address][]*function // by their own address
-	near     map[pci.Address][]*function // by the addresses of their parent and of their IOMMU group's members
-}
-
-func (x *functionIndex) add(fn *function) {
-	if x.at == nil {
-		x.at, x.near = map[pci.Address][]*function{}, map[pci.Address][]*function{}
-	}
-	x.at[fn.Address] = append(x.at[fn.Address], fn)
-	for _, address := range x.listRelatives(fn.Address) {
-		x.near[address] = append(x.near[address], fn)
-	}
-}
-
-func (x *functionIndex) listRelatives(a pci.Address) []pci.Address {
-	relatives := x.topology.Group(a)
-	if parent, ok := x.topology.Parent(a); ok {
-		return append(slices.Clip(relatives), parent)
-	}
-	return relatives
-}
-
-// findConflict returns the matching function with the lowest handle ID that conflicts with use.
-func (x *functionIndex) findConflict(use pci.Use, matches func(*function) bool) (first *function, reason pci.Conflict) {
-	if x.at == nil {
-		return nil, ""
-	}
+// findConflict returns the matching function with the lowest handle ID that conflicts with the use of fn by an instance.
+func (u *Usage) findConflict(fn *function, instance string, matches func(*function) bool) (first *function, reason pci.Conflict) {
+	use := fn.Use
+	use.Instance = instance
 	search := func(candidates []*function) {
 		for _, other := range candidates {
-			if first != nil && first.handle <= other.handle {
+			isLower := first == nil || other.handle < first.handle
+			if !isLower || !matches(other) {
 				continue
 			}
-			if conflict := x.topology.Conflict(use, other.Use); conflict != "" && matches(other) {
-				first, reason = other, conflict
+			if conflict := u.topology.Conflict(use, other.Use); conflict != "" {
+				first = other
+				reason = conflict
 			}
 		}
 	}
-	search(x.at[use.Address])
-	search(x.near[use.Address])
-	for _, address := range x.listRelatives(use.Address) {
-		search(x.at[address])
+	search(u.byAddress[fn.Address])
+	search(u.byRelative[fn.Address])
+	for _, address := range fn.relatives {
+		search(u.byAddress[address])
 	}
 	return first, reason
 }

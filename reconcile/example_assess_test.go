@@ -1,0 +1,43 @@
+package reconcile_test
+
+import (
+	"fmt"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// A guest has one virtual function of a card. The other stays free, and the physical function is withheld.
+func ExampleAssess() {
+	parent := pci.Address{Bus: 0x25}
+	functions := []pci.Device{
+		{Address: parent},
+		{Address: pci.Address{Bus: 0x25, Function: 4}, Parent: &parent},
+		{Address: pci.Address{Bus: 0x25, Function: 5}, Parent: &parent},
+	}
+	facts := &reconcile.HostFacts{Topology: pci.NewTopology(functions)}
+	for i, function := range functions {
+		name := "compute-1_" + function.Address.String()
+		facts.Devices = append(facts.Devices, reconcile.Device{Type: "GPU", Deployables: []reconcile.Deployable{{
+			Name: name, Offer: reconcile.ProviderUUID(name), NumAccelerators: 1,
+			Attributes: []reconcile.Attribute{{Key: "rc", Value: "PGPU"}},
+			Handles:    []reconcile.Handle{{ID: int64(i), Type: arq.HandlePCI, Info: pci.AttachInfo(function.Address, nil)}},
+		}}})
+	}
+	bound := &facts.Devices[1].Deployables[0].Handles[0]
+	bound.ARQs = []string{"arq-1"}
+	facts.Holders = map[int64][]reconcile.Holder{bound.ID: {{ARQ: "arq-1", Instance: "guest-1", State: arq.Bound}}}
+
+	for _, c := range reconcile.Assess(facts) {
+		fmt.Printf("%s: %d used, %d free, %d reserved\n", c.Deployable.Name, c.Used, c.Free, c.Reserved)
+		for _, cause := range c.Causes {
+			fmt.Printf("  %s with %s held by %s\n", cause.Code, cause.Blocker.Address, cause.Blocker.Instance)
+		}
+	}
+	// Output:
+	// compute-1_0000:25:00.0: 0 used, 0 free, 1 reserved
+	//   conflict with 0000:25:00.4 held by guest-1
+	// compute-1_0000:25:00.4: 1 used, 0 free, 0 reserved
+	// compute-1_0000:25:00.5: 0 used, 1 free, 0 reserved
+}
