@@ -50,12 +50,15 @@ func (w *Writer) addWithheld(ctx context.Context, s reconcile.ProviderState) (re
 	host, err := w.cfg.Store.FindUsedHost(ctx, s.Name)
 	if err == nil && host != "" {
 		err = w.withHost(ctx, host, func(cache *hostCache) error {
-			run := &hostSync{Writer: w, host: host, publishing: s.UUID}
-			run.start(cache)
+			run := w.newHostSync(host, Options{}, cache)
+			run.publishing = s.UUID
 			providers, err := run.assess(ctx)
+			if err != nil {
+				return err
+			}
 			i := slices.IndexFunc(providers, func(c *reconcile.Capacity) bool { return c.Provider == s.UUID })
 			if i < 0 || providers[i].Withholding.Units == 0 {
-				return err
+				return nil
 			}
 			return run.raiseReservation(ctx, &s, providers[i])
 		})
@@ -77,15 +80,22 @@ func (s *hostSync) raiseReservation(ctx context.Context, state *reconcile.Provid
 			return err // the resource class is changing, and the write copies the old class's reservation
 		}
 	}
-	row, planned := s.rows.Withholdings[state.UUID], state.Reservation(have.Reserved)
-	next, reserved := s.facts.Withholdings[state.UUID].Next(c.Withholding.Units, state.Total, planned, state.Reserved)
+	planned := state.Reservation(have.Reserved) // what the report would write by itself, with the manual units
+	stored := s.facts.Withholdings[state.UUID]
+	next, reserved := stored.Next(c.Withholding.Units, state.Total, planned, state.Reserved)
 	if reserved <= planned {
 		return nil
 	}
-	row.Provider, row.Device, row.Units, row.Manual = state.UUID, c.Device.UUID, max(row.Units, next.Units), next.Manual
-	if _, err := s.cfg.Store.SaveWithholding(ctx, row); err != nil {
+
+	record := s.rows.Withholdings[state.UUID]
+	record.Provider = state.UUID
+	record.Device = c.Device.UUID
+	record.Units = max(record.Units, next.Units) // explains both the old and the new reservation
+	record.Manual = next.Manual
+	if _, err := s.cfg.Store.SaveWithholding(ctx, record); err != nil {
 		return err
 	}
-	state.Reserved, state.KeepReserved = reserved, false
+	state.Reserved = reserved
+	state.KeepReserved = false // reserved includes the manual units
 	return nil
 }

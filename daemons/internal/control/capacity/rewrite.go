@@ -34,7 +34,8 @@ func (w *Writer) RewriteProvider(ctx context.Context, host, name string, traits 
 		return err
 	}
 	if i := slices.IndexFunc(tree.Providers, func(p reconcile.Provider) bool { return p.UUID == state.UUID }); i >= 0 {
-		state.Known, state.Generation = true, tree.Providers[i].Generation
+		state.Known = true
+		state.Generation = tree.Providers[i].Generation
 	}
 	state.Refresh = read
 	if _, err := w.Sync(ctx, state); err != nil {
@@ -56,7 +57,8 @@ func (w *Writer) assessBare(ctx context.Context, host, name string) (*reconcile.
 	if i < 0 {
 		return nil, errNotPublished
 	}
-	f.Withholdings, f.CannotWithhold = nil, true
+	f.Withholdings = nil
+	f.CannotWithhold = true
 	c := &reconcile.Assess(f)[i]
 	if c.Deployable.Offer == "" {
 		return c, errNotPublished

@@ -33,13 +33,17 @@ func (w *Writer) Sweep(ctx context.Context, suspects map[string]bool) (orphans [
 			err = errors.Join(err, deleteErr)
 		}
 	}
-	failures := 0
+	failures := 0 // consecutive
 	for _, host := range hosts[:min(len(hosts), maxSweptHosts)] {
 		capacities, syncErr := w.SyncHost(ctx, host, Options{suspects: suspects})
 		orphans = append(orphans, listOrphans(capacities)...)
 		if syncErr == nil {
 			failures = 0
-		} else if err, failures = errors.Join(err, syncErr), failures+1; failures == maxFailures {
+			continue
+		}
+		err = errors.Join(err, syncErr)
+		failures++
+		if failures == maxFailures {
 			break
 		}
 	}
@@ -54,12 +58,20 @@ func (w *Writer) planSweep(rows *store.Fleet, suspects map[string]bool) (hosts [
 	for _, i := range rand.Perm(len(rows.Hosts)) {
 		h := rows.Hosts[i]
 		h.OrphanedBefore = time.Now().Add(-w.cfg.OrphanAge)
-		isUrgent, isUnconfirmed := w.hasFailed(h.State.Host), false
+		isUrgent := w.hasFailed(h.State.Host)
+		isUnconfirmed := false
 		for _, c := range reconcile.Assess(&h.HostFacts) {
 			delete(removed, c.Provider)
-			if stored := rows.Withholdings[c.Provider].Units; c.Blocked || c.Deployable.Offer != "" {
-				isUrgent = isUrgent || c.Withholding.Units != stored || suspects[c.Provider] && !c.Blocked && countOrphans(&c) < c.Used
-				isUnconfirmed = isUnconfirmed || slices.ContainsFunc(c.Causes, needsConfirmation)
+			if c.Deployable.Offer == "" && !c.Blocked { // whoever has withdrawn it writes it
+				continue
+			}
+			isRecordOutdated := c.Withholding.Units != rows.Withholdings[c.Provider].Units
+			mayHaveNewOrphan := suspects[c.Provider] && !c.Blocked && countOrphans(&c) < c.Used
+			if isRecordOutdated || mayHaveNewOrphan {
+				isUrgent = true
+			}
+			if slices.ContainsFunc(c.Causes, needsConfirmation) {
+				isUnconfirmed = true
 			}
 		}
 		if isUrgent {
@@ -73,7 +85,8 @@ func (w *Writer) planSweep(rows *store.Fleet, suspects map[string]bool) (hosts [
 
 // needsConfirmation reports whether only the stored withholding shows a cause.
 func needsConfirmation(c reconcile.Cause) bool {
-	return c.Blocker == nil && (c.Code == reconcile.CauseOrphan || c.Code == reconcile.CauseConflict)
+	dependsOnAllocations := c.Code == reconcile.CauseOrphan || c.Code == reconcile.CauseConflict
+	return dependsOnAllocations && c.Blocker == nil
 }
 
 func (w *Writer) hasFailed(host string) bool {

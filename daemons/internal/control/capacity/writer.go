@@ -72,13 +72,15 @@ func Suspended(d *reconcile.Device) bool { return d.Suspended }
 // SyncHost writes the inventories of a host that differ from its capacity, and returns that capacity. If a provider fails,
 // SyncHost still writes and publishes the others where it can, and returns the first error.
 func (w *Writer) SyncHost(ctx context.Context, host string, o Options) ([]reconcile.Capacity, error) {
-	run := &hostSync{Writer: w, host: host, options: o}
+	var run *hostSync
 	var err error
 	if o.Changed != nil { // an operator or a bind must not wait for another update
-		err = run.settle(ctx, &hostCache{})
+		run = w.newHostSync(host, o, &hostCache{})
+		err = run.converge(ctx)
 	} else {
 		err = w.withHost(ctx, host, func(cache *hostCache) error {
-			err := run.settle(ctx, cache)
+			run = w.newHostSync(host, o, cache)
+			err := run.converge(ctx)
 			cache.hasFailed.Store(err != nil || run.skipErr != nil)
 			return err
 		})
@@ -86,7 +88,10 @@ func (w *Writer) SyncHost(ctx context.Context, host string, o Options) ([]reconc
 	if err == nil {
 		_, err = w.cfg.Store.Offer(ctx, run.listPublishable()) // a report that has taken over a deployable publishes it
 	}
-	if err = cmp.Or(err, run.skipErr); err != nil {
+	if err == nil {
+		err = run.skipErr
+	}
+	if err != nil {
 		return nil, fmt.Errorf("update the reservations of host %s: %w", host, err)
 	}
 	return run.capacities, nil
