@@ -8,11 +8,11 @@ type Health struct {
 	// switch, which may be on the card itself. A virtual function has the links of its physical function. Links that
 	// are down are omitted.
 	Links []Link
-	// Suspended is true if a link was omitted because reading it could wake a device. The vfio-pci driver suspends
-	// functions that no guest has open, so a caller that tracks degraded links should then keep its previous result.
+	// Suspended is true if a link was omitted because one of its ends is suspended and did not answer. A caller that
+	// tracks degraded links should then keep its previous result.
 	Suspended bool
 	// Errors is nil if the function or the kernel has no Advanced Error Reporting. A virtual function without counters of
-	// its own has those of its physical function.
+	// its own has those of its physical function. Linux counts most fatal errors elsewhere; see [PortErrors].
 	Errors *ErrorCounts
 }
 
@@ -48,4 +48,21 @@ func (l Link) IsDegraded() bool { return l.Width > 0 && l.Width < l.MaxWidth() }
 // boots or the function is hot-plugged. NonFatal and Fatal errors are uncorrectable.
 type ErrorCounts struct {
 	Correctable, NonFatal, Fatal uint64
+}
+
+// PortErrors holds the AER counters of a root port, switch port or other bridge. Linux does not count every error at the
+// card that has it: a link that drops is counted in Own of the port above the card, and a fatal error of the card itself
+// usually only in Received of its root port.
+type PortErrors struct {
+	Port Address
+	// Endpoints lists the functions behind the port at any depth, in ascending order, without bridges and virtual functions.
+	Endpoints []Address
+	// Own counts the errors that the port has detected. It is nil if unknown.
+	Own *ErrorCounts
+	// Received counts the error messages that a root port has received, from itself and from every function behind it. It
+	// is nil for other ports.
+	Received *ErrorCounts
+	// AtSource is the sum of Own and the counters of all functions behind the port. If Received grows by more than
+	// AtSource, the source of the remaining errors is unknown. AtSource falls when a function is removed.
+	AtSource ErrorCounts
 }

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/go-cyborg/cyborg/internal/pcibind"
 	"github.com/go-cyborg/cyborg/pci"
 )
 
@@ -58,8 +57,7 @@ func readDevice(root directory, at string, address pci.Address) (pci.Device, []p
 		d.VFIODev = names[0]
 	}
 	if d.IOMMUGroup != nil && d.HasVFIODriver() {
-		name, _ := root.read("kernel/iommu_groups/" + strconv.Itoa(*d.IOMMUGroup) + "/name") // real groups have none
-		d.NoIOMMU = string(bytes.TrimSpace(name)) == pcibind.NoIOMMUGroup
+		d.NoIOMMU = isNoIOMMUGroup(root, strconv.Itoa(*d.IOMMUGroup))
 	}
 	r.checkResponding()
 	// A missing optional file could also mean that the device just disappeared. Read the mandatory IDs last to detect

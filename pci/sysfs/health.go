@@ -12,8 +12,8 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// Health reads the links and error counters of a function. [FS.Scan] does not read them. Health wakes no suspended
-// device. If the function is missing, the error matches [io/fs.ErrNotExist].
+// Health reads the links and error counters of a function. [FS.Scan] does not read them. Like a scan, Health briefly
+// wakes a suspended port or card. If the function is missing, the error matches [io/fs.ErrNotExist].
 func (f FS) Health(a pci.Address) (pci.Health, error) {
 	card := f.findCard(a)
 	health, err := readFunction(f, a, func(root directory) (h pci.Health, err error) {
@@ -26,27 +26,8 @@ func (f FS) Health(a pci.Address) (pci.Health, error) {
 		if err != nil {
 			return h, err
 		}
-		// The path alternates between a card or switch and the port above it. The bus inside a switch is no link.
-		for ends := range slices.Chunk(append([]pci.Address{card}, readBridges(root, card)...), 2) {
-			if len(ends) < 2 {
-				break
-			}
-			if isSuspended(root, ends[0]) && !isInD3hot(root, ends[0]) || isSuspended(root, ends[1]) {
-				h.Suspended = true
-				continue
-			}
-			link, err := readLink(root, ends[0], ends[1])
-			if err != nil {
-				return h, err
-			}
-			if link.CardMaxWidth == 0 && link.Width == 0 { // conventional PCI, whose bridges do not come in pairs
-				break
-			}
-			if link.Width > 0 {
-				h.Links = append(h.Links, link)
-			}
-		}
-		return h, nil
+		h.Links, h.Suspended, err = readLinks(root, card)
+		return h, err
 	})
 	if err != nil {
 		return pci.Health{}, fmt.Errorf("read the health of %s: %w", a, err)
@@ -54,20 +35,47 @@ func (f FS) Health(a pci.Address) (pci.Health, error) {
 	return health, nil
 }
 
+// readLinks reads the links between a card and the root complex. isIncomplete is true if a suspended device hid one.
+func readLinks(root directory, card pci.Address) (links []pci.Link, isIncomplete bool, _ error) {
+	// The path alternates between a card or switch and the port above it. The bus inside a switch is no link.
+	for ends := range slices.Chunk(append([]pci.Address{card}, readBridges(root, card)...), 2) {
+		if len(ends) < 2 {
+			break
+		}
+		lower, port := ends[0], ends[1]
+		isAsleep := isSuspended(root, lower) || isSuspended(root, port)
+		if isAsleep {
+			wakeLink(root, lower)
+		}
+		link, err := readLink(root, lower, port)
+		switch {
+		case err == nil && link.Width > 0:
+			links = append(links, link)
+		case isAsleep:
+			isIncomplete = true
+		case err != nil:
+			return nil, false, err
+		case link.CardMaxWidth == 0: // conventional PCI, whose bridges do not come in pairs
+			return links, isIncomplete, nil
+		}
+	}
+	return links, isIncomplete, nil
+}
+
 func attributePath(a pci.Address, name string) string { return path.Join(devicesDir, a.String(), name) }
 
-// isSuspended reports whether runtime power management has put a function to sleep. Its link attributes then read its
-// configuration space, which either wakes it and its bridge or returns garbage, depending on the kernel.
+// isSuspended reports whether runtime power management has put a function to sleep, as vfio-pci does with a card that no
+// guest has open. The port above the card then follows.
 func isSuspended(root directory, a pci.Address) bool {
 	status, _ := root.read(attributePath(a, "power/runtime_status")) // missing without power management
 	return strings.HasPrefix(string(status), "suspend")              // "suspended" or "suspending"
 }
 
-// isInD3hot reports whether a suspended function still has power. The kernel then reads its configuration space without
-// resuming it, and resumes only its bridge.
-func isInD3hot(root directory, a pci.Address) bool {
-	state, _ := root.read(attributePath(a, "power_state")) // missing before Linux 5.11
-	return strings.TrimSpace(string(state)) == "D3hot"
+// wakeLink makes the link above a function readable. Older kernels read the link attributes without waking anything, and
+// get all ones. For the file config, they resume the port, and also the function if it has no power. The port then stays
+// active for 100 ms.
+func wakeLink(root directory, a pci.Address) {
+	_, _ = root.header(attributePath(a, "config")) // after a failure, the width reads as unknown
 }
 
 func readLink(root directory, card, port pci.Address) (pci.Link, error) {

@@ -84,7 +84,7 @@ func TestOnlyALinkNarrowerThanBothEndsIsDegraded(t *testing.T) {
 	}
 }
 
-func TestHealthReadsNoLinkAttributeOfASuspendedDevice(t *testing.T) {
+func TestUnreadableLinkOfASuspendedDeviceIsUnknown(t *testing.T) {
 	t.Parallel()
 	for _, asleep := range []string{gpu, switchDown} {
 		for status, isAsleep := range map[string]bool{"suspended": true, "suspending": true, "active": false, "unsupported": false} {
@@ -99,15 +99,44 @@ func TestHealthReadsNoLinkAttributeOfASuspendedDevice(t *testing.T) {
 	}
 }
 
-func TestLinkOfAPoweredCardIsReadWhileItsPortIsActive(t *testing.T) {
+func TestLinkOfAnIdleCardIsReadUnlessTheCardDoesNotAnswer(t *testing.T) {
 	t.Parallel()
-	for state, links := range map[string]int{"D3hot": 2, "D3cold": 1} {
+	for width, links := range map[string]int{"4": 2, "63": 1, "0": 1} {
 		tree := table(t, cardWithSwitch)
-		setFile(tree, gpu, "power/runtime_status", text("suspended"))
-		setFile(tree, gpu, "power_state", text(state))
-		if health, err := sysfs.New(expand(t, tree)).Health(*address(t, gpu)); err != nil || len(health.Links) != links {
-			t.Errorf("%s: %+v, %v", state, health, err)
+		for _, asleep := range []string{gpu, switchDown, switchUp, rootPort} {
+			setFile(tree, asleep, "power/runtime_status", text("suspended"))
 		}
+		setFile(tree, gpu, "current_link_width", text(width))
+		health, err := sysfs.New(expand(t, tree)).Health(*address(t, gpu))
+		if err != nil || len(health.Links) != links || health.Suspended != (links == 1) {
+			t.Errorf("width %s: %+v, %v", width, health, err)
+		}
+	}
+}
+
+func TestPortErrorsSumTheCountersBehindEachPort(t *testing.T) {
+	t.Parallel()
+	tree := table(t, cardWithSwitch)
+	for name, content := range map[string]string{
+		"aer_dev_correctable": "TOTAL_ERR_COR 0", "aer_dev_nonfatal": "TOTAL_ERR_NONFATAL 0", "aer_dev_fatal": "SDES 3\nTOTAL_ERR_FATAL 3",
+		"aer_rootport_total_err_cor": "7", "aer_rootport_total_err_nonfatal": "2", "aer_rootport_total_err_fatal": "9",
+	} {
+		setFile(tree, rootPort, name, text(content))
+	}
+	setFile(tree, switchUp, "aer_rootport_total_err_fatal", text("damaged"))
+	cards := []pci.Address{*address(t, gpu)}
+	ofCard := pci.ErrorCounts{Correctable: 7, NonFatal: 2, Fatal: 1}
+	want := []pci.PortErrors{
+		{
+			Port: *address(t, rootPort), Endpoints: cards, Own: &pci.ErrorCounts{Fatal: 3},
+			Received: &pci.ErrorCounts{Correctable: 7, NonFatal: 2, Fatal: 9}, AtSource: pci.ErrorCounts{Correctable: 7, NonFatal: 2, Fatal: 4},
+		},
+		{Port: *address(t, switchUp), Endpoints: cards, AtSource: ofCard},
+		{Port: *address(t, switchDown), Endpoints: cards, AtSource: ofCard},
+	}
+	got, err := sysfs.New(expand(t, tree)).PortErrors()
+	if diff := cmp.Diff(want, got); err != nil || diff != "" {
+		t.Errorf("%v (-want +got):\n%s", err, diff)
 	}
 }
 
@@ -119,7 +148,12 @@ func FuzzHealth(f *testing.F) {
 		tree := table(t, cardWithSwitch)
 		setFile(tree, gpu, "current_link_speed", text(speed))
 		setFile(tree, gpu, "aer_dev_correctable", text(counters))
-		health, err := sysfs.New(expand(t, tree)).Health(*address(t, gpu))
+		setFile(tree, rootPort, "aer_rootport_total_err_fatal", text(counters))
+		host := sysfs.New(expand(t, tree))
+		if ports, err := host.PortErrors(); err != nil || len(ports) != 3 {
+			t.Errorf("ports: %+v, %v", ports, err)
+		}
+		health, err := host.Health(*address(t, gpu))
 		if err == nil && (!strings.Contains(counters, "TOTAL_ERR_") || !(health.Links[0].Speed >= 0)) {
 			t.Errorf("%+v", health)
 		}

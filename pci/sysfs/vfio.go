@@ -3,7 +3,9 @@ package sysfs
 import (
 	"errors"
 	"io/fs"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/go-cyborg/cyborg/internal/pcibind"
 	"github.com/go-cyborg/cyborg/pci"
@@ -17,6 +19,26 @@ import (
 // while a guest that uses the function might be starting.
 func IsOpenInVFIO(root string, a pci.Address) (bool, error) {
 	return pcibind.Function{Sysfs: root, Address: a.String()}.IsOpen()
+}
+
+// LacksIOMMU reports whether the host shows that its IOMMU is off: kernel/iommu_groups exists, and holds no group except
+// those of VFIO's no-IOMMU mode. No PCI function can then be passed through whole. It is false for a tree that lacks the
+// directory, such as a partial copy.
+func (f FS) LacksIOMMU() bool {
+	lacks, _ := withRoot(f, func(root directory) (bool, error) {
+		groups, err := root.list(groupsDir)
+		isReal := func(group string) bool { return !isNoIOMMUGroup(root, group) }
+		return err == nil && !slices.ContainsFunc(groups, isReal), nil
+	})
+	return lacks
+}
+
+// groupsDir holds one directory for each IOMMU group.
+const groupsDir = "kernel/iommu_groups"
+
+func isNoIOMMUGroup(root directory, group string) bool {
+	name, _ := root.read(groupsDir + "/" + group + "/name") // real groups have none
+	return strings.TrimSpace(string(name)) == pcibind.NoIOMMUGroup
 }
 
 // LacksVFIODriver reports whether the host shows that a guest cannot open a scanned function with its current driver.

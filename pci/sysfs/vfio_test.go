@@ -83,3 +83,20 @@ func TestScanRecognizesNoIOMMUGroups(t *testing.T) {
 		t.Errorf("%+v", devices)
 	}
 }
+
+func TestOnlyAHostWithoutRealGroupsLacksAnIOMMU(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		tree  recorded.Tree
+		lacks bool
+	}{
+		"no directory":   {recorded.Tree{"kernel": {Dir: true}}, false},
+		"no groups":      {recorded.Tree{"kernel/iommu_groups": {Dir: true}}, true},
+		"made-up group":  {recorded.Tree{"kernel/iommu_groups/0/name": text("vfio-noiommu")}, true},
+		"one real group": {recorded.Tree{"kernel/iommu_groups/0/name": text("vfio-noiommu"), "kernel/iommu_groups/1/type": text("DMA")}, false},
+	} {
+		if lacks := sysfs.New(expand(t, c.tree)).LacksIOMMU(); lacks != c.lacks {
+			t.Errorf("%s: LacksIOMMU() = %t", name, lacks)
+		}
+	}
+}

@@ -1,0 +1,26 @@
+package sysfs_test
+
+import (
+	"fmt"
+	"log"
+
+	"github.com/go-cyborg/cyborg/pci/sysfs"
+)
+
+func ExampleFS_PortErrors() {
+	ports, err := sysfs.New("/sys").PortErrors()
+	if err != nil {
+		log.Fatal(err)
+	}
+	for _, p := range ports {
+		if p.Received != nil && p.Received.Fatal > p.AtSource.Fatal {
+			fmt.Println("a fatal error behind root port", p.Port, "may have come from", p.Endpoints)
+		}
+	}
+}
+
+func ExampleFS_LacksIOMMU() {
+	if sysfs.New("/sys").LacksIOMMU() {
+		fmt.Println("enable the IOMMU before you pass a device through")
+	}
+}
