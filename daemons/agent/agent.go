@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/ovo"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -58,7 +57,6 @@ func New(cfg Config) (*Agent, error) {
 	}
 	a := &Agent{cfg: cfg, warned: map[string]bool{}, objects: objects, resync: make(chan struct{}, 1)}
 	a.lastPaths = make([][]reconcile.ControlPath, len(cfg.Drivers))
-	a.inspection.degraded = map[hardware.Address]string{}
 	a.setHostname(cfg.Hostname)
 	a.loadNetworks()
 	return a, nil

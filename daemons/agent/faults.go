@@ -97,7 +97,9 @@ func (a *Agent) stubUnsettledCards(found *discovery, start time.Time) {
 	for i, d := range found.devices {
 		key := deviceKeyOf(controlPathOf(d).Info)
 		delete(unreported, key)
-		if cause, ok := causes[key]; cause != nil || ok && !d.Stub.Value() {
+		cause, isUnsettled := causes[key]
+		needsPlainStub := isUnsettled && !d.Stub.Value()
+		if cause != nil || needsPlainStub {
 			found.devices[i] = newStub(controlPathOf(d), cause)
 			delete(found.owners, key)
 		}

@@ -10,17 +10,16 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Inspector reads what a scan leaves out. [github.com/go-cyborg/cyborg/pci/sysfs.FS] implements it.
+// Inspector reads what a scan leaves out. [github.com/go-cyborg/cyborg/pci/sysfs.FS] implements it. If it
+// also has the methods PortErrors and LacksIOMMU of that type, the agent uses them.
 type Inspector interface {
 	Health(a pci.Address) (pci.Health, error)
 	LacksVFIODriver(d pci.Device) bool
@@ -33,18 +32,9 @@ type busScan struct {
 	err      error
 }
 
-// role says how the devices of the host use a PCI function.
-type role struct {
-	isReported bool
-	isAssigned bool // an attach handle passes the whole function to a guest
-	isPrebound bool // that handle has managed: false
-}
-
 // inspectionState is what one inspection leaves to the next. Only the report loop uses it.
 type inspectionState struct {
 	findings map[hardware.Finding]bool
-	// degraded describes the narrow link of each card. It outlasts a suspension, during which the link cannot be read.
-	degraded map[hardware.Address]string
 }
 
 // sendInspection tells the conductor what is on the bus and what is wrong with it. It runs before the report is sent,
@@ -57,12 +47,11 @@ func (a *Agent) sendInspection(ctx context.Context, scan func() busScan, stored 
 	if err != nil {
 		return err
 	}
-	roles := map[pci.Address]role{}
+	var storedDevices []reconcile.Device
 	if stored != nil {
-		addRoles(roles, stored.Devices, false)
+		storedDevices = stored.Devices
 	}
-	addRoles(roles, reported, true)
-	in := a.inspect(scan(), roles)
+	in := a.inspect(scan(), hardware.ListRoles(storedDevices, reported))
 	bootID, _ := os.ReadFile(filepath.Join(cmp.Or(a.cfg.Sysfs, "/sys"), "../proc/sys/kernel/random/boot_id")) // a copied tree has none
 	in.BootID = strings.TrimSpace(string(bootID))
 	a.logNewFindings(in.Findings)
@@ -90,63 +79,33 @@ func (a *Agent) saveFact(ctx context.Context, kind string, fact any) error {
 	return conductor.HostFacts().Save(ctx, a.hostname(), kind, string(value))
 }
 
-// addRoles overwrites the role of each function that an attach handle names.
-func addRoles(roles map[pci.Address]role, devices []reconcile.Device, isReport bool) {
-	for _, d := range devices {
-		if d.Stub {
-			continue
-		}
-		if address, ok := hardware.ParseAddress(d.ControlPath.Info); ok {
-			r := roles[pci.Address(address)]
-			r.isReported = isReport
-			roles[pci.Address(address)] = r
-		}
-		for _, p := range d.Deployables {
-			for _, h := range p.Handles {
-				if use, ok := arq.UseOf(h.Type, h.Info, ""); ok {
-					roles[use.Address] = role{isReported: isReport, isAssigned: !use.Mediated, isPrebound: isUnmanaged(h.Info)}
-				}
-			}
-		}
-	}
-}
-
-func isUnmanaged(attachInfo string) bool {
-	info, err := arq.ParseHandleInfo(attachInfo)
-	if err != nil {
-		return false
-	}
-	isManaged, err := info.Managed()
-	return err == nil && !isManaged
-}
-
-func (a *Agent) inspect(scan busScan, roles map[pci.Address]role) (in hardware.Inspection) {
+func (a *Agent) inspect(scan busScan, roles map[pci.Address]hardware.Role) (in hardware.Inspection) {
 	for _, d := range scan.present {
 		if r, isWatched := roles[d.Address]; isWatched && d.Parent != nil {
 			parent := roles[*d.Parent]
-			parent.isReported = parent.isReported || r.isReported
+			parent.IsReported = parent.IsReported || r.IsReported
 			roles[*d.Parent] = parent
 		}
 	}
-	functions, health := listUnscanned(scan, roles), map[pci.Address]pci.Health{}
+	checker := a.newChecker()
+	functions := listUnscanned(scan, roles)
+	health := map[pci.Address]pci.Health{}
 	for _, d := range scan.present {
 		f := hardware.Function{Address: hardware.Address(d.Address), IDs: d.VendorID + ":" + d.ProductID, HasVFs: d.PhysicalFunction()}
-		r, isWatched := roles[d.Address]
-		if isWatched {
-			f.IsWatched, f.IsReported, f.Parent = true, r.isReported, (*hardware.Address)(d.Parent)
+		if r, isWatched := roles[d.Address]; isWatched {
+			findings, vgpuType := checker.Check(d, r)
+			in.Findings = append(in.Findings, findings...)
+			f.IsWatched = true
+			f.IsReported = r.IsReported
+			f.Parent = (*hardware.Address)(d.Parent)
+			f.VGPUType = vgpuType
 		}
-		if r.isAssigned {
-			in.Findings = append(in.Findings, a.checkUsable(d, r, &f)...)
-		}
-		if isWatched && a.hasOwnHealth(d) {
+		if f.IsWatched && a.hasOwnHealth(d) {
 			in.Findings = append(in.Findings, a.checkHealth(&f, health)...)
 		}
 		functions[d.Address] = f
 	}
-	maps.DeleteFunc(a.inspection.degraded, func(card hardware.Address, _ string) bool {
-		f := functions[pci.Address(card)]
-		return !f.IsWatched || f.IDs == ""
-	})
+	a.inspectPorts(functions)
 	in.Functions = slices.SortedFunc(maps.Values(functions), func(x, y hardware.Function) int { return x.Address.Compare(y.Address) })
 	if a.cfg.Inspected != nil {
 		a.cfg.Inspected(health)
@@ -154,11 +113,27 @@ func (a *Agent) inspect(scan busScan, roles map[pci.Address]role) (in hardware.I
 	return in
 }
 
+// iommuReader is an optional interface of an [Inspector].
+type iommuReader interface {
+	LacksIOMMU() bool
+}
+
+func (a *Agent) newChecker() hardware.Checker {
+	checker := hardware.Checker{Attribute: a.pciTree().Attribute}
+	if reader, ok := a.cfg.Inspector.(iommuReader); ok {
+		checker.LacksIOMMU = reader.LacksIOMMU()
+	}
+	if a.cfg.RequireVFIODriver {
+		checker.LacksVFIODriver = a.cfg.Inspector.LacksVFIODriver
+	}
+	return checker
+}
+
 // listUnscanned returns the functions that a scan may lack although they are unreadable or reported.
-func listUnscanned(scan busScan, roles map[pci.Address]role) map[pci.Address]hardware.Function {
+func listUnscanned(scan busScan, roles map[pci.Address]hardware.Role) map[pci.Address]hardware.Function {
 	functions := map[pci.Address]hardware.Function{}
 	for address, r := range roles {
-		if r.isReported {
+		if r.IsReported {
 			functions[address] = hardware.Function{Address: hardware.Address(address), IsWatched: true, IsReported: true, IsAbsent: true}
 		}
 	}
@@ -171,30 +146,6 @@ func listUnscanned(scan busScan, roles map[pci.Address]role) map[pci.Address]har
 	return functions
 }
 
-// checkUsable returns a finding if there is evidence that no guest can start with the function. It sets the vGPU type of f.
-func (a *Agent) checkUsable(d pci.Device, r role, f *hardware.Function) []hardware.Finding {
-	isUntyped := false
-	if d.Parent != nil && d.VendorID == "10de" {
-		text, err := a.pciTree().Attribute(d.Address, "nvidia/current_vgpu_type")
-		f.VGPUType, _ = strconv.Atoi(text) // an unreadable type is no evidence
-		isUntyped = err == nil && text == "0"
-	}
-	finding := hardware.Finding{Address: f.Address}
-	switch {
-	case d.Class.IsForwardingBridge():
-		finding.Code = hardware.Bridge
-	case d.NoIOMMU:
-		finding.Code = hardware.NoIOMMU
-	case isUntyped:
-		finding.Code = hardware.NoVGPUType
-	case r.isPrebound && a.cfg.RequireVFIODriver && a.cfg.Inspector.LacksVFIODriver(d):
-		finding.Code, finding.Detail = hardware.NoVFIODriver, d.Driver
-	default:
-		return nil
-	}
-	return []hardware.Finding{finding}
-}
-
 // hasOwnHealth is false for a virtual function that has no error counters. Its health is that of its card.
 func (a *Agent) hasOwnHealth(d pci.Device) bool {
 	if d.Parent == nil {
@@ -204,34 +155,33 @@ func (a *Agent) hasOwnHealth(d pci.Device) bool {
 	return err == nil
 }
 
-// checkHealth returns a finding if the card's link is too narrow. It sets the error count of f, and adds f to all.
+// checkHealth returns a finding if the card's link is too narrow. It sets the health fields of f, and adds f to all.
 func (a *Agent) checkHealth(f *hardware.Function, all map[pci.Address]pci.Health) []hardware.Finding {
-	if health, err := a.cfg.Inspector.Health(pci.Address(f.Address)); err != nil {
+	health, err := a.cfg.Inspector.Health(pci.Address(f.Address))
+	if err != nil {
 		a.log.Debug("cannot read the health of a card", "error", err)
-	} else {
-		if f.Parent != nil {
-			health.Links, health.Suspended = nil, false // these are its card's
-		}
-		all[pci.Address(f.Address)] = health
-		if counts := health.Errors; counts != nil {
-			f.Uncorrectable = new(counts.NonFatal + counts.Fatal)
-		}
-		if link, isDegraded := health.DegradedLink(); isDegraded {
-			a.inspection.degraded[f.Address] = fmt.Sprintf("the link below port %s has %d of %d lanes", link.Port, link.Width, link.MaxWidth())
-		} else if !health.Suspended {
-			delete(a.inspection.degraded, f.Address)
-		}
+		f.IsLinkUnknown = true
+		return nil
 	}
-	if detail := a.inspection.degraded[f.Address]; detail != "" {
-		return []hardware.Finding{{Address: f.Address, Code: hardware.LinkDegraded, Detail: detail}}
+	if f.Parent != nil {
+		health = pci.Health{Errors: health.Errors} // the links are its card's
 	}
-	return nil
+	all[pci.Address(f.Address)] = health
+	f.Uncorrectable = countUncorrectable(health.Errors)
+	link, isDegraded := health.DegradedLink()
+	if !isDegraded {
+		f.IsLinkUnknown = health.Suspended
+		return nil
+	}
+	detail := fmt.Sprintf("the link below port %s has %d of %d lanes", link.Port, link.Width, link.MaxWidth())
+	return []hardware.Finding{{Address: f.Address, Code: hardware.LinkDegraded, Detail: detail}}
 }
 
 func (a *Agent) logNewFindings(findings []hardware.Finding) {
 	current := make(map[hardware.Finding]bool, len(findings))
 	for _, f := range findings {
-		if current[f] = true; a.inspection.findings[f] {
+		current[f] = true
+		if a.inspection.findings[f] {
 			continue
 		}
 		if f.Code.IsUnusable() {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
@@ -56,8 +57,11 @@ func (s *snapshot) addHardwareProblems(h *Host, status store.Hardware) {
 	}
 	for _, loss := range status.Lost {
 		isOnCard := onCard(loss.Address)
-		if loss.IsAcknowledged || status.IsOutdated && slices.ContainsFunc(h.Devices, func(d Device) bool { return isOnCard(d) && !h.hasProblemAt(d.Address) }) {
-			continue // an agent that sends no inspections reports the card again
+		isHealthyOnCard := func(d Device) bool { return isOnCard(d) && !h.hasProblemAt(d.Address) }
+		// An agent that sends no inspections can only report the card again.
+		hasReturned := status.IsOutdated && slices.ContainsFunc(h.Devices, isHealthyOnCard)
+		if loss.IsAcknowledged || hasReturned {
+			continue
 		}
 		card := LostCard{loss.Address.String(), s.models[productOfLoss(loss)].name, loss.Since, slices.ContainsFunc(h.Devices, isOnCard)}
 		h.Lost = append(h.Lost, card)
@@ -67,10 +71,7 @@ func (s *snapshot) addHardwareProblems(h *Host, status store.Hardware) {
 		})
 	}
 	for _, burst := range status.Errors {
-		h.addProblem(burst.Address.String(), Reason{
-			CodePCIErrors, fmt.Sprintf("new uncorrectable PCIe errors: %d, the last at %s", burst.Count, formatTime(burst.Last)),
-			"read the kernel log; replace the card, or run " + formatCommand("device acknowledge", h.Name, burst.Address.String()),
-		})
+		h.addProblem(burst.Address.String(), describeErrors(h.Name, burst))
 	}
 	for _, f := range status.Findings {
 		if h.needsOperator(f) {
@@ -82,6 +83,24 @@ func (s *snapshot) addHardwareProblems(h *Host, status store.Hardware) {
 			h.markHealth(onCard(hardware.Address(address)), p.Code.Health())
 		}
 	}
+}
+
+func describeErrors(host string, burst hardware.ErrorBurst) Reason {
+	detail := fmt.Sprintf("new uncorrectable PCIe errors: %d, the last at %s", burst.Count, formatTime(burst.Last))
+	action := "read the kernel log; replace the card"
+	switch {
+	case len(burst.Cards) > 0:
+		cards := make([]string, len(burst.Cards))
+		for i, card := range burst.Cards {
+			cards[i] = card.String()
+		}
+		detail += "; this port is shared by the cards " + strings.Join(cards, ", ")
+		action = "find the source in the kernel log and repair it"
+	case burst.Port != nil:
+		detail += "; counted at its port " + burst.Port.String()
+		action = "read the kernel log; reseat or replace the card"
+	}
+	return Reason{CodePCIErrors, detail, action + ", or run " + formatCommand("device acknowledge", host, burst.Address.String())}
 }
 
 // needsOperator is false for functions that are merely spare: a wide rule selects bridges, and a GPU has more virtual
@@ -144,6 +163,10 @@ func describeFinding(host string, f hardware.Finding) Reason {
 		r.Detail, r.Remedy = "the function is a PCI bridge, which VFIO cannot assign", "narrow the rule that selects it"
 	case hardware.NoIOMMU:
 		r.Detail, r.Remedy = "VFIO runs the function in no-IOMMU mode, which hypervisors refuse", "enable the host's IOMMU, and turn off enable_unsafe_noiommu_mode"
+		if f.Detail == hardware.IOMMUOff {
+			r.Detail = "the host's IOMMU is off, so the function cannot be passed through"
+			r.Remedy = "enable VT-d or AMD-Vi in the firmware and the IOMMU in the kernel (intel_iommu=on for Intel), and reboot"
+		}
 	case hardware.LinkDegraded:
 		r.Detail, r.Remedy = f.Detail, "reseat the card and check its riser; if the slot is wired that way, run "+
 			formatCommand("device acknowledge", host, f.Address.String())

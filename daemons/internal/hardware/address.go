@@ -15,6 +15,12 @@ func (a Address) String() string { return pci.Address(a).String() }
 // Compare is [pci.Address.Compare].
 func (a Address) Compare(b Address) int { return pci.Address(a).Compare(pci.Address(b)) }
 
+// FirstFunction returns function 0 of the same device. It is equal for the physical functions of one card.
+func (a Address) FirstFunction() Address {
+	a.Function = 0
+	return a
+}
+
 // MarshalText implements [encoding.TextMarshaler].
 func (a Address) MarshalText() ([]byte, error) { return []byte(a.String()), nil }
 

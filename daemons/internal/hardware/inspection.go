@@ -18,7 +18,8 @@ type Function struct {
 	IDs     string  `json:"ids,omitempty"` // VENDOR:PRODUCT; empty if the function cannot be read
 	HasVFs  bool    `json:"sriov,omitempty"`
 
-	// IsWatched marks the functions of reported or stored devices, and their parents. Only these have further fields.
+	// IsWatched marks the functions of reported or stored devices, their parents and the ports above them. Only these
+	// have further fields.
 	IsWatched bool `json:"watched,omitempty"`
 	// IsReported means that a driver describes the function, or one of its virtual functions.
 	IsReported bool `json:"reported,omitempty"`
@@ -28,15 +29,28 @@ type Function struct {
 	VGPUType int      `json:"vgpu_type,omitempty"`
 	// Uncorrectable counts the AER errors since the boot or hot-plug. It is nil if unknown.
 	Uncorrectable *uint64 `json:"uncorrectable,omitempty"`
+	// Port is set for a bridge between a watched card and the root complex.
+	Port *Port `json:"port,omitempty"`
+	// IsLinkUnknown means that a link of the card could not be read, so its previous [LinkDegraded] finding still applies.
+	IsLinkUnknown bool `json:"link_unknown,omitempty"`
 	// BootID is the boot in which the function was seen. It is set only in a [Record].
 	BootID string `json:"boot_id,omitempty"`
+}
+
+// Port holds what is needed to attribute the uncorrectable errors of a port; see [github.com/go-cyborg/cyborg/pci.PortErrors].
+type Port struct {
+	// Cards has one function of each card behind the port, watched or not.
+	Cards    []Address `json:"cards"`
+	Received *uint64   `json:"received,omitempty"`
+	AtSource uint64    `json:"at_source,omitempty"`
 }
 
 // Finding is a condition of a function. It lasts until an inspection lacks it.
 type Finding struct {
 	Address Address `json:"address"`
 	Code    Code    `json:"code"`
-	// Detail is the driver for [NoVFIODriver], the former type for [NoVGPUType], and a sentence for [LinkDegraded].
+	// Detail is the driver for [NoVFIODriver], the former type for [NoVGPUType], a sentence for [LinkDegraded], and
+	// [IOMMUOff] or nothing for [NoIOMMU].
 	Detail string `json:"detail,omitempty"`
 	// IsAcknowledged means that an operator has accepted a narrow link. It lasts while Detail stays the same.
 	IsAcknowledged bool `json:"acknowledged,omitempty"`
@@ -55,6 +69,9 @@ const (
 	// The card stays schedulable. The problem ends with the full width, or with `device acknowledge` until the width changes.
 	LinkDegraded Code = "link_degraded"
 )
+
+// IOMMUOff is the detail of a [NoIOMMU] finding whose function has no IOMMU group, not even one that VFIO made up.
+const IOMMUOff = "off"
 
 // IsUnusable reports whether no guest can start with a function that has this finding.
 func (c Code) IsUnusable() bool {

@@ -41,13 +41,6 @@ type Loss struct {
 	IsAcknowledged bool `json:"acknowledged,omitempty"`
 }
 
-// ErrorBurst counts the uncorrectable errors of a card that are not acknowledged.
-type ErrorBurst struct {
-	Address Address   `json:"address"`
-	Count   uint64    `json:"count"`
-	Last    time.Time `json:"last"`
-}
-
 // IsEmpty reports whether nothing is wrong.
 func (s Status) IsEmpty() bool { return len(s.Findings)+len(s.Lost)+len(s.Errors) == 0 }
 
@@ -69,12 +62,14 @@ func (s Status) Unusable() (causes map[pci.Address]reconcile.CauseCode) {
 func (s *Status) Acknowledge(card Address) (found bool) {
 	for i, loss := range s.Lost {
 		if loss.Address == card && !loss.IsAcknowledged {
-			s.Lost[i].IsAcknowledged, found = true, true
+			s.Lost[i].IsAcknowledged = true
+			found = true
 		}
 	}
 	for i, f := range s.Findings {
 		if f.Address == card && f.Code == LinkDegraded && !f.IsAcknowledged {
-			s.Findings[i].IsAcknowledged, found = true, true
+			s.Findings[i].IsAcknowledged = true
+			found = true
 		}
 	}
 	before := len(s.Errors)
@@ -89,7 +84,8 @@ func (r Record) Update(in Inspection, stored []reconcile.Device, now time.Time) 
 		bus[f.Address] = f
 	}
 	next := Record{Known: r.mergeKnown(in, stored)}
-	next.Lost, next.Errors = r.findLosses(bus, stored, now), r.countErrors(in, now)
+	next.Lost = r.findLosses(bus, stored, now)
+	next.Errors = r.countErrors(in, bus, now)
 	for _, f := range in.Findings {
 		if former := next.Known[f.Address].VGPUType; f.Code == NoVGPUType && former != 0 {
 			f.Detail = strconv.Itoa(former)
@@ -97,8 +93,27 @@ func (r Record) Update(in Inspection, stored []reconcile.Device, now time.Time) 
 		f.IsAcknowledged = f.Code == LinkDegraded && slices.Contains(r.Findings, Finding{f.Address, f.Code, f.Detail, true})
 		next.Findings = append(next.Findings, f)
 	}
+	for _, f := range r.Findings {
+		if f.Code == LinkDegraded && r.hidesLink(bus[f.Address]) {
+			next.Findings = append(next.Findings, f)
+		}
+	}
 	next.Children = next.listChildren()
 	return next
+}
+
+// hidesLink reports whether a card is still in place, but gave no evidence about its link.
+func (r Record) hidesLink(f Function) bool {
+	if !f.IsWatched || f.IsAbsent {
+		return false
+	}
+	isUnreadable := f.IDs == ""
+	isSameModel := f.IDs == r.Known[f.Address].IDs
+	return isUnreadable || (f.IsLinkUnknown && isSameModel)
+}
+
+func (s Status) isLost(card Address) bool {
+	return slices.ContainsFunc(s.Lost, func(l Loss) bool { return l.Address == card })
 }
 
 // listChildren omits the cards that have no loss, errors or narrow link.
@@ -110,7 +125,7 @@ func (r Record) listChildren() map[Address][]Address {
 		}
 	}
 	maps.DeleteFunc(children, func(card Address, _ []Address) bool {
-		return !slices.ContainsFunc(r.Lost, func(l Loss) bool { return l.Address == card }) &&
+		return !r.isLost(card) &&
 			!slices.ContainsFunc(r.Errors, func(e ErrorBurst) bool { return e.Address == card }) &&
 			!slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Address == card && f.Code == LinkDegraded })
 	})
@@ -129,9 +144,12 @@ func (r Record) mergeKnown(in Inspection, stored []reconcile.Device) map[Address
 		}
 	}
 	for _, f := range in.Functions {
-		former, isKnown := known[f.Address]
+		former, isKnown := r.Known[f.Address]
 		switch {
-		case !f.IsWatched, isKnown && f.IDs == "":
+		case !f.IsWatched:
+			continue
+		case isKnown && f.IDs == "":
+			known[f.Address] = former
 			continue
 		case f.IDs == former.IDs:
 			f.VGPUType = cmp.Or(f.VGPUType, former.VGPUType)
@@ -162,8 +180,9 @@ func (r Record) findLosses(bus map[Address]Function, stored []reconcile.Device, 
 			continue
 		}
 		card := r.CardOf(address)
-		isListed := hasDevice[card] || slices.ContainsFunc(r.Lost, func(l Loss) bool { return l.Address == card })
-		if hasDevice[card] = true; isListed || !r.hasLeft(card, bus) {
+		isListed := hasDevice[card] || r.isLost(card)
+		hasDevice[card] = true
+		if isListed || !r.hasLeft(card, bus) {
 			continue
 		}
 		loss := Loss{Address: card, IDs: r.Known[card].IDs, Type: d.Type, Vendor: d.Vendor, Model: d.Model, Since: now}
@@ -206,37 +225,6 @@ func mayBeDisabledVF(a Address, bus map[Address]Function) bool {
 		}
 	}
 	return false
-}
-
-// countErrors takes the first reading of a counter as its baseline, because firmware and drivers cause harmless errors while
-// they probe a card. A counter that has restarted ends the card's errors.
-func (r Record) countErrors(in Inspection, now time.Time) (bursts []ErrorBurst) {
-	for _, f := range in.Functions {
-		burst, former := ErrorBurst{Address: f.Address}, r.Known[f.Address]
-		if i := slices.IndexFunc(r.Errors, func(e ErrorBurst) bool { return e.Address == f.Address }); i >= 0 {
-			burst = r.Errors[i]
-		}
-		switch {
-		case !f.IsWatched, r.hasNewCounter(f, in.BootID):
-			continue
-		case f.Uncorrectable == nil || former.Uncorrectable == nil:
-		case *f.Uncorrectable < *former.Uncorrectable:
-			continue
-		case *f.Uncorrectable > *former.Uncorrectable:
-			burst.Count, burst.Last = burst.Count+*f.Uncorrectable-*former.Uncorrectable, now
-		}
-		if burst.Count > 0 {
-			bursts = append(bursts, burst)
-		}
-	}
-	return bursts
-}
-
-// hasNewCounter reports whether the host has booted, or the card was plugged in, since the function was last seen.
-func (r Record) hasNewCounter(f Function, bootID string) bool {
-	former := r.Known[f.Address]
-	return former.BootID != bootID || f.IDs != "" && f.IDs != former.IDs ||
-		slices.ContainsFunc(r.Lost, func(l Loss) bool { return l.Address == r.CardOf(f.Address) })
 }
 
 // isFake reports whether a device comes from the fake driver, which invents its addresses.

@@ -108,8 +108,9 @@ func (s *Store) logHardwareChanges(ctx context.Context, host string, former, nex
 		}
 	}
 	for _, burst := range next.Errors {
-		if !slices.Contains(former.Errors, burst) {
-			s.log.LogAttrs(ctx, slog.LevelWarn, "card has new uncorrectable PCIe errors",
+		isUnchanged := func(e hardware.ErrorBurst) bool { return e.Address == burst.Address && e.Count == burst.Count }
+		if !slices.ContainsFunc(former.Errors, isUnchanged) {
+			s.log.LogAttrs(ctx, slog.LevelWarn, "card or port has new uncorrectable PCIe errors",
 				slog.String("host", host), slog.String("address", burst.Address.String()), slog.Uint64("errors", burst.Count))
 		}
 	}
