@@ -18,6 +18,9 @@ type Instance struct {
 	Host     string // compute node of an existing server; empty if it is on no host
 	Task     string // running operation of an existing server; empty if there is none
 	Status   string // of an existing server, as the compute API spells it
+	// IsPoweredOn is set if Nova last saw the guest of an existing server running or paused. Nova never updates that for a
+	// server without a host.
+	IsPoweredOn bool
 }
 
 // The values of [Instance.Status] that decisions depend on.

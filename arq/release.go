@@ -26,6 +26,8 @@ const (
 	ReleaseSuperseded ReleaseDecision = "Nova has abandoned this attempt and is placing the server again"
 	// ReleaseIfConfirmed needs an operator, because the instance may belong to another service.
 	ReleaseIfConfirmed ReleaseDecision = "the instance is not found in Nova"
+	// ReleaseIfStopped needs an operator, because only the host shows whether the guest still runs.
+	ReleaseIfStopped ReleaseDecision = "the server has failed and is on no host, but its guest may be running"
 
 	KeepOnHost     ReleaseDecision = "the server is on a host"
 	KeepBusy       ReleaseDecision = "Nova is working on the server"
@@ -43,7 +45,8 @@ func (d ReleaseDecision) IsProven() bool {
 // because a failed rebuild drops the allocation of a server that stays on its host.
 //
 // Nova abandons requests when a host refuses the claim of a build, when a build fails before its spawn, when an unshelve
-// fails, and on several paths of a delete.
+// fails, and on several paths of a delete. If it cannot save a server after the spawn, it also drops the host and the
+// allocation, but leaves the guest running.
 func DecideRelease(e ReleaseEvidence) ReleaseDecision {
 	i := e.Instance
 	var decision ReleaseDecision
@@ -62,6 +65,8 @@ func DecideRelease(e ReleaseEvidence) ReleaseDecision {
 		return KeepBusy
 	case i.Host != "":
 		return KeepOnHost
+	case i.Status == statusError && i.IsPoweredOn:
+		decision = ReleaseIfStopped
 	case i.Status == statusError, i.Status == statusOffloaded:
 		decision = ReleaseHostless
 	default:

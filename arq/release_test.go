@@ -13,6 +13,10 @@ func TestDecideRelease(t *testing.T) {
 	server := func(status, task, host string) arq.Instance {
 		return arq.Instance{Presence: arq.ServerExists, Status: status, Task: task, Host: host}
 	}
+	poweredOn := func(i arq.Instance) arq.Instance {
+		i.IsPoweredOn = true
+		return i
+	}
 	type evidence = arq.ReleaseEvidence
 	rebinding := func(i arq.Instance, deviceAllocated bool, bound time.Time) evidence {
 		return evidence{Instance: i, HasAllocations: true, IsRebinding: true, DeviceAllocated: deviceAllocated, BoundAt: bound, RetriedAt: changed}
@@ -32,6 +36,9 @@ func TestDecideRelease(t *testing.T) {
 		"not found but allocated":       {evidence{Instance: arq.Instance{Presence: arq.ServerUnknown}, HasAllocations: true}, arq.KeepForeign},
 		"first unshelve":                {evidence{Instance: unshelving, HasAllocations: true, IsRebinding: true, DeviceAllocated: true, BoundAt: earlier}, arq.KeepBusy},
 		"failed build":                  {evidence{Instance: server("ERROR", "", "")}, arq.ReleaseHostless},
+		"build reset during its spawn":  {evidence{Instance: poweredOn(server("ERROR", "", ""))}, arq.ReleaseIfStopped},
+		"reset with an allocation":      {evidence{Instance: poweredOn(server("ERROR", "", "")), HasAllocations: true}, arq.KeepAllocated},
+		"offloaded and powered on":      {evidence{Instance: poweredOn(server("SHELVED_OFFLOADED", "", ""))}, arq.ReleaseHostless},
 		"failed unshelve":               {evidence{Instance: server("SHELVED_OFFLOADED", "", "")}, arq.ReleaseHostless},
 		"failed with an allocation":     {evidence{Instance: server("ERROR", "", ""), HasAllocations: true}, arq.KeepAllocated},
 		"failed rebuild":                {evidence{Instance: server("ERROR", "", "cn1")}, arq.KeepOnHost},

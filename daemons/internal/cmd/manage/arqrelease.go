@@ -72,7 +72,7 @@ func (s *session) checkInstanceGone(ctx context.Context, q arq.Request) (evidenc
 		return "", err
 	case s.cloud.Nova == nil && decision == arq.ReleaseIfConfirmed:
 		return "no allocation; [nova] is not configured", nil
-	case decision.IsProven(), decision == arq.ReleaseIfConfirmed:
+	case decision.IsProven(), decision == arq.ReleaseIfConfirmed, decision == arq.ReleaseIfStopped:
 		return "no allocation; " + string(decision), nil
 	default:
 		return "", fmt.Errorf("%s (remedy: %s)", decision, cli.Printable(instances.Remedy(decision, q.InstanceUUID, q.UUID)))

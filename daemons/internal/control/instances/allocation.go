@@ -23,15 +23,22 @@ type allocationRepair struct {
 }
 
 // planAllocation computes the Placement allocations that a restored server should have. It keeps the allocations on the
-// server's host and on shared storage, and drops those on other hosts and on devices without an ARQ. It also adds back allocations that
-// nova-compute removed during a restart.
-func planAllocation(have placement.Allocations, server nova.Server, tree reconcile.Tree, bound []arq.Request) (allocationRepair, error) {
+// server's host and on shared storage, and those that the flavor requests itself. It drops those on other hosts and on
+// other devices without an ARQ. It also adds back allocations that nova-compute removed during a restart.
+func planAllocation(rec record, server nova.Server, tree reconcile.Tree, bound []arq.Request) (allocationRepair, error) {
+	have := rec.allocation
 	devices, err := sumDeviceResources(bound)
 	if err != nil {
 		return allocationRepair{}, err
 	}
 	repair := allocationRepair{deviceProviders: slices.Sorted(maps.Keys(devices))}
 	want := maps.Clone(devices)
+	for _, direct := range rec.direct {
+		if want[direct.provider.UUID] == nil {
+			want[direct.provider.UUID] = placement.Resources{}
+		}
+		want[direct.provider.UUID][direct.class] += direct.units
+	}
 	node := placement.Resources{}
 	for class, amount := range server.NodeResources() {
 		node[class] = int(amount)

@@ -65,7 +65,8 @@ func (c Cloud) LookUp(ctx context.Context, id string) (found Lookup, err error) 
 	s, err := c.Nova.Server(ctx, id)
 	switch {
 	case err == nil:
-		found = Lookup{arq.Instance{Presence: arq.ServerExists, Host: nodeOf(s), Task: s.Task, Status: s.Status}, s}
+		found.Instance = arq.Instance{Presence: arq.ServerExists, Host: nodeOf(s), Task: s.Task, Status: s.Status, IsPoweredOn: s.PowerState.IsOn()}
+		found.Server = s
 	case errors.Is(err, nova.ErrNotFound):
 		found.Presence, err = c.explainAbsence(ctx, id)
 	case errors.Is(err, nova.ErrForbidden):

@@ -106,7 +106,7 @@ func (c clues) findShares(useAllocation bool) (shares []*share, err error) {
 		for k := range d.Deployables {
 			p := &d.Deployables[k]
 			units := c.units[p.Provider()]
-			if !useAllocation && !isPort(p) {
+			if !useAllocation && !IsPort(p) {
 				units = 0
 			}
 			switch s, err := c.findShare(d, p, units); {
@@ -163,8 +163,8 @@ func namesHandle(h reconcile.Handle) func(string) bool {
 	}
 }
 
-// isPort reports whether a deployable can back a Neutron port.
-func isPort(p *reconcile.Deployable) bool {
+// IsPort reports whether a deployable can back a Neutron port.
+func IsPort(p *reconcile.Deployable) bool {
 	return slices.ContainsFunc(p.Handles, func(h reconcile.Handle) bool {
 		info, err := arq.ParseHandleInfo(h.Info)
 		if err != nil {
@@ -199,7 +199,7 @@ func (c clues) matchGroups(shares []*share, index int, withTraits bool, attempts
 // matchPort assigns a handle that the flavor does not explain. Only Neutron knows the profile of a port, and Nova does not
 // read it from a bound ARQ, so any profile that the device can serve will do.
 func (c clues) matchPort(s *share) (store.Assignment, error) {
-	if !isPort(s.deployable) {
+	if !IsPort(s.deployable) {
 		return store.Assignment{}, refuse("the evidence names more devices than its flavor requests, such as %s", s.deployable.Name)
 	}
 	for _, withTraits := range []bool{true, false} {
@@ -251,7 +251,10 @@ func (c clues) listExposed(hasProfile bool) (exposed []*reconcile.Device) {
 
 func (c clues) mayUse(p *reconcile.Deployable, hasProfile bool) bool {
 	units := c.units[p.Provider()]
+	requestsNoProfile := hasProfile && c.profile.Name == ""
 	switch {
+	case requestsNoProfile && !IsPort(p): // the server cannot have had an ARQ for it
+		return false
 	case units > 0:
 		return units < p.NumAccelerators
 	case slices.ContainsFunc(p.Handles, func(h reconcile.Handle) bool { return slices.ContainsFunc(c.named, namesHandle(h)) }):

@@ -42,6 +42,10 @@ func (r *restoration) rebuild(ctx context.Context) error {
 		return refuse("device profile %s of its flavor does not exist; create it again", r.server.Flavor.Profile())
 	}
 	if r.plan.Devices, err = c.identify(); err != nil {
+		if refusal := r.explainNoARQs(); refusal != nil {
+			r.exposed = nil
+			return refusal
+		}
 		return fmt.Errorf("%w; name its devices with --device, or shelve and unshelve it, which erases its drives", err)
 	}
 	for i := range r.plan.Devices {

@@ -38,6 +38,8 @@ type record struct {
 	isComplete bool
 	// units holds the allocated units by device provider. It is empty if the allocation may be as old as an outdated set.
 	units map[string]int
+	// direct lists the allocated units that need no ARQ. They are not in units.
+	direct []directUnits
 }
 
 func (r record) hasProvider(id string) bool {
@@ -59,14 +61,10 @@ func (r Restorer) readRecord(ctx context.Context, server nova.Server, tree recon
 	if rec.allocation, err = r.Cloud.Placement.Allocations(ctx, server.ID); err != nil {
 		return rec, err
 	}
+	rec.splitAllocation(server.Flavor, tree)
 	var hasOtherDevices bool
-	for _, p := range tree.Providers {
-		for _, amount := range rec.allocation.Providers[p.UUID] {
-			if isDeviceProvider(p) {
-				rec.units[p.UUID] += amount
-				hasOtherDevices = hasOtherDevices || !rec.hasProvider(p.UUID)
-			}
-		}
+	for provider := range rec.units {
+		hasOtherDevices = hasOtherDevices || !rec.hasProvider(provider)
 	}
 	if len(rec.devices) == 0 {
 		return rec, nil

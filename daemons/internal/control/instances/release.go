@@ -70,6 +70,8 @@ func Remedy(decision arq.ReleaseDecision, instance, arqUUID string) string {
 	switch {
 	case decision.IsProven(), decision == arq.ReleaseIfConfirmed:
 		return "cyborg-manage arq release " + arqUUID
+	case decision == arq.ReleaseIfStopped:
+		return "destroy and undefine its guest on the ARQ's host; then delete the server, or run cyborg-manage arq release " + arqUUID
 	case decision == arq.KeepOnHost:
 		return "cyborg-manage arq restore " + instance
 	case decision == arq.KeepAllocated:
@@ -177,7 +179,13 @@ func (s *sweep) decideRelease(ctx context.Context, i *instance) arq.ReleaseDecis
 		*failures++
 		s.novaErr, i.checkedAt = err, i.checkedAt.Add(s.cfg.Interval) // the next sweep asks about others first
 	}
-	return arq.DecideRelease(arq.ReleaseEvidence{Instance: found})
+	decision := arq.DecideRelease(arq.ReleaseEvidence{Instance: found})
+	if decision == arq.ReleaseIfStopped && !i.isHostlessLogged {
+		i.isHostlessLogged = true
+		s.log.Warn("server has no host but its guest may be running; keeping its ARQs; see cyborg-manage arq list --orphaned",
+			"instance", i.uuid, "host", i.bindings[0].Host)
+	}
+	return decision
 }
 
 // logNovaStatus logs a Nova failure once, not in every sweep while the failure lasts.

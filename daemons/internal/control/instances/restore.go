@@ -84,7 +84,7 @@ func (r *restoration) apply(ctx context.Context) (err error) {
 	if r.Restored, err = r.Store.Restore(ctx, r.plan); err != nil {
 		return err
 	}
-	repair, err := planAllocation(r.record.allocation, r.server, r.tree, r.Bound)
+	repair, err := planAllocation(r.record, r.server, r.tree, r.Bound)
 	if err != nil {
 		return err
 	}
@@ -132,6 +132,8 @@ func (r Restorer) readIdleServer(ctx context.Context, instance string) (server n
 	switch decision := arq.DecideRelease(arq.ReleaseEvidence{Instance: found.Instance}); {
 	case decision == arq.KeepUnverified:
 		return server, nil, errors.New(string(decision))
+	case decision == arq.ReleaseIfStopped:
+		return server, nil, fmt.Errorf("%s; Nova cannot recover it, so follow the remedy in cyborg-manage arq list --orphaned", decision)
 	case decision != arq.KeepOnHost && decision != arq.KeepBusy:
 		return server, nil, fmt.Errorf("%s; delete leftover ARQs with cyborg-manage arq release", decision)
 	case decision == arq.KeepBusy, mayBeFinishing && server.Status != "ERROR":

@@ -48,6 +48,8 @@ type instance struct {
 	suspected     bool            // one of the instance's ARQs was seen without an allocation since the last check
 	deleted       bool            // DeletedSince has returned the instance
 	isUnreachable bool            // the last lookup in Nova failed
+	// isHostlessLogged is set once a sweep has warned that the instance's guest may be running without a host.
+	isHostlessLogged bool
 }
 
 // NewTracker returns a tracker. It starts nothing.

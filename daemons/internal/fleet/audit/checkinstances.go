@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/control/instances"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
@@ -22,6 +23,7 @@ const (
 type holding struct {
 	server
 	instance, provider string
+	class              string // of the provider
 	arqs               []store.Binding
 	allocated          int
 	// lacksAllocation and lacksARQ are false without evidence.
@@ -33,7 +35,7 @@ func (h holding) String() string {
 }
 
 func (c *hostCheck) checkInstance(p *providerView, instance string) {
-	h := holding{server: c.servers[instance], instance: instance, provider: p.Name, arqs: p.bound[instance]}
+	h := holding{server: c.servers[instance], instance: instance, provider: p.Name, class: p.Class(), arqs: p.bound[instance]}
 	for _, amount := range p.consumers[instance] {
 		h.allocated += amount
 	}
@@ -49,6 +51,9 @@ func (c *hostCheck) checkInstance(p *providerView, instance string) {
 		c.checkWithoutNova(h)
 	case decision == arq.ReleaseIfConfirmed:
 		c.checkUnknownServer(h)
+	case decision == arq.ReleaseIfStopped:
+		c.add(GuestHostless, instance, fmt.Sprintf("%s; %s", h, decision),
+			"Destroy and undefine the guest on this host. Then delete the server, which erases its NVMe drives.", command("openstack server delete", instance))
 	case decision.IsProven():
 		c.addLeftovers(h, fmt.Sprintf("instance %s: %s", instance, decision))
 	case h.isChangingDevices():
@@ -89,9 +94,27 @@ func (c *hostCheck) checkUnrecorded(instance string) {
 	case !strings.EqualFold(s.Host, c.host), s.decideRelease() == arq.KeepUnverified:
 	case s.isChangingDevices():
 		c.addBusyServer(instance, detail)
+	case !c.mayLackARQ(instance):
+		c.add(NovaPassthrough, instance, "the definition of server "+instance+" has a device that it did not get from Cyborg",
+			"No other server gets the device while the guest is defined. Remove the device from Nova's [pci] device_spec, or from Cyborg's.")
 	default:
 		c.add(ARQMissing, instance, detail, restoreRemedy, command(restoreARQs, instance))
 	}
+}
+
+// mayLackARQ reports whether a server may have got a device from Cyborg for which it has no ARQ.
+func (c *hostCheck) mayLackARQ(instance string) bool {
+	flavor := c.servers[instance].Server.Flavor
+	isExplainedByAlias := flavor.HasPCIAlias() && c.hasDevice[instance]
+	isExplainedByProfile := flavor.Profile() != "" && !isExplainedByAlias
+	return isExplainedByProfile || c.mayBeCyborgs[instance]
+}
+
+// isDirectRequest reports whether the server's flavor itself requests the allocated units that have no ARQ.
+func (c *hostCheck) isDirectRequest(h holding) bool {
+	flavor := h.Server.Flavor
+	hasLostProfile := flavor.Profile() != "" && !c.hasDevice[h.instance]
+	return !hasLostProfile && h.allocated-len(h.arqs) <= flavor.DirectResources()[h.class]
 }
 
 // checkWithoutNova recommends only commands that verify the state of the server themselves.
@@ -146,7 +169,11 @@ func (c *hostCheck) checkLocalServer(h holding) {
 	if h.lacksAllocation {
 		c.add(AllocationMissing, h.instance, h.String(), "Repair the server's allocation.", command(restoreARQs, h.instance))
 	}
-	if h.lacksARQ {
+	switch {
+	case !h.lacksARQ:
+	case c.isDirectRequest(h):
+		c.add(FlavorWithoutProfile, h.instance, "server "+h.instance+": "+instances.DescribeDirectRequest(h.class, h.provider), instances.DirectRequestRemedy)
+	default:
 		c.add(ARQMissing, h.instance, h.String(), restoreRemedy, command(restoreARQs, h.instance))
 	}
 	for _, b := range h.arqs {

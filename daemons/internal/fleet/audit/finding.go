@@ -35,6 +35,12 @@ const (
 	// ARQOrphaned means that an ARQ holds a device, but its server is deleted, unknown or on no host.
 	// Remedy: run `arq release`.
 	ARQOrphaned Class = "arq_orphaned"
+	// GuestHostless means that a server is in `ERROR` without a host, but its guest may be running and keeps its ARQs.
+	// Remedy: destroy and undefine the guest, then delete the server or run `arq release`.
+	GuestHostless Class = "guest_hostless"
+	// FlavorWithoutProfile means that a flavor requests a resource class itself, as in `resources:VGPU=1`, and took a unit
+	// of Cyborg without an ARQ. Remedy: set `trait:OWNER_CYBORG=forbidden` in the flavor, and create the server again.
+	FlavorWithoutProfile Class = "flavor_without_profile"
 	// ARQWrongHost means that a server's ARQ is bound on another host. Remedy: run `arq restore`.
 	ARQWrongHost Class = "arq_wrong_host"
 	// ARQWrongProject means that an ARQ and its server are in different projects.
@@ -69,12 +75,14 @@ const (
 	ServerBusy Class = "server_busy"
 	// ServerMoved means that an evacuated server still has an allocation on its old host.
 	ServerMoved Class = "server_moved"
+	// NovaPassthrough means that a guest has a function that Cyborg selects, but did not get it from Cyborg (`--ask-hosts` only).
+	NovaPassthrough Class = "nova_passthrough"
 	// ConsumerUnknown means that an instance that Nova does not know has both an ARQ and an allocation.
 	ConsumerUnknown Class = "consumer_unknown"
 )
 
 func (c Class) isNote() bool {
-	return c == ExtraReservation || c == ServerBusy || c == ServerMoved || c == ConsumerUnknown
+	return c == ExtraReservation || c == ServerBusy || c == ServerMoved || c == NovaPassthrough || c == ConsumerUnknown
 }
 
 // needsRestore reports whether the subject is a server that may use devices which look free.
@@ -130,7 +138,7 @@ func holdBackRemedies(r Report, isUnasked map[string]bool) {
 	for _, findings := range [][]Finding{r.Findings, r.Notes} {
 		for i, f := range findings {
 			rewrites := slices.Contains([]Class{ProviderMissing, InventoryMismatch, TraitsMissing, ReservationLeaked, ExtraReservation}, f.Class)
-			releases := slices.Contains([]Class{ARQOrphaned, AllocationLeaked, ConsumerUnknown, OperationUnknown}, f.Class)
+			releases := slices.Contains([]Class{ARQOrphaned, GuestHostless, AllocationLeaked, ConsumerUnknown, OperationUnknown}, f.Class)
 			switch {
 			case len(r.Missing) > 0 && (rewrites || releases):
 				findings[i].Remedy, findings[i].Commands = "Audit again when all services answer. A server that was not seen may use the device.", nil

@@ -26,6 +26,9 @@ type hostView struct {
 	orphans       []string // names of Cyborg's providers that have inventory but no deployable
 	servers       map[string]server
 	unrecorded    []string // servers whose flavor or definition has devices for which they have no ARQ
+	// mayBeCyborgs holds the servers for which such a device can back a Neutron port, or is bound to another instance, as in
+	// a restored database.
+	mayBeCyborgs map[string]bool
 }
 
 // providerView is a deployable with its resource provider.
@@ -65,7 +68,7 @@ func (a *auditor) readHost(ctx context.Context, rows *fleetRows, host string) (*
 	}
 	h := stored.OnlyHost()
 	h.OrphanedBefore = time.Now().Add(-a.OrphanAge)
-	v := &hostView{fleetRows: rows, host: cmp.Or(h.State.Host, host), servers: map[string]server{}}
+	v := &hostView{fleetRows: rows, host: cmp.Or(h.State.Host, host), servers: map[string]server{}, mayBeCyborgs: map[string]bool{}}
 	for _, c := range reconcile.Assess(&h.HostFacts) {
 		v.providers = append(v.providers, newProviderView(c, rows))
 	}
@@ -92,7 +95,8 @@ func (a *auditor) readHost(ctx context.Context, rows *fleetRows, host string) (*
 	return v, a.dropOwnedOrphans(ctx, v)
 }
 
-// listUnboundGuests returns the guests whose definition has an attach handle that is not bound to them.
+// listUnboundGuests returns the guests whose definition has an attach handle that is not bound to them. It fills
+// v.mayBeCyborgs.
 func (a *auditor) listUnboundGuests(ctx context.Context, v *hostView, f *reconcile.HostFacts) (guests []string) {
 	if a.AskHost == nil || a.Nova == nil || len(v.providers) == 0 {
 		return nil
@@ -103,9 +107,15 @@ func (a *auditor) listUnboundGuests(ctx context.Context, v *hostView, f *reconci
 	}
 	for _, p := range v.providers {
 		for _, h := range p.Handles {
-			guests = append(guests, slices.DeleteFunc(seen.ListUsers(h), func(id string) bool {
-				return slices.ContainsFunc(f.Holders[h.ID], func(holder reconcile.Holder) bool { return strings.EqualFold(holder.Instance, id) })
-			})...)
+			for _, id := range seen.ListUsers(h) {
+				if slices.ContainsFunc(f.Holders[h.ID], func(holder reconcile.Holder) bool { return strings.EqualFold(holder.Instance, id) }) {
+					continue
+				}
+				guests = append(guests, id)
+				if h.Held() || instances.IsPort(p.Deployable) {
+					v.mayBeCyborgs[id] = true
+				}
+			}
 		}
 	}
 	return guests

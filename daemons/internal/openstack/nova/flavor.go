@@ -42,3 +42,20 @@ func (s Server) NodeResources() map[string]int64 {
 
 // Profile returns the name of the device profile that the flavor requests, or "".
 func (f Flavor) Profile() string { return f.ExtraSpecs["accel:device_profile"] }
+
+// HasPCIAlias reports whether the flavor requests devices through Nova's own PCI passthrough.
+func (f Flavor) HasPCIAlias() bool { return f.ExtraSpecs["pci_passthrough:alias"] != "" }
+
+// DirectResources returns the amounts, by resource class, of the flavor's own request groups, such as resources:VGPU or
+// resources1:VGPU. Nova allocates them from any provider, and creates no ARQ for them.
+func (f Flavor) DirectResources() map[string]int {
+	amounts := map[string]int{}
+	for key, text := range f.ExtraSpecs {
+		group, class, hasClass := strings.Cut(key, ":")
+		amount, err := strconv.Atoi(strings.TrimSpace(text))
+		if hasClass && strings.HasPrefix(group, "resources") && err == nil && amount > 0 {
+			amounts[class] += amount
+		}
+	}
+	return amounts
+}

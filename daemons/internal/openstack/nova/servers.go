@@ -33,7 +33,20 @@ type Server struct {
 	Flavor                Flavor
 	VolumeBacked          bool
 	LaunchedAt            time.Time // end of the last spawn; zero before the first
+	PowerState            PowerState
 }
+
+// PowerState is the state in which Nova last saw a server's guest.
+type PowerState int
+
+// The states in which a guest has its devices.
+const (
+	PowerRunning PowerState = 1
+	PowerPaused  PowerState = 3
+)
+
+// IsOn reports whether the guest has its devices.
+func (p PowerState) IsOn() bool { return p == PowerRunning || p == PowerPaused }
 
 type serverBody struct {
 	ID        string          `json:"id"`
@@ -41,6 +54,7 @@ type serverBody struct {
 	UserID    string          `json:"user_id"`
 	Status    string          `json:"status"`
 	Task      string          `json:"OS-EXT-STS:task_state"`
+	Power     PowerState      `json:"OS-EXT-STS:power_state"`
 	Host      json.RawMessage `json:"OS-EXT-SRV-ATTR:host"` // null if the server has no host; absent if the caller lacks permission
 	Node      string          `json:"OS-EXT-SRV-ATTR:hypervisor_hostname"`
 	Flavor    Flavor          `json:"flavor"`
@@ -73,7 +87,7 @@ func (b serverBody) decode() (Server, error) {
 	}
 	s := Server{
 		ID: b.ID, ProjectID: b.ProjectID, UserID: b.UserID, Status: b.Status, Task: b.Task, Node: b.Node,
-		Flavor: b.Flavor, VolumeBacked: string(b.Image) == `""`, LaunchedAt: parseTime(b.Launched),
+		Flavor: b.Flavor, VolumeBacked: string(b.Image) == `""`, LaunchedAt: parseTime(b.Launched), PowerState: b.Power,
 	}
 	if err := json.Unmarshal(b.Host, &s.Host); err != nil {
 		return Server{}, fmt.Errorf("read the host of server %s: %w", id, err)

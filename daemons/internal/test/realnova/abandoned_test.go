@@ -3,6 +3,7 @@
 package realnova_test
 
 import (
+	"errors"
 	"net/http"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/manage"
@@ -39,6 +40,31 @@ func (c cloud) createWithFailedVolume(owner, flavor string) {
 
 func testFailedVolume(c cloud) {
 	c.expectCalls("profile create bind get", func() { c.createWithFailedVolume(alice, "mixed") })
+	c.verify()
+}
+
+// Nova cannot save a server whose state was reset during its spawn. It drops the host and the allocation, and leaves the guest
+// running, even when the server is deleted.
+func testResetDuringSpawn(c cloud) {
+	spawn := c.holdSpawn()
+	s := c.requestServer(alice, "pci", object{"host": c.cn1.name})
+	c.waitForFault(spawn)
+	card := c.boundDevices(s)
+	c.requestAction(s, admin, "os-resetState", object{"state": failed})
+	spawn.release()
+	s.expect(failed, nil)
+	c.waitForNova(s)
+	c.waitForLog("conductor", "its guest may be running", s.id)
+	c.waitForSweeps()
+	testutil.Must(c.T, errors.Join(
+		compareLists("allocations", c.allocatedDevices(s), nil),
+		compareLists("bound devices", c.boundDevices(s), card),
+		compareLists("reserved devices", c.inventories("reserved > 0"), card)))
+	c.expectFinding("guest_hostless", "openstack server delete "+s.id)
+	c.create(bob, "pci", c.cn1)
+
+	c.cn1.destroyGuest(s.id)
+	c.delete(s, alice)
 	c.verify()
 }
 

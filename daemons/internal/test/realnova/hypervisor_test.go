@@ -117,9 +117,7 @@ func (h *hypervisor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case "power_off":
 		h.stopGuest(request.Guest)
 	case "destroy":
-		h.stopGuest(request.Guest)
-		delete(h.guests, request.Guest)
-		os.Remove(filepath.Join(h.guestDir, request.Guest+".xml"))
+		h.removeGuest(request.Guest)
 	}
 	json.NewEncoder(w).Encode(h.guests)
 }
@@ -187,6 +185,19 @@ func (h *hypervisor) stopGuest(guest string) {
 			delete(h.attached, address)
 		}
 	}
+}
+
+func (h *hypervisor) removeGuest(guest string) {
+	h.stopGuest(guest)
+	delete(h.guests, guest)
+	os.Remove(filepath.Join(h.guestDir, guest+".xml"))
+}
+
+// destroyGuest is an operator's "virsh destroy" and "virsh undefine".
+func (h *hypervisor) destroyGuest(guest string) {
+	h.ledger.mu.Lock()
+	defer h.ledger.mu.Unlock()
+	h.removeGuest(guest)
 }
 
 // powerCycle stops every guest. The drives keep their data.

@@ -43,6 +43,7 @@ func TestInteropNova(t *testing.T) {
 	c.subtest("Abandoned", func(c cloud) {
 		c.runCase("RefusedClaimMovesToSecondHost", testRefusedClaim)
 		c.runLongCase("FailedVolumeIsSwept", testFailedVolume)
+		c.runLongCase("RunningGuestWithoutHostKeepsCard", testResetDuringSpawn)
 		c.runLongCase("FailedUnshelvesHoldOneCard", testFailedUnshelves)
 		c.runLongCase("FailedUnshelveIsSwept", testFailedUnshelveIsSwept)
 		c.runLongCase("FailedRebuildKeepsData", testFailedRebuild)
@@ -59,6 +60,7 @@ func TestInteropNova(t *testing.T) {
 		c.runLongCase("DatabaseAndPlacement", func(c cloud) { testRestore(c, "cyborg", "placement") })
 		c.runLongCase("LostDatabase", func(c cloud) { testRestore(c) })
 	})
+	c.runLongCase("NovaVGPUFlavorIsNamedAndKeptOff", testNovaVGPUFlavor)
 	c.runLongCase("DrainKeepsGuestsAndResumeSchedules", testDrain)
 	c.runLongCase("AuditRemediesWork", testAuditRemedies)
 	c.runLongCase("RandomSequenceLosesAndLeaksNothing", testRandomSequence)

@@ -160,6 +160,7 @@ func (s *NovaServer) view() object {
 	view := object{
 		"id": s.ID, "status": s.Status, "tenant_id": s.ProjectID, "user_id": s.UserID, "created": s.Created.UTC().Format(time.RFC3339),
 		"flavor": s.Flavor, "OS-EXT-STS:task_state": nullIfEmpty(s.Task), "OS-SRV-USG:launched_at": formatTime(s.LaunchedAt),
+		"OS-EXT-STS:power_state": s.PowerState,
 	}
 	if !s.HidesHost {
 		view["OS-EXT-SRV-ATTR:host"], view["OS-EXT-SRV-ATTR:hypervisor_hostname"] = nullIfEmpty(s.Host), nullIfEmpty(s.Node)
