@@ -217,15 +217,21 @@ func (s *hostSync) applyChange() {
 	for _, claim := range s.options.Claims {
 		claims[claim.ID] = claim
 	}
+	if len(claims) > 0 {
+		for _, c := range reconcile.Assess(s.facts) {
+			if !c.Publishable {
+				delete(claims, c.Deployable.ID)
+			}
+		}
+	}
 	s.claimed = map[int64]reconcile.Claim{}
 	for i := range s.facts.Devices {
 		d := &s.facts.Devices[i]
-		isPublishable := reconcile.Offered(d, true)
 		for k := range d.Deployables {
 			p := &d.Deployables[k]
 			claim, hasClaim := claims[p.ID]
 			isClaimValid := hasClaim && p.Offer == "" && claim.UpdatedAt.Equal(p.UpdatedAt)
-			if isClaimValid && isPublishable {
+			if isClaimValid {
 				s.claimed[p.ID] = claim
 				p.Offer = claim.Offer
 			}
