@@ -14,8 +14,8 @@ const (
 	stallTime    = 5 * time.Minute
 	// maxRetries limits the repetitions of a command after a transient failure or an unknown outcome.
 	maxRetries = 3
-	// maxFormatTries lets a premature Format be repeated for about two minutes.
-	maxFormatTries = 11
+	// maxRefusedTries lets a premature Format, or a command that the drive aborts, be repeated for about two minutes.
+	maxRefusedTries = 11
 	// zeroChunk is the number of bytes zeroed between two progress reports and deadline checks.
 	zeroChunk = 64 << 20
 )
@@ -72,14 +72,14 @@ func (e *eraser) sendErase(ctx context.Context, m Method, command func() Command
 			if err := e.unreserve(ctx); err != nil {
 				return &EraseError{Method: m, Reason: "a namespace is reserved", Err: err}
 			}
-		case answer.Status.Busy(), isFormatPremature(c, answer.Status) && try < maxFormatTries, answer.Status.isTransient() && errs < maxRetries:
+		case answer.Status.Busy(), isFormatPremature(c, answer.Status) && try < maxRefusedTries, answer.Status.isTransient() && errs < maxRetries:
 			if answer.Status.isTransient() {
 				errs++
 			}
 			if e.timeLeft() <= 0 {
 				return &TimeoutError{Method: m, Timeout: e.o.Timeout}
 			}
-			if err := e.o.Clock.Sleep(ctx, pollDelay(try)); err != nil {
+			if err := e.pauseBeforeRetry(ctx, try, answer.Status); err != nil {
 				return err
 			}
 		case answer.Status.Unsupported(), answer.Status.Code() == StatusInvalidFormat:
@@ -134,6 +134,8 @@ func explainStatus(s Status) string {
 		return "the drive's memory region is enabled, which forbids a sanitize"
 	case StatusSanitizeFailed:
 		return "an earlier sanitize failed, and the drive accepts only another sanitize"
+	case StatusSequence:
+		return "the drive keeps refusing it as out of sequence; " + advicePowerCycle
 	}
 	return "the drive refused it"
 }
@@ -155,12 +157,10 @@ func (e *eraser) sanitize(ctx context.Context, m Method, action SanitizeAction) 
 		}
 		err := e.sendErase(ctx, m, func() Command { return command })
 		if lost, ok := errors.AsType[*UnknownOutcomeError](err); ok {
-			if unknown++; unknown == maxRetries {
-				return &EraseError{Method: m, Reason: "the outcome of the command is unknown", Err: lost}
-			}
-			if err := e.awaitController(ctx, m); err != nil {
+			if err := e.recoverFromAbort(ctx, m, unknown, lost); err != nil {
 				return err
 			}
+			unknown++
 			log, known, err := e.readSanitizeLog(ctx)
 			if err != nil {
 				return err
@@ -263,24 +263,24 @@ func (e *eraser) formatAll(ctx context.Context, m Method, erase SecureErase) err
 }
 
 func (e *eraser) formatOne(ctx context.Context, m Method, id uint32, n Namespace, erase SecureErase) error {
-	for range maxRetries {
-		if e.timeLeft() <= 0 {
-			return &TimeoutError{Method: m, Timeout: e.o.Timeout}
-		}
+	if e.timeLeft() <= 0 {
+		return &TimeoutError{Method: m, Timeout: e.o.Timeout}
+	}
+	for try := 0; ; try++ {
 		e.attempt.Method, e.attempt.Command = m, 0
 		if err := e.saveJournal(); err != nil {
 			return err
 		}
 		err := e.sendErase(ctx, m, func() Command { return n.Reformat(id, erase, max(e.timeLeft(), time.Second)) })
-		if _, unknown := errors.AsType[*UnknownOutcomeError](err); !unknown {
+		aborted, isAborted := errors.AsType[*UnknownOutcomeError](err)
+		if !isAborted {
+			return err
+		}
+		if err := e.recoverFromAbort(ctx, m, try, aborted); err != nil {
 			return err
 		}
 		e.addNote("%s of namespace %d was cut off and started again", m, id)
-		if err := e.awaitController(ctx, m); err != nil {
-			return err
-		}
 	}
-	return &EraseError{Method: m, Reason: "it was cut off each time; increase the timeout"}
 }
 
 // zeroAll writes zeroes over every namespace.

@@ -66,6 +66,7 @@ type eraser struct {
 
 	totalCapacity    uint64 // TNVMCAP; 0 if not reported
 	hasAllocatedList bool   // the namespaces field includes the namespaces of other controllers
+	wasResetToRetry  bool   // the controller was reset because it refused an erase command
 }
 
 // namespace is an allocated namespace.

@@ -39,7 +39,8 @@ type Unreserver interface {
 	Unreserve(ctx context.Context, namespace uint32) error
 }
 
-// Resetter is an optional interface of a [Transport]. It lets an erase reset the controller before verification.
+// Resetter is an optional interface of a [Transport]. It lets an erase reset the controller before verification, and
+// once if the drive keeps refusing an erase command.
 type Resetter interface {
 	// Reset resets the controller and waits until it answers and its namespaces can be used.
 	Reset(ctx context.Context) error
