@@ -20,7 +20,8 @@ type Owner struct {
 	ARQ      string `json:"arq_uuid,omitempty"` // the request through which the instance had the drive
 }
 
-// Record describes one finished erase attempt. It is stored as one line of the drive's records.jsonl.
+// Record describes one finished erase attempt. It is stored as one line of the drive's records.jsonl. If the drive held
+// the data of several owners, the attempt has one record for each, so that no record names two owners.
 //
 // The lines of one drive at one address form a hash chain. Hashes are computed over the stored bytes, so keep lines
 // verbatim. A legacy line has neither LineHash nor PreviousLine, and is linked only by [nvme.Record.Previous].
@@ -29,6 +30,13 @@ type Record struct {
 	LineHash string `json:"line_sha256,omitempty"`
 	// PreviousLine is the [HashLine] of the preceding line, or "" at the start of a chain.
 	PreviousLine string `json:"previous_line_sha256,omitempty"`
+	// FileLine is the record's position in records.jsonl when it was written, from 1. Older records lack it.
+	FileLine int `json:"file_line,omitempty"`
+	// LostLine and LostRecord are set only in a restart, which is no erase and has the result "restart". A restart
+	// declares that the host lacks the start of a chain. It takes the place of the line with these two hashes, to which
+	// the host's oldest record refers. Only an [Archive] receives restarts.
+	LostLine   string `json:"lost_line_sha256,omitempty"`
+	LostRecord string `json:"lost_record_sha256,omitempty"`
 
 	Attempt string `json:"attempt"`
 	Device  string `json:"device_uuid"`
@@ -43,7 +51,7 @@ type Record struct {
 	// neither.
 	VendorID string `json:"pci_vendor_id,omitempty"`
 	Tool     string `json:"tool,omitempty"`
-	// Owner is the drive's last owner. It is zero if the drive had no owner or the owner is unknown.
+	// Owner is an owner whose data the attempt was to remove. It is zero if the drive had no owner or the owner is unknown.
 	Owner
 	// Record must stay the last field, because the legacy hash covers everything from Record's first key to the end of
 	// the line.
@@ -95,8 +103,24 @@ func (r Record) Link() Link {
 	return newLink(r.Previous, r.PreviousLine)
 }
 
-// LinksTo returns the links with which a record of any release can refer to line.
+// sealRestart returns the restart that takes the place of the record's predecessor. Earlier releases read it as a failed
+// attempt that is older than all others.
+func (r Record) sealRestart() ([]byte, error) {
+	return Record{
+		LostLine: r.PreviousLine, LostRecord: r.Previous, Host: r.Host,
+		Record: nvme.Record{Version: 1, Serial: r.Serial, Model: r.Model, Address: r.Address, Result: "restart"},
+	}.Seal(nil)
+}
+
+// LinksTo returns the links with which a record of any release can refer to line. For a restart, it returns the link to
+// the lost line.
 func LinksTo(line []byte) []Link {
+	if r, err := ParseRecord(line); err == nil && r.LostRecord != "" {
+		if r.LostLine == "" { // the host's oldest record is a legacy record
+			return []Link{newLink(r.LostRecord)}
+		}
+		return []Link{newLink(r.LostRecord, r.LostLine)}
+	}
 	links := []Link{newLink(legacyHash(line), HashLine(line))}
 	for _, hash := range LegacyHashes(line) {
 		links = append(links, newLink(hash))
@@ -144,8 +168,8 @@ type ChainError struct {
 func (e *ChainError) Error() string { return fmt.Sprintf("erase record %d: %s", e.Index+1, e.Reason) }
 
 // VerifyChain checks the lines of one drive at one address, oldest first, and returns a [*ChainError] if one was changed,
-// removed or reordered. The chain is not signed: it detects neither the removal of the newest lines nor a rewrite that
-// recomputes all later hashes.
+// removed or reordered. The first line may be a restart; see [Record.LostLine]. The chain is not signed: it detects neither
+// the removal of the newest lines nor a rewrite that recomputes all later hashes.
 func VerifyChain(lines [][]byte) error {
 	var previous []byte
 	for i, line := range lines {
@@ -184,7 +208,9 @@ func VerifyLine(line []byte) (Record, error) {
 // matchesLine reports whether r.LineHash is correct for the line from which r was parsed.
 func (r Record) matchesLine(line []byte) bool {
 	if r.IsLegacy() {
-		return r.PreviousLine == "" && !r.IsRepeat && r.VendorID == "" && r.Tool == "" && r.Owner == Owner{}
+		hasChainKeys := r.PreviousLine != "" || r.FileLine != 0 || r.LostLine != "" || r.LostRecord != ""
+		hasLaterKeys := r.IsRepeat || r.VendorID != "" || r.Tool != "" || r.Owner != Owner{}
+		return !hasChainKeys && !hasLaterKeys
 	}
 	rest, ok := bytes.CutPrefix(bytes.TrimSpace(line), sealPrefix(r.LineHash))
 	return ok && HashLine(append([]byte("{"), rest...)) == r.LineHash

@@ -57,6 +57,7 @@ func (d stateDir) appendRecord(l location, r Record) (Record, error) {
 	if len(records) > 0 {
 		previous = records[len(records)-1].line
 	}
+	r.FileLine = len(records) + 1
 	line, err := r.Seal(previous)
 	if err == nil {
 		err = d.appendLine(l, line)

@@ -14,6 +14,7 @@ type DriveUse struct {
 	UUID, Host, Vendor, Model string
 	State                     nvme.State
 	IsDisabled                bool
+	IsDistinct                bool      // an operator has declared that other drives have the same serial number
 	ChangedAt                 time.Time // the last change of the device's row
 	HostState                 HostState // zero without the host table
 	// IsHeld is true if an ARQ holds the device. Holder is the instance of that ARQ.
@@ -57,6 +58,7 @@ func (s *Store) DriveUses(ctx context.Context, serial string) (uses []DriveUse, 
 			use := DriveUse{
 				UUID: r.UUID, Host: r.Host, Vendor: r.Vendor, Model: r.Model, State: nvme.State(value(r.State)),
 				IsDisabled: r.Status == string(reconcile.StatusMaintaining), ChangedAt: lastChange(r.Created, r.Updated),
+				IsDistinct: parseBoard(r.Board).Distinct,
 			}
 			if err := t.completeDriveUse(ctx, r.ID, &use); err != nil {
 				return err

@@ -22,6 +22,11 @@ type EraseRecord struct {
 	Digest string `db:"digest"`
 }
 
+// NewEraseRecord returns a line as it would be stored at the given time.
+func NewEraseRecord(line []byte, stored time.Time) EraseRecord {
+	return EraseRecord{Line: line, Stored: stored, Digest: recordDigest(line)}
+}
+
 // IsIntact reports whether the line still matches its digest.
 func (r EraseRecord) IsIntact() bool { return r.Digest == recordDigest(r.Line) }
 
@@ -55,17 +60,33 @@ func searchKey(value string) string {
 	return key[:min(len(key), 255)]
 }
 
+// recordKeys is the part of an erase record that the store reads.
+type recordKeys struct {
+	EraseFilter
+	LostLine string `json:"lost_line_sha256"` // set if the line restarts a chain in place of this record
+}
+
 // AddEraseRecord stores an erase record unless the same one is stored already. It returns a
 // *[cyborg.InvalidArgumentError] if the record is not a JSON object.
+//
+// The restart of a chain is dropped if the record that its host has lost is stored. It would otherwise excuse a later
+// removal of that record.
 func (s *Store) AddEraseRecord(ctx context.Context, device, record string) error {
 	line := []byte(record)
-	var keys *EraseFilter
+	var keys *recordKeys
 	if err := json.Unmarshal(line, &keys); err != nil || keys == nil {
 		return &cyborg.InvalidArgumentError{Method: cyborg.NameDriveRecord + ".add", Argument: "record", Reason: "is not an erase record in JSON"}
 	}
 	return s.write(ctx, "AddEraseRecord", func(t *tx) error {
 		if err := t.requireExtensions(ctx); err != nil {
 			return err
+		}
+		if keys.LostLine != "" {
+			var one int
+			isStored, err := t.selectOne(ctx, &one, "SELECT 1 FROM go_cyborg_erase_records WHERE digest = ?", searchKey(keys.LostLine))
+			if err != nil || isStored {
+				return err
+			}
 		}
 		_, err := t.exec(ctx, "INSERT INTO go_cyborg_erase_records (created_at, digest, device_uuid, instance_uuid, serial_number, hostname, attempt, record)"+
 			" VALUES (?, ?, ?, ?, ?, ?, ?, ?)"+s.d.onConflict("digest"), t.now(), recordDigest(line), searchKey(device),

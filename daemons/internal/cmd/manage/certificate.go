@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,17 +39,13 @@ func (s *session) printCertificates(ctx context.Context) error {
 	if filter == (store.EraseFilter{}) {
 		return cli.Usagef("name an attempt, or use --instance, --serial or --host")
 	}
-	selected, history, err := s.loadRecords(ctx)
+	result, err := archive.Certify(ctx, filter)
 	if err != nil {
 		return err
 	}
-	problems := archive.CheckInstanceDrives(ctx, filter, selected)
-	if len(selected) == 0 {
-		return errors.Join(errNoRecords, problems)
-	}
-	certificates, err := archive.Certify(ctx, filter, selected, history)
-	if err != nil {
-		return err
+	certificates, problems := result.Certificates, result.Incomplete
+	if len(certificates) == 0 {
+		return cmp.Or(s.requireStoredHost(ctx, filter.Host), errors.Join(errNoRecords, problems))
 	}
 	if filter == (store.EraseFilter{Host: filter.Host}) {
 		certificates = s.omitRemovedDrives(certificates)

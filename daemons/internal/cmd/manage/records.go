@@ -15,7 +15,8 @@ import (
 
 var (
 	errNoRecords   = errors.New("no erase record matches; see " + Program + " nvme records, and nvme list for erases that have not finished")
-	errBrokenChain = errors.New("the chain of erase records is broken; compare it with records.jsonl on the drive's host")
+	errBrokenChain = errors.New("the chain of erase records is broken; compare it with records.jsonl on the drive's host. " +
+		"To have the agent send its records again, delete records.sent there and restart the agent")
 )
 
 func recordFlags(formats ...string) []config.Option {
@@ -53,16 +54,6 @@ func (s *session) newArchive() erasure.Archive {
 	return erasure.Archive{Store: s.store, Organization: s.cfg.String("nvme", "certificate_organization"), Vendors: vendors}
 }
 
-// loadRecords returns the selected records, oldest first, and all records of the same drives.
-func (s *session) loadRecords(ctx context.Context) (selected, history []erasure.Record, err error) {
-	filter := s.recordFilter()
-	selected, history, err = s.newArchive().Load(ctx, filter)
-	if err == nil && len(selected) == 0 {
-		err = s.requireStoredHost(ctx, filter.Host)
-	}
-	return selected, history, err
-}
-
 // requireStoredHost checks that the database has devices or erase records for a host. Erase records remain after "host
 // forget". It accepts an empty name.
 func (s *session) requireStoredHost(ctx context.Context, host string) error {
@@ -79,13 +70,17 @@ func (s *session) requireStoredHost(ctx context.Context, host string) error {
 }
 
 func (s *session) listRecords(ctx context.Context) error {
-	records, _, err := s.loadRecords(ctx)
+	filter := s.recordFilter()
+	records, _, err := s.newArchive().Load(ctx, filter)
+	if err == nil && len(records) == 0 {
+		err = s.requireStoredHost(ctx, filter.Host)
+	}
 	if err != nil {
 		return err
 	}
 	header := []string{"FINISHED", "HOST", "SERIAL", "INSTANCE", "METHOD", "RESULT", "ATTEMPT", "CHAIN"}
 	row := func(r erasure.Record) []string {
-		return []string{erasure.FormatTime(r.Finished), r.Host, r.Serial, r.Instance, string(r.Method), r.Result, r.Attempt, cmp.Or(r.ChainProblem, "intact")}
+		return []string{erasure.FormatTime(r.Finished), r.Host, r.Serial, r.Instance, string(r.Method), r.Result, r.Attempt, describeLink(r)}
 	}
 	if s.Format() != "html" {
 		return cli.WriteList(s.Call, records, header, row)
@@ -95,6 +90,13 @@ func (s *session) listRecords(ctx context.Context) error {
 		p.Rows = append(p.Rows, row(r))
 	}
 	return writeHTMLPages(s.Stdout, []erasure.Page{p})
+}
+
+func describeLink(r erasure.Record) string {
+	if r.FollowsGap {
+		return "follows a gap"
+	}
+	return cmp.Or(r.ChainProblem, "intact")
 }
 
 func (s *session) verifyChain(ctx context.Context) error {

@@ -39,17 +39,14 @@ func (s *site) loadCertificates(ctx context.Context, query url.Values) (view, er
 	if filter == (store.EraseFilter{}) {
 		return view{}, notFound
 	}
-	selected, history, err := s.archive.Load(ctx, filter)
+	result, err := s.archive.Certify(ctx, filter)
 	if err != nil {
 		return view{}, err
 	}
-	var p certificatesPage
-	if p.Certificates, err = s.archive.Certify(ctx, filter, selected, history); err != nil {
-		return view{}, err
-	}
-	if err := s.archive.CheckInstanceDrives(ctx, filter, selected); err != nil {
-		p.Incomplete = err.Error()
-	} else if len(selected) == 0 {
+	p := certificatesPage{Certificates: result.Certificates}
+	if result.Incomplete != nil {
+		p.Incomplete = result.Incomplete.Error()
+	} else if len(p.Certificates) == 0 {
 		return view{}, notFound
 	}
 	return view{Title: "Erase record", Section: "Certificates", Body: p}, nil

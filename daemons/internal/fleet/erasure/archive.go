@@ -28,55 +28,52 @@ type Vendors interface{ VendorName(id string) string }
 
 // Load returns the selected records, oldest first, and all records of the same drives.
 func (ar Archive) Load(ctx context.Context, filter store.EraseFilter) (selected, history []Record, err error) {
-	links := map[string]linkSet{} // by SerialKey
+	bySerial := map[string][]store.HistoryRecord{}
 	err = ar.Store.VisitEraseHistories(ctx, filter, func(stored store.HistoryRecord) {
-		if links[stored.SerialKey] == nil {
-			links[stored.SerialKey] = linkSet{}
-		}
-		history = append(history, links[stored.SerialKey].add(stored))
+		bySerial[stored.SerialKey] = append(bySerial[stored.SerialKey], stored)
 	})
 	if err != nil {
 		return nil, nil, err
 	}
-	for i := range history {
-		r := &history[i]
-		if r.ChainProblem == "" && links[r.row.SerialKey].lacksPredecessor(*r) {
-			r.ChainProblem = pool.ErrUnlinked.Error()
-		}
-		if r.row.IsSelected {
-			selected = append(selected, *r)
+	for _, key := range slices.Sorted(maps.Keys(bySerial)) {
+		history = append(history, checkRecords(bySerial[key])...)
+	}
+	for _, r := range history {
+		isIntactRestart := r.isRestart() && r.ChainProblem == ""
+		if r.row.IsSelected && !isIntactRestart {
+			selected = append(selected, r)
 		}
 	}
-	slices.SortFunc(selected, func(a, b Record) int { return cmp.Or(a.Finished.Compare(b.Finished), cmp.Compare(a.row.ID, b.row.ID)) })
+	slices.SortFunc(selected, compareAge)
 	return selected, history, nil
+}
+
+// compareAge orders records from the oldest to the newest.
+func compareAge(a, b Record) int {
+	return cmp.Or(a.Finished.Compare(b.Finished), cmp.Compare(a.row.ID, b.row.ID))
 }
 
 // VerifyChains checks all records of the selected drives. It holds only the hashes of one drive's records at a time.
 func (ar Archive) VerifyChains(ctx context.Context, filter store.EraseFilter) (ChainSummary, error) {
-	type orphan struct {
-		link    pool.Link
-		problem string
-	}
 	var serialKey string
-	var orphans []orphan // records whose predecessor can still follow
-	summary, links := summarizeChains(nil), linkSet{}
+	var orphans []Record // records whose predecessor can still follow
+	summary, index := summarizeChains(nil), newChainIndex()
 	finishDrive := func() {
-		for _, o := range orphans {
-			if !links[o.link] {
-				summary.Problems = append(summary.Problems, o.problem)
-			}
+		for _, r := range orphans {
+			summary.addFindings(index.checkLink(r))
 		}
-		orphans, links = nil, linkSet{}
+		orphans = nil
+		index = newChainIndex()
 	}
 	err := ar.Store.VisitEraseHistories(ctx, filter, func(stored store.HistoryRecord) {
 		if stored.SerialKey != serialKey {
 			finishDrive()
 			serialKey = stored.SerialKey
 		}
-		r := links.add(stored)
+		r := index.add(stored)
 		summary.add(r)
-		if r.ChainProblem == "" && links.lacksPredecessor(r) {
-			orphans = append(orphans, orphan{r.Link(), r.describeProblem(pool.ErrUnlinked.Error())})
+		if index.lacksPredecessor(r) {
+			orphans = append(orphans, r)
 		}
 	})
 	finishDrive()
@@ -86,60 +83,36 @@ func (ar Archive) VerifyChains(ctx context.Context, filter store.EraseFilter) (C
 // Recent parses the result of [store.Store.RecentEraseRecords]. It does not check the chains.
 func (ar Archive) Recent(ctx context.Context, key string, limit int) ([]pool.Record, error) {
 	stored, err := ar.Store.RecentEraseRecords(ctx, key, limit)
-	records := make([]pool.Record, len(stored))
-	for i, s := range stored {
+	records := make([]pool.Record, 0, len(stored))
+	for _, s := range stored {
 		parsed, err := pool.ParseRecord(s.Line)
 		if err != nil || !s.IsIntact() {
 			parsed.Result = "damaged"
+		} else if (Record{Record: parsed}).isRestart() {
+			continue
 		}
-		records[i] = parsed
+		records = append(records, parsed)
 	}
 	return records, err
 }
 
-// CheckInstanceDrives reports each drive that the instance used and that has no erase record. Without this check, an
-// incomplete set of certificates could look complete.
-func (ar Archive) CheckInstanceDrives(ctx context.Context, filter store.EraseFilter, records []Record) error {
-	if filter.Instance == "" || filter.Serial != "" || filter.Attempt != "" {
-		return nil
+// loadDrives returns the drives of a history from [Archive.Load], by SerialKey.
+func (ar Archive) loadDrives(ctx context.Context, history []Record) (map[string]drive, error) {
+	drives := map[string]drive{}
+	for _, r := range history {
+		d := drives[r.row.SerialKey]
+		d.history = append(d.history, r)
+		d.serial = cmp.Or(d.serial, r.Serial) // a damaged record may have none
+		drives[r.row.SerialKey] = d
 	}
-	isElsewhere := func(host string) bool { return filter.Host != "" && !strings.EqualFold(host, filter.Host) }
-	assignments, err := ar.loadAssignments(ctx, filter)
-	if err != nil {
-		return err
-	}
-	drives, err := ar.Store.DriveList(ctx)
-	if err != nil {
-		return err
-	}
-	assignments = slices.DeleteFunc(assignments, func(a store.Assignment) bool { return isElsewhere(a.Hostname) })
-	drives = slices.DeleteFunc(drives, func(d store.Drive) bool { return isElsewhere(d.Host) })
-	unrecorded := map[string]store.Assignment{} // by device
-	for _, a := range assignments {
-		unrecorded[a.DeviceUUID] = a
-		if slices.ContainsFunc(records, func(r Record) bool { return r.ARQ == a.ARQUUID && r.Device == a.DeviceUUID }) {
-			delete(unrecorded, a.DeviceUUID)
+	for key, d := range drives {
+		var err error
+		if d.devices, err = ar.Store.DriveUses(ctx, d.serial); err != nil {
+			return nil, err
 		}
+		drives[key] = d
 	}
-	var problems []error
-	for _, drive := range drives {
-		if _, isUnrecorded := unrecorded[drive.UUID]; isUnrecorded || strings.EqualFold(drive.Instance, filter.Instance) {
-			problems = append(problems, fmt.Errorf("the instance's drive %s on %q (%s) has no erase record yet", drive.UUID, drive.Host, drive.State))
-		}
-		delete(unrecorded, drive.UUID)
-	}
-	for _, device := range slices.Sorted(maps.Keys(unrecorded)) {
-		problems = append(problems, ar.checkRemovedDevice(ctx, unrecorded[device], records))
-	}
-	return errors.Join(problems...)
-}
-
-// loadAssignments returns the assignments of the selected instance, if there is one.
-func (ar Archive) loadAssignments(ctx context.Context, filter store.EraseFilter) ([]store.Assignment, error) {
-	if filter.Instance == "" {
-		return nil, nil
-	}
-	return ar.Store.Assignments(ctx, strings.ToLower(filter.Instance))
+	return drives, nil
 }
 
 // CheckHostDrives reports each NVMe device of a host that none of the certificates covers.
@@ -161,26 +134,4 @@ func (ar Archive) CheckHostDrives(ctx context.Context, host string, certificates
 		problems = append(problems, err)
 	}
 	return errors.Join(problems...)
-}
-
-// checkRemovedDevice returns an error if an instance's drive was removed from the database before it was erased. The
-// check passes if the same drive was erased later under a new device UUID. A removed device counts as a drive only if
-// it has earlier erase records.
-func (ar Archive) checkRemovedDevice(ctx context.Context, a store.Assignment, records []Record) error {
-	stored, err := ar.Store.EraseRecords(ctx, store.EraseFilter{Host: a.Hostname})
-	if err != nil {
-		return err
-	}
-	for _, record := range slices.Backward(stored) {
-		earlier, err := pool.ParseRecord(record.Line)
-		if err != nil || earlier.Device != a.DeviceUUID {
-			continue
-		}
-		if slices.ContainsFunc(records, func(r Record) bool { return r.ARQ == a.ARQUUID && r.Serial == earlier.Serial }) {
-			return nil
-		}
-		return fmt.Errorf("the instance's drive %s on %q was removed and has no erase record for the instance; see cyborg-manage nvme records --serial %q",
-			a.DeviceUUID, a.Hostname, earlier.Serial)
-	}
-	return nil
 }

@@ -3,11 +3,13 @@ package erasure
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/nvme"
+	"github.com/go-cyborg/cyborg/nvme/pool"
 )
 
 const (
@@ -48,6 +50,9 @@ type Statement struct {
 	// Change describes what has happened to the drive since the erase. For [SubjectInstance], it covers only further
 	// use by that instance.
 	Change string `json:"change,omitempty"`
+	// Owner is set only for [SubjectInstance], and only if the record names no instance. The issuer has then found by the
+	// drive's identity that the erase followed this owner's use.
+	Owner pool.Owner `json:"owner,omitzero"`
 	// LastReport is the time of the last report from the drive's host, if known. It is set only for [SubjectDrive].
 	LastReport time.Time `json:"last_report,omitzero"`
 }
@@ -66,10 +71,13 @@ type Certificate struct {
 
 	ancestry  []Record // from the start of the chain up to Record
 	isRemoved bool
+	isMoved   bool // the record is a failure that missed the drive, which was erased elsewhere
 }
 
-// IsRemoved reports whether the drive was erased successfully and is no longer managed at that place.
-func (c Certificate) IsRemoved() bool { return c.isRemoved && c.Record.isVerifiedClean() }
+// IsRemoved reports whether the drive was erased successfully and is no longer managed at the record's place.
+func (c Certificate) IsRemoved() bool {
+	return c.isRemoved && (c.Record.isVerifiedClean() || c.isMoved)
+}
 
 // newCertificate decides whether a record supports a statement.
 func newCertificate(s Statement, ancestry []Record, chain ChainSummary) Certificate {
@@ -89,55 +97,64 @@ func newCertificate(s Statement, ancestry []Record, chain ChainSummary) Certific
 	return c
 }
 
-// Certify returns a certificate for the newest selected record of each drive. It takes the results of [Archive.Load].
-func (ar Archive) Certify(ctx context.Context, filter store.EraseFilter, selected, history []Record) ([]Certificate, error) {
-	if filter.Instance != "" {
-		selected = dropRepeats(selected)
-	}
-	bySerial := map[string][]Record{}
-	for _, r := range history {
-		bySerial[r.row.SerialKey] = append(bySerial[r.row.SerialKey], r)
-	}
-	assignments, err := ar.loadAssignments(ctx, filter)
-	if err != nil {
-		return nil, err
-	}
-	var certificates []Certificate
-	newest, subject := findNewest(selected), subjectOf(filter)
-	for i, r := range newest {
-		devices, err := ar.Store.DriveUses(ctx, r.Serial)
-		if err != nil {
-			return nil, err
-		}
-		e := newEvidence(r, bySerial[r.row.SerialKey], devices)
-		if subject == SubjectDrive && slices.ContainsFunc(newest[:i], e.isSupersededBy) {
-			continue
-		}
-		checked := e.history
-		if subject != SubjectDrive { // later records cannot undo a past erase
-			checked = e.ancestry
-		}
-		c := newCertificate(ar.makeStatement(subject, e, assignments), e.ancestry, summarizeChains(checked))
-		c.isRemoved = e.device.UUID == ""
-		certificates = append(certificates, c)
-	}
-	return certificates, nil
+// Result is the answer to a request for certificates.
+type Result struct {
+	Certificates []Certificate
+	// Incomplete names each drive of a selected instance that no erase record covers. Without it, an incomplete set of
+	// certificates could look complete.
+	Incomplete error
 }
 
-func (ar Archive) makeStatement(subject Subject, e evidence, assignments []store.Assignment) Statement {
-	s := Statement{
+// Certify returns a certificate for the decisive record of each selected drive.
+func (ar Archive) Certify(ctx context.Context, filter store.EraseFilter) (Result, error) {
+	selected, history, err := ar.Load(ctx, filter)
+	if err != nil {
+		return Result{}, err
+	}
+	drives, err := ar.loadDrives(ctx, history)
+	if err != nil {
+		return Result{}, err
+	}
+	subject := subjectOf(filter)
+	if subject == SubjectInstance {
+		return ar.certifyInstance(ctx, filter, selected, drives)
+	}
+	var candidates []evidence
+	for _, r := range findNewest(selected) {
+		candidates = append(candidates, newEvidence(r, drives[r.row.SerialKey]))
+	}
+	var result Result
+	for _, e := range candidates {
+		if subject == SubjectAttempt || !slices.ContainsFunc(candidates, e.isReplacedBy) {
+			result.Certificates = append(result.Certificates, ar.certifyErase(subject, e))
+		}
+	}
+	return result, nil
+}
+
+// certifyErase returns the certificate of a drive or of an attempt.
+func (ar Archive) certifyErase(subject Subject, e evidence) Certificate {
+	s := ar.newStatement(subject, e)
+	s.Change = e.findChange()
+	checked := e.ancestry // later records cannot undo a past erase
+	if subject == SubjectDrive {
+		s.LastReport = e.device.HostState.ReportedAt
+		checked = e.history
+	}
+	c := newCertificate(s, e.ancestry, summarizeChains(checked))
+	c.isRemoved = e.device.UUID == ""
+	if erase, isMoved := e.findEraseElsewhere(); isMoved && len(c.Chain.Problems) == 0 {
+		c.isMoved = true
+		c.Refusal = fmt.Sprintf("the drive had left this address, and was erased elsewhere (attempt %s on %s)", erase.Attempt, erase.Host)
+	}
+	return c
+}
+
+func (ar Archive) newStatement(subject Subject, e evidence) Statement {
+	return Statement{
 		Subject: subject, Organization: ar.Organization, Issued: time.Now().UTC().Truncate(time.Second), MediaType: mediaType,
 		Manufacturer: ar.nameManufacturer(cmp.Or(e.record.VendorID, e.device.Vendor)),
 	}
-	switch subject {
-	case SubjectInstance:
-		s.Change = e.findReuseByOwner(assignments)
-	case SubjectAttempt:
-		s.Change = e.findChange()
-	case SubjectDrive:
-		s.Change, s.LastReport = e.findChange(), e.device.HostState.ReportedAt
-	}
-	return s
 }
 
 func (ar Archive) nameManufacturer(vendorID string) string {
@@ -161,10 +178,12 @@ func findNewest(records []Record) (newest []Record) {
 	done := map[[3]string]bool{}
 	for _, r := range slices.Backward(records) {
 		drive := [3]string{r.Host, r.Address, r.Serial} // the virtual functions of a drive share its serial number
-		if done[drive] || hasSuccessor[r.SHA256] && r.ChainProblem == "" {
+		isFollowed := hasSuccessor[r.SHA256] && r.ChainProblem == ""
+		if done[drive] || isFollowed {
 			continue
 		}
-		done[drive], newest = true, append(newest, r)
+		done[drive] = true
+		newest = append(newest, r)
 	}
 	return newest
 }
@@ -174,13 +193,4 @@ func findNewest(records []Record) (newest []Record) {
 func (r Record) isVerifiedClean() bool {
 	v := r.Verification
 	return r.Result == nvme.ResultClean && v.Patterns+v.Hashes+v.Samples > 0
-}
-
-// dropRepeats removes the records of repeat erases, which ran after the owner's data had already been erased.
-func dropRepeats(records []Record) []Record {
-	return slices.DeleteFunc(slices.Clone(records), func(r Record) bool {
-		return r.IsRepeat && slices.ContainsFunc(records, func(first Record) bool {
-			return !first.IsRepeat && first.Owner == r.Owner && first.Device == r.Device && first.isVerifiedClean()
-		})
-	})
 }

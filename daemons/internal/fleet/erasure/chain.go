@@ -11,7 +11,7 @@ import (
 // These texts explain the scope of the hash chain check. They are printed with its result.
 const (
 	ChainProves = "An intact chain shows that no record was changed, and none was removed from the start or the middle of a chain, " +
-		"unless all later hashes were recomputed."
+		"except at a gap that is shown, unless all later hashes were recomputed."
 	ChainDoesNotProve = "The chain is not signed. It does not reveal the removal of the newest records or of a whole chain, or a rewrite by " +
 		"a person with access to the host, the message bus or the database. It does not prove that the drive's firmware erased " +
 		"areas that the host cannot read."
@@ -23,21 +23,39 @@ type Record struct {
 	SHA256       string    `json:"sha256"` // hash of the stored line
 	Stored       time.Time `json:"stored"`
 	ChainProblem string    `json:"chain_problem,omitempty"`
+	// FollowsGap is true if the record's predecessor is lost, and a restart of the chain declares that.
+	FollowsGap bool `json:"follows_gap,omitempty"`
 
 	row store.HistoryRecord
 }
+
+// isRestart reports whether the line is no erase, but declares that the host lacks the start of a chain.
+func (r Record) isRestart() bool { return r.LostRecord != "" }
 
 func (r Record) describeProblem(problem string) string {
 	return "drive " + r.Serial + ", attempt " + r.Attempt + ": " + problem
 }
 
-// linkSet holds the links to the records of one drive. A predecessor is found by hash, because records can arrive in any
-// order. A drive can also have several chains: a new chain starts when the drive moves or its host loses the state
-// directory.
-type linkSet map[pool.Link]bool
+// problemFalseRestart is the problem of a record whose restart cannot have come from the host.
+const problemFalseRestart = "the preceding record is missing, and a later record contradicts the restart that declares it lost"
 
-// add decodes a stored record, checks its own hashes and adds the links to it.
-func (s linkSet) add(stored store.HistoryRecord) Record {
+// chainIndex holds the links between the records of one drive. A predecessor is found by hash, because records can arrive
+// in any order. A drive can also have several chains: a new chain starts when the drive moves, or when its host loses the
+// state directory and the database has no record to continue from.
+type chainIndex struct {
+	stored map[pool.Link]bool
+	lost   map[pool.Link]bool // records that a restart declares lost
+	// notOldest holds the records that had a predecessor in the host's file when their successor was written. A host
+	// declares a restart only before the oldest record of its file.
+	notOldest map[pool.Link]bool
+}
+
+func newChainIndex() chainIndex {
+	return chainIndex{stored: map[pool.Link]bool{}, lost: map[pool.Link]bool{}, notOldest: map[pool.Link]bool{}}
+}
+
+// add decodes a stored record, checks its own hashes and adds its links.
+func (x chainIndex) add(stored store.HistoryRecord) Record {
 	parsed, err := pool.VerifyLine(stored.Line)
 	r := Record{Record: parsed, SHA256: pool.HashLine(stored.Line), Stored: stored.Stored.UTC(), row: stored}
 	if !stored.IsIntact() {
@@ -46,19 +64,59 @@ func (s linkSet) add(stored store.HistoryRecord) Record {
 		r.ChainProblem = err.Error()
 	}
 	for _, link := range pool.LinksTo(stored.Line) {
-		s[link] = true
+		switch {
+		case !r.isRestart():
+			x.stored[link] = true
+		case r.ChainProblem == "":
+			x.lost[link] = true
+		}
+	}
+	if r.FileLine > 2 {
+		x.notOldest[r.Link()] = true
 	}
 	return r
 }
 
-func (s linkSet) lacksPredecessor(r Record) bool { return !r.IsChainStart() && !s[r.Link()] }
+// lacksPredecessor reports whether an intact record refers to a record that has not been added.
+func (x chainIndex) lacksPredecessor(r Record) bool {
+	return r.ChainProblem == "" && !r.IsChainStart() && !x.stored[r.Link()]
+}
 
-// traceChain returns the records from the start of a chain up to last, or up to a gap.
+// checkLink returns the record with the result of the search for its predecessor. All records of the drive must have been
+// added.
+func (x chainIndex) checkLink(r Record) Record {
+	switch {
+	case !x.lacksPredecessor(r):
+	case !x.lost[r.Link()]:
+		r.ChainProblem = pool.ErrUnlinked.Error()
+	case slices.ContainsFunc(pool.LinksTo(r.row.Line), func(link pool.Link) bool { return x.notOldest[link] }):
+		r.ChainProblem = problemFalseRestart
+	default:
+		r.FollowsGap = true
+	}
+	return r
+}
+
+// checkRecords decodes and checks all records of one drive.
+func checkRecords(stored []store.HistoryRecord) []Record {
+	index, records := newChainIndex(), make([]Record, len(stored))
+	for i := range stored {
+		records[i] = index.add(stored[i])
+	}
+	for i := range records {
+		records[i] = index.checkLink(records[i])
+	}
+	return records
+}
+
+// traceChain returns the records up to last, from the start of their chain, from its restart or from a break.
 func traceChain(last Record, history []Record) []Record {
 	byLink := map[pool.Link]int{}
 	for i, r := range history {
 		for _, link := range pool.LinksTo(r.row.Line) {
-			byLink[link] = i
+			if _, isTaken := byLink[link]; !isTaken || !r.isRestart() { // a record is preferred to its restart
+				byLink[link] = i
+			}
 		}
 	}
 	chain := []Record{last}
@@ -80,6 +138,7 @@ type ChainSummary struct {
 	Records      int      `json:"records"`
 	Chains       int      `json:"chains"`
 	Problems     []string `json:"problems"`
+	Gaps         []string `json:"gaps,omitempty"` // losses that a restart declares; they do not break a chain
 	Proves       string   `json:"proves"`
 	DoesNotProve string   `json:"does_not_prove"`
 }
@@ -94,9 +153,19 @@ func summarizeChains(records []Record) ChainSummary {
 }
 
 func (s *ChainSummary) add(r Record) {
-	s.Records++
-	if r.IsChainStart() {
+	if !r.isRestart() {
+		s.Records++
+		if r.IsChainStart() {
+			s.Chains++
+		}
+	}
+	s.addFindings(r)
+}
+
+func (s *ChainSummary) addFindings(r Record) {
+	if r.FollowsGap {
 		s.Chains++
+		s.Gaps = append(s.Gaps, r.describeProblem("the chain was restarted here; the host and the database had both lost its preceding record"))
 	}
 	if r.ChainProblem != "" {
 		s.Problems = append(s.Problems, r.describeProblem(r.ChainProblem))

@@ -14,21 +14,20 @@ import (
 type evidence struct {
 	record   Record
 	ancestry []Record // from the start of the record's chain up to the record
-	history  []Record // all records with the drive's serial number
+	// drive lacks the devices of other models that have the same serial number.
+	drive
 	// device is the device that was erased. It is zero if it was removed or now stands for another drive.
 	device store.DriveUse
-	// devices are device, the drive's other controllers, and its devices on other hosts.
-	devices []store.DriveUse
 }
 
-func newEvidence(r Record, history []Record, devices []store.DriveUse) evidence {
-	e := evidence{record: r, ancestry: traceChain(r, history), history: history}
-	for _, d := range devices {
-		if d.UUID == r.Device {
-			e.device = d
+func newEvidence(r Record, d drive) evidence {
+	e := evidence{record: r, ancestry: traceChain(r, d.history), drive: drive{serial: d.serial, history: d.history}}
+	for _, device := range d.devices {
+		if device.UUID == r.Device {
+			e.device = device
 		}
-		if d.UUID == r.Device || d.Model == r.Model || r.Model == "" {
-			e.devices = append(e.devices, d)
+		if device.UUID == r.Device || device.Model == r.Model || r.Model == "" {
+			e.devices = append(e.devices, device)
 		}
 	}
 	return e
@@ -67,13 +66,13 @@ func (e evidence) findDeviceChange(d store.DriveUse) string {
 		return isSibling && slices.ContainsFunc(e.history, func(r Record) bool { return r.Device == d.UUID && r.isVerifiedClean() && matches(r) })
 	}
 	followsAssignment := func(r Record) bool {
-		return r.ARQ == d.Assignment.ARQUUID || r.ARQ == "" && r.Finished.After(d.AssignedAt)
+		return r.ARQ == d.Assignment.ARQUUID || (r.ARQ == "" && r.Finished.After(d.AssignedAt))
 	}
 	followsForce := func(r Record) bool { return r.Finished.After(d.ForcedAt) }
 	switch {
 	case d.IsHeld || d.State == nvme.Allocated:
 		return "is assigned to an instance"
-	case d.State != nvme.Available && (isOnHost || e.isAfterErase(d.ChangedAt)): // a former host keeps its last state
+	case d.State != nvme.Available && !e.hasLeft(d) && (isOnHost || e.isAfterErase(d.ChangedAt)): // a former host keeps its last state
 		return "is in state " + string(d.State)
 	case e.wasAssignedAfterErase(d) && !isErasedAs(followsAssignment):
 		return "was assigned to an instance at " + FormatTime(d.AssignedAt)
@@ -83,25 +82,42 @@ func (e evidence) findDeviceChange(d store.DriveUse) string {
 	return ""
 }
 
-// findReuseByOwner describes a use of the drive by the record's instance that no erase has ended, or returns "". It takes
-// the assignments of the instance, oldest first.
-func (e evidence) findReuseByOwner(assignments []store.Assignment) string {
-	const reuse = "the instance was given the drive again after the erase"
-	isOwner := func(instance string) bool { return strings.EqualFold(instance, e.record.Instance) }
-	if isOwner(e.device.Assignment.InstanceUUID) && e.wasAssignedAfterErase(e.device) ||
-		slices.ContainsFunc(e.devices, func(d store.DriveUse) bool { return d.IsHeld && isOwner(d.Holder) }) {
-		return reuse
+// hasLeft reports whether the drive has moved away from another of its devices, whose state then says nothing about it.
+func (e evidence) hasLeft(d store.DriveUse) bool {
+	if d.UUID == "" || d.UUID == e.record.Device {
+		return false
 	}
-	for _, a := range slices.Backward(assignments) {
-		if a.DeviceUUID != e.record.Device && !slices.ContainsFunc(e.devices, func(d store.DriveUse) bool { return d.UUID == a.DeviceUUID }) {
-			continue
+	// A host names the owner of another address only if the drive came from there.
+	hasLeft := d.Assignment.ARQUUID != "" && slices.ContainsFunc(e.ancestry, func(r Record) bool { return r.ARQ == d.Assignment.ARQUUID })
+	for _, r := range e.history {
+		switch {
+		case r.Device != d.UUID:
+		case r.hasMissedDrive():
+			hasLeft = true
+		case r.Finished.After(e.record.Finished): // the drive was there later
+			return false
 		}
-		if !slices.ContainsFunc(e.history, func(r Record) bool { return r.ARQ == a.ARQUUID && r.isVerifiedClean() }) {
-			return reuse
-		}
-		break
 	}
-	return ""
+	return hasLeft && !e.record.hasMissedDrive() && e.mayBeSameDrive(e.placeOfDevice(d), e.record.place())
+}
+
+// findEraseElsewhere returns the erase that took place elsewhere instead, if the record is a failure that missed the drive.
+func (e evidence) findEraseElsewhere() (erase Record, isFound bool) {
+	if !e.record.hasMissedDrive() {
+		return Record{}, false
+	}
+	return e.findErase(e.useBeforeFailure(e.record))
+}
+
+// isReplacedBy reports whether the other record describes the drive instead, because the drive has moved there.
+func (e evidence) isReplacedBy(other evidence) bool {
+	if other.record.row.SerialKey != e.record.row.SerialKey || other.record.SHA256 == e.record.SHA256 {
+		return false
+	}
+	if erase, isMoved := e.findEraseElsewhere(); isMoved && !other.record.hasMissedDrive() {
+		return !other.record.Finished.Before(erase.Finished)
+	}
+	return e.isSupersededBy(other.record) || other.hasLeft(e.device)
 }
 
 // wasAssignedAfterErase reports whether a device's last assignment is newer than the erase. It relies on the host's
@@ -132,5 +148,6 @@ func (e evidence) isSupersededBy(other Record) bool {
 	r := e.record
 	hasMoved := e.device.UUID == "" || !strings.EqualFold(other.Host, r.Host)
 	isAncestor := func(a Record) bool { return a.SHA256 == other.SHA256 }
-	return hasMoved && other.Serial == r.Serial && other.Model == r.Model && other.Finished.After(r.Finished) && !slices.ContainsFunc(e.ancestry, isAncestor)
+	isSameDrive := other.Serial == r.Serial && other.Model == r.Model && !other.hasMissedDrive()
+	return hasMoved && isSameDrive && other.Finished.After(r.Finished) && !slices.ContainsFunc(e.ancestry, isAncestor)
 }

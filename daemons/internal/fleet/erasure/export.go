@@ -8,21 +8,30 @@ import (
 	"slices"
 	"time"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/nvme/pool"
 )
 
 // The format of an exported file is described in docs/operator/certificates.md. Any new key needs a new version, because
 // [VerifyExport] rejects unknown keys.
-const (
-	exportFormat  = "go-cyborg erasure certificates"
-	exportVersion = 1
-)
+const exportFormat = "go-cyborg erasure certificates"
 
 type exportFile struct {
 	Format       string        `json:"format"`
 	Version      int           `json:"version"`
 	SHA256       string        `json:"sha256"` // of Certificates as compact JSON
 	Certificates []exportEntry `json:"certificates"`
+}
+
+// requiredVersion returns the oldest version of the format that can hold the certificates, so that earlier releases can
+// verify as many files as possible. Version 2 adds [Statement.Owner] and chains that begin with a restart.
+func (f exportFile) requiredVersion() int {
+	for _, entry := range f.Certificates {
+		if entry.Owner != (pool.Owner{}) || entry.beginsWithRestart() {
+			return 2
+		}
+	}
+	return 1
 }
 
 // exportEntry is one certificate. It repeats nothing that the records say, so the two cannot disagree.
@@ -32,9 +41,17 @@ type exportEntry struct {
 	Chain  []string  `json:"chain"` // verbatim lines; the last one is the certified record
 }
 
+func (e exportEntry) beginsWithRestart() bool {
+	if len(e.Chain) == 0 {
+		return false
+	}
+	first, _ := pool.ParseRecord([]byte(e.Chain[0])) // verify reports the error
+	return Record{Record: first}.isRestart()
+}
+
 // Export encodes valid certificates and their chains as one file. It omits the records of later erases.
 func Export(certificates []Certificate) ([]byte, error) {
-	file := exportFile{Format: exportFormat, Version: exportVersion}
+	file := exportFile{Format: exportFormat}
 	for _, c := range certificates {
 		if !c.Valid {
 			return nil, fmt.Errorf("cannot export the certificate of drive %q: %s", c.Record.Serial, c.Refusal)
@@ -45,6 +62,7 @@ func Export(certificates []Certificate) ([]byte, error) {
 		}
 		file.Certificates = append(file.Certificates, entry)
 	}
+	file.Version = file.requiredVersion()
 	file.SHA256 = pool.HashLine(encodeJSON(file.Certificates, ""))
 	content := encodeJSON(file, "  ")
 	if _, err := VerifyExport(content); err != nil {
@@ -58,11 +76,11 @@ func VerifyExport(content []byte) ([]Certificate, error) {
 	var file exportFile
 	err := json.Unmarshal(content, &file)
 	switch {
-	case file.Format == exportFormat && file.Version > exportVersion:
-		return nil, fmt.Errorf("the file has version %d of the format; use a newer release", file.Version)
+	case file.Format == exportFormat && file.Version > file.requiredVersion():
+		return nil, fmt.Errorf("the file has version %d of the format, which its content does not explain; use a newer release", file.Version)
 	case err != nil:
 		return nil, fmt.Errorf("not a complete file of exported certificates: %w", err)
-	case file.Format != exportFormat || file.Version != exportVersion || len(file.Certificates) == 0:
+	case file.Format != exportFormat || file.Version != file.requiredVersion() || len(file.Certificates) == 0:
 		return nil, errors.New("not a file of exported certificates")
 	case !isEncodingOf(content, file) || file.SHA256 != pool.HashLine(encodeJSON(file.Certificates, "")):
 		return nil, errors.New("the file was changed after the export")
@@ -80,21 +98,23 @@ func (e exportEntry) verify() (Certificate, error) {
 	if len(e.Chain) == 0 {
 		return Certificate{}, errors.New("it has no erase record")
 	}
-	lines, records := make([][]byte, len(e.Chain)), make([]Record, len(e.Chain))
+	lines, stored := make([][]byte, len(e.Chain)), make([]store.HistoryRecord, len(e.Chain))
 	for i, line := range e.Chain {
 		lines[i] = []byte(line)
-		parsed, _ := pool.ParseRecord(lines[i]) // VerifyChain reports the error below
-		records[i] = Record{Record: parsed, SHA256: pool.HashLine(lines[i]), Stored: e.Stored}
+		stored[i].EraseRecord = store.NewEraseRecord(lines[i], e.Stored)
 	}
 	if err := pool.VerifyChain(lines); err != nil {
 		return Certificate{}, err
 	}
+	records := checkRecords(stored)
 	c := newCertificate(e.Statement, records, summarizeChains(records))
 	switch {
 	case !slices.Contains([]Subject{SubjectDrive, SubjectInstance, SubjectAttempt}, e.Subject):
 		return Certificate{}, fmt.Errorf("unknown subject %q", e.Subject)
-	case e.Subject == SubjectInstance && c.Record.Instance == "":
+	case e.Subject == SubjectInstance && c.Record.Instance == "" && e.Owner.Instance == "":
 		return Certificate{}, errors.New("its erase record names no instance")
+	case e.Owner != pool.Owner{} && (e.Subject != SubjectInstance || c.Record.Instance != ""):
+		return Certificate{}, errors.New("its owner contradicts its subject or its erase record")
 	case !c.Valid:
 		return Certificate{}, fmt.Errorf("it is not valid: %q", c.Refusal)
 	}

@@ -14,7 +14,7 @@ func FuzzVerifyExport(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	r := linkSet{}.add(store.HistoryRecord{EraseRecord: store.EraseRecord{Line: line}})
+	r := newChainIndex().add(store.HistoryRecord{EraseRecord: store.EraseRecord{Line: line}})
 	statement := Statement{Subject: SubjectDrive, Organization: "Example", MediaType: mediaType}
 	file, err := Export([]Certificate{newCertificate(statement, []Record{r}, ChainSummary{})})
 	if err != nil {

@@ -44,9 +44,10 @@ func (c Certificate) Page() Page {
 	add("Host", r.Host)
 	add("PCI address", r.Address)
 	add("Device", r.Device)
-	add("Instance", cmp.Or(r.Instance, notRecorded))
-	add("Project", cmp.Or(r.Project, notRecorded))
-	add("ARQ", cmp.Or(r.ARQ, notRecorded))
+	owner := cmp.Or(r.Owner, c.Owner)
+	add("Instance", cmp.Or(owner.Instance, notRecorded))
+	add("Project", cmp.Or(owner.Project, notRecorded))
+	add("ARQ", cmp.Or(owner.ARQ, notRecorded))
 	add("Method", string(r.Method))
 	if r.isVerifiedClean() {
 		add("Category (NIST SP 800-88)", string(r.Assurance))
@@ -72,6 +73,9 @@ func (c Certificate) Page() Page {
 func (s Statement) describeStatement() string {
 	const unused = "The drive was erased. No assignment or change has been recorded since"
 	switch {
+	case s.Owner.Instance != "":
+		return "The drive was erased after this instance had used it. The record names no instance; the issuer matched it by the drive's " +
+			"serial number and model. Others may have used the drive since."
 	case s.Subject == SubjectInstance:
 		return "The drive was erased after this instance had used it. Others may have used it since."
 	case s.Subject == SubjectAttempt:
@@ -85,12 +89,18 @@ func (s Statement) describeStatement() string {
 // Rows returns the summary as labels and values.
 func (s ChainSummary) Rows() [][]string {
 	verdict := "intact"
-	if len(s.Problems) > 0 {
+	switch {
+	case len(s.Problems) > 0:
 		verdict = "BROKEN"
+	case len(s.Gaps) > 0:
+		verdict = "intact after a gap"
 	}
 	rows := [][]string{{"Hash chain", fmt.Sprintf("%s (records: %d, chains: %d)", verdict, s.Records, s.Chains)}}
 	for _, problem := range s.Problems {
 		rows = append(rows, []string{"Chain problem", problem})
+	}
+	for _, gap := range s.Gaps {
+		rows = append(rows, []string{"Chain gap", gap})
 	}
 	return rows
 }
