@@ -63,7 +63,12 @@ func extractMessage(body []byte) string {
 	return strings.Join(strings.Fields(text), " ")
 }
 
-// UnmarshalJSON always fails, because the JSON form lacks the request and the response.
-func (*Error) UnmarshalJSON([]byte) error {
-	return errors.New("a client.Error cannot be decoded from JSON; store its Status and Message instead")
+// UnmarshalJSON decodes the exported fields. The JSON form lacks the request, and all of the response but its status.
+func (e *Error) UnmarshalJSON(data []byte) error {
+	type fields Error
+	if err := json.Unmarshal(data, (*fields)(e)); err != nil {
+		return err
+	}
+	e.response.Actual = e.Status
+	return nil
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // notData lists the types that hold connections, locks, registries or cursors. They are not stored.
-// A reconcile.Plan is safe too: each of its devices refuses to be decoded.
+// A reconcile.Plan is safe too: each of its devices refuses to be decoded. An nvmesim.Config hides only a callback.
 var notData = strings.Fields(`
 	ovo/pyjson.Reader ovo.Class ovo.Data ovo.Dispatcher ovo.Registry ovo.View
 	rpc.Client rpc.Endpoint rpc.Exception rpc.Method rpc.Progress rpc.Running rpc.Server rpc/amqp.Transport rpc/memory.Bus
@@ -17,7 +17,7 @@ var notData = strings.Fields(`
 	nvme/linux.Transport nvme/nvmesim.Drive nvme/nvmesim/tcp.Target nvme/pool.Manager nvme/pool.Pool
 	reconcile.Runner reconcile/placement.Client reconcile/placement.Reservation reconcile/placement/memory.Handler reconcile/reconciletest.Fault
 	client.Client
-	reconcile.Plan
+	reconcile.Plan nvme/nvmesim.Config
 	ovo.List`) // always next to ovo.Base, whose methods refuse; methods of its own would make those ambiguous
 
 // TestLibraryValuesDoNotChangeSilentlyInJSON checks that each exported struct of the libraries that hides a field from

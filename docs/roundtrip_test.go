@@ -4,15 +4,42 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"net/http"
 	"reflect"
 	"testing"
 
+	"github.com/gophercloud/gophercloud/v2"
+
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/client"
 	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/ovo"
+	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/rpc"
 )
+
+func TestEmptyObjectsOfEarlierReleasesDecodeAsUnknownValues(t *testing.T) {
+	t.Parallel()
+	for _, text := range []string{`{"Info":{},"Class":{}}`, "{\"Info\": { }, \"Class\": {\n}}"} {
+		var got struct {
+			Info  arq.HandleInfo
+			Class pci.Class
+		}
+		if err := json.Unmarshal([]byte(text), &got); err != nil || !reflect.ValueOf(got).IsZero() {
+			t.Errorf("%s became %+v, %v", text, got, err)
+		}
+	}
+}
+
+func TestDecodedClientErrorKeepsItsStatus(t *testing.T) {
+	t.Parallel()
+	got := new(client.Error)
+	err := json.Unmarshal([]byte(`{"Status": 404, "Message": "m", "RequestID": "r"}`), got)
+	if err != nil || got.Message != "m" || !gophercloud.ResponseCodeIs(got, http.StatusNotFound) {
+		t.Errorf("decoded %+v, %v", got, err)
+	}
+}
 
 func TestDecodersRestoreTheValueOrFail(t *testing.T) {
 	t.Parallel()
@@ -30,16 +57,16 @@ func TestDecodersRestoreTheValueOrFail(t *testing.T) {
 			ovo.Tuple{"a", true, nil},
 			ovo.FieldDefinition{Default: "a", Type: ovo.TypeSpec{Values: ovo.OneOf("a")}},
 			[]ovo.Values{{}, ovo.ListedOneOf("a"), ovo.SubstringOf("")},
+			ovo.Tuple{int64(1), 0.5, []any{"a"}},
+			ovo.FieldDefinition{Default: int64(1)},
+			ovo.TypeSpec{ElementDefault: int64(1)},
+			rpc.RemoteError{Class: rpc.Class{Module: "builtins", Name: "ValueError"}, Message: "m", Traceback: []string{"t"}},
 		},
 		false: {
 			reconcile.Plan{Devices: []reconcile.DevicePlan{{Want: &reconcile.Device{}}}},
 			reconcile.Usage{},
 			reconcile.Hold{},
-			rpc.RemoteError{},
-			ovo.Tuple{int64(1)},
 			ovo.History{ovo.V("1.0")},
-			ovo.FieldDefinition{Default: int64(1)},
-			ovo.TypeSpec{ElementDefault: int64(1)},
 		},
 	} {
 		for _, want := range values {
@@ -48,7 +75,7 @@ func TestDecodersRestoreTheValueOrFail(t *testing.T) {
 				t.Errorf("%T no longer encodes: %v", want, err)
 			}
 			got := reflect.New(reflect.TypeOf(want))
-			if err := json.Unmarshal(text, got.Interface()); (err == nil) != decodes || decodes && !reflect.DeepEqual(got.Elem().Interface(), want) {
+			if err := json.Unmarshal(text, got.Interface()); (err == nil) != decodes || (decodes && !reflect.DeepEqual(got.Elem().Interface(), want)) {
 				t.Errorf("%+v became %+v, %v", want, got.Elem(), err)
 			}
 		}

@@ -1,8 +1,10 @@
 package ovo
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
+	"math/big"
 )
 
 // refuseJSON is the result of decoding a value whose JSON form is incomplete.
@@ -16,42 +18,99 @@ func (*Change) UnmarshalJSON([]byte) error { return refuseJSON("Change") }
 // UnmarshalJSON always fails, because the JSON form lacks the version and its changes.
 func (*Entry) UnmarshalJSON([]byte) error { return refuseJSON("Entry") }
 
-// checkLossless refuses decoded numbers and containers, each of which several types of the value model encode to.
-func checkLossless(owner string, values ...any) error {
-	for _, v := range values {
-		switch v.(type) {
-		case nil, string, bool:
-		default:
-			return refuseJSON(owner + " that holds a number or container")
-		}
+// UnmarshalJSON decodes the elements as Python does: a number without a fraction or exponent is an integer, an array
+// is a list, and an object is a [*Dict].
+func (t *Tuple) UnmarshalJSON(data []byte) error {
+	v, err := readModel(data)
+	if err != nil {
+		return err
 	}
+	list, isList := v.([]any)
+	if !isList && v != nil {
+		return &TypeError{"a " + pyTypeName(v) + " is not a list"}
+	}
+	*t = list
 	return nil
 }
 
-// UnmarshalJSON accepts only strings, booleans and null, because JSON does not keep the types of other elements.
-func (t *Tuple) UnmarshalJSON(data []byte) error {
-	if err := json.Unmarshal(data, (*[]any)(t)); err != nil {
-		return err
-	}
-	return checkLossless("Tuple", *t...)
-}
-
-// UnmarshalJSON fails unless the default is a string, a boolean or null; see [Tuple.UnmarshalJSON].
+// UnmarshalJSON decodes a field. JSON does not tell 1 from 1.0, or a list from a set or tuple, so the field's type decides:
+// the numbers of a float type become floats, and the array of a Set becomes a [*Set]. Other defaults are decoded like the
+// elements of a [Tuple].
+//
+// A struct that embeds a FieldDefinition inherits this method, which ignores the struct's own fields; see the example.
 func (d *FieldDefinition) UnmarshalJSON(data []byte) error {
 	type fields FieldDefinition
-	if err := json.Unmarshal(data, (*fields)(d)); err != nil {
-		return err
+	form := struct {
+		*fields
+		Default json.RawMessage
+	}{fields: (*fields)(d)}
+	err := json.Unmarshal(data, &form)
+	if err == nil && form.Default != nil {
+		d.Default, err = decodeDefault(form.Default, &d.Type)
 	}
-	return checkLossless("FieldDefinition", d.Default)
+	return err
 }
 
-// UnmarshalJSON fails unless ElementDefault is a string, a boolean or null; see [Tuple.UnmarshalJSON].
+// UnmarshalJSON decodes a type. The notes on [FieldDefinition.UnmarshalJSON] apply to ElementDefault and to embedding.
 func (s *TypeSpec) UnmarshalJSON(data []byte) error {
 	type fields TypeSpec
-	if err := json.Unmarshal(data, (*fields)(s)); err != nil {
-		return err
+	form := struct {
+		*fields
+		ElementDefault json.RawMessage
+	}{fields: (*fields)(s)}
+	err := json.Unmarshal(data, &form)
+	if err == nil && form.ElementDefault != nil {
+		s.ElementDefault, err = decodeDefault(form.ElementDefault, s.Element)
 	}
-	return checkLossless("TypeSpec", s.ElementDefault)
+	return err
+}
+
+// decodeDefault decodes a default value of the given type, which may be nil.
+func decodeDefault(data []byte, spec *TypeSpec) (any, error) {
+	v, err := readModel(data)
+	if err != nil {
+		return nil, err
+	}
+	return restoreTypes(v, spec)
+}
+
+// restoreTypes converts the integers and lists in v to the floats and sets that spec declares. It modifies v.
+func restoreTypes(v any, spec *TypeSpec) (any, error) {
+	if spec == nil {
+		return v, nil
+	}
+	kind := cmp.Or(spec.Base, spec.Name)
+	isFloat := kind == "Float" || kind == "NonNegativeFloat"
+	switch v := v.(type) {
+	case int64:
+		if isFloat {
+			return float64(v), nil
+		}
+	case *big.Int:
+		if isFloat {
+			f, _ := v.Float64()
+			return f, nil
+		}
+	case *Dict:
+		return v, restoreElementTypes(v.values, spec.Element)
+	case []any:
+		if err := restoreElementTypes(v, spec.Element); err != nil {
+			return nil, err
+		}
+		if kind == "Set" {
+			return NewSet(v...)
+		}
+	}
+	return v, nil
+}
+
+func restoreElementTypes(elements []any, spec *TypeSpec) (err error) {
+	for i := range elements {
+		if elements[i], err = restoreTypes(elements[i], spec); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // valuesJSON has at most one field set.

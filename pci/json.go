@@ -3,6 +3,7 @@ package pci
 import (
 	"encoding/json"
 	"errors"
+	"strings"
 )
 
 // MarshalJSON encodes the class as the string that [Class.String] returns.
@@ -10,10 +11,10 @@ func (c Class) MarshalJSON() ([]byte, error) { return json.Marshal(c.String()) }
 
 // UnmarshalJSON reverses [Class.MarshalJSON]. Earlier releases wrote {} for every class, which decodes as unknown.
 func (c *Class) UnmarshalJSON(data []byte) error {
-	switch string(data) {
-	case "null":
+	switch {
+	case string(data) == "null":
 		return nil
-	case "{}", `"unknown"`:
+	case string(data) == `"unknown"`, isEmptyObject(data):
 		*c = Class{}
 		return nil
 	}
@@ -25,13 +26,20 @@ func (c *Class) UnmarshalJSON(data []byte) error {
 	return err
 }
 
+// isEmptyObject reports whether data is {}, with any white space.
+func isEmptyObject(data []byte) bool { return strings.Join(strings.Fields(string(data)), "") == "{}" }
+
 // MarshalJSON encodes the list as an array of addresses.
 func (l ExcludeList) MarshalJSON() ([]byte, error) {
 	return json.Marshal(append([]textAddress{}, convertAddresses[textAddress](l.addresses)...))
 }
 
-// UnmarshalJSON decodes an array of addresses with [ParseExcludeList].
+// UnmarshalJSON decodes an array of addresses with [ParseExcludeList]. It refuses the {} that earlier releases wrote for
+// every list, because the result would exclude nothing.
 func (l *ExcludeList) UnmarshalJSON(data []byte) error {
+	if isEmptyObject(data) {
+		return errors.New("a pci.ExcludeList that was stored as {} has lost its addresses; replace {} by the array of excluded addresses, or by []")
+	}
 	var elements []string
 	if err := json.Unmarshal(data, &elements); err != nil || elements == nil {
 		return err

@@ -167,7 +167,9 @@ func (e *VersionCapError) Error() string {
 		e.Method, version, e.Cap)
 }
 
-// UnmarshalJSON always fails, because the JSON form lacks the Go error that the exception maps to.
-func (*RemoteError) UnmarshalJSON([]byte) error {
-	return errors.New("an rpc.RemoteError cannot be decoded from JSON; store its Class and Message instead")
+// UnmarshalJSON decodes the exported fields. The JSON form lacks the Go error that the exception maps to, so test a
+// decoded error for its [Class].
+func (e *RemoteError) UnmarshalJSON(data []byte) error {
+	type fields RemoteError
+	return json.Unmarshal(data, (*fields)(e))
 }

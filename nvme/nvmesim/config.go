@@ -52,5 +52,5 @@ type Config struct {
 	Cut int
 	// Interrupt, if not nil, is called before and after each command. Its error is returned to the caller, which
 	// simulates a crash at that point.
-	Interrupt func(command string) error
+	Interrupt func(command string) error `json:"-"`
 }
