@@ -40,6 +40,7 @@ const (
 	waitingDrive = "0000:53:00.0" // has no ARQ, but its instance still has an allocation
 	failedDrive  = "0000:54:00.0"
 	erasingDrive = "0000:55:00.0"
+	forcedDrive  = "0000:56:00.0" // its erase failed, and an operator made it available
 )
 
 // cloud is a site whose second host uses every extension table and state file.
@@ -74,6 +75,10 @@ func createCloud(t *testing.T) cloud {
 	}
 	c.waitForState(t, failedDrive, "error")
 	c.waitForState(t, erasingDrive, "cleaning")
+	c.waitForState(t, forcedDrive, "error")
+	c.mustManage(t, "nvme force-available --force "+c.deviceAt(t, forcedDrive))
+	c.waitUntilAllocated(t, forcedDrive) // proves that the agent has accepted the decision
+	c.deallocate(t, forcedDrive)
 	for address, profile := range map[string]string{groupGPU: "gpu", cleanedCard: "card", erasedDrive: "drive", boundDrive: "drive", waitingDrive: "drive"} {
 		c.waitUntilAllocated(t, address)
 		testutil.Must(t, c.bind(t, profile, address))
@@ -95,20 +100,18 @@ func createCloud(t *testing.T) cloud {
 	})
 	c.waitForRow(t, "SELECT 1 FROM go_cyborg_erase_waits WHERE instance_uuid = ?", instanceAt(waitingDrive))
 	c.waitForRow(t, "SELECT 1 FROM go_cyborg_withholdings WHERE provider_uuid = ?", providerAt(groupAudio))
-	if out, code := c.manage(t, "host drain "+hostName+" --reason firmware"); code != 0 {
-		t.Fatalf("host drain: exit code %d: %s", code, out)
-	}
+	c.mustManage(t, "host drain "+hostName+" --reason firmware")
 	return c
 }
 
-// plugDrives returns the simulated drives. If isFaulty is set, one erase fails and another one never ends.
+// plugDrives returns the simulated drives. If isFaulty is set, two erases fail and another one never ends.
 func plugDrives(t *testing.T, isFaulty bool) *simhost.Host {
 	t.Helper()
 	host := &simhost.Host{}
-	for _, address := range []string{erasedDrive, boundDrive, waitingDrive, failedDrive, erasingDrive} {
+	for _, address := range []string{erasedDrive, boundDrive, waitingDrive, failedDrive, erasingDrive, forcedDrive} {
 		testutil.Must(t, host.Plug(address, nvmesim.Config{
 			Serial: serialAt(address), Model: "simulated", SanitizeBlock: true, NamespaceSize: 256 << 10,
-			Fail: isFaulty && address == failedDrive, Stall: isFaulty && address == erasingDrive,
+			Fail: isFaulty && (address == failedDrive || address == forcedDrive), Stall: isFaulty && address == erasingDrive,
 		}))
 	}
 	return host
@@ -244,6 +247,13 @@ func (c cloud) waitForRow(t *testing.T, query string, args ...any) (value string
 func (c cloud) manage(t *testing.T, line string) (stdout string, code int) {
 	t.Helper()
 	return runManage(t, c.dir, line, "OS_PLACEMENT__AUTH_TYPE=none", "OS_PLACEMENT__ENDPOINT_OVERRIDE="+c.PlacementURL())
+}
+
+func (c cloud) mustManage(t *testing.T, line string) {
+	t.Helper()
+	if out, code := c.manage(t, line); code != 0 {
+		t.Fatalf("%s: exit code %d: %s", line, code, out)
+	}
 }
 
 // runManage runs cyborg-manage on a state directory.

@@ -63,6 +63,8 @@ cyborg-agent --config-file nvme.conf nvme plan ffff:ff:1f.0 -o json
 cyborg-agent --config-file nvme.conf nvme verify ffff:ff:1f.0
 cyborg-agent --config-file nvme.conf nvme adopt ffff:ff:1f.0
 cyborg-agent --config-file nvme.conf nvme erase ffff:ff:1f.0
+cyborg-agent --config-file nvme.conf nvme force-available ffff:ff:1f.0
+cyborg-agent --config-file nvme.conf nvme status
 cyborg-api --version
 cyborg-api --nonsense
 cyborg-api --config-file trial.conf check-config

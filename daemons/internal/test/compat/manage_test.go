@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"os"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -15,16 +17,19 @@ import (
 )
 
 // manageLines covers every command of cyborg-manage but dashboard. The lines run in order on the sample cloud, which
-// has no Nova and whose agents the program cannot reach. Words in capitals stand for the cloud's UUIDs.
+// has no Nova and whose agents the program cannot reach. Words in capitals stand for the cloud's UUIDs,
+// and EXPORT for an exported certificate.
 const manageLines = `
 nonsense
 arq list --json
 arq list --orphaned -o json
 audit --skip-nova --settle 0 --json
 audit --settle never
+audit --ask-hosts --skip-nova --settle 0
 audit-log --json
 capacity --json
 capacity --by host,model,class --host storage-1 --type NVME --model 144d --class CUSTOM_NVME --json
+capacity --by project --json
 capacity --host unknown
 device list --json
 device list -o wide
@@ -49,6 +54,9 @@ nvme certificate --instance FORMER --json
 nvme certificate --serial S51 -o html
 nvme certificate --serial S54 --json
 nvme certificate
+nvme certificate --instance FORMER -o export
+nvme verify-certificate EXPORT --json
+nvme verify-certificate testdata/site/report.json
 nvme verify-chain --json
 operation list --json
 operation release HANDLE
@@ -56,12 +64,18 @@ arq purge --older-than 1m
 arq purge --older-than 0s --dry-run --json
 arq purge --older-than 0s --force --json
 arq restore INSTANCE --dry-run
+arq restore INSTANCE --device 0000:52:00.0 --dry-run
+arq restore --all --dry-run
 arq release ARQ --dry-run
 arq release ARQ --force
 provider prune storage-1 --dry-run
 provider prune storage-1
 provider sync storage-1_0000:41:00.0
 provider sync unknown
+device disable storage-1 0000:51:00.0 --reason test --json
+device enable FREE --json
+device disable unknown 0000:51:00.0
+device acknowledge storage-1 0000:51:00.0 --reason test
 host resume compute-1 --json
 host drain compute-1 --reason firmware --json
 host forget compute-1 --orphans
@@ -98,14 +112,17 @@ func describeManage(t *testing.T) any {
 		testutil.Must(t, response.Body.Close())
 		out["dashboard "+page] = response.StatusCode
 	}
+	exported := filepath.Join(t.TempDir(), exportFile)
+	testutil.Must(t, os.WriteFile(exported, []byte(c.exportCertificate(t)), 0o600))
 	uuids := strings.NewReplacer(
+		"EXPORT", exported,
 		"INSTANCE", instanceAt(boundDrive), "FORMER", instanceAt(erasedDrive), "PROJECT", project, "ARQ", c.requestAt(t, cleanedCard),
 		"WAITING", c.deviceAt(t, waitingDrive), "FAILED", c.deviceAt(t, failedDrive), "FREE", c.deviceAt(t, erasedDrive),
 		"HANDLE", c.waitForRow(t, "SELECT h.uuid FROM attach_handles h JOIN deployables p ON p.id = h.deployable_id WHERE p.name LIKE ?", "%"+erasingDrive))
 	describe := func(line string) any {
 		stdout, code := c.manage(t, uuids.Replace(line))
 		answer := map[string]any{"exit code": code}
-		if strings.HasSuffix(line, "json") {
+		if strings.HasSuffix(line, "--json") || strings.HasSuffix(line, "-o json") || strings.HasSuffix(line, "-o export") {
 			answer["JSON"] = listKeys(t, line, stdout)
 		}
 		return answer

@@ -42,7 +42,8 @@ func describeMessages(t *testing.T) any {
 			describeMethod(cyborgrpc.ARQApplyPatch), describeMethod(on.ClassAction), describeMethod(on.Action), describeMethod(on.Backport)),
 		cyborgrpc.AgentTopic: indexMethods(assembleAgentEndpoint(t),
 			describeMethod(cyborgrpc.FPGAProgram), describeMethod(cyborgrpc.CreateVGPUMdev), describeMethod(cyborgrpc.RemoveVGPUMdev),
-			describeMethod(cyborgrpc.CleanupDevice), describeMethod(cyborgrpc.PreviewReport), describeMethod(cyborgrpc.ListDrives)),
+			describeMethod(cyborgrpc.CleanupDevice), describeMethod(cyborgrpc.PreviewReport), describeMethod(cyborgrpc.ListDrives),
+			describeMethod(cyborgrpc.ListGuests)),
 		"caps": map[string]any{
 			"conductor": upgradelevels.Conductor().Allowed,
 			"agent":     upgradelevels.Agent().Allowed,

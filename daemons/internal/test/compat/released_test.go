@@ -40,6 +40,7 @@ var checkers = map[string]func(*testing.T, *corrections){
 	"stored":        checkStored,
 	"cloud":         checkStoredCloud,
 	"libraries":     checkLibraryFiles,
+	"values":        checkValues,
 }
 
 const releasesDir = "testdata/releases"

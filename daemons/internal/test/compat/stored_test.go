@@ -47,7 +47,8 @@ func checkStored(t *testing.T, known *corrections) {
 		released := readJSON(t, filepath.Join(release, "answers.json"))
 		known.check(t, release, "stored", findLosses(released, roundTripJSON(t, answersOf(t, s.client))))
 		s.report(t)
-		same("after a report of the same host", hostsTable, "updated_at") // synchronizing with Placement updates this column
+		// Synchronizing with Placement sets updated_at, and the agent's hardware check sets inspected_at.
+		same("after a report of the same host", hostsTable, "updated_at", "inspected_at")
 		s.modifyStoredObjects(t)
 	}
 }

@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	cloudDir  = "cloud" // the part of a baseline that holds the state directory of the sample cloud
-	forcedLog = "nvme-forced-available.jsonl"
+	cloudDir   = "cloud" // the part of a baseline that holds the state directory of the sample cloud
+	forcedLog  = "nvme-forced-available.jsonl"
+	exportFile = "certificate.json" // an exported erasure certificate
 )
 
 func TestNewestBaselineHasRowsInEveryExtensionTable(t *testing.T) {
@@ -59,6 +60,11 @@ func checkStoredCloud(t *testing.T, known *corrections) {
 		known.check(t, release, "cloud", findLosses(listings, readListings(t, dir)))
 		t.Run("continued", func(t *testing.T) { openCloud(t, dir).continueWork(t, files) })
 	}
+	for _, release := range releases(t, cloudDir+"/"+exportFile) {
+		if out, code := runManage(t, t.TempDir(), "nvme verify-certificate "+filepath.Join(release, cloudDir, exportFile)); code != 0 {
+			t.Errorf("%s: the exported certificate is no longer valid: exit code %d: %s", release, code, out)
+		}
+	}
 }
 
 // recordCloud copies the state directory of a running cloud, as a power failure would leave it.
@@ -73,6 +79,17 @@ func recordCloud(t *testing.T, baseline string) {
 	writeJSON(t, filepath.Join(baseline, "files.json"), readFiles(t, c.dir))
 	recordDatabase(t, filepath.Join(snapshot, stateFile), baseline)
 	writeJSON(t, filepath.Join(baseline, "listings.json"), readListings(t, snapshot))
+	writeFiles(t, baseline, map[string]string{exportFile: c.exportCertificate(t)})
+}
+
+// exportCertificate returns the exported certificate of erasedDrive's former owner.
+func (c cloud) exportCertificate(t *testing.T) string {
+	t.Helper()
+	out, code := c.manage(t, "nvme certificate -o export --instance "+instanceAt(erasedDrive))
+	if code != 0 {
+		t.Fatalf("nvme certificate: exit code %d: %s", code, out)
+	}
+	return out
 }
 
 // describeFormats returns the JSON keys that the sample cloud stores, in state files and topologies. A reader ignores an
