@@ -26,6 +26,8 @@ import (
 // /proc. HostUses accesses no hardware.
 //
 // It does not find disks that ZFS or a program such as Ceph has opened directly, or IPv4 routes outside the main table.
+// Only netlink shows all uplinks of a multipath route. From another network namespace, without access to netlink, or with
+// nexthop_compat_mode off, HostUses may find only the first.
 func (f FS) HostUses() (map[pci.Address][]string, error) {
 	h := hostTree{sysfs: f.root, proc: filepath.Join(f.root, "..", "proc")}
 	routes, err := h.readRoutes()
@@ -101,15 +103,49 @@ func (h hostTree) readRoutes() (map[string]string, error) {
 			routes = map[string]string{}
 		}
 		for line := range strings.Lines(string(table)) {
-			switch iface, isDefault, ok := parseRoute(line); {
-			case ok && isDefault:
-				routes[iface] = "carries the default route"
-			case ok && routes[iface] == "":
-				routes[iface] = "carries a route"
+			if iface, isDefault, ok := parseRoute(line); ok {
+				addRoute(routes, iface, isDefault)
 			}
 		}
 	}
+	if routes != nil {
+		h.addNextHops(routes, readNextHops(filepath.Join(h.proc, dir, "route")))
+	}
 	return routes, nil
+}
+
+func addRoute(routes map[string]string, iface string, isDefault bool) {
+	switch {
+	case isDefault:
+		routes[iface] = "carries the default route"
+	case routes[iface] == "":
+		routes[iface] = "carries a route"
+	}
+}
+
+// nextHop is one uplink of a multipath route. /proc/net/route shows only the first.
+type nextHop struct {
+	interfaceIndex int
+	isDefault      bool
+}
+
+func (h hostTree) addNextHops(routes map[string]string, hops []nextHop) {
+	if len(hops) == 0 {
+		return
+	}
+	names := map[int]string{}
+	entries, _ := os.ReadDir(filepath.Join(h.sysfs, "class/net")) // HostUses reports this error
+	for _, e := range entries {
+		text, _ := os.ReadFile(filepath.Join(h.sysfs, "class/net", e.Name(), "ifindex")) // a removed interface has no routes
+		if index, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil {
+			names[index] = e.Name()
+		}
+	}
+	for _, hop := range hops {
+		if name, ok := names[hop.interfaceIndex]; ok {
+			addRoute(routes, name, hop.isDefault)
+		}
+	}
 }
 
 // parseRoute parses a line of /proc/net/route or /proc/net/ipv6_route. ok is false for the heading, and for the
