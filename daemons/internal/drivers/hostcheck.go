@@ -19,6 +19,8 @@ const (
 	warnExcluded pci.WarningCode = "excluded_but_reported"
 	// warnNoVGPUType means that `nvidia/current_vgpu_type` of a virtual function is 0.
 	warnNoVGPUType pci.WarningCode = "no_vgpu_type"
+	// warnVGPUAsGPU means that `nvidia_gpu_driver` reports a virtual function that has a vGPU type as a whole GPU.
+	warnVGPUAsGPU pci.WarningCode = "vgpu_as_gpu"
 	// warnUnsupported means that an enabled driver cannot handle a card of its kind, such as an Intel FPGA under `dfl-pci`.
 	warnUnsupported pci.WarningCode = "unsupported"
 	// warnHostDepends means that the host needs the function, for example for its default route or a mounted disk.
@@ -52,7 +54,7 @@ func (c *HostCheck) LogWarnings(reported map[string][]*cyborg.DriverDevice) {
 		warnings = nil
 	}
 	uses, owners := listUses(reported)
-	warnings = slices.Concat(warnings, checkTopology(present, uses, owners), c.checkFunctions(present, owners),
+	warnings = slices.Concat(warnings, checkTopology(present, uses, owners), c.checkFunctions(present, owners), c.checkVGPUs(present, uses, owners),
 		c.checkHostUses(uses), checkSharedGroups(present, uses), checkNova(c.Options.NovaFiles, present, uses))
 	for _, w := range pci.NewWarnings(warnings, c.last) {
 		c.Host.Logger.Warn(w.Message, "where", w.Where, "code", string(w.Code))
@@ -75,7 +77,8 @@ func listUses(reported map[string][]*cyborg.DriverDevice) (uses []pci.Use, owner
 				for _, h := range p.AttachHandleList.Value() {
 					use, ok := arq.UseOf(arq.HandleType(h.AttachType.Value()), h.AttachInfo.Value(), "")
 					if ok && owners[use.Address] == "" {
-						uses, owners[use.Address] = append(uses, use), driver
+						uses = append(uses, use)
+						owners[use.Address] = driver
 					}
 				}
 			}
@@ -117,18 +120,33 @@ func (c *HostCheck) checkFunctions(present []pci.Device, owners map[pci.Address]
 			warn(warnExcluded, "%s reports the function although it is in [pci] exclude_list, which applies only to pci_driver; "+
 				"disable the device to keep it from guests", owner)
 		}
-		if c.lacksVGPUType(d) {
-			warn(warnNoVGPUType, "the virtual function has no vGPU type, so a guest cannot start with it; "+
-				"write a type from nvidia/creatable_vgpu_types to nvidia/current_vgpu_type")
-		}
 	}
 	return warnings
 }
 
-func (c *HostCheck) lacksVGPUType(d pci.Device) bool {
-	if d.Parent == nil || d.VendorID != "10de" {
-		return false
+// checkVGPUs warns of NVIDIA virtual functions that have no vGPU type, or have one and the wrong driver.
+func (c *HostCheck) checkVGPUs(present []pci.Device, uses []pci.Use, owners map[pci.Address]string) (warnings []pci.Warning) {
+	isWhole := map[pci.Address]bool{}
+	for _, use := range uses {
+		isWhole[use.Address] = !use.Mediated
 	}
-	kind, err := c.Host.PCI.Attribute(d.Address, "nvidia/current_vgpu_type")
-	return err == nil && kind == "0"
+	for _, d := range present {
+		if !isWhole[d.Address] || d.Parent == nil || d.VendorID != "10de" {
+			continue
+		}
+		switch kind, err := c.Host.PCI.Attribute(d.Address, "nvidia/current_vgpu_type"); {
+		case err != nil:
+		case kind == "0":
+			warnings = append(warnings, pci.Warning{
+				Code: warnNoVGPUType, Where: d.Address.String(),
+				Message: "the virtual function has no vGPU type, so a guest cannot start with it; " +
+					"write a type from nvidia/creatable_vgpu_types to nvidia/current_vgpu_type",
+			})
+		case owners[d.Address] == "nvidia_gpu_driver":
+			warnings = append(warnings, pci.Warning{Code: warnVGPUAsGPU, Where: d.Address.String(), Message: fmt.Sprintf(
+				"nvidia_gpu_driver reports this vGPU as a managed whole GPU, so libvirt would detach it from the NVIDIA driver that provides it; "+
+					`enable pci_driver instead, with [pci] device_spec = {"vendor_id": "10de", "vgpu_type": %s, "managed": false}`, kind)})
+		}
+	}
+	return warnings
 }

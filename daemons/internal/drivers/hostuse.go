@@ -59,7 +59,8 @@ func checkSharedGroups(present []pci.Device, uses []pci.Use) (warnings []pci.War
 			if d.Parent == nil { // virtual functions are meant for different guests
 				card.Function = 0
 			}
-			addresses, cards[card] = append(addresses, d.Address.String()), true
+			addresses = append(addresses, d.Address.String())
+			cards[card] = true
 		}
 		if len(cards) > 1 {
 			warnings = append(warnings, pci.Warning{Code: warnSharedGroup, Where: addresses[0], Message: fmt.Sprintf(

@@ -103,3 +103,22 @@ func TestPictureShowsAllMembersOfSharedGroup(t *testing.T) {
 		t.Errorf("groups: %s", groups)
 	}
 }
+
+func TestRuleInTheWarningAboutATypedVFSelectsItUnmanaged(t *testing.T) {
+	t.Parallel()
+	const (
+		vf    = "0000:25:00.6"
+		table = gpuHost + vf + "  10de  25b6  0302  nvidia  0  physfn=0000:25:00.0 vf=2 vgpu=558 vfio=vfio1\n"
+	)
+	host, _ := runExplain(t, table, nvidiaDriver)
+	_, warning, _ := strings.Cut(strings.Join(host.Warnings, "\n"), vf+": nvidia_gpu_driver reports this vGPU")
+	warning, _, _ = strings.Cut(warning, "\n")
+	_, rule, ok := strings.Cut(warning, "[pci] ")
+	if !ok {
+		t.Fatalf("warnings: %q", host.Warnings)
+	}
+	host, at := runExplain(t, table, pciDriver+rule)
+	if len(host.Warnings) > 0 || host.Count(explain.Offered) != 1 || !strings.Contains(at[vf].Reports[0].AttachInfo, `"managed": false`) {
+		t.Errorf("with %s: %+v", rule, host)
+	}
+}
