@@ -173,3 +173,40 @@ func TestExplainStub(t *testing.T) {
 		t.Errorf("%+v", f)
 	}
 }
+
+func TestExplainOfACopyReservesWhatTheServiceWould(t *testing.T) {
+	t.Parallel()
+	const (
+		table = gpuHost + "0000:24:00.0  10de  1000  0604  pcieport  0\n" +
+			"0000:25:00.6  10de  25b6  0302  nvidia  0  physfn=0000:25:00.0 vf=2 vgpu=0\n"
+		rules = pciDriver + "device_spec = {\"vendor_id\": \"10de\", \"managed\": false}\n"
+	)
+	for config, want := range map[string]map[string]string{
+		rules: {"0000:24:00.0": "bridge", "0000:25:00.6": "no_vgpu_type", "0000:25:00.5": ""},
+		rules + "[agent]\nrequire_vfio_driver = true\n": {"0000:25:00.4": "", "0000:25:00.5": "no_vfio_driver"},
+	} {
+		_, at := runExplain(t, table, config)
+		for address, cause := range want {
+			f := at[address]
+			_, got, _ := strings.Cut(f.Reason, "no unit is free: ")
+			if got != cause || (f.Verdict == explain.Reserved) != (cause != "") {
+				t.Errorf("want the cause %q: %+v", cause, f)
+			}
+		}
+	}
+}
+
+func TestExplainWithoutIOMMUOffersOnlyMediatedDevices(t *testing.T) {
+	t.Parallel()
+	dir := writeSysfs(t, "0000:25:00.0  10de  25b6  0302  nvidia  0\n0000:26:00.0  10de  25b6  0302  vfio-pci  0\n")
+	const kind = "bus/pci/devices/0000:25:00.0/mdev_supported_types/nvidia-35/"
+	putFile(t, dir, kind+"name", "GRID T4-4Q")
+	putFile(t, dir, kind+"available_instances", "4")
+	if err := os.MkdirAll(filepath.Join(dir, "kernel/iommu_groups"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	_, at := explainTree(t, dir, nvidiaDriver+vgpuOptions)
+	if whole := at["0000:26:00.0"]; at["0000:25:00.0"].Verdict != explain.Offered || !strings.HasSuffix(whole.Reason, "no_iommu") {
+		t.Errorf("functions: %+v", at)
+	}
+}

@@ -53,10 +53,10 @@ func (d Daemon) describeHost(ctx context.Context, cfg *config.Config) (_ *explai
 	} else if state, err = d.readHostState(ctx, cfg, made); err != nil {
 		h.Note = "Device allocations are unknown: " + err.Error()
 	}
-	applyDrivers(ctx, made, at)
+	reported := toIdleDevices(applyDrivers(ctx, made, at))
 	h.Problems = listProblems(cfg, host, copied == "")
 	addSkippedFunctions(h, tree)
-	state.apply(h)
+	state.apply(h, reported, findUnusable(cfg, tree, state.devices, reported))
 	if h.Note == "" {
 		if err := applyReservations(ctx, cfg, h); err != nil {
 			h.Note = "Reservations in Placement are unknown: " + err.Error()
@@ -127,7 +127,8 @@ func describeFunctions(tree cachedTree, ids cards.Names) []explain.Function {
 
 // applyDrivers adds the drivers' results to the PCI functions. It applies the decisions of pci_driver first, and then
 // the reports of all drivers. The order matters because another driver may report a function that pci_driver excludes.
-func applyDrivers(ctx context.Context, made []agent.Driver, at map[pci.Address]*explain.Function) {
+// It returns the reported devices.
+func applyDrivers(ctx context.Context, made []agent.Driver, at map[pci.Address]*explain.Function) (reported []*cyborg.DriverDevice) {
 	for _, driver := range made {
 		rules, ok := driver.(*pcidriver.Driver)
 		if !ok {
@@ -145,6 +146,7 @@ func applyDrivers(ctx context.Context, made []agent.Driver, at map[pci.Address]*
 		if err != nil && !noRules && !isConfigError(err) { // the warnings already contain the error
 			failed = append(failed, driver.Name())
 		}
+		reported = append(reported, found...)
 		for _, device := range found {
 			applyReport(driver.Name(), device, at)
 			applyUnusableDevice(driver.Name(), device, at)
@@ -154,7 +156,7 @@ func applyDrivers(ctx context.Context, made []agent.Driver, at map[pci.Address]*
 		}
 	}
 	if failed == nil {
-		return
+		return reported
 	}
 	unknown := strings.Join(failed, " and ") + " failed, see the warnings"
 	for _, f := range at {
@@ -165,6 +167,7 @@ func applyDrivers(ctx context.Context, made []agent.Driver, at map[pci.Address]*
 			f.Reason += "; " + unknown
 		}
 	}
+	return reported
 }
 
 // markWaitingDrives marks selected but unschedulable NVMe drives as refused, with the reason.

@@ -5,9 +5,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
-	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/agent/explain"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/keystone"
@@ -22,27 +22,6 @@ type hostState struct {
 	devices  []reconcile.Device
 	holders  map[pci.Address][]explain.Holder
 	statuses map[string]cyborg.HandleStatus // by handle UUID; empty with an older conductor
-}
-
-// storedFunction is a PCI function with the attach handles that name it.
-type storedFunction struct {
-	device     *reconcile.Device
-	deployable reconcile.Deployable
-	handles    []reconcile.Handle
-}
-
-func (s hostState) indexFunctions() map[pci.Address]storedFunction {
-	index := map[pci.Address]storedFunction{}
-	for i := range s.devices {
-		for _, p := range s.devices[i].Deployables {
-			for _, h := range p.Handles {
-				if use, ok := arq.UseOf(h.Type, h.Info, ""); ok {
-					index[use.Address] = storedFunction{&s.devices[i], p, append(index[use.Address].handles, h)}
-				}
-			}
-		}
-	}
-	return index
 }
 
 // ensureFunction returns the PCI function at address. If the scan did not find the function, it is added with the
@@ -86,55 +65,66 @@ func applyUnusableDevice(driver string, device *cyborg.DriverDevice, at map[pci.
 	}
 }
 
-// apply updates h from the conductor's stored state. It adds the allocations of each PCI function and overrides the
-// verdicts from local discovery.
-func (s hostState) apply(h *explain.Host) {
-	for address, stored := range s.indexFunctions() {
+// apply adds the allocations of each PCI function to h, and overrides the verdicts from local discovery with the
+// conductor's results. Where the conductor has no result, it assesses the stored device, or else the reported one.
+func (s hostState) apply(h *explain.Host, reported []reconcile.Device, unusable map[pci.Address]reconcile.CauseCode) {
+	functions := assessFunctions(reported, unusable)
+	for address, stored := range assessFunctions(s.devices, unusable) {
+		functions[address] = stored.withStoredResult(s.statuses[stored.handles[0].UUID])
 		f := ensureFunction(h, address.String())
 		f.Name = cmp.Or(f.Name, stored.device.Model)
 		for _, holder := range s.holders[address] {
-			holder.Instance, holder.ARQ = s.statuses[holder.Handle].Instance, s.statuses[holder.Handle].ARQ
+			holder.Instance = s.statuses[holder.Handle].Instance
+			holder.ARQ = s.statuses[holder.Handle].ARQ
 			f.Holders = append(f.Holders, holder)
 		}
-		verdict, reason := s.classify(stored, len(f.Holders))
+	}
+	for i := range h.Functions {
+		f := &h.Functions[i]
+		address, err := pci.ParseAddress(f.Address)
+		assessed, ok := functions[address]
+		if err != nil || !ok {
+			continue
+		}
+		verdict, reason := s.describeResult(assessed, len(f.Holders))
 		if reason != "" {
 			f.Reason += "; " + reason
 		}
-		keepsVerdict := slices.Contains([]explain.Verdict{explain.OffBus, explain.Faulty, explain.Refused}, f.Verdict)
-		if verdict != "" && !keepsVerdict && (verdict != explain.Held || f.Verdict != explain.Unsafe) {
+		isBroken := slices.Contains([]explain.Verdict{explain.OffBus, explain.Faulty, explain.Refused}, f.Verdict)
+		staysUnsafe := f.Verdict == explain.Unsafe && verdict == explain.Held
+		if verdict != "" && !isBroken && !staysUnsafe {
 			f.Verdict = verdict
 		}
 	}
 }
 
-// classify returns the verdict for a stored PCI function, or "" if the function is free. holders is the number of its
-// allocations.
-func (s hostState) classify(f storedFunction, holders int) (_ explain.Verdict, reason string) {
+// describeResult returns the verdict for an assessed PCI function, or "" if the function is free. holders is the number
+// of its allocations.
+func (s hostState) describeResult(f assessedFunction, holders int) (_ explain.Verdict, reason string) {
 	var conflict string
-	var isWithheld bool
 	for _, h := range f.handles {
-		conflict, isWithheld = cmp.Or(conflict, s.statuses[h.UUID].Conflict), isWithheld || s.statuses[h.UUID].Withheld
+		conflict = cmp.Or(conflict, s.statuses[h.UUID].Conflict)
 	}
-	units, provider := len(f.handles), s.statuses[f.handles[0].UUID]
+	units := len(f.handles)
 	usage := fmt.Sprintf("%d of %d units are held", holders, units)
+	// A handle that is in use for a cleanup has no guest.
+	isInCleanup := f.device.NeedsCleanup() && f.device.State != reconcile.StateAvailable && f.device.State != reconcile.StateAllocated
 	switch {
-	case f.device.Status == reconcile.StatusMaintaining:
+	case f.has(reconcile.CauseDisabled):
 		return explain.Disabled, "device " + f.device.UUID + " is disabled"
 	case conflict != "":
 		return explain.Conflict, "conflicts with " + conflict
-	case f.device.NeedsCleanup() && f.device.State != reconcile.StateAvailable && f.device.State != reconcile.StateAllocated:
+	case isInCleanup:
 		return explain.Reserved, "the device state is " + string(f.device.State)
 	case holders > 0 && units == 1:
 		return explain.Held, ""
 	case holders >= units:
 		return explain.Full, usage
-	case f.deployable.Offer == "":
-		return explain.Reserved, "withdrawn from Placement; the conductor's log has the reason"
+	case f.free == 0:
+		return explain.Reserved, "no unit is free: " + cmp.Or(strings.Join(f.causes, ","), string(reconcile.CauseAllocated))
 	case holders > 0:
 		return explain.Held, usage
-	case provider.Free != nil && *provider.Free == 0:
-		return explain.Reserved, "no unit is free: " + provider.Causes
-	case isWithheld:
+	case s.statuses[f.handles[0].UUID].Withheld:
 		return explain.Reserved, "units are reserved because of a conflicting allocation or an orphaned ARQ"
 	}
 	return "", ""

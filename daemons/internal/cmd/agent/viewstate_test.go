@@ -29,7 +29,7 @@ func TestStoredStateDecidesVerdict(t *testing.T) {
 		{want: explain.Reserved, isWithdrawn: true, holders: 1},
 		{want: explain.OffBus, isAbsent: true, holders: 1},
 	} {
-		address, p, h := pci.Address{Bus: 1}, reconcile.Deployable{}, &explain.Host{}
+		address, p, h := pci.Address{Bus: 1}, reconcile.Deployable{NumAccelerators: 2, Attributes: []reconcile.Attribute{{Key: "rc", Value: "VGPU"}}}, &explain.Host{}
 		s := hostState{holders: map[pci.Address][]explain.Holder{}, statuses: map[string]cyborg.HandleStatus{}}
 		for i := range 2 {
 			id := strconv.Itoa(i)
@@ -46,10 +46,31 @@ func TestStoredStateDecidesVerdict(t *testing.T) {
 			h.Functions = []explain.Function{{Address: address.String(), Verdict: explain.Offered}}
 		}
 		s.devices = []reconcile.Device{{Status: tt.status, Deployables: []reconcile.Deployable{p}}}
-		s.apply(h)
+		s.apply(h, nil, nil)
 		var table strings.Builder
 		if err := explain.Table(&table, h); err != nil || h.Count(tt.want) != 1 || strings.Count(table.String(), "instance i with ARQ q") != tt.holders {
 			t.Errorf("%+v: %v\n%s", tt, err, &table)
+		}
+	}
+}
+
+func TestConductorsResultOverridesTheScan(t *testing.T) {
+	t.Parallel()
+	address := pci.Address{Bus: 1}
+	devices := []reconcile.Device{{Deployables: []reconcile.Deployable{{
+		NumAccelerators: 1, Offer: "provider", Attributes: []reconcile.Attribute{{Key: "rc", Value: "PGPU"}},
+		Handles: []reconcile.Handle{{UUID: "h", Type: arq.HandlePCI, Info: pci.CPIDInfo(address)}},
+	}}}}
+	for want, status := range map[string]cyborg.HandleStatus{
+		"offered":                             {Free: new(1)},
+		"reserved; no unit is free: drained":  {Free: new(0), Causes: "drained"},
+		"reserved; no unit is free: no_iommu": {},
+	} {
+		h := &explain.Host{Functions: []explain.Function{{Address: address.String(), Verdict: explain.Offered}}}
+		s := hostState{devices: devices, statuses: map[string]cyborg.HandleStatus{"h": status}}
+		s.apply(h, devices, map[pci.Address]reconcile.CauseCode{address: reconcile.CauseNoIOMMU})
+		if got := string(h.Functions[0].Verdict) + h.Functions[0].Reason; got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }
