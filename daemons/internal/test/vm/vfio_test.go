@@ -76,25 +76,32 @@ func testVFIOGroup(t *testing.T, m *machine) {
 	checkInventory(t, m)
 }
 
+// inventoryEntry is a device in the output of examples/device-inventory.
+type inventoryEntry struct {
+	Address  string
+	Device   pci.Device
+	Health   pci.Health
+	Degraded bool
+	VFs      []inventoryEntry
+}
+
+func (m *machine) readInventory() (inventory []inventoryEntry) {
+	m.t.Helper()
+	output, code := m.run("/bin/device-inventory")
+	_, text, _ := strings.Cut(output, "[\n") // a warning about pci.ids comes first
+	if err := json.Unmarshal([]byte("["+text), &inventory); err != nil || code != 0 {
+		m.t.Fatalf("device-inventory: exit code %d, %v:\n%s", code, err, output)
+	}
+	return inventory
+}
+
 // checkInventory compares the facts that package sysfs reads on request with the kernel's files.
 func checkInventory(t *testing.T, m *machine) {
 	t.Helper()
-	type entry struct {
-		Address  string
-		Device   pci.Device
-		Health   pci.Health
-		Degraded bool
-		VFs      []entry
-	}
-	output, code := m.run("/bin/device-inventory")
-	_, text, _ := strings.Cut(output, "[\n") // a warning about pci.ids comes first
-	var inventory []entry
-	if err := json.Unmarshal([]byte("["+text), &inventory); err != nil || code != 0 {
-		t.Fatalf("device-inventory: exit code %d, %v:\n%s", code, err, output)
-	}
-	i := slices.IndexFunc(inventory, func(e entry) bool { return e.Address == farCard })
-	if i < 0 || slices.ContainsFunc(inventory, func(e entry) bool { return e.Degraded || e.Device.NoIOMMU }) {
-		t.Fatalf("want %s and only healthy devices:\n%s", farCard, output)
+	inventory := m.readInventory()
+	i := slices.IndexFunc(inventory, func(e inventoryEntry) bool { return e.Address == farCard })
+	if i < 0 || slices.ContainsFunc(inventory, func(e inventoryEntry) bool { return e.Degraded || e.Device.NoIOMMU }) {
+		t.Fatalf("want %s and only healthy devices:\n%+v", farCard, inventory)
 	}
 	card, read := inventory[i], func(name string) string { return strings.TrimSpace(m.read(sysfsPath(farCard, name))) }
 	if h := card.Health; len(h.Links) != 1 || strconv.Itoa(h.Links[0].Width) != read("current_link_width") || h.Links[0].Speed == 0 || h.Errors == nil {

@@ -11,6 +11,7 @@
 //	POST /kill?path=P&has=T send it SIGKILL as soon as P contains T
 //	GET  /log               read the kernel log
 //	POST /hold?path=P       open P exclusively until /release
+//	POST /route?via=I&via=J add a default route through these interfaces
 package main
 
 import (
@@ -46,6 +47,7 @@ func main() {
 	http.HandleFunc("POST /kill", g.kill)
 	http.HandleFunc("POST /hold", g.hold)
 	http.HandleFunc("POST /release", g.release)
+	http.HandleFunc("POST /route", serveRoute)
 	server := &http.Server{Addr: ":7000", ReadHeaderTimeout: time.Minute}
 	fmt.Println("guest:", server.ListenAndServe())
 	_ = unix.Reboot(unix.LINUX_REBOOT_CMD_POWER_OFF)
