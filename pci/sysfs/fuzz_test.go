@@ -60,7 +60,7 @@ func FuzzDevice(f *testing.F) {
 				t.Errorf("id %q", id)
 			}
 		}
-		if d.NUMANode != nil && *d.NUMANode < 0 || d.TotalVFs < 0 {
+		if (d.NUMANode != nil && *d.NUMANode < 0) || d.TotalVFs < 0 {
 			t.Errorf("%+v", d)
 		}
 	})

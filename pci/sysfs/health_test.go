@@ -49,7 +49,7 @@ func TestHealthFollowsEveryLinkToTheRootPort(t *testing.T) {
 		if diff := cmp.Diff(want, got); err != nil || diff != "" {
 			t.Errorf("%s: %v (-want +got):\n%s", at, err, diff)
 		}
-		if link, ok := got.DegradedLink(); ok != (at != rootPort) || ok && link != links[1] {
+		if link, ok := got.DegradedLink(); ok != (at != rootPort) || (ok && link != links[1]) {
 			t.Errorf("%s: DegradedLink() = %+v, %t", at, link, ok)
 		}
 	}
@@ -92,7 +92,8 @@ func TestUnreadableLinkOfASuspendedDeviceIsUnknown(t *testing.T) {
 			setFile(tree, asleep, "power/runtime_status", text(status))
 			setFile(tree, asleep, "max_link_width", recorded.Node{Dir: true}) // reading it fails
 			health, err := sysfs.New(expand(t, tree)).Health(*address(t, gpu))
-			if isAsleep != (err == nil) || isAsleep && (!health.Suspended || len(health.Links) != 1 || health.Errors.Fatal != 1) {
+			hasTheRest := health.Suspended && len(health.Links) == 1 && health.Errors.Fatal == 1
+			if isAsleep != (err == nil) || isAsleep != hasTheRest {
 				t.Errorf("%s is %s: %+v, %v", asleep, status, health, err)
 			}
 		}

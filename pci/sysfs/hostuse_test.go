@@ -101,7 +101,7 @@ func FuzzHostUses(f *testing.F) {
 	f.Add(routeHeading + "eno1 00000000 0 0 0 0 0 00000000")
 	f.Fuzz(func(t *testing.T, routes string) {
 		uses, err := findUses(t, recorded.Tree{"proc/net/route": text(routes)})
-		if err != nil || len(uses) > 0 && !strings.Contains(routes, "eno1") {
+		if err != nil || (len(uses) > 0 && !strings.Contains(routes, "eno1")) {
 			t.Errorf("%v, %v", uses, err)
 		}
 	})

@@ -91,7 +91,7 @@ func TestIOMMUGroupOfTable(t *testing.T) {
 	}
 	got, warnings := scan(t, tree)
 	for address, want := range map[string]*int{"0000:25:00.0": new(17), "0000:25:00.1": new(17), "0000:26:00.0": nil, "0000:27:00.0": nil} {
-		if g := got[address].IOMMUGroup; (g == nil) != (want == nil) || g != nil && *g != *want {
+		if g := got[address].IOMMUGroup; (g == nil) != (want == nil) || (g != nil && *g != *want) {
 			t.Errorf("%s: group %v, want %v", address, g, want)
 		}
 	}

@@ -287,7 +287,7 @@ func TestScanFails(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			devices, _, err := sysfs.New(tc.root).Scan()
-			if err == nil || devices != nil || tc.is != nil && !errors.Is(err, tc.is) || !strings.Contains(err.Error(), tc.text) {
+			if err == nil || devices != nil || (tc.is != nil && !errors.Is(err, tc.is)) || !strings.Contains(err.Error(), tc.text) {
 				t.Errorf("devices %v, error %v", devices, err)
 			}
 		})

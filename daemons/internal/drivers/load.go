@@ -169,7 +169,8 @@ func Load(o Options, host Host) ([]agent.Driver, error) {
 	if err := errors.Join(problems...); err != nil {
 		return nil, &agent.ConfigError{Err: err}
 	}
-	if len(made) < 2 || host.Logger == nil && !slices.ContainsFunc(made, agent.CleansDevices) {
+	needsOverlaps := host.Logger != nil || slices.ContainsFunc(made, agent.CleansDevices) // to warn, or to refuse
+	if len(made) < 2 || !needsOverlaps {
 		return made, nil
 	}
 	for _, s := range findOverlaps(context.Background(), made) {

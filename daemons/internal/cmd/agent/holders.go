@@ -118,7 +118,8 @@ func addHolders(held map[pci.Address][]explain.Holder, handles, referenced []*cy
 	}
 	for _, h := range handles {
 		_, address, ok := parseAttachInfo(h.AttachInfo.Or(""))
-		if !ok || !h.InUse.Or(false) && !named[h.UUID.Or("")] {
+		isAllocated := h.InUse.Or(false) || named[h.UUID.Or("")]
+		if !ok || !isAllocated {
 			continue
 		}
 		since := h.UpdatedAt.Or(h.CreatedAt.Or(time.Time{}))

@@ -74,7 +74,7 @@ func TestCheckConfigRejectsUnsafeDevices(t *testing.T) {
 		code := agentcmd.Daemon{Sysfs: dir}.Main(t.Context(), service.Invocation{
 			Args: []string{"check-config", "--config-file", file}, Stdout: &stdout, Stderr: &stderr,
 		})
-		if code != want || want == 1 && !strings.Contains(stderr.String(), "0000:02:00.0") {
+		if code != want || (want == 1 && !strings.Contains(stderr.String(), "0000:02:00.0")) {
 			t.Errorf("allow_unsafe_devices %s: exit code %d: %s", workaround, code, &stderr)
 		}
 	}

@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -63,7 +62,7 @@ func TestProviderLookupTriesBothNames(t *testing.T) {
 				if got := strings.Join(asked, " "); got != tt.asked || time.Since(began) != tt.took {
 					t.Errorf("asked for %s in %s, want %s in %s", got, time.Since(began), tt.asked, tt.took)
 				}
-				if !slices.Equal(names, tt.names) || (err != nil) != (tt.says != "") || !strings.Contains(fmt.Sprint(err), tt.says) && err != nil {
+				if !slices.Equal(names, tt.names) || (err != nil) != (tt.says != "") || (err != nil && !strings.Contains(err.Error(), tt.says)) {
 					t.Errorf("names %q, error %v", names, err)
 				}
 				if _, missing := errors.AsType[*agent.NoProviderError](err); err != nil && !missing {

@@ -37,7 +37,7 @@ func (s *monitorFixture) expect(t *testing.T, when string, ready bool, says stri
 	if (len(reasons) == 0) != ready || strings.HasPrefix(s.told, "ready") != ready {
 		t.Errorf("%s: reasons %v, systemd is told %q", when, reasons, s.told)
 	}
-	if !strings.Contains(s.told, says) || !ready && !strings.Contains(reasons[0].Reason, says) {
+	if !strings.Contains(s.told, says) || (!ready && !strings.Contains(reasons[0].Reason, says)) {
 		t.Errorf("%s: %q is missing: %v, %q", when, says, reasons, s.told)
 	}
 }

@@ -64,7 +64,7 @@ func TestProgram(t *testing.T) {
 			at.Type = "PCI"
 		}
 		done, err := p.Program(t.Context(), at, c.Image)
-		if done != (c.Command != nil) || (err != nil) != (c.Error != "") || c.Command != nil && !cmp.Equal(ran, c.Command) {
+		if done != (c.Command != nil) || (err != nil) != (c.Error != "") || (c.Command != nil && !cmp.Equal(ran, c.Command)) {
 			t.Errorf("case %d: %t, %v, ran %q; want %q", i, done, err, ran, c.Command)
 		}
 	}

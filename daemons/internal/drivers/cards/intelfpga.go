@@ -50,7 +50,8 @@ func findIntelFPGA(c *Config, all []pci.Device) ([]card, error) {
 // loaded reports whether the FPGA's kernel driver is loaded.
 func (c *Config) readFPGATraits(a pci.Address) (traits []string, loaded bool, err error) {
 	devices, err := c.PCI.Entries(a, "fpga")
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(devices) == 0 {
+	isEmpty := err == nil && len(devices) == 0
+	if errors.Is(err, fs.ErrNotExist) || isEmpty {
 		return nil, false, nil
 	}
 	if err != nil {
