@@ -22,7 +22,7 @@ func newCardMetrics(registry prometheus.Registerer) *cardMetrics {
 		maxWidth: prometheus.NewDesc("cyborg_pci_link_max_width", "Lanes that both ends of the link support.", link, nil),
 		speed:    prometheus.NewDesc("cyborg_pci_link_speed_gts", "Transfer rate of the link in GT/s; idle GPUs lower it.", link, nil),
 		maxSpeed: prometheus.NewDesc("cyborg_pci_link_max_speed_gts", "Transfer rate in GT/s that both ends of the link support.", link, nil),
-		errors: prometheus.NewDesc("cyborg_pci_errors_total", "PCIe errors of a card by severity: correctable, nonfatal or fatal.",
+		errors: prometheus.NewDesc("cyborg_pci_errors_total", "PCIe errors of a card by severity: correctable, nonfatal or fatal. Omits those counted at ports.",
 			[]string{"address", "severity"}, nil),
 	}
 	m.set(nil)
