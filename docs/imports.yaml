@@ -155,7 +155,8 @@ packages:
   # cyborg-agent: setup, provider name lookup, readiness and sub-commands. Out of scope: a database driver.
   daemons/internal/cmd/agent: [arq, daemons/agent, daemons/agent/nvmedriver, daemons/agent/pcidriver, daemons/internal/cli,
     daemons/internal/cmd/agent/explain, daemons/internal/config, daemons/internal/cyborgrpc, daemons/internal/deployment,
-    daemons/internal/drivers, daemons/internal/drivers/cards, daemons/internal/drivers/pciids, daemons/internal/messaging,
+    daemons/internal/drivers, daemons/internal/drivers/cards, daemons/internal/drivers/pciids, daemons/internal/hardware,
+    daemons/internal/inventory, daemons/internal/messaging,
     daemons/internal/openstack/glance, daemons/internal/openstack/keystone, daemons/internal/service, internal/backoff, nvme,
     nvme/udev, ovo/cyborg, pci, pci/sysfs, reconcile, reconcile/placement, rpc, rpc/amqp]
   # renders PCI selection results as a table, JSON or HTML. Out of scope: a driver, a decision.
