@@ -29,8 +29,9 @@ func Assess(f *HostFacts) []Capacity {
 	// Phase 2: find the PCI functions in use. Such a function conflicts with its physical function, with its virtual
 	// functions and, for other instances, with its IOMMU group. A function is in use if
 	//   - its handle is held, or its device awaits cleanup; or
+	//   - a guest's definition names it; or
 	//   - it was bound before and is allocated to an instance without an ARQ, because that guest may still be running.
-	// The second case is why a provider with such a function needs its allocations read.
+	// The last case is why a provider with such a function needs its allocations read.
 	a.findFunctionsInUse()
 	a.hasConflictEvidence = a.hasNeededAllocations()
 
@@ -215,6 +216,7 @@ func (a *assessment) countUnbindable(c *Capacity, n *unitCounts) {
 	p := c.Deployable
 	var leased, leaked, unusable, conflicting int // handles; the first case that applies counts
 	var blocker *Blocker
+	var ofGuests []Cause // one for each handle that only a definition blocks
 	for i := range p.Handles {
 		h := &p.Handles[i]
 		switch {
@@ -231,7 +233,11 @@ func (a *assessment) countUnbindable(c *Capacity, n *unitCounts) {
 			unusable++
 			c.addCause(Cause{Code: a.checkUsable(h), Units: 1, Handle: h.ID})
 		default:
-			if b := a.findBlocker(h); b != nil {
+			switch b := a.findBlocker(h); {
+			case b == nil:
+			case b.Guest != nil:
+				ofGuests = append(ofGuests, Cause{Code: CauseGuest, Units: 1, Blocker: b})
+			default:
 				conflicting++
 				blocker = b
 			}
@@ -244,10 +250,13 @@ func (a *assessment) countUnbindable(c *Capacity, n *unitCounts) {
 	n.unusable = max(0, unusable-spare)
 	spareLeft := max(0, spare-unusable)
 	inConflict := max(0, conflicting-spareLeft)
+	spareLeft = max(0, spareLeft-conflicting)
+	ofGuests = ofGuests[:max(0, len(ofGuests)-spareLeft)]
 	withoutHandle := max(0, p.NumAccelerators-len(p.Handles))
 
 	c.addCause(Cause{Code: CauseLeaked, Units: leaked})
 	c.addCause(Cause{Code: CauseConflict, Units: inConflict, Blocker: blocker})
+	c.Causes = append(c.Causes, ofGuests...)
 	c.addCause(Cause{Code: CauseTooSmall, Units: withoutHandle})
 
 	unused := p.NumAccelerators - c.Used
@@ -255,7 +264,7 @@ func (a *assessment) countUnbindable(c *Capacity, n *unitCounts) {
 		n.unbindable = unused
 		return
 	}
-	n.unbindable = min(unused, leased+leaked+n.unusable+inConflict+withoutHandle)
+	n.unbindable = min(unused, leased+leaked+n.unusable+inConflict+len(ofGuests)+withoutHandle)
 }
 
 // countMismatches sets the orphaned and allocated units. Both stay 0 if the allocations were not read.

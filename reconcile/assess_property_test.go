@@ -98,6 +98,9 @@ func (h *randomHost) addFunction() pci.Address {
 	if h.oneIn(10) {
 		h.Unusable[function.Address] = CauseNoIOMMU
 	}
+	if h.oneIn(10) {
+		h.Guests = append(h.Guests, Guest{Instance: pickOne(h.random, "a", "d"), Functions: []pci.Address{function.Address}})
+	}
 	h.functions = append(h.functions, function)
 	return function.Address
 }

@@ -80,6 +80,10 @@ func (h *assessedHost) read(name string, total, reserved int, instances ...strin
 	}
 }
 
+func (h *assessedHost) define(instance string, functions ...pci.Address) {
+	h.Guests = append(h.Guests, Guest{Instance: instance, Functions: functions})
+}
+
 func (h *assessedHost) readRelatives() {
 	for _, name := range []string{"card", "mate", "pf", "vf"} {
 		if _, ok := h.Allocations[name]; !ok {
@@ -140,6 +144,20 @@ func TestAssessCountsUnitsAndNamesCauses(t *testing.T) {
 			h.Withholdings["card"] = Withholding{Units: 1}
 			h.read("card", 1, 1)
 		}, "1 1 0 0 conflict"},
+
+		"defined for a guest":                {"gpu", func(h *assessedHost) { h.define("a", pci.Address{Bus: 1}) }, "1 1 0 0 guest_without_arq"},
+		"defined for a guest without a UUID": {"gpu", func(h *assessedHost) { h.define("", pci.Address{Bus: 1}) }, "1 1 0 0 guest_without_arq"},
+		"defined and allocated":              {"gpu", func(h *assessedHost) { h.define("A", pci.Address{Bus: 1}); h.read("gpu", 1, 0, "a") }, "1 0 0 0 in_use"},
+		"defined, allocated to another":      {"gpu", func(h *assessedHost) { h.define("a", pci.Address{Bus: 1}); h.read("gpu", 1, 0, "b") }, "1 1 0 0 guest_without_arq in_use"},
+		"defined, bound to another":          {"gpu", func(h *assessedHost) { h.define("a", pci.Address{Bus: 1}); h.bind("gpu", 0, "b") }, "1 0 1 0"},
+		"parent of a defined function":       {"pf", func(h *assessedHost) { h.define("a", pci.Address{Bus: 5, Function: 4}) }, "1 1 0 0 guest_without_arq"},
+		"group of a defined function":        {"card", func(h *assessedHost) { h.define("a", pci.Address{Bus: 3}) }, "1 1 0 0 guest_without_arq"},
+		"unrelated definition":               {"gpu", func(h *assessedHost) { h.define("a", pci.Address{Bus: 3}, pci.Address{Bus: 99}) }, "1 0 0 1"},
+		"one of two handles defined, without a topology": {"card", func(h *assessedHost) {
+			h.Topology = pci.Topology{}
+			h.define("a", pci.Address{Bus: 2, Function: 1})
+		}, "1 1 0 0 guest_without_arq"},
+		"defined mdev parent": {"vgpu", func(h *assessedHost) { h.define("a", pci.Address{Bus: 4}) }, "3 3 0 0" + strings.Repeat(" guest_without_arq", 3)},
 
 		"orphan":           {"vgpu", func(h *assessedHost) { h.bind("vgpu", 0, "a"); h.read("vgpu", 3, 0) }, "3 1 1 2 withheld"},
 		"unread orphan":    {"vgpu", func(h *assessedHost) { h.bind("vgpu", 0, "a"); h.Withholdings["vgpu"] = Withholding{Units: 1} }, "3 1 1 2 withheld"},

@@ -7,7 +7,8 @@ import (
 
 // findFunctionsInUse is phase 2 of [Assess]. It sets a.usage, and marks the providers whose allocations can cause a conflict.
 func (a *assessment) findFunctionsInUse() {
-	if a.Topology.IsEmpty() || !a.wasHostUsed() {
+	canHandlesConflict := !a.Topology.IsEmpty() && a.wasHostUsed()
+	if !canHandlesConflict && len(a.Guests) == 0 {
 		return
 	}
 	a.usage = NewUsage(a.HostFacts)
@@ -52,7 +53,7 @@ func (a *assessment) canAllocationConflict(p *Deployable) bool {
 	if p.Class() == "" { // nothing can be allocated
 		return false
 	}
-	isOfOtherDeployable := func(other *function) bool { return other.deployable != p }
+	isOfOtherDeployable := func(other *function) bool { return other.guest == nil && other.deployable != p }
 	for _, h := range p.Handles {
 		fn := a.usage.functions[h.ID]
 		if fn == nil || fn.isTaken || a.NeverBound[h.ID] {

@@ -39,7 +39,7 @@ type Cause struct {
 	Units int
 	// Handle is the ID of the attach handle of a host operation or of an unusable function.
 	Handle int64
-	// Blocker is the use that causes a conflict, or the orphaned ARQ. It is nil if only the stored [Withholding] shows
+	// Blocker is the use that causes a conflict, the guest without an ARQ, or the orphaned ARQ. It is nil if only the stored [Withholding] shows
 	// the cause.
 	Blocker *Blocker
 }
@@ -65,6 +65,7 @@ const (
 	CauseOperationUnknown CauseCode = "operation_unknown" // the lease of that operation has expired
 	CauseLeaked           CauseCode = "handle_leaked"     // an attach handle is in use without an ARQ
 	CauseConflict         CauseCode = "conflict"          // a related PCI function is in use
+	CauseGuest            CauseCode = "guest_without_arq" // one of [HostFacts.Guests] has the PCI function, or a related one
 	CauseOrphan           CauseCode = "withheld"          // an ARQ holds a unit that its instance has no allocation for
 	CauseManual           CauseCode = "reserved"          // an operator has reserved units in Placement
 	CauseTooSmall         CauseCode = "too_small"         // the deployable has fewer attach handles than units

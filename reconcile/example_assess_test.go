@@ -41,3 +41,24 @@ func ExampleAssess() {
 	// compute-1_0000:25:00.4: 1 used, 0 free, 0 reserved
 	// compute-1_0000:25:00.5: 0 used, 1 free, 0 reserved
 }
+
+// A guest has a card without an ARQ, for example through Nova's own PCI passthrough.
+func ExampleGuest() {
+	card := pci.Address{Bus: 0x25}
+	facts := &reconcile.HostFacts{
+		Devices: []reconcile.Device{{Type: "GPU", Deployables: []reconcile.Deployable{{
+			Name: "gpu", Offer: reconcile.ProviderUUID("gpu"), NumAccelerators: 1,
+			Attributes: []reconcile.Attribute{{Key: "rc", Value: "PGPU"}},
+			Handles:    []reconcile.Handle{{ID: 1, Type: arq.HandlePCI, Info: pci.AttachInfo(card, nil)}},
+		}}}},
+		Guests: []reconcile.Guest{{Instance: "guest-1", Name: "instance-0000002a", Functions: []pci.Address{card}}},
+	}
+	c := reconcile.Assess(facts)[0]
+	if c.Has(reconcile.CauseGuest) {
+		fmt.Printf("%d free, because of %s\n", c.Free, c.Causes[0].Blocker.Guest.Name)
+	}
+	fmt.Println("its own instance can bind it:", reconcile.NewUsage(facts).FindBlocker(1, "guest-1") == nil)
+	// Output:
+	// 0 free, because of instance-0000002a
+	// its own instance can bind it: true
+}

@@ -17,6 +17,9 @@ type HostFacts struct {
 	Topology pci.Topology
 	// Unusable holds the PCI functions that cannot be assigned to a guest, with the cause.
 	Unusable map[pci.Address]CauseCode
+	// Guests lists the guests that have PCI functions without an ARQ. Omit the functions for which a guest had an ARQ when it
+	// was seen, or they stay withheld after an ordinary delete until the host is seen again.
+	Guests []Guest
 
 	// Holders lists the ARQs of each attach handle, by handle ID.
 	Holders map[int64][]Holder
@@ -42,6 +45,14 @@ type HostFacts struct {
 	// OrphanedBefore is the time before which an ARQ must have been bound to count as orphaned, and a handle must have been
 	// taken to count as leaked. It must be earlier than the reading of Allocations.
 	OrphanedBefore time.Time
+}
+
+// Guest is a running or stopped guest that is defined on a host. No other instance gets its functions, or those that
+// conflict with them.
+type Guest struct {
+	Instance  string // UUID
+	Name      string // in the hypervisor
+	Functions []pci.Address
 }
 
 // Amounts is a provider's inventory of its deployable's resource class. Total is 0 if there is none.

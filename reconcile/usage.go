@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -11,15 +12,19 @@ import (
 
 // Blocker is a use of a PCI function that prevents the use of another.
 type Blocker struct {
-	// Holder has no ARQ if the function awaits cleanup, or if its instance has only an allocation.
+	// Holder has no ARQ if the function awaits cleanup, or if its instance has only an allocation or a definition.
 	Holder
 	Address  pci.Address
 	Conflict pci.Conflict
+	// Guest is set if only a definition on the host shows the use. It points into the facts.
+	Guest *Guest
 }
 
 // String names the function, the reason and the holder. It is meant for operators, not for tenants.
 func (b *Blocker) String() string {
 	switch {
+	case b.Guest != nil:
+		return fmt.Sprintf("%s (%s), which is in the definition of guest %q (instance %s)", b.Address, b.Conflict, b.Guest.Name, b.Instance)
 	case b.ARQ != "":
 		return fmt.Sprintf("%s (%s), held by instance %s with ARQ %s", b.Address, b.Conflict, b.Instance, b.ARQ)
 	case b.Instance != "":
@@ -38,7 +43,7 @@ type Usage struct {
 	byRelative map[pci.Address][]*function // by each address in their relatives
 }
 
-// function is an attach handle that names a PCI function.
+// function is an attach handle that names a PCI function, or a function of a [Guest].
 type function struct {
 	pci.Use
 	handle     int64
@@ -49,6 +54,15 @@ type function struct {
 	isTaken bool
 	// holder is set if the function is in use, and so blocks those that conflict with it. It is then also taken.
 	holder *Holder
+	// guest is set for a function of a guest. Such a function has a holder, no deployable, and the handle noHandle.
+	guest *Guest
+}
+
+// noHandle sorts after every handle ID, so that a definition is named as the blocker only if nothing else is.
+const noHandle = math.MaxInt64
+
+func (fn *function) toBlocker(conflict pci.Conflict) *Blocker {
+	return &Blocker{Holder: *fn.holder, Address: fn.Address, Conflict: conflict, Guest: fn.guest}
 }
 
 // NewUsage indexes the stored facts of a host. It ignores the facts from Placement.
@@ -78,7 +92,39 @@ func NewUsage(f *HostFacts) *Usage {
 			}
 		}
 	}
+	for i := range f.Guests {
+		u.addGuest(&f.Guests[i])
+	}
 	return u
+}
+
+// addGuest records that the functions of a guest are in use. It runs after all handles are indexed.
+func (u *Usage) addGuest(guest *Guest) {
+	holder := &Holder{Instance: strings.ToLower(guest.Instance)}
+	addresses := slices.Clone(guest.Functions)
+	for _, address := range guest.Functions {
+		addresses = append(addresses, u.listUnitMates(address)...)
+	}
+	for _, address := range addresses {
+		use := pci.Use{Address: address, Instance: holder.Instance}
+		u.add(&function{Use: use, handle: noHandle, isTaken: true, holder: holder, guest: guest})
+	}
+}
+
+// listUnitMates returns the other functions of the units that have several attach handles, one of them at the address.
+// Whoever has one function of such a unit has the whole card.
+func (u *Usage) listUnitMates(address pci.Address) (mates []pci.Address) {
+	for _, fn := range u.byAddress[address] {
+		if fn.deployable == nil || fn.deployable.NumAccelerators != 1 {
+			continue
+		}
+		for _, h := range fn.deployable.Handles {
+			if mate := u.functions[h.ID]; mate != nil && mate.Address != address {
+				mates = append(mates, mate.Address)
+			}
+		}
+	}
+	return mates
 }
 
 func countHandles(devices []Device) (handles int) {
@@ -108,7 +154,9 @@ func (u *Usage) add(fn *function) {
 		fn.relatives = append(fn.relatives, parent)
 	}
 
-	u.functions[fn.handle] = fn
+	if fn.guest == nil {
+		u.functions[fn.handle] = fn
+	}
 	u.byAddress[fn.Address] = append(u.byAddress[fn.Address], fn)
 	for _, address := range fn.relatives {
 		u.byRelative[address] = append(u.byRelative[address], fn)
@@ -130,16 +178,20 @@ func (u *Usage) FindBlocker(handle int64, instance string) *Blocker {
 	if fn == nil {
 		return nil
 	}
-	isOtherInUse := func(other *function) bool { return other != fn && other.holder != nil }
-	other, conflict := u.findConflict(fn, strings.ToLower(instance), isOtherInUse)
+	instance = strings.ToLower(instance)
+	isOtherInUse := func(other *function) bool {
+		isOwnDefinition := other.guest != nil && instance != "" && other.Instance == instance
+		return other != fn && other.holder != nil && !isOwnDefinition
+	}
+	other, conflict := u.findConflict(fn, instance, isOtherInUse)
 	if other == nil {
 		return nil
 	}
-	return &Blocker{*other.holder, other.Address, conflict}
+	return other.toBlocker(conflict)
 }
 
 // ChooseHandles returns the IDs of the free attach handles of p from which a bind for the instance should choose. It
-// prefers the IOMMU groups that the instance already uses, which leaves the other groups to other instances.
+// prefers the functions and IOMMU groups that the instance already uses, which leaves the others to other instances.
 //
 // If only conflicts or unusable functions prevent the bind, reason describes one. Tenants may see it, so it does not name the holder.
 func (u *Usage) ChooseHandles(p *Deployable, instance string) (ids []int64, reason string) {
@@ -156,6 +208,8 @@ func (u *Usage) ChooseHandles(p *Deployable, instance string) (ids []int64, reas
 			ids = append(ids, h.ID)
 		} else if b := u.FindBlocker(h.ID, instance); b == nil {
 			inOwnGroup = append(inOwnGroup, h.ID)
+		} else if b.Address == fn.Address && b.Guest != nil {
+			reason = fmt.Sprintf("another guest on the host has %s", fn.Address)
 		} else {
 			reason = fmt.Sprintf("%s conflicts with %s, which is in use (%s)", fn.Address, b.Address, b.Conflict)
 		}
@@ -191,7 +245,7 @@ func (u *Usage) FindCleanupBlocker(d *Device) *Blocker {
 			return other.holder.ARQ != "" || isVirtualFunction
 		}
 		if other, conflict := u.findConflict(fn, fn.Instance, preventsCleanup); other != nil {
-			return &Blocker{*other.holder, other.Address, conflict}
+			return other.toBlocker(conflict)
 		}
 	}
 	return nil

@@ -55,7 +55,7 @@ func (a *Agent) sendInspection(ctx context.Context, scan func() busScan, stored 
 	bootID, _ := os.ReadFile(filepath.Join(cmp.Or(a.cfg.Sysfs, "/sys"), "../proc/sys/kernel/random/boot_id")) // a copied tree has none
 	in.BootID = strings.TrimSpace(string(bootID))
 	a.logNewFindings(in.Findings)
-	switch err := a.saveFact(ctx, cyborg.FactInspection, in); {
+	switch err := a.saveWithDefinitions(ctx, in); {
 	case cyborg.IsHostFactsUnsupported(err):
 		if len(in.Findings) > 0 {
 			a.warnOnce("the conductor cannot record hardware faults, so unusable functions stay schedulable; upgrade the conductors, " +

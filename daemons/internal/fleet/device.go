@@ -111,6 +111,8 @@ func (b *deviceBuilder) describeCause(c *reconcile.Capacity, cause reconcile.Cau
 		if cause.Blocker != nil {
 			r.Detail = "conflicts with " + cause.Blocker.String()
 		}
+	case reconcile.CauseGuest:
+		return guestReason(cause.Blocker)
 	case reconcile.CauseOrphan:
 		r.Detail = "an ARQ holds a unit that Placement does not allocate to its instance"
 		r.Remedy = "find it with `cyborg-manage arq list --orphaned`; if the instance is gone, run `cyborg-manage arq release ARQ`"

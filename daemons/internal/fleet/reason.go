@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -31,6 +32,7 @@ const (
 	CodeOperationUnknown Code = "operation_unknown"
 	CodeWithdrawn        Code = "withdrawn"
 	CodeWithheld         Code = "withheld"
+	CodeGuest            Code = "guest_without_arq"
 	CodeLeaked           Code = "handle_leaked"
 )
 
@@ -65,7 +67,7 @@ const (
 // isProblem reports whether a device's reason needs an operator. A stale host is one problem, not one per device.
 func (c Code) isProblem() bool {
 	switch c {
-	case CodeEraseWaiting, CodeEraseFailed, CodeOperationUnknown, CodeWithdrawn, CodeWithheld, CodeLeaked:
+	case CodeEraseWaiting, CodeEraseFailed, CodeOperationUnknown, CodeWithdrawn, CodeWithheld, CodeLeaked, CodeGuest:
 		return true
 	}
 	return false
@@ -77,10 +79,28 @@ var plainWord = regexp.MustCompile(`^[\w.:-]+$`)
 
 // formatCommand returns a cyborg-manage command that is safe to paste into a shell.
 func formatCommand(command, argument string, flags ...string) string {
-	if !plainWord.MatchString(argument) {
-		argument = "'" + strings.ReplaceAll(argument, "'", `'\''`) + "'"
+	return "`cyborg-manage " + strings.Join(append([]string{command, quoteArgument(argument)}, flags...), " ") + "`"
+}
+
+func quoteArgument(argument string) string {
+	if plainWord.MatchString(argument) {
+		return argument
 	}
-	return "`cyborg-manage " + strings.Join(append([]string{command, argument}, flags...), " ") + "`"
+	return "'" + strings.ReplaceAll(argument, "'", `'\''`) + "'"
+}
+
+// guestReason describes a function that a guest has without an ARQ.
+func guestReason(b *reconcile.Blocker) Reason {
+	guest := quoteArgument(cmp.Or(b.Guest.Name, b.Instance))
+	detail := fmt.Sprintf("libvirt guest %s (instance %s) has %s without an ARQ", guest, b.Instance, b.Address)
+	if b.Conflict != pci.ConflictFunction {
+		detail += " (" + string(b.Conflict) + ")"
+	}
+	return Reason{
+		CodeGuest, detail,
+		"if Nova shows the server on this host, run `cyborg-manage audit --ask-hosts`; otherwise the definition is stale: " +
+			"run `virsh destroy " + guest + "` and `virsh undefine --keep-nvram " + guest + "` on the host",
+	}
 }
 
 func staleReason(host string) Reason {

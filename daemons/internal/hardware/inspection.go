@@ -10,6 +10,8 @@ type Inspection struct {
 	// Functions lists the whole bus, because a card is lost only if it is absent, not if it is no longer selected.
 	Functions []Function `json:"functions"`
 	Findings  []Finding  `json:"findings,omitempty"`
+	// Definitions lists the guests that are defined with PCI functions.
+	Definitions []Definition `json:"definitions,omitempty"`
 }
 
 // Function is a PCI function of a host.

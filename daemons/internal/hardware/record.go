@@ -27,6 +27,8 @@ type Status struct {
 	Errors   []ErrorBurst `json:"errors,omitempty"`
 	// Children lists the watched virtual functions of each card, so that views can mark their devices.
 	Children map[Address][]Address `json:"children,omitempty"`
+	// Guests holds the result of [Inspection.FindGuests].
+	Guests []Guest `json:"guests,omitempty"`
 }
 
 // Loss is a card that has left the bus. Type, Vendor and Model are those of its stored device.
@@ -42,7 +44,7 @@ type Loss struct {
 }
 
 // IsEmpty reports whether nothing is wrong.
-func (s Status) IsEmpty() bool { return len(s.Findings)+len(s.Lost)+len(s.Errors) == 0 }
+func (s Status) IsEmpty() bool { return len(s.Findings)+len(s.Lost)+len(s.Errors)+len(s.Guests) == 0 }
 
 // Unusable returns the functions with which no guest can start, or nil.
 func (s Status) Unusable() (causes map[pci.Address]reconcile.CauseCode) {

@@ -6,10 +6,14 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -54,13 +58,17 @@ func (s *Store) SaveInspection(ctx context.Context, host string, in hardware.Ins
 	if err != nil {
 		return err
 	}
-	sum := sha256.Sum256(text)
-	digest := hex.EncodeToString(sum[:])
+	var digest string
+	var held map[string][]hardware.Address
 	var isUnchanged, isDue bool
 	err = s.readWithoutTx(ctx, "SaveInspection", func(t *tx) (err error) {
 		if err = t.requireVersion(ctx, hardwareVersion); err != nil {
 			return err
 		}
+		if held, err = t.readHeldFunctions(ctx, host, in.Definitions); err != nil {
+			return err
+		}
+		digest = digestInspection(text, held)
 		isUnchanged, err = t.selectOne(ctx, &isDue, "SELECT inspected_at <= "+s.d.clock(inspectionRefresh)+
 			" FROM go_cyborg_hardware WHERE hostname = ? AND digest = ?", host, digest)
 		return err
@@ -84,7 +92,8 @@ func (s *Store) SaveInspection(ctx context.Context, host string, in hardware.Ins
 			return err
 		}
 		next = former.Update(in, inventory.Devices, time.Now().UTC().Truncate(time.Second))
-		if next.Unusable() != nil { // binds and reports skip their checks on a host without a topology
+		next.Guests = in.FindGuests(held)
+		if next.RestrictsBinds() { // binds and reports skip their checks on a host without a topology
 			if err := t.createTopology(ctx, host); err != nil {
 				return err
 			}
@@ -98,6 +107,43 @@ func (s *Store) SaveInspection(ctx context.Context, host string, in hardware.Ins
 		s.logHardwareChanges(ctx, host, former.Status, next.Status)
 	}
 	return err
+}
+
+// readHeldFunctions returns the PCI functions that ARQs hold on a host, by lower-case instance UUID. It reads nothing if
+// there are no definitions to compare them with.
+func (t *tx) readHeldFunctions(ctx context.Context, host string, definitions []hardware.Definition) (map[string][]hardware.Address, error) {
+	held := map[string][]hardware.Address{}
+	if len(definitions) == 0 {
+		return held, nil
+	}
+	f := t.newFleet()
+	if err := t.readDevices(ctx, f, FleetQuery{Host: host}); err != nil {
+		return nil, err
+	}
+	h := f.OnlyHost()
+	for _, d := range h.Devices {
+		for _, p := range d.Deployables {
+			for _, handle := range p.Handles {
+				for _, holder := range h.Holders[handle.ID] {
+					if use, isFunction := arq.UseOf(handle.Type, handle.Info, ""); isFunction && !use.Mediated {
+						instance := strings.ToLower(holder.Instance)
+						held[instance] = append(held[instance], hardware.Address(use.Address))
+					}
+				}
+			}
+		}
+	}
+	return held, nil
+}
+
+// digestInspection covers the held functions too, because the same definitions mean something else once an ARQ is gone.
+func digestInspection(text []byte, held map[string][]hardware.Address) string {
+	hash := sha256.New()
+	hash.Write(text)
+	for _, instance := range slices.Sorted(maps.Keys(held)) {
+		fmt.Fprintln(hash, instance, held[instance])
+	}
+	return hex.EncodeToString(hash.Sum(nil))
 }
 
 func (s *Store) logHardwareChanges(ctx context.Context, host string, former, next hardware.Status) {
@@ -184,7 +230,7 @@ func (t *tx) saveHardware(ctx context.Context, host string, record hardware.Reco
 	}
 	if err == nil {
 		_, err = t.exec(ctx, "UPDATE go_cyborg_hardware SET known = ?, status = ?, has_unusable = ?"+assignments+" WHERE hostname = ?",
-			slices.Concat([]any{known, status, record.Unusable() != nil}, args, []any{host})...)
+			slices.Concat([]any{known, status, record.RestrictsBinds()}, args, []any{host})...)
 	}
 	return err
 }
@@ -210,12 +256,15 @@ func (t *tx) readHardware(ctx context.Context, f *Fleet, q FleetQuery) error {
 		h.Hardware = Hardware{decodeOrZero[hardware.Status](status), h.State.ReportedAt.Sub(utc(inspectedAt)) > inspectionLifetime}
 		if h.Hardware.IsOutdated {
 			h.Hardware.Findings, h.Hardware.Errors = nil, nil
+			h.Hardware.Guests = nil
 		}
 		h.Unusable = h.Hardware.Unusable()
+		h.Guests = h.Hardware.ListGuests()
 	}, query, args...)
 }
 
-// hasUnusable is a cheap check whether [reconcile.HostFacts.Unusable] can have entries. If so, the host has a topology.
+// hasUnusable is a cheap check whether [reconcile.HostFacts.Unusable] or [reconcile.HostFacts.Guests] can have entries.
+// If so, the host has a topology.
 func (t *tx) hasUnusable(ctx context.Context, host string) (bool, error) {
 	if present, err := t.hasVersion(ctx, hardwareVersion); !present {
 		return false, err
@@ -223,7 +272,7 @@ func (t *tx) hasUnusable(ctx context.Context, host string) (bool, error) {
 	return t.selectOne(ctx, new(int), "SELECT 1 FROM go_cyborg_hardware WHERE hostname = ? AND has_unusable = TRUE", host)
 }
 
-// readUsageWithUnusable is like readUsage, but also reads which functions are unusable.
+// readUsageWithUnusable is like readUsage, but also reads which functions are unusable or defined for a guest.
 func (t *tx) readUsageWithUnusable(ctx context.Context, host string) (*Host, *reconcile.Usage, error) {
 	if hasUnusable, err := t.hasUnusable(ctx, host); err != nil {
 		return nil, nil, err

@@ -2,6 +2,7 @@ package testcloud
 
 import (
 	"errors"
+	"os"
 	"path/filepath"
 	"strings"
 
@@ -92,9 +93,10 @@ func (s *Server) DeleteARQs() error {
 	return s.cloud.Client.DeleteInstanceARQs(s.cloud.Context(), s.ID)
 }
 
-// Delete deletes the server's ARQs, its record and its allocations, in Nova's order.
+// Delete deletes the server's definitions, its ARQs, its record and its allocations, in Nova's order.
 func (s *Server) Delete() {
 	s.cloud.Helper()
+	s.UndefineGuest()
 	err := s.DeleteARQs()
 	s.cloud.Nova.MarkDeleted(s.ID)
 	s.cloud.Must(errors.Join(err, s.Allocate()))
@@ -138,7 +140,21 @@ func (s *Server) DefineGuest(h *Host) {
 			devices = append(devices, use.Address.String())
 		}
 	}
+	s.DefineGuestWith(h, devices...)
+}
+
+// DefineGuestWith writes the server's libvirt definition with the given PCI addresses, whatever its ARQs are.
+func (s *Server) DefineGuestWith(h *Host, devices ...string) {
+	s.cloud.Helper()
 	s.cloud.Must(testutil.WriteGuestDefinition(h.guestDir(), s.ID, devices))
+}
+
+// UndefineGuest removes the server's libvirt definitions from all hosts.
+func (s *Server) UndefineGuest() {
+	s.cloud.Helper()
+	for _, h := range s.cloud.hosts {
+		s.cloud.Must(os.RemoveAll(filepath.Join(h.guestDir(), s.ID+".xml")))
+	}
 }
 
 func (h *Host) guestDir() string { return filepath.Join(h.Dir, "libvirt") }
