@@ -11,6 +11,7 @@ import (
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
+	"github.com/go-cyborg/cyborg/internal/testserver"
 	"github.com/go-cyborg/cyborg/rpc"
 	"github.com/go-cyborg/cyborg/rpc/amqp"
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
@@ -214,8 +215,8 @@ func TestIntegrationDeadReplyQueues(t *testing.T) {
 func TestIntegrationCallSurvivesALongCut(t *testing.T) {
 	u, err := amqp.ParseURL(brokerURL(t))
 	must(t, err)
-	r := newRelay(t, u.Hosts[0].Address())
-	url := strings.Replace(brokerURL(t), u.Hosts[0].Address(), r.address(), 1)
+	r := testserver.NewRelay(t, u.Hosts[0].Address())
+	url := strings.Replace(brokerURL(t), u.Hosts[0].Address(), r.Address(), 1)
 	server, client := openTransport(t, url), openTransport(t, url)
 	topic := "check-" + wire.NewID()[:12]
 	started := make(chan struct{})
@@ -230,11 +231,11 @@ func TestIntegrationCallSurvivesALongCut(t *testing.T) {
 	stop := startServer(t, server, topic, ep)
 	go func() {
 		<-started
-		r.freeze()
-		r.cut()
+		r.Freeze()
+		r.Cut()
 		<-time.After(8 * time.Second)
-		r.thaw()
-		r.cut()
+		r.Thaw()
+		r.Cut()
 	}()
 	start := time.Now()
 	c := rpc.NewClient(client, rpc.ClientConfig{})

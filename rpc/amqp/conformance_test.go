@@ -8,6 +8,7 @@ import (
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
+	"github.com/go-cyborg/cyborg/internal/testserver"
 	"github.com/go-cyborg/cyborg/rpc/amqp"
 	"github.com/go-cyborg/cyborg/rpc/transporttest"
 )
@@ -22,8 +23,8 @@ func TestIntegrationConformance(t *testing.T) {
 	}
 	address := u.Hosts[0].Address()
 	transporttest.Run(t, func(t *testing.T) transporttest.Pair {
-		r := newRelay(t, address)
-		relayed := strings.Replace(text, address, r.address(), 1)
+		r := testserver.NewRelay(t, address)
+		relayed := strings.Replace(text, address, r.Address(), 1)
 		return transporttest.Pair{Client: openTransport(t, relayed), Server: openTransport(t, relayed), Breaker: &breaker{relay: r, url: text}}
 	})
 }
@@ -45,11 +46,11 @@ func openTransport(t *testing.T, url string) *amqp.Transport {
 }
 
 type breaker struct {
-	relay *relay
+	relay *testserver.Relay
 	url   string
 }
 
-func (b *breaker) Cut(*testing.T) { b.relay.cut() }
+func (b *breaker) Cut(*testing.T) { b.relay.Cut() }
 
 func (b *breaker) DeleteQueue(t *testing.T, name string) {
 	t.Helper()

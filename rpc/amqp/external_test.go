@@ -4,82 +4,24 @@ package amqp_test
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"fmt"
-	"math/big"
-	"net"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/go-cyborg/cyborg/internal/testserver"
 	"github.com/go-cyborg/cyborg/rpc"
 	"github.com/go-cyborg/cyborg/rpc/amqp"
 )
 
-// authority is a test CA that writes certificates and keys to a directory.
-type authority struct {
-	t    *testing.T
-	dir  string
-	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
-}
-
-func newAuthority(t *testing.T) *authority {
-	t.Helper()
-	a := &authority{t: t, dir: t.TempDir()}
-	a.cert = &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "authority"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-	}
-	a.key = a.issue("ca", a.cert)
-	return a
-}
-
-// issue writes NAME.pem and NAME.key; the first certificate signs itself.
-func (a *authority) issue(name string, template *x509.Certificate) *ecdsa.PrivateKey {
-	a.t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	must(a.t, err)
-	signer := a.key
-	if signer == nil {
-		signer = key
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, &key.PublicKey, signer)
-	must(a.t, err)
-	private, err := x509.MarshalPKCS8PrivateKey(key)
-	must(a.t, err)
-	must(a.t, os.WriteFile(a.file(name+".pem"), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600))
-	must(a.t, os.WriteFile(a.file(name+".key"), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), 0o600))
-	return key
-}
-
-// leaf issues a certificate for a client and server of that name, at 127.0.0.1.
-func (a *authority) leaf(name string, serial int64) {
-	a.t.Helper()
-	a.issue(name, &x509.Certificate{
-		SerialNumber: big.NewInt(serial), Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-	})
-}
-
-func (a *authority) file(name string) string { return filepath.Join(a.dir, name) }
-
 // secureNode starts a node that accepts TLS connections and logins with the authority's certificates.
-func secureNode(t *testing.T, a *authority) (n *node, address string) {
+func secureNode(t *testing.T, a *testserver.Authority) (n *node, address string) {
 	t.Helper()
-	address = fmt.Sprintf("127.0.0.1:%d", freePort(t))
+	address = fmt.Sprintf("127.0.0.1:%d", testserver.FreePort(t))
 	n = startNodeWith(t, "rabbitmq_auth_mechanism_ssl", strings.Join([]string{
 		"listeners.ssl.1 = " + address,
-		"ssl_options.cacertfile = " + a.file("ca.pem"), "ssl_options.certfile = " + a.file("broker.pem"), "ssl_options.keyfile = " + a.file("broker.key"),
+		"ssl_options.cacertfile = " + a.File("ca.pem"), "ssl_options.certfile = " + a.File("broker.pem"), "ssl_options.keyfile = " + a.File("broker.key"),
 		"ssl_options.verify = verify_peer", "ssl_options.fail_if_no_peer_cert = false", "ssl_cert_login_from = common_name",
 		"auth_mechanisms.1 = EXTERNAL", "auth_mechanisms.2 = PLAIN", "auth_mechanisms.3 = AMQPLAIN", "",
 	}, "\n"))
@@ -92,15 +34,15 @@ func secureNode(t *testing.T, a *authority) (n *node, address string) {
 // TestIntegrationExternalLogin checks that rabbit_login_method = EXTERNAL logs in as the certificate's user without a
 // password, and that a missing or unknown certificate produces a helpful error.
 func TestIntegrationExternalLogin(t *testing.T) {
-	a := newAuthority(t)
-	for i, name := range []string{"broker", "cyborg", "stranger"} {
-		a.leaf(name, int64(i+2))
+	a := testserver.NewAuthority(t)
+	for _, name := range []string{"broker", "cyborg", "stranger"} {
+		a.Issue(name)
 	}
 	n, address := secureNode(t, a)
 	url := func(certificate string) string {
-		u := "rabbit://" + address + "/?rabbit_login_method=EXTERNAL&ssl=true&ssl_ca_file=" + a.file("ca.pem")
+		u := "rabbit://" + address + "/?rabbit_login_method=EXTERNAL&ssl=true&ssl_ca_file=" + a.File("ca.pem")
 		if certificate != "" {
-			u += "&ssl_cert_file=" + a.file(certificate+".pem") + "&ssl_key_file=" + a.file(certificate+".key")
+			u += "&ssl_cert_file=" + a.File(certificate+".pem") + "&ssl_key_file=" + a.File(certificate+".key")
 		}
 		return u
 	}

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"maps"
 	"net"
 	"net/url"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-cyborg/cyborg/internal/testserver"
 	"github.com/go-cyborg/cyborg/rpc"
 	"github.com/go-cyborg/cyborg/rpc/amqp"
 )
@@ -36,16 +36,16 @@ func openForFailover(t *testing.T, transportURL string, observe func(rpc.Event))
 }
 
 // newRelayedNodes returns two relays to the test broker, by address, and a transport URL that names both.
-func newRelayedNodes(t *testing.T) (map[string]*relay, string) {
+func newRelayedNodes(t *testing.T) (map[string]*testserver.Relay, string) {
 	t.Helper()
 	u, err := amqp.ParseURL(brokerURL(t))
 	must(t, err)
-	broker, relays := u.Hosts[0], map[string]*relay{}
+	broker, relays := u.Hosts[0], map[string]*testserver.Relay{}
 	var hosts []string
 	for range 2 {
-		r := newRelay(t, broker.Address())
-		relays[r.address()] = r
-		hosts = append(hosts, url.UserPassword(broker.User, broker.Password).String()+"@"+r.address())
+		r := testserver.NewRelay(t, broker.Address())
+		relays[r.Address()] = r
+		hosts = append(hosts, url.UserPassword(broker.User, broker.Password).String()+"@"+r.Address())
 	}
 	return relays, "rabbit://" + strings.Join(hosts, ",") + "/" + url.PathEscape(u.VHost)
 }
@@ -73,7 +73,7 @@ func TestIntegrationSilentNodeResendsOnlyRepeatableMessages(t *testing.T) {
 	to := rpc.Address{Queue: q.Name}
 	must(t, sendTo(t, tr, rpc.Message{To: to, Body: []byte("before"), Resend: true}))
 
-	relays[tr.Health()[0].Broker].freeze()
+	relays[tr.Health()[0].Broker].Freeze()
 	once := startSend(t, tr, rpc.Message{To: to, Body: []byte("once")})
 	repeatable := startSend(t, tr, rpc.Message{To: to, Body: []byte("repeatable"), Resend: true})
 	if err := once(); !errors.Is(err, rpc.ErrUnconfirmed) {
@@ -101,7 +101,7 @@ func TestIntegrationIdlePublisherLeavesSilentNode(t *testing.T) {
 	tr := openForFailover(t, transportURL, nil)
 	must(t, sendTo(t, tr, rpc.Message{To: rpc.Address{Topic: "failover", Fanout: true}, Resend: true}))
 	silent := tr.Health()[0].Broker
-	relays[silent].freeze()
+	relays[silent].Freeze()
 	waitUntil(t, time.Minute, "the publisher to use the other node", func() bool {
 		link := tr.Health()[0]
 		return link.State == amqp.StateUp && link.Broker != silent
@@ -109,12 +109,12 @@ func TestIntegrationIdlePublisherLeavesSilentNode(t *testing.T) {
 }
 
 // newRelayedBroker returns a relay to the test broker, and a transport URL that names only that relay.
-func newRelayedBroker(t *testing.T) (*relay, string) {
+func newRelayedBroker(t *testing.T) (*testserver.Relay, string) {
 	t.Helper()
 	u, err := amqp.ParseURL(brokerURL(t))
 	must(t, err)
-	r := newRelay(t, u.Hosts[0].Address())
-	return r, "rabbit://" + url.UserPassword(u.Hosts[0].User, u.Hosts[0].Password).String() + "@" + r.address() + "/" + url.PathEscape(u.VHost)
+	r := testserver.NewRelay(t, u.Hosts[0].Address())
+	return r, "rabbit://" + url.UserPassword(u.Hosts[0].User, u.Hosts[0].Password).String() + "@" + r.Address() + "/" + url.PathEscape(u.VHost)
 }
 
 func TestIntegrationMessageToOnlyBrokerSurvivesNetworkGap(t *testing.T) {
@@ -125,10 +125,10 @@ func TestIntegrationMessageToOnlyBrokerSurvivesNetworkGap(t *testing.T) {
 	must(t, err)
 	to := rpc.Address{Queue: q.Name}
 	must(t, sendTo(t, tr, rpc.Message{To: to, Resend: true}))
-	r.freeze()
+	r.Freeze()
 	once := startSend(t, tr, rpc.Message{To: to, Body: []byte("once")})
 	pause(5 * failoverTimeout / 2) // longer than the deadlines for silence and for confirmations
-	r.thaw()
+	r.Thaw()
 	must(t, once())
 }
 
@@ -141,14 +141,9 @@ func TestIntegrationPublisherLeavesSilentNodeBehindLoadBalancer(t *testing.T) {
 	must(t, err)
 	to := rpc.Address{Queue: q.Name}
 	must(t, sendTo(t, tr, rpc.Message{To: to, Resend: true}))
-	r.mu.Lock()
-	hung := maps.Clone(r.conns)
-	r.mu.Unlock()
+	r.Forget()
 	var hasTrial atomic.Bool
-	r.setFilter(func(from net.Conn, chunk []byte) []byte {
-		if hung[from] {
-			return nil
-		}
+	r.SetFilter(func(_ net.Conn, chunk []byte) []byte {
 		hasTrial.CompareAndSwap(false, bytes.Contains(chunk, []byte("publish-trial")))
 		return chunk
 	})
@@ -193,13 +188,13 @@ func TestIntegrationMessageThatStallsTwoConnectionsFails(t *testing.T) {
 			})
 			to := rpc.Address{Topic: "failover", Fanout: true}
 			for _, r := range relays {
-				r.setFilter(filter)
+				r.SetFilter(filter)
 			}
 			if err := startSend(t, tr, rpc.Message{To: to, Body: []byte(body), Resend: true})(); !errors.Is(err, rpc.ErrUnconfirmed) || losses.Load() == 0 {
 				t.Fatalf("got %v after %d lost connections, want %v after a failover", err, losses.Load(), rpc.ErrUnconfirmed)
 			}
 			for _, r := range relays {
-				r.setFilter(nil)
+				r.SetFilter(nil)
 			}
 			must(t, startSend(t, tr, rpc.Message{To: to, Body: []byte("next"), Resend: true})())
 		})

@@ -15,6 +15,7 @@ import (
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
+	"github.com/go-cyborg/cyborg/internal/testserver"
 	"github.com/go-cyborg/cyborg/rpc"
 	"github.com/go-cyborg/cyborg/rpc/amqp"
 )
@@ -41,7 +42,7 @@ const (
 type rig struct {
 	t      *testing.T
 	node   *node
-	relay  *relay
+	relay  *testserver.Relay
 	client *rpc.Client
 	remote rpc.Remote
 	ready  atomic.Int32
@@ -50,9 +51,9 @@ type rig struct {
 
 func newRig(t *testing.T, n *node, routeWait time.Duration, hosts ...string) *rig {
 	t.Helper()
-	r := &rig{t: t, node: n, relay: newRelay(t, n.address())}
+	r := &rig{t: t, node: n, relay: testserver.NewRelay(t, n.address())}
 	if len(hosts) == 0 {
-		hosts = []string{r.relay.address()}
+		hosts = []string{r.relay.Address()}
 	}
 	open := func() *amqp.Transport {
 		tr, err := amqp.Open(amqp.Config{
@@ -106,7 +107,7 @@ func newRig(t *testing.T, n *node, routeWait time.Duration, hosts ...string) *ri
 				t.Errorf("close transport: %v", err)
 			}
 		}
-		r.relay.close()
+		r.relay.Close()
 	})
 	t.Cleanup(r.stop)
 	waitUntil(t, 20*time.Second, "the server to listen", func() bool { return r.ready.Load() > 0 })
@@ -235,14 +236,14 @@ func faults() []fault {
 		}},
 		{name: "TCP cut five times", maxFailedPercent: 20, breakIt: func(_ *testing.T, r *rig) {
 			for range 5 {
-				r.relay.cut()
+				r.relay.Cut()
 				pause(250 * time.Millisecond)
 			}
 		}},
 		{name: "network frozen for 12 s", maxFailedPercent: 75, breakIt: func(_ *testing.T, r *rig) {
-			r.relay.freeze()
+			r.relay.Freeze()
 			pause(12 * time.Second)
-			r.relay.thaw()
+			r.relay.Thaw()
 		}},
 		{name: "memory alarm", breakIt: func(_ *testing.T, r *rig) {
 			r.node.ctl("set_vm_memory_high_watermark", "0.0000001")
@@ -364,7 +365,7 @@ func withPrivateNode(t *testing.T, test func(n *node)) {
 
 func TestIntegrationTwoHostsFirstDown(t *testing.T) {
 	withPrivateNode(t, func(n *node) {
-		dead := fmt.Sprintf("127.0.0.1:%d", freePort(t))
+		dead := fmt.Sprintf("127.0.0.1:%d", testserver.FreePort(t))
 		for range 3 { // each of the four connections picks its first host at random
 			r := newRig(t, n, 0, dead, n.address())
 			r.mustCall()

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-cyborg/cyborg/internal/testserver"
 	"github.com/go-cyborg/cyborg/rpc"
 	"github.com/go-cyborg/cyborg/rpc/amqp"
 	"github.com/go-cyborg/cyborg/rpc/internal/wire"
@@ -27,9 +28,9 @@ type padArgs struct {
 func TestIntegrationStopWhileFrozen(t *testing.T) {
 	u, err := amqp.ParseURL(brokerURL(t))
 	must(t, err)
-	r := newRelay(t, u.Hosts[0].Address())
+	r := testserver.NewRelay(t, u.Hosts[0].Address())
 	topic := "check-" + wire.NewID()[:12]
-	stopInTime(t, strings.Replace(brokerURL(t), u.Hosts[0].Address(), r.address(), 1), topic, r.freeze)
+	stopInTime(t, strings.Replace(brokerURL(t), u.Hosts[0].Address(), r.Address(), 1), topic, r.Freeze)
 	cleanTopic(t, topic)
 }
 

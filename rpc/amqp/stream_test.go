@@ -11,6 +11,7 @@ import (
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
+	"github.com/go-cyborg/cyborg/internal/testserver"
 	"github.com/go-cyborg/cyborg/rpc"
 	"github.com/go-cyborg/cyborg/rpc/amqp"
 )
@@ -66,24 +67,24 @@ func expectNumbers(t *testing.T, r *recorder, first, last int) {
 // duplicate messages, and that other requests are served while the broker delays the subscription.
 func TestIntegrationStreamResumesAfterReconnect(t *testing.T) {
 	n := startNode(t)
-	way := newRelay(t, n.address())
+	way := testserver.NewRelay(t, n.address())
 	speaker := openStreamTransport(t, n, n.address())
-	listener := openStreamTransport(t, n, way.address())
+	listener := openStreamTransport(t, n, way.Address())
 	r, stop := startListener(t, listener, rpc.Source{Topic: streamTopic, Server: "h"})
 	if !<-r.up {
 		t.Fatal("not listening")
 	}
 	broadcastNumbers(t, speaker, 1, 5)
 	expectNumbers(t, r, 1, 5)
-	way.cut()
+	way.Cut()
 	broadcastNumbers(t, speaker, 6, 10)
 	expectNumbers(t, r, 6, 10)
 	n.ctl("close_all_connections", "test")
 	broadcastNumbers(t, speaker, 11, 12)
 	expectNumbers(t, r, 11, 12)
 
-	held := way.holdNext("x-stream-offset")
-	way.cut()
+	held := way.HoldNext("x-stream-offset")
+	way.Cut()
 	releaseSubscription := <-held
 	broadcastNumbers(t, speaker, 14, 15)
 	must(t, sendTo(t, speaker, rpc.Message{To: rpc.Address{Topic: streamTopic}, Body: []byte("13")}))
@@ -92,11 +93,11 @@ func TestIntegrationStreamResumesAfterReconnect(t *testing.T) {
 	expectNumbers(t, r, 14, 15)
 
 	// A stream that is deleted while the listener is disconnected is recreated.
-	way.freeze()
+	way.Freeze()
 	n.ctl("delete_queue", streamTopic+"_fanout")
-	held = way.holdNext("x-stream-offset")
-	way.cut()
-	way.thaw()
+	held = way.HoldNext("x-stream-offset")
+	way.Cut()
+	way.Thaw()
 	(<-held)()
 	broadcastNumbers(t, speaker, 16, 16)
 	expectNumbers(t, r, 16, 16)
@@ -126,10 +127,10 @@ func (l *disconnectingReceiver) Deliver(ctx context.Context, d rpc.Delivery) {
 // acknowledgement failed. The receiver did not act on it, and the broker does not redeliver it.
 func TestIntegrationStreamRedeliversUnacknowledgedMessage(t *testing.T) {
 	n := startNode(t)
-	way := newRelay(t, n.address())
+	way := testserver.NewRelay(t, n.address())
 	speaker := openStreamTransport(t, n, n.address())
-	listener := openStreamTransport(t, n, way.address())
-	l := &disconnectingReceiver{recorder: &recorder{up: make(chan bool, 100), bodies: make(chan string, 1000)}, body: "3", lose: way.cut}
+	listener := openStreamTransport(t, n, way.Address())
+	l := &disconnectingReceiver{recorder: &recorder{up: make(chan bool, 100), bodies: make(chan string, 1000)}, body: "3", lose: way.Cut}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- listener.Listen(ctx, rpc.Source{Topic: streamTopic, Server: "h"}, l) }()

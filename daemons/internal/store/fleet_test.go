@@ -19,6 +19,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet/dashboard"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet/erasure"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
 	"github.com/go-cyborg/cyborg/pci"
 )
 
@@ -168,8 +169,8 @@ func TestFleetBench(t *testing.T) {
 	if os.Getenv("SHORT") == "1" {
 		sizes, rounds = [2]int{20, 200}, 1
 	}
-	server := mariaDBWith(t, "--innodb-buffer-pool-size=512M", "--innodb-log-file-size=512M")
-	socket := strings.TrimSuffix(strings.TrimPrefix(server.dsn, "root@unix("), ")/mysql")
+	server := testutil.StartMariaDB(t, "--innodb-buffer-pool-size=512M", "--innodb-log-file-size=512M")
+	socket := strings.TrimSuffix(strings.TrimPrefix(server.DSN, "root@unix("), ")/mysql")
 	var readers [2]*countingReader
 	for i, hosts := range sizes {
 		url := freshDatabase(t, "mysql://root@/mysql?unix_socket="+socket)

@@ -12,12 +12,13 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
 )
 
 // TestServerDiskFullIntegration fills the disk of a private server. PostgreSQL reports the error and recovers; MariaDB
 // exits and must be restarted. No acknowledged write is lost, and the store keeps working.
 func TestServerDiskFullIntegration(t *testing.T) {
-	for engine, start := range map[string]func(*testing.T) *ownServer{"mysql": ownMariaDB, "postgres": ownPostgreSQL} {
+	for engine, start := range map[string]func(*testing.T) *testutil.DatabaseServer{"mysql": ownMariaDB, "postgres": testutil.StartPostgreSQL} {
 		t.Run(engine, func(t *testing.T) {
 			needs(t, engine)
 			dir := smallDisk(t, "260m")
@@ -28,8 +29,8 @@ func TestServerDiskFullIntegration(t *testing.T) {
 			}
 			t.Setenv("TMPDIR", dir)
 			server := start(t)
-			upgrade(t, connect(t, server.url))
-			s := opener(server.url)(t, nil)
+			upgrade(t, connect(t, server.URL))
+			s := opener(server.URL)(t, nil)
 			ctx := context.Background()
 
 			ballast := leave(t, dir, 3_000_000)
@@ -47,8 +48,8 @@ func TestServerDiskFullIntegration(t *testing.T) {
 				t.Fatal(err)
 			}
 			if kind == store.Unavailable {
-				<-server.ended
-				server.up()
+				server.Wait()
+				server.Up()
 			}
 			if _, err := s.CreateProfile(ctx, noise("after")); err != nil {
 				t.Errorf("after freeing space: %v", err)

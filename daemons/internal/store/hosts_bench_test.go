@@ -41,7 +41,7 @@ func TestHostsBench(t *testing.T) {
 	if benchreport.IsShort() {
 		sizes, rounds, repeats, history = [2]int{20, 200}, 1, 20, 48
 	}
-	server := mariaDBWith(t, "--innodb-buffer-pool-size=1G", "--innodb-log-file-size=512M")
+	server := testutil.StartMariaDB(t, "--innodb-buffer-pool-size=1G", "--innodb-log-file-size=512M")
 	clouds := []struct {
 		name  string
 		hosts []*activeHost
@@ -106,15 +106,15 @@ func ageHistory(t *testing.T, db *sqlx.DB, s *store.Store, hours int) {
 }
 
 // newCloud stores the given number of hosts and returns the active ones.
-func newCloud(t *testing.T, server *ownServer, hosts, historyHours int) (active []*activeHost) {
+func newCloud(t *testing.T, server *testutil.DatabaseServer, hosts, historyHours int) (active []*activeHost) {
 	t.Helper()
 	name := fmt.Sprint("cloud", hosts, "_", historyHours)
-	bulk := sqlx.MustOpen(server.driver, server.dsn) // unlike the store's connections, it has no response timeout
+	bulk := sqlx.MustOpen(server.Driver, server.DSN) // unlike the store's connections, it has no response timeout
 	defer bulk.Close()
 	bulk.SetMaxOpenConns(1)
 	bulk.MustExec("CREATE DATABASE " + name)
 	bulk.MustExec("USE " + name)
-	url := "mysql://root@/" + name + "?unix_socket=" + strings.TrimSuffix(strings.TrimPrefix(server.dsn, "root@unix("), ")/mysql")
+	url := "mysql://root@/" + name + "?unix_socket=" + strings.TrimSuffix(strings.TrimPrefix(server.DSN, "root@unix("), ")/mysql")
 	upgrade(t, connect(t, url))
 	s := opener(url)(t, nil)
 	profile, err := s.CreateProfile(t.Context(), benchProfile())
@@ -257,9 +257,9 @@ func benchReport(host string) []reconcile.Device {
 }
 
 // serverCPU returns the CPU time of the server process, with a resolution of 10 ms.
-func serverCPU(t *testing.T, s *ownServer) time.Duration {
+func serverCPU(t *testing.T, s *testutil.DatabaseServer) time.Duration {
 	t.Helper()
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", s.process.Process.Pid))
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", s.PID()))
 	if err != nil {
 		t.Fatal(err)
 	}

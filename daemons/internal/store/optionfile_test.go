@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
 )
 
 // certificate writes a key and its self-signed certificate for localhost, and returns the paths.
@@ -57,10 +58,10 @@ func TestOptionFileIntegration(t *testing.T) {
 	needs(t, "mysql")
 	dir := t.TempDir()
 	cert, key := certificate(t, dir)
-	server := mariaDBWith(t, "--ssl-cert="+cert, "--ssl-key="+key)
-	_, address, _ := strings.Cut(server.url, "@")
+	server := testutil.StartMariaDB(t, "--ssl-cert="+cert, "--ssl-key="+key)
+	_, address, _ := strings.Cut(server.URL, "@")
 	_, port, _ := strings.Cut(address[:strings.Index(address, "/")], ":")
-	root := connect(t, "mysql://root@/mysql?unix_socket="+strings.TrimSuffix(strings.TrimPrefix(server.dsn, "root@unix("), ")/mysql"))
+	root := connect(t, "mysql://root@/mysql?unix_socket="+strings.TrimSuffix(strings.TrimPrefix(server.DSN, "root@unix("), ")/mysql"))
 	for _, q := range []string{
 		"CREATE USER secure@'127.0.0.%' IDENTIFIED BY 'p#1' REQUIRE SSL", "GRANT ALL ON cyborg.* TO secure@'127.0.0.%'",
 		"CREATE USER plain@'127.0.0.%' IDENTIFIED BY 'p#1'", "GRANT ALL ON cyborg.* TO plain@'127.0.0.%'",

@@ -16,6 +16,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
 )
 
+func ownMariaDB(t *testing.T) *testutil.DatabaseServer { return testutil.StartMariaDB(t) }
+
 // absence is the duration of the outage in the last round.
 const absence = 30 * time.Second
 
@@ -24,14 +26,14 @@ const absence = 30 * time.Second
 // working.
 func TestServerKilledIntegration(t *testing.T) {
 	t.Parallel()
-	for engine, start := range map[string]func(*testing.T) *ownServer{"mysql": ownMariaDB, "postgres": ownPostgreSQL} {
+	for engine, start := range map[string]func(*testing.T) *testutil.DatabaseServer{"mysql": ownMariaDB, "postgres": testutil.StartPostgreSQL} {
 		t.Run(engine, func(t *testing.T) {
 			t.Parallel()
 			needs(t, engine)
 			server := start(t)
-			upgrade(t, connect(t, server.url))
+			upgrade(t, connect(t, server.URL))
 			var fault atomic.Pointer[func(store.Point)]
-			s := opener(server.url)(t, func(cfg *store.Config) {
+			s := opener(server.URL)(t, func(cfg *store.Config) {
 				cfg.Fault = func(p store.Point) error {
 					if f := fault.Load(); f != nil {
 						(*f)(p)
@@ -65,17 +67,17 @@ func allReturned(t *testing.T, s *store.Store) {
 
 // killAmongBinds kills the server when the binds reach a transaction stage for the 60th time. It restarts the server
 // after a delay.
-func killAmongBinds(t *testing.T, server *ownServer, s *store.Store, fault *atomic.Pointer[func(store.Point)], stage store.Stage, away time.Duration) {
+func killAmongBinds(t *testing.T, server *testutil.DatabaseServer, s *store.Store, fault *atomic.Pointer[func(store.Point)], stage store.Stage, away time.Duration) {
 	binds := raceBinds(t, s)
 	back := make(chan struct{})
 	var points atomic.Int32
 	down := func(p store.Point) {
 		if p.Op == "Begin" && p.Stage == stage && points.Add(1) == 60 {
-			server.kill()
+			server.Kill()
 			go func() {
 				defer close(back)
 				<-time.After(away)
-				server.up()
+				server.Up()
 			}()
 		}
 	}
@@ -156,10 +158,10 @@ func wantAnswers(t *testing.T, s *store.Store, host string, answers []arq.Reques
 }
 
 // frozen checks that the caller's deadline ends a call to a hanging server.
-func frozen(t *testing.T, server *ownServer, s *store.Store) {
+func frozen(t *testing.T, server *testutil.DatabaseServer, s *store.Store) {
 	binds := raceBinds(t, s)
-	server.signal(syscall.SIGSTOP)
-	thaw := sync.OnceFunc(func() { server.signal(syscall.SIGCONT) })
+	server.Signal(syscall.SIGSTOP)
+	thaw := sync.OnceFunc(func() { server.Signal(syscall.SIGCONT) })
 	defer thaw()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
@@ -186,9 +188,9 @@ func frozen(t *testing.T, server *ownServer, s *store.Store) {
 }
 
 // wrongPassword checks that a wrong password fails at once and does not appear in the error.
-func wrongPassword(t *testing.T, server *ownServer) {
+func wrongPassword(t *testing.T, server *testutil.DatabaseServer) {
 	var denied *store.Error
-	_, err := store.Connect(context.Background(), store.Config{URL: strings.Replace(server.url, "p%40ss/word", "guessed", 1), Attempts: -1})
+	_, err := store.Connect(context.Background(), store.Config{URL: strings.Replace(server.URL, "p%40ss/word", "guessed", 1), Attempts: -1})
 	if !errors.As(err, &denied) || denied.Kind != store.Denied || strings.Contains(err.Error(), "guessed") ||
 		!strings.HasPrefix(err.Error(), "connect: access to the database denied: ") {
 		t.Errorf("wrong password: %v", err)

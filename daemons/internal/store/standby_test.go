@@ -16,22 +16,22 @@ import (
 func TestPostgreSQLSwitchoverIntegration(t *testing.T) {
 	needs(t, "postgres")
 	t.Parallel()
-	server := ownPostgreSQL(t)
-	admin := connect(t, server.url)
+	server := testutil.StartPostgreSQL(t)
+	admin := connect(t, server.URL)
 	upgrade(t, admin)
 	var data string
 	testutil.Must(t, admin.Raw().QueryRow("SHOW data_directory").Scan(&data))
-	server.kill()
+	server.Kill()
 	testutil.Must(t, os.WriteFile(filepath.Join(data, "standby.signal"), nil, 0o644))
-	server.up()
+	server.Up()
 
-	admin = opener(server.url)(t, nil)
+	admin = opener(server.URL)(t, nil)
 	if settings, err := admin.ServerSettings(t.Context()); err != nil || !settings.IsReadOnly {
 		t.Errorf("standby: %+v, %v", settings, err)
 	}
 	attempts := 0
 	promote := sync.OnceFunc(func() { testutil.Must(t, errOf(admin.Raw().Exec("SELECT pg_promote()"))) })
-	profile, err := opener(server.url)(t, func(c *store.Config) {
+	profile, err := opener(server.URL)(t, func(c *store.Config) {
 		c.Fault = func(p store.Point) error {
 			if p.Op == "CreateProfile" && p.Stage == store.StageBegin {
 				if attempts++; attempts > 1 {
@@ -46,9 +46,9 @@ func TestPostgreSQLSwitchoverIntegration(t *testing.T) {
 	}
 
 	testutil.Must(t, errOf(admin.Raw().Exec("ALTER SYSTEM SET synchronous_standby_names = 'away'")))
-	server.kill()
-	server.up()
-	s := opener(server.url)(t, func(c *store.Config) { c.ResponseTimeout = 2 * time.Second })
+	server.Kill()
+	server.Up()
+	s := opener(server.URL)(t, func(c *store.Config) { c.ResponseTimeout = 2 * time.Second })
 	if _, err := s.CreateARQs(t.Context(), []arq.New{{ProfileID: profile.ID}}); !errors.Is(err, store.ErrUnknownOutcome) {
 		t.Errorf("write without the synchronous standby: %v", err)
 	}

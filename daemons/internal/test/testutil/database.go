@@ -1,4 +1,6 @@
-package store_test
+//go:build unix
+
+package testutil
 
 import (
 	"database/sql"
@@ -13,18 +15,17 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	_ "github.com/go-sql-driver/mysql" // asks whether the server is up
-	_ "github.com/lib/pq"
-
-	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
 )
 
-// ownServer is a private database server that a test may kill.
-type ownServer struct {
-	*testing.T
-	url          string // SQLAlchemy URL of the database "cyborg"
-	driver, dsn  string // connection to the server's built-in database
+// DatabaseServer is a private database server that a test may kill. The test must link the server's SQL driver, as
+// package store does.
+type DatabaseServer struct {
+	// URL is the SQLAlchemy URL of the database "cyborg", and Address its host and port.
+	URL, Address string
+	// Driver and DSN open the server's built-in database as an administrator.
+	Driver, DSN string
+
+	t            *testing.T
 	command      func() *exec.Cmd
 	process      *exec.Cmd
 	ended        chan struct{}
@@ -41,7 +42,7 @@ func serverDirectory(t *testing.T, owner *syscall.Credential) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	if owner != nil {
 		if err := os.Chown(dir, int(owner.Uid), int(owner.Gid)); err != nil {
 			t.Fatal(err)
@@ -62,13 +63,8 @@ func serverProgram(t *testing.T, name string, places ...string) string {
 	return ""
 }
 
-func ownMariaDB(t *testing.T) *ownServer {
-	t.Helper()
-	return mariaDBWith(t)
-}
-
-// mariaDBWith starts a server with more options.
-func mariaDBWith(t *testing.T, options ...string) *ownServer {
+// StartMariaDB starts a server with more options on its command line.
+func StartMariaDB(t *testing.T, options ...string) *DatabaseServer {
 	t.Helper()
 	install, daemon := serverProgram(t, "mariadb-install-db"), serverProgram(t, "mariadbd")
 	me, err := user.Current()
@@ -86,11 +82,11 @@ func mariaDBWith(t *testing.T, options ...string) *ownServer {
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	port := strconv.Itoa(testutil.FreePort(t))
+	port := strconv.Itoa(FreePort(t))
 	address := "127.0.0.1:" + port
-	s := &ownServer{
-		T: t, driver: "mysql", dsn: "root@unix(" + dir + "/s)/mysql",
-		url:          "mysql+pymysql://cyborg:p%40ss/word@" + address + "/cyborg?charset=utf8",
+	s := &DatabaseServer{
+		t: t, Address: address, Driver: "mysql", DSN: "root@unix(" + dir + "/s)/mysql",
+		URL:          "mysql+pymysql://cyborg:p%40ss/word@" + address + "/cyborg?charset=utf8",
 		createTarget: "CREATE DATABASE cyborg CHARACTER SET utf8mb3; CREATE USER cyborg@'127.0.0.1' IDENTIFIED BY '" + ownPassword + "'; GRANT ALL ON cyborg.* TO cyborg@'127.0.0.1'",
 		command: func() *exec.Cmd {
 			return own(exec.Command(daemon, append([]string{
@@ -103,7 +99,8 @@ func mariaDBWith(t *testing.T, options ...string) *ownServer {
 	return s
 }
 
-func ownPostgreSQL(t *testing.T) *ownServer {
+// StartPostgreSQL starts a server.
+func StartPostgreSQL(t *testing.T) *DatabaseServer {
 	t.Helper()
 	initdb := serverProgram(t, "initdb", "/usr/lib/postgresql/*/bin/initdb")
 	owner := ordinaryUser(t)
@@ -121,11 +118,11 @@ func ownPostgreSQL(t *testing.T) *ownServer {
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	port := strconv.Itoa(testutil.FreePort(t))
+	port := strconv.Itoa(FreePort(t))
 	address := "127.0.0.1:" + port
-	s := &ownServer{
-		T: t, driver: "postgres", dsn: "postgres://postgres:p%40ss%2Fword@" + address + "/postgres?sslmode=disable",
-		url:          "postgresql+psycopg2://postgres:p%40ss/word@" + address + "/cyborg",
+	s := &DatabaseServer{
+		t: t, Address: address, Driver: "postgres", DSN: "postgres://postgres:p%40ss%2Fword@" + address + "/postgres?sslmode=disable",
+		URL:          "postgresql+psycopg2://postgres:p%40ss/word@" + address + "/cyborg",
 		createTarget: "CREATE DATABASE cyborg",
 		command: func() *exec.Cmd {
 			return as(exec.Command(filepath.Join(filepath.Dir(initdb), "postgres"), "-D", dir+"/data", "-p", port, "-c", "listen_addresses=127.0.0.1", "-c", "unix_socket_directories="+dir))
@@ -151,29 +148,38 @@ func ordinaryUser(t *testing.T) *syscall.Credential {
 }
 
 // create starts the server for the first time and makes the database.
-func (s *ownServer) create() {
-	s.Helper()
-	s.Cleanup(func() { s.kill() })
-	s.up()
-	db, err := sql.Open(s.driver, s.dsn)
-	if err != nil {
-		s.Fatal(err)
-	}
+func (s *DatabaseServer) create() {
+	s.t.Helper()
+	s.t.Cleanup(func() { s.Kill() })
+	s.Up()
+	s.Exec(strings.Split(s.createTarget, "; ")...)
+}
+
+// Exec runs statements as an administrator.
+func (s *DatabaseServer) Exec(statements ...string) {
+	s.t.Helper()
+	db, err := sql.Open(s.Driver, s.DSN)
+	Must(s.t, err)
 	defer db.Close()
-	for statement := range strings.SplitSeq(s.createTarget, "; ") {
-		if _, err := db.Exec(statement); err != nil {
-			s.Fatal(err)
-		}
+	for _, statement := range statements {
+		_, err := db.Exec(statement)
+		Must(s.t, err)
 	}
 }
 
-// up starts the server and waits until it responds. It retries, because PostgreSQL does not start while processes of
+// PID returns the ID of the server's process.
+func (s *DatabaseServer) PID() int { return s.process.Process.Pid }
+
+// Wait waits for the server to exit.
+func (s *DatabaseServer) Wait() { <-s.ended }
+
+// Up starts the server and waits until it responds. It retries, because PostgreSQL does not start while processes of
 // the previous server are still exiting.
-func (s *ownServer) up() {
-	s.Helper()
-	db, err := sql.Open(s.driver, s.dsn)
+func (s *DatabaseServer) Up() {
+	s.t.Helper()
+	db, err := sql.Open(s.Driver, s.DSN)
 	if err != nil {
-		s.Fatal(err)
+		s.t.Fatal(err)
 	}
 	defer db.Close()
 	deadline := time.After(90 * time.Second)
@@ -186,12 +192,12 @@ func (s *ownServer) up() {
 			s.begin()
 		case <-tick.C:
 		case <-deadline:
-			s.Fatal("the server does not come up")
+			s.t.Fatal("the server does not come up")
 		}
 	}
 }
 
-func (s *ownServer) begin() {
+func (s *DatabaseServer) begin() {
 	cmd, ended := s.command(), make(chan struct{})
 	if err := cmd.Start(); err != nil {
 		panic(fmt.Sprintf("start the server: %v", err)) // may run beside the test
@@ -203,21 +209,21 @@ func (s *ownServer) begin() {
 	}()
 }
 
-// kill kills the server without a shutdown and waits for it to exit.
-func (s *ownServer) kill() {
+// Kill kills the server without a shutdown and waits for it to exit.
+func (s *DatabaseServer) Kill() {
 	_ = s.process.Process.Kill()
 	<-s.ended
 }
 
-// signal sends a signal to the server and its child processes.
-func (s *ownServer) signal(sig syscall.Signal) {
-	s.Helper()
+// Signal sends a signal to the server and its child processes.
+func (s *DatabaseServer) Signal(sig syscall.Signal) {
+	s.t.Helper()
 	pid := s.process.Process.Pid
 	children, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", pid, pid))
 	if _, unsupported := os.Stat("/proc/thread-self/children"); unsupported != nil {
-		s.Skip("this kernel does not list child processes: ", unsupported)
+		s.t.Skip("this kernel does not list child processes: ", unsupported)
 	} else if err != nil {
-		s.Fatal(err)
+		s.t.Fatal(err)
 	}
 	for _, text := range append(strings.Fields(string(children)), strconv.Itoa(pid)) {
 		if n, err := strconv.Atoi(text); err == nil {
