@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/go-cyborg/cyborg/internal/tlsfiles"
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
@@ -48,6 +49,7 @@ type resolvedConfig struct {
 	Config
 	url       URL
 	heartbeat time.Duration
+	tls       *tlsfiles.Source // nil unless Options.TLS is set
 }
 
 // resolve applies the defaults and returns all validation errors.
@@ -81,6 +83,9 @@ func (c Config) resolve() (resolvedConfig, error) {
 	}
 	if r.Observe == nil {
 		r.Observe = func(rpc.Event) {}
+	}
+	if r.Options.TLS {
+		r.tls = r.Options.newTLSSource(r.Logger)
 	}
 	return r, errors.Join(errs...)
 }

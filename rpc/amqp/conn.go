@@ -51,7 +51,7 @@ func dial(ctx context.Context, c *resolvedConfig, host Host, link string) (*conn
 	s := &conn{host: host, timeout: c.OpTimeout, socket: &batchConn{Conn: raw, timeout: c.OpTimeout}}
 	var stream net.Conn = s.socket
 	if c.Options.TLS {
-		config, err := c.Options.tlsConfig(host.Name)
+		config, err := c.tls.LoadFor(host.Name)
 		if err != nil {
 			return nil, errors.Join(err, raw.Close())
 		}

@@ -1,12 +1,12 @@
 package amqp
 
 import (
-	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
-	"os"
+	"log/slog"
 	"strings"
+
+	"github.com/go-cyborg/cyborg/internal/tlsfiles"
 )
 
 func tlsVersion(name string) (uint16, error) {
@@ -19,31 +19,19 @@ func tlsVersion(name string) (uint16, error) {
 	return 0, fmt.Errorf("use TLSv1_2 or TLSv1_3")
 }
 
-// tlsConfig loads the configured TLS files. It is called for every connection, so that renewed certificates are used.
-func (o Options) tlsConfig(host string) (*tls.Config, error) {
-	version, err := tlsVersion(o.TLSVersion)
-	if err != nil {
-		return nil, err
-	}
-	config := &tls.Config{MinVersion: version, ServerName: host}
-	if o.CertFile != "" {
-		pair, err := tls.LoadX509KeyPair(o.CertFile, cmp.Or(o.KeyFile, o.CertFile)) // one file may hold both, as in Python
-		if err != nil {
-			return nil, fmt.Errorf("ssl_cert_file or ssl_key_file: %w", err)
-		}
-		config.Certificates = []tls.Certificate{pair}
-	}
+// newTLSSource returns the source of each connection's TLS configuration. It loads the files at once, so that their
+// content is available if they are damaged later.
+func (o Options) newTLSSource(log *slog.Logger) *tlsfiles.Source {
+	version, _ := tlsVersion(o.TLSVersion) // validate reports the error
+	verify := tlsfiles.VerifyName
 	if o.CAFile == "" {
-		config.InsecureSkipVerify = true // like oslo.messaging, verify only if a CA is configured
-		return config, nil
+		verify = tlsfiles.VerifyNothing // like oslo.messaging, verify only if a CA is configured
 	}
-	pem, err := os.ReadFile(o.CAFile)
-	if err != nil {
-		return nil, fmt.Errorf("ssl_ca_file: %w", err)
-	}
-	config.RootCAs = x509.NewCertPool()
-	if !config.RootCAs.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("ssl_ca_file %s holds no certificate", o.CAFile)
-	}
-	return config, nil
+	source := tlsfiles.New(tlsfiles.Options{
+		CA:      tlsfiles.File{Option: "ssl_ca_file", Path: o.CAFile},
+		Cert:    tlsfiles.File{Option: "ssl_cert_file or ssl_key_file", Path: o.CertFile},
+		KeyPath: o.KeyFile, Verify: verify, MinVersion: version, Log: log,
+	})
+	_ = source.Check() // each dial reports the error until the file is corrected
+	return source
 }
