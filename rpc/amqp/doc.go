@@ -34,6 +34,9 @@
 // pauses while the broker is low on memory or disk. Queued messages are written in batches, and a message buffered for
 // a batch is treated as written.
 //
+// The broker keeps the consumers of a connection that died silently until its heartbeats time out. Until then, the new
+// connection consumes with a higher priority, so that messages do not go to the dead one.
+//
 // # Concurrency
 //
 // A Transport is safe for concurrent use. It owns the goroutines of its links; Close stops and waits for them.

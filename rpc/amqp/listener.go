@@ -35,6 +35,10 @@ type listener struct {
 	flipped map[string]bool
 	// subscribed is set once a session has subscribed to the fanout stream, until the stream is deleted.
 	subscribed bool
+	// hasConsumed is set once a session may have started a consumer.
+	hasConsumed bool
+	// priority is that of the session's consumers. It is 0 unless a lost connection has left stale consumers.
+	priority int32
 }
 
 // maxBody is the maximum body size in bytes, both before and after decompression.
@@ -114,6 +118,9 @@ func (k *consumer) start(interrupt context.CancelFunc) error {
 	if err := k.declareAll(false); err != nil {
 		return err
 	}
+	if err := k.choosePriority(); err != nil {
+		return err
+	}
 	if k.prefetch > 0 {
 		if err := k.conn.channel.Qos(k.prefetch, 0, false); err != nil {
 			return fmt.Errorf("set prefetch: %w", err)
@@ -124,7 +131,7 @@ func (k *consumer) start(interrupt context.CancelFunc) error {
 			k.startStream(i, interrupt)
 			continue
 		}
-		deliveries, err := k.conn.channel.Consume(q.Name, strconv.Itoa(i+1), false, false, false, false, q.Consume)
+		deliveries, err := k.conn.channel.Consume(q.Name, strconv.Itoa(i+1), false, false, false, false, k.argumentsFor(q))
 		if err != nil {
 			return k.recordConsumeFailure(q, err)
 		}
@@ -149,6 +156,9 @@ func (k *consumer) consume(ctx, delivering context.Context) error {
 			return closeReason(e)
 		case <-tick.C:
 			if err := k.conn.runWithTimeout("declare again", func() error { return k.declareAll(true) }); err != nil {
+				return err
+			}
+			if err := k.conn.runWithTimeout("check priority", k.checkPriority); err != nil {
 				return err
 			}
 		case s := <-k.stream.result:
