@@ -25,6 +25,7 @@ type Authenticator struct {
 // New validates o.Keystone and returns an Authenticator. It does not contact Keystone, so an outage does not prevent
 // startup.
 func New(o Options) (*Authenticator, error) {
+	o.Keystone.Log = o.Log
 	session, err := keystone.New(o.Keystone)
 	if err != nil {
 		return nil, err

@@ -16,8 +16,11 @@ const section = "keystone_authtoken"
 // accelerator is the type of this service in Keystone's catalog.
 const accelerator = "accelerator"
 
-// maxLoginPause is the longest delay after a failed login of this service.
-const maxLoginPause = 15 * time.Second
+// The first and the longest delay after a failed login of this service.
+const (
+	firstLoginPause = 500 * time.Millisecond
+	maxLoginPause   = 15 * time.Second
+)
 
 // Options configures token validation.
 type Options struct {
@@ -32,7 +35,8 @@ type Options struct {
 	ServiceType string
 	// CacheTime is how long a valid token is cached. Zero or less disables the cache.
 	CacheTime time.Duration
-	// Retries is the number of retries after a connection error. The delays are 0.5 s, 1 s, 2 s and so on.
+	// Retries is the number of retries after a connection error or status 502, 503 or 504. The delays are 0.5 s, 1 s,
+	// 2 s and so on.
 	Retries int
 	// NoCatalog leaves the image service out of the callers' contexts.
 	NoCatalog bool
@@ -45,7 +49,7 @@ type Options struct {
 // OptionsOf reads [keystone_authtoken].
 func OptionsOf(cfg *config.Config) Options {
 	login := keystone.OptionsOf(cfg, section)
-	login.LoginBackoff = backoff.Policy{Initial: firstPause, Max: maxLoginPause, Jitter: 0.2}
+	login.LoginBackoff = backoff.Policy{Initial: firstLoginPause, Max: maxLoginPause, Jitter: 0.2}
 	return Options{
 		Keystone: login, ServiceType: cfg.String(section, "service_type"),
 		ServiceRoles:    cfg.List(section, "service_token_roles"),

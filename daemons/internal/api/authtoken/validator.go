@@ -4,22 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
-	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
-	"github.com/go-cyborg/cyborg/internal/backoff"
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/transport"
 )
 
 // maxTokenSize is the longest token sent to Keystone, in bytes. Web servers limit headers to 8190 bytes.
 const maxTokenSize = 8000
-
-// firstPause is the delay before the first retry. It doubles with each retry.
-const firstPause = 500 * time.Millisecond
 
 // validator validates tokens with Keystone.
 type validator struct {
@@ -49,7 +44,7 @@ func (v *validator) validate(ctx context.Context, token string, expired bool) (*
 	return d.toTokenInfo(v.options.ServiceType), nil
 }
 
-// fetchToken requests a token's description from Keystone, retrying on connection errors.
+// fetchToken requests a token's description from Keystone, retrying during a gap.
 func (v *validator) fetchToken(ctx context.Context, token string, expired bool) (*tokenResponse, error) {
 	query := url.Values{}
 	if v.options.NoCatalog {
@@ -66,22 +61,17 @@ func (v *validator) fetchToken(ctx context.Context, token string, expired bool) 
 		"X-Subject-Token":                 token,
 		"OpenStack-Identity-Access-Rules": "1", // declares that we enforce access rules; otherwise Keystone rejects such tokens
 	}
-	retry := backoff.Policy{Initial: firstPause}
-	for n := 0; ; n++ {
-		var answer struct {
-			Token tokenResponse `json:"token"`
-		}
-		_, err := v.client.Get(ctx, address, &answer, &gophercloud.RequestOpts{MoreHeaders: headers})
-		if err == nil && answer.Token.User.ID == "" {
-			err = errors.New("keystone's response names no user")
-		}
-		if broken, ok := errors.AsType[*net.OpError](err); !ok || broken.Timeout() || n >= v.options.Retries {
-			return &answer.Token, err
-		}
-		if err := retry.Wait(ctx, n); err != nil {
-			return nil, err
-		}
+	var answer struct {
+		Token tokenResponse `json:"token"`
 	}
+	err := transport.Retry(ctx, v.options.Retries, func(ctx context.Context) error { // each attempt has its own timeout
+		_, err := v.client.Get(ctx, address, &answer, &gophercloud.RequestOpts{MoreHeaders: headers})
+		return err
+	})
+	if err == nil && answer.Token.User.ID == "" {
+		err = errors.New("keystone's response names no user")
+	}
+	return &answer.Token, err
 }
 
 // sanitizeError describes a failed validation without the response body, which may contain the token.

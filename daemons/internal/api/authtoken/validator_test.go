@@ -15,6 +15,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/transport"
 )
 
 // roundTripFunc is an in-process HTTP transport.
@@ -34,7 +35,7 @@ func ask(t *testing.T, retries int, answer roundTripFunc) error {
 // TestConnectionErrorsAreRetried checks the delays of 0.5 s, 1 s and 2 s, and that any response ends the retries.
 func TestConnectionErrorsAreRetried(t *testing.T) {
 	t.Parallel()
-	refused := &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
+	refused := &transport.GapError{Err: syscall.ECONNREFUSED}
 	for name, tt := range map[string]struct {
 		retries int
 		errs    []error // result of each attempt; nil means a response

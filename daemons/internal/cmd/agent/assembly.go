@@ -77,7 +77,7 @@ func (d Daemon) Assemble(a Assembly) (*agent.Agent, *rpc.Endpoint, error) {
 		names = append(names, c.OtherName)
 	}
 	exportHostNames(a.Registry, names)
-	endpoint := newEndpoint(runner, names, newImageFetcher(a.Config))
+	endpoint := newEndpoint(runner, names, newImageFetcher(a.Config, c.Logger))
 	handleListDrives(endpoint, names, metrics.driver.Load())
 	handleListGuests(endpoint, names, guestDir)
 	return runner, endpoint, nil

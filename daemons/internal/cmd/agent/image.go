@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"os"
 	"time"
 
@@ -17,18 +18,19 @@ const imageTimeout = 30 * time.Minute
 
 // newImageFetcher returns a function that downloads images with the RPC caller's token. It finds Glance through [glance]
 // endpoint_override or the caller's service catalog.
-func newImageFetcher(cfg *config.Config) imageFetcher {
+func newImageFetcher(cfg *config.Config, log *slog.Logger) imageFetcher {
+	o := keystone.ImageOptions(cfg)
+	o.Log = log
+	client, _ := o.NewHTTPClient() // a download reports an unusable TLS file; most agents never download
 	return func(ctx context.Context, id string) (name string, remove func(), err error) {
 		ctx, cancel := context.WithTimeout(ctx, imageTimeout)
 		defer cancel()
-		caller, o := rpc.RequestOf(ctx), keystone.ImageOptions(cfg)
+		caller := rpc.RequestOf(ctx)
 		source, err := glance.SourceOf(caller.ServiceCatalog, o.Region, o.EndpointOverride, caller.AuthToken, o.Interfaces...)
 		if err != nil {
 			return "", nil, err
 		}
-		if source.HTTP, err = o.NewHTTPClient(); err != nil {
-			return "", nil, err
-		}
+		source.HTTP = client
 		defer source.HTTP.CloseIdleConnections()
 		file, err := os.CreateTemp("", id+"-*.gbs")
 		if err != nil {

@@ -41,7 +41,7 @@ func TestGlanceOptionsApplyToDownloadsAndLookups(t *testing.T) {
 		"insecure = true":          {false, true},
 		public + "insecure = true\nregion_name = R2": {false, true},
 	} {
-		_, remove, err := newImageFetcher(load(options))(ctx, "id")
+		_, remove, err := newImageFetcher(load(options), nil)(ctx, "id")
 		if err == nil {
 			remove()
 		}

@@ -49,6 +49,7 @@ func newLookup(cfg *config.Config, log *slog.Logger) *providerLookup {
 		return nil
 	}
 	o := keystone.OptionsOf(cfg, "placement")
+	o.Log = log
 	session, err := keystone.New(o)
 	if err != nil {
 		log.Warn("[placement] cannot be used to look up the host's resource provider; leaving the lookup to the conductor", "error", err)

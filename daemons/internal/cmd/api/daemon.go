@@ -78,7 +78,7 @@ func start(ctx context.Context, p *service.Process) ([]service.Part, error) {
 	if settings.Authenticator, err = newAuthenticator(p, settings.Budget); err != nil {
 		return nil, err
 	}
-	cloud, err := connectOpenStack(p.Config)
+	cloud, err := connectOpenStack(p.Config, log)
 	if err != nil {
 		return nil, err
 	}
@@ -103,9 +103,9 @@ func newAuthenticator(p *service.Process, budget *admission.Budget) (api.Authent
 }
 
 // connectOpenStack creates no clients in development mode, where Placement runs inside the conductor.
-func connectOpenStack(cfg *config.Config) (controlplane.OpenStack, error) {
+func connectOpenStack(cfg *config.Config, log *slog.Logger) (controlplane.OpenStack, error) {
 	if deployment.API(cfg).Trial {
 		return controlplane.OpenStack{}, nil
 	}
-	return controlplane.Connect(cfg, controlplane.ConnectOptions{})
+	return controlplane.Connect(cfg, controlplane.ConnectOptions{Logger: log})
 }

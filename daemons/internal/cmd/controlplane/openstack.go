@@ -40,7 +40,7 @@ type OpenStack struct {
 type ConnectOptions struct {
 	Metrics   prometheus.Registerer // receives the metrics of Placement requests
 	Transport http.RoundTripper     // replaces the network
-	Logger    *slog.Logger          // receives the events that an embedded deployment does not send
+	Logger    *slog.Logger          // receives TLS warnings, and the events that an embedded deployment does not send
 }
 
 // Connect creates the clients of a production deployment. It sends no request, and fails only if [placement] is
@@ -48,6 +48,7 @@ type ConnectOptions struct {
 func Connect(cfg *config.Config, o ConnectOptions) (OpenStack, error) {
 	newSession := func(options keystone.Options) (*keystone.Session, error) {
 		options.Transport = o.Transport
+		options.Log = o.Logger
 		return keystone.New(options)
 	}
 	options := keystone.OptionsOf(cfg, "placement")

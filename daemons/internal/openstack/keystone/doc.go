@@ -6,7 +6,7 @@
 //
 // A [Session] logs in on its first request. When the token expires or is rejected, it logs in again and retries the
 // request. A Keystone outage therefore does not prevent startup; requests fail until Keystone is back. Every error
-// includes the URL that was contacted.
+// includes the URL that was contacted. Package transport describes connections and retries.
 //
 // # Endpoints
 //

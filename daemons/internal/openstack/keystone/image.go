@@ -2,9 +2,9 @@ package keystone
 
 import (
 	"cmp"
-	"net/http"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/transport"
 )
 
 const imageSection = "glance"
@@ -17,6 +17,7 @@ func ImageOptions(cfg *config.Config) Options {
 		Section: imageSection, ServiceType: "image", EndpointOverride: get("endpoint_override"),
 		Region: cmp.Or(get("region_name"), cfg.String("placement", "region_name")), Interfaces: cfg.List(imageSection, "valid_interfaces"),
 		Insecure: cfg.Bool(imageSection, "insecure"), CAFile: get("cafile"), CertFile: get("certfile"), KeyFile: get("keyfile"),
+		Retries: transport.DefaultRetries,
 	}
 }
 
@@ -34,13 +35,4 @@ func ImageSessionOptions(cfg *config.Config) Options {
 		o.serviceTLS = &image
 	}
 	return o
-}
-
-// NewHTTPClient returns an HTTP client with the TLS options and no authentication.
-func (o Options) NewHTTPClient() (*http.Client, error) {
-	transport, err := o.newTransport()
-	if err != nil {
-		return nil, err
-	}
-	return &http.Client{Transport: transport}, nil
 }

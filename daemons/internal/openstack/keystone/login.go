@@ -12,6 +12,8 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack"
 	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/tokens"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/transport"
 )
 
 // login is the result of authenticating with Keystone.
@@ -155,7 +157,11 @@ func loginError(err error) error {
 	if json.Unmarshal(answered.Body, &body) == nil && body.Error.Message != "" {
 		said = ": " + body.Error.Message
 	}
-	return fmt.Errorf("keystone answered %d to %s %s%s", answered.Actual, answered.Method, answered.URL, said)
+	summary := fmt.Errorf("keystone answered %d to %s %s%s", answered.Actual, answered.Method, answered.URL, said)
+	if transport.IsGap(answered) {
+		return &transport.GapError{Err: summary}
+	}
+	return summary
 }
 
 // redactURL hides the password in a configured URL.

@@ -2,22 +2,21 @@ package keystone
 
 import (
 	"cmp"
-	"crypto/tls"
-	"crypto/x509"
-	"fmt"
+	"log/slog"
 	"net/http"
-	"os"
 	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/transport"
 	"github.com/go-cyborg/cyborg/internal/backoff"
+	"github.com/go-cyborg/cyborg/internal/tlsfiles"
 )
 
 // Options are the keystoneauth options of one section.
 type Options struct {
-	// Transport, if not nil, replaces the network and the TLS options.
+	// Transport, if not nil, replaces the network, the TLS options and the retries of reads.
 	Transport http.RoundTripper
 
 	Section string // section name, used in messages
@@ -36,6 +35,10 @@ type Options struct {
 	KeyFile          string
 	// Timeout limits a request, including any login. Zero means 10 s.
 	Timeout time.Duration
+	// Retries is how often a request or a login is repeated during a gap, within Timeout.
+	Retries int
+	// Log receives the records about reloaded TLS files; nil discards them.
+	Log *slog.Logger
 
 	serviceTLS  *Options                            // TLS options for the service, if they differ from those for the login
 	credentials string                              // section that auth_type and Auth came from; empty means Section
@@ -60,7 +63,7 @@ func OptionsOf(cfg *config.Config, section string) Options {
 		Section: section, AuthType: cfg.String(auth, "auth_type"), Auth: authOptions(cfg, auth),
 		Region: cfg.String(section, "region_name"), Insecure: cfg.Bool(section, "insecure"),
 		CAFile: cfg.String(section, "cafile"), CertFile: cfg.String(section, "certfile"), KeyFile: cfg.String(section, "keyfile"),
-		credentials: auth, place: placeIn(cfg),
+		Retries: transport.DefaultRetries, credentials: auth, place: placeIn(cfg),
 	}
 	if section == authTokenSection {
 		o.ServiceType, o.Interfaces = identityType, []string{cmp.Or(cfg.String(section, "interface"), "internal")}
@@ -145,31 +148,24 @@ func authScope(get func(string) string, or func(a, b string) string) *gopherclou
 	return nil
 }
 
-// newTransport returns an HTTP transport with the configured TLS settings.
-func (o Options) newTransport() (*http.Transport, error) {
-	t := http.DefaultTransport.(*http.Transport).Clone()
-	t.MaxIdleConnsPerHost = 16
-	t.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: o.Insecure} //nolint:gosec // G402: the operator's own option
-	if o.CAFile != "" {
-		pem, err := os.ReadFile(o.CAFile)
-		if err != nil {
-			return nil, fmt.Errorf("[%s] cafile: %w", o.Section, err)
-		}
-		t.TLSClientConfig.RootCAs = x509.NewCertPool()
-		if !t.TLSClientConfig.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("[%s] cafile: %s holds no certificate", o.Section, o.CAFile)
-		}
+// newTLSSource returns the source of the configured TLS settings.
+func (o Options) newTLSSource() *tlsfiles.Source {
+	verify := tlsfiles.VerifyName
+	if o.Insecure {
+		verify = tlsfiles.VerifyNothing
 	}
-	if o.CertFile != "" {
-		key := o.KeyFile
-		if key == "" {
-			key = o.CertFile
-		}
-		cert, err := tls.LoadX509KeyPair(o.CertFile, key)
-		if err != nil {
-			return nil, fmt.Errorf("[%s] certfile: %w", o.Section, err)
-		}
-		t.TLSClientConfig.Certificates = []tls.Certificate{cert}
-	}
-	return t, nil
+	return tlsfiles.New(tlsfiles.Options{
+		CA:      tlsfiles.File{Option: "[" + o.Section + "] cafile", Path: o.CAFile},
+		Cert:    tlsfiles.File{Option: "[" + o.Section + "] certfile", Path: o.CertFile},
+		KeyPath: o.KeyFile, Verify: verify, Log: o.Log,
+	})
+}
+
+// NewHTTPClient returns an HTTP client with the TLS options, and without authentication or a timeout. If it also returns
+// an error, a TLS file cannot be loaded yet, and HTTPS requests fail until the file is corrected.
+func (o Options) NewHTTPClient() (*http.Client, error) {
+	source := o.newTLSSource()
+	connectTimeout := cmp.Or(o.Timeout, defaultTimeout) / 2 // leaves time for another address or attempt
+	t := transport.New(transport.Options{TLS: source, ConnectTimeout: connectTimeout, Retries: o.Retries})
+	return &http.Client{Transport: t}, source.Check()
 }

@@ -1,14 +1,16 @@
 package keystone
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/transport"
 )
 
 // defaultTimeout keeps an unresponsive server from blocking a request forever.
@@ -43,19 +45,30 @@ func New(o Options) (*Session, error) {
 	if o.Timeout <= 0 {
 		o.Timeout = defaultTimeout
 	}
-	t, err := o.newTransport()
+	bare, err := o.newSessionClient()
 	if err != nil {
 		return nil, err
 	}
-	s := &Session{options: o, bare: &http.Client{Transport: cmp.Or[http.RoundTripper](o.Transport, t), Timeout: o.Timeout}}
-	s.serviceHTTP = s.bare
-	if o.serviceTLS != nil && o.Transport == nil {
-		if s.serviceHTTP, err = o.serviceTLS.NewHTTPClient(); err != nil {
+	s := &Session{options: o, bare: bare, serviceHTTP: bare}
+	if o.serviceTLS != nil {
+		service := *o.serviceTLS
+		service.Transport = o.Transport
+		service.Timeout = o.Timeout
+		service.Log = o.Log
+		if s.serviceHTTP, err = service.newSessionClient(); err != nil {
 			return nil, err
 		}
-		s.serviceHTTP.Timeout = o.Timeout
 	}
 	return s, nil
+}
+
+func (o Options) newSessionClient() (*http.Client, error) {
+	if o.Transport != nil {
+		return &http.Client{Transport: o.Transport, Timeout: o.Timeout}, nil
+	}
+	client, err := o.NewHTTPClient()
+	client.Timeout = o.Timeout
+	return client, err
 }
 
 // Service returns a client that logs in on demand. kind is gophercloud's service type; it selects the microversion
@@ -90,13 +103,35 @@ func (s *Session) ensureLogin(ctx context.Context) (*login, error) {
 	if time.Now().Before(s.failure.retryAt) {
 		return nil, s.failure.err
 	}
-	l, err := s.logIn(ctx)
+	if err := ctx.Err(); err != nil { // the wait for another caller's login has used up the time
+		return nil, errors.Join(s.failure.err, err)
+	}
+	var l *login
+	err := transport.Retry(ctx, s.options.Retries, func(ctx context.Context) (err error) { // a second token is harmless
+		l, err = s.logIn(ctx)
+		return err
+	})
 	if err != nil {
-		s.failure = loginFailure{err, s.failure.count + 1, time.Now().Add(s.options.LoginBackoff.Delay(s.failure.count))}
+		s.recordFailure(ctx, err)
 		return nil, err
 	}
-	s.login, s.failure = l, loginFailure{}
+	s.login = l
+	s.failure = loginFailure{}
 	return l, nil
+}
+
+// recordFailure sets the time of the next login. There is no delay after a gap, because [transport.Retry] paces those
+// attempts, nor after a first timeout, because the connection may have been dead.
+func (s *Session) recordFailure(ctx context.Context, err error) {
+	s.failure.err = err
+	if transport.IsGap(err) {
+		return
+	}
+	isTimeout := ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded)
+	if s.failure.count > 0 || !isTimeout {
+		s.failure.retryAt = time.Now().Add(s.options.LoginBackoff.Delay(s.failure.count))
+	}
+	s.failure.count++
 }
 
 func (s *Session) invalidateLogin(l *login) {

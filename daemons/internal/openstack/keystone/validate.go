@@ -30,10 +30,7 @@ func Plugins() []string {
 func (o Options) Check() error { return errors.Join(o.CheckOptions(), o.CheckFiles()) }
 
 // CheckFiles returns an error if a certificate or key file cannot be loaded.
-func (o Options) CheckFiles() error {
-	_, err := o.newTransport()
-	return err
-}
+func (o Options) CheckFiles() error { return o.newTLSSource().Check() }
 
 // CheckOptions returns an error for every missing or invalid option that would prevent a login. It does no I/O. If auth_type
 // is unset, it guesses the plugin in order to check the other options.

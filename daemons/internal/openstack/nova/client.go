@@ -9,11 +9,10 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
 
-	"github.com/go-cyborg/cyborg/internal/backoff"
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/transport"
 )
 
 // Microversion is the compute API version of every request, the same as in Cyborg 17.
@@ -22,9 +21,6 @@ const Microversion = "2.82"
 const (
 	serviceType = "compute" // selects the microversion header in gophercloud
 	eventsPath  = "os-server-external-events"
-	// Limits for retrying while Nova is unreachable or returns 503.
-	maxTries    = 3
-	retryWindow = 5 * time.Second
 )
 
 // Client is a client of Nova's compute API. It is safe for concurrent use.
@@ -54,32 +50,24 @@ func (e *ResponseError) Error() string {
 	return text
 }
 
+// GetStatusCode returns the HTTP status, for [transport.IsGap].
+func (e *ResponseError) GetStatusCode() int { return e.Status }
+
 // Notify sends one notification. While an instance has no host, Nova responds with 207 and code 422 for every event.
 // This is not an error, because Nova lists the resolved ARQs before it waits for events. Any other response except 200
-// is a *[ResponseError]. If Nova is [Unavailable], Notify tries three times within 5 s. The service client sets the
-// timeout of each request.
+// is a *[ResponseError]. The service client sets the timeout of each request.
+//
+// During a gap, Notify sends the events again even if they may have arrived. Nova discards an event that nothing waits
+// for, whereas a lost one fails the build.
 func (c *Client) Notify(ctx context.Context, events []Event) error {
-	start := time.Now()
-	for try := 1; ; try++ {
-		err := c.sendEvents(ctx, events)
-		if err == nil || try == maxTries || ctx.Err() != nil || !Unavailable(err) {
-			return err
-		}
-		wait := backoff.Policy{Initial: retryWindow / 4}.Delay(try - 1)
-		if time.Since(start)+wait > retryWindow {
-			return err
-		}
-		if backoff.Sleep(ctx, wait) != nil {
-			return errors.Join(err, ctx.Err())
-		}
-	}
+	return transport.Retry(ctx, transport.DefaultRetries, func(ctx context.Context) error { return c.sendEvents(ctx, events) })
 }
 
 // Unavailable reports whether an error of [Client.Notify] affects all instances: no response, a failed login, or status
-// 503.
+// 502, 503 or 504.
 func Unavailable(err error) bool {
 	if answered, ok := errors.AsType[*ResponseError](err); ok {
-		return answered.Status == http.StatusServiceUnavailable
+		return transport.IsGap(answered)
 	}
 	return true
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
+	"github.com/go-cyborg/cyborg/daemons/internal/openstack/transport"
 )
 
 // exchange is one recorded request to Nova and its answer.
@@ -49,7 +50,7 @@ func (a *answers) RoundTrip(r *http.Request) (*http.Response, error) {
 	a.got, a.body = append(a.got, r), append(a.body, body)
 	e := a.queue[min(len(a.got), len(a.queue))-1]
 	if e == nil {
-		return nil, errors.New("connection refused")
+		return nil, &transport.GapError{Err: errors.New("connection refused")}
 	}
 	return &http.Response{
 		StatusCode: e.Response.Status, Header: http.Header{"Content-Type": {"application/json"}},
@@ -126,7 +127,7 @@ func replay(t *testing.T, e *exchange, want string) {
 	}
 }
 
-// A connection failure and 503 are tried three times within 5 s, other responses once.
+// A connection failure and 503 are tried four times within 5 s, other responses once.
 func TestUnavailableNovaIsRetried(t *testing.T) {
 	t.Parallel()
 	status := func(s int) *exchange {
@@ -139,8 +140,8 @@ func TestUnavailableNovaIsRetried(t *testing.T) {
 		tries int
 		fails bool
 	}{
-		"never there":    {[]*exchange{nil}, 3, true},
-		"busy":           {[]*exchange{status(503)}, 3, true},
+		"never there":    {[]*exchange{nil}, 4, true},
+		"busy":           {[]*exchange{status(503)}, 4, true},
 		"back in time":   {[]*exchange{nil, status(503), status(200)}, 3, false},
 		"answers 500":    {[]*exchange{status(500)}, 1, true},
 		"207 of nothing": {[]*exchange{status(207)}, 1, true},
@@ -167,7 +168,7 @@ func (s *silent) RoundTrip(r *http.Request) (*http.Response, error) {
 	return nil, r.Context().Err()
 }
 
-// A request to a hanging Nova times out and is retried only within the 5 s limit.
+// A request to a hanging Nova times out and is not repeated.
 func TestHangingNovaTimesOut(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -175,7 +176,7 @@ func TestHangingNovaTimesOut(t *testing.T) {
 		requests      int
 	}{
 		"default": {10 * time.Second, 10 * time.Second, 1},
-		"short":   {time.Second, 3250 * time.Millisecond, 2},
+		"short":   {time.Second, time.Second, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
