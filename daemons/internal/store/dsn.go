@@ -2,13 +2,16 @@ package store
 
 import (
 	"database/sql/driver"
+	"errors"
 	"fmt"
 	"net/url"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"modernc.org/sqlite"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/config/dburl"
+	"github.com/go-cyborg/cyborg/internal/tlsfiles"
 )
 
 // newConnector creates the driver's connector for a URL.
@@ -28,6 +31,17 @@ func (c Config) newConnector(u dbURL) (driver.Connector, error) {
 	}
 }
 
+// openTLSSource loads the TLS files that a URL names.
+func (c Config) openTLSSource(o tlsfiles.Options) (*tlsfiles.Source, error) {
+	o.Log = c.Log
+	source := tlsfiles.New(o)
+	err := source.Check()
+	if file, ok := errors.AsType[*tlsfiles.Error](err); ok {
+		return nil, &URLError{file.Option, file.Err.Error()}
+	}
+	return source, err
+}
+
 // dropUnsupported removes connection options that the Go drivers do not support, and logs a warning for each.
 func (c Config) dropUnsupported(u dbURL, names ...string) {
 	for _, name := range names {
@@ -37,16 +51,25 @@ func (c Config) dropUnsupported(u dbURL, names ...string) {
 	}
 }
 
-// postgresDSN returns a DSN in libpq's keyword form. sslmode defaults to prefer, as in libpq.
+// takePostgresServers reads the hosts and ports of a URL.
+func (u dbURL) takePostgresServers() ([]dburl.Server, error) {
+	servers, err := dburl.URL{Host: u.host, Port: u.port, Query: u.query}.PostgreSQLServers()
+	u.take("host")
+	u.take("port")
+	return servers, toURLError(err)
+}
+
+// postgresDSN returns a DSN in libpq's keyword form, with every option but the host and port. sslmode defaults to
+// prefer, as in libpq.
 func (c Config) postgresDSN(u dbURL) (string, error) {
 	kv := map[string]string{
-		"host": orDefault(u.host, "localhost"), "port": strconv.Itoa(orDefault(u.port, 5432)),
+		"host": "localhost", // keeps PGHOST from selecting a Unix socket, for which the driver would reset sslmode
 		"user": u.user, "password": u.password, "dbname": u.database,
 		"sslmode": "prefer", "connect_timeout": "10", "TimeZone": "UTC",
 		"binary_parameters": "yes", // otherwise a statement and its parameters can reach different sessions of a pooler
 	}
 	for _, name := range []string{
-		"host", "port", "sslmode", "sslrootcert", "sslcert", "sslkey", "connect_timeout",
+		"sslmode", "sslrootcert", "sslcert", "sslkey", "connect_timeout",
 		"application_name", "options", "target_session_attrs", "passfile",
 	} {
 		if v := u.take(name); v != "" {

@@ -42,6 +42,8 @@ const (
 	Referenced Kind = "row is referred to, or refers to a missing row"
 	// Invalid: a value does not fit its column.
 	Invalid Kind = "value does not fit its column"
+	// StatementBinlog: MySQL cannot log the store's READ COMMITTED transactions as statements, and refuses them.
+	StatementBinlog Kind = "binlog_format = STATEMENT prevents writes; the server needs ROW or MIXED"
 	// Internal: anything else.
 	Internal Kind = "database error"
 )
@@ -89,6 +91,8 @@ func kindOf(err error) (k Kind, ok bool) {
 	switch {
 	case errors.As(err, &my) && my.Number == noSessionCreated && errors.As(err, new(loginError)):
 		return Unavailable, true
+	case errors.As(err, &pg) && pg.Code == notAcceptingConnections && errors.As(err, new(loginError)):
+		return Unavailable, true
 	case IsUnsupportedText(err):
 		return Invalid, true
 	case errors.As(err, &my):
@@ -99,7 +103,7 @@ func kindOf(err error) (k Kind, ok bool) {
 		return postgresKind(string(pg.Code)), true
 	case errors.As(err, &lite):
 		return sqliteKind(lite.Code()), true
-	case isConnectionLost(err):
+	case isConnectionLost(err), errors.Is(err, errNotReady):
 		return Unavailable, true
 	}
 	return "", false
@@ -110,8 +114,14 @@ func isConnectionLost(err error) bool {
 	if _, ok := errors.AsType[net.Error](err); ok {
 		return true
 	}
-	causes := []error{driver.ErrBadConn, mysql.ErrInvalidConn, sql.ErrConnDone, io.EOF, io.ErrUnexpectedEOF, errTimeout}
+	causes := []error{driver.ErrBadConn, mysql.ErrInvalidConn, mysql.ErrPktSync, sql.ErrConnDone, io.EOF, io.ErrUnexpectedEOF, errTimeout}
 	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
+}
+
+// isUnreachable reports whether no connection could be made, as while a server or a proxy restarts.
+func isUnreachable(err error) bool {
+	failed, ok := errors.AsType[*net.OpError](err)
+	return ok && failed.Op == "dial"
 }
 
 // Errors of a Galera node that is cut off from its cluster.
@@ -155,6 +165,8 @@ const rolledBackByPlugin = 3101
 // mysqlKinds maps the error numbers of MySQL, MariaDB and Galera to error kinds.
 var mysqlKinds = map[uint16]Kind{
 	1213: Contention, 1205: Contention, 1020: Contention, // deadlock, lock wait, record changed
+	1412: Contention, 1615: Contention, 1689: Contention, // a concurrent schema change, as by OPTIMIZE TABLE
+	1613: Contention, 1614: Contention, 1637: Contention, 3058: Contention, // other timeouts and deadlocks; no free undo slot
 	rolledBackByPlugin: Contention, // group replication found a conflict at COMMIT
 	nodeNotReady:       Unavailable, errorDuringCommit: Unavailable,
 	1040: Unavailable, 1053: Unavailable, 1203: Unavailable, 1927: Unavailable, 1317: Unavailable,
@@ -162,9 +174,15 @@ var mysqlKinds = map[uint16]Kind{
 	1152: Unavailable, 1158: Unavailable, 1159: Unavailable, 1160: Unavailable, 1161: Unavailable, 1184: Unavailable, // network errors
 	2002: Unavailable, 2003: Unavailable, 2005: Unavailable, 2006: Unavailable, 2013: Unavailable, // a proxy has lost its server
 	9001: Unavailable, 9002: Unavailable, lockedToHostgroup: Unavailable, // ProxySQL has no server for the statement
-	1226: Unavailable, // the user has too many connections
+	1226: Unavailable,                    // the user has too many connections
+	1041: Unavailable, 1135: Unavailable, // no memory or thread for the session
+	1042: Unavailable, 1154: Unavailable, 1155: Unavailable, 1156: Unavailable, 1157: Unavailable, // more network errors
+	1080: Unavailable, 3032: Unavailable, 3168: Unavailable, // shutting down, offline_mode, not started yet
+	3100: Unavailable, 3782: Unavailable, // the member is joining or leaving its replication group
+	3796: Unavailable, 3797: Unavailable, 3798: Unavailable, 3799: Unavailable, // likewise, with consistent reads
+	1665: StatementBinlog,
 	1044: Denied, 1045: Denied, 1698: Denied, 1142: Denied, 1143: Denied, 1227: Denied,
-	1290: ReadOnly, 1792: ReadOnly, 1836: ReadOnly,
+	1290: ReadOnly, 1792: ReadOnly, 1836: ReadOnly, 1036: ReadOnly, 1874: ReadOnly, 3989: ReadOnly,
 	1021: Full, 1114: Full, 3675: Full,
 	1049: Schema, 1054: Schema, 1146: Schema,
 	1062: Duplicate, 1586: Duplicate,
@@ -172,11 +190,17 @@ var mysqlKinds = map[uint16]Kind{
 	1406: Invalid, 1265: Invalid, 1366: Invalid, 1264: Invalid, 1048: Invalid, 1364: Invalid,
 }
 
+// notAcceptingConnections is PostgreSQL's code for a login to a database with ALLOW_CONNECTIONS false. After the login,
+// it has other meanings.
+const notAcceptingConnections = "55000"
+
 func postgresKind(code string) Kind {
 	switch code {
 	case "40001", "40P01", "55P03":
 		return Contention
 	case "57P01", "57P02", "57P03", "53300", "57P05", "25P03", "25P04": // the last three end an idle or overlong session
+		return Unavailable
+	case "53000", "53200", "40003": // out of resources or memory; a proxy does not know the statement's outcome
 		return Unavailable
 	case "28000", "28P01", "42501":
 		return Denied
@@ -258,7 +282,8 @@ func isRetryable(err error) bool {
 }
 
 // endsSession reports whether an error makes its connection unusable: the connection broke, or its server is shutting
-// down, has left its cluster or is read-only. A new connection may reach another server.
+// down, has left its cluster or is read-only. A new connection may reach another server, or get a corrected
+// binlog_format.
 func endsSession(err error) bool {
 	if _, file := errors.AsType[*sqlite.Error](err); file {
 		return false
@@ -266,7 +291,7 @@ func endsSession(err error) bool {
 	if my, ok := errors.AsType[*mysql.MySQLError](err); ok && my.Number == rolledBackByPlugin {
 		return true // possibly just a conflict, but a node that is leaving its group returns the same error
 	}
-	return isKind(err, Unavailable) || isKind(err, ReadOnly)
+	return isKind(err, Unavailable) || isKind(err, ReadOnly) || isKind(err, StatementBinlog)
 }
 
 // wrapError converts a database error into an [*Error]. If ctx has ended, it returns the context's error instead,

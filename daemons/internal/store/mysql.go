@@ -2,21 +2,24 @@ package store
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"database/sql/driver"
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"strconv"
 	"time"
 
 	"github.com/go-sql-driver/mysql"
+
+	"github.com/go-cyborg/cyborg/internal/tlsfiles"
 )
 
 func (c Config) newMySQLConnector(u dbURL) (driver.Connector, error) {
 	cfg, err := c.mysqlConfig(u)
+	if err != nil {
+		return nil, err
+	}
+	source, err := c.mysqlTLS(u)
 	if err != nil {
 		return nil, err
 	}
@@ -28,6 +31,12 @@ func (c Config) newMySQLConnector(u dbURL) (driver.Connector, error) {
 		open: func(ctx context.Context, dial dialFunc) (driver.Conn, error) {
 			own := cfg.Clone()
 			own.DialFunc, own.ReadTimeout, own.WriteTimeout = dial, 0, 0 // the session applies the timeouts
+			if source != nil {
+				var err error
+				if own.TLS, err = source.LoadFor(orDefault(u.host, "localhost")); err != nil {
+					return nil, err
+				}
+			}
 			connector, err := mysql.NewConnector(own)
 			if err != nil {
 				return nil, err
@@ -41,7 +50,7 @@ func (c Config) newMySQLConnector(u dbURL) (driver.Connector, error) {
 	}, errors.Join(err, u.rejectRemaining())
 }
 
-// mysqlConfig converts PyMySQL's URL options for the Go driver. With clientFoundRows, the server counts matched rows
+// mysqlConfig converts PyMySQL's URL options, except those of TLS. With clientFoundRows, the server counts matched rows
 // instead of changed rows. Interpolating parameters avoids preparing and closing each statement.
 func (c Config) mysqlConfig(u dbURL) (*mysql.Config, error) {
 	cfg := mysql.NewConfig()
@@ -85,10 +94,6 @@ func (c Config) mysqlConfig(u dbURL) (*mysql.Config, error) {
 	if mode := u.take("sql_mode"); mode != "" {
 		cfg.Params["sql_mode"] = quoteSQL(mode)
 	}
-	var err error
-	if cfg.TLS, err = mysqlTLS(u); err != nil {
-		return nil, err
-	}
 	// The connection always uses utf8mb4. The server converts to and from each table's character set.
 	if err := cfg.Apply(mysql.Charset("utf8mb4", ""), mysql.EnableCompression(isTrue(u.take("compress")))); err != nil {
 		return nil, err
@@ -117,10 +122,10 @@ func dialFrom(local string) dialFunc {
 	}
 }
 
-// mysqlTLS builds the TLS configuration as PyMySQL does. With a CA, the certificate chain and the host name are
+// mysqlTLS reads the TLS options as PyMySQL does; nil means no TLS. With a CA, the chain and the host name are
 // verified. ssl_check_hostname=false skips the host name check. Without a CA, the connection is encrypted but not
 // verified.
-func mysqlTLS(u dbURL) (*tls.Config, error) {
+func (c Config) mysqlTLS(u dbURL) (*tlsfiles.Source, error) {
 	ca, cert, key := u.take("ssl_ca"), u.take("ssl_cert"), u.take("ssl_key")
 	capath, cipher := u.take("ssl_capath"), u.take("ssl_cipher")
 	checkName, verifyCert, verifyID := u.take("ssl_check_hostname"), u.take("ssl_verify_cert"), u.take("ssl_verify_identity")
@@ -140,50 +145,17 @@ func mysqlTLS(u dbURL) (*tls.Config, error) {
 	if cipher != "" {
 		return nil, &URLError{"ssl_cipher", "cipher suites cannot be chosen; remove it"}
 	}
-	cfg := &tls.Config{ServerName: orDefault(u.host, "localhost"), MinVersion: tls.VersionTLS12}
-	if cert != "" || key != "" {
-		pair, err := tls.LoadX509KeyPair(cert, orDefault(key, cert))
-		if err != nil {
-			return nil, &URLError{"client certificate", err.Error()}
-		}
-		cfg.Certificates = []tls.Certificate{pair}
+	if cert == "" && key != "" {
+		return nil, &URLError{"ssl_key", "there is no client certificate for this key; name it with ssl_cert"}
 	}
-	if ca == "" {
-		cfg.InsecureSkipVerify = !isTrue(verifyCert) && !isTrue(verifyID)
-		return cfg, nil
+	verify := tlsfiles.VerifyName
+	switch {
+	case ca == "" && !isTrue(verifyCert) && !isTrue(verifyID):
+		verify = tlsfiles.VerifyNothing
+	case ca != "" && checkName != "" && !isTrue(checkName):
+		verify = tlsfiles.VerifyChain
 	}
-	var err error
-	if cfg.RootCAs, err = loadCertPool("ssl_ca", ca); err != nil {
-		return nil, err
-	}
-	if checkName != "" && !isTrue(checkName) {
-		verifyChainOnly(cfg)
-	}
-	return cfg, nil
-}
-
-// loadCertPool reads the file of certificates that an option of the URL names.
-func loadCertPool(option, path string) (*x509.CertPool, error) {
-	pem, err := os.ReadFile(path)
-	if err != nil {
-		return nil, &URLError{option, err.Error()}
-	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(pem) {
-		return nil, &URLError{option, path + " holds no PEM certificate"}
-	}
-	return pool, nil
-}
-
-// verifyChainOnly checks the server's chain against the pool but not its name.
-func verifyChainOnly(cfg *tls.Config) {
-	cfg.InsecureSkipVerify = true
-	cfg.VerifyConnection = func(state tls.ConnectionState) error {
-		opts := x509.VerifyOptions{Roots: cfg.RootCAs, Intermediates: x509.NewCertPool()}
-		for _, c := range state.PeerCertificates[1:] {
-			opts.Intermediates.AddCert(c)
-		}
-		_, err := state.PeerCertificates[0].Verify(opts)
-		return err
-	}
+	return c.openTLSSource(tlsfiles.Options{
+		CA: tlsfiles.File{Option: "ssl_ca", Path: ca}, Cert: tlsfiles.File{Option: "client certificate", Path: cert}, KeyPath: key, Verify: verify,
+	})
 }

@@ -16,7 +16,7 @@ import (
 
 // showMySQLSettings is not a SELECT, because that would fail for a variable that the server lacks.
 const showMySQLSettings = "SHOW VARIABLES WHERE Variable_name IN ('wsrep_on', 'wsrep_sync_wait', 'innodb_lock_wait_timeout'," +
-	" 'idle_transaction_timeout', 'wait_timeout', 'sql_mode', 'read_only')"
+	" 'idle_transaction_timeout', 'wait_timeout', 'sql_mode', 'read_only', 'log_bin', 'sql_log_bin', 'binlog_format')"
 
 // defaultMySQLLockWait is the server's default for innodb_lock_wait_timeout, in seconds.
 const defaultMySQLLockWait = 50
@@ -34,6 +34,11 @@ func (v mysqlSettings) isGalera() bool { return isTrue(v["wsrep_on"]) }
 
 // hasIdleTransactionTimeout reports whether the server is MariaDB. MySQL can only limit how long any session idles.
 func (v mysqlSettings) hasIdleTransactionTimeout() bool { return v["idle_transaction_timeout"] != "" }
+
+// hasStatementBinlog reports whether the session's writes go to the binary log as statements.
+func (v mysqlSettings) hasStatementBinlog() bool {
+	return isTrue(v["log_bin"]) && isTrue(v["sql_log_bin"]) && v["binlog_format"] == "STATEMENT"
+}
 
 // mysqlSetup prepares the sessions of one store.
 type mysqlSetup struct {

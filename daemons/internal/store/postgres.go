@@ -3,15 +3,23 @@ package store
 import (
 	"context"
 	"database/sql/driver"
+	"errors"
+	"fmt"
 	"net"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/lib/pq"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/config/dburl"
+	"github.com/go-cyborg/cyborg/internal/tlsfiles"
 )
 
 func (c Config) newPostgresConnector(u dbURL) (driver.Connector, error) {
+	servers, err := u.takePostgresServers()
+	if err != nil {
+		return nil, err
+	}
 	dsn, err := c.postgresDSN(u)
 	if err != nil {
 		return nil, err
@@ -20,22 +28,17 @@ func (c Config) newPostgresConnector(u dbURL) (driver.Connector, error) {
 	if err != nil {
 		return nil, err
 	}
-	if ca := cfg.SSLRootCert; strings.HasPrefix(string(cfg.SSLMode), "verify-") && ca != "" && ca != "system" {
-		if _, err := loadCertPool("sslrootcert", ca); err != nil {
-			return nil, err
-		}
+	if len(servers) > 1 && cfg.TargetSessionAttrs == "" { // a standby refuses writes, and its reads can be stale
+		cfg.TargetSessionAttrs = pq.TargetSessionAttrsReadWrite
+	}
+	cluster := &postgresCluster{config: cfg, servers: servers}
+	if cluster.tls, err = c.postgresTLS(cfg); err != nil {
+		return nil, err
 	}
 	var hasTransactions atomic.Bool
 	return sessionConnector{
 		driver: &pq.Driver{},
-		open: func(ctx context.Context, dial dialFunc) (driver.Conn, error) {
-			connector, err := pq.NewConnector(dsn)
-			if err != nil {
-				return nil, err
-			}
-			connector.Dialer(postgresDialer(dial))
-			return connector.Connect(ctx)
-		},
+		open:   cluster.open,
 		prepare: func(ctx context.Context, s *session) error {
 			err := preparePostgres(ctx, s, lockLimitsFor(c.ResponseTimeout))
 			if err == nil && !hasTransactions.Load() {
@@ -48,6 +51,68 @@ func (c Config) newPostgresConnector(u dbURL) (driver.Connector, error) {
 		connectTimeout: orDefault(max(0, cfg.ConnectTimeout), defaultConnectTimeout),
 		timeouts:       timeouts{c.ResponseTimeout, c.ResponseTimeout},
 	}, nil
+}
+
+// postgresCluster is the list of servers in a URL. Most URLs have one.
+type postgresCluster struct {
+	config  pq.Config
+	servers []dburl.Server
+	tls     *tlsfiles.Source // nil if the driver handles sslmode
+	primary atomic.Int32     // index of the server to try first
+}
+
+// open connects to the first server that accepts the session. It starts with the last known primary, because a dead
+// server would otherwise cost every new connection a timeout.
+func (c *postgresCluster) open(ctx context.Context, dial dialFunc) (driver.Conn, error) {
+	if len(c.servers) == 1 {
+		return c.openServer(ctx, dial, c.servers[0])
+	}
+	var errs []error
+	first := int(c.primary.Load())
+	for offset := range c.servers {
+		i := (first + offset) % len(c.servers)
+		conn, err := c.openServer(ctx, dial, c.servers[i])
+		if err != nil {
+			errs = append(errs, fmt.Errorf("host %s, port %d: %w", c.servers[i].Host, c.servers[i].Port, err))
+			continue
+		}
+		if c.requiresPrimary() {
+			c.primary.Store(int32(i))
+		}
+		return conn, nil
+	}
+	return nil, errors.Join(errs...)
+}
+
+func (c *postgresCluster) requiresPrimary() bool {
+	wanted := c.config.TargetSessionAttrs
+	return wanted == pq.TargetSessionAttrsReadWrite || wanted == pq.TargetSessionAttrsPrimary
+}
+
+func (c *postgresCluster) openServer(ctx context.Context, dial dialFunc, server dburl.Server) (driver.Conn, error) {
+	cfg := c.config.Clone()
+	cfg.Host, cfg.Port = server.Host, server.Port
+	if c.tls != nil && !server.IsSocket() {
+		dial = securePostgresDial(dial, c.tls, server.Host, cfg.SSLMode == pq.SSLModePrefer)
+	}
+	if c.tls != nil || server.IsSocket() {
+		cfg.SSLMode = pq.SSLModeDisable
+	}
+	connector, err := pq.NewConnectorConfig(cfg)
+	if err != nil {
+		return nil, err
+	}
+	connector.Dialer(postgresDialer(dial))
+	conn, err := connector.Connect(ctx)
+	if isStandbyRefusal(err) {
+		return nil, fmt.Errorf("%w: %w", errNotReady, err)
+	}
+	return conn, err
+}
+
+// isStandbyRefusal reports whether the driver has rejected a server because of target_session_attrs. Its errors have no type.
+func isStandbyRefusal(err error) bool {
+	return err != nil && (err.Error() == "session is read-only" || err.Error() == "server is in hot standby mode")
 }
 
 // postgresDialer adapts a dialFunc to lib/pq.

@@ -25,6 +25,8 @@ const (
 	maxReadOnlyAttempts = 2 * maxAttempts
 	// failoverPause replaces maxPause once maxAttempts connections have been lost.
 	failoverPause = 2 * time.Second
+	// minGap is how long an address may refuse connections before a transaction fails.
+	minGap = 3500 * time.Millisecond
 	// retryFor limits the time in which attempts may start. It outlasts a proxy's failover, and leaves a last attempt
 	// time to end before an RPC caller gives up after 60 s.
 	retryFor = 40 * time.Second
@@ -41,6 +43,8 @@ type retryState struct {
 	// transactions on different nodes cannot queue for a lock.
 	isCluster      bool
 	maybeCommitted bool
+	// paused is the sum of the pauses after lost connections.
+	paused time.Duration
 }
 
 // recordFailure returns the pause before the next attempt, or false if there is to be none.
@@ -56,7 +60,10 @@ func (r *retryState) recordFailure(err error) (time.Duration, bool) {
 			policy.Max = failoverPause
 		}
 		isSwitchover := isKind(err, ReadOnly) && r.losses < maxReadOnlyAttempts
-		return policy.Delay(r.losses), r.isCluster || r.losses < maxAttempts || isSwitchover
+		isShortGap := isUnreachable(err) && r.paused < minGap
+		pause := policy.Delay(r.losses)
+		r.paused += pause
+		return pause, r.isCluster || r.losses < maxAttempts || isSwitchover || isShortGap
 	case r.maybeCommitted && isDuplicate(err):
 		// A delayed COMMIT may have arrived after the retry looked for its rows. The next attempt finds them.
 		r.duplicates++

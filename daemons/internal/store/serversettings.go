@@ -18,6 +18,8 @@ type ServerSettings struct {
 	IdleOption string
 	// IsReadOnly is set if the server is a replica or otherwise refuses writes.
 	IsReadOnly bool
+	// HasStatementBinlog is set if binlog_format = STATEMENT makes MySQL refuse the store's writes.
+	HasStatementBinlog bool
 	// IsLenient is set if MySQL's SQL mode is not strict, so that long strings are truncated.
 	IsLenient bool
 	// HasStaleReads is set for a Galera node without causal reads.
@@ -58,6 +60,7 @@ func toMySQLServerSettings(values map[string]string) ServerSettings {
 		IsLenient:     !strings.Contains(v["sql_mode"], "STRICT_"),
 		HasStaleReads: v.isGalera() && v.number("wsrep_sync_wait")&1 == 0,
 	}
+	out.HasStatementBinlog = v.hasStatementBinlog()
 	if v.hasIdleTransactionTimeout() {
 		out.IdleOption = "idle_transaction_timeout"
 	}

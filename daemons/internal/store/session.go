@@ -30,6 +30,9 @@ const (
 // [context.DeadlineExceeded], because a retry may succeed.
 var errTimeout = errors.New("timed out")
 
+// errNotReady reports a server that answers, but cannot serve the store now.
+var errNotReady = errors.New("the server is not ready")
+
 // loginError is an error of a session that failed after its address accepted the connection.
 type loginError struct{ error }
 

@@ -44,12 +44,19 @@ func parseURL(text, parameters string) (dbURL, error) {
 	if err == nil {
 		u, err = u.WithOptionFile()
 	}
-	if wrong, ok := errors.AsType[*dburl.Error](err); ok {
-		return dbURL{}, &URLError{wrong.Part, wrong.Reason}
+	if err != nil {
+		return dbURL{}, toURLError(err)
 	}
 	return dbURL{
 		backend: u.Backend, user: u.User, password: u.Password, host: u.Host, port: u.Port, database: u.Database, query: u.Query,
-	}, err
+	}, nil
+}
+
+func toURLError(err error) error {
+	if wrong, ok := errors.AsType[*dburl.Error](err); ok {
+		return &URLError{wrong.Part, wrong.Reason}
+	}
+	return err
 }
 
 // take returns the last value of a query option and removes it.

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"crypto/tls"
 	"errors"
 	"log/slog"
 	"net/url"
@@ -164,18 +165,38 @@ func TestMySQLTLS(t *testing.T) {
 	if err := os.WriteFile(ca, []byte(testCA), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if cfg := mysqlOf(t, Config{URL: "mysql://h/db?ssl_ca=" + ca}); cfg.TLS.InsecureSkipVerify || cfg.TLS.ServerName != "h" || cfg.TLS.RootCAs == nil {
-		t.Errorf("ssl_ca: %+v", cfg.TLS)
+	tlsOf := func(query string) *tls.Config {
+		u, err := parseURL("mysql://h/db?"+query, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		source, err := Config{}.mysqlTLS(u)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if source == nil {
+			return nil
+		}
+		config, err := source.Load()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return config
 	}
-	if cfg := mysqlOf(t, Config{URL: "mysql://h/db?ssl_check_hostname=false&ssl_ca=" + ca}); cfg.TLS.VerifyConnection == nil || !cfg.TLS.InsecureSkipVerify {
-		t.Errorf("ssl_check_hostname: %+v", cfg.TLS)
+	if config := tlsOf("ssl_ca=" + ca); config.InsecureSkipVerify || config.RootCAs == nil {
+		t.Errorf("ssl_ca: %+v", config)
 	}
-	if cfg := mysqlOf(t, Config{URL: "mysql://h/db?ssl_disabled=true&ssl_ca=" + ca}); cfg.TLS != nil {
-		t.Errorf("ssl_disabled: %+v", cfg.TLS)
+	if config := tlsOf("ssl_check_hostname=false&ssl_ca=" + ca); config.VerifyConnection == nil || !config.InsecureSkipVerify {
+		t.Errorf("ssl_check_hostname: %+v", config)
+	}
+	for _, query := range []string{"", "ssl_disabled=true&ssl_ca=" + ca} {
+		if config := tlsOf(query); config != nil {
+			t.Errorf("%q: %+v", query, config)
+		}
 	}
 	for query, skip := range map[string]bool{"ssl=true": true, "ssl_verify_cert=true": false, "ssl_verify_identity=1": false} {
-		if cfg := mysqlOf(t, Config{URL: "mysql://h/db?" + query}); cfg.TLS == nil || cfg.TLS.InsecureSkipVerify != skip {
-			t.Errorf("%s: %+v", query, cfg.TLS)
+		if config := tlsOf(query); config == nil || config.InsecureSkipVerify != skip {
+			t.Errorf("%s: %+v", query, config)
 		}
 	}
 }
@@ -192,7 +213,7 @@ func TestPostgresDSN(t *testing.T) {
 	}
 	got := strings.Fields(dsn)
 	want := []string{
-		`password='it\'s\\`, `x'`, `user='u'`, `host='h'`, `port='5432'`, `dbname='db'`, `sslmode='verify-full'`, `sslrootcert='/ca'`,
+		`password='it\'s\\`, `x'`, `user='u'`, `host='localhost'`, `dbname='db'`, `sslmode='verify-full'`, `sslrootcert='/ca'`,
 		`connect_timeout='10'`, `TimeZone='UTC'`, `binary_parameters='yes'`,
 	}
 	if diff := cmp.Diff(want, got, cmpopts.SortSlices(func(a, b string) bool { return a < b })); diff != "" {

@@ -33,6 +33,11 @@ func judgeSessions(s store.ServerSettings) Result {
 		code = Failure
 		problems = append(problems, "The server is read-only. Point [database] connection, or its proxy, at the primary server.")
 	}
+	if s.HasStatementBinlog {
+		code = Failure
+		problems = append(problems, "The server has binlog_format = STATEMENT, with which it refuses writes in READ COMMITTED transactions."+
+			" Set binlog_format = ROW or MIXED on the server.")
+	}
 	if s.HasStaleReads {
 		problems = append(problems, "Galera's causal reads are off, so a DELETE can miss an ARQ and leak its device."+
 			" Remove [database] mysql_wsrep_sync_wait; if a proxy drops the setting, set wsrep_sync_wait = 1 on the servers.")

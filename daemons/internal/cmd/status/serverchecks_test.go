@@ -21,6 +21,7 @@ func TestUnsafeSessionsAreReportedWithARemedy(t *testing.T) {
 		{store.ServerSettings{}, Warning, "until TCP keepalives fail"},
 		{store.ServerSettings{Idle: time.Second, HasStaleReads: true}, Warning, "wsrep_sync_wait = 1"},
 		{store.ServerSettings{Idle: time.Second, IsLenient: true}, Warning, "sql_mode = TRADITIONAL"},
+		{store.ServerSettings{Idle: time.Second, HasStatementBinlog: true}, Failure, "binlog_format = STATEMENT"},
 		{store.ServerSettings{IsReadOnly: true}, Failure, "primary server"},
 	} {
 		if got := judgeSessions(c.settings); got.Code != c.code || !strings.Contains(*got.Details, c.text) {

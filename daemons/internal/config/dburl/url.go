@@ -3,7 +3,6 @@ package dburl
 import (
 	"fmt"
 	"net/url"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -65,9 +64,9 @@ func Parse(text, parameters string) (URL, error) {
 		return URL{}, &Error{"password", "an '@' must be written as %40"}
 	}
 	if m[6] != "" {
-		port, err := strconv.ParseUint(m[6], 10, 16)
-		if err != nil || port == 0 {
-			return URL{}, &Error{"port", fmt.Sprintf("%q is not a port number", m[6])}
+		port, err := parsePort(m[6])
+		if err != nil {
+			return URL{}, err
 		}
 		u.Port = int(port)
 	}
@@ -82,18 +81,26 @@ func Parse(text, parameters string) (URL, error) {
 	return u, nil
 }
 
+func parsePort(text string) (uint16, error) {
+	port, err := strconv.ParseUint(text, 10, 16)
+	if err != nil || port == 0 {
+		return 0, &Error{"port", fmt.Sprintf("%q is not a port number", text)}
+	}
+	return uint16(port), nil
+}
+
 // Hosts returns the database's network hosts, or nil for a local file or Unix socket. Query options override the URL's
 // host, as they do when connecting.
 func (u URL) Hosts() []string {
 	switch {
 	case u.Backend == "sqlite", u.Backend == "mysql" && u.option("unix_socket") != "":
 		return nil
-	case u.Backend == "postgresql" && u.option("host") != "":
-		return tcpHosts(u.option("host"))
+	case u.Backend == "postgresql":
+		return u.postgresHosts()
 	case u.Host == "":
 		return []string{"localhost"}
 	}
-	return tcpHosts(u.Host)
+	return []string{u.Host}
 }
 
 // option returns the last value of a query parameter.
@@ -102,15 +109,4 @@ func (u URL) option(name string) string {
 		return values[len(values)-1]
 	}
 	return ""
-}
-
-// tcpHosts returns the entries of a comma-separated host list that are not Unix sockets.
-func tcpHosts(list string) []string {
-	var out []string
-	for host := range strings.SplitSeq(list, ",") {
-		if !filepath.IsAbs(host) && !strings.HasPrefix(host, "@") {
-			out = append(out, host)
-		}
-	}
-	return out
 }

@@ -22,6 +22,9 @@ func Open(ctx context.Context, cfg *config.Config, log *slog.Logger) (*store.Sto
 		log.WarnContext(ctx, "the go_cyborg_* tables are missing or outdated, so some features are off; run cyborg-dbsync upgrade",
 			"features", strings.Join(missing, "; "))
 	}
+	if settings, err := db.ServerSettings(ctx); err == nil && settings.HasStatementBinlog && log != nil {
+		log.ErrorContext(ctx, "the database has binlog_format = STATEMENT, so writes will fail; set binlog_format = ROW or MIXED on the server")
+	}
 	return db, nil
 }
 
