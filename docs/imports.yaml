@@ -87,7 +87,7 @@ packages:
   rpc: [ovo/pyjson, ovo/pytext, rpc/internal/wire]
   # RabbitMQ transport, byte-compatible with oslo.messaging's rabbit driver. Out of scope: correlation, retries of replies,
   # versions.
-  rpc/amqp: [ovo/pytext, rpc, rpc/internal/wire]
+  rpc/amqp: [internal/tlsfiles, ovo/pytext, rpc, rpc/internal/wire]
   # encodes and decodes envelopes, requests, replies and failures. Out of scope: I/O, correlation, dispatch.
   rpc/internal/wire: [ovo/pyjson, ovo/pytext]
   # in-process transport for standalone mode and tests, with the same codec and semantics. Out of scope: features that AMQP lacks.
@@ -109,6 +109,10 @@ packages:
   internal/spelling: []
   # atomic file writes and locks for state directories. Out of scope: file formats.
   internal/statedir: []
+  # a faulty TCP relay, a private broker and a certificate authority for tests. Out of scope: test cases.
+  internal/testserver: []
+  # the TLS configuration of outgoing connections, from files that can be replaced. Out of scope: dialing.
+  internal/tlsfiles: []
   # wakes a worker without blocking. Out of scope: the worker.
   internal/wake: []
 
@@ -143,7 +147,7 @@ packages:
   daemons/internal/api/admission: []
   # validates callers' tokens with Keystone and caches the results. Out of scope: authorization.
   daemons/internal/api/authtoken: [daemons/internal/api, daemons/internal/api/admission, daemons/internal/config,
-    daemons/internal/openstack/keystone, internal/backoff, rpc]
+    daemons/internal/openstack/keystone, daemons/internal/openstack/transport, internal/backoff, rpc]
   # finds unsupported filters in api-paste.ini. Out of scope: running filters.
   daemons/internal/api/paste: [daemons/internal/config, daemons/internal/config/textfile]
   # oslo.policy rules and their defaults. Out of scope: authentication.
@@ -251,15 +255,18 @@ packages:
   # finds and downloads FPGA images. Out of scope: programming cards.
   daemons/internal/openstack/glance: []
   # builds authenticated service clients from a configuration section. Out of scope: validation of callers' tokens.
-  daemons/internal/openstack/keystone: [daemons/internal/config, internal/backoff]
+  daemons/internal/openstack/keystone: [daemons/internal/config, daemons/internal/openstack/transport, internal/backoff,
+    internal/tlsfiles]
   # the Nova client: bind events and server lookups. Out of scope: decisions.
-  daemons/internal/openstack/nova: [arq, internal/backoff]
+  daemons/internal/openstack/nova: [arq, daemons/internal/openstack/transport]
+  # the HTTP transport to other services, and which failures to retry. Out of scope: tokens, endpoints.
+  daemons/internal/openstack/transport: [internal/backoff, internal/tlsfiles]
   # process lifecycle: signals, readiness, metrics, periodic jobs, ordered shutdown. Out of scope: service logic.
   daemons/internal/service: [daemons/internal/cli, daemons/internal/config, daemons/internal/deployment, daemons/internal/logging,
     rpc]
   # SQL for MySQL, PostgreSQL and SQLite. Out of scope: decisions (made by arq, nvme and reconcile).
-  daemons/internal/store: [arq, daemons/internal/config/dburl, daemons/internal/hardware, internal/backoff, nvme, ovo/cyborg, pci,
-    reconcile]
+  daemons/internal/store: [arq, daemons/internal/config/dburl, daemons/internal/hardware, internal/backoff, internal/tlsfiles, nvme,
+    ovo/cyborg, pci, reconcile]
   # a simulated SQLite clock for tests. Out of scope: test cases.
   daemons/internal/store/simclock: []
   # opens the store from the [database] options. Out of scope: SQL.
@@ -272,6 +279,8 @@ packages:
   daemons/internal/test/compat: []
   # tests of the real daemons beside an externally built agent and beside the previous release.
   daemons/internal/test/driverkit: []
+  # applies maintenance events to every kind of outgoing connection, with real servers.
+  daemons/internal/test/maintenance: []
   # tests NVMe cleanup across agent, conductor and database, with simulated drives and injected faults.
   daemons/internal/test/nvmecleanup: []
   # tests the memory of a real cyborg-api under overload.
