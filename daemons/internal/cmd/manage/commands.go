@@ -9,6 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
 )
 
 // Program is the program's name.
@@ -20,6 +21,8 @@ type Tool struct {
 	OpenBus func(*config.Config) (messaging.Bus, error)
 	// Transport carries the requests to Placement and Nova; nil uses the network.
 	Transport http.RoundTripper
+	// DatabaseFault, if not nil, is the [store.Config.Fault] of the commands.
+	DatabaseFault func(store.Point) error
 	// PCIIDs names device models; nil shows their PCI IDs.
 	PCIIDs fleet.Catalog
 }

@@ -28,6 +28,7 @@ type session struct {
 	transport http.RoundTripper
 	openBus   func(*config.Config) (messaging.Bus, error)
 	pciIDs    fleet.Catalog
+	fault     func(store.Point) error
 }
 
 // action is the body of a command, or one step of it.
@@ -45,7 +46,7 @@ func (t Tool) withPlacement(body ...action) func(context.Context, *cli.Call) err
 
 func (t Tool) runActions(actions ...action) func(context.Context, *cli.Call) error {
 	return func(ctx context.Context, call *cli.Call) (err error) {
-		s := &session{Call: call, openBus: t.OpenBus, transport: t.Transport, pciIDs: t.PCIIDs}
+		s := &session{Call: call, openBus: t.OpenBus, transport: t.Transport, pciIDs: t.PCIIDs, fault: t.DatabaseFault}
 		if s.openBus == nil {
 			s.openBus = messaging.OpenBus
 		}
@@ -70,6 +71,7 @@ func (s *session) openStore(ctx context.Context) (err error) {
 	}
 	o := store.OptionsOf(s.cfg)
 	o.Log = slog.New(slog.DiscardHandler)
+	o.Fault = s.fault
 	o.Existing, o.Attempts = true, 1 // an interactive command fails fast
 	s.store, err = store.Open(ctx, o)
 	return storeconfig.Named(s.cfg, err)

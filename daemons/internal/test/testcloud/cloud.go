@@ -67,6 +67,7 @@ type Cloud struct {
 	hosts     []*Host
 	profiles  map[string]bool
 	expected  []Difference
+	writes    writeWatch
 }
 
 // Run runs a parallel test in a new cloud.

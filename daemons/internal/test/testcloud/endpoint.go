@@ -110,6 +110,7 @@ func (n network) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	switch r.URL.Host {
 	case placementHost:
+		defer n.cloud.writes.noteRequest(r)
 		return n.cloud.PlacementAPI.RoundTrip(r)
 	case novaHost:
 		return n.cloud.NovaAPI.RoundTrip(r)

@@ -148,6 +148,7 @@ func (p *Process) checkAlive() error {
 }
 
 func (p *Process) checkDatabase(at store.Point) error {
+	p.cloud.writes.notePoint(at)
 	if fault := *p.databaseFault.Load(); fault != nil && !p.isCrashed.Load() {
 		if err := fault(at); err != nil {
 			return err
@@ -206,7 +207,14 @@ type Output struct {
 
 // Tool returns cyborg-manage, connected to this cloud.
 func (c *Cloud) Tool() manage.Tool {
-	return manage.Tool{Transport: network{cloud: c}, OpenBus: func(*config.Config) (messaging.Bus, error) { return sharedBus{c.Bus}, nil }}
+	return manage.Tool{
+		Transport: network{cloud: c},
+		OpenBus:   func(*config.Config) (messaging.Bus, error) { return sharedBus{c.Bus}, nil },
+		DatabaseFault: func(at store.Point) error {
+			c.writes.notePoint(at)
+			return nil
+		},
+	}
 }
 
 // Manage runs cyborg-manage.
