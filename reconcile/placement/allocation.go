@@ -91,10 +91,6 @@ func (c *Client) ProviderAllocations(ctx context.Context, provider string) (map[
 	return b.resources(), nil
 }
 
-// isAbsent reports whether err is a 404 from Placement itself, as opposed to
-// one from a proxy in front of it.
-func isAbsent(err error) bool { return hasStatus(err, http.StatusNotFound) && errorDetail(err) != "" }
-
 // SetAllocations replaces all allocations of a consumer. If a.Generation is out
 // of date, nothing is written and the error satisfies [IsConflict].
 func (c *Client) SetAllocations(ctx context.Context, consumer string, a Allocations) error {

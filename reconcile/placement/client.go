@@ -118,8 +118,8 @@ type request struct {
 // errGarbled reports a response with the expected status but the wrong body, for example from a proxy.
 var errGarbled = errors.New("response body does not match the request")
 
-// do sends a request. It returns a *[reconcile.TransportError] for a missing or garbled response, a server error or an
-// authentication failure, and an *[Error] for any other status not in r.ok.
+// do sends a request. It returns a *[reconcile.TransportError] for a missing or garbled response, a server error, an
+// authentication failure or a proxy's 404, and an *[Error] for any other status not in r.ok.
 func (c *Client) do(ctx context.Context, r request) error {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
@@ -166,6 +166,8 @@ func (r request) convertError(err error) error {
 	e := &Error{Method: r.method, Path: "/" + r.path, Status: unexpected.Actual, Code: code, Detail: detail, URL: unexpected.URL}
 	switch s := unexpected.Actual; {
 	case s >= 500, s == http.StatusUnauthorized, s == http.StatusForbidden, s == http.StatusTooManyRequests, s == http.StatusRequestTimeout:
+		return &reconcile.TransportError{Op: op, Err: e}
+	case s == http.StatusNotFound && !isAbsent(e):
 		return &reconcile.TransportError{Op: op, Err: e}
 	}
 	return e

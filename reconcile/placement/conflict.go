@@ -18,6 +18,10 @@ func hasStatus(err error, status int) bool {
 	return errors.As(err, &e) && e.Status == status
 }
 
+// isAbsent reports whether err is Placement's own answer that a resource does not exist. Placement explains each such
+// answer. A 404 without an explanation comes from a proxy or a wrong URL, and says nothing about the resource.
+func isAbsent(err error) bool { return hasStatus(err, http.StatusNotFound) && errorDetail(err) != "" }
+
 func hasCode(err error, code string) bool {
 	var e *Error
 	return errors.As(err, &e) && e.Code == code

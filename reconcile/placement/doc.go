@@ -19,7 +19,8 @@
 // provider. It tries at most ten times, with randomized backoff. Conflicts are 409 placement.concurrent_update, 409
 // "Race condition detected", and a 500 caused by a concurrent trait update or a database deadlock. A conflict with
 // allocations is a *[reconcile.InUseError]. A timeout or status 401, 403, 408, 429 or 5xx is a
-// *[reconcile.TransportError]. Any other unexpected status is an *[Error] with Placement's code and message.
+// *[reconcile.TransportError]. So is a 404 without Placement's explanation, as from a proxy: it never means that a provider
+// is gone. Any other unexpected status is an *[Error] with Placement's code and message.
 //
 // A Client is safe for concurrent use. It starts no goroutines and logs nothing. It retries only conflicts; other
 // failures are repaired by the next report.

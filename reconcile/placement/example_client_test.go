@@ -41,3 +41,19 @@ func ExampleNew() {
 	fmt.Println(err)
 	// Output: placement has no resource provider named "compute-1": check that nova-compute of this host runs and that [agent] resource_provider_name is the hypervisor's host name
 }
+
+// Somebody has overcommitted a card, so that four instances could be scheduled to it.
+func ExampleReservation_CompareLimits() {
+	ctx := context.Background()
+	service := memory.New(nil)
+	card, _ := service.Placement.CreateProvider("", "compute-1_card", "")
+	inventory := memory.NewResourceInventory()
+	inventory.Total = 1
+	inventory.AllocationRatio = 4
+	_, _ = service.Placement.PutInventories(card.UUID, card.Generation, map[string]memory.ResourceInventory{"PGPU": inventory}, true)
+
+	client := placement.NewNoAuth("http://placement.invalid", memory.Client(service), placement.Config{})
+	have, err := client.Reservation(ctx, card.UUID, "PGPU")
+	fmt.Println(have.CompareLimits(reconcile.ProviderState{Class: "PGPU", Total: 1}), err)
+	// Output: [allocation_ratio 4 instead of 1] <nil>
+}

@@ -57,7 +57,7 @@ func (c *Client) InUse(ctx context.Context, uuid string) (bool, error) {
 		method: http.MethodGet, route: "/resource_providers/{uuid}/usages", path: "resource_providers/" + uuid + "/usages",
 		answer: &answer, ok: []int{http.StatusOK}, isValid: func() bool { return answer.Usages != nil },
 	})
-	if hasStatus(err, http.StatusNotFound) {
+	if isAbsent(err) {
 		return false, nil
 	}
 	for _, used := range answer.Usages {

@@ -46,14 +46,14 @@ func (c *Client) Sync(ctx context.Context, s reconcile.ProviderState) (int, erro
 func (c *Client) Reserve(ctx context.Context, s reconcile.ProviderState) (int, error) {
 	generation, err := c.retry(ctx, s, func(s *reconcile.ProviderState) error {
 		if !s.Known {
-			return &Error{Status: http.StatusNotFound}
+			return &Error{Status: http.StatusNotFound, Detail: "the provider does not exist"}
 		}
 		if err := c.syncInventory(ctx, s); err != nil || !s.ClearTraits {
 			return err
 		}
 		return c.putTraits(ctx, s, []string{})
 	})
-	if hasStatus(err, http.StatusNotFound) {
+	if isAbsent(err) {
 		return 0, nil
 	}
 	return generation, err
@@ -74,7 +74,7 @@ func (c *Client) retry(ctx context.Context, s reconcile.ProviderState, write fun
 			return s.Generation, s.Unknown(errorDetail(err))
 		case try == maxTries:
 			return s.Generation, err
-		case isWriteConflict(err), s.Known && hasStatus(err, http.StatusNotFound):
+		case isWriteConflict(err), s.Known && isAbsent(err):
 		default:
 			return s.Generation, err
 		}
@@ -90,7 +90,7 @@ func (c *Client) retry(ctx context.Context, s reconcile.ProviderState, write fun
 // refreshState reads the provider's generation, then calls s.Refresh for the state to write.
 func (c *Client) refreshState(ctx context.Context, s reconcile.ProviderState) (reconcile.ProviderState, error) {
 	now, err := c.readProvider(ctx, s.UUID)
-	if err != nil && !hasStatus(err, http.StatusNotFound) {
+	if err != nil && !isAbsent(err) {
 		return s, err
 	}
 	known := err == nil
@@ -131,7 +131,7 @@ func (c *Client) createProvider(ctx context.Context, s *reconcile.ProviderState)
 	}
 	p, err = c.readProvider(ctx, s.UUID)
 	switch {
-	case hasStatus(err, http.StatusNotFound):
+	case isAbsent(err):
 		return &reconcile.ForeignProviderError{UUID: s.UUID, Name: s.Name}
 	case err != nil:
 		return err
@@ -149,7 +149,7 @@ func newConflictError(detail string) error {
 // checkRoot checks whether a POST failed because the host's root provider was deleted. Placement returns 400 for that,
 // not 404.
 func (c *Client) checkRoot(ctx context.Context, root string, refused error) error {
-	if _, err := c.readProvider(ctx, root); hasStatus(err, http.StatusNotFound) {
+	if _, err := c.readProvider(ctx, root); isAbsent(err) {
 		return &reconcile.NoRootError{Host: c.dropRoot(root)}
 	}
 	return refused
@@ -215,12 +215,6 @@ func sameNames(sorted, b []string) bool {
 	return slices.Equal(sorted, slices.Sorted(slices.Values(b)))
 }
 
-type inventory struct {
-	Total    int `json:"total"`
-	MaxUnit  int `json:"max_unit"`
-	Reserved int `json:"reserved"`
-}
-
 type inventories struct {
 	Generation  *int                 `json:"resource_provider_generation"`
 	Inventories map[string]inventory `json:"inventories"`
@@ -237,14 +231,17 @@ func (c *Client) syncInventory(ctx context.Context, s *reconcile.ProviderState) 
 			return err
 		}
 		classes = []string{s.Class}
-		body.Inventories[s.Class] = inventory{Total: s.Total, MaxUnit: s.Total, Reserved: reserved}
+		body.Inventories[s.Class] = omitDefaults(desiredInventory(s, reserved))
 	}
-	var answer inventories
+	var answer fullInventories
+	isSame := func(got fullInventory, sent inventory) bool { return omitDefaults(got) == sent }
 	err := c.withCustomNames(ctx, "resource_classes", classes, func() error {
 		return c.do(ctx, request{
 			method: http.MethodPut, route: "/resource_providers/{uuid}/inventories", path: "resource_providers/" + s.UUID + "/inventories",
 			body: body, answer: &answer, ok: []int{http.StatusOK},
-			isValid: func() bool { return answer.Generation != nil && maps.Equal(answer.Inventories, body.Inventories) },
+			isValid: func() bool {
+				return answer.Generation != nil && maps.EqualFunc(answer.Inventories, body.Inventories, isSame)
+			},
 		})
 	})
 	if err == nil {
@@ -259,7 +256,7 @@ func (c *Client) computeReservation(ctx context.Context, s *reconcile.ProviderSt
 	if !s.KeepReserved {
 		return s.Reserved, false, nil
 	}
-	var have inventories
+	var have fullInventories
 	err = c.do(ctx, request{
 		method: http.MethodGet, route: "/resource_providers/{uuid}/inventories", path: "resource_providers/" + s.UUID + "/inventories",
 		answer: &have, ok: []int{http.StatusOK}, isValid: func() bool { return have.Generation != nil },
@@ -275,8 +272,8 @@ func (c *Client) computeReservation(ctx context.Context, s *reconcile.ProviderSt
 		most = max(most, v.Reserved)
 	}
 	reserved = s.Reservation(most)
-	want := inventory{Total: s.Total, MaxUnit: s.Total, Reserved: reserved}
-	return reserved, len(have.Inventories) == 1 && have.Inventories[s.Class] == want, nil
+	isSame := omitDefaults(have.Inventories[s.Class]) == omitDefaults(desiredInventory(s, reserved))
+	return reserved, len(have.Inventories) == 1 && isSame, nil
 }
 
 // withCustomNames creates the custom traits or classes that are not cached, then calls send. If Placement still reports an

@@ -66,12 +66,12 @@ func (c *Client) listProviders(ctx context.Context, query string) ([]provider, e
 	}
 	err := c.do(ctx, request{
 		method: http.MethodGet, route: "/resource_providers", path: "resource_providers?" + query,
-		answer: &answer, ok: []int{http.StatusOK},
+		answer: &answer, ok: []int{http.StatusOK}, isValid: func() bool { return answer.Providers != nil },
 	})
 	return answer.Providers, err
 }
 
-// readProvider reads one provider. It returns an *[Error] with status 404 if the provider does not exist.
+// readProvider reads one provider. The error satisfies [isAbsent] if the provider does not exist.
 func (c *Client) readProvider(ctx context.Context, uuid string) (provider, error) {
 	var p provider
 	err := c.do(ctx, request{
@@ -85,7 +85,7 @@ func (c *Client) readProvider(ctx context.Context, uuid string) (provider, error
 func (c *Client) Drop(ctx context.Context, uuid, root string) error {
 	if root != "" {
 		p, err := c.readProvider(ctx, uuid)
-		if hasStatus(err, http.StatusNotFound) || err == nil && p.Root != root {
+		if isAbsent(err) || err == nil && p.Root != root {
 			return nil
 		}
 		if err != nil {
@@ -94,8 +94,11 @@ func (c *Client) Drop(ctx context.Context, uuid, root string) error {
 	}
 	err := c.do(ctx, request{
 		method: http.MethodDelete, route: "/resource_providers/{uuid}", path: "resource_providers/" + uuid,
-		ok: []int{http.StatusNoContent, http.StatusNotFound},
+		ok: []int{http.StatusNoContent},
 	})
+	if isAbsent(err) {
+		return nil
+	}
 	if hasStatus(err, http.StatusConflict) {
 		return &reconcile.InUseError{UUID: uuid, Detail: errorDetail(err)}
 	}
