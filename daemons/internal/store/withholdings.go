@@ -30,6 +30,24 @@ func withholdingTable() extensionTable {
 	}
 }
 
+// FindWithholding returns the withholding of a deployable's provider, which has no units and no version if none is stored.
+// It needs the extension tables, and returns [reconcile.ErrStale] if no deployable has the name.
+func (s *Store) FindWithholding(ctx context.Context, deployable, provider string) (w Withholding, err error) {
+	err = s.readWithoutTx(ctx, "FindWithholding", func(t *tx) error {
+		w = Withholding{Provider: provider}
+		if _, err := t.selectOne(ctx, &w, selectWithholdings+" WHERE provider_uuid = ?", provider); err != nil {
+			return err
+		}
+		found, err := t.selectOne(ctx, &w.Device,
+			"SELECT d.uuid FROM deployables p JOIN devices d ON d.id = p.device_id WHERE p.name = ? ORDER BY p.id DESC LIMIT 1", deployable)
+		if err == nil && !found {
+			return reconcile.ErrStale
+		}
+		return err
+	})
+	return w, err
+}
+
 // SaveWithholding stores w, or deletes its row if w.Units is 0, and returns the new version. It returns
 // [reconcile.ErrStale] if the row is not at w.Version.
 func (s *Store) SaveWithholding(ctx context.Context, w Withholding) (version string, err error) {

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
+	"github.com/go-cyborg/cyborg/daemons/internal/control/capacity"
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
@@ -73,19 +74,27 @@ func (s *session) setDeviceStatus(ctx context.Context, action string) error {
 		return err
 	}
 	var rows []changedDevice
-	var placementErr error
+	var claims []reconcile.Claim
+	var storeErr error
+	changed := map[string]bool{}
 	for _, d := range devices {
 		withdrawn, err := s.store.SetDeviceStatusAudited(ctx, s.newAuditEntry(action, d.UUID, s.String("reason")))
 		if err != nil {
-			return fmt.Errorf("%s %s: %w", action, d.UUID, err)
+			storeErr = fmt.Errorf("%s %s: %w", action, d.UUID, err)
+			break
 		}
-		if s.plane != nil && placementErr == nil {
-			placementErr = s.plane.Capacity.ApplyDeviceChange(ctx, d.UUID, withdrawn)
-		}
+		changed[d.UUID] = true
+		claims = append(claims, withdrawn...)
 		rows = append(rows, changedDevice{d.UUID, host, fleet.AddressOf(d.ControlPath.Info), action == store.ActionEnable, d.Held()})
 	}
-	if placementErr != nil {
-		return fmt.Errorf("the status is stored, but Placement is out of date until the host's next report: %w", placementErr)
+	if s.plane != nil && len(changed) > 0 {
+		isChanged := func(d *reconcile.Device) bool { return changed[d.UUID] }
+		if _, err := s.plane.Capacity.SyncHost(ctx, host, capacity.Options{Changed: isChanged, Claims: claims}); err != nil {
+			return errors.Join(storeErr, fmt.Errorf("the status is stored, but Placement is out of date until the host's next report: %w", err))
+		}
+	}
+	if storeErr != nil {
+		return storeErr
 	}
 	return cli.WriteList(s.Call, rows, []string{"HOST", "ADDRESS", "DEVICE", "ENABLED", "IN USE"}, func(d changedDevice) []string {
 		return []string{d.Host, d.Address, d.UUID, fmt.Sprint(d.Enabled), fmt.Sprint(d.InUse)}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cli"
 	"github.com/go-cyborg/cyborg/daemons/internal/control/capacity"
-	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -53,7 +52,7 @@ func (s *session) resumeHost(ctx context.Context) error {
 	case state.IsDrained():
 		err = s.endDrain(ctx, host)
 	default:
-		err = s.checkPublished(ctx, host)
+		err = s.completeResume(ctx, host)
 	}
 	if err != nil {
 		return fmt.Errorf("resume host %q: %w", host, err)
@@ -74,18 +73,19 @@ func (s *session) endDrain(ctx context.Context, host string) error {
 	}
 	auditErr := s.store.AppendAudit(ctx, s.newAuditEntry("host resume", host, ""))
 	if _, err := s.plane.Capacity.SyncHost(ctx, host, capacity.Options{Changed: capacity.AllDevices, Claims: withdrawn}); err != nil {
-		return fmt.Errorf("the drain has ended, but devices may be unschedulable until the host's next report: %w", err)
+		return fmt.Errorf("the drain has ended, but some devices stay unschedulable until a conductor reaches Placement or the command is repeated: %w", err)
 	}
 	return auditErr
 }
 
-// checkPublished fails if an interrupted resume, or a report in progress, has left idle devices unpublished.
-func (s *session) checkPublished(ctx context.Context, host string) error {
-	rows, err := s.store.Fleet(ctx, store.FleetQuery{Host: host})
+// completeResume releases the units that an interrupted resume has left withheld. It fails if that resume, or a report in
+// progress, has left idle devices unpublished.
+func (s *session) completeResume(ctx context.Context, host string) error {
+	capacities, err := s.plane.Capacity.SyncHost(ctx, host, capacity.Options{})
 	if err != nil {
 		return err
 	}
-	for _, c := range reconcile.Assess(&rows.OnlyHost().HostFacts) {
+	for _, c := range capacities {
 		if c.Deployable.Offer == "" && c.Publishable && !c.Blocked && !c.Device.Held() {
 			return fmt.Errorf("the host is not drained, but %q cannot be bound until the next report; check that cyborg-agent runs on the host", c.Deployable.Name)
 		}

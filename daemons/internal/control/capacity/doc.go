@@ -3,6 +3,11 @@
 // [reconcile.Assess] decides what to write. A caller changes the rows first, and then asks the [Writer] to bring
 // Placement into line with them.
 //
+// # Order
+//
+// A unit becomes bindable no later than it becomes schedulable. Whoever publishes a deployable first records its units
+// as withheld, then publishes it, and then releases the units like any others whose cause has ended.
+//
 // # Concurrency
 //
 // Any number of processes may write at once. Each write obeys three rules:

@@ -1,6 +1,7 @@
 package capacity
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -35,7 +36,8 @@ func (e *evidence) satisfies(n needs) bool {
 	return !lacksInventory && !lacksAllocations
 }
 
-// readEvidence reads what is missing about a provider. It takes it from the cache if the provider has not changed.
+// readEvidence reads what is missing about a provider. It takes it from the cache if the provider has not changed. It
+// records the failures that the update can outlast, and returns the others.
 func (s *hostSync) readEvidence(ctx context.Context, c *reconcile.Capacity, n needs) error {
 	if s.evidence[c.Provider] == nil {
 		cached, err := s.findCachedEvidence(ctx, c)
@@ -46,22 +48,25 @@ func (s *hostSync) readEvidence(ctx context.Context, c *reconcile.Capacity, n ne
 	}
 	e := s.evidence[c.Provider]
 
-	var inventoryErr error
 	if n.inventory && e.inventory == nil {
-		inventoryErr = s.readInventory(ctx, c, e)
-	}
-	if inventoryErr != nil && !concernsOneProvider(inventoryErr) {
-		return inventoryErr
+		if err := s.readInventory(ctx, c, e); err != nil {
+			s.skipProvider(c, err)
+			if s.mustGiveUp(ctx) {
+				return err
+			}
+		}
 	}
 	// Other providers may depend on the allocations, so read them even without the inventory.
 	if n.allocations && e.allocations == nil {
 		consumers, err := s.cfg.Placement.ProviderAllocations(ctx, c.Provider)
 		if err != nil {
-			return err
+			s.lacksAllocations = true
+			s.firstErr = cmp.Or(s.firstErr, err)
+			return ctx.Err()
 		}
 		e.allocations = SumAllocations(consumers)
 	}
-	return inventoryErr
+	return nil
 }
 
 func (s *hostSync) readInventory(ctx context.Context, c *reconcile.Capacity, e *evidence) error {
@@ -83,6 +88,9 @@ func concernsOneProvider(err error) bool {
 	switch response.Status {
 	case http.StatusUnauthorized, http.StatusRequestTimeout, http.StatusTooManyRequests:
 		return false
+	case http.StatusNotFound:
+		_, isFromProxy := errors.AsType[*reconcile.TransportError](err)
+		return !isFromProxy
 	default:
 		return response.Status <= http.StatusInternalServerError // a higher status comes from a gateway or an overload
 	}

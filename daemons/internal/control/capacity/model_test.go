@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"net/http"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -26,10 +27,14 @@ var (
 	firstSeed = flag.Uint64("seed", 1, "seed of the first run")
 )
 
+// modelConfig suspends the devices of the host when it becomes stale.
+const modelConfig = "[conductor]\nsuspend_stale_hosts = true\n"
+
 // TestRandomEvents runs random binds, deletes, leaks, operator commands, outages and crashes on two conductors.
 //
-// While busy, no drive with a guest's data is schedulable and no unit is bound twice. Once quiet, every unit that
-// Placement offers can be bound, every other unit has a cause that still holds, and all views agree.
+// No single write makes a unit schedulable that a bind would refuse; see [windowCheck]. While busy, no drive with a
+// guest's data is schedulable and no unit is bound twice. Once quiet, every unit that Placement offers can be bound,
+// every other unit has a cause that still holds, and all views agree.
 func TestRandomEvents(t *testing.T) {
 	t.Parallel()
 	n := *runs
@@ -39,7 +44,7 @@ func TestRandomEvents(t *testing.T) {
 	for i := range uint64(n) {
 		seed := *firstSeed + i
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			testcloud.Run(t, testcloud.Options{Seed: seed}, func(c *testcloud.Cloud) { newModel(c, seed).run() })
+			testcloud.Run(t, testcloud.Options{Seed: seed, Config: modelConfig}, func(c *testcloud.Cloud) { newModel(c, seed).run() })
 		})
 	}
 }
@@ -92,6 +97,7 @@ func newModel(c *testcloud.Cloud, seed uint64) *model {
 }
 
 func (m *model) run() {
+	checkWindows(m.Cloud, m.host)
 	for range 24 {
 		m.runEvent()
 		m.checkSafety()
@@ -116,31 +122,79 @@ func (m *model) pickAddress() string {
 	return append(addresses, testcloud.MdevParent)[m.random.IntN(len(addresses)+1)]
 }
 
-func (m *model) runEvent() {
-	switch n := m.random.IntN(20); {
-	case n < 7 || n < 12 && len(m.guests) == 0:
-		m.bootGuests()
-	case n < 10:
-		m.deleteGuest(m.guests[m.random.IntN(len(m.guests))])
-	case n < 12:
-		m.leak(m.guests[m.random.IntN(len(m.guests))])
-	case n < 14:
-		m.toggleDevice(m.pickAddress())
-	case n == 14:
-		m.toggleDrain()
-	case n == 15:
-		var both sync.WaitGroup
-		address := m.pickAddress()
-		both.Go(m.toggleDrain)
-		both.Go(func() { m.toggleDevice(address) })
-		both.Wait()
-	case n == 16:
-		m.toggleAgent()
-	case n == 17:
-		m.PlacementAPI.SetFault([]testcloud.Fault{nil, testcloud.Always(testcloud.Refuse), testcloud.OnPath("/inventories", testcloud.LoseResponse)}[m.random.IntN(3)])
-	default:
-		m.crashConductor()
+// event is something that can happen to the host. Its weight is its share of all events.
+type event struct {
+	weight int
+	run    func()
+}
+
+// listEvents returns the events of the model. To add one, add a line here and keep expectFree true.
+func (m *model) listEvents() []event {
+	return []event{
+		{7, m.bootGuests},
+		{3, m.withGuest(m.deleteGuest)},
+		{2, m.withGuest(m.leak)},
+		{2, func() { m.toggleDevice(m.pickAddress()) }},
+		{1, m.toggleDrain},
+		{1, m.toggleDrainAndDevice},
+		{1, m.toggleAgent},
+		{1, m.letHostGoStale},
+		{1, m.syncProvider},
+		{1, m.changePlacementFault},
+		{2, m.crashConductor},
 	}
+}
+
+func (m *model) runEvent() {
+	var lots []func()
+	for _, e := range m.listEvents() {
+		lots = append(lots, slices.Repeat([]func(){e.run}, e.weight)...)
+	}
+	lots[m.random.IntN(len(lots))]()
+}
+
+// withGuest returns an event that acts on a random guest, or boots one if there is none.
+func (m *model) withGuest(act func(*guest)) func() {
+	return func() {
+		if len(m.guests) == 0 {
+			m.bootGuests()
+			return
+		}
+		act(m.guests[m.random.IntN(len(m.guests))])
+	}
+}
+
+func (m *model) toggleDrainAndDevice() {
+	var both sync.WaitGroup
+	address := m.pickAddress()
+	both.Go(m.toggleDrain)
+	both.Go(func() { m.toggleDevice(address) })
+	both.Wait()
+}
+
+// letHostGoStale stops the agent until the host is stale, and starts it again.
+func (m *model) letHostGoStale() {
+	m.host.StopAgent()
+	m.Pass((store.StalePeriods + 1) * time.Minute)
+	m.host.StartAgent()
+	m.isAgentUp = true
+}
+
+// syncProvider ignores a failure, because Placement may be down or the deployable withdrawn.
+func (m *model) syncProvider() {
+	m.Manage("provider", "sync", m.host.Provider(m.pickAddress()).Name)
+}
+
+func (m *model) changePlacementFault() {
+	faults := []testcloud.Fault{
+		nil,
+		nil,
+		testcloud.Always(testcloud.Refuse),
+		testcloud.Always(http.StatusNotFound), // from a proxy
+		testcloud.OnPath("/inventories", testcloud.LoseResponse),
+		testcloud.OnPath("/allocations", http.StatusInternalServerError),
+	}
+	m.PlacementAPI.SetFault(faults[m.random.IntN(len(faults))])
 }
 
 // bootGuests schedules up to two servers and then binds them at the same time.
@@ -327,6 +381,9 @@ func (m *model) checkQuiet() {
 func (m *model) checkBindable(p testcloud.Provider, n int) {
 	if n == 0 {
 		return
+	}
+	if counted := countBindable(m.Cloud, m.host)[p.Name]; counted < n {
+		m.Errorf("Placement offers %d units of %s, but countBindable finds %d", n, p.Name, counted)
 	}
 	profile, file := m.Profile(p.Units().Class), filepath.Join(m.Dir, uuid.NewString())
 	m.Exec("VACUUM INTO ?", file)

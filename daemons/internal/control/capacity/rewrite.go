@@ -7,9 +7,20 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile"
+	"github.com/go-cyborg/cyborg/reconcile/placement"
 )
 
 var errNotPublished = errors.New("it is not published; only a report of its host can publish it")
+
+// describeProvider returns the inventory that is written for a capacity.
+func describeProvider(c *reconcile.Capacity) reconcile.ProviderState {
+	return reconcile.ProviderState{UUID: c.Provider, Name: c.Deployable.Name, Class: c.Deployable.Class(), Total: c.Total, Reserved: c.Reserved}
+}
+
+// CompareLimits describes what [Writer.RewriteProvider] would change in an inventory, other than its total and reservation.
+func CompareLimits(c *reconcile.Capacity, have placement.Reservation) []string {
+	return have.CompareLimits(describeProvider(c))
+}
 
 // RewriteProvider creates a deployable's provider if it is missing, adds the given traits and replaces the inventory.
 func (w *Writer) RewriteProvider(ctx context.Context, host, name string, traits []string) error {
@@ -22,9 +33,10 @@ func (w *Writer) RewriteProvider(ctx context.Context, host, name string, traits 
 		if c, err = w.assessBare(ctx, host, name); err != nil {
 			return state, err
 		}
-		return reconcile.ProviderState{
-			UUID: c.Provider, Name: name, Parent: tree.Root, Class: c.Deployable.Class(), Traits: traits, Total: c.Total, Reserved: c.Reserved,
-		}, nil
+		state = describeProvider(c)
+		state.Parent = tree.Root
+		state.Traits = traits
+		return state, nil
 	}
 	state, err := read(ctx)
 	if errors.Is(err, errNotPublished) && c != nil && c.Blocked {
@@ -38,7 +50,7 @@ func (w *Writer) RewriteProvider(ctx context.Context, host, name string, traits 
 		state.Generation = tree.Providers[i].Generation
 	}
 	state.Refresh = read
-	if _, err := w.Sync(ctx, state); err != nil {
+	if _, err := w.syncWithoutGain(ctx, state); err != nil {
 		return err
 	}
 	_, err = w.SyncHost(ctx, host, Options{})

@@ -21,8 +21,6 @@ type hostSync struct {
 	*Writer
 	host    string
 	options Options
-	// publishing is the provider that a report is about to write; see [Writer.Sync].
-	publishing string
 
 	cache          *hostCache
 	orphanedBefore time.Time            // fixed at the start, because it must precede every reading of allocations
@@ -32,8 +30,11 @@ type hostSync struct {
 	isWritten      map[string]bool      // this update has written the inventory
 	obsolete       map[string]string    // versions of the withholdings of blocked providers at the previous reading
 	isSkipped      map[string]bool      // the provider could not be read or written
-	skipErr        error                // the error of the first skipped provider
+	firstErr       error                // the first failure that did not end the update
 	outages        int                  // failures of the whole service, each of which can take a timeout
+	// lacksAllocations means that a reading of allocations has failed. The update then reads no more of them. It still
+	// raises reservations, which needs no evidence, and [reconcile.Assess] lowers none.
+	lacksAllocations bool
 
 	// The last reading of the rows.
 	rows       *store.Fleet
@@ -57,6 +58,20 @@ func (w *Writer) newHostSync(host string, o Options, cache *hostCache) *hostSync
 		obsolete:       map[string]string{},
 		isSkipped:      map[string]bool{},
 	}
+}
+
+// update publishes the claims and writes the providers.
+func (s *hostSync) update(ctx context.Context) error {
+	if err := s.publishClaims(ctx); err != nil {
+		return err
+	}
+	if err := s.converge(ctx); err != nil {
+		return err
+	}
+	if err := s.resolveClaims(ctx); err != nil {
+		return err
+	}
+	return s.firstErr
 }
 
 // converge writes until a reading of the rows shows nothing to write.
@@ -119,7 +134,7 @@ func (s *hostSync) forgetAllocationsWithoutARQ(providers []*reconcile.Capacity) 
 // skipProvider records a failure, and leaves the provider out of the rest of the update.
 func (s *hostSync) skipProvider(c *reconcile.Capacity, err error) {
 	s.isSkipped[c.Provider] = true
-	s.skipErr = cmp.Or(s.skipErr, err)
+	s.firstErr = cmp.Or(s.firstErr, err)
 	if !concernsOneProvider(err) {
 		s.outages++
 	}
@@ -160,17 +175,7 @@ func (s *hostSync) readMissingEvidence(ctx context.Context, providers []*reconci
 			continue
 		}
 		wasComplete = false
-		err := s.readEvidence(ctx, c, needed)
-		if err == nil {
-			continue
-		}
-		// The tree and the allocations can change the results of other providers. An inventory cannot.
-		lacksOnlyInventory := s.evidence[c.Provider].satisfies(needs{allocations: needed.allocations})
-		if !lacksOnlyInventory {
-			return false, err
-		}
-		s.skipProvider(c, err)
-		if s.mustGiveUp(ctx) {
+		if err := s.readEvidence(ctx, c, needed); err != nil {
 			return false, err
 		}
 	}
@@ -285,31 +290,21 @@ func (s *hostSync) selectProviders() []*reconcile.Capacity {
 
 // findNeeds returns the evidence that is needed about a provider. The provider is written only if its inventory is needed.
 func (s *hostSync) findNeeds(c *reconcile.Capacity) needs {
-	isUsed := c.Used > 0 // only the allocations show whether the ARQs are orphaned
+	var n needs
 	switch {
 	case c.Blocked: // every report verifies the reservations of the blocked devices that have not changed
-		return needs{inventory: s.isChanged(c.Device), allocations: c.NeedsAllocations && !s.isOnlyBlocking}
-	case c.Provider == s.publishing:
-		return needs{allocations: c.NeedsAllocations || isUsed}
-	case c.Deployable.Offer == "" || s.publishing != "": // not for this update to write
-		return needs{allocations: c.NeedsAllocations}
+		n.inventory = s.isChanged(c.Device)
+		n.allocations = c.NeedsAllocations && !s.isOnlyBlocking
+	case c.Deployable.Offer == "": // whoever has withdrawn it writes it
+		n.allocations = c.NeedsAllocations
+	default:
+		isWithholding := c.Withholding.Units > 0 || s.rows.Withholdings[c.Provider].Units > 0
+		n.inventory = s.isChanged(c.Device) || isWithholding
+		checksOrphans := c.Used > 0 && (n.inventory || s.options.suspects[c.Provider])
+		n.allocations = c.NeedsAllocations || checksOrphans
 	}
-	isWithholding := c.Withholding.Units > 0 || s.rows.Withholdings[c.Provider].Units > 0
-	isDue := s.isChanged(c.Device) || isWithholding
-	checksOrphans := isUsed && (isDue || s.options.suspects[c.Provider])
-	return needs{inventory: isDue, allocations: c.NeedsAllocations || checksOrphans}
-}
-
-// listPublishable returns the claims that were valid at the last reading. A provider without an inventory stays withdrawn,
-// so that the next report writes it.
-func (s *hostSync) listPublishable() (claims []reconcile.Claim) {
-	for _, c := range s.capacities {
-		claim, isClaimed := s.claimed[c.Deployable.ID]
-		e := s.evidence[c.Provider]
-		lacksInventory := e != nil && e.inventory != nil && e.inventory.Total == 0
-		if isClaimed && !s.isSkipped[c.Provider] && !lacksInventory {
-			claims = append(claims, claim)
-		}
+	if s.lacksAllocations {
+		n.allocations = false
 	}
-	return claims
+	return n
 }

@@ -52,7 +52,7 @@ type Options struct {
 	// Changed selects the devices whose state has changed. Their providers are written even if they look right, which
 	// fails the writes of processes that have not seen the change. They lose their manual reservations.
 	Changed func(*reconcile.Device) bool
-	// Claims are the withdrawals that the change has made. They are published after the write.
+	// Claims are the withdrawals that the change has made. They are published before their units become schedulable.
 	Claims []reconcile.Claim
 
 	suspects map[string]bool // providers whose allocations are read again
@@ -70,31 +70,26 @@ func AllDevices(*reconcile.Device) bool { return true }
 func Suspended(d *reconcile.Device) bool { return d.Suspended }
 
 // SyncHost writes the inventories of a host that differ from its capacity, and returns that capacity. If a provider fails,
-// SyncHost still writes and publishes the others where it can, and returns the first error.
+// SyncHost still writes the others where it can, and returns the first error.
 func (w *Writer) SyncHost(ctx context.Context, host string, o Options) ([]reconcile.Capacity, error) {
-	var run *hostSync
+	var capacities []reconcile.Capacity
+	update := func(cache *hostCache) error {
+		run := w.newHostSync(host, o, cache)
+		err := run.update(ctx)
+		cache.hasFailed.Store(err != nil)
+		capacities = run.capacities
+		return err
+	}
 	var err error
 	if o.Changed != nil { // an operator or a bind must not wait for another update
-		run = w.newHostSync(host, o, &hostCache{})
-		err = run.converge(ctx)
+		err = update(&hostCache{})
 	} else {
-		err = w.withHost(ctx, host, func(cache *hostCache) error {
-			run = w.newHostSync(host, o, cache)
-			err := run.converge(ctx)
-			cache.hasFailed.Store(err != nil || run.skipErr != nil)
-			return err
-		})
-	}
-	if err == nil {
-		_, err = w.cfg.Store.Offer(ctx, run.listPublishable()) // a report that has taken over a deployable publishes it
-	}
-	if err == nil {
-		err = run.skipErr
+		err = w.withHost(ctx, host, update)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("update the reservations of host %s: %w", host, err)
 	}
-	return run.capacities, nil
+	return capacities, nil
 }
 
 // SyncDevice is [Writer.SyncHost] for the host of a device. It does nothing if the device does not exist.

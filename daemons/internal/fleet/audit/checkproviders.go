@@ -3,6 +3,8 @@ package audit
 import (
 	"fmt"
 	"strings"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/control/capacity"
 )
 
 // hostCheck collects the differences in one reading of a host. It does no I/O.
@@ -76,6 +78,10 @@ func (c *hostCheck) checkPublished(p *providerView) {
 	case manual > 0:
 		c.add(ExtraReservation, p.Name, fmt.Sprintf("%d of %d units are reserved, which is more than Cyborg requires", have.Reserved, total),
 			"If no operator reserved them, rewrite the provider.", command("cyborg-manage provider sync", p.Name))
+	}
+	// With another total, the limits differ as a consequence.
+	if differences := capacity.CompareLimits(&p.capacity, have); len(differences) > 0 && have.Total == total {
+		c.addProviderFinding(InventoryMismatch, p, "the provider has "+strings.Join(differences, ", "))
 	}
 	if len(p.missingTraits) > 0 {
 		c.addProviderFinding(TraitsMissing, p, "the provider lacks "+strings.Join(p.missingTraits, ", "))
