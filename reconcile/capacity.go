@@ -77,5 +77,5 @@ const (
 	CauseNoVFIODriver CauseCode = "no_vfio_driver" // the hypervisor does not bind the function, and it has no VFIO driver
 	CauseNoVGPUType   CauseCode = "no_vgpu_type"   // the virtual function of a GPU has no vGPU type
 	CauseBridge       CauseCode = "bridge"         // the function is a forwarding bridge
-	CauseNoIOMMU      CauseCode = "no_iommu"       // the function is in a group of VFIO's no-IOMMU mode
+	CauseNoIOMMU      CauseCode = "no_iommu"       // the host's IOMMU is off, or VFIO runs the function in no-IOMMU mode
 )

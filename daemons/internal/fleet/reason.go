@@ -53,7 +53,7 @@ const (
 	// CodeLost means that the card of a stored device is absent or does not answer. Changing a rule or the number of VFs is
 	// no loss. The problem ends when the card returns, or with `device acknowledge`.
 	CodeLost Code = "card_lost"
-	// CodePCIErrors means that the card's count of uncorrectable AER errors has grown since its first report. The card
+	// CodePCIErrors means that the uncorrectable AER errors of a card, or of a port above it, have grown since its first report. The card
 	// stays schedulable. The problem ends with `device acknowledge`, a boot or a hot-plug.
 	CodePCIErrors Code = "pci_errors"
 )
