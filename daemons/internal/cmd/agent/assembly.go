@@ -59,7 +59,9 @@ func (d Daemon) Assemble(a Assembly) (*agent.Agent, *rpc.Endpoint, error) {
 	}
 	metrics.watchDrivers(loaded)
 	if !a.Options.IsFake() {
-		c.Inspector, c.Inspected, c.RequireVFIODriver = tree, newCardMetrics(a.Registry).set, a.Config.Bool("agent", "require_vfio_driver")
+		c.Inspector = guestInspector{tree, guestDir}
+		c.Inspected = newCardMetrics(a.Registry).set
+		c.RequireVFIODriver = a.Config.Bool("agent", "require_vfio_driver")
 	}
 	c.FallbackMediator = cards.NewMediator(host.PCI)
 	c.Discovered = (&drivers.HostCheck{Options: a.Options, Host: host}).LogWarnings

@@ -2,12 +2,7 @@ package agent
 
 import (
 	"context"
-	"encoding/xml"
-	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
@@ -26,31 +21,15 @@ func handleListGuests(ep *rpc.Endpoint, names []string, dir string) {
 	})
 }
 
-// readGuests skips the definitions that were last written before since, and returns no guests if dir is "". One bad
-// definition does not hide the others.
+// readGuests returns the result of [readDomains] in the form of list_guests.
 func readGuests(dir string, since time.Time) []cyborgrpc.Guest {
 	guests := []cyborgrpc.Guest{}
-	files, err := os.ReadDir(dir)
-	if err != nil && dir != "" {
-		return []cyborgrpc.Guest{{Problem: "read [agent] libvirt_guest_dir: " + err.Error()}}
+	domains, problems := readDomains(dir, since)
+	for _, d := range domains {
+		guests = append(guests, cyborgrpc.Guest{Instance: d.Instance, Devices: d.devices})
 	}
-	for _, file := range files {
-		path := filepath.Join(dir, file.Name())
-		if filepath.Ext(path) != ".xml" {
-			continue
-		}
-		if info, err := os.Stat(path); err == nil && info.ModTime().Before(since) {
-			continue
-		}
-		var guest cyborgrpc.Guest
-		text, err := os.ReadFile(path)
-		if err == nil {
-			guest, err = parseDomain(text)
-		}
-		if err != nil {
-			guest.Problem = fmt.Sprintf("read guest definition %s: %v", path, err)
-		}
-		guests = append(guests, guest)
+	for _, problem := range problems {
+		guests = append(guests, cyborgrpc.Guest{Problem: problem.Error()})
 	}
 	return guests
 }
@@ -66,37 +45,4 @@ func findGuest(dir string, address pci.Address, since time.Time) string {
 		return ""
 	}
 	return guests[0].Instance
-}
-
-// domainDevice is a hostdev or interface element of libvirt's domain XML. Only its source is on the host.
-type domainDevice struct {
-	Source struct {
-		Domain   string `xml:"domain,attr"`
-		Bus      string `xml:"bus,attr"`
-		Slot     string `xml:"slot,attr"`
-		Function string `xml:"function,attr"`
-		UUID     string `xml:"uuid,attr"`
-	} `xml:"source>address"`
-}
-
-// parseDomain reads a definition as libvirt writes it, with hexadecimal addresses of fixed width.
-func parseDomain(text []byte) (cyborgrpc.Guest, error) {
-	var domain struct {
-		UUID       string         `xml:"uuid"`
-		HostDevs   []domainDevice `xml:"devices>hostdev"`
-		Interfaces []domainDevice `xml:"devices>interface"`
-	}
-	if err := xml.Unmarshal(text, &domain); err != nil {
-		return cyborgrpc.Guest{}, err
-	}
-	guest := cyborgrpc.Guest{Instance: strings.ToLower(strings.TrimSpace(domain.UUID)), Devices: []string{}}
-	for _, device := range slices.Concat(domain.HostDevs, domain.Interfaces) {
-		switch s := device.Source; {
-		case s.UUID != "":
-			guest.Devices = append(guest.Devices, strings.ToLower(s.UUID))
-		case s.Slot != "": // USB and SCSI addresses have none
-			guest.Devices = append(guest.Devices, strings.ReplaceAll(s.Domain+":"+s.Bus+":"+s.Slot+"."+s.Function, "0x", ""))
-		}
-	}
-	return guest, nil
 }

@@ -35,6 +35,7 @@ WARNING: THIS IS AN AUTO-GENERATED FILE.
     <hostdev mode='subsystem' type='mdev' model='vfio-pci'>
       <source><address uuid='c2177883-f1bb-47f0-914d-32a22e3a8804'/></source>
     </hostdev>
+    <disk type='nvme'><source type='pci' namespace='1'><address bus='16' slot='0'/></source></disk>
   </devices>
 </domain>`
 
@@ -44,7 +45,7 @@ func TestGuestsListOnlyHostAddresses(t *testing.T) {
 	testutil.Must(t, os.Mkdir(filepath.Join(dir, "networks"), 0o700))
 	testutil.Must(t, os.WriteFile(filepath.Join(dir, "a.xml"), []byte(domainXML), 0o600))
 	want := []cyborgrpc.Guest{{
-		Instance: "392b6a46-6f33-5ecb-9304-a77cb8081da7", Devices: []string{"10000:5e:00.4", "c2177883-f1bb-47f0-914d-32a22e3a8804", "0000:81:02.1"},
+		Instance: "392b6a46-6f33-5ecb-9304-a77cb8081da7", Devices: []string{"10000:5e:00.4", "c2177883-f1bb-47f0-914d-32a22e3a8804", "0000:81:02.1", "0000:10:00.0"},
 	}}
 	testutil.Must(t, os.WriteFile(filepath.Join(dir, "b.xml"), []byte(domainXML[:400]), 0o600))
 	if got := readGuests(dir, time.Time{}); len(got) != 2 || !reflect.DeepEqual(got[:1], want) || !strings.Contains(got[1].Problem, "b.xml") {
@@ -58,11 +59,37 @@ func TestGuestsListOnlyHostAddresses(t *testing.T) {
 	}
 }
 
+func TestInspectionHasOnlyReadableDefinitionsWithFunctions(t *testing.T) {
+	t.Parallel()
+	dir, writtenAt := t.TempDir(), time.Unix(1e9, 0).UTC()
+	for name, text := range map[string]string{
+		"a.xml": domainXML, "a.xml.bak": domainXML, "cut.xml": domainXML[:400], "plain.xml": "<domain><uuid>1</uuid></domain>",
+		"invalid.xml": strings.Replace(domainXML, "slot='0x02'", "slot='0x20'", 1),
+	} {
+		testutil.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+	}
+	testutil.Must(t, os.Mkdir(filepath.Join(dir, "directory.xml"), 0o700))
+	testutil.Must(t, os.Chtimes(filepath.Join(dir, "a.xml"), time.Time{}, writtenAt))
+	got := guestInspector{guestDir: dir}.ReadDefinitions()
+	if len(got) != 1 || got[0].Name != "instance-00000001" || !got[0].WrittenAt.Equal(writtenAt) || len(got[0].Addresses) != 2 {
+		t.Errorf("definitions = %+v, want that of a.xml", got)
+	}
+	if got := (guestInspector{guestDir: filepath.Join(dir, "missing")}).ReadDefinitions(); len(got) > 0 {
+		t.Errorf("definitions of a missing directory = %+v", got)
+	}
+}
+
 func FuzzParseDomain(f *testing.F) {
 	f.Add([]byte(domainXML))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		if guest, err := parseDomain(text); err != nil && len(guest.Devices) > 0 {
-			t.Errorf("devices %v despite the error %v", guest.Devices, err)
+		d, err := parseDomain(text)
+		if err != nil && len(d.Addresses)+len(d.devices) > 0 {
+			t.Errorf("devices %+v despite the error %v", d, err)
+		}
+		for _, address := range d.Addresses { // one such address would make the conductor refuse the whole inspection
+			if _, err := pci.ParseAddress(address.String()); err != nil {
+				t.Error(err)
+			}
 		}
 	})
 }

@@ -2,7 +2,6 @@ package instances_test
 
 import (
 	"errors"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -11,7 +10,6 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet/audit"
 	"github.com/go-cyborg/cyborg/daemons/internal/openstack/nova"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
-	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -143,7 +141,7 @@ func TestGuestOfNovasPassthroughIsANoteAndDisablesNothing(t *testing.T) {
 	testcloud.Run(t, testcloud.Options{}, func(c *testcloud.Cloud) {
 		card, s := c.AddHost("cn1", testcloud.StandardHardware()).Provider(testcloud.GPU), c.NewServer()
 		s.RunOn(card.Host)
-		c.Must(testutil.WriteGuestDefinition(filepath.Join(card.Host.Dir, "libvirt"), s.ID, []string{card.Address}))
+		s.DefineGuestWith(card.Host, card.Address)
 		for refusal, specs := range map[string]map[string]string{
 			"Nova's own PCI passthrough":   {"pci_passthrough:alias": "gpu:1"},
 			"more devices than its flavor": nil, // an SR-IOV port

@@ -5,6 +5,7 @@ package realnova_test
 import (
 	"errors"
 	"net/http"
+	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/manage"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
@@ -63,8 +64,17 @@ func testResetDuringSpawn(c cloud) {
 	c.expectFinding("guest_hostless", "openstack server delete "+s.id)
 	c.create(bob, "pci", c.cn1)
 
-	c.cn1.destroyGuest(s.id)
+	// Without the ARQ, only the definition protects the card.
 	c.delete(s, alice)
+	c.eventually("the ARQ is released", func() error { return compareLists("bound devices", c.boundDevices(s), nil) })
+	c.startAgent(c.cn1)
+	c.eventually("the card is withheld", func() error {
+		reasons := c.manage("device", "list", "--unschedulable", "-o", "wide")
+		return errors.Join(errorUnless(strings.Contains(reasons, s.id), "%s", reasons),
+			compareLists("reserved devices", c.inventories("reserved > 0"), card))
+	})
+	c.cn1.destroyGuest(s.id)
+	c.startAgent(c.cn1)
 	c.verify()
 }
 

@@ -5,6 +5,8 @@ package realnova_test
 import (
 	"bytes"
 	"context"
+	"fmt"
+	"net/http"
 	"regexp"
 	"slices"
 	"strings"
@@ -23,6 +25,7 @@ func testManual(c cloud) {
 	c.registerGlanceAndNeutron()
 	c.runLongCase("InstallRegistersTheService", testInstallPage)
 	c.runCase("TutorialStartsAServerWithAGPU", testTutorial)
+	c.runLongCase("HostMovesFromNovasPassthrough", testPassthroughPage)
 	c.runLongCase("PortGetsAVirtualFunction", testPortPage)
 	c.runLongCase("InspectionAndMaintenance", testInspectionPages)
 	c.runLongCase("AdoptedDriveIsCertified", testNVMePages)
@@ -89,6 +92,35 @@ func testTutorial(c cloud) {
 	s.expect(deleted, nil)
 	capacity := p.runThrough("capacity")
 	testutil.Must(c.T, errorUnless(regexp.MustCompile(`CUSTOM_PCI +4 +4 +0`).MatchString(capacity), "not all cards are free: %s", capacity))
+}
+
+// The fake driver has no PCI passthrough, so the test defines a guest with all cards of the host, as libvirt's driver would.
+func testPassthroughPage(c cloud) {
+	h := c.cn2
+	old := c.create(alice, "plain", h)
+	testutil.Must(c.T, testutil.WriteGuestDefinition(h.guestDir, old.id, cardAddresses))
+	p := c.openPage("nova-passthrough.md", h)
+	defer p.useOnly()()
+	p.agentConfig += "libvirt_guest_dir = " + h.guestDir + "\n"
+	p.values["SERVER"] = old.id
+	waitForFreeCards := func(want int) {
+		c.eventually("the report is applied", func() error {
+			free := c.inventories("reserved < total AND name LIKE 'cn2_0000:2%'")
+			return errorUnless(len(free) == want, "free cards = %v, want %d", free, want)
+		})
+	}
+	p.runThrough("restart go-cyborg-agent")
+	waitForFreeCards(0)
+	c.expectText(p.runThrough("device list"), cardAddresses[0], "guest_without_arq", old.id)
+	flavor := c.column("SELECT flavorid FROM $nova_api.flavors WHERE name = 'mi210.small'")[0]
+	status, response := c.callNova(alice, http.MethodPost, "/servers/"+old.id+"/action", object{"resize": object{"flavorRef": flavor}})
+	c.expectText(fmt.Sprint(status, response), "400", "accelerators")
+
+	p.runThrough("server delete")
+	old.expect(deleted, nil)
+	waitForFreeCards(len(cardAddresses))
+	p.runThrough("server create")
+	c.delete(p.trackNamedServer("moved", "pci"), admin)
 }
 
 func testPortPage(c cloud) {

@@ -61,7 +61,7 @@ func (c cloud) addNovaVGPUProvider(h *host) (name string, remove func()) {
 func testNovaVGPUFlavor(c cloud) {
 	p := c.openPage("mdev.md", c.cn1)
 	p.values["FLAVOR"] = "nova-vgpu"
-	c.openstack("flavor", "create", "--id", "nova-vgpu", "--ram", "64", "--property", "resources:VGPU=1", "nova-vgpu")
+	c.openstack("flavor", "create", "--id", "nova-vgpu", "--ram", "64", "--disk", "1", "--property", "resources:VGPU=1", "nova-vgpu")
 	intruder := c.create(alice, "nova-vgpu", c.cn1)
 	testutil.Must(c.T, compareLists("allocations", c.allocatedDevices(intruder), []string{"cn1_" + gpuAddress}))
 	c.expectFinding("flavor_without_profile", intruder.id, "trait:OWNER_CYBORG=forbidden")

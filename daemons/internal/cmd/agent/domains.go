@@ -1,0 +1,140 @@
+package agent
+
+import (
+	"cmp"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/pci/sysfs"
+)
+
+// maxDomainSize is above the 10 MiB that libvirt reads of a definition.
+const maxDomainSize = 16 << 20
+
+// domain is one of libvirt's persistent guest definitions.
+type domain struct {
+	hardware.Definition
+	devices []string // all PCI addresses, and the UUIDs of mediated devices
+}
+
+// guestInspector adds libvirt's definitions to the agent's inspections.
+type guestInspector struct {
+	sysfs.FS
+	guestDir string
+}
+
+// ReadDefinitions returns the readable definitions that have PCI functions.
+func (i guestInspector) ReadDefinitions() (definitions []hardware.Definition) {
+	domains, _ := readDomains(i.guestDir, time.Time{}) // what cannot be read is no evidence of a guest; audit --ask-hosts names it
+	for _, d := range domains {
+		if len(d.Addresses) > 0 {
+			definitions = append(definitions, d.Definition)
+		}
+	}
+	return definitions
+}
+
+// readDomains skips the definitions that were last written before since, and returns nothing if dir is "". One bad
+// definition does not hide the others.
+func readDomains(dir string, since time.Time) (domains []domain, problems []error) {
+	files, err := os.ReadDir(dir)
+	if err != nil && dir != "" {
+		return nil, []error{fmt.Errorf("read [agent] libvirt_guest_dir: %w", err)}
+	}
+	for _, file := range files {
+		path := filepath.Join(dir, file.Name())
+		if filepath.Ext(path) != ".xml" {
+			continue
+		}
+		info, err := os.Stat(path)
+		if err == nil && info.ModTime().Before(since) {
+			continue
+		}
+		var d domain
+		if err == nil {
+			d, err = readDomain(path, info)
+		}
+		if err != nil {
+			problems = append(problems, fmt.Errorf("read guest definition %s: %w", path, err))
+			continue
+		}
+		domains = append(domains, d)
+	}
+	return domains, problems
+}
+
+func readDomain(path string, info fs.FileInfo) (domain, error) {
+	if !info.Mode().IsRegular() || info.Size() > maxDomainSize { // reading a pipe would stop the reports
+		return domain{}, fmt.Errorf("not a regular file of at most %d MiB", maxDomainSize>>20)
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return domain{}, err
+	}
+	d, err := parseDomain(text)
+	d.WrittenAt = info.ModTime().UTC()
+	return d, err
+}
+
+// domainSource is the address of a hostdev, interface or disk element of libvirt's domain XML on the host.
+type domainSource struct {
+	Domain   string `xml:"domain,attr"`
+	Bus      string `xml:"bus,attr"`
+	Slot     string `xml:"slot,attr"`
+	Function string `xml:"function,attr"`
+	UUID     string `xml:"uuid,attr"`
+}
+
+func parseDomain(text []byte) (domain, error) {
+	var parsed struct {
+		Name       string         `xml:"name"`
+		UUID       string         `xml:"uuid"`
+		HostDevs   []domainSource `xml:"devices>hostdev>source>address"`
+		Interfaces []domainSource `xml:"devices>interface>source>address"`
+		Disks      []domainSource `xml:"devices>disk>source>address"` // type='nvme' takes the whole controller
+	}
+	if err := xml.Unmarshal(text, &parsed); err != nil {
+		return domain{}, err
+	}
+	d := domain{devices: []string{}}
+	d.Name = strings.TrimSpace(parsed.Name)
+	d.Instance = strings.ToLower(strings.TrimSpace(parsed.UUID))
+	for _, source := range slices.Concat(parsed.HostDevs, parsed.Interfaces, parsed.Disks) {
+		switch {
+		case source.UUID != "":
+			d.devices = append(d.devices, strings.ToLower(source.UUID))
+		case source.Slot != "": // USB and SCSI addresses have none
+			text, err := source.formatAddress()
+			if err != nil {
+				return domain{}, err
+			}
+			d.devices = append(d.devices, text)
+			if address, err := pci.ParseAddress(text); err == nil { // no driver reports a domain above ffff
+				d.Addresses = append(d.Addresses, hardware.Address(address))
+			}
+		}
+	}
+	return d, nil
+}
+
+// formatAddress follows libvirt: a number is hexadecimal only with the prefix 0x, and a missing one is 0.
+func (s domainSource) formatAddress() (string, error) {
+	domain, domainErr := strconv.ParseUint(cmp.Or(s.Domain, "0"), 0, 32)
+	bus, busErr := strconv.ParseUint(cmp.Or(s.Bus, "0"), 0, 8)
+	slot, slotErr := strconv.ParseUint(s.Slot, 0, 5)
+	function, functionErr := strconv.ParseUint(cmp.Or(s.Function, "0"), 0, 3)
+	if err := errors.Join(domainErr, busErr, slotErr, functionErr); err != nil {
+		return "", fmt.Errorf("invalid PCI address: %w", err)
+	}
+	return fmt.Sprintf("%04x:%02x:%02x.%x", domain, bus, slot, function), nil
+}
