@@ -51,16 +51,13 @@ type cleanupJob struct {
 // run cleans the device and records success or failure in the conductor. An error means that neither was recorded; the
 // device stays unavailable, and a later report starts another job.
 func (j *cleanupJob) run(ctx context.Context) error {
-	if j.custody.IsFailureLost {
-		return j.reportLostFailure(ctx)
-	}
 	if err := j.waitUntilUnused(ctx); err != nil {
 		return err
 	}
 	attempt := j.chooseAttempt()
 	if err := pool.BeginErase(ctx, j.conductor, pool.Erasure{
 		Device: j.target.UUID, Attempt: attempt, Tenancies: j.custody.Tenancies, Snapshot: j.snapshot,
-		Advice: "if its content may be destroyed, " + j.store.describeConsent(j.target.Address, pool.AllowErase, j.custody),
+		Advice: j.waiverAdvice(),
 	}); err != nil {
 		return err
 	}
@@ -83,6 +80,11 @@ func (j *cleanupJob) run(ctx context.Context) error {
 	}
 	j.log.Info("device cleanup succeeded")
 	return j.recordOutcome(ctx, attempt, nvme.Available, "")
+}
+
+// waiverAdvice tells an operator how to give up the owners' data.
+func (j *cleanupJob) waiverAdvice() string {
+	return "if its content may be destroyed, " + j.store.describeConsent(j.target.Address, pool.AllowErase, j.custody)
 }
 
 // saveOutcome updates the device's custody, which must happen before the conductor learns of the outcome.

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/go-cyborg/cyborg/daemons/agent/internal/ledger"
+	"github.com/go-cyborg/cyborg/internal/erasepolicy"
 	"github.com/go-cyborg/cyborg/internal/statedir"
 	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/nvme/pool"
@@ -93,45 +94,102 @@ func (a *Agent) readLedger(ctx context.Context, have *reconcile.Inventory, found
 	return snapshot
 }
 
-// advanceCleanup records a stored device's driver. For a [Cleaner], it then applies the rule of [pool.Custody] and starts
-// the cleanup if it is due. After an error the report must not be sent, because it could publish a dirty device.
-func (a *Agent) advanceCleanup(ctx context.Context, owner Driver, row *reconcile.Device, snapshot pool.Snapshot) error {
-	conductor, address := a.conductorLedger(), deviceKeyOf(row.ControlPath.Info).pci
-	store := a.cleanups.noteDriver(row.UUID, owner)
+// advanceCleanup records a stored device's driver. For a [Cleaner], it then takes the step that
+// [erasepolicy.DecideOnHost] chooses. After an error the report must not be sent, because it could publish a dirty device.
+func (a *Agent) advanceCleanup(ctx context.Context, driver Driver, row *reconcile.Device, snapshot pool.Snapshot) error {
+	conductor := a.conductorLedger()
+	address := deviceKeyOf(row.ControlPath.Info).pci
+	store := a.cleanups.noteDriver(row.UUID, driver)
 	entry, isListed := snapshot.Entries[address]
 	if store == nil || !isListed || conductor.Cleanups.Begin == nil {
 		return nil
 	}
-	switch record := store.read(address); { // the conductor may have an owner that this host has lost
-	case snapshot.Archive == pool.ArchiveFailing && !entry.State.InService() && record.IsPartial:
-		if a.cleanups.noteStatus(deviceKey{pci: address}, "on hold") {
-			a.log.Warn("cleanup is on hold: this host has no complete record of the device's owners, and the conductor's copy is unreadable",
-				"device", row.UUID, "remedy", `fix the error in the warning "reading drive records from the conductor failed"`)
+	// A device in service can gain an owner, which is recorded even in an incomplete record.
+	record := store.read(address)
+	if entry.State.InService() || !cleanupFacts(record, entry, snapshot).NeedsCopy() {
+		if _, err := store.observe(address, entry, snapshot.Archive); err != nil {
+			return err
 		}
-		return nil
-	case snapshot.Archive != pool.ArchiveUnreachable, entry.State == nvme.Allocated:
-	case entry.State != nvme.Available:
-		return nil
-	case record.IsPartial && record.IsClean():
-		return errors.New("cannot read the device's owners from the conductor, and this host has no complete record of them")
+		record = store.read(address)
+		if snapshot.Archive == pool.ArchiveIncluded {
+			archiveCustody(ctx, conductor, entry, record.Custody, a.log)
+		}
 	}
-	custody, err := store.observe(address, entry, snapshot.Archive)
-	if err != nil {
-		return err
-	}
-	if snapshot.Archive == pool.ArchiveIncluded {
-		archiveCustody(ctx, conductor, entry, custody, a.log)
-	}
-	switch {
-	case entry.State == nvme.Available && !entry.HasOwner && !custody.IsClean():
+	job := a.newCleanupJob(driver, row)
+	job.conductor = conductor
+	job.store = store
+	job.custody = record.Custody
+	job.snapshot = snapshot
+
+	facts := cleanupFacts(record, entry, snapshot)
+	switch erasepolicy.DecideOnHost(facts) {
+	case erasepolicy.StartErase, erasepolicy.ResumeErase:
+		a.startCleanupJob(job, job.run)
+	case erasepolicy.RestoreFailure:
+		a.startCleanupJob(job, job.reportLostFailure)
+	case erasepolicy.MarkDirty:
 		a.requestResync()
 		return conductor.MarkDirty(ctx, row.UUID, "its agent has recorded no cleanup since its last owner")
-	case entry.State == nvme.PendingCleaning || entry.State == nvme.Cleaning:
-		job := a.newCleanupJob(owner, row)
-		job.conductor, job.store, job.custody, job.snapshot = conductor, store, custody, snapshot
-		a.startCleanupJob(job)
+	case erasepolicy.WaitForCopy:
+		return a.waitForCopy(job, facts)
+	case erasepolicy.WaitForOwner:
+		i, _ := facts.FindBlockingOwner()
+		a.notePostponed(job, facts.Owners[i].DescribeWait(job.waiverAdvice()))
+	case erasepolicy.ReportContradiction:
+		if entry.State != nvme.Available { // a bind may be in progress
+			a.notePostponed(job, "it is bound to an accelerator request")
+		}
+	default: // Keep; the other actions apply only to drives
 	}
 	return nil
+}
+
+// cleanupFacts describes a [Cleaner]'s device for [erasepolicy.DecideOnHost].
+func cleanupFacts(record custodyRecord, entry pool.Entry, snapshot pool.Snapshot) erasepolicy.HostFacts {
+	facts := erasepolicy.HostFacts{
+		State:           entry.State,
+		HasHolder:       entry.HasOwner,
+		IsRecordLost:    record.IsPartial,
+		Copy:            erasepolicy.CopyStatus(snapshot.Archive),
+		IsDirty:         !record.IsClean(),
+		IsFailureLost:   record.IsFailureLost,
+		CanVerifyOwners: true, // pool.BeginErase finds out if the conductor is too old for that
+	}
+	if entry.State == nvme.Cleaning {
+		facts.Attempt = erasepolicy.Interrupted
+	}
+	for _, t := range record.Tenancies {
+		owner := erasepolicy.Owner{Instance: t.Instance, Project: t.Project, ARQ: t.ARQ, Binding: t.Binding, Device: t.Device}
+		facts.Owners = append(facts.Owners, erasepolicy.RecordedOwner{Owner: owner, IsWaived: t.IsWaived})
+	}
+	for _, e := range snapshot.Entries {
+		last := erasepolicy.Owner{Instance: e.Owner.Instance, Project: e.Owner.Project, ARQ: e.Owner.ARQ, Binding: e.Binding, Device: e.Device}
+		facts.Releases = append(facts.Releases, erasepolicy.Release{
+			LastOwner: last, IsNeverBound: e.Binding == pool.NeverBound, State: e.State, HasHolder: e.HasOwner,
+		})
+	}
+	return facts
+}
+
+// waitForCopy reports a device that waits for the conductor's copy of its record. It returns an error for an available
+// device, which must not be published as clean.
+func (a *Agent) waitForCopy(job *cleanupJob, facts erasepolicy.HostFacts) error {
+	if facts.State == nvme.Available && !facts.IsDirty {
+		return errors.New("cannot read the device's owners from the conductor, and this host has no complete record of them")
+	}
+	isLongWait := facts.Copy == erasepolicy.CopyFailing && !facts.State.InService()
+	if isLongWait && a.cleanups.noteStatus(deviceKey{pci: job.target.Address}, "on hold") {
+		a.log.Warn("cleanup is on hold: this host has no complete record of the device's owners, and the conductor's copy is unreadable",
+			"device", job.target.UUID, "remedy", `fix the error in the warning "reading drive records from the conductor failed"`)
+	}
+	return nil
+}
+
+// notePostponed logs why a cleanup waits, unless the reason is unchanged.
+func (a *Agent) notePostponed(job *cleanupJob, reason string) {
+	if a.cleanups.noteStatus(deviceKey{pci: job.target.Address}, reason) {
+		job.log.Warn("device cleanup postponed", "reason", reason)
+	}
 }
 
 // noteUnstored records that the database lacks a [Cleaner]'s device, so that its new row does not look like a release.
@@ -160,7 +218,7 @@ func (c *cleanupJobs) noteDriver(device string, owner Driver) *custodyStore {
 	return c.custody
 }
 
-func (a *Agent) startCleanupJob(job *cleanupJob) {
+func (a *Agent) startCleanupJob(job *cleanupJob, work func(context.Context) error) {
 	c := &a.cleanups
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -169,15 +227,15 @@ func (a *Agent) startCleanupJob(job *cleanupJob) {
 	}
 	c.running[job.target.UUID] = true
 	c.spawn(func(ctx context.Context) {
-		err := job.run(ctx)
+		err := work(ctx)
 		c.mu.Lock()
 		c.running[job.target.UUID] = false
 		c.mu.Unlock()
-		isNew := c.noteStatus(deviceKey{pci: job.target.Address}, fmt.Sprint(err))
 		if err == nil {
+			c.noteStatus(deviceKey{pci: job.target.Address}, "finished")
 			a.requestResync() // the next report publishes the device
-		} else if isNew && ctx.Err() == nil {
-			job.log.Warn("device cleanup postponed", "reason", err)
+		} else if ctx.Err() == nil {
+			a.notePostponed(job, err.Error())
 		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/go-cyborg/cyborg/internal/erasepolicy"
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
@@ -175,28 +176,13 @@ func (c *Custody) inherit(tenancies []Tenancy) {
 }
 
 // isAnonymous reports whether the ledger did not name the owner.
-func (t Tenancy) isAnonymous() bool { return t.Owner == Owner{} }
+func (t Tenancy) isAnonymous() bool { return !t.identity().IsNamed() }
 
-// isSame reports whether two records describe one tenancy. Without a name, only an undisputed entry connects them.
-func (t Tenancy) isSame(other Tenancy) bool {
-	switch {
-	case t.isAnonymous() || other.isAnonymous():
-		return t.Device == other.Device && (t.Device != "" || t.Owner == other.Owner)
-	case t.Binding != "" && other.Binding != "":
-		return t.Binding == other.Binding
-	case t.ARQ != "": // the project can be corrected
-		return t.ARQ == other.ARQ && t.Instance == other.Instance
-	}
-	return t.Owner == other.Owner
-}
+// isSame reports whether two records describe one tenancy.
+func (t Tenancy) isSame(other Tenancy) bool { return t.identity().IsSame(other.identity()) }
 
 // describe names the owner in a message.
-func (t Tenancy) describe() string {
-	if t.Instance != "" {
-		return "instance " + t.Instance
-	}
-	return cmp.Or(t.ARQ, t.Project, "an unnamed owner")
-}
+func (t Tenancy) describe() string { return t.identity().Describe() }
 
 // OwnerChecker is an optional interface of a [Ledger] that can find out whether an owner has given up a device.
 type OwnerChecker interface {
@@ -218,44 +204,27 @@ type Erasure struct {
 // BeginErase leases a device to an erase attempt if every owner is cleared, and otherwise returns a [*RefusedError].
 // An owner is cleared by an operator, by an [OwnerChecker], or by a snapshot that records the owner's release.
 func BeginErase(ctx context.Context, ledger Ledger, e Erasure) error {
-	var named []Tenancy
-	var refusal error
-	for _, t := range e.Tenancies {
-		if t.IsWaived {
-			continue
-		}
-		if !e.Snapshot.recordsRelease(t) {
-			refusal = &RefusedError{
-				Device: e.Device, State: nvme.PendingCleaning,
-				Reason: "it holds the data of " + t.describe() + ", whose release is not on record; " + e.Advice,
-			}
-			if t.isAnonymous() {
-				return refusal
-			}
-		}
-		if !t.isAnonymous() {
-			named = append(named, t)
-		}
-	}
+	named := slices.DeleteFunc(slices.Clone(e.Tenancies), func(t Tenancy) bool { return t.IsWaived || t.isAnonymous() })
 	if checker, ok := ledger.(OwnerChecker); ok && len(named) > 0 {
+		if err := e.refuseForOwner(true); err != nil {
+			return err
+		}
 		if err := checker.BeginAfter(ctx, e.Device, e.Attempt, named); !errors.Is(err, errors.ErrUnsupported) {
 			return err
 		}
 	}
-	if refusal != nil {
-		return refusal
+	if err := e.refuseForOwner(false); err != nil {
+		return err
 	}
 	return ledger.Begin(ctx, e.Device, e.Attempt)
 }
 
-// recordsRelease reports whether the snapshot shows the end of a tenancy.
-func (s Snapshot) recordsRelease(t Tenancy) bool {
-	for _, e := range s.Entries {
-		last := Tenancy{Owner: e.Owner, Binding: e.Binding, Device: e.Device}
-		hadNoOwner := e.Binding == NeverBound && !t.isAnonymous()
-		if t.isSame(last) && !hadNoOwner && !e.HasOwner && !e.State.InService() {
-			return true
-		}
+// refuseForOwner returns a [*RefusedError] if an owner blocks the erase without the help of an [OwnerChecker].
+func (e Erasure) refuseForOwner(canVerifyOwners bool) error {
+	facts := erasepolicy.HostFacts{Owners: recordedOwners(e.Tenancies), Releases: e.Snapshot.releases(), CanVerifyOwners: canVerifyOwners}
+	i, isBlocked := facts.FindBlockingOwner()
+	if !isBlocked {
+		return nil
 	}
-	return false
+	return &RefusedError{Device: e.Device, State: nvme.PendingCleaning, Reason: facts.Owners[i].DescribeWait(e.Advice)}
 }

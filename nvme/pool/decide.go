@@ -1,66 +1,86 @@
 package pool
 
-import "github.com/go-cyborg/cyborg/nvme"
+import (
+	"context"
 
-// attemptPhase describes how far a drive's saved erase attempt has progressed.
-type attemptPhase int
-
-const (
-	noAttempt     attemptPhase = iota
-	interrupted                // the attempt did not finish and may have started erasing
-	endedClean                 // the drive was erased and verified; the ledger may not have the result yet
-	endedOutdated              // like endedClean, but followed by a reboot or by unplugging the drive
-	endedFailed                // the erase failed; the ledger may not have the result yet
+	"github.com/go-cyborg/cyborg/internal/erasepolicy"
+	"github.com/go-cyborg/cyborg/nvme"
 )
+
+// This file collects the facts for [erasepolicy.DecideOnHost].
+
+// hostFacts describes a drive that is in the ledger.
+func (m *Manager) hostFacts(ctx context.Context, o *observation) erasepolicy.HostFacts {
+	c := &o.saved
+	f := m.recordFacts(o)
+	if !needsErase(o.entry.State) { // the other facts cost file reads, and apply only to a pending erase
+		return f
+	}
+	_, f.CanVerifyOwners = m.ledger.(OwnerChecker)
+	_, owners := m.findOwners(ctx, o)
+	f.Owners = recordedOwners(owners)
+	f.Releases = m.lastSnapshot().releases()
+	f.Attempt = c.phase(o.entry.Device, m.cfg.Machine.Plugged(c.Address))
+	f.IsMissing = !o.isPresent()
+	f.IsWithdrawn = c.Withdrawal != "" && !m.dir.isAdopted(c.location())
+	f.IsOtherControllerHeld = m.describeHeldController(ctx, o) != ""
+	f.IsPaused = m.isPaused(o)
+	return f
+}
+
+// recordFacts returns the facts that the observation already contains.
+func (m *Manager) recordFacts(o *observation) erasepolicy.HostFacts {
+	return erasepolicy.HostFacts{
+		State:         o.entry.State,
+		HasHolder:     o.entry.HasOwner,
+		IsRecordLost:  o.isStateLost,
+		Copy:          erasepolicy.CopyStatus(m.lastSnapshot().Archive),
+		IsDirty:       !o.saved.IsClean(),
+		IsFailureLost: o.saved.IsFailureLost,
+	}
+}
+
+// needsCopy reports whether the drive's checkpoint must not be written, because the archive may hold its lost state.
+func (m *Manager) needsCopy(o *observation) bool { return m.recordFacts(o).NeedsCopy() }
 
 // phase returns the phase of the device's saved erase attempt. plugged is the current result of Machine.Plugged.
-func (c *checkpoint) phase(device, plugged string) attemptPhase {
+func (c *checkpoint) phase(device, plugged string) erasepolicy.AttemptPhase {
 	switch a := c.Attempt; {
 	case a == nil || a.Device != device:
-		return noAttempt
+		return erasepolicy.NoAttempt
 	case a.Result == nvme.ResultError:
-		return endedFailed
+		return erasepolicy.EndedFailed
 	case a.Result != nvme.ResultClean:
-		return interrupted
+		return erasepolicy.Interrupted
 	case c.Plugged != plugged:
-		return endedOutdated
+		return erasepolicy.EndedOutdated
 	}
-	return endedClean
+	return erasepolicy.EndedClean
 }
 
-// eraseFacts are the inputs of [decideErase].
-type eraseFacts struct {
-	isCleaning  bool // the ledger's state is cleaning rather than pending_cleaning
-	isPresent   bool
-	isWithdrawn bool // the drive was withdrawn and has not been adopted since
-	phase       attemptPhase
+func (t Tenancy) identity() erasepolicy.Owner {
+	return erasepolicy.Owner{Instance: t.Instance, Project: t.Project, ARQ: t.ARQ, Binding: t.Binding, Device: t.Device}
 }
 
-// eraseAction is the next step for a drive whose ledger state requires an erase.
-type eraseAction string
-
-const (
-	startErase    eraseAction = "start"
-	resumeErase   eraseAction = "resume"
-	deliverResult eraseAction = "deliver the result"
-	awaitDrive    eraseAction = "wait for the drive"
-	awaitAdoption eraseAction = "wait for adoption"
-)
-
-// decideErase chooses the next step of an erase. The saved attempt is used only to avoid repeating work; erasing always
-// requires the ledger's permission.
-func decideErase(f eraseFacts) eraseAction {
-	switch {
-	case f.phase == endedFailed && f.isCleaning:
-		return deliverResult
-	case !f.isPresent:
-		return awaitDrive
-	case f.isWithdrawn:
-		return awaitAdoption
-	case f.phase == endedClean && f.isCleaning:
-		return deliverResult
-	case f.phase == interrupted, f.phase == endedOutdated && f.isCleaning:
-		return resumeErase
+func recordedOwners(tenancies []Tenancy) []erasepolicy.RecordedOwner {
+	owners := make([]erasepolicy.RecordedOwner, len(tenancies))
+	for i, t := range tenancies {
+		owners[i] = erasepolicy.RecordedOwner{Owner: t.identity(), IsWaived: t.IsWaived}
 	}
-	return startErase
+	return owners
+}
+
+// lastTenancy returns the entry's current or last owner.
+func (e Entry) lastTenancy() Tenancy {
+	return Tenancy{Owner: e.Owner, Binding: e.Binding, Device: e.Device}
+}
+
+func (s Snapshot) releases() []erasepolicy.Release {
+	releases := make([]erasepolicy.Release, 0, len(s.Entries))
+	for _, e := range s.Entries {
+		releases = append(releases, erasepolicy.Release{
+			LastOwner: e.lastTenancy().identity(), IsNeverBound: e.Binding == NeverBound, State: e.State, HasHolder: e.HasOwner,
+		})
+	}
+	return releases
 }

@@ -4,30 +4,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-cyborg/cyborg/internal/erasepolicy"
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
-func TestRecoveryAfterACrashInEveryPhase(t *testing.T) {
+func TestArchiveStatusConvertsToCopyStatus(t *testing.T) {
 	t.Parallel()
-	for isCleaning, row := range map[bool]map[attemptPhase]eraseAction{
-		false: {noAttempt: startErase, interrupted: resumeErase, endedClean: startErase, endedOutdated: startErase, endedFailed: startErase},
-		true:  {noAttempt: startErase, interrupted: resumeErase, endedClean: deliverResult, endedOutdated: resumeErase, endedFailed: deliverResult},
+	for status, want := range map[ArchiveStatus]erasepolicy.CopyStatus{
+		ArchiveAbsent: erasepolicy.CopyUnsupported, ArchiveIncluded: erasepolicy.CopyRead,
+		ArchiveUnreachable: erasepolicy.CopyUnreachable, ArchiveFailing: erasepolicy.CopyFailing,
 	} {
-		for phase, normal := range row {
-			for facts, want := range map[eraseFacts]eraseAction{
-				{isPresent: true}:                    normal,
-				{isPresent: true, isWithdrawn: true}: awaitAdoption,
-				{isWithdrawn: true}:                  awaitDrive,
-				{}:                                   awaitDrive,
-			} {
-				facts.isCleaning, facts.phase = isCleaning, phase
-				if isCleaning && phase == endedFailed { // a failure is always reported
-					want = deliverResult
-				}
-				if got := decideErase(facts); got != want {
-					t.Errorf("%+v: got %q, want %q", facts, got, want)
-				}
-			}
+		if got := erasepolicy.CopyStatus(status); got != want {
+			t.Errorf("status %d: got %d, want %d", status, got, want)
 		}
 	}
 }

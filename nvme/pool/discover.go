@@ -70,7 +70,7 @@ func (m *Manager) announce(o *observation) {
 
 // canExamine reports whether the manager may read the drive and update its checkpoint now.
 func (m *Manager) canExamine(o *observation) bool {
-	return !o.isForeign() && !o.entry.Held && !o.isBusy && !m.awaitsArchive(o)
+	return !o.isForeign() && !o.entry.Held && !o.isBusy && !m.needsCopy(o)
 }
 
 func (m *Manager) needsInspection(o *observation) bool {

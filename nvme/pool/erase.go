@@ -15,7 +15,7 @@ const renewInterval = 30 * time.Second
 
 // erase runs or resumes one attempt, from Ledger.Begin to Ledger.Finish.
 func (j *job) erase(ctx context.Context) {
-	if j.awaitReturn(ctx) != nil || !j.prepareAttempt(ctx) || !j.leaseAttempt(ctx, j.collectTenancies(ctx)) {
+	if j.awaitReturn(ctx) != nil || !j.prepareAttempt(ctx) || !j.leaseAttempt(ctx, j.collectOwners(ctx)) {
 		return
 	}
 	id := j.saved.Attempt.ID
@@ -101,28 +101,53 @@ func (j *job) leaseAttempt(ctx context.Context, tenancies []Tenancy) bool {
 		j.setReason(j.address, "cannot save the erase attempt: "+err.Error())
 		return false
 	}
-	err := BeginErase(ctx, j.ledger, Erasure{
-		Device: j.device, Attempt: c.Attempt.ID, Tenancies: tenancies, Snapshot: j.lastSnapshot(), Advice: j.adoptionAdvice(c),
-	})
+	erasure := j.describeErasure(tenancies)
+	erasure.Attempt = c.Attempt.ID
+	err := BeginErase(ctx, j.ledger, erasure)
 	j.updateDrive(j.address, func(d *driveState) {
 		if d.isEraseGranted = err == nil; d.isEraseGranted && d.blockedSince.IsZero() {
 			d.Reason = ""
 		}
 	})
 	if refused, ok := errors.AsType[*RefusedError](err); ok {
-		if needsErase(refused.State) { // otherwise the snapshot was out of date
-			j.setReason(j.address, "on hold: "+refused.Reason)
-		}
-		c.Attempt = nil
-		j.saveOrLog(*c)
-		if j.hasArchive() && c.archivedForm() != j.entry.SavedState { // an operator's consent needs the token
-			j.archiveState(ctx, j.device, c)
-		}
+		j.handleRefusal(ctx, refused)
 	} else if err != nil && ctx.Err() == nil {
 		j.setReason(j.address, "cannot begin the erase: "+err.Error())
 		j.countRetry(stageBegin)
 	}
 	return err == nil
+}
+
+func (j *job) describeErasure(tenancies []Tenancy) Erasure {
+	return Erasure{Device: j.device, Tenancies: tenancies, Snapshot: j.lastSnapshot(), Advice: j.adoptionAdvice(&j.saved)}
+}
+
+// holdForOwner tells the operator which owner blocks the erase.
+func (j *job) holdForOwner(ctx context.Context) {
+	_, canVerifyOwners := j.ledger.(OwnerChecker)
+	err := j.describeErasure(j.collectOwners(ctx)).refuseForOwner(canVerifyOwners)
+	refused, ok := errors.AsType[*RefusedError](err)
+	if !ok { // the owner was cleared a moment ago
+		return
+	}
+	j.updateDrive(j.address, func(d *driveState) { d.isEraseGranted = false })
+	if c := &j.saved; j.entry.State == nvme.Cleaning && c.Attempt != nil && c.Attempt.Result == nvme.ResultClean {
+		c.DirtiedAt = timeAfter(c.CleanedAt)
+	}
+	j.handleRefusal(ctx, refused)
+}
+
+// handleRefusal shows why the erase was refused and drops the attempt.
+func (j *job) handleRefusal(ctx context.Context, refused *RefusedError) {
+	c := &j.saved
+	if needsErase(refused.State) { // otherwise the snapshot was out of date
+		j.setReason(j.address, "on hold: "+refused.Reason)
+	}
+	c.Attempt = nil
+	j.saveOrLog(*c)
+	if j.hasArchive() && c.archivedForm() != j.entry.SavedState { // an operator's consent needs the token
+		j.archiveState(ctx, j.device, c)
+	}
 }
 
 // attributeAttempt sets the owner that the attempt's record will name, given the ledger's last owner of the device.

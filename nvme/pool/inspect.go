@@ -60,7 +60,7 @@ func (j *job) checkErasable(ctx context.Context) (obstacle string, err error) {
 // admit records that the drive may be erased, or returns the reason why an operator must adopt it first.
 func (j *job) admit(ctx context.Context) (obstacle string, err error) {
 	c, began := &j.saved, time.Now().UTC()
-	j.collectTenancies(ctx)
+	j.collectOwners(ctx)
 	granted, content, err := j.findAdmission(ctx)
 	if errors.Is(err, errAdopted) {
 		granted, began, err = admittedByAdopt, time.Now().UTC(), nil

@@ -50,6 +50,9 @@ func (o *observation) isReplaced() bool {
 // isPresent reports whether the drive listed in the ledger still appears to be at its address.
 func (o *observation) isPresent() bool { return o.isSelected() && !o.isReplaced() && o.movedFrom == "" }
 
+// isFreeAndInPlace reports whether the ledger lists the drive as free, and the drive is still at its address.
+func (o *observation) isFreeAndInPlace() bool { return o.isFree() && o.isSelected() && !o.isReplaced() }
+
 func (o *observation) subsystemKey() string {
 	return cmp.Or(o.saved.Serial, o.serial(), o.address.String())
 }
@@ -173,10 +176,4 @@ func (m *Manager) loadCheckpoint(o *observation, serial string) {
 		}
 	}
 	o.saved.Admission = cmp.Or(o.saved.Admission, admittedByLedger)
-}
-
-// awaitsArchive reports whether decisions on a drive must wait because the archive may hold its lost state.
-func (m *Manager) awaitsArchive(o *observation) bool {
-	status := m.lastSnapshot().Archive
-	return o.isStateLost && (status == ArchiveUnreachable || status == ArchiveFailing && o.entry.State != nvme.Available)
 }

@@ -166,34 +166,45 @@ func (o *observation) isDeclaredDistinct() bool {
 	return o.isSelected() && o.rule.hasDuplicateSerials && !o.saved.reportsControllers(false)
 }
 
-// collectTenancies makes the drive inherit the owners from its former addresses. It returns all tenancies that stand
-// in the way of its erase. An operator's consent also covers those of the other controllers.
-func (j *job) collectTenancies(ctx context.Context) (tenancies []Tenancy) {
-	c := &j.saved
-	former, controllers := j.loadOtherLocations(ctx, &j.observation)
+// findOwners returns the owners that the drive inherits from its former addresses, and all owners that must be cleared
+// before its erase. An operator's consent also covers those of the other controllers.
+func (m *Manager) findOwners(ctx context.Context, o *observation) (inherited, all []Tenancy) {
+	c := &o.saved
+	former, controllers := m.loadOtherLocations(ctx, o)
 	for _, other := range former {
-		if !c.CleanedAt.After(latest(other.CleanedAt, other.AdmittedAt)) { // older releases left owners behind at former addresses
-			c.inherit(other.Tenancies)
+		isErasedSince := c.CleanedAt.After(latest(other.CleanedAt, other.AdmittedAt))
+		if !isErasedSince { // older releases left owners behind at former addresses
+			inherited = append(inherited, other.Tenancies...)
 		}
 	}
-	if j.dir.isAdopted(c.location()) || c.IsNew && c.Admission == admittedByAdopt {
-		return nil
+	wasAdoptedAsNew := c.IsNew && c.Admission == admittedByAdopt
+	if wasAdoptedAsNew || m.dir.isAdopted(c.location()) {
+		return inherited, nil
 	}
-	tenancies = slices.Clone(c.Tenancies)
-	if c.isAllowed(j.entry) {
-		return tenancies
+	merged := c.Custody
+	merged.inherit(inherited)
+	all = slices.Clone(merged.Tenancies)
+	if merged.isAllowed(o.entry) {
+		return inherited, all
 	}
 	for _, other := range controllers {
-		tenancies = append(tenancies, other.Tenancies...)
+		all = append(all, other.Tenancies...)
 	}
-	if len(tenancies) > 0 && c.Token == "" {
-		c.Token = rand.Text()
-	}
-	return tenancies
+	return inherited, all
 }
 
-// describeOwnedController explains that another controller of the drive has an owner, or returns "".
-func (m *Manager) describeOwnedController(ctx context.Context, o *observation) string {
+// collectOwners records the owners that the drive inherits, and returns all owners that must be cleared.
+func (j *job) collectOwners(ctx context.Context) []Tenancy {
+	inherited, all := j.findOwners(ctx, &j.observation)
+	j.saved.inherit(inherited)
+	if len(all) > 0 && j.saved.Token == "" {
+		j.saved.Token = rand.Text()
+	}
+	return all
+}
+
+// describeHeldController explains that another controller of the drive has a holder, or returns "".
+func (m *Manager) describeHeldController(ctx context.Context, o *observation) string {
 	_, controllers := m.loadOtherLocations(ctx, o)
 	for _, other := range controllers {
 		address, _ := pci.ParseAddress(other.Address) // the zero address has no entry

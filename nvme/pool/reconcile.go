@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/go-cyborg/cyborg/internal/erasepolicy"
 	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/pci"
 )
@@ -30,12 +31,8 @@ func (m *Manager) Reconcile(ctx context.Context, snapshot Snapshot) error {
 		return nil
 	}
 	for _, o := range drives {
-		switch {
-		case o.isBusy || o.isOutdated:
-		case !m.awaitsArchive(o):
+		if !o.isBusy && !o.isOutdated {
 			m.reconcileDrive(ctx, o)
-		case !o.entry.State.InService():
-			m.setReason(o.address, "on hold: this host has no record of its owners, and the archived copy is unreadable")
 		}
 	}
 	m.collectProbes(ctx, drives)
@@ -88,25 +85,61 @@ func (m *Manager) observeLedger(ctx context.Context) ([]*observation, error) {
 	return drives, nil
 }
 
-// reconcileDrive calls the handler for the drive's state. A drive in an unknown state is not touched.
+// reconcileDrive brings the drive's checkpoint up to date, and then takes the step that [erasepolicy.DecideOnHost] chooses.
 func (m *Manager) reconcileDrive(ctx context.Context, o *observation) {
+	if !m.needsCopy(o) { // a new checkpoint would hide the loss of the old one
+		m.updateCheckpoint(ctx, o)
+	}
+	device := o.entry.Device
+	switch erasepolicy.DecideOnHost(m.hostFacts(ctx, o)) {
+	case erasepolicy.StartErase:
+		o.saved.Attempt = nil
+		m.startJob(o, device, Erasing, (*job).erase)
+	case erasepolicy.ResumeErase:
+		m.startJob(o, device, Erasing, (*job).erase)
+	case erasepolicy.Keep:
+		m.handleKept(ctx, o)
+	case erasepolicy.MarkDirty:
+		m.handleDirty(ctx, o)
+	case erasepolicy.RestoreFailure:
+		m.startJob(o, device, Erasing, (*job).reportLostFailure)
+	case erasepolicy.DeliverResult:
+		m.startJob(o, device, Erasing, (*job).deliverResult)
+	case erasepolicy.ReportContradiction:
+		m.handleInconsistent(o)
+	case erasepolicy.WaitForCopy:
+		if m.needsCopy(o) && !o.entry.State.InService() {
+			m.setReason(o.address, "on hold: this host has no record of its owners, and the archived copy is unreadable")
+		}
+	case erasepolicy.WaitForController:
+		m.setReason(o.address, m.describeHeldController(ctx, o))
+	case erasepolicy.WaitForDrive:
+		m.handleMissing(o)
+	case erasepolicy.WaitForAdoption:
+		m.handleWithdrawn(ctx, o)
+	case erasepolicy.WaitForOwner:
+		m.startJob(o, device, Erasing, (*job).holdForOwner)
+	case erasepolicy.WaitForRetry: // the job that began the pause has set the reason
+	}
+}
+
+// updateCheckpoint saves what the observation has revealed about the drive.
+func (m *Manager) updateCheckpoint(ctx context.Context, o *observation) {
 	if o.isRestored {
 		m.log.Info("restored lost nvme drive state from the archive", "address", o.saved.Address, "serial", o.saved.Serial)
 		m.saveOrLog(o.saved)
 	}
 	m.savePlugToken(o)
 	m.updateCustody(ctx, o)
-	if o.entry.HasOwner && o.entry.State != nvme.Allocated {
-		m.handleInconsistent(o)
-		return
-	}
+}
+
+// handleKept handles a drive that needs no erase. A drive in an unknown state is not touched.
+func (m *Manager) handleKept(ctx context.Context, o *observation) {
 	switch o.entry.State {
 	case nvme.Available:
 		m.handleAvailable(ctx, o)
 	case nvme.Allocated:
 		m.handleAllocated(o)
-	case nvme.PendingCleaning, nvme.Cleaning:
-		m.handleDirty(ctx, o)
 	case nvme.Failed:
 		m.handleFailed(o)
 	}
@@ -115,14 +148,12 @@ func (m *Manager) reconcileDrive(ctx context.Context, o *observation) {
 // handleAvailable checks that a free drive is still clean.
 func (m *Manager) handleAvailable(ctx context.Context, o *observation) {
 	m.dropAttempt(o)
-	if !o.isSelected() || o.isReplaced() || !o.isFree() {
+	if !o.isFreeAndInPlace() {
 		return
 	}
 	m.saveFreeDriver(ctx, o)
 	switch d := m.drive(o.address); {
 	case o.isOutdated:
-	case !o.saved.IsClean():
-		m.markDirty(ctx, o, o.saved, m.custodyObstacle(o))
 	case o.saved.Withdrawal != "": // the ledger has not acknowledged the withdrawal yet
 		m.withdraw(ctx, o, o.saved.Withdrawal)
 	case len(o.users) > 0 || o.isStale: // Discover removes the drive from the ledger
@@ -158,37 +189,12 @@ func (m *Manager) handleAllocated(o *observation) {
 	}
 }
 
-// handleDirty advances the erase of a drive that is pending or cleaning.
+// handleDirty takes a drive out of service that is available in the ledger, but not clean. If the drive is gone,
+// Discover removes it from the ledger instead.
 func (m *Manager) handleDirty(ctx context.Context, o *observation) {
-	c, device := &o.saved, o.entry.Device
-	if c.IsFailureLost {
-		m.startJob(o, device, Erasing, (*job).reportLostFailure)
-		return
-	}
-	if reason := m.describeOwnedController(ctx, o); reason != "" && o.isPresent() && (c.Attempt == nil || c.Attempt.Result == "") {
-		m.setReason(o.address, reason)
-		return
-	}
-	switch decideErase(eraseFacts{
-		isCleaning: o.entry.State == nvme.Cleaning, isPresent: o.isPresent(),
-		isWithdrawn: c.Withdrawal != "" && !m.dir.isAdopted(c.location()),
-		phase:       c.phase(device, m.cfg.Machine.Plugged(c.Address)),
-	}) {
-	case startErase:
-		if !m.isPaused(o) && m.lastSnapshot().Archive != ArchiveUnreachable { // the erase record needs the owner, which is read with the archive
-			c.Attempt = nil
-			m.startJob(o, device, Erasing, (*job).erase)
-		}
-	case resumeErase:
-		if !m.isPaused(o) {
-			m.startJob(o, device, Erasing, (*job).erase)
-		}
-	case deliverResult:
-		m.startJob(o, device, Erasing, (*job).deliverResult)
-	case awaitDrive:
-		m.handleMissing(o)
-	case awaitAdoption:
-		m.handleWithdrawn(ctx, o)
+	m.dropAttempt(o)
+	if o.isFreeAndInPlace() {
+		m.markDirty(ctx, o, o.saved, m.custodyObstacle(o))
 	}
 }
 
