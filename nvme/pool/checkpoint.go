@@ -8,69 +8,84 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/go-cyborg/cyborg/internal/drivestate"
 	"github.com/go-cyborg/cyborg/nvme"
 )
 
-// checkpointVersion is the format of drive.json. Files without a version have no fingerprint.
-const checkpointVersion = 1
+// checkpointVersion is the format of drive.json.
+const checkpointVersion = drivestate.Version
 
 // errNewerFormat means that a newer release wrote a state file. Such a file must not be used or overwritten.
 var errNewerFormat = errors.New("written by a newer release")
 
-// checkpoint is the persistent state of one drive at one address, stored as drive.json.
+// checkpoint is the persistent state of one drive at one address, stored as drive.json. Only a [change] modifies it.
 type checkpoint struct {
-	Version int    `json:"version,omitempty"`
+	drivestate.Shared
+
+	// Address and Drive.Serial are always set in a saved checkpoint, and name its directory.
 	Address string `json:"address"`
 	Drive
-	Driver string `json:"driver"` // the host driver to restore after an erase
-	// Baseline is the firmware and layout that each owner receives.
+	// Plugged is the result of Machine.Plugged when the drive was last identified. While the machine returns the same
+	// value, the same drive is at the address. Only the erase updates it while there is an Attempt, so that a replug after
+	// the erase is noticed.
+	Plugged string `json:"plugged,omitempty"`
+	// Driver is the host driver to restore after an erase. It is set on admission and follows a free drive. It is never
+	// taken from a drive with an owner, unless no driver is known.
+	Driver string `json:"driver"`
+
+	// Baseline is the firmware and layout that each owner receives. It is nil before the first plan and during the erase
+	// of an adopted drive; a successful erase always leaves one.
 	Baseline *nvme.Baseline `json:"baseline,omitempty"`
-	// Capabilities are saved because a drive cannot be queried while it has an owner.
+	// NewFirmware is the revision that a clean drive had when it was marked dirty. The next erase moves it to Baseline.
+	// It is never set from a drive with an owner, who may have changed the firmware.
+	NewFirmware string `json:"updated,omitempty"`
+	// Capabilities come from the last plan, and are zero before the first. A drive cannot be queried while it has a holder.
 	Capabilities nvme.EraseCapabilities `json:"capabilities,omitzero"`
-	// IsMultiController is true if the drive reports that it may have other controllers. It is nil until the drive has
-	// been examined while it was free.
+	// IsMultiController is true if the drive reports that it may have other controllers. It is nil before the first plan.
 	IsMultiController *bool `json:"multi_controller,omitempty"`
-	// Admission is the reason why the drive's content may be destroyed. If it is empty, the drive must not be erased,
-	// and WaitReason explains why.
-	Admission  admission `json:"seen,omitempty"`
-	WaitReason string    `json:"waits,omitempty"`
-	// Refusal says why the drive cannot be erased under Policy within Timeout.
+	// Refusal says why the last plan found that the drive cannot be erased under Policy within Timeout. It applies only
+	// while the drive's rule has that Policy.
 	Refusal string        `json:"refused,omitempty"`
 	Policy  nvme.Policy   `json:"policy"`
 	Timeout time.Duration `json:"timeout_ns"`
-
-	AdmittedAt time.Time `json:"since,omitzero"`
-	CleanedAt  time.Time `json:"clean,omitzero"`
-	DirtiedAt  time.Time `json:"doubted,omitzero"` // when the drive was marked dirty without having had an owner
-	// NewFirmware is a firmware revision that was installed while the drive was free. The next erase makes it the
-	// baseline.
-	NewFirmware string   `json:"updated,omitempty"`
-	Plugged     string   `json:"plugged,omitempty"` // token from Machine.Plugged, which changes after a replug or reboot
-	Attempt     *attempt `json:"attempt,omitempty"`
-
-	// Fingerprint describes the content after the last erase.
-	Fingerprint *nvme.Fingerprint `json:"fingerprint,omitempty"`
-	// AwaitsFingerprint is true if the drive is considered clean but has no fingerprint yet. The next probe takes the
-	// fingerprint.
-	AwaitsFingerprint bool `json:"awaits_fingerprint,omitempty"`
-	// Withdrawal is the reason why a clean drive was taken out of service. The drive stays out until an operator adopts
-	// it.
-	Withdrawal string `json:"withdrawn,omitempty"`
-	// LegacyRefusal is true if an older release refused to erase the drive. Config.AdoptNonempty does not apply to such
-	// a drive.
+	// LegacyRefusal is true if an older release refused to erase the drive, until an erase or a change of Policy or
+	// Timeout. Config.AdoptNonempty does not apply meanwhile.
 	LegacyRefusal bool `json:"legacy_refusal,omitempty"`
-	// Fault says why the drive is failing, and Warning describes lesser health problems.
+	// Fault says why the drive is failing, which keeps a free drive out of the ledger. Warning describes a lesser health
+	// problem. At most one of them is set.
 	Fault   string `json:"fault,omitempty"`
 	Warning string `json:"warning,omitempty"`
-	Custody
-	// Owner is set if the drive was seen allocated since its last erase. It is the zero Owner if the ledger named none.
-	// Older releases read it instead of Custody.
-	Owner *Owner `json:"owner,omitempty"`
-	// IsNew is true from the drive's admission until its first successful erase. StaleOwner is the last owner that the
-	// ledger shows during that time. That owner may have used a different drive at this address, so it must not appear
-	// in this drive's records.
+
+	// Admission is the reason why the drive's content may be destroyed. If it is empty, the drive must not enter the
+	// ledger, and WaitReason has the result of the last inspection. WaitReason has no meaning otherwise.
+	Admission  admission `json:"seen,omitempty"`
+	WaitReason string    `json:"waits,omitempty"`
+	// AdmittedAt is when the drive was last admitted, adopted or forced available. Use by the host after both AdmittedAt
+	// and CleanedAt revokes the admission.
+	AdmittedAt time.Time `json:"since,omitzero"`
+	// IsNew is true from an admission until the drive is erased or allocated. StaleOwner is the last owner that the
+	// ledger showed during that time, and is kept until the drive is allocated. That owner may have used a different drive
+	// at this address, so it must not appear in this drive's records.
 	IsNew      bool  `json:"new,omitempty"`
 	StaleOwner Owner `json:"stale_owner,omitzero"`
+
+	// DirtiedAt is when the drive was marked dirty without having had an owner. It applies only while it is after
+	// CleanedAt. The content is then not an owner's, and must be checked before it is erased.
+	DirtiedAt time.Time `json:"doubted,omitzero"`
+	// Fingerprint describes the content after the last erase. It must be removed before the next erase writes.
+	Fingerprint *nvme.Fingerprint `json:"fingerprint,omitempty"`
+	// AwaitsFingerprint is true if the drive is considered clean and the next probe must take its Fingerprint, which is
+	// nil. A free drive that has neither is withdrawn.
+	AwaitsFingerprint bool `json:"awaits_fingerprint,omitempty"`
+
+	// Custody applies in every state. The drive is not given to a new holder unless it is clean.
+	Custody
+	// Owner is set if the drive may have been used since it was last known to be clean. It is the zero Owner if the user
+	// is unknown. Older releases read it instead of Custody.
+	Owner *Owner `json:"owner,omitempty"`
+	// Attempt must be saved before Ledger.Begin, and is removed when the ledger has its result or has refused it. It
+	// applies only to the ledger entry that it names, in the states pending and cleaning.
+	Attempt *attempt `json:"attempt,omitempty"`
 }
 
 // admission is the reason why a drive may be erased. The values are stored in drive.json and must never change.
@@ -96,8 +111,9 @@ type attempt struct {
 
 func newAttempt(device string) *attempt {
 	var b [16]byte
-	_, _ = rand.Read(b[:])                      // never fails
-	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80 // UUID version 4
+	_, _ = rand.Read(b[:])  // never fails
+	b[6] = b[6]&0x0f | 0x40 // UUID version 4
+	b[8] = b[8]&0x3f | 0x80 // the variant of RFC 9562
 	return &attempt{ID: fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:]), Device: device, Began: time.Now().UTC()}
 }
 
@@ -113,9 +129,13 @@ func parseCheckpoint(content []byte) (checkpoint, error) {
 	case c.Serial == "":
 		return checkpoint{}, errors.New("the serial number is missing")
 	case c.Version == 0:
-		c.Version, c.AwaitsFingerprint, c.LegacyRefusal = checkpointVersion, c.Fingerprint == nil, c.Refusal != ""
+		c.Version = checkpointVersion
+		c.AwaitsFingerprint = c.Fingerprint == nil
+		c.LegacyRefusal = c.Refusal != ""
 	}
-	if c.Token == "" && c.Tenancies == nil && c.Owner != nil && *c.Owner != (Owner{}) { // written by an older release
+	predatesCustody := c.Token == "" && c.Tenancies == nil
+	hasNamedOwner := c.Owner != nil && *c.Owner != (Owner{})
+	if predatesCustody && hasNamedOwner {
 		c.Tenancies = []Tenancy{{Owner: *c.Owner}}
 	}
 	return c, nil
@@ -125,10 +145,22 @@ func parseCheckpoint(content []byte) (checkpoint, error) {
 // the rest of the state directory.
 func (c *checkpoint) archivedForm() string {
 	archived := *c
-	archived.Version, archived.Attempt, archived.Plugged = checkpointVersion, nil, ""
-	content, _ := json.Marshal(archived) // all fields can be encoded
-	return string(content)
+	archived.Version = checkpointVersion
+	archived.Attempt = nil
+	archived.Plugged = ""
+	return string(archived.encode())
 }
+
+// firstOwner returns the oldest owner since the last erase, or the zero Owner.
+func (c *checkpoint) firstOwner() Owner {
+	if len(c.Tenancies) == 0 {
+		return Owner{}
+	}
+	return c.Tenancies[0].Owner
+}
+
+// mayHaveBeenUsed reports whether a guest may have had the drive since it was last known to be clean.
+func (c *checkpoint) mayHaveBeenUsed() bool { return len(c.Tenancies) > 0 || c.Owner != nil }
 
 // reportsControllers returns whether the drive has several controllers, or the fallback if that is unknown.
 func (c *checkpoint) reportsControllers(fallback bool) bool {
@@ -138,7 +170,7 @@ func (c *checkpoint) reportsControllers(fallback bool) bool {
 // isEraseAfterOwner reports whether the drive's content is an owner's. If not, the content must be checked before it is
 // erased.
 func (c *checkpoint) isEraseAfterOwner(e Entry) bool {
-	return c.mayHaveBeenReleased(e) && (len(c.Tenancies) > 0 || c.Owner != nil || !c.isOwnerErased(e))
+	return c.mayHaveBeenReleased(e) && (c.mayHaveBeenUsed() || !c.isOwnerErased(e))
 }
 
 // mayHaveBeenReleased reports whether the entry may be pending because an owner released the drive. It is false for the
@@ -181,15 +213,4 @@ func latest(times ...time.Time) (last time.Time) {
 		}
 	}
 	return last
-}
-
-// markClean resets the checkpoint, except for its Custody, to describe a clean drive. If no fingerprint is given, the next probe takes one.
-func (c *checkpoint) markClean(at time.Time, firmware string, fingerprint *nvme.Fingerprint) {
-	c.Admission, c.CleanedAt = admittedByRecord, at
-	c.Fingerprint, c.AwaitsFingerprint = fingerprint, fingerprint == nil
-	c.IsNew, c.LegacyRefusal = false, false
-	c.Withdrawal, c.NewFirmware, c.Owner = "", "", nil
-	if c.Baseline != nil {
-		c.Baseline.Firmware, c.Baseline.Next = firmware, ""
-	}
 }

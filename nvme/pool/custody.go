@@ -69,11 +69,13 @@ func (c *Custody) IsClean() bool { return len(c.Tenancies) == 0 && !c.Failed }
 // IsForced reports whether an operator has overridden the failure of the last erase. The caller must then call
 // [Custody.MarkErased] before it passes the entry to [Custody.Observe].
 func (c *Custody) IsForced(e Entry) bool {
-	return c.Failed && e.State != nvme.Failed && e.Consent == Consent{ForceAvailable, c.Token} && c.Token != ""
+	return c.Failed && e.State != nvme.Failed && c.hasConsent(e, ForceAvailable)
 }
 
-func (c *Custody) isAllowed(e Entry) bool {
-	return e.Consent == Consent{AllowErase, c.Token} && c.Token != ""
+func (c *Custody) isAllowed(e Entry) bool { return c.hasConsent(e, AllowErase) }
+
+func (c *Custody) hasConsent(e Entry, kind ConsentKind) bool {
+	return c.Token != "" && e.Consent == Consent{kind, c.Token}
 }
 
 // Observe updates the record from the device's ledger entry, which is zero if the ledger lacks the device. It never
@@ -84,17 +86,18 @@ func (c *Custody) Observe(e Entry) {
 	case e.State == nvme.Allocated:
 		c.recordOwner(e)
 	case e.State == nvme.Available:
-		if c.IsFailureLost = c.Failed; c.IsClean() && c.Bindings == nil { // the last owner predates this record
+		c.IsFailureLost = c.Failed
+		if c.IsClean() && c.Bindings == nil { // the last owner predates this record
 			c.noteBinding(cmp.Or(e.Owner.ARQ, e.Binding))
 		}
-		c.disputeTenancies()
+		c.disputeOwners()
 	case e.State == "":
-		c.disputeTenancies()
+		c.disputeOwners()
 	case e.State == nvme.Failed:
 		c.IsFailureLost = false
 	case needsErase(e.State):
 		if c.isAllowed(e) {
-			c.waiveTenancies()
+			c.waiveOwners()
 		}
 		if e.Binding != "" { // otherwise the entry's last owner may be one whose data is already erased
 			c.recordOwner(e)
@@ -115,29 +118,39 @@ func (c *Custody) MarkErased(e Entry) {
 }
 
 // MarkFailed records that an erase failed.
-func (c *Custody) MarkFailed() { c.Failed, c.IsFailureLost, c.Token = true, false, rand.Text() }
+func (c *Custody) MarkFailed() {
+	c.Failed = true
+	c.IsFailureLost = false
+	c.Token = rand.Text()
+}
 
 // recordOwner adds the entry's owner, or updates that owner's tenancy.
 func (c *Custody) recordOwner(e Entry) {
-	seen, isAllocated := Tenancy{Owner: e.Owner, Binding: e.Binding, Device: e.Device}, e.State == nvme.Allocated
-	if c.isOwnerErased(e) || seen.isAnonymous() && !e.HasOwner {
+	seen := e.lastOwner()
+	isAllocated := e.State == nvme.Allocated
+	showsOwner := e.HasOwner || !seen.isUnnamed()
+	if !showsOwner || c.isOwnerErased(e) {
 		return
 	}
 	c.noteBinding(e.Binding)
 	if i := slices.IndexFunc(c.Tenancies, seen.isSame); i >= 0 {
 		t := &c.Tenancies[i]
-		t.Owner, t.Binding = cmp.Or(seen.Owner, t.Owner), cmp.Or(seen.Binding, t.Binding)
+		t.Owner = cmp.Or(seen.Owner, t.Owner)
+		t.Binding = cmp.Or(seen.Binding, t.Binding)
 		if isAllocated {
-			t.Device, t.IsWaived = e.Device, false
+			t.Device = e.Device
+			t.IsWaived = false
 		}
 		return
 	}
 	if isAllocated { // an instance that gets its drive back continues its tenancy
 		c.Tenancies = slices.DeleteFunc(c.Tenancies, func(t Tenancy) bool { return t.Instance != "" && t.Instance == seen.Instance })
-		c.Failed, c.IsFailureLost = false, false
+		c.Failed = false
+		c.IsFailureLost = false
 	}
-	c.disputeTenancies()
-	c.Tenancies, c.Token = append(c.Tenancies, seen), rand.Text()
+	c.disputeOwners()
+	c.Tenancies = append(c.Tenancies, seen)
+	c.Token = rand.Text()
 }
 
 // isOwnerErased reports whether the entry is known to name no owner but one whose tenancy is over.
@@ -156,10 +169,10 @@ func (c *Custody) noteBinding(binding string) {
 	}
 }
 
-func (c *Custody) disputeTenancies() { c.changeTenancies(func(t *Tenancy) { t.Device = "" }) }
-func (c *Custody) waiveTenancies()   { c.changeTenancies(func(t *Tenancy) { t.IsWaived = true }) }
+func (c *Custody) disputeOwners() { c.changeOwners(func(t *Tenancy) { t.Device = "" }) }
+func (c *Custody) waiveOwners()   { c.changeOwners(func(t *Tenancy) { t.IsWaived = true }) }
 
-func (c *Custody) changeTenancies(change func(*Tenancy)) {
+func (c *Custody) changeOwners(change func(*Tenancy)) {
 	c.Tenancies = slices.Clone(c.Tenancies)
 	for i := range c.Tenancies {
 		change(&c.Tenancies[i])
@@ -170,13 +183,14 @@ func (c *Custody) changeTenancies(change func(*Tenancy)) {
 func (c *Custody) inherit(tenancies []Tenancy) {
 	for _, t := range tenancies {
 		if !slices.ContainsFunc(c.Tenancies, t.isSame) {
-			c.Tenancies, c.Token = append(slices.Clip(c.Tenancies), t), rand.Text()
+			c.Tenancies = append(slices.Clip(c.Tenancies), t)
+			c.Token = rand.Text()
 		}
 	}
 }
 
-// isAnonymous reports whether the ledger did not name the owner.
-func (t Tenancy) isAnonymous() bool { return !t.identity().IsNamed() }
+// isUnnamed reports whether the ledger did not name the owner.
+func (t Tenancy) isUnnamed() bool { return !t.identity().IsNamed() }
 
 // isSame reports whether two records describe one tenancy.
 func (t Tenancy) isSame(other Tenancy) bool { return t.identity().IsSame(other.identity()) }
@@ -204,7 +218,7 @@ type Erasure struct {
 // BeginErase leases a device to an erase attempt if every owner is cleared, and otherwise returns a [*RefusedError].
 // An owner is cleared by an operator, by an [OwnerChecker], or by a snapshot that records the owner's release.
 func BeginErase(ctx context.Context, ledger Ledger, e Erasure) error {
-	named := slices.DeleteFunc(slices.Clone(e.Tenancies), func(t Tenancy) bool { return t.IsWaived || t.isAnonymous() })
+	named := slices.DeleteFunc(slices.Clone(e.Tenancies), func(t Tenancy) bool { return t.IsWaived || t.isUnnamed() })
 	if checker, ok := ledger.(OwnerChecker); ok && len(named) > 0 {
 		if err := e.refuseForOwner(true); err != nil {
 			return err

@@ -70,8 +70,8 @@ func recordedOwners(tenancies []Tenancy) []erasepolicy.RecordedOwner {
 	return owners
 }
 
-// lastTenancy returns the entry's current or last owner.
-func (e Entry) lastTenancy() Tenancy {
+// lastOwner returns the entry's current or last owner.
+func (e Entry) lastOwner() Tenancy {
 	return Tenancy{Owner: e.Owner, Binding: e.Binding, Device: e.Device}
 }
 
@@ -79,7 +79,7 @@ func (s Snapshot) releases() []erasepolicy.Release {
 	releases := make([]erasepolicy.Release, 0, len(s.Entries))
 	for _, e := range s.Entries {
 		releases = append(releases, erasepolicy.Release{
-			LastOwner: e.lastTenancy().identity(), IsNeverBound: e.Binding == NeverBound, State: e.State, HasHolder: e.HasOwner,
+			LastOwner: e.lastOwner().identity(), IsNeverBound: e.Binding == NeverBound, State: e.State, HasHolder: e.HasOwner,
 		})
 	}
 	return releases

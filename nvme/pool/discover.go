@@ -53,7 +53,8 @@ func (m *Manager) Discover(ctx context.Context) ([]Candidate, error) {
 // includes the firmware revision that its owner received.
 func (o *observation) candidate() Candidate {
 	c := Candidate{Decision: o.decision, Drive: cmp.Or(o.current, o.saved.Drive), Withdrawn: o.saved.Withdrawal != "", Capabilities: o.saved.Capabilities}
-	if c.IsDistinct = o.isDeclaredDistinct(); o.entry.Held {
+	c.IsDistinct = o.isDeclaredDistinct()
+	if o.entry.Held {
 		c.Drive = o.entry.Drive
 	}
 	return c
@@ -84,10 +85,12 @@ func (m *Manager) needsInspection(o *observation) bool {
 // needsPlan reports whether the erase plan of an admitted drive must be checked again. That is the case after a
 // refusal or a fault, and once after each start, because the rules may have changed.
 func (m *Manager) needsPlan(o *observation) bool {
-	if !m.canExamine(o) || o.saved.Admission == "" || o.current.Serial == "" || !o.isOnHost() {
+	isReadable := o.current.Serial != "" && o.isOnHost()
+	if !m.canExamine(o) || o.saved.Admission == "" || !isReadable {
 		return false
 	}
-	return !m.drive(o.address).isPlanned || o.saved.Baseline == nil || o.saved.Refusal != "" || o.saved.Fault != ""
+	hasProblem := o.saved.Refusal != "" || o.saved.Fault != ""
+	return !m.drive(o.address).isPlanned || o.saved.Baseline == nil || hasProblem
 }
 
 // obstacle returns the reason why a drive does not belong in the ledger, or "" if there is none.
@@ -96,8 +99,8 @@ func (m *Manager) obstacle(o *observation) string {
 		return reason
 	}
 	switch c, d := &o.saved, m.drive(o.address); {
-	case m.custodyObstacle(o) != "": // the ledger has not accepted that the drive is dirty
-		return m.custodyObstacle(o)
+	case m.ownerObstacle(o) != "": // the ledger has not accepted that the drive is dirty
+		return m.ownerObstacle(o)
 	case len(o.users) > 0:
 		return describeUsers(o.users)
 	case c.Fault != "":
@@ -140,19 +143,20 @@ func (m *Manager) identityObstacle(o *observation) string {
 // reason.
 func (m *Manager) showObstacle(o *observation, obstacle string) {
 	drive := cmp.Or(o.current, o.saved.Drive)
-	hasBetterReason := obstacle == "" && o.entry.Held
+	hasInspectionResult := false
 	m.updateDrive(o.address, func(d *driveState) {
 		if !o.isInLedger() && drive.Serial != "" && drive.Serial != d.Serial { // the reason is about the previous drive
 			d.Reason = ""
 		}
-		d.Serial, d.Model, d.Withdrawn = cmp.Or(drive.Serial, d.Serial), cmp.Or(drive.Model, d.Model), o.saved.Withdrawal != ""
+		d.Serial = cmp.Or(drive.Serial, d.Serial)
+		d.Model = cmp.Or(drive.Model, d.Model)
+		d.Withdrawn = o.saved.Withdrawal != ""
 		d.Warning = o.saved.Warning
-		if d.DataOwner = (Owner{}); len(o.saved.Tenancies) > 0 {
-			d.DataOwner = o.saved.Tenancies[0].Owner
-		}
-		hasBetterReason = hasBetterReason || obstacle == reasonNotInspected && d.Reason != ""
+		d.DataOwner = o.saved.firstOwner()
+		hasInspectionResult = obstacle == reasonNotInspected && d.Reason != ""
 	})
-	if !hasBetterReason {
+	isLeftToReconcile := obstacle == "" && o.entry.Held
+	if !isLeftToReconcile && !hasInspectionResult {
 		m.showReason(o.address, obstacle)
 	}
 }

@@ -11,40 +11,53 @@ import (
 // driveState is the in-memory record of the drive at one address. Manager.mu guards it.
 type driveState struct {
 	Status
+	periodState
 	isSelected bool // a rule selected the drive in the last scan
 
 	identity Drive  // identity that was last read from the drive
-	plugged  string // result of Machine.Plugged when identity was read
+	plugged  string // result of Machine.Plugged when identity was read; identity is valid only while that is unchanged
+
+	// These checks were made by this process. They are reset when identity or plugged changes.
+	isVerified        bool // the fingerprint was taken or checked
+	isSanitizeChecked bool // the sanitize log was checked
+	isPlanned         bool // the drive can be erased under the present rules
 
 	archivedRecord string // Entry.LastRecord of the previous pass
+	hadJob         bool   // a job may have ended after the snapshot was taken; reset by each pass
 
-	probe             <-chan probeResult // a probe whose result has not been used yet
-	probeError        string             // error message of the last probe
-	isVerified        bool               // the fingerprint was taken or checked; reset by a restart or a replug
-	isSanitizeChecked bool               // the sanitize log was checked; reset by a restart or a replug
-
-	isPlanned      bool // this process has checked that the drive can be erased
-	isAnnounced    bool // an extra call of Reconcile was requested to start the drive's first erase
-	isEraseGranted bool // the ledger has accepted Begin for the pending erase
-	hadJob         bool // a job may have ended after the snapshot was taken
-	wasRebound     bool // the pending erase has bound the controller again
-	isInconsistent bool // an earlier call of Reconcile found the ledger entry contradictory
-
-	blockedSince    time.Time // when the host or the drive began to block the pending erase
-	unreturnedSince time.Time // when the released drive was first seen idle on another driver
 	usersAskedAt    time.Time // when the pending erase last checked for users
-	nextRebind      time.Time // earliest time to retry a failed probe of a drive that is bound to another driver
-	unreadableSince time.Time // when probes began to fail
-	silentSince     time.Time // when the drive became unidentifiable
+	nextRebind      time.Time // earliest time to retry a failed probe of a free drive that is bound to another driver
+	unreadableSince time.Time // when probes began to fail; valid only while probeError is set
+	silentSince     time.Time // when the drive became unidentifiable; zero while it is identified or held
 }
 
-// updateDrive calls change with the lock held, and publishes the status if it changed.
-func (m *Manager) updateDrive(address pci.Address, change func(*driveState)) {
+// periodState describes the drive's time in one ledger state. It is reset whenever that state changes, except
+// between pending and cleaning.
+type periodState struct {
+	isInconsistent bool // an earlier call of Reconcile found the ledger entry contradictory
+
+	// While the drive is not in the ledger:
+	isAnnounced bool // an extra call of Reconcile was requested to start the drive's first erase
+
+	// While the drive is available:
+	probe      <-chan probeResult // a probe whose result has not been used yet
+	probeError string             // error message of the last probe
+
+	// While the drive is pending or cleaning:
+	isEraseGranted  bool      // the ledger has accepted the last call of Begin
+	wasRebound      bool      // the erase has bound the controller again
+	blockedSince    time.Time // when the host or the drive began to block the erase
+	unreturnedSince time.Time // when the released drive was first seen idle on another driver
+}
+
+// updateDrive calls update with the lock held, and publishes the status if it changed.
+func (m *Manager) updateDrive(address pci.Address, update func(*driveState)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	d := m.driveLocked(address)
 	before := d.Status
-	if change(d); d.Status != before {
+	update(d)
+	if d.Status != before {
 		signal(m.statusSignal)
 	}
 }
@@ -65,21 +78,37 @@ func (m *Manager) driveLocked(address pci.Address) *driveState {
 
 // applyEntry copies the ledger's data into the record. The zero Entry means that the drive is not in the ledger.
 func (d *driveState) applyEntry(e Entry) {
-	before := d.State
-	d.Serial, d.Model = cmp.Or(e.Drive.Serial, d.Serial), cmp.Or(e.Drive.Model, d.Model)
-	d.Device, d.State, d.Owner = e.Device, e.State, e.Owner
-	if before == e.State || needsErase(before) && needsErase(e.State) {
+	isSameErase := needsErase(d.State) && needsErase(e.State)
+	isSamePeriod := d.State == e.State || isSameErase
+	d.Serial = cmp.Or(e.Drive.Serial, d.Serial)
+	d.Model = cmp.Or(e.Drive.Model, d.Model)
+	d.Device = e.Device
+	d.State = e.State
+	d.Owner = e.Owner
+	if isSamePeriod {
 		return
 	}
-	d.Since, d.blockedSince, d.probe, d.probeError = time.Now(), time.Time{}, nil, ""
-	d.isInconsistent, d.isEraseGranted, d.isAnnounced, d.wasRebound, d.unreturnedSince = false, false, false, false, time.Time{}
+	d.Since = time.Now()
+	d.periodState = periodState{}
 	if e.State != nvme.Failed && e.State != "" { // a failed or removed drive keeps its reason, which explains the new state
 		d.Reason = ""
 	}
 }
 
+// forgetChecks discards what was checked on the drive that was at the address before.
+func (d *driveState) forgetChecks() {
+	d.isVerified = false
+	d.isSanitizeChecked = false
+	d.isPlanned = false
+	d.probe = nil
+}
+
 func (d *driveState) setActivity(a Activity) {
-	d.Activity, d.Method, d.Progress, d.Left, d.Stalled = a, "", 0, 0, false
+	d.Activity = a
+	d.Method = ""
+	d.Progress = 0
+	d.Left = 0
+	d.Stalled = false
 }
 
 // setReason records in the status why a drive is waiting. The waiting time does not count towards [blockedLimit].
@@ -102,7 +131,8 @@ func (m *Manager) setBlocked(address pci.Address, reason string) (blocked time.D
 func (m *Manager) showReason(address pci.Address, reason string) {
 	var before Status
 	m.updateDrive(address, func(d *driveState) {
-		before, d.Reason = d.Status, reason
+		before = d.Status
+		d.Reason = reason
 		if before.Reason != reason && !needsErase(d.State) {
 			d.Since = time.Now()
 		}

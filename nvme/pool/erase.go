@@ -1,7 +1,6 @@
 package pool
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,7 +14,14 @@ const renewInterval = 30 * time.Second
 
 // erase runs or resumes one attempt, from Ledger.Begin to Ledger.Finish.
 func (j *job) erase(ctx context.Context) {
-	if j.awaitReturn(ctx) != nil || !j.prepareAttempt(ctx) || !j.leaseAttempt(ctx, j.collectOwners(ctx)) {
+	if err := j.awaitReturn(ctx); err != nil {
+		return
+	}
+	if !j.prepareAttempt(ctx) {
+		return
+	}
+	owners := j.collectOwners(ctx)
+	if !j.leaseAttempt(ctx, owners) {
 		return
 	}
 	id := j.saved.Attempt.ID
@@ -53,10 +59,7 @@ func (j *job) erase(ctx context.Context) {
 func (j *job) prepareAttempt(ctx context.Context) bool {
 	c := &j.saved
 	if c.Attempt != nil {
-		if c.Attempt.Result == nvme.ResultClean { // the owner's data was already erased, so any data found now is not the owner's
-			c.DirtiedAt = timeAfter(c.CleanedAt)
-		}
-		c.Attempt.Result, c.Attempt.Reason = "", ""
+		c.stage(attemptReopened())
 		return true
 	}
 	driver, err := j.cfg.Machine.Driver(ctx, c.Address)
@@ -67,10 +70,11 @@ func (j *job) prepareAttempt(ctx context.Context) bool {
 	if j.waitsForUsers(ctx) {
 		return false
 	}
-	if c.Driver == "" || driver != "" && len(c.Tenancies) == 0 && c.Owner == nil { // otherwise the present driver may be the owner's
-		c.Driver = driver
+	isHostsChoice := driver != "" && !c.mayHaveBeenUsed() // otherwise the present driver may be the owner's
+	if c.Driver == "" || isHostsChoice {
+		c.stage(driverSeen(driver))
 	}
-	c.Attempt = newAttempt(j.device)
+	c.stage(attemptCreated(j.device))
 	return true
 }
 
@@ -90,14 +94,17 @@ func (j *job) waitsForUsers(ctx context.Context) bool {
 		return false
 	}
 	err := j.checkIdle(ctx, j.address)
-	return isError[*nvme.InUseError](err) && j.setBlocked(j.address, err.Error()) <= blockedLimit
+	if !isError[*nvme.InUseError](err) {
+		return false
+	}
+	blocked := j.setBlocked(j.address, err.Error())
+	return blocked <= blockedLimit
 }
 
 // leaseAttempt saves the attempt and reports whether the tenancies are cleared and the ledger leased the device to it.
 func (j *job) leaseAttempt(ctx context.Context, tenancies []Tenancy) bool {
 	c := &j.saved
-	c.attributeAttempt(j.entry.Owner)
-	if err := j.dir.save(*c); err != nil {
+	if err := j.commit(c, attemptAttributed(j.entry.Owner)); err != nil {
 		j.setReason(j.address, "cannot save the erase attempt: "+err.Error())
 		return false
 	}
@@ -105,7 +112,8 @@ func (j *job) leaseAttempt(ctx context.Context, tenancies []Tenancy) bool {
 	erasure.Attempt = c.Attempt.ID
 	err := BeginErase(ctx, j.ledger, erasure)
 	j.updateDrive(j.address, func(d *driveState) {
-		if d.isEraseGranted = err == nil; d.isEraseGranted && d.blockedSince.IsZero() {
+		d.isEraseGranted = err == nil
+		if d.isEraseGranted && d.blockedSince.IsZero() {
 			d.Reason = ""
 		}
 	})
@@ -131,8 +139,8 @@ func (j *job) holdForOwner(ctx context.Context) {
 		return
 	}
 	j.updateDrive(j.address, func(d *driveState) { d.isEraseGranted = false })
-	if c := &j.saved; j.entry.State == nvme.Cleaning && c.Attempt != nil && c.Attempt.Result == nvme.ResultClean {
-		c.DirtiedAt = timeAfter(c.CleanedAt)
+	if j.entry.State == nvme.Cleaning && j.saved.Attempt != nil { // its result no longer holds
+		j.saved.stage(attemptReopened())
 	}
 	j.handleRefusal(ctx, refused)
 }
@@ -143,25 +151,9 @@ func (j *job) handleRefusal(ctx context.Context, refused *RefusedError) {
 	if needsErase(refused.State) { // otherwise the snapshot was out of date
 		j.setReason(j.address, "on hold: "+refused.Reason)
 	}
-	c.Attempt = nil
-	j.saveOrLog(*c)
+	j.commitOrLog(c, attemptDropped())
 	if j.hasArchive() && c.archivedForm() != j.entry.SavedState { // an operator's consent needs the token
 		j.archiveState(ctx, j.device, c)
-	}
-}
-
-// attributeAttempt sets the owner that the attempt's record will name, given the ledger's last owner of the device.
-func (c *checkpoint) attributeAttempt(last Owner) {
-	if c.IsNew {
-		c.StaleOwner = cmp.Or(last, c.StaleOwner)
-	}
-	switch {
-	case len(c.Tenancies) > 0 && !c.Tenancies[0].isAnonymous():
-		c.Attempt.Owner = c.Tenancies[0].Owner
-	case last != Owner{} && last != c.StaleOwner:
-		c.Attempt.Owner = last
-	case c.Owner != nil:
-		c.Attempt.Owner = cmp.Or(c.Attempt.Owner, *c.Owner)
 	}
 }
 
@@ -187,8 +179,7 @@ func (j *job) postpone(ctx context.Context) {
 		j.log.Info("postponing an nvme erase failed; will resume it", "address", c.Address, "error", err)
 		return
 	}
-	c.Attempt = nil
-	j.saveOrLog(*c)
+	j.commitOrLog(c, attemptDropped())
 }
 
 // canWait reports whether an attempt should be repeated later instead of failing.
@@ -196,7 +187,9 @@ func canWait(record nvme.Record, err error) bool {
 	if record.Version != 0 { // attaching a namespace can make the host activate a volume or create a device node
 		return record.Method == "" && (isError[*nvme.InUseError](err) || isError[*nvme.StaleNodeError](err))
 	}
-	return !isError[*nvme.IdentityError](err) && !isError[*nvme.RefusedError](err) && !isError[*nvme.PolicyError](err) && !isError[*changedError](err)
+	isWrongContent := isError[*nvme.IdentityError](err) || isError[*changedError](err)
+	isImpossible := isError[*nvme.RefusedError](err) || isError[*nvme.PolicyError](err)
+	return !isWrongContent && !isImpossible
 }
 
 func isError[E error](err error) bool {

@@ -15,16 +15,12 @@ func readHealth(ctx context.Context, t nvme.Transport) *nvme.Health {
 	return &health
 }
 
-// applyHealth records a drive's health in its checkpoint, which the caller must save. Wear only causes a warning.
-func (m *Manager) applyHealth(c *checkpoint, health *nvme.Health) {
-	if health == nil {
-		return
+// checkHealth returns the change that records a drive's health, and logs a new warning.
+func (m *Manager) checkHealth(c *checkpoint, health *nvme.Health) change {
+	next := *c
+	next.stage(healthRead(health))
+	if next.Warning != "" && next.Warning != c.Warning {
+		m.log.Warn("nvme drive reports a health problem; it stays in service", "address", c.Address, "serial", c.Serial, "problem", next.Warning)
 	}
-	warned := c.Warning
-	if c.Fault, c.Warning = "", health.Describe(); health.IsFailing() {
-		c.Fault, c.Warning = "it is failing and must be replaced: "+c.Warning, ""
-	}
-	if c.Warning != "" && c.Warning != warned {
-		m.log.Warn("nvme drive reports a health problem; it stays in service", "address", c.Address, "serial", c.Serial, "problem", c.Warning)
-	}
+	return healthRead(health)
 }

@@ -21,22 +21,26 @@ const (
 // saveFreeDriver records the driver of a free drive, so that it is restored after the next owner.
 func (m *Manager) saveFreeDriver(ctx context.Context, o *observation) {
 	driver := o.decision.Device.Driver
-	if driver == "" || driver == o.saved.Driver || o.isBusy || !o.saved.IsClean() || len(o.users) > 0 || m.hasLeftAvailable(ctx, o) {
+	isChanged := driver != "" && driver != o.saved.Driver
+	isIdle := !o.isBusy && o.saved.IsClean() && len(o.users) == 0
+	if !isChanged || !isIdle {
 		return
 	}
-	o.saved.Driver = driver
-	m.saveOrLog(o.saved)
+	if !m.hasLeftAvailable(ctx, o) { // otherwise the driver may be a new holder's
+		m.commitOrLog(&o.saved, driverSeen(driver))
+	}
 }
 
 // awaitReturn waits until a released drive is back on its former driver or on nvme, or has been idle for [returnLimit].
 // It returns at once if the drive is in use.
 func (j *job) awaitReturn(ctx context.Context) error {
-	if len(j.saved.Tenancies) == 0 && j.saved.Owner == nil || j.saved.Failed {
+	if !j.saved.mayHaveBeenUsed() || j.saved.Failed {
 		return nil
 	}
 	for {
 		driver, err := j.cfg.Machine.Driver(ctx, j.saved.Address)
-		isUnreturned := err == nil && driver != hostDriver && driver != j.saved.Driver && j.checkIdle(ctx, j.address) == nil
+		isOnOtherDriver := err == nil && driver != hostDriver && driver != j.saved.Driver
+		isUnreturned := isOnOtherDriver && j.checkIdle(ctx, j.address) == nil
 		var since time.Time
 		j.updateDrive(j.address, func(d *driveState) {
 			if isUnreturned {
@@ -57,16 +61,28 @@ func (j *job) awaitReturn(ctx context.Context) error {
 // repeats the erase once. A controller that is dead from the start gets one rebind, however long the erase waits.
 func (w *wipe) runWithRebind(ctx context.Context) (nvme.Record, error) {
 	record, err := w.run(ctx)
-	if ctx.Err() != nil || !isControllerLost(err) || record.Version == 0 && w.drive(w.address).wasRebound {
+	isStillDead := record.Version == 0 && w.drive(w.address).wasRebound
+	if ctx.Err() != nil || !isControllerLost(err) || isStillDead {
 		return record, err
 	}
 	w.updateDrive(w.address, func(d *driveState) { d.wasRebound = true })
 	w.log.Warn("lost the controller of an nvme drive; binding it again", "address", w.saved.Address, "error", err)
 	w.countRetry(stageDrive)
-	if backoff.Sleep(ctx, rebindPause) != nil || w.checkIdle(ctx, w.address) != nil || w.cfg.Machine.Bind(ctx, w.saved.Address, "") != nil {
+	if w.unbindIdle(ctx) != nil {
 		return record, err
 	}
 	return w.run(ctx)
+}
+
+// unbindIdle removes the drive from its driver after a pause, unless it is in use.
+func (w *wipe) unbindIdle(ctx context.Context) error {
+	if err := backoff.Sleep(ctx, rebindPause); err != nil {
+		return err
+	}
+	if err := w.checkIdle(ctx, w.address); err != nil {
+		return err
+	}
+	return w.cfg.Machine.Bind(ctx, w.saved.Address, "")
 }
 
 // isControllerLost reports whether an erase failed because the host could not reach the drive, rather than because of an

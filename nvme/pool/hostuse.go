@@ -93,7 +93,8 @@ func (m *Manager) checkIdle(ctx context.Context, address pci.Address) error {
 // noteHostUse records that the host uses a drive, and revokes any earlier adoption. It ignores use between the drive's
 // release and the following erase. Such use only means that the host has activated the last owner's volumes.
 func (m *Manager) noteHostUse(ctx context.Context, o *observation) {
-	if !m.isRunning() || needsErase(o.entry.State) && o.saved.isEraseAfterOwner(o.entry) {
+	hasOwnersVolumes := needsErase(o.entry.State) && o.saved.isEraseAfterOwner(o.entry)
+	if !m.isRunning() || hasOwnersVolumes {
 		return
 	}
 	m.markUsed(ctx, o)

@@ -35,9 +35,10 @@ func (m *Manager) identify(device pci.Device) Drive {
 			drive = d.identity // a job identified the drive while the state directory was being read
 		}
 		if d.identity.Serial != drive.Serial || d.plugged != plugged {
-			d.isVerified, d.isSanitizeChecked, d.isPlanned, d.probe = false, false, false, nil
+			d.forgetChecks()
 		}
-		d.identity, d.plugged = drive, plugged
+		d.identity = drive
+		d.plugged = plugged
 	})
 	return drive
 }
@@ -51,11 +52,11 @@ func (m *Manager) serialAt(device pci.Device) string {
 // bound to another driver. While an erase attempt is unacknowledged, the old token is kept to detect whether the drive
 // was unplugged after the erase.
 func (m *Manager) savePlugToken(o *observation) {
-	d, c := m.drive(o.address), &o.saved
+	d := m.drive(o.address)
+	c := &o.saved
 	isSameDrive := c.Serial != "" && c.Serial == d.identity.Serial
-	if isSameDrive && !o.isStateLost && c.Attempt == nil && c.Plugged != d.plugged {
-		c.Plugged = d.plugged
-		m.saveOrLog(*c)
+	if isSameDrive && !o.isStateLost && c.Attempt == nil {
+		m.commitOrLog(c, driveReplugged(d.plugged))
 	}
 }
 
@@ -92,7 +93,7 @@ func (m *Manager) findFormerAllocation(ctx context.Context, o *observation, entr
 func (m *Manager) isFormerAddress(ctx context.Context, l location, address string) bool {
 	here, err := pci.ParseAddress(l.address)
 	there, thereErr := pci.ParseAddress(address)
-	if err != nil || thereErr != nil || isSameBus(here, there) && here.Slot == there.Slot {
+	if err != nil || thereErr != nil || isSameSlot(here, there) {
 		return false
 	}
 	driver, err := m.cfg.Machine.Driver(ctx, address)
@@ -106,6 +107,8 @@ func (m *Manager) isFormerAddress(ctx context.Context, l location, address strin
 }
 
 func isSameBus(a, b pci.Address) bool { return a.Domain == b.Domain && a.Bus == b.Bus }
+
+func isSameSlot(a, b pci.Address) bool { return isSameBus(a, b) && a.Slot == b.Slot }
 
 // formerLocations returns the locations that a drive had before l.
 func (m *Manager) formerLocations(ctx context.Context, l location) []location {

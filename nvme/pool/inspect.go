@@ -59,11 +59,14 @@ func (j *job) checkErasable(ctx context.Context) (obstacle string, err error) {
 
 // admit records that the drive may be erased, or returns the reason why an operator must adopt it first.
 func (j *job) admit(ctx context.Context) (obstacle string, err error) {
-	c, began := &j.saved, time.Now().UTC()
+	c := &j.saved
+	began := time.Now().UTC()
 	j.collectOwners(ctx)
 	granted, content, err := j.findAdmission(ctx)
 	if errors.Is(err, errAdopted) {
-		granted, began, err = admittedByAdopt, time.Now().UTC(), nil
+		granted = admittedByAdopt
+		began = time.Now().UTC()
+		err = nil
 	}
 	if granted == "" {
 		j.pauseFor(pauseDuration) // the operator might wipe the drive in the meantime
@@ -77,18 +80,17 @@ func (j *job) admit(ctx context.Context) (obstacle string, err error) {
 		if len(c.Tenancies) > 0 {
 			content = "the data of " + c.Tenancies[0].describe()
 		}
-		c.WaitReason = "it holds " + content + "; " + j.adoptionAdvice(c)
-		return c.WaitReason, j.dir.save(*c)
-	case granted != admittedByRecord:
-		c.Fingerprint = nil
+		reason := "it holds " + content + "; " + j.adoptionAdvice(c)
+		return reason, j.commit(c, admissionDenied(reason))
 	}
-	c.Admission, c.AdmittedAt = granted, latest(began, latest(j.usedAt, c.CleanedAt, j.lastSeenElsewhere(ctx, c)).Add(1))
-	c.IsNew, c.Failed, c.IsFailureLost, c.AwaitsFingerprint = true, false, false, false
-	if granted == admittedByAdopt {
-		c.waiveTenancies()
+	var fingerprint *nvme.Fingerprint
+	if granted == admittedByRecord {
+		fingerprint = c.Fingerprint
 	}
-	c.Driver, c.WaitReason, c.Withdrawal = hostDriver, "", ""
-	if err := j.dir.save(*c); err != nil {
+	// The admission must be later than everything that it overrules, even if the clock was set back.
+	lastEvent := latest(j.usedAt, c.CleanedAt, j.lastSeenElsewhere(ctx, c))
+	admittedAt := latest(began, lastEvent.Add(1))
+	if err := j.commit(c, driveAdmitted(granted, admittedAt, fingerprint)); err != nil {
 		return "", err
 	}
 	return "", j.dir.removeAdoption(c.location())
@@ -109,11 +111,12 @@ func (j *job) findAdmission(ctx context.Context) (granted admission, content str
 	defer t.Close()
 	fingerprint, isChanged := j.findMatchingFingerprint(ctx, t)
 	if fingerprint != nil {
-		j.saved.Fingerprint = fingerprint
+		j.saved.stage(fingerprintTaken(*fingerprint))
 		return admittedByRecord, "", nil
 	}
 	mayHaveOwner := isChanged || j.saved.Owner != nil // one that the ledger does not know
-	if j.cfg.AdoptNonempty && !j.saved.LegacyRefusal && !mayHaveOwner && !j.wasWithdrawnElsewhere(ctx, &j.observation) {
+	isCoveredByOption := j.cfg.AdoptNonempty && !j.saved.LegacyRefusal && !mayHaveOwner
+	if isCoveredByOption && !j.wasWithdrawnElsewhere(ctx, &j.observation) {
 		isMultiPort, err := j.dependsOnIdlePorts(ctx, &j.observation, t)
 		if err != nil {
 			return "", "", err

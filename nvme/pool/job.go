@@ -44,12 +44,15 @@ func (m *Manager) subsystemLocked(key string) *subsystem {
 func (m *Manager) startJob(o *observation, device string, activity Activity, work func(*job, context.Context)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	r, s := m.run, m.subsystemLocked(o.subsystemKey())
-	if r == nil || r.ctx.Err() != nil || s.job != nil || o.isBusy {
+	r := m.run
+	s := m.subsystemLocked(o.subsystemKey())
+	isStopped := r == nil || r.ctx.Err() != nil
+	if isStopped || s.job != nil || o.isBusy {
 		return
 	}
 	j := &job{Manager: m, observation: *o, subsystem: s, device: device}
-	s.job, o.isBusy = j, true
+	s.job = j
+	o.isBusy = true
 	m.driveLocked(o.address).setActivity(activity)
 	m.driveLocked(o.address).hadJob = true
 	signal(m.statusSignal)
@@ -89,7 +92,11 @@ func (j *job) reportProgress(p nvme.Progress) {
 		j.log.Warn("nvme erase has made no progress for minutes", "address", j.address.String(), "method", string(p.Method), "progress", p.Done)
 	}
 	j.updateDrive(j.address, func(d *driveState) {
-		d.Method, d.Progress, d.Left, d.Stalled, d.blockedSince = p.Method, p.Done, p.Left, p.Stalled, time.Time{}
+		d.Method = p.Method
+		d.Progress = p.Done
+		d.Left = p.Left
+		d.Stalled = p.Stalled
+		d.blockedSince = time.Time{}
 	})
 }
 

@@ -192,13 +192,6 @@ func (m *Manager) lastSnapshot() Snapshot {
 	return m.snapshot
 }
 
-// saveOrLog saves a checkpoint. A failure is only logged, so use saveOrLog for changes that can be recomputed later.
-func (m *Manager) saveOrLog(c checkpoint) {
-	if err := m.dir.save(c); err != nil {
-		m.log.Warn("cannot save drive state", "address", c.Address, "error", err)
-	}
-}
-
 // signal wakes the receiver of a channel with capacity one, without blocking.
 func signal(c chan<- struct{}) {
 	select {

@@ -137,7 +137,8 @@ func (m *Manager) observe(ctx context.Context, selected match, entries map[pci.A
 	if entries != nil && !o.isInLedger() {
 		m.noteDefinedOwner(o)
 	}
-	if o.users = m.findHostUsers(ctx, o, mode); o.serial() == "" {
+	o.users = m.findHostUsers(ctx, o, mode)
+	if o.serial() == "" {
 		return o
 	}
 	o.usedAt = m.lastHostUse(ctx, o.location())
@@ -147,8 +148,9 @@ func (m *Manager) observe(ctx context.Context, selected match, entries map[pci.A
 	disturbedAt := latest(o.usedAt, m.lastSeenElsewhere(ctx, &o.saved))
 	o.isStale = o.isFree() && disturbedAt.After(o.saved.CleanedAt)
 	hasLeftLedger := entries != nil && !o.isInLedger() && !o.saved.canEnterLedger()
-	if o.saved.Admission != "" && (hasLeftLedger || o.saved.predates(disturbedAt) && !o.entry.Held) {
-		o.saved.Admission, o.saved.WaitReason = "", ""
+	isDisturbed := o.saved.predates(disturbedAt) && !o.entry.Held
+	if o.saved.Admission != "" && (hasLeftLedger || isDisturbed) {
+		o.saved.stage(admissionRevoked())
 	}
 	return o
 }
@@ -168,12 +170,13 @@ func (m *Manager) loadCheckpoint(o *observation, serial string) {
 	if o.saved.Serial == "" {
 		o.saved, err = parseCheckpoint([]byte(o.entry.SavedState))
 		o.isRestored = err == nil && o.saved.location() == l
-		if o.isStateLost = !o.isRestored; o.isStateLost {
+		o.isStateLost = !o.isRestored
+		if o.isStateLost {
 			o.saved = checkpoint{Address: l.address, Drive: o.entry.Drive}
 		}
 		if o.entry.Withdrawn && o.saved.Withdrawal == "" {
-			o.saved.Withdrawal, o.saved.DirtiedAt = reasonEvidenceLost, timeAfter(o.saved.CleanedAt)
+			o.saved.stage(withdrawalRelearned())
 		}
 	}
-	o.saved.Admission = cmp.Or(o.saved.Admission, admittedByLedger)
+	o.saved.stage(admissionAssumed())
 }

@@ -2,7 +2,6 @@ package pool
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"os"
 	"slices"
@@ -18,50 +17,47 @@ import (
 
 const reasonFailureLost = "its last erase failed, and it became available without an operator's consent that this host can verify"
 
-// updateCustody applies the ledger entry and an operator's consent to the drive's checkpoint.
-func (m *Manager) updateCustody(ctx context.Context, o *observation) {
-	c, before := &o.saved, o.saved.archivedForm()
+// updateOwners applies the ledger entry and an operator's consent to the drive's checkpoint.
+func (m *Manager) updateOwners(ctx context.Context, o *observation) {
 	if m.isForced(o) && o.isSelected() && !o.isReplaced() {
 		m.acceptForced(ctx, o)
 	}
+	var changes []change
 	if o.isUndoneBind() {
-		c.Tenancies, c.Owner = nil, &Owner{}
+		changes = append(changes, ownersReducedToUse())
 	}
-	if !needsErase(o.entry.State) || c.mayHaveBeenReleased(o.entry) {
-		c.Observe(o.entry)
-	} else { // the entry's last owner has nothing on this drive
-		c.Observe(Entry{State: o.entry.State, Consent: o.entry.Consent})
-	}
-	if o.entry.State == nvme.Cleaning && c.Attempt == nil && !m.drive(o.address).hadJob { // this host did not begin the erase
-		c.disputeTenancies()
+	changes = append(changes, entryObserved(o.entry))
+	hasBegunErase := o.saved.Attempt != nil || m.drive(o.address).hadJob
+	if o.entry.State == nvme.Cleaning && !hasBegunErase { // the state comes from a backup
+		changes = append(changes, ownersDisputed())
 	}
 	m.updateDrive(o.address, func(d *driveState) { d.hadJob = false })
-	if c.archivedForm() != before {
-		m.saveOrLog(*c)
-	}
+	m.commitOrLog(&o.saved, changes...)
 }
 
 // noteDefinedOwner takes a guest's definition as evidence of a tenancy, for a clean drive that the ledger has lost. The
 // drive then returns to the ledger, where it can be given back to its owner.
 func (m *Manager) noteDefinedOwner(o *observation) {
 	c := &o.saved
-	if m.cfg.FindGuest == nil || c.Admission == "" || c.CleanedAt.IsZero() || !c.IsClean() {
+	isKnownClean := c.Admission != "" && !c.CleanedAt.IsZero() && c.IsClean()
+	if m.cfg.FindGuest == nil || !isKnownClean {
 		return
 	}
 	if instance := m.cfg.FindGuest(o.address, c.CleanedAt); instance != "" {
-		c.Tenancies, c.Token = []Tenancy{{Owner: Owner{Instance: instance}}}, "" // updateCustody saves it with a new token
+		c.stage(ownerDefined(instance)) // updateOwners saves it
 	}
 }
 
 // noteUnlistedOwner handles a known drive that has an owner but is free or absent in the ledger.
 func (m *Manager) noteUnlistedOwner(ctx context.Context, o *observation) {
-	switch c := &o.saved; {
-	case !m.isRunning() || !m.canExamine(o) || c.CleanedAt.IsZero() && c.IsClean():
+	c := &o.saved
+	isUnknown := c.CleanedAt.IsZero() && c.IsClean()
+	switch {
+	case !m.isRunning() || !m.canExamine(o) || isUnknown:
 	case len(c.Tenancies) > 0 && !o.isInLedger(): // the drive's next entry must not look like a release
-		m.updateCustody(ctx, o)
+		m.updateOwners(ctx, o)
 	case c.Owner == nil && len(o.users) > 0 && !o.isOnHost(): // a guest has it
-		c.Owner = &Owner{}
-		m.saveOrLog(*c)
+		m.commitOrLog(c, guestSeen())
 	}
 }
 
@@ -73,10 +69,13 @@ func (o *observation) isUndoneBind() bool {
 	if c.Failed || o.entry.State != nvme.Available || len(c.Tenancies) != 1 {
 		return false
 	}
-	if t := c.Tenancies[0]; c.Token == "" || !t.isAnonymous() {
-		return c.Token == "" && t.isSame(Tenancy{Owner: o.entry.Owner})
+	owner := c.Tenancies[0]
+	if c.Token == "" { // recorded by an older release
+		return owner.isSame(Tenancy{Owner: o.entry.Owner})
 	}
-	return c.Tenancies[0].Device == o.entry.Device && o.isOnHost() && c.Fingerprint != nil && c.Fingerprint.Writes != nil
+	isUndisputed := owner.Device == o.entry.Device
+	canDetectWrites := o.isOnHost() && c.Fingerprint != nil && c.Fingerprint.Writes != nil
+	return owner.isUnnamed() && isUndisputed && canDetectWrites
 }
 
 // isForced reports whether an operator has overridden the drive's failed erase, through the ledger or on the host.
@@ -86,37 +85,47 @@ func (m *Manager) isForced(o *observation) bool {
 	}
 	token, _ := os.ReadFile(m.dir.path(o.saved.location(), forceMarker)) // without a marker there is no token
 	onHost := Entry{State: o.entry.State, Consent: Consent{ForceAvailable, strings.TrimSpace(string(token))}}
-	return o.saved.IsForced(o.entry) || o.entry.State.InService() && o.saved.IsForced(onHost)
+	isForcedOnHost := o.entry.State.InService() && o.saved.IsForced(onHost)
+	return o.saved.IsForced(o.entry) || isForcedOnHost
 }
 
 // acceptForced treats a drive as clean although its erase failed.
 func (m *Manager) acceptForced(ctx context.Context, o *observation) {
-	c, firmware := &o.saved, o.saved.Firmware
-	if o.entry.State == nvme.Available && o.current.Firmware != "" { // otherwise the next owner may have changed it
-		firmware = o.current.Firmware
-	}
-	if m.lastSeenElsewhere(ctx, c).After(latest(c.CleanedAt, c.AdmittedAt)) || !m.clearJournal(o) {
-		c.MarkFailed() // void the consent
+	c := &o.saved
+	wasElsewhere := m.lastSeenElsewhere(ctx, c).After(latest(c.CleanedAt, c.AdmittedAt))
+	if wasElsewhere || !m.clearJournal(o) {
+		m.commitOrLog(c, markedFailed()) // void the consent
 		return
 	}
+	firmware := c.Firmware
+	if o.entry.State == nvme.Available && o.current.Firmware != "" { // otherwise the next holder may have changed it
+		firmware = o.current.Firmware
+	}
 	m.log.Warn("nvme drive accepted as clean by an operator although its erase failed", "address", c.Address, "serial", c.Serial)
-	c.AdmittedAt = latest(time.Now().UTC(), o.usedAt, c.DirtiedAt)
-	c.markClean(c.AdmittedAt, firmware, nil) // the next erase restores the namespaces
-	c.MarkErased(Entry{})
 	m.clearFormerOwners(ctx, o)
+	m.commitOrLog(c, forcedClean(latest(time.Now().UTC(), o.usedAt, c.DirtiedAt), firmware))
 	o.isStale = false
-	m.updateDrive(o.address, func(d *driveState) { d.isSanitizeChecked, d.isVerified = true, false })
+	m.updateDrive(o.address, func(d *driveState) {
+		d.isSanitizeChecked = true
+		d.isVerified = false
+	})
 }
 
-// custodyObstacle explains why a drive that the ledger lists as free or as another owner's is not clean, or returns "".
-func (m *Manager) custodyObstacle(o *observation) string {
-	c, shown := &o.saved, Tenancy{Owner: o.entry.Owner, Binding: o.entry.Binding, Device: o.entry.Device}
-	if o.isFree() && c.Failed && !m.isForced(o) {
-		return reasonFailureLost
+// ownerObstacle explains why a drive that the ledger lists as free or as another owner's is not clean, or returns "".
+func (m *Manager) ownerObstacle(o *observation) string {
+	c := &o.saved
+	if c.Failed {
+		if o.isFree() && !m.isForced(o) {
+			return reasonFailureLost
+		}
+		return ""
 	}
+	holder := o.entry.lastOwner()
+	showsNoOwner := o.isFree() || o.entry.State == nvme.Failed
+	hasNamedHolder := o.entry.State == nvme.Allocated && !holder.isUnnamed()
 	for _, t := range c.Tenancies {
-		isHidden := o.isFree() || o.entry.State == nvme.Failed || o.entry.State == nvme.Allocated && !shown.isAnonymous() && !t.isSame(shown)
-		if isHidden && !c.Failed {
+		showsAnotherOwner := hasNamedHolder && !t.isSame(holder)
+		if showsNoOwner || showsAnotherOwner {
 			return "it holds the data of " + t.describe() + ", which its state does not show; the data is kept until that owner is cleared"
 		}
 	}
@@ -126,11 +135,12 @@ func (m *Manager) custodyObstacle(o *observation) string {
 // reportLostFailure moves a drive back to the failed state without touching it.
 func (j *job) reportLostFailure(ctx context.Context) {
 	c := &j.saved
-	c.Attempt = newAttempt(j.device)
-	c.Attempt.Result, c.Attempt.Reason = nvme.ResultError, reasonFailureLost+"; "+j.cfg.Terms.Retry(j.device)
+	reason := reasonFailureLost + "; " + j.cfg.Terms.Retry(j.device)
 	if force := j.cfg.Terms.Force; force != nil {
-		c.Attempt.Reason += ", or " + force(c.Address, c.Serial, j.device)
+		reason += ", or " + force(c.Address, c.Serial, j.device)
 	}
+	c.stage(attemptCreated(j.device))
+	c.stage(attemptEnded(nvme.ResultError, reason))
 	if j.leaseAttempt(ctx, nil) {
 		j.deliverResult(ctx)
 	}
@@ -150,11 +160,14 @@ func (m *Manager) loadOtherLocations(ctx context.Context, o *observation) (forme
 		if err != nil || address == o.address {
 			continue
 		}
-		switch other, _ := m.dir.load(l); { // an unreadable checkpoint is reported where it is observed
-		case other.Serial == "" || other.Model != o.saved.Model && other.Model != "" && o.saved.Model != "":
+		other, _ := m.dir.load(l) // an unreadable checkpoint is reported where it is observed
+		areModelsKnown := other.Model != "" && o.saved.Model != ""
+		switch {
+		case other.Serial == "":
+		case areModelsKnown && other.Model != o.saved.Model:
 		case m.isFormerAddress(ctx, o.saved.location(), l.address):
 			former = append(former, other)
-		case o.saved.reportsControllers(true) || !isSameBus(address, o.address) || address.Slot != o.address.Slot:
+		case o.saved.reportsControllers(true) || !isSameSlot(address, o.address):
 			controllers = append(controllers, other)
 		}
 	}
@@ -193,13 +206,10 @@ func (m *Manager) findOwners(ctx context.Context, o *observation) (inherited, al
 	return inherited, all
 }
 
-// collectOwners records the owners that the drive inherits, and returns all owners that must be cleared.
+// collectOwners stages the owners that the drive inherits, and returns all owners that must be cleared.
 func (j *job) collectOwners(ctx context.Context) []Tenancy {
 	inherited, all := j.findOwners(ctx, &j.observation)
-	j.saved.inherit(inherited)
-	if len(all) > 0 && j.saved.Token == "" {
-		j.saved.Token = rand.Text()
-	}
+	j.saved.stage(ownersInherited(inherited, len(all) > 0))
 	return all
 }
 
@@ -226,14 +236,12 @@ func (m *Manager) clearFormerOwners(ctx context.Context, o *observation) {
 	former, controllers := m.loadOtherLocations(ctx, o)
 	for _, other := range former {
 		if len(other.Tenancies) > 0 {
-			other.Tenancies, other.Owner = nil, nil
-			m.saveOrLog(other)
+			m.commitOrLog(&other, ownersCleared())
 		}
 	}
 	for _, other := range controllers {
 		if address, err := pci.ParseAddress(other.Address); err == nil && len(other.Tenancies) > 0 && !m.isAssignable(address) {
-			other.Tenancies, other.Owner = nil, &Owner{} // its own namespaces may still hold data
-			m.saveOrLog(other)
+			m.commitOrLog(&other, ownersReducedToUse()) // its own namespaces may still hold data
 		}
 	}
 }

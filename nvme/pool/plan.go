@@ -15,30 +15,34 @@ import (
 func (m *Manager) planErase(ctx context.Context, o *observation) error {
 	c := &o.saved
 	plan, err := m.explainErase(ctx, o)
-	switch isRefused := isError[*nvme.RefusedError](err) || isError[*nvme.InUseError](err); { // InUseError here means that a namespace is shared
-	case isRefused && len(c.Tenancies) > 0: // the cause may be the owner's layout, which only the erase can judge and restore
-		c.Refusal = ""
-	case isRefused:
-		c.Refusal = err.Error()
+	refusal := ""
+	switch {
+	case isPlanRefused(err) && len(c.Tenancies) > 0: // the cause may be the owner's layout, which only the erase can judge and restore
+	case isPlanRefused(err):
+		refusal = err.Error()
 	case err != nil:
 		return err
 	default:
-		c.Refusal, c.Capabilities, c.IsMultiController = m.checkDuration(plan), plan.Capabilities, &plan.IsMultiController
-		if c.Baseline == nil {
-			c.Baseline = &nvme.Baseline{Firmware: plan.Firmware, Namespaces: plan.Namespaces}
-		}
+		refusal = m.checkDuration(plan)
+		c.stage(planMade(plan))
 	}
-	if c.Policy != o.rule.policy || c.Timeout != m.cfg.Timeout { // the operator changed the settings, so an older release's refusal no longer applies
-		c.LegacyRefusal = false
-	}
-	c.Policy, c.Timeout, c.Drive, c.Address = o.rule.policy, m.cfg.Timeout, o.current, o.address.String()
-	c.Plugged = m.cfg.Machine.Plugged(c.Address)
+	address := o.address.String()
+	c.stage(driveLocated(address))
+	c.stage(driveIdentified(o.current, m.cfg.Machine.Plugged(address)))
+	checked := policyChecked(o.rule.policy, m.cfg.Timeout, refusal)
 	if !m.isRunning() {
+		c.stage(checked)
 		return nil
 	}
-	err = m.dir.save(*c)
+	err = m.commit(c, checked)
 	m.updateDrive(o.address, func(d *driveState) { d.isPlanned = err == nil })
 	return err
+}
+
+// isPlanRefused reports whether [nvme.Explain] found no safe way to erase a drive. An InUseError there means that a
+// namespace is shared.
+func isPlanRefused(err error) bool {
+	return isError[*nvme.RefusedError](err) || isError[*nvme.InUseError](err)
 }
 
 // checkDuration returns a reason to refuse the erase if it is expected to exceed the timeout, and "" otherwise.
@@ -56,13 +60,13 @@ func (m *Manager) explainErase(ctx context.Context, o *observation) (nvme.Explan
 		return nvme.Explanation{}, err
 	}
 	defer t.Close()
-	m.applyHealth(&o.saved, readHealth(ctx, t))
+	o.saved.stage(m.checkHealth(&o.saved, readHealth(ctx, t)))
 	options, err := m.eraseOptions(ctx, o)
 	if err != nil {
 		return nvme.Explanation{}, err
 	}
 	plan, err := nvme.Explain(ctx, t, m.cfg.Machine, options)
-	if isError[*nvme.RefusedError](err) || isError[*nvme.InUseError](err) {
+	if isPlanRefused(err) {
 		err = fmt.Errorf("%w%s", err, m.portAdvice(ctx, o, err))
 	}
 	return plan, err
@@ -105,7 +109,7 @@ func (m *Manager) eraseOptions(ctx context.Context, o *observation) (nvme.Option
 // dependsOnIdlePorts reports whether the drive can be erased only because its other controllers are considered idle.
 func (m *Manager) dependsOnIdlePorts(ctx context.Context, o *observation, t nvme.Transport) (bool, error) {
 	plan, err := nvme.Explain(ctx, t, m.cfg.Machine, nvme.Options{Address: o.address.String(), Serial: o.serial(), Policy: o.rule.policy})
-	if isError[*nvme.RefusedError](err) || isError[*nvme.InUseError](err) {
+	if isPlanRefused(err) {
 		return true, nil
 	}
 	return err == nil && m.checkDuration(plan) != "", err

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -90,12 +89,12 @@ func (p *Pool) Assign(ctx context.Context, address string, owner Owner) error {
 		case !d.isVerified || d.probe != nil || d.probeError != "":
 			return &RefusedError{Device: d.Address, State: d.State, Reason: "its fingerprint cannot be checked now: " + cmp.Or(d.probeError, "the drive is busy")}
 		}
-		return p.recordAssignment(at, location{d.Serial, d.Address}, owner)
+		return p.recordBind(at, location{d.Serial, d.Address}, owner)
 	})
 }
 
-// recordAssignment writes the owner to the ledger and then to the drive's checkpoint, before the owner can use the drive.
-func (p *Pool) recordAssignment(at pci.Address, l location, owner Owner) error {
+// recordBind writes the owner to the ledger and then to the drive's checkpoint, before the owner can use the drive.
+func (p *Pool) recordBind(at pci.Address, l location, owner Owner) error {
 	c, err := p.manager.dir.load(l)
 	if err != nil {
 		return err
@@ -104,9 +103,7 @@ func (p *Pool) recordAssignment(at pci.Address, l location, owner Owner) error {
 		return err
 	}
 	entry := p.ledger.snapshot().Entries[at]
-	c.Bindings = slices.DeleteFunc(c.Bindings, func(b string) bool { return b == entry.Binding }) // the caller may have reused an owner
-	c.Observe(entry)
-	if err := p.manager.dir.save(c); err != nil {
+	if err := p.manager.commit(&c, bindRecorded(entry)); err != nil {
 		return errors.Join(err, p.ledger.apply(l.address, nvme.EventRelease))
 	}
 	return nil

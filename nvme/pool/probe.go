@@ -32,10 +32,12 @@ type probeResult struct {
 
 // startProbe probes a drive in the background, so that a hung drive does not block Reconcile.
 func (m *Manager) startProbe(o *observation) {
-	l, expected := o.location(), m.expectedFingerprint(o)
+	l := o.location()
+	expected := m.expectedFingerprint(o)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	r, d := m.run, m.driveLocked(o.address)
+	r := m.run
+	d := m.driveLocked(o.address)
 	if r == nil || d.probe != nil || o.current.Serial == "" {
 		return
 	}
@@ -79,7 +81,8 @@ func (m *Manager) probeDrive(ctx context.Context, l location, expected *nvme.Fin
 		return probeResult{err: err}
 	}
 	defer t.Close()
-	r.sanitize, r.health = readSanitizeLog(ctx, t), readHealth(ctx, t)
+	r.sanitize = readSanitizeLog(ctx, t)
+	r.health = readHealth(ctx, t)
 	r.fingerprint, r.err = nvme.TakeFingerprint(ctx, t, nvme.Options{Address: l.address, Serial: l.serial})
 	switch {
 	case expected == nil:
@@ -99,28 +102,22 @@ func (m *Manager) probeDrive(ctx context.Context, l location, expected *nvme.Fin
 func (m *Manager) applyProbe(ctx context.Context, o *observation, r probeResult) {
 	c := &o.saved
 	m.noteProbeError(ctx, o, r.err)
-	fault, warning := c.Fault, c.Warning
-	if m.applyHealth(c, r.health); c.Fault != fault || c.Warning != warning {
-		m.saveOrLog(*c)
-	}
+	m.commitOrLog(c, m.checkHealth(c, r.health))
 	isSanitizeUnfinished := r.sanitize.Status == nvme.SanitizeInProgress || r.sanitize.Status == nvme.SanitizeFailed
 	switch b := c.Baseline; {
 	case len(r.changes) > 0:
 		m.withdraw(ctx, o, describeChanges(r.changes))
 	case isSanitizeUnfinished && !m.drive(o.address).isSanitizeChecked:
-		dirty := *c
-		dirty.Fingerprint = nil // the sanitize has destroyed the content
-		m.markDirty(ctx, o, dirty, "its last sanitize is "+r.sanitize.Status.String())
+		m.markDirty(ctx, o, "its last sanitize is "+r.sanitize.Status.String(), contentDestroyed())
 	case r.err != nil:
 	case b != nil && b.Firmware != "" && b.Firmware != o.current.Firmware:
-		m.markDirty(ctx, o, *c, fmt.Sprintf("its firmware changed from %s to %s", b.Firmware, o.current.Firmware))
+		m.markDirty(ctx, o, fmt.Sprintf("its firmware changed from %s to %s", b.Firmware, o.current.Firmware))
 	default:
 		m.confirmClean(o, r)
 	}
 }
 
-// confirmClean saves the current fingerprint, because a power loss may have lowered the write counters. It also records
-// any firmware that the operator has staged.
+// confirmClean records that a probe found the drive unchanged.
 func (m *Manager) confirmClean(o *observation, r probeResult) {
 	c := &o.saved
 	if m.dir.isAdopted(c.location()) { // a leftover adoption marker must not allow erasing data that is written later
@@ -128,16 +125,11 @@ func (m *Manager) confirmClean(o *observation, r probeResult) {
 			m.log.Warn("cannot remove adoption marker", "address", c.Address, "error", err)
 		}
 	}
-	before := c.archivedForm()
-	c.DirtiedAt = time.Time{}
-	c.Fingerprint, c.AwaitsFingerprint, c.Owner = new(m.reliablePart(o, r.fingerprint)), false, nil
-	if b := c.Baseline; b != nil {
-		b.Firmware, b.Next = cmp.Or(b.Firmware, o.current.Firmware), *cmp.Or(r.nextFirmware, &b.Next)
-	}
-	if c.archivedForm() != before {
-		m.saveOrLog(*c)
-	}
-	m.updateDrive(o.address, func(d *driveState) { d.isVerified, d.isSanitizeChecked = true, true })
+	m.commitOrLog(c, cleanConfirmed(m.reliablePart(o, r.fingerprint), o.current.Firmware, r.nextFirmware))
+	m.updateDrive(o.address, func(d *driveState) {
+		d.isVerified = true
+		d.isSanitizeChecked = true
+	})
 }
 
 // noteProbeError logs an error once. The drive is not withdrawn, because a read error is no evidence of a change. If
@@ -166,7 +158,8 @@ func (j *job) rebindAndProbe(ctx context.Context) {
 	}
 	result := probeResult{err: err}
 	if err == nil {
-		if j.current = j.identify(pci.Device{Address: j.address, Driver: hostDriver}); j.current.Serial == "" {
+		j.current = j.identify(pci.Device{Address: j.address, Driver: hostDriver})
+		if j.current.Serial == "" {
 			result.err = errors.New(reasonSilent)
 		} else if !j.isReplaced() {
 			result = j.probeDrive(ctx, j.location(), j.expectedFingerprint(&j.observation))
@@ -194,7 +187,7 @@ func (m *Manager) expectedFingerprint(o *observation) *nvme.Fingerprint {
 // function of the drive.
 func (m *Manager) reliablePart(o *observation, f nvme.Fingerprint) nvme.Fingerprint {
 	for _, address := range m.otherControllers(o) {
-		if isSameBus(address, o.address) && address.Slot == o.address.Slot || m.isAssignable(address) {
+		if isSameSlot(address, o.address) || m.isAssignable(address) {
 			f.Writes = nil
 		}
 	}

@@ -50,11 +50,13 @@ func (m *Manager) setSnapshot(snapshot Snapshot) {
 		m.driveLocked(address)
 	}
 	for address, d := range m.drives {
-		before, e := d.Status, entries[address]
+		before := d.Status
+		e := entries[address]
 		if e.ManagedBy != "" {
 			e = Entry{}
 		}
-		if d.applyEntry(e); d.Status != before {
+		d.applyEntry(e)
+		if d.Status != before {
 			signal(m.statusSignal)
 		}
 	}
@@ -79,7 +81,7 @@ func (m *Manager) observeLedger(ctx context.Context) ([]*observation, error) {
 		if !o.isSelected() || o.isReplaced() {
 			m.loadCheckpoint(o, entry.Drive.Serial)
 		}
-		o.saved.Address = address.String()
+		o.saved.stage(driveLocated(address.String()))
 		drives = append(drives, o)
 	}
 	return drives, nil
@@ -93,7 +95,7 @@ func (m *Manager) reconcileDrive(ctx context.Context, o *observation) {
 	device := o.entry.Device
 	switch erasepolicy.DecideOnHost(m.hostFacts(ctx, o)) {
 	case erasepolicy.StartErase:
-		o.saved.Attempt = nil
+		o.saved.stage(attemptDropped())
 		m.startJob(o, device, Erasing, (*job).erase)
 	case erasepolicy.ResumeErase:
 		m.startJob(o, device, Erasing, (*job).erase)
@@ -127,10 +129,10 @@ func (m *Manager) reconcileDrive(ctx context.Context, o *observation) {
 func (m *Manager) updateCheckpoint(ctx context.Context, o *observation) {
 	if o.isRestored {
 		m.log.Info("restored lost nvme drive state from the archive", "address", o.saved.Address, "serial", o.saved.Serial)
-		m.saveOrLog(o.saved)
+		m.commitOrLog(&o.saved, stateRestored())
 	}
 	m.savePlugToken(o)
-	m.updateCustody(ctx, o)
+	m.updateOwners(ctx, o)
 }
 
 // handleKept handles a drive that needs no erase. A drive in an unknown state is not touched.
@@ -166,7 +168,7 @@ func (m *Manager) handleAvailable(ctx context.Context, o *observation) {
 	}
 }
 
-// handleAllocated discards earlier decisions about the drive's content, which do not apply to the owner's data.
+// handleAllocated discards earlier decisions about the drive's content, which do not apply to the holder's data.
 func (m *Manager) handleAllocated(o *observation) {
 	m.dropAttempt(o)
 	c := &o.saved
@@ -174,18 +176,10 @@ func (m *Manager) handleAllocated(o *observation) {
 		m.log.Warn("cannot remove adoption marker", "address", c.Address, "error", err)
 	}
 	if o.isPresent() {
-		m.setReason(o.address, m.custodyObstacle(o))
+		m.setReason(o.address, m.ownerObstacle(o))
 	}
-	if c.isOwnerErased(o.entry) {
-		return
-	}
-	owner := Owner{}
-	if len(c.Tenancies) > 0 {
-		owner = c.Tenancies[0].Owner
-	}
-	if c.Owner == nil || *c.Owner != owner || !c.DirtiedAt.IsZero() {
-		c.Owner, c.StaleOwner, c.IsNew, c.Withdrawal, c.DirtiedAt = &owner, Owner{}, false, "", time.Time{}
-		m.saveOrLog(*c)
+	if !c.isOwnerErased(o.entry) {
+		m.commitOrLog(c, driveAllocated())
 	}
 }
 
@@ -194,7 +188,7 @@ func (m *Manager) handleAllocated(o *observation) {
 func (m *Manager) handleDirty(ctx context.Context, o *observation) {
 	m.dropAttempt(o)
 	if o.isFreeAndInPlace() {
-		m.markDirty(ctx, o, o.saved, m.custodyObstacle(o))
+		m.markDirty(ctx, o, m.ownerObstacle(o))
 	}
 }
 
@@ -204,10 +198,14 @@ func (m *Manager) handleMissing(o *observation) {
 	if o.isSelected() {
 		reason = m.identityObstacle(o)
 	}
-	if m.setBlocked(o.address, reason) > blockedLimit || o.isReplaced() {
+	missingFor := m.setBlocked(o.address, reason)
+	if missingFor > blockedLimit || o.isReplaced() {
 		m.startJob(o, o.entry.Device, Erasing, func(j *job, ctx context.Context) {
-			j.saved.Attempt = newAttempt(j.device)
-			if j.leaseAttempt(ctx, j.saved.Tenancies) && j.recordResult(ctx, nvme.Record{}, errors.New(reason)) {
+			j.saved.stage(attemptCreated(j.device))
+			if !j.leaseAttempt(ctx, j.saved.Tenancies) {
+				return
+			}
+			if j.recordResult(ctx, nvme.Record{}, errors.New(reason)) {
 				j.deliverResult(ctx)
 			}
 		})
@@ -218,13 +216,12 @@ func (m *Manager) handleMissing(o *observation) {
 func (m *Manager) handleFailed(o *observation) {
 	m.dropAttempt(o)
 	if c := &o.saved; c.IsClean() && c.Fingerprint == nil { // the record of the failure was lost; an operator's consent needs it
-		c.MarkFailed()
-		m.saveOrLog(*c)
+		m.commitOrLog(c, markedFailed())
 	}
 	m.showFailure(o)
 }
 
-// handleInconsistent reports an entry that has an owner but is not allocated. The first occurrence is ignored, because a
+// handleInconsistent reports an entry that has a holder but is not allocated. The first occurrence is ignored, because a
 // snapshot need not be atomic.
 func (m *Manager) handleInconsistent(o *observation) {
 	if m.drive(o.address).isInconsistent {
@@ -235,7 +232,7 @@ func (m *Manager) handleInconsistent(o *observation) {
 
 // showFailure restores the failure reason in a drive's status from its last erase record, for example after a restart.
 func (m *Manager) showFailure(o *observation) {
-	if reason := m.custodyObstacle(o); reason != "" {
+	if reason := m.ownerObstacle(o); reason != "" {
 		m.setReason(o.address, reason+"; "+m.cfg.Terms.Retry(o.entry.Device))
 	} else if m.drive(o.address).Reason == "" {
 		m.setReason(o.address, m.dir.lastRecord(o.entry.Drive).Reason)
@@ -251,8 +248,7 @@ func (m *Manager) dropAttempt(o *observation) {
 	if o.entry.State != nvme.Failed && !m.clearJournal(o) {
 		return
 	}
-	o.saved.Attempt = nil
-	m.saveOrLog(o.saved)
+	m.commitOrLog(&o.saved, attemptDropped())
 }
 
 func (m *Manager) clearJournal(o *observation) bool {

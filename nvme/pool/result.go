@@ -12,33 +12,21 @@ import (
 // recordResult appends the attempt's record and saves its outcome. It reports whether both were written to disk, which
 // must happen before the result is sent to the ledger.
 func (j *job) recordResult(ctx context.Context, erased nvme.Record, eraseErr error) bool {
-	c, a := &j.saved, j.saved.Attempt
-	isRepeat := !c.CleanedAt.IsZero() && c.DirtiedAt.After(c.CleanedAt)
+	c := &j.saved
+	var outcome change
 	if eraseErr == nil {
-		a.Result = nvme.ResultClean
-		if c.Baseline == nil {
-			c.Baseline = &nvme.Baseline{Namespaces: erased.Namespaces}
-		}
-		c.markClean(latest(erased.Finished, c.AdmittedAt, c.DirtiedAt, j.lastHostUse(ctx, c.location())), erased.Firmware, c.Fingerprint)
-		c.MarkErased(j.entry)
+		cleanedAt := latest(erased.Finished, c.AdmittedAt, c.DirtiedAt, j.lastHostUse(ctx, c.location()))
+		outcome = eraseSucceeded(erased, cleanedAt, j.entry)
+		c.stage(attemptEnded(nvme.ResultClean, ""))
 		j.clearFormerOwners(ctx, &j.observation)
 	} else {
-		c.MarkFailed()
-		a.Result, a.Reason = nvme.ResultError, eraseErr.Error()
-		if isError[*nvme.TimeoutError](eraseErr) {
-			a.Reason += "; raise " + j.cfg.Terms.Timeout + " to allow more time"
-		}
+		outcome = markedFailed()
+		c.stage(attemptEnded(nvme.ResultError, j.describeFailure(eraseErr)))
 	}
-	if erased.Version == 0 { // no command was sent
-		erased = nvme.Record{
-			Version: 1, Serial: c.Serial, Model: c.Model, Firmware: c.Firmware, Address: c.Address,
-			Started: a.Began, Finished: time.Now().UTC(), Result: a.Result, Reason: a.Reason,
-		}
+	record, err := j.appendResult(j.newRecord(erased, eraseErr))
+	if err == nil {
+		err = j.commit(c, outcome)
 	}
-	record, err := j.saveResult(Record{
-		Attempt: a.ID, Device: j.device, Host: j.cfg.Host, Cause: classify(eraseErr), IsRepeat: isRepeat, Owner: a.Owner, Record: erased,
-		VendorID: j.decision.Device.VendorID, Tool: j.cfg.Tool,
-	})
 	if err != nil {
 		j.setReason(j.address, "cannot save the result of its erase, which will be repeated in an hour: "+err.Error())
 		j.pauseFor(pauseDuration)
@@ -49,7 +37,32 @@ func (j *job) recordResult(ctx context.Context, erased nvme.Record, eraseErr err
 	return true
 }
 
-func (j *job) saveResult(record Record) (Record, error) {
+func (j *job) describeFailure(err error) string {
+	if isError[*nvme.TimeoutError](err) {
+		return err.Error() + "; raise " + j.cfg.Terms.Timeout + " to allow more time"
+	}
+	return err.Error()
+}
+
+// newRecord describes the ended attempt. The checkpoint must still describe the drive as it was before the erase.
+func (j *job) newRecord(erased nvme.Record, eraseErr error) Record {
+	c := &j.saved
+	a := c.Attempt
+	if erased.Version == 0 { // no command was sent
+		erased = nvme.Record{
+			Version: 1, Serial: c.Serial, Model: c.Model, Firmware: c.Firmware, Address: c.Address,
+			Started: a.Began, Finished: time.Now().UTC(), Result: a.Result, Reason: a.Reason,
+		}
+	}
+	isRepeat := !c.CleanedAt.IsZero() && c.DirtiedAt.After(c.CleanedAt)
+	return Record{
+		Attempt: a.ID, Device: j.device, Host: j.cfg.Host, Cause: classify(eraseErr), IsRepeat: isRepeat, Owner: a.Owner, Record: erased,
+		VendorID: j.decision.Device.VendorID, Tool: j.cfg.Tool,
+	}
+}
+
+// appendResult adds a record to the drive's chain. A successful erase uses up any adoption.
+func (j *job) appendResult(record Record) (Record, error) {
 	l := j.saved.location()
 	if record.Result == nvme.ResultClean {
 		if err := j.dir.removeAdoption(l); err != nil {
@@ -59,11 +72,7 @@ func (j *job) saveResult(record Record) (Record, error) {
 	if err := j.dir.continueChain(l, j.entry.LastRecord); err != nil {
 		return record, err
 	}
-	record, err := j.dir.appendRecord(l, record)
-	if err != nil {
-		return record, err
-	}
-	return record, j.dir.save(j.saved)
+	return j.dir.appendRecord(l, record)
 }
 
 func (j *job) publishRecord(ctx context.Context, r Record) {
@@ -82,7 +91,8 @@ func (j *job) publishRecord(ctx context.Context, r Record) {
 
 // deliverResult reports the saved outcome to the ledger, and retries with backoff until the ledger answers.
 func (j *job) deliverResult(ctx context.Context) {
-	c, a := &j.saved, j.saved.Attempt
+	c := &j.saved
+	a := c.Attempt
 	outcome := nvme.Available
 	if a.Result != nvme.ResultClean {
 		outcome = nvme.Failed
@@ -98,7 +108,7 @@ func (j *job) deliverResult(ctx context.Context) {
 			break
 		}
 		if err == nil {
-			c.IsFailureLost = false
+			c.stage(resultAccepted())
 			break
 		}
 		j.setReason(j.address, "cannot report the result of its erase: "+err.Error())
@@ -109,9 +119,11 @@ func (j *job) deliverResult(ctx context.Context) {
 		}
 	}
 	j.setReason(j.address, a.Reason)
-	j.updateDrive(j.address, func(d *driveState) { d.Undelivered, d.isEraseGranted = false, false })
-	c.Attempt = nil
-	j.saveOrLog(*c)
+	j.updateDrive(j.address, func(d *driveState) {
+		d.Undelivered = false
+		d.isEraseGranted = false
+	})
+	j.commitOrLog(c, attemptDropped())
 	j.needsResync.Store(true)
 }
 

@@ -158,7 +158,10 @@ func (p *ruleParser) takeSerials(key string) []string {
 		return nil
 	}
 	serials := make([]string, 1)
-	isValid := json.Unmarshal(raw, &serials[0]) == nil || json.Unmarshal(raw, &serials) == nil && len(serials) > 0
+	isValid := json.Unmarshal(raw, &serials[0]) == nil
+	if !isValid { // not a single string
+		isValid = json.Unmarshal(raw, &serials) == nil && len(serials) > 0
+	}
 	for i := range serials {
 		serials[i] = strings.TrimSpace(serials[i])
 		isValid = isValid && serials[i] != "" && !strings.ContainsAny(serials[i], "*?")

@@ -3,7 +3,9 @@ package pool
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"os"
+	"reflect"
 	"testing"
 	"time"
 
@@ -90,8 +92,12 @@ func TestCheckpointKeysNeverChange(t *testing.T) {
 	if err := json.Unmarshal([]byte(text), &k); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := json.Marshal(k); err != nil || string(got) != text {
-		t.Errorf("%v\nhave %s\nwant %s", err, got, text)
+	var have, want map[string]any
+	if err := errors.Join(json.Unmarshal(k.encode(), &have), json.Unmarshal([]byte(text), &want)); err != nil {
+		t.Fatal(err)
+	}
+	if !reflect.DeepEqual(have, want) {
+		t.Errorf("have %s\nwant %s", k.encode(), text)
 	}
 }
 

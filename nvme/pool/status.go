@@ -81,7 +81,9 @@ func (m *Manager) List() []Status {
 		}
 		for _, s := range published.Drives {
 			if s.Address == own.Address && s.Serial == own.Serial && (s.State == own.State || !hasLedger) {
-				s.Device, s.State, s.Reason = own.Device, own.State, cmp.Or(s.Reason, own.Reason)
+				s.Device = own.Device
+				s.State = own.State
+				s.Reason = cmp.Or(s.Reason, own.Reason)
 				list[i] = s
 			}
 		}
@@ -164,6 +166,9 @@ func (m *Manager) deriveStatus(ctx context.Context, o *observation) {
 		_ = t.Close() // nothing was written
 	}
 	m.updateDrive(o.address, func(d *driveState) {
-		d.Activity, d.Method, d.Progress, d.Since = Erasing, journaled.Method, progress, a.Began
+		d.Activity = Erasing
+		d.Method = journaled.Method
+		d.Progress = progress
+		d.Since = a.Began
 	})
 }

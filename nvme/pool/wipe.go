@@ -37,14 +37,16 @@ func (w *wipe) run(ctx context.Context) (nvme.Record, error) {
 	if err != nil {
 		return nvme.Record{}, err
 	}
-	options.Baseline, options.Journal, options.Progress = c.Baseline, w.dir.journal(c.location()), w.reportProgress
+	options.Baseline = c.Baseline
+	options.Journal = w.dir.journal(c.location())
+	options.Progress = w.reportProgress
 	record, err := nvme.Erase(ctx, t, w.cfg.Machine, options)
 	if err != nil {
 		return record, err
 	}
-	w.applyHealth(c, readHealth(ctx, t))
+	c.stage(w.checkHealth(c, readHealth(ctx, t)))
 	if fingerprint, err := nvme.TakeFingerprint(ctx, t, nvme.Options{Address: c.Address, Serial: c.Serial}); err == nil {
-		c.Fingerprint = new(w.reliablePart(&w.observation, fingerprint))
+		c.stage(fingerprintTaken(w.reliablePart(&w.observation, fingerprint)))
 	} else {
 		w.noteProbeError(ctx, &w.observation, err)
 	}
@@ -71,7 +73,8 @@ func (w *wipe) claimDrive(ctx context.Context) (nvme.Transport, error) {
 	defer w.subsystem.claim.Unlock()
 	t, err := w.cfg.Machine.Open(c.Address, true)
 	if err == nil {
-		w.isClaimed, c.Drive, c.Plugged = true, drive, w.cfg.Machine.Plugged(c.Address)
+		w.isClaimed = true
+		c.stage(driveIdentified(drive, w.cfg.Machine.Plugged(c.Address)))
 	}
 	return t, err
 }
@@ -88,17 +91,15 @@ func (w *wipe) authorize(ctx context.Context, t nvme.Transport) error {
 			return err
 		}
 	}
-	switch change, err := w.findChange(ctx, t, hasWritten(journaled)); {
+	switch difference, err := w.findChange(ctx, t, hasWritten(journaled)); {
 	case errors.Is(err, errAdopted): // the present firmware and layout become the baseline
-		c.Admission, c.AdmittedAt = admittedByAdopt, timeAfter(w.lastHostUse(ctx, c.location()))
 		previous := c.Baseline
-		c.Baseline, c.Withdrawal = nil, ""
+		c.stage(driveAdopted(timeAfter(w.lastHostUse(ctx, c.location()))))
 		w.keepLayout(ctx, t, previous)
-		c.waiveTenancies()
 	case err != nil:
 		return err
-	case change != "":
-		return &changedError{change, w.adoptionAdvice(c) + ", then " + w.cfg.Terms.Retry(w.device)}
+	case difference != "":
+		return &changedError{difference, w.adoptionAdvice(c) + ", then " + w.cfg.Terms.Retry(w.device)}
 	case c.IsNew:
 		former, _ := w.loadOtherLocations(ctx, &w.observation)
 		slices.SortFunc(former, func(a, b checkpoint) int { return a.CleanedAt.Compare(b.CleanedAt) })
@@ -106,12 +107,8 @@ func (w *wipe) authorize(ctx context.Context, t nvme.Transport) error {
 			w.keepLayout(ctx, t, former[n-1].Baseline)
 		}
 	}
-	if c.Baseline != nil && c.NewFirmware != "" {
-		c.Baseline.Firmware, c.NewFirmware = c.NewFirmware, ""
-	}
-	c.Fingerprint, c.AwaitsFingerprint = nil, false
 	w.showReason(w.address, "")
-	return w.dir.save(*c)
+	return w.commit(c, eraseAuthorized())
 }
 
 // keepLayout keeps the namespaces of an earlier baseline if the present ones were left by an owner or cannot be read.
@@ -126,23 +123,27 @@ func (w *wipe) keepLayout(ctx context.Context, t nvme.Transport, earlier *nvme.B
 			return
 		}
 	}
-	c.Baseline = &nvme.Baseline{Namespaces: earlier.Namespaces}
+	c.stage(layoutKept(earlier))
 }
 
 // findChange describes any change to the drive that invalidates the permission to erase it, or returns "". It returns
 // errAdopted if an operator has adopted the drive in its current state.
 func (w *wipe) findChange(ctx context.Context, t nvme.Transport, isPartlyErased bool) (string, error) {
-	c, assigned := &w.saved, w.entry.Drive.Firmware
-	switch usedAt := w.lastHostUse(ctx, c.location()); {
+	c := &w.saved
+	usedAt := w.lastHostUse(ctx, c.location())
+	isUsedByHost := c.predates(usedAt)
+	assigned := w.entry.Drive.Firmware
+	isFirmwareChanged := assigned != "" && assigned != c.Firmware
+	switch {
 	case w.dir.isAdopted(c.location()):
 		return "", errAdopted
 	case c.Withdrawal != "":
 		return c.Withdrawal, nil
-	case c.Admission == admittedByAdopt && !c.predates(usedAt):
-	case c.Baseline == nil && assigned != "" && assigned != c.Firmware: // if there is a baseline, nvme.Erase checks the firmware instead
+	case c.Admission == admittedByAdopt && !isUsedByHost: // the adoption still holds
+	case c.Baseline == nil && isFirmwareChanged: // if there is a baseline, nvme.Erase checks the firmware instead
 		return fmt.Sprintf("its firmware is %s, but was %s when it was assigned", c.Firmware, assigned), nil
-	case isPartlyErased || c.isEraseAfterOwner(w.entry):
-	case c.predates(usedAt):
+	case isPartlyErased || c.isEraseAfterOwner(w.entry): // the content is expected to differ
+	case isUsedByHost:
 		return "the host used it after it was admitted, last at " + usedAt.UTC().Format(time.RFC3339), nil
 	case c.Fingerprint != nil:
 		changes, err := nvme.CheckFingerprint(ctx, t, w.reliablePart(&w.observation, *c.Fingerprint))

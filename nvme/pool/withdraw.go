@@ -14,15 +14,13 @@ const reasonEvidenceLost = "the fingerprint from its last erase is lost, so it m
 // withdraw takes a free drive out of service until an operator adopts it. The drive's state in the ledger becomes
 // pending, but its checkpoint prevents it from being erased.
 func (m *Manager) withdraw(ctx context.Context, o *observation, reason string) {
-	withdrawn := o.saved
-	if withdrawn.Withdrawal == "" { // an earlier adoption does not permit erasing the new content
-		if err := m.dir.removeAdoption(withdrawn.location()); err != nil {
+	if o.saved.Withdrawal == "" { // an earlier adoption does not permit erasing the new content
+		if err := m.dir.removeAdoption(o.saved.location()); err != nil {
 			m.withhold(o, reason, err)
 			return
 		}
 	}
-	withdrawn.Withdrawal = reason
-	if m.markDirty(ctx, o, withdrawn, reason) {
+	if m.markDirty(ctx, o, reason, driveWithdrawn(reason)) {
 		m.handleWithdrawn(ctx, o)
 	}
 }
@@ -31,10 +29,7 @@ func (m *Manager) withdraw(ctx context.Context, o *observation, reason string) {
 // rather than released by an owner. This keeps an older version of the software from erasing the drive after a
 // downgrade.
 func (m *Manager) handleWithdrawn(ctx context.Context, o *observation) {
-	if o.saved.Admission == admittedByLedger {
-		o.saved.Admission = admittedByRecord
-		m.saveOrLog(o.saved)
-	}
+	m.commitOrLog(&o.saved, withdrawalSecured())
 	m.markUsed(ctx, o)
 	m.setReason(o.address, m.withdrawalReason(&o.saved))
 }
@@ -47,16 +42,15 @@ func (m *Manager) wasWithdrawnElsewhere(ctx context.Context, o *observation) boo
 	})
 }
 
-// markDirty saves next as the drive's checkpoint and moves the drive from available to pending. It reports whether the
+// markDirty commits changes to the drive's checkpoint and moves the drive from available to pending. It reports whether the
 // ledger accepted the change. If the drive was assigned in the meantime, the checkpoint is rolled back.
-func (m *Manager) markDirty(ctx context.Context, o *observation, next checkpoint, reason string) bool {
+func (m *Manager) markDirty(ctx context.Context, o *observation, reason string, changes ...change) bool {
 	if m.hasLeftAvailable(ctx, o) {
 		return false
 	}
-	if next.IsClean() { // otherwise the changes are an owner's
-		next.DirtiedAt, next.NewFirmware = timeAfter(next.CleanedAt), o.current.Firmware
-	}
-	if err := m.dir.save(next); err != nil { // save before calling the ledger, whose reply may get lost
+	next := o.saved
+	changes = append(changes, markedDirty(o.current.Firmware))
+	if err := m.commit(&next, changes...); err != nil { // save before calling the ledger, whose reply may get lost
 		m.withhold(o, reason, err)
 		return false
 	}
@@ -69,7 +63,7 @@ func (m *Manager) markDirty(ctx context.Context, o *observation, next checkpoint
 	}
 	if refused, ok := errors.AsType[*RefusedError](err); ok {
 		m.log.Warn("nvme drive was assigned before it could be taken out of service", "address", next.Address, "reason", reason, "error", err)
-		m.saveOrLog(o.saved)
+		m.commitOrLog(&o.saved, stateRestored())
 		m.correctSnapshot(o, refused.State)
 		return false
 	}
@@ -84,7 +78,8 @@ func (m *Manager) markDirty(ctx context.Context, o *observation, next checkpoint
 
 // correctSnapshot marks a drive as no longer free in the current snapshot, and requests a fresh snapshot.
 func (m *Manager) correctSnapshot(o *observation, state nvme.State) {
-	o.entry.State, o.entry.Held = state, true
+	o.entry.State = state
+	o.entry.Held = true
 	m.updateDrive(o.address, func(d *driveState) {
 		d.applyEntry(o.entry)
 		m.snapshot.Entries = maps.Clone(m.snapshot.Entries)
