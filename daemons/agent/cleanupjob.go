@@ -37,8 +37,8 @@ func cleanupBackoff() backoff.Policy {
 type cleanupJob struct {
 	cleaner   Cleaner
 	conductor ledger.Conductor
-	store     *custodyStore
-	custody   pool.Custody
+	store     *ownerStore
+	record    pool.Custody
 	snapshot  pool.Snapshot
 	target    CleanupTarget
 	functions []pci.Address // PCI functions that a guest could have open
@@ -56,7 +56,7 @@ func (j *cleanupJob) run(ctx context.Context) error {
 	}
 	attempt := j.chooseAttempt()
 	if err := pool.BeginErase(ctx, j.conductor, pool.Erasure{
-		Device: j.target.UUID, Attempt: attempt, Tenancies: j.custody.Tenancies, Snapshot: j.snapshot,
+		Device: j.target.UUID, Attempt: attempt, Tenancies: j.record.Tenancies, Snapshot: j.snapshot,
 		Advice: j.waiverAdvice(),
 	}); err != nil {
 		return err
@@ -84,10 +84,10 @@ func (j *cleanupJob) run(ctx context.Context) error {
 
 // waiverAdvice tells an operator how to give up the owners' data.
 func (j *cleanupJob) waiverAdvice() string {
-	return "if its content may be destroyed, " + j.store.describeConsent(j.target.Address, pool.AllowErase, j.custody)
+	return "if its content may be destroyed, " + j.store.describeConsent(j.target.Address, pool.AllowErase, j.record)
 }
 
-// saveOutcome updates the device's custody, which must happen before the conductor learns of the outcome.
+// saveOutcome updates the device's record, which must happen before the conductor learns of the outcome.
 func (j *cleanupJob) saveOutcome(ctx context.Context, failure error) error {
 	entry := j.snapshot.Entries[j.target.Address]
 	if j.stateDir != "" { // a restored database must not revive the attempt
@@ -95,7 +95,7 @@ func (j *cleanupJob) saveOutcome(ctx context.Context, failure error) error {
 			return err
 		}
 	}
-	custody, err := j.store.update(j.target.Address, entry, j.snapshot.Archive, func(c *custodyRecord) {
+	record, err := j.store.update(j.target.Address, entry, j.snapshot.Archive, func(c *ownerRecord) {
 		if failure != nil {
 			c.MarkFailed()
 		} else {
@@ -104,7 +104,7 @@ func (j *cleanupJob) saveOutcome(ctx context.Context, failure error) error {
 	})
 	if err == nil && j.snapshot.Archive == pool.ArchiveIncluded {
 		entry.SavedState = "" // the report has replaced it
-		archiveCustody(ctx, j.conductor, entry, custody, j.log)
+		archiveRecord(ctx, j.conductor, entry, record, j.log)
 	}
 	return err
 }
@@ -117,7 +117,7 @@ func (j *cleanupJob) reportLostFailure(ctx context.Context) error {
 		return err
 	}
 	j.log.Error("device quarantined again", "reason", reason, "retry", "cyborg-manage nvme retry "+j.target.UUID,
-		"to_override", j.store.describeConsent(j.target.Address, pool.ForceAvailable, j.custody)+" and repeat force-available")
+		"to_override", j.store.describeConsent(j.target.Address, pool.ForceAvailable, j.record)+" and repeat force-available")
 	if err := j.recordOutcome(ctx, attempt, nvme.Failed, reason); err != nil {
 		return err
 	}

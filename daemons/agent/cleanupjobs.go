@@ -26,11 +26,11 @@ type cleanupJobs struct {
 	mu      sync.Mutex
 	spawn   func(job func(context.Context)) // nil unless the agent is running
 	running map[string]bool                 // by device UUID; false for a job that has finished
-	owners  map[string]Driver               // driver that cleans each device, by device UUID
+	drivers map[string]Driver               // driver that cleans each device, by device UUID
 	status  map[deviceKey]string            // last status of each device, kept to avoid repeated log messages
 
-	custody *custodyStore  // nil until the agent runs
-	reader  *ledger.Reader // used only by reports
+	store  *ownerStore    // nil until the agent runs
+	reader *ledger.Reader // used only by reports
 }
 
 // startCleaners lets cleanup jobs run until ctx is done. wait blocks until all have returned.
@@ -48,8 +48,10 @@ func (a *Agent) startCleaners(ctx context.Context) (wait func(), err error) {
 	c := &a.cleanups
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.running, c.owners = map[string]bool{}, map[string]Driver{}
-	c.custody, c.reader = &custodyStore{dir: a.cfg.StateDir}, &ledger.Reader{Records: a.conductorLedger().Records, Log: a.log}
+	c.running = map[string]bool{}
+	c.drivers = map[string]Driver{}
+	c.store = &ownerStore{dir: a.cfg.StateDir}
+	c.reader = &ledger.Reader{Records: a.conductorLedger().Records, Log: a.log}
 	c.spawn = func(job func(context.Context)) { jobs.Go(func() { job(ctx) }) }
 	return func() {
 		c.mu.Lock()
@@ -84,7 +86,7 @@ func (a *Agent) readLedger(ctx context.Context, have *reconcile.Inventory, found
 	archive, status := reader.Read(ctx, cmp.Or(have.Host, a.hostname()))
 	snapshot := pool.Snapshot{Entries: map[pci.Address]pool.Entry{}, Archive: status}
 	for key, row := range indexDevices(have) {
-		if key.text == "" && isCleaner(found.owners[key]) {
+		if key.text == "" && isCleaner(found.cleaners[key]) {
 			snapshot.Entries[key.pci] = ledger.NewEntry(row, archive)
 			if status == pool.ArchiveIncluded && !slices.ContainsFunc(archive, func(d cyborg.StoredDrive) bool { return d.Device == row.UUID }) {
 				snapshot.Archive = pool.ArchiveAbsent // older conductors list only NVMe drives
@@ -112,13 +114,13 @@ func (a *Agent) advanceCleanup(ctx context.Context, driver Driver, row *reconcil
 		}
 		record = store.read(address)
 		if snapshot.Archive == pool.ArchiveIncluded {
-			archiveCustody(ctx, conductor, entry, record.Custody, a.log)
+			archiveRecord(ctx, conductor, entry, record.Custody, a.log)
 		}
 	}
 	job := a.newCleanupJob(driver, row)
 	job.conductor = conductor
 	job.store = store
-	job.custody = record.Custody
+	job.record = record.Custody
 	job.snapshot = snapshot
 
 	facts := cleanupFacts(record, entry, snapshot)
@@ -145,7 +147,7 @@ func (a *Agent) advanceCleanup(ctx context.Context, driver Driver, row *reconcil
 }
 
 // cleanupFacts describes a [Cleaner]'s device for [erasepolicy.DecideOnHost].
-func cleanupFacts(record custodyRecord, entry pool.Entry, snapshot pool.Snapshot) erasepolicy.HostFacts {
+func cleanupFacts(record ownerRecord, entry pool.Entry, snapshot pool.Snapshot) erasepolicy.HostFacts {
 	facts := erasepolicy.HostFacts{
 		State:           entry.State,
 		HasHolder:       entry.HasOwner,
@@ -198,7 +200,7 @@ func (a *Agent) noteUnstored(key deviceKey) error {
 		a.requestResync() // this report stores the device, and the next one starts its cleanup
 	}
 	a.cleanups.mu.Lock()
-	store := a.cleanups.custody
+	store := a.cleanups.store
 	a.cleanups.mu.Unlock()
 	if store == nil {
 		return nil
@@ -208,14 +210,14 @@ func (a *Agent) noteUnstored(key deviceKey) error {
 }
 
 // noteDriver records which driver cleans a device. It returns nil if the agent is not running.
-func (c *cleanupJobs) noteDriver(device string, owner Driver) *custodyStore {
+func (c *cleanupJobs) noteDriver(device string, driver Driver) *ownerStore {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.spawn == nil {
 		return nil
 	}
-	c.owners[device] = owner
-	return c.custody
+	c.drivers[device] = driver
+	return c.store
 }
 
 func (a *Agent) startCleanupJob(job *cleanupJob, work func(context.Context) error) {
@@ -240,13 +242,13 @@ func (a *Agent) startCleanupJob(job *cleanupJob, work func(context.Context) erro
 	})
 }
 
-func (a *Agent) newCleanupJob(owner Driver, row *reconcile.Device) *cleanupJob {
-	cleaner, _ := owner.(Cleaner)
+func (a *Agent) newCleanupJob(driver Driver, row *reconcile.Device) *cleanupJob {
+	cleaner, _ := driver.(Cleaner)
 	address := deviceKeyOf(row.ControlPath.Info).pci
 	job := &cleanupJob{
 		cleaner: cleaner, target: CleanupTarget{UUID: row.UUID, Address: address},
 		isResumed: row.State == reconcile.StateCleaning, stateDir: a.cfg.StateDir, sysfs: cmp.Or(a.cfg.Sysfs, "/sys"),
-		log: a.log.With("driver", owner.Name(), "device", row.UUID, "address", address.String()),
+		log: a.log.With("driver", driver.Name(), "device", row.UUID, "address", address.String()),
 	}
 	job.functions = append(job.functions, address)
 	for _, p := range row.Deployables {
@@ -267,11 +269,11 @@ func (c *cleanupJobs) removeFinished() {
 	maps.DeleteFunc(c.running, func(_ string, isRunning bool) bool { return !isRunning })
 }
 
-// findOwner returns the driver that cleans a device, or nil.
-func (c *cleanupJobs) findOwner(device string) Driver {
+// findDriver returns the driver that cleans a device, or nil.
+func (c *cleanupJobs) findDriver(device string) Driver {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.owners[device]
+	return c.drivers[device]
 }
 
 // noteStatus records a device's status and reports whether it changed.

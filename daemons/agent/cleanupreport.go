@@ -29,17 +29,17 @@ func reportedKey(d *cyborg.DriverDevice) deviceKey {
 	return deviceKeyOf(d.ControlpathID.Value().CpidInfo.Value())
 }
 
-// noteOwner records which driver is responsible for cleaning the given devices.
-func (d *discovery) noteOwner(driver Driver, devices []*cyborg.DriverDevice) {
+// noteCleaner records which driver is responsible for cleaning the given devices.
+func (d *discovery) noteCleaner(driver Driver, devices []*cyborg.DriverDevice) {
 	if !CleansDevices(driver) {
 		return
 	}
-	if d.owners == nil {
-		d.owners = map[deviceKey]Driver{}
+	if d.cleaners == nil {
+		d.cleaners = map[deviceKey]Driver{}
 	}
 	for _, device := range devices {
 		if !device.Stub.Value() {
-			d.owners[reportedKey(device)] = driver
+			d.cleaners[reportedKey(device)] = driver
 		}
 	}
 }
@@ -47,13 +47,13 @@ func (d *discovery) noteOwner(driver Driver, devices []*cyborg.DriverDevice) {
 // needsMark reports whether a device needs [arq.CleanerMark]. Every device that is cleaned by its driver needs the
 // mark, except NVMe drives.
 func (d *discovery) needsMark(device *cyborg.DriverDevice) bool {
-	return len(d.owners) > 0 && device.Type.Value() != cyborg.NVME && d.owners[reportedKey(device)] != nil
+	return len(d.cleaners) > 0 && device.Type.Value() != cyborg.NVME && d.cleaners[reportedKey(device)] != nil
 }
 
 // applyCleanup calls markDevices and starts pending cleanups. The stored inventory, have, is nil if the conductor does
 // not support object operations.
 func (a *Agent) applyCleanup(ctx context.Context, have *reconcile.Inventory, found *discovery) error {
-	if len(found.owners) == 0 {
+	if len(found.cleaners) == 0 {
 		return nil
 	}
 	stored := indexDevices(have)
@@ -64,17 +64,17 @@ func (a *Agent) applyCleanup(ctx context.Context, have *reconcile.Inventory, fou
 	snapshot := a.readLedger(ctx, have, found)
 	for _, d := range found.devices {
 		key := reportedKey(d)
-		switch row, owner := stored[key], found.owners[key]; {
-		case owner == nil:
+		switch row, driver := stored[key], found.cleaners[key]; {
+		case driver == nil:
 		case withheld[key] != "":
 			if have != nil && a.cleanups.noteStatus(key, withheld[key]) {
-				a.log.Warn("device withheld from new guests", "driver", owner.Name(), "address", key.pci.String(), "reason", withheld[key])
+				a.log.Warn("device withheld from new guests", "driver", driver.Name(), "address", key.pci.String(), "reason", withheld[key])
 			}
 		case row != nil && row.NeedsCleanup() && row.Type == string(d.Type.Value()):
-			if err := a.advanceCleanup(ctx, owner, row, snapshot); err != nil {
+			if err := a.advanceCleanup(ctx, driver, row, snapshot); err != nil {
 				return fmt.Errorf("device %s: %w", key.pci, err)
 			}
-		case isCleaner(owner):
+		case isCleaner(driver):
 			if err := a.noteUnstored(key); err != nil {
 				return fmt.Errorf("device %s: %w", key.pci, err)
 			}
@@ -109,7 +109,7 @@ func (a *Agent) markDevices(ctx context.Context, stored map[deviceKey]*reconcile
 	withheld = map[deviceKey]string{}
 	for i, d := range found.devices {
 		switch key := reportedKey(d); {
-		case found.owners[key] == nil, stored != nil && !found.needsMark(d):
+		case found.cleaners[key] == nil, stored != nil && !found.needsMark(d):
 		case !isEnforced:
 			found.devices[i], withheld[key] = withholdDevice(*d, stored[key] != nil), reasonOldConductor
 		case key.text != "" || isShared(d):

@@ -97,12 +97,12 @@ func (a *Agent) CleanupDevice(ctx context.Context, device string) (answer string
 	if hasCleaner || len(custodians) > 1 { // the conductor sends one reminder for all devices of a host
 		a.requestResync()
 	}
-	owner := a.cleanups.findOwner(device)
-	if c, ok := owner.(Custodian); ok {
+	driver := a.cleanups.findDriver(device)
+	if c, ok := driver.(Custodian); ok {
 		return c.Clean(ctx, device), nil
 	}
 	hasOnlyCleaners := hasCleaner && len(custodians) == 0
-	if owner != nil || hasOnlyCleaners {
+	if driver != nil || hasOnlyCleaners {
 		return "accepted", nil
 	}
 	if len(custodians) == 0 {

@@ -14,11 +14,11 @@ import (
 
 // discovery is the combined result of one Discover call on each driver.
 type discovery struct {
-	owners  map[deviceKey]Driver // drivers of the devices that need cleanup
-	devices []*cyborg.DriverDevice
-	failed  error              // joined transient errors; the state of those drivers' devices is unknown
-	noRules error              // joined *[NoRulesError] values
-	present map[deviceKey]bool // PCI functions seen by the drivers that have no selection rules
+	cleaners map[deviceKey]Driver // drivers of the devices that need cleanup
+	devices  []*cyborg.DriverDevice
+	failed   error              // joined transient errors; the state of those drivers' devices is unknown
+	noRules  error              // joined *[NoRulesError] values
+	present  map[deviceKey]bool // PCI functions seen by the drivers that have no selection rules
 
 	byDriver map[string][]*cyborg.DriverDevice
 }
@@ -36,7 +36,7 @@ func (a *Agent) discover(ctx context.Context) (discovery, error) {
 		found, err := a.discoverIsolated(ctx, i)
 		all.byDriver[d.Name()] = found
 		all.devices = append(all.devices, found...)
-		all.noteOwner(d, found)
+		all.noteCleaner(d, found)
 		if err == nil {
 			continue
 		}

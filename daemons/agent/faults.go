@@ -101,7 +101,7 @@ func (a *Agent) stubUnsettledCards(found *discovery, start time.Time) {
 		needsPlainStub := isUnsettled && !d.Stub.Value()
 		if cause != nil || needsPlainStub {
 			found.devices[i] = newStub(controlPathOf(d), cause)
-			delete(found.owners, key)
+			delete(found.cleaners, key)
 		}
 	}
 	for key, cause := range unreported {

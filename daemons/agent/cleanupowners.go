@@ -21,21 +21,21 @@ import (
 
 // Suffixes of a device's files in the state directory.
 const (
-	custodyFile = ".json"
+	recordFile  = ".json"
 	consentFile = ".consent" // written by an operator: the kind of consent, a space and the token
 )
 
-// custodyStore keeps the [pool.Custody] of the devices that a [Cleaner] cleans. Such devices have no serial number, so
+// ownerStore keeps the [pool.Custody] of the devices that a [Cleaner] cleans. Such devices have no serial number, so
 // they are identified by address.
-type custodyStore struct {
+type ownerStore struct {
 	dir string // if empty, the records are kept only in memory and by the conductor
 
 	mu      sync.Mutex
 	encoded map[pci.Address]string
 }
 
-// custodyRecord is the content of a device's custody file.
-type custodyRecord struct {
+// ownerRecord is the content of a device's record file.
+type ownerRecord struct {
 	pool.Custody
 	// IsPartial is true until the record has been merged with the conductor's copy, which may name other owners.
 	IsPartial bool `json:"partial,omitempty"`
@@ -43,10 +43,10 @@ type custodyRecord struct {
 
 // mergeWithCopy returns the conductor's copy with this record's owners and failure added. An operator must give any
 // consent again, because it did not cover the owners in the copy.
-func (r custodyRecord) mergeWithCopy(savedState string) custodyRecord {
+func (r ownerRecord) mergeWithCopy(savedState string) ownerRecord {
 	var c pool.Custody
 	if json.Unmarshal([]byte(savedState), &c) != nil { // the conductor has no copy
-		return custodyRecord{Custody: r.Custody}
+		return ownerRecord{Custody: r.Custody}
 	}
 	for _, t := range r.Tenancies {
 		c.Observe(pool.Entry{Device: t.Device, State: nvme.Allocated, HasOwner: true, Owner: t.Owner, Binding: t.Binding})
@@ -55,22 +55,22 @@ func (r custodyRecord) mergeWithCopy(savedState string) custodyRecord {
 		c.MarkFailed()
 		c.IsFailureLost = r.IsFailureLost
 	}
-	return custodyRecord{Custody: c}
+	return ownerRecord{Custody: c}
 }
 
 // markErased also completes the record, because no owner in the conductor's copy has data on the device any more.
-func (r *custodyRecord) markErased(entry pool.Entry) {
+func (r *ownerRecord) markErased(entry pool.Entry) {
 	r.MarkErased(entry)
 	r.IsPartial = false
 }
 
-func (s *custodyStore) path(address pci.Address, suffix string) string {
+func (s *ownerStore) path(address pci.Address, suffix string) string {
 	return filepath.Join(s.dir, address.String()+suffix)
 }
 
 // observe applies a ledger entry and an operator's consent to a device's record.
-func (s *custodyStore) observe(address pci.Address, entry pool.Entry, archive pool.ArchiveStatus) (pool.Custody, error) {
-	return s.update(address, entry, archive, func(c *custodyRecord) {
+func (s *ownerStore) observe(address pci.Address, entry pool.Entry, archive pool.ArchiveStatus) (pool.Custody, error) {
+	return s.update(address, entry, archive, func(c *ownerRecord) {
 		if onHost := s.readConsent(address); onHost.Token != "" && onHost.Token == c.Token {
 			entry.Consent = onHost
 		}
@@ -83,25 +83,26 @@ func (s *custodyStore) observe(address pci.Address, entry pool.Entry, archive po
 
 // update changes a device's record and saves it. A lost record is rebuilt from the conductor's copy once that is readable.
 // A caller that has not read the copy passes [pool.ArchiveAbsent], which postpones the merge.
-func (s *custodyStore) update(address pci.Address, entry pool.Entry, archive pool.ArchiveStatus, change func(*custodyRecord)) (pool.Custody, error) {
+func (s *ownerStore) update(address pci.Address, entry pool.Entry, archive pool.ArchiveStatus, change func(*ownerRecord)) (pool.Custody, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before, err := s.load(address)
 	if err != nil {
 		return pool.Custody{}, err
 	}
-	r := decodeCustody(before)
+	r := decodeRecord(before)
 	if r.IsPartial && (archive == pool.ArchiveIncluded || entry.SavedState != "") {
 		r = r.mergeWithCopy(entry.SavedState)
 	}
 	merged := r.encode()
 	change(&r)
 	after := r.encode()
-	if before == "" && after == merged && r.IsClean() && r.Bindings == nil { // nothing is known yet, and the conductor's copy may still turn up
+	isEmpty := r.IsClean() && r.Bindings == nil
+	if before == "" && after == merged && isEmpty { // nothing is known yet, and the conductor's copy may still turn up
 		return r.Custody, nil
 	}
 	if after != before && s.dir != "" {
-		if err := statedir.WriteFile(s.path(address, custodyFile), []byte(after)); err != nil {
+		if err := statedir.WriteFile(s.path(address, recordFile), []byte(after)); err != nil {
 			return r.Custody, fmt.Errorf("save the owners of the device: %w", err)
 		}
 	}
@@ -113,11 +114,11 @@ func (s *custodyStore) update(address pci.Address, entry pool.Entry, archive poo
 }
 
 // load returns "" for an unknown device.
-func (s *custodyStore) load(address pci.Address) (string, error) {
+func (s *ownerStore) load(address pci.Address) (string, error) {
 	if encoded, ok := s.encoded[address]; ok || s.dir == "" {
 		return encoded, nil
 	}
-	content, err := os.ReadFile(s.path(address, custodyFile))
+	content, err := os.ReadFile(s.path(address, recordFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("read the owners of the device: %w", err)
 	}
@@ -125,14 +126,14 @@ func (s *custodyStore) load(address pci.Address) (string, error) {
 }
 
 // read returns a device's record. An unreadable record counts as missing.
-func (s *custodyStore) read(address pci.Address) custodyRecord {
+func (s *ownerStore) read(address pci.Address) ownerRecord {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	encoded, _ := s.load(address) // update reports the error
-	return decodeCustody(encoded)
+	return decodeRecord(encoded)
 }
 
-func (s *custodyStore) readConsent(address pci.Address) pool.Consent {
+func (s *ownerStore) readConsent(address pci.Address) pool.Consent {
 	if s.dir == "" {
 		return pool.Consent{}
 	}
@@ -142,29 +143,29 @@ func (s *custodyStore) readConsent(address pci.Address) pool.Consent {
 }
 
 // describeConsent tells an operator how to give consent if the conductor cannot pass it on.
-func (s *custodyStore) describeConsent(address pci.Address, kind pool.ConsentKind, c pool.Custody) string {
+func (s *ownerStore) describeConsent(address pci.Address, kind pool.ConsentKind, c pool.Custody) string {
 	if s.dir == "" {
 		return "restart the agent"
 	}
 	return fmt.Sprintf("run echo %s %s > %s", kind, c.Token, s.path(address, consentFile))
 }
 
-// decodeCustody treats a missing or damaged record as a partial record without owners.
-func decodeCustody(encoded string) (r custodyRecord) {
+// decodeRecord treats a missing or damaged record as a partial record without owners.
+func decodeRecord(encoded string) (r ownerRecord) {
 	if json.Unmarshal([]byte(encoded), &r) != nil {
-		return custodyRecord{IsPartial: true}
+		return ownerRecord{IsPartial: true}
 	}
 	return r
 }
 
-func (r custodyRecord) encode() string {
+func (r ownerRecord) encode() string {
 	content, _ := json.Marshal(r) // all fields can be encoded
 	return string(content)
 }
 
-// archiveCustody updates the conductor's copy of a record. A failure is retried by the next report.
-func archiveCustody(ctx context.Context, conductor ledger.Conductor, entry pool.Entry, c pool.Custody, log *slog.Logger) {
-	if state := (custodyRecord{Custody: c}).encode(); state != entry.SavedState {
+// archiveRecord updates the conductor's copy of a record. A failure is retried by the next report.
+func archiveRecord(ctx context.Context, conductor ledger.Conductor, entry pool.Entry, c pool.Custody, log *slog.Logger) {
+	if state := (ownerRecord{Custody: c}).encode(); state != entry.SavedState {
 		if err := conductor.SaveState(ctx, entry.Device, state); err != nil && ctx.Err() == nil {
 			log.Warn("archiving the owners of a device failed; will retry", "device", entry.Device, "error", err)
 		}
