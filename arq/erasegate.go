@@ -1,5 +1,7 @@
 package arq
 
+import "github.com/go-cyborg/cyborg/internal/erasepolicy"
+
 // EraseEvidence describes the instance that last held a drive. A deleted request does not prove that the instance has
 // left the drive: Nova deletes the requests at the start of an evacuation, which can still fail.
 type EraseEvidence struct {
@@ -33,33 +35,17 @@ const (
 // DecideErase decides whether a drive may be erased. A missing allocation does not prove that the instance has left. If
 // nova-compute restarts during an evacuation, it drops the allocation on the source host before the outcome is known.
 func DecideErase(e EraseEvidence) EraseDecision {
-	switch {
-	case !e.PlacementAnswered:
-		return WaitForPlacement
-	case e.DriveAllocated:
-		return WaitForDriveAllocation
-	case e.IsUnrecorded && e.Instance.Presence != ServerDeleted && e.Instance.Presence != NovaUnreachable:
-		return WaitForRecord
-	}
-	switch e.Instance.Presence {
-	case ServerDeleted:
-		return EraseNow
-	case ServerUnknown, NovaUnreadable:
-		if e.HasAllocations {
-			return WaitForAllocations
-		}
-		return EraseNow
-	case ServerExists:
-		switch {
-		case e.Instance.Host == "":
-			return EraseNow
-		case e.Instance.Task != "":
-			return WaitForTask
-		case e.HasNewerRequests:
-			return EraseNow
-		}
-		return WaitForRestore
-	default:
-		return WaitForNova
-	}
+	ruling := erasepolicy.DecideOnConductor(erasepolicy.ConductorFacts{
+		Providers: []erasepolicy.ProviderEvidence{{IsAnswered: e.PlacementAnswered, IsAllocated: e.DriveAllocated}},
+		LastHolders: []erasepolicy.OwnerEvidence{{
+			IsUnrecorded:        e.IsUnrecorded,
+			Presence:            erasepolicy.Presence(e.Instance.Presence),
+			IsOnHost:            e.Instance.Host != "",
+			HasTask:             e.Instance.Task != "",
+			HasNewerARQs:        e.HasNewerRequests,
+			IsPlacementAnswered: e.PlacementAnswered,
+			HasAllocations:      e.HasAllocations,
+		}},
+	})
+	return EraseDecision(ruling.Reason)
 }

@@ -4,7 +4,7 @@
 //
 //  1. The host decides with [DecideOnHost], from its own record of the device. If the result is to erase, it asks the
 //     conductor for a lease and names the owners that it has recorded.
-//  2. The conductor decides with DecideOnConductor, from the database, Placement and Nova.
+//  2. The conductor decides with [DecideOnConductor], from the database, Placement and Nova.
 //
 // The holder of a device is the instance whose ARQ is bound to it now. An owner is an instance whose data may be on the
 // device, until an erase. Missing evidence never permits an erase, and neither does a stored state alone.

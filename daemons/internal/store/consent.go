@@ -1,13 +1,15 @@
 package store
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/internal/drivestate"
+	"github.com/go-cyborg/cyborg/internal/erasepolicy"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
@@ -23,31 +25,6 @@ func consentTable() extensionTable {
 	}
 }
 
-// agentRecord is the part of an agent's saved state that the conductor reads.
-type agentRecord struct {
-	Serial     string             `json:"serial"`
-	Model      string             `json:"model"`
-	ErasedAt   time.Time          `json:"clean"`
-	Withdrawal string             `json:"withdrawn"`
-	Token      string             `json:"consent_token"`
-	Owners     []cyborg.DataOwner `json:"tenancies"`
-}
-
-// readAgentRecord returns the zero value if the agent has saved no state or is older.
-func (t *tx) readAgentRecord(ctx context.Context, device string) (r agentRecord, err error) {
-	if extended, err := t.hasExtensions(ctx); !extended {
-		return r, err
-	}
-	var row struct {
-		State []byte `db:"state"`
-	}
-	_, err = t.selectOne(ctx, &row, "SELECT state FROM go_cyborg_drive_states WHERE device_uuid = ?", device)
-	if json.Unmarshal(row.State, &r) != nil {
-		r = agentRecord{}
-	}
-	return r, err
-}
-
 // CanPassConsent reports whether [Store.AllowErase] and [Store.ForceAvailable] can reach agents.
 func (s *Store) CanPassConsent(ctx context.Context) (bool, error) {
 	return s.hasVersion(ctx, consentVersion)
@@ -58,12 +35,12 @@ func (t *tx) saveConsent(ctx context.Context, device, kind string) error {
 	if present, err := t.hasVersion(ctx, consentVersion); !present {
 		return err
 	}
-	r, err := t.readAgentRecord(ctx, device)
+	state, err := t.readSavedState(ctx, device)
 	if err != nil {
 		return err
 	}
 	_, err = t.exec(ctx, "INSERT INTO go_cyborg_consents (device_uuid, created_at, kind, token) VALUES (?, ?, ?, ?)"+
-		t.s.d.onConflict("device_uuid", "created_at", "kind", "token"), device, t.now(), kind, r.Token)
+		t.s.d.onConflict("device_uuid", "created_at", "kind", "token"), device, t.now(), kind, state.Token)
 	return err
 }
 
@@ -78,16 +55,23 @@ func (a Assignment) binding() string {
 	return fmt.Sprintf("%d-%.8s", a.ID, a.ARQUUID)
 }
 
+// isBindOf reports whether this is the bind that an agent has recorded as an owner.
+func (a Assignment) isBindOf(o cyborg.DataOwner) bool {
+	if a.ARQUUID == "" { // the device was never bound
+		return false
+	}
+	// A bind without an ID is not the one whose ID the agent saw: the ARQ was bound again, or the database was restored.
+	bind := erasepolicy.Owner{Instance: a.InstanceUUID, ARQ: a.ARQUUID, Binding: cmp.Or(a.binding(), "without an ID")}
+	return bind.IsSame(erasepolicy.Owner{Instance: o.Instance, ARQ: o.ARQ, Binding: o.Binding})
+}
+
 // addOwner adds an owner that an agent has recorded to the candidate's Holders, Bound or Unrecorded.
 func (t *tx) addOwner(ctx context.Context, c *EraseCandidate, device string, o cyborg.DataOwner) error {
 	last, _, err := t.lastAssignment(ctx, device)
 	if err != nil {
 		return err
 	}
-	isOwner := func(a Assignment) bool {
-		return o.ARQ != "" && a.ARQUUID == o.ARQ && a.InstanceUUID == o.Instance && (o.Binding == "" || a.binding() == o.Binding)
-	}
-	if isOwner(last) { // the device is not bound, and its last assignment is among the Holders if the data is still there
+	if last.isBindOf(o) { // the device is not bound, and its last assignment is among the Holders if the data is still there
 		return nil
 	}
 	history, err := t.readAssignments(ctx, o.Instance)
@@ -95,7 +79,7 @@ func (t *tx) addOwner(ctx context.Context, c *EraseCandidate, device string, o c
 		return err
 	}
 	for _, a := range slices.Backward(history) {
-		if !isOwner(a) {
+		if !a.isBindOf(o) {
 			continue
 		}
 		requests, err := t.readRequests(ctx, "e.uuid = ?", a.ARQUUID)
@@ -119,26 +103,50 @@ func (t *tx) addFormerHosts(ctx context.Context, c *EraseCandidate, d lockedDriv
 	if err != nil || len(others) == 0 {
 		return err
 	}
-	own, err := t.readAgentRecord(ctx, d.UUID)
-	if err != nil {
+	// If this host's own state is unreadable, no erase here is known, and every other host's state counts.
+	own, err := t.readSavedState(ctx, d.UUID)
+	if _, isUnreadable := errors.AsType[*unreadableStateError](err); err != nil && !isUnreadable {
 		return err
 	}
+	own.Serial = serial
 	bound := c.Bound // an allocated twin is refused when the erase begins, with better advice
 	defer func() { c.Bound = bound }()
 	for _, other := range others {
-		r, err := t.readAgentRecord(ctx, other)
-		if err != nil {
+		if err := t.addFormerHost(ctx, c, own, other); err != nil {
 			return err
 		}
-		isOtherModel := own.Model != "" && own.Model != r.Model
-		if r.Serial != serial || isOtherModel || own.ErasedAt.After(r.ErasedAt) {
+	}
+	return nil
+}
+
+// addFormerHost adds the saved state of a device on another host, unless the drive has been erased here since.
+func (t *tx) addFormerHost(ctx context.Context, c *EraseCandidate, own savedState, device string) error {
+	other, err := t.readSavedState(ctx, device)
+	_, isDamaged := errors.AsType[*unreadableStateError](err)
+	isNewerFormat := other.Version > drivestate.Version // it may forbid the erase in a field that this release lacks
+	if isDamaged || isNewerFormat {
+		if !own.CleanedAt.After(other.savedAt) {
+			c.HasUnreadableState = true
+		}
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	isOtherModel := own.Model != "" && own.Model != other.Model
+	isErasedSince := own.CleanedAt.After(other.CleanedAt)
+	if other.Serial != own.Serial || isOtherModel || isErasedSince {
+		return nil
+	}
+	if other.Withdrawal != "" {
+		c.IsWithdrawn = true
+	}
+	for _, o := range other.owners() {
+		if o.Instance == "" { // Nova cannot be asked about it
 			continue
 		}
-		c.IsWithdrawn = c.IsWithdrawn || r.Withdrawal != ""
-		for _, o := range slices.DeleteFunc(r.Owners, func(o cyborg.DataOwner) bool { return o.Instance == "" }) {
-			if err := t.addOwner(ctx, c, other, o); err != nil {
-				return err
-			}
+		if err := t.addOwner(ctx, c, device, o); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -36,10 +36,11 @@ type EraseCandidate struct {
 	// The remaining fields are set only in state pending_cleaning. If the same drive is also stored under other hosts,
 	// the fields cover those rows too.
 
-	Providers   []string
-	Holders     []Assignment // last assignments whose data is still on the drive
-	IsWithdrawn bool         // another host has withdrawn the drive since its last erase here
-	Allowed     bool         // an operator has overridden the erase gate for the last assignment
+	Providers          []string
+	Holders            []Assignment // last assignments whose data is still on the drive
+	IsWithdrawn        bool         // another host has withdrawn the drive since its last erase here
+	HasUnreadableState bool         // another host has since saved a state of the drive that cannot be read
+	Allowed            bool         // an operator has overridden the erase gate for the last assignment
 }
 
 // EraseCandidate reads the stored facts that the erase gate needs, given the owners that the device's agent names.
@@ -81,8 +82,8 @@ func (s *Store) EraseCandidate(ctx context.Context, device string, owners ...cyb
 // DataOwners returns the owners that the agent of a device has recorded.
 func (s *Store) DataOwners(ctx context.Context, device string) (owners []cyborg.DataOwner, err error) {
 	err = s.readWithoutTx(ctx, "DataOwners", func(t *tx) error {
-		r, err := t.readAgentRecord(ctx, device)
-		owners = r.Owners
+		state, err := t.readSavedState(ctx, device)
+		owners = state.owners()
 		return err
 	})
 	return owners, err

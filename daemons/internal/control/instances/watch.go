@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/internal/erasepolicy"
 	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
@@ -79,7 +80,7 @@ func (g *Gate) pollDrive(ctx context.Context, device string) error {
 	if err != nil || ctx.Err() != nil {
 		return err
 	}
-	if r.decision != arq.EraseNow {
+	if r.reason != erasepolicy.EraseNow {
 		g.noteWait(ctx, device, c.Host, owners, r)
 		return nil
 	}

@@ -1,0 +1,186 @@
+package erasepolicy
+
+// ConductorFacts are what the conductor knows about a device whose host has asked to erase it. The store has already
+// refused the request unless the device is in state pending_cleaning or cleaning and has no holder.
+type ConductorFacts struct {
+	// The owners that hosts have recorded: this host, and other hosts that had the same drive since its last erase here.
+	// An operator waives them through the host, which then no longer names them. The device's last holder is listed
+	// under LastHolders instead.
+
+	// IsHeldElsewhere is true if such an owner's ARQ is still bound to the same drive, through another device.
+	IsHeldElsewhere bool
+	HostOwners      []OwnerEvidence
+
+	// IsAllowed is true if an operator has run allow-erase since the device's last bind. The facts below are then
+	// ignored, and other hosts' owners are not listed above.
+	IsAllowed bool
+
+	IsWithdrawnElsewhere  bool // another host has withdrawn the same drive since its last erase here
+	IsOtherCopyUnreadable bool // another host's record of the same drive, saved since that erase, cannot be read
+
+	// Providers and LastHolders also cover the same drive's pending devices on other hosts.
+
+	Providers   []ProviderEvidence
+	LastHolders []OwnerEvidence // from the bind history, if their data has not been erased since
+}
+
+// ProviderEvidence is Placement's answer about one resource provider of the device.
+type ProviderEvidence struct {
+	IsAnswered  bool
+	IsAllocated bool // to any consumer
+}
+
+// OwnerEvidence is what is known about one instance whose data may be on the device.
+type OwnerEvidence struct {
+	// IsUnrecorded is true if only a host knows that the instance had the device, as after a restore of the database.
+	// Otherwise the bind history shows that its ARQ was deleted.
+	IsUnrecorded bool
+	Presence     Presence
+
+	// If Presence is ServerExists:
+
+	IsOnHost bool // false after it was shelved and offloaded, or if it was never built
+	HasTask  bool // Nova is running an operation on it
+	// HasNewerARQs is true if it bound new ARQs after it lost the device, and all of them are on its present host.
+	HasNewerARQs bool
+
+	// If Presence is ServerUnknown or NovaUnreadable:
+
+	IsPlacementAnswered bool
+	HasAllocations      bool // Placement allocates anything to it
+}
+
+// Presence is the result of looking an instance up in Nova.
+type Presence int
+
+// The values of [Presence]. They equal those of arq.Presence.
+const (
+	NovaUnreachable Presence = iota // Nova or the server's cell did not answer
+	NovaUnreadable                  // the conductor has no credentials that may read servers
+	ServerUnknown                   // the instance is not a Nova server, or its record has been archived
+	ServerDeleted                   // Nova lists the server as deleted
+	ServerExists
+)
+
+// Reason is the conductor's answer. Every value except [EraseNow] makes the erase wait, without a time limit.
+type Reason string
+
+// The values of [Reason]. Operators read them, and those that are also an arq.EraseDecision have the same text.
+const (
+	EraseNow Reason = "the instance has left the drive"
+
+	WaitForOtherDevice     Reason = "its ARQ holds the same drive through another device"
+	WaitForOtherHost       Reason = "another host has withdrawn the same drive"
+	WaitForOtherCopy       Reason = "another host's saved state of the same drive cannot be read"
+	WaitForPlacement       Reason = "Placement cannot be reached"
+	WaitForDriveAllocation Reason = "Placement still allocates the drive to it"
+	WaitForAllocations     Reason = "it still has allocations in Placement, and Nova does not show where it is"
+	WaitForNova            Reason = "Nova cannot be reached"
+	WaitForTask            Reason = "Nova has not finished an operation on it"
+	WaitForRestore         Reason = "it still exists and has no newer ARQs on its host"
+	WaitForRecord          Reason = "the database has no record of its release, and Nova does not list it as deleted"
+)
+
+// Ruling is the result of [DecideOnConductor].
+type Ruling struct {
+	Reason  Reason
+	Subject Subject // zero unless the reason is about one element of a list
+}
+
+// Subject identifies an element of a list in [ConductorFacts].
+type Subject struct {
+	List  List
+	Index int
+}
+
+// List names a list in [ConductorFacts].
+type List int
+
+// The values of [List].
+const (
+	HostOwners List = iota + 1
+	Providers
+	LastHolders
+)
+
+// DecideOnConductor decides whether a device may be erased. The first rule that applies decides.
+//
+// Evidence that was not collected looks like a service that did not answer, and makes the erase wait. A caller can
+// therefore collect the evidence about the ruling's subject, decide again, and stop at the first real obstacle.
+func DecideOnConductor(f ConductorFacts) Ruling {
+	// 1. The owners that hosts have recorded. The database's allow-erase does not cover them, because it may come from
+	// a backup.
+	if f.IsHeldElsewhere {
+		return Ruling{Reason: WaitForOtherDevice}
+	}
+	for i, owner := range f.HostOwners {
+		if reason := decideForOwner(owner); reason != EraseNow {
+			return Ruling{reason, Subject{HostOwners, i}}
+		}
+	}
+
+	// 2. An operator's decision, and the warnings of other hosts.
+	switch {
+	case f.IsAllowed:
+		return Ruling{Reason: EraseNow}
+	case f.IsWithdrawnElsewhere:
+		return Ruling{Reason: WaitForOtherHost}
+	case f.IsOtherCopyUnreadable: // it may name an owner or a withdrawal
+		return Ruling{Reason: WaitForOtherCopy}
+	}
+
+	// 3. Any allocation of the device counts, because an older conductor may have bound it without recording the instance.
+	for i, provider := range f.Providers {
+		if !provider.IsAnswered {
+			return Ruling{WaitForPlacement, Subject{Providers, i}}
+		}
+		if provider.IsAllocated {
+			return Ruling{WaitForDriveAllocation, Subject{Providers, i}}
+		}
+	}
+
+	// 4. The last holders.
+	for i, owner := range f.LastHolders {
+		if reason := decideForOwner(owner); reason != EraseNow {
+			return Ruling{reason, Subject{LastHolders, i}}
+		}
+	}
+	return Ruling{Reason: EraseNow}
+}
+
+// decideForOwner decides whether one instance has given up its data. Neither a deleted ARQ nor a missing allocation
+// proves that. Nova deletes the ARQs at the start of an evacuation, which can still fail, and a nova-compute that
+// restarts meanwhile drops the allocation.
+func decideForOwner(e OwnerEvidence) Reason {
+	switch {
+	case e.Presence == ServerDeleted:
+		return EraseNow
+	case e.Presence == NovaUnreachable:
+		return WaitForNova
+	case e.IsUnrecorded: // without a recorded release, only the deletion counts
+		return WaitForRecord
+	}
+
+	switch e.Presence {
+	case ServerExists:
+		switch {
+		case !e.IsOnHost:
+			return EraseNow
+		case e.HasTask:
+			return WaitForTask
+		case e.HasNewerARQs: // it was moved or rebuilt, and has other devices now
+			return EraseNow
+		}
+		return WaitForRestore
+	case ServerUnknown, NovaUnreadable: // Placement is the only witness
+		switch {
+		case !e.IsPlacementAnswered:
+			return WaitForPlacement
+		case e.HasAllocations:
+			return WaitForAllocations
+		}
+		return EraseNow
+	default: // an answer that this release does not know
+		return WaitForNova
+	}
+}
