@@ -79,18 +79,38 @@ func (a *Agent) conductorLedger() (l ledger.Conductor) {
 func (a *Agent) readLedger(ctx context.Context, have *reconcile.Inventory, found *discovery) pool.Snapshot {
 	a.cleanups.mu.Lock()
 	reader := a.cleanups.reader
+	store := a.cleanups.store
 	a.cleanups.mu.Unlock()
 	if have == nil || reader == nil || !slices.ContainsFunc(a.cfg.Drivers, isCleaner) {
 		return pool.Snapshot{}
 	}
-	archive, status := reader.Read(ctx, cmp.Or(have.Host, a.hostname()))
-	snapshot := pool.Snapshot{Entries: map[pci.Address]pool.Entry{}, Archive: status}
+	rows := map[pci.Address]*reconcile.Device{}
+	isRecordLost := false
 	for key, row := range indexDevices(have) {
-		if key.text == "" && isCleaner(found.cleaners[key]) {
-			snapshot.Entries[key.pci] = ledger.NewEntry(row, archive)
-			if status == pool.ArchiveIncluded && !slices.ContainsFunc(archive, func(d cyborg.StoredDrive) bool { return d.Device == row.UUID }) {
-				snapshot.Archive = pool.ArchiveAbsent // older conductors list only NVMe drives
-			}
+		if key.text == "" && row.NeedsCleanup() && isCleaner(found.cleaners[key]) {
+			rows[key.pci] = row
+			isRecordLost = isRecordLost || store.read(key.pci).IsPartial
+		}
+	}
+	// Old and new conductors take turns answering during a rolling upgrade. A cleanup does not wait for a conductor that
+	// keeps no copy, so a lost record must not depend on a single answer.
+	for try := 1; ; try++ {
+		snapshot := readSnapshot(ctx, reader, cmp.Or(have.Host, a.hostname()), rows)
+		if snapshot.Archive != pool.ArchiveAbsent || !isRecordLost || try == ledger.ListTries {
+			return snapshot
+		}
+	}
+}
+
+// readSnapshot combines the given devices with the conductor's records of them.
+func readSnapshot(ctx context.Context, reader *ledger.Reader, host string, rows map[pci.Address]*reconcile.Device) pool.Snapshot {
+	archive, status := reader.Read(ctx, host)
+	snapshot := pool.Snapshot{Entries: map[pci.Address]pool.Entry{}, Archive: status}
+	for address, row := range rows {
+		snapshot.Entries[address] = ledger.NewEntry(row, archive)
+		isListed := slices.ContainsFunc(archive, func(d cyborg.StoredDrive) bool { return d.Device == row.UUID })
+		if status == pool.ArchiveIncluded && !isListed { // older conductors list only NVMe drives
+			snapshot.Archive = pool.ArchiveAbsent
 		}
 	}
 	return snapshot

@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// listTries is the number of calls after which the agent concludes that no conductor supports drive records. One
+	// ListTries is the number of calls after which the agent concludes that no conductor supports drive records. One
 	// call is not enough, because old and new conductors take turns answering during a rolling upgrade.
-	listTries = 5
+	ListTries = 5
 	// maxFailedPasses limits how long unreadable drive records can delay erases and withdrawals. It is counted in
 	// passes, the periodic checks of all drives. It does not apply to an erase if the host has lost its own record.
 	maxFailedPasses = 5
@@ -32,7 +32,7 @@ func (r *Reader) Read(ctx context.Context, host string) ([]cyborg.StoredDrive, p
 		return nil, pool.ArchiveAbsent
 	}
 	drives, err := r.Records.List(ctx, host)
-	for try := 1; try < listTries && !r.isUnsupported && cyborg.IsDriveRecordsUnsupported(err); try++ {
+	for try := 1; try < ListTries && !r.isUnsupported && cyborg.IsDriveRecordsUnsupported(err); try++ {
 		drives, err = r.Records.List(ctx, host)
 	}
 	switch {

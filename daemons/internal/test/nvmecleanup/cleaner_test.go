@@ -3,10 +3,12 @@ package nvmecleanup_test
 import (
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/agent"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/rpc"
@@ -246,6 +248,36 @@ func TestCardOwnersAreMergedAfterItsRecordWasLost(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestCardWithLostRecordGetsTheCopyWhileOldAndNewConductorsTakeTurns(t *testing.T) {
+	withCard(t, func(w *world, c *cardDriver) {
+		c.restartAgent(cardCleaner{c})
+		former := c.runGuest()
+		restore := w.backupAll()
+		former.Delete()
+		pass(3 * time.Minute)
+		current := c.runGuest()
+		pass(time.Minute)
+		w.StopAgent()
+		restore() // the database names the former server again
+		c.restartAgent(cardCleaner{c})
+		c.loseRecords() // only the conductor's copy now names the current server
+		c.restartAgent(cardCleaner{c}, c.failRecords(errors.ErrUnsupported))
+		var calls atomic.Int64
+		w.Conductor.SetDatabaseFault(func(at store.Point) error {
+			if at.Op == "StoredDrives" && calls.Add(1) <= 4 { // four old conductors answer before a new one
+				return errors.ErrUnsupported
+			}
+			return nil
+		})
+		former.Delete()
+		pass(10 * time.Minute)
+		c.wantCalls(2)
+		current.Delete()
+		pass(3 * time.Minute)
+		c.runGuest()
+	})
 }
 
 func TestCleanedCardNeedsNoConductorRecords(t *testing.T) {
