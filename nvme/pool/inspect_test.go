@@ -2,6 +2,7 @@ package pool_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -108,6 +109,16 @@ func TestInvisibleControllerMustBeDeclaredUnused(t *testing.T) {
 		r.setRules(`{"clear_action": "sanitize"}`)
 		r.restart()
 		r.want("", "unused_controllers")
+	})
+}
+
+func TestUnusedControllersAreNotAdvisedIfTheyWouldNotHelp(t *testing.T) {
+	withRig(t, nvmesim.Config{Siblings: []uint16{7}, Zoned: true}, func(r *rig) {
+		r.restart()
+		r.want("", "zoned")
+		if reason := r.List()[0].Reason; strings.Contains(reason, "unused_controllers") {
+			r.Errorf("got %q", reason)
+		}
 	})
 }
 

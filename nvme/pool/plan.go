@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/go-cyborg/cyborg/nvme"
@@ -67,25 +66,42 @@ func (m *Manager) explainErase(ctx context.Context, o *observation) (nvme.Explan
 	}
 	plan, err := nvme.Explain(ctx, t, m.cfg.Machine, options)
 	if isPlanRefused(err) {
-		err = fmt.Errorf("%w%s", err, m.portAdvice(ctx, o, err))
+		err = fmt.Errorf("%w%s", err, m.portAdvice(ctx, t, options, err))
 	}
 	return plan, err
 }
 
-// portAdvice returns advice for the operator if the erase may have been refused because of the drive's other
-// controllers, and "" otherwise.
-func (m *Manager) portAdvice(ctx context.Context, o *observation, refusal error) string {
-	ports, _ := m.listPorts(ctx, o.address.String()) // the advice is optional
+// portAdvice returns advice for the operator if the erase was refused because of the drive's other controllers, and ""
+// otherwise. It finds the cause by planning again without the suspected obstacle, which changes nothing on the drive.
+func (m *Manager) portAdvice(ctx context.Context, t nvme.Transport, options nvme.Options, refusal error) string {
+	ports, _ := m.listPorts(ctx, options.Address) // the advice is optional
 	if i := slices.IndexFunc(ports, m.isAssignablePort); i >= 0 {
 		return "; its other port, " + ports[i].Address + ", is selected too: select only one"
 	}
-	if strings.Contains(refusal.Error(), "attached only to") { // as after a guest detached it, if the drive has since moved
+	if len(ports) == 0 {
+		options.Idle = allControllerIDs()
+		if _, err := nvme.Explain(ctx, t, m.cfg.Machine, options); err == nil {
+			return "; if a controller that this host cannot see is unused, list its ID in the rule's " + keyUnusedControllers
+		}
+		return ""
+	}
+	if !isError[*nvme.InUseError](refusal) {
+		return ""
+	}
+	// A namespace belongs to an idle port after a guest has detached it from this one, if the drive has since moved.
+	hostWithoutPorts := struct{ nvme.Host }{m.cfg.Machine}
+	if _, err := nvme.Explain(ctx, t, hostWithoutPorts, options); !isError[*nvme.InUseError](err) {
 		return "; if that port does not need the namespace, attach it to this controller"
 	}
-	if len(ports) == 0 && strings.Contains(refusal.Error(), "controller") {
-		return "; if a controller that this host cannot see is unused, list its ID in the rule's " + keyUnusedControllers
-	}
 	return ""
+}
+
+func allControllerIDs() []uint16 {
+	ids := make([]uint16, maxControllerID+1)
+	for i := range ids {
+		ids[i] = uint16(i)
+	}
+	return ids
 }
 
 // eraseOptions builds the erase options from the drive's rule, including the list of idle controllers. Package nvme
