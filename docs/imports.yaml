@@ -8,7 +8,7 @@
 packages:
   # accelerator requests as values: state machine, device-profile groups, typed attach-handle info, microversion views, hostdev
   # translation. Out of scope: a database, HTTP.
-  arq: [nvme, ovo/pytext, pci]
+  arq: [internal/erasepolicy, nvme, ovo/pytext, pci]
 
   # the client of the REST API. Out of scope: decisions.
   client: [arq, internal/backoff]
@@ -24,7 +24,7 @@ packages:
   nvme/nvmesim/tcp: [nvme, nvme/nvmesim]
   # the lifecycle of drives between owners: admission, background erase, fingerprints, erase records, the state directory. Out of
   # scope: ioctls, RPC, objects.
-  nvme/pool: [internal/backoff, internal/spelling, internal/statedir, nvme, pci]
+  nvme/pool: [internal/backoff, internal/drivestate, internal/erasepolicy, internal/spelling, internal/statedir, nvme, pci]
   # connects nvme/pool to the drives of a Linux host. Out of scope: decisions.
   nvme/pool/linuxhost: [nvme, nvme/linux, nvme/pool]
   # udev rules that stop a host from activating volumes on tenants' drives. Out of scope: the choice of drives.
@@ -101,6 +101,10 @@ packages:
   internal/benchreport: []
   # finds the mounts, swap areas, volumes and arrays on a block device. Out of scope: decisions.
   internal/blockuse: []
+  # the fields of a drive's saved state that the conductor reads too. Out of scope: the other fields.
+  internal/drivestate: []
+  # decides whether a device may be erased, on the host and on the conductor. Out of scope: I/O.
+  internal/erasepolicy: [nvme]
   # moves one PCI function to another kernel driver, and detects whether a guest has it open. Out of scope: whether that is safe.
   internal/pcibind: []
   # replays recorded test cases, each as a separate test. Out of scope: the recordings.
@@ -119,8 +123,8 @@ packages:
   # the agent: the Driver interface, start-up phases, managed-mode check before a report, periodic report. Out of scope: a
   # database.
   daemons/agent: [arq, daemons/agent/internal/ledger, daemons/internal/cyborgrpc, daemons/internal/hardware,
-    daemons/internal/inventory, internal/backoff, internal/statedir, nvme, nvme/pool, ovo, ovo/cyborg, pci, pci/sysfs, reconcile,
-    rpc]
+    daemons/internal/inventory, internal/backoff, internal/erasepolicy, internal/statedir, nvme, nvme/pool, ovo, ovo/cyborg, pci,
+    pci/sysfs, reconcile, rpc]
   # runs a complete agent with custom drivers. Out of scope: driver logic.
   daemons/agent/agentmain: [daemons/agent, daemons/internal/cmd/agent, daemons/internal/config, daemons/internal/drivers,
     daemons/internal/service, ovo/cyborg]
@@ -211,7 +215,7 @@ packages:
   # keeps ARQs consistent with their instances: projects, orphans, the erase gate, failed evacuations, restored databases. Out of
   # scope: SQL.
   daemons/internal/control/instances: [arq, daemons/internal/control/capacity, daemons/internal/openstack/nova,
-    daemons/internal/store, internal/backoff, nvme, ovo/cyborg, pci, reconcile, reconcile/placement]
+    daemons/internal/store, internal/backoff, internal/erasepolicy, nvme, ovo/cyborg, pci, reconcile, reconcile/placement]
   # host operations: renews their leases, deletes ARQs, retries pending removals. Out of scope: decisions.
   daemons/internal/control/operations: [arq, daemons/internal/control/capacity, daemons/internal/cyborgrpc,
     daemons/internal/store, ovo, ovo/cyborg]
@@ -265,8 +269,8 @@ packages:
   daemons/internal/service: [daemons/internal/cli, daemons/internal/config, daemons/internal/deployment, daemons/internal/logging,
     rpc]
   # SQL for MySQL, PostgreSQL and SQLite. Out of scope: decisions (made by arq, nvme and reconcile).
-  daemons/internal/store: [arq, daemons/internal/config/dburl, daemons/internal/hardware, internal/backoff, internal/tlsfiles, nvme,
-    ovo/cyborg, pci, reconcile]
+  daemons/internal/store: [arq, daemons/internal/config/dburl, daemons/internal/hardware, internal/backoff, internal/drivestate,
+    internal/erasepolicy, internal/tlsfiles, nvme, nvme/pool, ovo/cyborg, pci, reconcile]
   # a simulated SQLite clock for tests. Out of scope: test cases.
   daemons/internal/store/simclock: []
   # opens the store from the [database] options. Out of scope: SQL.
