@@ -14,6 +14,7 @@ import (
 	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
 	conductorcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/conductor"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
 	"github.com/go-cyborg/cyborg/pci/sysfs/recorded"
 )
@@ -153,7 +154,7 @@ func startReloader(t *testing.T, program, dir, file string) func() string {
 // captureStartupLog runs a daemon until it fails or has logged all expected messages, and returns its log.
 func captureStartupLog(t *testing.T, main func(context.Context, service.Invocation) int, file string, said []string, refused bool) string {
 	t.Helper()
-	log, stop := startDaemon(t, main, file)
+	log, stop := peerstack.StartDaemon(t, main, file)
 	missing := func(text string) bool { return !strings.Contains(unquoted(log.String()), text) }
 	limit := time.Now().Add(10 * time.Second)
 	for !refused && slices.ContainsFunc(said, missing) && time.Now().Before(limit) {

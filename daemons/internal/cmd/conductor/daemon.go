@@ -20,12 +20,13 @@ const Program = "cyborg-conductor"
 
 // Daemon is cyborg-conductor.
 type Daemon struct {
-	tool manage.Tool // runs the sub-commands
+	// Tool runs the sub-commands. Its zero value uses the configured connections.
+	Tool manage.Tool
 }
 
 // Main runs the daemon and returns its exit code.
 func (d Daemon) Main(ctx context.Context, v service.Invocation) int {
-	v.Program, v.Check, v.Judge, v.Commands = Program, checkConfig, deployment.Conductor, d.tool.ConductorCommands()
+	v.Program, v.Check, v.Judge, v.Commands = Program, checkConfig, deployment.Conductor, d.Tool.ConductorCommands()
 	v.Advise = func(cfg *config.Config, log *slog.Logger) {
 		messaging.Advise(cfg, log)
 		storeconfig.Advise(cfg, log)

@@ -22,11 +22,11 @@ import (
 func TestIntegrationServicesStartWithoutExtensionTablesAndListDisabledFeatures(t *testing.T) {
 	t.Parallel()
 	database := createDatabaseWithoutExtensions(t)
-	file := configFile(t, peerstack.Vhost(t), "connection = "+database+"\n[api]\nhost_ip = 127.0.0.1\nport = 0\n")
+	file := peerstack.ConfigFile(t, host, peerstack.Vhost(t), "connection = "+database+"\n[api]\nhost_ip = 127.0.0.1\nport = 0\n")
 	for program, main := range map[string]func(context.Context, service.Invocation) int{
 		apicmd.Program: apicmd.Main, conductorcmd.Program: conductorcmd.Daemon{}.Main,
 	} {
-		log, stop := startDaemon(t, main, file)
+		log, stop := peerstack.StartDaemon(t, main, file)
 		testutil.Eventually(t, time.Minute, program, func() bool { return strings.Contains(log.String(), "service is ready") })
 		if code := stop(); code != 0 {
 			t.Errorf("%s: exit code %d:\n%s", program, code, log)

@@ -12,6 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 	conductorcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/conductor"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
 )
 
@@ -41,7 +42,7 @@ func TestUnresponsiveNovaBlocksNeitherSweepNorShutdown(t *testing.T) {
 		" project_id = NULL, updated_at = '2026-01-01 00:00:00.000000'", host); err != nil {
 		t.Fatal(err)
 	}
-	log, stop := startDaemon(t, conductorcmd.Daemon{}.Main, file)
+	log, stop := peerstack.StartDaemon(t, conductorcmd.Daemon{}.Main, file)
 	<-asked
 	testutil.Eventually(t, 10*time.Second, "the sweep", func() bool {
 		q, err := db.Request(t.Context(), made[0].UUID)

@@ -2,7 +2,6 @@ package conductor_test
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"testing"
 
@@ -13,9 +12,6 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
 	"github.com/go-cyborg/cyborg/daemons/internal/store/simclock"
 )
-
-// serveEnv makes the test binary run as a conductor that a test can kill. Its value is the configuration file.
-const serveEnv = "CYBORG_TEST_CONDUCTOR_CONFIG"
 
 // These variables make the test binary run as a daemon that a test can signal. They hold the program name and the sysfs
 // root.
@@ -37,13 +33,6 @@ func TestMain(m *testing.M) {
 		os.Exit(mainOf(name, os.Getenv(sysfsEnv))(context.Background(), service.Invocation{
 			Args: os.Args[1:], Environ: os.Environ(), Stdout: os.Stdout, Stderr: os.Stderr,
 		}))
-	}
-	if file := os.Getenv(serveEnv); file != "" {
-		if err := serveLab(context.Background(), file, func() { fmt.Println("ready") }); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			os.Exit(1)
-		}
-		return
 	}
 	simclock.Use()
 	goleak.VerifyTestMain(m)

@@ -20,6 +20,7 @@ import (
 	agentcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/agent"
 	conductorcmd "github.com/go-cyborg/cyborg/daemons/internal/cmd/conductor"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
+	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
 	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )
@@ -126,7 +127,7 @@ func TestDevelopmentModeWarns(t *testing.T) {
 	if err := os.WriteFile(file, []byte(text+"[operations]\nlisten = unix:"+socket+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	log, stop := startDaemon(t, conductorcmd.Daemon{}.Main, file)
+	log, stop := peerstack.StartDaemon(t, conductorcmd.Daemon{}.Main, file)
 	page := waitForConditions(t, socket, "message bus")
 	if diff := cmp.Diff([]string{"database", "nova", "placement"}, names(page.Warnings)); diff != "" {
 		t.Error(diff)
@@ -154,7 +155,7 @@ func TestMissingNova(t *testing.T) {
 	if code, stderr := run(t, dir, text, "check-config"); code != 0 || !strings.Contains(stderr, "[nova]") {
 		t.Errorf("check-config: %d\n%s", code, stderr)
 	}
-	log, stop := startDaemon(t, conductorcmd.Daemon{}.Main, file)
+	log, stop := peerstack.StartDaemon(t, conductorcmd.Daemon{}.Main, file)
 	page := waitForConditions(t, socket, "message bus", "nova")
 	i := slices.IndexFunc(page.Reasons, func(r service.Reason) bool { return r.Condition == "nova" })
 	if page.status != http.StatusServiceUnavailable || page.Ready || !strings.Contains(page.Reasons[i].Reason, "[nova] is missing") {

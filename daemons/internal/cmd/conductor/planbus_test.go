@@ -16,7 +16,7 @@ import (
 func TestIntegrationPlan(t *testing.T) {
 	t.Parallel()
 	file, _ := configureServices(t, peerstack.Vhost(t), "")
-	_, stop := startDaemon(t, agentcmd.Daemon{Sysfs: t.TempDir()}.Main, file)
+	_, stop := peerstack.StartDaemon(t, agentcmd.Daemon{Sysfs: t.TempDir()}.Main, file)
 	var out, problems testutil.Buffer
 	testutil.Eventually(t, 30*time.Second, "the agent's answer", func() bool {
 		return conductorcmd.Daemon{}.Main(t.Context(), service.Invocation{

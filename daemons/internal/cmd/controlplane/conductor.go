@@ -23,7 +23,7 @@ func (p *Plane) addConductor() error {
 	m.register(p.deps.Metrics)
 	p.gate = &instances.Gate{Store: p.deps.Store, Cloud: p.Cloud, Notify: p.Leaver.Clean, Log: p.log}
 	p.hosts = p.newHostMonitor()
-	dispatcher, err := cyborg.Local(gatedStore{p.store, p.gate}).Dispatcher(p.registry)
+	dispatcher, err := cyborg.Local(gatedStore{p.store, p.gate}).Dispatcher(p.registry, p.deps.Seams.Methods...)
 	if err != nil {
 		return err
 	}

@@ -141,7 +141,8 @@ func (p *Plane) addReservations() {
 }
 
 func (p *Plane) addRPCClients() (err error) {
-	if p.registry, err = cyborg.NewRegistry(); err != nil {
+	classes := append(cyborg.Classes(), p.deps.Seams.Classes...)
+	if p.registry, err = ovo.NewRegistry(cyborg.Namespace(), classes...); err != nil {
 		return err
 	}
 	d, wire := p.deps, cyborgrpc.NewWire(p.registry)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/api"
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
+	"github.com/go-cyborg/cyborg/ovo"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -30,6 +31,9 @@ type Seams struct {
 	Images    func(conductor.Images) conductor.Images
 	// Now replaces the conductor's clock, to simulate clock skew.
 	Now func() time.Time
+	// Classes are served in addition to Cyborg's. Methods holds the implementations of their remotable methods.
+	Classes []*ovo.Class
+	Methods []any
 }
 
 func wrap[T any](seam func(T) T, part T) T {

@@ -1,4 +1,6 @@
-package conductor_test
+//go:build integration
+
+package conductors_test
 
 import _ "embed"
 

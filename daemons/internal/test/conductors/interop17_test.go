@@ -1,4 +1,6 @@
-package conductor_test
+//go:build integration
+
+package conductors_test
 
 import (
 	"context"
@@ -75,7 +77,7 @@ func TestInteropGoClients(t *testing.T) {
 		agent := peerstack.StartPython(t, dir, cyborg17Script, "agent", bus, host)
 		conductor.Ready()
 		agent.Ready()
-		file := configFile(t, bus, caps)
+		file := peerstack.ConfigFile(t, host, bus, caps)
 		p := newPeer(t, file)
 		seen := tap(t, bus, cyborgrpc.ConductorTopic, cyborgrpc.AgentTopic+"."+host)
 		goCallsConductor17(t, p, rowsOf(t, file))
@@ -274,7 +276,7 @@ func refusesIndirection17(t *testing.T, p *peer) {
 // The agent must log one warning.
 func agentReportsTo17(t *testing.T, file string) {
 	t.Helper()
-	log, stop := startDaemon(t, agentcmd.Daemon{Sysfs: t.TempDir()}.Main, file)
+	log, stop := peerstack.StartDaemon(t, agentcmd.Daemon{Sysfs: t.TempDir()}.Main, file)
 	testutil.Eventually(t, 30*time.Second, "the agent's report", func() bool { return strings.Contains(log.String(), "service is ready") })
 	if code := stop(); code != 0 {
 		t.Errorf("the agent ended with %d: %s", code, log)

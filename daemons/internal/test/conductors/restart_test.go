@@ -1,4 +1,6 @@
-package conductor_test
+//go:build integration
+
+package conductors_test
 
 import (
 	"bufio"
@@ -84,7 +86,7 @@ func TestIntegrationConductorKilledUnderLoad(t *testing.T) {
 		run = 3 * time.Second
 	}
 	bus := peerstack.Vhost(t)
-	file := configFile(t, bus, "")
+	file := peerstack.ConfigFile(t, host, bus, "")
 	conductor := startProcess(t, file)
 	defer func() { conductor.kill() }()
 	// The conductor opens a connection for its first reply, so make one call before taking the baseline counts.

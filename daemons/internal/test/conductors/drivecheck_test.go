@@ -1,4 +1,6 @@
-package conductor_test
+//go:build integration
+
+package conductors_test
 
 import (
 	"bytes"
@@ -44,8 +46,8 @@ func checkDrives(t *testing.T, file string) (code int, details string) {
 func withDrive(t *testing.T) (file, bus string) {
 	t.Helper()
 	bus = peerstack.Vhost(t)
-	file = configFile(t, bus, "[upgrade_levels]\nagent = 1.1\n")
-	db := startLab(t, file, nil).db
+	file = peerstack.ConfigFile(t, host, bus, "[upgrade_levels]\nagent = 1.1\n")
+	db := startLab(t, file, nil).Store
 	startLab(t, file, nil)
 	d := reconcile.Device{Type: arq.DeviceTypeNVMe, ControlPath: reconcile.ControlPath{Type: "PCI", Info: "{}"}}
 	if _, err := db.Insert(t.Context(), host, []reconcile.Device{d}); err != nil {

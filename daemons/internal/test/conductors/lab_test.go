@@ -1,4 +1,6 @@
-package conductor_test
+//go:build integration
+
+package conductors_test
 
 import (
 	"context"
@@ -70,7 +72,7 @@ type labObjects struct {
 }
 
 func labClasses() []*ovo.Class {
-	return append(cyborg.Classes(),
+	return []*ovo.Class{
 		ovo.NewClass[labEcho]("LabEcho", ovo.History{ovo.V("1.0")}, ovo.Methods[labEchoes]()),
 		ovo.NewClass[labPart]("LabPart", ovo.History{ovo.V("1.0"), ovo.V("1.1", ovo.Adds("colour"))}),
 		ovo.NewClass[labCounter]("LabCounter", ovo.History{
@@ -78,11 +80,12 @@ func labClasses() []*ovo.Class {
 		}, ovo.Methods[labCounters]()),
 		ovo.NewClass[labCounterList]("LabCounterList", ovo.History{ovo.V("1.0", ovo.Part("objects", "1.1"))},
 			ovo.Methods[labCounterLists]()),
-		ovo.NewClass[extARQList]("ExtARQList", ovo.History{ovo.V("1.0", ovo.Part("objects", "1.3"))}, ovo.Methods[extARQLists]()))
+		ovo.NewClass[extARQList]("ExtARQList", ovo.History{ovo.V("1.0", ovo.Part("objects", "1.3"))}, ovo.Methods[extARQLists]()),
+	}
 }
 
 func labRegistry() (*ovo.Registry, error) {
-	return ovo.NewRegistry(cyborg.Namespace(), labClasses()...)
+	return ovo.NewRegistry(cyborg.Namespace(), append(cyborg.Classes(), labClasses()...)...)
 }
 
 func labRemote(t testing.TB, via ovo.Indirection) (cyborg.Objects, labObjects) {

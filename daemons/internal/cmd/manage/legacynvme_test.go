@@ -1,4 +1,4 @@
-package conductor_test
+package manage_test
 
 import (
 	"context"

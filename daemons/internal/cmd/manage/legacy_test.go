@@ -1,4 +1,4 @@
-package conductor_test
+package manage_test
 
 import (
 	"bytes"
@@ -53,7 +53,7 @@ func (w *toolCloud) run(args ...string) (code int, stdout, stderr string) {
 	}
 	var out, problems bytes.Buffer
 	v := service.Invocation{Args: append([]string{"--config-file", file}, args...), Hostname: "operator", Stdout: &out, Stderr: &problems}
-	code = conductorcmd.With(w.Tool()).Main(w.Context(), v)
+	code = conductorcmd.Daemon{Tool: w.Tool()}.Main(w.Context(), v)
 	return code, out.String(), problems.String()
 }
 

@@ -1,4 +1,6 @@
-package conductor_test
+//go:build integration
+
+package conductors_test
 
 import (
 	"context"
@@ -72,7 +74,7 @@ func firstUpdate(ctx context.Context, t testing.TB, objects cyborg.Objects, host
 // case.
 func TestIntegrationEveryRemotableMethod(t *testing.T) {
 	t.Parallel()
-	file := configFile(t, peerstack.Vhost(t), "")
+	file := peerstack.ConfigFile(t, host, peerstack.Vhost(t), "")
 	l := startLab(t, file, nil)
 	p := newPeer(t, file)
 	u := reportFake(t, p)
@@ -80,7 +82,7 @@ func TestIntegrationEveryRemotableMethod(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	drives := drivesToClean(t, l.db)
+	drives := drivesToClean(t, l.Store)
 	byHost := fmt.Sprintf("[%q]", host)
 	cases := map[string]struct{ args, contains string }{
 		"DeviceList.get_by_hostname":                  {byHost, `"vendor": "0xABCD"`},
@@ -127,7 +129,7 @@ func TestIntegrationEveryRemotableMethod(t *testing.T) {
 		t.Errorf("%d methods in the table, %d cases", called, len(cases))
 	}
 	for i, want := range []reconcile.DeviceState{reconcile.StateCleaning, reconcile.StatePendingCleaning, reconcile.StateAvailable, reconcile.StatePendingCleaning} {
-		if d, _, err := l.db.Device(t.Context(), drives[i]); err != nil || d.State != want {
+		if d, _, err := l.Store.Device(t.Context(), drives[i]); err != nil || d.State != want {
 			t.Errorf("drive %d is %s, want %s: %v", i, d.State, want, err)
 		}
 	}
@@ -169,9 +171,9 @@ func callRaw(ctx context.Context, t *testing.T, p *peer, r *ovo.Registry, name s
 // Methods run with the caller's request context, so a non-admin sees only the ARQs of its own project.
 func TestIntegrationProjectsSeeTheirOwn(t *testing.T) {
 	t.Parallel()
-	file := configFile(t, peerstack.Vhost(t), "")
+	file := peerstack.ConfigFile(t, host, peerstack.Vhost(t), "")
 	l := startLab(t, file, nil)
-	profile, err := l.db.CreateProfile(t.Context(), store.Profile{Name: "p", Groups: []arq.Group{{{Key: "resources:FPGA", Value: "1"}}}})
+	profile, err := l.Store.CreateProfile(t.Context(), store.Profile{Name: "p", Groups: []arq.Group{{{Key: "resources:FPGA", Value: "1"}}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -179,7 +181,7 @@ func TestIntegrationProjectsSeeTheirOwn(t *testing.T) {
 	for _, project := range []string{"a", "b", "a", "c"} {
 		news = append(news, arq.New{ProfileName: profile.Name, ProjectID: project})
 	}
-	if _, err := l.db.CreateARQs(t.Context(), news); err != nil {
+	if _, err := l.Store.CreateARQs(t.Context(), news); err != nil {
 		t.Fatal(err)
 	}
 	p := newPeer(t, file)
@@ -211,7 +213,7 @@ func TestIntegrationProjectsSeeTheirOwn(t *testing.T) {
 func TestIntegrationOlderDeviceMembers(t *testing.T) {
 	t.Parallel()
 	const many = 500
-	file := configFile(t, peerstack.Vhost(t), "")
+	file := peerstack.ConfigFile(t, host, peerstack.Vhost(t), "")
 	l := startLab(t, file, nil)
 	devices := make([]reconcile.Device, many)
 	for i := range devices {
@@ -220,7 +222,7 @@ func TestIntegrationOlderDeviceMembers(t *testing.T) {
 			ControlPath: reconcile.ControlPath{Type: "PCI", Info: fmt.Sprintf(`{"n": %d}`, i)},
 		}
 	}
-	if _, err := l.db.Insert(t.Context(), host, devices); err != nil {
+	if _, err := l.Store.Insert(t.Context(), host, devices); err != nil {
 		t.Fatal(err)
 	}
 	p := newPeer(t, file)
@@ -291,8 +293,8 @@ func (c *countingIndirection) ObjectBackportVersions(ctx context.Context, object
 func TestIntegrationConductorPinnedToOneStillServesIndirection(t *testing.T) {
 	t.Parallel()
 	bus := peerstack.Vhost(t)
-	startLab(t, configFile(t, bus, "[upgrade_levels]\nconductor = 1.0\n"), nil)
-	p := newPeer(t, configFile(t, bus, ""))
+	startLab(t, peerstack.ConfigFile(t, host, bus, "[upgrade_levels]\nconductor = 1.0\n"), nil)
+	p := newPeer(t, peerstack.ConfigFile(t, host, bus, ""))
 	if got, err := p.lab.Echo.Echo(admin(t.Context()), "n"); err != nil || got != "n" {
 		t.Errorf("echo = %q, %v", got, err)
 	}
@@ -301,7 +303,7 @@ func TestIntegrationConductorPinnedToOneStillServesIndirection(t *testing.T) {
 // Each invalid call must return an exception that any client can deserialize, be logged once, and change nothing.
 func TestIntegrationBadCalls(t *testing.T) {
 	t.Parallel()
-	file := configFile(t, peerstack.Vhost(t), "")
+	file := peerstack.ConfigFile(t, host, peerstack.Vhost(t), "")
 	log := &logCounter{}
 	startLab(t, file, slog.New(log))
 	p := newPeer(t, file)

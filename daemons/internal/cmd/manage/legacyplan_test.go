@@ -1,4 +1,4 @@
-package conductor_test
+package manage_test
 
 import (
 	"bytes"
@@ -109,7 +109,7 @@ func TestPlanWithoutBus(t *testing.T) {
 	runTools(t, func(w *toolCloud) {
 		var stderr bytes.Buffer
 		v := service.Invocation{Args: []string{"--config-file", w.writeConfigWithoutBus(), "plan", "--hostname", toolHost}, Hostname: "operator", Stdout: &stderr, Stderr: &stderr}
-		if code := conductorcmd.With(manage.Tool{Transport: w.Tool().Transport}).Main(w.Context(), v); code != 1 || !strings.Contains(stderr.String(), "[DEFAULT] transport_url is missing") || !strings.Contains(stderr.String(), "--report FILE") {
+		if code := (conductorcmd.Daemon{Tool: manage.Tool{Transport: w.Tool().Transport}}).Main(w.Context(), v); code != 1 || !strings.Contains(stderr.String(), "[DEFAULT] transport_url is missing") || !strings.Contains(stderr.String(), "--report FILE") {
 			w.Errorf("exit code %d: %s", code, stderr.String())
 		}
 	})

@@ -1,4 +1,6 @@
-package conductor_test
+//go:build integration
+
+package conductors_test
 
 import (
 	"context"
@@ -136,7 +138,7 @@ func startBenchConductors(t *testing.T, bus, url string, placement *memory.Handl
 	t.Cleanup(server.Close)
 	pids := make([]int, conductors)
 	for i := range pids {
-		pids[i], _ = startConductorProgram(t, configFile(t, bus, fmt.Sprintf(
+		pids[i], _ = startConductorProgram(t, peerstack.ConfigFile(t, host, bus, fmt.Sprintf(
 			"connection = %s\n[DEFAULT]\nhost = controller-%d\n[placement]\nauth_type = none\nendpoint_override = %s\n", url, i, server.URL)))
 	}
 	return pids

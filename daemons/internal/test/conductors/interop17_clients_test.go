@@ -1,4 +1,6 @@
-package conductor_test
+//go:build integration
+
+package conductors_test
 
 import (
 	"context"
@@ -19,7 +21,7 @@ import (
 func TestInteropPythonClients(t *testing.T) {
 	dir := peerstack.Root(t)
 	bus := peerstack.Vhost(t)
-	file := configFile(t, bus, "")
+	file := peerstack.ConfigFile(t, host, bus, "")
 	l := startLab(t, file, nil)
 	got := map[string]any{}
 	serveAgent(t, l, mustLoad(t, file), got)
@@ -46,7 +48,7 @@ func TestInteropPythonClients(t *testing.T) {
 	if diff := cmp.Diff(wantAgent, got); diff != "" {
 		t.Errorf("the agent's endpoint: %s", diff)
 	}
-	stored, err := l.db.DevicesByHostname(t.Context(), host)
+	stored, err := l.Store.DevicesByHostname(t.Context(), host)
 	if err != nil || len(stored) != 1 || stored[0].Vendor != "0xABCD" {
 		t.Errorf("stored devices %+v, %v", stored, err)
 	}
@@ -70,9 +72,13 @@ func serveAgent(t *testing.T, l *lab, cfg *config.Config, got map[string]any) {
 	}
 	cyborgrpc.CreateVGPUMdev.Handle(ep, note("create"))
 	cyborgrpc.RemoveVGPUMdev.Handle(ep, note("remove"))
+	registry, err := labRegistry()
+	if err != nil {
+		t.Fatal(err)
+	}
 	up := make(chan bool, 16)
 	server, err := messaging.NewServer(cfg, l.bus, messaging.Service{
-		Topic: cyborgrpc.AgentTopic, Endpoint: ep, Wire: l.wire, Ready: func(ready bool) { up <- ready },
+		Topic: cyborgrpc.AgentTopic, Endpoint: ep, Wire: cyborgrpc.NewWire(registry), Ready: func(ready bool) { up <- ready },
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -1,4 +1,6 @@
-package conductor_test
+//go:build integration
+
+package conductors_test
 
 import (
 	"encoding/json"
@@ -21,7 +23,7 @@ import (
 func TestInteropPythonAgent(t *testing.T) {
 	dir := peerstack.Root(t)
 	bus := peerstack.Vhost(t)
-	file := configFile(t, bus, "")
+	file := peerstack.ConfigFile(t, host, bus, "")
 	startLab(t, file, nil)
 	reportFake(t, newPeer(t, file))
 	for name, version := range map[string]struct{ device, counter, part string }{
@@ -64,10 +66,10 @@ func TestInteropPythonConductor(t *testing.T) {
 	bus := peerstack.Vhost(t)
 	server := peerstack.StartPython(t, dir, indirectionScript, "conductor", bus, host)
 	server.Ready()
-	file := configFile(t, bus, "")
+	file := peerstack.ConfigFile(t, host, bus, "")
 	p := newPeer(t, file)
 	pythonServes(t, p)
-	log, stop := startDaemon(t, agentcmd.Daemon{Sysfs: t.TempDir()}.Main, file)
+	log, stop := peerstack.StartDaemon(t, agentcmd.Daemon{Sysfs: t.TempDir()}.Main, file)
 	testutil.Eventually(t, 30*time.Second, "the agent's report", func() bool { return strings.Contains(log.String(), "service is ready") })
 	if code := stop(); code != 0 {
 		t.Errorf("the agent ended with %d: %s", code, log)
@@ -128,7 +130,7 @@ func TestInteropOldClients(t *testing.T) {
 		}
 		t.Run(suite, func(t *testing.T) {
 			bus := peerstack.Vhost(t)
-			startLab(t, configFile(t, bus, ""), nil)
+			startLab(t, peerstack.ConfigFile(t, host, bus, ""), nil)
 			seen := tap(t, bus, cyborgrpc.ConductorTopic)
 			var got outcomes
 			peerstack.StartPython(t, dir, indirectionScript, "client10", bus, host).Finish(&got)
