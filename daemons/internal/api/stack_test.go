@@ -56,7 +56,7 @@ func newStack(t *testing.T, settings api.Config, p policy.Config) *stack {
 	plane, err := controlplane.New(controlplane.Dependencies{
 		Config: cfg, Store: database, Bus: memory.New(), Limits: limits, Conductor: true, API: &settings,
 		OpenStack: controlplane.OpenStack{Placement: provider, Events: &nova.Recorder{}},
-		Seams: controlplane.Seams{
+		Hooks: controlplane.Hooks{
 			Notifier: func(conductor.Notifier) conductor.Notifier { return notifier },
 			Agents:   func(conductor.Agents) conductor.Agents { return s.agents },
 		},

@@ -112,7 +112,7 @@ func crashChild(text string) error {
 
 // startCrashPlane starts a conductor, in any process, for a scene's services.
 func startCrashPlane(db *store.Store, url string, transport http.RoundTripper, workers int, now func() time.Time) (*plane, error) {
-	seams := controlplane.Seams{
+	hooks := controlplane.Hooks{
 		Agents: replaceWith[conductor.Agents](crashAgents{url + "/agent/", &http.Client{Transport: transport}}),
 		Images: replaceWith[conductor.Images](crashImages{}), Now: now,
 	}
@@ -120,7 +120,7 @@ func startCrashPlane(db *store.Store, url string, transport http.RoundTripper, w
 	if workers > 0 {
 		more = fmt.Sprintf("[conductor]\nplacement_workers = %d\n", workers)
 	}
-	return startPlane(controlplane.Dependencies{Store: db, Seams: seams}, transport, url+"/placement", url+"/nova/v2.1", more)
+	return startPlane(controlplane.Dependencies{Store: db, Hooks: hooks}, transport, url+"/placement", url+"/nova/v2.1", more)
 }
 
 func crashReported(report []*cyborg.DriverDevice) (out []cyborgrpc.ReportedDevice) {

@@ -37,7 +37,7 @@ func TestDeleteSucceedsWhileAgentIsDown(t *testing.T) {
 			w.Errorf("the next request while the mediated device is there: %v", err)
 		}
 		other := w.StartAPI(testcloud.ProcessOptions{
-			Periodic: []string{}, Adjust: func(d *controlplane.Dependencies) { d.Seams.Agents = replaceWith[conductor.Agents](w.agents) },
+			Periodic: []string{}, Adjust: func(d *controlplane.Dependencies) { d.Hooks.Agents = replaceWith[conductor.Agents](w.agents) },
 		})
 		w.expireLeases()
 		if err := other.RunJob("remove-mdevs"); err != nil || w.Log.Count("abandoned host operation; will retry") != 1 {

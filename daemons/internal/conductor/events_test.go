@@ -24,7 +24,7 @@ import (
 
 // countNotifications returns a setup that counts the conductor's notifications. The Nova client's retries do not count.
 func countNotifications(n *int) setup {
-	return setup{seams: controlplane.Seams{Notifier: func(next conductor.Notifier) conductor.Notifier { return countingNotifier{next, n} }}}
+	return setup{hooks: controlplane.Hooks{Notifier: func(next conductor.Notifier) conductor.Notifier { return countingNotifier{next, n} }}}
 }
 
 type countingNotifier struct {
@@ -159,14 +159,14 @@ func (u unconfirmed) Abandon(ctx context.Context, stuck arq.Request) (arq.Reques
 // later, even if the database did not confirm the commit.
 func TestSweepTriesNovaOnce(t *testing.T) {
 	t.Parallel()
-	for name, seam := range map[string]func(controlplane.Store) controlplane.Store{
+	for name, hook := range map[string]func(controlplane.Store) controlplane.Store{
 		"ended":       nil,
 		"unconfirmed": func(s controlplane.Store) controlplane.Store { return unconfirmed{s} },
 	} {
 		t.Run(name, func(t *testing.T) {
 			tried := 0
 			s := countNotifications(&tried)
-			s.seams.Store = seam
+			s.hooks.Store = hook
 			run(t, s, func(w *world) {
 				w.NovaAPI.SetFault(testcloud.Always(testcloud.Refuse))
 				stuck := w.abandonBinds("guest 0", "guest 1", "guest 2")

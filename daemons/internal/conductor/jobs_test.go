@@ -143,7 +143,7 @@ func TestProgrammingRunsAfterReply(t *testing.T) {
 // Nova must still be notified of the first. A sweep later fails the third and sends its event.
 func TestEventIsSentDespiteFailedSiblings(t *testing.T) {
 	broken := &unfinishable{}
-	run(t, setup{seams: controlplane.Seams{Store: broken.wrap}}, func(w *world) {
+	run(t, setup{hooks: controlplane.Hooks{Store: broken.wrap}}, func(w *world) {
 		requests := w.addFPGA()
 		broken.uuid = requests[1]
 		answered := make(chan struct{})

@@ -59,5 +59,5 @@ func (p *plane) sweep(ctx context.Context) (err error) {
 	return err
 }
 
-// replaceWith returns a seam that replaces a part.
+// replaceWith returns a hook that replaces a part.
 func replaceWith[T any](part T) func(T) T { return func(T) T { return part } }

@@ -34,12 +34,12 @@ func (present) Discover(context.Context) ([]*cyborg.DriverDevice, error) {
 func TestAgentReceivesReasonOfFailedReport(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		seams  controlplane.Seams
+		hooks  controlplane.Hooks
 		breaks func(*world)
 		says   string
 	}{
 		"placement is down": {
-			controlplane.Seams{Placement: func(p reconcile.Placement) reconcile.Placement { return away{p} }},
+			controlplane.Hooks{Placement: func(p reconcile.Placement) reconcile.Placement { return away{p} }},
 			func(*world) {},
 			"placement: GET /resource_providers: connection refused",
 		},
@@ -47,7 +47,7 @@ func TestAgentReceivesReasonOfFailedReport(t *testing.T) {
 		"no provider":      {breaks: func(w *world) { w.Must(w.Placement.DeleteProvider(w.host.Root)) }, says: "nova-compute creates this host's provider"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			run(t, setup{seams: tt.seams}, func(w *world) {
+			run(t, setup{hooks: tt.hooks}, func(w *world) {
 				tt.breaks(w)
 				a, err := agent.New(agent.Config{
 					Hostname: hostname, Drivers: []agent.Driver{present{}}, Conductor: w.remote, Inventory: agent.RemoteInventory(w.objects()),

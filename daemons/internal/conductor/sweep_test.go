@@ -102,7 +102,7 @@ func (u *unfinishable) Abandon(ctx context.Context, stuck arq.Request) (arq.Requ
 // The other binds are still failed and their events sent, because no later sweep would find them again.
 func TestSweepContinuesAfterFailedBind(t *testing.T) {
 	broken := &unfinishable{}
-	run(t, setup{seams: controlplane.Seams{Store: broken.wrap}, clockAhead: 100 * time.Second}, func(w *world) {
+	run(t, setup{hooks: controlplane.Hooks{Store: broken.wrap}, clockAhead: 100 * time.Second}, func(w *world) {
 		stuck := w.abandonBinds(instance, instance, instance)
 		broken.uuid = stuck[1]
 		for range 2 {

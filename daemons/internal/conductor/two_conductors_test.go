@@ -67,8 +67,8 @@ func twoConductors(t *testing.T, database string) {
 		db, err := store.Connect(t.Context(), store.Config{URL: database, Unsynced: true})
 		testutil.Must(t, err)
 		testutil.Must(t, db.Upgrade(t.Context(), ""))
-		seams := controlplane.Seams{Notifier: replaceWith[conductor.Notifier](&nova.Recorder{})}
-		p, err := startPlane(controlplane.Dependencies{Store: db, Seams: seams}, memory.Client(h).Transport, "http://placement.invalid", "http://nova.invalid", "")
+		hooks := controlplane.Hooks{Notifier: replaceWith[conductor.Notifier](&nova.Recorder{})}
+		p, err := startPlane(controlplane.Dependencies{Store: db, Hooks: hooks}, memory.Client(h).Transport, "http://placement.invalid", "http://nova.invalid", "")
 		testutil.Must(t, err)
 		t.Cleanup(func() { testutil.Must(t, errors.Join(p.stop(), db.Close())) })
 		return p.Conductors, db

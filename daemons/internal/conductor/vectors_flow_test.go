@@ -168,10 +168,10 @@ func newVectorWorld(t *testing.T, s *vectorStep, before tables, p *placementmemo
 		_, err = v.db.Exec(update, time.Now().UTC().Format("2006-01-02 15:04:05.000000"))
 		testutil.Must(t, err)
 	}
-	seams := controlplane.Seams{
+	hooks := controlplane.Hooks{
 		Agents: replaceWith[conductor.Agents](v.agents), Images: replaceWith[conductor.Images](v), Notifier: replaceWith[conductor.Notifier](v.notifier()),
 	}
-	started, err := startPlane(controlplane.Dependencies{Store: v.store, Seams: seams}, placementmemory.Client(p).Transport, "http://placement.invalid", "http://nova.invalid",
+	started, err := startPlane(controlplane.Dependencies{Store: v.store, Hooks: hooks}, placementmemory.Client(p).Transport, "http://placement.invalid", "http://nova.invalid",
 		"[conductor]\nsweep_interval = 86400\n")
 	testutil.Must(t, err)
 	v.stop = started.stop

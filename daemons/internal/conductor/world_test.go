@@ -53,7 +53,7 @@ type world struct {
 // setup configures the conductor of a [world].
 type setup struct {
 	config string
-	seams  controlplane.Seams
+	hooks  controlplane.Hooks
 	// agents replaces [world.agents].
 	agents conductor.Agents
 	// clockAhead is the skew of the conductor's clock against the database's.
@@ -61,13 +61,13 @@ type setup struct {
 }
 
 func (s setup) processOptions() testcloud.ProcessOptions {
-	s.seams.Agents = replaceWith(s.agents)
-	s.seams.Images = replaceWith[conductor.Images](images{})
-	s.seams.Now = func() time.Time { return time.Now().Add(s.clockAhead) }
+	s.hooks.Agents = replaceWith(s.agents)
+	s.hooks.Images = replaceWith[conductor.Images](images{})
+	s.hooks.Now = func() time.Time { return time.Now().Add(s.clockAhead) }
 	return testcloud.ProcessOptions{
 		Config: s.config, Periodic: []string{"renew-leases"},
-		Adjust:      func(d *controlplane.Dependencies) { d.Seams = s.seams },
-		AdjustStore: func(c *store.Config) { c.Now = s.seams.Now },
+		Adjust:      func(d *controlplane.Dependencies) { d.Hooks = s.hooks },
+		AdjustStore: func(c *store.Config) { c.Now = s.hooks.Now },
 	}
 }
 

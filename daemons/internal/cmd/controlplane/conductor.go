@@ -23,7 +23,7 @@ func (p *Plane) addConductor() error {
 	m.register(p.deps.Metrics)
 	p.gate = &instances.Gate{Store: p.deps.Store, Cloud: p.Cloud, Notify: p.Leaver.Clean, Log: p.log}
 	p.hosts = p.newHostMonitor()
-	dispatcher, err := cyborg.Local(gatedStore{p.store, p.gate}).Dispatcher(p.registry, p.deps.Seams.Methods...)
+	dispatcher, err := cyborg.Local(gatedStore{p.store, p.gate}).Dispatcher(p.registry, p.deps.Hooks.Methods...)
 	if err != nil {
 		return err
 	}
@@ -32,9 +32,9 @@ func (p *Plane) addConductor() error {
 		replyBudget = p.deps.ReplyBudget
 	}
 	p.Manager, err = conductor.New(conductor.Config{
-		Store: p.store, Placement: wrap[reconcile.Placement](p.deps.Seams.Placement, p.Capacity), Capacity: p.Capacity,
+		Store: p.store, Placement: wrap[reconcile.Placement](p.deps.Hooks.Placement, p.Capacity), Capacity: p.Capacity,
 		Providers: cloud.Placement, Agents: p.agents,
-		Notifier: wrap(p.deps.Seams.Notifier, cloud.notifier()), Images: wrap(p.deps.Seams.Images, cloud.images), Now: p.deps.Seams.Now,
+		Notifier: wrap(p.deps.Hooks.Notifier, cloud.notifier()), Images: wrap(p.deps.Hooks.Images, cloud.images), Now: p.deps.Hooks.Now,
 		Registry: p.registry, Dispatcher: dispatcher, Leases: p.leases, Logger: p.log,
 		Instances: p.tracker, Hosts: p.hosts,
 		ReplyBudget: replyBudget, PlacementWorkers: int(cfg.Int("conductor", "placement_workers")),

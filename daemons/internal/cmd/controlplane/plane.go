@@ -51,7 +51,7 @@ type Dependencies struct {
 	ServerName string
 	// ReplyBudget replaces the default of [conductor] report_reply_budget.
 	ReplyBudget time.Duration
-	Seams       Seams
+	Hooks       Hooks
 }
 
 // Plane is the control plane of one process.
@@ -74,9 +74,9 @@ type Plane struct {
 
 	deps     Dependencies
 	log      *slog.Logger
-	store    Store // deps.Store with its seam
+	store    Store // deps.Store with its hook
 	tracker  *instances.Tracker
-	agents   conductor.Agents // Agents with its seam
+	agents   conductor.Agents // Agents with its hook
 	registry *ovo.Registry
 	client   *rpc.Client
 	leases   *operations.Leases
@@ -102,7 +102,7 @@ func New(d Dependencies) (*Plane, error) {
 	}
 	d.Readiness = cmp.Or(d.Readiness, service.NewReadiness(nil))
 	p := &Plane{
-		deps: d, log: cmp.Or(d.Logger, slog.New(slog.DiscardHandler)), store: wrap[Store](d.Seams.Store, d.Store),
+		deps: d, log: cmp.Or(d.Logger, slog.New(slog.DiscardHandler)), store: wrap[Store](d.Hooks.Store, d.Store),
 		Store: d.Store, Cloud: d.OpenStack.Cloud(), metrics: newMetrics(), serving: make(chan struct{}),
 	}
 	p.leases = operations.NewLeases(p.store, p.log)
@@ -141,7 +141,7 @@ func (p *Plane) addReservations() {
 }
 
 func (p *Plane) addRPCClients() (err error) {
-	classes := append(cyborg.Classes(), p.deps.Seams.Classes...)
+	classes := append(cyborg.Classes(), p.deps.Hooks.Classes...)
 	if p.registry, err = ovo.NewRegistry(cyborg.Namespace(), classes...); err != nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func (p *Plane) addRPCClients() (err error) {
 	if p.Agents, err = cyborgrpc.NewAgentAPI(p.client, d.Limits); err != nil {
 		return err
 	}
-	p.agents = wrap[conductor.Agents](d.Seams.Agents, p.Agents)
+	p.agents = wrap[conductor.Agents](d.Hooks.Agents, p.Agents)
 	p.Leaver = &operations.Leaver{Store: p.store, Agents: p.agents, Log: p.log}
 	if p.Capacity != nil {
 		p.Leaver.Capacity = p.Capacity

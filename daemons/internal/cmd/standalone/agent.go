@@ -44,8 +44,8 @@ func (s *Services) RunAgent(ctx context.Context, a AgentConfig) error {
 			Config: a.Config, Options: s.driverOptions(a.Config), Registry: a.Registry, WrapHost: a.Host,
 			Agent: agent.Config{Interval: a.Interval, Ready: a.Ready, NoRules: a.NoRules, Logger: s.log},
 		},
-		Bus: cmp.Or[rpc.Transport](a.Transport, s.bus), Metrics: s.cfg.Metrics, WrapInventory: s.cfg.Seams.Inventory,
-		Connect:          agent.ConnectConfig{Cap: applyWrapper(s.cfg.Seams.Limits, limits).Conductor},
+		Bus: cmp.Or[rpc.Transport](a.Transport, s.bus), Metrics: s.cfg.Metrics, WrapInventory: s.cfg.Hooks.Inventory,
+		Connect:          agent.ConnectConfig{Cap: applyWrapper(s.cfg.Hooks.Limits, limits).Conductor},
 		WaitForConductor: s.waitUntilServing,
 	})
 }
@@ -71,7 +71,7 @@ func (s *Services) Drivers(cfg *config.Config, root string) ([]agent.Driver, err
 }
 
 func (s *Services) driverOptions(cfg *config.Config) drivers.Options {
-	return applyWrapper(s.cfg.Seams.Options, optionsOf(cfg, s.cfg.StateDir))
+	return applyWrapper(s.cfg.Hooks.Options, optionsOf(cfg, s.cfg.StateDir))
 }
 
 // optionsOf returns the driver options, with the NVMe state placed in stateDir.

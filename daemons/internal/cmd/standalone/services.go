@@ -42,7 +42,7 @@ type Config struct {
 	Readiness *service.Readiness    // may be nil
 	API       api.Config            // from [api.Settings]; Open adds the dependencies and a default Policy
 	Limits    cyborgrpc.Limits      // RPC version caps of the conductor and the API; a zero cap means 1.1
-	Seams     Seams
+	Hooks     Hooks
 	// DashboardListen is the address of the dashboard. The default is a free loopback port.
 	DashboardListen string
 }
@@ -120,7 +120,7 @@ func (s *Services) openPlacement() error {
 }
 
 func (s *Services) openControlPlane() (err error) {
-	options, settings, seams := s.cfg.Options, s.cfg.API, s.cfg.Seams
+	options, settings, hooks := s.cfg.Options, s.cfg.API, s.cfg.Hooks
 	if options == nil {
 		if options, err = config.FromText(config.Facts{Hostname: "standalone", Program: program}, ""); err != nil {
 			return err
@@ -135,16 +135,16 @@ func (s *Services) openControlPlane() (err error) {
 	limits := s.cfg.Limits
 	limits.Agent = cmp.Or(limits.Agent, cyborgrpc.CleanupDevice.Version()) // the agent is always of this release
 	s.plane, err = controlplane.New(controlplane.Dependencies{
-		Config: options, Store: s.store, OpenStack: s.cloud, Bus: s.bus, Limits: applyWrapper(seams.Limits, limits),
+		Config: options, Store: s.store, OpenStack: s.cloud, Bus: s.bus, Limits: applyWrapper(hooks.Limits, limits),
 		Conductor: true, API: &settings, ServerName: "standalone", ReplyBudget: replyBudget,
 		Logger: s.log, Metrics: s.cfg.Registry, RPCMetrics: s.cfg.Metrics, Readiness: s.cfg.Readiness,
-		Seams: controlplane.Seams{Store: seams.Store, Placement: seams.Placement, Notifier: seams.Notifier},
+		Hooks: controlplane.Hooks{Store: hooks.Store, Placement: hooks.Placement, Notifier: hooks.Notifier},
 	})
 	if err != nil {
 		return err
 	}
 	s.parts = append(s.parts, service.Part{Name: "conductor", Run: s.plane.Run},
-		s.startAfterConductor(service.HTTP("api", s.api, applyWrapper[http.Handler](seams.Handler, s.plane.Handler), s.log)))
+		s.startAfterConductor(service.HTTP("api", s.api, applyWrapper[http.Handler](hooks.Handler, s.plane.Handler), s.log)))
 	return nil
 }
 

@@ -31,7 +31,7 @@ func runWithNotices(t *testing.T, test func(s scenario, notices *atomic.Int32)) 
 	o := testcloud.ProcessOptions{
 		Periodic: []string{"schedule-erases", "poll-delayed-erases", "renew-leases"},
 		Adjust: func(d *controlplane.Dependencies) {
-			d.Seams.Agents = func(next conductor.Agents) conductor.Agents { counter.Agents = next; return &counter }
+			d.Hooks.Agents = func(next conductor.Agents) conductor.Agents { counter.Agents = next; return &counter }
 		},
 	}
 	testcloud.Run(t, testcloud.Options{Conductor: o}, func(c *testcloud.Cloud) {

@@ -69,7 +69,7 @@ func newLab(ctx context.Context, cfg *config.Config, log *slog.Logger) (*lab, er
 	methods := labLocal(db)
 	plane, err := controlplane.New(controlplane.Dependencies{
 		Config: cfg, Store: db, OpenStack: cloud, Bus: bus, Limits: limits, Conductor: true, Logger: log,
-		Seams: controlplane.Seams{Classes: labClasses(), Methods: []any{methods.Echo, methods.Counter, methods.Lists, methods.ExtARQs}},
+		Hooks: controlplane.Hooks{Classes: labClasses(), Methods: []any{methods.Echo, methods.Counter, methods.Lists, methods.ExtARQs}},
 	})
 	if err != nil {
 		return nil, errors.Join(err, bus.Close(ctx), db.Close())

@@ -80,7 +80,7 @@ func simulate(t *testing.T, seed uint64, play func(*world)) {
 	t.Helper()
 	w := &world{random: rand.New(rand.NewPCG(seed, 0))}
 	addSeam := func(d *controlplane.Dependencies) {
-		d.Seams.Placement = func(p reconcile.Placement) reconcile.Placement { return forgetful{p, w} }
+		d.Hooks.Placement = func(p reconcile.Placement) reconcile.Placement { return forgetful{p, w} }
 	}
 	testcloud.Simulate(t, testcloud.Options{
 		Seed:      seed,

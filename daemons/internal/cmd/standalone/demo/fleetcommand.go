@@ -71,7 +71,7 @@ func runFleet(ctx context.Context, call *cli.Call, dir string, stopTimeout time.
 	hosts := fleetHosts()
 	cfg := standalone.Config{
 		StateDir: dir, Listen: cmp.Or(call.String("listen"), "127.0.0.1:0"), DashboardListen: call.String("dashboard-listen"),
-		Logger: slog.New(slog.DiscardHandler), Seams: standalone.Seams{Options: separateDriveState},
+		Logger: slog.New(slog.DiscardHandler), Hooks: standalone.Hooks{Options: separateDriveState},
 	}
 	if call.Bool("debug") {
 		cfg.Logger = slog.New(slog.NewTextHandler(call.Stderr, nil))

@@ -20,8 +20,8 @@ type Options struct {
 	Sysfs string
 	// DeviceSpec is the value of [pci] device_spec. It is required if Sysfs is set.
 	DeviceSpec string
-	// Seams optionally wraps components of the services.
-	Seams standalone.Seams
+	// Hooks optionally wraps components of the services.
+	Hooks standalone.Hooks
 }
 
 // Run runs the demo and passes each result to show. ok reports whether all steps passed. An error means that the demo
@@ -49,7 +49,7 @@ func Run(ctx context.Context, o Options, show func(Result) error) (ok bool, err 
 	if err := first.check(sysfs); err != nil {
 		return false, err
 	}
-	return runSteps(ctx, stage{dir: dir, sysfs: sysfs, recorded: recorded && o.DeviceSpec == "", first: first, seams: o.Seams}, show)
+	return runSteps(ctx, stage{dir: dir, sysfs: sysfs, recorded: recorded && o.DeviceSpec == "", first: first, hooks: o.Hooks}, show)
 }
 
 // stage holds the directories and initial settings of a demo run.
@@ -57,14 +57,14 @@ type stage struct {
 	dir, sysfs string
 	recorded   bool // the built-in host and rules are used, so exact results are checked
 	first      settings
-	seams      standalone.Seams
+	hooks      standalone.Hooks
 }
 
 // runSteps starts the services, runs every step and stops the services.
 func runSteps(ctx context.Context, s stage, show func(Result) error) (ok bool, err error) {
 	records := &logs{}
 	services, err := standalone.Open(ctx, standalone.Config{
-		StateDir: s.dir, Listen: "127.0.0.1:0", Hosts: []string{hostName}, Logger: slog.New(slog.NewTextHandler(records, nil)), Seams: s.seams,
+		StateDir: s.dir, Listen: "127.0.0.1:0", Hosts: []string{hostName}, Logger: slog.New(slog.NewTextHandler(records, nil)), Hooks: s.hooks,
 	})
 	if err != nil {
 		return false, err

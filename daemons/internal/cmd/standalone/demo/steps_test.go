@@ -109,59 +109,59 @@ func TestStepFailsWithoutItsMechanism(t *testing.T) {
 	var db, own standalone.Store // captured by the cases that bypass the conductor
 	for name, tt := range map[string]struct {
 		step  string
-		seams standalone.Seams
+		hooks standalone.Hooks
 	}{
-		"a matcher that ignores exclusions": {"inventory", standalone.Seams{
+		"a matcher that ignores exclusions": {"inventory", standalone.Hooks{
 			Options: func(o drivers.Options) drivers.Options { o.ExcludeList = nil; return o },
 		}},
-		"a Placement client that forgets traits": {"report", standalone.Seams{
+		"a Placement client that forgets traits": {"report", standalone.Hooks{
 			Placement: func(p reconcile.Placement) reconcile.Placement { return noTraits{p} },
 		}},
-		"an API that knows one microversion": {"bind", standalone.Seams{Handler: newestOnly}},
-		"a notifier that repeats itself": {"bind", standalone.Seams{
+		"an API that knows one microversion": {"bind", standalone.Hooks{Handler: newestOnly}},
+		"a notifier that repeats itself": {"bind", standalone.Hooks{
 			Notifier: func(n conductor.Notifier) conductor.Notifier { return twice{n} },
 		}},
-		"a caller with a database of its own": {"indirection", standalone.Seams{
+		"a caller with a database of its own": {"indirection", standalone.Hooks{
 			Store:   func(s standalone.Store) standalone.Store { db = s; return s },
 			Objects: func(cyborg.Objects) cyborg.Objects { return cyborg.Local(db) },
 		}},
-		"an agent with a database of its own": {"indirection", standalone.Seams{
+		"an agent with a database of its own": {"indirection", standalone.Hooks{
 			Inventory: func(agent.Inventory) agent.Inventory { return agent.RemoteInventory(cyborg.Local(own)) },
 			Store:     func(s standalone.Store) standalone.Store { own = s; return s },
 		}},
-		"a client without caps": {"cap", standalone.Seams{
+		"a client without caps": {"cap", standalone.Hooks{
 			Limits: func(cyborgrpc.Limits) cyborgrpc.Limits { return cyborgrpc.Limits{} },
 		}},
-		"an agent that does not see allocations": {"conflict", standalone.Seams{
+		"an agent that does not see allocations": {"conflict", standalone.Hooks{
 			Inventory: func(i agent.Inventory) agent.Inventory { return blind{i} },
 		}},
-		"such an agent and a store without the stale check": {"conflict", standalone.Seams{
+		"such an agent and a store without the stale check": {"conflict", standalone.Hooks{
 			Inventory: func(i agent.Inventory) agent.Inventory { return blind{i} },
 			Store:     func(s standalone.Store) standalone.Store { return trusting{s} },
 		}},
-		"a store that never changes a handle in place": {"in_place", standalone.Seams{
+		"a store that never changes a handle in place": {"in_place", standalone.Hooks{
 			Store: func(s standalone.Store) standalone.Store { return frozen{s} },
 		}},
-		"an agent that leaves the update to the report": {"in_place", standalone.Seams{
+		"an agent that leaves the update to the report": {"in_place", standalone.Hooks{
 			Inventory: func(i agent.Inventory) agent.Inventory { return lazy{i} },
 		}},
-		"a Placement client that does not reserve": {"excluded_while_bound", standalone.Seams{
+		"a Placement client that does not reserve": {"excluded_while_bound", standalone.Hooks{
 			Placement: func(p reconcile.Placement) reconcile.Placement { return noReserve{p} },
 		}},
-		"a driver without class guard": {"class_guard", standalone.Seams{
+		"a driver without class guard": {"class_guard", standalone.Hooks{
 			Options: func(o drivers.Options) drivers.Options { o.AllowUnsafe = true; return o },
 		}},
-		"clients that may not tell an agent of drives": {"nvme", standalone.Seams{
+		"clients that may not tell an agent of drives": {"nvme", standalone.Hooks{
 			Limits: func(l cyborgrpc.Limits) cyborgrpc.Limits {
 				l.Agent = rpc.Version{} // 1.0
 				return l
 			},
 		}},
-		"options without a schema": {"schema", standalone.Seams{Options: withoutUnknownKeys}},
+		"options without a schema": {"schema", standalone.Hooks{Options: withoutUnknownKeys}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			results, ok := collect(t, Options{Seams: tt.seams}, tt.step)
+			results, ok := collect(t, Options{Hooks: tt.hooks}, tt.step)
 			if ok || results[tt.step].OK {
 				t.Errorf("%s passes without its mechanism: %s", tt.step, compactJSON(results[tt.step].Detail))
 			}

@@ -15,9 +15,9 @@ import (
 // Store lists the database operations that the services use.
 type Store = controlplane.Store
 
-// Seams holds optional wrappers for components of the services. Tests use them to disable one mechanism and check that
+// Hooks holds optional wrappers for components of the services. Tests use them to disable one mechanism and check that
 // the demo detects it.
-type Seams struct {
+type Hooks struct {
 	Store     func(Store) Store
 	Placement func(reconcile.Placement) reconcile.Placement
 	Notifier  func(conductor.Notifier) conductor.Notifier
@@ -28,9 +28,9 @@ type Seams struct {
 	Objects   func(cyborg.Objects) cyborg.Objects     // wraps the result of [Services.Objects]
 }
 
-func applyWrapper[T any](seam func(T) T, part T) T {
-	if seam == nil {
+func applyWrapper[T any](hook func(T) T, part T) T {
+	if hook == nil {
 		return part
 	}
-	return seam(part)
+	return hook(part)
 }

@@ -21,9 +21,9 @@ type Store interface {
 	cyborg.HostFactStore
 }
 
-// Seams holds optional wrappers for parts. Tests use them to inject faults, or to check that a broken mechanism is
+// Hooks holds optional wrappers for parts. Tests use them to inject faults, or to check that a broken mechanism is
 // detected.
-type Seams struct {
+type Hooks struct {
 	Store     func(Store) Store
 	Placement func(reconcile.Placement) reconcile.Placement
 	Agents    func(conductor.Agents) conductor.Agents
@@ -36,9 +36,9 @@ type Seams struct {
 	Methods []any
 }
 
-func wrap[T any](seam func(T) T, part T) T {
-	if seam == nil {
+func wrap[T any](hook func(T) T, part T) T {
+	if hook == nil {
 		return part
 	}
-	return seam(part)
+	return hook(part)
 }
