@@ -281,6 +281,8 @@ packages:
   daemons/internal/test/cluster: []
   # make compat: compares this tree with released versions.
   daemons/internal/test/compat: []
+  # tests and benchmarks of the conductor on a real broker and beside Python's services.
+  daemons/internal/test/conductors: []
   # tests of the real daemons beside an externally built agent and beside the previous release.
   daemons/internal/test/driverkit: []
   # applies maintenance events to every kind of outgoing connection, with real servers.
