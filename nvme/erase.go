@@ -151,7 +151,7 @@ func (e *eraser) restoreAndVerify(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if change.reformatted || change.recreated && e.record.Method.isCrypto() {
+	if change.reformatted || (change.recreated && e.record.Method.isCrypto()) {
 		erased.ones, erased.noise = true, true // the drive may have changed its key again
 	}
 	if change.recreated {

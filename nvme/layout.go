@@ -167,7 +167,8 @@ func (e *eraser) restoreFormats(ctx context.Context, spaces []namespace) (change
 			continue
 		}
 		topology, err := e.readTopology(ctx)
-		if err != nil || !topology.Exclusive && (e.controller.FormatAll || e.controller.EraseAll) {
+		affectsAllNamespaces := e.controller.FormatAll || e.controller.EraseAll
+		if err != nil || (affectsAllNamespaces && !topology.Exclusive) {
 			return changed, err
 		}
 		err = e.formatOne(ctx, MethodFormatUser, s.ID, target, EraseUserData)

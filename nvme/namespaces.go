@@ -11,7 +11,8 @@ import (
 // inaccessible parts.
 func (e *eraser) prepareNamespaces(ctx context.Context, first Method) error {
 	var err error
-	if !first.isSanitize() || e.controller.NamespaceMgmt && (len(e.namespaces) == 0 || e.needsRebuild()) {
+	mustCreate := e.controller.NamespaceMgmt && (len(e.namespaces) == 0 || e.needsRebuild())
+	if !first.isSanitize() || mustCreate {
 		_, err = e.exposeAll(ctx, first)
 	} else {
 		err = e.attachAll(ctx, first)

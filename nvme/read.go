@@ -87,7 +87,7 @@ func (s skippedBytes) total() int64 { return s.unwritten + s.protection }
 // so a failed range is read again block by block.
 func (e *eraser) readErased(ctx context.Context, s namespace, buf []byte, offset int64, afterCrypto bool) (skippedBytes, error) {
 	isAccepted := func(err error) bool {
-		return statusOf(err).Code() == StatusUnwritten || afterCrypto && statusOf(err).isProtectionError()
+		return statusOf(err).Code() == StatusUnwritten || (afterCrypto && statusOf(err).isProtectionError())
 	}
 	var skipped skippedBytes
 	if err := e.readAt(ctx, s.ID, buf, offset); !isAccepted(err) || s.BlockSize == 0 {

@@ -23,7 +23,7 @@ func (e *eraser) resumeSanitize(ctx context.Context) (done bool, err error) {
 			return false, err
 		}
 	}
-	untouched := running || log.GlobalDataErased && a.Honest
+	untouched := running || (log.GlobalDataErased && a.Honest)
 	if !ours || !log.Done(a.Command) || !untouched {
 		return false, nil
 	}

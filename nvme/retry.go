@@ -83,7 +83,7 @@ func isBusy(err error) bool {
 		error
 		Temporary() bool
 	}](err)
-	return statusOf(err).Busy() || ok && temporary.Temporary()
+	return statusOf(err).Busy() || (ok && temporary.Temporary())
 }
 
 // isTransient reports whether repeating a failed command may succeed.

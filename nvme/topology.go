@@ -69,7 +69,7 @@ func (e *eraser) readTopology(ctx context.Context) (Topology, error) {
 	}
 	for _, s := range e.namespaces {
 		t.Writable = t.Writable && !s.WriteProtected && s.BlockSize > 0
-		t.Detached = t.Detached || s.Detached && !c.NamespaceMgmt
+		t.Detached = t.Detached || (s.Detached && !c.NamespaceMgmt)
 		if err := e.checkOwnership(ctx, s, t.Exclusive); err != nil {
 			return t, err
 		}
@@ -96,7 +96,8 @@ func (e *eraser) mayHaveUnseenNamespaces() bool {
 func (e *eraser) checkOwnership(ctx context.Context, s namespace, exclusive bool) error {
 	want, _ := e.findWanted(s.ID)
 	mayBelongToPort := s.Detached && !want.Attached && len(e.idlePorts) > 0
-	if !mayBelongToPort && (exclusive || !s.Shared && !s.Detached) {
+	isPrivate := !s.Shared && !s.Detached
+	if !mayBelongToPort && (exclusive || isPrivate) {
 		return nil
 	}
 	attached, err := e.listControllers(ctx, cnsAttachedTo, s.ID)

@@ -45,7 +45,7 @@ func (c *erasedContent) allows(sector []byte) bool {
 	if isFilled(sector, 0) || bytes.Equal(sector, c.fill) {
 		return true
 	}
-	return c.ones && isFilled(sector, 0xff) || c.noise && isNoise(sector)
+	return (c.ones && isFilled(sector, 0xff)) || (c.noise && isNoise(sector))
 }
 
 // indexData returns the offset of the first sector that does not look erased, or -1.
@@ -173,7 +173,7 @@ func (e *eraser) verifyLayout(ctx context.Context, erased erasedContent, isProve
 		default:
 			var opaque bool
 			opaque, err = e.verifyExtents(ctx, s, allExtents(s.Namespace), erasedContent{ones: erased.ones}, advance)
-			if _, hasData := errors.AsType[*VerifyError](err); hasData || err == nil && opaque {
+			if _, hasData := errors.AsType[*VerifyError](err); hasData || (err == nil && opaque) {
 				err = errUnproven
 			}
 		}
@@ -204,7 +204,7 @@ func (e *eraser) probeNamespace(ctx context.Context, s namespace) error {
 func (e *eraser) extentsToVerify(s namespace) iter.Seq[extent] {
 	found := e.record.Verification
 	hasNoMarks := found.Patterns+found.Hashes == 0
-	if e.o.Verify == VerifyFull || hasNoMarks && found.BytesTotal <= quickReadLimit {
+	if e.o.Verify == VerifyFull || (hasNoMarks && found.BytesTotal <= quickReadLimit) {
 		return allExtents(s.Namespace)
 	}
 	if hasNoMarks {

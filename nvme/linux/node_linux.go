@@ -99,5 +99,5 @@ func deviceNumber(info fs.FileInfo) string {
 // mayAppear reports whether a failed open may succeed once the kernel finishes its scan.
 func mayAppear(err error) bool {
 	stale, ok := errors.AsType[*nvme.StaleNodeError](err)
-	return errors.Is(err, nvme.ErrNoDevice) || ok && stale.Reason == reasonMissing
+	return errors.Is(err, nvme.ErrNoDevice) || (ok && stale.Reason == reasonMissing)
 }

@@ -132,7 +132,8 @@ func (d *Drive) format(c nvme.Command) (status nvme.Status, cut bool) {
 		d.cut++
 	}
 	for _, s := range d.spaces {
-		if !s.attached || c.Namespace != nvme.AllNamespaces && c.Namespace != s.id && !d.config.FormatAll {
+		isAffected := c.Namespace == nvme.AllNamespaces || c.Namespace == s.id || d.config.FormatAll
+		if !s.attached || !isAffected {
 			continue
 		}
 		s.setFormat(f)

@@ -157,7 +157,7 @@ func (c *Client) checkRoot(ctx context.Context, root string, refused error) erro
 
 // syncTraits removes s.OldTraits from the provider, adds s.Traits and keeps all others.
 func (c *Client) syncTraits(ctx context.Context, s *reconcile.ProviderState, fresh bool) error {
-	if s.SameTraits || fresh && len(s.Traits) == 0 {
+	if s.SameTraits || (fresh && len(s.Traits) == 0) {
 		return nil
 	}
 	want := s.Traits

@@ -55,7 +55,7 @@ func (c *Client) readTree(ctx context.Context, host, root string) (t reconcile.T
 	t = reconcile.Tree{Root: root, Providers: make([]reconcile.Provider, len(found))}
 	for i, p := range found {
 		t.Providers[i] = reconcile.Provider{UUID: p.UUID, Name: p.Name, Parent: p.Parent, Generation: p.Generation}
-		ok = ok || p.UUID == root && strings.EqualFold(p.Name, host)
+		ok = ok || (p.UUID == root && strings.EqualFold(p.Name, host))
 	}
 	return t, ok, nil
 }
@@ -85,7 +85,7 @@ func (c *Client) readProvider(ctx context.Context, uuid string) (provider, error
 func (c *Client) Drop(ctx context.Context, uuid, root string) error {
 	if root != "" {
 		p, err := c.readProvider(ctx, uuid)
-		if isAbsent(err) || err == nil && p.Root != root {
+		if isAbsent(err) || (err == nil && p.Root != root) {
 			return nil
 		}
 		if err != nil {

@@ -18,7 +18,7 @@ func (k *consumer) declareAll(again bool) error {
 		}
 		// Declaring a stream can block like subscribing to it. The binding is enough to show that it still exists.
 		isKnownStream := k.subscribed && k.isStream(i)
-		if q.Owned || !again && !isKnownStream {
+		if q.Owned || (!again && !isKnownStream) {
 			if err := k.declareQueue(q); err != nil {
 				return err
 			}

@@ -22,7 +22,8 @@ func hasType(q queue) bool {
 // returns nil if a retry cannot help or was already made.
 func (k *consumer) flipDurability(q queue, err error) error {
 	mismatch := asMismatch(err)
-	helps := mismatch != nil && mismatch.Field == "durable" || isTransientQueueRefusal(err) && q.Durable
+	differsInDurability := mismatch != nil && mismatch.Field == "durable"
+	helps := differsInDurability || (isTransientQueueRefusal(err) && q.Durable)
 	if k.flipped[q.Name] || q.Owned || hasType(q) || !helps {
 		delete(k.flipped, q.Name)
 		return nil

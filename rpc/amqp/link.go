@@ -216,7 +216,8 @@ func (l *link) logError(ctx context.Context, host Host, message string, err erro
 	l.mu.Lock()
 	last := l.lastLogged[host.Address()]
 	known := last.text == err.Error()
-	silent := ctx.Err() != nil || known && (level < slog.LevelError || time.Since(last.at) < l.config.Remind)
+	needsReminder := level >= slog.LevelError && time.Since(last.at) >= l.config.Remind
+	silent := ctx.Err() != nil || (known && !needsReminder)
 	if !silent {
 		l.lastLogged[host.Address()] = loggedError{text: err.Error(), at: time.Now()}
 	}

@@ -65,7 +65,7 @@ func (l *liveness) check(a activity) error {
 	if a.awaited == nil || a.awaited != l.awaited {
 		l.awaited, l.unconfirmed, l.hasResumed = a.awaited, 0, false
 	}
-	if l.stalled() == 0 || a.loggedIn && l.reachedAt == 0 {
+	if l.stalled() == 0 || (a.loggedIn && l.reachedAt == 0) {
 		l.reachedAt = l.stalled()
 	}
 	switch {

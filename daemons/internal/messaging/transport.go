@@ -77,7 +77,10 @@ func transportConfig(cfg *config.Config, log *slog.Logger) (amqp.Config, error) 
 	var problems []error
 	for _, s := range cfg.Effective() {
 		name := s.Name.Option
-		if s.Invalid || s.Name.Group != rabbitGroup || name == responseTimeout || !cfg.IsSet(rabbitGroup, name) && name != "hostname" && name != "processname" {
+		if s.Invalid || s.Name.Group != rabbitGroup || name == responseTimeout {
+			continue
+		}
+		if !cfg.IsSet(rabbitGroup, name) && name != "hostname" && name != "processname" {
 			continue
 		}
 		if err := c.Options.Set(name, s.Text); err != nil {

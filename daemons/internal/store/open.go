@@ -128,7 +128,8 @@ func (s *Store) firstConnection(ctx context.Context, cfg Config) error {
 		if err == nil {
 			return nil
 		}
-		if !isKind(err, Unavailable) || s.d.name == "sqlite" || cfg.Attempts > 0 && attempt >= cfg.Attempts {
+		isLastAttempt := cfg.Attempts > 0 && attempt >= cfg.Attempts
+		if !isKind(err, Unavailable) || s.d.name == "sqlite" || isLastAttempt {
 			return err
 		}
 		s.log.LogAttrs(ctx, slog.LevelWarn, "database not available, trying again",

@@ -74,7 +74,7 @@ func (r *retryState) recordFailure(err error) (time.Duration, bool) {
 
 // finalError converts the error of the last attempt.
 func (r *retryState) finalError(ctx context.Context, op string, err error) error {
-	if !r.maybeCommitted || dependsOnRows(err) && ctx.Err() == nil {
+	if !r.maybeCommitted || (dependsOnRows(err) && ctx.Err() == nil) {
 		return wrapError(ctx, op, err)
 	}
 	if ctx.Err() != nil {

@@ -165,7 +165,7 @@ func (p *Placement) Providers(name, id, inTree string) []ResourceProvider {
 		root = q.Root
 	}
 	found := slices.DeleteFunc(p.lookUpProviders(name, id, root), func(q *provider) bool {
-		return id != "" && q.UUID != id || root != "" && q.Root != root
+		return (id != "" && q.UUID != id) || (root != "" && q.Root != root)
 	})
 	slices.SortFunc(found, func(a, b *provider) int { return a.order - b.order })
 	list := make([]ResourceProvider, len(found))

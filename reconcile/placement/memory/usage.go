@@ -27,7 +27,7 @@ func (p *Placement) sumProjectUsages(project, user string) map[string]int {
 	defer p.mu.Unlock()
 	used := map[string]int{}
 	for _, c := range p.consumers {
-		if c.Project != project || user != "" && c.User != user {
+		if c.Project != project || (user != "" && c.User != user) {
 			continue
 		}
 		for _, resources := range c.Allocations {

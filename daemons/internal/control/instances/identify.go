@@ -119,7 +119,7 @@ func (c clues) findShares(useAllocation bool) (shares []*share, err error) {
 			}
 		}
 	}
-	if hasDrive || !useAllocation && len(c.units) > 0 { // the record can be that of an earlier tenancy
+	if hasDrive || (!useAllocation && len(c.units) > 0) { // the record can be that of an earlier bind
 		return shares, nil
 	}
 	return append(shares, owned...), nil
@@ -159,7 +159,7 @@ func (c clues) findShare(d *reconcile.Device, p *reconcile.Deployable, units int
 func namesHandle(h reconcile.Handle) func(string) bool {
 	use, ok := arq.UseOf(h.Type, h.Info, "")
 	return func(name string) bool {
-		return strings.EqualFold(name, h.UUID) || ok && !use.Mediated && strings.EqualFold(name, use.Address.String())
+		return strings.EqualFold(name, h.UUID) || (ok && !use.Mediated && strings.EqualFold(name, use.Address.String()))
 	}
 }
 

@@ -85,7 +85,7 @@ func (s *service) discoveryURLs(l *login) (_ []*url.URL, project string) {
 	at.Path, at.RawPath = strings.TrimRight(at.Path, "/"), ""
 	if last := lastSegment(&at); last != "" {
 		_, behind := parseVersion(lastSegment(parentOf(&at)))
-		if last == l.project || l.project == "" && behind {
+		if last == l.project || (l.project == "" && behind) {
 			project, at = last, *parentOf(&at)
 		}
 	}

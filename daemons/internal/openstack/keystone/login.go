@@ -124,7 +124,8 @@ func (o Options) findEndpoint(catalog *tokens.ServiceCatalog, project, user stri
 	for _, want := range o.Interfaces {
 		want = strings.TrimSuffix(want, "URL")
 		for _, entry := range catalog.Entries {
-			if entry.Type != o.ServiceType || o.ServiceName != "" && entry.Name != "" && entry.Name != o.ServiceName {
+			hasOtherName := o.ServiceName != "" && entry.Name != "" && entry.Name != o.ServiceName
+			if entry.Type != o.ServiceType || hasOtherName {
 				continue
 			}
 			for _, e := range entry.Endpoints {

@@ -45,7 +45,7 @@ func (s *service) RoundTrip(r *http.Request) (*http.Response, error) {
 		if err != nil {
 			return nil, fmt.Errorf("no answer from %s: %w", base.Redacted(), err)
 		}
-		if resp.StatusCode != http.StatusUnauthorized || again || l.token == "" || r.Body != nil && r.GetBody == nil {
+		if resp.StatusCode != http.StatusUnauthorized || again || l.token == "" || !canResend(r) {
 			return resp, nil
 		}
 		_ = resp.Body.Close() // the answer is not used
@@ -73,7 +73,7 @@ func (s *service) send(r *http.Request, base *url.URL, token string, again bool)
 			out.Header.Set("X-Auth-Token", token)
 		}
 		resp, err := s.serviceHTTP.Transport.RoundTrip(out)
-		if err != nil || n == maxRedirects || r.Body != nil && r.GetBody == nil {
+		if err != nil || n == maxRedirects || !canResend(r) {
 			return resp, err
 		}
 		there, err := resp.Location()
@@ -112,3 +112,6 @@ func (s *service) rewriteError(_ context.Context, _, _ string, _ *gophercloud.Re
 	}
 	return fmt.Errorf("cannot read the response from %s: %w", base.Redacted(), err)
 }
+
+// canResend reports whether the body of r, if it has one, can be read again.
+func canResend(r *http.Request) bool { return r.Body == nil || r.GetBody != nil }
