@@ -61,7 +61,9 @@ func parseSystemBundle(c content) (*x509.CertPool, error) {
 	if err != nil {
 		return nil, err
 	}
-	pool.AppendCertsFromPEM(c.pem)
+	if !pool.AppendCertsFromPEM(c.pem) {
+		return nil, fmt.Errorf("%s holds no certificate", c.path)
+	}
 	return pool, nil
 }
 

@@ -187,4 +187,8 @@ func TestAuthorityAddedToTheSystemIsTrusted(t *testing.T) {
 	if !isAccepted(t, s, next, "127.0.0.1") {
 		t.Error("the added authority is not trusted")
 	}
+	rewrite(t, bundle, nil)
+	if !isAccepted(t, s, next, "127.0.0.1") {
+		t.Error("an empty bundle has replaced the last good one")
+	}
 }
