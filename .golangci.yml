@@ -24,7 +24,7 @@ linters:
       rules:
         libraries:
           list-mode: lax
-          files: ["!**/daemons/**", "!**/bench/**", "!**/*_test.go", "!**/docs/**", "!**/examples/**"]
+          files: ["!**/daemons/**", "!**/bench/**", "!**/*_test.go", "!**/docs/**", "!**/examples/**", "!**/internal/testserver/**"]
           deny:
             - {pkg: go.uber.org/zap, desc: libraries take *slog.Logger}
             - {pkg: github.com/jmoiron/sqlx, desc: databases belong to daemons/internal/store}
