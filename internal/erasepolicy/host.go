@@ -47,7 +47,7 @@ type CopyStatus int
 const (
 	CopyUnsupported CopyStatus = iota // the conductor cannot keep a copy
 	CopyRead                          // the copy was read, or the conductor confirmed that it has none
-	CopyUnreachable                   // reading has failed, for at most five minutes
+	CopyUnreachable                   // reading has failed, in at most five passes, which is about five minutes
 	CopyFailing                       // reading has failed for longer
 )
 
@@ -102,8 +102,8 @@ const (
 // DecideOnHost chooses the host's next step for a device. The first rule that applies decides.
 //
 // StartErase and ResumeErase still need a lease from the conductor, and wait while a guest or the host has the device
-// open. A drive that has had no owner since it was admitted or erased must also be unchanged since then, unless an
-// operator has adopted it; otherwise its erase fails and destroys nothing.
+// open; a drive's erase fails after an hour of that. A drive that has had no owner since it was admitted or erased must
+// also be unchanged since then, unless an operator has adopted it; otherwise its erase fails and destroys nothing.
 func DecideOnHost(f HostFacts) HostAction {
 	isFree := f.State == nvme.Available && !f.HasHolder
 	isEraseDue := f.State == nvme.PendingCleaning || f.State == nvme.Cleaning

@@ -1,0 +1,68 @@
+package erasepolicy
+
+import "testing"
+
+func TestDecideOnConductorForOneOwner(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		owner OwnerEvidence
+		want  Reason
+	}{
+		"Nova is down":             {OwnerEvidence{IsPlacementAnswered: true}, WaitForNova},
+		"unknown answer":           {OwnerEvidence{Presence: ServerExists + 1, IsPlacementAnswered: true}, WaitForNova},
+		"deleted":                  {OwnerEvidence{Presence: ServerDeleted, HasAllocations: true}, EraseNow},
+		"offloaded":                {OwnerEvidence{Presence: ServerExists, HasTask: true}, EraseNow},
+		"evacuating":               {OwnerEvidence{Presence: ServerExists, IsOnHost: true, HasTask: true, HasNewerARQs: true}, WaitForTask},
+		"evacuated":                {OwnerEvidence{Presence: ServerExists, IsOnHost: true, HasNewerARQs: true}, EraseNow},
+		"evacuation failed":        {OwnerEvidence{Presence: ServerExists, IsOnHost: true}, WaitForRestore},
+		"archived":                 {OwnerEvidence{Presence: ServerUnknown, IsPlacementAnswered: true}, EraseNow},
+		"not a server, allocated":  {OwnerEvidence{Presence: ServerUnknown, IsPlacementAnswered: true, HasAllocations: true}, WaitForAllocations},
+		"not a server, no answer":  {OwnerEvidence{Presence: ServerUnknown}, WaitForPlacement},
+		"no credentials":           {OwnerEvidence{Presence: NovaUnreadable, IsPlacementAnswered: true}, EraseNow},
+		"no credentials, in use":   {OwnerEvidence{Presence: NovaUnreadable, IsPlacementAnswered: true, HasAllocations: true}, WaitForAllocations},
+		"unrecorded, deleted":      {OwnerEvidence{IsUnrecorded: true, Presence: ServerDeleted}, EraseNow},
+		"unrecorded, Nova is down": {OwnerEvidence{IsUnrecorded: true}, WaitForNova},
+		"unrecorded, archived":     {OwnerEvidence{IsUnrecorded: true, Presence: ServerUnknown, IsPlacementAnswered: true}, WaitForRecord},
+		"unrecorded, unreadable":   {OwnerEvidence{IsUnrecorded: true, Presence: NovaUnreadable, IsPlacementAnswered: true}, WaitForRecord},
+		"unrecorded, offloaded":    {OwnerEvidence{IsUnrecorded: true, Presence: ServerExists}, WaitForRecord},
+	} {
+		owners := []OwnerEvidence{{Presence: ServerDeleted}, test.owner}
+		for list, facts := range map[List]ConductorFacts{HostOwners: {HostOwners: owners}, LastHolders: {LastHolders: owners}} {
+			want := Ruling{Reason: test.want}
+			if test.want != EraseNow {
+				want.Subject = Subject{list, 1}
+			}
+			if got := DecideOnConductor(facts); got != want {
+				t.Errorf("%s: got %+v, want %+v", name, got, want)
+			}
+		}
+	}
+}
+
+func TestDecideOnConductorAppliesItsRulesInOrder(t *testing.T) {
+	t.Parallel()
+	running := OwnerEvidence{Presence: ServerExists, IsOnHost: true}
+	facts := ConductorFacts{
+		IsHeldElsewhere: true, HostOwners: []OwnerEvidence{running}, IsAllowed: true, IsWithdrawnElsewhere: true, IsOtherCopyUnreadable: true,
+		Providers: []ProviderEvidence{{IsAnswered: true}, {IsAllocated: true}}, LastHolders: []OwnerEvidence{running},
+	}
+	for _, step := range []struct {
+		want Ruling
+		then func()
+	}{
+		{Ruling{Reason: WaitForOtherDevice}, func() { facts.IsHeldElsewhere = false }},
+		{Ruling{WaitForRestore, Subject{HostOwners, 0}}, func() { facts.HostOwners[0].Presence = ServerDeleted }},
+		{Ruling{Reason: EraseNow}, func() { facts.IsAllowed = false }},
+		{Ruling{Reason: WaitForOtherHost}, func() { facts.IsWithdrawnElsewhere = false }},
+		{Ruling{Reason: WaitForOtherCopy}, func() { facts.IsOtherCopyUnreadable = false }},
+		{Ruling{WaitForPlacement, Subject{Providers, 1}}, func() { facts.Providers[1].IsAnswered = true }},
+		{Ruling{WaitForDriveAllocation, Subject{Providers, 1}}, func() { facts.Providers[1].IsAllocated = false }},
+		{Ruling{WaitForRestore, Subject{LastHolders, 0}}, func() { facts.LastHolders[0].Presence = ServerDeleted }},
+		{Ruling{Reason: EraseNow}, func() {}},
+	} {
+		if got := DecideOnConductor(facts); got != step.want {
+			t.Fatalf("%+v: got %+v, want %+v", facts, got, step.want)
+		}
+		step.then()
+	}
+}
