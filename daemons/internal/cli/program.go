@@ -53,7 +53,7 @@ func (p Program) Execute(ctx context.Context) int {
 
 func (t *tree) execute(ctx context.Context) error {
 	root, args := t.nodes[0], t.Source.Args
-	if len(args) > 0 && slices.Contains([]string{"completion", cobra.ShellCompRequestCmd, cobra.ShellCompNoDescRequestCmd}, args[0]) {
+	if t.isCompletion() {
 		root.cobra.SetArgs(args)
 		return root.cobra.ExecuteContext(ctx)
 	}

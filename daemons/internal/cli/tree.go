@@ -48,8 +48,11 @@ func (t *tree) addNode(c Command, path []string) (*cobra.Command, error) {
 	// Cobra offers shell completion only for runnable commands, so give every command an empty Run function. The
 	// selected command later gets a RunE function, which takes precedence.
 	command := &cobra.Command{Use: c.Use, Short: c.Short, Run: func(*cobra.Command, []string) {}}
-	if err := addFlagCompletion(command, schema.Options()); err != nil {
-		return nil, err
+	// Cobra keeps completion functions in a global map for ever, so a process that runs many commands must not add them.
+	if t.isCompletion() {
+		if err := addFlagCompletion(command, schema.Options()); err != nil {
+			return nil, err
+		}
 	}
 	t.nodes = append(t.nodes, &node{Command: c, path: path, schema: schema, cobra: command})
 	for _, child := range c.Commands {
@@ -63,6 +66,12 @@ func (t *tree) addNode(c Command, path []string) (*cobra.Command, error) {
 		command.AddCommand(sub)
 	}
 	return command, nil
+}
+
+// isCompletion reports whether the command line asks for shell completion, which cobra provides.
+func (t *tree) isCompletion() bool {
+	args := t.Source.Args
+	return len(args) > 0 && slices.Contains([]string{"completion", cobra.ShellCompRequestCmd, cobra.ShellCompNoDescRequestCmd}, args[0])
 }
 
 func addFlagCompletion(command *cobra.Command, options []config.Option) error {
