@@ -73,7 +73,11 @@ func testProjectPins(t *testing.T, target Target) {
 
 func testWithholdings(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
-	w := store.Withholding{Provider: uuid.NewString(), Device: uuid.NewString(), Manual: 3}
+	d := f.insert(f.device(1, 1))[0]
+	w := store.Withholding{Provider: uuid.NewString(), Device: d.UUID, Manual: 3}
+	if _, err := f.FindWithholding(f.ctx, "unknown", w.Provider); !errors.Is(err, reconcile.ErrStale) {
+		t.Errorf("withholding of an unknown deployable: %v, want ErrStale", err)
+	}
 	for _, w.Units = range []int{1, 1, 2, 0} {
 		version, err := f.SaveWithholding(f.ctx, w)
 		f.ok(err)
@@ -85,6 +89,13 @@ func testWithholdings(t *testing.T, target Target) {
 		f.ok(err)
 		if got, found := all.Withholdings[w.Provider]; found != (w.Units > 0) || (found && got != w) {
 			t.Errorf("stored %+v, want %+v", got, w)
+		}
+		want := w
+		if w.Units == 0 {
+			want.Manual = 0
+		}
+		if got, err := f.FindWithholding(f.ctx, d.Deployables[0].Name, w.Provider); got != want || err != nil {
+			t.Errorf("FindWithholding() = %+v, %v, want %+v", got, err, want)
 		}
 	}
 }
