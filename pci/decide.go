@@ -56,6 +56,11 @@ func (s Selector) decide(d Device, matching []*Rule, facts *hostFacts) Decision 
 	out.ResourceClass, out.Traits = first.class, slices.Collect(strings.FieldsSeq(first.traits))
 	out.PhysicalNetwork = first.network
 	out.Reason = "selected by " + first.Location.String()
+	if first.set.by != "" {
+		name, _ := first.set.locate(d)
+		out.Verdict = Member
+		out.Reason += " for the set of " + name
+	}
 	for _, other := range facts.blockingDevices(d) {
 		out.BlockedBy = append(out.BlockedBy, other.Address)
 	}
@@ -78,13 +83,13 @@ func (s Selector) matchingRules(d Device, facts *hostFacts) []*Rule {
 func (s Selector) collectWarnings(decisions []Decision, matching [][]*Rule, facts *hostFacts) []Warning {
 	vfs := map[Address]int{} // number of selected virtual functions per physical function
 	for _, d := range decisions {
-		if d.Verdict == Selected && d.Device.Parent != nil {
+		if d.isSelected() && d.Device.Parent != nil {
 			vfs[*d.Device.Parent]++
 		}
 	}
 	byRule, count := map[*Rule][]Warning{}, map[*Rule]int{}
 	for i, d := range decisions {
-		if d.Verdict == Selected {
+		if d.isSelected() {
 			rule := matching[i][0]
 			count[rule]++
 			byRule[rule] = append(byRule[rule], decisionWarnings(d, matching[i], vfs[d.Device.Address], facts)...)

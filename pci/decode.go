@@ -21,6 +21,8 @@ const (
 	keyResourceClass   = "resource_class"
 	keyTraits          = "traits"
 	keyVGPUType        = "vgpu_type"
+	keySet             = "set"
+	keySetSize         = "set_size"
 )
 
 // entryDecoder converts one JSON object to a rule. It rejects unknown keys and invalid values even if the schema
@@ -62,6 +64,7 @@ func (d *entryDecoder) decodeMembers() {
 			d.decodeMember(key, value)
 		}
 	}
+	d.completeSet()
 }
 
 // decodeMember decodes one key and value into the rule.
@@ -98,6 +101,10 @@ func (d *entryDecoder) decodeMember(key string, value any) {
 		d.decodeTraits(value)
 	case keyVGPUType:
 		d.decodeVGPUType(value)
+	case keySet:
+		d.decodeSet(value)
+	case keySetSize:
+		d.decodeSetSize(value)
 	default:
 		d.addViolation("", "additionalProperties")
 	}

@@ -22,6 +22,9 @@ type Device struct {
 	NUMANode *int
 	// PCIeRoot names the root complex above the function as sysfs does, such as "pci0000:80".
 	PCIeRoot string
+	// Switch is the upstream port of the outermost PCIe switch above the function, or nil if there is none. A switch
+	// inside a card therefore does not hide the one that the card is plugged into.
+	Switch *Address `json:",omitempty"`
 	// IOMMUGroup is the number of the function's IOMMU group, or nil if the kernel uses no IOMMU. Functions in a group
 	// are not isolated from each other. While the host uses one of them, the others cannot be assigned to a guest.
 	IOMMUGroup *int

@@ -27,6 +27,9 @@
 // per device. A decision records the rule, the managed mode and the reason, so callers need not consult the rules
 // again.
 //
+// A rule can declare that its functions form indivisible sets. A [Set] goes to one guest as a whole. Its members are
+// not among [Selection.Selected], so a program that ignores [Selection.Sets] never assigns one.
+//
 // By default, reasons, warnings and errors refer to Cyborg's options (device_spec, exclude_list). Use [Names] to
 // substitute another program's option names.
 //

@@ -56,6 +56,8 @@ func FuzzParseDeviceSpec(f *testing.F) {
 		`{"address":{"bus":"(?!0a)","function":"[0-2]"}}`, `{"devname":"eth0","address":""}`, `{"managed":"no"}`,
 		`[{"vendor_id":"*","managed":"true","physical_network":null}]`, `{"vendor_id":1e999}`, `{"a~/b":{"c":1}}`,
 		`{"address":{"bus":1,"func":2}}`, `{"vendor_id":"1","vendor_id":"2"}`,
+		`{"set":"numa","set_size":4}`, `[{"set":"label:a.1","set_size":2e0},{"set":"card","set_size":256}]`, `{"set":"switch"}`,
+		`{"set":"host","set_size":1e999,"physical_network":"n"}`,
 	} {
 		f.Add(seed)
 	}

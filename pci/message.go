@@ -14,7 +14,7 @@ import (
 // entryKeys lists the valid keys of an entry. novaKeys lists the keys that only Nova's device_spec accepts. Both are
 // read-only.
 var (
-	entryKeys = []string{keyAddress, keyDevname, keyManaged, keyPhysicalNetwork, keyProduct, keyResourceClass, keyTraits, keyVendor, keyVGPUType}
+	entryKeys = []string{keyAddress, keyDevname, keyManaged, keyPhysicalNetwork, keyProduct, keyResourceClass, keySet, keySetSize, keyTraits, keyVendor, keyVGPUType}
 	novaKeys  = []string{
 		"device_type", "live_migratable", "numa_policy", "one_time_use",
 		"remote_managed", "trusted",
@@ -34,6 +34,8 @@ func (v Violation) message(entry map[string]any) string {
 		return describeUnknownKeys(object, allowed)
 	case "not":
 		return "address and devname are mutually exclusive; set only one"
+	case "dependentRequired":
+		return "set and set_size need each other; give both or neither"
 	}
 	want := v.allowedValues()
 	if want == "" {
@@ -59,6 +61,10 @@ func (v Violation) allowedValues() string {
 		return "a string of comma-separated names, or a list of strings"
 	case "/" + keyVGPUType:
 		return "the positive number in the function's nvidia/current_vgpu_type"
+	case "/" + keySet:
+		return `"card", "switch", "numa", "host" or "label:NAME", with a name of letters, digits and the characters _.-`
+	case "/" + keySetSize:
+		return fmt.Sprintf("the number of functions in each set, from %d to %d", minSetSize, maxSetSize)
 	case "/" + keyManaged:
 		return "true or false (Nova's yes/no and on/off are not accepted here)"
 	}

@@ -22,6 +22,7 @@ const (
 	reasonTooLarge  = "too_large"
 	reasonRegex     = "regex"
 	reasonName      = "name"
+	reasonSet       = "set"
 	reasonSchema    = "schema:"
 )
 
@@ -124,7 +125,7 @@ func (p *specParser) addWarnings(where Location, text string, r *Rule) {
 			WarnMatchesAll, where.String(), "the rule restricts nothing and matches every pci device of the host",
 		})
 	}
-	if hasWord(otherClasses, r.class) {
+	if r.set.by == "" && hasWord(otherClasses, r.class) {
 		p.spec.Warnings = append(p.spec.Warnings, Warning{
 			WarnForeignClass, where.String(), "device profiles cannot request the class " + r.class + "; use PGPU, VGPU, FPGA or a custom class",
 		})

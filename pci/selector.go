@@ -14,6 +14,8 @@ type Verdict string
 const (
 	// Selected means that the device should be reported.
 	Selected Verdict = "selected"
+	// Member means that the device is selected as a member of one of [Selection.Sets]. It must not be assigned alone.
+	Member Verdict = "member"
 	// Unmatched means that no rule matches the device.
 	Unmatched Verdict = "unmatched"
 	// Excluded means that a rule matches the device, but its address is in exclude_list.
@@ -49,6 +51,9 @@ type Decision struct {
 	PhysicalNetwork string
 }
 
+// isSelected reports whether the device is selected, alone or in a set.
+func (d Decision) isSelected() bool { return d.Verdict == Selected || d.Verdict == Member }
+
 // Selector decides which devices may be managed. The zero value selects
 // nothing.
 type Selector struct {
@@ -77,14 +82,16 @@ type Selector struct {
 type Selection struct {
 	// Decisions has one element for each device, in ascending address order.
 	Decisions []Decision
-	// Warnings is ordered by the rule that selected the device, then by address.
+	// Sets groups the decisions with the verdict [Member]. It is ordered by the lowest address of each set.
+	Sets []Set `json:",omitempty"`
+	// Warnings is ordered by the rule that selected the device, then by address. Those about sets come last.
 	Warnings []Warning
 	// Names is copied from the Selector.
 	Names Names
 }
 
-// Selected returns the decisions whose device is to be reported, in ascending
-// address order.
+// Selected returns the decisions whose device is to be reported alone, in ascending
+// address order. It omits the members of sets.
 func (s Selection) Selected() []Decision { return s.withVerdict(Selected) }
 
 func (s Selection) withVerdict(v Verdict) []Decision {
@@ -174,5 +181,11 @@ func (s Selector) Select(devices []Device) Selection {
 		sel.Decisions[i] = s.decide(d, matching[i], facts)
 	}
 	sel.Warnings = s.collectWarnings(sel.Decisions, matching, facts)
+	sel.Sets = s.collectSets(sel.Decisions, matching)
+	for _, set := range sel.Sets {
+		if set.Problem != "" {
+			sel.Warnings = append(sel.Warnings, Warning{WarnIncompleteSet, set.Members[0].Rule.String(), set.Problem})
+		}
+	}
 	return sel
 }

@@ -3,8 +3,8 @@ package pci
 import "slices"
 
 // DeviceSpec holds the inclusion rules from [pci] device_spec, in configuration order. A device is included if any rule
-// matches it. The first matching rule sets the device's managed mode, resource class, traits and physical
-// network. The zero value includes nothing.
+// matches it. The first matching rule sets the device's managed mode, resource class, traits, physical
+// network and [Set]. The zero value includes nothing.
 type DeviceSpec struct {
 	// Rules are in configuration order.
 	Rules []Rule
@@ -53,6 +53,8 @@ type Rule struct {
 	traits string // separated by spaces, which keeps Rule comparable
 
 	network string // physical_network; "" if it is absent or null
+
+	set setKind
 }
 
 // isManaged returns the rule's managed mode, which defaults to true.

@@ -82,7 +82,7 @@ func TestCheckIsConcurrent(t *testing.T) {
 	wg.Wait()
 }
 
-// TestSchemaMatchesVectors keeps the embedded schema equal to the reference, apart from three added keys.
+// TestSchemaMatchesVectors keeps the embedded schema equal to the reference, apart from the added keys.
 func TestSchemaMatchesVectors(t *testing.T) {
 	t.Parallel()
 	base, given := os.LookupEnv("VECTORS_DIR")
@@ -103,8 +103,11 @@ func TestSchemaMatchesVectors(t *testing.T) {
 	const addedKeys = `  "resource_class": {"type": "string"},
   "traits": {"type": ["string", "array"]},
   "vgpu_type": {"type": ["string", "integer"]},
+  "set": {"type": "string", "pattern": "^(?:card|switch|numa|host|label:[A-Za-z0-9_.-]+)$"},
+  "set_size": {"type": "integer", "minimum": 2, "maximum": 256},
 `
-	if diff := cmp.Diff(string(want), strings.Replace(string(got), addedKeys, "", 1)); diff != "" {
+	const addedConstraint = ` "dependentRequired": {"set": ["set_size"], "set_size": ["set"]},` + "\n"
+	if diff := cmp.Diff(string(want), strings.NewReplacer(addedKeys, "", addedConstraint, "").Replace(string(got))); diff != "" {
 		t.Errorf("schema (-vectors +embedded):\n%s", diff)
 	}
 }

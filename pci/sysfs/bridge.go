@@ -19,8 +19,23 @@ func (f FS) Bridge(a pci.Address) (bridge pci.Address, ok bool) {
 }
 
 // readBridges returns the bridges between a function and its root complex, nearest first.
-func readBridges(root directory, a pci.Address) (bridges []pci.Address) {
+func readBridges(root directory, a pci.Address) []pci.Address {
 	target, _ := root.link(path.Join(devicesDir, a.String())) // a copied tree has no links
+	return parseBridges(target)
+}
+
+// findSwitch returns [pci.Device.Switch] for the target of a function's link.
+func findSwitch(target string) *pci.Address {
+	bridges := parseBridges(target)
+	const switched = 3 // a root port, and the upstream and a downstream port of a switch
+	if len(bridges) < switched {
+		return nil
+	}
+	return &bridges[len(bridges)-2]
+}
+
+// parseBridges returns the bridges in the target of a function's link, nearest first.
+func parseBridges(target string) (bridges []pci.Address) {
 	for _, name := range slices.Backward(strings.Split(path.Dir(target), "/")) {
 		bridge, err := pci.ParseAddress(name)
 		if err != nil {

@@ -41,11 +41,13 @@ func readDevice(root directory, at string, address pci.Address) (pci.Device, []p
 	}
 	defer func() { _ = dir.close() }()
 	r := &reader{dir: dir, address: address}
+	target, _ := root.link(at) // a copied tree has no links, and later reads detect a removed device
 	d := pci.Device{
 		Address:    address,
 		Driver:     r.readDriver(),
 		NUMANode:   r.readNUMANode(),
-		PCIeRoot:   readPCIeRoot(root, at),
+		PCIeRoot:   findPCIeRoot(target),
+		Switch:     findSwitch(target),
 		IOMMUGroup: r.readIOMMUGroup(),
 		Parent:     r.readParent(),
 		NetDevs:    r.listOptional("net"),
@@ -230,9 +232,8 @@ func (r *reader) readNUMANode() *int {
 	return &node
 }
 
-// readPCIeRoot finds the root complex in the target of the device's link in bus/pci/devices.
-func readPCIeRoot(root directory, at string) string {
-	target, _ := root.link(at) // a copied tree has no links, and later reads detect a removed device
+// findPCIeRoot finds the root complex in the target of the device's link in bus/pci/devices.
+func findPCIeRoot(target string) string {
 	for name := range strings.SplitSeq(target, "/") {
 		if strings.HasPrefix(name, "pci") && strings.Contains(name, ":") {
 			return name
