@@ -196,7 +196,7 @@ func (p *DevicePlan) unknownNameProblem(name string, err *UnknownNameError) Prob
 // desiredState returns the provider state that a step of the plan should write. After a write conflict, the provider's
 // inventory is recomputed from the deployable's row.
 func (u *run) desiredState(t *task, p *Deployable, s *SyncProvider) *ProviderState {
-	state := u.initialState(s.Name)
+	state := u.initialState(p)
 	state.Class, state.Traits, state.OldTraits, state.SameTraits = s.Class, s.Traits, s.oldTraits, s.sameTraits
 	state.Total, state.Reserved = s.Total, s.Reserved
 	if t.have.Suspended { // for a new device, this is known only after the insert
@@ -247,7 +247,7 @@ func (u *run) reserveProvider(ctx context.Context, t *task, s Reserve) error {
 	if p == nil {
 		return ErrStale
 	}
-	state := u.initialState(s.Name)
+	state := u.initialState(p)
 	if !state.Known {
 		return nil
 	}
@@ -266,7 +266,11 @@ func (u *run) reserveProvider(ctx context.Context, t *task, s Reserve) error {
 // raiseReservation raises a provider's reservation to the required amount. It needs no [Claim] on the deployable's row,
 // because reserving more never makes a device schedulable. After a write conflict, the row is read again.
 func (u *run) raiseReservation(ctx context.Context, t *task, s Hold) error {
-	state := u.initialState(s.Name)
+	p := t.findDeployable(s.Deployable, s.Name)
+	if p == nil {
+		return ErrStale
+	}
+	state := u.initialState(p)
 	state.Class, state.Total, state.Reserved, state.KeepReserved, state.OldReserved = s.Class, s.Total, s.Reserved, true, s.Reserved
 	state.Refresh = func(ctx context.Context) (ProviderState, error) {
 		d, p, err := u.reloadDeployable(ctx, s.Deployable)
@@ -320,10 +324,10 @@ func (u *run) reloadDeployable(ctx context.Context, id int64) (*Device, *Deploya
 }
 
 // initialState returns a provider state initialized from the tree.
-func (u *run) initialState(name string) ProviderState {
-	id := ProviderUUID(name)
-	p, ok := u.tree[id]
-	return ProviderState{UUID: id, Name: name, Parent: u.root, Generation: p.Generation, Known: ok}
+func (u *run) initialState(p *Deployable) ProviderState {
+	id := ProviderUUID(p.Name)
+	provider, ok := u.tree[id]
+	return ProviderState{UUID: id, Name: p.Name, Parent: u.root, Generation: provider.Generation, Known: ok, Indivisible: p.IsSet()}
 }
 
 // newRefresh returns the callback for generation conflicts. If the deployable's [Claim] is still valid, the callback

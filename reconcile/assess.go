@@ -166,6 +166,9 @@ type unitCounts struct {
 	binding int
 }
 
+// countStarting returns the units of builds. A build that is binding also has an allocation, so it is counted once.
+func (n *unitCounts) countStarting() int { return max(n.allocated, n.binding) }
+
 // countUnits completes a result.
 func (a *assessment) countUnits(c *Capacity) {
 	p := c.Deployable
@@ -195,6 +198,7 @@ func (a *assessment) countUnits(c *Capacity) {
 	var n unitCounts
 	a.countUnbindable(c, &n)
 	a.countMismatches(c, &n)
+	withholdRestOfSet(c, &n)
 	a.keepUnverifiedWithholding(c, &n)
 	a.setReserved(c, n, retained)
 
@@ -202,8 +206,10 @@ func (a *assessment) countUnits(c *Capacity) {
 	if isWithdrawn {
 		return
 	}
-	starting := max(n.allocated, n.binding) // a build that is binding also has an allocation, so count it once
-	c.Free = max(0, units-c.Used-n.unbindable-starting-c.Withholding.Manual)
+	c.Free = max(0, units-c.Used-n.unbindable-n.countStarting()-c.Withholding.Manual)
+	if p.IsSet() && c.Free < units { // an operator has reserved a part of it
+		c.Free = 0
+	}
 }
 
 // countSpareHandles returns the number of handles beyond one for each unit.

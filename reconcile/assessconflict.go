@@ -111,8 +111,9 @@ func (a *assessment) findBlocker(h *Handle) *Blocker {
 	if a.usage == nil {
 		return nil
 	}
-	if fn := a.usage.functions[h.ID]; fn == nil || fn.isTaken {
+	fn := a.usage.functions[h.ID]
+	if fn == nil || fn.isTaken {
 		return nil
 	}
-	return a.usage.FindBlocker(h.ID, "")
+	return a.usage.findFunctionBlocker(fn, "") // withholdRestOfSet covers the other members of a set
 }

@@ -223,7 +223,7 @@ func (c *change) diffDeployable(p, q *Deployable) {
 	after.NumAccelerators = q.NumAccelerators
 	total, reserved := DesiredReserved(c.h, &after, true, retained)
 	if offered && p.Offer != "" && known && !changed && retained == 0 {
-		if reserved > 0 { // see [differ.holdSteps]
+		if reserved > 0 || p.IsSet() { // see [differ.holdSteps]; an older writer resets the limits of a set
 			c.providers = append(c.providers, Hold{Deployable: p.ID, Name: p.Name, Class: class, Total: total, Reserved: reserved})
 		}
 		return

@@ -44,6 +44,7 @@ func diff(have Inventory, want []Device, tree Tree, around surroundings) Plan {
 	d.keeps, d.stubs, d.given = map[int]int{}, map[int]bool{}, make(map[key]int, d.growth())
 	d.matchDevices()
 	d.keepFormer()
+	d.findLayoutChanges()
 	d.findClashes()
 	d.findCrossHostClashes()
 	d.planStoredDevices()
@@ -61,12 +62,16 @@ type differ struct {
 	tree Tree
 	find finder // looks up providers in tree
 
-	match []int // index of the stored device for each reported one; -1 if new, -2 if reported twice
+	match []int // index of the stored device for each reported one; -1 if new, or [repeated] or [regrouped]
 	found []int // index of the reported device for each stored one; -1 if not reported
 	stub  []bool
 	stubs map[int]bool // reported devices that are also reported as a stub
 	twin  []twinRole
 	keeps map[int]int // maps each duplicate device row to the row that is kept
+
+	// These two hold the stored devices of layout changes; see [differ.findLayoutChanges].
+	obsolete   map[int]bool    // to be removed now
+	waitingFor map[int]Problem // to be withheld, unless they are obsolete
 
 	newKeys   []key                 // control path of each new device, by its index in the report
 	owners    map[string]int        // device number by case-folded deployable name; see [differ.claimNames]
@@ -263,7 +268,12 @@ func (d *differ) planStoredDevices() {
 	for _, j := range d.orderByID() {
 		h := &d.have.Devices[j]
 		i := d.found[j]
+		wait, isWaiting := d.waitingFor[j]
 		switch {
+		case d.obsolete[j]:
+			d.planRemove(j)
+		case isWaiting:
+			d.withholdDevice(h, wait)
 		case d.stub[j]:
 			d.planStub(j)
 		case d.twin[j] == twinFrozen && reportedGroups[d.keeps[j]]:
@@ -447,7 +457,7 @@ func (d *differ) claimNamesAndFunctions(w *Device, number int) (Problem, bool) {
 // refuseDevice records why a device or part of it is rejected. A device that needs a taken name or function is retried after
 // the rest of the plan.
 func (d *differ) refuseDevice(path ControlPath, p Problem) {
-	if p.Reason == ReasonNameTaken || p.Reason == ReasonFunctionTaken {
+	if p.Reason == ReasonNameTaken || p.Reason == ReasonFunctionTaken || p.Reason == ReasonSetWaiting {
 		if d.plan.waiting == nil {
 			d.plan.waiting = map[key]bool{}
 		}

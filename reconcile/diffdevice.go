@@ -194,8 +194,8 @@ func (d *differ) isUnchanged(h, w *Device) bool {
 		if v, ok := d.find.find(p.Offer); !ok || v.Name != p.Name {
 			return false
 		}
-		if _, reserved := DesiredReserved(h, p, true, 0); reserved > 0 {
-			return false // the reservation must be verified
+		if _, reserved := DesiredReserved(h, p, true, 0); reserved > 0 || p.IsSet() {
+			return false // the reservation or the limits must be verified
 		}
 		known++
 	}

@@ -85,6 +85,8 @@ type ProviderState struct {
 	OldTraits []string
 	// Total and Reserved are the amounts of the provider's single inventory. Its max_unit is set to Total.
 	Total, Reserved int
+	// Indivisible also sets min_unit and step_size to Total, so that one consumer gets all units or none.
+	Indivisible bool `json:",omitempty"`
 	// KeepReserved preserves manual reservations. OldReserved is the reservation according to the stored row. If
 	// Placement has more units reserved than that, the excess is added to Reserved.
 	KeepReserved bool

@@ -48,6 +48,11 @@ const (
 	ReasonDisabled ProblemReason = "missing_but_disabled"
 	// ReasonFaulty means that the agent cannot read or describe the device. The device is kept and fully reserved.
 	ReasonFaulty ProblemReason = "device_faulty"
+	// ReasonSetIncomplete means that a set lacks a member, or has too many. A stored set is kept and fully reserved.
+	ReasonSetIncomplete ProblemReason = "set_incomplete"
+	// ReasonSetWaiting means that a set was declared, changed or removed, and that the new layout waits until all of its
+	// functions are free. The old devices are kept and fully reserved.
+	ReasonSetWaiting ProblemReason = "set_waiting"
 	// ReasonManaged: the reported managed mode differs from the stored one, which is kept. Only the agent's in-place
 	// update changes it.
 	ReasonManaged ProblemReason = "managed_conflict"

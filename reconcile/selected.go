@@ -2,13 +2,15 @@ package reconcile
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/pci"
 )
 
 // FromPCI converts a selection to the report of Cyborg's generic PCI driver: one device per selected function, each
-// with one deployable and one attach handle. Deployable names start with host.
+// with one deployable and one attach handle. Each [pci.Set] follows as one device with a handle for each member.
+// Deployable names start with host.
 //
 // A drive selected through [pci.Selector.ErasesNVMe] has type [arq.DeviceTypeNVMe]. It counts as in use until the
 // caller erases it and sets its State to [StateAvailable]: it cannot be bound, and it stays in the inventory even if it
@@ -28,8 +30,34 @@ func FromPCI(host string, s pci.Selection) ([]Device, error) {
 	for i, decision := range selected {
 		out[i] = reported(deviceType(decision), pci.NewReport(host, decision))
 	}
+	for _, set := range s.Sets {
+		out = append(out, reportedSet(host, set))
+	}
 	return out, nil
 }
+
+// reportedSet returns the device of a set. A set that must not be assigned becomes a faulty stub that lists its members.
+func reportedSet(host string, set pci.Set) Device {
+	r := pci.NewSetReport(host, set)
+	d := reported(pci.DeviceType, r.Report)
+	p := &d.Deployables[0]
+	p.NumAccelerators = set.Size
+	p.Handles = nil
+	for _, info := range r.AttachInfos {
+		p.Handles = append(p.Handles, Handle{Type: arq.HandlePCI, Info: info})
+	}
+	problem := set.Problem
+	if slices.ContainsFunc(set.Members, isErasedDrive) {
+		problem = "a drive that must be erased cannot be a member of a set"
+	}
+	if problem != "" {
+		d.Stub = true
+		d.VendorBoardInfo = new(FaultPrefix + problem)
+	}
+	return d
+}
+
+func isErasedDrive(d pci.Decision) bool { return deviceType(d) == arq.DeviceTypeNVMe }
 
 // deviceType returns the type of a selected device. A device of an excluded class is selected safely only if it is a
 // drive that the caller erases.

@@ -145,7 +145,7 @@ type (
 		repeated bool // verification only; the deployable was already withdrawn
 	}
 	// Hold ensures a minimum reservation on a provider. It does not change the deployable or lower a higher
-	// reservation.
+	// reservation. It also restores the limits of the inventory, so every plan has it for every set.
 	Hold struct {
 		Deployable int64  `json:"deployable_id"`
 		Name       string `json:"name"`

@@ -52,7 +52,8 @@ type function struct {
 	unusable   CauseCode
 	// isTaken means that no new bind gets the function.
 	isTaken bool
-	// holder is set if the function is in use, and so blocks those that conflict with it. It is then also taken.
+	// holder is set if the function is in use, and so blocks those that conflict with it. It is then also taken,
+	// unless it is a member of a set that its holder has not bound.
 	holder *Holder
 	// guest is set for a function of a guest. Such a function has a holder, no deployable, and the handle noHandle.
 	guest *Guest
@@ -90,6 +91,9 @@ func NewUsage(f *HostFacts) *Usage {
 					u.hold(h.ID, Holder{})
 				}
 			}
+		}
+		if d.IsSet() {
+			u.extendHolder(d, f.Holders)
 		}
 	}
 	for i := range f.Guests {
@@ -172,13 +176,21 @@ func (u *Usage) hold(handle int64, holder Holder) {
 }
 
 // FindBlocker returns the use that prevents an instance from using an attach handle, or nil if there is none. An empty
-// instance means any new instance.
+// instance means any new instance. Whatever prevents the use of one member of a set prevents the use of all.
 func (u *Usage) FindBlocker(handle int64, instance string) *Blocker {
 	fn := u.functions[handle]
 	if fn == nil {
 		return nil
 	}
 	instance = strings.ToLower(instance)
+	if fn.deployable.IsSet() {
+		return u.findSetBlocker(fn, instance)
+	}
+	return u.findFunctionBlocker(fn, instance)
+}
+
+// findFunctionBlocker returns a use that conflicts with fn itself. instance is in lower case.
+func (u *Usage) findFunctionBlocker(fn *function, instance string) *Blocker {
 	isOtherInUse := func(other *function) bool {
 		isOwnDefinition := other.guest != nil && instance != "" && other.Instance == instance
 		return other != fn && other.holder != nil && !isOwnDefinition
@@ -195,6 +207,11 @@ func (u *Usage) FindBlocker(handle int64, instance string) *Blocker {
 //
 // If only conflicts or unusable functions prevent the bind, reason describes one. Tenants may see it, so it does not name the holder.
 func (u *Usage) ChooseHandles(p *Deployable, instance string) (ids []int64, reason string) {
+	if p.IsSet() {
+		if reason := u.checkSetUsable(p); reason != "" {
+			return nil, reason
+		}
+	}
 	var inOwnGroup []int64
 	for _, h := range p.Handles {
 		fn := u.functions[h.ID]
@@ -203,7 +220,7 @@ func (u *Usage) ChooseHandles(p *Deployable, instance string) (ids []int64, reas
 			continue
 		}
 		if fn != nil && fn.unusable != "" {
-			reason = fmt.Sprintf("no guest can start with %s (%s)", fn.Address, fn.unusable)
+			reason = describeUnusable(fn)
 		} else if u.FindBlocker(h.ID, "") == nil {
 			ids = append(ids, h.ID)
 		} else if b := u.FindBlocker(h.ID, instance); b == nil {
@@ -221,6 +238,10 @@ func (u *Usage) ChooseHandles(p *Deployable, instance string) (ids []int64, reas
 		return ids, ""
 	}
 	return nil, reason
+}
+
+func describeUnusable(fn *function) string {
+	return fmt.Sprintf("no guest can start with %s (%s)", fn.Address, fn.unusable)
 }
 
 // FindCleanupBlocker returns the use of another device that prevents the cleanup of d, or nil if there is none. That is

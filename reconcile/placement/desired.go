@@ -11,7 +11,11 @@ import (
 // desiredInventory returns every field of the inventory that is written for a provider. All writes and comparisons of
 // an inventory's limits take them from here.
 func desiredInventory(s *reconcile.ProviderState, reserved int) fullInventory {
-	return fullInventory{Total: s.Total, Reserved: reserved, MinUnit: 1, MaxUnit: s.Total, StepSize: 1, AllocationRatio: 1}
+	unit := 1
+	if s.Indivisible {
+		unit = s.Total
+	}
+	return fullInventory{Total: s.Total, Reserved: reserved, MinUnit: unit, MaxUnit: s.Total, StepSize: unit, AllocationRatio: 1}
 }
 
 // inventory is the form in which an inventory is sent. As in Python Cyborg, it omits the fields that have Placement's default.

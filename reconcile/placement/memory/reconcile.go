@@ -189,6 +189,9 @@ func (p *Placement) syncInventory(s *reconcile.ProviderState) error {
 		}
 		v := NewResourceInventory()
 		v.Total, v.MaxUnit, v.Reserved = s.Total, s.Total, s.Reservation(most)
+		if s.Indivisible {
+			v.MinUnit, v.StepSize = s.Total, s.Total
+		}
 		inventories[s.Class] = v
 		if s.KeepReserved && generation == s.Generation && maps.Equal(have, inventories) {
 			return nil

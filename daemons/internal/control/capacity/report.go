@@ -22,7 +22,8 @@ func (w *Writer) Sync(ctx context.Context, state reconcile.ProviderState) (int, 
 	return generation, err
 }
 
-// Reserve implements [reconcile.Placement]. A report calls it only to reserve all units, or to remove them.
+// Reserve implements [reconcile.Placement]. A report calls it only to reserve all units, to remove them, or to restore the
+// limits of a set without changing its reservation.
 func (w *Writer) Reserve(ctx context.Context, state reconcile.ProviderState) (int, error) {
 	return w.cfg.Placement.Reserve(ctx, state)
 }

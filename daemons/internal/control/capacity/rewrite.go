@@ -14,7 +14,8 @@ var errNotPublished = errors.New("it is not published; only a report of its host
 
 // describeProvider returns the inventory that is written for a capacity.
 func describeProvider(c *reconcile.Capacity) reconcile.ProviderState {
-	return reconcile.ProviderState{UUID: c.Provider, Name: c.Deployable.Name, Class: c.Deployable.Class(), Total: c.Total, Reserved: c.Reserved}
+	p := c.Deployable
+	return reconcile.ProviderState{UUID: c.Provider, Name: p.Name, Class: p.Class(), Total: c.Total, Reserved: c.Reserved, Indivisible: p.IsSet()}
 }
 
 // CompareLimits describes what [Writer.RewriteProvider] would change in an inventory, other than its total and reservation.
