@@ -16,17 +16,18 @@ import (
 
 // bindTarget is the deployable that a bind asks for, with its device.
 type bindTarget struct {
-	ID          int64      `db:"id"`
-	UUID        string     `db:"uuid"`
-	BitstreamID *string    `db:"bitstream_id"`
-	DriverName  *string    `db:"driver_name"`
-	UpdatedAt   *time.Time `db:"updated_at"`
-	DeviceID    int64      `db:"d_id"`
-	DeviceUUID  string     `db:"d_uuid"`
-	DeviceType  string     `db:"d_type"`
-	DeviceState *string    `db:"d_state"`
-	HasCleaner  bool       `db:"d_cleaner"`
-	Hostname    string     `db:"hostname"`
+	ID              int64      `db:"id"`
+	UUID            string     `db:"uuid"`
+	BitstreamID     *string    `db:"bitstream_id"`
+	DriverName      *string    `db:"driver_name"`
+	UpdatedAt       *time.Time `db:"updated_at"`
+	DeviceID        int64      `db:"d_id"`
+	NumAccelerators int        `db:"num_accelerators"`
+	DeviceUUID      string     `db:"d_uuid"`
+	DeviceType      string     `db:"d_type"`
+	DeviceState     *string    `db:"d_state"`
+	HasCleaner      bool       `db:"d_cleaner"`
+	Hostname        string     `db:"hostname"`
 }
 
 // maxCandidates limits the free handles that one query returns.
@@ -40,7 +41,8 @@ const maxCandidates = 32
 // [*arq.NotFoundError]. If b.Refused is set, it stores BindFailed without an error. A request in the wrong state is
 // left unchanged, with an [*arq.BadStateError].
 //
-// A handle is not free while it conflicts with a held one; see [reconcile.Usage.ChooseHandles].
+// A handle is not free while it conflicts with a held one; see [reconcile.Usage.ChooseHandles]. The members of a set
+// go to one instance, whose device profile must ask for all of them.
 //
 // A device that needs cleanup must be enabled and available. It becomes allocated, and its deployable is withdrawn until
 // [Store.Finish].
@@ -118,7 +120,7 @@ func (t *tx) bind(ctx context.Context, q *arq.Request, b arq.Bind) (refused, err
 	if b.Refused {
 		return nil, t.failBind(ctx, q)
 	}
-	compatible, refused, err := t.findCompatibleHandles(ctx, p.Hostname, p.ID, b.InstanceUUID)
+	compatible, refused, err := t.findBindableHandles(ctx, q, p)
 	if err != nil {
 		return nil, err
 	}
@@ -126,6 +128,16 @@ func (t *tx) bind(ctx context.Context, q *arq.Request, b arq.Bind) (refused, err
 		return refused, t.failBind(ctx, q)
 	}
 	return t.bindHandle(ctx, q, b, p, compatible)
+}
+
+// findBindableHandles is like findCompatibleHandles, and also applies the rules for sets.
+func (t *tx) findBindableHandles(ctx context.Context, q *arq.Request, p *bindTarget) (ids []int64, refused, err error) {
+	if p.isSet() {
+		if refused, err := t.prepareSetBind(ctx, q, p); refused != nil || err != nil {
+			return nil, refused, err
+		}
+	}
+	return t.findCompatibleHandles(ctx, p.Hostname, p.ID, q.InstanceUUID)
 }
 
 // bindHandle binds a request to a free handle of p. If compatible is not empty, it lists the handles to choose from.
@@ -187,6 +199,9 @@ func (t *tx) reserveDrive(ctx context.Context, p *bindTarget, provider string, a
 		}
 	}
 	taken, err := t.tryEvent(ctx, p.DeviceID, nvme.EventBind, t.s.d.time(at), " AND status = 'enabled'")
+	if err == nil && !taken && p.isSet() {
+		taken, err = t.joinAllocatedSet(ctx, p.DeviceID, at)
+	}
 	if err != nil || !taken {
 		return false, err
 	}
@@ -203,7 +218,7 @@ func (t *tx) reserveDrive(ctx context.Context, p *bindTarget, provider string, a
 // unreserveDrive makes an NVMe device available again after its handle could not be allocated. The next report publishes the
 // deployable.
 func (t *tx) unreserveDrive(ctx context.Context, p *bindTarget) error {
-	_, err := t.tryEvent(ctx, p.DeviceID, nvme.EventBindUndone, t.now(), "")
+	_, err := t.undoAllocation(ctx, p.DeviceID, 0)
 	return err
 }
 
@@ -211,7 +226,8 @@ func (t *tx) unreserveDrive(ctx context.Context, p *bindTarget) error {
 // the request's host, then the newest row.
 func (t *tx) findBindTarget(ctx context.Context, b arq.Bind) (*bindTarget, error) {
 	var ps []bindTarget
-	err := t.selectAll(ctx, &ps, "SELECT p.id, p.uuid, p.bitstream_id, p.driver_name, p.updated_at, d.id AS d_id, d.uuid AS d_uuid, d.`type` AS d_type, d.device_state AS d_state, d.hostname, "+
+	err := t.selectAll(ctx, &ps, "SELECT p.id, p.uuid, p.bitstream_id, p.driver_name, p.updated_at, p.num_accelerators,"+
+		" d.id AS d_id, d.uuid AS d_uuid, d.`type` AS d_type, d.device_state AS d_state, d.hostname, "+
 		hasCleaner+" AS d_cleaner FROM deployables p JOIN devices d ON d.id = p.device_id WHERE p.rp_uuid = ? ORDER BY p.id DESC", b.DeviceRPUUID)
 	if err != nil || len(ps) == 0 {
 		return nil, err

@@ -61,6 +61,9 @@ func (t *tx) lockRestoredHosts(ctx context.Context, r Restoration) (locked []str
 	for _, a := range r.Devices {
 		devices = append(devices, a.DeviceUUID)
 	}
+	if err := t.prepareSetRestore(ctx, devices); err != nil {
+		return nil, err
+	}
 	if err := selectAllIn(ctx, t, &hosts, "SELECT DISTINCT hostname FROM devices WHERE uuid IN ? ORDER BY hostname", devices); err != nil {
 		return nil, err
 	}

@@ -15,6 +15,8 @@ type DowngradeError struct {
 	Unmanaged []string
 	// Drives lists the NVMe devices. After a rollback, they would be reused without an erase.
 	Drives []string
+	// Sets lists the deployables that are sets. After a rollback, their members could go to different instances.
+	Sets []string
 }
 
 // Error implements error.
@@ -27,6 +29,9 @@ func (e *DowngradeError) Error() string {
 	if e.Drives != nil {
 		parts = append(parts, fmt.Sprintf("%d NVMe device(s) would be handed out uncleaned: %s", len(e.Drives), strings.Join(e.Drives, ", ")))
 	}
+	if e.Sets != nil {
+		parts = append(parts, fmt.Sprintf("%d set(s) could be split between servers: %s", len(e.Sets), strings.Join(e.Sets, ", ")))
+	}
 	return strings.Join(parts, "; ")
 }
 
@@ -37,6 +42,9 @@ func (s *Store) PrepareDowngrade(ctx context.Context) (changed int, err error) {
 		changed = 0
 		refused := &DowngradeError{}
 		if err := t.selectAll(ctx, &refused.Drives, "SELECT d.uuid FROM devices d WHERE "+needsCleanup+" ORDER BY d.id"); err != nil {
+			return err
+		}
+		if err := t.selectAll(ctx, &refused.Sets, "SELECT p.name FROM deployables p WHERE "+isSet+" ORDER BY p.id"); err != nil {
 			return err
 		}
 		if err := t.lockRows(ctx, "attach_handles h", hasMetadata+" ORDER BY h.id"); err != nil {
@@ -60,7 +68,7 @@ func (s *Store) PrepareDowngrade(ctx context.Context) (changed int, err error) {
 				}
 			}
 		}
-		if refused.Unmanaged != nil || refused.Drives != nil {
+		if refused.Unmanaged != nil || refused.Drives != nil || refused.Sets != nil {
 			return refused
 		}
 		for _, r := range rows {

@@ -64,6 +64,11 @@ func prepareDowngrade(t *testing.T, url string) {
 	run("UPDATE devices SET type = 'GPU' WHERE id = 2")
 	run("DELETE FROM attach_handles WHERE id = 2")
 	run("INSERT INTO attach_handles (id, uuid, deployable_id, cpid_id, in_use, attach_type, attach_info) SELECT 2, 'u', deployable_id + 1, cpid_id + 1, in_use, attach_type, 'x' FROM attach_handles WHERE id = 1")
+	run("UPDATE deployables SET driver_name = 'PCI_SET' WHERE name = 'h_b'")
+	if _, err := s.PrepareDowngrade(ctx); !errors.As(err, &refused) || len(refused.Sets) != 1 || texts()[0] != described {
+		t.Errorf("with a set: %v, %q", err, texts())
+	}
+	run("UPDATE deployables SET driver_name = NULL")
 	if n, err := s.PrepareDowngrade(ctx); err != nil || n != 1 || texts()[0] != plain || texts()[1] != "x" {
 		t.Errorf("%d changed, %v, %q", n, err, texts())
 	}

@@ -250,7 +250,7 @@ func (t *tx) freeHandle(ctx context.Context, q *arq.Request) error {
 		return nil
 	}
 	if q.Device.NeedsCleanup() {
-		undone, err := t.tryEvent(ctx, q.Device.ID, nvme.EventBindUndone, t.now(), "")
+		undone, err := t.undoAllocation(ctx, q.Device.ID, q.Handle.ID)
 		if undone {
 			_, err = t.withdrawDevice(ctx, q.Device.ID)
 		}
