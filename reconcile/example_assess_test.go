@@ -62,3 +62,18 @@ func ExampleGuest() {
 	// 0 free, because of instance-0000002a
 	// its own instance can bind it: true
 }
+
+// One ARQ of a set has outlived its allocation, so no other instance can get the other member.
+func ExampleDeployable_IsSet() {
+	set := reconcile.Deployable{
+		Name: "set", Offer: reconcile.ProviderUUID("set"), NumAccelerators: 2, DriverName: new(pci.SetDriverName),
+		Attributes: []reconcile.Attribute{{Key: "rc", Value: "CUSTOM_PCI_SET_2"}},
+		Handles: []reconcile.Handle{
+			{ID: 1, Type: arq.HandlePCI, Info: pci.AttachInfo(pci.Address{Bus: 0x1b}, nil), ARQs: []string{"arq-1"}},
+			{ID: 2, Type: arq.HandlePCI, Info: pci.AttachInfo(pci.Address{Bus: 0x2b}, nil)},
+		},
+	}
+	c := reconcile.Assess(&reconcile.HostFacts{Devices: []reconcile.Device{{Type: "GPU", Deployables: []reconcile.Deployable{set}}}})[0]
+	fmt.Println(c.Device.IsSet(), c.Deployable.IsSet(), c.Used, c.Free, c.Has(reconcile.CauseSet))
+	// Output: true true 1 0 true
+}

@@ -50,7 +50,7 @@ const (
 	ReasonFaulty ProblemReason = "device_faulty"
 	// ReasonSetIncomplete means that a set lacks a member, or has too many. A stored set is kept and fully reserved.
 	ReasonSetIncomplete ProblemReason = "set_incomplete"
-	// ReasonSetWaiting means that a set was declared, changed or removed, and that the new layout waits until all of its
+	// ReasonSetWaiting means that a set was declared, changed or removed, and the new layout waits until all of its
 	// functions are free. The old devices are kept and fully reserved.
 	ReasonSetWaiting ProblemReason = "set_waiting"
 	// ReasonManaged: the reported managed mode differs from the stored one, which is kept. Only the agent's in-place

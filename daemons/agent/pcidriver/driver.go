@@ -140,6 +140,9 @@ func (d *Driver) Discover(context.Context) ([]*cyborg.DriverDevice, error) {
 		}
 		return nil, err
 	}
+	if len(selection.Sets) > 0 {
+		return nil, &agent.ConfigError{Err: errors.New("this driver cannot report sets; remove set and set_size from " + d.specOptionName())}
+	}
 	selected := selection.Selected()
 	devices := make([]*cyborg.DriverDevice, len(selected))
 	for i, decision := range selected {
