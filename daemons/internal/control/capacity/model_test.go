@@ -30,7 +30,7 @@ var (
 // modelConfig suspends the devices of the host when it becomes stale.
 const modelConfig = "[conductor]\nsuspend_stale_hosts = true\n"
 
-// TestRandomEvents runs random binds, deletes, leaks, operator commands, outages and crashes on two conductors.
+// TestRandomEvents runs random binds, deletes, leaks, foreign guests, operator commands, outages and crashes on two conductors.
 //
 // No single write makes a unit schedulable that a bind would refuse; see [windowCheck]. While busy, no drive with a
 // guest's data is schedulable and no unit is bound twice. Once quiet, every unit that Placement offers can be bound,
@@ -56,6 +56,7 @@ type model struct {
 	host       *testcloud.Host
 	conductors []*testcloud.Process
 	guests     []*guest
+	strays     []*guest        // defined on the host, but foreign to Cyborg or deleted in Nova
 	isDisabled map[string]bool // by address
 	isDrained  bool
 	isAgentUp  bool
@@ -110,6 +111,9 @@ func (m *model) run() {
 	for len(m.guests) > 0 {
 		m.deleteGuest(m.guests[0])
 	}
+	for len(m.strays) > 0 {
+		m.undefineStray()
+	}
 	if m.isDrained {
 		m.toggleDrain()
 	}
@@ -135,6 +139,8 @@ func (m *model) listEvents() []event {
 		{3, m.withGuest(m.deleteGuest)},
 		{2, m.withGuest(m.leak)},
 		{2, func() { m.toggleDevice(m.pickAddress()) }},
+		{1, m.defineForeignGuest},
+		{1, m.undefineStray},
 		{1, m.toggleDrain},
 		{1, m.toggleDrainAndDevice},
 		{1, m.toggleAgent},
@@ -219,7 +225,10 @@ func (m *model) bootGuests() {
 	for i, g := range scheduled {
 		if failures[i] != nil {
 			m.deleteGuest(g)
-		} else if g.address == testcloud.Drive {
+			continue
+		}
+		g.DefineGuest(m.host)
+		if g.address == testcloud.Drive {
 			if m.isDriveDirty() {
 				m.Error("a guest got the drive with earlier data")
 			}
@@ -230,7 +239,11 @@ func (m *model) bootGuests() {
 }
 
 func (m *model) deleteGuest(g *guest) {
+	isOrdinary := len(g.ARQs()) > 0
 	g.Delete()
+	if isOrdinary && m.isWithheldFor(g) {
+		m.Errorf("the definition of a guest withholds %s after an ordinary delete", g.address)
+	}
 	m.guests = slices.DeleteFunc(m.guests, func(other *guest) bool { return other == g })
 }
 
@@ -243,6 +256,12 @@ func (m *model) leak(g *guest) {
 	case 1: // the ARQ is deleted first
 		m.Must(g.DeleteARQs())
 	default: // Nova deletes the server without telling Cyborg
+		isDefinitionLeft := m.random.IntN(2) == 0 && g.address != testcloud.MdevParent // a vGPU's definition names no function
+		if isDefinitionLeft {
+			m.strays = append(m.strays, g)
+		} else {
+			g.UndefineGuest()
+		}
 		m.Nova.MarkDeleted(g.ID)
 		m.Must(g.Allocate())
 		m.guests = slices.DeleteFunc(m.guests, func(other *guest) bool { return other == g })
@@ -340,8 +359,10 @@ func (m *model) countOccupied(address string) (n int) {
 
 // expectFree derives the free units of a provider from the model alone.
 func (m *model) expectFree(address string) int {
-	isOccupied := func(other string) bool { return m.countOccupied(other) > 0 }
-	if m.isDrained || m.isDisabled[address] || slices.ContainsFunc(relativesOf(address), isOccupied) || address == testcloud.Drive && m.isDriveDirty() {
+	isTaken := func(other string) bool { return m.countOccupied(other) > 0 || m.isDefined(other) }
+	isOutOfService := m.isDrained || m.isDisabled[address]
+	hasGuestData := address == testcloud.Drive && m.isDriveDirty()
+	if isOutOfService || hasGuestData || m.isDefined(address) || slices.ContainsFunc(relativesOf(address), isTaken) {
 		return 0
 	}
 	return max(0, modelUnits()[address]-m.countOccupied(address))

@@ -15,6 +15,7 @@ func opensWindow(operation string) bool {
 	switch operation {
 	case "Begin": // a bind takes a function, and so excludes its relatives
 	case "Withdraw": // a report has found a change
+	case "SaveInspection": // the agent has found a guest without an ARQ, and its report follows
 	case "SetDeviceStatus": // a drive is disabled, or a device is enabled that was never reserved
 	case "ResumeHost", "RecordReport": // a drain or suspension ends that never reached Placement
 	default:
