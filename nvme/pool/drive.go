@@ -22,8 +22,7 @@ type driveState struct {
 	isSanitizeChecked bool // the sanitize log was checked
 	isPlanned         bool // the drive can be erased under the present rules
 
-	archivedRecord string // Entry.LastRecord of the previous pass
-	hadJob         bool   // a job may have ended after the snapshot was taken; reset by each pass
+	hadJob bool // a job may have ended after the snapshot was taken; reset by each pass
 
 	usersAskedAt    time.Time // when the pending erase last checked for users
 	nextRebind      time.Time // earliest time to retry a failed probe of a free drive that is bound to another driver

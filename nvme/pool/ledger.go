@@ -34,7 +34,8 @@ type Archive interface {
 	SaveState(ctx context.Context, device, state string) error
 	// Withdraw performs MarkDirty and SaveState atomically.
 	Withdraw(ctx context.Context, device, reason, state string) error
-	// AddRecord stores one line of records.jsonl verbatim. The device may no longer exist.
+	// AddRecord stores one line of records.jsonl verbatim. The device may no longer exist. It is "" for the restart
+	// of a chain; see [Record.LostLine].
 	AddRecord(ctx context.Context, device, line string) error
 }
 

@@ -3,6 +3,7 @@ package pool
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/go-cyborg/cyborg/internal/backoff"
@@ -54,14 +55,25 @@ func (j *job) newRecord(erased nvme.Record, eraseErr error) Record {
 			Started: a.Began, Finished: time.Now().UTC(), Result: a.Result, Reason: a.Reason,
 		}
 	}
-	isRepeat := !c.CleanedAt.IsZero() && c.DirtiedAt.After(c.CleanedAt)
 	return Record{
-		Attempt: a.ID, Device: j.device, Host: j.cfg.Host, Cause: classify(eraseErr), IsRepeat: isRepeat, Owner: a.Owner, Record: erased,
+		Attempt: a.ID, Device: j.device, Host: j.cfg.Host, Cause: classify(eraseErr), IsRepeat: c.isRepeatErase(j.entry), Owner: a.Owner, Record: erased,
 		VendorID: j.decision.Device.VendorID, Tool: j.cfg.Tool,
 	}
 }
 
-// appendResult adds a record to the drive's chain. A successful erase uses up any adoption.
+// isRepeatErase reports whether the drive has been considered clean since the attempt's owner released it.
+func (c *checkpoint) isRepeatErase(e Entry) bool {
+	if c.CleanedAt.IsZero() {
+		return false
+	}
+	hasNewOwner := len(c.Tenancies) > 0 || c.Owner != nil
+	// A ledger that was restored from a backup shows a release again.
+	isPastRelease := !hasNewOwner && c.Attempt.Owner != Owner{} && c.Attempt.Owner == e.Owner && c.isOwnerErased(e)
+	return isPastRelease || c.DirtiedAt.After(c.CleanedAt)
+}
+
+// appendResult adds a record to the drive's chain, and a copy for each further owner whose data the drive held. A successful
+// erase uses up any adoption.
 func (j *job) appendResult(record Record) (Record, error) {
 	l := j.saved.location()
 	if record.Result == nvme.ResultClean {
@@ -72,7 +84,17 @@ func (j *job) appendResult(record Record) (Record, error) {
 	if err := j.dir.continueChain(l, j.entry.LastRecord); err != nil {
 		return record, err
 	}
-	return j.dir.appendRecord(l, record)
+	first, err := j.dir.appendRecord(l, record)
+	named := []Owner{record.Owner}
+	for _, t := range j.saved.Tenancies {
+		if err != nil || t.isUnnamed() || slices.Contains(named, t.Owner) {
+			continue
+		}
+		named = append(named, t.Owner)
+		record.Owner = t.Owner
+		_, err = j.dir.appendRecord(l, record)
+	}
+	return first, err
 }
 
 func (j *job) publishRecord(ctx context.Context, r Record) {
@@ -83,7 +105,6 @@ func (j *job) publishRecord(ctx context.Context, r Record) {
 	j.log.Log(ctx, level, message, "address", r.Address, "serial", r.Serial, "device", r.Device, "instance", r.Instance, "result", r.Result,
 		"method", string(r.Method), "assurance", string(r.Assurance), "seconds", r.Finished.Sub(r.Started).Seconds(), "reason", r.Reason)
 	j.recordsSent.Store(false)
-	signal(j.sendSignal)
 	if j.cfg.OnRecord != nil {
 		j.cfg.OnRecord(r)
 	}

@@ -37,6 +37,8 @@ var (
 //  4. No destructive command reaches a drive that is in use, or one that was written while free and not adopted.
 //  5. At most one erase runs on a drive.
 //  6. A server keeps its data until it is deleted.
+//  7. A server whose drive was erased and verified has a valid certificate that names no other server, unless the host and
+//     the database have both lost its use. No server whose data remains has one.
 func TestInvariants(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -56,7 +58,7 @@ func TestInvariants(t *testing.T) {
 		})
 	}
 	t.Logf("%d runs: %+v", *runs, all)
-	frequent := min(all.Guests, 4*all.AgentsKilled, 4*all.ConductorsKilled)
+	frequent := min(all.Guests, all.Certificates, 4*all.AgentsKilled, 4*all.ConductorsKilled)
 	rare := min(all.Reboots, all.Python, all.Errors, all.Refused, all.SecondPorts, all.LayoutChanges, all.Activations, all.StaleDevs, all.OfflineWrites,
 		all.Stops, all.Restores, all.EmptyControlPlanes, all.Moves)
 	if *runs >= 100 && (frequent < *runs || rare == 0) {
@@ -151,6 +153,7 @@ func (f forgetful) open(s reconcile.ProviderState) reconcile.ProviderState {
 type tally struct {
 	Guests, Refused, AgentsKilled, ConductorsKilled, Reboots, Outages, Python, Available, Errors int
 	SecondPorts, LayoutChanges, Activations, StaleDevs, OfflineWrites                            int
+	Certificates                                                                                 int
 	Stops, Restores, EmptyControlPlanes, Moves                                                   int
 }
 
@@ -173,6 +176,7 @@ func (a *tally) add(b tally) {
 	a.Restores += b.Restores
 	a.EmptyControlPlanes += b.EmptyControlPlanes
 	a.Moves += b.Moves
+	a.Certificates += b.Certificates
 }
 
 // simulation is one seeded run.
@@ -183,6 +187,7 @@ type simulation struct {
 	guests          []*guest
 	complain        func(string)
 	servers         []*testcloud.Server // including the deleted ones
+	recordedOwners  []*testcloud.Server // the servers that the host has recorded as owners
 	backups         []backup
 	pause           bindPause
 	history         []string // the events so far
@@ -244,6 +249,7 @@ func (p *simulation) run() {
 	}
 	p.recoverAll()
 	p.checkInvariants(true)
+	p.checkCertificates()
 	if p.Failed() {
 		p.dump()
 	}
@@ -270,6 +276,7 @@ func (p *simulation) step() {
 	p.runRandomEvent()
 	passExactly(time.Duration(p.random.IntN(100)) * time.Second)
 	p.checkInvariants(false)
+	p.noteOwners()
 	if p.oneIn(2) {
 		p.releaseVolumes()
 	}
