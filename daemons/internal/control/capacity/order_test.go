@@ -49,6 +49,33 @@ func TestInterruptedResumeOffersOnlyBindableCardsAndIsCompleted(t *testing.T) {
 	})
 }
 
+// The report withdraws the card after the resume has read the rows, and cannot write Placement itself.
+func TestReportThatOvertakesAResumeIsCompletedByTheNext(t *testing.T) {
+	testcloud.Run(t, testcloud.Options{}, func(c *testcloud.Cloud) {
+		host := c.NewHost("cn1", testcloud.Hardware{})
+		c.Must(host.Report(testcloud.Card{}))
+		checkWindows(c, host)
+		manage(c, "host", "drain", "cn1")
+		changed := testcloud.Card{Trait: "CUSTOM_NEW"}
+		var writes atomic.Int64
+		c.PlacementAPI.SetFault(func(r *http.Request) int {
+			if r.Method == http.MethodGet {
+				return 0
+			}
+			if writes.Add(1) > 1 {
+				return testcloud.Refuse
+			}
+			c.Must(host.Report(changed))
+			return 0
+		})
+		manage(c, "host", "resume", "cn1")
+		c.PlacementAPI.SetFault(nil)
+		c.Must(host.Report(changed))
+		wantUnits(c, host.Card(0), 1, 0)
+		c.Boot(host.Card(0))
+	})
+}
+
 func TestReportReleasesUnitsOnlyAfterPublishingThem(t *testing.T) {
 	testcloud.Run(t, testcloud.Options{}, func(c *testcloud.Cloud) {
 		host := c.NewHost("cn1", testcloud.Hardware{})

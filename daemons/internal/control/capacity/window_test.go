@@ -41,7 +41,7 @@ type windowCheck struct {
 // unitsSeen is the state of a provider after a write.
 type unitsSeen struct {
 	unreserved, bindable int
-	overtakenAt          time.Time // when a bind or a disable last lowered bindable, unseen by a writer that had read the rows
+	overtakenAt          time.Time // when a bind, a disable or a report last lowered bindable, unseen by a writer that had read the rows
 }
 
 // checkWindows checks all writes that concern a host until the test ends.
@@ -77,7 +77,9 @@ func (w *windowCheck) AfterWrite(write string) {
 		now := unitsSeen{unreserved: units.Total - units.Reserved, bindable: bindable[name], overtakenAt: before.overtakenAt}
 		isLowered := now.bindable < before.bindable
 		isExcused := w.excusedAt.Equal(time.Now())
-		if _, isPublished := bindable[name]; isLowered && isExcused && isPublished {
+		_, isPublished := bindable[name]
+		// A withdrawal overtakes only a release that has begun. It must not excuse the writes of whoever withdrew.
+		if isLowered && isExcused && (isPublished || w.isBeingReleased(name)) {
 			now.overtakenAt = time.Now()
 		}
 		w.last[name] = now
@@ -91,6 +93,12 @@ func (w *windowCheck) AfterWrite(write string) {
 			w.cloud.Errorf("after %s, binds get %d units of %s, but it is schedulable with %+v", write, now.bindable, name, units)
 		}
 	}
+}
+
+// isBeingReleased reports whether a provider has withheld units, which a writer may be about to release.
+func (w *windowCheck) isBeingReleased(name string) bool {
+	record, err := w.cloud.Store.FindWithholding(context.Background(), name, reconcile.ProviderUUID(name))
+	return err == nil && record.Units > 0
 }
 
 // countBindable returns the handles that the bind transaction would give to new instances, by the name of each
