@@ -118,9 +118,12 @@ func (d Device) VirtualFunctions(offset, stride uint16) []Address {
 		count = min(count, 1)
 	}
 	var out []Address
-	routingID := int(d.Address.Bus)<<8 | int(d.Address.Slot)<<3 | int(d.Address.Function)
-	for id := routingID + int(offset); len(out) < count && id <= 0xffff; id += int(stride) {
-		out = append(out, Address{d.Address.Domain, uint8(id >> 8 & maxBus), uint8(id >> 3 & maxSlot), uint8(id & maxFunction)})
+	for id := d.Address.routingID() + int(offset); len(out) < count; id += int(stride) {
+		address, ok := d.Address.withRoutingID(id)
+		if !ok {
+			break
+		}
+		out = append(out, address)
 	}
 	return out
 }

@@ -145,6 +145,13 @@ func (r row) add(t Tree, dirs deviceDirs) {
 	if value, ok := r.extra["vgpu"]; ok {
 		file("nvidia/current_vgpu_type", value)
 	}
+	if value, ok := r.extra["serial"]; ok {
+		file("serial_number", value)
+	}
+	if name, ok := r.extra["slot"]; ok {
+		device, _, _ := strings.Cut(r.address, ".")
+		t["bus/pci/slots/"+name+"/address"] = Node{Content: []byte(device + "\n")}
+	}
 	if value, ok := r.extra["vfio"]; ok {
 		t[dir+"/vfio-dev/"+value] = Node{Dir: true}
 	}

@@ -1,0 +1,346 @@
+package pci
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
+
+// Reidentify finds known functions among the present ones, whose addresses may have changed. It returns one match for
+// each known function. No present function is matched twice. Reidentify is pure.
+//
+// Only functions with the same IDs and function number are compared. The first of these rules that applies decides:
+//
+//  1. An operator has confirmed the address, or the function has kept its address and epoch.
+//  2. A drive's serial number, and then a PCIe serial number, occurs once among the known functions and once among the
+//     present ones. If a drive that shows no serial number is in a drive's old place, the result is ambiguous.
+//  3. A function is in the same slot, has the same path or, if a path is missing, has the same address, and no serial
+//     number contradicts that. If one function has vanished and another has appeared while bridges changed, all
+//     functions between the two may have shifted. Their paths and addresses are then no evidence.
+//  4. A card with a new serial number is in the place of a card that is nowhere else. It is the replacement, unless it
+//     is a drive.
+//
+// A virtual function shares the result of its parent, and keeps its distance from the parent's address.
+func Reidentify(known []Known, present []Sighting) []Match {
+	matches := make([]Match, len(known))
+	groups := groupByModel(known, present)
+	haveBridgesChanged := !maps.Equal(listKnownBridges(known), listPresentBridges(present))
+	for _, g := range groups {
+		g.pairUnchanged()
+		g.pairBySerial(func(id *Identity) string { return id.DriveSerial })
+		g.pairBySerial(func(id *Identity) string { return id.Serial })
+		g.pairByPosition()
+		g.unpairShifted(haveBridgesChanged)
+		g.pairReplacements()
+		for _, k := range g.known {
+			matches[k.index] = g.describe(k)
+		}
+	}
+	matchVirtualFunctions(known, present, matches)
+	return matches
+}
+
+// model groups the functions that can be the same.
+type model struct {
+	ids      string
+	function uint8
+}
+
+// group holds the known and present physical functions of one model.
+type group struct {
+	known   []*knownFunction
+	present []*presentFunction // in ascending address order
+}
+
+type knownFunction struct {
+	*Known
+	seen  Sighting // with the address at which it was made
+	index int      // in the input
+
+	partner     *presentFunction // nil until paired
+	isWeak      bool             // only a path or an address supports the pair
+	isReplaced  bool
+	isContested bool // a serial number and the position lead to different functions
+	isShifted   bool
+}
+
+type presentFunction struct {
+	*Sighting
+	isTaken bool
+}
+
+func groupByModel(known []Known, present []Sighting) map[model]*group {
+	groups := map[model]*group{}
+	for i := range known {
+		k := &known[i]
+		if k.Parent != nil {
+			continue
+		}
+		key := model{k.IDs, k.Address.Function}
+		if groups[key] == nil {
+			groups[key] = &group{}
+		}
+		groups[key].known = append(groups[key].known, &knownFunction{Known: k, seen: k.lastSeen(), index: i})
+	}
+	for i := range present {
+		p := &present[i]
+		if g := groups[model{p.IDs, p.Address.Function}]; g != nil && p.Parent == nil {
+			g.present = append(g.present, &presentFunction{Sighting: p})
+		}
+	}
+	for _, g := range groups {
+		slices.SortFunc(g.present, func(a, b *presentFunction) int { return a.Address.Compare(b.Address) })
+	}
+	return groups
+}
+
+func listKnownBridges(known []Known) map[string]bool {
+	positions := map[string]bool{}
+	for i := range known {
+		if k := &known[i]; k.IsBridge && !k.WasAbsent {
+			positions[cmp.Or(k.FirmwarePath, k.Path)] = true
+		}
+	}
+	return positions
+}
+
+func listPresentBridges(present []Sighting) map[string]bool {
+	positions := map[string]bool{}
+	for i := range present {
+		if p := &present[i]; p.IsBridge {
+			positions[cmp.Or(p.FirmwarePath, p.Path)] = true
+		}
+	}
+	return positions
+}
+
+func (k *knownFunction) pair(p *presentFunction) {
+	k.partner = p
+	p.isTaken = true
+}
+
+func (g *group) listUnpaired() []*knownFunction {
+	return slices.DeleteFunc(slices.Clone(g.known), func(k *knownFunction) bool { return k.partner != nil })
+}
+
+func (g *group) listUntaken() []*presentFunction {
+	return slices.DeleteFunc(slices.Clone(g.present), func(p *presentFunction) bool { return p.isTaken })
+}
+
+// findUntaken returns the unpaired function at an address, or nil.
+func (g *group) findUntaken(a Address) *presentFunction {
+	i, found := slices.BinarySearchFunc(g.present, a, func(p *presentFunction, a Address) int { return p.Address.Compare(a) })
+	if !found || g.present[i].isTaken {
+		return nil
+	}
+	return g.present[i]
+}
+
+// pairUnchanged applies rule 1.
+func (g *group) pairUnchanged() {
+	for _, k := range g.known {
+		if k.ConfirmedAt == nil {
+			continue
+		}
+		if p := g.findUntaken(*k.ConfirmedAt); p != nil && !differ(k.DriveSerial, p.DriveSerial) {
+			k.pair(p)
+		}
+	}
+	for _, k := range g.listUnpaired() {
+		p := g.findUntaken(k.Address)
+		isSameEpoch := p != nil && k.Epoch != "" && k.Epoch == p.Epoch
+		if isSameEpoch && !k.WasAbsent && k.mayBe(&p.Identity) && k.seen.isInPlaceOf(p.Sighting) {
+			k.pair(p)
+		}
+	}
+}
+
+// pairBySerial applies rule 2 to one kind of serial number.
+func (g *group) pairBySerial(serialOf func(*Identity) string) {
+	knownCount := map[string]int{}
+	for _, k := range g.known {
+		knownCount[serialOf(&k.Identity)]++
+	}
+	bearers := map[string][]*presentFunction{}
+	for _, p := range g.present {
+		serial := serialOf(&p.Identity)
+		bearers[serial] = append(bearers[serial], p)
+	}
+	for _, k := range g.listUnpaired() {
+		serial := serialOf(&k.Identity)
+		isUnique := serial != "" && knownCount[serial] == 1 && len(bearers[serial]) == 1
+		if !isUnique {
+			continue
+		}
+		p := bearers[serial][0]
+		if p.isTaken || differ(k.DriveSerial, p.DriveSerial) {
+			continue
+		}
+		// A drive may still be in its place, under another driver. The bearer would then be its second port.
+		mayBeHidden := func(silent *presentFunction) bool {
+			return !silent.isTaken && k.mayBe(&silent.Identity) && k.seen.isInPlaceOf(silent.Sighting)
+		}
+		k.isContested = k.IsDrive && !k.seen.isInPlaceOf(p.Sighting) && slices.ContainsFunc(bearers[""], mayBeHidden)
+		if !k.isContested {
+			k.pair(p)
+		}
+	}
+}
+
+// pairByPosition applies rule 3. A function that was absent yields to the one that has had its position since.
+func (g *group) pairByPosition() {
+	for _, wasAbsent := range []bool{false, true} {
+		g.pairBy(func(s *Sighting) string { return s.Slot }, wasAbsent, false)
+		g.pairBy(func(s *Sighting) string { return s.FirmwarePath }, wasAbsent, true)
+		g.pairBy(func(s *Sighting) string { return s.Path }, wasAbsent, true)
+		g.pairBy(func(s *Sighting) string { return s.Address.String() }, wasAbsent, true)
+	}
+}
+
+// pairBy pairs the functions that alone have a position.
+func (g *group) pairBy(positionOf func(*Sighting) string, wasAbsent, isWeak bool) {
+	claimants := map[string][]*knownFunction{}
+	for _, k := range g.listUnpaired() {
+		if position := positionOf(&k.seen); position != "" && k.WasAbsent == wasAbsent && !k.isContested {
+			claimants[position] = append(claimants[position], k)
+		}
+	}
+	occupants := map[string][]*presentFunction{}
+	for _, p := range g.listUntaken() {
+		position := positionOf(p.Sighting)
+		occupants[position] = append(occupants[position], p)
+	}
+	for position, ks := range claimants {
+		if len(ks) != 1 || len(occupants[position]) != 1 {
+			continue
+		}
+		k, p := ks[0], occupants[position][0]
+		if k.mayBe(&p.Identity) && k.seen.isInPlaceOf(p.Sighting) {
+			k.pair(p)
+			k.isWeak = isWeak
+		}
+	}
+}
+
+// unpairShifted dissolves the weak pairs that a shift could explain. A renumbering keeps the order of functions, so a shift
+// empties the position at one end, and fills a new position at the other.
+func (g *group) unpairShifted(haveBridgesChanged bool) {
+	vanished := slices.DeleteFunc(g.listUnpaired(), func(v *knownFunction) bool {
+		// If its port is still where it was, the card was taken out of it.
+		mayHaveShifted := haveBridgesChanged || v.WasShifted || !v.isBehindBridge()
+		return v.WasAbsent || !mayHaveShifted
+	})
+	appeared := g.listUntaken()
+	for _, k := range g.known {
+		if !k.isWeak {
+			continue
+		}
+		p := k.partner
+		for _, v := range vanished {
+			// In the shift, v or one of its successors has taken k's position, and k has moved towards a.
+			direction := v.seen.Address.Compare(k.seen.Address)
+			isAhead := func(a *presentFunction) bool {
+				return cmp.Compare(p.Address.Compare(a.Address), 0) == cmp.Compare(direction, 0) && k.mayBe(&a.Identity)
+			}
+			if v.mayBe(&p.Identity) && slices.ContainsFunc(appeared, isAhead) {
+				v.isShifted = true
+				k.isShifted = true
+			}
+		}
+		if k.isShifted {
+			k.partner = nil
+			p.isTaken = false
+		}
+	}
+}
+
+// pairReplacements applies rule 4.
+func (g *group) pairReplacements() {
+	unpaired := g.listUnpaired()
+	for _, k := range unpaired {
+		if k.IsDrive || len(g.listCandidates(k)) > 0 {
+			continue
+		}
+		for _, p := range g.listUntaken() {
+			mayBeKnown := slices.ContainsFunc(unpaired, func(other *knownFunction) bool { return other.mayBe(&p.Identity) })
+			if !mayBeKnown && k.seen.isInPlaceOf(p.Sighting) {
+				k.pair(p)
+				k.isReplaced = true
+				break
+			}
+		}
+	}
+}
+
+// listCandidates returns the unpaired functions that k may be.
+func (g *group) listCandidates(k *knownFunction) (candidates []Address) {
+	for _, p := range g.present {
+		if !p.isTaken && k.mayBe(&p.Identity) {
+			candidates = append(candidates, p.Address)
+		}
+	}
+	return candidates
+}
+
+func (g *group) describe(k *knownFunction) Match {
+	switch {
+	case k.isReplaced:
+		return Match{Result: Replaced, Address: k.partner.Address}
+	case k.partner != nil:
+		return Match{Result: Recognized, Address: k.partner.Address}
+	}
+	if candidates := g.listCandidates(k); candidates != nil {
+		return Match{Result: Ambiguous, Address: k.Address, Candidates: candidates, IsShifted: k.isShifted}
+	}
+	return Match{Result: Absent, Address: k.Address}
+}
+
+// matchVirtualFunctions sets the matches of the known virtual functions from those of their parents.
+func matchVirtualFunctions(known []Known, present []Sighting, matches []Match) {
+	physical := map[Address]int{}
+	for i := range known {
+		if known[i].Parent == nil {
+			physical[known[i].Address] = i
+		}
+	}
+	parents := map[Address]Address{} // of the present virtual functions
+	for i := range present {
+		if p := &present[i]; p.Parent != nil {
+			parents[p.Address] = *p.Parent
+		}
+	}
+	for i := range known {
+		vf := &known[i]
+		if vf.Parent == nil {
+			continue
+		}
+		// A parent that was never seen is taken to be where it was.
+		parentSeenAt := *vf.Parent
+		parent := Match{Result: Recognized, Address: *vf.Parent}
+		if j, isKnown := physical[*vf.Parent]; isKnown {
+			parentSeenAt = known[j].lastSeen().Address
+			parent = matches[j]
+		}
+		distance := vf.lastSeen().Address.routingID() - parentSeenAt.routingID()
+		matches[i] = matchVirtualFunction(vf.Address, distance, parent, parents)
+	}
+}
+
+func matchVirtualFunction(stored Address, distance int, parent Match, parents map[Address]Address) Match {
+	match := Match{Result: Absent, Address: stored}
+	for _, candidate := range parent.Candidates {
+		if address, ok := candidate.withRoutingID(candidate.routingID() + distance); ok {
+			match.Result = Ambiguous
+			match.Candidates = append(match.Candidates, address)
+		}
+	}
+	address, ok := parent.Address.withRoutingID(parent.Address.routingID() + distance)
+	if !parent.IsPresent() || !ok {
+		return match
+	}
+	match.Address = address
+	if actual, isEnabled := parents[address]; isEnabled && actual == parent.Address {
+		match.Result = parent.Result
+	}
+	return match
+}
