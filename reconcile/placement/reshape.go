@@ -17,13 +17,30 @@ import (
 // grants only to the service role. The request is repeated if another writer
 // changes a provider meanwhile; an outdated a.Generation remains a conflict.
 func (c *Client) AllocateReserved(ctx context.Context, consumer string, a Allocations, providers ...string) error {
-	original, lowered, err := c.reshape(ctx, consumer, a, providers)
+	return c.allocate(ctx, reshaping{allocations: map[string]Allocations{consumer: a}, providers: providers})
+}
+
+// MoveAllocations is like [Client.AllocateReserved] for several consumers at once, so that they can exchange providers.
+// A given provider that lacks a resource class or enough units gets them, and reserves them afterwards.
+func (c *Client) MoveAllocations(ctx context.Context, allocations map[string]Allocations, providers ...string) error {
+	return c.allocate(ctx, reshaping{allocations: allocations, providers: providers, mayGrow: true})
+}
+
+// reshaping is a write of allocations that may take reserved units.
+type reshaping struct {
+	allocations map[string]Allocations // by consumer
+	providers   []string               // whose inventories may change
+	mayGrow     bool                   // inventories may gain classes and units
+}
+
+func (c *Client) allocate(ctx context.Context, r reshaping) error {
+	original, lowered, err := c.reshape(ctx, r)
 	// A provider that needed no lowering is sent without a generation. If it is reserved meanwhile, the answer is a plain 409.
 	for try := 1; (isWriteConflict(err) || hasStatus(err, http.StatusConflict)) && try < maxTries; try++ {
 		if err := pause(ctx, try); err != nil {
 			return err
 		}
-		original, lowered, err = c.reshape(ctx, consumer, a, providers)
+		original, lowered, err = c.reshape(ctx, r)
 	}
 	if err != nil {
 		return err
@@ -37,9 +54,10 @@ func (c *Client) AllocateReserved(ctx context.Context, consumer string, a Alloca
 }
 
 // reshape writes the allocations together with the reservations that they need lowered, and returns those inventories.
-func (c *Client) reshape(ctx context.Context, consumer string, a Allocations, providers []string) (original, lowered map[string]fullInventories, err error) {
-	original, lowered = map[string]fullInventories{}, map[string]fullInventories{}
-	for _, id := range providers {
+func (c *Client) reshape(ctx context.Context, r reshaping) (original, lowered map[string]fullInventories, err error) {
+	original = map[string]fullInventories{}
+	lowered = map[string]fullInventories{}
+	for _, id := range r.providers {
 		have, err := c.readInventories(ctx, id)
 		if err != nil {
 			return nil, nil, err
@@ -48,23 +66,54 @@ func (c *Client) reshape(ctx context.Context, consumer string, a Allocations, pr
 		if err != nil {
 			return nil, nil, err
 		}
-		consumers[consumer] = a.Providers[id]
-		if want := lowerReservations(have, consumers); !maps.Equal(want.Inventories, have.Inventories) {
-			original[id], lowered[id] = have, want
+		for consumer, a := range r.allocations {
+			consumers[consumer] = a.Providers[id]
+		}
+		if r.mayGrow {
+			have = addMissingUnits(have, consumers)
+		}
+		if want := lowerReservations(have, consumers); r.mayGrow || !maps.Equal(want.Inventories, have.Inventories) {
+			original[id] = have
+			lowered[id] = want
 		}
 	}
 	if len(lowered) == 0 {
-		return nil, nil, c.SetAllocations(ctx, consumer, a)
+		for consumer, a := range r.allocations {
+			err = errors.Join(err, c.SetAllocations(ctx, consumer, a))
+		}
+		return nil, nil, err
+	}
+	allocations := map[string]allocationsBody{}
+	for consumer, a := range r.allocations {
+		allocations[consumer] = encodeAllocations(a)
 	}
 	err = c.do(ctx, request{
 		method: http.MethodPost, route: "/reshaper", path: "reshaper", microversion: allocationMicroversion,
-		body: map[string]any{"inventories": lowered, "allocations": map[string]allocationsBody{consumer: encodeAllocations(a)}},
+		body: map[string]any{"inventories": lowered, "allocations": allocations},
 		ok:   []int{http.StatusNoContent},
 	})
 	if hasStatus(err, http.StatusForbidden) {
 		err = fmt.Errorf("allocating a reserved device needs the service role for the Placement user: %w", err)
 	}
 	return original, lowered, err
+}
+
+// addMissingUnits returns inventories that can hold the consumers' allocations. The added units are reserved.
+func addMissingUnits(have fullInventories, consumers map[string]Resources) fullInventories {
+	used := Resources{}
+	for _, resources := range consumers {
+		for class, amount := range resources {
+			used[class] += amount
+		}
+	}
+	have.Inventories = maps.Clone(have.Inventories)
+	for class, amount := range used {
+		v := have.Inventories[class]
+		if missing := amount - v.Total; missing > 0 {
+			have.Inventories[class] = fullInventory{Total: amount, Reserved: v.Reserved + missing, MinUnit: 1, MaxUnit: amount, StepSize: 1, AllocationRatio: 1}
+		}
+	}
+	return have
 }
 
 // lowerReservations returns inventories with just enough unreserved units for the consumers.
