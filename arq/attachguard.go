@@ -16,6 +16,9 @@ const (
 // request, so a handle of another host would attach whichever local device has the same address.
 type AttachEvidence struct {
 	Instance Instance
+	// WrongDevice means that the address of a request may have another device than the one that was bound, because the
+	// host's PCI addresses have changed.
+	WrongDevice bool
 
 	// These fields apply if the server exists.
 
@@ -35,18 +38,21 @@ type AttachDecision string
 
 // The decisions about attach handles.
 const (
-	AttachAllowed    AttachDecision = "allowed"
-	AttachWrongHost  AttachDecision = "wrong host"
-	AttachUnverified AttachDecision = "unverified" // retry when Nova and Placement answer
+	AttachAllowed     AttachDecision = "allowed"
+	AttachWrongHost   AttachDecision = "wrong host"
+	AttachWrongDevice AttachDecision = "wrong device"
+	AttachUnverified  AttachDecision = "unverified" // retry when Nova and Placement answer
 )
 
 // DecideAttach decides whether the attach handles of an instance may be given out. An outage of Placement does not
 // block an instance that has never moved.
 func DecideAttach(e AttachEvidence) AttachDecision {
-	switch e.Instance.Presence {
-	case ServerDeleted:
+	switch {
+	case e.Instance.Presence == ServerDeleted:
 		return AttachAllowed // no device can be attached to the instance
-	case ServerExists:
+	case e.WrongDevice:
+		return AttachWrongDevice
+	case e.Instance.Presence == ServerExists:
 		isArriving := e.Evacuating || e.Instance.Host == ""
 		if e.OnHost || (isArriving && !e.SeveralHosts) {
 			return AttachAllowed

@@ -24,7 +24,8 @@ packages:
   nvme/nvmesim/tcp: [nvme, nvme/nvmesim]
   # the lifecycle of drives between owners: admission, background erase, fingerprints, erase records, the state directory. Out of
   # scope: ioctls, RPC, objects.
-  nvme/pool: [internal/backoff, internal/drivestate, internal/erasepolicy, internal/spelling, internal/statedir, nvme, pci]
+  nvme/pool: [internal/backoff, internal/drivestate, internal/erasepolicy, internal/placeholder, internal/spelling,
+    internal/statedir, nvme, pci]
   # connects nvme/pool to the drives of a Linux host. Out of scope: decisions.
   nvme/pool/linuxhost: [nvme, nvme/linux, nvme/pool]
   # udev rules that stop a host from activating volumes on tenants' drives. Out of scope: the choice of drives.
@@ -107,6 +108,8 @@ packages:
   internal/erasepolicy: [nvme]
   # moves one PCI function to another kernel driver, and detects whether a guest has it open. Out of scope: whether that is safe.
   internal/pcibind: []
+  # made-up PCI addresses for absent devices whose address another has taken. Out of scope: which device gets one.
+  internal/placeholder: [pci]
   # replays recorded test cases, each as a separate test. Out of scope: the recordings.
   internal/recorded: []
   # "did you mean" suggestions and detection of look-alike characters. Out of scope: lists of valid names.
@@ -123,8 +126,8 @@ packages:
   # the agent: the Driver interface, start-up phases, managed-mode check before a report, periodic report. Out of scope: a
   # database.
   daemons/agent: [arq, daemons/agent/internal/ledger, daemons/internal/cyborgrpc, daemons/internal/hardware,
-    daemons/internal/inventory, internal/backoff, internal/erasepolicy, internal/statedir, nvme, nvme/pool, ovo, ovo/cyborg, pci,
-    pci/sysfs, reconcile, rpc]
+    daemons/internal/inventory, internal/backoff, internal/erasepolicy, internal/placeholder, internal/statedir, nvme, nvme/pool,
+    ovo, ovo/cyborg, pci, pci/sysfs, reconcile, rpc]
   # runs a complete agent with custom drivers. Out of scope: driver logic.
   daemons/agent/agentmain: [daemons/agent, daemons/internal/cmd/agent, daemons/internal/config, daemons/internal/drivers,
     daemons/internal/service, ovo/cyborg]
@@ -196,8 +199,8 @@ packages:
     ovo/cyborg, pci, pci/specschema, rpc]
   # RPC endpoints 1.0 and 1.1, which convert arguments and call lower layers. Out of scope: decisions.
   daemons/internal/conductor: [arq, daemons/internal/control/capacity, daemons/internal/control/operations,
-    daemons/internal/cyborgrpc, daemons/internal/inventory, daemons/internal/openstack/glance, daemons/internal/openstack/nova,
-    daemons/internal/store, internal/backoff, internal/wake, nvme, ovo, ovo/**, reconcile, rpc]
+    daemons/internal/cyborgrpc, daemons/internal/hardware, daemons/internal/inventory, daemons/internal/openstack/glance,
+    daemons/internal/openstack/nova, daemons/internal/store, internal/backoff, internal/wake, nvme, ovo, ovo/**, reconcile, rpc]
   # oslo.config files, environment and command line; the table of options; check-config. Out of scope: the meaning of an option.
   daemons/internal/config: [daemons/internal/config/textfile, daemons/internal/config/upgradelevels, internal/spelling,
     ovo/pytext]
@@ -208,14 +211,16 @@ packages:
   # valid and default RPC version caps for [upgrade_levels]. Out of scope: parsing, clients.
   daemons/internal/config/upgradelevels: []
   # the only writer of inventories: brings Placement into line with reconcile.Assess. Out of scope: decisions, SQL.
-  daemons/internal/control/capacity: [daemons/internal/store, internal/backoff, reconcile, reconcile/placement]
+  daemons/internal/control/capacity: [daemons/internal/hardware, daemons/internal/store, internal/backoff, reconcile,
+    reconcile/placement]
   # records reports and detects stale hosts. Out of scope: SQL.
   daemons/internal/control/hosts: [arq, daemons/internal/control/capacity, daemons/internal/store, internal/wake, reconcile,
     reconcile/placement]
   # keeps ARQs consistent with their instances: projects, orphans, the erase gate, failed evacuations, restored databases. Out of
   # scope: SQL.
-  daemons/internal/control/instances: [arq, daemons/internal/control/capacity, daemons/internal/openstack/nova,
-    daemons/internal/store, internal/backoff, internal/erasepolicy, nvme, ovo/cyborg, pci, reconcile, reconcile/placement]
+  daemons/internal/control/instances: [arq, daemons/internal/control/capacity, daemons/internal/hardware,
+    daemons/internal/openstack/nova, daemons/internal/store, internal/backoff, internal/erasepolicy, nvme, ovo/cyborg, pci,
+    reconcile, reconcile/placement]
   # host operations: renews their leases, deletes ARQs, retries pending removals. Out of scope: decisions.
   daemons/internal/control/operations: [arq, daemons/internal/control/capacity, daemons/internal/cyborgrpc,
     daemons/internal/store, ovo, ovo/cyborg]
@@ -242,14 +247,14 @@ packages:
     daemons/internal/store, internal/spelling, pci, reconcile, reconcile/placement, rpc]
   # compares the database with Placement and Nova, and names remedies. Out of scope: SQL, repairs.
   daemons/internal/fleet/audit: [arq, daemons/internal/control/capacity, daemons/internal/control/instances,
-    daemons/internal/store, internal/backoff, reconcile, reconcile/placement]
+    daemons/internal/hardware, daemons/internal/store, internal/backoff, reconcile, reconcile/placement]
   # the read-only web pages and their listener. Out of scope: SQL, writes, scripts.
   daemons/internal/fleet/dashboard: [daemons/internal/fleet, daemons/internal/fleet/erasure, daemons/internal/service,
     daemons/internal/store, nvme/pool]
   # verifies stored erase records; builds and exports certificates. Out of scope: SQL, HTML.
   daemons/internal/fleet/erasure: [arq, daemons/internal/store, nvme, nvme/pool]
   # decides which cards are lost or have new errors, from the agent's inspections. Out of scope: I/O.
-  daemons/internal/hardware: [arq, pci, reconcile]
+  daemons/internal/hardware: [arq, internal/placeholder, pci, reconcile]
   # converts between objects and inventory values. Out of scope: decisions.
   daemons/internal/inventory: [arq, ovo, ovo/cyborg, pci, reconcile]
   # log formats, files, rotation and syslog. Out of scope: log messages.

@@ -78,4 +78,7 @@ const (
 	CauseNoVGPUType   CauseCode = "no_vgpu_type"   // the virtual function of a GPU has no vGPU type
 	CauseBridge       CauseCode = "bridge"         // the function is a forwarding bridge
 	CauseNoIOMMU      CauseCode = "no_iommu"       // the host's IOMMU is off, or VFIO runs the function in no-IOMMU mode
+	// CauseAddressChanged means that the host's PCI addresses have changed, and that the function is not identified or is
+	// selected differently. Unlike the other causes, it also applies to the function's mediated devices.
+	CauseAddressChanged CauseCode = "address_changed"
 )

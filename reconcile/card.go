@@ -3,6 +3,8 @@ package reconcile
 import (
 	"encoding/json"
 	"strings"
+
+	"github.com/go-cyborg/cyborg/arq"
 )
 
 // card identifies the hardware at a PCI address. Bus numbers shift when a card is added, so a different card can appear
@@ -15,6 +17,10 @@ func identifyCards(h, w *Device) (have, want card) {
 	have, want = card{h.Type, hexID(h.Vendor), productID(h)}, card{w.Type, hexID(w.Vendor), productID(w)}
 	if have.product == "" || want.product == "" {
 		have.product, want.product = h.Model, w.Model
+	}
+	if stored, reported := driveSerial(h), driveSerial(w); stored != "" && reported != "" && stored != reported {
+		have.product += " " + stored
+		want.product += " " + reported
 	}
 	if have == want && h.NeedsCleanup() && !w.NeedsCleanup() { // the new driver would skip the pending cleanup
 		want.product += " without cleanup"
@@ -36,6 +42,17 @@ func productID(d *Device) string {
 		return ""
 	}
 	return hexID(board.Product)
+}
+
+// driveSerial returns the serial number in a drive's vendor_board_info, or "".
+func driveSerial(d *Device) string {
+	var board struct {
+		Serial string `json:"serial"`
+	}
+	if d.Type != arq.DeviceTypeNVMe || d.VendorBoardInfo == nil || json.Unmarshal([]byte(*d.VendorBoardInfo), &board) != nil {
+		return ""
+	}
+	return board.Serial
 }
 
 // hexID normalizes a vendor or product ID, which drivers spell differently.

@@ -84,8 +84,10 @@ func (f *HostFacts) checkUsable(h *Handle) CauseCode {
 	if len(f.Unusable) == 0 {
 		return ""
 	}
-	if use, ok := useOf(h); ok && !use.Mediated {
-		return f.Unusable[use.Address]
+	use, isFunction := useOf(h)
+	cause := f.Unusable[use.Address]
+	if !isFunction || (use.Mediated && cause != CauseAddressChanged) { // the other causes concern only whole functions
+		return ""
 	}
-	return ""
+	return cause
 }

@@ -24,6 +24,7 @@ type Agent struct {
 	resync chan struct{} // requests an early report
 
 	inspection inspectionState
+	census     censusState
 
 	cleanups cleanupJobs
 	networks networkState

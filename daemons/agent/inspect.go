@@ -1,16 +1,12 @@
 package agent
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
@@ -52,8 +48,8 @@ func (a *Agent) sendInspection(ctx context.Context, scan func() busScan, stored 
 		storedDevices = stored.Devices
 	}
 	in := a.inspect(scan(), hardware.ListRoles(storedDevices, reported))
-	bootID, _ := os.ReadFile(filepath.Join(cmp.Or(a.cfg.Sysfs, "/sys"), "../proc/sys/kernel/random/boot_id")) // a copied tree has none
-	in.BootID = strings.TrimSpace(string(bootID))
+	in.BootID = a.readBootID()
+	in.Census = a.census.describeCensus()
 	a.logNewFindings(in.Findings)
 	switch err := a.saveWithDefinitions(ctx, in); {
 	case cyborg.IsHostFactsUnsupported(err):
@@ -61,6 +57,8 @@ func (a *Agent) sendInspection(ctx context.Context, scan func() busScan, stored 
 			a.warnOnce("the conductor cannot record hardware faults, so unusable functions stay schedulable; upgrade the conductors, " +
 				"run cyborg-dbsync upgrade and raise [upgrade_levels] conductor")
 		}
+	case isStale(err):
+		return errStaleCensus
 	case err != nil:
 		return fmt.Errorf("send the state of the PCI bus: %w", err)
 	}

@@ -52,7 +52,11 @@ func (a *Agent) restoreMdevs(ctx context.Context, have *reconcile.Inventory) {
 		a.restoredHost, a.missingMdevs = host, bound
 	}
 	maps.DeleteFunc(a.missingMdevs, func(uuid string, m boundMdev) bool {
-		return bound[uuid] != m || a.restoreMdev(ctx, uuid, m)
+		now, isBound := bound[uuid] // the parent may have a new address
+		if !isBound || now.kind != m.kind {
+			return true
+		}
+		return !a.census.isMismatched(now.parent) && a.restoreMdev(ctx, uuid, now)
 	})
 }
 

@@ -24,8 +24,25 @@ func (a *Agent) Report(ctx context.Context) error {
 	return err
 }
 
-// reportOnce sends one report under the current host name.
+// reportOnce sends one report under the current host name. It starts again if the conductor lacks the last census, because
+// the stored addresses that it has read may then be outdated.
 func (a *Agent) reportOnce(ctx context.Context) error {
+	err := a.discoverAndReport(ctx)
+	if errors.Is(err, errStaleCensus) {
+		a.census.digest = ""
+		err = a.discoverAndReport(ctx)
+	}
+	return err
+}
+
+func (a *Agent) discoverAndReport(ctx context.Context) error {
+	scan := sync.OnceValue(func() (s busScan) {
+		s.present, s.warnings, s.err = a.pciTree().Scan()
+		return s
+	})
+	if err := a.sendCensus(ctx, scan); err != nil {
+		return err
+	}
 	store := &storedState{agent: a}
 	if err := a.syncCustodians(ctx, store); err != nil {
 		return err
@@ -49,10 +66,6 @@ func (a *Agent) reportOnce(ctx context.Context) error {
 	if err := a.applyCleanup(ctx, store.last, &found); err != nil {
 		return err
 	}
-	scan := sync.OnceValue(func() (s busScan) {
-		s.present, s.warnings, s.err = a.pciTree().Scan()
-		return s
-	})
 	if err := a.sendInspection(ctx, scan, store.last, found.devices); err != nil {
 		return err
 	}

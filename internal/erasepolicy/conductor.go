@@ -3,6 +3,10 @@ package erasepolicy
 // ConductorFacts are what the conductor knows about a device whose host has asked to erase it. The store has already
 // refused the request unless the device is in state pending_cleaning or cleaning and has no holder.
 type ConductorFacts struct {
+	// IsAddressUntrusted is true if the host's PCI addresses have changed, and either another device may be at this
+	// device's address, or the rules were not meant to select this device.
+	IsAddressUntrusted bool
+
 	// The owners that hosts have recorded: this host, and other hosts that had the same drive since its last erase here.
 	// An operator waives them through the host, which then no longer names them. The device's last holder is listed
 	// under LastHolders instead.
@@ -69,6 +73,7 @@ type Reason string
 const (
 	EraseNow Reason = "the instance has left the drive"
 
+	WaitForIdentity        Reason = "the host's PCI addresses have changed"
 	WaitForOtherDevice     Reason = "its ARQ holds the same drive through another device"
 	WaitForOtherHost       Reason = "another host has withdrawn the same drive"
 	WaitForOtherCopy       Reason = "another host's saved state of the same drive cannot be read"
@@ -108,6 +113,11 @@ const (
 // Evidence that was not collected looks like a service that did not answer, and makes the erase wait. A caller can
 // therefore collect the evidence about the ruling's subject, decide again, and stop at the first real obstacle.
 func DecideOnConductor(f ConductorFacts) Ruling {
+	// 0. The erase must reach the right device. No consent to destroy one device's data covers another's.
+	if f.IsAddressUntrusted {
+		return Ruling{Reason: WaitForIdentity}
+	}
+
 	// 1. The owners that hosts have recorded. The database's allow-erase does not cover them, because it may come from
 	// a backup.
 	if f.IsHeldElsewhere {

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/inventory"
 	"github.com/go-cyborg/cyborg/ovo"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -40,6 +42,10 @@ func (m *Manager) applyReport(ctx context.Context, host string, reported []cybor
 }
 
 func (m *Manager) reconcileHost(ctx context.Context, host string, reported []cyborgrpc.ReportedDevice, durable func()) ([]reconcile.Problem, error) {
+	reported, err := m.followRenames(ctx, host, reported)
+	if err != nil {
+		return nil, err
+	}
 	plan, err := PlanReport(ctx, m.runner, host, reported)
 	if err != nil {
 		return nil, err
@@ -60,6 +66,40 @@ func (m *Manager) reconcileHost(ctx context.Context, host string, reported []cyb
 		}
 	}
 	return result.Problems, ctx.Err()
+}
+
+// followRenames moves the allocations of devices that have new addresses. If that fails, the returned report withholds those
+// devices, so that the rest of it still applies.
+func (m *Manager) followRenames(ctx context.Context, host string, reported []cyborgrpc.ReportedDevice) ([]cyborgrpc.ReportedDevice, error) {
+	renames, failure := m.cfg.Capacity.FollowRenames(ctx, host)
+	if failure == nil || len(renames) == 0 {
+		return reported, failure
+	}
+	have, err := m.cfg.Store.Inventory(ctx, host)
+	return withFaults(reported, have, renames, failure), err
+}
+
+// withFaults returns a report in which the renamed devices are faulty.
+func withFaults(reported []cyborgrpc.ReportedDevice, have reconcile.Inventory, renames []hardware.Rename, cause error) []cyborgrpc.ReportedDevice {
+	var stubs []cyborgrpc.ReportedDevice
+	isRenamed := map[hardware.Address]bool{}
+	for _, d := range have.Devices {
+		address, hasAddress := hardware.ParseAddress(d.ControlPath.Info)
+		if hasAddress && hardware.IsRenamed(&d, renames) {
+			isRenamed[address] = true
+			d.VendorBoardInfo = new(reconcile.FaultPrefix + cause.Error())
+			stubs = append(stubs, cyborgrpc.ReportedDevice{Device: inventory.Stub(d)})
+		}
+	}
+	others := slices.DeleteFunc(slices.Clone(reported), func(d cyborgrpc.ReportedDevice) bool {
+		path := d.Path
+		if d.Err == nil && d.Device != nil {
+			path = d.Device.ControlpathID.Value()
+		}
+		address, hasAddress := hardware.ParseAddress(inventory.Path(path).Info)
+		return hasAddress && isRenamed[address]
+	})
+	return append(others, stubs...)
 }
 
 // PlanReport returns the changes that a report would make, without writing. Devices that cannot be decoded appear in

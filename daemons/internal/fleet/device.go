@@ -89,7 +89,7 @@ func (b *deviceBuilder) describeCause(c *reconcile.Capacity, cause reconcile.Cau
 		return staleReason(b.Host)
 	case reconcile.CauseDisabled:
 		r.Detail, r.Remedy = strings.TrimSuffix("the device is disabled: "+b.DisableReasons[b.UUID], ": "), "run "+formatCommand("device enable", b.UUID)
-	case reconcile.CauseNoVFIODriver, reconcile.CauseNoVGPUType, reconcile.CauseBridge, reconcile.CauseNoIOMMU:
+	case reconcile.CauseNoVFIODriver, reconcile.CauseNoVGPUType, reconcile.CauseBridge, reconcile.CauseNoIOMMU, reconcile.CauseAddressChanged:
 		return b.describeUnusable(c, cause)
 	case reconcile.CauseEraseFailed:
 		b.State, r.Detail, r.Remedy = StateError, "the erase failed", "fix the cause in the agent's log, then run "+formatCommand("nvme retry", b.UUID)

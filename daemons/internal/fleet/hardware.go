@@ -67,7 +67,7 @@ func (s *snapshot) addHardwareProblems(h *Host, status store.Hardware) {
 		h.Lost = append(h.Lost, card)
 		h.addProblem(card.Address, Reason{
 			CodeLost, fmt.Sprintf("the %s left the PCI bus at %s", card.Model, formatTime(loss.Since)),
-			"replace the card; if it is gone for good or now has another address, run " + formatCommand("device acknowledge", h.Name, card.Address),
+			"replace the card; if it is gone for good, run " + formatCommand("device acknowledge", h.Name, card.Address),
 		})
 	}
 	for _, burst := range status.Errors {
@@ -76,6 +76,11 @@ func (s *snapshot) addHardwareProblems(h *Host, status store.Hardware) {
 	for _, f := range status.Findings {
 		if h.needsOperator(f) {
 			h.addProblem(f.Address.String(), describeFinding(h.Name, f))
+		}
+	}
+	for i := range status.Mismatches {
+		if m := &status.Mismatches[i]; m.Kind != hardware.Candidate { // the device that it may be has the problem
+			h.addProblem(m.Address.String(), describeMismatch(h.Name, m, status.Status))
 		}
 	}
 	for _, p := range h.Problems {
@@ -135,10 +140,13 @@ func (d *Device) hasFunction(a hardware.Address) bool {
 	return d.Address == text || slices.ContainsFunc(d.handles, func(info string) bool { return AddressOf(info) == text })
 }
 
-// describeUnusable describes a cause that comes from a finding.
+// describeUnusable describes a cause that comes from a finding or a mismatch.
 func (b *deviceBuilder) describeUnusable(c *reconcile.Capacity, cause reconcile.Cause) Reason {
 	for _, h := range c.Deployable.Handles {
 		if address, ok := hardware.ParseAddress(h.Info); ok && h.ID == cause.Handle {
+			if m := b.host.Hardware.FindMismatch(address); m != nil {
+				return describeMismatch(b.Host, m, b.host.Hardware.Status)
+			}
 			isCause := func(f hardware.Finding) bool { return f.Address == address && f.Code == hardware.Code(cause.Code) }
 			if i := slices.IndexFunc(b.host.Hardware.Findings, isCause); i >= 0 {
 				return describeFinding(b.Host, b.host.Hardware.Findings[i])
@@ -146,6 +154,29 @@ func (b *deviceBuilder) describeUnusable(c *reconcile.Capacity, cause reconcile.
 		}
 	}
 	return Reason{}
+}
+
+func describeMismatch(host string, m *hardware.Mismatch, status hardware.Status) Reason {
+	return Reason{Code(reconcile.CauseAddressChanged), m.Detail, adviseOnMismatch(host, m, status)}
+}
+
+// adviseOnMismatch returns the remedy for an address of a host that cannot be trusted.
+func adviseOnMismatch(host string, m *hardware.Mismatch, status hardware.Status) string {
+	const restore = "put the device back, or delete or shelve its instance, which erases its NVMe drives; enable a disabled device to remove it"
+	switch {
+	case m.Kind == hardware.Reselected:
+		return "correct that rule and restart the agent, or accept the change with " + formatCommand("device acknowledge", host, m.Address.String())
+	case m.Kind == hardware.Displaced && m.Candidates != nil:
+		return restore + "; if it is the same card, run " + formatCommand("device identify", host, m.Address.String()+"="+m.Address.String())
+	case m.Kind == hardware.Displaced:
+		return restore
+	}
+	var pairs []string
+	for _, a := range status.ListUnidentified() {
+		pairs = append(pairs, a.String()+"=CURRENT")
+	}
+	return "bind drives to the nvme driver, which shows their serial numbers, or find out where the devices are and run " +
+		formatCommand("device identify", host, pairs...)
 }
 
 func describeFinding(host string, f hardware.Finding) Reason {

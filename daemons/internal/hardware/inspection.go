@@ -7,6 +7,8 @@ import (
 // Inspection is the result of one scan of a host.
 type Inspection struct {
 	BootID string `json:"boot_id,omitempty"` // empty if unknown
+	// Census is the digest of the [Census] from which the agent has taken its stored addresses, or "".
+	Census string `json:"census,omitempty"`
 	// Functions lists the whole bus, because a card is lost only if it is absent, not if it is no longer selected.
 	Functions []Function `json:"functions"`
 	Findings  []Finding  `json:"findings,omitempty"`

@@ -29,6 +29,8 @@ type Status struct {
 	Children map[Address][]Address `json:"children,omitempty"`
 	// Guests holds the result of [Inspection.FindGuests].
 	Guests []Guest `json:"guests,omitempty"`
+	// Mismatches holds the result of the last [Census].
+	Mismatches []Mismatch `json:"mismatches,omitempty"`
 }
 
 // Loss is a card that has left the bus. Type, Vendor and Model are those of its stored device.
@@ -44,18 +46,25 @@ type Loss struct {
 }
 
 // IsEmpty reports whether nothing is wrong.
-func (s Status) IsEmpty() bool { return len(s.Findings)+len(s.Lost)+len(s.Errors)+len(s.Guests) == 0 }
+func (s Status) IsEmpty() bool {
+	return len(s.Findings)+len(s.Lost)+len(s.Errors)+len(s.Guests)+len(s.Mismatches) == 0
+}
 
-// Unusable returns the functions with which no guest can start, or nil.
+// Unusable returns the functions that no new guest may get, or nil.
 func (s Status) Unusable() (causes map[pci.Address]reconcile.CauseCode) {
-	for _, f := range s.Findings {
-		if !f.Code.IsUnusable() {
-			continue
-		}
+	add := func(a Address, code reconcile.CauseCode) {
 		if causes == nil {
 			causes = map[pci.Address]reconcile.CauseCode{}
 		}
-		causes[pci.Address(f.Address)] = reconcile.CauseCode(f.Code)
+		causes[pci.Address(a)] = code
+	}
+	for _, f := range s.Findings {
+		if f.Code.IsUnusable() {
+			add(f.Address, reconcile.CauseCode(f.Code))
+		}
+	}
+	for _, m := range s.Mismatches {
+		add(m.Address, reconcile.CauseAddressChanged)
 	}
 	return causes
 }
@@ -86,6 +95,7 @@ func (r Record) Update(in Inspection, stored []reconcile.Device, now time.Time) 
 		bus[f.Address] = f
 	}
 	next := Record{Known: r.mergeKnown(in, stored)}
+	next.Mismatches = r.Mismatches
 	next.Lost = r.findLosses(bus, stored, now)
 	next.Errors = r.countErrors(in, bus, now)
 	for _, f := range in.Findings {
@@ -211,7 +221,7 @@ func (r Record) hasLeft(card Address, bus map[Address]Function) bool {
 	switch {
 	case !isKnown:
 		return !isListed && !mayBeDisabledVF(card, bus)
-	case former.IsAbsent:
+	case former.IsAbsent, slices.Contains(r.ListUnidentified(), card):
 		return false
 	case !isListed || f.IsAbsent:
 		return true

@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -26,6 +27,8 @@ type EraseCandidate struct {
 	Host    string
 	State   nvme.State
 	Attempt string // holder of the erase lease, if any
+	// Mismatch is set if the device's address cannot be trusted.
+	Mismatch *hardware.Mismatch
 
 	// The owners that agents have recorded, unless an owner is the device's last assignment or its erase has begun.
 
@@ -48,6 +51,9 @@ type EraseCandidate struct {
 func (s *Store) EraseCandidate(ctx context.Context, device string, owners ...cyborg.DataOwner) (c EraseCandidate, err error) {
 	err = s.withLockedDrive(ctx, "EraseCandidate", device, "", func(t *tx, d lockedDrive) error {
 		c = EraseCandidate{State: d.State, Attempt: d.Attempt}
+		if c.Mismatch, err = t.findCleanupObstacle(ctx, device); err != nil {
+			return err
+		}
 		for _, o := range owners {
 			if err := t.addOwner(ctx, &c, device, o); err != nil {
 				return err

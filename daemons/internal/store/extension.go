@@ -12,7 +12,7 @@ import (
 // ExtensionVersion is the version of the extension tables that this release creates. Extension tables belong to this
 // project: they are outside the alembic revision and have no foreign keys into Cyborg's tables. A later version only
 // adds to an earlier one, so a release also runs on tables of a higher version.
-const ExtensionVersion = consentVersion
+const ExtensionVersion = registerVersion
 
 // A feature requires only the version that added its table, so it stays on between the installation of a release and
 // the upgrade of the database.
@@ -21,6 +21,7 @@ const (
 	hostsVersion    = 3
 	consentVersion  = 4
 	hardwareVersion = consentVersion
+	registerVersion = 5
 )
 
 const (
@@ -64,6 +65,7 @@ func extensionTables() []extensionTable {
 		hostTable(),
 		consentTable(),
 		hardwareTable(),
+		registerTable(),
 	}
 }
 

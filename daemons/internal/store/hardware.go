@@ -27,7 +27,7 @@ const (
 )
 
 // ErrNothingToAcknowledge means that a card has no problem that an operator can accept.
-var ErrNothingToAcknowledge = errors.New("the card is not lost, and has no new errors or narrow link")
+var ErrNothingToAcknowledge = errors.New("the card is not lost, and has no new errors, narrow link or changed selection")
 
 // hardwareTable stores a [hardware.Record] in two columns, because only the next inspection needs the larger part.
 func hardwareTable() extensionTable {
@@ -45,7 +45,7 @@ func hardwareTable() extensionTable {
 // Hardware is the stored status of a host's hardware.
 type Hardware struct {
 	hardware.Status
-	// IsOutdated means that the host's agent sends no inspections any more. Only the losses are then kept.
+	// IsOutdated means that the host's agent sends no inspections any more. Only the losses and mismatches are then kept.
 	IsOutdated bool
 }
 
@@ -53,6 +53,13 @@ type Hardware struct {
 func (s *Store) SaveInspection(ctx context.Context, host string, in hardware.Inspection) error {
 	if len(in.Functions) == 0 { // would lose every card
 		return &cyborg.InvalidArgumentError{Method: cyborg.NameHostFact + ".save", Argument: "value", Reason: "lists no PCI function"}
+	}
+	hasRegister, err := s.hasVersion(ctx, registerVersion)
+	if err != nil {
+		return err
+	}
+	if !hasRegister { // the digest then changes when the table is created, which prompts the first census
+		in.Census = ""
 	}
 	text, err := json.Marshal(in)
 	if err != nil {
@@ -85,6 +92,9 @@ func (s *Store) SaveInspection(ctx context.Context, host string, in hardware.Ins
 	var former, next hardware.Record
 	err = s.write(ctx, "SaveInspection", func(t *tx) (err error) {
 		if former, err = t.lockHardware(ctx, host); err != nil {
+			return err
+		}
+		if err := t.checkCensus(ctx, host, in.Census); err != nil {
 			return err
 		}
 		inventory, err := t.readInventory(ctx, host)
@@ -162,15 +172,19 @@ func (s *Store) logHardwareChanges(ctx context.Context, host string, former, nex
 	}
 }
 
-// AcknowledgeCard applies [hardware.Status.Acknowledge] and stores the audit entry. It returns [ErrNothingToAcknowledge]
-// if nothing changes.
+// AcknowledgeCard applies [hardware.Status.Acknowledge] and [hardware.Register.AcceptSelection], and stores the audit entry.
+// It returns [ErrNothingToAcknowledge] if nothing changes.
 func (s *Store) AcknowledgeCard(ctx context.Context, host string, card hardware.Address, e AuditEntry) error {
 	return s.write(ctx, "AcknowledgeCard", func(t *tx) error {
 		record, err := t.lockHardware(ctx, host)
 		if err != nil {
 			return err
 		}
-		if !record.Acknowledge(card) && !t.maybeCommitted {
+		hadSelection, err := t.acceptSelection(ctx, host, card)
+		if err != nil {
+			return err
+		}
+		if !record.Acknowledge(card) && !hadSelection && !t.maybeCommitted {
 			return ErrNothingToAcknowledge
 		}
 		if err := t.saveHardware(ctx, host, record, ", digest = ''"); err != nil {
@@ -308,6 +322,9 @@ func (t *tx) moveHardware(ctx context.Context, from, to string) error {
 
 // removeHardware deletes the record of a host that has no devices.
 func (t *tx) removeHardware(ctx context.Context, host string) error {
+	if err := t.removeRegister(ctx, host); err != nil {
+		return err
+	}
 	present, err := t.hasVersion(ctx, hardwareVersion)
 	if present {
 		_, err = t.exec(ctx, "DELETE FROM go_cyborg_hardware WHERE hostname = ? AND NOT EXISTS (SELECT 1 FROM devices d WHERE d.hostname = ?)", host, host)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -22,6 +23,8 @@ func (s *Store) SaveHostFact(ctx context.Context, host, kind, value string) erro
 		return saveFact(ctx, host, value, s.SaveTopology)
 	case cyborg.FactInspection:
 		return saveFact(ctx, host, value, s.SaveInspection)
+	case hardware.FactCensus:
+		return saveFact(ctx, host, value, s.SaveCensus)
 	}
 	return fmt.Errorf("save host fact %q: %w", kind, errors.ErrUnsupported)
 }
@@ -43,6 +46,8 @@ func (s *Store) HostFact(ctx context.Context, host, kind string) (string, error)
 			fact, _, err = t.readTopology(ctx, host)
 		case cyborg.FactCleanup:
 			fact = true
+		case hardware.FactCensus:
+			fact, err = t.readCensusResult(ctx, host)
 		case cyborg.FactHandles:
 			fact, err = t.readHandleStatus(ctx, host)
 		default:

@@ -28,13 +28,11 @@ func (s *Store) Insert(ctx context.Context, host string, ds []reconcile.Device) 
 		return nil, nil
 	}
 	var out []reconcile.Device
-	var taken map[string]bool
+	var replacements map[string]string // for the UUIDs that other devices have
 	insert := func(t *tx) error {
 		out = prepareDevices(host, ds)
 		for i := range out {
-			if taken[out[i].UUID] {
-				out[i].UUID = deriveUUID(out[i].UUID)
-			}
+			out[i].UUID = orDefault(replacements[out[i].UUID], out[i].UUID)
 		}
 		state, err := t.lockHostState(ctx, host) // a concurrent drain or resume must see the new devices
 		if IgnoreNoExtensions(err) != nil {
@@ -45,15 +43,11 @@ func (s *Store) Insert(ctx context.Context, host string, ds []reconcile.Device) 
 	}
 	err := s.write(ctx, "Insert", insert)
 	if isKind(err, Duplicate) {
-		uuids := make([]string, len(out))
-		for i := range out {
-			uuids[i] = out[i].UUID
-		}
 		readErr := s.read(ctx, "Insert", func(t *tx) (err error) {
-			taken, err = t.findForeignUUIDs(ctx, host, uuids)
+			replacements, err = t.replaceTakenUUIDs(ctx, host, out)
 			return err
 		})
-		if readErr == nil && len(taken) > 0 {
+		if readErr == nil && len(replacements) > 0 {
 			err = s.write(ctx, "Insert", insert)
 		}
 	}

@@ -2,11 +2,13 @@ package store
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/google/uuid"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -57,6 +59,9 @@ func (s *Store) RenameHost(ctx context.Context, from, to string) error {
 		if err := t.moveHardware(ctx, from, to); err != nil {
 			return err
 		}
+		if err := t.moveRegister(ctx, from, to); err != nil {
+			return err
+		}
 		if err := t.moveTopology(ctx, from, to); err != nil {
 			return err
 		}
@@ -65,26 +70,41 @@ func (s *Store) RenameHost(ctx context.Context, from, to string) error {
 	})
 }
 
-// findForeignUUIDs returns the given UUIDs that devices of other hosts use. This happens when a host is renamed and another
-// machine gets its former name.
-func (t *tx) findForeignUUIDs(ctx context.Context, host string, uuids []string) (map[string]bool, error) {
-	var rows []struct {
-		UUID     string `db:"uuid"`
-		Hostname string `db:"hostname"`
+// replaceTakenUUIDs returns a replacement for each UUID of the new devices that another device has. This happens when a
+// machine gets the former name of a renamed host, and when a card gets the former address of a device that has moved.
+func (t *tx) replaceTakenUUIDs(ctx context.Context, host string, devices []reconcile.Device) (map[string]string, error) {
+	replacements := map[string]string{}
+	unchecked := map[string]*reconcile.Device{} // by proposed UUID
+	for i := range devices {
+		unchecked[devices[i].UUID] = &devices[i]
 	}
-	if err := selectAllIn(ctx, t, &rows, "SELECT d.uuid, d.hostname FROM devices d WHERE d.uuid IN ?", uuids); err != nil {
-		return nil, err
-	}
-	taken := map[string]bool{}
-	for _, r := range rows {
-		if !strings.EqualFold(r.Hostname, host) { // MySQL matches host names case-insensitively
-			taken[r.UUID] = true
+	for len(unchecked) > 0 {
+		var rows []struct {
+			UUID     string  `db:"uuid"`
+			Hostname string  `db:"hostname"`
+			Info     *string `db:"cpid_info"`
 		}
+		query := "SELECT d.uuid, d.hostname, c.cpid_info FROM devices d LEFT JOIN controlpath_ids c ON c.device_id = d.id WHERE d.uuid IN ?"
+		if err := selectAllIn(ctx, t, &rows, query, slices.Collect(maps.Keys(unchecked))); err != nil {
+			return nil, err
+		}
+		next := map[string]*reconcile.Device{}
+		for _, r := range rows {
+			d := unchecked[r.UUID]
+			stored, hasAddress := hardware.ParseAddress(value(r.Info))
+			reported, _ := hardware.ParseAddress(d.ControlPath.Info)
+			isOtherHost := !strings.EqualFold(r.Hostname, host) // MySQL matches host names case-insensitively
+			if isOtherHost || (hasAddress && stored != reported) {
+				replacements[d.UUID] = deriveUUID(r.UUID)
+				next[deriveUUID(r.UUID)] = d
+			}
+		}
+		unchecked = next
 	}
-	return taken, nil
+	return replacements, nil
 }
 
-// deriveUUID derives a replacement for a device UUID that another host uses. It is deterministic, so that concurrent
+// deriveUUID derives a replacement for a device UUID that another device has. It is deterministic, so that concurrent
 // inserts still collide.
 func deriveUUID(taken string) string {
 	return uuid.NewSHA1(uuid.NameSpaceOID, []byte(taken)).String()

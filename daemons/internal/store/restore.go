@@ -47,7 +47,7 @@ func refuseRestore(a Assignment, reason string) error {
 var errDryRun = errors.New("dry run")
 
 // Restore carries out a restoration in one transaction. It returns a *[RestoreError] and changes nothing if any device
-// is gone, taken, in conflict, reprogrammed or no longer holds the instance's data.
+// is gone, not at its address, taken, in conflict, reprogrammed or no longer holds the instance's data.
 // The caller creates mediated devices.
 func (s *Store) Restore(ctx context.Context, r Restoration) (out Restored, err error) {
 	var refused *RestoreError
@@ -127,7 +127,13 @@ func (t *tx) restore(ctx context.Context, r Restoration) (out Restored, err erro
 	if err := t.checkRestoredConflicts(ctx, r, hosts); err != nil {
 		return out, err
 	}
-	out.Bound, err = t.readRequests(ctx, "e.instance_uuid = ?", r.InstanceUUID)
+	if out.Bound, err = t.readRequests(ctx, "e.instance_uuid = ?", r.InstanceUUID); err != nil {
+		return out, err
+	}
+	mismatch, _, err := t.findWrongDevice(ctx, out.Bound)
+	if mismatch != nil {
+		return out, &RestoreError{Reason: fmt.Sprintf("%s; see cyborg-manage host show %s", mismatch, r.Hostname)}
+	}
 	return out, err
 }
 

@@ -3,7 +3,6 @@ package agent
 import (
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -11,7 +10,6 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/cards"
-	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
@@ -48,8 +46,8 @@ func (d Daemon) Assemble(a Assembly) (*agent.Agent, *rpc.Endpoint, error) {
 	host.Cleanups, host.Records, host.Erased = a.Conductor.Cleanups(), a.Conductor.DriveRecords(), metrics.recordErase
 	host.IsService = true
 	host.Owners = a.Conductor.OwnerChecks()
-	guestDir := a.Config.String("agent", "libvirt_guest_dir")
-	host.FindGuest = func(address pci.Address, since time.Time) string { return findGuest(guestDir, address, since) }
+	guestDir := &guestDirectory{path: a.Config.String("agent", "libvirt_guest_dir")}
+	host.FindGuest = guestDir.findGuest
 	if a.WrapHost != nil {
 		host = a.WrapHost(host)
 	}
@@ -59,7 +57,7 @@ func (d Daemon) Assemble(a Assembly) (*agent.Agent, *rpc.Endpoint, error) {
 	}
 	metrics.watchDrivers(loaded)
 	if !a.Options.IsFake() {
-		c.Inspector = guestInspector{tree, guestDir}
+		c.Inspector = inspector{tree, guestDir, host.Drives}
 		c.Inspected = newCardMetrics(a.Registry).set
 		c.RequireVFIODriver = a.Config.Bool("agent", "require_vfio_driver")
 	}

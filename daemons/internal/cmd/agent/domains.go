@@ -11,11 +11,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/pci"
-	"github.com/go-cyborg/cyborg/pci/sysfs"
 )
 
 // maxDomainSize is above the 10 MiB that libvirt reads of a definition.
@@ -27,15 +27,34 @@ type domain struct {
 	devices []string // all PCI addresses, and the UUIDs of mediated devices
 }
 
-// guestInspector adds libvirt's definitions to the agent's inspections.
-type guestInspector struct {
-	sysfs.FS
-	guestDir string
+// guestDirectory holds libvirt's persistent guest definitions. It is safe for concurrent use.
+type guestDirectory struct {
+	path         string // "" if there is none
+	renumberings atomic.Pointer[hardware.Renumberings]
+}
+
+// SetRenumberings makes older definitions name the functions that had their addresses when they were written.
+func (g *guestDirectory) SetRenumberings(r hardware.Renumberings) { g.renumberings.Store(&r) }
+
+// translate replaces the addresses of a definition by the current ones.
+func (g *guestDirectory) translate(d *domain) {
+	renumberings := g.renumberings.Load()
+	if renumberings == nil {
+		return
+	}
+	for i, written := range d.Addresses {
+		d.Addresses[i] = renumberings.Translate(written, d.WrittenAt)
+	}
+	for i, text := range d.devices {
+		if written, err := pci.ParseAddress(text); err == nil {
+			d.devices[i] = renumberings.Translate(hardware.Address(written), d.WrittenAt).String()
+		}
+	}
 }
 
 // ReadDefinitions returns the readable definitions that have PCI functions.
-func (i guestInspector) ReadDefinitions() (definitions []hardware.Definition) {
-	domains, _ := readDomains(i.guestDir, time.Time{}) // what cannot be read is no evidence of a guest; audit --ask-hosts names it
+func (g *guestDirectory) ReadDefinitions() (definitions []hardware.Definition) {
+	domains, _ := g.readDomains(time.Time{}) // what cannot be read is no evidence of a guest; audit --ask-hosts names it
 	for _, d := range domains {
 		if len(d.Addresses) > 0 {
 			definitions = append(definitions, d.Definition)
@@ -44,15 +63,15 @@ func (i guestInspector) ReadDefinitions() (definitions []hardware.Definition) {
 	return definitions
 }
 
-// readDomains skips the definitions that were last written before since, and returns nothing if dir is "". One bad
+// readDomains skips the definitions that were last written before since, and returns nothing without a directory. One bad
 // definition does not hide the others.
-func readDomains(dir string, since time.Time) (domains []domain, problems []error) {
-	files, err := os.ReadDir(dir)
-	if err != nil && dir != "" {
+func (g *guestDirectory) readDomains(since time.Time) (domains []domain, problems []error) {
+	files, err := os.ReadDir(g.path)
+	if err != nil && g.path != "" {
 		return nil, []error{fmt.Errorf("read [agent] libvirt_guest_dir: %w", err)}
 	}
 	for _, file := range files {
-		path := filepath.Join(dir, file.Name())
+		path := filepath.Join(g.path, file.Name())
 		if filepath.Ext(path) != ".xml" {
 			continue
 		}
@@ -68,6 +87,7 @@ func readDomains(dir string, since time.Time) (domains []domain, problems []erro
 			problems = append(problems, fmt.Errorf("read guest definition %s: %w", path, err))
 			continue
 		}
+		g.translate(&d)
 		domains = append(domains, d)
 	}
 	return domains, problems

@@ -12,19 +12,19 @@ import (
 
 // handleListGuests registers the handler of list_guests. dir holds libvirt's persistent guest definitions, which Nova
 // keeps while a server is stopped.
-func handleListGuests(ep *rpc.Endpoint, names []string, dir string) {
+func handleListGuests(ep *rpc.Endpoint, names []string, dir *guestDirectory) {
 	cyborgrpc.ListGuests.Handle(ep, func(_ context.Context, a cyborgrpc.ListGuestsArgs) ([]cyborgrpc.Guest, error) {
 		if err := checkOwnHost(names, a.Hostname); err != nil {
 			return nil, toRemoteError(err)
 		}
-		return readGuests(dir, time.Time{}), nil
+		return dir.readGuests(time.Time{}), nil
 	})
 }
 
-// readGuests returns the result of [readDomains] in the form of list_guests.
-func readGuests(dir string, since time.Time) []cyborgrpc.Guest {
+// readGuests returns the result of readDomains in the form of list_guests.
+func (g *guestDirectory) readGuests(since time.Time) []cyborgrpc.Guest {
 	guests := []cyborgrpc.Guest{}
-	domains, problems := readDomains(dir, since)
+	domains, problems := g.readDomains(since)
 	for _, d := range domains {
 		guests = append(guests, cyborgrpc.Guest{Instance: d.Instance, Devices: d.devices})
 	}
@@ -37,9 +37,9 @@ func readGuests(dir string, since time.Time) []cyborgrpc.Guest {
 // findGuest returns the instance that has been defined with a PCI function since a given time, or "" unless there is
 // exactly one. An unreadable definition may have the function too. Older definitions are ignored, because that of a
 // deleted or evacuated server stays while nova-compute is down.
-func findGuest(dir string, address pci.Address, since time.Time) string {
-	guests := slices.DeleteFunc(readGuests(dir, since), func(g cyborgrpc.Guest) bool {
-		return g.Problem == "" && !slices.Contains(g.Devices, address.String())
+func (g *guestDirectory) findGuest(address pci.Address, since time.Time) string {
+	guests := slices.DeleteFunc(g.readGuests(since), func(guest cyborgrpc.Guest) bool {
+		return guest.Problem == "" && !slices.Contains(guest.Devices, address.String())
 	})
 	if len(guests) != 1 {
 		return ""

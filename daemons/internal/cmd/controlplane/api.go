@@ -11,8 +11,9 @@ func (p *Plane) addAPI() (err error) {
 	settings := *p.deps.API
 	settings.Store, settings.Conductor, settings.Leaver, settings.Log = p.store, rpcConductor{p.Conductors}, p.Leaver, p.log
 	settings.Programmer = &programmer{store: p.store, agents: p.agents, leases: p.leases, log: p.log}
+	settings.HostGuard = instances.Guard{Store: p.deps.Store, Cloud: p.Cloud}
 	if cloud := p.deps.OpenStack; cloud.Placement != nil {
-		settings.Inventories, settings.HostGuard = p.Capacity, instances.Guard{Store: p.deps.Store, Cloud: p.Cloud}
+		settings.Inventories = p.Capacity
 		settings.Rebinds = p.Cloud
 		p.warnOfMissingNova()
 	}

@@ -50,6 +50,7 @@ func (t Tool) Main(ctx context.Context, v service.Invocation) int {
 			t.deviceDisableCommand(),
 			t.deviceEnableCommand(),
 			t.deviceAcknowledgeCommand(),
+			t.deviceIdentifyCommand(),
 		}},
 		{Use: "host", Short: "Manage compute hosts", Commands: []cli.Command{
 			t.hostListCommand(),

@@ -43,7 +43,7 @@ func (t Tool) deviceEnableCommand() cli.Command {
 
 func (t Tool) deviceAcknowledgeCommand() cli.Command {
 	return cli.Command{
-		Use: "acknowledge HOST ADDRESS", Short: "Accept a card's loss, uncorrectable errors or narrow link",
+		Use: "acknowledge HOST ADDRESS", Short: "Accept a card's loss, errors, narrow link or selection at a new address",
 		Long:    "The command changes no device. Further errors, or another link width, raise a new problem. It is audited.",
 		Example: Program + " device acknowledge compute-1 0000:3b:00.0 --reason 'removed for good'", MinArgs: 2, MaxArgs: 2,
 		Flags: append(cli.OutputFlags(), cli.StringFlag("reason TEXT", "note for the audit log")),

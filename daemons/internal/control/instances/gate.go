@@ -69,6 +69,8 @@ func (r ruling) describe(device string) string {
 	text := waiting + string(r.reason)
 	giveUp := "give up the data with cyborg-manage nvme allow-erase " + device + " --reason TEXT"
 	switch {
+	case r.reason == erasepolicy.WaitForIdentity:
+		return text + "; follow the advice of cyborg-manage host show"
 	case r.reason == erasepolicy.WaitForOtherDevice:
 		return waiting + fmt.Sprintf("its ARQ %s holds the same drive as device %s of host %s; delete that ARQ first",
 			r.held.ARQUUID, r.held.DeviceUUID, r.held.Hostname)

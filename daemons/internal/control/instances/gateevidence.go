@@ -43,6 +43,7 @@ func (g *Gate) decide(ctx context.Context, c store.EraseCandidate) (ruling, erro
 // storedFacts returns the facts that the database has, with room for the answers of Nova and Placement.
 func storedFacts(c store.EraseCandidate) erasepolicy.ConductorFacts {
 	facts := erasepolicy.ConductorFacts{
+		IsAddressUntrusted:    c.Mismatch != nil,
 		IsHeldElsewhere:       len(c.Bound) > 0,
 		HostOwners:            make([]erasepolicy.OwnerEvidence, len(c.Unrecorded)+len(c.Released)),
 		IsAllowed:             c.Allowed,

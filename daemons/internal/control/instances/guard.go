@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -16,23 +17,49 @@ import (
 type GuardStore interface {
 	Assignments(ctx context.Context, instance string) ([]store.Assignment, error)
 	HasExtensions(ctx context.Context) (bool, error)
+	FindWrongDevice(ctx context.Context, bound []arq.Request) (m *hardware.Mismatch, hasMoved bool, err error)
 }
 
 // Guard checks that an instance's ARQs are bound on the right host: the instance's current host, or the destination of
-// a move. It caches nothing, because an evacuation can fail at any moment. Checking a healthy instance takes one
-// request to Nova.
+// a move. It also checks that their addresses still have their devices. It caches nothing, because an evacuation can
+// fail at any moment. Checking a healthy instance takes one request to Nova. Without Placement, only the addresses are checked.
 type Guard struct {
 	Store GuardStore
 	Cloud Cloud
 }
 
-// Check decides whether the ARQs of an instance may be listed. If the decision is [arq.AttachUnverified], the error
-// gives the cause.
+// Check decides whether the ARQs of an instance may be listed. If the decision is [arq.AttachUnverified] or
+// [arq.AttachWrongDevice], the error gives the cause.
 func (g Guard) Check(ctx context.Context, instance string, requests []arq.Request) (arq.AttachDecision, error) {
 	bound := filterBound(requests)
 	if len(bound) == 0 {
 		return arq.AttachAllowed, nil
 	}
+	mismatch, hasMoved, err := g.Store.FindWrongDevice(ctx, bound)
+	switch {
+	case err != nil:
+		return arq.AttachUnverified, err
+	case hasMoved:
+		return arq.AttachUnverified, fmt.Errorf("a device of instance %s has just moved to a new address", instance)
+	case mismatch != nil:
+		return g.checkWrongDevice(ctx, instance, mismatch)
+	case g.Cloud.Placement == nil:
+		return arq.AttachAllowed, nil
+	}
+	return g.checkHost(ctx, instance, bound)
+}
+
+// checkWrongDevice asks Nova only whether the server is deleted.
+func (g Guard) checkWrongDevice(ctx context.Context, instance string, mismatch *hardware.Mismatch) (arq.AttachDecision, error) {
+	e := arq.AttachEvidence{WrongDevice: true}
+	e.Instance, _ = g.Cloud.findInstance(ctx, instance) // without an answer, the server may exist
+	if decision := arq.DecideAttach(e); decision != arq.AttachWrongDevice {
+		return decision, nil
+	}
+	return arq.AttachWrongDevice, errors.New(mismatch.String())
+}
+
+func (g Guard) checkHost(ctx context.Context, instance string, bound []arq.Request) (arq.AttachDecision, error) {
 	history, err := g.Store.Assignments(ctx, instance)
 	if err != nil {
 		return arq.AttachUnverified, err

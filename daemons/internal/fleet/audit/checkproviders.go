@@ -24,6 +24,7 @@ func checkHost(v *hostView) []Finding {
 	}
 	for _, p := range v.providers {
 		c.checkHandles(p)
+		c.checkAddresses(p)
 		for _, instance := range p.instances() {
 			c.checkInstance(p, instance)
 		}
@@ -107,6 +108,19 @@ func (c *hostCheck) checkHandles(p *providerView) {
 		if len(h.ARQs) > 1 {
 			c.add(HandleShared, h.UUID, "one attach handle of "+p.Name+" is bound to the ARQs "+strings.Join(h.ARQs, ", "),
 				"Only one guest can use it. Find the servers of these ARQs, and shelve or delete all but one, which erases their NVMe drives.", "cyborg-manage arq list")
+		}
+	}
+}
+
+// checkAddresses names the servers that cannot start, because the address of one of their ARQs cannot be trusted.
+func (c *hostCheck) checkAddresses(p *providerView) {
+	for _, h := range p.Handles {
+		m := c.hardware.FindWrongDevice(h.Info)
+		for _, id := range h.ARQs {
+			if b, isBound := c.bindings[id]; isBound && m != nil {
+				c.add(ARQWrongDevice, b.Instance, fmt.Sprintf("server %s cannot start with %s: %s", b.Instance, p.Name, m.Detail),
+					"Follow the advice for the problem address_changed.", command("cyborg-manage host show", c.host))
+			}
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/control/capacity"
 	"github.com/go-cyborg/cyborg/daemons/internal/control/instances"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/reconcile"
 	"github.com/go-cyborg/cyborg/reconcile/placement"
@@ -23,6 +24,7 @@ type hostView struct {
 	providers     []*providerView
 	placementRead bool // without it, the fields from Placement are invalid
 	hasRoot       bool
+	hardware      hardware.Status
 	orphans       []string // names of Cyborg's providers that have inventory but no deployable
 	servers       map[string]server
 	unrecorded    []string // servers whose flavor or definition has devices for which they have no ARQ
@@ -69,6 +71,7 @@ func (a *auditor) readHost(ctx context.Context, rows *fleetRows, host string) (*
 	h := stored.OnlyHost()
 	h.OrphanedBefore = time.Now().Add(-a.OrphanAge)
 	v := &hostView{fleetRows: rows, host: cmp.Or(h.State.Host, host), servers: map[string]server{}, mayBeCyborgs: map[string]bool{}}
+	v.hardware = h.Hardware.Status
 	for _, c := range reconcile.Assess(&h.HostFacts) {
 		v.providers = append(v.providers, newProviderView(c, rows))
 	}

@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing/synctest"
@@ -66,15 +68,57 @@ func (c *Cloud) NewHost(name string, hardware Hardware) *Host {
 	cpus.Total = 1 << 20
 	_, err = c.Placement.PutInventories(root.UUID, root.Generation, map[string]memory.ResourceInventory{"VCPU": cpus}, true)
 	c.Must(err)
-	tree, err := recorded.ParseDevices(hostBridge + hardware.Devices)
-	c.Must(err)
-	c.Must(recorded.Merge(tree, recorded.Tree{"pci.ids": {Content: []byte(pciIDs)}}, hardware.Files).Expand(h.Sysfs))
+	h.writeTree()
 	for address, drive := range hardware.Drives {
 		drive.Serial = cmp.Or(drive.Serial, fmt.Sprintf("S%d-%s", len(c.hosts)+1, address))
 		c.Must(h.Drives.Plug(address, drive))
 	}
 	c.hosts = append(c.hosts, h)
 	return h
+}
+
+// writeTree replaces the PCI tree by that of h.Hardware.
+func (h *Host) writeTree() {
+	c := h.cloud
+	c.Helper()
+	tree, err := recorded.ParseDevices(hostBridge + h.Hardware.Devices)
+	c.Must(err)
+	c.Must(os.RemoveAll(h.Sysfs))
+	c.Must(recorded.Merge(tree, recorded.Tree{"pci.ids": {Content: []byte(pciIDs)}}, h.Hardware.Files).Expand(h.Sysfs))
+}
+
+// Reboot stops the agent and restarts the host with the PCI tree of h.Hardware. Guests stop, and mediated devices are gone.
+// The caller starts the agent.
+func (h *Host) Reboot() {
+	h.cloud.Helper()
+	h.StopAgent()
+	h.Drives.Reboot()
+	h.writeTree()
+}
+
+// Renumber is like [Host.Reboot], but gives buses new numbers, such as "1b" to "1c". The configuration stays.
+func (h *Host) Renumber(buses map[string]string) {
+	h.cloud.Helper()
+	var pairs []string
+	for from, to := range buses {
+		pairs = append(pairs, "0000:"+from+":", "0000:"+to+":")
+	}
+	renumber := strings.NewReplacer(pairs...).Replace
+	files := recorded.Tree{}
+	for name, node := range h.Hardware.Files {
+		files[renumber(name)] = node
+	}
+	h.Hardware.Devices = renumber(h.Hardware.Devices)
+	h.Hardware.Files = files
+	h.Reboot()
+
+	drives, _, err := h.Drives.Scan()
+	h.cloud.Must(err)
+	moves := map[string]string{}
+	for _, d := range drives {
+		moves[d.Address.String()] = renumber(d.Address.String())
+	}
+	h.cloud.Must(h.Drives.Move(moves))
 }
 
 func (h *Host) isPublished() bool {

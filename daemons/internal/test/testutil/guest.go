@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 )
 
 // WriteGuestDefinition writes a domain file as libvirt does. Each device is a PCI address or the UUID of a mediated device.
@@ -21,5 +22,9 @@ func WriteGuestDefinition(dir, instance string, devices []string) error {
 		return err
 	}
 	domain := fmt.Sprintf("<domain type='kvm'><uuid>%s</uuid><devices>%s</devices></domain>\n", instance, &text)
-	return os.WriteFile(filepath.Join(dir, instance+".xml"), []byte(domain), 0o600)
+	path := filepath.Join(dir, instance+".xml")
+	if err := os.WriteFile(path, []byte(domain), 0o600); err != nil {
+		return err
+	}
+	return os.Chtimes(path, time.Time{}, time.Now()) // the kernel's clock is not that of a test in simulated time
 }

@@ -1,0 +1,207 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/pci"
+)
+
+// identifier is an optional interface of an [Inspector].
+type identifier interface {
+	Identify(devices []pci.Device) []pci.Sighting
+}
+
+// renumberingObserver is an optional interface of an [Inspector] that reads addresses from old files.
+type renumberingObserver interface {
+	SetRenumberings(hardware.Renumberings)
+}
+
+// These optional interfaces of a [Driver] show what its rules select. The generic PCI driver has the first, the NVMe
+// driver the second, and the vendors' drivers the third.
+type (
+	selectionLister interface {
+		Select() (pci.Selection, error)
+	}
+	addressLister interface {
+		Addresses() ([]pci.Address, error)
+	}
+	optionLister interface {
+		NamedAddresses() map[pci.Address]string // the option that names each address
+	}
+)
+
+// censusState is what the agent remembers of its last census. Only the report loop uses it.
+type censusState struct {
+	// host and digest identify the last census. digest is "" if the next report must send one.
+	host, digest string
+	// wasRefused means that the conductor of the current report did not support the census.
+	wasRefused bool
+	// mismatches holds the conductor's last answer. While there are any, every report sends a census.
+	mismatches []hardware.Mismatch
+}
+
+// errStaleCensus means that the conductor does not have the census that the agent last sent.
+var errStaleCensus = errors.New("the conductor's record of the PCI addresses is out of date")
+
+func isStale(err error) bool {
+	_, ok := errors.AsType[*cyborg.StaleHandleError](err)
+	return ok
+}
+
+// sendCensus lets the conductor move the stored devices to their current addresses. It must precede everything that
+// compares a stored address with the host. It makes no call while the bus stays the same.
+func (a *Agent) sendCensus(ctx context.Context, scan func() busScan) error {
+	state := &a.census
+	state.wasRefused = false
+	reader, canIdentify := a.cfg.Inspector.(identifier)
+	if !canIdentify || len(scan().present) == 0 { // a bus that cannot be read is no evidence
+		return nil
+	}
+	census := a.takeCensus(reader, scan().present)
+	digest := census.Digest()
+	if state.host == a.hostname() && state.digest == digest && len(state.mismatches) == 0 {
+		return nil
+	}
+	census.TakenAt = time.Now().UTC()
+	census.BootedAt = a.readBootTime()
+	selections := a.listSelections(ctx)
+	for i := range census.Functions {
+		census.Functions[i].Selection = selections[pci.Address(census.Functions[i].Address)]
+	}
+	state.digest = ""
+	err := a.saveFact(ctx, hardware.FactCensus, census)
+	if err == nil {
+		err = a.readCensusResult(ctx)
+	}
+	switch {
+	case cyborg.IsHostFactsUnsupported(err):
+		a.log.Debug("the conductor cannot follow devices to new PCI addresses")
+		state.wasRefused = true
+		state.mismatches = nil
+	case err != nil:
+		return fmt.Errorf("send the identities of the PCI functions: %w", err)
+	}
+	state.host = a.hostname()
+	state.digest = digest
+	return nil
+}
+
+func (a *Agent) takeCensus(reader identifier, present []pci.Device) hardware.Census {
+	census := hardware.Census{BootID: a.readBootID()}
+	for _, s := range reader.Identify(present) {
+		e := hardware.Entry{Address: hardware.Address(s.Address), Parent: (*hardware.Address)(s.Parent), Identity: s.Identity}
+		if s.Parent == nil {
+			e.Epoch = cmp.Or(e.Epoch, census.BootID)
+		}
+		census.Functions = append(census.Functions, e)
+	}
+	return census
+}
+
+// readProc returns a file of the /proc beside the agent's sysfs, or "". A copied tree has none.
+func (a *Agent) readProc(name string) string {
+	content, _ := os.ReadFile(filepath.Join(cmp.Or(a.cfg.Sysfs, "/sys"), "../proc", name))
+	return strings.TrimSpace(string(content))
+}
+
+func (a *Agent) readBootID() string { return a.readProc("sys/kernel/random/boot_id") }
+
+// readBootTime returns the zero time if the host does not show it.
+func (a *Agent) readBootTime() time.Time {
+	for line := range strings.Lines(a.readProc("stat")) {
+		text, isBootTime := strings.CutPrefix(strings.TrimSpace(line), "btime ")
+		if seconds, err := strconv.ParseInt(text, 10, 64); isBootTime && err == nil {
+			return time.Unix(seconds, 0).UTC()
+		}
+	}
+	return time.Time{}
+}
+
+// listSelections asks the drivers what their rules select. A driver that fails selects nothing; its discovery logs why.
+func (a *Agent) listSelections(ctx context.Context) map[pci.Address]hardware.Selection {
+	selections := map[pci.Address]hardware.Selection{}
+	waiting, cancel := context.WithTimeout(ctx, discoverLimit)
+	defer cancel()
+	for i, d := range a.cfg.Drivers {
+		unlock, err := a.driverLocks.lock(waiting, i, discoverLimit)
+		if err != nil {
+			continue
+		}
+		for address, s := range listDriverSelections(d) {
+			earlier := selections[address]
+			selections[address] = hardware.Selection{By: strings.TrimSpace(earlier.By + " " + s.By), Rule: cmp.Or(earlier.Rule, s.Rule)}
+		}
+		unlock()
+	}
+	return selections
+}
+
+func listDriverSelections(driver Driver) map[pci.Address]hardware.Selection {
+	selections := map[pci.Address]hardware.Selection{}
+	switch d := driver.(type) {
+	case selectionLister:
+		selection, _ := d.Select()
+		for _, decision := range selection.Decisions {
+			switch decision.Verdict {
+			case pci.Selected:
+				selections[decision.Device.Address] = hardware.Selection{By: driver.Name(), Rule: decision.Rule.String()}
+			case pci.Excluded:
+				selections[decision.Device.Address] = hardware.Selection{Rule: "exclude_list"}
+			}
+		}
+	case addressLister:
+		addresses, _ := d.Addresses()
+		for _, address := range addresses {
+			selections[address] = hardware.Selection{By: driver.Name(), Rule: "the device_spec of " + driver.Name()}
+		}
+	case optionLister:
+		for address, option := range d.NamedAddresses() {
+			selections[address] = hardware.Selection{By: option, Rule: option}
+		}
+	}
+	return selections
+}
+
+// readCensusResult runs after saveFact has succeeded, so the conductor supports host facts.
+func (a *Agent) readCensusResult(ctx context.Context) error {
+	text, err := a.cfg.Conductor.(FactConductor).HostFacts().Read(ctx, a.hostname(), hardware.FactCensus)
+	if err != nil {
+		return err
+	}
+	var result hardware.CensusResult
+	if err := json.Unmarshal([]byte(text), &result); err != nil {
+		return err
+	}
+	if len(result.Mismatches) > 0 && len(a.census.mismatches) == 0 {
+		a.log.Warn("PCI addresses have changed and some devices are withheld; run cyborg-manage host show", "first", result.Mismatches[0].String())
+	}
+	a.census.mismatches = result.Mismatches
+	if observer, ok := a.cfg.Inspector.(renumberingObserver); ok {
+		observer.SetRenumberings(result.Renumberings)
+	}
+	return nil
+}
+
+// describeCensus returns the digest that an inspection asks the conductor to verify, or "".
+func (s *censusState) describeCensus() string {
+	if s.wasRefused { // another conductor would refuse the inspection, and this report could never be sent
+		return ""
+	}
+	return s.digest
+}
+
+// isMismatched reports whether the function at an address may differ from the one that is stored there.
+func (s *censusState) isMismatched(a pci.Address) bool {
+	return hardware.Status{Mismatches: s.mismatches}.FindWrongDevice(pci.CPIDInfo(a)) != nil
+}

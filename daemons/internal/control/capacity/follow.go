@@ -1,0 +1,255 @@
+package capacity
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/reconcile"
+	"github.com/go-cyborg/cyborg/reconcile/placement"
+)
+
+// FollowRenames makes Placement follow the devices of a host that have new addresses, and so new providers. It moves their
+// allocations and traits, and empties the providers that they have left. Every step can be repeated. The providers end
+// fully reserved, and the next report publishes them.
+//
+// It returns the renames that it found. After an error they are still pending.
+func (w *Writer) FollowRenames(ctx context.Context, host string) ([]hardware.Rename, error) {
+	renames, err := w.cfg.Store.ListRenames(ctx, host)
+	if err != nil || len(renames) == 0 {
+		return nil, err
+	}
+	run := &renaming{Writer: w, host: host, renames: renames}
+	for _, step := range []func(context.Context) error{run.readRows, run.reserveFormer, run.createProviders, run.moveAllocations, run.emptyVacated} {
+		if err := step(ctx); err != nil {
+			return renames, fmt.Errorf("move the allocations of host %s to its new PCI addresses: %w", host, err)
+		}
+	}
+	return renames, w.cfg.Store.FinishRenames(ctx, host, renames)
+}
+
+// renaming is one call of [Writer.FollowRenames].
+type renaming struct {
+	*Writer
+	host    string
+	renames []hardware.Rename
+
+	tree  reconcile.Tree
+	facts *reconcile.HostFacts
+	// affected holds the deployable, or nil, of each provider that a renamed deployable has or had.
+	affected map[string]*reconcile.Deployable
+	// formerProviders holds the providers that each renamed deployable had, by its ID.
+	formerProviders map[int64][]string
+}
+
+func (r *renaming) readRows(ctx context.Context) (err error) {
+	if r.tree, err = r.Tree(ctx, r.host); err != nil {
+		return err
+	}
+	rows, err := r.cfg.Store.Fleet(ctx, store.FleetQuery{Host: r.host, Traits: true})
+	if err != nil {
+		return err
+	}
+	r.facts = &rows.OnlyHost().HostFacts
+	r.affected = map[string]*reconcile.Deployable{}
+	r.formerProviders = map[int64][]string{}
+	for _, rename := range r.renames {
+		provider := reconcile.ProviderUUID(rename.From)
+		r.affected[provider] = nil
+		r.formerProviders[rename.Deployable] = append(r.formerProviders[rename.Deployable], provider)
+	}
+	for i := range r.facts.Devices {
+		for k := range r.facts.Devices[i].Deployables {
+			p := &r.facts.Devices[i].Deployables[k]
+			if _, isFormer := r.affected[p.Provider()]; isFormer || r.isRenamed(p) {
+				r.affected[p.Provider()] = p
+			}
+		}
+	}
+	return nil
+}
+
+func (r *renaming) isRenamed(p *reconcile.Deployable) bool { return r.formerProviders[p.ID] != nil }
+
+// findInTree returns the provider with a UUID. ok is false if it is missing or belongs to another host.
+func (r *renaming) findInTree(uuid string) (_ reconcile.Provider, ok bool) {
+	i := slices.IndexFunc(r.tree.Providers, func(p reconcile.Provider) bool { return p.UUID == uuid })
+	if i < 0 {
+		return reconcile.Provider{}, false
+	}
+	return r.tree.Providers[i], true
+}
+
+// reserveFormer keeps the scheduler from the providers that the devices have left. A new device that has the name of such
+// a provider is left to its reports.
+func (r *renaming) reserveFormer(ctx context.Context) error {
+	for _, rename := range r.renames {
+		provider := reconcile.ProviderUUID(rename.From)
+		successor := r.affected[provider]
+		if _, exists := r.findInTree(provider); !exists || (successor != nil && !r.isRenamed(successor)) {
+			continue
+		}
+		have, err := r.cfg.Placement.Reservation(ctx, provider, rename.Class)
+		if err == nil && have.Reserved < have.Total {
+			err = r.cfg.Placement.SetReserved(ctx, have, have.Total)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// createProviders gives each renamed deployable a provider with its traits. An existing provider loses all other traits,
+// because they describe the device that had the address before.
+func (r *renaming) createProviders(ctx context.Context) error {
+	for _, uuid := range slices.Sorted(maps.Keys(r.affected)) {
+		p := r.affected[uuid]
+		if p == nil || !r.isRenamed(p) {
+			continue
+		}
+		var err error
+		if _, exists := r.findInTree(uuid); exists {
+			err = r.cfg.Placement.ReplaceTraits(ctx, uuid, "", p.Traits()...)
+		} else {
+			_, err = r.cfg.Placement.Sync(ctx, reconcile.ProviderState{
+				UUID: uuid, Name: p.Name, Parent: r.tree.Root, Class: p.Class(), Traits: p.Traits(), Total: p.NumAccelerators, Reserved: p.NumAccelerators,
+			})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// moveAllocations writes all allocations in one request, because each device may need the provider that another leaves.
+func (r *renaming) moveAllocations(ctx context.Context) error {
+	instances, err := r.listConsumers(ctx)
+	if err != nil {
+		return err
+	}
+	changed := map[string]placement.Allocations{}
+	var providers []string
+	for _, instance := range instances {
+		have, err := r.cfg.Placement.Allocations(ctx, instance)
+		if err != nil {
+			return err
+		}
+		history, err := r.cfg.Store.Assignments(ctx, instance)
+		if err != nil {
+			return err
+		}
+		want := r.planAllocation(instance, have, store.LastSet(history, r.host))
+		if maps.EqualFunc(want.Providers, have.Providers, maps.Equal) {
+			continue
+		}
+		changed[instance] = want
+		providers = append(providers, r.listDeviceProviders(want)...)
+	}
+	if len(changed) == 0 {
+		return nil
+	}
+	slices.Sort(providers)
+	return r.cfg.Placement.MoveAllocations(ctx, changed, slices.Compact(providers)...)
+}
+
+// listConsumers returns the instances that have an allocation of an affected provider.
+func (r *renaming) listConsumers(ctx context.Context) (instances []string, err error) {
+	for uuid := range r.affected {
+		if _, exists := r.findInTree(uuid); !exists {
+			continue
+		}
+		consumers, err := r.cfg.Placement.ProviderAllocations(ctx, uuid)
+		if err != nil {
+			return nil, err
+		}
+		instances = slices.AppendSeq(instances, maps.Keys(consumers))
+	}
+	slices.Sort(instances)
+	return slices.Compact(instances), nil
+}
+
+// planAllocation replaces an instance's allocations of the affected providers by those of the devices that it has. An
+// instance that has none of them keeps its allocations: it is being built, and binds whichever device its provider has.
+func (r *renaming) planAllocation(instance string, have placement.Allocations, lastSet []store.Assignment) placement.Allocations {
+	isHolder := func(holder reconcile.Holder) bool { return strings.EqualFold(holder.Instance, instance) }
+	units := r.countUnits(func(h reconcile.Handle) bool { return slices.ContainsFunc(r.facts.Holders[h.ID], isHolder) })
+	if len(units) == 0 {
+		// After a failed evacuation, a server has its devices without ARQs. Its allocation protects them.
+		units = r.countUnits(func(h reconcile.Handle) bool {
+			wasBound := slices.ContainsFunc(lastSet, func(a store.Assignment) bool { return a.HandleUUID == h.UUID })
+			return wasBound && len(r.facts.Holders[h.ID]) == 0
+		})
+		isLeftBehind := func(provider string) bool {
+			return slices.ContainsFunc(r.formerProviders[r.affected[provider].ID], have.Has)
+		}
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(units)), isLeftBehind) {
+			return have
+		}
+	}
+	want := have
+	want.Providers = units
+	for provider, resources := range have.Providers {
+		if _, isAffected := r.affected[provider]; !isAffected {
+			want.Providers[provider] = resources
+		}
+	}
+	return want
+}
+
+// countUnits returns the units of the affected providers whose attach handles match.
+func (r *renaming) countUnits(matches func(reconcile.Handle) bool) map[string]placement.Resources {
+	units := map[string]placement.Resources{}
+	for uuid, p := range r.affected {
+		if p == nil {
+			continue
+		}
+		handles := 0
+		for _, h := range p.Handles {
+			if matches(h) {
+				handles++
+			}
+		}
+		if handles > 0 {
+			units[uuid] = placement.Resources{p.Class(): min(handles, max(1, p.NumAccelerators))} // one unit can have several handles
+		}
+	}
+	return units
+}
+
+// listDeviceProviders returns the providers of the host's devices in an allocation. Placement checks their capacity again,
+// even if they have not moved.
+func (r *renaming) listDeviceProviders(a placement.Allocations) (providers []string) {
+	for _, d := range r.facts.Devices {
+		for _, p := range d.Deployables {
+			if a.Has(p.Provider()) {
+				providers = append(providers, p.Provider())
+			}
+		}
+	}
+	return providers
+}
+
+// emptyVacated removes the inventories and traits of the providers that no deployable has any more. It keeps the providers,
+// because nova-compute fails while one that it has cached is missing.
+func (r *renaming) emptyVacated(ctx context.Context) error {
+	for uuid, p := range r.affected {
+		provider, exists := r.findInTree(uuid)
+		if p != nil || !exists {
+			continue
+		}
+		empty := reconcile.ProviderState{UUID: uuid, Name: provider.Name, Parent: r.tree.Root, Generation: provider.Generation, Known: true, ClearTraits: true}
+		_, err := r.cfg.Placement.Reserve(ctx, empty)
+		// A leftover allocation keeps the provider, which is reserved and which the audit shows.
+		if _, isInUse := errors.AsType[*reconcile.InUseError](err); err != nil && !isInUse {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,80 @@
+package hardware
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"time"
+
+	"github.com/go-cyborg/cyborg/pci"
+)
+
+// FactCensus is the kind of host fact that an agent saves as a [Census] and reads as a [CensusResult].
+const FactCensus = "census"
+
+// Census identifies every function on a host's bus. The agent sends it when it starts and when it has changed, before
+// anything else uses a stored address. The conductor compares it with the host's [Register].
+type Census struct {
+	BootID    string    `json:"boot_id,omitempty"`  // empty if unknown
+	BootedAt  time.Time `json:"booted_at,omitzero"` // by the host's clock; zero if unknown
+	TakenAt   time.Time `json:"taken_at"`           // by the host's clock
+	Functions []Entry   `json:"functions"`
+}
+
+// Entry is one function of a [Census].
+type Entry struct {
+	Address Address  `json:"address"`
+	Parent  *Address `json:"parent,omitempty"`
+	pci.Identity
+	Selection Selection `json:"selection,omitzero"`
+}
+
+// Selection is the effect of the rules that can name addresses on one function.
+type Selection struct {
+	// By names the drivers and options that select the function. It is empty if none does.
+	By string `json:"by,omitempty"`
+	// Rule names the rule that selects or excludes the function, for messages.
+	Rule string `json:"rule,omitempty"`
+}
+
+// Digest summarizes the identities of the functions. It omits the selections, which the agent computes only for a census
+// that it sends.
+func (c *Census) Digest() string {
+	hash := sha256.New()
+	encoder := json.NewEncoder(hash)
+	for _, e := range c.Functions {
+		e.Selection = Selection{}
+		_ = encoder.Encode(e) // all fields can be encoded
+	}
+	return hex.EncodeToString(hash.Sum(nil))
+}
+
+func (e *Entry) sighting() pci.Sighting {
+	return pci.Sighting{Address: pci.Address(e.Address), Parent: (*pci.Address)(e.Parent), Identity: e.Identity}
+}
+
+// CensusResult tells an agent what the conductor has concluded from its censuses.
+type CensusResult struct {
+	// Mismatches can end without a change of the bus, so the agent repeats the census while there are any.
+	Mismatches   []Mismatch   `json:"mismatches,omitempty"`
+	Renumberings Renumberings `json:"renumberings,omitempty"`
+}
+
+// Renumbering lists the functions whose addresses changed at one time.
+type Renumbering struct {
+	At    time.Time `json:"at"` // by the host's clock
+	Moves Moves     `json:"moves"`
+}
+
+// Renumberings holds a host's last renumberings, oldest first.
+type Renumberings []Renumbering
+
+// Translate returns the current address of the function that had an address at a given time.
+func (all Renumberings) Translate(a Address, at time.Time) Address {
+	for _, r := range all {
+		if at.Before(r.At) {
+			a = r.Moves.Apply(a)
+		}
+	}
+	return a
+}

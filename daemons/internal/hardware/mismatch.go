@@ -1,0 +1,123 @@
+package hardware
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// Mismatch is an address that cannot be trusted since the bus changed. No new guest gets the function there.
+type Mismatch struct {
+	Address Address      `json:"address"`
+	Kind    MismatchKind `json:"kind"`
+	Detail  string       `json:"detail"`
+	// Candidates lists the addresses at which an operator may identify the function that is registered at Address.
+	Candidates []Address `json:"candidates,omitempty"`
+}
+
+// MismatchKind says why an address cannot be trusted.
+type MismatchKind string
+
+// The values of [MismatchKind].
+const (
+	// Displaced means that the stored device is absent, and that another function has taken its address.
+	Displaced MismatchKind = "displaced"
+	// Unidentified means that the evidence does not show which of the candidates is the registered function.
+	Unidentified MismatchKind = "unidentified"
+	// Candidate means that the function at the address may be an unidentified one.
+	Candidate MismatchKind = "candidate"
+	// Reselected means that the function was recognized at a new address, where other rules apply to it.
+	Reselected MismatchKind = "reselected"
+)
+
+// FindMismatch returns the first mismatch at one of the addresses, or nil.
+func (s Status) FindMismatch(addresses ...Address) *Mismatch {
+	i := slices.IndexFunc(s.Mismatches, func(m Mismatch) bool { return slices.Contains(addresses, m.Address) })
+	if i < 0 {
+		return nil
+	}
+	return &s.Mismatches[i]
+}
+
+// FindWrongDevice returns a mismatch that keeps the holder of an attach handle from starting, or nil. The function at the
+// handle's address may then be another device than the one that was bound.
+func (s Status) FindWrongDevice(attachInfo string) *Mismatch {
+	address, ok := ParseAddress(attachInfo)
+	if m := s.FindMismatch(address); ok && m != nil && m.Kind != Reselected {
+		return m
+	}
+	return nil
+}
+
+// FindCleanupObstacle returns a mismatch that forbids the cleanup of a device, or nil. The cleanup could destroy the data of
+// another device, or of one that no rule was meant to select.
+func (s Status) FindCleanupObstacle(d *reconcile.Device) *Mismatch {
+	m := s.FindMismatch(ListAddresses(d)...)
+	// The agent compares a drive's serial number itself, and fails the erase of a drive that is absent.
+	if m != nil && m.Kind == Displaced && driveSerialOf(d) != "" {
+		return nil
+	}
+	return m
+}
+
+// String returns the address and the detail.
+func (m *Mismatch) String() string { return m.Address.String() + ": " + m.Detail }
+
+// describe names a function by its best evidence.
+func (e *Entry) describe() string {
+	slot, _, _ := strings.Cut(e.Slot, "/")
+	switch {
+	case e.DriveSerial != "":
+		return "drive " + e.DriveSerial
+	case e.Serial != "":
+		return fmt.Sprintf("card %s with serial number %s", e.IDs, e.Serial)
+	case slot != "":
+		return fmt.Sprintf("card %s of slot %s", e.IDs, slot)
+	}
+	return strings.TrimSpace("function " + e.IDs)
+}
+
+func newDisplaced(r *Registration, occupant *Entry) Mismatch {
+	m := Mismatch{Address: r.Address, Kind: Displaced}
+	if r.SeenAt != nil {
+		m.Detail = fmt.Sprintf("%s is absent, and is listed here because another device has moved to its address, %s", r.describe(), r.SeenAt)
+		return m
+	}
+	m.Detail = fmt.Sprintf("%s is absent, and %s is at its address", r.describe(), occupant.describe())
+	if !r.IsDrive { // new firmware can change a card's IDs
+		m.Candidates = []Address{r.Address}
+	}
+	return m
+}
+
+func newUnidentified(r *Registration, candidates []Address) Mismatch {
+	texts := make([]string, len(candidates))
+	for i, a := range candidates {
+		texts[i] = a.String()
+	}
+	detail := fmt.Sprintf("the PCI addresses have changed, and no serial number or slot shows whether %s is now at %s",
+		r.describe(), strings.Join(texts, " or "))
+	return Mismatch{Address: r.Address, Kind: Unidentified, Detail: detail, Candidates: candidates}
+}
+
+func newCandidate(a Address, of *Registration) Mismatch {
+	detail := fmt.Sprintf("the PCI addresses have changed, and this may be the device that is stored at %s", of.Address)
+	return Mismatch{Address: a, Kind: Candidate, Detail: detail}
+}
+
+func newReselected(r *Registration) Mismatch {
+	former, now := r.Former.Selection, r.Selection
+	var change string
+	switch {
+	case now.By == "":
+		change = "is no longer selected, because of " + cmp.Or(now.Rule, former.Rule)
+	case former.By == "":
+		change = "is now selected, because of " + cmp.Or(former.Rule, now.Rule)
+	default:
+		change = fmt.Sprintf("is now selected by %s instead of %s", now.Rule, former.Rule)
+	}
+	return Mismatch{Address: r.Address, Kind: Reselected, Detail: fmt.Sprintf("%s has moved here from %s and %s", r.describe(), r.Former.Address, change)}
+}

@@ -1,0 +1,146 @@
+package hardware
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-cyborg/cyborg/pci"
+)
+
+// maxRenumberings limits the history of a host. A guest definition that has outlived more keeps an outdated address.
+const maxRenumberings = 16
+
+// Register is what the conductor remembers of the identities of a host's functions. The zero value is that of a host that
+// has sent no [Census].
+type Register struct {
+	// Digest and BootID are those of the last census.
+	Digest string `json:"digest"`
+	BootID string `json:"boot_id,omitempty"`
+	// ChangedAt is when the bus last changed, by the host's clock. It stays while a function is unidentified.
+	ChangedAt time.Time `json:"changed_at,omitzero"`
+	// Functions holds the present functions and the absent ones that still matter, by ascending address.
+	Functions []Registration `json:"functions"`
+	// Renames lists the deployables whose providers and allocations have not followed a move yet.
+	Renames      []Rename     `json:"renames,omitempty"`
+	Renumberings Renumberings `json:"renumberings,omitempty"`
+}
+
+// Registration is a function as it was last seen, with the best evidence that it has ever shown. Address is the one that
+// its stored devices have.
+type Registration struct {
+	Entry
+	// SeenAt is set while the function is parked: it is absent, another device has moved to its address, and Address is a
+	// placeholder at which no function can be attached.
+	SeenAt *Address `json:"seen_at,omitempty"`
+	// WasAbsent and WasShifted are those of [pci.Known].
+	WasAbsent  bool `json:"absent,omitempty"`
+	WasShifted bool `json:"shifted,omitempty"`
+	// Former is set from a move until the rules select the function as they did before.
+	Former *FormerSelection `json:"former,omitempty"`
+	// Confirmation is an operator's decision. It lasts until the next census, and applies only if the bus has not changed.
+	Confirmation *Confirmation `json:"confirmation,omitempty"`
+}
+
+// FormerSelection is the selection of a function at the address that it has left.
+type FormerSelection struct {
+	Address   Address   `json:"address"`
+	Selection Selection `json:"selection"`
+}
+
+// Confirmation says where an unidentified function is.
+type Confirmation struct {
+	// Address is nil if the function is none of its candidates.
+	Address *Address `json:"address,omitempty"`
+}
+
+// Rename records the name and the resource class that a deployable had before a move.
+type Rename struct {
+	Deployable int64  `json:"deployable"`
+	From       string `json:"from"`
+	Class      string `json:"class"`
+}
+
+func (r *Registration) known() pci.Known {
+	k := pci.Known{Sighting: r.sighting(), SeenAt: (*pci.Address)(r.SeenAt), WasAbsent: r.WasAbsent, WasShifted: r.WasShifted}
+	if r.Confirmation != nil {
+		k.ConfirmedAt = (*pci.Address)(r.Confirmation.Address)
+	}
+	return k
+}
+
+func (r *Registration) isConfirmedAbsent() bool {
+	return r.Confirmation != nil && r.Confirmation.Address == nil
+}
+
+// find returns the registration at an address, or nil.
+func (r *Register) find(a Address) *Registration {
+	i := slices.IndexFunc(r.Functions, func(f Registration) bool { return f.Address == a })
+	if i < 0 {
+		return nil
+	}
+	return &r.Functions[i]
+}
+
+// AcceptSelection ends the [Reselected] mismatches of a card and its virtual functions, and reports whether it had any. They
+// leave the host's status with the next census.
+func (r *Register) AcceptSelection(card Address) (found bool) {
+	for i := range r.Functions {
+		f := &r.Functions[i]
+		isOnCard := f.Address == card || (f.Parent != nil && *f.Parent == card)
+		if isOnCard && f.Former != nil {
+			f.Former = nil
+			found = true
+		}
+	}
+	return found
+}
+
+// ErrNotIdentifiable means that an operator's identification contradicts the mismatches of a host.
+var ErrNotIdentifiable = errors.New("cannot identify the devices")
+
+// Confirm records where an operator has found functions. The keys of found are registered addresses, and a nil value means
+// that the function is absent. found must cover all unidentified functions, because each may have taken another's place.
+func (r *Register) Confirm(found map[Address]*Address, status Status) error {
+	refuse := func(format string, args ...any) error {
+		return fmt.Errorf("%w: %s", ErrNotIdentifiable, fmt.Sprintf(format, args...))
+	}
+	var missing []string
+	for _, a := range status.ListUnidentified() {
+		if _, isNamed := found[a]; !isNamed {
+			missing = append(missing, a.String())
+		}
+	}
+	if missing != nil {
+		return refuse("also say where these are: %s", strings.Join(missing, ", "))
+	}
+	isTaken := map[Address]bool{}
+	for stored, now := range found {
+		m, f := status.FindMismatch(stored), r.find(stored)
+		switch {
+		case m == nil || f == nil || m.Candidates == nil:
+			return refuse("no function at %s waits to be identified", stored)
+		case now == nil:
+		case !slices.Contains(m.Candidates, *now):
+			return refuse("the function of %s cannot be at %s; its candidates are %v", stored, now, m.Candidates)
+		case isTaken[*now]:
+			return refuse("%s is named twice", now)
+		default:
+			isTaken[*now] = true
+		}
+		f.Confirmation = &Confirmation{Address: now}
+	}
+	return nil
+}
+
+// ListUnidentified returns the registered addresses of the physical functions that an operator must identify.
+func (s Status) ListUnidentified() (addresses []Address) {
+	for _, m := range s.Mismatches {
+		if m.Kind == Unidentified {
+			addresses = append(addresses, m.Address)
+		}
+	}
+	return addresses
+}

@@ -1,0 +1,265 @@
+package store
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+)
+
+// registerTable stores a [hardware.Register] for each host. The host's row of go_cyborg_hardware locks it. It is a table of
+// its own, because older conductors rewrite that row without the keys that they do not know.
+func registerTable() extensionTable {
+	return extensionTable{
+		name:    "go_cyborg_registers",
+		columns: []string{"hostname VARCHAR(255) NOT NULL PRIMARY KEY", "register {blob} NOT NULL", "has_renames BOOLEAN NOT NULL"},
+		feature: "following devices to new PCI addresses",
+		since:   registerVersion,
+	}
+}
+
+// SaveCensus applies [hardware.Register.Follow] to a host in one transaction. Stored devices that have moved get their new
+// addresses and names, and are withdrawn; see [Store.ListRenames].
+func (s *Store) SaveCensus(ctx context.Context, host string, census hardware.Census) error {
+	if len(census.Functions) == 0 { // would displace every device
+		return &cyborg.InvalidArgumentError{Method: cyborg.NameHostFact + ".save", Argument: "value", Reason: "lists no PCI function"}
+	}
+	var former hardware.Record
+	var outcome hardware.Outcome
+	err := s.write(ctx, "SaveCensus", func(t *tx) (err error) {
+		var register hardware.Register
+		if former, register, err = t.lockRegister(ctx, host); err != nil {
+			return err
+		}
+		if _, err := t.lockTopology(ctx, host); err != nil { // a bind must not change what is held
+			return err
+		}
+		inventory, err := t.readInventory(ctx, host)
+		if err != nil {
+			return err
+		}
+		outcome = register.Follow(census, inventory.Devices, former)
+		if err := t.moveDevices(ctx, host, inventory.Devices, register, &outcome); err != nil {
+			return err
+		}
+		if err := t.saveMismatches(ctx, host, former, outcome); err != nil {
+			return err
+		}
+		return t.saveRegister(ctx, host, outcome.Register)
+	})
+	if err == nil {
+		s.logCensus(ctx, host, former, outcome)
+	}
+	return err
+}
+
+// saveMismatches updates a locked hardware record if a census has changed it.
+func (t *tx) saveMismatches(ctx context.Context, host string, record hardware.Record, outcome hardware.Outcome) error {
+	if len(outcome.Moves) == 0 && reflect.DeepEqual(record.Mismatches, outcome.Mismatches) {
+		return nil
+	}
+	record = outcome.ApplyToRecord(record)
+	if len(record.Mismatches) > 0 { // binds and reports skip their checks on a host without a topology
+		if err := t.createTopology(ctx, host); err != nil {
+			return err
+		}
+	}
+	return t.saveHardware(ctx, host, record, ", digest = ''")
+}
+
+func (s *Store) logCensus(ctx context.Context, host string, former hardware.Record, outcome hardware.Outcome) {
+	for _, from := range slices.SortedFunc(maps.Keys(outcome.Moves), hardware.Address.Compare) {
+		if _, isWatched := former.Known[from]; isWatched {
+			s.log.LogAttrs(ctx, slog.LevelWarn, "device has a new PCI address",
+				slog.String("host", host), slog.String("from", from.String()), slog.String("to", outcome.Moves[from].String()))
+		}
+	}
+	for _, m := range outcome.Mismatches {
+		if before := former.FindMismatch(m.Address); before == nil || before.Detail != m.Detail {
+			s.log.LogAttrs(ctx, slog.LevelWarn, "PCI address cannot be trusted; device withheld",
+				slog.String("host", host), slog.String("address", m.Address.String()), slog.String("cause", m.Detail))
+		}
+	}
+}
+
+// checkCensus refuses an inspection whose census is not the stored one, as after a restore. The agent then sends the
+// census again before it reports.
+func (t *tx) checkCensus(ctx context.Context, host, digest string) error {
+	if digest == "" {
+		return nil
+	}
+	register, err := t.readRegister(ctx, host)
+	if err == nil && register.Digest != digest {
+		return &cyborg.StaleHandleError{UUID: "of host " + host, Field: hardware.FactCensus}
+	}
+	return err
+}
+
+func (t *tx) readCensusResult(ctx context.Context, host string) (hardware.CensusResult, error) {
+	if err := t.requireVersion(ctx, registerVersion); err != nil {
+		return hardware.CensusResult{}, err
+	}
+	register, err := t.readRegister(ctx, host)
+	if err != nil {
+		return hardware.CensusResult{}, err
+	}
+	status, err := t.readHardwareStatus(ctx, host)
+	return hardware.CensusResult{Mismatches: status.Mismatches, Renumberings: register.Renumberings}, err
+}
+
+// IdentifyFunctions applies [hardware.Register.Confirm] and stores the audit entry. The host's next census acts on it.
+func (s *Store) IdentifyFunctions(ctx context.Context, host string, found map[hardware.Address]*hardware.Address, e AuditEntry) error {
+	return s.write(ctx, "IdentifyFunctions", func(t *tx) error {
+		record, register, err := t.lockRegister(ctx, host)
+		if err != nil {
+			return err
+		}
+		if err := register.Confirm(found, record.Status); err != nil {
+			return err
+		}
+		if err := t.saveRegister(ctx, host, register); err != nil {
+			return err
+		}
+		return t.appendAudit(ctx, e)
+	})
+}
+
+// acceptSelection applies [hardware.Register.AcceptSelection] to a host whose hardware record is locked.
+func (t *tx) acceptSelection(ctx context.Context, host string, card hardware.Address) (found bool, err error) {
+	if present, err := t.hasVersion(ctx, registerVersion); !present {
+		return false, err
+	}
+	register, err := t.readRegister(ctx, host)
+	if err != nil || !register.AcceptSelection(card) {
+		return false, err
+	}
+	return true, t.saveRegister(ctx, host, register)
+}
+
+// FindWrongDevice returns the mismatch of a bound ARQ whose address may have another device, or nil. hasMoved is true if
+// one of the attach handles has changed since the ARQs were read.
+func (s *Store) FindWrongDevice(ctx context.Context, bound []arq.Request) (m *hardware.Mismatch, hasMoved bool, err error) {
+	err = s.readWithoutTx(ctx, "FindWrongDevice", func(t *tx) error {
+		m, hasMoved, err = t.findWrongDevice(ctx, bound)
+		return err
+	})
+	return m, hasMoved, err
+}
+
+func (t *tx) findWrongDevice(ctx context.Context, bound []arq.Request) (m *hardware.Mismatch, hasMoved bool, err error) {
+	if present, err := t.hasVersion(ctx, registerVersion); !present {
+		return nil, false, err
+	}
+	listed := map[int64]hardware.Address{}
+	for _, q := range bound {
+		if q.Handle == nil {
+			continue
+		}
+		if address, ok := hardware.ParseAddress(q.Handle.Info.String()); ok {
+			listed[q.Handle.ID] = address
+		}
+	}
+	var rows []struct { // one statement, so that a move cannot come between the address and the status
+		ID     int64   `db:"id"`
+		Info   string  `db:"attach_info"`
+		Status *string `db:"status"`
+	}
+	if err := selectAllIn(ctx, t, &rows, "SELECT h.id, h.attach_info, w.status FROM attach_handles h JOIN deployables p ON p.id = h.deployable_id"+
+		" JOIN devices d ON d.id = p.device_id LEFT JOIN go_cyborg_hardware w ON w.hostname = d.hostname AND w.has_unusable = TRUE"+
+		" WHERE h.id IN ? ORDER BY h.id", slices.Collect(maps.Keys(listed))); err != nil {
+		return nil, false, err
+	}
+	for _, row := range rows {
+		if m := decodeOrZero[hardware.Status](row.Status).FindWrongDevice(row.Info); m != nil {
+			return m, false, nil
+		}
+		if address, _ := hardware.ParseAddress(row.Info); address != listed[row.ID] {
+			hasMoved = true
+		}
+	}
+	return nil, hasMoved, nil
+}
+
+// findCleanupObstacle applies [hardware.Status.FindCleanupObstacle] to a device.
+func (t *tx) findCleanupObstacle(ctx context.Context, device string) (*hardware.Mismatch, error) {
+	if present, err := t.hasVersion(ctx, registerVersion); !present {
+		return nil, err
+	}
+	var text *string
+	found, err := t.selectOne(ctx, &text, "SELECT w.status FROM devices d JOIN go_cyborg_hardware w ON w.hostname = d.hostname"+
+		" WHERE d.uuid = ? AND w.has_unusable = TRUE", device)
+	if !found {
+		return nil, err
+	}
+	h, err := t.readWholeDevices(ctx, "d.uuid", device)
+	if err != nil || len(h.Devices) == 0 {
+		return nil, err
+	}
+	return decodeOrZero[hardware.Status](text).FindCleanupObstacle(&h.Devices[0]), nil
+}
+
+func (t *tx) readHardwareStatus(ctx context.Context, host string) (hardware.Status, error) {
+	var text *string
+	_, err := t.selectOne(ctx, &text, "SELECT status FROM go_cyborg_hardware WHERE hostname = ?", host)
+	return decodeOrZero[hardware.Status](text), err
+}
+
+// lockRegister locks and reads the hardware record and the register of a host.
+func (t *tx) lockRegister(ctx context.Context, host string) (record hardware.Record, register hardware.Register, err error) {
+	if err := t.requireVersion(ctx, registerVersion); err != nil {
+		return record, register, err
+	}
+	if record, err = t.lockHardware(ctx, host); err != nil {
+		return record, register, err
+	}
+	register, err = t.readRegister(ctx, host)
+	return record, register, err
+}
+
+// readRegister returns the zero value if the host has no register, or a damaged one. The next census then starts from the
+// stored devices, as after an upgrade.
+func (t *tx) readRegister(ctx context.Context, host string) (hardware.Register, error) {
+	var text *string
+	_, err := t.selectOne(ctx, &text, "SELECT register FROM go_cyborg_registers WHERE hostname = ?", host)
+	return decodeOrZero[hardware.Register](text), err
+}
+
+func (t *tx) saveRegister(ctx context.Context, host string, register hardware.Register) error {
+	text, err := json.Marshal(register)
+	if err == nil {
+		_, err = t.exec(ctx, "INSERT INTO go_cyborg_registers (hostname, register, has_renames) VALUES (?, ?, ?)"+
+			t.s.d.onConflict("hostname", "register", "has_renames"), host, text, len(register.Renames) > 0)
+	}
+	return err
+}
+
+// moveRegister carries the register over to a host's new name. It replaces the one that the agent has started under that
+// name, which knows no device. The caller has locked both hardware records.
+func (t *tx) moveRegister(ctx context.Context, from, to string) error {
+	if present, err := t.hasVersion(ctx, registerVersion); !present {
+		return err
+	}
+	register, err := t.readRegister(ctx, from)
+	if err != nil || register.Digest == "" {
+		return err
+	}
+	if _, err := t.exec(ctx, "DELETE FROM go_cyborg_registers WHERE hostname = ?", from); err != nil {
+		return err
+	}
+	return t.saveRegister(ctx, to, register)
+}
+
+// removeRegister deletes the register of a host that has no devices.
+func (t *tx) removeRegister(ctx context.Context, host string) error {
+	present, err := t.hasVersion(ctx, registerVersion)
+	if present {
+		_, err = t.exec(ctx, "DELETE FROM go_cyborg_registers WHERE hostname = ? AND NOT EXISTS (SELECT 1 FROM devices d WHERE d.hostname = ?)", host, host)
+	}
+	return err
+}
