@@ -192,7 +192,7 @@ func (j *cleanupJob) chooseAttempt() string {
 }
 
 func (j *cleanupJob) attemptFile() string {
-	return filepath.Join(j.stateDir, j.target.Address.String()+".attempt")
+	return filepath.Join(j.stateDir, j.target.Address.String()+attemptFile)
 }
 
 // renewLease renews the attempt's lease periodically until ctx ends or the lease is lost.

@@ -22,21 +22,25 @@ import (
 // Suffixes of a device's files in the state directory.
 const (
 	recordFile  = ".json"
+	attemptFile = ".attempt"
 	consentFile = ".consent" // written by an operator: the kind of consent, a space and the token
 )
 
-// ownerStore keeps the [pool.Custody] of the devices that a [Cleaner] cleans. Such devices have no serial number, so
-// they are identified by address.
+// ownerStore keeps the [pool.Custody] of the devices that a [Cleaner] cleans. A record is named after its device's
+// address, and follows the device to a new one.
 type ownerStore struct {
 	dir string // if empty, the records are kept only in memory and by the conductor
 
 	mu      sync.Mutex
 	encoded map[pci.Address]string
+	devices map[pci.Address]string // UUIDs of the stored devices, at the last followDevices
 }
 
 // ownerRecord is the content of a device's record file.
 type ownerRecord struct {
 	pool.Custody
+	// Device is the UUID of the stored device, or "" if there is none.
+	Device string `json:"device_uuid,omitempty"`
 	// IsPartial is true until the record has been merged with the conductor's copy, which may name other owners.
 	IsPartial bool `json:"partial,omitempty"`
 }
@@ -94,6 +98,7 @@ func (s *ownerStore) update(address pci.Address, entry pool.Entry, archive pool.
 	if r.IsPartial && (archive == pool.ArchiveIncluded || entry.SavedState != "") {
 		r = r.mergeWithCopy(entry.SavedState)
 	}
+	r.Device = s.devices[address]
 	merged := r.encode()
 	change(&r)
 	after := r.encode()
@@ -101,16 +106,23 @@ func (s *ownerStore) update(address pci.Address, entry pool.Entry, archive pool.
 	if before == "" && after == merged && isEmpty { // nothing is known yet, and the conductor's copy may still turn up
 		return r.Custody, nil
 	}
-	if after != before && s.dir != "" {
-		if err := statedir.WriteFile(s.path(address, recordFile), []byte(after)); err != nil {
-			return r.Custody, fmt.Errorf("save the owners of the device: %w", err)
+	if after == before {
+		return r.Custody, nil
+	}
+	return r.Custody, s.save(address, after)
+}
+
+func (s *ownerStore) save(address pci.Address, encoded string) error {
+	if s.dir != "" {
+		if err := statedir.WriteFile(s.path(address, recordFile), []byte(encoded)); err != nil {
+			return fmt.Errorf("save the owners of the device: %w", err)
 		}
 	}
 	if s.encoded == nil {
 		s.encoded = map[pci.Address]string{}
 	}
-	s.encoded[address] = after
-	return r.Custody, nil
+	s.encoded[address] = encoded
+	return nil
 }
 
 // load returns "" for an unknown device.

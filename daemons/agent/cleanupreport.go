@@ -61,6 +61,9 @@ func (a *Agent) applyCleanup(ctx context.Context, have *reconcile.Inventory, fou
 	if err != nil {
 		return err
 	}
+	if err := a.followCleanedDevices(have); err != nil {
+		return err
+	}
 	snapshot := a.readLedger(ctx, have, found)
 	for _, d := range found.devices {
 		key := reportedKey(d)

@@ -23,6 +23,11 @@ func driveLocated(address string) change {
 	return change{name: "drive located", apply: func(c *checkpoint) { c.Address = address }}
 }
 
+// driveListed records the drive's identifier in the ledger, or "" if it has none.
+func driveListed(device string) change {
+	return change{name: "drive listed", isRoutine: true, apply: func(c *checkpoint) { c.Device = device }}
+}
+
 // driveIdentified records what the drive reports, and the result of Machine.Plugged at that time.
 func driveIdentified(drive Drive, plugged string) change {
 	return change{name: "drive identified", apply: func(c *checkpoint) {

@@ -25,6 +25,9 @@ type checkpoint struct {
 	// Address and Drive.Serial are always set in a saved checkpoint, and name its directory.
 	Address string `json:"address"`
 	Drive
+	// Device is the ledger's identifier for the drive, or "" until the ledger lists it. The directory follows that entry to
+	// a new address.
+	Device string `json:"device_uuid,omitempty"`
 	// Plugged is the result of Machine.Plugged when the drive was last identified. While the machine returns the same
 	// value, the same drive is at the address. Only the erase updates it while there is an Attempt, so that a replug after
 	// the erase is noticed.

@@ -50,6 +50,8 @@ type Manager struct {
 	sendSignal   chan struct{} // wakes the record sender
 	recordsSent  atomic.Bool   // the archive has all records
 
+	followed map[string]listing // by device, at the last complete followLedger; only Reconcile uses it
+
 	mu         sync.Mutex
 	run        *run     // nil unless running
 	snapshot   Snapshot // latest ledger snapshot, if any; its Entries are never modified in place

@@ -169,6 +169,9 @@ func (m *Manager) loadCheckpoint(o *observation, serial string) {
 	}
 	if o.saved.Serial == "" {
 		o.saved, err = parseCheckpoint([]byte(o.entry.SavedState))
+		if o.saved.Device == o.entry.Device { // the copy may predate a move
+			o.saved.stage(driveLocated(l.address))
+		}
 		o.isRestored = err == nil && o.saved.location() == l
 		o.isStateLost = !o.isRestored
 		if o.isStateLost {

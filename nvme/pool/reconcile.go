@@ -20,6 +20,9 @@ const blockedLimit = time.Hour
 // fingerprints of free drives, and updates the archive. It returns an error only if the host cannot be scanned.
 func (m *Manager) Reconcile(ctx context.Context, snapshot Snapshot) error {
 	m.setSnapshot(snapshot)
+	if m.isRunning() {
+		m.followLedger(snapshot.Entries)
+	}
 	drives, err := m.observeLedger(ctx)
 	if err != nil {
 		return err
@@ -130,6 +133,11 @@ func (m *Manager) updateCheckpoint(ctx context.Context, o *observation) {
 	if o.isRestored {
 		m.log.Info("restored lost nvme drive state from the archive", "address", o.saved.Address, "serial", o.saved.Serial)
 		m.commitOrLog(&o.saved, stateRestored())
+	}
+	if o.isStateLost { // saving it now would hide the loss
+		o.saved.stage(driveListed(o.entry.Device))
+	} else if o.saved.Serial != "" {
+		m.commitOrLog(&o.saved, driveListed(o.entry.Device))
 	}
 	m.savePlugToken(o)
 	m.updateOwners(ctx, o)

@@ -83,6 +83,7 @@ func (d stateDir) load(l location) (checkpoint, error) {
 	if err != nil {
 		return checkpoint{}, fmt.Errorf("read %s: %w", path, err)
 	}
+	c.stage(driveLocated(l.address)) // the file is rewritten only after its directory has moved
 	return c, nil
 }
 

@@ -59,6 +59,7 @@ func TestDriveCertificateEndsWithTheNextUseButInstanceCertificateStays(t *testin
 
 func TestDriveCertificateFollowsAMovedDriveAndEndsWithAWriteByTheHost(t *testing.T) {
 	withDrive(t, nvmesim.Config{}, func(w *world) {
+		w.stopFollowing()
 		w.move(slotOne, slotTwo)
 		if page := w.wantCertificate("--serial S1", 0, slotTwo); strings.Contains(page, slotOne) {
 			w.Errorf("the former address is certified:\n%s", page)

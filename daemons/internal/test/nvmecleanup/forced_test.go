@@ -137,6 +137,7 @@ func TestFirmwareStagedByAGuestFailsTheErase(t *testing.T) {
 
 func TestDriveForcedWhileInAnotherSlotLeaksNoData(t *testing.T) {
 	withDrive(t, nvmesim.Config{}, func(w *world) {
+		w.stopFollowing()
 		first := w.bind()
 		w.settle(2 * time.Minute)
 		w.StopAgent()
@@ -174,6 +175,7 @@ func TestDriveForcedWhileInAnotherSlotLeaksNoData(t *testing.T) {
 
 func TestForcingAReplacedDriveKeepsTheNewDrivesData(t *testing.T) {
 	withDrive(t, nvmesim.Config{}, func(w *world) {
+		w.stopFollowing()
 		server := w.bind()
 		w.settle(2 * time.Minute)
 		w.Must(w.Drives.Change(slotOne, func(c *nvmesim.Config) { c.Firmware = "2.0" }))

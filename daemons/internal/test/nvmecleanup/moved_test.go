@@ -28,6 +28,16 @@ func (w *world) move(from, to string) {
 	w.settle(10 * time.Minute)
 }
 
+// stopFollowing returns the database to extension tables 4. Devices then stay at their old addresses, as they do under an
+// older conductor, and only the agent protects a drive that has moved.
+func (w *world) stopFollowing() {
+	w.Conductor.Stop()
+	w.API.Stop()
+	w.Exec("DROP TABLE go_cyborg_registers; UPDATE go_cyborg_version SET version = 4")
+	w.Conductor.Restart()
+	w.API.Restart()
+}
+
 // renameHost switches to a new host that has the drives and the state directory of the current one.
 func (w *world) renameHost(name string) {
 	former := w.Host
@@ -59,6 +69,7 @@ func TestMovedAllocatedDriveKeepsItsData(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withDrive(t, nvmesim.Config{}, func(w *world) {
+				w.stopFollowing()
 				server := w.bind()
 				if tt.second {
 					w.Must(w.Drives.Plug(slotTwo, nvmesim.Config{Serial: "S2", SanitizeBlock: true}))
@@ -146,6 +157,7 @@ func TestRepeatedlyMovedDriveIsErasedAfterEachGuest(t *testing.T) {
 
 func TestDisabledDriveUsedInAnotherSlotLeaksNoData(t *testing.T) {
 	withDrive(t, nvmesim.Config{}, func(w *world) {
+		w.stopFollowing()
 		id := w.Provider(slotOne).Device().UUID
 		_, err := w.Store.SetDeviceStatus(w.Context(), id, reconcile.StatusMaintaining)
 		w.Must(err)
@@ -175,6 +187,7 @@ func TestDisabledDriveUsedInAnotherSlotLeaksNoData(t *testing.T) {
 
 func TestRetrySparesADriveAllocatedInAnotherSlot(t *testing.T) {
 	withDrive(t, nvmesim.Config{}, func(w *world) {
+		w.stopFollowing()
 		server := w.bind()
 		w.StopAgent()
 		w.Must(w.Drives.Move(map[string]string{slotOne: slotTwo}))

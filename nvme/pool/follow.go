@@ -1,0 +1,137 @@
+package pool
+
+import (
+	"errors"
+	"os"
+	"time"
+
+	"github.com/go-cyborg/cyborg/internal/placeholder"
+	"github.com/go-cyborg/cyborg/internal/statedir"
+	"github.com/go-cyborg/cyborg/pci"
+)
+
+// A ledger can move an entry to its drive's new address. The drive's directory then follows, with its owners, its
+// fingerprint and its records.
+
+// listing is what the ledger says of a device's place.
+type listing struct {
+	location
+	archivedAddress string // in the archive's copy of the checkpoint
+}
+
+// followLedger moves the directories of the drives that the ledger lists at new addresses. It reads the state directory only
+// if the ledger's addresses have changed. After a failure, the drive is handled as if its state were lost.
+func (m *Manager) followLedger(entries map[pci.Address]Entry) {
+	listings := map[string]listing{} // by device
+	isUnchanged := m.followed != nil
+	for address, e := range entries {
+		if e.ManagedBy == "" && e.Drive.Serial != "" {
+			listings[e.Device] = listing{location: location{e.Drive.Serial, address.String()}}
+			isUnchanged = isUnchanged && m.followed[e.Device].location == listings[e.Device].location
+		}
+	}
+	if isUnchanged && len(listings) == len(m.followed) {
+		return
+	}
+	for _, e := range entries {
+		if archived, err := parseCheckpoint([]byte(e.SavedState)); err == nil && listings[e.Device].serial == archived.Serial {
+			listings[e.Device] = listing{listings[e.Device].location, archived.Address}
+		}
+	}
+	m.followed = nil
+	saved, isComplete := m.loadLinked(listings)
+	if err := m.moveDirectories(planMoves(saved, listings)); err != nil {
+		m.log.Warn("cannot move drive state to the drive's new address; will retry", "error", err)
+		return
+	}
+	if isComplete && m.lastSnapshot().Archive != ArchiveUnreachable {
+		m.followed = listings
+	}
+}
+
+// loadLinked loads all checkpoints, and corrects the devices that they name. isComplete is false if a job owns one.
+func (m *Manager) loadLinked(listings map[string]listing) (saved map[location]checkpoint, isComplete bool) {
+	archivedAt := map[location]string{}
+	for device, l := range listings {
+		archivedAt[location{l.serial, l.archivedAddress}] = device
+	}
+	saved = map[location]checkpoint{}
+	isComplete = true
+	for _, l := range m.dir.locations() {
+		if m.runningJob(l.serial) != nil {
+			isComplete = false
+			continue
+		}
+		c, err := m.dir.load(l)
+		if err != nil || c.Serial == "" { // an unreadable checkpoint is reported where it is observed
+			continue
+		}
+		// An earlier release names no device. A device that has left the ledger may lend its identifier to another drive.
+		device := c.Device
+		if device == "" {
+			device = archivedAt[l]
+		} else if listings[device].serial != l.serial {
+			device = ""
+		}
+		if device != c.Device {
+			m.commitOrLog(&c, driveListed(device))
+		}
+		saved[l] = c
+	}
+	return saved, isComplete
+}
+
+// planMoves returns the new location of each directory that must move. Of several directories of one drive, the newest
+// describes it. The others stay as those of its former addresses.
+func planMoves(saved map[location]checkpoint, listings map[string]listing) map[location]location {
+	newest := map[string]location{} // by device
+	for l, c := range saved {
+		if other, exists := newest[c.Device]; c.Device != "" && (!exists || c.lastChange().After(saved[other].lastChange())) {
+			newest[c.Device] = l
+		}
+	}
+	moves := map[location]location{}
+	for device, from := range newest {
+		to := listings[device].location
+		occupant, isOccupied := saved[to]
+		belongsToOther := occupant.Device != "" && occupant.Device != device
+		if !isOccupied || belongsToOther || saved[from].lastChange().After(occupant.lastChange()) {
+			moves[from] = to
+		}
+	}
+	return moves
+}
+
+// lastChange returns when the drive was last admitted or erased.
+func (c checkpoint) lastChange() time.Time { return latest(c.AdmittedAt, c.CleanedAt) }
+
+func (m *Manager) moveDirectories(moves map[location]location) error {
+	for from, to := range moves { // an adoption applies to what was at one address
+		if err := errors.Join(m.dir.removeAdoption(from), m.dir.removeAdoption(to)); err != nil {
+			return err
+		}
+	}
+	directories := statedir.Names[location]{Exists: m.dir.hasDirectory, Rename: m.moveDirectory, Spare: spareLocation}
+	return directories.Rearrange(moves)
+}
+
+func (m *Manager) moveDirectory(from, to location) error {
+	if err := statedir.Rename(m.dir.path(from, ""), m.dir.path(to, "")); err != nil {
+		return err
+	}
+	m.log.Info("moved nvme drive state", "serial", from.serial, "from", from.address, "to", to.address)
+	if c, err := m.dir.load(to); err == nil && c.Serial != "" { // earlier releases read the address from the file
+		m.commitOrLog(&c, driveLocated(to.address))
+	}
+	return nil
+}
+
+func (d stateDir) hasDirectory(l location) bool {
+	_, err := os.Lstat(d.path(l, ""))
+	return err == nil
+}
+
+func spareLocation(l location) location {
+	address, _ := pci.ParseAddress(l.address) // the zero address will do
+	return location{l.serial, placeholder.Next(address).String()}
+}
