@@ -64,6 +64,7 @@ type follower struct {
 	matches []pci.Match // one for each of old
 	// isProtected marks the old addresses of functions that must not be confused with another; see findProtected.
 	isProtected map[Address]bool
+	isInUse     map[Address]bool // the part of isProtected that is held or awaits cleanup, itself or through a virtual function
 	// needsOperator means that a protected function is ambiguous. Otherwise all candidates are interchangeable.
 	needsOperator bool
 
@@ -77,7 +78,8 @@ type follower struct {
 func newFollower(c Census, stored []reconcile.Device, record Record) *follower {
 	f := &follower{
 		census: c, record: record, present: map[Address]*Entry{}, devices: map[Address]*reconcile.Device{},
-		isProtected: map[Address]bool{}, next: map[Address]*Registration{}, moves: Moves{}, mismatches: map[Address]Mismatch{},
+		isProtected: map[Address]bool{}, isInUse: map[Address]bool{},
+		next: map[Address]*Registration{}, moves: Moves{}, mismatches: map[Address]Mismatch{},
 	}
 	for i := range c.Functions {
 		f.present[c.Functions[i].Address] = &c.Functions[i]
@@ -239,9 +241,9 @@ func (f *follower) findProtected() {
 		if !mayHaveBecomeSelected && (d == nil || !isInUseOrDisabled(d)) {
 			continue
 		}
-		f.isProtected[r.Address] = true
-		if r.Parent != nil {
-			f.isProtected[*r.Parent] = true
+		for _, a := range []Address{r.Address, *cmp.Or(r.Parent, &r.Address)} {
+			f.isProtected[a] = true
+			f.isInUse[a] = f.isInUse[a] || (d != nil && d.Held())
 		}
 		if f.matches[i].Result == pci.Ambiguous {
 			f.needsOperator = true
@@ -318,20 +320,30 @@ func (f *follower) keepAbsent() {
 // mustKeep reports whether a function that was not found stays in the register.
 func (f *follower) mustKeep(r *Registration, m pci.Match) bool {
 	d := f.devices[r.Address]
-	newcomer := f.present[r.Address] != nil && f.next[r.Address] == nil
 	switch {
-	case m.Result == pci.Ambiguous && f.needsOperator, f.isProtected[r.Address] && !r.isConfirmedAbsent(), driveSerialOf(d) != "":
+	case m.Result == pci.Ambiguous && f.needsOperator, driveSerialOf(d) != "":
 		return true
-	case d != nil && isInUseOrDisabled(d):
-		return true
-	case d != nil && newcomer: // the report makes the free device describe the newcomer
+	case d != nil && f.yieldsToNewcomer(r):
 		f.replaced = append(f.replaced, r.Address)
 		return false
-	case d != nil, r.Parent == nil && f.record.isLost(r.Address):
+	case d != nil, f.isProtected[r.Address] && !r.isConfirmedAbsent(), r.Parent == nil && f.record.isLost(r.Address):
 		return true
 	}
 	// A disabled virtual function keeps its selection while its parent is registered.
-	return r.Parent != nil && f.next[f.moves.Apply(*r.Parent)] != nil && f.present[Address(m.Address)] == nil && f.next[Address(m.Address)] == nil
+	isVacant := f.present[Address(m.Address)] == nil && f.next[Address(m.Address)] == nil
+	return r.Parent != nil && f.next[f.moves.Apply(*r.Parent)] != nil && isVacant
+}
+
+// yieldsToNewcomer reports whether the device of an absent function may describe the new function at its address, as the next
+// report makes it do. A disabled card passes its status on to another model in its slot.
+func (f *follower) yieldsToNewcomer(r *Registration) bool {
+	newcomer := f.present[r.Address]
+	if newcomer == nil || f.next[r.Address] != nil {
+		return false
+	}
+	isInOtherSlot := r.Slot != "" && newcomer.Slot != "" && r.Slot != newcomer.Slot
+	isSuccessor := newcomer.IDs != r.IDs && !isInOtherSlot && !f.isInUse[r.Address]
+	return !f.isProtected[r.Address] || isSuccessor
 }
 
 // park gives an absent function an address that no function has.
