@@ -26,6 +26,9 @@ type observation struct {
 	isRestored  bool // the checkpoint came from the archive and is not on disk yet
 	isStale     bool // the ledger says free, but the drive was used on the host or at another address since its erase
 
+	// formerOwner is the entry as the ledger has it, if its owner had a drive that the present one has replaced.
+	formerOwner *Entry
+
 	movedFrom string        // another address at which this drive is allocated
 	users     []string      // users on the host
 	usedAt    time.Time     // last known use by the host
@@ -129,6 +132,7 @@ func (m *Manager) logNewWarnings(warnings []pci.Warning) {
 func (m *Manager) observe(ctx context.Context, selected match, entries map[pci.Address]Entry, mode scanMode) *observation {
 	device := selected.decision.Device
 	o := &observation{match: selected, address: device.Address, observedAt: time.Now(), entry: entries[device.Address], current: m.identify(device)}
+	m.correctFormerDrive(o)
 	o.movedFrom = m.findFormerAllocation(ctx, o, entries)
 	o.silence = m.trackSilence(o)
 	if o.serial() != "" {

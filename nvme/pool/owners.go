@@ -19,6 +19,9 @@ const reasonFailureLost = "its last erase failed, and it became available withou
 
 // updateOwners applies the ledger entry and an operator's consent to the drive's checkpoint.
 func (m *Manager) updateOwners(ctx context.Context, o *observation) {
+	if o.formerOwner != nil {
+		m.commitOrLog(&o.saved, formerOwnerNoted(*o.formerOwner))
+	}
 	if m.isForced(o) && o.isSelected() && !o.isReplaced() {
 		m.acceptForced(ctx, o)
 	}

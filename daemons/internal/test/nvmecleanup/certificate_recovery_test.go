@@ -177,7 +177,9 @@ func (w *world) runRestorableTenant() *testcloud.Server {
 	server := w.runTenant()
 	server.RunOn(w.Host)
 	profile := w.Profile(driveClass)
-	w.Nova.Update(server.ID, func(s *testcloud.NovaServer) { s.Flavor.ExtraSpecs = map[string]string{"accel:device_profile": profile} })
+	w.Nova.Update(server.ID, func(s *testcloud.NovaServer) {
+		s.Flavor.ExtraSpecs = map[string]string{"accel:device_profile": profile}
+	})
 	server.DefineGuest(w.Host)
 	return server
 }
@@ -206,5 +208,53 @@ func TestRebuiltARQKeepsItsCertificate(t *testing.T) {
 				w.wantCertified(server)
 			})
 		})
+	}
+}
+
+func TestSpareThatIsNewerThanTheBackupIsErasedAndCertified(t *testing.T) {
+	t.Parallel()
+	for _, backedUp := range []reconcile.DeviceState{reconcile.StateAvailable, reconcile.StateAllocated, reconcile.StatePendingCleaning} {
+		for name, hasTenant := range map[string]bool{"free": false, "used": true} {
+			t.Run(string(backedUp)+", spare "+name, func(t *testing.T) {
+				withBuiltInDriver(t, func(w *world) {
+					restore := w.Backup()
+					former := w.bind()
+					if pass(2 * time.Minute); backedUp == reconcile.StateAllocated {
+						restore = w.Backup()
+					}
+					w.StopAgent()
+					if former.Delete(); backedUp == reconcile.StatePendingCleaning {
+						restore = w.Backup()
+					}
+					w.StartAgent()
+					pass(3 * time.Minute)
+					w.Must(w.Drives.Plug(slotOne, nvmesim.Config{Serial: "S2", SanitizeBlock: true}))
+					pass(6 * time.Minute)
+					var server *testcloud.Server
+					if hasTenant {
+						server = w.runRestorableTenant()
+					}
+
+					w.restoreAndRestart(restore)
+					if hasTenant {
+						w.rebuildARQs(server)
+						pass(3 * time.Minute)
+						w.wantTenantData(slotOne, true)
+						w.Drives.Leave(slotOne)
+						server.Delete()
+					}
+					former.Delete()
+					pass(10 * time.Minute)
+					w.wantErased()
+					w.wantCertificate("--serial S2", 0, "Certificate of")
+					if page := w.wantCertified(former, " S1\n"); strings.Contains(page, " S2\n") {
+						w.Errorf("the former drive's tenant has a page for the spare:\n%s", page)
+					}
+					if hasTenant {
+						w.wantCertified(server, " S2\n")
+					}
+				})
+			})
+		}
 	}
 }

@@ -1,0 +1,63 @@
+package pool
+
+import (
+	"cmp"
+	"slices"
+)
+
+// correctFormerDrive handles a ledger that was restored from a backup and lists a drive that has been replaced since. The
+// entry is taken for that of the present drive, whose [Custody] then corrects its state as after any restore.
+//
+// The entry is outdated only if this host has erased the present drive at this address after it last admitted or erased
+// the listed one. Any other replacement remains a conflict.
+func (m *Manager) correctFormerDrive(o *observation) {
+	if !o.isReplaced() || o.isForeign() {
+		return
+	}
+	present, err := m.dir.load(location{o.current.Serial, o.address.String()})
+	if err != nil {
+		return
+	}
+	former, isKnown := m.loadListedDrive(o)
+	if !isKnown || !former.predates(present.CleanedAt) {
+		return
+	}
+	isFormerOwner := former.hasHadOwnerOf(o.entry)
+	mayBeFormerOwner := isFormerOwner || o.entry.Owner == Owner{}
+	if o.entry.HasOwner && mayBeFormerOwner { // that owner must not be given the present drive
+		return
+	}
+	if isFormerOwner {
+		o.formerOwner = new(o.entry)
+	}
+	o.entry.Drive = present.Drive
+	o.entry.Withdrawn = false
+	o.entry.SavedState = ""
+	m.updateDrive(o.address, func(d *driveState) { d.applyEntry(o.entry) })
+}
+
+// loadListedDrive returns the checkpoint of the drive that the entry lists, from the state directory or else the archive.
+func (m *Manager) loadListedDrive(o *observation) (c checkpoint, isKnown bool) {
+	listed := location{o.entry.Drive.Serial, o.address.String()}
+	c, err := m.dir.load(listed)
+	if err != nil || c.Serial == "" {
+		c, err = parseCheckpoint([]byte(o.entry.SavedState))
+	}
+	return c, err == nil && c.location() == listed
+}
+
+// hasHadOwnerOf reports whether the entry's current or last owner has used the drive.
+func (c *checkpoint) hasHadOwnerOf(e Entry) bool {
+	if e.Owner == (Owner{}) {
+		return false
+	}
+	return c.isOwnerErased(e) || slices.ContainsFunc(c.Tenancies, Tenancy{Owner: e.Owner, Binding: e.Binding}.isSame)
+}
+
+// formerOwnerNoted records that the entry's last owner had another drive at this address, and has no data on this one.
+func formerOwnerNoted(e Entry) change {
+	return change{name: "owner of a former drive noted", isRoutine: true, apply: func(c *checkpoint) {
+		c.StaleOwner = e.Owner
+		c.noteBinding(cmp.Or(e.Binding, e.Owner.ARQ))
+	}}
+}
