@@ -27,8 +27,8 @@ var (
 // TestInvariants simulates guests that start, modify their drives and stop, while failures are injected. The agent and
 // the conductor are killed at random points. The host reboots, activates guests' volumes, gets a stale /dev and writes
 // to free drives. Placement and the message bus fail, and a Python API deletes ARQs. Drives fail or only pretend to
-// erase. Servers stop, drives move, the database is restored with or without Placement, and the agent reaches an empty
-// control plane. These invariants must hold:
+// erase. Servers stop and start, drives move, buses are renumbered, the database is restored with or without Placement,
+// and the agent reaches an empty control plane. These invariants must hold:
 //
 //  1. A guest gets a drive with its baseline layout and no earlier data. The device state, the attach handle and
 //     the Placement reservation each keep a dirty drive from guests, once the agent has reported after a restore.
@@ -36,7 +36,7 @@ var (
 //  3. Placement has the desired reservations.
 //  4. No destructive command reaches a drive that is in use, or one that was written while free and not adopted.
 //  5. At most one erase runs on a drive.
-//  6. A server keeps its data until it is deleted.
+//  6. A server keeps its data until it is deleted. Once the agent has reported, it never starts with another drive.
 //  7. A server whose drive was erased and verified has a valid certificate that names no other server, unless the host and
 //     the database have both lost its use. No server whose data remains has one.
 func TestInvariants(t *testing.T) {
@@ -53,6 +53,7 @@ func TestInvariants(t *testing.T) {
 				}
 			})
 			p := newSimulation(w)
+			p.hasRestarts = true
 			p.run()
 			all.add(p.tally)
 		})
@@ -60,7 +61,7 @@ func TestInvariants(t *testing.T) {
 	t.Logf("%d runs: %+v", *runs, all)
 	frequent := min(all.Guests, all.Certificates, 4*all.AgentsKilled, 4*all.ConductorsKilled)
 	rare := min(all.Reboots, all.Python, all.Errors, all.Refused, all.SecondPorts, all.LayoutChanges, all.Activations, all.StaleDevs, all.OfflineWrites,
-		all.Stops, all.Restores, all.EmptyControlPlanes, all.Moves)
+		all.Stops, all.Restores, all.EmptyControlPlanes, all.Moves, all.Renumberings, all.Starts)
 	if *runs >= 100 && (frequent < *runs || rare == 0) {
 		t.Error("the runs do not cover every kind of event")
 	}
@@ -154,7 +155,7 @@ type tally struct {
 	Guests, Refused, AgentsKilled, ConductorsKilled, Reboots, Outages, Python, Available, Errors int
 	SecondPorts, LayoutChanges, Activations, StaleDevs, OfflineWrites                            int
 	Certificates                                                                                 int
-	Stops, Restores, EmptyControlPlanes, Moves                                                   int
+	Stops, Restores, EmptyControlPlanes, Moves, Renumberings, Starts                             int
 }
 
 func (a *tally) add(b tally) {
@@ -176,6 +177,8 @@ func (a *tally) add(b tally) {
 	a.Restores += b.Restores
 	a.EmptyControlPlanes += b.EmptyControlPlanes
 	a.Moves += b.Moves
+	a.Renumberings += b.Renumberings
+	a.Starts += b.Starts
 	a.Certificates += b.Certificates
 }
 
@@ -193,6 +196,7 @@ type simulation struct {
 	history         []string // the events so far
 	hadDisaster     bool
 	isPlacementDown atomic.Bool
+	hasRestarts     bool // false in the runs with fixed seeds, whose events must stay the same
 	calm            bool // if true, no failures are injected
 }
 
@@ -274,6 +278,9 @@ func (p *simulation) start() {
 // step simulates one event and the time after it, and checks the invariants.
 func (p *simulation) step() {
 	p.runRandomEvent()
+	if p.hasRestarts {
+		p.runRandomRestart()
+	}
 	passExactly(time.Duration(p.random.IntN(100)) * time.Second)
 	p.checkInvariants(false)
 	p.noteOwners()

@@ -1,0 +1,66 @@
+package nvmecleanup_test
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// This file simulates renumbered buses and the start of stopped servers for the randomized runs of TestInvariants.
+
+// runRandomRestart adds an event to about half of the steps.
+func (p *simulation) runRandomRestart() {
+	switch n := p.random.IntN(10); {
+	case n == 0:
+		p.renumber()
+	case n < 5:
+		p.startStoppedGuests()
+	}
+}
+
+// renumber reboots the host with its drives on any of four buses, which includes shifts and swaps.
+func (p *simulation) renumber() {
+	buses := p.random.Perm(4)
+	moves := map[string]string{}
+	moved := map[string]*disk{}
+	for i, from := range p.addresses() {
+		to := fmt.Sprintf("0000:%02x:00.0", 1+buses[i])
+		moves[from] = to
+		moved[to] = p.drives[from]
+	}
+	p.reboot(func() {
+		p.pause.begin()
+		p.Must(p.Drives.Move(moves))
+		for address, d := range moved {
+			d.address = address
+		}
+		p.drives = moved
+	})
+	p.Renumberings++
+	p.history = append(p.history, fmt.Sprint("renumbered ", moves, " until ", time.Now().UTC().Format(time.TimeOnly)))
+	passExactly(time.Duration(1+p.random.IntN(5)) * time.Second)
+	p.startStoppedGuests()
+}
+
+// startStoppedGuests acts as Nova once the agent has reported: it attaches whatever the API returns.
+func (p *simulation) startStoppedGuests() {
+	if p.pause.isActive() {
+		return
+	}
+	for _, g := range p.guests {
+		if g.running || g.data == nil {
+			continue
+		}
+		addresses, err := g.Start()
+		switch {
+		case err != nil && !p.hadDisaster:
+			p.complain(fmt.Sprintf("server %s cannot start although its drive is at %s: %v", g.ID, g.disk.address, err))
+		case err != nil, len(addresses) == 0: // a restored database may lack the ARQ
+		case !slices.Equal(addresses, []string{g.disk.address}):
+			p.complain(fmt.Sprintf("server %s starts with %v, but its drive is at %s", g.ID, addresses, g.disk.address))
+		case p.Drives.Assign(g.disk.address, g.ID) == nil: // fails while the host uses a volume on the drive
+			g.running = true
+			p.Starts++
+		}
+	}
+}
