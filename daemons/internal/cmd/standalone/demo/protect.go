@@ -186,7 +186,7 @@ func (w *scenario) showClassGuard(ctx context.Context, d detail) error {
 	}
 	guarded := w.now.selecting(address)
 	refusal := w.restart(ctx, guarded)
-	sent := len(w.wire.requests())
+	sent := w.countSentAfterCensus()
 	d["error"], d["sent"] = errorText(refusal), sent
 	guarded.AllowUnsafe = true
 	if err := w.restart(ctx, guarded); err != nil {
@@ -216,4 +216,14 @@ func (w *scenario) showSchemaCheck(ctx context.Context, d detail) error {
 	refusal := w.restart(ctx, s)
 	d["error"], d["key"] = errorText(refusal), key
 	return checkAll(expectError(refusal, "device_spec", "value 1", key))
+}
+
+// countSentAfterCensus returns the number of messages that follow the agent's census. Even an agent that refuses its
+// configuration sends the census, because renumbered buses can be the cause of the refusal.
+func (w *scenario) countSentAfterCensus() int {
+	requests := w.wire.requests()
+	for len(requests) > 0 && strings.HasPrefix(requests[0].Call, "HostFact.") {
+		requests = requests[1:]
+	}
+	return len(requests)
 }

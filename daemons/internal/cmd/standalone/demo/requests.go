@@ -138,10 +138,11 @@ func (w *scenario) events() []nova.Event {
 	return all
 }
 
-// agentReads are the object operations with which an agent reads its host's inventory and sends its inspection and topology.
+// agentReads are the object operations with which an agent reads its host's inventory and sends its
+// census, inspection and topology.
 var agentReads = []string{
 	"AttachHandleList.get_by_hostname", "AttachHandleList.get_referenced_by_hostname", "ControlpathIDList.get_by_hostname",
-	"DeployableList.get_by_hostname", "DeviceList.get_by_hostname", "HostFact.save", "HostFact.save",
+	"DeployableList.get_by_hostname", "DeviceList.get_by_hostname", "HostFact.read", "HostFact.save", "HostFact.save", "HostFact.save",
 }
 
 // listReads returns the sorted object calls that the agent made before its report.
