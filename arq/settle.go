@@ -31,8 +31,8 @@ func (d Device) Settle(s State) Settlement {
 	if !d.NeedsCleanup() {
 		return SettleFree
 	}
-	owed := d.State != "" && !nvme.State(d.State).InService()
-	if owed || s == Bound || s == Deleting {
+	isUnerased := d.State != "" && !nvme.State(d.State).InService()
+	if isUnerased || s == Bound || s == Deleting {
 		return SettleClean
 	}
 	return SettleFree

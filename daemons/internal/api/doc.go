@@ -1,7 +1,7 @@
 // Package api implements version 2 of the accelerator REST API. It matches Cyborg 17.0.0 in paths, microversions,
 // bodies, headers, error formats and status codes, including their quirks.
 //
-// [New] builds an http.Handler from a few interfaces: [Store] reads the database, [Leaver] deletes requests in this
+// [New] builds an http.Handler from a few interfaces: [Store] reads the database, [Teardown] deletes requests in this
 // process as the Python API does, [Conductor] writes by RPC, and [Authenticator] identifies the caller. [NoAuth] makes
 // every caller an administrator and may be used only on a loopback address.
 //

@@ -42,7 +42,7 @@ func ExampleNew() {
 	if err != nil {
 		panic(err)
 	}
-	handler, err := api.New(api.Config{Store: db, Conductor: noConductor{}, Leaver: &operations.Leaver{Store: db, Log: slog.Default()}, Authenticator: api.NoAuth(), Policy: rules})
+	handler, err := api.New(api.Config{Store: db, Conductor: noConductor{}, Teardown: &operations.Teardown{Store: db, Log: slog.Default()}, Authenticator: api.NoAuth(), Policy: rules})
 	if err != nil {
 		panic(err)
 	}

@@ -19,12 +19,12 @@ import (
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
-// Config configures a [Handler]. Store, Conductor, Leaver, Authenticator and Policy
+// Config configures a [Handler]. Store, Conductor, Teardown, Authenticator and Policy
 // are required.
 type Config struct {
 	Store         Store
 	Conductor     Conductor
-	Leaver        Leaver
+	Teardown      Teardown
 	Authenticator Authenticator
 	Policy        *policy.Enforcer
 	// PolicyFiles is the source of Policy, if [Settings] loaded it. The caller runs its Watch method.
@@ -88,7 +88,7 @@ type Handler struct {
 func New(c Config) (*Handler, error) {
 	var problems []error
 	for name, missing := range map[string]bool{
-		"Store": c.Store == nil, "Conductor": c.Conductor == nil, "Leaver": c.Leaver == nil,
+		"Store": c.Store == nil, "Conductor": c.Conductor == nil, "Teardown": c.Teardown == nil,
 		"Authenticator": c.Authenticator == nil, "Policy": c.Policy == nil,
 	} {
 		if missing {

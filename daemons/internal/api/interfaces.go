@@ -70,8 +70,8 @@ type Conductor interface {
 	ApplyPatches(ctx context.Context, patches []Patch) error
 }
 
-// Leaver deletes requests in this process. Their teardown on the compute host may finish later.
-type Leaver interface {
+// Teardown deletes requests in this process. Their operations on the compute host may finish later.
+type Teardown interface {
 	Delete(ctx context.Context, requests ...arq.Request) error
 	// DeleteUnbound refuses a request that was bound since it was read, with a *[store.BoundError].
 	DeleteUnbound(ctx context.Context, requests ...arq.Request) error

@@ -139,7 +139,7 @@ func (c *call) releaseEarlierAttempt(patches []Patch) error {
 	if slices.ContainsFunc(patched, func(q arq.Request) bool { return q.InstanceUUID != "" }) { // the bind would fail
 		return refusal
 	}
-	if err := c.Leaver.Delete(ctx, earlier...); err != nil {
+	if err := c.Teardown.Delete(ctx, earlier...); err != nil {
 		return err
 	}
 	c.Log.InfoContext(ctx, "released the ARQs of an attempt that Nova has abandoned", "instance", instance, "host", earlier[0].Hostname)

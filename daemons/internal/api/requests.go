@@ -253,9 +253,9 @@ func (c *call) deleteRequests() (int, any, error) {
 	if len(rows) == 0 && missing != nil {
 		return 0, nil, missing
 	}
-	remove := c.Leaver.DeleteUnbound // guards against a concurrent bind by Nova
+	remove := c.Teardown.DeleteUnbound // guards against a concurrent bind by Nova
 	if c.caller.Service {
-		remove = c.Leaver.Delete
+		remove = c.Teardown.Delete
 	}
 	err = remove(c.request.Context(), rows...)
 	if bound, ok := errors.AsType[*store.BoundError](err); ok {

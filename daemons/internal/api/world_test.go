@@ -94,7 +94,7 @@ func newEmptyWorld(t testing.TB, database string, c Config, p policy.Config) *wo
 	if c.Policy, err = policy.New(policy.Defaults(), nil, p); err != nil {
 		t.Fatal(err)
 	}
-	c.Store, c.Conductor, c.Leaver = s, conductor{s}, &operations.Leaver{Store: s, Log: slog.New(slog.DiscardHandler)}
+	c.Store, c.Conductor, c.Teardown = s, conductor{s}, &operations.Teardown{Store: s, Log: slog.New(slog.DiscardHandler)}
 	if c.Authenticator == nil {
 		c.Authenticator = NoAuth()
 	}

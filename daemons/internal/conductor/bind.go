@@ -64,7 +64,7 @@ func (m *Manager) reclaimHandle(ctx context.Context, b arq.Bind) bool {
 		m.log.WarnContext(ctx, "cannot check the holders of a provider that has no free handle", "provider", b.DeviceRPUUID, "error", err)
 	}
 	if len(released) > 0 {
-		m.leaver.NotifyHosts(ctx, released...)
+		m.teardown.NotifyHosts(ctx, released...)
 		return true
 	}
 	operations, _ := m.cfg.Store.Steps(ctx) // the final attempt reports a failure of the database
@@ -91,19 +91,19 @@ func (m *Manager) unbindOrDelete(ctx context.Context, current arq.Request, how a
 
 func (m *Manager) releaseRequest(ctx context.Context, current arq.Request, how arq.Leave) error {
 	if how == arq.LeaveDelete {
-		return m.leaver.Delete(ctx, current)
+		return m.teardown.Delete(ctx, current)
 	}
 	if h := current.Handle; h != nil && h.HasAgentMdev() {
 		if released, err := m.cfg.Store.ReleaseToStep(ctx, current.UUID, how); err != nil || released {
 			return err
 		}
-		if err := m.leaver.RemoveMdev(ctx, current.Hostname, *h); err != nil {
+		if err := m.teardown.RemoveMdev(ctx, current.Hostname, *h); err != nil {
 			return err
 		}
 	}
 	out, err := m.cfg.Store.Release(ctx, current.UUID, how)
 	if err == nil && out.Settlement == arq.SettleClean {
-		m.leaver.Clean(ctx, out.Before.Hostname, out.Before.Device)
+		m.teardown.Clean(ctx, out.Before.Hostname, out.Before.Device)
 	}
 	return err
 }

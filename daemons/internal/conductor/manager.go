@@ -143,7 +143,7 @@ type Manager struct {
 	jobs    background // binds that continue after the reply to their patch
 	busy    inFlight
 
-	leaver    *operations.Leaver
+	teardown  *operations.Teardown
 	hostCalls background // calls that wait for a host's reply
 	// pending holds the events that the sweeps must send to Nova.
 	pending pendingEvents
@@ -189,7 +189,7 @@ func New(cfg Config) (*Manager, error) {
 		programming: make(chan struct{}, cfg.BindWorkers),
 		eventsDue:   wake.New(), operationsDue: wake.New(),
 	}
-	m.leaver = &operations.Leaver{Store: cfg.Store, Agents: cfg.Agents, Capacity: cfg.Capacity, Log: cfg.Logger}
+	m.teardown = &operations.Teardown{Store: cfg.Store, Agents: cfg.Agents, Capacity: cfg.Capacity, Log: cfg.Logger}
 	m.runner = &reconcile.Runner{Store: cfg.Store, Placement: cfg.Placement, Log: cfg.Logger, Parallel: cfg.PlacementWorkers, KeepProviders: true}
 	m.reports.apply = m.applyReport
 	return m, nil

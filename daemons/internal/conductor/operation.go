@@ -145,7 +145,7 @@ func (m *Manager) resolveOperation(ctx context.Context, r arq.Request, bitstream
 	if r.Step() == arq.StepMdev && stepErr == nil {
 		err := m.cfg.Store.AskHost(ctx, attempt)
 		if err == nil {
-			err = m.leaver.UndoMdev(ctx, r.Hostname, *r.Handle)
+			err = m.teardown.UndoMdev(ctx, r.Hostname, *r.Handle)
 		}
 		if err != nil {
 			m.log.Warn("cannot roll back a host operation; a sweep will retry", "handle", r.Handle.UUID, "host", r.Hostname, "error", err)

@@ -17,7 +17,7 @@ type Sweeps interface {
 	StuckBinds(ctx context.Context, before time.Time) ([]arq.Request, error)
 	Abandon(ctx context.Context, stuck arq.Request) (arq.Request, error)
 	Unnotified(ctx context.Context, since time.Time) ([]arq.Request, error)
-	OwedCleanups(ctx context.Context) ([]store.OwedCleanup, error)
+	PendingCleanups(ctx context.Context) ([]store.PendingCleanup, error)
 	// Drives counts the NVMe devices.
 	Drives(ctx context.Context) (int, error)
 	LeakedHandles(ctx context.Context, before time.Time) ([]store.LeakedHandle, error)
@@ -96,5 +96,5 @@ func (m *Manager) ResolveOperations(ctx context.Context) error {
 	if slices.ContainsFunc(steps, func(s store.Step) bool { return !s.Running && s.Request != "" }) {
 		err = m.FailAbandonedBinds(ctx)
 	}
-	return errors.Join(err, m.leaver.Resolve(ctx, steps, func(s store.Step) bool { return err != nil && s.Request != "" }))
+	return errors.Join(err, m.teardown.Resolve(ctx, steps, func(s store.Step) bool { return err != nil && s.Request != "" }))
 }

@@ -15,7 +15,7 @@ const agentCap = "[upgrade_levels] agent = 1.0 prevents conductors from requesti
 // RemindAgents reminds the agents of pending erases, because the first message may have been lost. Calls must not
 // overlap.
 func (m *Manager) RemindAgents(ctx context.Context) error {
-	pending, err := m.cfg.Store.OwedCleanups(ctx)
+	pending, err := m.cfg.Store.PendingCleanups(ctx)
 	if err != nil {
 		return err
 	}
@@ -26,7 +26,7 @@ func (m *Manager) RemindAgents(ctx context.Context) error {
 	for _, d := range pending {
 		if !notified[d.Host] { // one message makes the agent check all its drives
 			notified[d.Host] = true
-			hosts.Go(func() { m.leaver.Clean(ctx, d.Host, arq.Device{UUID: d.UUID, Type: arq.DeviceTypeNVMe}) })
+			hosts.Go(func() { m.teardown.Clean(ctx, d.Host, arq.Device{UUID: d.UUID, Type: arq.DeviceTypeNVMe}) })
 		}
 	}
 	return m.logAgentCap(ctx)
@@ -36,7 +36,7 @@ func (m *Manager) RemindAgents(ctx context.Context) error {
 const overdueAfter = time.Hour
 
 // logOverdueErases logs each overdue erase once. The agent's own metrics are unavailable if its host is down.
-func (m *Manager) logOverdueErases(pending []store.OwedCleanup) {
+func (m *Manager) logOverdueErases(pending []store.PendingCleanup) {
 	late := map[string]bool{}
 	for _, d := range pending {
 		if d.Since == nil || m.now().Sub(*d.Since) < overdueAfter {

@@ -93,7 +93,7 @@ func (w *world) finish() {
 	w.Must(w.Placement.PostAllocations(map[string]reconciletest.NewAllocation{instance: {Unchecked: true}}))
 	requests, err := w.Store.Requests(w.Context(), store.RequestFilter{})
 	w.Must(err)
-	w.Must(w.Conductor.Leaver.Delete(w.Context(), requests...))
+	w.Must(w.Conductor.Teardown.Delete(w.Context(), requests...))
 	if steps, err := w.Store.Steps(w.Context()); err != nil || len(steps) > 0 {
 		w.expireLeases()
 		w.Must(errors.Join(err, w.runJobs("resolve-operations")))

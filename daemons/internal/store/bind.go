@@ -184,7 +184,7 @@ func (t *tx) bindHandle(ctx context.Context, q *arq.Request, b arq.Bind, p *bind
 		return nil, err
 	}
 	if event == arq.EventBind {
-		return nil, t.recordAssignment(ctx, *q)
+		return nil, t.recordBind(ctx, *q)
 	}
 	return nil, t.leaseBindHandle(ctx, q)
 }

@@ -94,11 +94,11 @@ func (t *tx) checkRestoredConflicts(ctx context.Context, r Restoration, hosts []
 				if !slices.ContainsFunc(h.Holders[handle.ID], isNew) {
 					continue
 				}
-				device := Assignment{DeviceUUID: c.Device.UUID, Hostname: host}
+				device := BindRecord{DeviceUUID: c.Device.UUID, Hostname: host}
 				if b := usage.FindBlocker(handle.ID, r.InstanceUUID); b != nil {
 					return refuseRestore(device, "conflicts with "+b.String())
 				}
-				isFormer := slices.ContainsFunc(r.Devices, func(a Assignment) bool { return a.HandleUUID == handle.UUID })
+				isFormer := slices.ContainsFunc(r.Devices, func(a BindRecord) bool { return a.HandleUUID == handle.UUID })
 				if use, ok := arq.UseOf(handle.Type, handle.Info, ""); ok && !isFormer && !use.Mediated && h.Unusable[use.Address] != "" {
 					return refuseRestore(device, fmt.Sprintf("has no usable attach handle left: no guest can start with %s (%s)", use.Address, h.Unusable[use.Address]))
 				}

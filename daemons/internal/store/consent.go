@@ -44,19 +44,19 @@ func (t *tx) saveConsent(ctx context.Context, device, kind string) error {
 	return err
 }
 
-// binding identifies the assignment for agents. The ID alone would be reused after a restore.
-func (a Assignment) binding() string {
+// binding identifies the bind for agents. The ID alone would be reused after a restore.
+func (a BindRecord) binding() string {
 	switch {
-	case a == Assignment{}:
+	case a == BindRecord{}:
 		return cyborg.NeverBound
-	case a.ID == 0: // the ID changes when the assignment moves to its table
+	case a.ID == 0: // the ID changes when the bind record moves to its table
 		return ""
 	}
 	return fmt.Sprintf("%d-%.8s", a.ID, a.ARQUUID)
 }
 
 // isBindOf reports whether this is the bind that an agent has recorded as an owner.
-func (a Assignment) isBindOf(o cyborg.DataOwner) bool {
+func (a BindRecord) isBindOf(o cyborg.DataOwner) bool {
 	if a.ARQUUID == "" { // the device was never bound
 		return false
 	}
@@ -67,14 +67,14 @@ func (a Assignment) isBindOf(o cyborg.DataOwner) bool {
 
 // addOwner adds an owner that an agent has recorded to the candidate's Holders, Bound or Unrecorded.
 func (t *tx) addOwner(ctx context.Context, c *EraseCandidate, device string, o cyborg.DataOwner) error {
-	last, _, err := t.lastAssignment(ctx, device)
+	last, _, err := t.lastBind(ctx, device)
 	if err != nil {
 		return err
 	}
-	if last.isBindOf(o) { // the device is not bound, and its last assignment is among the Holders if the data is still there
+	if last.isBindOf(o) { // the device is not bound, and its last bind is among the Holders if the data is still there
 		return nil
 	}
-	history, err := t.readAssignments(ctx, o.Instance)
+	history, err := t.readBindHistory(ctx, o.Instance)
 	if err != nil {
 		return err
 	}
@@ -177,9 +177,9 @@ func (t *tx) findFormerDevices(ctx context.Context, d lockedDrive, host string) 
 	return board.Serial, slices.Compact(devices), err
 }
 
-// ensureDeviceAssignments records the assignment of a locked device that an older conductor has bound. Its release is
+// ensureDeviceBindRecords records the bind of a locked device that an older conductor has bound. Its release is
 // then on record even if a Python API deletes the ARQ.
-func (t *tx) ensureDeviceAssignments(ctx context.Context, d lockedDrive) error {
+func (t *tx) ensureDeviceBindRecords(ctx context.Context, d lockedDrive) error {
 	if !d.Request {
 		return nil
 	}
@@ -187,5 +187,5 @@ func (t *tx) ensureDeviceAssignments(ctx context.Context, d lockedDrive) error {
 	if err != nil || len(requests) == 0 {
 		return err
 	}
-	return t.ensureAssignments(ctx, requests[0])
+	return t.ensureBindRecords(ctx, requests[0])
 }

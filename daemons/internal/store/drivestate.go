@@ -69,11 +69,11 @@ func (t *tx) readStoredDrive(ctx context.Context, device string) (cyborg.StoredD
 	}, err
 }
 
-// readOwner returns the current or last assignment of a device, and the zero value during a bind. If an older conductor
-// has bound the device, the assignment has no ID.
-func (t *tx) readOwner(ctx context.Context, device string) (Assignment, error) {
+// readOwner returns the current or last bind of a device, and the zero value during a bind. If an older conductor
+// has bound the device, the bind record has no ID.
+func (t *tx) readOwner(ctx context.Context, device string) (BindRecord, error) {
 	var current struct {
-		Assignment
+		BindRecord
 		State arq.State `db:"state"`
 	}
 	isReferenced, err := t.selectOne(ctx, &current, "SELECT e.uuid AS arq_uuid, COALESCE(e.instance_uuid, '') AS instance_uuid,"+
@@ -81,11 +81,11 @@ func (t *tx) readOwner(ctx context.Context, device string) (Assignment, error) {
 		" JOIN attach_handles h ON h.deployable_id = p.id JOIN extended_accelerator_requests e ON e.attach_handle_id = h.id"+
 		" WHERE d.uuid = ? ORDER BY e.id LIMIT 1", device)
 	if err != nil || (isReferenced && current.State == arq.BindStarted) {
-		return Assignment{}, err
+		return BindRecord{}, err
 	}
-	last, _, err := t.lastAssignment(ctx, device)
+	last, _, err := t.lastBind(ctx, device)
 	if current.State == arq.Bound && (last.ARQUUID != current.ARQUUID || last.InstanceUUID != current.InstanceUUID) {
-		return current.Assignment, err
+		return current.BindRecord, err
 	}
 	return last, err
 }
@@ -96,7 +96,7 @@ func (s *Store) SaveDriveState(ctx context.Context, device, state string) error 
 		if err := t.saveDriveState(ctx, device, state); err != nil {
 			return err
 		}
-		return t.ensureDeviceAssignments(ctx, d)
+		return t.ensureDeviceBindRecords(ctx, d)
 	})
 }
 

@@ -20,9 +20,9 @@ type DriveUse struct {
 	// IsHeld is true if an ARQ holds the device. Holder is the instance of that ARQ.
 	IsHeld bool
 	Holder string
-	// Assignment is the device's last assignment, made at AssignedAt. Both are zero if none is recorded.
-	Assignment Assignment
-	AssignedAt time.Time
+	// BindRecord is the device's last bind, made at BoundAt. Both are zero if none is recorded.
+	BindRecord BindRecord
+	BoundAt    time.Time
 	// ForcedAt is the time of the last "nvme force-available" in the audit log, or zero.
 	ForcedAt time.Time
 }
@@ -77,10 +77,10 @@ func (t *tx) completeDriveUse(ctx context.Context, device int64, use *DriveUse) 
 		return err
 	}
 	var last struct {
-		Assignment
+		BindRecord
 		Created *time.Time `db:"created_at"`
 	}
-	if _, err := t.selectOne(ctx, &last, "SELECT created_at, "+assignmentColumns+" FROM go_cyborg_assignments"+
+	if _, err := t.selectOne(ctx, &last, "SELECT created_at, "+bindRecordColumns+" FROM go_cyborg_assignments"+
 		" WHERE device_uuid = ? ORDER BY id DESC LIMIT 1", use.UUID); err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func (t *tx) completeDriveUse(ctx context.Context, device int64, use *DriveUse) 
 		" WHERE `action` = 'nvme force-available' AND subject = ? ORDER BY id DESC LIMIT 1", use.UUID); err != nil {
 		return err
 	}
-	use.Assignment, use.AssignedAt, use.ForcedAt = last.Assignment, utc(last.Created), utc(forced)
+	use.BindRecord, use.BoundAt, use.ForcedAt = last.BindRecord, utc(last.Created), utc(forced)
 	use.HostState, err = t.readHostState(ctx, use.Host)
 	return IgnoreNoExtensions(err)
 }

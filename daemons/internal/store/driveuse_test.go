@@ -48,7 +48,7 @@ func TestIntegrationDriveUsesMatchTheWholeSerialNumber(t *testing.T) {
 		if err != nil || len(uses) != 1 {
 			t.Fatalf("%s: %+v, %v", engine, uses, err)
 		}
-		if u := uses[0]; u.State != nvme.Failed || u.IsHeld || u.Assignment.ARQUUID != "q" || u.AssignedAt.Year() != 2026 || u.ForcedAt.IsZero() {
+		if u := uses[0]; u.State != nvme.Failed || u.IsHeld || u.BindRecord.ARQUUID != "q" || u.BoundAt.Year() != 2026 || u.ForcedAt.IsZero() {
 			t.Errorf("%s: %+v", engine, u)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // eraseWaitTable has a row for each drive whose erase was delayed by the conductor or explicitly allowed by an
-// operator. A row applies only while assignment_id is the drive's last assignment.
+// operator. A row applies only while assignment_id is the drive's last bind.
 func eraseWaitTable() extensionTable {
 	return extensionTable{
 		name: "go_cyborg_erase_waits",
@@ -30,20 +30,20 @@ type EraseCandidate struct {
 	// Mismatch is set if the device's address cannot be trusted.
 	Mismatch *hardware.Mismatch
 
-	// The owners that agents have recorded, unless an owner is the device's last assignment or its erase has begun.
+	// The owners that agents have recorded, unless an owner is the device's last holder or its erase has begun.
 
-	Bound      []Assignment       // still bound, through another device
-	Released   []Assignment       // released according to the database
+	Bound      []BindRecord       // still bound, through another device
+	Released   []BindRecord       // released according to the database
 	Unrecorded []cyborg.DataOwner // unknown to the database
 
 	// The remaining fields are set only in state pending_cleaning. If the same drive is also stored under other hosts,
 	// the fields cover those rows too.
 
 	Providers          []string
-	Holders            []Assignment // last assignments whose data is still on the drive
+	Holders            []BindRecord // last binds whose instance's data is still on the drive
 	IsWithdrawn        bool         // another host has withdrawn the drive since its last erase here
 	HasUnreadableState bool         // another host has since saved a state of the drive that cannot be read
-	Allowed            bool         // an operator has overridden the erase gate for the last assignment
+	Allowed            bool         // an operator has overridden the erase gate for the last bind
 }
 
 // EraseCandidate reads the stored facts that the erase gate needs, given the owners that the device's agent names.
@@ -114,7 +114,7 @@ func (t *tx) addHolder(ctx context.Context, c *EraseCandidate, device twin) erro
 	for _, name := range names {
 		c.Providers = append(c.Providers, reconcile.ProviderUUID(name))
 	}
-	a, _, err := t.lastAssignment(ctx, device.UUID)
+	a, _, err := t.lastBind(ctx, device.UUID)
 	if a.InstanceUUID != "" && a.Erases == 0 {
 		c.Holders = append(c.Holders, a)
 	}
@@ -125,7 +125,7 @@ func (t *tx) isEraseAllowed(ctx context.Context, device string) (bool, error) {
 	if extended, err := t.hasExtensions(ctx); !extended {
 		return false, err
 	}
-	a, _, err := t.lastAssignment(ctx, device)
+	a, _, err := t.lastBind(ctx, device)
 	if err != nil {
 		return false, err
 	}
@@ -159,7 +159,7 @@ func (s *Store) AllowErase(ctx context.Context, device string, audit AuditEntry)
 		if err := t.appendAudit(ctx, audit); err != nil {
 			return err
 		}
-		if err := t.importHolders(ctx); err != nil { // a later import would change the assignment's ID
+		if err := t.importHolders(ctx); err != nil { // a later import would change the bind record's ID
 			return err
 		}
 		if err := t.saveConsent(ctx, device, cyborg.ConsentAllowErase); err != nil {
@@ -174,7 +174,7 @@ func (t *tx) saveEraseWait(ctx context.Context, device, instance, reason string,
 	if isAllowed {
 		allowed = 1
 	}
-	a, _, err := t.lastAssignment(ctx, device)
+	a, _, err := t.lastBind(ctx, device)
 	if err != nil {
 		return err
 	}

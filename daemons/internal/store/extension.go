@@ -54,7 +54,7 @@ type extensionTable struct {
 
 func extensionTables() []extensionTable {
 	return []extensionTable{
-		assignmentTable(),
+		bindHistoryTable(),
 		eraseWaitTable(),
 		auditTable(),
 		driveStateTable(),

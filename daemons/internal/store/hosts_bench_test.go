@@ -100,7 +100,7 @@ func ageHistory(t *testing.T, db *sqlx.DB, s *store.Store, hours int) {
 		" handle_uuid, provider_uuid, profile_id, group_id, bitstream_id, set_size, erases) SELECT UTC_TIMESTAMP() - INTERVAL (%d - n.seq) HOUR,"+
 		" UUID(), 'p', UUID(), d.hostname, d.uuid, h.uuid, p.rp_uuid, 1, 0, '', 1, 0 FROM seq_1_to_%[1]d n, attach_handles h"+
 		" JOIN deployables p ON p.id = h.deployable_id JOIN devices d ON d.id = p.device_id WHERE h.id < 1000 ORDER BY n.seq", min(hours, 31*24)))
-	err2 := s.PruneAssignments(t.Context(), time.Now().AddDate(0, 0, -30))
+	err2 := s.PruneBindHistory(t.Context(), time.Now().AddDate(0, 0, -30))
 	_, err3 := db.Exec("ANALYZE TABLE go_cyborg_assignments")
 	testutil.Must(t, errors.Join(err1, err2, err3))
 }

@@ -204,7 +204,7 @@ func (t *tx) readDriveHandles(ctx context.Context, device int64) (handles []driv
 	return handles, err
 }
 
-// A drive holder records the last [Assignment] of an NVMe drive when the database has no extension tables. The
+// A drive holder records the last [BindRecord] of an NVMe drive when the database has no extension tables. The
 // conductor needs this record to decide whether an erase is safe. It is stored as a row of quota_usages:
 //
 //	resource       holderResource
@@ -218,7 +218,7 @@ const (
 	holderFormat   = "%q %q %q %q %d %d %d"
 )
 
-func (t *tx) saveHolder(ctx context.Context, a Assignment) error {
+func (t *tx) saveHolder(ctx context.Context, a BindRecord) error {
 	if err := t.deleteHolder(ctx, a.DeviceUUID); err != nil {
 		return err
 	}
@@ -228,7 +228,7 @@ func (t *tx) saveHolder(ctx context.Context, a Assignment) error {
 	return err
 }
 
-func (t *tx) setHolderErases(ctx context.Context, a Assignment) error {
+func (t *tx) setHolderErases(ctx context.Context, a BindRecord) error {
 	_, err := t.exec(ctx, "UPDATE quota_usages SET in_use = ? WHERE project_id = ? AND resource = ?", a.Erases, a.DeviceUUID, holderResource)
 	return err
 }
@@ -238,31 +238,31 @@ func (t *tx) deleteHolder(ctx context.Context, deviceUUID string) error {
 	return err
 }
 
-func (t *tx) readDeviceHolder(ctx context.Context, deviceUUID string) (a Assignment, found bool, err error) {
+func (t *tx) readDeviceHolder(ctx context.Context, deviceUUID string) (a BindRecord, found bool, err error) {
 	holders, err := t.readHolders(ctx, " AND u.project_id = ?", deviceUUID)
 	if err != nil || len(holders) == 0 {
-		return Assignment{}, false, err
+		return BindRecord{}, false, err
 	}
 	return holders[len(holders)-1], true, nil
 }
 
-func (t *tx) readInstanceHolders(ctx context.Context, instances []string) ([]Assignment, error) {
+func (t *tx) readInstanceHolders(ctx context.Context, instances []string) ([]BindRecord, error) {
 	pattern := "%"
 	if len(instances) == 1 && !strings.ContainsAny(instances[0], `"\`) {
 		pattern = `"` + instances[0] + `"%`
 	}
 	holders, err := t.readHolders(ctx, " AND u.user_id LIKE ?", pattern)
 	sorted := slices.Sorted(slices.Values(instances))
-	return slices.DeleteFunc(holders, func(a Assignment) bool {
+	return slices.DeleteFunc(holders, func(a BindRecord) bool {
 		_, isWanted := slices.BinarySearch(sorted, a.InstanceUUID)
 		return !isWanted
 	}), err
 }
 
-// readHolders returns drive holders, oldest first, as assignments with ID 0. The condition is empty or starts with AND.
-func (t *tx) readHolders(ctx context.Context, condition string, args ...any) ([]Assignment, error) {
+// readHolders returns drive holders, oldest first, as bind records with ID 0. The condition is empty or starts with AND.
+func (t *tx) readHolders(ctx context.Context, condition string, args ...any) ([]BindRecord, error) {
 	var rows []struct {
-		Assignment
+		BindRecord
 		Fields string `db:"user_id"`
 	}
 	if err := t.selectAll(ctx, &rows, "SELECT u.project_id AS device_uuid, u.user_id, u.in_use AS erases, COALESCE(d.hostname, '') AS hostname"+
@@ -270,9 +270,9 @@ func (t *tx) readHolders(ctx context.Context, condition string, args ...any) ([]
 		args...); err != nil {
 		return nil, err
 	}
-	holders := make([]Assignment, len(rows))
+	holders := make([]BindRecord, len(rows))
 	for i, row := range rows {
-		a := row.Assignment
+		a := row.BindRecord
 		if _, err := fmt.Sscanf(row.Fields, holderFormat,
 			&a.InstanceUUID, &a.ARQUUID, &a.HandleUUID, &a.ProviderUUID, &a.ProfileID, &a.GroupID, &a.SetSize); err != nil {
 			return nil, fmt.Errorf("parse the holder of device %s in quota_usages: %w", a.DeviceUUID, err)

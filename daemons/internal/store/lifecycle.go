@@ -155,7 +155,7 @@ func (s *Store) ForceAvailable(ctx context.Context, device string) error {
 	})
 }
 
-// RemoveUncleaned deletes an unerased device of a decommissioned host. Its assignments remain, as the record of their
+// RemoveUncleaned deletes an unerased device of a decommissioned host. Its bind records remain, as the record of their
 // release. It returns a *[cyborg.CleanupError] if the device is bound, being erased or needs no erase.
 func (s *Store) RemoveUncleaned(ctx context.Context, device string) error {
 	err := s.write(ctx, "RemoveUncleaned", func(t *tx) error {

@@ -42,7 +42,7 @@ func (t *tx) savePin(ctx context.Context, q arq.Request, pin arq.Pin) error {
 // CorrectProject moves an ARQ to its instance's project and reports whether it did. It changes nothing if the project
 // is pinned or the ARQ no longer matches b. It returns [ErrNoExtensions] without the extension tables, because pins
 // are not recorded then.
-func (s *Store) CorrectProject(ctx context.Context, b Binding, project string) (corrected bool, err error) {
+func (s *Store) CorrectProject(ctx context.Context, b ResolvedARQ, project string) (corrected bool, err error) {
 	err = s.write(ctx, "CorrectProject", func(t *tx) error {
 		corrected = false
 		if err := t.requireExtensions(ctx); err != nil {
@@ -64,7 +64,7 @@ func (s *Store) CorrectProject(ctx context.Context, b Binding, project string) (
 			return err
 		}
 		corrected = true
-		return t.setAssignmentProject(ctx, q.InstanceUUID, project)
+		return t.setBindHistoryProject(ctx, q.InstanceUUID, project)
 	})
 	if _, deleted := errors.AsType[*arq.NotFoundError](err); deleted {
 		return false, nil

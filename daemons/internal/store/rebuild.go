@@ -8,9 +8,9 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// AssignedAt returns when an assignment was recorded. It needs the extension tables.
-func (s *Store) AssignedAt(ctx context.Context, a Assignment) (time.Time, error) {
-	at, err := queryRow[*time.Time](ctx, s, "AssignedAt", nil, "SELECT created_at FROM go_cyborg_assignments WHERE id = ?", a.ID)
+// BoundAt returns when a bind was recorded. It needs the extension tables.
+func (s *Store) BoundAt(ctx context.Context, a BindRecord) (time.Time, error) {
+	at, err := queryRow[*time.Time](ctx, s, "BoundAt", nil, "SELECT created_at FROM go_cyborg_assignments WHERE id = ?", a.ID)
 	return utc(at), err
 }
 
@@ -57,7 +57,7 @@ func (t *tx) deleteOutdated(ctx context.Context, q arq.Request) (arq.Released, e
 
 // takeObservedHandle takes exactly the handle that a guest was seen to use. The stored state of its device is older than that
 // observation, so only running work prevents it.
-func (t *tx) takeObservedHandle(ctx context.Context, a Assignment, h formerHandle) error {
+func (t *tx) takeObservedHandle(ctx context.Context, a BindRecord, h formerHandle) error {
 	var one int
 	if isBound, err := t.selectOne(ctx, &one, "SELECT 1 FROM extended_accelerator_requests WHERE attach_handle_id = ? LIMIT 1", h.ID); err != nil {
 		return err
@@ -80,7 +80,7 @@ func (t *tx) takeObservedHandle(ctx context.Context, a Assignment, h formerHandl
 	return err
 }
 
-func (t *tx) takeObservedDrive(ctx context.Context, a Assignment, h formerHandle) error {
+func (t *tx) takeObservedDrive(ctx context.Context, a BindRecord, h formerHandle) error {
 	d, err := t.lockDrive(ctx, a.DeviceUUID)
 	switch {
 	case err != nil:

@@ -73,7 +73,7 @@ func (t *tx) finishBind(ctx context.Context, q *arq.Request, o arq.Outcome) erro
 	if err := t.saveRequest(ctx, q, t.s.nextVersion(claimed)); err != nil {
 		return err
 	}
-	return t.recordAssignment(ctx, *q)
+	return t.recordBind(ctx, *q)
 }
 
 // checkSameBind returns an error if the started bind has been rolled back and replaced. Each bind has a distinct
@@ -192,7 +192,7 @@ func (t *tx) release(ctx context.Context, q arq.Request, how arq.Leave) (arq.Rel
 	out := arq.Released{Before: q, Settlement: arq.SettleNothing}
 	var err error
 	if q.Handle != nil {
-		if err := t.ensureAssignments(ctx, q); err != nil {
+		if err := t.ensureBindRecords(ctx, q); err != nil {
 			return out, err
 		}
 		if out.Settlement, err = t.releaseHandle(ctx, &q, how); err != nil {

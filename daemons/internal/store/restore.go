@@ -16,11 +16,11 @@ import (
 // Restoration asks to bind an instance to devices that it held before.
 type Restoration struct {
 	InstanceUUID, ProjectID, Hostname string
-	// Devices are the former assignments to bind again. An assignment that is still bound is left unchanged.
-	Devices []Assignment
+	// Devices are the former binds to repeat. One that is still in effect is left unchanged.
+	Devices []BindRecord
 	// Current lists the instance's ARQs as the caller read them. ARQs that match no entry of Devices are deleted.
 	Current []arq.Request
-	// Observed means that Devices come from the host and Placement, because the database has lost their assignments.
+	// Observed means that Devices come from the host and Placement, because the database has lost their bind records.
 	Observed bool
 	// Stale lists ARQs of other instances that such a database still has. They are deleted.
 	Stale  []reconcile.Holder
@@ -40,7 +40,7 @@ type RestoreError struct{ Reason string }
 // Error implements error.
 func (e *RestoreError) Error() string { return e.Reason }
 
-func refuseRestore(a Assignment, reason string) error {
+func refuseRestore(a BindRecord, reason string) error {
 	return &RestoreError{Reason: fmt.Sprintf("device %s on host %s %s", a.DeviceUUID, a.Hostname, reason)}
 }
 
@@ -141,18 +141,18 @@ func isSameRequests(a, b []arq.Request) bool {
 	return slices.EqualFunc(a, b, func(p, q arq.Request) bool { return p.UUID == q.UUID && p.State == q.State })
 }
 
-// formerHandle is the current state of the attach handle of an assignment.
+// formerHandle is the current state of the attach handle of a bind record.
 type formerHandle struct {
 	ID           int64  `db:"id"`
 	DeployableID int64  `db:"deployable_id"`
 	Hostname     string `db:"hostname"`
 	BitstreamID  string `db:"bitstream_id"`
 	NeedsCleanup bool   `db:"needs_cleanup"`
-	Profiles     int    `db:"profiles"` // 0 if the assignment's device profile was deleted
+	Profiles     int    `db:"profiles"` // 0 if the bind record's device profile was deleted
 }
 
-// rebind creates a bound ARQ for a former assignment.
-func (t *tx) rebind(ctx context.Context, r Restoration, a Assignment) error {
+// rebind creates a bound ARQ from the record of a former bind.
+func (t *tx) rebind(ctx context.Context, r Restoration, a BindRecord) error {
 	var h formerHandle
 	found, err := t.selectOne(ctx, &h, "SELECT h.id, h.deployable_id, d.hostname, COALESCE(p.bitstream_id, '') AS bitstream_id, "+needsCleanup+" AS needs_cleanup,"+
 		" (SELECT COUNT(*) FROM device_profiles WHERE id = ?) AS profiles FROM attach_handles h"+
@@ -188,17 +188,17 @@ func (t *tx) rebind(ctx context.Context, r Restoration, a Assignment) error {
 	if err != nil {
 		return err
 	}
-	return t.recordAssignment(ctx, q)
+	return t.recordBind(ctx, q)
 }
 
 // reclaimDrive moves an untouched drive back to allocated. Skipping the pending erase
 // is safe because the drive returns to the instance whose data it holds.
-func (t *tx) reclaimDrive(ctx context.Context, a Assignment, h formerHandle) error {
+func (t *tx) reclaimDrive(ctx context.Context, a BindRecord, h formerHandle) error {
 	d, err := t.lockDrive(ctx, a.DeviceUUID)
 	if err != nil {
 		return err
 	}
-	last, _, err := t.lastAssignment(ctx, a.DeviceUUID)
+	last, _, err := t.lastBind(ctx, a.DeviceUUID)
 	switch {
 	case err != nil:
 		return err
@@ -229,7 +229,7 @@ func (t *tx) allocateDrive(ctx context.Context, d lockedDrive, h formerHandle) e
 
 // reclaimHandle takes back an instance's former handle, for a device that stores no data. If that handle is
 // unavailable, it takes another handle of the same deployable.
-func (t *tx) reclaimHandle(ctx context.Context, a Assignment, former formerHandle) (int64, error) {
+func (t *tx) reclaimHandle(ctx context.Context, a BindRecord, former formerHandle) (int64, error) {
 	n, err := t.exec(ctx, "UPDATE attach_handles SET in_use = TRUE, updated_at = ? WHERE id = ? AND in_use = FALSE AND NOT EXISTS"+
 		" (SELECT 1 FROM extended_accelerator_requests e WHERE e.attach_handle_id = attach_handles.id)", t.now(), former.ID)
 	var h *arq.Handle

@@ -205,7 +205,7 @@ func (g *stage) evacuate(d reconcile.Device) func() transaction {
 		testutil.Must(g, errOf(g.store.Finish(g.Context(), q, arq.Outcome{Event: arq.EventStepDone})))
 	}
 	testutil.Must(g, errOf(g.store.Release(g.Context(), q.UUID, arq.LeaveDelete)))
-	history, err := g.store.Assignments(g.Context(), q.InstanceUUID)
+	history, err := g.store.BindHistory(g.Context(), q.InstanceUUID)
 	testutil.Must(g, err)
 	return prepared(func(s *store.Store) error {
 		return errOf(s.Restore(g.Context(), store.Restoration{
@@ -232,7 +232,7 @@ func freeGPUScenario(g *stage) transactions {
 
 func boundGPUScenario(g *stage) transactions {
 	q := g.startBind(g.addDevice(g.host, "GPU", 1, 1).Deployables[0], "")
-	binding := store.Binding{UUID: q.UUID, Instance: q.InstanceUUID, Project: q.ProjectID}
+	binding := store.ResolvedARQ{UUID: q.UUID, Instance: q.InstanceUUID, Project: q.ProjectID}
 	return transactions{
 		"unbind": g.release(q.UUID, arq.LeaveUnbind), "delete": g.release(q.UUID, arq.LeaveDelete),
 		"correct project": prepared(func(s *store.Store) error { return errUnless(s.CorrectProject(g.Context(), binding, "second")) }),
@@ -504,7 +504,7 @@ func leakedHandleScenario(g *stage) transactions {
 func orphanedDriveScenario(g *stage) transactions {
 	d := g.addDevice(g.host, "NVME", 1, 1)
 	testutil.Must(g, errOf(g.store.Raw().Exec("UPDATE devices SET device_state = 'allocated' WHERE id = ?", d.ID)))
-	sweep := func(s *store.Store) error { return errUnless(s.OweCleanup(g.Context(), d.UUID)) }
+	sweep := func(s *store.Store) error { return errUnless(s.ScheduleCleanup(g.Context(), d.UUID)) }
 	return transactions{"sweep": prepared(sweep), "sweep and erase": chain(sweep, g.erase(d)), "disable": g.disable(d)}
 }
 

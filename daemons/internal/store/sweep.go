@@ -23,8 +23,8 @@ func (s *Store) requestsWhere(ctx context.Context, op, where string, args ...any
 	return out, err
 }
 
-// OwedCleanup is an NVMe device whose erase is pending or running.
-type OwedCleanup struct {
+// PendingCleanup is an NVMe device whose erase is pending or running.
+type PendingCleanup struct {
 	UUID  string                `db:"uuid"`
 	Host  string                `db:"hostname"`
 	State reconcile.DeviceState `db:"device_state"`
@@ -35,25 +35,25 @@ type OwedCleanup struct {
 const hasNoRequest = "NOT EXISTS (SELECT 1 FROM deployables p JOIN attach_handles h ON h.deployable_id = p.id" +
 	" JOIN extended_accelerator_requests e ON e.attach_handle_id = h.id WHERE p.device_id = d.id)"
 
-// OwedCleanups returns the devices whose erase is pending or running.
-func (s *Store) OwedCleanups(ctx context.Context) ([]OwedCleanup, error) {
-	return s.selectCleanups(ctx, "OwedCleanups", "d.device_state IN (?, ?)", string(nvme.PendingCleaning), string(nvme.Cleaning))
+// PendingCleanups returns the devices whose erase is pending or running.
+func (s *Store) PendingCleanups(ctx context.Context) ([]PendingCleanup, error) {
+	return s.selectCleanups(ctx, "PendingCleanups", "d.device_state IN (?, ?)", string(nvme.PendingCleaning), string(nvme.Cleaning))
 }
 
-// ReleasedDrives returns the used devices that the caller must pass to [Store.OweCleanup]:
+// ReleasedDrives returns the used devices that the caller must pass to [Store.ScheduleCleanup]:
 //
 //   - allocated devices whose ARQ a Python service has deleted. If the attach handle is still in use, a bind may be in
 //     progress, so the device must have been allocated before the given time;
 //   - devices that an older conductor has bound, but that are still marked available.
-func (s *Store) ReleasedDrives(ctx context.Context, before time.Time) ([]OwedCleanup, error) {
+func (s *Store) ReleasedDrives(ctx context.Context, before time.Time) ([]PendingCleanup, error) {
 	const hasFreeHandle = "d.`type` = 'NVME' AND EXISTS (SELECT 1 FROM deployables p JOIN attach_handles h ON h.deployable_id = p.id" +
 		" WHERE p.device_id = d.id AND h.in_use = FALSE)"
 	return s.selectCleanups(ctx, "ReleasedDrives", isUsedUnrecorded+" OR d.device_state = ? AND "+hasNoRequest+
 		" AND (d.updated_at IS NULL OR d.updated_at < ? OR "+hasFreeHandle+")", string(nvme.Allocated), s.d.time(before))
 }
 
-func (s *Store) selectCleanups(ctx context.Context, op, where string, args ...any) ([]OwedCleanup, error) {
-	return queryList[OwedCleanup](ctx, s, op, "SELECT d.uuid, d.hostname, d.device_state, d.updated_at FROM devices d WHERE "+needsCleanup+
+func (s *Store) selectCleanups(ctx context.Context, op, where string, args ...any) ([]PendingCleanup, error) {
+	return queryList[PendingCleanup](ctx, s, op, "SELECT d.uuid, d.hostname, d.device_state, d.updated_at FROM devices d WHERE "+needsCleanup+
 		" AND ("+where+") ORDER BY d.id", args...)
 }
 
@@ -62,18 +62,18 @@ func (s *Store) Drives(ctx context.Context) (int, error) {
 	return queryRow[int](ctx, s, "Drives", nil, "SELECT COUNT(*) FROM devices d WHERE "+needsCleanup)
 }
 
-// OweCleanup moves a used device without a request to pending_cleaning and withdraws it. It reports whether
+// ScheduleCleanup moves a used device without a request to pending_cleaning and withdraws it. It reports whether
 // it did.
-func (s *Store) OweCleanup(ctx context.Context, device string) (owed bool, err error) {
-	err = s.withLockedDrive(ctx, "OweCleanup", device, "", func(t *tx, d lockedDrive) error {
-		owed = d.State == nvme.Allocated && !d.Request
-		if !owed {
-			owed, err = t.markDirtyIfUsed(ctx, d.ID)
+func (s *Store) ScheduleCleanup(ctx context.Context, device string) (isScheduled bool, err error) {
+	err = s.withLockedDrive(ctx, "ScheduleCleanup", device, "", func(t *tx, d lockedDrive) error {
+		isScheduled = d.State == nvme.Allocated && !d.Request
+		if !isScheduled {
+			isScheduled, err = t.markDirtyIfUsed(ctx, d.ID)
 			return err
 		}
 		return t.markPendingCleanup(ctx, d.ID)
 	})
-	return owed, err
+	return isScheduled, err
 }
 
 // LeakedHandle is a handle that is in use although no request references it.

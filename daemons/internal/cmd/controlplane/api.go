@@ -9,7 +9,7 @@ import (
 // about an instance's host.
 func (p *Plane) addAPI() (err error) {
 	settings := *p.deps.API
-	settings.Store, settings.Conductor, settings.Leaver, settings.Log = p.store, rpcConductor{p.Conductors}, p.Leaver, p.log
+	settings.Store, settings.Conductor, settings.Teardown, settings.Log = p.store, rpcConductor{p.Conductors}, p.Teardown, p.log
 	settings.Programmer = &programmer{store: p.store, agents: p.agents, leases: p.leases, log: p.log}
 	settings.HostGuard = instances.Guard{Store: p.deps.Store, Cloud: p.Cloud}
 	if cloud := p.deps.OpenStack; cloud.Placement != nil {

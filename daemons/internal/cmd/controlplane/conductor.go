@@ -21,7 +21,7 @@ func (p *Plane) addConductor() error {
 	}
 	m.exportsProjects = cfg.Bool("conductor", "project_metrics")
 	m.register(p.deps.Metrics)
-	p.gate = &instances.Gate{Store: p.deps.Store, Cloud: p.Cloud, Notify: p.Leaver.Clean, Log: p.log}
+	p.gate = &instances.Gate{Store: p.deps.Store, Cloud: p.Cloud, Notify: p.Teardown.Clean, Log: p.log}
 	p.hosts = p.newHostMonitor()
 	dispatcher, err := cyborg.Local(gatedStore{p.store, p.gate}).Dispatcher(p.registry, p.deps.Hooks.Methods...)
 	if err != nil {

@@ -15,7 +15,7 @@ const (
 	healthTimeout  = 10 * time.Second
 	// sweepTimeout only ends a run that hangs. It is far above the time that a sweep of a large cloud takes.
 	sweepTimeout = 10 * time.Minute
-	// historyRetention is how long the assignments of devices to former instances are kept.
+	// historyRetention is how long the bind history keeps the former holders of a device.
 	historyRetention = 30 * 24 * time.Hour
 )
 
@@ -37,7 +37,7 @@ func (p *Plane) selectJobs() (jobs []service.Job) {
 		// These jobs need only the database.
 		add("fail-abandoned-binds", sweep, sweepTimeout, m.FailAbandonedBinds, nil)
 		add("schedule-erases", 5*time.Second, sweepTimeout, p.gate.ScheduleErases, nil)
-		add("record-assignments", time.Minute, sweepTimeout, d.Store.BackfillAssignments, nil)
+		add("record-assignments", time.Minute, sweepTimeout, d.Store.BackfillBindHistory, nil)
 		add("prune-history", time.Hour, sweepTimeout, p.pruneHistory, nil)
 		add("count-units", healthInterval, healthTimeout, p.countUnits, nil)
 
@@ -62,12 +62,12 @@ func (p *Plane) selectJobs() (jobs []service.Job) {
 	}
 	if d.API != nil && !d.Conductor { // the conductor does this work too
 		add("check-message-bus", healthInterval, healthTimeout, p.checkRPCClient, nil)
-		add("remove-mdevs", time.Minute, sweepTimeout, p.Leaver.Sweep, nil)
+		add("remove-mdevs", time.Minute, sweepTimeout, p.Teardown.Sweep, nil)
 	}
 	return jobs
 }
 
 func (p *Plane) pruneHistory(ctx context.Context) error {
 	db := p.deps.Store
-	return errors.Join(db.PruneAssignments(ctx, time.Now().Add(-historyRetention)), store.IgnoreNoExtensions(db.PruneProjectPins(ctx)))
+	return errors.Join(db.PruneBindHistory(ctx, time.Now().Add(-historyRetention)), store.IgnoreNoExtensions(db.PruneProjectPins(ctx)))
 }

@@ -61,10 +61,10 @@ type Plane struct {
 	Cloud instances.Cloud
 	// Capacity writes all inventories. It is nil without Placement.
 	Capacity *capacity.Writer
-	// Agents, Conductors and Leaver are nil without a message bus.
+	// Agents, Conductors and Teardown are nil without a message bus.
 	Agents     *cyborgrpc.AgentAPI
 	Conductors *cyborgrpc.ConductorAPI
-	Leaver     *operations.Leaver
+	Teardown   *operations.Teardown
 	// Manager is nil without the conductor's role, and Handler without the API's.
 	Manager *conductor.Manager
 	Handler *api.Handler
@@ -151,9 +151,9 @@ func (p *Plane) addRPCClients() (err error) {
 		return err
 	}
 	p.agents = wrap[conductor.Agents](d.Hooks.Agents, p.Agents)
-	p.Leaver = &operations.Leaver{Store: p.store, Agents: p.agents, Log: p.log}
+	p.Teardown = &operations.Teardown{Store: p.store, Agents: p.agents, Log: p.log}
 	if p.Capacity != nil {
-		p.Leaver.Capacity = p.Capacity
+		p.Teardown.Capacity = p.Capacity
 	}
 	p.Conductors, err = cyborgrpc.NewConductorAPI(p.client, wire, d.Limits)
 	return err

@@ -166,7 +166,7 @@ func (r restoreRun) applyOnHosts(ctx context.Context, result instances.Result) e
 	if plane == nil {
 		return nil
 	}
-	plane.Leaver.NotifyHosts(ctx, result.Released...)
+	plane.Teardown.NotifyHosts(ctx, result.Released...)
 	for _, q := range mediated {
 		args, err := operations.MdevArgs(*q.Handle)
 		if err == nil {

@@ -135,7 +135,7 @@ func deviceRow(uuid, host, state string) string {
 func TestInstanceIsCertifiedByDriveIdentity(t *testing.T) {
 	t.Parallel()
 	const here, otherSlot, otherFunction, otherHost = "cn1 01:00.0", "cn1 02:00.0", "cn1 01:00.1", "cn2 01:00.0"
-	bound := insertAssignment("i1", "q1", "1970-01-03")
+	bound := insertBindRecord("i1", "q1", "1970-01-03")
 	waiting, inError := deviceRow("d", "cn1", "pending_cleaning")+bound, deviceRow("d", "cn1", "error")+bound
 	otherModel := erased(5, otherHost, "e", "", "")
 	otherModel.Model = "other"
@@ -203,7 +203,7 @@ func TestInstanceIsCertifiedByDriveIdentity(t *testing.T) {
 
 func TestFormerAddressDoesNotFailADriveThatWasErasedElsewhere(t *testing.T) {
 	t.Parallel()
-	bound := insertAssignment("i1", "q1", "1970-01-03")
+	bound := insertBindRecord("i1", "q1", "1970-01-03")
 	first, failure := erased(1, "cn1 01:00.0", "d", "", ""), missed(erased(6, "cn1 01:00.0", "d", "i1", "q1"))
 	for name, c := range map[string]struct {
 		rows    string

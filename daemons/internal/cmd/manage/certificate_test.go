@@ -103,7 +103,7 @@ func TestCertificateReportsAnUnerasedDriveOfAForgottenHost(t *testing.T) {
 const freeDrive = `INSERT INTO devices (created_at, uuid, type, vendor, model, hostname, status, device_state, vendor_board_info)
 	VALUES ('1970-01-01', 'd', 'NVME', '144d', '', 'cn1', 'enabled', 'available', '{"serial": "S1"}');`
 
-func insertAssignment(instance, request, at string) string {
+func insertBindRecord(instance, request, at string) string {
 	return fmt.Sprintf(`INSERT INTO go_cyborg_assignments (created_at, instance_uuid, project_id, arq_uuid, hostname, device_uuid, handle_uuid,
 		provider_uuid, profile_id, group_id, bitstream_id, set_size, erases) VALUES ('%s', '%s', 'p', '%s', 'cn1', 'd', '', '', 1, 0, '', 1, 1);`,
 		at, instance, request)
@@ -118,10 +118,10 @@ func TestDriveCertificateIsRefusedAfterAnyRecordedChange(t *testing.T) {
 		return freeDrive + "INSERT INTO go_cyborg_audit_log (uuid, created_at, actor, action, subject) VALUES ('1', '" + at + "', '', 'nvme force-available', 'd')"
 	}
 	for name, c := range map[string]struct{ rows, refusal string }{
-		"free":                          {freeDrive + insertAssignment("i1", "q1", "1970-01-01"), ""},
-		"host's clock is behind":        {freeDrive + insertAssignment("i1", "q1", "2000-01-01"), ""},
-		"newer record has not arrived":  {freeDrive + insertAssignment("i2", "q2", "2000-01-01"), "was assigned"},
-		"same, host's clock is ahead":   {freeDrive + insertAssignment("i2", "q2", "1970-01-01"), "was assigned"},
+		"free":                          {freeDrive + insertBindRecord("i1", "q1", "1970-01-01"), ""},
+		"host's clock is behind":        {freeDrive + insertBindRecord("i1", "q1", "2000-01-01"), ""},
+		"newer record has not arrived":  {freeDrive + insertBindRecord("i2", "q2", "2000-01-01"), "was assigned"},
+		"same, host's clock is ahead":   {freeDrive + insertBindRecord("i2", "q2", "1970-01-01"), "was assigned"},
 		"failed, no record yet":         {strings.Replace(freeDrive, "available", "error", 1), "state error"},
 		"forced after the erase":        {force("2000-01-01"), "forced available"},
 		"forced before the erase":       {force("1970-01-01"), ""},
@@ -129,8 +129,8 @@ func TestDriveCertificateIsRefusedAfterAnyRecordedChange(t *testing.T) {
 		"replaced":                      {strings.Replace(freeDrive, "S1", "S11", 1), "was removed"},
 		"disabled":                      {strings.Replace(freeDrive, "enabled", "maintaining", 1), "is disabled"},
 		"failed report":                 {freeDrive + `INSERT INTO go_cyborg_hosts (hostname, created_at, report) VALUES ('cn1', '2000-01-01', '{"error": "x"}')`, "report of the drive's host failed"},
-		"other controller was used":     {other("cn1", "available", "2000-01-01") + strings.Replace(insertAssignment("i2", "q2", "2000-01-01"), "'d'", "'other'", 1), "was assigned"},
-		"assignment was imported later": {freeDrive + strings.Replace(insertAssignment("i1", "q1", "2999-01-01"), "'p'", "''", 1), ""},
+		"other controller was used":     {other("cn1", "available", "2000-01-01") + strings.Replace(insertBindRecord("i2", "q2", "2000-01-01"), "'d'", "'other'", 1), "was assigned"},
+		"assignment was imported later": {freeDrive + strings.Replace(insertBindRecord("i1", "q1", "2999-01-01"), "'p'", "''", 1), ""},
 		"stale host":                    {freeDrive + "INSERT INTO go_cyborg_hosts (hostname, created_at, stale_at) VALUES ('cn1', '2000-01-01', '2000-01-01')", "stopped reporting"},
 		"other controller is allocated": {other("cn1", "allocated", "1970-01-01"), "is assigned"},
 		"other controller is dirty":     {other("cn1", "pending_cleaning", "1970-01-01"), "pending_cleaning"},
@@ -157,10 +157,10 @@ func TestDriveCertificateIsRefusedAfterAnyRecordedChange(t *testing.T) {
 func TestInstanceCertificateIsRefusedIfTheInstanceGotTheDriveAgain(t *testing.T) {
 	t.Parallel()
 	for name, rows := range map[string]string{
-		"same ARQ":              insertAssignment("i1", "q1", "2999-01-01"),
-		"new ARQ":               insertAssignment("i1", "q2", "2999-01-01"),
-		"then another instance": insertAssignment("i1", "q2", "2999-01-01") + insertAssignment("i2", "q3", "2999-01-02"),
-		"on another host":       strings.NewReplacer("'d'", "'moved'", "cn1", "cn2").Replace(freeDrive + insertAssignment("i1", "q2", "2999-01-01")),
+		"same ARQ":              insertBindRecord("i1", "q1", "2999-01-01"),
+		"new ARQ":               insertBindRecord("i1", "q2", "2999-01-01"),
+		"then another instance": insertBindRecord("i1", "q2", "2999-01-01") + insertBindRecord("i2", "q3", "2999-01-02"),
+		"on another host":       strings.NewReplacer("'d'", "'moved'", "cn1", "cn2").Replace(freeDrive + insertBindRecord("i1", "q2", "2999-01-01")),
 	} {
 		run := toolWithRows(t, freeDrive+rows, seal(t, cleanRecord(100), ""))
 		if code, out := run("nvme certificate --instance i1 --serial S1"); code != 1 || !strings.Contains(out, "NOT A CERTIFICATE: the instance was given") {
@@ -207,7 +207,7 @@ func TestHostCertificatesCoverExactlyThePresentDrives(t *testing.T) {
 	if code, out := toolWithRows(t, freeDrive, first, seal(t, second, ""))("nvme certificate --host cn1"); code != 1 {
 		t.Errorf("a former drive whose erase failed: exit code %d:\n%s", code, out)
 	}
-	usedBoth := freeDrive + secondDrive + strings.Replace(insertAssignment("i1", "q2", "1970-01-01"), "'d'", "'d2'", 1)
+	usedBoth := freeDrive + secondDrive + strings.Replace(insertBindRecord("i1", "q2", "1970-01-01"), "'d'", "'d2'", 1)
 	if code, out := toolWithRows(t, usedBoth, first)("nvme certificate --instance i1 --host cn1"); code != 1 || !strings.Contains(out, "d2 on") {
 		t.Errorf("an instance's drive without a record: exit code %d:\n%s", code, out)
 	}
@@ -215,7 +215,7 @@ func TestHostCertificatesCoverExactlyThePresentDrives(t *testing.T) {
 
 func TestUseOfAnotherControllerEndsOnlyWithItsOwnErase(t *testing.T) {
 	t.Parallel()
-	rows := freeDrive + strings.ReplaceAll(freeDrive+insertAssignment("i2", "q2", "1970-01-02"), "'d'", "'other'")
+	rows := freeDrive + strings.ReplaceAll(freeDrive+insertBindRecord("i2", "q2", "1970-01-02"), "'d'", "'other'")
 	for result, want := range map[string]int{nvme.ResultClean: 2, nvme.ResultError: 0} {
 		other := cleanRecord(200000)
 		other.Device, other.Address, other.ARQ, other.Result = "other", "0000:01:00.1", "q2", result

@@ -141,7 +141,7 @@ func (r *renaming) moveAllocations(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		history, err := r.cfg.Store.Assignments(ctx, instance)
+		history, err := r.cfg.Store.BindHistory(ctx, instance)
 		if err != nil {
 			return err
 		}
@@ -177,13 +177,13 @@ func (r *renaming) listConsumers(ctx context.Context) (instances []string, err e
 
 // planAllocation replaces an instance's allocations of the affected providers by those of the devices that it has. An
 // instance that has none of them keeps its allocations: it is being built, and binds whichever device its provider has.
-func (r *renaming) planAllocation(instance string, have placement.Allocations, lastSet []store.Assignment) placement.Allocations {
+func (r *renaming) planAllocation(instance string, have placement.Allocations, lastSet []store.BindRecord) placement.Allocations {
 	isHolder := func(holder reconcile.Holder) bool { return strings.EqualFold(holder.Instance, instance) }
 	units := r.countUnits(func(h reconcile.Handle) bool { return slices.ContainsFunc(r.facts.Holders[h.ID], isHolder) })
 	if len(units) == 0 {
 		// After a failed evacuation, a server has its devices without ARQs. Its allocation protects them.
 		units = r.countUnits(func(h reconcile.Handle) bool {
-			wasBound := slices.ContainsFunc(lastSet, func(a store.Assignment) bool { return a.HandleUUID == h.UUID })
+			wasBound := slices.ContainsFunc(lastSet, func(a store.BindRecord) bool { return a.HandleUUID == h.UUID })
 			return wasBound && len(r.facts.Holders[h.ID]) == 0
 		})
 		isLeftBehind := func(provider string) bool {

@@ -28,24 +28,24 @@ func (s *sweep) checkInstance(ctx context.Context, i *instance) error {
 	}
 	// Nova deletes ARQs first and allocations second. Read them in the opposite order, so that a deletion in progress
 	// does not look like a leak.
-	bindings, err := s.cfg.Store.Bindings(ctx, store.BindingFilter{Instance: i.uuid})
+	arqs, err := s.cfg.Store.ResolvedARQs(ctx, store.ResolvedARQFilter{Instance: i.uuid})
 	if err != nil {
 		return err
 	}
 	// An ARQ that was bound after the allocations were read cannot be judged by them.
-	isUnchanged := slices.EqualFunc(i.bindings, bindings, func(a, b store.Binding) bool { return a.UUID == b.UUID })
-	i.bindings, i.suspected = bindings, false
-	if len(bindings) > 0 && allocations.IsEmpty() && isUnchanged {
+	isUnchanged := slices.EqualFunc(i.arqs, arqs, func(a, b store.ResolvedARQ) bool { return a.UUID == b.UUID })
+	i.arqs, i.suspected = arqs, false
+	if len(arqs) > 0 && allocations.IsEmpty() && isUnchanged {
 		if decision := s.decideRelease(ctx, i); decision.IsProven() {
-			if _, err = s.releaseBindings(ctx, bindings, decision); err == nil {
-				i.bindings = nil
+			if _, err = s.releaseARQs(ctx, arqs, decision); err == nil {
+				i.arqs = nil
 			}
 			return err
 		}
 	}
 	logged := i.orphans
 	i.orphans = map[string]bool{}
-	for _, b := range bindings {
+	for _, b := range arqs {
 		i.orphans[b.UUID] = isOrphan(b, allocations.Has(strings.ToLower(b.Provider)), settled)
 		if i.orphans[b.UUID] && !logged[b.UUID] {
 			s.log.Warn("ARQ holds a device that is not allocated to its instance; cyborg-manage arq list --orphaned says whether to run"+
@@ -59,11 +59,11 @@ func (s *sweep) checkInstance(ctx context.Context, i *instance) error {
 	return err
 }
 
-func isOrphan(b store.Binding, allocated bool, settled time.Time) bool {
+func isOrphan(b store.ResolvedARQ, allocated bool, settled time.Time) bool {
 	return b.Device != "" && !allocated && b.IsOlderThan(settled)
 }
 
-func (s *sweep) correctProject(ctx context.Context, b store.Binding, project string) error {
+func (s *sweep) correctProject(ctx context.Context, b store.ResolvedARQ, project string) error {
 	corrected, err := s.cfg.Store.CorrectProject(ctx, b, project)
 	if corrected {
 		s.log.Warn("moved ARQ to the project of its instance", "arq", b.UUID, "instance", b.Instance, "from", b.Project, "to", project)

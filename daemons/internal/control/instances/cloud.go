@@ -123,10 +123,10 @@ func nodeOf(s nova.Server) string { return cmp.Or(s.Node, s.Host) }
 // areOnHost reports whether all ARQs are bound on the given compute node. Renaming an agent changes the hostname of its
 // ARQs, so the current hostname is not the only test. An ARQ also matches if its hostname matched at bind time, or if
 // its provider is in the node's provider tree.
-func (c Cloud) areOnHost(ctx context.Context, bound []arq.Request, history []store.Assignment, node string) bool {
+func (c Cloud) areOnHost(ctx context.Context, bound []arq.Request, history []store.BindRecord, node string) bool {
 	others := slices.DeleteFunc(slices.Clone(bound), func(q arq.Request) bool {
 		return strings.EqualFold(q.Hostname, node) ||
-			slices.ContainsFunc(history, func(a store.Assignment) bool { return a.Describes(q) && strings.EqualFold(a.Hostname, node) })
+			slices.ContainsFunc(history, func(a store.BindRecord) bool { return a.Describes(q) && strings.EqualFold(a.Hostname, node) })
 	})
 	if len(others) == 0 || node == "" {
 		return len(others) == 0

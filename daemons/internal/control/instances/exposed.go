@@ -18,9 +18,9 @@ type probe struct {
 // findExposed finds the providers for which Placement shows more free units than are actually unbound. Providers with
 // the same resource class and number of unbound units are checked with one request.
 func (s *sweep) findExposed(ctx context.Context) error {
-	byProvider := map[string][]store.Binding{}
+	byProvider := map[string][]store.ResolvedARQ{}
 	for _, i := range s.instances {
-		for _, b := range i.bindings {
+		for _, b := range i.arqs {
 			if b.Class != "" {
 				byProvider[b.Provider] = append(byProvider[b.Provider], b)
 			}

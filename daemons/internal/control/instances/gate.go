@@ -20,9 +20,9 @@ type GateStore interface {
 	ExpireCleanup(ctx context.Context, device string) error
 	SetEraseWait(ctx context.Context, device, instance, reason string) error
 	Requests(ctx context.Context, f store.RequestFilter) ([]arq.Request, error)
-	Assignments(ctx context.Context, instance string) ([]store.Assignment, error)
-	ReleasedDrives(ctx context.Context, before time.Time) ([]store.OwedCleanup, error)
-	OweCleanup(ctx context.Context, device string) (owed bool, err error)
+	BindHistory(ctx context.Context, instance string) ([]store.BindRecord, error)
+	ReleasedDrives(ctx context.Context, before time.Time) ([]store.PendingCleanup, error)
+	ScheduleCleanup(ctx context.Context, device string) (isScheduled bool, err error)
 }
 
 // Gate delays the erase of a drive until the instance that last used the drive no longer needs it. All exported fields
@@ -48,7 +48,7 @@ type finding struct {
 type ruling struct {
 	finding
 	reason erasepolicy.Reason
-	held   store.Assignment // set for erasepolicy.WaitForOtherDevice
+	held   store.BindRecord // set for erasepolicy.WaitForOtherDevice
 }
 
 func newRuling(reason erasepolicy.Reason, found finding, c store.EraseCandidate) ruling {

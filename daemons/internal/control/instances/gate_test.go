@@ -105,7 +105,7 @@ func newMixedScenario(c *testcloud.Cloud) (_ scenario, gpu testcloud.Provider) {
 	return s, s.source.Host.Provider(testcloud.GPU)
 }
 
-// Without the extension tables, only drives have an assignment history. If a profile also has other devices, the
+// Without the extension tables, only drives have a bind history. If a profile also has other devices, the
 // history cannot tell an instance's old ARQs from its new ones.
 func TestReplacedDriveOnSameHostIsErasedWithoutExtensionTables(t *testing.T) {
 	testcloud.Run(t, testcloud.Options{WithoutExtensions: true}, func(c *testcloud.Cloud) {

@@ -98,7 +98,7 @@ func (q *inquiry) collectUnrecorded(ctx context.Context, instance string, e *era
 }
 
 // collectReleased collects the evidence about an owner whose release is in the bind history.
-func (q *inquiry) collectReleased(ctx context.Context, bind store.Assignment, e *erasepolicy.OwnerEvidence) (found finding, err error) {
+func (q *inquiry) collectReleased(ctx context.Context, bind store.BindRecord, e *erasepolicy.OwnerEvidence) (found finding, err error) {
 	server, cause := q.gate.Cloud.findInstance(ctx, bind.InstanceUUID)
 	e.Presence = erasepolicy.Presence(server.Presence)
 	found = finding{instance: bind.InstanceUUID, cause: cause}
@@ -119,13 +119,13 @@ func (q *inquiry) collectReleased(ctx context.Context, bind store.Assignment, e 
 
 // hasNewerRequests reports whether the drive's last instance has since received new ARQs on the given node. ARQs from
 // the same period as the drive are ignored, because an interrupted deletion can leave them behind.
-func (g *Gate) hasNewerRequests(ctx context.Context, holder store.Assignment, node string) (bool, error) {
+func (g *Gate) hasNewerRequests(ctx context.Context, holder store.BindRecord, node string) (bool, error) {
 	requests, err := g.Store.Requests(ctx, store.RequestFilter{Instance: holder.InstanceUUID})
 	bound := filterBound(requests)
 	if err != nil || len(bound) == 0 {
 		return false, err
 	}
-	history, err := g.Store.Assignments(ctx, holder.InstanceUUID)
+	history, err := g.Store.BindHistory(ctx, holder.InstanceUUID)
 	if err != nil || !g.Cloud.areOnHost(ctx, bound, history, node) {
 		return false, err
 	}
@@ -144,9 +144,9 @@ func (g *Gate) hasNewerRequests(ctx context.Context, holder store.Assignment, no
 // excludes its former drive. Nova drops all allocations on a host at once, so such an allocation proves that the
 // instance was scheduled again.
 //
-// This check is a fallback for when the assignment history cannot distinguish old ARQs from new ones, for example
+// This check is a fallback for when the bind history cannot distinguish old ARQs from new ones, for example
 // without the extension tables.
-func (g *Gate) isAllocatedWithout(ctx context.Context, holder store.Assignment, bound []arq.Request) bool {
+func (g *Gate) isAllocatedWithout(ctx context.Context, holder store.BindRecord, bound []arq.Request) bool {
 	allocations, err := g.Cloud.Placement.Allocations(ctx, holder.InstanceUUID)
 	isMissing := func(q arq.Request) bool { return !allocations.Has(q.DeviceRPUUID) }
 	return err == nil && !allocations.Has(holder.ProviderUUID) && !slices.ContainsFunc(bound, isMissing)

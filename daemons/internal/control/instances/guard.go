@@ -15,7 +15,7 @@ import (
 
 // GuardStore is the part of the database that a [Guard] uses.
 type GuardStore interface {
-	Assignments(ctx context.Context, instance string) ([]store.Assignment, error)
+	BindHistory(ctx context.Context, instance string) ([]store.BindRecord, error)
 	HasExtensions(ctx context.Context) (bool, error)
 	FindWrongDevice(ctx context.Context, bound []arq.Request) (m *hardware.Mismatch, hasMoved bool, err error)
 }
@@ -60,14 +60,14 @@ func (g Guard) checkWrongDevice(ctx context.Context, instance string, mismatch *
 }
 
 func (g Guard) checkHost(ctx context.Context, instance string, bound []arq.Request) (arq.AttachDecision, error) {
-	history, err := g.Store.Assignments(ctx, instance)
+	history, err := g.Store.BindHistory(ctx, instance)
 	if err != nil {
 		return arq.AttachUnverified, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, evidenceTimeout)
 	defer cancel()
 	host := bound[0].Hostname
-	former := slices.DeleteFunc(slices.Clone(history), func(a store.Assignment) bool {
+	former := slices.DeleteFunc(slices.Clone(history), func(a store.BindRecord) bool {
 		return strings.EqualFold(a.Hostname, host) || slices.ContainsFunc(bound, a.Describes)
 	})
 	e := arq.AttachEvidence{
@@ -121,7 +121,7 @@ func (g Guard) isEvacuating(ctx context.Context, instance string, bound []arq.Re
 	return where == arq.AllocatedHere, err
 }
 
-func (g Guard) locateAllocations(ctx context.Context, instance string, bound []arq.Request, former []store.Assignment) (arq.Whereabouts, error) {
+func (g Guard) locateAllocations(ctx context.Context, instance string, bound []arq.Request, former []store.BindRecord) (arq.Whereabouts, error) {
 	allocations, err := g.Cloud.Placement.Allocations(ctx, instance)
 	if err != nil {
 		return arq.AllocationsUnknown, err
@@ -140,7 +140,7 @@ func (g Guard) locateAllocations(ctx context.Context, instance string, bound []a
 			return arq.AllocatedElsewhere, err
 		}
 	}
-	if slices.ContainsFunc(former, func(a store.Assignment) bool { return allocations.Has(a.ProviderUUID) }) {
+	if slices.ContainsFunc(former, func(a store.BindRecord) bool { return allocations.Has(a.ProviderUUID) }) {
 		return arq.AllocatedOnBoth, nil
 	}
 	return arq.AllocatedHere, nil

@@ -56,9 +56,9 @@ func refuse(format string, args ...any) error {
 	return &store.RestoreError{Reason: fmt.Sprintf(format, args...)}
 }
 
-// identify returns an assignment for every handle of the server. It fails unless the evidence leaves no choice that could
+// identify returns a bind record for every handle of the server. It fails unless the evidence leaves no choice that could
 // affect another server.
-func (c clues) identify() ([]store.Assignment, error) {
+func (c clues) identify() ([]store.BindRecord, error) {
 	// If the named devices are all that the flavor asks for, any other allocation is left over from an earlier attempt.
 	if found, err := c.identifyFrom(false); err == nil && len(found) > 0 && len(c.named) > 0 {
 		return found, nil
@@ -70,12 +70,12 @@ func (c clues) identify() ([]store.Assignment, error) {
 	return found, err
 }
 
-func (c clues) identifyFrom(useAllocation bool) ([]store.Assignment, error) {
+func (c clues) identifyFrom(useAllocation bool) ([]store.BindRecord, error) {
 	shares, err := c.findShares(useAllocation)
 	if err != nil {
 		return nil, err
 	}
-	var found []store.Assignment
+	var found []store.BindRecord
 	var isMatched bool
 	for _, withTraits := range []bool{true, false} { // operators can add traits in Placement
 		attempts := maxAttempts
@@ -176,7 +176,7 @@ func IsPort(p *reconcile.Deployable) bool {
 }
 
 // matchGroups gives each group of the flavor's profile, from the given index on, the handles of one share.
-func (c clues) matchGroups(shares []*share, index int, withTraits bool, attempts *int) ([]store.Assignment, bool) {
+func (c clues) matchGroups(shares []*share, index int, withTraits bool, attempts *int) ([]store.BindRecord, bool) {
 	if index == len(c.profile.Groups) {
 		return nil, true
 	}
@@ -198,9 +198,9 @@ func (c clues) matchGroups(shares []*share, index int, withTraits bool, attempts
 
 // matchPort assigns a handle that the flavor does not explain. Only Neutron knows the profile of a port, and Nova does not
 // read it from a bound ARQ, so any profile that the device can serve will do.
-func (c clues) matchPort(s *share) (store.Assignment, error) {
+func (c clues) matchPort(s *share) (store.BindRecord, error) {
 	if !IsPort(s.deployable) {
-		return store.Assignment{}, refuse("the evidence names more devices than its flavor requests, such as %s", s.deployable.Name)
+		return store.BindRecord{}, refuse("the evidence names more devices than its flavor requests, such as %s", s.deployable.Name)
 	}
 	for _, withTraits := range []bool{true, false} {
 		for _, p := range c.profiles {
@@ -212,12 +212,12 @@ func (c clues) matchPort(s *share) (store.Assignment, error) {
 			}
 		}
 	}
-	return store.Assignment{}, refuse("no device profile fits its port on %s; create the profile again", s.deployable.Name)
+	return store.BindRecord{}, refuse("no device profile fits its port on %s; create the profile again", s.deployable.Name)
 }
 
-func (s *share) take(n int, profile store.Profile, group int) (taken []store.Assignment) {
+func (s *share) take(n int, profile store.Profile, group int) (taken []store.BindRecord) {
 	for _, h := range s.handles[s.taken : s.taken+n] {
-		taken = append(taken, store.Assignment{
+		taken = append(taken, store.BindRecord{
 			DeviceUUID: s.device.UUID, HandleUUID: h.UUID, ProviderUUID: s.deployable.Provider(), ProfileID: profile.ID, GroupID: group,
 		})
 	}

@@ -111,7 +111,7 @@ func (r *restoration) findStaleHolders(ctx context.Context, facts *reconcile.Hos
 		return nil
 	}
 	for _, h := range handles {
-		if !slices.ContainsFunc(r.plan.Devices, func(a store.Assignment) bool { return a.HandleUUID == h.UUID }) {
+		if !slices.ContainsFunc(r.plan.Devices, func(a store.BindRecord) bool { return a.HandleUUID == h.UUID }) {
 			continue
 		}
 		for next := h; next != nil; {

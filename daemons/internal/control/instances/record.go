@@ -32,7 +32,7 @@ func (c Cloud) isPlacedAfter(ctx context.Context, server nova.Server, t time.Tim
 
 // record is what the database and Placement say about the devices of a server on its host.
 type record struct {
-	devices    []store.Assignment // the last set
+	devices    []store.BindRecord // the last set
 	allocation placement.Allocations
 	isOutdated bool // the server has received other devices since
 	isComplete bool
@@ -43,12 +43,12 @@ type record struct {
 }
 
 func (r record) hasProvider(id string) bool {
-	return slices.ContainsFunc(r.devices, func(a store.Assignment) bool { return a.ProviderUUID == id })
+	return slices.ContainsFunc(r.devices, func(a store.BindRecord) bool { return a.ProviderUUID == id })
 }
 
 // readRecord reads a server's record and checks it against Nova and Placement.
 func (r Restorer) readRecord(ctx context.Context, server nova.Server, tree reconcile.Tree) (rec record, err error) {
-	history, err := r.Store.Assignments(ctx, server.ID)
+	history, err := r.Store.BindHistory(ctx, server.ID)
 	if err != nil {
 		return rec, err
 	}
@@ -69,7 +69,7 @@ func (r Restorer) readRecord(ctx context.Context, server nova.Server, tree recon
 	if len(rec.devices) == 0 {
 		return rec, nil
 	}
-	isContradicted := hasOtherDevices && slices.ContainsFunc(rec.devices, func(a store.Assignment) bool { return rec.units[a.ProviderUUID] == 0 })
+	isContradicted := hasOtherDevices && slices.ContainsFunc(rec.devices, func(a store.BindRecord) bool { return rec.units[a.ProviderUUID] == 0 })
 	last := rec.devices[len(rec.devices)-1]
 	if rec.isOutdated, err = r.isOutdated(ctx, server, last, isContradicted); rec.isOutdated && !hasOtherDevices {
 		clear(rec.units)
@@ -80,8 +80,8 @@ func (r Restorer) readRecord(ctx context.Context, server nova.Server, tree recon
 
 // isOutdated decides by Nova's timeline. If the allocation contradicts the record, one of them comes from a backup, and
 // the record needs Nova's confirmation.
-func (r Restorer) isOutdated(ctx context.Context, server nova.Server, last store.Assignment, isContradicted bool) (bool, error) {
-	bound, err := r.Store.AssignedAt(ctx, last)
+func (r Restorer) isOutdated(ctx context.Context, server nova.Server, last store.BindRecord, isContradicted bool) (bool, error) {
+	bound, err := r.Store.BoundAt(ctx, last)
 	if err != nil {
 		return false, err
 	}

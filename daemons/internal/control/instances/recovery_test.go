@@ -510,7 +510,7 @@ func TestAuditHoldsBackReleaseWhileAnAskedAgentIsSilent(t *testing.T) {
 	})
 }
 
-// An older conductor has bound the first server, so its assignment is recorded only after the restore.
+// An older conductor has bound the first server, so its bind is recorded only after the restore.
 func TestLateRecordOfEvictedARQIsStillOutdated(t *testing.T) {
 	runRecovery(t, func(r *recovery) {
 		h := r.hosts[0]

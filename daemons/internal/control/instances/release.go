@@ -90,7 +90,7 @@ func (t *Tracker) ReleaseHolders(ctx context.Context, provider string) ([]arq.Re
 	if !t.cfg.Release {
 		return nil, nil
 	}
-	holders, err := t.cfg.Store.Bindings(ctx, store.BindingFilter{Provider: provider})
+	holders, err := t.cfg.Store.ResolvedARQs(ctx, store.ResolvedARQFilter{Provider: provider})
 	if err != nil || len(holders) == 0 {
 		return nil, err
 	}
@@ -98,10 +98,12 @@ func (t *Tracker) ReleaseHolders(ctx context.Context, provider string) ([]arq.Re
 	if err != nil {
 		return nil, err
 	}
-	holders = slices.DeleteFunc(holders, func(b store.Binding) bool { return b.Device == "" || len(consumers[strings.ToLower(b.Instance)]) > 0 })
+	holders = slices.DeleteFunc(holders, func(b store.ResolvedARQ) bool {
+		return b.Device == "" || len(consumers[strings.ToLower(b.Instance)]) > 0
+	})
 	var failed error
-	for _, holder := range slices.CompactFunc(holders, func(a, b store.Binding) bool { return a.Instance == b.Instance }) {
-		bindings, err := t.cfg.Store.Bindings(ctx, store.BindingFilter{Instance: holder.Instance})
+	for _, holder := range slices.CompactFunc(holders, func(a, b store.ResolvedARQ) bool { return a.Instance == b.Instance }) {
+		arqs, err := t.cfg.Store.ResolvedARQs(ctx, store.ResolvedARQFilter{Instance: holder.Instance})
 		if err != nil {
 			return nil, err
 		}
@@ -109,7 +111,7 @@ func (t *Tracker) ReleaseHolders(ctx context.Context, provider string) ([]arq.Re
 		decision, err := t.cfg.Cloud.DecideRelease(one, holder.Instance)
 		cancel()
 		if decision.IsProven() {
-			if released, err := t.releaseBindings(ctx, bindings, decision); err != nil || len(released) > 0 {
+			if released, err := t.releaseARQs(ctx, arqs, decision); err != nil || len(released) > 0 {
 				return released, err
 			} // otherwise a concurrent bind was faster
 		}
@@ -118,10 +120,10 @@ func (t *Tracker) ReleaseHolders(ctx context.Context, provider string) ([]arq.Re
 	return nil, failed
 }
 
-// releaseBindings deletes ARQs. It does not call the compute host, because an unreachable host would delay further
+// releaseARQs deletes ARQs. It does not call the compute host, because an unreachable host would delay further
 // releases. The store records any pending erase or mdev removal, and the conductor's other sweeps contact the host.
-func (t *Tracker) releaseBindings(ctx context.Context, bindings []store.Binding, why arq.ReleaseDecision) (released []arq.Released, err error) {
-	for _, b := range bindings {
+func (t *Tracker) releaseARQs(ctx context.Context, arqs []store.ResolvedARQ, why arq.ReleaseDecision) (released []arq.Released, err error) {
+	for _, b := range arqs {
 		out, err := t.cfg.Store.DeleteOfInstance(ctx, b.UUID, b.Instance, nil)
 		if _, deleted := errors.AsType[*arq.NotFoundError](err); deleted || errors.Is(err, store.ErrRebound) {
 			continue
@@ -183,7 +185,7 @@ func (s *sweep) decideRelease(ctx context.Context, i *instance) arq.ReleaseDecis
 	if decision == arq.ReleaseIfStopped && !i.isHostlessLogged {
 		i.isHostlessLogged = true
 		s.log.Warn("server has no host but its guest may be running; keeping its ARQs; see cyborg-manage arq list --orphaned",
-			"instance", i.uuid, "host", i.bindings[0].Host)
+			"instance", i.uuid, "host", i.arqs[0].Host)
 	}
 	return decision
 }

@@ -160,7 +160,7 @@ func (r *restoration) planDevices(ctx context.Context) (err error) {
 	if extended, err := r.Store.HasExtensions(ctx); err != nil || !extended {
 		return cmp.Or(err, store.ErrNoExtensions)
 	}
-	if err := r.Store.BackfillAssignments(ctx); err != nil {
+	if err := r.Store.BackfillBindHistory(ctx); err != nil {
 		return err
 	}
 	if r.plan.Current, err = r.Store.Requests(ctx, store.RequestFilter{Instance: r.server.ID}); err != nil {
@@ -178,7 +178,7 @@ func (r *restoration) planDevices(ctx context.Context) (err error) {
 	r.plan.Devices = r.record.devices
 	// Never delete a bound ARQ on the server's own host: its drive would be erased.
 	for _, q := range filterBound(r.plan.Current) {
-		isPlanned := slices.ContainsFunc(r.plan.Devices, func(a store.Assignment) bool { return a.Describes(q) })
+		isPlanned := slices.ContainsFunc(r.plan.Devices, func(a store.BindRecord) bool { return a.Describes(q) })
 		if !isPlanned && hasProvider(r.tree, q.DeviceRPUUID) {
 			return refuse("ARQ %s is bound on %s but is not among the recorded devices", q.UUID, r.Host)
 		}

@@ -40,11 +40,11 @@ type sweep struct {
 
 // Sweep does one round of checks, the most urgent first. It sends one request at a time.
 func (t *Tracker) Sweep(ctx context.Context) error {
-	bindings, err := t.cfg.Store.Bindings(ctx, store.BindingFilter{})
+	arqs, err := t.cfg.Store.ResolvedARQs(ctx, store.ResolvedARQFilter{})
 	if err != nil {
 		return err
 	}
-	t.trackInstances(bindings)
+	t.trackInstances(arqs)
 	s := &sweep{Tracker: t, exposed: map[string]bool{}, checked: map[*instance]bool{}}
 	s.markDeleted(ctx)
 	err = errors.Join(
@@ -64,23 +64,23 @@ func (t *Tracker) Sweep(ctx context.Context) error {
 	return err
 }
 
-// trackInstances groups the bindings by instance and forgets instances that have none.
-func (t *Tracker) trackInstances(bindings []store.Binding) {
+// trackInstances groups the ARQs by instance and forgets instances that have none.
+func (t *Tracker) trackInstances(arqs []store.ResolvedARQ) {
 	current := make(map[string]*instance, len(t.instances))
-	for _, b := range bindings {
+	for _, b := range arqs {
 		i := current[b.Instance]
 		if i == nil {
 			i = cmp.Or(t.instances[b.Instance], &instance{uuid: b.Instance})
-			i.bindings, current[b.Instance] = nil, i
+			i.arqs, current[b.Instance] = nil, i
 		}
-		i.bindings = append(i.bindings, b)
+		i.arqs = append(i.arqs, b)
 	}
 	t.instances = current
 }
 
-func (t *Tracker) knownOrphans() (orphans []store.Binding) {
+func (t *Tracker) knownOrphans() (orphans []store.ResolvedARQ) {
 	for _, i := range t.instances {
-		for _, b := range i.bindings {
+		for _, b := range i.arqs {
 			if i.orphans[b.UUID] {
 				orphans = append(orphans, b)
 			}
@@ -102,13 +102,13 @@ func (s *sweep) pickInstances(limit int, match func(*instance) bool) []*instance
 }
 
 func (s *sweep) isSuspect(i *instance) bool {
-	return i.suspected || slices.ContainsFunc(i.bindings, func(b store.Binding) bool { return i.orphans[b.UUID] || s.exposed[b.Provider] })
+	return i.suspected || slices.ContainsFunc(i.arqs, func(b store.ResolvedARQ) bool { return i.orphans[b.UUID] || s.exposed[b.Provider] })
 }
 
 func (s *sweep) checkRoutinely(ctx context.Context) error {
 	recently := time.Now().Add(-recentIntervals * s.cfg.Interval)
 	picked := s.pickInstances(maxRecent, func(i *instance) bool {
-		return slices.ContainsFunc(i.bindings, func(b store.Binding) bool { return !b.IsOlderThan(recently) && !b.IsOlderThan(i.checkedAt) })
+		return slices.ContainsFunc(i.arqs, func(b store.ResolvedARQ) bool { return !b.IsOlderThan(recently) && !b.IsOlderThan(i.checkedAt) })
 	})
 	picked = append(picked, s.pickInstances(maxRoutine-len(picked), func(*instance) bool { return true })...)
 	return forEach(ctx, picked, s.cfg.Interval/pacesPerInterval, s.checkInstance)

@@ -342,13 +342,13 @@ func (c cloud) fillDevices(devices, units int) []*testcloud.Server {
 		FROM attach_handles h JOIN deployables p ON p.id = h.deployable_id JOIN device_profiles f ON f.name = ?`,
 		testcloud.Project, c.host.Name, c.Profile("PGPU"))
 	c.Exec("UPDATE attach_handles SET in_use = TRUE")
-	bindings, err := c.Store.Bindings(c.Context(), store.BindingFilter{})
+	arqs, err := c.Store.ResolvedARQs(c.Context(), store.ResolvedARQFilter{})
 	c.Must(err)
 	servers, indexes := make([]*testcloud.Server, devices), map[string]int{}
 	for i := range devices {
 		indexes[c.host.Card(i).UUID] = i
 	}
-	for _, b := range bindings {
+	for _, b := range arqs {
 		s, i := c.NewServer(), indexes[b.Provider]
 		s.ID, servers[i] = b.Instance, s
 		c.Must(c.Placement.PutAllocations(s.ID, nil, memory.Consumer{Project: testcloud.Project, Allocations: map[string]map[string]int{b.Provider: {"PGPU": 1}}}))

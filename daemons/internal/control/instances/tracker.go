@@ -42,7 +42,7 @@ type Tracker struct {
 // instance is the sweeps' record of an instance that has ARQs.
 type instance struct {
 	uuid          string
-	bindings      []store.Binding
+	arqs          []store.ResolvedARQ
 	orphans       map[string]bool // by ARQ UUID, as of the last check
 	checkedAt     time.Time       // zero before the first check
 	suspected     bool            // one of the instance's ARQs was seen without an allocation since the last check

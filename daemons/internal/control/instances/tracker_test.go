@@ -37,7 +37,7 @@ func (c cloud) report(devices, units int) {
 	c.Must(c.host.Report(slices.Repeat([]testcloud.Card{{Units: units}}, devices)...))
 }
 
-// bindOrphan binds an ARQ to the first device, for a new server that has no allocation and is unknown to Nova.
+// bindOrpha binds an ARQ to the first device, for a new server that has no allocation and is unknown to Nova.
 func (c cloud) bindOrphan() *testcloud.Server {
 	s := c.NewServer()
 	s.StoreBinding(c.host.Card(0), testcloud.Project, arq.PinNone)
@@ -66,7 +66,7 @@ func (c cloud) countRequests() int { return c.PlacementAPI.Requests() + c.NovaAP
 
 func (c cloud) wantARQs(want int) {
 	c.Helper()
-	if all, err := c.Store.Bindings(c.Context(), store.BindingFilter{}); err != nil || len(all) != want {
+	if all, err := c.Store.ResolvedARQs(c.Context(), store.ResolvedARQFilter{}); err != nil || len(all) != want {
 		c.Fatalf("%d ARQs, %v; want %d", len(all), err, want)
 	}
 }

@@ -40,7 +40,7 @@ func (s *sweep) searchProjects(ctx context.Context) error {
 			break
 		}
 		picked = append(picked, s.pickInstances(maxSearched-len(picked), func(i *instance) bool {
-			return p.needsCheck(i) && slices.ContainsFunc(i.bindings, func(b store.Binding) bool { return b.Project == p.id })
+			return p.needsCheck(i) && slices.ContainsFunc(i.arqs, func(b store.ResolvedARQ) bool { return b.Project == p.id })
 		})...)
 	}
 	return forEach(ctx, picked, s.cfg.Interval/pacesPerInterval, s.checkInstance)
@@ -50,7 +50,7 @@ func (s *sweep) searchProjects(ctx context.Context) error {
 func (t *Tracker) trackProjects() {
 	current := make(map[string]*project, len(t.projects))
 	for _, i := range t.instances {
-		for _, b := range i.bindings {
+		for _, b := range i.arqs {
 			if b.Class != "" && b.Project != "" && current[b.Project] == nil {
 				current[b.Project] = cmp.Or(t.projects[b.Project], &project{id: b.Project})
 			}
@@ -63,7 +63,7 @@ func (t *Tracker) trackProjects() {
 func (t *Tracker) listSearches() []*project {
 	pending := map[*project]int{}
 	for _, i := range t.instances {
-		for _, b := range i.bindings {
+		for _, b := range i.arqs {
 			if p := t.projects[b.Project]; p.needsCheck(i) {
 				pending[p]++
 			}
@@ -97,11 +97,11 @@ func (s *sweep) compareProject(ctx context.Context, p *project) error {
 		return err
 	}
 	// As in checkInstance, the ARQs are read last so that an ordinary delete causes no shortfall.
-	bindings, err := s.cfg.Store.Bindings(ctx, store.BindingFilter{Project: p.id})
+	arqs, err := s.cfg.Store.ResolvedARQs(ctx, store.ResolvedARQFilter{Project: p.id})
 	if err != nil {
 		return err
 	}
-	shortfall := countShortfall(bindings, usage, settled)
+	shortfall := countShortfall(arqs, usage, settled)
 	if shortfall > p.shortfall {
 		p.grewAt = p.comparedAt
 	}
@@ -109,10 +109,10 @@ func (s *sweep) compareProject(ctx context.Context, p *project) error {
 	return nil
 }
 
-// countShortfall returns the number of bindings that are missing from the usage, ignoring very recent ones.
-func countShortfall(bindings []store.Binding, usage placement.Resources, settled time.Time) (n int) {
+// countShortfall returns the number of ARQs that are missing from the usage, ignoring very recent ones.
+func countShortfall(arqs []store.ResolvedARQ, usage placement.Resources, settled time.Time) (n int) {
 	held := map[string]int{}
-	for _, b := range bindings {
+	for _, b := range arqs {
 		if b.Class != "" && b.IsOlderThan(settled) {
 			held[b.Class]++
 		}

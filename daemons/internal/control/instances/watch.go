@@ -46,7 +46,7 @@ func (g *Gate) PollDelayedErases(ctx context.Context) error {
 func (g *Gate) ScheduleErases(ctx context.Context) error {
 	drives, failed := g.Store.ReleasedDrives(ctx, time.Now().Add(-bindGrace))
 	for _, d := range drives {
-		scheduled, err := g.Store.OweCleanup(ctx, d.UUID)
+		scheduled, err := g.Store.ScheduleCleanup(ctx, d.UUID)
 		if failed = errors.Join(failed, err); err == nil && scheduled {
 			g.Log.InfoContext(ctx, "allocated drive has no ARQ; erase scheduled", "device", d.UUID, "host", d.Host)
 			g.notifyAgent(ctx, d.Host, d.UUID)

@@ -21,14 +21,14 @@ func TellOfCleanup(ctx context.Context, agents Agents, host string, d arq.Device
 
 // Clean notifies the host's agent that a device needs an erase, and logs any failure. Canceling ctx does not stop the
 // notification. Clean does nothing if the RPC version in [upgrade_levels] agent is too low.
-func (l *Leaver) Clean(ctx context.Context, host string, d arq.Device) {
-	if !l.Agents.SupportsCleaning() {
+func (t *Teardown) Clean(ctx context.Context, host string, d arq.Device) {
+	if !t.Agents.SupportsCleaning() {
 		return
 	}
-	answer, err := TellOfCleanup(context.WithoutCancel(ctx), l.Agents, host, d)
+	answer, err := TellOfCleanup(context.WithoutCancel(ctx), t.Agents, host, d)
 	if err != nil {
-		l.Log.InfoContext(ctx, "cannot notify the agent of a pending erase; it will find it by polling", "device", d.UUID, "host", host, "error", err)
+		t.Log.InfoContext(ctx, "cannot notify the agent of a pending erase; it will find it by polling", "device", d.UUID, "host", host, "error", err)
 		return
 	}
-	l.Log.DebugContext(ctx, "notified the agent of a pending erase", "device", d.UUID, "host", host, "answer", answer)
+	t.Log.DebugContext(ctx, "notified the agent of a pending erase", "device", d.UUID, "host", host, "answer", answer)
 }

@@ -20,12 +20,12 @@ type Agents interface {
 
 // RemoveMdev removes the mediated device of a handle. A missing device is not an error: the bind may have been
 // interrupted, or the host rebooted.
-func (l *Leaver) RemoveMdev(ctx context.Context, host string, h arq.Handle) error {
+func (t *Teardown) RemoveMdev(ctx context.Context, host string, h arq.Handle) error {
 	args, err := MdevArgs(h)
 	if err != nil {
 		return err
 	}
-	if err := l.Agents.RemoveVGPUMdev(ctx, host, args); !errors.Is(err, cyborgrpc.ErrNoMdev) {
+	if err := t.Agents.RemoveVGPUMdev(ctx, host, args); !errors.Is(err, cyborgrpc.ErrNoMdev) {
 		return err
 	}
 	return nil

@@ -13,20 +13,20 @@ import (
 )
 
 // Sweep retries the pending removals of mediated devices once.
-func (l *Leaver) Sweep(ctx context.Context) error {
-	steps, err := l.Store.Steps(ctx)
+func (t *Teardown) Sweep(ctx context.Context) error {
+	steps, err := t.Store.Steps(ctx)
 	if err != nil {
 		return err
 	}
-	return l.Resolve(ctx, steps, func(s store.Step) bool { return s.Kind != arq.StepRemove })
+	return t.Resolve(ctx, steps, func(s store.Step) bool { return s.Kind != arq.StepRemove })
 }
 
 // Resolve ends the abandoned host operations that skip does not select, and removes the mediated devices that they may have created.
 // It only logs any other operation that has called its host, because the agent might still be programming the card.
-func (l *Leaver) Resolve(ctx context.Context, steps []store.Step, skip func(store.Step) bool) error {
-	l.logged.Range(func(handle, _ any) bool {
+func (t *Teardown) Resolve(ctx context.Context, steps []store.Step, skip func(store.Step) bool) error {
+	t.logged.Range(func(handle, _ any) bool {
 		if !slices.ContainsFunc(steps, func(s store.Step) bool { return s.Handle.UUID == handle }) {
-			l.logged.Delete(handle)
+			t.logged.Delete(handle)
 		}
 		return true
 	})
@@ -35,44 +35,44 @@ func (l *Leaver) Resolve(ctx context.Context, steps []store.Step, skip func(stor
 		switch {
 		case skip(s), s.Running, s.Kind == arq.StepClean: // the agent resumes or restarts an erase
 		case s.Asked && s.Kind != arq.StepMdev && s.Kind != arq.StepRemove:
-			l.logOnce(ctx, s, slog.LevelError, "outcome of a host operation is unknown; check the host, then free the attach handle with cyborg-manage operation release")
+			t.logOnce(ctx, s, slog.LevelError, "outcome of a host operation is unknown; check the host, then free the attach handle with cyborg-manage operation release")
 		default:
-			hosts.Go(func() error { return l.rollBack(ctx, s) })
+			hosts.Go(func() error { return t.rollBack(ctx, s) })
 		}
 	}
 	return hosts.Wait()
 }
 
 // rollBack does nothing if another process takes the lease first. A failure of one host does not make the periodic job fail.
-func (l *Leaver) rollBack(ctx context.Context, s store.Step) error {
+func (t *Teardown) rollBack(ctx context.Context, s store.Step) error {
 	by := uuid.NewString()
-	if taken, err := l.Store.TakeStep(ctx, s.Attempt, by); err != nil || !taken {
+	if taken, err := t.Store.TakeStep(ctx, s.Attempt, by); err != nil || !taken {
 		return err
 	}
 	if s.Asked && s.Handle.ID != 0 {
-		if err := l.UndoMdev(ctx, s.Host, s.Handle); err != nil {
+		if err := t.UndoMdev(ctx, s.Host, s.Handle); err != nil {
 			if ctx.Err() == nil {
-				l.logOnce(ctx, s, slog.LevelWarn, "cannot roll back an abandoned host operation; will retry", "error", err)
+				t.logOnce(ctx, s, slog.LevelWarn, "cannot roll back an abandoned host operation; will retry", "error", err)
 			}
 			return ctx.Err()
 		}
 	}
-	if err := l.Store.EndStep(ctx, by, ""); err != nil {
+	if err := t.Store.EndStep(ctx, by, ""); err != nil {
 		return err
 	}
-	l.syncDevice(ctx, s.Device)
+	t.syncDevice(ctx, s.Device)
 	return nil
 }
 
-// UndoMdev is [Leaver.RemoveMdev] with a timeout of 10 s.
-func (l *Leaver) UndoMdev(ctx context.Context, host string, h arq.Handle) error {
+// UndoMdev is [Teardown.RemoveMdev] with a timeout of 10 s.
+func (t *Teardown) UndoMdev(ctx context.Context, host string, h arq.Handle) error {
 	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
 	defer cancel()
-	return l.RemoveMdev(ctx, host, h)
+	return t.RemoveMdev(ctx, host, h)
 }
 
-func (l *Leaver) logOnce(ctx context.Context, s store.Step, level slog.Level, message string, more ...any) {
-	if _, isLogged := l.logged.LoadOrStore(s.Handle.UUID, true); !isLogged {
-		l.Log.Log(ctx, level, message, append([]any{"step", s.Kind, "host", s.Host, "device", s.Device, "handle", s.Handle.UUID, "since", s.Since}, more...)...)
+func (t *Teardown) logOnce(ctx context.Context, s store.Step, level slog.Level, message string, more ...any) {
+	if _, isLogged := t.logged.LoadOrStore(s.Handle.UUID, true); !isLogged {
+		t.Log.Log(ctx, level, message, append([]any{"step", s.Kind, "host", s.Host, "device", s.Device, "handle", s.Handle.UUID, "since", s.Since}, more...)...)
 	}
 }

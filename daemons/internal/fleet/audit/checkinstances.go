@@ -24,7 +24,7 @@ type holding struct {
 	server
 	instance, provider string
 	class              string // of the provider
-	arqs               []store.Binding
+	arqs               []store.ResolvedARQ
 	allocated          int
 	// lacksAllocation and lacksARQ are false without evidence.
 	lacksAllocation, lacksARQ bool

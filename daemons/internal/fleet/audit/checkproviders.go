@@ -117,7 +117,7 @@ func (c *hostCheck) checkAddresses(p *providerView) {
 	for _, h := range p.Handles {
 		m := c.hardware.FindWrongDevice(h.Info)
 		for _, id := range h.ARQs {
-			if b, isBound := c.bindings[id]; isBound && m != nil {
+			if b, isBound := c.arqs[id]; isBound && m != nil {
 				c.add(ARQWrongDevice, b.Instance, fmt.Sprintf("server %s cannot start with %s: %s", b.Instance, p.Name, m.Detail),
 					"Follow the advice for the problem address_changed.", command("cyborg-manage host show", c.host))
 			}

@@ -19,10 +19,10 @@ const (
 
 // fleetRows holds the rows that are read once for all hosts.
 type fleetRows struct {
-	bindings    map[string]store.Binding // by ARQ UUID
-	isPinned    map[string]bool          // by ARQ UUID; nil if pins are not recorded
-	hasDevice   map[string]bool          // by lower-case instance UUID
-	lastHolders map[string]string        // instances by handle UUID
+	arqs        map[string]store.ResolvedARQ // by ARQ UUID
+	isPinned    map[string]bool              // by ARQ UUID; nil if pins are not recorded
+	hasDevice   map[string]bool              // by lower-case instance UUID
+	lastHolders map[string]string            // instances by handle UUID
 	hosts       []store.HostState
 	leaked      []store.LeakedHandle
 	stuck       []arq.Request
@@ -31,13 +31,13 @@ type fleetRows struct {
 }
 
 func (a *auditor) readRows(ctx context.Context) (*fleetRows, error) {
-	rows := &fleetRows{bindings: map[string]store.Binding{}, hasDevice: map[string]bool{}}
-	bindings, err := a.Store.Bindings(ctx, store.BindingFilter{})
+	rows := &fleetRows{arqs: map[string]store.ResolvedARQ{}, hasDevice: map[string]bool{}}
+	arqs, err := a.Store.ResolvedARQs(ctx, store.ResolvedARQFilter{})
 	if err != nil {
 		return nil, err
 	}
-	for _, b := range bindings {
-		rows.bindings[b.UUID] = b
+	for _, b := range arqs {
+		rows.arqs[b.UUID] = b
 		if b.Device != "" {
 			rows.hasDevice[strings.ToLower(b.Instance)] = true
 		}

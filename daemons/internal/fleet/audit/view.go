@@ -36,8 +36,8 @@ type hostView struct {
 // providerView is a deployable with its resource provider.
 type providerView struct {
 	*reconcile.Deployable
-	capacity reconcile.Capacity         // according to the rows and, if it was read, Placement
-	bound    map[string][]store.Binding // by lower-case instance UUID
+	capacity reconcile.Capacity             // according to the rows and, if it was read, Placement
+	bound    map[string][]store.ResolvedARQ // by lower-case instance UUID
 	// former lists the last holders of handles that now have no device at all.
 	former []string
 	// isBinding means that the instance of some ARQ is not known yet.
@@ -137,13 +137,13 @@ func (v *hostView) assess(f *reconcile.HostFacts) {
 }
 
 func newProviderView(c reconcile.Capacity, rows *fleetRows) *providerView {
-	v := &providerView{Deployable: c.Deployable, capacity: c, bound: map[string][]store.Binding{}}
+	v := &providerView{Deployable: c.Deployable, capacity: c, bound: map[string][]store.ResolvedARQ{}}
 	for _, h := range v.Handles {
 		if last := strings.ToLower(rows.lastHolders[h.UUID]); last != "" && !rows.hasDevice[last] {
 			v.former = append(v.former, last)
 		}
 		for _, id := range h.ARQs {
-			if b, ok := rows.bindings[id]; ok {
+			if b, ok := rows.arqs[id]; ok {
 				instance := strings.ToLower(b.Instance)
 				v.bound[instance] = append(v.bound[instance], b)
 			} else {
@@ -217,7 +217,7 @@ func (a *auditor) dropOwnedOrphans(ctx context.Context, v *hostView) error {
 	return err
 }
 
-func (a *auditor) readServer(ctx context.Context, id string, arqs []store.Binding) (s server) {
+func (a *auditor) readServer(ctx context.Context, id string, arqs []store.ResolvedARQ) (s server) {
 	cloud := instances.Cloud{Nova: a.Nova}
 	answered := a.novaCalls.call(func() (err error) {
 		if s.Lookup, err = cloud.LookUp(ctx, id); err == nil && len(arqs) > 0 && arqs[0].UpdatedAt != nil {

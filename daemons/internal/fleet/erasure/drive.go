@@ -62,12 +62,12 @@ type use struct {
 
 // datedBind is an entry of the bind history with its time, which has whole seconds and the database's clock.
 type datedBind struct {
-	store.Assignment
+	store.BindRecord
 	at time.Time
 }
 
 // isImported reports whether a bind was made before the extension tables, and is dated when they were added.
-func isImported(a store.Assignment) bool { return a.ProjectID == "" && a.Erases > 0 }
+func isImported(a store.BindRecord) bool { return a.ProjectID == "" && a.Erases > 0 }
 
 // useBeforeFailure returns the use whose data a failed erase has left.
 func (d drive) useBeforeFailure(failure Record) use {
@@ -162,7 +162,7 @@ func (u use) isEndedByRequest(r Record) bool {
 	if u.bind.at.IsZero() { // a failure that reached the drive can follow a second bind of the ARQ
 		return u.hasDriveLeft
 	}
-	isBoundAgain := u.bind.at.After(r.Stored) && !isImported(u.bind.Assignment)
+	isBoundAgain := u.bind.at.After(r.Stored) && !isImported(u.bind.BindRecord)
 	return !isBoundAgain
 }
 

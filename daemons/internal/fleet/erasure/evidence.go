@@ -65,8 +65,8 @@ func (e evidence) findDeviceChange(d store.DriveUse) string {
 	isErasedAs := func(matches func(Record) bool) bool {
 		return isSibling && slices.ContainsFunc(e.history, func(r Record) bool { return r.Device == d.UUID && r.isVerifiedClean() && matches(r) })
 	}
-	followsAssignment := func(r Record) bool {
-		return r.ARQ == d.Assignment.ARQUUID || (r.ARQ == "" && r.Finished.After(d.AssignedAt))
+	followsBind := func(r Record) bool {
+		return r.ARQ == d.BindRecord.ARQUUID || (r.ARQ == "" && r.Finished.After(d.BoundAt))
 	}
 	followsForce := func(r Record) bool { return r.Finished.After(d.ForcedAt) }
 	switch {
@@ -74,8 +74,8 @@ func (e evidence) findDeviceChange(d store.DriveUse) string {
 		return "is assigned to an instance"
 	case d.State != nvme.Available && !e.hasLeft(d) && (isOnHost || e.isAfterErase(d.ChangedAt)): // a former host keeps its last state
 		return "is in state " + string(d.State)
-	case e.wasAssignedAfterErase(d) && !isErasedAs(followsAssignment):
-		return "was assigned to an instance at " + FormatTime(d.AssignedAt)
+	case e.wasBoundAfterErase(d) && !isErasedAs(followsBind):
+		return "was assigned to an instance at " + FormatTime(d.BoundAt)
 	case e.isAfterErase(d.ForcedAt) && !isErasedAs(followsForce):
 		return "was forced available at " + FormatTime(d.ForcedAt)
 	}
@@ -88,7 +88,7 @@ func (e evidence) hasLeft(d store.DriveUse) bool {
 		return false
 	}
 	// A host names the owner of another address only if the drive came from there.
-	hasLeft := d.Assignment.ARQUUID != "" && slices.ContainsFunc(e.ancestry, func(r Record) bool { return r.ARQ == d.Assignment.ARQUUID })
+	hasLeft := d.BindRecord.ARQUUID != "" && slices.ContainsFunc(e.ancestry, func(r Record) bool { return r.ARQ == d.BindRecord.ARQUUID })
 	for _, r := range e.history {
 		switch {
 		case r.Device != d.UUID:
@@ -120,22 +120,22 @@ func (e evidence) isReplacedBy(other evidence) bool {
 	return e.isSupersededBy(other.record) || other.hasLeft(e.device)
 }
 
-// wasAssignedAfterErase reports whether a device's last assignment is newer than the erase. It relies on the host's
+// wasBoundAfterErase reports whether a device's last bind is newer than the erase. It relies on the host's
 // clock only if the records name no ARQ.
-func (e evidence) wasAssignedAfterErase(d store.DriveUse) bool {
-	a, isOwn := d.Assignment, d.UUID == e.record.Device
+func (e evidence) wasBoundAfterErase(d store.DriveUse) bool {
+	a, isOwn := d.BindRecord, d.UUID == e.record.Device
 	isImported := a.ProjectID == "" && a.Erases > 0 // made before the extension tables, and dated when they were added
 	switch {
-	case d.AssignedAt.IsZero():
+	case d.BoundAt.IsZero():
 		return false
 	case slices.ContainsFunc(e.ancestry, func(r Record) bool { return r.ARQ == a.ARQUUID }):
-		return !isImported && d.AssignedAt.After(e.record.Stored) // an ARQ can be unbound and bound again
+		return !isImported && d.BoundAt.After(e.record.Stored) // an ARQ can be unbound and bound again
 	case isOwn && e.record.ARQ != "":
 		return true
 	case isOwn && isImported:
 		return false
 	}
-	return e.isAfterErase(d.AssignedAt)
+	return e.isAfterErase(d.BoundAt)
 }
 
 // isAfterErase reports whether a time from the database, which has whole seconds, may be later than the erase.

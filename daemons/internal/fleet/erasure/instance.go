@@ -142,7 +142,7 @@ func (b driveBind) matches(filter store.EraseFilter) bool {
 // loadDriveBinds returns the instance's last bind of each NVMe device. A removed device counts as one only if it has erase
 // records.
 func (ar Archive) loadDriveBinds(ctx context.Context, instance string, named []Record) (binds []driveBind, err error) {
-	history, err := ar.Store.Assignments(ctx, strings.ToLower(instance))
+	history, err := ar.Store.BindHistory(ctx, strings.ToLower(instance))
 	if err != nil {
 		return nil, err
 	}
@@ -164,14 +164,14 @@ func (ar Archive) loadDriveBinds(ctx context.Context, instance string, named []R
 	return binds, nil
 }
 
-func (ar Archive) loadDriveBind(ctx context.Context, a store.Assignment, named []Record) (b driveBind, isDrive bool, err error) {
-	b.Assignment = a
+func (ar Archive) loadDriveBind(ctx context.Context, a store.BindRecord, named []Record) (b driveBind, isDrive bool, err error) {
+	b.BindRecord = a
 	device, err := ar.Store.DeviceByUUID(ctx, a.DeviceUUID)
 	_, b.isRemoved = errors.AsType[*arq.NotFoundError](err)
 	if !b.isRemoved && (err != nil || device.Type != arq.DeviceTypeNVMe) {
 		return b, false, err
 	}
-	if b.at, err = ar.Store.AssignedAt(ctx, a); err != nil {
+	if b.at, err = ar.Store.BoundAt(ctx, a); err != nil {
 		return b, false, err
 	}
 	if b.serial, err = ar.findBoundSerial(ctx, b.datedBind, named); err != nil {

@@ -249,7 +249,7 @@ func statements(t *testing.T, target Target) {
 	f.ok(err)
 	c.reset()
 	f.bind(q, reconcile.Deployable{Offer: claims[0].Offer})
-	spent("bind", 10) // two of them record the assignment, one locks the host's topology
+	spent("bind", 10) // two of them record the bind, one locks the host's topology
 	f.release(q, arq.LeaveUnbind)
 	spent("unbind", 6)
 	_, err = f.Withdraw(f.ctx, seen)

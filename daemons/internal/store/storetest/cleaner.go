@@ -40,7 +40,7 @@ func markedDeviceNeedsCleanup(t *testing.T, target Target) {
 	f.ok(f.BeginCleanup(f.ctx, d.UUID, attempt))
 	f.ok(f.FinishCleanup(f.ctx, d.UUID, attempt, cyborg.Available, ""))
 	for _, want := range []reconcile.DeviceState{reconcile.StateAvailable, reconcile.StatePendingCleaning} {
-		_, err = f.OweCleanup(f.ctx, d.UUID)
+		_, err = f.ScheduleCleanup(f.ctx, d.UUID)
 		f.ok(err)
 		wantState(want)
 		f.raw("UPDATE attach_handles SET updated_at = '2040-01-01 00:00:00' WHERE id = %d", held[0].Handle.ID) // as an older conductor's bind does

@@ -30,7 +30,7 @@ func lifeCycle(t *testing.T, target Target) {
 		"doubt":           {func(d string) error { return f.DoubtDevice(f.ctx, d, "firmware changed") }, nvme.EventSuspectDirty},
 		"retry":           {func(d string) error { return f.RetryCleanup(f.ctx, d) }, nvme.EventRetry},
 		"force available": {func(d string) error { return f.ForceAvailable(f.ctx, d) }, nvme.EventForce},
-		"request is gone": {func(d string) error { _, err := f.OweCleanup(f.ctx, d); return err }, nvme.EventRelease},
+		"request is gone": {func(d string) error { _, err := f.ScheduleCleanup(f.ctx, d); return err }, nvme.EventRelease},
 	}
 	number := 0
 	for name, op := range operations {

@@ -72,7 +72,7 @@ var cases = []testCase{
 	{"a drive that cannot be erased is not bound", unerasableDrive},
 	{"drives are listed with their holder", driveList},
 	{"operator commands survive an unacknowledged commit", operatorCommandRetried},
-	{"bindings are listed and deleted per instance", testBindings},
+	{"resolved ARQs are listed and deleted per instance", testResolvedARQs},
 	{"a pinned project is not corrected", testProjectPins},
 	{"a stale withholding is not saved", testWithholdings},
 	{"nvme withdrawn in the middle of a bind", withdrawnMeanwhile},

@@ -42,13 +42,13 @@ func sweeps(t *testing.T, target Target) {
 	f.ok(err)
 	_, err = f.Finish(f.ctx, q, arq.Outcome{Event: arq.EventStepDone})
 	f.ok(err)
-	if owed, err := f.OweCleanup(f.ctx, ds[2].UUID); err != nil || owed {
-		t.Errorf("a cleanup was scheduled for a device with a guest: %v, %v", owed, err)
+	if isScheduled, err := f.ScheduleCleanup(f.ctx, ds[2].UUID); err != nil || isScheduled {
+		t.Errorf("a cleanup was scheduled for a device with a guest: %v, %v", isScheduled, err)
 	}
 	f.raw("DELETE FROM extended_accelerator_requests WHERE uuid = '%s'", q.UUID)
 	wantReleased := func(before time.Time, want bool) {
 		t.Helper()
-		if released, err := f.ReleasedDrives(f.ctx, before); err != nil || owes(released, ds[2].UUID, reconcile.StateAllocated) != want {
+		if released, err := f.ReleasedDrives(f.ctx, before); err != nil || hasCleanup(released, ds[2].UUID, reconcile.StateAllocated) != want {
 			t.Errorf("ReleasedDrives(%s) = %+v, %v; want the drive listed: %t", before, released, err, want)
 		}
 	}
@@ -56,14 +56,14 @@ func sweeps(t *testing.T, target Target) {
 	wantReleased(future, true)
 	f.raw("UPDATE attach_handles SET in_use = FALSE WHERE id = %d", q.Handle.ID)
 	wantReleased(past, true)
-	owed, err := f.OweCleanup(f.ctx, ds[2].UUID)
+	isScheduled, err := f.ScheduleCleanup(f.ctx, ds[2].UUID)
 	f.ok(err)
 	d := f.inventory()[2]
-	if !owed || d.State != reconcile.StatePendingCleaning || !d.Deployables[0].Handles[0].InUse || d.Deployables[0].Offer != "" {
-		t.Errorf("owed %v: %+v", owed, d)
+	if !isScheduled || d.State != reconcile.StatePendingCleaning || !d.Deployables[0].Handles[0].InUse || d.Deployables[0].Offer != "" {
+		t.Errorf("scheduled %v: %+v", isScheduled, d)
 	}
-	cleanups, err := f.OwedCleanups(f.ctx)
-	if f.ok(err); !owes(cleanups, ds[2].UUID, reconcile.StatePendingCleaning) {
+	cleanups, err := f.PendingCleanups(f.ctx)
+	if f.ok(err); !hasCleanup(cleanups, ds[2].UUID, reconcile.StatePendingCleaning) {
 		t.Errorf("pending cleanups: %+v", cleanups)
 	}
 	f.leaks(bound, past, future)
@@ -120,7 +120,7 @@ func holds(qs []arq.Request, q arq.Request) bool {
 	return false
 }
 
-func owes(cs []store.OwedCleanup, device string, state reconcile.DeviceState) bool {
+func hasCleanup(cs []store.PendingCleanup, device string, state reconcile.DeviceState) bool {
 	for _, c := range cs {
 		if c.UUID == device {
 			return c.State == state

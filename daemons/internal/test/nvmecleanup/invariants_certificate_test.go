@@ -76,7 +76,7 @@ func (p *simulation) checkCertificatesOfKnownServers() {
 func (p *simulation) isUseOnRecord(s *testcloud.Server) bool {
 	var stored int
 	p.Must(p.DB.QueryRow("SELECT COUNT(*) FROM go_cyborg_erase_records WHERE instance_uuid = ?", s.ID).Scan(&stored))
-	binds, err := p.Store.Assignments(p.Context(), s.ID)
+	binds, err := p.Store.BindHistory(p.Context(), s.ID)
 	p.Must(err)
 	isOnHost := slices.Contains(p.recordedOwners, s) || bytes.Contains(p.readStateFiles("records.jsonl"), []byte(s.ID))
 	return isOnHost || stored > 0 || len(binds) > 0

@@ -123,7 +123,7 @@ func (w *scenario) countUpdates() int {
 	return n
 }
 
-// showExclusion shows that excluding a bound device keeps its binding and reserves it in Placement.
+// showExclusion shows that excluding a bound device keeps its ARQ and reserves it in Placement.
 func (w *scenario) showExclusion(ctx context.Context, d detail) error {
 	if err := w.patch(ctx, "add"); err != nil {
 		return err

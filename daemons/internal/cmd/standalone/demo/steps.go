@@ -27,7 +27,7 @@ func allSteps() []step {
 		{"cap", "[upgrade_levels] conductor = 1.0 refuses the same call before anything is sent", (*scenario).showVersionCap},
 		{"conflict", "the agent refuses to start if a bound device's managed flag changes", (*scenario).showConflict},
 		{"in_place", "after the unbind the same change keeps the attach handle", (*scenario).showInPlaceUpdate},
-		{"excluded_while_bound", "excluding a device that a guest has keeps its binding and makes it unschedulable", (*scenario).showExclusion},
+		{"excluded_while_bound", "excluding a device that a guest has keeps its ARQ and makes it unschedulable", (*scenario).showExclusion},
 		{"class_guard", "an NVMe controller is refused, or admitted with a warning by the workaround", (*scenario).showClassGuard},
 		{"nvme", "a drive is erased between two guests and is unschedulable until it is clean", (*scenario).showNVMeErase},
 		{"schema", "the agent refuses to start with a misspelled device_spec key", (*scenario).showSchemaCheck},

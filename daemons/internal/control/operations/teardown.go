@@ -29,8 +29,8 @@ type Capacity interface {
 	SyncDevice(ctx context.Context, device string, o capacity.Options) error
 }
 
-// Leaver deletes requests and tears down their devices. It is safe for concurrent use.
-type Leaver struct {
+// Teardown deletes requests and tears down their devices. It is safe for concurrent use.
+type Teardown struct {
 	Store  Store
 	Agents Agents
 	// Capacity, if not nil, reserves the unit of a mediated device until the device is removed.
@@ -45,16 +45,16 @@ const agentTimeout = 10 * time.Second
 
 // Delete deletes requests in order and runs their host operations concurrently. It stops at the first database error.
 // Delete returns no error if a request is already gone or if a host operation fails.
-func (l *Leaver) Delete(ctx context.Context, requests ...arq.Request) error {
-	return l.delete(ctx, requests, func(id string) (arq.Released, error) { return l.Store.Release(ctx, id, arq.LeaveDelete) })
+func (t *Teardown) Delete(ctx context.Context, requests ...arq.Request) error {
+	return t.delete(ctx, requests, func(id string) (arq.Released, error) { return t.Store.Release(ctx, id, arq.LeaveDelete) })
 }
 
 // DeleteUnbound is like Delete but stops with an error at a request that belongs to an instance.
-func (l *Leaver) DeleteUnbound(ctx context.Context, requests ...arq.Request) error {
-	return l.delete(ctx, requests, func(id string) (arq.Released, error) { return l.Store.DeleteUnbound(ctx, id) })
+func (t *Teardown) DeleteUnbound(ctx context.Context, requests ...arq.Request) error {
+	return t.delete(ctx, requests, func(id string) (arq.Released, error) { return t.Store.DeleteUnbound(ctx, id) })
 }
 
-func (l *Leaver) delete(ctx context.Context, requests []arq.Request, release func(id string) (arq.Released, error)) error {
+func (t *Teardown) delete(ctx context.Context, requests []arq.Request, release func(id string) (arq.Released, error)) error {
 	var hosts sync.WaitGroup
 	defer hosts.Wait()
 	for _, r := range requests {
@@ -65,46 +65,46 @@ func (l *Leaver) delete(ctx context.Context, requests []arq.Request, release fun
 		case err != nil:
 			return err
 		default:
-			hosts.Go(func() { l.NotifyHosts(ctx, out) })
+			hosts.Go(func() { t.NotifyHosts(ctx, out) })
 		}
 	}
 	return nil
 }
 
 // NotifyHosts starts the pending host operations of deleted ARQs. Failures are logged and retried later.
-func (l *Leaver) NotifyHosts(ctx context.Context, deleted ...arq.Released) {
+func (t *Teardown) NotifyHosts(ctx context.Context, deleted ...arq.Released) {
 	for _, out := range deleted {
 		switch out.Settlement {
 		case arq.SettleRemove:
-			l.removeDeletedMdev(context.WithoutCancel(ctx), out.Before)
+			t.removeDeletedMdev(context.WithoutCancel(ctx), out.Before)
 		case arq.SettleClean:
-			l.Clean(ctx, out.Before.Hostname, out.Before.Device)
+			t.Clean(ctx, out.Before.Hostname, out.Before.Device)
 		case arq.SettleFree, arq.SettleNothing:
 		}
 	}
 }
 
 // removeDeletedMdev removes the mediated device of a deleted request.
-func (l *Leaver) removeDeletedMdev(ctx context.Context, gone arq.Request) {
-	err := l.UndoMdev(ctx, gone.Hostname, *gone.Handle)
+func (t *Teardown) removeDeletedMdev(ctx context.Context, gone arq.Request) {
+	err := t.UndoMdev(ctx, gone.Hostname, *gone.Handle)
 	if err == nil {
-		err = l.Store.EndStep(ctx, store.Attempt(gone), "")
+		err = t.Store.EndStep(ctx, store.Attempt(gone), "")
 	}
 	if err != nil {
-		l.Log.WarnContext(ctx, "cannot remove the mediated device of a deleted ARQ; its attach handle stays in use until a retry succeeds",
+		t.Log.WarnContext(ctx, "cannot remove the mediated device of a deleted ARQ; its attach handle stays in use until a retry succeeds",
 			"arq", gone.UUID, "host", gone.Hostname, "handle", gone.Handle.UUID, "error", err)
-		l.syncDevice(ctx, gone.Device.UUID)
+		t.syncDevice(ctx, gone.Device.UUID)
 	}
 }
 
 // syncDevice only logs a failure, because reports and sweeps make the same update.
-func (l *Leaver) syncDevice(ctx context.Context, device string) {
-	if l.Capacity == nil {
+func (t *Teardown) syncDevice(ctx context.Context, device string) {
+	if t.Capacity == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
 	defer cancel()
-	if err := l.Capacity.SyncDevice(ctx, device, capacity.Options{}); err != nil {
-		l.Log.WarnContext(ctx, "cannot update the reservation of a mediated device; will retry", "device", device, "error", err)
+	if err := t.Capacity.SyncDevice(ctx, device, capacity.Options{}); err != nil {
+		t.Log.WarnContext(ctx, "cannot update the reservation of a mediated device; will retry", "device", device, "error", err)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// Binding is an ARQ that names an instance and whose bind has ended, successfully or not.
-type Binding struct {
+// ResolvedARQ is an ARQ that names an instance and whose bind has ended, successfully or not.
+type ResolvedARQ struct {
 	UUID      string     `db:"uuid"`
 	Instance  string     `db:"instance_uuid"`
 	Project   string     `db:"project_id"`
@@ -23,13 +23,13 @@ type Binding struct {
 }
 
 // IsOlderThan reports whether the ARQ last changed before t.
-func (b Binding) IsOlderThan(t time.Time) bool { return utc(b.UpdatedAt).Before(t) }
+func (q ResolvedARQ) IsOlderThan(t time.Time) bool { return utc(q.UpdatedAt).Before(t) }
 
-// BindingFilter selects bindings. An empty field matches all.
-type BindingFilter struct{ Instance, Provider, Project string }
+// ResolvedARQFilter selects ARQs. An empty field matches all.
+type ResolvedARQFilter struct{ Instance, Provider, Project string }
 
-// Bindings returns the bindings that match f, oldest ARQ first, with one statement.
-func (s *Store) Bindings(ctx context.Context, f BindingFilter) ([]Binding, error) {
+// ResolvedARQs returns the resolved ARQs that match f, oldest ARQ first, with one statement.
+func (s *Store) ResolvedARQs(ctx context.Context, f ResolvedARQFilter) ([]ResolvedARQ, error) {
 	query := "SELECT e.uuid, e.instance_uuid, COALESCE(e.project_id, '') AS project_id, COALESCE(e.hostname, '') AS hostname," +
 		" COALESCE(e.device_rp_uuid, '') AS provider, e.updated_at, COALESCE(d.uuid, '') AS device_uuid, COALESCE(p.num_accelerators, 0) AS units," +
 		" COALESCE((SELECT a.value FROM attributes a WHERE a.deployable_id = p.id AND a.`key` = 'rc' ORDER BY a.id LIMIT 1), '') AS resource_class" +
@@ -46,7 +46,7 @@ func (s *Store) Bindings(ctx context.Context, f BindingFilter) ([]Binding, error
 	if f.Project != "" {
 		query, args = query+" AND e.project_id = ?", append(args, f.Project)
 	}
-	return queryList[Binding](ctx, s, "Bindings", query+" ORDER BY e.id", args...)
+	return queryList[ResolvedARQ](ctx, s, "ResolvedARQs", query+" ORDER BY e.id", args...)
 }
 
 // ErrRebound means that an ARQ no longer belongs to the instance that the caller checked.

@@ -9,11 +9,11 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 )
 
-// Assignment records that an ARQ was bound to an attach handle. It outlives the ARQ, because Nova deletes the ARQs of
+// BindRecord says that an ARQ was bound to an attach handle. It outlives the ARQ, because Nova deletes the ARQs of
 // a server before it knows whether an evacuation will succeed.
 //
-// Without the extension tables only the last assignment of each NVMe drive is kept, without its project; see lease.go.
-type Assignment struct {
+// Without the extension tables only the last bind of each NVMe drive is kept, without its project; see lease.go.
+type BindRecord struct {
 	ID           int64  `db:"id"` // ascending in bind order
 	InstanceUUID string `db:"instance_uuid"`
 	ProjectID    string `db:"project_id"`
@@ -32,12 +32,12 @@ type Assignment struct {
 }
 
 const (
-	assignmentColumns = "instance_uuid, project_id, arq_uuid, hostname, device_uuid, handle_uuid, provider_uuid, profile_id, group_id," +
+	bindRecordColumns = "instance_uuid, project_id, arq_uuid, hostname, device_uuid, handle_uuid, provider_uuid, profile_id, group_id," +
 		" bitstream_id, set_size, erases"
-	selectAssignments = "SELECT id, " + assignmentColumns + " FROM go_cyborg_assignments"
+	selectBindHistory = "SELECT id, " + bindRecordColumns + " FROM go_cyborg_assignments"
 )
 
-func assignmentTable() extensionTable {
+func bindHistoryTable() extensionTable {
 	return extensionTable{
 		name: "go_cyborg_assignments",
 		columns: []string{
@@ -51,18 +51,18 @@ func assignmentTable() extensionTable {
 	}
 }
 
-// Describes reports whether the assignment matches the current binding of q.
-func (a Assignment) Describes(q arq.Request) bool {
+// Describes reports whether the bind record matches the current bind of q.
+func (a BindRecord) Describes(q arq.Request) bool {
 	return q.Handle != nil && a.HandleUUID == q.Handle.UUID && a.ARQUUID == q.UUID && a.InstanceUUID == q.InstanceUUID
 }
 
-// LastSet returns the assignments that an instance last held together on a host, oldest first. The history must come
-// from [Store.Assignments]. To detect missing records, compare the result's length with the SetSize of its last
+// LastSet returns the records of the units that an instance last held together on a host, oldest first. The history must come
+// from [Store.BindHistory]. To detect missing records, compare the result's length with the SetSize of its last
 // element.
-func LastSet(history []Assignment, host string) []Assignment {
-	var set []Assignment
+func LastSet(history []BindRecord, host string) []BindRecord {
+	var set []BindRecord
 	for _, a := range slices.Backward(history) {
-		isRepeat := slices.ContainsFunc(set, func(b Assignment) bool { return b.HandleUUID == a.HandleUUID })
+		isRepeat := slices.ContainsFunc(set, func(b BindRecord) bool { return b.HandleUUID == a.HandleUUID })
 		if isRepeat || !strings.EqualFold(a.Hostname, host) {
 			continue
 		}
@@ -74,16 +74,16 @@ func LastSet(history []Assignment, host string) []Assignment {
 	return set
 }
 
-// Assignments returns the current and former assignments of an instance, oldest first.
-func (s *Store) Assignments(ctx context.Context, instance string) (history []Assignment, err error) {
-	err = s.readWithoutTx(ctx, "Assignments", func(t *tx) error {
-		history, err = t.readAssignments(ctx, instance)
+// BindHistory returns the current and former binds of an instance, oldest first.
+func (s *Store) BindHistory(ctx context.Context, instance string) (history []BindRecord, err error) {
+	err = s.readWithoutTx(ctx, "BindHistory", func(t *tx) error {
+		history, err = t.readBindHistory(ctx, instance)
 		return err
 	})
 	return history, err
 }
 
-func (t *tx) readAssignments(ctx context.Context, instances ...string) (history []Assignment, err error) {
+func (t *tx) readBindHistory(ctx context.Context, instances ...string) (history []BindRecord, err error) {
 	extended, err := t.hasExtensions(ctx)
 	if err != nil {
 		return nil, err
@@ -91,15 +91,15 @@ func (t *tx) readAssignments(ctx context.Context, instances ...string) (history 
 	if !extended {
 		return t.readInstanceHolders(ctx, instances)
 	}
-	err = selectAllIn(ctx, t, &history, selectAssignments+" WHERE instance_uuid IN ? ORDER BY id", instances)
+	err = selectAllIn(ctx, t, &history, selectBindHistory+" WHERE instance_uuid IN ? ORDER BY id", instances)
 	return history, err
 }
 
-// lastAssignment returns the current or last assignment of a device.
-func (t *tx) lastAssignment(ctx context.Context, deviceUUID string) (a Assignment, found bool, err error) {
+// lastBind returns the current or last bind of a device.
+func (t *tx) lastBind(ctx context.Context, deviceUUID string) (a BindRecord, found bool, err error) {
 	extended, err := t.hasExtensions(ctx)
 	if extended {
-		found, err = t.selectOne(ctx, &a, selectAssignments+" WHERE device_uuid = ? ORDER BY id DESC LIMIT 1", deviceUUID)
+		found, err = t.selectOne(ctx, &a, selectBindHistory+" WHERE device_uuid = ? ORDER BY id DESC LIMIT 1", deviceUUID)
 	}
 	if err != nil || found {
 		return a, found, err
@@ -107,8 +107,8 @@ func (t *tx) lastAssignment(ctx context.Context, deviceUUID string) (a Assignmen
 	return t.readDeviceHolder(ctx, deviceUUID)
 }
 
-// recordAssignment records the binding of an ARQ that has been saved as Bound. It ignores other ARQs.
-func (t *tx) recordAssignment(ctx context.Context, q arq.Request) error {
+// recordBind records the bind of an ARQ that has been saved as Bound. It ignores other ARQs.
+func (t *tx) recordBind(ctx context.Context, q arq.Request) error {
 	if q.State != arq.Bound || q.Handle == nil {
 		return nil
 	}
@@ -116,7 +116,7 @@ func (t *tx) recordAssignment(ctx context.Context, q arq.Request) error {
 	if err != nil || (!extended && !q.Device.NeedsCleanup()) {
 		return err
 	}
-	a := Assignment{
+	a := BindRecord{
 		InstanceUUID: q.InstanceUUID, ProjectID: q.ProjectID, ARQUUID: q.UUID, Hostname: q.Hostname, DeviceUUID: q.Device.UUID,
 		HandleUUID: q.Handle.UUID, ProviderUUID: q.DeviceRPUUID, ProfileID: q.ProfileID, GroupID: q.GroupID,
 	}
@@ -128,23 +128,23 @@ func (t *tx) recordAssignment(ctx context.Context, q arq.Request) error {
 	if !extended {
 		return t.saveHolder(ctx, a)
 	}
-	return t.insertAssignment(ctx, a)
+	return t.insertBindRecord(ctx, a)
 }
 
-func (t *tx) insertAssignment(ctx context.Context, a Assignment) error {
-	return t.insert(ctx, "go_cyborg_assignments", assignmentColumns+", created_at", [][]any{{
+func (t *tx) insertBindRecord(ctx context.Context, a BindRecord) error {
+	return t.insert(ctx, "go_cyborg_assignments", bindRecordColumns+", created_at", [][]any{{
 		a.InstanceUUID, a.ProjectID, a.ARQUUID, a.Hostname, a.DeviceUUID, a.HandleUUID, a.ProviderUUID, a.ProfileID, a.GroupID,
 		a.BitstreamID, a.SetSize, a.Erases, t.now(),
 	}})
 }
 
-// ensureAssignments records the assignment of a locked ARQ that an older or Python conductor has bound. It also records
+// ensureBindRecords records the bind of a locked ARQ that an older or Python conductor has bound. It also records
 // the instance's other ARQs, because they cannot be counted once some are deleted.
-func (t *tx) ensureAssignments(ctx context.Context, q arq.Request) error {
+func (t *tx) ensureBindRecords(ctx context.Context, q arq.Request) error {
 	if q.State != arq.Bound || q.InstanceUUID == "" {
 		return nil
 	}
-	history, err := t.readAssignments(ctx, q.InstanceUUID)
+	history, err := t.readBindHistory(ctx, q.InstanceUUID)
 	if err != nil || isRecorded(history, q) {
 		return err
 	}
@@ -156,19 +156,19 @@ func (t *tx) ensureAssignments(ctx context.Context, q arq.Request) error {
 		if isRecorded(history, sibling) {
 			continue
 		}
-		if err := t.recordAssignment(ctx, sibling); err != nil {
+		if err := t.recordBind(ctx, sibling); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func isRecorded(history []Assignment, q arq.Request) bool {
-	return slices.ContainsFunc(history, func(a Assignment) bool { return a.Describes(q) })
+func isRecorded(history []BindRecord, q arq.Request) bool {
+	return slices.ContainsFunc(history, func(a BindRecord) bool { return a.Describes(q) })
 }
 
-// setAssignmentProject corrects the project in the assignments of an instance.
-func (t *tx) setAssignmentProject(ctx context.Context, instance, project string) error {
+// setBindHistoryProject corrects the project in the bind records of an instance.
+func (t *tx) setBindHistoryProject(ctx context.Context, instance, project string) error {
 	extended, err := t.hasExtensions(ctx)
 	if extended {
 		_, err = t.exec(ctx, "UPDATE go_cyborg_assignments SET project_id = ? WHERE instance_uuid = ?", project, instance)
@@ -176,9 +176,9 @@ func (t *tx) setAssignmentProject(ctx context.Context, instance, project string)
 	return err
 }
 
-// countErase adds delta to the erase count of the last assignment of a locked device.
+// countErase adds delta to the erase count of the last bind of a locked device.
 func (t *tx) countErase(ctx context.Context, deviceUUID string, delta int) error {
-	a, found, err := t.lastAssignment(ctx, deviceUUID)
+	a, found, err := t.lastBind(ctx, deviceUUID)
 	if err != nil || !found {
 		return err
 	}
@@ -190,15 +190,15 @@ func (t *tx) countErase(ctx context.Context, deviceUUID string, delta int) error
 	return err
 }
 
-// PruneAssignments deletes old assignments. An assignment is old if its handle was bound again before the given time.
-// Assignments of an instance that still has an ARQ are kept.
-func (s *Store) PruneAssignments(ctx context.Context, before time.Time) error {
-	return s.write(ctx, "PruneAssignments", func(t *tx) error {
+// PruneBindHistory deletes old bind records. A bind record is old if its handle was bound again before the given time.
+// The records of an instance that still has an ARQ are kept.
+func (s *Store) PruneBindHistory(ctx context.Context, before time.Time) error {
+	return s.write(ctx, "PruneBindHistory", func(t *tx) error {
 		if extended, err := t.hasExtensions(ctx); !extended {
 			return err
 		}
-		var old []Assignment
-		// A join with the last assignment of each handle would take quadratic time on MariaDB.
+		var old []BindRecord
+		// A join with the last bind of each handle would take quadratic time on MariaDB.
 		if err := t.selectAll(ctx, &old, "SELECT id, handle_uuid, instance_uuid FROM go_cyborg_assignments WHERE created_at < ? ORDER BY id DESC",
 			s.d.time(before)); err != nil {
 			return err

@@ -14,16 +14,16 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// RunAssignments runs the cases of the assignment history. They affect all rows, so they run one after another and
+// RunBindHistory runs the cases of the bind history. They affect all rows, so they run one after another and
 // need their own database.
-func RunAssignments(t *testing.T, target Target) {
+func RunBindHistory(t *testing.T, target Target) {
 	for _, c := range []testCase{
 		{"a restore binds the last set of handles", restoreLastSet},
 		{"a touched drive is not restored", restoreTouchedDrive},
 		{"a taken handle is not restored and its record is pruned", restoreTakenHandle},
-		{"an override ends with the binding", overrideEndsWithBinding},
-		{"owners are matched with assignments, and consent names the token", ownersAndConsent},
-		{"bindings of older conductors are recorded", backfillOlderBindings},
+		{"an override ends with the next bind", overrideEndsWithNextBind},
+		{"owners are matched with binds, and consent names the token", ownersAndConsent},
+		{"binds of older conductors are recorded", backfillOlderBinds},
 		{"a handle in conflict is not restored", restoreRefusesConflict},
 		{"a set belongs to one instance", setBelongsToOneInstance},
 		{"four instances bind one set at once", raceForOneSet},
@@ -64,9 +64,9 @@ func (f *fixture) deleteAll(requests []arq.Request) {
 	}
 }
 
-func (f *fixture) readLastSet(instance string) []store.Assignment {
+func (f *fixture) readLastSet(instance string) []store.BindRecord {
 	f.Helper()
-	history, err := f.Assignments(f.ctx, instance)
+	history, err := f.BindHistory(f.ctx, instance)
 	f.ok(err)
 	return store.LastSet(history, f.host)
 }
@@ -151,16 +151,16 @@ func restoreTakenHandle(t *testing.T, target Target) {
 	d := f.insert(f.device(1, 1))[0]
 	f.deleteAll(f.bindInstance(first, d))
 	held := f.bindInstance(second, d)
-	f.ok(f.PruneAssignments(f.ctx, time.Now().Add(-time.Hour)))
+	f.ok(f.PruneBindHistory(f.ctx, time.Now().Add(-time.Hour)))
 	f.wantRestoreRefused(first, "no free attach handle")
 	f.deleteAll(held)
-	f.ok(f.PruneAssignments(f.ctx, time.Now().Add(time.Hour)))
+	f.ok(f.PruneBindHistory(f.ctx, time.Now().Add(time.Hour)))
 	if len(f.readLastSet(first)) != 0 || len(f.readLastSet(second)) != 1 {
-		t.Error("pruning must keep exactly the last assignment of the handle")
+		t.Error("pruning must keep exactly the last bind of the handle")
 	}
 }
 
-func overrideEndsWithBinding(t *testing.T, target Target) {
+func overrideEndsWithNextBind(t *testing.T, target Target) {
 	f, instance := newFixture(t, target, nil), uuid.NewString()
 	d := f.insert(f.nvmeDevice(1))[0]
 	held := f.bindInstance(instance, d)
@@ -179,11 +179,11 @@ func overrideEndsWithBinding(t *testing.T, target Target) {
 	}
 	f.deleteAll(f.wantRestored(held))
 	if f.readCandidate(d).Allowed {
-		t.Error("the override applies to a later binding")
+		t.Error("the override applies to a later bind")
 	}
 }
 
-func backfillOlderBindings(t *testing.T, target Target) {
+func backfillOlderBinds(t *testing.T, target Target) {
 	f, instance := newFixture(t, target, nil), uuid.NewString()
 	ds := f.insert(f.nvmeDevice(1), f.nvmeDevice(2))
 	held := f.bindInstance(instance, ds...)
@@ -192,7 +192,7 @@ func backfillOlderBindings(t *testing.T, target Target) {
 	f.wantRestored(held)
 
 	f.raw("DELETE FROM go_cyborg_assignments")
-	f.ok(f.BackfillAssignments(f.ctx))
+	f.ok(f.BackfillBindHistory(f.ctx))
 	f.raw("DELETE FROM extended_accelerator_requests WHERE instance_uuid = '%s'", instance) // by a Python API
 	f.wantRestored(held)
 }
@@ -208,9 +208,9 @@ func holdersWithoutExtensions(t *testing.T, target Target) {
 	}
 	d := f.insert(f.nvmeDevice(1))[0]
 	held := f.bindInstance(instance, d)
-	f.ok(f.BackfillAssignments(f.ctx))
+	f.ok(f.BackfillBindHistory(f.ctx))
 	f.raw("DELETE FROM extended_accelerator_requests WHERE instance_uuid = '%s'", instance) // by a Python API
-	_, err := f.OweCleanup(f.ctx, d.UUID)
+	_, err := f.ScheduleCleanup(f.ctx, d.UUID)
 	f.ok(err)
 	f.ok(f.SetEraseWait(f.ctx, d.UUID, instance, "reason"))
 	f.ok(f.BeginCleanup(f.ctx, d.UUID, "untouched"))
@@ -219,7 +219,7 @@ func holdersWithoutExtensions(t *testing.T, target Target) {
 		t.Fatalf("holders: %+v", got)
 	}
 	f.ok(f.Upgrade(f.ctx, store.Head))
-	f.ok(f.BackfillAssignments(f.ctx))
+	f.ok(f.BackfillBindHistory(f.ctx))
 	f.wantRestored(held)
 	if n := f.rawString("SELECT COUNT(*) FROM quota_usages"); n != "0" {
 		t.Errorf("%s rows are left in quota_usages", n)

@@ -7,8 +7,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/store/storetest"
 )
 
-func TestAssignmentsIntegration(t *testing.T) {
+func TestBindHistoryIntegration(t *testing.T) {
 	for engine, url := range engines(t) {
-		storetest.RunAssignments(t, storetest.Target{Engine: engine, Open: opener(url), Raw: (*store.Store).Raw})
+		storetest.RunBindHistory(t, storetest.Target{Engine: engine, Open: opener(url), Raw: (*store.Store).Raw})
 	}
 }

@@ -13,21 +13,21 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-func testBindings(t *testing.T, target Target) {
+func testResolvedARQs(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	d := f.insert(f.device(1, 2))[0]
 	p := d.Deployables[0]
 	q := f.bind(f.requests(1)[0], p)
 	f.release(f.bind(f.requests(1)[0], p), arq.LeaveUnbind)
-	want := []store.Binding{{
+	want := []store.ResolvedARQ{{
 		UUID: q.UUID, Instance: q.InstanceUUID, Project: q.ProjectID, Host: f.host, Provider: p.Offer, UpdatedAt: &q.UpdatedAt,
 		Device: d.UUID, Class: p.Class(), Units: 2,
 	}}
-	for _, filter := range []store.BindingFilter{{Provider: p.Offer}, {Instance: q.InstanceUUID}} {
-		got, err := f.Bindings(f.ctx, filter)
+	for _, filter := range []store.ResolvedARQFilter{{Provider: p.Offer}, {Instance: q.InstanceUUID}} {
+		got, err := f.ResolvedARQs(f.ctx, filter)
 		f.ok(err)
 		if diff := cmp.Diff(want, got); diff != "" {
-			t.Errorf("Bindings(%+v): %s", filter, diff)
+			t.Errorf("ResolvedARQs(%+v): %s", filter, diff)
 		}
 	}
 	for _, instance := range []string{uuid.NewString(), q.InstanceUUID} {
@@ -46,7 +46,7 @@ func testBindings(t *testing.T, target Target) {
 func testProjectPins(t *testing.T, target Target) {
 	f := newFixture(t, target, nil)
 	bind := f.bindTo(f.requests(1)[0], f.insert(f.device(1, 1))[0].Deployables[0])
-	binding := store.Binding{UUID: bind.UUID, Instance: bind.InstanceUUID, Project: bind.ProjectID}
+	binding := store.ResolvedARQ{UUID: bind.UUID, Instance: bind.InstanceUUID, Project: bind.ProjectID}
 	var q arq.Request
 	for _, bind.Pin = range []arq.Pin{arq.PinExplicit, arq.PinUnverified, arq.PinNone, arq.PinExplicit} {
 		_, err := f.Begin(f.ctx, bind)
