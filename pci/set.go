@@ -125,7 +125,8 @@ const SetDriverName = "PCI_SET"
 // SetReport describes a set as the generic PCI driver sends it to the conductor: one device with one deployable, which
 // has an accelerator and an attach handle for each member.
 type SetReport struct {
-	// Report has the control path and the model of the first member, and the traits of all members.
+	// Report has the control path and the model of the first member, and the traits of all members. The key "cards"
+	// of StdBoardInfo counts the members of that model.
 	Report
 	// AttachInfos has one element for each member, in the order of [Set.Members].
 	AttachInfos []string
@@ -135,13 +136,18 @@ type SetReport struct {
 func NewSetReport(host string, set Set) SetReport {
 	r := SetReport{Report: NewReport(host, set.Members[0])}
 	var traits []string
+	cards := 0
 	for _, m := range set.Members {
+		if m.Device.VendorID == r.Vendor && m.Device.ProductID == r.Model {
+			cards++
+		}
 		r.AttachInfos = append(r.AttachInfos, NewReport(host, m).AttachInfo)
 		traits = append(traits, defaultTraits(vendorName(m.Device.VendorID), m.Device.ProductID)...)
 		traits = append(traits, m.Traits...)
 	}
 	slices.Sort(traits) // so that they do not change with the members' addresses
 	r.Attributes = Decision{}.Attributes(set.ResourceClass, slices.Compact(traits)...)
+	r.StdBoardInfo = fmt.Sprintf(`%s, "cards": %d}`, strings.TrimSuffix(r.StdBoardInfo, "}"), cards)
 	r.DeployableName += "_set"
 	r.DriverName = SetDriverName
 	return r

@@ -29,7 +29,7 @@ const (
 	WarnParentWithVFs WarningCode = "parent_with_vfs"
 	// WarnUnsafe is reported when a device of an excluded class is selected because unsafe devices are allowed.
 	WarnUnsafe WarningCode = "unsafe"
-	// WarnIncompleteSet is reported for each set that has a [Set.Problem].
+	// WarnIncompleteSet is reported when a set lacks a member or cannot be formed; no member is offered.
 	WarnIncompleteSet WarningCode = "incomplete_set"
 	// WarnGone is reported when a device vanished while it was read; it is left out.
 	WarnGone WarningCode = "gone"

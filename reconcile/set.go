@@ -51,7 +51,8 @@ func (u *Usage) extendHolder(d *Device, holders map[int64][]Holder) {
 func (u *Usage) findSetBlocker(fn *function, instance string) *Blocker {
 	members := u.listMembers(fn.deployable)
 	for _, m := range members {
-		isOwn := instance != "" && m.Instance == instance
+		// Without an instance, members that are all taken belong together, as while the set awaits cleanup.
+		isOwn := m.Instance == instance && (instance != "" || fn.isTaken)
 		if m != fn && m.holder != nil && !isOwn {
 			return m.toBlocker(conflictSet)
 		}

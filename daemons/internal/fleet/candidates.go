@@ -64,6 +64,9 @@ func (p *candidatePool) mergePlacement(byUUID map[string]*candidate) {
 }
 
 func (p *candidatePool) canSatisfy(c *candidate, d demand) bool {
+	if c.splitsSet(d) {
+		return false
+	}
 	if p.placement == nil {
 		return c.free[d.class] >= d.amount
 	}
@@ -75,6 +78,8 @@ func (c *candidate) explainShortage(d demand) Code {
 	switch {
 	case c.device == nil:
 		return CodeInUse
+	case c.splitsSet(d):
+		return codeSetSize
 	case c.stored.Total < d.amount:
 		return CodeTooSmall
 	case c.stored.Free >= d.amount:

@@ -24,7 +24,7 @@ func (s *snapshot) buildDevice(h *store.Host, row *reconcile.Device, capacities 
 	model := s.models[productOf(row)]
 	b := deviceBuilder{snapshot: s, host: h, row: row, reported: reported, Device: Device{
 		UUID: row.UUID, Host: h.State.Host, Address: AddressOf(row.ControlPath.Info), Type: row.Type, Vendor: row.Vendor, Product: row.Model,
-		Model: model.name, IDs: model.ids,
+		Model: model.name, IDs: model.ids, Set: describeSet(row),
 		Reasons: []Reason{}, Holders: []Holder{}, Providers: make([]Provider, len(capacities)),
 	}}
 	for i := range capacities {
@@ -74,7 +74,7 @@ func (b *deviceBuilder) buildProvider(c *reconcile.Capacity) Provider {
 		b.addReason(b.describeCause(c, cause))
 	}
 	return Provider{
-		UUID: c.Provider, Name: p.Name, Class: p.Class(), Traits: p.Traits(), projects: projects,
+		UUID: c.Provider, Name: p.Name, Class: p.Class(), Traits: p.Traits(), projects: projects, isSet: p.IsSet(),
 		Units: Units{Total: p.NumAccelerators, Used: c.Used, Free: c.Free, Unschedulable: p.NumAccelerators - c.Used - c.Free},
 	}
 }
@@ -118,6 +118,8 @@ func (b *deviceBuilder) describeCause(c *reconcile.Capacity, cause reconcile.Cau
 		r.Remedy = "find it with `cyborg-manage arq list --orphaned`; if the instance is gone, run `cyborg-manage arq release ARQ`"
 	case reconcile.CauseManual:
 		r.Detail, r.Remedy = "units were reserved by hand in Placement", "lower the reserved amount of provider "+c.Provider
+	case reconcile.CauseSet:
+		r.Detail = "another member of the set is not free"
 	case reconcile.CauseTooSmall:
 		r.Detail = "the driver reports fewer attach handles than units"
 	default:

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -108,6 +109,9 @@ func (f *funnel) requireClass(class string) *Step {
 		return ok
 	})
 	step.Hint = suggestName(class, seen)
+	if step.Providers == 0 {
+		step.Hint = cmp.Or(suggestSetClass(f.pool.all, class), step.Hint)
+	}
 	return step
 }
 
@@ -145,6 +149,7 @@ func suggestName(name string, known map[string]int) string {
 
 func (f *funnel) requireFreeUnits(d demand) {
 	excluded, unbindable := map[Code]int{}, 0
+	rightAmount := adviseOnAmount(f.left, d)
 	step := f.applyFilter(fmt.Sprintf("%d free %s", d.amount, d.class), func(c *candidate) bool {
 		ok := f.pool.canSatisfy(c, d)
 		if !ok {
@@ -156,6 +161,8 @@ func (f *funnel) requireFreeUnits(d demand) {
 	})
 	step.Excluded = excluded
 	switch {
+	case rightAmount != "":
+		step.Hint = rightAmount
 	case unbindable > 0:
 		step.Hint = fmt.Sprintf("%d free in Placement but not in the database, so a bind can fail; %s", unbindable, auditRemedy)
 	case step.Providers == 0 && excluded[CodeTooSmall] > 0 && d.amount > 1:

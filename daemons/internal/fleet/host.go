@@ -105,6 +105,9 @@ func (r *Reader) addInventory(ctx context.Context, p *Provider) error {
 	}
 	slices.Sort(v.Consumers)
 	v.Free = max(0, v.Total-v.Reserved-v.Used)
+	if p.isSet && v.Free < v.Total { // min_unit
+		v.Free = 0
+	}
 	p.Placement = v
 	return nil
 }

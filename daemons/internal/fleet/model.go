@@ -87,7 +87,7 @@ func States() []State {
 	return []State{StateFree, StatePartial, StateUsed, StateCleaning, StateError, StateUnschedulable}
 }
 
-// Device is a card or drive.
+// Device is a card, a drive or a set.
 type Device struct {
 	UUID    string `json:"uuid"`
 	Host    string `json:"host"`
@@ -105,6 +105,7 @@ type Device struct {
 	Holders   []Holder   `json:"holders"`
 	Providers []Provider `json:"providers"`
 	Erase     *Erase     `json:"erase,omitempty"` // set in [StateCleaning]
+	Set       *Set       `json:"set,omitempty"`
 
 	handles []string // attach_info, parsed only when needed
 }
@@ -120,6 +121,7 @@ type Provider struct {
 	Placement *Inventory `json:"placement,omitempty"`
 
 	projects []string // the project of each used unit
+	isSet    bool
 }
 
 // Inventory is Placement's view of a provider. Total is 0 if Placement lacks the provider or its resource class.

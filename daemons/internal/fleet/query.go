@@ -114,19 +114,22 @@ type Capacity struct {
 	Model   string `json:"model,omitempty"`
 	Class   string `json:"resource_class"`
 	Units
+	// Sets and Cards count whole sets and their cards. They are zero for a class without sets.
+	Sets  Units `json:"sets,omitzero"`
+	Cards Units `json:"cards,omitzero"`
 }
 
 // Capacity sums the units of the matching devices. The result is ordered by project, host, model and class.
 func (o *Overview) Capacity(by Grouping, f Filter) (sums []Capacity) {
 	index := map[Capacity]int{}
-	add := func(key Capacity, project string, units Units) {
+	sumOf := func(key Capacity, project string) *Capacity {
 		key.Project = project
 		i, ok := index[key]
 		if !ok {
 			i = len(sums)
 			index[key], sums = i, append(sums, key)
 		}
-		sums[i].add(units)
+		return &sums[i]
 	}
 	for d := range o.selectDevices(f) {
 		var key Capacity
@@ -143,12 +146,19 @@ func (o *Overview) Capacity(by Grouping, f Filter) (sums []Capacity) {
 			rest := p.Units
 			if by.Project {
 				for _, project := range p.projects {
-					add(key, project, Units{Total: 1, Used: 1})
+					sumOf(key, project).add(Units{Total: 1, Used: 1})
 				}
 				rest.Total, rest.Used = rest.Total-len(p.projects), rest.Used-len(p.projects)
 			}
 			if !by.Project || rest.Total > 0 {
-				add(key, "", rest)
+				sumOf(key, "").add(rest)
+			}
+			switch {
+			case d.Set == nil:
+			case by.Project && len(p.projects) > 0:
+				sumOf(key, p.projects[0]).addSet(d)
+			default:
+				sumOf(key, "").addSet(d)
 			}
 		}
 	}

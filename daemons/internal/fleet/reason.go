@@ -149,6 +149,10 @@ func adviseOn(reason reconcile.ProblemReason, host string) (meaning, remedy stri
 		return "the device is in use but no longer reported", "restore the device or its device_spec entry, or delete or shelve its instance, which erases its NVMe drives"
 	case reconcile.ReasonDisabled:
 		return "the disabled device is no longer reported", "restore the device, or enable it so that the next report removes it"
+	case reconcile.ReasonSetIncomplete:
+		return "a set is incomplete", "restore the missing function, or correct set and set_size; cyborg-agent explain on the host shows the members"
+	case reconcile.ReasonSetWaiting:
+		return "a change of sets is not applied yet", "wait until the devices are free and enabled, or undo the change of device_spec"
 	case reconcile.ReasonFaulty:
 		return "the agent cannot read the device", "check the device and the kernel log on the host"
 	case reconcile.ReasonTypeHeld, reconcile.ReasonCardHeld, reconcile.ReasonHandleHeld, reconcile.ReasonClassHeld, reconcile.ReasonManaged:

@@ -187,21 +187,17 @@ func (r Record) findLosses(bus map[Address]Function, stored []reconcile.Device, 
 	hasDevice := map[Address]bool{}
 	for i := range stored {
 		d := &stored[i]
-		address, ok := ParseAddress(d.ControlPath.Info)
-		if !ok || isFake(d) {
+		if isFake(d) {
 			continue
 		}
-		card := r.CardOf(address)
-		isListed := hasDevice[card] || r.isLost(card)
-		hasDevice[card] = true
-		if isListed || !r.hasLeft(card, bus) {
-			continue
+		for _, address := range ListOwnFunctions(d) {
+			card := r.CardOf(address)
+			isListed := hasDevice[card] || r.isLost(card)
+			hasDevice[card] = true
+			if !isListed && r.hasLeft(card, bus) && !r.leftWithItsCard(d, card, bus) {
+				lost = append(lost, r.newLoss(d, address, now))
+			}
 		}
-		loss := Loss{Address: card, IDs: r.Known[card].IDs, Type: d.Type, Vendor: d.Vendor, Model: d.Model, Since: now}
-		if vendor, product, ok := strings.Cut(loss.IDs, ":"); ok && card != address {
-			loss.Vendor, loss.Model = vendor, product
-		}
-		lost = append(lost, loss)
 	}
 	for _, loss := range r.Lost {
 		f := bus[loss.Address]
@@ -212,6 +208,17 @@ func (r Record) findLosses(bus map[Address]Function, stored []reconcile.Device, 
 	}
 	slices.SortFunc(lost, func(a, b Loss) int { return a.Address.Compare(b.Address) })
 	return lost
+}
+
+// newLoss describes the loss of the card of a function of d.
+func (r Record) newLoss(d *reconcile.Device, function Address, now time.Time) Loss {
+	card := r.CardOf(function)
+	loss := Loss{Address: card, IDs: r.Known[card].IDs, Type: d.Type, Vendor: d.Vendor, Model: d.Model, Since: now}
+	mayBeOtherModel := card != function || d.IsSet()
+	if vendor, product, ok := strings.Cut(loss.IDs, ":"); ok && mayBeOtherModel {
+		loss.Vendor, loss.Model = vendor, product
+	}
+	return loss
 }
 
 // hasLeft reports whether there is evidence that the card of a stored device is gone.

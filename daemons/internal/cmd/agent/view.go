@@ -57,6 +57,7 @@ func (d Daemon) describeHost(ctx context.Context, cfg *config.Config) (_ *explai
 	h.Problems = listProblems(cfg, host, copied == "")
 	addSkippedFunctions(h, tree)
 	state.apply(h, reported, findUnusable(cfg, tree, state.devices, reported))
+	explainLayoutChanges(h, state.devices, reported)
 	if h.Note == "" {
 		if err := applyReservations(ctx, cfg, h); err != nil {
 			h.Note = "Reservations in Placement are unknown: " + err.Error()
@@ -138,6 +139,9 @@ func applyDrivers(ctx context.Context, made []agent.Driver, at map[pci.Address]*
 		for _, decision := range selection.Decisions {
 			applyDecision(at[decision.Device.Address], decision)
 		}
+		for _, set := range selection.Sets {
+			applySet(set, at)
+		}
 	}
 	var failed []string
 	for _, driver := range made {
@@ -182,7 +186,8 @@ func markWaitingDrives(drives *nvmedriver.Driver, at map[pci.Address]*explain.Fu
 
 func applyDecision(f *explain.Function, decision pci.Decision) {
 	verdicts := map[pci.Verdict]explain.Verdict{
-		pci.Selected: explain.Offered, pci.Excluded: explain.Excluded, pci.Refused: explain.Refused, pci.Unmatched: explain.Unmatched,
+		pci.Selected: explain.Offered, pci.Member: explain.Offered,
+		pci.Excluded: explain.Excluded, pci.Refused: explain.Refused, pci.Unmatched: explain.Unmatched,
 	}
 	f.Verdict, f.Reason = verdicts[decision.Verdict], decision.Reason
 	if decision.Unsafe {

@@ -2,6 +2,7 @@ package manage
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -57,7 +58,24 @@ func (s *session) showCapacity(ctx context.Context) error {
 		return append(cells, class)
 	}
 	header := append(keyCells("PROJECT", "HOST", "MODEL", "CLASS"), "TOTAL", "FREE", "USED", "UNSCHEDULABLE")
-	return cli.WriteList(s.Call, o.Capacity(by, s.deviceFilter()), header, func(c fleet.Capacity) []string {
-		return append(keyCells(c.Project, c.Host, c.Model, c.Class), formatNumbers(c.Total, c.Free, c.Used, c.Unschedulable)...)
+	sums := o.Capacity(by, s.deviceFilter())
+	hasSets := slices.ContainsFunc(sums, func(c fleet.Capacity) bool { return c.Sets.Total > 0 })
+	if hasSets {
+		header = append(header, "FREE SETS", "FREE CARDS")
+	}
+	return cli.WriteList(s.Call, sums, header, func(c fleet.Capacity) []string {
+		cells := append(keyCells(c.Project, c.Host, c.Model, c.Class), formatNumbers(c.Total, c.Free, c.Used, c.Unschedulable)...)
+		if hasSets {
+			cells = append(cells, formatFreeShare(c.Sets), formatFreeShare(c.Cards))
+		}
+		return cells
 	})
+}
+
+// formatFreeShare returns "FREE/TOTAL", or "" if there are no units.
+func formatFreeShare(u fleet.Units) string {
+	if u.Total == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d/%d", u.Free, u.Total)
 }

@@ -71,9 +71,13 @@ func tabulateDevices(devices []*fleet.Device, isWide bool) [][]string {
 		if len(holders) == 0 {
 			holders = []fleet.Holder{{}}
 		}
+		model := d.Model
+		if d.Set != nil {
+			model = fmt.Sprintf("set of %d x %s", d.Set.Cards, d.Model)
+		}
 		for _, h := range holders {
 			row := []string{
-				d.Host, d.Address, d.Model, string(d.State), fmt.Sprintf("%d/%d", d.Units.Free, d.Units.Total),
+				d.Host, d.Address, model, string(d.State), fmt.Sprintf("%d/%d", d.Units.Free, d.Units.Total),
 				joinDistinct(d.Reasons, func(r fleet.Reason) string { return string(r.Code) }), h.Instance, h.Project,
 			}
 			if isWide {

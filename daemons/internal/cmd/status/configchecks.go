@@ -128,7 +128,7 @@ func (c *checks) checkUnsafeDevices(context.Context) Result {
 		return newResult(Failure, "The agent of this host will not start: %s", oneLine(err))
 	}
 	var unsafe []string
-	for _, d := range selection.Selected() {
+	for _, d := range selection.Decisions {
 		if d.Unsafe {
 			unsafe = append(unsafe, d.Device.Address.String())
 		}

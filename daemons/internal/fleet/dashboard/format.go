@@ -14,13 +14,17 @@ import (
 // templateFuncs returns the functions of the templates. None returns markup, so html/template escapes all text.
 func templateFuncs() template.FuncMap {
 	return template.FuncMap{
-		"states":    fleet.States,
-		"healths":   fleet.Healths,
-		"removed":   listRemovedCards,
-		"number":    formatNumber,
-		"spans":     splitRemedy,
-		"models":    summarizeModels,
-		"cells":     func(devices []fleet.Device) []fleet.Device { return devices[:min(len(devices), previewCells)] },
+		"states":  fleet.States,
+		"healths": fleet.Healths,
+		"removed": listRemovedCards,
+		"number":  formatNumber,
+		"spans":   splitRemedy,
+		"models":  summarizeModels,
+		"cells":   func(devices []fleet.Device) []fleet.Device { return devices[:min(len(devices), previewCells)] },
+		"cards": func(d fleet.Device) []fleet.Device {
+			return slices.Repeat([]fleet.Device{d}, min(d.CountCards(), previewCells))
+		},
+		"holders":   listHolders,
 		"since":     func(t time.Time) string { return formatDuration(time.Since(t)) },
 		"seconds":   func(n int) string { return formatDuration(time.Duration(n) * time.Second) },
 		"timestamp": func(t time.Time) string { return t.UTC().Format(time.DateTime) + " UTC" },
@@ -32,6 +36,14 @@ func templateFuncs() template.FuncMap {
 func listRemovedCards(lost []fleet.LostCard) []fleet.LostCard {
 	lost = slices.DeleteFunc(slices.Clone(lost), func(c fleet.LostCard) bool { return c.HasDevice })
 	return lost[:min(len(lost), previewCells)]
+}
+
+// listHolders names the instance of a set once, although it has an ARQ for each member.
+func listHolders(d fleet.Device) []fleet.Holder {
+	if d.Set == nil {
+		return d.Holders
+	}
+	return slices.CompactFunc(slices.Clone(d.Holders), func(a, b fleet.Holder) bool { return a.Instance == b.Instance })
 }
 
 // formatNumber separates the thousands of a count.
@@ -57,16 +69,28 @@ func formatDuration(d time.Duration) string {
 
 func summarizeModels(devices []fleet.Device) string {
 	models := map[string]bool{}
+	cards, sets := 0, 0
 	for i := range devices {
 		models[devices[i].Model] = true
+		cards += devices[i].CountCards()
+		if devices[i].Set != nil {
+			sets++
+		}
+	}
+	var suffix string
+	switch {
+	case sets == 1:
+		suffix = ", with 1 set"
+	case sets > 1:
+		suffix = fmt.Sprintf(", with %d sets", sets)
 	}
 	switch len(models) {
 	case 0:
 		return "no devices"
 	case 1:
-		return fmt.Sprintf("%d × %s", len(devices), devices[0].Model)
+		return fmt.Sprintf("%d × %s%s", cards, devices[0].Model, suffix)
 	}
-	return fmt.Sprintf("%d devices of %d models", len(devices), len(models))
+	return fmt.Sprintf("%d devices of %d models%s", cards, len(models), suffix)
 }
 
 // span is prose followed by an optional command.

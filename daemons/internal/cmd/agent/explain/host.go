@@ -87,6 +87,7 @@ type Function struct {
 	VFs        int      `json:"virtual_functions,omitempty"` // number of existing virtual functions
 	Verdict    Verdict  `json:"verdict"`
 	Rule       string   `json:"rule,omitempty"`
+	Set        string   `json:"set,omitempty"` // name and resource class; unique on the host
 	Reason     string   `json:"reason"`
 	Reports    []Report `json:"reports,omitempty"`
 	Holders    []Holder `json:"holders,omitempty"`

@@ -22,7 +22,7 @@ func Page(w io.Writer, h *Host) error {
 	if err != nil {
 		return err
 	}
-	view := pageView{Host: h, SharedGroups: h.findSharedGroups()}
+	view := pageView{Host: h, SharedGroups: h.findSharedGroups(), Sets: h.findSets()}
 	for _, v := range Verdicts() {
 		if n := h.Count(v); n > 0 {
 			view.Legend = append(view.Legend, legend{v, v.Meaning(), n})
@@ -50,6 +50,18 @@ type pageView struct {
 	Legend       []legend
 	Sockets      []socket
 	SharedGroups map[int][]*Function
+	Sets         map[string][]*Function
+}
+
+// findSets returns the members of each set.
+func (h *Host) findSets() map[string][]*Function {
+	sets := map[string][]*Function{}
+	for i := range h.Functions {
+		if f := &h.Functions[i]; f.Set != "" {
+			sets[f.Set] = append(sets[f.Set], f)
+		}
+	}
+	return sets
 }
 
 // findSharedGroups returns the members of each shared IOMMU group. A group is shared if it contains a matched PCI
