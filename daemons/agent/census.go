@@ -154,7 +154,7 @@ func listDriverSelections(driver Driver) map[pci.Address]hardware.Selection {
 		selection, _ := d.Select()
 		for _, decision := range selection.Decisions {
 			switch decision.Verdict {
-			case pci.Selected:
+			case pci.Selected, pci.Member:
 				selections[decision.Device.Address] = hardware.Selection{By: driver.Name(), Rule: decision.Rule.String()}
 			case pci.Excluded:
 				selections[decision.Device.Address] = hardware.Selection{Rule: "exclude_list"}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/inventory"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/pci"
@@ -118,11 +119,13 @@ func (a *Agent) newStoredStubs(stored []reconcile.Device) []*cyborg.DriverDevice
 	if a.cfg.PCI != nil && len(stored) > 0 {
 		present, _, _ = a.cfg.PCI.Scan() // if the scan fails, no device is treated as missing
 	}
+	isAbsent := func(address hardware.Address) bool {
+		return !slices.ContainsFunc(present, func(f pci.Device) bool { return f.Address == pci.Address(address) })
+	}
 	stubs := make([]*cyborg.DriverDevice, len(stored))
 	for i, d := range stored {
 		stubs[i] = inventory.Stub(d)
-		key := deviceKeyOf(d.ControlPath.Info)
-		if len(present) > 0 && key.text == "" && !slices.ContainsFunc(present, func(f pci.Device) bool { return f.Address == key.pci }) {
+		if len(present) > 0 && slices.ContainsFunc(hardware.ListOwnFunctions(&d), isAbsent) {
 			stubs[i] = newStub(d.ControlPath, errors.New("the device is not on the bus"))
 		}
 	}

@@ -11,6 +11,9 @@ import (
 // report, it does not update attach handles. It may be called while the agent runs.
 func (a *Agent) Preview(ctx context.Context) ([]*cyborg.DriverDevice, error) {
 	found, err := a.discover(ctx)
+	if err == nil {
+		_, err = a.prepareSets(ctx, &storedState{agent: a}, &found)
+	}
 	removeAttachInfoKeys(found.devices, a.unsupportedKeys()...)
 	if err == nil {
 		err = a.previewCleanup(ctx, &found)

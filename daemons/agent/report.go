@@ -81,6 +81,13 @@ func (a *Agent) discoverAndReport(ctx context.Context) error {
 
 // prepareReport merges the discovered devices with stored state, if the RPC version cap allows reading it.
 func (a *Agent) prepareReport(ctx context.Context, store *storedState, found *discovery) error {
+	areSetsWithheld, err := a.prepareSets(ctx, store, found)
+	if err != nil {
+		return errors.Join(found.failed, err)
+	}
+	if areSetsWithheld {
+		a.warnOnce("sets withheld from new guests", "error", errSetsUnsupported)
+	}
 	a.stripMetadata(found.devices, a.unsupportedKeys()...)
 	if !a.cfg.Conductor.SupportsObjectIndirection() {
 		a.hideNetworks(found)
@@ -90,7 +97,7 @@ func (a *Agent) prepareReport(ctx context.Context, store *storedState, found *di
 	if feature == "" && found.isIncomplete() {
 		feature = featureStubs
 	}
-	err := a.reconcile(ctx, store, found, feature)
+	err = a.reconcile(ctx, store, found, feature)
 	if err == nil && found.isIncomplete() {
 		err = a.addStubs(ctx, store, found)
 	}

@@ -9,5 +9,5 @@
 //
 // [New] validates the options. InitHost checks the conductor's RPC version cap if a rule sets "managed". Each discovery
 // reads the host through a [Scanner] and applies inclusion, exclusion and the class guard (package pci). Reports match
-// the Python driver's byte for byte.
+// the Python driver's byte for byte. A [pci.Set] is reported as one device with an attach handle for each member.
 package pcidriver

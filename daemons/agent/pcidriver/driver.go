@@ -140,15 +140,15 @@ func (d *Driver) Discover(context.Context) ([]*cyborg.DriverDevice, error) {
 		}
 		return nil, err
 	}
-	if len(selection.Sets) > 0 {
-		return nil, &agent.ConfigError{Err: errors.New("this driver cannot report sets; remove set and set_size from " + d.specOptionName())}
-	}
 	selected := selection.Selected()
 	devices := make([]*cyborg.DriverDevice, len(selected))
 	for i, decision := range selected {
 		r := pci.NewReport(d.host, decision)
 		r.AttachInfo = arq.Describe(r.AttachInfo, decision.Unsafe, decision.Device.NUMANode)
 		devices[i] = inventory.FromPCIReport(r, pci.DeviceType)
+	}
+	for _, set := range selection.Sets {
+		devices = append(devices, d.describeSet(set))
 	}
 	return devices, nil
 }

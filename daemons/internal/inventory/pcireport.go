@@ -4,6 +4,7 @@ import (
 	"github.com/go-cyborg/cyborg/ovo"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/reconcile"
 )
 
 // FromPCIReport converts a report to the objects sent over RPC. As in Python, device_state and the timestamps stay
@@ -22,10 +23,29 @@ func FromPCIReport(r pci.Report, kind cyborg.DeviceType) *cyborg.DriverDevice {
 		}),
 		DeployableList: ovo.Of([]*cyborg.DriverDeployable{{
 			Name: ovo.Of(r.DeployableName), NumAccelerators: ovo.Of[int64](1), DriverName: ovo.NullOf(r.DriverName),
-			AttributeList: ovo.NullOf(attributes),
-			AttachHandleList: ovo.NullOf([]*cyborg.DriverAttachHandle{{
-				AttachType: ovo.Of(pci.HandleType), AttachInfo: ovo.Of(r.AttachInfo), InUse: ovo.Of(false),
-			}}),
+			AttributeList:    ovo.NullOf(attributes),
+			AttachHandleList: ovo.NullOf([]*cyborg.DriverAttachHandle{newPCIHandle(r.AttachInfo)}),
 		}}),
 	}
+}
+
+// FromSetReport converts the report of a set. A set that must not be assigned becomes a faulty stub that lists its members.
+func FromSetReport(r pci.SetReport, set pci.Set) *cyborg.DriverDevice {
+	var handles []*cyborg.DriverAttachHandle
+	for _, info := range r.AttachInfos {
+		handles = append(handles, newPCIHandle(info))
+	}
+	d := FromPCIReport(r.Report, pci.DeviceType)
+	p := d.DeployableList.Value()[0]
+	p.NumAccelerators = ovo.Of(int64(set.Size))
+	p.AttachHandleList = ovo.NullOf(handles)
+	if set.Problem != "" {
+		d.Stub = ovo.Of(true)
+		d.VendorBoardInfo = ovo.NullOf(reconcile.FaultPrefix + set.Problem)
+	}
+	return d
+}
+
+func newPCIHandle(info string) *cyborg.DriverAttachHandle {
+	return &cyborg.DriverAttachHandle{AttachType: ovo.Of(pci.HandleType), AttachInfo: ovo.Of(info), InUse: ovo.Of(false)}
 }
