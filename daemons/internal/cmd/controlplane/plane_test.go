@@ -202,14 +202,14 @@ func TestReadinessAndCountsFollowOutages(t *testing.T) {
 				c.Errorf("unmet %v, %v devices, units exported: %t; want %v and %v", got, p.Metric("cyborg_devices"), hasUnits, conditions, devices)
 			}
 		}
-		want(c.Conductor, 8)
+		want(c.Conductor, 9)
 		c.PlacementAPI.SetFault(testcloud.Always(testcloud.Hang))
-		want(c.Conductor, 8, "placement")
+		want(c.Conductor, 9, "placement")
 		c.PlacementAPI.SetFault(nil)
 		c.Conductor.SetDatabaseFault(func(store.Point) error { return errors.New("gone") })
 		want(c.Conductor, 0, "database")
 		c.Conductor.SetDatabaseFault(nil)
-		want(c.Conductor, 8)
+		want(c.Conductor, 9)
 
 		var db *store.Store
 		api := c.StartAPI(testcloud.ProcessOptions{Adjust: func(d *controlplane.Dependencies) { db = d.Store }})

@@ -19,7 +19,7 @@ func (m *model) defineForeignGuest() {
 	}
 	m.host.StartAgent() // reports at once
 	for _, address := range append(relativesOf(g.address), g.address) {
-		intruder, p := m.NewServer(), m.host.Provider(address)
+		intruder, p := m.NewServer(), m.provider(address)
 		if p.Units().Class != "" && intruder.Bind(p) == nil {
 			m.Errorf("%s was bound although a guest has %s", address, g.address)
 		}

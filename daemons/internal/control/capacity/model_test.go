@@ -74,7 +74,7 @@ type guest struct {
 func modelUnits() map[string]int {
 	return map[string]int{
 		testcloud.Drive: 1, testcloud.GPU: 1, testcloud.MdevParent: 4, testcloud.TwoHandleCard: 1, testcloud.GroupedGPU: 1,
-		testcloud.PhysicalFunction: 1, testcloud.VirtualFunction1: 1, testcloud.VirtualFunction2: 1,
+		testcloud.PhysicalFunction: 1, testcloud.VirtualFunction1: 1, testcloud.VirtualFunction2: 1, testcloud.Set: 2,
 	}
 }
 
@@ -123,7 +123,8 @@ func (m *model) run() {
 
 func (m *model) pickAddress() string {
 	addresses := slices.Sorted(maps.Keys(modelUnits()))
-	return append(addresses, testcloud.MdevParent)[m.random.IntN(len(addresses)+1)]
+	addresses = append(addresses, testcloud.MdevParent, testcloud.Set) // twice as often
+	return addresses[m.random.IntN(len(addresses))]
 }
 
 // event is something that can happen to the host. Its weight is its share of all events.
@@ -141,6 +142,8 @@ func (m *model) listEvents() []event {
 		{2, func() { m.toggleDevice(m.pickAddress()) }},
 		{1, m.defineForeignGuest},
 		{1, m.undefineStray},
+		{1, m.deleteOneMember},
+		{1, func() { m.provider(testcloud.Set).ResetLimits() }},
 		{1, m.toggleDrain},
 		{1, m.toggleDrainAndDevice},
 		{1, m.toggleAgent},
@@ -188,7 +191,7 @@ func (m *model) letHostGoStale() {
 
 // syncProvider ignores a failure, because Placement may be down or the deployable withdrawn.
 func (m *model) syncProvider() {
-	m.Manage("provider", "sync", m.host.Provider(m.pickAddress()).Name)
+	m.Manage("provider", "sync", m.provider(m.pickAddress()).Name)
 }
 
 func (m *model) changePlacementFault() {
@@ -208,7 +211,7 @@ func (m *model) bootGuests() {
 	var scheduled []*guest
 	for range 1 + m.random.IntN(2) {
 		g := &guest{Server: m.NewServer(), address: m.pickAddress(), hasAllocation: true}
-		if p := m.host.Provider(g.address); p.Units().Free() > 0 {
+		if p := m.provider(g.address); p.Units().Free() > 0 {
 			m.Must(g.Allocate(p))
 			m.Profile(p.Units().Class)
 			g.RunOn(m.host)
@@ -219,7 +222,7 @@ func (m *model) bootGuests() {
 	failures := make([]error, len(scheduled))
 	var binds sync.WaitGroup
 	for i, g := range scheduled {
-		binds.Go(func() { failures[i] = g.Bind(m.host.Provider(g.address)) })
+		binds.Go(func() { failures[i] = g.Bind(m.provider(g.address)) })
 	}
 	binds.Wait()
 	for i, g := range scheduled {
@@ -239,7 +242,7 @@ func (m *model) bootGuests() {
 }
 
 func (m *model) deleteGuest(g *guest) {
-	isOrdinary := len(g.ARQs()) > 0
+	isOrdinary := !g.isIncomplete()
 	g.Delete()
 	if isOrdinary && m.isWithheldFor(g) {
 		m.Errorf("the definition of a guest withholds %s after an ordinary delete", g.address)
@@ -270,7 +273,7 @@ func (m *model) leak(g *guest) {
 
 // toggleDevice ignores an error, because the status is stored even if Placement is down.
 func (m *model) toggleDevice(address string) {
-	p := m.host.Provider(address)
+	p := m.provider(address)
 	toggle := m.Client.DisableDevice
 	if m.isDisabled[address] {
 		toggle = m.Client.EnableDevice
@@ -329,12 +332,13 @@ func (m *model) isDriveDirty() bool {
 }
 
 func (m *model) checkSafety() {
-	if units := m.host.Provider(testcloud.Drive).Units(); units.Reserved < units.Total && m.isDriveDirty() {
+	m.checkSet()
+	if units := m.provider(testcloud.Drive).Units(); units.Reserved < units.Total && m.isDriveDirty() {
 		m.Errorf("the drive holds a guest's data and is not reserved: %+v", units)
 	}
 	isHeld := map[string]bool{}
 	for address := range modelUnits() {
-		for _, h := range m.host.Provider(address).Device().Deployables[0].Handles {
+		for _, h := range m.provider(address).Device().Deployables[0].Handles {
 			if isHeld[address] = isHeld[address] || len(h.ARQs) > 0; len(h.ARQs) > 1 {
 				m.Errorf("a handle of %s is bound to %v", address, h.ARQs)
 			}
@@ -365,6 +369,9 @@ func (m *model) expectFree(address string) int {
 	if isOutOfService || hasGuestData || m.isDefined(address) || slices.ContainsFunc(relativesOf(address), isTaken) {
 		return 0
 	}
+	if address == testcloud.Set && m.countOccupied(address) > 0 {
+		return 0
+	}
 	return max(0, modelUnits()[address]-m.countOccupied(address))
 }
 
@@ -373,7 +380,7 @@ func (m *model) checkQuiet() {
 	var devices []fleet.Device
 	m.ManageJSON(&devices, "device", "list")
 	for _, d := range devices {
-		p := m.host.Provider(d.Address)
+		p := m.provider(d.Address)
 		units, want := p.Units(), m.expectFree(d.Address)
 		if units.Total != modelUnits()[d.Address] || units.Free() != want {
 			m.Errorf("%s: Placement has %+v, want %d free; reasons: %v", d.Address, units, want, d.Reasons)
@@ -390,7 +397,7 @@ func (m *model) checkQuiet() {
 			if d.Provider == m.host.Name { // only Nova knows a server that has lost its ARQ and its allocation
 				return len(g.ARQs()) == 0 && !g.hasAllocation
 			}
-			return m.host.Provider(g.address).Name == d.Provider && (len(g.ARQs()) == 0 || !g.hasAllocation && d.Cause != testcloud.FreeUnitsDiffer)
+			return m.provider(g.address).Name == d.Provider && (g.isIncomplete() || (!g.hasAllocation && d.Cause != testcloud.FreeUnitsDiffer))
 		})
 		if !isLeak || !hasLeak {
 			m.Errorf("difference %s on %s: %s", d.Cause, d.Provider, detail)
@@ -410,10 +417,14 @@ func (m *model) checkBindable(p testcloud.Provider, n int) {
 	m.Exec("VACUUM INTO ?", file)
 	db, err := store.Connect(m.Context(), store.Config{URL: "sqlite:///" + file, Unsynced: true})
 	m.Must(err)
+	instance := uuid.NewString()
 	for range n {
+		if p.Address != testcloud.Set {
+			instance = uuid.NewString()
+		}
 		created, err := db.CreateARQs(m.Context(), []arq.New{{ProfileName: profile}})
 		m.Must(err)
-		if _, err := db.Begin(m.Context(), arq.Bind{UUID: created[0].UUID, Hostname: m.host.Name, DeviceRPUUID: p.UUID, InstanceUUID: uuid.NewString()}); err != nil {
+		if _, err := db.Begin(m.Context(), arq.Bind{UUID: created[0].UUID, Hostname: m.host.Name, DeviceRPUUID: p.UUID, InstanceUUID: instance}); err != nil {
 			m.Errorf("Placement offers %d units of %s, but a bind fails: %v", n, p.Name, err)
 		}
 	}

@@ -44,6 +44,8 @@ const (
 	PhysicalFunction = "0000:5e:00.0" // the parent of the next two
 	VirtualFunction1 = "0000:5e:00.4"
 	VirtualFunction2 = "0000:5e:00.5"
+	Set              = "0000:7b:00.0" // the first member of a set of two cards; see [Host.Set]
+	SetMate          = "0000:8b:00.0" // the second member
 )
 
 // StandardHardware returns a host with one device of each kind that needs special handling.
@@ -59,11 +61,13 @@ func StandardHardware() Hardware {
 			PhysicalFunction + "  1002  73a1  0302  gim  1  iommu=4 totalvfs=2 numvfs=2 slot=5",
 			VirtualFunction1 + "  1002  73ae  0302  vfio-pci  1  iommu=5 vf=0 physfn=" + PhysicalFunction,
 			VirtualFunction2 + "  1002  73ae  0302  vfio-pci  1  iommu=6 vf=1 physfn=" + PhysicalFunction,
+			Set + "  1da3  1020  1200  vfio-pci  1  iommu=7 slot=17",
+			SetMate + "  1da3  1020  1200  vfio-pci  1  iommu=8 slot=18",
 		}, "\n"),
 		Files:  recorded.Tree{},
 		Drives: Drives(Drive).Drives,
 		Config: "[agent]\nenabled_drivers = pci_driver,nvidia_gpu_driver,xilinx_fpga_driver,nvme_driver\n" +
-			"[pci]\ndevice_spec = {\"vendor_id\": \"1002\"}\n" + allDrives +
+			"[pci]\ndevice_spec = {\"vendor_id\": \"1002\"}\n" + setRule + allDrives +
 			fmt.Sprintf("[gpu_devices]\nenabled_vgpu_types = %s\n[vgpu_%[1]s]\ndevice_addresses = %s\n", vgpuType, MdevParent),
 	}
 	for name, content := range map[string]string{"name": "GRID T4-4Q", "available_instances": "4", "create": ""} {
@@ -71,6 +75,8 @@ func StandardHardware() Hardware {
 	}
 	return h
 }
+
+const setRule = `device_spec = {"vendor_id": "1da3", "set": "numa", "set_size": 2}` + "\n"
 
 const allDrives = "[nvme]\ndevice_spec = {\"vendor_id\": \"144d\"}\n"
 

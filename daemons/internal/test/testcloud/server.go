@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"github.com/google/uuid"
@@ -29,7 +30,7 @@ type Server struct {
 // NewServer returns a server that no service knows yet.
 func (c *Cloud) NewServer() *Server { return &Server{ID: uuid.NewString(), cloud: c} }
 
-// Boot creates a running server with one unit of each provider. The providers must be on one host.
+// Boot creates a running server with one unit of each provider, or all of a set. The providers must be on one host.
 func (c *Cloud) Boot(providers ...Provider) *Server {
 	c.Helper()
 	s := c.NewServer()
@@ -45,7 +46,7 @@ func (s *Server) Allocate(providers ...Provider) error {
 	amounts := map[string]map[string]int{}
 	for _, p := range providers {
 		class := p.Units().Class
-		amounts[p.UUID], amounts[p.Host.Root] = map[string]int{class: amounts[p.UUID][class] + 1}, map[string]int{"VCPU": 1}
+		amounts[p.UUID], amounts[p.Host.Root] = map[string]int{class: amounts[p.UUID][class] + amountOf(class)}, map[string]int{"VCPU": 1}
 	}
 	return s.cloud.Placement.PostAllocations(map[string]memory.NewAllocation{
 		s.ID: {Unchecked: true, Consumer: memory.Consumer{Project: Project, User: user, Allocations: amounts}},
@@ -70,8 +71,10 @@ func (s *Server) Bind(providers ...Provider) error {
 		if err != nil {
 			return err
 		}
-		ids = append(ids, created[0].UUID)
-		bindings = append(bindings, client.Binding{ARQ: created[0].UUID, Hostname: p.Host.Name, ProviderUUID: p.UUID, InstanceUUID: s.ID})
+		for _, q := range created {
+			ids = append(ids, q.UUID)
+			bindings = append(bindings, client.Binding{ARQ: q.UUID, Hostname: p.Host.Name, ProviderUUID: p.UUID, InstanceUUID: s.ID})
+		}
 	}
 	if err := c.Client.Bind(ctx, bindings...); err != nil {
 		return err
@@ -102,13 +105,14 @@ func (s *Server) Delete() {
 	s.cloud.Must(errors.Join(err, s.Allocate()))
 }
 
-// Profile returns the name of a device profile that requests one unit of a resource class. It creates the profile on
-// first use.
+// Profile returns the name of a device profile that requests one unit of a resource class, or a whole set. It creates
+// the profile on first use.
 func (c *Cloud) Profile(class string) string {
 	c.Helper()
 	name := strings.ToLower(class)
 	if !c.profiles[name] {
-		_, err := c.Store.CreateProfile(c.Context(), store.Profile{Name: name, Groups: []arq.Group{{{Key: "resources:" + class, Value: "1"}}}})
+		amount := strconv.Itoa(amountOf(class))
+		_, err := c.Store.CreateProfile(c.Context(), store.Profile{Name: name, Groups: []arq.Group{{{Key: "resources:" + class, Value: amount}}}})
 		c.Must(err)
 		c.profiles[name] = true
 	}
