@@ -59,6 +59,7 @@ func TestFleetIgnoresConfigurationAndShowsEveryState(t *testing.T) {
 	words := strings.Fields(manageLine)
 	for _, c := range [][2]string{
 		{strings.Join(words[3:], " "), "link_degraded"},
+		{"capacity --host gpu-05", "1/2"},
 		{"host drain gpu-08", "is drained"},
 		{"device disable gpu-05 0000:5b:00.0", "false"},
 		{"audit --settle 0", "hosts: 12"},
@@ -70,8 +71,10 @@ func TestFleetIgnoresConfigurationAndShowsEveryState(t *testing.T) {
 		}
 	}
 	for path, texts := range map[string][]string{
-		"":                       {`: free"`, `: partial"`, `: used"`, `: cleaning"`, `: error"`, `: unschedulable"`, `: lost, used"`, `: degraded, used"`},
+		"":                       {`: free"`, `: partial"`, `: used"`, `: cleaning"`, `: error"`, `: unschedulable"`, `: lost, used"`, `: degraded, used"`, "with 2 sets"},
 		"problems":               {"stopped reporting", "no longer reported", "nvme retry", "left the PCI bus", "4 of 16 lanes"},
+		"host?name=gpu-05":       {"set of 4 × ", "0000:8b:00.0", "0 of 4 CUSTOM_A100_SET_4"},
+		"capacity":               {"sets: 0 of 2; free cards: 0 of 8"}, // one is used, and the other was disabled above
 		"profile?name=a100-typo": {"did you mean CUSTOM_NVIDIA_20B2"},
 	} {
 		page, err := rest{dashboard}.want(t.Context(), http.StatusOK, http.MethodGet, path, nil)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver"
@@ -22,6 +23,8 @@ const (
 		"C 03  Display controller\n\t02  3D controller\n"
 	hostBridge = "0000:00:00.0  8086  2020  0600  -  0" // the agent rejects an empty PCI tree
 	vgpuType   = "nvidia-233"
+	setSize    = 4 // the cards of one NUMA node
+	setClass   = "CUSTOM_A100_SET_4"
 )
 
 // hardware is a kind of simulated device.
@@ -42,7 +45,7 @@ const (
 type fleetHost struct {
 	name string
 	hardware
-	instances []int // the number of instances on each device
+	instances []int // the number of instances on each card; those of a set are on its first card
 	incident  incident
 	drives    map[int]nvmesim.Config // slow and faulty drives, by slot
 }
@@ -55,7 +58,7 @@ func fleetHosts() []fleetHost {
 		{name: "gpu-02", hardware: h100, instances: []int{1, 1, 1, 1, 0, 1, 1, 1}},
 		{name: "gpu-03", hardware: a100, instances: []int{1, 1, 1, 0, 0, 1, 0, 0}, incident: cardDisappears},
 		{name: "gpu-04", hardware: a100, instances: []int{1, 1, 0, 0, 0, 0, 0, 0}, incident: hostIsDrained},
-		{name: "gpu-05", hardware: a100, instances: []int{1, 1, 1, 1, 0, 0, 0, 0}},
+		{name: "gpu-05", hardware: hardware{"a100-x4", setClass, "20b2"}, instances: []int{1, 0, 0, 0, 0, 0, 0, 0}},
 		{name: "gpu-06", hardware: l40s, instances: []int{1, 0, 0, 0}, incident: agentStops},
 		{name: "gpu-07", hardware: l40s, instances: []int{1, 1, 0, 1}, incident: linkNarrows},
 		{name: "gpu-08", hardware: l40s, instances: []int{0, 0, 0, 0}},
@@ -73,7 +76,7 @@ type profileGroups []map[string]string
 func fleetProfiles(hosts []fleetHost) map[string]profileGroups {
 	profiles := map[string]profileGroups{"a100-typo": {{"resources:PGPU": "1", "trait:CUSTOM_NVIDA_20B2": "required"}}}
 	for _, h := range hosts {
-		group := map[string]string{"resources:" + h.class: "1"}
+		group := map[string]string{"resources:" + h.class: strconv.Itoa(h.amount())}
 		if h.class == "PGPU" {
 			group["trait:CUSTOM_NVIDIA_"+strings.ToUpper(h.productID)] = "required"
 		}
@@ -88,6 +91,25 @@ func slotAddress(slot int) string { return fmt.Sprintf("0000:%02x:00.0", 0x1b+0x
 func slotPath(slot int) string { return path.Join("bus/pci/devices", slotAddress(slot)) }
 
 func (h fleetHost) hasDrives() bool { return h.class == nvmedriver.ResourceClass }
+
+func (h fleetHost) hasSets() bool { return h.class == setClass }
+
+// amount returns the number of units that an instance gets.
+func (h fleetHost) amount() int {
+	if h.hasSets() {
+		return setSize
+	}
+	return 1
+}
+
+// providerName names the provider of the device whose first card is in a slot.
+func (h fleetHost) providerName(slot int) string {
+	name := h.name + "_" + slotAddress(slot)
+	if h.hasSets() {
+		name += "_set"
+	}
+	return name
+}
 
 // separateDriveState gives each agent its own NVMe state directory.
 func separateDriveState(o drivers.Options) drivers.Options {
@@ -148,7 +170,7 @@ func (h fleetHost) writeCards(sysfs string) error {
 			table.WriteString("0000:2a:01.0  8086  347a  0604  pcieport  0  width=4/16\n")
 			link = " port=0000:2a:01.0 width=4/16"
 		}
-		fmt.Fprintf(&table, "%s  10de  %s  0302  %s  0  iommu=%d%s\n", slotAddress(slot), h.productID, driver, slot, link)
+		fmt.Fprintf(&table, "%s  10de  %s  0302  %s  %d  iommu=%d%s\n", slotAddress(slot), h.productID, driver, slot/setSize, slot, link)
 	}
 	return errors.Join(writeDevices(sysfs, table.String()), mdevTypes.Expand(sysfs))
 }
@@ -165,6 +187,10 @@ func (h fleetHost) formatConfig(dir string) string {
 	text := fmt.Sprintf("[DEFAULT]\nstate_path = %s\n[agent]\nnova_config_files =\n", strings.ReplaceAll(dir, "$", "$$"))
 	if h.hasDrives() {
 		return text + "enabled_drivers = nvme_driver\n[nvme]\ndevice_spec = {\"vendor_id\": \"144d\", \"product_id\": \"a824\"}\n"
+	}
+	if h.hasSets() {
+		const rule = `{"vendor_id": "10de", "product_id": %q, "resource_class": "a100", "set": "numa", "set_size": %d}`
+		return text + "enabled_drivers = pci_driver\n[pci]\ndevice_spec = " + fmt.Sprintf(rule, h.productID, setSize) + "\n"
 	}
 	text += "enabled_drivers = nvidia_gpu_driver\n"
 	if h.class != "VGPU" {

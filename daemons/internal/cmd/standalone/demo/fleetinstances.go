@@ -42,19 +42,19 @@ func (s *simulation) populateHost(ctx context.Context, h fleetHost) error {
 	return s.waitForDevice(ctx, h, 0, isSchedulable)
 }
 
-// createInstance waits for a free unit, allocates it and binds an ARQ to it, as Nova does.
+// createInstance waits for a free unit or set, allocates it and binds ARQs to it, as Nova does.
 func (s *simulation) createInstance(ctx context.Context, h fleetHost, slot int) (instance string, err error) {
 	if err := s.waitForDevice(ctx, h, slot, isSchedulable); err != nil {
 		return "", fmt.Errorf("wait for device %s: %w", slotAddress(slot), err)
 	}
-	instance, provider := uuid.NewString(), reconcile.ProviderUUID(h.name+"_"+slotAddress(slot))
+	instance, provider := uuid.NewString(), reconcile.ProviderUUID(h.providerName(slot))
 	project := uuid.NewSHA1(uuid.Nil, []byte(h.profile)).String()
 	if err := s.Placement.SetAllocations(ctx, instance, placement.Allocations{
-		ProjectID: project, UserID: project, Providers: map[string]placement.Resources{provider: {h.class: 1}},
+		ProjectID: project, UserID: project, Providers: map[string]placement.Resources{provider: {h.class: h.amount()}},
 	}); err != nil {
 		return "", err
 	}
-	request, err := s.api.createRequest(ctx, h.profile)
+	requests, err := s.api.createRequests(ctx, h.profile)
 	if err != nil {
 		return "", err
 	}
@@ -62,16 +62,25 @@ func (s *simulation) createInstance(ctx context.Context, h fleetHost, slot int) 
 	for path, value := range map[string]string{"/hostname": h.name, "/device_rp_uuid": provider, "/instance_uuid": instance, "/project_id": project} {
 		patch = append(patch, map[string]string{"op": "add", "path": path, "value": value})
 	}
-	if _, err := s.api.want(ctx, http.StatusAccepted, http.MethodPatch, "/v2/accelerator_requests", map[string]any{request: patch},
+	patches := map[string]any{}
+	for _, request := range requests {
+		patches[request.UUID] = patch
+	}
+	if _, err := s.api.want(ctx, http.StatusAccepted, http.MethodPatch, "/v2/accelerator_requests", patches,
 		"OpenStack-API-Version", "accelerator 2.1"); err != nil {
 		return "", err
 	}
 	return instance, pollUntil(ctx, func() (bool, error) {
-		q, err := s.Store.Request(ctx, request)
-		if q.State == "BindFailed" {
-			return false, fmt.Errorf("cannot bind device %s", slotAddress(slot))
+		for _, request := range requests {
+			q, err := s.Store.Request(ctx, request.UUID)
+			if q.State == "BindFailed" {
+				return false, fmt.Errorf("cannot bind device %s", slotAddress(slot))
+			}
+			if err != nil || q.State != "Bound" {
+				return false, err
+			}
 		}
-		return q.State == "Bound", err
+		return true, nil
 	})
 }
 

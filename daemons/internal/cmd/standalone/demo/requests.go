@@ -77,21 +77,28 @@ func (w *scenario) createProfile(ctx context.Context, name, class string) error 
 
 // createRequest creates the single ARQ of a device profile and returns its UUID.
 func (r rest) createRequest(ctx context.Context, profile string) (request string, err error) {
+	requests, err := r.createRequests(ctx, profile)
+	if err != nil {
+		return "", err
+	}
+	if len(requests) != 1 {
+		return "", fmt.Errorf("POST /v2/accelerator_requests made %d requests, want one", len(requests))
+	}
+	return requests[0].UUID, nil
+}
+
+// createRequests creates the ARQs of a device profile.
+func (r rest) createRequests(ctx context.Context, profile string) ([]shownRequest, error) {
 	made, err := r.want(ctx, http.StatusCreated, http.MethodPost, "/v2/accelerator_requests",
 		map[string]any{"device_profile_name": profile})
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	var body struct {
 		ARQs []shownRequest `json:"arqs"`
 	}
-	if err := made.decode(&body); err != nil {
-		return "", err
-	}
-	if len(body.ARQs) != 1 {
-		return "", fmt.Errorf("POST /v2/accelerator_requests made %d requests, want one: %s", len(body.ARQs), made.Body)
-	}
-	return body.ARQs[0].UUID, nil
+	err = made.decode(&body)
+	return body.ARQs, err
 }
 
 // patch binds ("add") or unbinds ("remove") the demo's ARQ.
