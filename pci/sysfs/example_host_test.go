@@ -24,3 +24,15 @@ func ExampleFS_LacksIOMMU() {
 		fmt.Println("enable the IOMMU before you pass a device through")
 	}
 }
+
+// Store the sightings, and give them to pci.Reidentify after the next boot.
+func ExampleFS_Identify() {
+	host := sysfs.New("/sys")
+	devices, _, err := host.Scan()
+	if err != nil {
+		log.Fatal(err)
+	}
+	for _, s := range host.Identify(devices) {
+		fmt.Printf("%s: serial number %q, slot %q, path %q\n", s.Address, s.Serial, s.Slot, s.Path)
+	}
+}

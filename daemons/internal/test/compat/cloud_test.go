@@ -101,6 +101,9 @@ func createCloud(t *testing.T) cloud {
 	c.waitForRow(t, "SELECT 1 FROM go_cyborg_erase_waits WHERE instance_uuid = ?", instanceAt(waitingDrive))
 	c.waitForRow(t, "SELECT 1 FROM go_cyborg_withholdings WHERE provider_uuid = ?", providerAt(groupAudio))
 	c.mustManage(t, "host drain "+hostName+" --reason firmware")
+	for _, table := range query(t, c.db, "SELECT name FROM sqlite_master WHERE type = 'table' AND name LIKE 'go_cyborg_%'") {
+		c.waitForRow(t, "SELECT 1 FROM "+table["name"].(string))
+	}
 	return c
 }
 

@@ -47,8 +47,10 @@ func checkStored(t *testing.T, known *corrections) {
 		released := readJSON(t, filepath.Join(release, "answers.json"))
 		known.check(t, release, "stored", findLosses(released, roundTripJSON(t, answersOf(t, s.client))))
 		s.report(t)
-		// Synchronizing with Placement sets updated_at, and the agent's hardware check sets inspected_at.
-		same("after a report of the same host", hostsTable, "updated_at", "inspected_at")
+		// Synchronizing with Placement sets updated_at, and the agent's hardware check sets inspected_at. The first census
+		// locks two rows by changing their versions, and becomes part of the inspection's digest.
+		same("after a report of the same host", hostsTable, "updated_at", "inspected_at",
+			"go_cyborg_topologies.version", "go_cyborg_hardware.version", "go_cyborg_hardware.digest")
 		s.modifyStoredObjects(t)
 	}
 }
@@ -81,8 +83,8 @@ func migrate(t *testing.T, connection string) {
 	}
 }
 
-// lostRows compares the database with the release's rows, ignoring the tables and columns in mayChange. Tables that
-// were empty may gain rows, and so may the list of extension versions.
+// lostRows compares the database with the release's rows, ignoring each TABLE, COLUMN and TABLE.COLUMN in mayChange.
+// Tables that were empty may gain rows, and so may the list of extension versions.
 func lostRows(t *testing.T, release, connection string, mayChange []string) []string {
 	t.Helper()
 	released := readJSON(t, filepath.Join(release, "rows.json"))
@@ -94,7 +96,9 @@ func lostRows(t *testing.T, release, connection string, mayChange []string) []st
 			delete(table, "number")
 		}
 		for _, row := range rows {
-			maps.DeleteFunc(row.(map[string]any), func(column string, _ any) bool { return slices.Contains(mayChange, column) })
+			maps.DeleteFunc(row.(map[string]any), func(column string, _ any) bool {
+				return slices.Contains(mayChange, column) || slices.Contains(mayChange, name+"."+column)
+			})
 		}
 	}
 	return findLosses(released, roundTripJSON(t, rowsOf(t, connection)))
