@@ -64,3 +64,26 @@ func TestDecideAttachForAServerThatNovaDoesNotShow(t *testing.T) {
 		}
 	}
 }
+
+func TestDecideAttachRefusesAWrongDeviceUnlessTheServerIsDeleted(t *testing.T) {
+	t.Parallel()
+	for presence, want := range map[arq.Presence]arq.AttachDecision{
+		arq.ServerExists:    arq.AttachWrongDevice,
+		arq.ServerUnknown:   arq.AttachWrongDevice,
+		arq.NovaUnreachable: arq.AttachWrongDevice,
+		arq.NovaUnreadable:  arq.AttachWrongDevice,
+		arq.ServerDeleted:   arq.AttachAllowed,
+	} {
+		for name, e := range map[string]arq.AttachEvidence{
+			"on the host of its ARQs": {OnHost: true, Allocations: arq.AllocatedHere, HasHistory: true},
+			"evacuating":              {Evacuating: true, Allocations: arq.AllocatedOnBoth},
+			"on another host":         {Allocations: arq.AllocatedElsewhere},
+		} {
+			e.Instance = arq.Instance{Presence: presence, Host: "h"}
+			e.WrongDevice = true
+			if got := arq.DecideAttach(e); got != want {
+				t.Errorf("%s, presence %v: got %q, want %q", name, presence, got, want)
+			}
+		}
+	}
+}

@@ -84,6 +84,10 @@ func (h *assessedHost) define(instance string, functions ...pci.Address) {
 	h.Guests = append(h.Guests, Guest{Instance: instance, Functions: functions})
 }
 
+func (h *assessedHost) distrust(bus uint8) {
+	h.Unusable = map[pci.Address]CauseCode{{Bus: bus}: CauseAddressChanged}
+}
+
 func (h *assessedHost) readRelatives() {
 	for _, name := range []string{"card", "mate", "pf", "vf"} {
 		if _, ok := h.Allocations[name]; !ok {
@@ -128,6 +132,15 @@ func TestAssessCountsUnitsAndNamesCauses(t *testing.T) {
 			h.read("vgpu", 3, 0, "a")
 		}, "3 1 0 1 operation_unknown in_use"},
 		"programming without an ARQ": {"vgpu", func(h *assessedHost) { h.handle("vgpu", 0).Step = string(arq.StepProgram) }, "3 3 0 0 operation"},
+
+		"card at an untrusted address":        {"gpu", func(h *assessedHost) { h.distrust(1) }, "1 1 0 0 address_changed"},
+		"bound card at an untrusted address":  {"gpu", func(h *assessedHost) { h.distrust(1); h.bind("gpu", 0, "a") }, "1 0 1 0"},
+		"card beside an untrusted address":    {"gpu", func(h *assessedHost) { h.distrust(4) }, "1 0 0 1"},
+		"mdev parent at an untrusted address": {"vgpu", func(h *assessedHost) { h.distrust(4) }, "3 3 0 0" + strings.Repeat(" address_changed", 3)},
+		"used mdev parent at an untrusted address": {"vgpu", func(h *assessedHost) {
+			h.distrust(4)
+			h.bind("vgpu", 0, "a")
+		}, "3 2 1 0" + strings.Repeat(" address_changed", 2)},
 
 		"parent of a bound function":     {"pf", func(h *assessedHost) { h.bind("vf", 0, "a") }, "1 1 0 0 conflict"},
 		"parent of a former holder's":    {"pf", func(h *assessedHost) { h.read("vf", 1, 0, "a") }, "1 1 0 0 conflict"},

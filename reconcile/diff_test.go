@@ -64,6 +64,13 @@ func name(s string) mutation {
 	return func(d *device) { d.Deployables[0].Name = s }
 }
 
+func driveWithSerial(serial string) mutation {
+	return func(d *device) {
+		d.Type = arq.DeviceTypeNVMe
+		d.VendorBoardInfo = new(`{"serial": "` + serial + `"}`)
+	}
+}
+
 func attribute(key, value string) mutation {
 	return func(d *device) {
 		p := &d.Deployables[0]
@@ -168,6 +175,19 @@ var diffTests = []struct {
 	{
 		name: "type change on a held device", have: []device{row(0, typ("NVME"), used, state(reconcile.StateAllocated))}, want: []device{reported(0)},
 		plan: []string{"retain", "  withdraw P0", "  reserve provider P0: CUSTOM_PCI total=1 reserved=1", "problem type_change_while_held type NVME 10de:25b6 GPU 10de:25b6"},
+	},
+	{
+		name: "a held drive keeps its serial number",
+		have: []device{row(0, driveWithSerial("S1"), used, state(reconcile.StateAllocated))}, want: []device{reported(0, driveWithSerial("S2"))},
+		plan: []string{
+			"retain", "  withdraw P0", "  reserve provider P0: CUSTOM_PCI total=1 reserved=1",
+			"problem card_change_while_held vendor and product NVME 10de:25b6 S1 NVME 10de:25b6 S2",
+		},
+	},
+	{
+		name: "a held drive with its own serial number",
+		have: []device{row(0, driveWithSerial("S1"), used, state(reconcile.StateAllocated))}, want: []device{reported(0, driveWithSerial("S1"))},
+		plan: []string{"update", "  hold provider P0: CUSTOM_PCI total=1 reserved=1 or more"},
 	},
 	{
 		name: "a drive in the place of something else", have: []device{row(0)}, want: []device{reported(0, typ("NVME"))},

@@ -43,13 +43,14 @@ func TestDecideOnConductorAppliesItsRulesInOrder(t *testing.T) {
 	t.Parallel()
 	running := OwnerEvidence{Presence: ServerExists, IsOnHost: true}
 	facts := ConductorFacts{
-		IsHeldElsewhere: true, HostOwners: []OwnerEvidence{running}, IsAllowed: true, IsWithdrawnElsewhere: true, IsOtherCopyUnreadable: true,
+		IsAddressUntrusted: true, IsHeldElsewhere: true, HostOwners: []OwnerEvidence{running}, IsAllowed: true, IsWithdrawnElsewhere: true, IsOtherCopyUnreadable: true,
 		Providers: []ProviderEvidence{{IsAnswered: true}, {IsAllocated: true}}, LastHolders: []OwnerEvidence{running},
 	}
 	for _, step := range []struct {
 		want Ruling
 		then func()
 	}{
+		{Ruling{Reason: WaitForIdentity}, func() { facts.IsAddressUntrusted = false }},
 		{Ruling{Reason: WaitForOtherDevice}, func() { facts.IsHeldElsewhere = false }},
 		{Ruling{WaitForRestore, Subject{HostOwners, 0}}, func() { facts.HostOwners[0].Presence = ServerDeleted }},
 		{Ruling{Reason: EraseNow}, func() { facts.IsAllowed = false }},
@@ -64,5 +65,23 @@ func TestDecideOnConductorAppliesItsRulesInOrder(t *testing.T) {
 			t.Fatalf("%+v: got %+v, want %+v", facts, got, step.want)
 		}
 		step.then()
+	}
+}
+
+func TestDecideOnConductorWaitsForAnUntrustedAddressDespiteConsent(t *testing.T) {
+	t.Parallel()
+	deleted := []OwnerEvidence{{Presence: ServerDeleted}}
+	for name, facts := range map[string]ConductorFacts{
+		"no owner":       {},
+		"deleted owners": {HostOwners: deleted, LastHolders: deleted},
+		"allowed erase":  {IsAllowed: true},
+	} {
+		if got := DecideOnConductor(facts); got.Reason != EraseNow {
+			t.Errorf("%s, trusted address: got %+v, want an erase", name, got)
+		}
+		facts.IsAddressUntrusted = true
+		if got := DecideOnConductor(facts); got != (Ruling{Reason: WaitForIdentity}) {
+			t.Errorf("%s: got %+v, want %q", name, got, WaitForIdentity)
+		}
 	}
 }
