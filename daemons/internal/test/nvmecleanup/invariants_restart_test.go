@@ -3,18 +3,23 @@ package nvmecleanup_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 )
 
 // This file simulates renumbered buses and the start of stopped servers for the randomized runs of TestInvariants.
 
-// runRandomRestart adds an event to about half of the steps.
+// runRandomRestart adds an event to most steps.
 func (p *simulation) runRandomRestart() {
 	switch n := p.random.IntN(10); {
 	case n == 0:
 		p.renumber()
 	case n < 5:
 		p.startStoppedGuests()
+	case n < 7 && !p.pause.isActive():
+		p.identifyDrives()
 	}
 }
 
@@ -53,7 +58,7 @@ func (p *simulation) startStoppedGuests() {
 		}
 		addresses, err := g.Start()
 		switch {
-		case err != nil && !p.hadDisaster:
+		case err != nil && !p.hadDisaster && len(p.listMismatches()) == 0:
 			p.complain(fmt.Sprintf("server %s cannot start although its drive is at %s: %v", g.ID, g.disk.address, err))
 		case err != nil, len(addresses) == 0: // a restored database may lack the ARQ
 		case !slices.Equal(addresses, []string{g.disk.address}):
@@ -63,4 +68,36 @@ func (p *simulation) startStoppedGuests() {
 			p.Starts++
 		}
 	}
+}
+
+func (p *simulation) listMismatches() []hardware.Mismatch {
+	record, err := p.Store.HardwareRecord(p.Context(), hostname)
+	p.Must(err)
+	return record.Mismatches
+}
+
+// identifyDrives acts as the operator, who finds each drive that a problem names. A drive that is bound to vfio-pci shows
+// no serial number, and the simulated drives have no slots.
+func (p *simulation) identifyDrives() {
+	var found []string
+	for _, m := range p.listMismatches() {
+		if m.Kind != hardware.Unidentified {
+			continue
+		}
+		answer := "absent"
+		for _, candidate := range m.Candidates {
+			if d := p.drives[candidate.String()]; d != nil && strings.Contains(m.Detail, "drive "+d.config.Serial+" ") {
+				answer = d.address
+			}
+		}
+		found = append(found, m.Address.String()+"="+answer)
+	}
+	if found == nil {
+		return
+	}
+	if out := p.Manage(append([]string{"device", "identify", hostname}, found...)...); out.Code != 0 {
+		p.complain(fmt.Sprintf("device identify: %+v", out))
+	}
+	p.history = append(p.history, fmt.Sprint("identified ", found))
+	p.Identifications++
 }

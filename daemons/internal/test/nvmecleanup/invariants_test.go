@@ -61,7 +61,7 @@ func TestInvariants(t *testing.T) {
 	t.Logf("%d runs: %+v", *runs, all)
 	frequent := min(all.Guests, all.Certificates, 4*all.AgentsKilled, 4*all.ConductorsKilled)
 	rare := min(all.Reboots, all.Python, all.Errors, all.Refused, all.SecondPorts, all.LayoutChanges, all.Activations, all.StaleDevs, all.OfflineWrites,
-		all.Stops, all.Restores, all.EmptyControlPlanes, all.Moves, all.Renumberings, all.Starts)
+		all.Stops, all.Restores, all.EmptyControlPlanes, all.Moves, all.Renumberings, all.Identifications, all.Starts)
 	if *runs >= 100 && (frequent < *runs || rare == 0) {
 		t.Error("the runs do not cover every kind of event")
 	}
@@ -155,7 +155,8 @@ type tally struct {
 	Guests, Refused, AgentsKilled, ConductorsKilled, Reboots, Outages, Python, Available, Errors int
 	SecondPorts, LayoutChanges, Activations, StaleDevs, OfflineWrites                            int
 	Certificates                                                                                 int
-	Stops, Restores, EmptyControlPlanes, Moves, Renumberings, Starts                             int
+	Stops, Restores, EmptyControlPlanes, Moves                                                   int
+	Renumberings, Identifications, Starts                                                        int
 }
 
 func (a *tally) add(b tally) {
@@ -178,6 +179,7 @@ func (a *tally) add(b tally) {
 	a.EmptyControlPlanes += b.EmptyControlPlanes
 	a.Moves += b.Moves
 	a.Renumberings += b.Renumberings
+	a.Identifications += b.Identifications
 	a.Starts += b.Starts
 	a.Certificates += b.Certificates
 }
@@ -449,6 +451,7 @@ func (p *simulation) recoverAll() {
 	p.BusDown.Store(false)
 	p.setPlacementDown(false)
 	passExactly(3 * time.Minute)
+	p.identifyDrives()
 	for len(p.guests) > 0 {
 		p.deleteGuest(p.guests[0], 0)
 		passExactly(time.Second)
