@@ -12,7 +12,7 @@ import (
 // function or a relative, whatever Placement shows.
 func (m *model) defineForeignGuest() {
 	g := &guest{Server: m.NewServer(), address: m.pickAddress()}
-	g.DefineGuestWith(m.host, g.address)
+	g.DefineGuestWith(m.host, m.locate(g.address))
 	m.strays = append(m.strays, g)
 	if !m.isAgentUp {
 		return

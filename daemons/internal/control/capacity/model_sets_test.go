@@ -4,12 +4,12 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
 )
 
-// provider returns the provider of the device at an address.
+// provider returns the provider of a device.
 func (m *model) provider(address string) testcloud.Provider {
 	if address == testcloud.Set {
-		return m.host.Set(address)
+		return m.host.Set(m.locate(address))
 	}
-	return m.host.Provider(address)
+	return m.host.Provider(m.locate(address))
 }
 
 // deleteOneMember deletes a single ARQ of a guest that has the set, as an interrupted deletion does.

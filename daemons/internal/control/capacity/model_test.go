@@ -30,7 +30,8 @@ var (
 // modelConfig suspends the devices of the host when it becomes stale.
 const modelConfig = "[conductor]\nsuspend_stale_hosts = true\n"
 
-// TestRandomEvents runs random binds, deletes, leaks, foreign guests, operator commands, outages and crashes on two conductors.
+// TestRandomEvents runs random binds, deletes, leaks, foreign guests, operator commands, renumberings, outages and
+// crashes on two conductors.
 //
 // No single write makes a unit schedulable that a bind would refuse; see [windowCheck]. While busy, no drive with a
 // guest's data is schedulable and no unit is bound twice. Once quiet, every unit that Placement offers can be bound,
@@ -56,8 +57,9 @@ type model struct {
 	host       *testcloud.Host
 	conductors []*testcloud.Process
 	guests     []*guest
-	strays     []*guest        // defined on the host, but foreign to Cyborg or deleted in Nova
-	isDisabled map[string]bool // by address
+	strays     []*guest          // defined on the host, but foreign to Cyborg or deleted in Nova
+	isDisabled map[string]bool   // by address
+	buses      map[string]string // the present number of each original bus; nil before a renumbering
 	isDrained  bool
 	isAgentUp  bool
 	secrets    [][]byte
@@ -151,6 +153,8 @@ func (m *model) listEvents() []event {
 		{1, m.syncProvider},
 		{1, m.changePlacementFault},
 		{2, m.crashConductor},
+		{1, m.renumber},
+		{1, m.startGuests},
 	}
 }
 
@@ -236,7 +240,7 @@ func (m *model) bootGuests() {
 				m.Error("a guest got the drive with earlier data")
 			}
 			m.secrets = append(m.secrets, []byte("written by "+g.ID))
-			m.Must(m.host.Drives.Write(g.address, m.secrets[len(m.secrets)-1], 8192))
+			m.Must(m.host.Drives.Write(m.locate(g.address), m.secrets[len(m.secrets)-1], 8192))
 		}
 	}
 }
@@ -328,7 +332,7 @@ func (m *model) endOutages() {
 }
 
 func (m *model) isDriveDirty() bool {
-	return slices.ContainsFunc(m.secrets, func(secret []byte) bool { return m.host.Drives.Holds(testcloud.Drive, secret) })
+	return slices.ContainsFunc(m.secrets, func(secret []byte) bool { return m.host.Drives.Holds(m.locate(testcloud.Drive), secret) })
 }
 
 func (m *model) checkSafety() {
@@ -380,9 +384,10 @@ func (m *model) checkQuiet() {
 	var devices []fleet.Device
 	m.ManageJSON(&devices, "device", "list")
 	for _, d := range devices {
-		p := m.provider(d.Address)
-		units, want := p.Units(), m.expectFree(d.Address)
-		if units.Total != modelUnits()[d.Address] || units.Free() != want {
+		device := m.findDeviceAt(d.Address)
+		p := m.provider(device)
+		units, want := p.Units(), m.expectFree(device)
+		if units.Total != modelUnits()[device] || units.Free() != want {
 			m.Errorf("%s: Placement has %+v, want %d free; reasons: %v", d.Address, units, want, d.Reasons)
 		}
 		if d.Units.Unschedulable > 0 && len(d.Reasons) == 0 {
@@ -419,7 +424,7 @@ func (m *model) checkBindable(p testcloud.Provider, n int) {
 	m.Must(err)
 	instance := uuid.NewString()
 	for range n {
-		if p.Address != testcloud.Set {
+		if p.Address != m.locate(testcloud.Set) {
 			instance = uuid.NewString()
 		}
 		created, err := db.CreateARQs(m.Context(), []arq.New{{ProfileName: profile}})

@@ -14,6 +14,7 @@ import (
 func opensWindow(operation string) bool {
 	switch operation {
 	case "Begin": // a bind takes a function, and so excludes its relatives
+	case "SaveCensus": // devices have moved during a reboot, and the report that follows updates Placement
 	case "Withdraw": // a report has found a change
 	case "SaveInspection": // the agent has found a guest without an ARQ, and its report follows
 	case "SetDeviceStatus": // a drive is disabled, or a device is enabled that was never reserved
