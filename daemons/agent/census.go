@@ -87,8 +87,7 @@ func (a *Agent) sendCensus(ctx context.Context, scan func() busScan) error {
 	switch {
 	case cyborg.IsHostFactsUnsupported(err):
 		a.log.Debug("the conductor cannot follow devices to new PCI addresses")
-		state.wasRefused = true
-		state.mismatches = nil
+		state.wasRefused = true // the mismatches stay, so that the next report tries again
 	case err != nil:
 		return fmt.Errorf("send the identities of the PCI functions: %w", err)
 	}

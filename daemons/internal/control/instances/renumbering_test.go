@@ -1,6 +1,7 @@
 package instances_test
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -430,5 +431,26 @@ func TestFirstCensusAfterAnUpgradeWithholdsNothing(t *testing.T) {
 				b.Errorf("device %+v was %+v", d, was)
 			}
 		}
+	})
+}
+
+func TestAmbiguityOutlastsAReportToAnOlderConductor(t *testing.T) {
+	runGPUs(t, []string{"1b", "2b"}, func(b bay) {
+		s := b.Boot(b.at("1b"))
+		b.renumber(map[string]string{"1b": "2b", "2b": "3b"})
+		b.Conductor.SetDatabaseFault(func(at store.Point) error {
+			if at.Op == "SaveCensus" {
+				return errors.ErrUnsupported
+			}
+			return nil
+		})
+		b.Pass(2 * time.Minute)
+		b.Exec("UPDATE go_cyborg_hardware SET status = json_remove(status, '$.mismatches')") // a key that it does not know
+		b.Conductor.SetDatabaseFault(nil)
+		b.Pass(time.Minute)
+		b.wantRefusal(s)
+		b.mustManage("device", "identify", "cn1", "0000:1b:00.0=0000:2b:00.0")
+		b.Pass(2 * time.Minute)
+		b.wantStart(s, onBus("2b"))
 	})
 }
