@@ -17,6 +17,8 @@ type Explanation struct {
 	Hosts   []string `json:"hosts"`   // the sorted hosts that satisfy the whole profile
 	Verdict string   `json:"verdict"` // one sentence
 	Missing []Gap    `json:"missing"`
+	// Warnings say why servers with the profile may start slowly or get unsuitable devices.
+	Warnings []Reason `json:"warnings,omitempty"`
 }
 
 // Step counts the candidates that are left after a requirement. Each group starts with all providers.

@@ -48,7 +48,9 @@ func (r *Reader) Explain(ctx context.Context, name string, policy GroupPolicy) (
 	if err != nil {
 		o.Missing = append(o.Missing, Gap{"Placement", "allocations, manual reservations and disabled compute services", err.Error()})
 	}
-	e := explainGroups(groups, policy, newCandidatePool(o, view))
+	pool := newCandidatePool(o, view)
+	e := explainGroups(groups, policy, pool)
+	e.Warnings = findWarnings(groups, pool)
 	e.Profile, e.Missing = name, o.Missing
 	return e, nil
 }
