@@ -55,6 +55,7 @@ func (s Selector) decide(d Device, matching []*Rule, facts *hostFacts) Decision 
 	out.Unsafe = guarded
 	out.ResourceClass, out.Traits = first.class, slices.Collect(strings.FieldsSeq(first.traits))
 	out.PhysicalNetwork = first.network
+	out.Cleanup = first.Cleanup
 	out.Reason = "selected by " + first.Location.String()
 	if first.set.by != "" {
 		name, _ := first.set.locate(d)
@@ -120,6 +121,11 @@ func decisionWarnings(d Decision, matching []*Rule, vfs int, facts *hostFacts) [
 		out = append(out, Warning{WarnManagedDiffers, where, fmt.Sprintf(
 			"managed is %t because of %s; %s also matches and sets %t, but is ignored",
 			d.Managed, d.Rule, matching[later].Location, *matching[later].Managed)})
+	}
+	if cleaning := slices.IndexFunc(matching, func(r *Rule) bool { return r.Cleanup != nil }); cleaning > 0 {
+		out = append(out, Warning{WarnCleanupIgnored, where, fmt.Sprintf(
+			"the device is not cleaned between guests, because %s selects it; put %s first to use its cleanup_command",
+			d.Rule, matching[cleaning].Location)})
 	}
 	if d.Device.Class.IsForwardingBridge() && matching[0].isVendorOnly() {
 		out = append(out, Warning{WarnBridge, where, fmt.Sprintf(

@@ -1,8 +1,10 @@
 package pci
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,6 +25,8 @@ const (
 	keyVGPUType        = "vgpu_type"
 	keySet             = "set"
 	keySetSize         = "set_size"
+	keyCleanupCommand  = "cleanup_command"
+	keyCleanupTimeout  = "cleanup_timeout"
 )
 
 // entryDecoder converts one JSON object to a rule. It rejects unknown keys and invalid values even if the schema
@@ -65,6 +69,7 @@ func (d *entryDecoder) decodeMembers() {
 		}
 	}
 	d.completeSet()
+	d.decodeCleanup()
 }
 
 // decodeMember decodes one key and value into the rule.
@@ -104,7 +109,8 @@ func (d *entryDecoder) decodeMember(key string, value any) {
 	case keySet:
 		d.decodeSet(value)
 	case keySetSize:
-		d.decodeSetSize(value)
+		d.rule.set.size = d.decodeInteger("/"+key, value, minSetSize, maxSetSize)
+	case keyCleanupCommand, keyCleanupTimeout: // see decodeCleanup
 	default:
 		d.addViolation("", "additionalProperties")
 	}
@@ -120,6 +126,23 @@ func (d *entryDecoder) decodeManaged(value any) {
 	default:
 		d.addViolation("/"+keyManaged, "enum")
 	}
+}
+
+// decodeInteger returns 0 for a value that is not a whole number within the limits.
+func (d *entryDecoder) decodeInteger(pointer string, value any, least, most float64) int {
+	text, _ := value.(json.Number)
+	number, err := text.Float64()
+	switch {
+	case err != nil || number != math.Trunc(number):
+		d.addViolation(pointer, "type")
+	case number < least:
+		d.addViolation(pointer, "minimum")
+	case number > most:
+		d.addViolation(pointer, "maximum")
+	default:
+		return int(number)
+	}
+	return 0
 }
 
 // decodeID decodes a vendor or product ID, a hexadecimal number up to ffff. It returns "" for the wildcard "*".

@@ -14,7 +14,10 @@ import (
 // entryKeys lists the valid keys of an entry. novaKeys lists the keys that only Nova's device_spec accepts. Both are
 // read-only.
 var (
-	entryKeys = []string{keyAddress, keyDevname, keyManaged, keyPhysicalNetwork, keyProduct, keyResourceClass, keySet, keySetSize, keyTraits, keyVendor, keyVGPUType}
+	entryKeys = []string{
+		keyAddress, keyCleanupCommand, keyCleanupTimeout, keyDevname, keyManaged, keyPhysicalNetwork, keyProduct, keyResourceClass,
+		keySet, keySetSize, keyTraits, keyVendor, keyVGPUType,
+	}
 	novaKeys  = []string{
 		"device_type", "live_migratable", "numa_policy", "one_time_use",
 		"remote_managed", "trusted",
@@ -65,6 +68,10 @@ func (v Violation) allowedValues() string {
 		return `"card", "switch", "numa", "host" or "label:NAME", with a name of letters, digits and the characters _.-`
 	case "/" + keySetSize:
 		return fmt.Sprintf("the number of functions in each set, from %d to %d", minSetSize, maxSetSize)
+	case "/" + keyCleanupCommand:
+		return `a list of an absolute path and its arguments, such as ["/usr/local/sbin/scrub-gpu", "--full"]`
+	case "/" + keyCleanupTimeout:
+		return fmt.Sprintf("a number of seconds from 1 to %d", maxCleanupTimeout)
 	case "/" + keyManaged:
 		return "true or false (Nova's yes/no and on/off are not accepted here)"
 	}

@@ -61,7 +61,7 @@ type EntryError struct {
 	// Pointer is the JSON pointer to the invalid part of the entry, such as "/address/bus", or "" for the whole entry.
 	Pointer string
 	// Reason is a stable machine-readable code: "not_json", "not_object",
-	// "not_list_or_object", "not_hex", "too_large", "regex", "name", "set", "exclude", or
+	// "not_list_or_object", "not_hex", "too_large", "regex", "name", "set", "cleanup", "exclude", or
 	// "schema:" and the JSON Schema keyword.
 	Reason string
 	// Message describes the problem and how to fix it.

@@ -23,6 +23,7 @@ const (
 	reasonRegex     = "regex"
 	reasonName      = "name"
 	reasonSet       = "set"
+	reasonCleanup   = "cleanup"
 	reasonSchema    = "schema:"
 )
 
@@ -108,6 +109,11 @@ func (p *specParser) parseEntry(where Location, text string, object map[string]a
 		}
 	}
 	d.decodeMembers()
+	p.spec.Rules = append(p.spec.Rules, d.rule)
+	if other := shareCleanup(p.spec.Rules); other != nil && len(d.errs) == 0 {
+		d.fail("/"+keyCleanupCommand, reasonCleanup, "the rule fills the same sets as "+other.String()+
+			", but has another cleanup_command or cleanup_timeout; give them in one rule only")
+	}
 	for _, e := range d.errs {
 		e.Location, e.Entry = where, text
 	}
@@ -115,7 +121,6 @@ func (p *specParser) parseEntry(where Location, text string, object map[string]a
 		return cmp.Or(cmp.Compare(a.Pointer, b.Pointer), cmp.Compare(a.Reason, b.Reason))
 	})
 	p.errs = append(p.errs, d.errs...)
-	p.spec.Rules = append(p.spec.Rules, d.rule)
 	p.addWarnings(where, text, &d.rule)
 }
 

@@ -49,6 +49,9 @@ type Decision struct {
 	Traits        []string
 	// PhysicalNetwork is the Neutron network to which the rule says that the device is connected, or "".
 	PhysicalNetwork string
+	// Cleanup comes from the rule that selected the device. If it is not nil, no guest may get the device until the
+	// command has succeeded.
+	Cleanup *Cleanup `json:",omitempty"`
 }
 
 // isSelected reports whether the device is selected, alone or in a set.

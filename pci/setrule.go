@@ -1,9 +1,7 @@
 package pci
 
 import (
-	"encoding/json"
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -48,21 +46,6 @@ func (d *entryDecoder) decodeSet(value any) {
 func isSetLabel(text string) bool {
 	const allowed = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.-"
 	return text != "" && strings.Trim(text, allowed) == ""
-}
-
-func (d *entryDecoder) decodeSetSize(value any) {
-	number, _ := value.(json.Number)
-	size, err := number.Float64()
-	switch {
-	case err != nil || size != math.Trunc(size):
-		d.addViolation("/"+keySetSize, "type")
-	case size < minSetSize:
-		d.addViolation("/"+keySetSize, "minimum")
-	case size > maxSetSize:
-		d.addViolation("/"+keySetSize, "maximum")
-	default:
-		d.rule.set.size = int(size)
-	}
 }
 
 // completeSet checks the keys that depend on each other, and derives the resource class. It runs after all keys are decoded.

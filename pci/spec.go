@@ -43,6 +43,8 @@ type Rule struct {
 	Location Location
 	// Managed is the managed mode, or nil if the rule does not set it.
 	Managed *bool
+	// Cleanup is the command of this rule, or of another rule that fills the same sets. It is nil if there is none.
+	Cleanup *Cleanup `json:",omitempty"`
 
 	vendor, product string // "" matches any
 	address         addressPattern

@@ -32,9 +32,9 @@ func TestParseDeviceSpecErrorTexts(t *testing.T) {
 				{Option: pci.OptionDeviceSpec, Text: `{"trusted":"true"}`},
 			},
 			`[pci] passthrough_whitelist, value 2: unknown key "vendorid" (did you mean vendor_id?); allowed keys: ` +
-				`address, devname, managed, physical_network, product_id, resource_class, set, set_size, traits, vendor_id, vgpu_type (entry: {"vendorid":"10de"})` + "\n" +
+				`address, cleanup_command, cleanup_timeout, devname, managed, physical_network, product_id, resource_class, set, set_size, traits, vendor_id, vgpu_type (entry: {"vendorid":"10de"})` + "\n" +
 				`[pci] device_spec, value 1: unknown key "trusted" (belongs to Nova's option); allowed keys: ` +
-				`address, devname, managed, physical_network, product_id, resource_class, set, set_size, traits, vendor_id, vgpu_type (entry: {"trusted":"true"})`,
+				`address, cleanup_command, cleanup_timeout, devname, managed, physical_network, product_id, resource_class, set, set_size, traits, vendor_id, vgpu_type (entry: {"trusted":"true"})`,
 		},
 		"address key": {
 			[]pci.OptionValue{{Text: `{"address":{"func":"4"}}`}},

@@ -17,6 +17,9 @@ const (
 	WarnUnusedKey WarningCode = "unused_key"
 	// WarnForeignClass is reported when a rule sets a standard resource class that device profiles cannot request.
 	WarnForeignClass WarningCode = "foreign_class"
+	// WarnCleanupIgnored is reported when only a later matching rule has a cleanup command; the first rule wins, so the
+	// function is not cleaned.
+	WarnCleanupIgnored WarningCode = "cleanup_ignored"
 	// WarnManagedDiffers is reported when a later matching rule sets a different managed value; the first rule wins.
 	WarnManagedDiffers WarningCode = "managed_differs"
 	// WarnNotAssignable is reported when managed=false is set for a function that is not bound to an

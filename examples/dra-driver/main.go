@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -91,6 +92,9 @@ func (c *config) parseFlags(args []string) error {
 	}
 	names := pci.Names{DeviceSpec: "--device-spec", ExcludeList: "--exclude-list", Driver: "dra driver"}
 	spec, specErr := names.ParseDeviceSpec(rules, nil)
+	if slices.ContainsFunc(spec.Rules, func(r pci.Rule) bool { return r.Cleanup != nil }) {
+		return errors.New("this driver does not run the cleanup_command of --device-spec")
+	}
 	exclude, excludeErr := names.ParseExcludeList(excluded)
 	c.selector = pci.Selector{Spec: spec, Exclude: exclude, Names: names}
 	c.drives.Exclude, c.drives.Host = exclude, c.node

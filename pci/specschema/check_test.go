@@ -105,6 +105,8 @@ func TestSchemaMatchesVectors(t *testing.T) {
   "vgpu_type": {"type": ["string", "integer"]},
   "set": {"type": "string", "pattern": "^(?:card|switch|numa|host|label:[A-Za-z0-9_.-]+)$"},
   "set_size": {"type": "integer", "minimum": 2, "maximum": 256},
+  "cleanup_command": {"type": "array"},
+  "cleanup_timeout": {"type": "integer", "minimum": 1, "maximum": 3600},
 `
 	const addedConstraint = ` "dependentRequired": {"set": ["set_size"], "set_size": ["set"]},` + "\n"
 	if diff := cmp.Diff(string(want), strings.NewReplacer(addedKeys, "", addedConstraint, "").Replace(string(got))); diff != "" {

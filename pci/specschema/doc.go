@@ -6,5 +6,5 @@
 // divergence is noticed. It adds several modules and megabytes to the program.
 //
 // The schema covers keys, types and the syntax of addresses and IDs. [pci.ParseDeviceSpec] itself checks the ranges of
-// address fields, the validity of regular expressions, and that a set has no physical_network.
+// address fields, the validity of regular expressions, the words of a cleanup command, and that a set has no physical_network.
 package specschema

@@ -54,6 +54,9 @@ type Config struct {
 	// is "", a restart deselects such functions until their guests leave. With ReadOnly, the file is not written.
 	DevNamesFile string
 	ReadOnly     bool
+	// Selected, if not nil, is called with the result of every scan. The driver runs no cleanup commands. It accepts rules
+	// with one only if Selected is set, and the caller must then clean the devices that have a [pci.Decision.Cleanup].
+	Selected func(pci.Selection) `json:"-"`
 	// Logger receives warnings. If nil, they are discarded.
 	Logger *slog.Logger
 }
@@ -67,6 +70,7 @@ type Driver struct {
 	host     string
 	log      *slog.Logger
 	last     pci.Selection // the previous selection, used to suppress repeated warnings
+	selected func(pci.Selection) // may be nil
 	scanned  map[pci.Warning]bool
 	// uncounted holds the parser's warnings about rules that match every device. They are logged only if the first scan
 	// fails, because a successful scan logs the same warnings with a device count.
@@ -84,7 +88,7 @@ func New(cfg Config) (*Driver, error) {
 	if cfg.Host == "" {
 		hostErr = errors.New("[DEFAULT] host is empty; it is required as the prefix of resource provider names")
 	}
-	if err := errors.Join(hostErr, specErr, excludeErr); err != nil {
+	if err := errors.Join(hostErr, specErr, excludeErr, checkCleanups(cfg, spec)); err != nil {
 		return nil, &agent.ConfigError{Err: err}
 	}
 	if cfg.Scanner == nil {
@@ -92,7 +96,7 @@ func New(cfg Config) (*Driver, error) {
 	}
 	d := &Driver{
 		selector: pci.Selector{Spec: spec, Exclude: exclude, AllowUnsafe: cfg.AllowUnsafe, Names: cfg.Names},
-		hasRules: len(cfg.DeviceSpec) > 0, scanner: cfg.Scanner, host: cfg.Host, log: cfg.Logger,
+		hasRules: len(cfg.DeviceSpec) > 0, scanner: cfg.Scanner, host: cfg.Host, log: cfg.Logger, selected: cfg.Selected,
 		names: &devnames.Cache{Names: spec.DevNames(), File: cfg.DevNamesFile, ReadOnly: cfg.ReadOnly},
 	}
 	if d.log == nil {
@@ -106,6 +110,15 @@ func New(cfg Config) (*Driver, error) {
 		}
 	}
 	return d, nil
+}
+
+// checkCleanups refuses a cleanup command that nothing would run.
+func checkCleanups(cfg Config, spec pci.DeviceSpec) error {
+	i := slices.IndexFunc(spec.Rules, func(r pci.Rule) bool { return r.Cleanup != nil })
+	if i < 0 || cfg.Selected != nil {
+		return nil
+	}
+	return fmt.Errorf("%s: this program does not run cleanup_command; remove the key, or use the built-in %s", spec.Rules[i].Location, Name)
 }
 
 // Name implements [agent.Driver].
@@ -193,6 +206,9 @@ func (d *Driver) Select() (pci.Selection, error) {
 	d.logWarnings(d.newScanWarnings(slices.Concat(warnings, unsaved)))
 	d.logWarnings(selection.NewWarnings(d.last))
 	d.last = selection
+	if d.selected != nil {
+		d.selected(selection)
+	}
 	return selection, nil
 }
 
