@@ -93,6 +93,9 @@ func (b *deviceBuilder) describeCause(c *reconcile.Capacity, cause reconcile.Cau
 		return b.describeUnusable(c, cause)
 	case reconcile.CauseEraseFailed:
 		b.State, r.Detail, r.Remedy = StateError, "the erase failed", "fix the cause in the agent's log, then run "+formatCommand("nvme retry", b.UUID)
+		if failure := b.EraseWaits[b.UUID]; failure != "" && b.Type != arq.DeviceTypeNVMe {
+			r.Detail = "the cleanup failed: " + failure
+		}
 	case reconcile.CauseErasePending, reconcile.CauseErasing:
 		return b.describeErase(cause.Code)
 	case reconcile.CauseOperation, reconcile.CauseOperationUnknown:

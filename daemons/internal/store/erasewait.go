@@ -211,6 +211,9 @@ func (t *tx) addWaitReasons(ctx context.Context, drives []Drive) error {
 		if w, ok := waits[d.UUID]; ok && d.State == reconcile.StatePendingCleaning {
 			drives[i].Instance, drives[i].WaitReason = w.Instance, w.Reason
 		}
+		if w := waits[d.UUID]; w.Instance == "" && d.State == reconcile.StateError {
+			drives[i].Failure = w.Reason
+		}
 	}
 	return err
 }

@@ -98,8 +98,11 @@ func (s *Store) FinishCleanup(ctx context.Context, device, attempt string, outco
 		if d.State == nvme.State(outcome) && d.Attempt == "" { // a repeated call
 			return nil
 		}
-		if err := t.endAttempt(ctx, d, attempt, event); err != nil || event != nvme.EventCleaned {
+		if err := t.endAttempt(ctx, d, attempt, event); err != nil {
 			return err
+		}
+		if event == nvme.EventFail {
+			return t.saveCleanupFailure(ctx, d, reason)
 		}
 		return t.freeDevice(ctx, d)
 	})
@@ -133,8 +136,10 @@ func (t *tx) markDirty(ctx context.Context, d lockedDrive, reason string) error 
 // RetryCleanup moves a device from error to pending_cleaning. It fails like [Store.BeginCleanup].
 func (s *Store) RetryCleanup(ctx context.Context, device string) error {
 	return s.withLockedDrive(ctx, "RetryCleanup", device, "", func(t *tx, d lockedDrive) error {
-		_, err := t.applyOperatorEvent(ctx, d, nvme.EventRetry, nvme.PendingCleaning)
-		return err
+		if isApplied, err := t.applyOperatorEvent(ctx, d, nvme.EventRetry, nvme.PendingCleaning); err != nil || !isApplied {
+			return err
+		}
+		return t.saveCleanupFailure(ctx, d, "")
 	})
 }
 

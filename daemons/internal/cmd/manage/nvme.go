@@ -57,11 +57,14 @@ type driveView struct {
 	Erase    string                `json:"erase"`    // running, unknown, or empty if no erase has begun
 	// Waiting explains why the erase has not started.
 	Waiting string `json:"waiting,omitempty"`
+	// Failure explains why the cleanup of a device other than a drive has failed.
+	Failure string `json:"failure,omitempty"`
 }
 
 func viewOfDrive(d store.Drive) driveView {
 	v := driveView{Host: d.Host, Address: fleet.AddressOf(d.Path), Device: d.UUID, State: d.State, Since: d.Since, Request: d.Request, Instance: d.Instance}
 	v.Waiting = d.WaitReason
+	v.Failure = d.Failure
 	switch {
 	case d.Running:
 		v.Erase = "running"
@@ -78,6 +81,8 @@ func (v driveView) describeHolder() string {
 		return "request " + cli.Printable(v.Request) + " of instance " + cmp.Or(v.Instance, "-")
 	case v.Waiting != "":
 		return cli.Printable(v.Waiting)
+	case v.Failure != "":
+		return cli.Printable(v.Failure)
 	case v.Erase == "running":
 		return "erase in progress"
 	case v.Erase != "":

@@ -107,10 +107,7 @@ func raceForOneSet(t *testing.T, target Target) {
 
 func cleanupOfSetWaitsForEveryMember(t *testing.T, target Target) {
 	f, instance := newFixture(t, target, nil), uuid.NewString()
-	reported := f.set()
-	reported.StdBoardInfo = new(arq.AddCleanerMark(""))
-	reported.State = reconcile.StatePendingCleaning
-	d := f.insert(reported)[0]
+	d := f.insertDirtySet()
 	clean := func() error {
 		attempt := uuid.NewString()
 		if err := f.BeginCleanup(f.ctx, d.UUID, attempt); err != nil {

@@ -1,0 +1,40 @@
+package storetest
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/google/uuid"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// insertDirtySet stores a set that waits for its first cleanup.
+func (f *fixture) insertDirtySet() reconcile.Device {
+	reported := f.set()
+	reported.StdBoardInfo = new(arq.AddCleanerMark(""))
+	reported.State = reconcile.StatePendingCleaning
+	return f.insert(reported)[0]
+}
+
+func (f *fixture) runCleanup(d reconcile.Device, outcome cyborg.DeviceState, reason string) {
+	f.Helper()
+	attempt := uuid.NewString()
+	f.ok(f.BeginCleanup(f.ctx, d.UUID, attempt))
+	f.ok(f.FinishCleanup(f.ctx, d.UUID, attempt, outcome, reason))
+}
+
+func failureOfCleanerIsKeptUntilRetry(t *testing.T, target Target) {
+	f := newFixture(t, target, nil)
+	d := f.insertDirtySet()
+	f.runCleanup(d, cyborg.DeviceState(reconcile.StateError), "ECC\x00\xff\U0001F525"+strings.Repeat("é", 100_000))
+	if got := f.drives()[0]; !strings.HasPrefix(got.Failure, "ECC?\ufffd?éé") || got.WaitReason != "" {
+		t.Errorf("failure %.20q, wait reason %.20q", got.Failure, got.WaitReason)
+	}
+	f.ok(f.RetryCleanup(f.ctx, d.UUID))
+	if got := f.drives()[0]; got.Failure != "" || got.WaitReason != "" {
+		t.Errorf("after a retry: failure %.20q, wait reason %.20q", got.Failure, got.WaitReason)
+	}
+}
