@@ -164,7 +164,7 @@ packages:
   # command trees, help, completion and output formats of all programs. Out of scope: a command.
   daemons/internal/cli: [daemons/internal/config]
   # cyborg-agent: setup, provider name lookup, readiness and sub-commands. Out of scope: a database driver.
-  daemons/internal/cmd/agent: [arq, daemons/agent, daemons/agent/nvmedriver, daemons/agent/pcidriver, daemons/internal/cli,
+  daemons/internal/cmd/agent: [arq, daemons/agent, daemons/agent/nvmedriver, daemons/internal/cli,
     daemons/internal/cmd/agent/explain, daemons/internal/config, daemons/internal/cyborgrpc, daemons/internal/deployment,
     daemons/internal/drivers, daemons/internal/drivers/cards, daemons/internal/drivers/pciids, daemons/internal/hardware,
     daemons/internal/inventory, daemons/internal/messaging,
@@ -236,6 +236,8 @@ packages:
   # the vendor drivers ported from Python Cyborg. Out of scope: device_spec rules.
   daemons/internal/drivers/cards: [arq, daemons/agent, daemons/internal/drivers/pciids, ovo, ovo/cyborg, ovo/pyjson, pci,
     pci/mdev]
+  # checks and runs the cleanup commands of [pci] device_spec. Out of scope: when a device is cleaned.
+  daemons/internal/drivers/cleanupcmd: [daemons/agent, daemons/agent/pcidriver, pci]
   # test hosts on which the Python drivers' output was recorded. Out of scope: a driver.
   daemons/internal/drivers/driverstest: [daemons/internal/config, daemons/internal/drivers/pciids, pci, pci/sysfs/recorded]
   # the fake driver. Out of scope: hardware access.

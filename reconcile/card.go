@@ -11,6 +11,9 @@ import (
 // at the address of a guest's card.
 type card struct{ typ, vendor, product string }
 
+// withoutCleanup follows the product of a reported card that has lost its cleanup.
+const withoutCleanup = " without cleanup"
+
 // identifyCards returns the stored and reported cards for comparison. The product is the ID from the board info, or the model
 // if either side has no ID.
 func identifyCards(h, w *Device) (have, want card) {
@@ -23,7 +26,7 @@ func identifyCards(h, w *Device) (have, want card) {
 		want.product += " " + reported
 	}
 	if have == want && h.NeedsCleanup() && !w.NeedsCleanup() { // the new driver would skip the pending cleanup
-		want.product += " without cleanup"
+		want.product += withoutCleanup
 	}
 	return have, want
 }

@@ -85,6 +85,9 @@ func (d *differ) planChangedCard(h *Device, have, want card) {
 	if !h.Held() {
 		p.Detail = "a drive is at this address now, and the stored device is disabled: enable it to have it replaced"
 	}
+	if want.product == have.product+withoutCleanup {
+		p.Detail = "the device must be cleaned before its next guest: restore its cleanup_command, or the driver that cleans it"
+	}
 	if have.typ != want.typ {
 		p.Reason, p.Field = ReasonTypeHeld, "type"
 	}

@@ -59,5 +59,5 @@ func CleansDevices(d Driver) bool {
 func isCleaner(d Driver) bool {
 	_, isCustodian := d.(Custodian)
 	_, ok := d.(Cleaner)
-	return ok && !isCustodian
+	return (ok || isFunctionCleaner(d)) && !isCustodian
 }

@@ -87,7 +87,8 @@ func (a *Agent) readLedger(ctx context.Context, have *reconcile.Inventory, found
 	rows := map[pci.Address]*reconcile.Device{}
 	isRecordLost := false
 	for key, row := range indexDevices(have) {
-		if key.text == "" && row.NeedsCleanup() && isCleaner(found.cleaners[key]) {
+		hasCleaner := isCleaner(found.cleaners[key]) || found.byFunction[key] != nil
+		if key.text == "" && row.NeedsCleanup() && hasCleaner {
 			rows[key.pci] = row
 			isRecordLost = isRecordLost || store.read(key.pci).IsPartial
 		}
@@ -263,10 +264,9 @@ func (a *Agent) startCleanupJob(job *cleanupJob, work func(context.Context) erro
 }
 
 func (a *Agent) newCleanupJob(driver Driver, row *reconcile.Device) *cleanupJob {
-	cleaner, _ := driver.(Cleaner)
 	address := deviceKeyOf(row.ControlPath.Info).pci
 	job := &cleanupJob{
-		cleaner: cleaner, target: CleanupTarget{UUID: row.UUID, Address: address},
+		cleaner: newCleaner(driver, row), target: CleanupTarget{UUID: row.UUID, Address: address},
 		isResumed: row.State == reconcile.StateCleaning, stateDir: a.cfg.StateDir, sysfs: cmp.Or(a.cfg.Sysfs, "/sys"),
 		log: a.log.With("driver", driver.Name(), "device", row.UUID, "address", address.String()),
 	}

@@ -38,7 +38,7 @@ func (d *discovery) noteCleaner(driver Driver, devices []*cyborg.DriverDevice) {
 		d.cleaners = map[deviceKey]Driver{}
 	}
 	for _, device := range devices {
-		if !device.Stub.Value() {
+		if !device.Stub.Value() && isCleanedBy(driver, device) {
 			d.cleaners[reportedKey(device)] = driver
 		}
 	}
@@ -64,7 +64,13 @@ func (a *Agent) applyCleanup(ctx context.Context, have *reconcile.Inventory, fou
 	if err := a.followCleanedDevices(have); err != nil {
 		return err
 	}
+	found.matchByFunction(stored, withheld)
 	snapshot := a.readLedger(ctx, have, found)
+	for key, driver := range found.byFunction {
+		if err := a.advanceCleanup(ctx, driver, stored[key], snapshot); err != nil {
+			return fmt.Errorf("device %s: %w", key.pci, err)
+		}
+	}
 	for _, d := range found.devices {
 		key := reportedKey(d)
 		switch row, driver := stored[key], found.cleaners[key]; {
@@ -74,6 +80,9 @@ func (a *Agent) applyCleanup(ctx context.Context, have *reconcile.Inventory, fou
 				a.log.Warn("device withheld from new guests", "driver", driver.Name(), "address", key.pci.String(), "reason", withheld[key])
 			}
 		case row != nil && row.NeedsCleanup() && row.Type == string(d.Type.Value()):
+			if isFunctionCleaner(driver) { // handled above
+				continue
+			}
 			if err := a.advanceCleanup(ctx, driver, row, snapshot); err != nil {
 				return fmt.Errorf("device %s: %w", key.pci, err)
 			}
@@ -115,7 +124,7 @@ func (a *Agent) markDevices(ctx context.Context, stored map[deviceKey]*reconcile
 		case found.cleaners[key] == nil, stored != nil && !found.needsMark(d):
 		case !isEnforced:
 			found.devices[i], withheld[key] = withholdDevice(*d, stored[key] != nil), reasonOldConductor
-		case key.text != "" || isShared(d):
+		case key.text != "" || !canCleanWhole(found.cleaners[key], d):
 			found.devices[i], withheld[key] = withholdDevice(*d, stored[key] != nil), reasonShared
 		default:
 			marked := *d // modify a copy, because the driver may return d again

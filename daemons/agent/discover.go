@@ -20,7 +20,8 @@ type discovery struct {
 	noRules  error              // joined *[NoRulesError] values
 	present  map[deviceKey]bool // PCI functions seen by the drivers that have no selection rules
 
-	byDriver map[string][]*cyborg.DriverDevice
+	byDriver   map[string][]*cyborg.DriverDevice
+	byFunction map[deviceKey]Driver // drivers of stored devices; see matchByFunction
 }
 
 // isIncomplete reports whether the host may have stored devices that no driver reported.

@@ -17,6 +17,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/agent/pcidriver"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/cards"
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers/cleanupcmd"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/fake"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/pciids"
 	"github.com/go-cyborg/cyborg/daemons/internal/service"
@@ -64,6 +65,8 @@ type Host struct {
 	FindGuest func(address pci.Address, since time.Time) string
 	// Erased, if not nil, is called after each erase ends.
 	Erased func(nvmedriver.Erasure)
+	// RunCleanup runs the cleanup commands of [pci] device_spec. If it is nil, they run as processes.
+	RunCleanup cleanupcmd.Runner
 	// IsService is true in the running agent. Commands that inspect the host must not write its state files.
 	IsService bool
 	// Custom holds additional drivers by name.
@@ -187,17 +190,22 @@ func Load(o Options, host Host) ([]agent.Driver, error) {
 	return made, nil
 }
 
+// Selector is the generic PCI driver, with or without cleanup commands.
+type Selector interface {
+	Select() (pci.Selection, error)
+}
+
 func newDriver(name string, o Options, host Host) (agent.Driver, error) {
 	if _, ok := host.Custom[name]; ok {
 		return newCustomDriver(name, o, host)
 	}
 	switch name {
 	case pcidriver.Name:
-		return pcidriver.New(pcidriver.Config{
+		return cleanupcmd.New(pcidriver.Config{
 			DeviceSpec: o.DeviceSpec, ExcludeList: o.ExcludeList, ExcludePlaces: o.ExcludePlaces, AllowUnsafe: o.AllowUnsafe,
 			Host: o.Host, Schema: specschema.Check, Scanner: host.PCI, Logger: host.Logger,
 			DevNamesFile: o.StateFile("devnames.json"), ReadOnly: !host.IsService,
-		})
+		}, host.RunCleanup)
 	case fake.Name:
 		return fake.New(o.Host), nil
 	case nvmedriver.Name:

@@ -10,6 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/agent"
 	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver"
 	"github.com/go-cyborg/cyborg/daemons/agent/pcidriver"
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers/cleanupcmd"
 	"github.com/go-cyborg/cyborg/pci"
 )
 
@@ -41,7 +42,7 @@ func findOverlaps(ctx context.Context, made []agent.Driver) []overlap {
 	}
 	out := make([]overlap, len(pairs))
 	for i, pair := range pairs {
-		out[i].fatal = slices.ContainsFunc(made, func(d agent.Driver) bool { return agent.CleansDevices(d) && slices.Contains(pair[:], d.Name()) })
+		out[i].fatal = slices.ContainsFunc(made, func(d agent.Driver) bool { return slices.Contains(pair[:], d.Name()) && cleansAny(d, functions[pair]) })
 		remedy := "list the preferred driver first, or disable one"
 		switch {
 		case slices.Contains(pair[:], pcidriver.Name):
@@ -58,6 +59,14 @@ func findOverlaps(ctx context.Context, made []agent.Driver) []overlap {
 		out[i].text = fmt.Sprintf("%s and %s both %s: %s", pair[0], pair[1], fault, remedy)
 	}
 	return out
+}
+
+// cleansAny reports whether a driver cleans any of the functions that it has discovered.
+func cleansAny(d agent.Driver, functions []pci.Address) bool {
+	if commands, ok := d.(*cleanupcmd.Driver); ok {
+		return slices.ContainsFunc(functions, commands.CleansFunction)
+	}
+	return agent.CleansDevices(d)
 }
 
 // reportedAddresses returns the sorted addresses of a driver's control paths and attach handles. It returns nil if

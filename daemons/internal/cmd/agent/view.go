@@ -12,7 +12,6 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/agent"
 	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver"
-	"github.com/go-cyborg/cyborg/daemons/agent/pcidriver"
 	"github.com/go-cyborg/cyborg/daemons/internal/cmd/agent/explain"
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/deployment"
@@ -131,7 +130,7 @@ func describeFunctions(tree cachedTree, ids cards.Names) []explain.Function {
 // It returns the reported devices.
 func applyDrivers(ctx context.Context, made []agent.Driver, at map[pci.Address]*explain.Function) (reported []*cyborg.DriverDevice) {
 	for _, driver := range made {
-		rules, ok := driver.(*pcidriver.Driver)
+		rules, ok := driver.(drivers.Selector)
 		if !ok {
 			continue
 		}

@@ -23,6 +23,8 @@ type Hardware struct {
 	Config string
 	// Drivers holds the custom drivers that Config can enable.
 	Drivers map[string]drivers.Factory
+	// SimulatesCleanup replaces each cleanup command, which must have no arguments, by one that clears [Host.Memory].
+	SimulatesCleanup bool
 	// Adjust, if not nil, changes the agent before it starts.
 	Adjust func(*agentcmd.Embedding)
 }

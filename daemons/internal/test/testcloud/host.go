@@ -34,6 +34,7 @@ type Host struct {
 	// Dir is the agent's state_path, and Sysfs the root of the host's PCI tree.
 	Dir, Sysfs string
 	Drives     *simhost.Host
+	Memory     CardMemory
 	// Hardware.Config, Hardware.Drivers and Hardware.Adjust apply at each start of the agent.
 	Hardware Hardware
 	// BusDown fails the agent's calls while it is set.
@@ -85,6 +86,7 @@ func (h *Host) writeTree() {
 	c.Must(err)
 	c.Must(os.RemoveAll(h.Sysfs))
 	c.Must(recorded.Merge(tree, recorded.Tree{"pci.ids": {Content: []byte(pciIDs)}}, h.Hardware.Files).Expand(h.Sysfs))
+	h.writeVFIOGroups()
 }
 
 // Reboot stops the agent and restarts the host with the PCI tree of h.Hardware. Guests stop, and mediated devices are gone.
@@ -148,6 +150,9 @@ func (h *Host) StartAgent() {
 			Config: cfg, Options: drivers.OptionsOf(cfg), Agent: agent.Config{Logger: c.logger.With("agent", h.Name)},
 			WrapHost: func(host drivers.Host) drivers.Host {
 				host.PCI, host.Machine = cards.TreeWithDrives{Tree: host.PCI, Drives: h.Drives}, h.Name
+				if h.Hardware.SimulatesCleanup {
+					host.RunCleanup = h.Memory.scrub
+				}
 				return host
 			},
 		},

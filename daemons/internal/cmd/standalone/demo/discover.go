@@ -9,6 +9,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/agent"
 	"github.com/go-cyborg/cyborg/daemons/agent/pcidriver"
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -19,15 +20,15 @@ func (w *scenario) showInventory(_ context.Context, d detail) error {
 	if err != nil {
 		return err
 	}
-	drivers, err := w.services.Drivers(cfg, w.sysfs)
+	loaded, err := w.services.Drivers(cfg, w.sysfs)
 	if err != nil {
 		return err
 	}
-	at := slices.IndexFunc(drivers, func(d agent.Driver) bool { return d.Name() == pcidriver.Name })
+	at := slices.IndexFunc(loaded, func(d agent.Driver) bool { return d.Name() == pcidriver.Name })
 	if at < 0 {
 		return fmt.Errorf("the generic pci driver is not enabled")
 	}
-	w.selection, err = drivers[at].(*pcidriver.Driver).Select()
+	w.selection, err = loaded[at].(drivers.Selector).Select()
 	if err != nil {
 		return err
 	}
