@@ -2,6 +2,8 @@
 //
 //	devices, warnings, err := sysfs.New("/sys").Scan()
 //
+// [FS.Device] reads one function by its address, and [FS.Mdev] finds a mediated device by its UUID.
+//
 // The root is configurable, so tests and demos can read an ordinary directory with the same layout (package recorded
 // builds one from text). The package builds on every platform.
 //

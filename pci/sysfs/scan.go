@@ -54,12 +54,9 @@ func (f FS) scan() ([]pci.Device, []pci.Warning, error) {
 		return nil, nil, err
 	}
 	defer func() { _ = root.close() }()
-	names, err := root.list(devicesDir)
+	names, err := listFunctions(root)
 	if err != nil {
 		return nil, nil, err
-	}
-	if len(names) == 0 {
-		return nil, nil, fmt.Errorf("%w in %s", ErrNoDevices, devicesDir)
 	}
 	var (
 		devices  = make([]pci.Device, 0, len(names))
@@ -99,6 +96,15 @@ func (f FS) scan() ([]pci.Device, []pci.Warning, error) {
 		devices = nil
 	}
 	return devices, append(warnings, wideWarning(wide)...), nil
+}
+
+// listFunctions returns the entries of bus/pci/devices, of which a running host has at least one.
+func listFunctions(root directory) ([]string, error) {
+	names, err := root.list(devicesDir)
+	if err == nil && len(names) == 0 {
+		return nil, fmt.Errorf("%w in %s", ErrNoDevices, devicesDir)
+	}
+	return names, err
 }
 
 // scanResult is the result of reading one entry of bus/pci/devices.
