@@ -11,6 +11,8 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -201,6 +203,7 @@ func TestFleetBench(t *testing.T) {
 	small, large := times[0][rounds/2], times[1][rounds/2]
 	fmt.Printf(`@target {"name":"fleet overview and capacity, %d against %d hosts","value":%.1f,"unit":"×","max":12}`+"\n", sizes[1], sizes[0], large/small)
 	benchDashboard(t, readers, sizes, rounds)
+	benchViewers(t, readers[1], sizes[1], rounds)
 }
 
 // benchDashboard prints the cost of the rendered overview.
@@ -230,4 +233,53 @@ func benchDashboard(t *testing.T, readers [2]*countingReader, sizes [2]int, roun
 	}
 	small, large := times[0][rounds/2], times[1][rounds/2]
 	fmt.Printf(`@target {"name":"dashboard overview, %d against %d hosts","value":%.1f,"unit":"×","max":12}`+"\n", sizes[1], sizes[0], large/small)
+}
+
+// benchViewers prints the cost of eight simultaneous requests for the overview, against that of one.
+func benchViewers(t *testing.T, r *countingReader, hosts, rounds int) {
+	handler, err := dashboard.New(&r.Reader, erasure.Archive{Store: r.Store}, slog.Default())
+	testutil.Must(t, err)
+	viewers := [2]int{1, 8}
+	var cpu, allocated [2][]float64
+	var queries [2]int
+	for range rounds {
+		for i, n := range viewers {
+			r.queries = 0
+			runtime.GC()
+			cpuBefore, allocatedBefore := readProcessUsage(t)
+			var requests sync.WaitGroup
+			for range n {
+				requests.Go(func() {
+					page := httptest.NewRecorder()
+					handler.ServeHTTP(page, httptest.NewRequest(http.MethodGet, "http://localhost/", nil))
+					if page.Code != http.StatusOK {
+						t.Errorf("status %d:\n%s", page.Code, page.Body)
+					}
+				})
+			}
+			requests.Wait()
+			cpuAfter, allocatedAfter := readProcessUsage(t)
+			cpu[i] = append(cpu[i], cpuAfter-cpuBefore)
+			allocated[i] = append(allocated[i], allocatedAfter-allocatedBefore)
+			queries[i] = r.queries
+		}
+	}
+	median := func(values []float64) float64 { return slices.Sorted(slices.Values(values))[rounds/2] }
+	fmt.Printf("\nViewers that request the overview of %d hosts at the same moment:\n\n"+
+		"| viewers | CPU of the dashboard | allocated | queries |\n|---|---|---|---|\n", hosts)
+	for i, n := range viewers {
+		fmt.Printf("| %d | %.0f ms | %.0f MiB | %d |\n", n, median(cpu[i]), median(allocated[i]), queries[i])
+	}
+	const target = `@target {"name":"dashboard overview, %s of eight viewers against one","value":%.1f,"unit":"×","max":1.5}` + "\n"
+	fmt.Printf(target, "CPU", median(cpu[1])/median(cpu[0]))
+	fmt.Printf(target, "allocated memory", median(allocated[1])/median(allocated[0]))
+}
+
+// readProcessUsage returns the CPU time and the allocations of this process so far.
+func readProcessUsage(t *testing.T) (cpuMilliseconds, allocatedMiB float64) {
+	var usage syscall.Rusage
+	testutil.Must(t, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+	var memory runtime.MemStats
+	runtime.ReadMemStats(&memory)
+	return float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1e6, float64(memory.TotalAlloc) / (1 << 20)
 }

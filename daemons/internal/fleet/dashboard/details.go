@@ -19,7 +19,7 @@ func (s *site) loadHost(ctx context.Context, query url.Values) (view, error) {
 
 // loadErases asks only the agents of the erases on the requested page.
 func (s *site) loadErases(ctx context.Context, query url.Values) (view, error) {
-	o, err := s.fleet.Overview(ctx)
+	o, err := s.overview.get(ctx)
 	if err != nil {
 		return view{}, err
 	}
@@ -68,7 +68,7 @@ func (s *site) loadSearch(ctx context.Context, query url.Values) (view, error) {
 	if text == "" {
 		return view{Title: "Search", Body: searchPage{}}, nil
 	}
-	o, err := s.fleet.Overview(ctx)
+	o, err := s.overview.get(ctx)
 	if err != nil {
 		return view{}, err
 	}

@@ -22,7 +22,7 @@ import (
 var files embed.FS
 
 const (
-	maxLoads    = 8 // pages loaded at once; each can hold the whole fleet in memory
+	maxLoads    = 8 // pages loaded at once; most share one reading of the fleet, but a profile has its own
 	loadTimeout = time.Minute
 
 	securityPolicy = "default-src 'none'; style-src 'self'; img-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
@@ -42,6 +42,7 @@ type loader func(context.Context, url.Values) (view, error)
 
 type site struct {
 	fleet     *fleet.Reader
+	overview  *sharedOverview
 	archive   erasure.Archive
 	log       *slog.Logger
 	templates *template.Template
@@ -54,7 +55,10 @@ func New(reader *fleet.Reader, archive erasure.Archive, log *slog.Logger) (http.
 	if err != nil {
 		return nil, fmt.Errorf("parse dashboard templates: %w", err)
 	}
-	s := &site{fleet: reader, archive: archive, log: log, templates: templates, loads: semaphore.NewWeighted(maxLoads)}
+	s := &site{
+		fleet: reader, overview: newSharedOverview(reader.Overview), archive: archive,
+		log: log, templates: templates, loads: semaphore.NewWeighted(maxLoads),
+	}
 	mux := http.NewServeMux()
 	mux.Handle("GET /{$}", s.handlePage("overview", s.withOverview(buildOverview)))
 	for name, load := range map[string]loader{ // names are query parameters, because a path cannot hold a name such as ".."

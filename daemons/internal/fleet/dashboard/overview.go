@@ -20,7 +20,7 @@ const (
 // withOverview returns the loader of a page that reads only the database.
 func (s *site) withOverview(build func(*fleet.Overview, url.Values) view) loader {
 	return func(ctx context.Context, query url.Values) (view, error) {
-		o, err := s.fleet.Overview(ctx)
+		o, err := s.overview.get(ctx)
 		if err != nil {
 			return view{}, err
 		}
