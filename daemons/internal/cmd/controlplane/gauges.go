@@ -111,11 +111,20 @@ func (m *metrics) setHosts(hosts []store.HostState, late int) {
 const unitsPauseFactor = 30
 
 // countUnitsIfDue exports the figures of "cyborg-manage capacity" and the problems of cards. Calls must not overlap.
+// During the pause after a failure, it repeats the error, so that the job does not appear to have recovered.
 func (m *metrics) countUnitsIfDue(ctx context.Context, read func(context.Context) (*fleet.Overview, error)) error {
 	start := time.Now()
-	if start.Before(m.unitsDue) && m.units.samples.Load() != nil {
-		return nil
+	// If a database outage has cleared a successful count, it is repeated without a pause.
+	wasCleared := m.unitsErr == nil && m.units.samples.Load() == nil
+	if start.Before(m.unitsDue) && !wasCleared {
+		return m.unitsErr
 	}
+	m.unitsErr = m.exportUnits(ctx, read)
+	m.unitsDue = start.Add(unitsPauseFactor * time.Since(start))
+	return m.unitsErr
+}
+
+func (m *metrics) exportUnits(ctx context.Context, read func(context.Context) (*fleet.Overview, error)) error {
 	o, err := read(ctx)
 	if err != nil {
 		m.units.clear()
@@ -131,7 +140,6 @@ func (m *metrics) countUnitsIfDue(ctx context.Context, read func(context.Context
 		m.addModelUnits(add, o)
 		addCardProblems(add, o)
 	})
-	m.unitsDue = start.Add(unitsPauseFactor * time.Since(start))
 	return nil
 }
 

@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -46,4 +47,37 @@ func TestUnitsAreExportedAndSlowReadsAreSpacedOut(t *testing.T) {
 			t.Errorf("no %s in:\n%s", want, page.Body)
 		}
 	}
+}
+
+func TestCountThatTimesOutKeepsItsPauseAndItsError(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		m := newMetrics()
+		reads := 0
+		count := func(duration time.Duration) error {
+			ctx, cancel := context.WithTimeout(t.Context(), healthTimeout)
+			defer cancel()
+			return m.countUnitsIfDue(ctx, func(ctx context.Context) (*fleet.Overview, error) {
+				reads++
+				select {
+				case <-ctx.Done():
+					return nil, ctx.Err()
+				case <-time.After(duration):
+					return newOverview(), nil
+				}
+			})
+		}
+		for due := time.Now().Add(unitsPauseFactor * healthTimeout); time.Now().Before(due); <-time.After(healthInterval) {
+			if err := count(2 * healthTimeout); !errors.Is(err, context.DeadlineExceeded) || reads != 1 {
+				t.Fatalf("during the pause: %v after %d reads, want a timeout after 1", err, reads)
+			}
+		}
+		if err := count(time.Second); err != nil || reads != 2 || m.units.samples.Load() == nil {
+			t.Errorf("after the pause: %v after %d reads, want gauges after 2", err, reads)
+		}
+		m.units.clear()
+		if err := count(time.Second); err != nil || reads != 3 {
+			t.Errorf("after a database outage: %v after %d reads, want 3", err, reads)
+		}
+	})
 }
