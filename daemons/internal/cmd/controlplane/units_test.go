@@ -53,6 +53,7 @@ func TestCountThatTimesOutKeepsItsPauseAndItsError(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := newMetrics()
+		m.register(prometheus.NewRegistry())
 		reads := 0
 		count := func(duration time.Duration) error {
 			ctx, cancel := context.WithTimeout(t.Context(), healthTimeout)
