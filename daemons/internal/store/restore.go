@@ -148,6 +148,7 @@ type formerHandle struct {
 	Hostname     string `db:"hostname"`
 	BitstreamID  string `db:"bitstream_id"`
 	NeedsCleanup bool   `db:"needs_cleanup"`
+	IsSet        bool   `db:"is_set"`
 	Profiles     int    `db:"profiles"` // 0 if the bind record's device profile was deleted
 }
 
@@ -155,6 +156,7 @@ type formerHandle struct {
 func (t *tx) rebind(ctx context.Context, r Restoration, a BindRecord) error {
 	var h formerHandle
 	found, err := t.selectOne(ctx, &h, "SELECT h.id, h.deployable_id, d.hostname, COALESCE(p.bitstream_id, '') AS bitstream_id, "+needsCleanup+" AS needs_cleanup,"+
+		" COALESCE("+isSet+", FALSE) AS is_set,"+
 		" (SELECT COUNT(*) FROM device_profiles WHERE id = ?) AS profiles FROM attach_handles h"+
 		" JOIN deployables p ON p.id = h.deployable_id JOIN devices d ON d.id = p.device_id WHERE h.uuid = ?", a.ProfileID, a.HandleUUID)
 	switch {
@@ -199,10 +201,12 @@ func (t *tx) reclaimDrive(ctx context.Context, a BindRecord, h formerHandle) err
 		return err
 	}
 	last, _, err := t.lastBind(ctx, a.DeviceUUID)
+	// A set has an ARQ for each member. checkRestoredConflicts refuses those of other instances.
+	hasLaterARQ := !h.IsSet && (d.Request || last.ARQUUID != a.ARQUUID)
 	switch {
 	case err != nil:
 		return err
-	case d.Request || last.ARQUUID != a.ARQUUID || last.InstanceUUID != a.InstanceUUID:
+	case hasLaterARQ || last.InstanceUUID != a.InstanceUUID:
 		return refuseRestore(a, "has been bound again since")
 	case last.Erases > 0 || (d.State != nvme.PendingCleaning && d.State != nvme.Allocated):
 		return refuseRestore(a, "no longer holds the instance's data: its erase has started")

@@ -135,4 +135,11 @@ func cleanupOfSetWaitsForEveryMember(t *testing.T, target Target) {
 	}
 	f.deleteAll(held[1:])
 	f.ok(clean())
+	f.offer(f.inventory())
+
+	held = f.completeBinds(f.setBinds(d, instance, setSize)...)
+	f.deleteAll(held[1:])
+	f.deleteAll(f.wantRestored(held))
+	f.ok(clean())
+	f.wantRestoreRefused(instance, "its erase has started")
 }
