@@ -74,3 +74,31 @@ func TestConductorsResultOverridesTheScan(t *testing.T) {
 		}
 	}
 }
+
+func TestExplainSaysWhatANewSetWaitsFor(t *testing.T) {
+	t.Parallel()
+	cards := []pci.Device{
+		{Address: pci.Address{Bus: 1}, VendorID: "10de", ProductID: "20b5", Class: pci.NewClass(0x030200)},
+		{Address: pci.Address{Bus: 2}, VendorID: "10de", ProductID: "20b5", Class: pci.NewClass(0x030200)},
+	}
+	report := func(rule string) []reconcile.Device {
+		spec, err := pci.ParseDeviceSpec([]pci.OptionValue{{Text: rule}}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		devices, err := reconcile.FromPCI("h", pci.Selector{Spec: spec}.Select(cards))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return devices
+	}
+	stored := report(`{}`)
+	stored[1].Deployables[0].Handles[0].InUse = true
+	h := &explain.Host{Functions: []explain.Function{{Address: "0000:01:00.0"}, {Address: "0000:02:00.0"}}}
+	explainLayoutChanges(h, stored, report(`{"set": "host", "set_size": 2}`))
+	for _, f := range h.Functions {
+		if !strings.Contains(f.Reason, "h_0000:01:00.0_set will replace this device; it waits for 0000:02:00.0 to become free") {
+			t.Errorf("%s: %q", f.Address, f.Reason)
+		}
+	}
+}
