@@ -58,6 +58,8 @@ type use struct {
 	earlier map[string]bool
 	// hasDriveLeft is true if the host has looked for the drive at the place in vain.
 	hasDriveLeft bool
+	// isRepeat is true if a failed erase shows the use, and the host knew that it had erased the owner's data before.
+	isRepeat bool
 }
 
 // datedBind is an entry of the bind history with its time, which has whole seconds and the database's clock.
@@ -71,7 +73,10 @@ func isImported(a store.BindRecord) bool { return a.ProjectID == "" && a.Erases 
 
 // useBeforeFailure returns the use whose data a failed erase has left.
 func (d drive) useBeforeFailure(failure Record) use {
-	u := use{place: failure.place(), owner: failure.Owner, model: failure.Model, hasDriveLeft: failure.hasMissedDrive(), earlier: map[string]bool{}}
+	u := use{
+		place: failure.place(), owner: failure.Owner, model: failure.Model, earlier: map[string]bool{},
+		hasDriveLeft: failure.hasMissedDrive(), isRepeat: failure.IsRepeat,
+	}
 	for _, r := range traceChain(failure, d.history) {
 		u.earlier[r.SHA256] = true
 	}
@@ -154,13 +159,16 @@ func (d drive) findErase(u use) (erase Record, isFound bool) {
 	return unnamed[0], true
 }
 
-// isEndedByRequest reports whether a record ends the use because it names the same ARQ. This needs no host's clock.
+// isEndedByRequest reports whether a record ends the use because it names the same ARQ, and no later bind of that
+// ARQ began the use.
 func (u use) isEndedByRequest(r Record) bool {
 	if r.ARQ == "" || r.ARQ != u.owner.ARQ {
 		return false
 	}
-	if u.bind.at.IsZero() { // a failure that reached the drive can follow a second bind of the ARQ
-		return u.hasDriveLeft
+	if u.bind.at.IsZero() {
+		// A host that tries again after an erase has seen a second bind, unless it calls the attempt a repeat.
+		isBeforeUse := u.earlier[r.SHA256] || r.Finished.Before(u.since)
+		return u.hasDriveLeft && (u.isRepeat || !isBeforeUse)
 	}
 	isBoundAgain := u.bind.at.After(r.Stored) && !isImported(u.bind.BindRecord)
 	return !isBoundAgain
@@ -199,6 +207,9 @@ func (d drive) isErasedBy(u use, r Record) bool {
 	if !d.mayBeSameDrive(u.place, r.place()) {
 		return false
 	}
+	if r.Instance == "" && d.mayBeTwin(u, r) {
+		return false
+	}
 	former, isStored := d.findDevice(u.device)
 	if !isStored || u.hasDriveLeft {
 		return true
@@ -208,6 +219,16 @@ func (d drive) isErasedBy(u use, r Record) bool {
 	isStillThere := former.State == nvme.Cleaning || d.findLastContact(u.place, time.Now()).After(r.Finished)
 	mayBeSibling := u.address == "" && strings.EqualFold(u.host, r.Host) && r.Instance == ""
 	return isNewDevice && !isStillThere && !mayBeSibling
+}
+
+// mayBeTwin reports whether a record's place had a drive with this serial number before a use began elsewhere. Only a record
+// that names an owner can then tell a drive that has returned from a second drive.
+func (d drive) mayBeTwin(u use, r Record) bool {
+	isOnOtherHost := !strings.EqualFold(u.host, r.Host) // one host notices two drives with one serial number itself
+	return slices.ContainsFunc(d.history, func(other Record) bool {
+		isAtPlace := other.Device == r.Device || (isOnOtherHost && other.place().isSame(r.place()))
+		return isAtPlace && other.Finished.Before(u.since)
+	})
 }
 
 // mayBeSameDrive reports whether a drive can have moved between two places.
