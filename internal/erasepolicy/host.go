@@ -125,17 +125,17 @@ func DecideOnHost(f HostFacts) HostAction {
 	// 2. Is the device there, and is the work already done? A saved result is valid only in state cleaning. In
 	// pending_cleaning, the device may have been used again.
 	isCleaning := f.State == nvme.Cleaning
-	isUnfinished := f.Attempt == NoAttempt || f.Attempt == Interrupted
+	isErased := isCleaning && f.Attempt == EndedClean
 	switch {
 	case isCleaning && f.Attempt == EndedFailed: // a failure is reported even if the drive is gone
 		return DeliverResult
 	case f.IsMissing:
 		return WaitForDrive
-	case isUnfinished && f.IsOtherControllerHeld:
+	case f.IsOtherControllerHeld && !isErased:
 		return WaitForController
 	case f.IsWithdrawn:
 		return WaitForAdoption
-	case isCleaning && f.Attempt == EndedClean:
+	case isErased:
 		return DeliverResult
 	}
 

@@ -130,3 +130,18 @@ func TestFindBlockingOwner(t *testing.T) {
 		}
 	}
 }
+
+func TestNoPhaseErasesWhileAnotherControllerIsHeld(t *testing.T) {
+	t.Parallel()
+	for _, state := range []nvme.State{pending, cleaning} {
+		for phase := NoAttempt; phase <= EndedFailed; phase++ {
+			want := WaitForController
+			if DecideOnHost(HostFacts{State: state, Attempt: phase}) == DeliverResult {
+				want = DeliverResult
+			}
+			if got := DecideOnHost(HostFacts{State: state, Attempt: phase, IsOtherControllerHeld: true}); got != want {
+				t.Errorf("%s, phase %d: got %q, want %q", state, phase, got, want)
+			}
+		}
+	}
+}
