@@ -47,8 +47,18 @@ func (e *eraser) resetToRetry(ctx context.Context, r Resetter, status Status) er
 // recoverFromAbort prepares the next try of an erase command whose outcome is unknown. It returns an error if there must
 // be no further try.
 func (e *eraser) recoverFromAbort(ctx context.Context, m Method, try int, aborted *UnknownOutcomeError) error {
-	status := statusOf(aborted)
-	isAbortedByDrive := status.Code() == StatusAborted
+	if err := e.checkRetry(m, try, aborted); err != nil {
+		return err
+	}
+	if err := e.pauseBeforeRetry(ctx, try, statusOf(aborted)); err != nil {
+		return err
+	}
+	return e.awaitController(ctx, m)
+}
+
+// checkRetry returns an error if no try or no time is left after an abort.
+func (e *eraser) checkRetry(m Method, try int, aborted *UnknownOutcomeError) error {
+	isAbortedByDrive := statusOf(aborted).Code() == StatusAborted
 	limit := maxRetries
 	if isAbortedByDrive {
 		limit = maxRefusedTries
@@ -60,10 +70,7 @@ func (e *eraser) recoverFromAbort(ctx context.Context, m Method, try int, aborte
 	case isOutOfTime, try+1 >= limit:
 		return &EraseError{Method: m, Reason: explainAbort(isAbortedByDrive, try+1), Err: aborted}
 	}
-	if err := e.pauseBeforeRetry(ctx, try, status); err != nil {
-		return err
-	}
-	return e.awaitController(ctx, m)
+	return nil
 }
 
 func explainAbort(isAbortedByDrive bool, tries int) string {

@@ -39,15 +39,18 @@ func (e *eraser) runMethod(ctx context.Context, m Method) error {
 }
 
 // sendErase sends a destructive command. Before each try, it checks that the drive is the expected one and is unused.
-// If the drive is busy, the command is retried until the timeout.
-func (e *eraser) sendErase(ctx context.Context, m Method, command func() Command) error {
+// If the drive is busy, the command is retried until the timeout. An error from command prevents the try.
+func (e *eraser) sendErase(ctx context.Context, m Method, command func() (Command, error)) error {
 	errs, unreserved := 0, false
 	for try := 0; ; try++ {
 		if err := e.checkTarget(ctx); err != nil {
 			return err
 		}
-		c := command()
-		err := e.t.Admin(ctx, c, nil)
+		c, err := command()
+		if err != nil {
+			return err
+		}
+		err = e.t.Admin(ctx, c, nil)
 		answer, answered := errors.AsType[*StatusError](err)
 		_, unknown := errors.AsType[*UnknownOutcomeError](err)
 		switch {
@@ -155,7 +158,7 @@ func (e *eraser) sanitize(ctx context.Context, m Method, action SanitizeAction) 
 		if err := e.saveJournal(); err != nil {
 			return err
 		}
-		err := e.sendErase(ctx, m, func() Command { return command })
+		err := e.sendErase(ctx, m, func() (Command, error) { return command, nil })
 		if lost, ok := errors.AsType[*UnknownOutcomeError](err); ok {
 			if err := e.recoverFromAbort(ctx, m, unknown, lost); err != nil {
 				return err
@@ -263,20 +266,28 @@ func (e *eraser) formatAll(ctx context.Context, m Method, erase SecureErase) err
 }
 
 func (e *eraser) formatOne(ctx context.Context, m Method, id uint32, n Namespace, erase SecureErase) error {
-	if e.timeLeft() <= 0 {
-		return &TimeoutError{Method: m, Timeout: e.o.Timeout}
+	// A Format without time left would be cut off by a controller reset. Any pause before a try can use up the time.
+	command := func() (Command, error) {
+		left := e.timeLeft()
+		if left <= 0 {
+			return Command{}, &TimeoutError{Method: m, Timeout: e.o.Timeout}
+		}
+		return n.Reformat(id, erase, max(left, time.Second)), nil
 	}
 	for try := 0; ; try++ {
 		e.attempt.Method, e.attempt.Command = m, 0
 		if err := e.saveJournal(); err != nil {
 			return err
 		}
-		err := e.sendErase(ctx, m, func() Command { return n.Reformat(id, erase, max(e.timeLeft(), time.Second)) })
+		err := e.sendErase(ctx, m, command)
 		aborted, isAborted := errors.AsType[*UnknownOutcomeError](err)
 		if !isAborted {
 			return err
 		}
 		if err := e.recoverFromAbort(ctx, m, try, aborted); err != nil {
+			return err
+		}
+		if err := e.checkRetry(m, try, aborted); err != nil { // if the recovery has used up the time, name the abort
 			return err
 		}
 		e.addNote("%s of namespace %d was cut off and started again", m, id)

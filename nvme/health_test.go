@@ -3,6 +3,7 @@ package nvme_test
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/nvme/nvmesim"
@@ -84,6 +85,36 @@ func TestFormatThatIsRefusedForNowIsRetriedForALimitedTime(t *testing.T) {
 		r, err := nvme.Erase(t.Context(), d, host{}, nvme.Options{Serial: serial, Clock: &clock{}})
 		if (err == nil) != succeeds || succeeds && r.Method != nvme.MethodFormatUser {
 			t.Errorf("%d refusals: method %q, error %v", refusals, r.Method, err)
+		}
+	}
+}
+
+// refusingDrive answers every Format with one status, and records when the last one arrived.
+type refusingDrive struct {
+	*nvmesim.Drive
+	status     nvme.Status
+	clock      *clock
+	lastFormat time.Time
+}
+
+func (d *refusingDrive) Admin(ctx context.Context, c nvme.Command, buf []byte) error {
+	if c.Opcode != nvme.OpFormat {
+		return d.Drive.Admin(ctx, c, buf)
+	}
+	d.lastFormat = d.clock.Now()
+	return &nvme.StatusError{Opcode: c.Opcode, Status: d.status}
+}
+
+func TestFormatIsNotRetriedAfterTheDeadline(t *testing.T) {
+	t.Parallel()
+	for _, status := range []nvme.Status{nvme.StatusAborted, nvme.StatusSequence} {
+		for timeout := time.Second; timeout < 10*time.Second; timeout += time.Second {
+			d := &refusingDrive{Drive: nvmesim.New(nvmesim.Config{Serial: serial, Format: true}), status: status, clock: &clock{}}
+			deadline := d.clock.Now().Add(timeout)
+			_, err := nvme.Erase(t.Context(), d, host{}, nvme.Options{Serial: serial, Clock: d.clock, Timeout: timeout})
+			if err == nil || !d.lastFormat.Before(deadline) {
+				t.Errorf("status %s, timeout %s: last Format %s after the deadline, error %v", status, timeout, d.lastFormat.Sub(deadline), err)
+			}
 		}
 	}
 }
