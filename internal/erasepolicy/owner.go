@@ -30,7 +30,7 @@ func (o Owner) DescribeWait(advice string) string {
 // IsSame reports whether two records describe the same use of a device.
 func (o Owner) IsSame(other Owner) bool {
 	if !o.IsNamed() || !other.IsNamed() {
-		return o.isSameUnnamed(other)
+		return o.hasSameRow(other)
 	}
 	if o.Instance != other.Instance || o.ARQ != other.ARQ {
 		return false
@@ -42,11 +42,12 @@ func (o Owner) IsSame(other Owner) bool {
 	return o.ARQ != "" || o.Project == other.Project
 }
 
-// isSameUnnamed compares records of which at least one has no name. Only the database row can connect them.
-func (o Owner) isSameUnnamed(other Owner) bool {
-	if o.Device != other.Device {
-		return false
+// hasSameRow reports whether two records come from one database row. Nothing else can connect an unnamed owner to another
+// record.
+func (o Owner) hasSameRow(other Owner) bool {
+	haveLostRows := o.Device == "" && other.Device == "" // a record loses its row when the database contradicts it
+	if haveLostRows {
+		return !o.IsNamed() && !other.IsNamed() // nothing is left that could tell them apart
 	}
-	// A record loses its row when the database contradicts it. Two such records without names cannot be told apart.
-	return o.Device != "" || o.IsNamed() == other.IsNamed()
+	return o.Device == other.Device
 }

@@ -42,7 +42,7 @@ type Custody struct {
 type Tenancy struct {
 	Owner
 	Binding string `json:"binding,omitempty"` // see [Entry.Binding]
-	// Device is the ledger entry that showed the tenancy. It is emptied when the ledger contradicts the record.
+	// Device is the ledger entry that showed the owner. It is emptied when the ledger contradicts the record.
 	Device string `json:"device,omitempty"`
 	// IsWaived is true if an operator has given up the owner's data.
 	IsWaived bool `json:"waived,omitempty"`
@@ -124,7 +124,7 @@ func (c *Custody) MarkFailed() {
 	c.Token = rand.Text()
 }
 
-// recordOwner adds the entry's owner, or updates that owner's tenancy.
+// recordOwner adds the entry's owner, or updates the record of that owner.
 func (c *Custody) recordOwner(e Entry) {
 	seen := e.lastOwner()
 	isAllocated := e.State == nvme.Allocated
@@ -143,7 +143,7 @@ func (c *Custody) recordOwner(e Entry) {
 		}
 		return
 	}
-	if isAllocated { // an instance that gets its drive back continues its tenancy
+	if isAllocated { // an instance that gets its drive back is still one owner
 		c.Tenancies = slices.DeleteFunc(c.Tenancies, func(t Tenancy) bool { return t.Instance != "" && t.Instance == seen.Instance })
 		c.Failed = false
 		c.IsFailureLost = false
@@ -153,7 +153,7 @@ func (c *Custody) recordOwner(e Entry) {
 	c.Token = rand.Text()
 }
 
-// isOwnerErased reports whether the entry is known to name no owner but one whose tenancy is over.
+// isOwnerErased reports whether the entry is known to name no owner but one whose data was erased.
 func (c *Custody) isOwnerErased(e Entry) bool {
 	if e.Binding != "" && slices.ContainsFunc(c.Tenancies, func(t Tenancy) bool { return t.Binding == e.Binding }) {
 		return false
@@ -179,9 +179,9 @@ func (c *Custody) changeOwners(change func(*Tenancy)) {
 	}
 }
 
-// inherit adds the tenancies that were recorded for the same device at another address.
-func (c *Custody) inherit(tenancies []Tenancy) {
-	for _, t := range tenancies {
+// inherit adds the owners that were recorded for the same device at another address.
+func (c *Custody) inherit(owners []Tenancy) {
+	for _, t := range owners {
 		if !slices.ContainsFunc(c.Tenancies, t.isSame) {
 			c.Tenancies = append(slices.Clip(c.Tenancies), t)
 			c.Token = rand.Text()
@@ -192,7 +192,7 @@ func (c *Custody) inherit(tenancies []Tenancy) {
 // isUnnamed reports whether the ledger did not name the owner.
 func (t Tenancy) isUnnamed() bool { return !t.identity().IsNamed() }
 
-// isSame reports whether two records describe one tenancy.
+// isSame reports whether two records describe the same use of a device.
 func (t Tenancy) isSame(other Tenancy) bool { return t.identity().IsSame(other.identity()) }
 
 // describe names the owner in a message.
@@ -200,7 +200,7 @@ func (t Tenancy) describe() string { return t.identity().Describe() }
 
 // OwnerChecker is an optional interface of a [Ledger] that can find out whether an owner has given up a device.
 type OwnerChecker interface {
-	// BeginAfter is like Begin, but also refuses unless every tenancy has ended. The ledger's lack of a record does not
+	// BeginAfter is like Begin, but also refuses unless every owner has left. The ledger's lack of a record does not
 	// show that. BeginAfter returns [errors.ErrUnsupported] while the ledger cannot check.
 	BeginAfter(ctx context.Context, device, attempt string, tenancies []Tenancy) error
 }
@@ -210,7 +210,7 @@ type Erasure struct {
 	Device, Attempt string
 	// Tenancies are those of the device's [Custody].
 	Tenancies []Tenancy
-	// Snapshot and Advice are used if the ledger is no [OwnerChecker]. Advice tells an operator how to waive a tenancy.
+	// Snapshot and Advice are used if the ledger is no [OwnerChecker]. Advice tells an operator how to waive an owner.
 	Snapshot Snapshot
 	Advice   string
 }

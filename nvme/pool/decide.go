@@ -62,12 +62,12 @@ func (t Tenancy) identity() erasepolicy.Owner {
 	return erasepolicy.Owner{Instance: t.Instance, Project: t.Project, ARQ: t.ARQ, Binding: t.Binding, Device: t.Device}
 }
 
-func recordedOwners(tenancies []Tenancy) []erasepolicy.RecordedOwner {
-	owners := make([]erasepolicy.RecordedOwner, len(tenancies))
-	for i, t := range tenancies {
-		owners[i] = erasepolicy.RecordedOwner{Owner: t.identity(), IsWaived: t.IsWaived}
+func recordedOwners(owners []Tenancy) []erasepolicy.RecordedOwner {
+	recorded := make([]erasepolicy.RecordedOwner, len(owners))
+	for i, t := range owners {
+		recorded[i] = erasepolicy.RecordedOwner{Owner: t.identity(), IsWaived: t.IsWaived}
 	}
-	return owners
+	return recorded
 }
 
 // lastOwner returns the entry's current or last owner.

@@ -101,14 +101,14 @@ func (j *job) waitsForUsers(ctx context.Context) bool {
 	return blocked <= blockedLimit
 }
 
-// leaseAttempt saves the attempt and reports whether the tenancies are cleared and the ledger leased the device to it.
-func (j *job) leaseAttempt(ctx context.Context, tenancies []Tenancy) bool {
+// leaseAttempt saves the attempt and reports whether the owners are cleared and the ledger leased the device to it.
+func (j *job) leaseAttempt(ctx context.Context, owners []Tenancy) bool {
 	c := &j.saved
 	if err := j.commit(c, attemptAttributed(j.entry.Owner)); err != nil {
 		j.setReason(j.address, "cannot save the erase attempt: "+err.Error())
 		return false
 	}
-	erasure := j.describeErasure(tenancies)
+	erasure := j.describeErasure(owners)
 	erasure.Attempt = c.Attempt.ID
 	err := BeginErase(ctx, j.ledger, erasure)
 	j.updateDrive(j.address, func(d *driveState) {
@@ -126,8 +126,8 @@ func (j *job) leaseAttempt(ctx context.Context, tenancies []Tenancy) bool {
 	return err == nil
 }
 
-func (j *job) describeErasure(tenancies []Tenancy) Erasure {
-	return Erasure{Device: j.device, Tenancies: tenancies, Snapshot: j.lastSnapshot(), Advice: j.adoptionAdvice(&j.saved)}
+func (j *job) describeErasure(owners []Tenancy) Erasure {
+	return Erasure{Device: j.device, Tenancies: owners, Snapshot: j.lastSnapshot(), Advice: j.adoptionAdvice(&j.saved)}
 }
 
 // holdForOwner tells the operator which owner blocks the erase.

@@ -38,7 +38,7 @@ func (m *Manager) updateOwners(ctx context.Context, o *observation) {
 	m.commitOrLog(&o.saved, changes...)
 }
 
-// noteDefinedOwner takes a guest's definition as evidence of a tenancy, for a clean drive that the ledger has lost. The
+// noteDefinedOwner takes a guest's definition as evidence of an owner, for a clean drive that the ledger has lost. The
 // drive then returns to the ledger, where it can be given back to its owner.
 func (m *Manager) noteDefinedOwner(o *observation) {
 	c := &o.saved
@@ -64,8 +64,8 @@ func (m *Manager) noteUnlistedOwner(ctx context.Context, o *observation) {
 	}
 }
 
-// isUndoneBind reports whether the only tenancy of an available drive may stem from a bind that failed, and the
-// fingerprint can tell. A ledger that names no owners shows such a bind like a tenancy. Older releases recorded it under
+// isUndoneBind reports whether the only owner of an available drive may stem from a bind that failed, and the
+// fingerprint can tell. A ledger that names no owners shows such a bind like a successful one. Older releases recorded it under
 // the name of the ledger's last owner.
 func (o *observation) isUndoneBind() bool {
 	c := &o.saved

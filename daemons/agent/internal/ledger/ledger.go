@@ -64,9 +64,9 @@ func (l Conductor) Begin(ctx context.Context, device, attempt string) error {
 }
 
 // BeginAfter implements [pool.OwnerChecker].
-func (l Conductor) BeginAfter(ctx context.Context, device, attempt string, tenancies []pool.Tenancy) error {
-	owners := make([]cyborg.DataOwner, len(tenancies))
-	for i, t := range tenancies {
+func (l Conductor) BeginAfter(ctx context.Context, device, attempt string, recorded []pool.Tenancy) error {
+	owners := make([]cyborg.DataOwner, len(recorded))
+	for i, t := range recorded {
 		owners[i] = cyborg.DataOwner{Instance: t.Instance, ARQ: t.ARQ, Binding: t.Binding}
 	}
 	return convertError(l.Owners.Begin(ctx, device, attempt, owners))
