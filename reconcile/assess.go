@@ -15,8 +15,8 @@ import (
 //   - A unit that a bind would be refused is not free. Unless an allocation covers it, it is reserved.
 //   - The total is the one that a report has written, because only a report can tell a handle that has disappeared from
 //     a second handle of one unit.
-//   - Missing evidence never lowers a reservation. The stored withholdings apply until the allocations of all providers
-//     with [Capacity.NeedsAllocations] have been read.
+//   - Missing evidence never lowers a reservation. A stored withholding applies until the allocations of its provider
+//     have been read, and those of each provider with [Capacity.NeedsAllocations] that can conflict with it.
 //   - Units that an operator has reserved by hand stay reserved.
 //
 // Call Assess first with the stored facts only, then read from Placement what the results ask for, and call it again.
@@ -33,7 +33,7 @@ func Assess(f *HostFacts) []Capacity {
 	//   - it was bound before and is allocated to an instance without an ARQ, because that guest may still be running.
 	// The last case is why a provider with such a function needs its allocations read.
 	a.findFunctionsInUse()
-	a.hasConflictEvidence = a.hasNeededAllocations()
+	a.unread = a.findUnread()
 
 	// Phase 3: count the units of each deployable.
 	for i := range a.results {
@@ -48,8 +48,8 @@ type assessment struct {
 	results []Capacity
 	// usage is set by phase 2. It stays nil if nothing on the host can conflict.
 	usage *Usage
-	// hasConflictEvidence is set by phase 2. It is true if all allocations that could cause a conflict were read.
-	hasConflictEvidence bool
+	// unread is set by phase 2. It holds the deployables whose allocations could cause a conflict and were not read.
+	unread map[*Deployable]bool
 }
 
 // hasAllocations reports whether the allocations of a provider were read.
@@ -58,13 +58,14 @@ func (a *assessment) hasAllocations(c *Capacity) bool {
 	return wasRead
 }
 
-func (a *assessment) hasNeededAllocations() bool {
+func (a *assessment) findUnread() map[*Deployable]bool {
+	unread := map[*Deployable]bool{}
 	for i := range a.results {
 		if c := &a.results[i]; c.NeedsAllocations && !a.hasAllocations(c) {
-			return false
+			unread[c.Deployable] = true
 		}
 	}
-	return true
+	return unread
 }
 
 // checkDevices creates the result of each deployable, with the causes that come from its device.
@@ -251,13 +252,15 @@ func (a *assessment) countUnbindable(c *Capacity, n *unitCounts) {
 	}
 
 	// A unit with two handles is bindable while one of them is usable and has no conflict. So each spare handle makes up
-	// for an unusable handle, or else for a conflicting one.
+	// for one lost handle: an unusable one first, then a conflicting one, then one that a guest's definition blocks.
 	spare := countSpareHandles(p)
-	n.unusable = max(0, unusable-spare)
-	spareLeft := max(0, spare-unusable)
-	inConflict := max(0, conflicting-spareLeft)
-	spareLeft = max(0, spareLeft-conflicting)
-	ofGuests = ofGuests[:max(0, len(ofGuests)-spareLeft)]
+	spareForUnusable := min(unusable, spare)
+	spareForConflicts := min(conflicting, spare-spareForUnusable)
+	spareForGuests := min(len(ofGuests), spare-spareForUnusable-spareForConflicts)
+
+	n.unusable = unusable - spareForUnusable
+	inConflict := conflicting - spareForConflicts
+	ofGuests = ofGuests[:len(ofGuests)-spareForGuests]
 	withoutHandle := max(0, p.NumAccelerators-len(p.Handles))
 
 	c.addCause(Cause{Code: CauseLeaked, Units: leaked})
@@ -317,8 +320,10 @@ func (a *assessment) compareAllocations(c *Capacity) (excess map[string]int) {
 // keepUnverifiedWithholding keeps the units that were withheld earlier, if unread allocations may still justify them.
 func (a *assessment) keepUnverifiedWithholding(c *Capacity, n *unitCounts) {
 	unexplained := a.Withholdings[c.Provider].Units - n.unbindable - n.orphaned
-	hasAllEvidence := a.hasConflictEvidence && a.hasAllocations(c)
-	if unexplained <= 0 || hasAllEvidence {
+	if unexplained <= 0 {
+		return
+	}
+	if a.hasAllocations(c) && !a.canConflictWithUnread(c.Deployable) {
 		return
 	}
 	// The record does not say why units were withheld. Without the provider's own allocations, each used unit may be

@@ -129,7 +129,15 @@ func TestAssessSetsUnitsOfCausesRecordsAndFlags(t *testing.T) {
 			h.Withholdings["vgpu"] = Withholding{Units: 1, Manual: 2}
 			h.readRelatives()
 		}},
-		{"record without the allocations of others", "vgpu", "3 1 1 1 conflict:1 record:1+0 asks", func(h *assessedHost) {
+		{"record without the allocations of the group", "card", "1 1 0 0 conflict:1 record:1+0 asks", func(h *assessedHost) {
+			h.Withholdings["card"] = Withholding{Units: 1}
+			h.read("card", 1, 1)
+		}},
+		{"record without the allocations of the virtual function", "pf", "1 1 0 0 conflict:1 record:1+0 asks", func(h *assessedHost) {
+			h.Withholdings["pf"] = Withholding{Units: 1}
+			h.read("pf", 1, 1)
+		}},
+		{"record without the allocations of unrelated providers", "vgpu", "3 0 1 2 asks", func(h *assessedHost) {
 			h.Withholdings["vgpu"] = Withholding{Units: 1}
 			h.bind("vgpu", 0, "a")
 			h.read("vgpu", 3, 1, "a")

@@ -66,6 +66,24 @@ func (a *assessment) canAllocationConflict(p *Deployable) bool {
 	return false
 }
 
+// canConflictWithUnread reports whether an allocation that was not read could block a function of p.
+func (a *assessment) canConflictWithUnread(p *Deployable) bool {
+	if len(a.unread) == 0 {
+		return false
+	}
+	isUnread := func(other *function) bool { return a.unread[other.deployable] }
+	for _, h := range p.Handles {
+		fn := a.usage.functions[h.ID]
+		if fn == nil {
+			continue
+		}
+		if relative, _ := a.usage.findConflict(fn, "", isUnread); relative != nil {
+			return true
+		}
+	}
+	return false
+}
+
 // presumeHandles adds to presumed the free handles of c that are presumably used by instances with an allocation but no
 // ARQ. An allocation does not name a handle, so these are the handles that a bind for the instance could get.
 func (a *assessment) presumeHandles(c *Capacity, presumed map[int64]string) {

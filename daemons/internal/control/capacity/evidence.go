@@ -60,7 +60,10 @@ func (s *hostSync) readEvidence(ctx context.Context, c *reconcile.Capacity, n ne
 	if n.allocations && e.allocations == nil {
 		consumers, err := s.cfg.Placement.ProviderAllocations(ctx, c.Provider)
 		if err != nil {
-			s.lacksAllocations = true
+			s.hasUnreadAllocations[c.Provider] = true
+			if !concernsOneProvider(err) {
+				s.lacksAllocations = true
+			}
 			s.firstErr = cmp.Or(s.firstErr, err)
 			return ctx.Err()
 		}

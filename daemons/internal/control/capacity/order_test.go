@@ -128,6 +128,34 @@ func TestConflictIsReservedWithoutAllocations(t *testing.T) {
 	})
 }
 
+func TestUnreadableAllocationsKeepOnlyTheirProviderAndItsRelativesReserved(t *testing.T) {
+	testcloud.Run(t, testcloud.Options{}, func(c *testcloud.Cloud) {
+		host := c.AddHost("cn1", testcloud.StandardHardware())
+		gpu, vgpu := host.Provider(testcloud.GPU), host.Provider(testcloud.MdevParent)
+		pf, vf := host.Provider(testcloud.PhysicalFunction), host.Provider(testcloud.VirtualFunction1)
+		c.Boot(pf).Delete() // an allocation of a function that was bound before can block its relatives
+		for _, test := range []struct {
+			unreadable string
+			gpu, vf    int // reserved units
+		}{{gpu.UUID, 1, 0}, {pf.UUID, 0, 1}} {
+			manage(c, "host", "drain", "cn1")
+			c.PlacementAPI.SetFault(testcloud.OnPath(test.unreadable+"/allocations", http.StatusInternalServerError))
+			if c.Manage("host", "resume", "cn1").Code == 0 {
+				c.Error("the resume succeeded without the allocations")
+			}
+			c.Pass(200 * time.Second)
+			wantUnits(c, gpu, 1, test.gpu)
+			wantUnits(c, vf, 1, test.vf)
+			wantUnits(c, vgpu, vgpu.Units().Total, 0)
+
+			c.PlacementAPI.SetFault(nil)
+			c.Pass(200 * time.Second)
+			wantUnits(c, gpu, 1, 0)
+			wantUnits(c, vf, 1, 0)
+		}
+	})
+}
+
 func TestRemovedCardIsEmptiedAfterAProxyAnswered404(t *testing.T) {
 	testcloud.Run(t, testcloud.Options{}, func(c *testcloud.Cloud) {
 		host := c.NewHost("cn1", testcloud.Hardware{})

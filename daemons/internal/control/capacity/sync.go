@@ -32,8 +32,10 @@ type hostSync struct {
 	isSkipped      map[string]bool      // the provider could not be read or written
 	firstErr       error                // the first failure that did not end the update
 	outages        int                  // failures of the whole service, each of which can take a timeout
-	// lacksAllocations means that a reading of allocations has failed. The update then reads no more of them. It still
-	// raises reservations, which needs no evidence, and [reconcile.Assess] lowers none.
+	// hasUnreadAllocations means that reading the provider's allocations has failed, and is not tried again. The update
+	// still raises reservations, which needs no evidence, and [reconcile.Assess] lowers none that may depend on them.
+	hasUnreadAllocations map[string]bool
+	// lacksAllocations means that such a failure concerned the whole service. The update then reads no more allocations.
 	lacksAllocations bool
 
 	// The last reading of the rows.
@@ -57,6 +59,8 @@ func (w *Writer) newHostSync(host string, o Options, cache *hostCache) *hostSync
 		isWritten:      map[string]bool{},
 		obsolete:       map[string]string{},
 		isSkipped:      map[string]bool{},
+
+		hasUnreadAllocations: map[string]bool{},
 	}
 }
 
@@ -303,7 +307,7 @@ func (s *hostSync) findNeeds(c *reconcile.Capacity) needs {
 		checksOrphans := c.Used > 0 && (n.inventory || s.options.suspects[c.Provider])
 		n.allocations = c.NeedsAllocations || checksOrphans
 	}
-	if s.lacksAllocations {
+	if s.lacksAllocations || s.hasUnreadAllocations[c.Provider] {
 		n.allocations = false
 	}
 	return n
