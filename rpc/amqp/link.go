@@ -127,10 +127,6 @@ func (l *link) runConnection(ctx context.Context, c *conn, reset func()) (up tim
 		c.closeGracefully()
 		return 0, nil
 	}
-	if errors.Is(err, errStaleConsumerGone) {
-		c.closeGracefully() // the broker must get all acknowledgements, or another server would repeat a request
-		return stableUptime, err
-	}
 	c.kill()
 	err = c.watchdog.explain(c.rootCause(err))
 	if other, ok := errors.AsType[*durabilityError](err); ok {

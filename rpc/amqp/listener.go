@@ -88,6 +88,10 @@ type consumer struct {
 	flush      <-chan time.Time // fires when the batch is due; nil if the batch is empty
 	unacked    int              // number of processed replies that await acknowledgement
 	lastTag    uint64           // delivery tag of the latest unacknowledged reply
+	// priorityEnd is the latest time for a priority above 0.
+	priorityEnd time.Time
+	// successors take the place of deliveries once the cancelled consumers have delivered their last messages.
+	successors [maxQueues]<-chan amqp091.Delivery
 }
 
 // runSession declares and consumes the queues until the connection is lost or ctx is done. On shutdown it deletes the
@@ -131,7 +135,7 @@ func (k *consumer) start(interrupt context.CancelFunc) error {
 			k.startStream(i, interrupt)
 			continue
 		}
-		deliveries, err := k.conn.channel.Consume(q.Name, strconv.Itoa(i+1), false, false, false, false, k.argumentsFor(q))
+		deliveries, err := k.conn.channel.Consume(q.Name, consumerTag(i), false, false, false, false, k.argumentsFor(q))
 		if err != nil {
 			return k.recordConsumeFailure(q, err)
 		}
@@ -188,6 +192,11 @@ func (k *consumer) consume(ctx, delivering context.Context) error {
 }
 
 func (k *consumer) deliver(ctx context.Context, queue int, d amqp091.Delivery, ok bool) error {
+	if !ok && k.successors[queue] != nil {
+		k.deliveries[queue] = k.successors[queue]
+		k.successors[queue] = nil
+		return nil
+	}
 	if !ok {
 		return k.handleConsumerEnd(queue)
 	}

@@ -1,17 +1,20 @@
 package amqp
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"maps"
+	"strconv"
+	"time"
 )
 
 // If a connection dies silently, the broker keeps its consumers until heartbeats time out, which takes minutes, and gives
 // them their share of the messages. A listener that finds such a stale consumer therefore consumes with a higher
 // priority. That also takes work from the topic's other servers, so the priority ends when the stale consumer does.
 
-// errStaleConsumerGone ends a session in order to consume with the normal priority again.
-var errStaleConsumerGone = errors.New("the broker has dropped the consumers of the lost connection")
+// maxStaleHeartbeats limits the higher priority, in heartbeat timeouts. RabbitMQ drops a silent connection within three. A
+// consumer that lasts longer belongs to another process with the same server name.
+const maxStaleHeartbeats = 4
 
 // choosePriority sets the priority of a session, before it consumes.
 func (k *consumer) choosePriority() error {
@@ -27,31 +30,60 @@ func (k *consumer) choosePriority() error {
 		k.priority = 0
 	default:
 		k.priority++ // the stale consumer may have a priority too
+		heartbeat := cmp.Or(k.conn.amqp.Config.Heartbeat, defaultHeartbeat)
+		k.priorityEnd = time.Now().Add(maxStaleHeartbeats * heartbeat)
 		k.link.config.Logger.Info("the broker still has a consumer of a lost connection; consuming with a higher priority", "link", k.link.name)
 	}
 	return nil
 }
 
-// checkPriority returns errStaleConsumerGone once the session's priority is no longer needed.
+// checkPriority returns to the normal priority once the higher one is no longer needed.
 func (k *consumer) checkPriority() error {
-	if k.priority == 0 {
+	isReplyQueue := k.batch > 0 // nobody else consumes it, and its batches need the deliveries in order
+	if k.priority == 0 || isReplyQueue {
 		return nil
 	}
-	consumers, err := k.countOwnConsumers()
-	if err != nil || consumers > 1 {
+	if time.Now().Before(k.priorityEnd) {
+		if consumers, err := k.countOwnConsumers(); err != nil || consumers > 1 {
+			return err
+		}
+	}
+	if err := k.replaceConsumers(); err != nil {
 		return err
 	}
-	if err := k.ackBatch(); err != nil {
-		return err
-	}
-	return errStaleConsumerGone
+	k.priority = 0
+	k.link.config.Logger.Info("consuming with the normal priority again", "link", k.link.name)
+	return nil
 }
 
-// countOwnConsumers returns the number of consumers of a queue that no other listener uses.
+// replaceConsumers replaces the session's consumers by ones with the normal priority. Each successor starts first,
+// because the broker deletes an auto-delete queue and its messages together with the last consumer.
+func (k *consumer) replaceConsumers() error {
+	for i, q := range k.queues {
+		if k.isStream(i) {
+			continue
+		}
+		successor, err := k.conn.channel.Consume(q.Name, consumerTag(maxQueues+i), false, false, false, false, q.Consume)
+		if err != nil {
+			return k.recordConsumeFailure(q, err)
+		}
+		k.successors[i] = successor
+		if err := k.conn.channel.Cancel(consumerTag(i), false); err != nil {
+			return fmt.Errorf("cancel the consumer of %s: %w", q.Name, err)
+		}
+	}
+	return nil
+}
+
+// consumerTag returns the tag of a session's consumer. They are counted from zero.
+func consumerTag(n int) string { return strconv.Itoa(n + 1) }
+
+// countOwnConsumers returns the number of consumers of the queue that the fewest other listeners use. With a fanout
+// stream, that is the server's queue, which all processes with the same server name share.
 func (k *consumer) countOwnConsumers() (int, error) {
 	i := len(k.queues) - 1 // the reply queue or the fanout queue
 	if k.isStream(i) {
-		i-- // the queue of this server
+		i--
 	}
 	name := k.queues[i].Name
 	state, err := k.conn.channel.QueueDeclarePassive(name, false, false, false, false, nil)

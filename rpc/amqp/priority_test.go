@@ -12,10 +12,17 @@ import (
 
 func TestIntegrationStaleConsumerGetsNoMessagesAndPriorityEndsWithIt(t *testing.T) {
 	t.Parallel()
-	for name, o := range map[string]amqp.Options{
-		"classic": {Heartbeat: time.Hour},
-		"quorum":  {Heartbeat: time.Hour, Quorum: true, TransientQuorum: true, StreamFanout: true, Prefetch: 100},
+	for name, test := range map[string]struct {
+		options amqp.Options
+		// isNameShared gives both servers one name, so that the other's consumer looks like a stale one.
+		isNameShared bool
+	}{
+		"classic":     {options: amqp.Options{Heartbeat: time.Hour}},
+		"auto-delete": {options: amqp.Options{Heartbeat: time.Hour, AutoDelete: true}},
+		"quorum":      {options: amqp.Options{Heartbeat: time.Hour, Quorum: true, TransientQuorum: true, StreamFanout: true, Prefetch: 100}},
+		"shared name": {amqp.Options{Heartbeat: 10 * time.Second, Quorum: true, TransientQuorum: true, StreamFanout: true, Prefetch: 100}, true},
 	} {
+		o := test.options
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			direct, exchange := newTransport(t, o)
@@ -30,7 +37,11 @@ func TestIntegrationStaleConsumerGetsNoMessagesAndPriorityEndsWithIt(t *testing.
 			must(t, err)
 			t.Cleanup(func() { must(t, tr.Close(context.Background())) })
 			relayed, _ := startListener(t, tr, rpc.Source{Topic: topic, Server: "relayed"})
-			other, _ := startListener(t, direct, rpc.Source{Topic: topic, Server: "direct"})
+			otherName := "direct"
+			if test.isNameShared {
+				otherName = "relayed"
+			}
+			other, _ := startListener(t, direct, rpc.Source{Topic: topic, Server: otherName})
 			await := func(r *recorder, states ...bool) {
 				t.Helper()
 				for _, want := range states {
@@ -57,10 +68,20 @@ func TestIntegrationStaleConsumerGetsNoMessagesAndPriorityEndsWithIt(t *testing.
 			}
 
 			r.CloseForgotten()
-			await(relayed, false, true)
-			deliver(18)
-			if len(other.bodies) == 0 {
-				t.Error("the other server gets no messages although the stale consumers are gone")
+			total := 12
+			isServed := func(server *recorder) func() bool {
+				before := len(server.bodies)
+				return func() bool {
+					time.Sleep(500 * time.Millisecond) // the recorders hold 1,000 messages
+					total += 6
+					deliver(total)
+					return len(server.bodies) > before
+				}
+			}
+			waitUntil(t, time.Minute, "the other server to get messages again", isServed(other))
+			waitUntil(t, time.Minute, "messages with the normal priority", isServed(relayed))
+			if len(relayed.up) > 0 {
+				t.Error("the listener stopped consuming, which deletes an auto-delete queue with its messages")
 			}
 		})
 	}
