@@ -50,3 +50,47 @@ func TestFailedLoginsBackOffUntilOneSucceeds(t *testing.T) {
 		}
 	})
 }
+
+// absentKeystone is a balancer without a working server until a certain time. It counts the logins.
+type absentKeystone struct {
+	until    time.Time
+	attempts int
+}
+
+func (k *absentKeystone) RoundTrip(*http.Request) (*http.Response, error) {
+	k.attempts++
+	w := httptest.NewRecorder()
+	w.Header().Set("X-Subject-Token", "token")
+	if time.Now().Before(k.until) {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	} else {
+		w.WriteHeader(http.StatusCreated)
+	}
+	w.WriteString(`{"token": {}}`)
+	return w.Result(), nil
+}
+
+func TestLoginsBackOffOnlyOnceAGapHasBecomeAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := &absentKeystone{}
+		s := &Session{bare: &http.Client{Transport: k}, options: Options{
+			Auth:             gophercloud.AuthOptions{IdentityEndpoint: "http://keystone.invalid/v3", UserID: "u", Password: "p"},
+			EndpointOverride: "http://service.invalid", LoginBackoff: backoff.Policy{Initial: time.Second, Max: 4 * time.Second},
+		}}
+		for _, test := range []struct {
+			gap, maxDelay time.Duration
+			maxAttempts   int
+		}{{time.Minute, 4 * time.Second, 30}, {3500 * time.Millisecond, 0, 8}} {
+			*k = absentKeystone{until: time.Now().Add(test.gap)}
+			l, err := s.ensureLogin(t.Context())
+			for err != nil {
+				time.Sleep(500 * time.Millisecond)
+				l, err = s.ensureLogin(t.Context())
+			}
+			if delay := time.Since(k.until); delay > test.maxDelay || k.attempts > test.maxAttempts {
+				t.Errorf("gap of %s: %d logins, the last one %s after its end", test.gap, k.attempts, delay)
+			}
+			s.invalidateLogin(l)
+		}
+	})
+}

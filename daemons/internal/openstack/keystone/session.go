@@ -19,6 +19,9 @@ const defaultTimeout = 10 * time.Second
 // renewalMargin is how long before expiry a token is replaced, as in keystoneauth.
 const renewalMargin = 30 * time.Second
 
+// maxGap is how long logins may fail with a gap before that is an outage. It covers [transport.DefaultRetries].
+const maxGap = 4 * time.Second
+
 // Session maintains a Keystone login for one configuration section.
 type Session struct {
 	options     Options
@@ -32,8 +35,9 @@ type Session struct {
 
 // loginFailure describes the failed logins since the last successful one.
 type loginFailure struct {
-	err     error // from the last attempt
-	count   int
+	err     error     // from the last attempt
+	since   time.Time // the start of the first attempt
+	count   int       // without the attempts during a gap
 	retryAt time.Time
 }
 
@@ -106,13 +110,14 @@ func (s *Session) ensureLogin(ctx context.Context) (*login, error) {
 	if err := ctx.Err(); err != nil { // the wait for another caller's login has used up the time
 		return nil, errors.Join(s.failure.err, err)
 	}
+	start := time.Now()
 	var l *login
 	err := transport.Retry(ctx, s.options.Retries, func(ctx context.Context) (err error) { // a second token is harmless
 		l, err = s.logIn(ctx)
 		return err
 	})
 	if err != nil {
-		s.recordFailure(ctx, err)
+		s.recordFailure(ctx, start, err)
 		return nil, err
 	}
 	s.login = l
@@ -120,11 +125,14 @@ func (s *Session) ensureLogin(ctx context.Context) (*login, error) {
 	return l, nil
 }
 
-// recordFailure sets the time of the next login. There is no delay after a gap, because [transport.Retry] paces those
-// attempts, nor after a first timeout, because the connection may have been dead.
-func (s *Session) recordFailure(ctx context.Context, err error) {
+// recordFailure sets the time of the next login. There is no delay during a short gap, because [transport.Retry] paces
+// those attempts, nor after a first timeout, because the connection may have been dead.
+func (s *Session) recordFailure(ctx context.Context, start time.Time, err error) {
+	if s.failure.err == nil {
+		s.failure.since = start
+	}
 	s.failure.err = err
-	if transport.IsGap(err) {
+	if transport.IsGap(err) && time.Since(s.failure.since) <= maxGap {
 		return
 	}
 	isTimeout := ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded)
