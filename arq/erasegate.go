@@ -37,7 +37,7 @@ const (
 func DecideErase(e EraseEvidence) EraseDecision {
 	ruling := erasepolicy.DecideOnConductor(erasepolicy.ConductorFacts{
 		Providers: []erasepolicy.ProviderEvidence{{IsAnswered: e.PlacementAnswered, IsAllocated: e.DriveAllocated}},
-		LastHolders: []erasepolicy.OwnerEvidence{{
+		HistoryOwners: []erasepolicy.OwnerEvidence{{
 			IsUnrecorded:        e.IsUnrecorded,
 			Presence:            erasepolicy.Presence(e.Instance.Presence),
 			IsOnHost:            e.Instance.Host != "",

@@ -156,7 +156,7 @@ func (a *Agent) advanceCleanup(ctx context.Context, driver Driver, row *reconcil
 	case erasepolicy.WaitForCopy:
 		return a.waitForCopy(job, facts)
 	case erasepolicy.WaitForOwner:
-		i, _ := facts.FindBlockingOwner()
+		i, _ := facts.FindProtectedOwner()
 		a.notePostponed(job, facts.Owners[i].DescribeWait(job.waiverAdvice()))
 	case erasepolicy.ReportContradiction:
 		if entry.State != nvme.Available { // a bind may be in progress

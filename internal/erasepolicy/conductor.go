@@ -9,7 +9,7 @@ type ConductorFacts struct {
 
 	// The owners that hosts have recorded: this host, and other hosts that had the same drive since its last erase here.
 	// An operator waives them through the host, which then no longer names them. The device's last holder is listed
-	// under LastHolders instead.
+	// under HistoryOwners instead.
 
 	// IsHeldElsewhere is true if such an owner's ARQ is still bound to the same drive, through another device.
 	IsHeldElsewhere bool
@@ -22,10 +22,10 @@ type ConductorFacts struct {
 	IsWithdrawnElsewhere  bool // another host has withdrawn the same drive since its last erase here
 	IsOtherCopyUnreadable bool // another host's record of the same drive, saved since that erase, cannot be read
 
-	// Providers and LastHolders also cover the same drive's pending devices on other hosts.
+	// Providers and HistoryOwners also cover the same drive's pending devices on other hosts.
 
-	Providers   []ProviderEvidence
-	LastHolders []OwnerEvidence // from the bind history, if their data has not been erased since
+	Providers     []ProviderEvidence
+	HistoryOwners []OwnerEvidence // from the bind history, if their data has not been erased since
 }
 
 // ProviderEvidence is Placement's answer about one resource provider of the device.
@@ -105,7 +105,7 @@ type List int
 const (
 	HostOwners List = iota + 1
 	Providers
-	LastHolders
+	HistoryOwners
 )
 
 // DecideOnConductor decides whether a device may be erased. The first rule that applies decides.
@@ -150,9 +150,9 @@ func DecideOnConductor(f ConductorFacts) Ruling {
 	}
 
 	// 4. The last holders.
-	for i, owner := range f.LastHolders {
+	for i, owner := range f.HistoryOwners {
 		if reason := decideForOwner(owner); reason != EraseNow {
-			return Ruling{reason, Subject{LastHolders, i}}
+			return Ruling{reason, Subject{HistoryOwners, i}}
 		}
 	}
 	return Ruling{Reason: EraseNow}

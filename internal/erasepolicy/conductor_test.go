@@ -27,7 +27,7 @@ func TestDecideOnConductorForOneOwner(t *testing.T) {
 		"unrecorded, offloaded":    {OwnerEvidence{IsUnrecorded: true, Presence: ServerExists}, WaitForRecord},
 	} {
 		owners := []OwnerEvidence{{Presence: ServerDeleted}, test.owner}
-		for list, facts := range map[List]ConductorFacts{HostOwners: {HostOwners: owners}, LastHolders: {LastHolders: owners}} {
+		for list, facts := range map[List]ConductorFacts{HostOwners: {HostOwners: owners}, HistoryOwners: {HistoryOwners: owners}} {
 			want := Ruling{Reason: test.want}
 			if test.want != EraseNow {
 				want.Subject = Subject{list, 1}
@@ -44,7 +44,7 @@ func TestDecideOnConductorAppliesItsRulesInOrder(t *testing.T) {
 	running := OwnerEvidence{Presence: ServerExists, IsOnHost: true}
 	facts := ConductorFacts{
 		IsAddressUntrusted: true, IsHeldElsewhere: true, HostOwners: []OwnerEvidence{running}, IsAllowed: true, IsWithdrawnElsewhere: true, IsOtherCopyUnreadable: true,
-		Providers: []ProviderEvidence{{IsAnswered: true}, {IsAllocated: true}}, LastHolders: []OwnerEvidence{running},
+		Providers: []ProviderEvidence{{IsAnswered: true}, {IsAllocated: true}}, HistoryOwners: []OwnerEvidence{running},
 	}
 	for _, step := range []struct {
 		want Ruling
@@ -58,7 +58,7 @@ func TestDecideOnConductorAppliesItsRulesInOrder(t *testing.T) {
 		{Ruling{Reason: WaitForOtherCopy}, func() { facts.IsOtherCopyUnreadable = false }},
 		{Ruling{WaitForPlacement, Subject{Providers, 1}}, func() { facts.Providers[1].IsAnswered = true }},
 		{Ruling{WaitForDriveAllocation, Subject{Providers, 1}}, func() { facts.Providers[1].IsAllocated = false }},
-		{Ruling{WaitForRestore, Subject{LastHolders, 0}}, func() { facts.LastHolders[0].Presence = ServerDeleted }},
+		{Ruling{WaitForRestore, Subject{HistoryOwners, 0}}, func() { facts.HistoryOwners[0].Presence = ServerDeleted }},
 		{Ruling{Reason: EraseNow}, func() {}},
 	} {
 		if got := DecideOnConductor(facts); got != step.want {
@@ -73,7 +73,7 @@ func TestDecideOnConductorWaitsForAnUntrustedAddressDespiteConsent(t *testing.T)
 	deleted := []OwnerEvidence{{Presence: ServerDeleted}}
 	for name, facts := range map[string]ConductorFacts{
 		"no owner":       {},
-		"deleted owners": {HostOwners: deleted, LastHolders: deleted},
+		"deleted owners": {HostOwners: deleted, HistoryOwners: deleted},
 		"allowed erase":  {IsAllowed: true},
 	} {
 		if got := DecideOnConductor(facts); got.Reason != EraseNow {

@@ -140,7 +140,7 @@ func DecideOnHost(f HostFacts) HostAction {
 	}
 
 	// 3. May the data be destroyed now?
-	_, isBlocked := f.FindBlockingOwner()
+	_, isBlocked := f.FindProtectedOwner()
 	switch {
 	case f.IsPaused:
 		return WaitForRetry
@@ -169,8 +169,8 @@ func (f HostFacts) NeedsCopy() bool {
 	return f.Copy == CopyUnreachable
 }
 
-// FindBlockingOwner returns the index of the first owner whose data must be kept, whatever the conductor would answer.
-func (f HostFacts) FindBlockingOwner() (index int, isFound bool) {
+// FindProtectedOwner returns the index of the first owner whose data must be kept, whatever the conductor would answer.
+func (f HostFacts) FindProtectedOwner() (index int, isFound bool) {
 	for i, owner := range f.Owners {
 		isLeftToConductor := f.CanVerifyOwners && owner.IsNamed()
 		isReleased := slices.ContainsFunc(f.Releases, owner.isReleasedBy)

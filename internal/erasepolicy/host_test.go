@@ -96,7 +96,7 @@ func TestRecoveryAfterACrashInEveryPhase(t *testing.T) {
 	}
 }
 
-func TestFindBlockingOwner(t *testing.T) {
+func TestFindProtectedOwner(t *testing.T) {
 	t.Parallel()
 	named := Owner{Instance: "i", ARQ: "a", Binding: "1", Device: "d"}
 	unnamed := Owner{Device: "d"}
@@ -124,7 +124,7 @@ func TestFindBlockingOwner(t *testing.T) {
 			Releases:        []Release{{LastOwner: Owner{Device: "other"}, State: pending}, test.release},
 			CanVerifyOwners: test.canVerify,
 		}
-		i, isBlocked := facts.FindBlockingOwner()
+		i, isBlocked := facts.FindProtectedOwner()
 		if isBlocked != test.isBlocked || (isBlocked && i != 1) {
 			t.Errorf("%s: got owner %d and %t, want %t", name, i, isBlocked, test.isBlocked)
 		}

@@ -236,7 +236,7 @@ func BeginErase(ctx context.Context, ledger Ledger, e Erasure) error {
 // refuseForOwner returns a [*RefusedError] if an owner blocks the erase without the help of an [OwnerChecker].
 func (e Erasure) refuseForOwner(canVerifyOwners bool) error {
 	facts := erasepolicy.HostFacts{Owners: recordedOwners(e.Tenancies), Releases: e.Snapshot.releases(), CanVerifyOwners: canVerifyOwners}
-	i, isBlocked := facts.FindBlockingOwner()
+	i, isBlocked := facts.FindProtectedOwner()
 	if !isBlocked {
 		return nil
 	}

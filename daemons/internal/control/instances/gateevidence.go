@@ -50,7 +50,7 @@ func storedFacts(c store.EraseCandidate) erasepolicy.ConductorFacts {
 		IsWithdrawnElsewhere:  c.IsWithdrawn,
 		IsOtherCopyUnreadable: c.HasUnreadableState,
 		Providers:             make([]erasepolicy.ProviderEvidence, len(c.Providers)),
-		LastHolders:           make([]erasepolicy.OwnerEvidence, len(c.Holders)),
+		HistoryOwners:         make([]erasepolicy.OwnerEvidence, len(c.Holders)),
 	}
 	for i := range c.Unrecorded {
 		facts.HostOwners[i].IsUnrecorded = true
@@ -66,8 +66,8 @@ func (q *inquiry) collect(ctx context.Context, s erasepolicy.Subject) (finding, 
 	switch {
 	case s.List == erasepolicy.Providers:
 		return q.collectProvider(ctx, c.Providers[s.Index], &q.facts.Providers[s.Index]), nil
-	case s.List == erasepolicy.LastHolders:
-		return q.collectReleased(ctx, c.Holders[s.Index], &q.facts.LastHolders[s.Index])
+	case s.List == erasepolicy.HistoryOwners:
+		return q.collectReleased(ctx, c.Holders[s.Index], &q.facts.HistoryOwners[s.Index])
 	case s.Index < len(c.Unrecorded):
 		return q.collectUnrecorded(ctx, c.Unrecorded[s.Index].Instance, &q.facts.HostOwners[s.Index]), nil
 	}
