@@ -119,6 +119,11 @@ func (k *knownFunction) pair(p *presentFunction) {
 	p.isTaken = true
 }
 
+func (k *knownFunction) unpair() {
+	k.partner.isTaken = false
+	k.partner = nil
+}
+
 func (g *group) listUnpaired() []*knownFunction {
 	return slices.DeleteFunc(slices.Clone(g.known), func(k *knownFunction) bool { return k.partner != nil })
 }
@@ -230,9 +235,10 @@ func (g *group) unpairShifted(haveBridgesChanged bool) {
 		mayHaveShifted := haveBridgesChanged || v.WasShifted || !v.isBehindBridge()
 		return v.WasAbsent || !mayHaveShifted
 	})
+	g.unpairReturned(vanished)
 	appeared := g.listUntaken()
 	for _, k := range g.known {
-		if !k.isWeak {
+		if !k.isWeak || k.partner == nil {
 			continue
 		}
 		p := k.partner
@@ -248,8 +254,17 @@ func (g *group) unpairShifted(haveBridgesChanged bool) {
 			}
 		}
 		if k.isShifted {
-			k.partner = nil
-			p.isTaken = false
+			k.unpair()
+		}
+	}
+}
+
+// unpairReturned dissolves the weak pairs of functions that were absent, if a vanished function may have moved there.
+func (g *group) unpairReturned(vanished []*knownFunction) {
+	for _, k := range g.known {
+		mayHaveMovedHere := func(v *knownFunction) bool { return v.mayBe(&k.partner.Identity) }
+		if k.isWeak && k.WasAbsent && slices.ContainsFunc(vanished, mayHaveMovedHere) {
+			k.unpair()
 		}
 	}
 }

@@ -6,6 +6,8 @@ type ConductorFacts struct {
 	// IsAddressUntrusted is true if the host's PCI addresses have changed, and either another device may be at this
 	// device's address, or the rules were not meant to select this device.
 	IsAddressUntrusted bool
+	// IsDefinedForGuest is true if the libvirt definition of a guest names the device, and no list below has that guest.
+	IsDefinedForGuest bool
 
 	// The owners that hosts have recorded: this host, and other hosts that had the same drive since its last erase here.
 	// An operator waives them through the host, which then no longer names them. The device's last holder is listed
@@ -74,6 +76,7 @@ const (
 	EraseNow Reason = "the instance has left the drive"
 
 	WaitForIdentity        Reason = "the host's PCI addresses have changed"
+	WaitForDefinition      Reason = "its libvirt definition names the device"
 	WaitForOtherDevice     Reason = "its ARQ holds the same drive through another device"
 	WaitForOtherHost       Reason = "another host has withdrawn the same drive"
 	WaitForOtherCopy       Reason = "another host's saved state of the same drive cannot be read"
@@ -116,6 +119,10 @@ func DecideOnConductor(f ConductorFacts) Ruling {
 	// 0. The erase must reach the right device. No consent to destroy one device's data covers another's.
 	if f.IsAddressUntrusted {
 		return Ruling{Reason: WaitForIdentity}
+	}
+	// Nor does it cover the data of a guest that has the device without an ARQ.
+	if f.IsDefinedForGuest {
+		return Ruling{Reason: WaitForDefinition}
 	}
 
 	// 1. The owners that hosts have recorded. The database's allow-erase does not cover them, because it may come from

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/internal/placeholder"
@@ -29,6 +30,9 @@ type Outcome struct {
 // [pci.Reidentify] recognizes the functions. stored and record are the host's devices and hardware record before the census.
 func (r Register) Follow(c Census, stored []reconcile.Device, record Record) Outcome {
 	f := newFollower(c, stored, record)
+	if f.hasMissedBoot(r) {
+		r = r.forgetPresent()
+	}
 	f.loadRegistrations(r)
 	f.matchRegistrations()
 	f.keepPresent()
@@ -40,14 +44,21 @@ func (r Register) Follow(c Census, stored []reconcile.Device, record Record) Out
 	next.Digest = c.Digest()
 	next.BootID = c.BootID
 	next.Functions = f.listRegistrations()
-	if next.Digest != r.Digest && record.ListUnidentified() == nil {
-		next.ChangedAt = c.TakenAt
-		if c.BootID != r.BootID && !c.BootedAt.IsZero() {
-			next.ChangedAt = c.BootedAt
-		}
+	next.InspectedBoots = record.listBoots(c.BootID)
+	changedAt := c.TakenAt
+	if c.BootID != r.BootID && !c.BootedAt.IsZero() {
+		changedAt = c.BootedAt
+	}
+	isUnidentified := record.ListUnidentified() != nil
+	if next.Digest != r.Digest && !isUnidentified {
+		next.ChangedAt = changedAt
 	}
 	if len(f.moves) > 0 {
-		history := append(slices.Clone(r.Renumberings), Renumbering{At: next.ChangedAt, Moves: f.moves})
+		wereUnidentified := isUnidentified && record.FindMismatch(slices.Collect(maps.Keys(f.moves))...) != nil
+		if wereUnidentified || next.Digest == r.Digest { // the functions moved earlier, and are found only now
+			changedAt = next.ChangedAt
+		}
+		history := append(slices.Clone(r.Renumberings), Renumbering{At: changedAt, Moves: f.moves})
 		next.Renumberings = history[max(0, len(history)-maxRenumberings):]
 	}
 	return Outcome{Register: next, Moves: f.moves, Mismatches: f.listMismatches(), Replaced: f.replaced, Superseded: f.superseded}
@@ -117,6 +128,26 @@ func readBoardValue(board *string, key string) string {
 	}
 	value, _ := values[key].(string)
 	return value
+}
+
+// hasMissedBoot reports whether the host was used after a boot of which no census was stored, as during a rollback. Servers
+// were then bound to whatever was at an address, and the register would take those devices from them.
+func (f *follower) hasMissedBoot(r Register) bool {
+	if r.Digest == "" || r.Digest == f.census.Digest() {
+		return false
+	}
+	for _, known := range f.record.Known {
+		if known.BootID != r.BootID && !slices.Contains(r.InspectedBoots, known.BootID) {
+			return true
+		}
+	}
+	for a, d := range f.devices { // a Python agent sends no inspection
+		isUnregistered := r.find(a) == nil && f.record.FindMismatch(a) == nil
+		if isUnregistered && f.present[a] != nil && d.Held() {
+			return true
+		}
+	}
+	return false
 }
 
 // loadRegistrations sets old. It completes the register with what the stored devices and an earlier release's record show.
@@ -219,13 +250,28 @@ func (f *follower) chooseCandidates(known []pci.Known) (chosen []int) {
 	return chosen
 }
 
-// confirmChangedIDs lets an operator's confirmation apply to a card whose IDs have changed.
+// confirmChangedIDs gives a function the IDs that new firmware has given it, if an operator's confirmation or a drive's
+// serial number shows that it is the same.
 func (f *follower) confirmChangedIDs(known []pci.Known) {
-	for i := range known {
-		if at := known[i].ConfirmedAt; at != nil && f.present[Address(*at)] != nil {
-			known[i].IDs = f.present[Address(*at)].IDs
+	bearers := map[string][]*Entry{} // by a drive's serial number
+	for i := range f.census.Functions {
+		if e := &f.census.Functions[i]; e.DriveSerial != "" {
+			bearers[e.DriveSerial] = append(bearers[e.DriveSerial], e)
 		}
 	}
+	for i := range known {
+		k := &known[i]
+		if at := k.ConfirmedAt; at != nil && f.present[Address(*at)] != nil {
+			k.IDs = f.present[Address(*at)].IDs
+		} else if same := bearers[k.DriveSerial]; len(same) == 1 && haveSameVendor(k.IDs, same[0].IDs) {
+			k.IDs = same[0].IDs
+		}
+	}
+}
+
+func haveSameVendor(ids, other string) bool {
+	vendor, _, _ := strings.Cut(ids, ":")
+	return strings.HasPrefix(other, vendor+":")
 }
 
 // findProtected sets isProtected and needsOperator. A function is protected if its device or that of one of its virtual
@@ -341,9 +387,18 @@ func (f *follower) yieldsToNewcomer(r *Registration) bool {
 	if newcomer == nil || f.next[r.Address] != nil {
 		return false
 	}
-	isInOtherSlot := r.Slot != "" && newcomer.Slot != "" && r.Slot != newcomer.Slot
-	isSuccessor := newcomer.IDs != r.IDs && !isInOtherSlot && !f.isInUse[r.Address]
-	return !f.isProtected[r.Address] || isSuccessor
+	if !f.isProtected[r.Address] {
+		return true
+	}
+	if f.isInUse[r.Address] || newcomer.IDs == r.IDs {
+		return false
+	}
+	if r.Slot != "" && newcomer.Slot != "" {
+		return r.Slot == newcomer.Slot
+	}
+	// Without slots, the newcomer may have moved here. The card keeps its status if it can be recognized when it returns.
+	isSelectedAlike := newcomer.Selection.By == r.Selection.By
+	return isSelectedAlike && r.Serial == ""
 }
 
 // park gives an absent function an address that no function has.
@@ -371,14 +426,26 @@ func (f *follower) checkAbsent(old, r *Registration, m pci.Match) {
 			candidates[i] = Address(a)
 		}
 		f.addMismatch(newUnidentified(r, candidates))
-		for _, e := range f.census.Functions {
-			if slices.Contains(candidates, *cmp.Or(e.Parent, &e.Address)) {
-				f.addMismatch(newCandidate(e.Address, r))
-			}
-		}
+		f.withholdCandidates(r, m, func(*Entry) bool { return true })
+	case m.Result == pci.Ambiguous && f.needsOperator:
+		// These candidates stay unregistered too, so a server that got one could not be followed.
+		f.withholdCandidates(r, m, func(e *Entry) bool { return d != nil || e.Selection.By != "" })
 	case d == nil, !isProtected && driveSerialOf(d) == "":
 	case r.SeenAt != nil || f.present[r.Address] != nil:
 		f.addMismatch(newDisplaced(r, f.present[r.Address]))
+	}
+}
+
+// withholdCandidates adds a mismatch for each candidate of r, and each of their virtual functions, that may have a device.
+func (f *follower) withholdCandidates(r *Registration, m pci.Match, mayHaveDevice func(*Entry) bool) {
+	for i := range f.census.Functions {
+		e := &f.census.Functions[i]
+		isCandidate := func(a pci.Address) bool {
+			return Address(a) == e.Address || Address(a) == *cmp.Or(e.Parent, &e.Address)
+		}
+		if slices.ContainsFunc(m.Candidates, isCandidate) && mayHaveDevice(e) {
+			f.addMismatch(newCandidate(e.Address, r))
+		}
 	}
 }
 

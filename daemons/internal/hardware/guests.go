@@ -46,6 +46,17 @@ func (in Inspection) FindGuests(held map[string][]Address) (guests []Guest) {
 // RestrictsBinds reports whether the status can make a function unbindable.
 func (s Status) RestrictsBinds() bool { return s.Unusable() != nil || len(s.Guests) > 0 }
 
+// ListGuestsOf returns the instances whose definitions name a function of a device without an ARQ.
+func (s Status) ListGuestsOf(d *reconcile.Device) (instances []string) {
+	addresses := ListAddresses(d)
+	for _, g := range s.Guests {
+		if slices.ContainsFunc(g.Functions, func(a Address) bool { return slices.Contains(addresses, a) }) {
+			instances = append(instances, g.Instance)
+		}
+	}
+	return instances
+}
+
 // ListGuests returns the guests in the form of [reconcile.HostFacts].
 func (s Status) ListGuests() (guests []reconcile.Guest) {
 	for _, g := range s.Guests {

@@ -87,7 +87,8 @@ func newDisplaced(r *Registration, occupant *Entry) Mismatch {
 		return m
 	}
 	m.Detail = fmt.Sprintf("%s is absent, and %s is at its address", r.describe(), occupant.describe())
-	if !r.IsDrive { // new firmware can change a card's IDs
+	mayBeSameDrive := occupant.IsDrive && occupant.DriveSerial == "" && occupant.IDs != r.IDs
+	if !r.IsDrive || mayBeSameDrive { // new firmware can change a device's IDs
 		m.Candidates = []Address{r.Address}
 	}
 	return m

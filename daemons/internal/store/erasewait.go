@@ -29,6 +29,8 @@ type EraseCandidate struct {
 	Attempt string // holder of the erase lease, if any
 	// Mismatch is set if the device's address cannot be trusted.
 	Mismatch *hardware.Mismatch
+	// Guests lists the instances whose definitions name the device without an ARQ.
+	Guests []string
 
 	// The owners that agents have recorded, unless an owner is the device's last holder or its erase has begun.
 
@@ -51,7 +53,7 @@ type EraseCandidate struct {
 func (s *Store) EraseCandidate(ctx context.Context, device string, owners ...cyborg.DataOwner) (c EraseCandidate, err error) {
 	err = s.withLockedDrive(ctx, "EraseCandidate", device, "", func(t *tx, d lockedDrive) error {
 		c = EraseCandidate{State: d.State, Attempt: d.Attempt}
-		if c.Mismatch, err = t.findCleanupObstacle(ctx, device); err != nil {
+		if err := t.addHardwareObstacles(ctx, &c, device); err != nil {
 			return err
 		}
 		for _, o := range owners {

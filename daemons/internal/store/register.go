@@ -7,6 +7,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
@@ -186,22 +187,39 @@ func (t *tx) findWrongDevice(ctx context.Context, bound []arq.Request) (m *hardw
 	return nil, hasMoved, nil
 }
 
-// findCleanupObstacle applies [hardware.Status.FindCleanupObstacle] to a device.
-func (t *tx) findCleanupObstacle(ctx context.Context, device string) (*hardware.Mismatch, error) {
-	if present, err := t.hasVersion(ctx, registerVersion); !present {
-		return nil, err
+// addHardwareObstacles sets what the hardware status of a device's host holds against its cleanup.
+func (t *tx) addHardwareObstacles(ctx context.Context, c *EraseCandidate, device string) error {
+	if present, err := t.hasVersion(ctx, hardwareVersion); !present {
+		return err
 	}
 	var text *string
 	found, err := t.selectOne(ctx, &text, "SELECT w.status FROM devices d JOIN go_cyborg_hardware w ON w.hostname = d.hostname"+
 		" WHERE d.uuid = ? AND w.has_unusable = TRUE", device)
 	if !found {
-		return nil, err
+		return err
 	}
 	h, err := t.readWholeDevices(ctx, "d.uuid", device)
 	if err != nil || len(h.Devices) == 0 {
-		return nil, err
+		return err
 	}
-	return decodeOrZero[hardware.Status](text).FindCleanupObstacle(&h.Devices[0]), nil
+	status := decodeOrZero[hardware.Status](text)
+	c.Mismatch = status.FindCleanupObstacle(&h.Devices[0])
+	c.Guests = status.ListGuestsOf(&h.Devices[0])
+	return nil
+}
+
+// FindForeignGuest returns one of Guests that is not a known owner of the device, or "". The definition of an owner is no
+// evidence, because Nova says what has become of it.
+func (c *EraseCandidate) FindForeignGuest() string {
+	for _, guest := range c.Guests {
+		isBind := func(b BindRecord) bool { return strings.EqualFold(b.InstanceUUID, guest) }
+		isOwner := func(o cyborg.DataOwner) bool { return strings.EqualFold(o.Instance, guest) }
+		isKnown := slices.ContainsFunc(slices.Concat(c.Holders, c.Released, c.Bound), isBind) || slices.ContainsFunc(c.Unrecorded, isOwner)
+		if !isKnown {
+			return guest
+		}
+	}
+	return ""
 }
 
 func (t *tx) readHardwareStatus(ctx context.Context, host string) (hardware.Status, error) {

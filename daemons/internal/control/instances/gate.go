@@ -57,6 +57,9 @@ func newRuling(reason erasepolicy.Reason, found finding, c store.EraseCandidate)
 		r.held = c.Bound[0]
 		r.instance = r.held.InstanceUUID
 	}
+	if reason == erasepolicy.WaitForDefinition {
+		r.instance = c.FindForeignGuest()
+	}
 	return r
 }
 
@@ -69,7 +72,7 @@ func (r ruling) describe(device string) string {
 	text := waiting + string(r.reason)
 	giveUp := "give up the data with cyborg-manage nvme allow-erase " + device + " --reason TEXT"
 	switch {
-	case r.reason == erasepolicy.WaitForIdentity:
+	case r.reason == erasepolicy.WaitForIdentity, r.reason == erasepolicy.WaitForDefinition:
 		return text + "; follow the advice of cyborg-manage host show"
 	case r.reason == erasepolicy.WaitForOtherDevice:
 		return waiting + fmt.Sprintf("its ARQ %s holds the same drive as device %s of host %s; delete that ARQ first",

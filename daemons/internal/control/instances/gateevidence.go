@@ -44,6 +44,7 @@ func (g *Gate) decide(ctx context.Context, c store.EraseCandidate) (ruling, erro
 func storedFacts(c store.EraseCandidate) erasepolicy.ConductorFacts {
 	facts := erasepolicy.ConductorFacts{
 		IsAddressUntrusted:    c.Mismatch != nil,
+		IsDefinedForGuest:     c.FindForeignGuest() != "",
 		IsHeldElsewhere:       len(c.Bound) > 0,
 		HostOwners:            make([]erasepolicy.OwnerEvidence, len(c.Unrecorded)+len(c.Released)),
 		IsAllowed:             c.Allowed,

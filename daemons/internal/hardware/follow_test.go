@@ -1,0 +1,40 @@
+package hardware_test
+
+import (
+	"testing"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+func TestDriveWhoseFirmwareChangesItsProductID(t *testing.T) {
+	t.Parallel()
+	address := hardware.Address(pci.Address{Bus: 1})
+	takeCensus := func(ids, serial, boot string) hardware.Census {
+		identity := pci.Identity{IDs: ids, IsDrive: true, DriveSerial: serial, Epoch: boot}
+		return hardware.Census{BootID: boot, Functions: []hardware.Entry{{Address: address, Identity: identity}}}
+	}
+	drive := reconcile.Device{Type: arq.DeviceTypeNVMe, Vendor: "144d", VendorBoardInfo: new(`{"serial":"S1"}`), StdBoardInfo: new(`{"product_id":"a80a"}`)}
+	drive.ControlPath.Info = pci.CPIDInfo(pci.Address(address))
+	stored := []reconcile.Device{drive}
+	before := hardware.Register{}.Follow(takeCensus("144d:a80a", "S1", "1"), stored, hardware.Record{}).Register
+
+	if got := before.Follow(takeCensus("144d:a824", "S1", "2"), stored, hardware.Record{}).Mismatches; got != nil {
+		t.Errorf("with its serial number: %+v", got)
+	}
+	if got := before.Follow(takeCensus("144d:a824", "S2", "2"), stored, hardware.Record{}).Mismatches; len(got) != 1 || got[0].Candidates != nil {
+		t.Errorf("with another serial number: %+v, want a mismatch without candidates", got)
+	}
+
+	hidden := takeCensus("144d:a824", "", "2")
+	outcome := before.Follow(hidden, stored, hardware.Record{})
+	record := outcome.ApplyToRecord(hardware.Record{})
+	if err := outcome.Register.Confirm(map[hardware.Address]*hardware.Address{address: &address}, record.Status); err != nil {
+		t.Fatalf("without a serial number: %v", err)
+	}
+	if got := outcome.Register.Follow(hidden, stored, record).Mismatches; got != nil {
+		t.Errorf("after the operator's confirmation: %+v", got)
+	}
+}
