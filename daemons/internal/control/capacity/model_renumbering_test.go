@@ -80,8 +80,13 @@ func (m *model) startGuests() {
 		if g.isIncomplete() {
 			continue
 		}
+		own := []string{m.locate(g.address)}
+		if g.address == testcloud.TwoHandleCard {
+			own = append(own, m.locate("0000:3b:00.1"))
+		}
+		isOwn := func(address string) bool { return slices.Contains(own, address) }
 		addresses, err := g.Start()
-		if err != nil || !slices.Contains(addresses, m.locate(g.address)) {
+		if err != nil || !slices.ContainsFunc(addresses, isOwn) {
 			m.Errorf("the server of %s, which is at %s, starts with %v: %v", g.address, m.locate(g.address), addresses, err)
 		}
 		if m.random.IntN(2) == 0 { // the others stay stopped, with their old definitions
