@@ -2,6 +2,7 @@ package pool
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"time"
 
@@ -40,7 +41,9 @@ func (m *Manager) followLedger(entries map[pci.Address]Entry) {
 	}
 	m.followed = nil
 	saved, isComplete := m.loadLinked(listings)
-	if err := m.moveDirectories(planMoves(saved, listings)); err != nil {
+	moves := planMoves(saved, listings)
+	maps.DeleteFunc(moves, m.isMoveContradicted)
+	if err := m.moveDirectories(moves); err != nil {
 		m.log.Warn("cannot move drive state to the drive's new address; will retry", "error", err)
 		return
 	}
@@ -100,6 +103,15 @@ func planMoves(saved map[location]checkpoint, listings map[string]listing) map[l
 		}
 	}
 	return moves
+}
+
+// isMoveContradicted reports whether the drives themselves show that the ledger is out of date, as a restored one can be.
+func (m *Manager) isMoveContradicted(from, to location) bool {
+	if occupant, _ := m.cfg.Machine.Find(to.address); occupant.Serial != "" { // an error is no evidence
+		return occupant.Serial != to.serial
+	}
+	remaining, _ := m.cfg.Machine.Find(from.address)
+	return remaining.Serial == from.serial
 }
 
 // lastChange returns when the drive was last admitted or erased.

@@ -82,6 +82,15 @@ func TestUnallocatableRemainderDoesNotFailTheErase(t *testing.T) {
 	inSeededWorld(t, 230, func(w *world) { newSimulation(w).run() })
 }
 
+// In this run a restored database lists the drives at the addresses that they had two renumberings ago.
+func TestDriveStateDoesNotFollowARestoredDatabase(t *testing.T) {
+	inSeededWorld(t, 111, func(w *world) {
+		p := newSimulation(w)
+		p.hasRestarts = true
+		p.run()
+	})
+}
+
 // TestLocks checks that the simulation detects a missing safeguard. Three safeguards keep a dirty drive from guests:
 // the Placement reservation, the device state and the attach handle. The test disables each in turn.
 func TestLocks(t *testing.T) {
@@ -198,7 +207,7 @@ type simulation struct {
 	history         []string // the events so far
 	hadDisaster     bool
 	isPlacementDown atomic.Bool
-	hasRestarts     bool // false in the runs with fixed seeds, whose events must stay the same
+	hasRestarts     bool // optional, so that the events of older fixed seeds stay the same
 	calm            bool // if true, no failures are injected
 }
 
