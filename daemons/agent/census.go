@@ -45,8 +45,6 @@ type (
 type censusState struct {
 	// host and digest identify the last census. digest is "" if the next report must send one.
 	host, digest string
-	// wasRefused means that the conductor of the current report did not support the census.
-	wasRefused bool
 	// mismatches holds the conductor's last answer. While there are any, every report sends a census.
 	mismatches []hardware.Mismatch
 }
@@ -63,7 +61,6 @@ func isStale(err error) bool {
 // compares a stored address with the host. It makes no call while the bus stays the same.
 func (a *Agent) sendCensus(ctx context.Context, scan func() busScan) error {
 	state := &a.census
-	state.wasRefused = false
 	reader, canIdentify := a.cfg.Inspector.(identifier)
 	if !canIdentify || len(scan().present) == 0 { // a bus that cannot be read is no evidence
 		return nil
@@ -87,7 +84,7 @@ func (a *Agent) sendCensus(ctx context.Context, scan func() busScan) error {
 	switch {
 	case cyborg.IsHostFactsUnsupported(err):
 		a.log.Debug("the conductor cannot follow devices to new PCI addresses")
-		state.wasRefused = true // the mismatches stay, so that the next report tries again
+		return nil // the next report may reach a conductor that can, and must restore what this one drops
 	case err != nil:
 		return fmt.Errorf("send the identities of the PCI functions: %w", err)
 	}
@@ -190,14 +187,6 @@ func (a *Agent) readCensusResult(ctx context.Context) error {
 		observer.SetRenumberings(result.Renumberings)
 	}
 	return nil
-}
-
-// describeCensus returns the digest that an inspection asks the conductor to verify, or "".
-func (s *censusState) describeCensus() string {
-	if s.wasRefused { // another conductor would refuse the inspection, and this report could never be sent
-		return ""
-	}
-	return s.digest
 }
 
 // isMismatched reports whether the function at an address may differ from the one that is stored there.

@@ -49,7 +49,7 @@ func (a *Agent) sendInspection(ctx context.Context, scan func() busScan, stored 
 	}
 	in := a.inspect(scan(), hardware.ListRoles(storedDevices, reported))
 	in.BootID = a.readBootID()
-	in.Census = a.census.describeCensus()
+	in.Census = a.census.digest
 	a.logNewFindings(in.Findings)
 	switch err := a.saveWithDefinitions(ctx, in); {
 	case cyborg.IsHostFactsUnsupported(err):

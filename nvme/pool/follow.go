@@ -42,12 +42,13 @@ func (m *Manager) followLedger(entries map[pci.Address]Entry) {
 	m.followed = nil
 	saved, isComplete := m.loadLinked(listings)
 	moves := planMoves(saved, listings)
+	planned := len(moves)
 	maps.DeleteFunc(moves, m.isMoveContradicted)
 	if err := m.moveDirectories(moves); err != nil {
 		m.log.Warn("cannot move drive state to the drive's new address; will retry", "error", err)
 		return
 	}
-	if isComplete && m.lastSnapshot().Archive != ArchiveUnreachable {
+	if isComplete && len(moves) == planned && m.lastSnapshot().Archive != ArchiveUnreachable {
 		m.followed = listings
 	}
 }

@@ -30,9 +30,7 @@ type Outcome struct {
 // [pci.Reidentify] recognizes the functions. stored and record are the host's devices and hardware record before the census.
 func (r Register) Follow(c Census, stored []reconcile.Device, record Record) Outcome {
 	f := newFollower(c, stored, record)
-	if f.hasMissedBoot(r) {
-		r = r.forgetPresent()
-	}
+	f.isOutdated = r.IsOutdated || f.hasMissedBoot(r)
 	f.loadRegistrations(r)
 	f.matchRegistrations()
 	f.keepPresent()
@@ -44,6 +42,7 @@ func (r Register) Follow(c Census, stored []reconcile.Device, record Record) Out
 	next.Digest = c.Digest()
 	next.BootID = c.BootID
 	next.Functions = f.listRegistrations()
+	next.IsOutdated = f.isOutdated && f.needsOperator
 	next.InspectedBoots = record.listBoots(c.BootID)
 	changedAt := c.TakenAt
 	if c.BootID != r.BootID && !c.BootedAt.IsZero() {
@@ -78,6 +77,8 @@ type follower struct {
 	isInUse     map[Address]bool // the part of isProtected that is held or awaits cleanup, itself or through a virtual function
 	// needsOperator means that a protected function is ambiguous. Otherwise all candidates are interchangeable.
 	needsOperator bool
+	// isOutdated means that servers may have been bound to addresses that the register does not describe.
+	isOutdated bool
 
 	next       map[Address]*Registration
 	moves      Moves
@@ -128,26 +129,6 @@ func readBoardValue(board *string, key string) string {
 	}
 	value, _ := values[key].(string)
 	return value
-}
-
-// hasMissedBoot reports whether the host was used after a boot of which no census was stored, as during a rollback. Servers
-// were then bound to whatever was at an address, and the register would take those devices from them.
-func (f *follower) hasMissedBoot(r Register) bool {
-	if r.Digest == "" || r.Digest == f.census.Digest() {
-		return false
-	}
-	for _, known := range f.record.Known {
-		if known.BootID != r.BootID && !slices.Contains(r.InspectedBoots, known.BootID) {
-			return true
-		}
-	}
-	for a, d := range f.devices { // a Python agent sends no inspection
-		isUnregistered := r.find(a) == nil && f.record.FindMismatch(a) == nil
-		if isUnregistered && f.present[a] != nil && d.Held() {
-			return true
-		}
-	}
-	return false
 }
 
 // loadRegistrations sets old. It completes the register with what the stored devices and an earlier release's record show.
@@ -215,6 +196,9 @@ func (f *follower) matchRegistrations() {
 	f.confirmChangedIDs(known)
 	f.matches = pci.Reidentify(known, present)
 	f.findProtected()
+	if f.isOutdated {
+		f.doubtMoves()
+	}
 	if f.needsOperator {
 		return
 	}
@@ -253,17 +237,23 @@ func (f *follower) chooseCandidates(known []pci.Known) (chosen []int) {
 // confirmChangedIDs gives a function the IDs that new firmware has given it, if an operator's confirmation or a drive's
 // serial number shows that it is the same.
 func (f *follower) confirmChangedIDs(known []pci.Known) {
-	bearers := map[string][]*Entry{} // by a drive's serial number
+	bearers := map[string][]*Entry{}     // by a drive's serial number
+	hasHiddenSerial := map[string]bool{} // by IDs
 	for i := range f.census.Functions {
-		if e := &f.census.Functions[i]; e.DriveSerial != "" {
+		e := &f.census.Functions[i]
+		if e.DriveSerial == "" {
+			hasHiddenSerial[e.IDs] = true
+		} else {
 			bearers[e.DriveSerial] = append(bearers[e.DriveSerial], e)
 		}
 	}
 	for i := range known {
 		k := &known[i]
+		same := bearers[k.DriveSerial]
+		isOnlyMatch := len(same) == 1 && !hasHiddenSerial[k.IDs]
 		if at := k.ConfirmedAt; at != nil && f.present[Address(*at)] != nil {
 			k.IDs = f.present[Address(*at)].IDs
-		} else if same := bearers[k.DriveSerial]; len(same) == 1 && haveSameVendor(k.IDs, same[0].IDs) {
+		} else if isOnlyMatch && haveSameVendor(k.IDs, same[0].IDs) {
 			k.IDs = same[0].IDs
 		}
 	}
@@ -425,7 +415,7 @@ func (f *follower) checkAbsent(old, r *Registration, m pci.Match) {
 		for i, a := range m.Candidates {
 			candidates[i] = Address(a)
 		}
-		f.addMismatch(newUnidentified(r, candidates))
+		f.addMismatch(newUnidentified(r, candidates, f.isOutdated))
 		f.withholdCandidates(r, m, func(*Entry) bool { return true })
 	case m.Result == pci.Ambiguous && f.needsOperator:
 		// These candidates stay unregistered too, so a server that got one could not be followed.

@@ -94,13 +94,17 @@ func newDisplaced(r *Registration, occupant *Entry) Mismatch {
 	return m
 }
 
-func newUnidentified(r *Registration, candidates []Address) Mismatch {
+func newUnidentified(r *Registration, candidates []Address, isOutdated bool) Mismatch {
 	texts := make([]string, len(candidates))
 	for i, a := range candidates {
 		texts[i] = a.String()
 	}
 	detail := fmt.Sprintf("the PCI addresses have changed, and no serial number or slot shows whether %s is now at %s",
 		r.describe(), strings.Join(texts, " or "))
+	if isOutdated {
+		detail = fmt.Sprintf("the PCI addresses changed under an earlier release, so the device stored for %s may now be %s",
+			r.describe(), strings.Join(texts, " or "))
+	}
 	return Mismatch{Address: r.Address, Kind: Unidentified, Detail: detail, Candidates: candidates}
 }
 

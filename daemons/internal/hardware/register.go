@@ -21,6 +21,8 @@ type Register struct {
 	BootID string `json:"boot_id,omitempty"`
 	// InspectedBoots lists the other boot IDs that the host's hardware record had at that time.
 	InspectedBoots []string `json:"inspected_boots,omitempty"`
+	// IsOutdated is set while an operator must identify functions that moved during a boot without a census.
+	IsOutdated bool `json:"outdated,omitempty"`
 	// ChangedAt is when the bus last changed, by the host's clock. It stays while a function is unidentified.
 	ChangedAt time.Time `json:"changed_at,omitzero"`
 	// Functions holds the present functions and the absent ones that still matter, by ascending address.
@@ -75,25 +77,6 @@ func (r *Registration) known() pci.Known {
 
 func (r *Registration) isConfirmedAbsent() bool {
 	return r.Confirmation != nil && r.Confirmation.Address == nil
-}
-
-// forgetPresent returns the register of a host that has sent no census, but keeps the parked functions and the history.
-func (r Register) forgetPresent() Register {
-	r.Digest = ""
-	r.Functions = slices.DeleteFunc(slices.Clone(r.Functions), func(f Registration) bool { return f.SeenAt == nil })
-	return r
-}
-
-// listBoots returns the boot IDs in which the known functions were last inspected, except one.
-func (r Record) listBoots(except string) []string {
-	var boots []string
-	for _, known := range r.Known {
-		if known.BootID != except {
-			boots = append(boots, known.BootID)
-		}
-	}
-	slices.Sort(boots)
-	return slices.Compact(boots)
 }
 
 // find returns the registration at an address, or nil.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
@@ -211,6 +212,9 @@ func (t *tx) addHardwareObstacles(ctx context.Context, c *EraseCandidate, device
 // FindForeignGuest returns one of Guests that is not a known owner of the device, or "". The definition of an owner is no
 // evidence, because Nova says what has become of it.
 func (c *EraseCandidate) FindForeignGuest() string {
+	if c.State == nvme.Cleaning { // the owners are no longer listed, and the data is already being destroyed
+		return ""
+	}
 	for _, guest := range c.Guests {
 		isBind := func(b BindRecord) bool { return strings.EqualFold(b.InstanceUUID, guest) }
 		isOwner := func(o cyborg.DataOwner) bool { return strings.EqualFold(o.Instance, guest) }

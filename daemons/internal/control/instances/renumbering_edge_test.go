@@ -1,6 +1,8 @@
 package instances_test
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +13,13 @@ import (
 // listOtherGPUs is like listGPUs, for a second model.
 func listOtherGPUs(entries ...string) string {
 	return strings.ReplaceAll(listGPUs(entries...), "20b5", "20b7")
+}
+
+// setBootID gives the host a boot ID, which simulated hosts otherwise lack.
+func (b bay) setBootID(id string) {
+	dir := filepath.Join(b.host.Dir, "proc/sys/kernel/random")
+	b.Must(os.MkdirAll(dir, 0o750))
+	b.Must(os.WriteFile(filepath.Join(dir, "boot_id"), []byte(id), 0o600))
 }
 
 func TestFreeCandidatesOfAnotherModelWaitForTheOperatorToo(t *testing.T) {
@@ -26,7 +35,7 @@ func TestFreeCandidatesOfAnotherModelWaitForTheOperatorToo(t *testing.T) {
 	})
 }
 
-func TestRenumberingDuringARollbackIsNotAppliedAgain(t *testing.T) {
+func TestRenumberingDuringARollbackWaitsForTheOperator(t *testing.T) {
 	for name, loseEvidence := range map[string]string{
 		"older agent":  "SELECT 1",
 		"Python agent": "DELETE FROM go_cyborg_hardware",
@@ -42,12 +51,35 @@ func TestRenumberingDuringARollbackIsNotAppliedAgain(t *testing.T) {
 				b.Exec("INSERT INTO go_cyborg_registers SELECT * FROM saved")
 				b.Exec(loseEvidence)
 				b.host.StartAgent()
+				b.Pass(3 * time.Minute)
+				b.wantRefusal(first)
+				b.wantProblem("changed under an earlier release", "device identify cn1 0000:2b:00.0=CURRENT")
+				b.mustManage("device", "identify", "cn1", "0000:2b:00.0=0000:2b:00.0")
 				b.Pass(2 * time.Minute)
 				b.wantStart(first, onBus("2b"))
 				b.wantStart(second, onBus("3b"))
 			})
 		})
 	}
+}
+
+func TestRenumberingThatFirstReachesAnOlderConductorGivesNoCardAway(t *testing.T) {
+	runGPUs(t, []string{"1b slot=1", "2b slot=2"}, func(b bay) {
+		first, second := b.Boot(b.at("1b")), b.Boot(b.at("2b"))
+		b.setBootID("first")
+		b.renumber(nil)
+		b.Conductor.SetDatabaseFault(refuseCensus)
+		b.setBootID("second")
+		b.renumber(map[string]string{"1b": "2b", "2b": "3b"})
+		b.Conductor.SetDatabaseFault(nil)
+		b.Pass(2 * time.Minute)
+		b.wantRefusal(second)
+		b.wantFree()
+		b.mustManage("device", "identify", "cn1", "0000:1b:00.0=0000:2b:00.0", "0000:2b:00.0=0000:3b:00.0")
+		b.Pass(3 * time.Minute)
+		b.wantStart(first, onBus("2b"))
+		b.wantStart(second, onBus("3b"))
+	})
 }
 
 func TestDisabledCardStaysDisabledAfterAnotherFunctionHadItsAddress(t *testing.T) {

@@ -434,16 +434,20 @@ func TestFirstCensusAfterAnUpgradeWithholdsNothing(t *testing.T) {
 	})
 }
 
+// refuseCensus makes a conductor behave like one of an earlier release.
+func refuseCensus(at store.Point) error {
+	if at.Op == "SaveCensus" {
+		return errors.ErrUnsupported
+	}
+	return nil
+}
+
 func TestAmbiguityOutlastsAReportToAnOlderConductor(t *testing.T) {
 	runGPUs(t, []string{"1b", "2b"}, func(b bay) {
 		s := b.Boot(b.at("1b"))
 		b.renumber(map[string]string{"1b": "2b", "2b": "3b"})
-		b.Conductor.SetDatabaseFault(func(at store.Point) error {
-			if at.Op == "SaveCensus" {
-				return errors.ErrUnsupported
-			}
-			return nil
-		})
+		b.Conductor.SetDatabaseFault(refuseCensus)
+		b.host.StartAgent() // forgets the mismatches
 		b.Pass(2 * time.Minute)
 		b.Exec("UPDATE go_cyborg_hardware SET status = json_remove(status, '$.mismatches')") // a key that it does not know
 		b.Conductor.SetDatabaseFault(nil)

@@ -1,0 +1,89 @@
+package hardware
+
+import (
+	"slices"
+
+	"github.com/go-cyborg/cyborg/pci"
+)
+
+// An earlier release binds servers by address and does not update the register. If the buses are renumbered meanwhile,
+// nothing shows whether a server was bound before or after that, and so which of two cards is its own.
+
+// hasMissedBoot reports whether the host was used after a boot of which no census was stored.
+func (f *follower) hasMissedBoot(r Register) bool {
+	if r.Digest == "" || r.Digest == f.census.Digest() {
+		return false
+	}
+	for _, boot := range f.record.listBoots(r.BootID) {
+		if !slices.Contains(r.InspectedBoots, boot) {
+			return true
+		}
+	}
+	for a, d := range f.devices { // a Python agent sends no inspection
+		isUnregistered := r.find(a) == nil && f.record.FindMismatch(a) == nil
+		if isUnregistered && f.present[a] != nil && d.Held() {
+			return true
+		}
+	}
+	return false
+}
+
+// listBoots returns the boot IDs in which the known functions were last inspected, except one.
+func (r Record) listBoots(except string) []string {
+	var boots []string
+	for _, known := range r.Known {
+		if known.BootID != except {
+			boots = append(boots, known.BootID)
+		}
+	}
+	slices.Sort(boots)
+	return slices.Compact(boots)
+}
+
+// doubtMoves makes the moved cards of a model ambiguous if one of them is protected. A drive's stored serial number names
+// the drive that was bound, so drives are exempt.
+func (f *follower) doubtMoves() {
+	type model struct {
+		ids      string
+		function uint8
+	}
+	moved := map[model][]int{} // indexes of f.old
+	for i, m := range f.matches {
+		old := &f.old[i]
+		isCertain := old.Confirmation != nil || driveSerialOf(f.devices[old.Address]) != ""
+		if m.IsPresent() && Address(m.Address) != old.Address && old.Parent == nil && !isCertain {
+			key := model{old.IDs, old.Address.Function}
+			moved[key] = append(moved[key], i)
+		}
+	}
+	isProtected := func(i int) bool { return f.isProtected[f.old[i].Address] }
+	for _, indexes := range moved {
+		if slices.ContainsFunc(indexes, isProtected) {
+			f.makeAmbiguous(indexes)
+		}
+	}
+}
+
+// makeAmbiguous lets each of the given functions, which have one model, be at any address that one of them has or had.
+func (f *follower) makeAmbiguous(indexes []int) {
+	var candidates []pci.Address
+	isDoubted := map[Address]bool{}
+	for _, i := range indexes {
+		old := &f.old[i]
+		isDoubted[old.Address] = true
+		candidates = append(candidates, f.matches[i].Address)
+		if occupant := f.present[old.Address]; occupant != nil && occupant.IDs == old.IDs {
+			candidates = append(candidates, pci.Address(old.Address))
+		}
+	}
+	slices.SortFunc(candidates, pci.Address.Compare)
+	candidates = slices.Compact(candidates)
+	for i := range f.old {
+		old := &f.old[i]
+		isOnDoubtedCard := old.Parent != nil && isDoubted[*old.Parent]
+		if isDoubted[old.Address] || isOnDoubtedCard {
+			f.matches[i] = pci.Match{Result: pci.Ambiguous, Address: pci.Address(old.Address), Candidates: candidates}
+		}
+	}
+	f.needsOperator = true
+}
