@@ -200,7 +200,7 @@ func (t *tx) reserveDrive(ctx context.Context, p *bindTarget, provider string, a
 	}
 	taken, err := t.tryEvent(ctx, p.DeviceID, nvme.EventBind, t.s.d.time(at), " AND status = 'enabled'")
 	if err == nil && !taken && p.isSet() {
-		taken, err = t.joinAllocatedSet(ctx, p.DeviceID, at)
+		return t.joinAllocatedSet(ctx, p.DeviceID, at) // the bind of the first member has withdrawn the deployable
 	}
 	if err != nil || !taken {
 		return false, err
@@ -224,11 +224,19 @@ func (t *tx) unreserveDrive(ctx context.Context, p *bindTarget) error {
 
 // findBindTarget returns the deployable that is published under the provider. If several rows share the provider, it prefers
 // the request's host, then the newest row.
+//
+// It also finds an unpublished set that needs cleanup if the instance has one of its members. The bind of that member has
+// withdrawn the set, and a concurrent report can delay its return.
 func (t *tx) findBindTarget(ctx context.Context, b arq.Bind) (*bindTarget, error) {
 	var ps []bindTarget
-	err := t.selectAll(ctx, &ps, "SELECT p.id, p.uuid, p.bitstream_id, p.driver_name, p.updated_at, p.num_accelerators,"+
-		" d.id AS d_id, d.uuid AS d_uuid, d.`type` AS d_type, d.device_state AS d_state, d.hostname, "+
-		hasCleaner+" AS d_cleaner FROM deployables p JOIN devices d ON d.id = p.device_id WHERE p.rp_uuid = ? ORDER BY p.id DESC", b.DeviceRPUUID)
+	const selectTargets = "SELECT p.id, p.uuid, p.bitstream_id, p.driver_name, p.updated_at, p.num_accelerators," +
+		" d.id AS d_id, d.uuid AS d_uuid, d.`type` AS d_type, d.device_state AS d_state, d.hostname, " +
+		hasCleaner + " AS d_cleaner FROM deployables p JOIN devices d ON d.id = p.device_id"
+	err := t.selectAll(ctx, &ps, selectTargets+" WHERE p.rp_uuid = ? ORDER BY p.id DESC", b.DeviceRPUUID)
+	if err == nil && len(ps) == 0 {
+		err = t.selectAll(ctx, &ps, selectTargets+" JOIN extended_accelerator_requests e ON e.deployable_id = p.id"+
+			" WHERE e.instance_uuid = ? AND e.device_rp_uuid = ? AND "+isSet+" AND "+hasCleaner, b.InstanceUUID, b.DeviceRPUUID)
+	}
 	if err != nil || len(ps) == 0 {
 		return nil, err
 	}

@@ -28,6 +28,7 @@ func RunBindHistory(t *testing.T, target Target) {
 		{"a set belongs to one instance", setBelongsToOneInstance},
 		{"four instances bind one set at once", raceForOneSet},
 		{"the cleanup of a set waits for every member", cleanupOfSetWaitsForEveryMember},
+		{"only its holder binds the members of a withdrawn set", onlyHolderBindsMembersOfWithdrawnSet},
 		{"the failure of a cleaner is kept until a retry", failureOfCleanerIsKeptUntilRetry},
 		{"an unusable handle does not replace a taken one", restoreRefusesUnusableSubstitute},
 		{"a damaged topology refuses binds until it is replaced", damagedTopologyIsReplaced},

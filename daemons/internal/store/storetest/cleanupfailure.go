@@ -38,3 +38,15 @@ func failureOfCleanerIsKeptUntilRetry(t *testing.T, target Target) {
 		t.Errorf("after a retry: failure %.20q, wait reason %.20q", got.Failure, got.WaitReason)
 	}
 }
+
+func onlyHolderBindsMembersOfWithdrawnSet(t *testing.T, target Target) {
+	f := newFixture(t, target, nil)
+	d := f.insertDirtySet()
+	f.runCleanup(d, cyborg.Available, "")
+	f.offer(f.inventory())
+	binds := f.setBinds(d, uuid.NewString(), setSize)
+	_, err := f.Begin(f.ctx, binds[0]) // withdraws the set
+	f.ok(err)
+	f.wantBindRefused(f.setBinds(d, uuid.NewString(), setSize)[0], "Deployable not found")
+	f.completeBinds(binds[1:]...)
+}
