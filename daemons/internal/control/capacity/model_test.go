@@ -33,7 +33,7 @@ const modelConfig = "[conductor]\nsuspend_stale_hosts = true\n"
 // TestRandomEvents runs random binds, deletes, leaks, foreign guests, operator commands, renumberings, outages and
 // crashes on two conductors.
 //
-// No single write makes a unit schedulable that a bind would refuse; see [windowCheck]. While busy, no drive with a
+// No single write makes a unit schedulable that a bind would refuse; see [windowCheck]. While busy, no drive or set with a
 // guest's data is schedulable and no unit is bound twice. Once quiet, every unit that Placement offers can be bound,
 // every other unit has a cause that still holds, and all views agree.
 func TestRandomEvents(t *testing.T) {
@@ -235,6 +235,9 @@ func (m *model) bootGuests() {
 			continue
 		}
 		g.DefineGuest(m.host)
+		if g.address == testcloud.Set {
+			m.useSet(g)
+		}
 		if g.address == testcloud.Drive {
 			if m.isDriveDirty() {
 				m.Error("a guest got the drive with earlier data")
@@ -337,6 +340,7 @@ func (m *model) isDriveDirty() bool {
 
 func (m *model) checkSafety() {
 	m.checkSet()
+	m.checkSetCleanup()
 	if units := m.provider(testcloud.Drive).Units(); units.Reserved < units.Total && m.isDriveDirty() {
 		m.Errorf("the drive holds a guest's data and is not reserved: %+v", units)
 	}
@@ -369,7 +373,7 @@ func (m *model) countOccupied(address string) (n int) {
 func (m *model) expectFree(address string) int {
 	isTaken := func(other string) bool { return m.countOccupied(other) > 0 || m.isDefined(other) }
 	isOutOfService := m.isDrained || m.isDisabled[address]
-	hasGuestData := address == testcloud.Drive && m.isDriveDirty()
+	hasGuestData := (address == testcloud.Drive && m.isDriveDirty()) || (address == testcloud.Set && m.isSetDirty())
 	if isOutOfService || hasGuestData || m.isDefined(address) || slices.ContainsFunc(relativesOf(address), isTaken) {
 		return 0
 	}

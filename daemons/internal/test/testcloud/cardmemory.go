@@ -26,6 +26,19 @@ func (m *CardMemory) Read(address string) string {
 	return content
 }
 
+// move gives the cards new addresses.
+func (m *CardMemory) move(renumber func(string) string) {
+	moved := map[string]any{}
+	for address, content := range m.byAddress.Range {
+		text, _ := address.(string)
+		moved[renumber(text)] = content
+	}
+	m.byAddress.Clear()
+	for address, content := range moved {
+		m.byAddress.Store(address, content)
+	}
+}
+
 // scrub replaces a cleanup command. It clears one card after the other, so that an interruption leaves some dirty.
 func (m *CardMemory) scrub(ctx context.Context, command []string) (output string, err error) {
 	addresses := command[1:]

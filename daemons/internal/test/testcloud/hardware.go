@@ -46,7 +46,7 @@ const (
 	PhysicalFunction = "0000:5e:00.0" // the parent of the next two
 	VirtualFunction1 = "0000:5e:00.4"
 	VirtualFunction2 = "0000:5e:00.5"
-	Set              = "0000:7b:00.0" // the first member of a set of two cards; see [Host.Set]
+	Set              = "0000:7b:00.0" // the first member of a set of two cards with a cleanup command; see [Host.Set]
 	SetMate          = "0000:8b:00.0" // the second member
 )
 
@@ -66,6 +66,8 @@ func StandardHardware() Hardware {
 			Set + "  1da3  1020  1200  vfio-pci  1  iommu=7 slot=17",
 			SetMate + "  1da3  1020  1200  vfio-pci  1  iommu=8 slot=18",
 		}, "\n"),
+		SimulatesCleanup: true,
+
 		Files:  recorded.Tree{},
 		Drives: Drives(Drive).Drives,
 		Config: "[agent]\nenabled_drivers = pci_driver,nvidia_gpu_driver,xilinx_fpga_driver,nvme_driver\n" +
@@ -78,7 +80,7 @@ func StandardHardware() Hardware {
 	return h
 }
 
-const setRule = `device_spec = {"vendor_id": "1da3", "set": "numa", "set_size": 2}` + "\n"
+const setRule = `device_spec = {"vendor_id": "1da3", "set": "numa", "set_size": 2, "cleanup_command": ["/bin/sh"]}` + "\n"
 
 const allDrives = "[nvme]\ndevice_spec = {\"vendor_id\": \"144d\"}\n"
 

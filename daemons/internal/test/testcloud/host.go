@@ -113,6 +113,7 @@ func (h *Host) Renumber(buses map[string]string) {
 	h.Hardware.Devices = renumber(h.Hardware.Devices)
 	h.Hardware.Files = files
 	h.Reboot()
+	h.Memory.move(renumber)
 
 	drives, _, err := h.Drives.Scan()
 	h.cloud.Must(err)
