@@ -126,32 +126,49 @@ func (c *cloud) bind(address, class string) (request string, answer map[string]a
 	if status != http.StatusAccepted {
 		c.t.Fatalf("bind: %d %v", status, answer)
 	}
+	return request, c.waitUntilBound(request)
+}
+
+// waitUntilBound returns the API representation of a bound ARQ.
+func (c *cloud) waitUntilBound(request string) (answer map[string]any) {
+	c.t.Helper()
 	testutil.Eventually(c.t, waitLimit, "the bind", func() bool {
 		_, answer = c.call(http.MethodGet, "/accelerator_requests/"+request, nil)
 		return answer["state"] == "Bound"
 	})
-	return request, answer
+	return answer
 }
 
 // startBind creates a request for a new instance and returns the response to its PATCH.
 func (c *cloud) startBind(address, class string) (request string, status int, answer map[string]any) {
 	c.t.Helper()
+	requests, status, answer := c.startBinds(address, class, 1)
+	return requests[0], status, answer
+}
+
+// startBinds is like startBind, for several units of one provider.
+func (c *cloud) startBinds(address, class string, amount int) (requests []string, status int, answer map[string]any) {
+	c.t.Helper()
 	profile := uuid.NewString()
-	status, answer = c.call(http.MethodPost, "/device_profiles", []map[string]any{{"name": profile, "groups": []map[string]string{{"resources:" + class: "1"}}}})
+	status, answer = c.call(http.MethodPost, "/device_profiles", []map[string]any{{"name": profile, "groups": []map[string]string{{"resources:" + class: fmt.Sprint(amount)}}}})
 	if status != http.StatusCreated {
 		c.t.Fatalf("device profile: %d %v", status, answer)
 	}
 	if status, answer = c.call(http.MethodPost, "/accelerator_requests", map[string]string{"device_profile_name": profile}); status != http.StatusCreated {
 		c.t.Fatalf("request: %d %v", status, answer)
 	}
-	request = answer["arqs"].([]any)[0].(map[string]any)["uuid"].(string)
 	add := func(path, value string) map[string]string {
 		return map[string]string{"path": path, "op": "add", "value": value}
 	}
-	status, answer = c.call(http.MethodPatch, "/accelerator_requests", map[string]any{request: []any{
-		add("/hostname", host), add("/device_rp_uuid", c.provider(address)), add("/instance_uuid", uuid.NewString()),
-	}})
-	return request, status, answer
+	operations := []any{add("/hostname", host), add("/device_rp_uuid", c.provider(address)), add("/instance_uuid", uuid.NewString())}
+	patch := map[string]any{}
+	for _, created := range answer["arqs"].([]any) {
+		request := created.(map[string]any)["uuid"].(string)
+		requests = append(requests, request)
+		patch[request] = operations
+	}
+	status, answer = c.call(http.MethodPatch, "/accelerator_requests", patch)
+	return requests, status, answer
 }
 
 // delete deletes a request, as Nova does once its instance is gone.

@@ -92,7 +92,7 @@ device_spec = [{"address": %q%s}, {"address": %q, "managed": false}, {"address":
 		if out := d.bootGuest("first"); strings.Count(out, "[first-----------]") != 2 {
 			t.Errorf("the data is gone after a hard reboot: %s", out)
 		}
-		d.sh("virsh -q destroy first")
+		d.sh("virsh -q destroy first; virsh -q undefine first") // a definition withholds its devices
 		for _, request := range requests {
 			d.cloud.delete(request)
 		}
@@ -106,7 +106,7 @@ device_spec = [{"address": %q%s}, {"address": %q, "managed": false}, {"address":
 		if out := d.bootGuest("second"); !strings.Contains(out, blankBlocks) {
 			t.Errorf("the second guest reads data: %s", out)
 		}
-		d.sh("virsh -q destroy second")
+		d.sh("virsh -q destroy second; virsh -q undefine second")
 		d.cloud.delete(requests[0])
 		d.waitClean("ONE")
 	})
@@ -144,6 +144,13 @@ func (d *debian) defineGuest(name string, functions ...string) (requests []strin
 		request, answer := d.cloud.bind(address, class)
 		requests, answers = append(requests, request), append(answers, answer)
 	}
+	d.defineDomain(name, answers)
+	return requests
+}
+
+// defineDomain defines a domain with the devices of bound ARQs.
+func (d *debian) defineDomain(name string, answers []map[string]any) {
+	d.t.Helper()
 	list, err := json.Marshal(map[string]any{"arqs": answers})
 	testutil.Must(d.t, err)
 	d.write("/arqs.json", string(list))
@@ -151,7 +158,6 @@ func (d *debian) defineGuest(name string, functions ...string) (requests []strin
 	d.sh(`cp /tenant.bin /%[1]s.img; truncate -s 1M /%[1]s.img
 printf %[1]s | dd of=/%[1]s.img bs=1 seek=416 conv=notrunc status=none # the tag that the guest writes
 virsh -q define --validate /domain.xml`, name)
-	return requests
 }
 
 // bootGuest starts a domain and returns what it prints.
