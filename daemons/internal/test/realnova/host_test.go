@@ -27,6 +27,7 @@ type host struct {
 	*hypervisor
 	url        string // of the hypervisor
 	agentState string
+	setRules   string // configuration that selects setAddresses, or ""
 	down       bool // forced down in Nova
 }
 
@@ -34,6 +35,7 @@ func (c cloud) newHost(name string) *host {
 	h := &host{
 		hypervisor: &hypervisor{
 			name: name, ledger: c.ledger, guests: map[string]bool{}, attached: map[string]string{}, guestDir: c.T.TempDir(), sysfs: c.T.TempDir(),
+			gpuMemory: c.T.TempDir(),
 		},
 		agentState: c.T.TempDir(),
 	}
@@ -46,7 +48,7 @@ func (c cloud) newHost(name string) *host {
 		fmt.Fprintf(&table, "%s  1002  740f  038000  vfio-pci  -  iommu=%d\n", address, i+20)
 	}
 	fmt.Fprintf(&table, "%s  10de  1eb8  030200  nvidia  -  iommu=30\n", gpuAddress)
-	tree, err := recorded.ParseDevices(table.String() + formatNICs(name))
+	tree, err := recorded.ParseDevices(table.String() + formatSetGPUs() + formatNICs(name))
 	testutil.Must(c.T, err)
 	testutil.Must(c.T, tree.Expand(h.sysfs))
 	c.resetMdevs(h)
@@ -97,7 +99,7 @@ passthrough_whitelist = {"vendor_id": "1002"}
 passthrough_whitelist = {"vendor_id": "15b3", "resource_class": "port", "physical_network": "physnet1", "traits": "physnet1"}
 [nvme]
 device_spec = {"vendor_id": "144d"}
-`, h.name, h.agentState, gpuAddress, h.guestDir)
+`, h.name, h.agentState, gpuAddress, h.guestDir) + h.setRules
 }
 
 // startCompute starts or restarts the nova-compute of a host. Guests keep running.

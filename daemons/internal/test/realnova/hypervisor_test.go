@@ -79,6 +79,7 @@ type hypervisor struct {
 	computeReady atomic.Bool
 	guestDir     string // of libvirt's definitions
 	sysfs        string
+	gpuMemory    string // directory with a file for each of setAddresses that holds a guest's data
 
 	guests   map[string]bool   // whether each defined guest is running
 	attached map[string]string // guest by PCI address
@@ -148,6 +149,9 @@ func (h *hypervisor) attach(guest string, a arq) error {
 		return fmt.Errorf("received %s, which is attached to %s", address, h.attached[address])
 	}
 	h.attached[address] = guest
+	if slices.Contains(setAddresses, address) {
+		return h.writeGPUMemory(guest, address)
+	}
 	if !slices.Contains(driveAddresses, address) {
 		return nil
 	}

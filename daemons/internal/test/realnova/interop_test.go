@@ -61,6 +61,7 @@ func TestInteropNova(t *testing.T) {
 		c.runLongCase("LostDatabase", func(c cloud) { testRestore(c) })
 	})
 	c.runLongCase("NovaVGPUFlavorIsNamedAndKeptOff", testNovaVGPUFlavor)
+	c.subtest("Sets", testSets)
 	c.runLongCase("DrainKeepsGuestsAndResumeSchedules", testDrain)
 	c.runLongCase("AuditRemediesWork", testAuditRemedies)
 	c.runLongCase("RandomSequenceLosesAndLeaksNothing", testRandomSequence)

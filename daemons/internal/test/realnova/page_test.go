@@ -109,6 +109,10 @@ func (p *page) runLine(command string) string {
 
 // registerGlanceAndNeutron puts the stubs into the catalog, where the OpenStack client looks for them.
 func (c cloud) registerGlanceAndNeutron() {
+	if c.hasStubs {
+		return
+	}
+	c.hasStubs = true
 	for kind, version := range map[string]string{"image": "v2", "network": "v2.0"} {
 		stub := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path != "/" {

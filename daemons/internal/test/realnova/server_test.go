@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
 )
@@ -32,6 +33,8 @@ var flavors = map[string][]string{
 	"pci":   {"CUSTOM_PCI"},
 	"vgpu":  {"VGPU"},
 	"mixed": {"CUSTOM_NVME", "CUSTOM_PCI", "FPGA"},
+	"four":  slices.Repeat([]string{setClass}, setSize),
+	"eight": slices.Repeat([]string{setClass}, 2*setSize),
 }
 
 // server is a Nova server and the state that the test expects of it.
@@ -145,8 +148,12 @@ func (c cloud) postToCyborg(path string, body any) {
 func (c cloud) createProfiles() {
 	for name, classes := range flavors {
 		var groups []object
-		for _, class := range classes {
-			groups = append(groups, object{"resources:" + class: "1"})
+		amount := 1
+		if slices.Contains(classes, setClass) {
+			amount = setSize
+		}
+		for group := range slices.Chunk(classes, amount) {
+			groups = append(groups, object{"resources:" + group[0]: strconv.Itoa(amount)})
 		}
 		if len(groups) > 0 {
 			c.postToCyborg("/device_profiles", []object{{"name": name, "groups": groups}})

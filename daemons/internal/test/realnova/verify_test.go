@@ -68,7 +68,7 @@ func (c cloud) verifyListing(s *server) {
 			c.T.Fatalf("server %s on %s has ARQ %+v", s.id, s.host.name, a)
 		}
 	}
-	for _, address := range slices.Concat(driveAddresses, cardAddresses) {
+	for _, address := range slices.Concat(driveAddresses, cardAddresses, setAddresses) {
 		want := s.running && slices.ContainsFunc(arqs, func(a arq) bool { return a.address() == address })
 		if got := s.host.attachedGuest(address) == s.id; got != want {
 			c.T.Fatalf("%s attached to server %s = %t, want %t", address, s.id, got, want)
@@ -120,6 +120,13 @@ func (c cloud) compareDevices() error {
 		written = append(written, data.device())
 	}
 	inventories, wantInventories := c.inventories("total > 0"), 2*(len(driveAddresses)+len(cardAddresses)+len(nicAddresses)+3)
+	for _, h := range c.hosts() {
+		if h.setRules != "" {
+			wantInventories += len(setAddresses) / setSize
+		}
+	}
+	isNoSet := func(device string) bool { return !strings.HasSuffix(device, "_set") }
+	sets := slices.Compact(slices.DeleteFunc(slices.Sorted(slices.Values(devices)), isNoSet))
 	const drivesInState = "SELECT name FROM devices v JOIN deployables ON v.id = device_id WHERE type = 'NVME' AND device_state "
 	return errors.Join(
 		errorUnless(len(inventories) == wantInventories, "inventories = %v, want %d", inventories, wantInventories),
@@ -128,15 +135,15 @@ func (c cloud) compareDevices() error {
 		compareLists("handles in use", c.column("SELECT name FROM attach_handles JOIN deployables d ON d.id = deployable_id WHERE in_use"), devices),
 		compareLists("allocated drives", c.column(drivesInState+"= 'allocated'"), drives),
 		compareLists("unavailable drives", c.column(drivesInState+"!= 'available'"), drives),
-		compareLists("reserved devices", c.inventories("reserved > 0"), drives),
+		compareLists("reserved devices", c.inventories("reserved > 0"), slices.Concat(drives, sets)),
 		compareLists("drives with data", written, drives))
 }
 
-// Queries that return one device name per ARQ and per allocation. An unbound ARQ appears as its state.
+// Queries that return one device name per ARQ and per allocated unit. An unbound ARQ appears as its state.
 const (
 	arqDevices = "SELECT COALESCE(name, state) FROM extended_accelerator_requests" +
 		" LEFT JOIN $placement.resource_providers p ON p.uuid = BINARY device_rp_uuid"
-	allocationDevices = "SELECT name FROM $placement.allocations" + onChildProviders
+	allocationDevices = "SELECT name FROM $placement.allocations JOIN seq_1_to_8 ON seq <= used" + onChildProviders
 	onChildProviders  = " JOIN $placement.resource_providers p ON p.id = resource_provider_id WHERE parent_provider_id IS NOT NULL"
 )
 
