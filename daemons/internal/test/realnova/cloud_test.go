@@ -65,7 +65,7 @@ type deployment struct {
 	projects map[string]string // project ID by user
 	daemons  map[string]daemon // running Go daemons by name
 	starts   int               // numbers the log files of the Go daemons
-	hasStubs bool // the stubs of Glance and Neutron are in the catalog
+	hasStubs bool              // the stubs of Glance and Neutron are in the catalog
 	servers  []*server         // servers of the current case
 }
 

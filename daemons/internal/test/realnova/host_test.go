@@ -28,7 +28,7 @@ type host struct {
 	url        string // of the hypervisor
 	agentState string
 	setRules   string // configuration that selects setAddresses, or ""
-	down       bool // forced down in Nova
+	down       bool   // forced down in Nova
 }
 
 func (c cloud) newHost(name string) *host {

@@ -33,9 +33,6 @@ echo "$(id -un) $*$seen" >>scrub.log
 
 // TestVMSetIsCleanedByCommand gives a set of two virtual functions to nested guests, under the shipped unit.
 func TestVMSetIsCleanedByCommand(t *testing.T) {
-	if testing.Short() {
-		t.Skip("left to make release-check, because it boots Debian")
-	}
 	t.Parallel()
 	const first, second = "0000:02:10.0", "0000:02:10.2"
 	const set = first + "_set"
