@@ -8,6 +8,8 @@ APIDIFF_VERSION := v0.0.0-20261211212107-2c960c75c82f
 APIDIFF := $(BIN)/apidiff-$(APIDIFF_VERSION)
 NFPM_VERSION := v2.48.0
 NFPM := $(BIN)/nfpm-$(NFPM_VERSION)
+GOVULNCHECK_VERSION := v1.11.0
+GOVULNCHECK := $(BIN)/govulncheck-$(GOVULNCHECK_VERSION)
 # The packages that must build on other systems: all outside daemons/ and bench/, and those that driver authors import.
 # The example gpu-cleanup-agent is a complete daemon, so it is left out like the others.
 LIBRARIES = $(shell $(GO) list ./... | grep -vE '/(daemons|bench|gpu-cleanup-agent)(/|$$)') ./daemons/agent ./daemons/agent/nvmedriver ./daemons/agent/pcidriver
@@ -17,7 +19,7 @@ DRA_DRIVER := examples/dra-driver
 TAGS := integration,packages,vmguest
 # The targets that make release-check runs. .ci/run and the scheduled workflow read the list with make release-parts.
 RELEASE_PARTS := test demo format vet cross lint compat seeded invariants race vectors consumers \
-	integration mysql interop cluster vm kubernetes packages reproducible
+	integration mysql interop cluster vm kubernetes packages reproducible vulncheck
 
 .DEFAULT_GOAL := help
 .PHONY: help demo sample test seeded invariants release-check release-parts reproducible build check format vet cross lint compat consumers baseline race vectors fuzz bench integration mysql interop cluster vm kubernetes clean
@@ -121,7 +123,7 @@ release-check: ## Run everything at full length. PARTS="NAME..." runs only some 
 release-parts: ## List the parts of release-check.
 	@echo $(RELEASE_PARTS)
 
-.PHONY: dist packages
+.PHONY: dist packages vulncheck
 dist: $(NFPM) ## Build static programs, .deb and .rpm packages and checksums in dist/. ARCHES selects architectures.
 	@NFPM=$(NFPM) packaging/build dist
 
@@ -138,6 +140,14 @@ reproducible: dist ## Repeat make dist in another clone with an empty build cach
 	@set -e; out=$$(mktemp -d); trap 'rm -rf "$$out"' EXIT; umask 077; git clone -q . "$$out/clone"; \
 	GOCACHE=$$out/cache NFPM=$(NFPM) "$$out/clone/packaging/build" "$$out/dist" >/dev/null; \
 	diff dist/SHA256SUMS "$$out/dist/SHA256SUMS"; echo "reproducible: the checksums match"
+
+vulncheck: $(GOVULNCHECK) ## Look for known vulnerabilities in the shipped programs and the DRA example.
+	@GOVULNCHECK=$(GOVULNCHECK) .ci/vulncheck
+
+$(GOVULNCHECK):
+	@mkdir -p $(BIN)
+	GOBIN=$(BIN) GOFLAGS= $(GO) install -trimpath golang.org/x/vuln/cmd/govulncheck@$(GOVULNCHECK_VERSION)
+	@mv $(BIN)/govulncheck $(GOVULNCHECK)
 
 clean: ## Remove build output.
 	rm -rf $(BIN) dist coverage.out
