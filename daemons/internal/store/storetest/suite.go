@@ -75,6 +75,7 @@ var cases = []testCase{
 	{"resolved ARQs are listed and deleted per instance", testResolvedARQs},
 	{"a pinned project is not corrected", testProjectPins},
 	{"a stale withholding is not saved", testWithholdings},
+	{"a census moves devices", testCensusMovesDevices},
 	{"nvme withdrawn in the middle of a bind", withdrawnMeanwhile},
 	{"nvme claimed in the middle of a bind", claimedMeanwhile},
 	{"a handle that two requests name stays in use", sharedHandle},
