@@ -12,6 +12,7 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/reconcile"
 )
 
 // bindTarget is the deployable that a bind asks for, with its device.
@@ -25,6 +26,7 @@ type bindTarget struct {
 	NumAccelerators int        `db:"num_accelerators"`
 	DeviceUUID      string     `db:"d_uuid"`
 	DeviceType      string     `db:"d_type"`
+	DeviceStatus    string     `db:"d_status"`
 	DeviceState     *string    `db:"d_state"`
 	HasCleaner      bool       `db:"d_cleaner"`
 	Hostname        string     `db:"hostname"`
@@ -44,8 +46,8 @@ const maxCandidates = 32
 // A handle is not free while it conflicts with a held one; see [reconcile.Usage.ChooseHandles]. The members of a set
 // go to one instance, whose device profile must ask for all of them.
 //
-// A device that needs cleanup must be enabled and available. It becomes allocated, and its deployable is withdrawn until
-// [Store.Finish].
+// The device must be enabled. One that needs cleanup must also be available. It becomes allocated, and its deployable is
+// withdrawn until [Store.Finish].
 func (s *Store) Begin(ctx context.Context, b arq.Bind) (arq.Request, error) {
 	var q arq.Request
 	var refused error
@@ -119,6 +121,10 @@ func (t *tx) bind(ctx context.Context, q *arq.Request, b arq.Bind) (refused, err
 	}
 	if b.Refused {
 		return nil, t.failBind(ctx, q)
+	}
+	// The reservation in Placement is not enough: an allocation may predate it, or the device's move to this provider.
+	if p.DeviceStatus == reconcile.StatusMaintaining {
+		return refuseHandles(p.ID, "the device is disabled"), t.failBind(ctx, q)
 	}
 	compatible, refused, err := t.findBindableHandles(ctx, q, p)
 	if err != nil {
@@ -230,7 +236,7 @@ func (t *tx) unreserveDrive(ctx context.Context, p *bindTarget) error {
 func (t *tx) findBindTarget(ctx context.Context, b arq.Bind) (*bindTarget, error) {
 	var ps []bindTarget
 	const selectTargets = "SELECT p.id, p.uuid, p.bitstream_id, p.driver_name, p.updated_at, p.num_accelerators," +
-		" d.id AS d_id, d.uuid AS d_uuid, d.`type` AS d_type, d.device_state AS d_state, d.hostname, " +
+		" d.id AS d_id, d.uuid AS d_uuid, d.`type` AS d_type, d.status AS d_status, d.device_state AS d_state, d.hostname, " +
 		hasCleaner + " AS d_cleaner FROM deployables p JOIN devices d ON d.id = p.device_id"
 	err := t.selectAll(ctx, &ps, selectTargets+" WHERE p.rp_uuid = ? ORDER BY p.id DESC", b.DeviceRPUUID)
 	if err == nil && len(ps) == 0 {

@@ -17,7 +17,7 @@ func opensWindow(operation string) bool {
 	case "SaveCensus": // devices have moved during a reboot, and the report that follows updates Placement
 	case "Withdraw": // a report has found a change
 	case "SaveInspection": // the agent has found a guest without an ARQ, and its report follows
-	case "SetDeviceStatus": // a drive is disabled, or a device is enabled that was never reserved
+	case "SetDeviceStatus": // a device is disabled, or one is enabled that was never reserved
 	case "ResumeHost", "RecordReport": // a drain or suspension ends that never reached Placement
 	default:
 		return false
@@ -114,11 +114,11 @@ func countBindable(c *testcloud.Cloud, host *testcloud.Host) map[string]int {
 	usage := reconcile.NewUsage(facts)
 	bindable := map[string]int{}
 	for _, d := range facts.Devices {
-		isInService := d.State == reconcile.StateAvailable && d.Status == reconcile.StatusEnabled
+		awaitsCleanup := d.NeedsCleanup() && d.State != reconcile.StateAvailable
 		for _, p := range d.Deployables {
 			switch {
 			case p.Offer == "":
-			case d.NeedsCleanup() && !isInService:
+			case awaitsCleanup, d.Status == reconcile.StatusMaintaining:
 				bindable[p.Name] = 0
 			default:
 				handles, _ := usage.ChooseHandles(&p, "")

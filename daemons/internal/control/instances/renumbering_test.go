@@ -164,6 +164,25 @@ func TestHolderAndDisabledStateFollowTheirCards(t *testing.T) {
 	}
 }
 
+// The scheduler chose a healthy card before the reboot, and a disabled card now has its address.
+func TestBuildDuringARenumberingDoesNotGetADisabledCard(t *testing.T) {
+	runGPUs(t, []string{"1b slot=1", "2b slot=2"}, func(b bay) {
+		b.mustManage("device", "disable", "cn1", onBus("1b"), "--reason", "corrupts memory")
+		server := b.NewServer()
+		b.Must(server.Allocate(b.at("2b")))
+		server.RunOn(b.host)
+		b.renumber(map[string]string{"1b": "2b", "2b": "3b"})
+
+		if err := server.Bind(b.at("2b")); err == nil {
+			b.Error("the disabled card was bound")
+		}
+		server.Delete()
+		b.wantFree("3b")
+		b.mustManage("device", "enable", "cn1", onBus("2b"))
+		b.wantStart(b.Boot(b.at("2b")), onBus("2b"))
+	})
+}
+
 func TestEveryKindOfDeviceFollowsAShiftOntoItsNeighbor(t *testing.T) {
 	runBay(t, testcloud.StandardHardware(), func(b bay) {
 		p := b.host.Provider
