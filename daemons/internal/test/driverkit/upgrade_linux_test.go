@@ -25,8 +25,9 @@ import (
 )
 
 const (
-	drive    = "0000:5e:00.0"
-	fpgaHost = "compute2" // runs cyborg-agent with fake_driver; the first host runs simagent
+	firstDriveAddress = "0000:5e:00.0"
+	movedDriveAddress = "0000:5f:00.0"
+	fpgaHost          = "compute2" // runs cyborg-agent with fake_driver; the first host runs simagent
 )
 
 // exitWarning is the exit code of cyborg-status for warnings, such as the one about a rollback to Python Cyborg.
@@ -44,7 +45,7 @@ connection = %s
 `
 
 // TestIntegrationRollingUpgradeAndRollback follows docs/operator/upgrade.md from the newest release to this tree and
-// back. Tenants come and go after every step.
+// back. Tenants come and go after every step. Before the rollback, a used drive gets a new PCI address.
 func TestIntegrationRollingUpgradeAndRollback(t *testing.T) {
 	t.Parallel()
 	if os.Getenv("CYBORG_TEST_AMQP_URL") == "" {
@@ -71,6 +72,8 @@ func TestIntegrationRollingUpgradeAndRollback(t *testing.T) {
 				d.replace(service, current)
 				d.checkStage(service + " upgraded")
 			}
+			d.moveDrive(movedDriveAddress)
+			d.checkStage("the drive renumbered")
 			for _, service := range slices.Backward(order) {
 				d.replace(service, previous)
 				d.checkStage(service + " rolled back")
@@ -84,11 +87,13 @@ func TestIntegrationRollingUpgradeAndRollback(t *testing.T) {
 type deployment struct {
 	*cloud
 	services map[string][]daemon
+	drive    string // PCI address
 	driveURL string
 	// tenants holds the instances of the last stage, by device profile. firstTenants are never deleted.
 	tenants      map[string]tenant
 	firstTenants []tenant
-	gpus         int
+	gpus         []string // providers
+	freeGPUs     []string // the providers that were schedulable at the end of the last stage
 }
 
 // tenant is an instance with one bound ARQ.
@@ -109,7 +114,7 @@ func deployPrevious(t *testing.T, programs, database string) *deployment {
 	}
 	_, err := d.placement.CreateProvider("", fpgaHost, "")
 	testutil.Must(d, err)
-	d.plug(drive + "  144d  a824  010802  nvme  0")
+	d.plugDrive(firstDriveAddress)
 	firstGPU := d.plugGPU()
 	d.run(d.command("previous/cyborg-dbsync", "upgrade"))
 	for _, service := range []string{"conductor-1", "conductor-2", "api", "agents"} {
@@ -126,18 +131,49 @@ func fpgaProvider() string { return reconcile.ProviderUUID(fpgaHost + "_FakeDevi
 
 // plugGPU adds a GPU to the first host and returns its future provider.
 func (d *deployment) plugGPU() string {
-	d.gpus++
-	address := fmt.Sprintf("0000:%02x:00.0", d.gpus)
+	address := fmt.Sprintf("0000:%02x:00.0", len(d.gpus)+1)
+	d.gpus = append(d.gpus, providerAt(address))
 	d.plug(address + "  10de  25b6  030200  vfio-pci  0")
 	return providerAt(address)
 }
 
-// replace stops a service and starts it in the given release.
-func (d *deployment) replace(service string, r release) {
+func (d *deployment) plugDrive(address string) {
+	d.drive = address
+	d.plug(address + "  144d  a824  010802  nvme  0")
+}
+
+// moveDrive restarts the current agents with the drive at another address, and checks that its ARQ and allocation follow.
+func (d *deployment) moveDrive(address string) {
+	d.stopService("agents")
+	testutil.Must(d, os.RemoveAll(d.path("sys/bus/pci/devices/"+d.drive)))
+	d.plugDrive(address)
+	d.replace("agents", current)
+
+	holder := d.tenants["drive"]
+	holder.provider = providerAt(address)
+	testutil.Eventually(d, waitLimit, "the allocation to follow the drive", func() bool {
+		consumers, _, _ := d.placement.ProviderAllocations(holder.provider) // the provider may not exist yet
+		_, isAllocated := consumers[holder.instance]
+		return isAllocated
+	})
+	arqs := d.readARQs("?instance=" + holder.instance)
+	if len(arqs) != 1 || arqs[0]["device_rp_uuid"] != holder.provider {
+		d.Fatalf("the ARQ has not followed the drive to %s: %v", address, arqs)
+	}
+	holder.arqs = arqs
+	d.tenants["drive"] = holder
+}
+
+func (d *deployment) stopService(service string) {
 	for _, running := range d.services[service] {
 		running.stop()
 	}
 	d.services[service] = nil
+}
+
+// replace stops a service and starts it in the given release.
+func (d *deployment) replace(service string, r release) {
+	d.stopService(service)
 	start := func(program string, environ ...string) {
 		started, _ := d.startReady(r, program, environ...)
 		d.services[service] = append(d.services[service], started)
@@ -148,7 +184,7 @@ func (d *deployment) replace(service string, r release) {
 	case "agents":
 		start("cyborg-agent", "OS_DEFAULT__HOST="+fpgaHost, "OS_AGENT__RESOURCE_PROVIDER_NAME="+fpgaHost, "OS_AGENT__ENABLED_DRIVERS=fake_driver")
 		listen := "127.0.0.1:" + strconv.Itoa(testutil.FreePort(d))
-		start("simagent", "DRIVE="+drive, "DRIVE_LISTEN="+listen)
+		start("simagent", "DRIVE="+d.drive, "DRIVE_LISTEN="+listen)
 		d.driveURL = "http://" + listen + "/"
 		if holder, ok := d.tenants["drive"]; ok { // the simulated drive lives in the agent's process
 			d.writeDrive(holder.instance)
@@ -170,11 +206,16 @@ func (d *deployment) startReady(r release, program string, environ ...string) (_
 func (d *deployment) checkStage(name string) {
 	d.Log("stage:", name)
 	d.checkTenants()
+	for _, provider := range d.freeGPUs {
+		if !d.isSchedulable(provider) {
+			d.Fatalf("the healthy GPU %s is withheld:\n%s", provider, d.manage(current, "device", "list"))
+		}
+	}
 	newGPU, last := d.plugGPU(), maps.Clone(d.tenants) // the agent reports the GPU after the erase
 	for _, t := range last {
 		d.delete(t)
 	}
-	d.tenants["drive"] = d.boot("drive", host, providerAt(drive))
+	d.tenants["drive"] = d.boot("drive", host, providerAt(d.drive))
 	if former, ok := last["drive"]; ok {
 		if d.holds(former.instance) {
 			d.Fatal("the drive's new tenant can read the data of the last one")
@@ -189,10 +230,24 @@ func (d *deployment) checkStage(name string) {
 	}
 	if former, ok := last["gpu"]; ok { // its GPU is free again
 		d.delete(d.boot("gpu", host, former.provider))
+		d.waitForFreeGPUs()
 	}
 	d.checkTenants()
 	for _, r := range []release{previous, current} {
 		d.checkAudit(r)
+	}
+}
+
+// waitForFreeGPUs waits until every GPU without a tenant is schedulable, and records those GPUs.
+func (d *deployment) waitForFreeGPUs() {
+	d.Helper()
+	d.freeGPUs = nil
+	for _, provider := range d.gpus {
+		if provider == d.firstTenants[0].provider || provider == d.tenants["gpu"].provider {
+			continue
+		}
+		testutil.Eventually(d, waitLimit, "GPU "+provider+" to be schedulable", func() bool { return d.isSchedulable(provider) })
+		d.freeGPUs = append(d.freeGPUs, provider)
 	}
 }
 
