@@ -24,6 +24,7 @@ type driveSpec struct {
 	split      bool   // has a second namespace, whose image is named serial+secondNamespace
 	huge       bool   // 30.72 TB of zeroes, without an image file
 	size       int64  // of each image; 0 means imageSize
+	absent     bool   // leaves the root port empty
 }
 
 const (
@@ -41,6 +42,7 @@ const (
 type debian struct {
 	*machine
 	address map[string]string // PCI addresses
+	ports   int               // number of root ports for drives; QEMU calls them p1, p2 and so on
 }
 
 // bootDebian boots a machine with the given drives and hostData. It does not start the agent.
@@ -82,6 +84,9 @@ func bootDebianWith(t *testing.T, hardware string, drives ...driveSpec) *debian 
 
 // addDrive creates the images of a drive and returns its QEMU arguments.
 func (d *debian) addDrive(id string, drive driveSpec) []string {
+	if drive.absent {
+		return d.addRootPort()
+	}
 	args := []string{"-device", fmt.Sprintf("nvme-subsys,id=%[1]s,nqn=%[1]s", id)}
 	ports, images := []string{drive.serial}, []string{drive.serial}
 	if drive.dualPort {
@@ -91,10 +96,10 @@ func (d *debian) addDrive(id string, drive driveSpec) []string {
 		images = append(images, drive.serial+secondNamespace)
 	}
 	for i, port := range ports {
-		bus := len(d.address) + 1
+		args = append(args, d.addRootPort()...)
+		bus := d.ports
 		d.address[port] = fmt.Sprintf("0000:%02x:00.0", bus)
-		args = append(args, "-device", fmt.Sprintf("pcie-root-port,id=p%[1]d,chassis=%[1]d,addr=%x", bus, bus+4),
-			"-device", fmt.Sprintf("nvme,id=%[1]sc%[2]d,subsys=%[1]s,bus=p%[3]d,serial=%s%s", id, i, bus, drive.serial, drive.controller))
+		args = append(args, "-device", fmt.Sprintf("nvme,id=%[1]sc%[2]d,subsys=%[1]s,bus=p%[3]d,serial=%s%s", id, i, bus, drive.serial, drive.controller))
 	}
 	for i, image := range images {
 		backend := "driver=null-co,size=30720000000000,read-zeroes=on"
@@ -106,6 +111,12 @@ func (d *debian) addDrive(id string, drive driveSpec) []string {
 			"-device", fmt.Sprintf("nvme-ns,bus=%[1]sc0,drive=%[1]sn%d%s", id, i, drive.namespace))
 	}
 	return args
+}
+
+// addRootPort returns the QEMU arguments of the next root port. The firmware gives it the bus number d.ports.
+func (d *debian) addRootPort() []string {
+	d.ports++
+	return []string{"-device", fmt.Sprintf("pcie-root-port,id=p%[1]d,chassis=%[1]d,addr=%x", d.ports, d.ports+4)}
 }
 
 // sh runs a formatted bash script in the machine and returns its trimmed output. The test stops if a command fails.
