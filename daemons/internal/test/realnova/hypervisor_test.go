@@ -152,7 +152,7 @@ func (h *hypervisor) attach(guest string, a arq) error {
 	if slices.Contains(setAddresses, address) {
 		return h.writeGPUMemory(guest, address)
 	}
-	if !slices.Contains(driveAddresses, address) {
+	if !isDriveAddress(address) {
 		return nil
 	}
 	h.showDriver(address, "vfio-pci")
@@ -183,7 +183,7 @@ func (h *hypervisor) stopGuest(guest string) {
 	for address, user := range h.attached {
 		if user == guest {
 			h.drives.Leave(address)
-			if slices.Contains(driveAddresses, address) {
+			if isDriveAddress(address) {
 				h.showDriver(address, "nvme")
 			}
 			delete(h.attached, address)

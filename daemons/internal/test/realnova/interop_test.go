@@ -23,6 +23,7 @@ func TestInteropNova(t *testing.T) {
 	c.runLongCase("DeleteDuringSpawnFreesDevices", testDeleteDuringSpawn)
 	c.runLongCase("DeleteWhileComputeIsDownWaitsForGuest", testDeleteWhileComputeIsDown)
 	c.runLongCase("HostRestartKeepsData", testHostRestart)
+	c.runLongCase("RenumberedDrivesStayWithTheirServers", testRenumbering)
 	c.runLongCase("RecreatedComputeServiceGetsProvidersBack", testRecreatedService)
 	c.runLongCase("RemovedDeviceLeavesHostWorking", testRemovedDevice)
 	c.runLongCase("PruneRemovesEmptyProvider", testPrune)
