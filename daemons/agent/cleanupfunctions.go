@@ -2,6 +2,11 @@ package agent
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
@@ -23,25 +28,47 @@ func isFunctionCleaner(d Driver) bool {
 	return ok
 }
 
-// boundCleaner is the [Cleaner] of one stored device.
+// boundCleaner is the [Cleaner] of one stored device. Its functions are the stored ones, because a set in changed rules can
+// include a card that still has a guest.
 type boundCleaner struct {
 	driver    functionCleaner
 	functions []pci.Address
+	absent    []pci.Address // members that have left the host, and are not cleaned
+	sysfs     string
 }
 
 // CleanDevice implements [Cleaner].
 func (c boundCleaner) CleanDevice(ctx context.Context, _ CleanupTarget) error {
-	return c.driver.CleanFunctions(ctx, c.functions)
+	if err := c.driver.CleanFunctions(ctx, c.functions); err != nil {
+		return err
+	}
+	for _, function := range c.absent {
+		if !isAbsent(c.sysfs, function) {
+			return fmt.Errorf("%s has returned during the cleanup of its set, and was not cleaned", function)
+		}
+	}
+	return nil
 }
 
-// newCleaner returns the cleaner of a stored device, or nil for a driver that has none. The functions are the stored
-// ones, because a set in changed rules can include a card that still has a guest.
-func newCleaner(driver Driver, row *reconcile.Device) Cleaner {
-	if d, ok := driver.(functionCleaner); ok {
-		return boundCleaner{d, listStoredFunctions(row)}
+// isAbsent reports whether sysfs shows that the host has no function at an address.
+func isAbsent(sysfs string, function pci.Address) bool {
+	devices := filepath.Join(sysfs, "bus/pci/devices")
+	if _, err := os.Stat(devices); err != nil {
+		return false
 	}
-	cleaner, _ := driver.(Cleaner)
-	return cleaner
+	_, err := os.Lstat(filepath.Join(devices, function.String()))
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// functionMatch says which driver cleans a stored device, and which of its functions have left the host.
+type functionMatch struct {
+	driver Driver
+	absent []pci.Address
+}
+
+// omitAbsent returns a copy of functions without the absent ones.
+func (m functionMatch) omitAbsent(functions []pci.Address) []pci.Address {
+	return slices.DeleteFunc(slices.Clone(functions), func(f pci.Address) bool { return slices.Contains(m.absent, f) })
 }
 
 // isCleanedBy reports whether a device needs cleanup, given that its driver cleans devices.
@@ -60,7 +87,10 @@ func canCleanWhole(driver Driver, device *cyborg.DriverDevice) bool {
 // matchByFunction records the stored devices that a [functionCleaner] cleans: those whose functions it all reports with
 // cleanup. Control paths would not do. When sets are declared or changed, the old devices stay until they are clean,
 // although they are no longer reported.
-func (d *discovery) matchByFunction(stored map[deviceKey]*reconcile.Device, withheld map[deviceKey]string) {
+//
+// A held set also matches without the members that have left the host. An incomplete set is a stub and has no cleaner, so
+// the other members must belong to a new layout, which would otherwise wait forever.
+func (d *discovery) matchByFunction(stored map[deviceKey]*reconcile.Device, withheld map[deviceKey]string, sysfs string) {
 	reporters := map[pci.Address]Driver{}
 	for _, device := range d.devices {
 		key := reportedKey(device)
@@ -70,16 +100,31 @@ func (d *discovery) matchByFunction(stored map[deviceKey]*reconcile.Device, with
 			}
 		}
 	}
-	isUnreported := func(function pci.Address) bool { return reporters[function] == nil }
-	d.byFunction = map[deviceKey]Driver{}
+	d.byFunction = map[deviceKey]functionMatch{}
 	for key, row := range stored {
 		if !row.NeedsCleanup() || row.Type != pci.DeviceType {
 			continue
 		}
-		if functions := listStoredFunctions(row); len(functions) > 0 && !slices.ContainsFunc(functions, isUnreported) {
-			d.byFunction[key] = reporters[functions[0]]
+		if match, ok := matchFunctions(row, reporters, sysfs); ok {
+			d.byFunction[key] = match
 		}
 	}
+}
+
+func matchFunctions(row *reconcile.Device, reporters map[pci.Address]Driver, sysfs string) (match functionMatch, ok bool) {
+	// An available set needs no job before its removal. Its record may be dirty because of an absent member.
+	mayLackMembers := row.IsSet() && row.State != reconcile.StateAvailable
+	for _, function := range listStoredFunctions(row) {
+		switch {
+		case reporters[function] != nil:
+			match.driver = reporters[function]
+		case mayLackMembers && isAbsent(sysfs, function):
+			match.absent = append(match.absent, function)
+		default:
+			return functionMatch{}, false
+		}
+	}
+	return match, match.driver != nil
 }
 
 // listReportedFunctions returns the PCI addresses of a device's attach handles.

@@ -42,6 +42,7 @@ type cleanupJob struct {
 	snapshot  pool.Snapshot
 	target    CleanupTarget
 	functions []pci.Address // PCI functions that a guest could have open
+	absent    []pci.Address // members of a set that have left the host
 	isResumed bool          // an earlier attempt was interrupted
 	stateDir  string
 	sysfs     string
@@ -79,6 +80,9 @@ func (j *cleanupJob) run(ctx context.Context) error {
 		return j.recordOutcome(ctx, attempt, nvme.Failed, failure.Error())
 	}
 	j.log.Info("device cleanup succeeded")
+	if len(j.absent) > 0 {
+		j.log.Warn("members of a set have left the host uncleaned; reuse them only under a rule with cleanup_command", "members", fmt.Sprint(j.absent))
+	}
 	return j.recordOutcome(ctx, attempt, nvme.Available, "")
 }
 
@@ -98,8 +102,12 @@ func (j *cleanupJob) saveOutcome(ctx context.Context, failure error) error {
 	record, err := j.store.update(j.target.Address, entry, j.snapshot.Archive, func(c *ownerRecord) {
 		if failure != nil {
 			c.MarkFailed()
-		} else {
-			c.markErased(entry)
+			return
+		}
+		c.markErased(entry)
+		if len(j.absent) > 0 {
+			// The record stays dirty, in case the set is complete again before it is removed. Its owners have been cleared.
+			c.Tenancies = []pool.Tenancy{{IsWaived: true}}
 		}
 	})
 	if err == nil && j.snapshot.Archive == pool.ArchiveIncluded {
@@ -135,7 +143,8 @@ func (j *cleanupJob) cleanWithRetries(ctx context.Context) (failure, err error) 
 		bounded, cancel := context.WithTimeout(ctx, cleanupTimeout)
 		failure = cmp.Or(j.cleaner.CleanDevice(bounded, j.target), bounded.Err()) // an interrupted call is a failure even if it returns nil
 		cancel()
-		if failure == nil || try == cleanupTries-1 || ctx.Err() != nil {
+		isLastTry := try == cleanupTries-1 || isPermanent(failure)
+		if failure == nil || isLastTry || ctx.Err() != nil {
 			return failure, context.Cause(ctx)
 		}
 		j.log.Warn("device cleanup failed; will retry", "try", try+1, "of", cleanupTries, "error", failure)
@@ -143,6 +152,17 @@ func (j *cleanupJob) cleanWithRetries(ctx context.Context) (failure, err error) 
 			return nil, err
 		}
 	}
+}
+
+// permanentError is a cleaner's error after which another try would be unsafe.
+type permanentError interface {
+	error
+	IsPermanent() bool
+}
+
+func isPermanent(err error) bool {
+	failure, ok := errors.AsType[permanentError](err)
+	return ok && failure.IsPermanent()
 }
 
 // waitUntilUnused waits up to 30 seconds for the device to become unused, which is enough for a guest to shut down. A

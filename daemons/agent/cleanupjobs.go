@@ -87,7 +87,7 @@ func (a *Agent) readLedger(ctx context.Context, have *reconcile.Inventory, found
 	rows := map[pci.Address]*reconcile.Device{}
 	isRecordLost := false
 	for key, row := range indexDevices(have) {
-		hasCleaner := isCleaner(found.cleaners[key]) || found.byFunction[key] != nil
+		hasCleaner := isCleaner(found.cleaners[key]) || found.byFunction[key].driver != nil
 		if key.text == "" && row.NeedsCleanup() && hasCleaner {
 			rows[key.pci] = row
 			isRecordLost = isRecordLost || store.read(key.pci).IsPartial
@@ -119,10 +119,10 @@ func readSnapshot(ctx context.Context, reader *ledger.Reader, host string, rows 
 
 // advanceCleanup records a stored device's driver. For a [Cleaner], it then takes the step that
 // [erasepolicy.DecideOnHost] chooses. After an error the report must not be sent, because it could publish a dirty device.
-func (a *Agent) advanceCleanup(ctx context.Context, driver Driver, row *reconcile.Device, snapshot pool.Snapshot) error {
+func (a *Agent) advanceCleanup(ctx context.Context, match functionMatch, row *reconcile.Device, snapshot pool.Snapshot) error {
 	conductor := a.conductorLedger()
 	address := deviceKeyOf(row.ControlPath.Info).pci
-	store := a.cleanups.noteDriver(row.UUID, driver)
+	store := a.cleanups.noteDriver(row.UUID, match.driver)
 	entry, isListed := snapshot.Entries[address]
 	if store == nil || !isListed || conductor.Cleanups.Begin == nil {
 		return nil
@@ -138,7 +138,7 @@ func (a *Agent) advanceCleanup(ctx context.Context, driver Driver, row *reconcil
 			archiveRecord(ctx, conductor, entry, record.Custody, a.log)
 		}
 	}
-	job := a.newCleanupJob(driver, row)
+	job := a.newCleanupJob(match, row)
 	job.conductor = conductor
 	job.store = store
 	job.record = record.Custody
@@ -263,12 +263,14 @@ func (a *Agent) startCleanupJob(job *cleanupJob, work func(context.Context) erro
 	})
 }
 
-func (a *Agent) newCleanupJob(driver Driver, row *reconcile.Device) *cleanupJob {
+func (a *Agent) sysfsRoot() string { return cmp.Or(a.cfg.Sysfs, "/sys") }
+
+func (a *Agent) newCleanupJob(match functionMatch, row *reconcile.Device) *cleanupJob {
 	address := deviceKeyOf(row.ControlPath.Info).pci
 	job := &cleanupJob{
-		cleaner: newCleaner(driver, row), target: CleanupTarget{UUID: row.UUID, Address: address},
-		isResumed: row.State == reconcile.StateCleaning, stateDir: a.cfg.StateDir, sysfs: cmp.Or(a.cfg.Sysfs, "/sys"),
-		log: a.log.With("driver", driver.Name(), "device", row.UUID, "address", address.String()),
+		target: CleanupTarget{UUID: row.UUID, Address: address}, absent: match.absent,
+		isResumed: row.State == reconcile.StateCleaning, stateDir: a.cfg.StateDir, sysfs: a.sysfsRoot(),
+		log: a.log.With("driver", match.driver.Name(), "device", row.UUID, "address", address.String()),
 	}
 	job.functions = append(job.functions, address)
 	for _, p := range row.Deployables {
@@ -277,6 +279,12 @@ func (a *Agent) newCleanupJob(driver Driver, row *reconcile.Device) *cleanupJob 
 				job.functions = append(job.functions, key.pci)
 			}
 		}
+	}
+	job.functions = match.omitAbsent(job.functions)
+	if driver, ok := match.driver.(functionCleaner); ok {
+		job.cleaner = boundCleaner{driver: driver, functions: match.omitAbsent(listStoredFunctions(row)), absent: match.absent, sysfs: job.sysfs}
+	} else {
+		job.cleaner, _ = match.driver.(Cleaner)
 	}
 	return job
 }

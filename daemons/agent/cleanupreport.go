@@ -64,10 +64,10 @@ func (a *Agent) applyCleanup(ctx context.Context, have *reconcile.Inventory, fou
 	if err := a.followCleanedDevices(have); err != nil {
 		return err
 	}
-	found.matchByFunction(stored, withheld)
+	found.matchByFunction(stored, withheld, a.sysfsRoot())
 	snapshot := a.readLedger(ctx, have, found)
-	for key, driver := range found.byFunction {
-		if err := a.advanceCleanup(ctx, driver, stored[key], snapshot); err != nil {
+	for key, match := range found.byFunction {
+		if err := a.advanceCleanup(ctx, match, stored[key], snapshot); err != nil {
 			return fmt.Errorf("device %s: %w", key.pci, err)
 		}
 	}
@@ -83,7 +83,7 @@ func (a *Agent) applyCleanup(ctx context.Context, have *reconcile.Inventory, fou
 			if isFunctionCleaner(driver) { // handled above
 				continue
 			}
-			if err := a.advanceCleanup(ctx, driver, row, snapshot); err != nil {
+			if err := a.advanceCleanup(ctx, functionMatch{driver: driver}, row, snapshot); err != nil {
 				return fmt.Errorf("device %s: %w", key.pci, err)
 			}
 		case isCleaner(driver):

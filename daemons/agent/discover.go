@@ -21,7 +21,7 @@ type discovery struct {
 	present  map[deviceKey]bool // PCI functions seen by the drivers that have no selection rules
 
 	byDriver   map[string][]*cyborg.DriverDevice
-	byFunction map[deviceKey]Driver // drivers of stored devices; see matchByFunction
+	byFunction map[deviceKey]functionMatch // drivers of stored devices; see matchByFunction
 }
 
 // isIncomplete reports whether the host may have stored devices that no driver reported.

@@ -198,3 +198,89 @@ func TestUsedDevicesAreCleanedBeforeAnotherLayoutReplacesThem(t *testing.T) {
 		h.expect(h.host.Provider(gpuTwo), reconcile.StateAvailable, 1)
 	})
 }
+
+// rebootWith changes the cards of the host. The caller starts the agent.
+func (h *commandHost) rebootWith(addresses ...string) {
+	h.host.Hardware.Devices = plainGPU + "  1002  740f  0302  vfio-pci  0  iommu=3"
+	for _, address := range addresses {
+		h.host.Hardware.Devices += "\n" + address + "  10de  20b5  0302  vfio-pci  0  iommu=" + fmt.Sprint(address[6]) // differs for each bus
+	}
+	h.host.Reboot()
+}
+
+// loseMemberUnderGuest leaves a used set that waits for its cleanup, and of which only one member is on the host.
+func (h *commandHost) loseMemberUnderGuest(survivor string) testcloud.Provider {
+	set := h.host.Set(gpuOne)
+	h.configure(asSet + h.command)
+	h.expectRuns(gpuOne + " " + gpuTwo)
+	server := h.Boot(set)
+	h.rebootWith(survivor)
+	h.configure(asSet + h.command)
+	server.Delete()
+	h.expectRuns()
+	h.expect(set, reconcile.StatePendingCleaning, 0)
+	return set
+}
+
+func TestUsedSetThatLostAMemberYieldsToSingleCards(t *testing.T) {
+	for survivor, lost := range map[string]string{gpuOne: gpuTwo, gpuTwo: gpuOne} {
+		t.Run(survivor, func(t *testing.T) {
+			withCommandHost(t, func(h *commandHost) {
+				h.loseMemberUnderGuest(survivor)
+				h.configure(h.command)
+				h.expectRuns(survivor, survivor) // as the rest of the set, and as a new card
+				h.expect(h.host.Provider(survivor), reconcile.StateAvailable, 1)
+
+				h.rebootWith(gpuOne, gpuTwo)
+				h.configure(h.command)
+				h.expectRuns(lost)
+			})
+		})
+	}
+}
+
+func TestUsedSetYieldsToAReplacementAtAnotherAddress(t *testing.T) {
+	withCommandHost(t, func(h *commandHost) {
+		const replacement = "0000:1d:00.0"
+		set := h.loseMemberUnderGuest(gpuOne)
+		h.rebootWith(gpuOne, replacement)
+		h.configure(asSet + h.command)
+		h.expectRuns() // the replacement could be the lost card after a renumbering
+		h.expectOutput("device identify cn1 "+gpuTwo+"=absent", "")
+		h.expectRuns(gpuOne, gpuOne+" "+replacement)
+		h.expect(set, reconcile.StateAvailable, 2)
+	})
+}
+
+func TestMemberThatReturnsToAPartlyCleanedSetIsCleaned(t *testing.T) {
+	withCommandHost(t, func(h *commandHost) {
+		set := h.loseMemberUnderGuest(gpuOne)
+		h.expectOutput("device disable "+set.Device().UUID, "") // keeps the set stored
+		h.configure(h.command)
+		h.expectRuns(gpuOne)
+		h.expect(set, reconcile.StateAvailable, 0)
+
+		h.rebootWith(gpuOne, gpuTwo)
+		h.configure(asSet + h.command)
+		h.expectOutput("device enable "+set.Device().UUID, "")
+		h.expectRuns(gpuOne + " " + gpuTwo)
+		h.expect(set, reconcile.StateAvailable, 2)
+	})
+}
+
+func TestUsedSetWaitsForTheCommandOfAPresentMember(t *testing.T) {
+	withCommandHost(t, func(h *commandHost) {
+		set := h.host.Set(gpuOne)
+		h.configure(asSet + h.command)
+		h.expectRuns(gpuOne + " " + gpuTwo)
+		server := h.Boot(set)
+		h.configure("")
+		server.Delete()
+		h.expectRuns()
+		h.expectOutput("host show cn1", "cleanup_command")
+
+		h.configure(`, "address": "` + gpuOne + `"` + h.command) // no rule selects the other member
+		h.expectRuns()
+		h.expect(set, reconcile.StatePendingCleaning, 0)
+	})
+}
