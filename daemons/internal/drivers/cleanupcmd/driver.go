@@ -114,7 +114,10 @@ func (d *Driver) runCleanup(ctx context.Context, cleanup *pci.Cleanup, addresses
 	ctx, cancel := context.WithTimeoutCause(ctx, cleanup.Timeout, fmt.Errorf("killed after its cleanup_timeout of %.0f s", cleanup.Timeout.Seconds()))
 	defer cancel()
 	output, err := d.run(ctx, slices.Concat(cleanup.Command, addresses))
-	if err = cmp.Or(context.Cause(ctx), err); err != nil {
+	if _, hasSurvivors := errors.AsType[*survivorError](err); !hasSurvivors {
+		err = cmp.Or(context.Cause(ctx), err)
+	}
+	if err != nil {
 		return fmt.Errorf("%s: %w; output: %q", program, err, output)
 	}
 	d.log.Info("cleanup command succeeded", "program", program, "addresses", strings.Join(addresses, " "), "output", output)

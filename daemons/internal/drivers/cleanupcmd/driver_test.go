@@ -91,3 +91,21 @@ func TestCommandThatExceedsItsTimeoutFails(t *testing.T) {
 		}
 	})
 }
+
+func TestTimeoutDoesNotHideAStuckProcess(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		d, err := New(configOf(`{"cleanup_command": ["/bin/sh"]}`), func(ctx context.Context, _ []string) (string, error) {
+			<-ctx.Done()
+			return "", &survivorError{pids: []int{4711}}
+		})
+		must(t, err)
+		_, err = d.Discover(t.Context())
+		must(t, err)
+		err = d.(*Driver).CleanFunctions(t.Context(), []pci.Address{{}})
+		expectError(t, err, "[4711] survived SIGKILL")
+		if survivors, ok := errors.AsType[*survivorError](err); !ok || !survivors.IsPermanent() {
+			t.Errorf("%v allows a retry", err)
+		}
+	})
+}

@@ -2,13 +2,17 @@ package cleanupcmd
 
 import (
 	"context"
+	"errors"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 )
 
 func must(t *testing.T, err error) {
@@ -124,6 +128,52 @@ ln -s "$PWD/safe" absolute; ln -s ../good safe/up; ln -s open/good into; ln -s .
 		err := checkProgram(dir + "/" + name)
 		if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: got %v, want %q", name, err, want)
+		}
+	}
+}
+
+// A kill that has no effect stands for a process that is stuck in the kernel. timeout(1) leaves the guard's group.
+func TestProcessThatSurvivesTheKillFailsTheRunAndIsNamed(t *testing.T) {
+	t.Parallel()
+	for script, isCanceled := range map[string]bool{
+		`echo $$ >"$0"; exec sleep 300`:             true,
+		`sleep 300 >/dev/null 2>&1 & echo $! >"$0"`: false,
+	} {
+		fifo := newFIFO(t)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		result := make(chan error, 1)
+		go func() {
+			s := supervisor{kill: func(int, syscall.Signal) error { return nil }, grace: time.Millisecond}
+			_, err := s.run(ctx, []string{"/usr/bin/timeout", "300", "/bin/sh", "-c", script, fifo})
+			result <- err
+		}()
+		text, err := os.ReadFile(fifo)
+		must(t, err)
+		pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
+		must(t, err)
+		if isCanceled {
+			cancel()
+		}
+		err = <-result
+		must(t, syscall.Kill(pid, syscall.SIGKILL))
+		if survivors, ok := errors.AsType[*survivorError](err); !ok || !slices.Contains(survivors.pids, pid) {
+			t.Errorf("%s: got %v, want the survivor %d", script, err, pid)
+		}
+	}
+}
+
+func TestZombieIsLiveOnlyWhileItHasOtherThreads(t *testing.T) {
+	t.Parallel()
+	for stat, want := range map[string]bool{
+		"9 (a) Z 1 (b) D 1 7 7 0 -1 0 0 0 0 0 0 0 0 0 20 0 1 0": true,
+		"9 (scrub) D 1 8 7 0 -1 0 0 0 0 0 0 0 0 0 20 0 1 0":     false,
+		"9 (scrub) Z 1 7 7 0 -1 0 0 0 0 0 0 0 0 0 20 0 1 0":     false,
+		"9 (scrub) Z 1 7 7 0 -1 0 0 0 0 0 0 0 0 0 20 0 2 0":     true,
+		"": false,
+	} {
+		if got := isLiveMember(stat, []int{7}); got != want {
+			t.Errorf("%q: got %t", stat, got)
 		}
 	}
 }
