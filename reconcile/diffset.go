@@ -122,6 +122,8 @@ func (d *differ) describeObstacles(c layoutChange) string {
 		h := &d.have.Devices[j]
 		address := handleName(&Handle{Info: h.ControlPath.Info})
 		switch {
+		case h.Held() && h.NeedsCleanup() && !c.reported.NeedsCleanup():
+			obstacles = append(obstacles, address+" to become free and clean (restore its cleanup_command until then)")
 		case h.Held():
 			obstacles = append(obstacles, address+" to become free")
 		case h.Status == StatusMaintaining:

@@ -100,6 +100,12 @@ func disabled(d Device) Device {
 	return d
 }
 
+func uncleaned(d Device) Device {
+	d.StdBoardInfo = new(arq.AddCleanerMark("{}"))
+	d.State = StatePendingCleaning
+	return d
+}
+
 func incomplete(d Device) Device {
 	d.Stub = true
 	d.VendorBoardInfo = new(FaultPrefix + "too few")
@@ -128,6 +134,11 @@ func TestLayoutChangesWaitUntilAllTheirFunctionsAreFree(t *testing.T) {
 		"a disabled set is dissolved": {
 			[]Device{disabled(newSet(1, 2))}, []Device{newSingle(1), newSingle(2)},
 			[]string{"01 retain", "01 set_waiting: h_0000:01:00.0 will replace this device; it waits for 0000:01:00.0 to be enabled"},
+		},
+		"a used set is dissolved and loses its command": {
+			[]Device{uncleaned(newSet(1, 2))}, []Device{newSingle(1), newSingle(2)},
+			[]string{"01 retain", "01 set_waiting: h_0000:01:00.0 will replace this device; " +
+				"it waits for 0000:01:00.0 to become free and clean (restore its cleanup_command until then)"},
 		},
 		"a held set gets another member": {
 			[]Device{held(newSet(1, 2))}, []Device{newSet(1, 3)},
