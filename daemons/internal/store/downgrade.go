@@ -13,7 +13,7 @@ type DowngradeError struct {
 	// Unmanaged lists the attach handles with managed = false, as "uuid on host". After a rollback, Nova would rebind
 	// their host drivers.
 	Unmanaged []string
-	// Drives lists the NVMe devices. After a rollback, they would be reused without an erase.
+	// Drives lists the NVMe drives and other devices that need cleanup. After a rollback, they would be reused uncleaned.
 	Drives []string
 	// Sets lists the deployables that are sets. After a rollback, their members could go to different instances.
 	Sets []string
@@ -27,7 +27,7 @@ func (e *DowngradeError) Error() string {
 			len(e.Unmanaged), strings.Join(e.Unmanaged, ", ")))
 	}
 	if e.Drives != nil {
-		parts = append(parts, fmt.Sprintf("%d NVMe device(s) would be handed out uncleaned: %s", len(e.Drives), strings.Join(e.Drives, ", ")))
+		parts = append(parts, fmt.Sprintf("%d device(s) that need cleanup would be handed out uncleaned: %s", len(e.Drives), strings.Join(e.Drives, ", ")))
 	}
 	if e.Sets != nil {
 		parts = append(parts, fmt.Sprintf("%d set(s) could be split between servers: %s", len(e.Sets), strings.Join(e.Sets, ", ")))

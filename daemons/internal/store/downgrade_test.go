@@ -3,6 +3,7 @@ package store_test
 import (
 	"errors"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/go-cyborg/cyborg/arq"
@@ -60,6 +61,9 @@ func prepareDowngrade(t *testing.T, url string) {
 	var refused *store.DowngradeError
 	if _, err := s.PrepareDowngrade(ctx); !errors.As(err, &refused) || len(refused.Unmanaged) != 1 || len(refused.Drives) != 1 || texts()[0] != described {
 		t.Errorf("with an unmanaged handle and a drive: %v, %q", err, texts())
+	}
+	if text := refused.Error(); !strings.Contains(text, "1 device(s) that need cleanup") {
+		t.Errorf("the refusal does not cover cleaned cards: %s", text)
 	}
 	run("UPDATE devices SET type = 'GPU' WHERE id = 2")
 	run("DELETE FROM attach_handles WHERE id = 2")
