@@ -32,8 +32,18 @@ func ExampleSet() {
 		report := pci.NewSetReport("compute-1", set)
 		fmt.Println(set.Name, report.DeployableName, set.ResourceClass, len(report.AttachInfos), report.DriverName == pci.SetDriverName)
 	}
+
+	// Cards can also form a set with their neighbours below a PCIe switch.
+	spec, _ = pci.ParseDeviceSpec([]pci.OptionValue{{Text: `{"vendor_id": "10de", "set": "switch", "set_size": 2}`}}, nil)
+	port := &pci.Address{Bus: 0x18}
+	selection = pci.Selector{Spec: spec}.Select([]pci.Device{
+		{Address: pci.Address{Bus: 0x1b}, VendorID: "10de", ProductID: "24b0", Class: vga, Switch: port},
+		{Address: pci.Address{Bus: 0x1c}, VendorID: "10de", ProductID: "24b0", Class: vga, Switch: port},
+	})
+	fmt.Println(selection.Sets[0].Name)
 	// Output:
 	// single functions: 0 - member: true
 	// card 0000:1b:00 compute-1_0000:1b:00.0_set CUSTOM_PCI_SET_2 2 true
 	// the set of card 0000:2b:00 (0000:2b:00.0) is not offered: it has only 1 of 2 functions; the function of [pci] device_spec, value 2 is missing
+	// switch 0000:18:00.0
 }

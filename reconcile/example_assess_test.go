@@ -75,5 +75,25 @@ func ExampleDeployable_IsSet() {
 	}
 	c := reconcile.Assess(&reconcile.HostFacts{Devices: []reconcile.Device{{Type: "GPU", Deployables: []reconcile.Deployable{set}}}})[0]
 	fmt.Println(c.Device.IsSet(), c.Deployable.IsSet(), c.Used, c.Free, c.Has(reconcile.CauseSet))
-	// Output: true true 1 0 true
+
+	// The rules now select a member alone. That layout waits until the set is free.
+	path := reconcile.ControlPath{Type: "PCI", Info: pci.CPIDInfo(pci.Address{Bus: 0x1b})}
+	stored := reconcile.Inventory{Devices: []reconcile.Device{{Type: "GPU", ControlPath: path, Deployables: []reconcile.Deployable{set}}}}
+	card := reconcile.Device{Type: "GPU", ControlPath: path, Deployables: []reconcile.Deployable{{
+		Name: "card", NumAccelerators: 1, Attributes: []reconcile.Attribute{{Key: "rc", Value: "CUSTOM_PCI"}},
+		Handles: []reconcile.Handle{{Type: arq.HandlePCI, Info: set.Handles[0].Info}},
+	}}}
+	for _, p := range reconcile.DiffInventory(stored, []reconcile.Device{card}).Problems {
+		switch p.Reason {
+		case reconcile.ReasonSetWaiting:
+			fmt.Println("wait:", p.Detail)
+		case reconcile.ReasonSetIncomplete:
+			fmt.Println("repair:", p.Detail)
+		default:
+			fmt.Println(p)
+		}
+	}
+	// Output:
+	// true true 1 0 true
+	// wait: card will replace this device; it waits for 0000:1b:00.0 to become free
 }

@@ -55,5 +55,9 @@ func ExampleReservation_CompareLimits() {
 	client := placement.NewNoAuth("http://placement.invalid", memory.Client(service), placement.Config{})
 	have, err := client.Reservation(ctx, card.UUID, "PGPU")
 	fmt.Println(have.CompareLimits(reconcile.ProviderState{Class: "PGPU", Total: 1}), err)
-	// Output: [allocation_ratio 4 instead of 1] <nil>
+	// A set of two must be allocated as a whole.
+	fmt.Println(have.CompareLimits(reconcile.ProviderState{Class: "PGPU", Total: 2, Indivisible: true})[0])
+	// Output:
+	// [allocation_ratio 4 instead of 1] <nil>
+	// min_unit 1 instead of 2
 }
