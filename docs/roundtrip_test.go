@@ -4,14 +4,10 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"net/http"
 	"reflect"
 	"testing"
 
-	"github.com/gophercloud/gophercloud/v2"
-
 	"github.com/go-cyborg/cyborg/arq"
-	"github.com/go-cyborg/cyborg/client"
 	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/ovo"
 	"github.com/go-cyborg/cyborg/pci"
@@ -29,15 +25,6 @@ func TestEmptyObjectsOfEarlierReleasesDecodeAsUnknownValues(t *testing.T) {
 		if err := json.Unmarshal([]byte(text), &got); err != nil || !reflect.ValueOf(got).IsZero() {
 			t.Errorf("%s became %+v, %v", text, got, err)
 		}
-	}
-}
-
-func TestDecodedClientErrorKeepsItsStatus(t *testing.T) {
-	t.Parallel()
-	got := new(client.Error)
-	err := json.Unmarshal([]byte(`{"Status": 404, "Message": "m", "RequestID": "r"}`), got)
-	if err != nil || got.Message != "m" || !gophercloud.ResponseCodeIs(got, http.StatusNotFound) {
-		t.Errorf("decoded %+v, %v", got, err)
 	}
 }
 

@@ -37,16 +37,16 @@ func TestInvalidCleanupKeysAreRefused(t *testing.T) {
 	t.Parallel()
 	const member, scrub = `"set": "card", "set_size": 2`, `"cleanup_command": ["/scrub"]`
 	for rules, want := range map[string]string{
-		`{"cleanup_command": "/scrub --full"}`:                                "a list of an absolute path and its arguments",
-		`{"cleanup_command": null}`:                                           "a list of an absolute path and its arguments",
-		`{"cleanup_command": []}`:                                             "must begin with the absolute path",
-		`{"cleanup_command": ["scrub"]}`:                                      "must begin with the absolute path",
-		`{"cleanup_command": ["/scrub", 1]}`:                                  "must be a string",
-		`{"cleanup_command": ["/scrub", "a\u0000"]}`:                          "NUL",
-		`{"cleanup_timeout": 5}`:                                              "needs a cleanup_command",
-		`{` + scrub + `, "cleanup_timeout": 0}`:                               "from 1 to 3600",
-		`{` + scrub + `, "cleanup_timeout": 3601}`:                            "from 1 to 3600",
-		`{` + scrub + `, "cleanup_timeout": "5"}`:                             "from 1 to 3600",
+		`{"cleanup_command": "/scrub --full"}`:                                             "a list of an absolute path and its arguments",
+		`{"cleanup_command": null}`:                                                        "a list of an absolute path and its arguments",
+		`{"cleanup_command": []}`:                                                          "must begin with the absolute path",
+		`{"cleanup_command": ["scrub"]}`:                                                   "must begin with the absolute path",
+		`{"cleanup_command": ["/scrub", 1]}`:                                               "must be a string",
+		`{"cleanup_command": ["/scrub", "a\u0000"]}`:                                       "NUL",
+		`{"cleanup_timeout": 5}`:                                                           "needs a cleanup_command",
+		`{` + scrub + `, "cleanup_timeout": 0}`:                                            "from 1 to 3600",
+		`{` + scrub + `, "cleanup_timeout": 3601}`:                                         "from 1 to 3600",
+		`{` + scrub + `, "cleanup_timeout": "5"}`:                                          "from 1 to 3600",
 		`{` + member + `, ` + scrub + `}, {` + member + `, "cleanup_command": ["/other"]}`: "same sets as [pci] device_spec, value 1, element 1",
 	} {
 		for _, check := range []pci.SchemaCheck{nil, specschema.Check} {

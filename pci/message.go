@@ -18,7 +18,7 @@ var (
 		keyAddress, keyCleanupCommand, keyCleanupTimeout, keyDevname, keyManaged, keyPhysicalNetwork, keyProduct, keyResourceClass,
 		keySet, keySetSize, keyTraits, keyVendor, keyVGPUType,
 	}
-	novaKeys  = []string{
+	novaKeys = []string{
 		"device_type", "live_migratable", "numa_policy", "one_time_use",
 		"remote_managed", "trusted",
 	}

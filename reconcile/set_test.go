@@ -125,27 +125,32 @@ func TestLayoutChangesWaitUntilAllTheirFunctionsAreFree(t *testing.T) {
 			[]Device{newSingle(1), newSingle(2)}, []Device{newSet(1, 2)}, []string{"01 remove", "01 set_waiting: " + removal, "02 remove"},
 		},
 		"one card has a guest": {
-			[]Device{newSingle(1), held(newSingle(2)), newSingle(3)}, []Device{newSet(1, 2), newSingle(3)},
+			[]Device{newSingle(1), held(newSingle(2)), newSingle(3)},
+			[]Device{newSet(1, 2), newSingle(3)},
 			[]string{
 				"01 retain", "01 set_waiting: h_0000:01:00.0_set will replace this device; it waits for 0000:02:00.0 to become free",
 				"02 retain", "02 set_waiting: h_0000:01:00.0_set will replace this device; it waits for 0000:02:00.0 to become free",
 			},
 		},
 		"a disabled set is dissolved": {
-			[]Device{disabled(newSet(1, 2))}, []Device{newSingle(1), newSingle(2)},
+			[]Device{disabled(newSet(1, 2))},
+			[]Device{newSingle(1), newSingle(2)},
 			[]string{"01 retain", "01 set_waiting: h_0000:01:00.0 will replace this device; it waits for 0000:01:00.0 to be enabled"},
 		},
 		"a used set is dissolved and loses its command": {
-			[]Device{uncleaned(newSet(1, 2))}, []Device{newSingle(1), newSingle(2)},
+			[]Device{uncleaned(newSet(1, 2))},
+			[]Device{newSingle(1), newSingle(2)},
 			[]string{"01 retain", "01 set_waiting: h_0000:01:00.0 will replace this device; " +
 				"it waits for 0000:01:00.0 to become free and clean (restore its cleanup_command until then)"},
 		},
 		"a held set gets another member": {
-			[]Device{held(newSet(1, 2))}, []Device{newSet(1, 3)},
+			[]Device{held(newSet(1, 2))},
+			[]Device{newSet(1, 3)},
 			[]string{"01 retain", "01 set_waiting: h_0000:01:00.0_set will replace this device; it waits for 0000:01:00.0 to become free"},
 		},
 		"a free set yields to the part that can appear": {
-			[]Device{newSet(1, 2), held(newSingle(3))}, []Device{newSingle(1), newSet(2, 3)},
+			[]Device{newSet(1, 2), held(newSingle(3))},
+			[]Device{newSingle(1), newSet(2, 3)},
 			[]string{
 				"01 remove", "01 set_waiting: " + removal,
 				"03 retain", "03 set_waiting: h_0000:02:00.0_set will replace this device; it waits for 0000:03:00.0 to become free",
@@ -158,11 +163,13 @@ func TestLayoutChangesWaitUntilAllTheirFunctionsAreFree(t *testing.T) {
 			[]Device{newSet(1, 2, 3)}, []Device{incomplete(newSet(1, 3))}, []string{"01 retain", "01 set_incomplete: too few; missing: 0000:02:00.0"},
 		},
 		"a card of a set that was never complete": {
-			[]Device{newSingle(2)}, []Device{incomplete(newSet(1, 2))},
+			[]Device{newSingle(2)},
+			[]Device{incomplete(newSet(1, 2))},
 			[]string{"01 set_incomplete: too few", "02 retain", "02 set_waiting: h_0000:01:00.0_set will replace this device; that set is incomplete"},
 		},
 		"another driver keeps a member": {
-			[]Device{newSingle(2)}, []Device{newSet(1, 2), newSingle(2)},
+			[]Device{newSingle(2)},
+			[]Device{newSet(1, 2), newSingle(2)},
 			[]string{"01 function_taken: is an attach handle of device " + pci.CPIDInfo(pci.Address{Bus: 2}) + ", deployable h_0000:02:00.0"},
 		},
 	} {

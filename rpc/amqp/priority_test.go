@@ -69,10 +69,12 @@ func TestIntegrationStaleConsumerGetsNoMessagesAndPriorityEndsWithIt(t *testing.
 
 			r.CloseForgotten()
 			total := 12
+			pace := time.NewTicker(500 * time.Millisecond) // the recorders hold 1,000 messages
+			defer pace.Stop()
 			isServed := func(server *recorder) func() bool {
 				before := len(server.bodies)
 				return func() bool {
-					time.Sleep(500 * time.Millisecond) // the recorders hold 1,000 messages
+					<-pace.C
 					total += 6
 					deliver(total)
 					return len(server.bodies) > before

@@ -69,7 +69,7 @@ type Driver struct {
 	names    *devnames.Cache
 	host     string
 	log      *slog.Logger
-	last     pci.Selection // the previous selection, used to suppress repeated warnings
+	last     pci.Selection       // the previous selection, used to suppress repeated warnings
 	selected func(pci.Selection) // may be nil
 	scanned  map[pci.Warning]bool
 	// uncounted holds the parser's warnings about rules that match every device. They are logged only if the first scan

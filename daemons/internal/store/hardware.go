@@ -89,8 +89,13 @@ func (s *Store) SaveInspection(ctx context.Context, host string, in hardware.Ins
 	if err != nil || isUnchanged {
 		return err
 	}
+	return s.applyInspection(ctx, host, in, held, digest)
+}
+
+// applyInspection stores an inspection that differs from the last one.
+func (s *Store) applyInspection(ctx context.Context, host string, in hardware.Inspection, held map[string][]hardware.Address, digest string) error {
 	var former, next hardware.Record
-	err = s.write(ctx, "SaveInspection", func(t *tx) (err error) {
+	err := s.write(ctx, "SaveInspection", func(t *tx) (err error) {
 		if former, err = t.lockHardware(ctx, host); err != nil {
 			return err
 		}

@@ -46,10 +46,10 @@ func (s *session) explainProfile(ctx context.Context) error {
 	if more := len(e.Hosts) - maxListedHosts; more > 0 {
 		lines = append(lines, fmt.Sprintf("and %d more; --json lists all", more))
 	}
-	text := "\n" + strings.Join(lines, "\n  ") + "\n"
+	paragraphs := []string{strings.Join(lines, "\n  ")}
 	for _, w := range e.Warnings {
-		text += fmt.Sprintf("\nWarning: %s.\n  Remedy: %s.\n", cli.Printable(w.Detail), w.Remedy)
+		paragraphs = append(paragraphs, fmt.Sprintf("Warning: %s.\n  Remedy: %s.", cli.Printable(w.Detail), w.Remedy))
 	}
-	_, err = fmt.Fprint(s.Stdout, text)
+	_, err = fmt.Fprintf(s.Stdout, "\n%s\n", strings.Join(paragraphs, "\n\n"))
 	return err
 }

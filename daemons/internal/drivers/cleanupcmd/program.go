@@ -70,7 +70,7 @@ func checkEntry(path string, info fs.FileInfo) error {
 		return fmt.Errorf("%s belongs to user %d; make root its owner", path, stat.Uid)
 	}
 	mode := info.Mode()
-	isLink := mode&fs.ModeSymlink != 0                     // its permissions have no effect
+	isLink := mode&fs.ModeSymlink != 0                  // its permissions have no effect
 	isSticky := mode.IsDir() && mode&fs.ModeSticky != 0 // others cannot replace its entries
 	if mode&0o022 != 0 && !isLink && !isSticky {
 		return fmt.Errorf("%s has mode %04o; run chmod go-w on it, or move the program", path, mode.Perm())
