@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/reconcile"
 )
 
 // This file simulates renumbered buses and the start of stopped servers for the randomized runs of TestInvariants.
@@ -76,18 +77,34 @@ func (p *simulation) listMismatches() []hardware.Mismatch {
 	return record.Mismatches
 }
 
+// listHeldFirst sorts the mismatches of held devices first. A moved drive can be stored twice, and only one device can keep it.
+func (p *simulation) listHeldFirst(mismatches []hardware.Mismatch) []hardware.Mismatch {
+	var held, free []hardware.Mismatch
+	for _, m := range mismatches {
+		if d := p.Provider(m.Address.String()).Device(); d.State == reconcile.StateAllocated {
+			held = append(held, m)
+		} else {
+			free = append(free, m)
+		}
+	}
+	return append(held, free...)
+}
+
 // identifyDrives acts as the operator, who finds each drive that a problem names. A drive that is bound to vfio-pci shows
 // no serial number, and the simulated drives have no slots.
 func (p *simulation) identifyDrives() {
 	var found []string
-	for _, m := range p.listMismatches() {
+	isNamed := map[string]bool{}
+	for _, m := range p.listHeldFirst(p.listMismatches()) {
 		if m.Kind != hardware.Unidentified {
 			continue
 		}
 		answer := "absent"
 		for _, candidate := range m.Candidates {
-			if d := p.drives[candidate.String()]; d != nil && strings.Contains(m.Detail, "drive "+d.config.Serial+" ") {
+			d := p.drives[candidate.String()]
+			if d != nil && !isNamed[d.address] && strings.Contains(m.Detail, "drive "+d.config.Serial+" ") {
 				answer = d.address
+				isNamed[d.address] = true
 			}
 		}
 		found = append(found, m.Address.String()+"="+answer)

@@ -466,7 +466,7 @@ func (p *simulation) recoverAll() {
 		passExactly(time.Second)
 	}
 	p.releaseVolumes()
-	if p.hadDisaster {
+	if p.hadDisaster || p.Renumberings > 0 { // a renumbering cancels an adoption
 		p.followRecoveryProcedure()
 	}
 	settled := func() bool {
