@@ -62,7 +62,8 @@ func isStale(err error) bool {
 func (a *Agent) sendCensus(ctx context.Context, scan func() busScan) error {
 	state := &a.census
 	reader, canIdentify := a.cfg.Inspector.(identifier)
-	if !canIdentify || len(scan().present) == 0 { // a bus that cannot be read is no evidence
+	canSend := canIdentify && a.cfg.Conductor.SupportsObjectIndirection()
+	if !canSend || len(scan().present) == 0 { // a bus that cannot be read is no evidence
 		return nil
 	}
 	census := a.takeCensus(reader, scan().present)

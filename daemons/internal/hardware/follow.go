@@ -122,6 +122,11 @@ func driveSerialOf(d *reconcile.Device) string {
 	return readBoardValue(d.VendorBoardInfo, "serial")
 }
 
+// storedIDsOf returns the vendor and product IDs of a device in the form of [pci.Identity].
+func storedIDsOf(d *reconcile.Device) string {
+	return d.Vendor + ":" + readBoardValue(d.StdBoardInfo, "product_id")
+}
+
 func readBoardValue(board *string, key string) string {
 	var values map[string]any
 	if board != nil {
@@ -139,6 +144,9 @@ func (f *follower) loadRegistrations(r Register) {
 		if !isBusUnchanged {
 			registered.Confirmation = nil
 		}
+		if f.isStoredForOccupant(&registered) {
+			registered = Registration{Entry: *f.present[registered.Address]}
+		}
 		byAddress[registered.Address] = registered
 	}
 	if r.Digest == "" {
@@ -155,7 +163,7 @@ func (f *follower) loadRegistrations(r Register) {
 			continue
 		}
 		if !isRegistered || (registered.DriveSerial != "" && registered.DriveSerial != serial) {
-			registered = f.registerByAddress(a, d.Vendor+":"+readBoardValue(d.StdBoardInfo, "product_id"))
+			registered = f.registerByAddress(a, storedIDsOf(d))
 		}
 		registered.IsDrive = true
 		registered.DriveSerial = serial

@@ -19,9 +19,9 @@ func (f *follower) hasMissedBoot(r Register) bool {
 			return true
 		}
 	}
-	for a, d := range f.devices { // a Python agent sends no inspection
+	for a := range f.devices { // a Python agent sends no inspection
 		isUnregistered := r.find(a) == nil && f.record.FindMismatch(a) == nil
-		if isUnregistered && f.present[a] != nil && d.Held() {
+		if isUnregistered && f.present[a] != nil {
 			return true
 		}
 	}
@@ -38,6 +38,16 @@ func (r Record) listBoots(except string) []string {
 	}
 	slices.Sort(boots)
 	return slices.Compact(boots)
+}
+
+// isStoredForOccupant reports whether an earlier release has made the device at an address describe the function that is
+// there now, which is of another model than the registered one.
+func (f *follower) isStoredForOccupant(registered *Registration) bool {
+	d, occupant := f.devices[registered.Address], f.present[registered.Address]
+	if !f.isOutdated || d == nil || occupant == nil {
+		return false
+	}
+	return storedIDsOf(d) == occupant.IDs && occupant.IDs != registered.IDs
 }
 
 // doubtMoves makes the moved cards of a model ambiguous if one of them is protected. A drive's stored serial number names

@@ -53,7 +53,7 @@ type EraseCandidate struct {
 func (s *Store) EraseCandidate(ctx context.Context, device string, owners ...cyborg.DataOwner) (c EraseCandidate, err error) {
 	err = s.withLockedDrive(ctx, "EraseCandidate", device, "", func(t *tx, d lockedDrive) error {
 		c = EraseCandidate{State: d.State, Attempt: d.Attempt}
-		if err := t.addHardwareObstacles(ctx, &c, device); err != nil {
+		if err := t.addHardwareObstacles(ctx, &c, device, owners); err != nil {
 			return err
 		}
 		for _, o := range owners {

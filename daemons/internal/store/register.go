@@ -11,7 +11,6 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
-	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
@@ -189,7 +188,7 @@ func (t *tx) findWrongDevice(ctx context.Context, bound []arq.Request) (m *hardw
 }
 
 // addHardwareObstacles sets what the hardware status of a device's host holds against its cleanup.
-func (t *tx) addHardwareObstacles(ctx context.Context, c *EraseCandidate, device string) error {
+func (t *tx) addHardwareObstacles(ctx context.Context, c *EraseCandidate, device string, owners []cyborg.DataOwner) error {
 	if present, err := t.hasVersion(ctx, hardwareVersion); !present {
 		return err
 	}
@@ -206,15 +205,21 @@ func (t *tx) addHardwareObstacles(ctx context.Context, c *EraseCandidate, device
 	status := decodeOrZero[hardware.Status](text)
 	c.Mismatch = status.FindCleanupObstacle(&h.Devices[0])
 	c.Guests = status.ListGuestsOf(&h.Devices[0])
-	return nil
+	if c.Guests == nil {
+		return nil
+	}
+	// These are no longer listed as owners once their erase has begun, and must not stop it.
+	last, _, err := t.lastBind(ctx, device)
+	c.Guests = slices.DeleteFunc(c.Guests, func(guest string) bool {
+		isOwner := func(o cyborg.DataOwner) bool { return strings.EqualFold(o.Instance, guest) }
+		return strings.EqualFold(last.InstanceUUID, guest) || slices.ContainsFunc(owners, isOwner)
+	})
+	return err
 }
 
 // FindForeignGuest returns one of Guests that is not a known owner of the device, or "". The definition of an owner is no
 // evidence, because Nova says what has become of it.
 func (c *EraseCandidate) FindForeignGuest() string {
-	if c.State == nvme.Cleaning { // the owners are no longer listed, and the data is already being destroyed
-		return ""
-	}
 	for _, guest := range c.Guests {
 		isBind := func(b BindRecord) bool { return strings.EqualFold(b.InstanceUUID, guest) }
 		isOwner := func(o cyborg.DataOwner) bool { return strings.EqualFold(o.Instance, guest) }

@@ -151,3 +151,19 @@ func TestDefinitionFollowsARenumberingWhileOtherCardsAreUnidentified(t *testing.
 		b.wantFree("5b")
 	})
 }
+
+func TestCardThatAnEarlierReleaseStoredAtAnotherModelsAddressKeepsItsHolder(t *testing.T) {
+	runBay(t, testcloud.Hardware{Devices: listGPUs("1b slot=1") + listOtherGPUs("2b slot=2"), Config: allGPUs}, func(b bay) {
+		b.Exec("CREATE TABLE saved AS SELECT * FROM go_cyborg_registers")
+		b.renumber(map[string]string{"1b": "2b", "2b": "3b"})
+		b.Pass(2 * time.Minute)
+		s := b.Boot(b.at("2b"))
+		b.host.StopAgent()
+		b.Exec("DELETE FROM go_cyborg_registers") // the earlier release has not updated it
+		b.Exec("INSERT INTO go_cyborg_registers SELECT * FROM saved")
+		b.host.StartAgent()
+		b.Pass(3 * time.Minute)
+		b.wantStart(s, onBus("2b"))
+		b.wantFree("3b")
+	})
+}
