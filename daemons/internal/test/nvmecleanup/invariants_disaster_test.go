@@ -120,7 +120,7 @@ func (p *simulation) followRecoveryProcedure() {
 	for _, s := range p.servers {
 		s.Delete()
 	}
-	if p.Moves > 0 && slices.ContainsFunc(p.Inventory().Devices, p.isVacated) {
+	if p.Moves+p.Renumberings > 0 && slices.ContainsFunc(p.Inventory().Devices, p.isVacated) {
 		p.killAgent()
 		passExactly(2 * time.Minute) // leases expire
 		if out := p.Manage("host", "forget", hostname); out.Code != 0 {
@@ -129,7 +129,9 @@ func (p *simulation) followRecoveryProcedure() {
 		p.StartAgent()
 	}
 	for range 3 {
-		if passExactly(2 * time.Minute); !p.followAdvice() {
+		passExactly(2 * time.Minute)
+		p.identifyDrives()
+		if !p.followAdvice() {
 			break
 		}
 	}
