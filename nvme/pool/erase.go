@@ -160,7 +160,10 @@ func (j *job) handleRefusal(ctx context.Context, refused *RefusedError) {
 // renewLease renews the attempt's lease on the device. It returns an error only if the lease was lost, so the erase
 // continues while the ledger is unreachable.
 func (j *job) renewLease(ctx context.Context, attempt string) error {
-	err := j.ledger.Begin(ctx, j.device, attempt)
+	err := j.checkListing()
+	if err == nil {
+		err = j.ledger.Begin(ctx, j.device, attempt)
+	}
 	if !isError[*RefusedError](err) {
 		return nil
 	}

@@ -115,6 +115,18 @@ func (m *Manager) isMoveContradicted(from, to location) bool {
 	return remaining.Serial == from.serial
 }
 
+// checkListing returns a [*RefusedError] if the job's device now stands for another drive. A ledger that was restored from a
+// backup can give the identifier of a moved drive to the drive at its former address.
+func (j *job) checkListing() error {
+	for address, e := range j.lastSnapshot().Entries {
+		isOtherDrive := address != j.address && e.Drive.Serial != "" && e.Drive.Serial != j.saved.Serial
+		if e.Device == j.device && isOtherDrive {
+			return &RefusedError{Device: j.device, State: e.State, Reason: "it now stands for drive " + e.Drive.Serial}
+		}
+	}
+	return nil
+}
+
 // lastChange returns when the drive was last admitted or erased.
 func (c checkpoint) lastChange() time.Time { return latest(c.AdmittedAt, c.CleanedAt) }
 

@@ -118,12 +118,15 @@ func (j *job) deliverResult(ctx context.Context) {
 	if a.Result != nvme.ResultClean {
 		outcome = nvme.Failed
 	}
-	if j.hasArchive() { // archive the fingerprint before the drive becomes available
+	if j.hasArchive() && j.checkListing() == nil { // archive the fingerprint before the drive becomes available
 		j.archiveState(ctx, j.device, c)
 	}
 	delays := backoff.Policy{Initial: time.Second, Max: time.Minute, Jitter: 0.5}
 	for retry := 0; ; retry++ {
-		err := j.ledger.Finish(ctx, j.device, a.ID, outcome, a.Reason)
+		err := j.checkListing()
+		if err == nil {
+			err = j.ledger.Finish(ctx, j.device, a.ID, outcome, a.Reason)
+		}
 		if isError[*RefusedError](err) {
 			j.log.Warn("nvme erase result was rejected as out of date", "address", c.Address, "device", j.device, "result", a.Result, "error", err)
 			break

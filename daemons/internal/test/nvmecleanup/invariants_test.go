@@ -91,6 +91,15 @@ func TestDriveStateDoesNotFollowARestoredDatabase(t *testing.T) {
 	})
 }
 
+// In this run a restored database gives the UUID of a drive that is being erased to the drive at its former address.
+func TestEraseResultDoesNotReachAnotherDrivesDevice(t *testing.T) {
+	inSeededWorld(t, 249, func(w *world) {
+		p := newSimulation(w)
+		p.hasRestarts = true
+		p.run()
+	})
+}
+
 // TestLocks checks that the simulation detects a missing safeguard. Three safeguards keep a dirty drive from guests:
 // the Placement reservation, the device state and the attach handle. The test disables each in turn.
 func TestLocks(t *testing.T) {
