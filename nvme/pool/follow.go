@@ -115,13 +115,17 @@ func (m *Manager) isMoveContradicted(from, to location) bool {
 	return remaining.Serial == from.serial
 }
 
-// checkListing returns a [*RefusedError] if the job's device now stands for another drive. A ledger that was restored from a
-// backup can give the identifier of a moved drive to the drive at its former address.
+// checkListing returns a [*RefusedError] if the job's device no longer stands for its drive. A ledger that was restored from a
+// backup can give a moved drive a new identifier, and give the old one to the drive at its former address.
 func (j *job) checkListing() error {
 	for address, e := range j.lastSnapshot().Entries {
+		isOwnDrive := address == j.address && e.Drive.Serial == j.saved.Serial
 		isOtherDrive := address != j.address && e.Drive.Serial != "" && e.Drive.Serial != j.saved.Serial
-		if e.Device == j.device && isOtherDrive {
+		switch {
+		case isOtherDrive && e.Device == j.device:
 			return &RefusedError{Device: j.device, State: e.State, Reason: "it now stands for drive " + e.Drive.Serial}
+		case isOwnDrive && e.Device != j.device:
+			return &RefusedError{Device: j.device, State: e.State, Reason: "its drive is now listed as device " + e.Device}
 		}
 	}
 	return nil

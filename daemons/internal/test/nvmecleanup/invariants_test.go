@@ -82,22 +82,20 @@ func TestUnallocatableRemainderDoesNotFailTheErase(t *testing.T) {
 	inSeededWorld(t, 230, func(w *world) { newSimulation(w).run() })
 }
 
-// In this run a restored database lists the drives at the addresses that they had two renumberings ago.
-func TestDriveStateDoesNotFollowARestoredDatabase(t *testing.T) {
-	inSeededWorld(t, 111, func(w *world) {
-		p := newSimulation(w)
-		p.hasRestarts = true
-		p.run()
-	})
-}
-
-// In this run a restored database gives the UUID of a drive that is being erased to the drive at its former address.
-func TestEraseResultDoesNotReachAnotherDrivesDevice(t *testing.T) {
-	inSeededWorld(t, 249, func(w *world) {
-		p := newSimulation(w)
-		p.hasRestarts = true
-		p.run()
-	})
+func TestRestoredDatabaseAfterARenumbering(t *testing.T) {
+	for name, seed := range map[string]uint64{
+		"lists the addresses of two renumberings ago":            111,
+		"gives the UUID of a drive under erase to another drive": 249,
+		"gives a drive under erase a new UUID":                   406,
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSeededWorld(t, seed, func(w *world) {
+				p := newSimulation(w)
+				p.hasRestarts = true
+				p.run()
+			})
+		})
+	}
 }
 
 // TestLocks checks that the simulation detects a missing safeguard. Three safeguards keep a dirty drive from guests:
