@@ -26,6 +26,8 @@ func (*survivorError) IsPermanent() bool { return true }
 // waitForGroups returns a *survivorError if the process groups still have members after the grace period.
 func waitForGroups(groups []int, grace time.Duration) error {
 	deadline := time.Now().Add(grace)
+	poll := time.NewTicker(pollInterval)
+	defer poll.Stop()
 	for {
 		pids, err := listMembers(groups)
 		if err != nil {
@@ -37,7 +39,7 @@ func waitForGroups(groups []int, grace time.Duration) error {
 		if time.Now().After(deadline) {
 			return &survivorError{pids: pids}
 		}
-		time.Sleep(pollInterval)
+		<-poll.C
 	}
 }
 
