@@ -22,7 +22,7 @@ func TestServerDiskFullIntegration(t *testing.T) {
 		t.Run(engine, func(t *testing.T) {
 			needs(t, engine)
 			dir := smallDisk(t, "260m")
-			for _, d := range []string{dir, filepath.Dir(dir), filepath.Dir(filepath.Dir(dir))} { // for the server's user
+			for _, d := range []string{dir, filepath.Dir(dir)} { // for the server's user
 				if err := os.Chmod(d, 0o777); err != nil {
 					t.Fatal(err)
 				}
