@@ -203,7 +203,7 @@ func (a *assessment) countUnits(c *Capacity) {
 	a.keepUnverifiedWithholding(c, &n)
 	a.setReserved(c, n, retained)
 
-	// No bind gets a withdrawn deployable. Its units are not reserved for that reason here: whoever withdrew it does so.
+	// No bind gets a withdrawn deployable. Its units are not reserved for that reason here: the writer that withdrew it does so.
 	if isWithdrawn {
 		return
 	}

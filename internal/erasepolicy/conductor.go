@@ -36,7 +36,7 @@ type ProviderEvidence struct {
 	IsAllocated bool // to any consumer
 }
 
-// OwnerEvidence is what is known about one instance whose data may be on the device.
+// OwnerEvidence holds the facts about one instance whose data may be on the device.
 type OwnerEvidence struct {
 	// IsUnrecorded is true if only a host knows that the instance had the device, as after a restore of the database.
 	// Otherwise the bind history shows that its ARQ was deleted.

@@ -39,7 +39,7 @@ func (k *consumer) choosePriority() error {
 
 // checkPriority returns to the normal priority once the higher one is no longer needed.
 func (k *consumer) checkPriority() error {
-	isReplyQueue := k.batch > 0 // nobody else consumes it, and its batches need the deliveries in order
+	isReplyQueue := k.batch > 0 // it has no other consumer, and its batches need the deliveries in order
 	if k.priority == 0 || isReplyQueue {
 		return nil
 	}

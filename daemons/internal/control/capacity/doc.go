@@ -5,7 +5,7 @@
 //
 // # Order
 //
-// A unit becomes bindable no later than it becomes schedulable. Whoever publishes a deployable first records its units
+// A unit becomes bindable no later than it becomes schedulable. A writer that publishes a deployable first records its units
 // as withheld, then publishes it, and then releases the units like any others whose cause has ended.
 //
 // # Concurrency

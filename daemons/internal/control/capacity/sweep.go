@@ -62,7 +62,7 @@ func (w *Writer) planSweep(rows *store.Fleet, suspects map[string]bool) (hosts [
 		isUnconfirmed := false
 		for _, c := range reconcile.Assess(&h.HostFacts) {
 			delete(removed, c.Provider)
-			if c.Deployable.Offer == "" && !c.Blocked { // whoever has withdrawn it writes it
+			if c.Deployable.Offer == "" && !c.Blocked { // the writer that has withdrawn it writes it
 				continue
 			}
 			isRecordOutdated := c.Withholding.Units != rows.Withholdings[c.Provider].Units

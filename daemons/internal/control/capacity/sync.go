@@ -299,7 +299,7 @@ func (s *hostSync) findNeeds(c *reconcile.Capacity) needs {
 	case c.Blocked: // every report verifies the reservations of the blocked devices that have not changed
 		n.inventory = s.isChanged(c.Device)
 		n.allocations = c.NeedsAllocations && !s.isOnlyBlocking
-	case c.Deployable.Offer == "": // whoever has withdrawn it writes it
+	case c.Deployable.Offer == "": // the writer that has withdrawn it writes it
 		n.allocations = c.NeedsAllocations
 	default:
 		isWithholding := c.Withholding.Units > 0 || s.rows.Withholdings[c.Provider].Units > 0

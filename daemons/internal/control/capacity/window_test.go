@@ -80,7 +80,7 @@ func (w *windowCheck) AfterWrite(write string) {
 		isLowered := now.bindable < before.bindable
 		isExcused := w.excusedAt.Equal(time.Now())
 		_, isPublished := bindable[name]
-		// A withdrawal overtakes only a release that has begun. It must not excuse the writes of whoever withdrew.
+		// A withdrawal overtakes only a release that has begun. It must not excuse the withdrawing writer's own writes.
 		if isLowered && isExcused && (isPublished || w.isBeingReleased(name)) {
 			now.overtakenAt = time.Now()
 		}

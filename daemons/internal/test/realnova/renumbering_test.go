@@ -84,7 +84,7 @@ func testRenumbering(c cloud) {
 		testutil.Must(c.T, os.Rename(vacated, aside))
 	})
 	c.expectStartWithOwnDrives(first, second)
-	// With all four drives used, the way back moves an allocation to a provider without inventory.
+	// With all four drives used, the reverse shift moves an allocation to a provider without inventory.
 	for _, s := range []*server{c.create(alice, "nvme", h), c.create(bob, "nvme", h)} {
 		c.stop(s, s.owner)
 	}
