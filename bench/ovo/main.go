@@ -40,6 +40,14 @@ func (c *competitor) median() sample {
 	return s[len(s)/2]
 }
 
+// seconds returns the time of one decode and encode in each round.
+func (c *competitor) seconds() (seconds []float64) {
+	for _, s := range c.samples {
+		seconds = append(seconds, s.each.Seconds())
+	}
+	return seconds
+}
+
 func run(peer string, rounds int, d time.Duration) error {
 	ours, err := newCodec()
 	if err != nil {
@@ -103,19 +111,20 @@ func measure(work func() error) func(time.Duration) (sample, error) {
 func report(table []*competitor, rounds, fields, bytes, plainBytes int) {
 	fmt.Printf("## Versioned objects: decode and encode a report of %d devices (%d set fields, %.2f MB; data alone %.2f MB)\n\n",
 		devices, fields, float64(bytes)/1e6, float64(plainBytes)/1e6)
-	fmt.Printf("Medians of %d alternating rounds.\n\n| | decode + encode | ours ÷ this | this ÷ ours | allocations | per set field |\n|---|---|---|---|---|---|\n", rounds)
-	ours := table[0].median()
+	fmt.Printf("Medians of %d alternating rounds.\n", rounds)
+	fmt.Println(benchreport.Header("", "decode + encode", "allocations", "per set field"))
 	for _, c := range table {
 		m, allocations, perField := c.median(), "–", "–"
 		if m.allocations > 0 {
 			allocations, perField = fmt.Sprint(m.allocations), fmt.Sprintf("%.2f", float64(m.allocations)/float64(fields))
 		}
-		ratio := float64(m.each) / float64(ours.each)
-		fmt.Printf("| %s | %.2f ms | %.2f | %.1f | %s | %s |\n", c.name, float64(m.each)/1e6, 1/ratio, ratio, allocations, perField)
+		fmt.Println(benchreport.Row(c.name, benchreport.FormatMedian(c.seconds(), "s"), allocations, perField))
 	}
-	fmt.Println(benchreport.AtMost("object codec: allocations per set field", float64(ours.allocations)/float64(fields), 1))
-	fmt.Println(benchreport.AtMost("object codec: time ÷ encoding/json on plain structs", float64(ours.each)/float64(table[1].median().each), 0.8))
+	ours := table[0]
+	perField := benchreport.Figure{Value: float64(ours.median().allocations) / float64(fields)}
+	fmt.Println(benchreport.AtMost("object codec: allocations per set field", perField, 1))
+	fmt.Println(benchreport.AtMost("object codec: time ÷ encoding/json on plain structs", benchreport.Ratio(ours.seconds(), table[1].seconds()), 0.8))
 	if len(table) > 2 {
-		fmt.Println(benchreport.AtLeast("object codec: Python's time ÷ Go's", float64(table[2].median().each)/float64(ours.each), 40))
+		fmt.Println(benchreport.AtLeast("object codec: Python's time ÷ Go's", benchreport.Ratio(table[2].seconds(), ours.seconds()), 40).InSummary())
 	}
 }

@@ -41,11 +41,9 @@ type canvas struct {
 // drawChart renders a chart as SVG with a transparent background.
 func drawChart(chart benchreport.Chart) (string, error) {
 	var xs, ys []float64
-	hasExtrapolation := false
 	for _, s := range chart.Series {
 		for _, p := range s.Points {
 			xs, ys = append(xs, p.X), append(ys, p.Y)
-			hasExtrapolation = hasExtrapolation || p.Extrapolated
 		}
 	}
 	xs = slices.Compact(slices.Sorted(slices.Values(xs)))
@@ -62,10 +60,7 @@ func drawChart(chart benchreport.Chart) (string, error) {
 	c.drawGrid(xs, chart.Unit)
 	for i, s := range chart.Series {
 		c.drawSeries(s.Points, seriesColor(i))
-		c.drawLegendEntry(i, s.Name, seriesColor(i), false)
-	}
-	if hasExtrapolation {
-		c.drawLegendEntry(len(chart.Series), "extrapolated", gray, true)
+		c.drawLegendEntry(i, s.Name, seriesColor(i))
 	}
 	return c.String() + "</svg>\n", nil
 }
@@ -89,24 +84,21 @@ func (c *canvas) drawGrid(xs []float64, unit string) {
 func (c *canvas) drawSeries(points []benchreport.Point, color string) {
 	for i, p := range points {
 		from := points[max(0, i-1)]
-		c.drawSegment(c.x.pixel(from.X), c.y.pixel(from.Y), c.x.pixel(p.X), c.y.pixel(p.Y), color, p.Extrapolated)
+		c.drawSegment(c.x.pixel(from.X), c.y.pixel(from.Y), c.x.pixel(p.X), c.y.pixel(p.Y), color)
 	}
 }
 
-func (c *canvas) drawLegendEntry(row int, name, color string, isExtrapolated bool) {
+func (c *canvas) drawLegendEntry(row int, name, color string) {
 	y := float64(top + 10 + 24*row)
-	c.drawSegment(right+16, y, right+42, y, color, isExtrapolated)
+	c.drawSegment(right+16, y, right+42, y, color)
 	c.drawText(right+54, y+5, "start", name)
 }
 
-// drawSegment draws a line that ends in a marker. An extrapolation is dashed and has a hollow marker.
-func (c *canvas) drawSegment(x1, y1, x2, y2 float64, color string, isExtrapolated bool) {
-	stroke, dashes, fill := `stroke="`+color+`" stroke-width="2"`, "", color
-	if isExtrapolated {
-		dashes, fill = ` stroke-dasharray="4 4"`, "none"
-	}
-	c.drawLine(x1, y1, x2, y2, stroke+dashes)
-	fmt.Fprintf(c, `<circle cx="%.1f" cy="%.1f" r="4" fill="%s" %s/>`+"\n", x2, y2, fill, stroke)
+// drawSegment draws a line that ends in a marker.
+func (c *canvas) drawSegment(x1, y1, x2, y2 float64, color string) {
+	stroke := `stroke="` + color + `" stroke-width="2"`
+	c.drawLine(x1, y1, x2, y2, stroke)
+	fmt.Fprintf(c, `<circle cx="%.1f" cy="%.1f" r="4" fill="%s" %s/>`+"\n", x2, y2, color, stroke)
 }
 
 func (c *canvas) drawLine(x1, y1, x2, y2 float64, style string) {

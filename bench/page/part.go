@@ -24,7 +24,7 @@ type part struct {
 	charts  map[string]string // SVG by path
 }
 
-// readParts reads all results. Those about reconciliation come first.
+// readParts reads all results. Those about the daemons come first.
 func readParts(results fs.FS) ([]*part, error) {
 	files, err := fs.Glob(results, "*.txt")
 	if err != nil {
@@ -42,8 +42,12 @@ func readParts(results fs.FS) ([]*part, error) {
 		}
 		parts = append(parts, p)
 	}
+	first := []string{"conductor", "agents", "placement", "api", "sets", "fleet", "store", "reconcile"}
 	rank := func(p *part) int {
-		return slices.Index([]string{"conductor", "placement", "agents", "reconcile", "store", p.name}, p.name)
+		if i := slices.Index(first, p.name); i >= 0 {
+			return i
+		}
+		return len(first)
 	}
 	slices.SortStableFunc(parts, func(a, b *part) int { return rank(a) - rank(b) })
 	return parts, nil
@@ -81,8 +85,11 @@ func (p *part) addTarget(text string) error {
 	if err := json.Unmarshal([]byte(text), &t); err != nil {
 		return err
 	}
-	if (t.Min == nil) == (t.Max == nil) {
-		return errors.New("a target needs either min or max")
+	if t.Name == "" {
+		return errors.New("a target needs a name")
+	}
+	if t.Min != nil && t.Max != nil {
+		return errors.New("a target cannot have both min and max")
 	}
 	p.targets = append(p.targets, t)
 	return nil

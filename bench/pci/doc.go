@@ -1,5 +1,5 @@
 // Command pci times scanning and selecting on a host with thousands of PCI functions, compared with lspci, ghw and a
-// bare loop over the same files.
+// bare loop of the same system calls.
 //
 // Usage:
 //

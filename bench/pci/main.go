@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -32,9 +31,10 @@ func main() {
 
 // competitor is one way to scan the host.
 type competitor struct {
-	name     string
-	read     func(dir string) (functions int, err error)
-	maxRatio float64 // target for our time divided by this one
+	name       string
+	read       func(dir string) (functions int, err error)
+	maxRatio   float64 // target for our time divided by this one
+	isHeadline bool
 }
 
 func run(rounds, cards int, ghw string) (err error) {
@@ -50,11 +50,11 @@ func run(rounds, cards int, ghw string) (err error) {
 	if err := writeSysfs(dir, cards); err != nil {
 		return err
 	}
-	competitors := []competitor{{"scan and select", ours, 0}, {"bare loop over the same files", bare, 1.5}}
+	competitors := []competitor{{name: "scan and select", read: ours}, {name: "bare system calls", read: bare, maxRatio: 1.5, isHeadline: true}}
 	if _, err := exec.LookPath("lspci"); err == nil {
-		competitors = append(competitors, competitor{"lspci -nn -D", lspci, 1})
+		competitors = append(competitors, competitor{name: "lspci -nn -D", read: lspci, maxRatio: 1})
 	}
-	times := make([][]time.Duration, len(competitors))
+	times := make([][]float64, len(competitors))
 	for range rounds + 1 { // the extra first round warms the caches
 		for i, c := range competitors {
 			start := time.Now()
@@ -65,20 +65,19 @@ func run(rounds, cards int, ghw string) (err error) {
 			if err != nil {
 				return fmt.Errorf("%s: %w", c.name, err)
 			}
-			times[i] = append(times[i], time.Since(start))
+			times[i] = append(times[i], time.Since(start).Seconds())
 		}
 	}
-	fmt.Printf("## PCI discovery: a host with %d functions\n\n| | time | ours ÷ this |\n|---|---|---|\n", cards*256)
+	fmt.Printf("## PCI discovery: a host with %s functions\n\n"+
+		"The bare loop is the lower limit: it makes the scan's system calls on as many threads, and parses nothing. lspci has one thread.\n"+
+		"Medians of %d alternating rounds.\n", benchreport.Count(cards*256), rounds)
+	fmt.Println(benchreport.Header("", "time"))
 	for i, c := range competitors {
-		ratios := make([]float64, rounds)
-		for r := range ratios {
-			ratios[r] = float64(times[0][r+1]) / float64(times[i][r+1])
-		}
-		slices.Sort(ratios)
-		took := slices.Sorted(slices.Values(times[i][1:]))[rounds/2]
-		fmt.Printf("| %s | %.1f ms | %.2f |\n", c.name, float64(took)/float64(time.Millisecond), ratios[rounds/2])
+		fmt.Println(benchreport.Row(c.name, benchreport.FormatMedian(times[i][1:], "s")))
 		if c.maxRatio > 0 {
-			fmt.Println(benchreport.AtMost("PCI discovery: time ÷ "+c.name, ratios[rounds/2], c.maxRatio))
+			target := benchreport.AtMost("PCI discovery: time ÷ "+c.name, benchreport.Ratio(times[0][1:], times[i][1:]), c.maxRatio)
+			target.IsHeadline = c.isHeadline
+			fmt.Println(target)
 		}
 	}
 	if ghw == "" {
@@ -133,34 +132,6 @@ func ours(dir string) (int, error) {
 	}
 	selection := pci.Selector{Spec: spec}.Select(devices)
 	return len(selection.Selected()), selection.Err()
-}
-
-// bare reads the same files as a scan and discards the content.
-func bare(dir string) (int, error) {
-	root := filepath.Join(dir, "bus/pci/devices")
-	entries, err := os.ReadDir(root)
-	if err != nil {
-		return 0, err
-	}
-	for _, entry := range entries {
-		at := filepath.Join(root, entry.Name())
-		for _, name := range []string{"modalias", "numa_node", "sriov_totalvfs", "config"} {
-			if _, err := os.ReadFile(filepath.Join(at, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
-				return 0, err
-			}
-		}
-		for _, name := range []string{"driver", "iommu_group", "physfn"} {
-			if _, err := os.Readlink(filepath.Join(at, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
-				return 0, err
-			}
-		}
-		for _, name := range []string{"net", "vfio-dev"} {
-			if _, err := os.ReadDir(filepath.Join(at, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
-				return 0, err
-			}
-		}
-	}
-	return len(entries), nil
 }
 
 func lspci(dir string) (int, error) {

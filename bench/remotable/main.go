@@ -20,6 +20,9 @@ import (
 // limit is the highest acceptable ratio of a remotable call's duration to an ordinary call's duration.
 const limit = 1.3
 
+// batches is the number of groups of consecutive calls whose medians give the range of a ratio.
+const batches = 5
+
 // sizes are the lengths of the returned lists.
 var sizes = []int{1, 10, 100}
 
@@ -37,9 +40,8 @@ func run(ctx context.Context, url string, rounds int) error {
 	fmt.Println("## Remotable call over RabbitMQ, compared with plain RPC calls")
 	fmt.Println()
 	fmt.Println("Ordinary: a purpose-built method that passes structs through encoding/json. Ready bytes: nothing is encoded or decoded at all.")
-	fmt.Println()
-	fmt.Println("| members | answer, bytes | remotable, µs | ordinary, µs | remotable ÷ ordinary | ready bytes, µs | remotable ÷ ready bytes |")
-	fmt.Println("|---|---|---|---|---|---|---|")
+	fmt.Printf("The calls alternate. A round is the median of %d calls of each kind.\n", rounds/batches)
+	fmt.Println(benchreport.Header("members", "answer, bytes", "remotable", "ordinary", "ready bytes", "remotable ÷ ready bytes"))
 	for _, n := range sizes {
 		p, err := newCompetitors(ctx, url, n)
 		if err != nil {
@@ -50,9 +52,10 @@ func run(ctx context.Context, url string, rounds int) error {
 		if err != nil {
 			return err
 		}
-		fmt.Printf("| %d | %d | %.0f | %.0f | %.2f | %.0f | %.2f |\n", n, len(p.answer),
-			took[0], took[1], took[0]/took[1], took[2], took[0]/took[2])
-		fmt.Println(benchreport.AtMost(fmt.Sprintf("remotable call, list of %d: time ÷ ordinary RPC call", n), took[0]/took[1], limit))
+		fmt.Println(benchreport.Row(benchreport.Count(n), benchreport.Count(len(p.answer)), benchreport.FormatMedian(took[0], "s"),
+			benchreport.FormatMedian(took[1], "s"), benchreport.FormatMedian(took[2], "s"), benchreport.Ratio(took[0], took[2]).Text("")))
+		name := fmt.Sprintf("remotable call, list of %d: time ÷ ordinary RPC call", n)
+		fmt.Println(benchreport.AtMost(name, benchreport.Ratio(took[0], took[1]), limit))
 	}
 	return nil
 }
@@ -133,15 +136,15 @@ func (p *competitors) connect(ctx context.Context, url string, ep *rpc.Endpoint)
 	return nil
 }
 
-// measure returns the median duration in microseconds for each kind of call: remotable, ordinary and pre-encoded. It
+// measure returns the median seconds of each batch for each kind of call: remotable, ordinary and pre-encoded. It
 // first runs rounds/10 warm-up rounds.
-func (p *competitors) measure(ctx context.Context, rounds int) (medians [3]float64, err error) {
+func (p *competitors) measure(ctx context.Context, rounds int) (medians [3][]float64, err error) {
 	calls := [3]func() error{
 		func() error { _, err := p.objects.GetByHostname(ctx, "h"); return err },
 		func() error { _, err := ordinary.Call(ctx, p.remote, plainArgs{Hostname: "h"}); return err },
 		func() error { _, err := ready.Call(ctx, p.remote, plainArgs{Hostname: "h"}); return err },
 	}
-	var took [3][]time.Duration
+	var took [3][]float64
 	for i := range rounds + rounds/10 {
 		for k, call := range calls {
 			start := time.Now()
@@ -149,13 +152,14 @@ func (p *competitors) measure(ctx context.Context, rounds int) (medians [3]float
 				return medians, err
 			}
 			if i >= rounds/10 {
-				took[k] = append(took[k], time.Since(start))
+				took[k] = append(took[k], time.Since(start).Seconds())
 			}
 		}
 	}
 	for k := range took {
-		slices.Sort(took[k])
-		medians[k] = float64(took[k][len(took[k])/2]) / float64(time.Microsecond)
+		for batch := range slices.Chunk(took[k], max(1, rounds/batches)) {
+			medians[k] = append(medians[k], benchreport.Median(batch))
+		}
 	}
 	return medians, nil
 }

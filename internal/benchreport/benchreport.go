@@ -1,7 +1,7 @@
 // Package benchreport defines what a benchmark prints for docs/benchmarks.md, and the statistics behind its figures.
 //
 // A benchmark prints a Markdown section. Lines that start with "@target " or "@chart " hold a [Target] or a [Chart] as
-// JSON. Command bench/page turns them into the summary table and SVG files.
+// JSON. Command bench/page turns them into tables and SVG files.
 package benchreport
 
 import (
@@ -27,23 +27,36 @@ func Rounds(n int, budget time.Duration) iter.Seq[int] {
 	}
 }
 
-// Target is a measured value with its limit. Exactly one of Min and Max is set.
+// Target is a measured figure with its limit. At most one of Min and Max is set.
 type Target struct {
-	Name  string   `json:"name"`
-	Value float64  `json:"value"`
-	Unit  string   `json:"unit,omitempty"`
-	Min   *float64 `json:"min,omitempty"`
-	Max   *float64 `json:"max,omitempty"`
+	Name string `json:"name"`
+	Figure
+	Unit string   `json:"unit,omitempty"`
+	Min  *float64 `json:"min,omitempty"`
+	Max  *float64 `json:"max,omitempty"`
+	// IsHeadline lists the target in the summary of the page. Other targets are listed in their own section.
+	IsHeadline bool `json:"headline,omitempty"`
 }
 
 // AtLeast returns a target with a lower limit.
-func AtLeast(name string, value, limit float64) Target {
-	return Target{Name: name, Value: value, Min: &limit}
+func AtLeast(name string, f Figure, limit float64) Target {
+	return Target{Name: name, Figure: f, Min: &limit}
 }
 
 // AtMost returns a target with an upper limit.
-func AtMost(name string, value, limit float64) Target {
-	return Target{Name: name, Value: value, Max: &limit}
+func AtMost(name string, f Figure, limit float64) Target {
+	return Target{Name: name, Figure: f, Max: &limit}
+}
+
+// Headline returns a row of the summary that has no limit.
+func Headline(name string, f Figure, unit string) Target {
+	return Target{Name: name, Figure: f, Unit: unit, IsHeadline: true}
+}
+
+// InSummary returns the target as a row of the summary.
+func (t Target) InSummary() Target {
+	t.IsHeadline = true
+	return t
 }
 
 // IsMet reports whether the value is within the limit.
@@ -73,9 +86,8 @@ type Series struct {
 
 // Point is a value Y for X devices.
 type Point struct {
-	X            float64 `json:"x"`
-	Y            float64 `json:"y"`
-	Extrapolated bool    `json:"extrapolated,omitempty"`
+	X float64 `json:"x"`
+	Y float64 `json:"y"`
 }
 
 // encodeLine puts an encoding error, such as for NaN, in place of the JSON. bench/page then rejects the line.

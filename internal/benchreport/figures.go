@@ -1,6 +1,7 @@
 package benchreport
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strconv"
@@ -13,14 +14,45 @@ func Median(samples []float64) float64 {
 	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }
 
-// MedianRatio returns the median of a[i]/b[i]. Dividing within each round cancels out changes in machine load.
-func MedianRatio(a, b []float64) float64 {
+// Figure is the median of some rounds, with their lowest and highest values. A single measurement has only a Value.
+type Figure struct {
+	Value float64 `json:"value"`
+	Low   float64 `json:"low,omitempty"`
+	High  float64 `json:"high,omitempty"`
+}
+
+// Summarize returns the figure of at least one sample.
+func Summarize(samples []float64) Figure {
+	if len(samples) == 1 {
+		return Figure{Value: samples[0]}
+	}
+	return Figure{Value: Median(samples), Low: slices.Min(samples), High: slices.Max(samples)}
+}
+
+// Ratio returns the figure of a[i]/b[i]. Dividing within each round cancels out changes in machine load.
+func Ratio(a, b []float64) Figure {
 	ratios := make([]float64, len(a))
 	for i := range a {
 		ratios[i] = a[i] / b[i]
 	}
-	return Median(ratios)
+	return Summarize(ratios)
 }
+
+// Text formats the figure with its range, as in "1.2 s (1.1 s to 1.4 s)".
+func (f Figure) Text(unit string) string {
+	if f.Low == f.High {
+		return Format(f.Value, unit)
+	}
+	return Format(f.Value, unit) + " (" + Format(f.Low, unit) + " to " + Format(f.High, unit) + ")"
+}
+
+// Highest returns the figure with the highest median.
+func Highest(figures []Figure) Figure {
+	return slices.MaxFunc(figures, func(a, b Figure) int { return cmp.Compare(a.Value, b.Value) })
+}
+
+// FormatMedian formats the median of at least one sample.
+func FormatMedian(samples []float64, unit string) string { return Format(Median(samples), unit) }
 
 // Exponent returns the slope of a log-log least-squares fit through at least two points.
 func Exponent(points []Point) float64 {
@@ -31,12 +63,6 @@ func Exponent(points []Point) float64 {
 	}
 	n := float64(len(points))
 	return (n*sxy - sx*sy) / (n*sxx - sx*sx)
-}
-
-// Extrapolate continues the power law through the last two points to x.
-func Extrapolate(points []Point, x float64) Point {
-	last := points[len(points)-2:]
-	return Point{X: x, Y: last[1].Y * math.Pow(x/last[1].X, Exponent(last)), Extrapolated: true}
 }
 
 // Format formats a value with three significant digits, or as a whole number from 100 up. Values below 1 in the unit

@@ -8,14 +8,25 @@ import (
 func TestStatistics(t *testing.T) {
 	square := []Point{{X: 1, Y: 3}, {X: 2, Y: 12}, {X: 10, Y: 300}}
 	for name, tt := range map[string]struct{ got, want float64 }{
-		"odd median":    {Median([]float64{9, 1, 2}), 2},
-		"even median":   {Median([]float64{9, 1, 2, 4}), 3},
-		"ratio":         {MedianRatio([]float64{2, 30, 4}, []float64{1, 10, 8}), 2},
-		"exponent":      {Exponent(square), 2},
-		"extrapolation": {Extrapolate(append([]Point{{X: 0.5, Y: 3}}, square...), 100).Y, 30000},
+		"odd median":  {Median([]float64{9, 1, 2}), 2},
+		"even median": {Median([]float64{9, 1, 2, 4}), 3},
+		"exponent":    {Exponent(square), 2},
 	} {
 		if !(math.Abs(tt.got-tt.want) < 1e-6) {
 			t.Errorf("%s = %v, want %v", name, tt.got, tt.want)
+		}
+	}
+}
+
+func TestFigureShowsTheRangeOfItsRounds(t *testing.T) {
+	for want, got := range map[string]string{
+		"2 (0.5 to 3)":        Ratio([]float64{2, 30, 4}, []float64{1, 10, 8}).Text(""),
+		"2":                   Ratio([]float64{4}, []float64{2}).Text(""),
+		"1 s (500 ms to 4 s)": Summarize([]float64{4, 0.5, 1}).Text("s"),
+		"3 (2 to 4)":          Highest([]Figure{{Value: 2, Low: 1, High: 9}, {Value: 3, Low: 2, High: 4}}).Text(""),
+	} {
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

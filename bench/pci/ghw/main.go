@@ -31,7 +31,7 @@ func main() {
 	}
 	check(os.Setenv("PCIDB_PATH", *ids))
 
-	var ourTimes, theirTimes, ratios []float64
+	var ourTimes, theirTimes []float64
 	for round := range *rounds + 1 {
 		ourNames, ourTime := measure(scan, *root, *ids)
 		theirNames, theirTime := measure(scanWithGHW, *root, *ids)
@@ -39,20 +39,21 @@ func main() {
 			log.Fatalf("the scans differ: %d functions such as %q, and %d with ghw", len(ourNames), ourNames[0], len(theirNames))
 		}
 		if round > 0 { // the first round warms the caches
-			ourTimes, theirTimes, ratios = append(ourTimes, ourTime), append(theirTimes, theirTime), append(ratios, ourTime/theirTime)
+			ourTimes = append(ourTimes, ourTime)
+			theirTimes = append(theirTimes, theirTime)
 		}
 	}
-	fmt.Printf("\n| with names from `pci.ids` | time | ours ÷ this |\n|---|---|---|\n")
-	fmt.Printf("| scan and `pciids.Load` | %.1f ms | 1.00 |\n", median(ourTimes))
-	fmt.Printf("| `ghw.PCI` 0.27 | %.1f ms | %.2f |\n", median(theirTimes), median(ratios))
-	fmt.Println(benchreport.AtMost("PCI discovery with names: time ÷ ghw", median(ratios), 0.5))
+	fmt.Println(benchreport.Header("with names from `pci.ids`", "time"))
+	fmt.Println(benchreport.Row("scan and `pciids.Load`", benchreport.FormatMedian(ourTimes, "s")))
+	fmt.Println(benchreport.Row("`ghw.PCI` 0.27", benchreport.FormatMedian(theirTimes, "s")))
+	fmt.Println(benchreport.AtMost("PCI discovery with names: time ÷ ghw", benchreport.Ratio(ourTimes, theirTimes), 0.5))
 }
 
-func measure(read func(root, ids string) []string, root, ids string) (functions []string, milliseconds float64) {
+func measure(read func(root, ids string) []string, root, ids string) (functions []string, seconds float64) {
 	runtime.GC()
 	start := time.Now()
 	functions = read(root, ids)
-	return functions, float64(time.Since(start)) / float64(time.Millisecond)
+	return functions, time.Since(start).Seconds()
 }
 
 func scan(root, ids string) (functions []string) {
@@ -74,8 +75,6 @@ func scanWithGHW(root, _ string) (functions []string) {
 	}
 	return functions
 }
-
-func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
 
 func check(err error) {
 	if err != nil {

@@ -63,15 +63,15 @@ func TestSetsBench(t *testing.T) {
 	fmt.Printf("## Scheduling a server with eight GPUs\n\nNova's query for allocation candidates, on a Placement with default settings. "+
 		"Each row has %d idle hosts with eight cards,\nand all rows share one Placement. Figures are medians of %d alternating rounds.\n\n"+
 		"| request; layout of the hosts | candidates | time | ÷ one card |\n|---|---|---|---|\n", hosts, rounds)
-	slowest := 0.0
+	var ofSets []benchreport.Figure
 	for i, q := range queries {
-		ratio := benchreport.MedianRatio(q.seconds, queries[0].seconds)
-		fmt.Printf("| %s | %d | %s | %s |\n", q.name, q.candidates*hosts, benchreport.Format(benchreport.Median(q.seconds), "s"), benchreport.Format(ratio, ""))
+		ratio := benchreport.Ratio(q.seconds, queries[0].seconds)
+		fmt.Printf("| %s | %d | %s | %s |\n", q.name, q.candidates*hosts, benchreport.Format(benchreport.Median(q.seconds), "s"), ratio.Text(""))
 		if i > 0 {
-			slowest = max(slowest, ratio)
+			ofSets = append(ofSets, ratio)
 		}
 	}
-	fmt.Println(benchreport.AtMost("Placement's query for eight cards in sets ÷ for one card, 10 hosts", slowest, 2))
+	fmt.Println(benchreport.AtMost("Placement's query for eight cards in sets ÷ for one card, 10 hosts", benchreport.Highest(ofSets), 2).InSummary())
 }
 
 // timeSchedulerQuery asks for a CPU and some groups of all units of a card, as Nova's scheduler does.

@@ -9,7 +9,6 @@ import (
 	"os"
 	"reflect"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -22,6 +21,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/fleet/erasure"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
+	"github.com/go-cyborg/cyborg/internal/benchreport"
 	"github.com/go-cyborg/cyborg/pci"
 )
 
@@ -197,11 +197,10 @@ func TestFleetBench(t *testing.T) {
 	fmt.Printf("## Fleet overview and capacity, on MariaDB\n\nEach host has 8 GPUs, half of them bound. One call reads the overview and derives "+
 		"capacity, problems and erases, without rendering.\nMedians of %d alternating rounds.\n\n| hosts | time | queries |\n|---|---|---|\n", rounds)
 	for i, r := range readers {
-		slices.Sort(times[i])
-		fmt.Printf("| %d | %.0f ms | %d |\n", sizes[i], times[i][rounds/2], r.queries)
+		fmt.Printf("| %d | %.0f ms | %d |\n", sizes[i], benchreport.Median(times[i]), r.queries)
 	}
-	small, large := times[0][rounds/2], times[1][rounds/2]
-	fmt.Printf(`@target {"name":"fleet overview and capacity, %d against %d hosts","value":%.1f,"unit":"×","max":12}`+"\n", sizes[1], sizes[0], large/small)
+	name := fmt.Sprintf("fleet overview and capacity, %s ÷ %s hosts: time", benchreport.Count(sizes[1]), benchreport.Count(sizes[0]))
+	fmt.Println(benchreport.AtMost(name, benchreport.Ratio(times[1], times[0]), 12))
 	benchDashboard(t, readers, sizes, rounds)
 	benchViewers(t, readers[1], sizes[1], rounds)
 }
@@ -228,11 +227,10 @@ func benchDashboard(t *testing.T, readers [2]*countingReader, sizes [2]int, roun
 	}
 	fmt.Print("\nThe dashboard's overview, from the request to the rendered HTML:\n\n| hosts | time | queries | page size |\n|---|---|---|---|\n")
 	for i, r := range readers {
-		slices.Sort(times[i])
-		fmt.Printf("| %d | %.0f ms | %d | %d kB |\n", sizes[i], times[i][rounds/2], r.queries, pageBytes[i]/1000)
+		fmt.Printf("| %d | %.0f ms | %d | %d kB |\n", sizes[i], benchreport.Median(times[i]), r.queries, pageBytes[i]/1000)
 	}
-	small, large := times[0][rounds/2], times[1][rounds/2]
-	fmt.Printf(`@target {"name":"dashboard overview, %d against %d hosts","value":%.1f,"unit":"×","max":12}`+"\n", sizes[1], sizes[0], large/small)
+	name := fmt.Sprintf("dashboard overview, %s ÷ %s hosts: time", benchreport.Count(sizes[1]), benchreport.Count(sizes[0]))
+	fmt.Println(benchreport.AtMost(name, benchreport.Ratio(times[1], times[0]), 12))
 }
 
 // benchViewers prints the cost of eight simultaneous requests for the overview, against that of one.
@@ -264,15 +262,14 @@ func benchViewers(t *testing.T, r *countingReader, hosts, rounds int) {
 			queries[i] = r.queries
 		}
 	}
-	median := func(values []float64) float64 { return slices.Sorted(slices.Values(values))[rounds/2] }
 	fmt.Printf("\nViewers that request the overview of %d hosts at the same moment:\n\n"+
 		"| viewers | CPU of the dashboard | allocated | queries |\n|---|---|---|---|\n", hosts)
 	for i, n := range viewers {
-		fmt.Printf("| %d | %.0f ms | %.0f MiB | %d |\n", n, median(cpu[i]), median(allocated[i]), queries[i])
+		fmt.Printf("| %d | %.0f ms | %.0f MiB | %d |\n", n, benchreport.Median(cpu[i]), benchreport.Median(allocated[i]), queries[i])
 	}
-	const target = `@target {"name":"dashboard overview, %s of eight viewers against one","value":%.1f,"unit":"×","max":1.5}` + "\n"
-	fmt.Printf(target, "CPU", median(cpu[1])/median(cpu[0]))
-	fmt.Printf(target, "allocated memory", median(allocated[1])/median(allocated[0]))
+	name := fmt.Sprintf("dashboard of %s hosts, eight viewers ÷ one: ", benchreport.Count(hosts))
+	fmt.Println(benchreport.AtMost(name+"CPU", benchreport.Ratio(cpu[1], cpu[0]), 1.5).InSummary())
+	fmt.Println(benchreport.AtMost(name+"allocated memory", benchreport.Ratio(allocated[1], allocated[0]), 1.5))
 }
 
 // readProcessUsage returns the CPU time and the allocations of this process so far.

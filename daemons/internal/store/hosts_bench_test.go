@@ -84,10 +84,12 @@ Figures are medians of %d alternating rounds.
 			fmt.Println(benchreport.Row(op.name, cloud.name,
 				benchreport.Format(benchreport.Median(seconds[i]), "s"), benchreport.Format(benchreport.Median(cpu[i]), "s")))
 		}
-		fmt.Println(benchreport.AtMost(op.name+", aged ÷ new database: time", benchreport.MedianRatio(seconds[1], seconds[0]), benchMaxAging))
+		fmt.Println(benchreport.AtMost(op.name+", aged ÷ new database: time", benchreport.Ratio(seconds[1], seconds[0]), benchMaxAging))
 		if name := fmt.Sprintf("%s, %s ÷ %s hosts stored: ", op.name, benchreport.Count(sizes[1]), benchreport.Count(sizes[0])); op.isForOneHost {
-			fmt.Println(benchreport.AtMost(name+"time", benchreport.MedianRatio(seconds[2], seconds[1]), benchMaxRatio))
-			fmt.Println(benchreport.AtMost(name+"database CPU", benchreport.MedianRatio(cpu[2], cpu[1]), benchMaxRatio))
+			target := benchreport.AtMost(name+"time", benchreport.Ratio(seconds[2], seconds[1]), benchMaxRatio)
+			target.IsHeadline = op.name == "bind"
+			fmt.Println(target)
+			fmt.Println(benchreport.AtMost(name+"database CPU", benchreport.Ratio(cpu[2], cpu[1]), benchMaxRatio))
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,13 +19,14 @@ import (
 
 // load describes a benchmark workload and its promised speedup over Python.
 type load struct {
-	name     string
-	callers  int
-	requests int
-	method   string
-	path     string
-	body     string
-	promised float64
+	name       string
+	callers    int
+	requests   int
+	method     string
+	path       string
+	body       string
+	promised   float64
+	isHeadline bool
 }
 
 // perSecond runs a workload and returns its throughput in requests per second.
@@ -78,6 +80,7 @@ func TestSpeedBesidePython(t *testing.T) {
 		}
 		return err == nil
 	}, s.GoLog("api"))
+	s.SetPythonAPIWorkers(runtime.NumCPU())
 	s.PythonAPI()
 	ours := s.Accelerators(s.URL("accelerator"))
 	profile := ours.Profile()
@@ -96,18 +99,24 @@ func TestSpeedBesidePython(t *testing.T) {
 	fill.callers, fill.requests = 8, stored-1
 	perSecond(t, client, s.URL("accelerator"), token, fill)
 
+	show := "/accelerator_requests/" + one
+	for _, service := range []string{"accelerator", "cyborg"} { // each worker loads its modules and validates the token
+		perSecond(t, client, s.URL(service), token, load{callers: 16, requests: 64, method: http.MethodGet, path: show})
+	}
+
 	alone, together := create, create
 	alone.name, alone.callers, alone.requests, alone.promised = "create, 1 caller", 1, 40, 3
 	together.name, together.callers, together.requests, together.promised = "create, 32 callers", 32, 160, 10
-	show := "/accelerator_requests/" + one
+	together.isHeadline = true
 	fmt.Printf("## REST API: Go and Cyborg 17 on the same database with %s accelerator requests\n\n", benchreport.Count(stored))
-	fmt.Printf("Medians of up to %d alternating rounds.\n\n", rounds)
+	fmt.Printf("Python runs under gunicorn with one worker per core (%d) and four threads each. Its connections are not kept alive, so that\n"+
+		"the workers share the load. Medians of up to %d alternating rounds, after a warm-up.\n\n", runtime.NumCPU(), rounds)
 	fmt.Println("| request | ours, requests/s | Python, requests/s |")
 	fmt.Println("|---|---|---|")
 	for _, l := range []load{
 		{name: "list, 1 caller", callers: 1, requests: 2, method: http.MethodGet, path: "/accelerator_requests", promised: 50},
 		{name: "show, 1 caller", callers: 1, requests: 100, method: http.MethodGet, path: show, promised: 10},
-		{name: "show, 32 callers", callers: 32, requests: 320, method: http.MethodGet, path: show, promised: 10},
+		{name: "show, 32 callers", callers: 32, requests: 320, method: http.MethodGet, path: show, promised: 10, isHeadline: true},
 		alone, together,
 	} {
 		var fast, slow []float64
@@ -117,6 +126,8 @@ func TestSpeedBesidePython(t *testing.T) {
 			fast, slow = append(fast, f), append(slow, p)
 		}
 		fmt.Printf("| %s | %.0f | %.1f |\n", l.name, benchreport.Median(fast), benchreport.Median(slow))
-		fmt.Println(benchreport.AtLeast("REST API, "+l.name+": Go's throughput ÷ Python's", benchreport.MedianRatio(fast, slow), l.promised))
+		target := benchreport.AtLeast("REST API, "+l.name+": Go's throughput ÷ Python's", benchreport.Ratio(fast, slow), l.promised)
+		target.IsHeadline = l.isHeadline
+		fmt.Println(target)
 	}
 }

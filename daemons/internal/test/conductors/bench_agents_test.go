@@ -3,19 +3,18 @@
 package conductors_test
 
 import (
-	"context"
 	"database/sql"
 	"errors"
 	"fmt"
 	"net/http/httptest"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
+	"github.com/go-cyborg/cyborg/daemons/agent"
+	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
 	"github.com/go-cyborg/cyborg/daemons/internal/inventory"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
 	"github.com/go-cyborg/cyborg/daemons/internal/test/peerstack"
@@ -25,29 +24,131 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile/placement/memory"
 )
 
-const devicesPerAgent = 8
+const (
+	// concurrentPeriods limits the agents that are inside a period, because they share the CPUs with the services.
+	concurrentPeriods = 64
+	// warmUpPeriods covers the first report and the complete period that follows it.
+	warmUpPeriods = 2
+)
 
-// TestAgentsBench prints, for docs/benchmarks.md, how conductors cope with many simultaneous reports.
+const fleetSetup = `The agents run the real agent's code in one process, on one simulated PCI tree with 8 GPUs and with one RabbitMQ client.
+In a round, every agent runs one whole period, 64 at a time. Ten consecutive rounds are measured, so that complete periods are included.
+The conductor is a separate process with default settings, on MariaDB. Placement is the in-memory one, served over HTTP; its CPU time
+is not counted. All processes share the machine's CPUs.`
+
+// TestAgentsBench prints, for docs/benchmarks.md, what the periods of 1,000 quiet hosts cost.
 func TestAgentsBench(t *testing.T) {
 	requireBench(t)
-	hosts := nameHosts(1000)
-	fmt.Printf(`## %s agents reporting at once
+	f := measureFleet(t, 1000, 0)
+	fmt.Printf("## %s quiet hosts\n\n%s\n", benchreport.Count(f.hosts), fleetSetup)
+	printFleets(f)
+}
 
-Simulated agents share one RabbitMQ client, and each reports %d devices at the same moment. The conductors are separate
-processes with default settings and one MariaDB database. Placement is the in-memory one, served over HTTP; a real one would
-dominate the first reports. Each time is one measurement, until all reports are answered and all devices are schedulable.
-All processes share the machine's CPUs, so a second conductor adds no capacity here.
-`, benchreport.Count(len(hosts)), devicesPerAgent)
-	fmt.Println(benchreport.Header("conductors", "first reports", "unchanged reports", "peak resident memory of each conductor"))
-	bus := peerstack.Vhost(t)
-	for _, conductors := range []int{1, 2} {
-		t.Run(fmt.Sprint(conductors), func(t *testing.T) { measureAgents(t, bus, hosts, conductors) })
+// TestGrowthBench prints, for docs/benchmarks.md, how the cost of periods grows with the number of hosts. The
+// clouds run one after the other, so that the periodic jobs of the large one do not slow down the small one.
+func TestGrowthBench(t *testing.T) {
+	requireBench(t)
+	const maxRatio = 11
+	pause := agent.DefaultInterval // every frequent job of the conductor runs within this time
+	if benchreport.IsShort() {
+		pause = time.Second
 	}
+	var small, large fleetCost
+	if !t.Run("small", func(t *testing.T) { small = measureFleet(t, 1000, 0) }) {
+		return
+	}
+	if !t.Run("large", func(t *testing.T) { large = measureFleet(t, 10000, pause) }) {
+		return
+	}
+	fmt.Printf("## Periods by number of hosts\n\n%s\n", fleetSetup)
+	printFleets(small, large)
+
+	forPeriods := large.cpu / (periodsPerCycle * agent.DefaultInterval.Seconds())
+	forJobs := large.pauseCPU / pause.Seconds()
+	hosts := benchreport.Count(large.hosts)
+	fmt.Printf("\nWith one period a minute, the periods of %s hosts keep %s cores busy. The periodic jobs add %s cores, measured over %s without calls.\n"+
+		"The range of the ratio is that of the ten single rounds.\n",
+		hosts, benchreport.Format(forPeriods, ""), benchreport.Format(forJobs, ""), benchreport.Format(pause.Seconds(), "s"))
+	fmt.Println(benchreport.Headline(hosts+" quiet hosts: CPU of conductor, database and broker", benchreport.Figure{Value: forPeriods + forJobs}, "cores"))
+	ratio := benchreport.Ratio(large.rounds, small.rounds)
+	ratio.Value = large.seconds / small.seconds
+	fmt.Println(benchreport.AtMost(fmt.Sprintf("ten periods, %s ÷ %s hosts: time", hosts, benchreport.Count(small.hosts)), ratio, maxRatio).InSummary())
+}
+
+// fleetCost is the cost of one cycle of periods on every host. Times are in seconds, and CPU times are those of the
+// conductor, the database and the broker.
+type fleetCost struct {
+	hosts        int
+	rounds       []float64
+	seconds, cpu float64
+	pauseCPU     float64
+	calls        int64
+	mebibytes    float64 // the conductor's peak
+}
+
+func printFleets(fleets ...fleetCost) {
+	fmt.Println(benchreport.Header("hosts", "ten rounds", "one round", "calls per period", "CPU of conductor, database and broker per period", "conductor's peak memory"))
+	for _, f := range fleets {
+		periods := float64(f.hosts * periodsPerCycle)
+		fmt.Println(benchreport.Row(benchreport.Count(f.hosts), benchreport.Format(f.seconds, "s"), benchreport.Summarize(f.rounds).Text("s"),
+			benchreport.Format(float64(f.calls)/periods, ""), benchreport.Format(f.cpu/periods, "s"), benchreport.Format(f.mebibytes, "MiB")))
+	}
+}
+
+// measureFleet runs a cycle of periods in a new cloud, and then leaves the cloud without calls for the pause.
+func measureFleet(t *testing.T, size int, pause time.Duration) fleetCost {
+	hosts, sysfs := nameHosts(size), t.TempDir()
+	writeHostTree(t, sysfs, 0)
+	bus, placement := peerstack.Vhost(t), newBenchPlacement(t, hosts)
+	url, db := newBenchDatabase(t)
+	agents := newSteppedAgents(t, bus, sysfs)
+	storeHosts(t, url, placement, agents, hosts)
+	conductor := startBenchConductor(t, bus, url, placement)
+	services := append(findServers(t, db), conductor)
+	var periods []func() error
+	for _, host := range hosts {
+		periods = append(periods, agents.add(host))
+	}
+	for range warmUpPeriods {
+		runRound(t, periods)
+	}
+
+	f := fleetCost{hosts: len(hosts)}
+	cpuBefore, callsBefore := cpuSeconds(t, services...), agents.calls.Load()
+	for i := range periodsPerCycle {
+		f.rounds = append(f.rounds, runRound(t, periods))
+		f.seconds += f.rounds[i]
+	}
+	cpuAfter := cpuSeconds(t, services...)
+	f.cpu = cpuAfter - cpuBefore
+	f.calls = agents.calls.Load() - callsBefore
+	<-time.After(pause)
+	f.pauseCPU = cpuSeconds(t, services...) - cpuAfter
+	f.mebibytes = peakMebibytes(t, conductor)
+
+	var schedulable int
+	testutil.Must(t, db.QueryRow("SELECT COUNT(rp_uuid) FROM deployables").Scan(&schedulable))
+	if want := len(hosts) * devicesPerAgent; schedulable != want {
+		t.Fatalf("%d schedulable devices, want %d", schedulable, want)
+	}
+	return f
+}
+
+// runRound runs one period of every agent and returns the seconds that they take.
+func runRound(t *testing.T, periods []func() error) float64 {
+	var agents errgroup.Group
+	agents.SetLimit(concurrentPeriods)
+	start := time.Now()
+	for _, runPeriod := range periods {
+		agents.Go(runPeriod)
+	}
+	testutil.Must(t, agents.Wait())
+	return time.Since(start).Seconds()
 }
 
 func nameHosts(n int) []string {
 	if benchreport.IsShort() {
-		n /= 20
+		n /= 100
 	}
 	hosts := make([]string, n)
 	for i := range hosts {
@@ -56,46 +157,8 @@ func nameHosts(n int) []string {
 	return hosts
 }
 
-// TestGrowthBench prints, for docs/benchmarks.md, how a round of unchanged reports grows with the number of agents. The
-// clouds run one after the other, so that the periodic jobs of the large one do not slow down the small one.
-func TestGrowthBench(t *testing.T) {
-	requireBench(t)
-	const rounds, maxRatio = 3, 11
-	fmt.Printf(`## Reports by number of agents
-
-All agents send an unchanged report of %d devices to one conductor at the same moment, with MariaDB and the in-memory Placement.
-Figures are medians of %d rounds, after one round of warm-up.
-`, devicesPerAgent, rounds)
-	fmt.Println(benchreport.Header("agents", "unchanged reports"))
-	hosts := [2][]string{nameHosts(1000), nameHosts(10000)}
-	var medians [2]float64
-	for i, names := range hosts {
-		if !t.Run(fmt.Sprint(len(names)), func(t *testing.T) { medians[i] = measureUnchanged(t, names, rounds) }) {
-			return
-		}
-		fmt.Println(benchreport.Row(benchreport.Count(len(names)), benchreport.Format(medians[i], "s")))
-	}
-	name := fmt.Sprintf("a round of unchanged reports, %s ÷ %s agents", benchreport.Count(len(hosts[1])), benchreport.Count(len(hosts[0])))
-	fmt.Println(benchreport.AtMost(name, medians[1]/medians[0], maxRatio))
-}
-
-// measureUnchanged returns the median seconds of a round of unchanged reports in a new cloud.
-func measureUnchanged(t *testing.T, hosts []string, rounds int) float64 {
-	bus, placement := peerstack.Vhost(t), newBenchPlacement(t, hosts)
-	url, db := newBenchDatabase(t)
-	storeHosts(t, url, placement, hosts)
-	startBenchConductors(t, bus, url, placement, 1)
-	api := newConductorClient(t, bus)
-	reportAtOnce(t, api, db, hosts) // a new conductor reads more from Placement
-	seconds := make([]float64, rounds)
-	for i := range seconds {
-		seconds[i] = reportAtOnce(t, api, db, hosts)
-	}
-	return benchreport.Median(seconds)
-}
-
 // storeHosts applies the first reports in this process, which is several times as fast.
-func storeHosts(t *testing.T, url string, placement *memory.Handler, hosts []string) {
+func storeHosts(t *testing.T, url string, placement *memory.Handler, agents *steppedAgents, hosts []string) {
 	db, err := store.Open(t.Context(), store.Config{URL: url})
 	testutil.Must(t, err)
 	defer db.Close()
@@ -103,9 +166,15 @@ func storeHosts(t *testing.T, url string, placement *memory.Handler, hosts []str
 	var reports errgroup.Group
 	reports.SetLimit(8)
 	for _, host := range hosts {
+		loaded, err := drivers.Load(drivers.OptionsOf(agents.configure(host)), agents.daemon.DriverHost(nil))
+		testutil.Must(t, err)
+		_, err = loaded[0].InitHost(t.Context(), agents.remote)
+		testutil.Must(t, err)
+		found, err := loaded[0].Discover(t.Context())
+		testutil.Must(t, err)
 		reports.Go(func() error {
 			var want []reconcile.Device
-			for _, object := range speedDevices(host, devicesPerAgent) {
+			for _, object := range found {
 				device, err := inventory.Reported(object)
 				if err != nil {
 					return err
@@ -132,29 +201,12 @@ func newBenchPlacement(t *testing.T, hosts []string) *memory.Handler {
 	return placement
 }
 
-// startBenchConductors returns the IDs of the processes.
-func startBenchConductors(t *testing.T, bus, url string, placement *memory.Handler, conductors int) []int {
+func startBenchConductor(t *testing.T, bus, url string, placement *memory.Handler) (pid int) {
 	server := httptest.NewServer(placement)
 	t.Cleanup(server.Close)
-	pids := make([]int, conductors)
-	for i := range pids {
-		pids[i], _ = startConductorProgram(t, peerstack.ConfigFile(t, host, bus, fmt.Sprintf(
-			"connection = %s\n[DEFAULT]\nhost = controller-%d\n[placement]\nauth_type = none\nendpoint_override = %s\n", url, i, server.URL)))
-	}
-	return pids
-}
-
-func measureAgents(t *testing.T, bus string, hosts []string, conductors int) {
-	url, db := newBenchDatabase(t)
-	pids := startBenchConductors(t, bus, url, newBenchPlacement(t, hosts), conductors)
-	api := newConductorClient(t, bus)
-	first := reportAtOnce(t, api, db, hosts)
-	unchanged := reportAtOnce(t, api, db, hosts)
-	var peaks []string
-	for _, pid := range pids {
-		peaks = append(peaks, benchreport.Format(peakMebibytes(t, pid), "MiB"))
-	}
-	fmt.Println(benchreport.Row(fmt.Sprint(conductors), benchreport.Format(first, "s"), benchreport.Format(unchanged, "s"), strings.Join(peaks, ", ")))
+	pid, _ = startConductorProgram(t, peerstack.ConfigFile(t, host, bus, fmt.Sprintf(
+		"connection = %s\n[DEFAULT]\nhost = controller\n[placement]\nauth_type = none\nendpoint_override = %s\n", url, server.URL)))
+	return pid
 }
 
 // newBenchDatabase creates a MariaDB database with the current schema.
@@ -162,35 +214,13 @@ func newBenchDatabase(t *testing.T) (url string, db *sql.DB) {
 	s := &peerstack.Stack{T: t, Name: "cyborg_test_" + uuid.NewString()[:8]}
 	s.CreateDatabase("cyborg")
 	url = s.DatabaseURL("cyborg")
-	schema, err := store.Connect(t.Context(), store.Config{URL: url})
-	if err == nil {
-		err = errors.Join(schema.Upgrade(t.Context(), store.Head), schema.Close())
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	upgradeSchema(t, url)
 	return url, s.MySQL(s.Name + "_cyborg")
 }
 
-// reportAtOnce sends all hosts' reports and returns the seconds until they are reconciled.
-func reportAtOnce(t *testing.T, api *cyborgrpc.ConductorAPI, db *sql.DB, hosts []string) float64 {
-	const limit = 10 * time.Minute
-	ctx, cancel := context.WithTimeout(speedContext(t), limit)
-	defer cancel()
-	var agents errgroup.Group
-	start := time.Now()
-	for _, host := range hosts {
-		agents.Go(func() error { return api.ReportData(ctx, host, speedDevices(host, devicesPerAgent)) })
-	}
-	if err := agents.Wait(); err != nil {
-		t.Fatal(err)
-	}
-	testutil.Eventually(t, limit-time.Since(start), "all devices to be schedulable", func() bool {
-		var n int
-		if err := db.QueryRow("SELECT COUNT(rp_uuid) FROM deployables").Scan(&n); err != nil {
-			t.Fatal(err)
-		}
-		return n == len(hosts)*devicesPerAgent
-	})
-	return time.Since(start).Seconds()
+func upgradeSchema(t *testing.T, url string) {
+	t.Helper()
+	schema, err := store.Connect(t.Context(), store.Config{URL: url})
+	testutil.Must(t, err)
+	testutil.Must(t, errors.Join(schema.Upgrade(t.Context(), store.Head), schema.Close()))
 }

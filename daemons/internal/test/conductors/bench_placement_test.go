@@ -22,7 +22,7 @@ const reshapeBatch = 32
 // TestPlacementBench prints, for docs/benchmarks.md, how a first report compares with bare Placement requests.
 func TestPlacementBench(t *testing.T) {
 	s := newBenchStack(t)
-	devices, rounds := 512, 3
+	devices, rounds := 256, 3
 	if benchreport.IsShort() {
 		devices, rounds = reshapeBatch, 1
 	}
@@ -56,8 +56,10 @@ Placement limits the speed of a first report: a new device needs a provider, tra
 	fmt.Println(benchreport.Header("client", "time", "÷ three bare requests", "CPU time of Placement"))
 	for _, c := range []*client{bare, batched, ours} {
 		fmt.Println(benchreport.Row(c.name, benchreport.Format(benchreport.Median(c.seconds), "s"),
-			benchreport.Format(benchreport.MedianRatio(c.seconds, bare.seconds), ""), benchreport.Format(benchreport.Median(c.cpu), "s")))
+			benchreport.Ratio(c.seconds, bare.seconds).Text(""), benchreport.Format(benchreport.Median(c.cpu), "s")))
 	}
+	fmt.Println(benchreport.Headline(fmt.Sprintf("first report of %d devices: time ÷ bare Placement requests", devices),
+		benchreport.Ratio(ours.seconds, bare.seconds), ""))
 	fmt.Println(`
 The conductor does not batch. The reshaper writes each inventory twice and cannot create providers or set traits, so the second
 row shows all that batching could gain, before the conductor's own work and only when many devices are new. It also needs the

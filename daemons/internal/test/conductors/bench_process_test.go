@@ -3,6 +3,7 @@
 package conductors_test
 
 import (
+	"database/sql"
 	"fmt"
 	"os"
 	"os/exec"
@@ -76,10 +77,31 @@ func peakMebibytes(t *testing.T, leader int) (peak float64) {
 	return peak
 }
 
-// cpuSeconds returns the user and system time of a process group.
-func cpuSeconds(t *testing.T, leader int) (sum float64) {
+// findServers returns the process IDs of the local MariaDB and RabbitMQ.
+func findServers(t *testing.T, db *sql.DB) (pids []int) {
 	t.Helper()
-	for _, stat := range readProcFiles(t, leader, "stat") {
+	var file string
+	testutil.Must(t, db.QueryRow("SELECT @@pid_file").Scan(&file))
+	database, err := os.ReadFile(file)
+	testutil.Must(t, err)
+	broker, err := exec.Command("rabbitmqctl", "-q", "eval", "os:getpid().").Output()
+	testutil.Must(t, err)
+	for _, text := range [][]byte{database, broker} {
+		pid, err := strconv.Atoi(strings.Trim(string(text), "\"\n"))
+		testutil.Must(t, err)
+		pids = append(pids, pid)
+	}
+	return pids
+}
+
+// cpuSeconds returns the user and system time of some processes and of the groups that they lead.
+func cpuSeconds(t *testing.T, leaders ...int) (sum float64) {
+	t.Helper()
+	var stats []string
+	for _, leader := range leaders {
+		stats = append(stats, readProcFiles(t, leader, "stat")...)
+	}
+	for _, stat := range stats {
 		for _, field := range strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])[11:13] {
 			ticks, err := strconv.ParseFloat(field, 64)
 			if err != nil {

@@ -26,6 +26,7 @@ func newBenchStack(t *testing.T) *speed {
 	t.Helper()
 	requireBench(t)
 	s := newSpeed(t)
+	upgradeSchema(t, s.DatabaseURL("cyborg")) // adds the tables that only the Go services use
 	s.RestartPlacement(2)
 	s.config(benchConfig, "[conductor]\nreport_reply_budget = 3600\n", s.direct()...)
 	return s
@@ -43,81 +44,82 @@ func (s *speed) reportFirst(t *testing.T, host string, n int) float64 {
 	return took.Seconds()
 }
 
-// The unchanged report is repeated up to maxRepeats times, until the repeats have taken repeatSeconds.
-const maxRepeats, repeatSeconds = 5, 20
+// cyclesPerRound is the number of ARQ cycles whose median is one round.
+const cyclesPerRound = 3
 
-// contender is a conductor with its results.
+// contender is a conductor and its agent, with their results in each round.
 type contender struct {
-	start func() (pid int, stop func())
-	limit float64 // seconds; a report that is predicted to take longer is extrapolated
+	name       string
+	start      func() (pid int, stop func())
+	startAgent agentStarter
 
-	first, unchanged, memory []benchreport.Point
+	first, unchanged, memory map[int][]float64 // by number of devices
+	periodSeconds, periodCPU []float64
 	cycles, logins           []float64
+}
+
+func newContender(name string, start func() (int, func()), startAgent agentStarter) *contender {
+	return &contender{
+		name: name, start: start, startAgent: startAgent,
+		first: map[int][]float64{}, unchanged: map[int][]float64{}, memory: map[int][]float64{},
+	}
 }
 
 // TestConductorsBench prints the comparison with Cyborg 17's conductor for docs/benchmarks.md.
 func TestConductorsBench(t *testing.T) {
 	s := newBenchStack(t)
-	ours := &contender{limit: 3600, start: func() (int, func()) { return startConductorProgram(t, s.File(benchConfig)) }}
-	python := &contender{limit: 60, start: func() (int, func()) { return s.PythonConductorProcess(benchConfig) }}
-	sizes, cycles := []int{8, 32, 128, 256, 512}, 7
+	writeHostTree(t, s.File("sys"), otherFunctions)
+	servers := append(findServers(t, s.tables["cyborg"]), s.PlacementPID())
+	ours := newContender("go", func() (int, func()) { return startConductorProgram(t, s.File(benchConfig)) }, s.startGoAgent)
+	python := newContender("python", func() (int, func()) { return s.PythonConductorProcess(benchConfig) }, s.startPythonAgent)
+	sizes, rounds := []int{8, 32, 64}, 3
 	if benchreport.IsShort() {
-		sizes, cycles, python.limit = []int{2, 4, 8}, 3, 0
+		sizes, rounds = []int{2, 4}, 1
 	}
 	order := []*contender{ours, python}
-	for _, n := range sizes {
+	for range rounds {
 		for _, c := range order {
-			c.measure(t, s, n, cycles)
+			c.measureRound(t, s, sizes, servers)
 		}
 		slices.Reverse(order)
-		cycles = 0
 	}
-	fmt.Printf(`## Conductor compared with Cyborg 17
+	fmt.Printf(`## Compared with Cyborg 17
 
-The conductors take turns on the same RabbitMQ, MariaDB, Keystone and two Placement processes. For each size, a new conductor
-is warmed up with a small report and then starts from empty databases. A device has one deployable, one handle and three
-attributes. The first report is measured once, and the unchanged report %d times or for %d s, as a median. Python stops where a report
-is predicted to take over %.0f s. Larger sizes are *extrapolated* by the power law through its last two measurements.
-`, maxRepeats, repeatSeconds, python.limit)
-	printComparison(benchreport.Chart{Name: "first-report", Title: "First report", Unit: "s"}, ours.first, python.first)
-	printSpeedup("first report", ours.first, python.first, 4)
-	printComparison(benchreport.Chart{Name: "unchanged-report", Title: "Unchanged report", Unit: "s"}, ours.unchanged, python.unchanged)
-	printSpeedup("unchanged report", ours.unchanged, python.unchanged, 1000)
-	printComparison(benchreport.Chart{Name: "memory", Title: "Peak resident memory", Unit: "MiB"}, ours.memory, python.memory)
-	fmt.Println("\nPython's figure is that of its largest process, over the reports that it ran.")
-	printCycles(ours, python)
+The conductors take turns on the same RabbitMQ, MariaDB, Keystone and two Placement processes, in %d rounds. In each round, a new
+conductor is warmed up with a small report. Every host starts from empty databases.
+`, rounds)
+	printPeriods(ours, python)
+	printComparison(benchreport.Chart{Name: "first-report", Title: "First report", Unit: "s"}, sizes, ours.first, python.first)
+	fmt.Println("\nThis is the call `report_data` alone. A device has one deployable, one handle and three attributes.")
+	largest, smallest := slices.Max(sizes), slices.Min(sizes)
+	fmt.Println(benchreport.AtLeast(fmt.Sprintf("first report of %d devices: Python's time ÷ Go's", largest),
+		benchreport.Ratio(python.first[largest], ours.first[largest]), 4).InSummary())
+	printComparison(benchreport.Chart{Name: "unchanged-report", Title: "Unchanged report", Unit: "s"}, sizes, ours.unchanged, python.unchanged)
+	fmt.Println("\nThis is the call `report_data` alone, not a whole period.")
+	printComparison(benchreport.Chart{Name: "memory", Title: "Peak resident memory", Unit: "MiB"}, sizes, ours.memory, python.memory)
+	fmt.Println("\nPython's figure is that of its largest process.")
+	fmt.Println(benchreport.Headline(fmt.Sprintf("conductor's peak memory, %d devices: Python ÷ Go", smallest),
+		benchreport.Ratio(python.memory[smallest], ours.memory[smallest]), ""))
+	printCycles(ours, python, smallest)
 }
 
-// measure adds the results for a host with n devices, and times some ARQ cycles.
-func (c *contender) measure(t *testing.T, s *speed, n, cycles int) {
-	x := float64(n)
-	if c.isTooSlow(c.first, x) {
-		c.first = append(c.first, benchreport.Extrapolate(c.first, x))
-		c.unchanged = append(c.unchanged, benchreport.Extrapolate(c.unchanged, x))
-		return
-	}
+// measureRound adds one round to all results. The sizes must ascend, because the peak memory never falls.
+func (c *contender) measureRound(t *testing.T, s *speed, sizes, servers []int) {
 	pid, stop := c.start()
 	defer stop()
 	s.reportFirst(t, "warm-up", 4)
-	c.first = append(c.first, benchreport.Point{X: x, Y: s.reportFirst(t, benchHost, n)})
-	if c.isTooSlow(c.unchanged, x) {
-		c.unchanged = append(c.unchanged, benchreport.Extrapolate(c.unchanged, x))
-	} else {
-		var seconds []float64
-		for start := time.Now(); len(seconds) < maxRepeats && time.Since(start).Seconds() < repeatSeconds; {
-			seconds = append(seconds, report(t, s.api, benchHost, speedDevices(benchHost, n)).Seconds())
+	c.measurePeriods(t, s, append(slices.Clone(servers), pid))
+	for i, n := range sizes {
+		c.first[n] = append(c.first[n], s.reportFirst(t, benchHost, n))
+		c.unchanged[n] = append(c.unchanged[n], report(t, s.api, benchHost, speedDevices(benchHost, n)).Seconds())
+		c.memory[n] = append(c.memory[n], peakMebibytes(t, pid))
+		if i == 0 {
+			c.measureCycles(t, s)
 		}
-		c.unchanged = append(c.unchanged, benchreport.Point{X: x, Y: benchreport.Median(seconds)})
 	}
-	c.memory = append(c.memory, benchreport.Point{X: x, Y: peakMebibytes(t, pid)})
-	c.measureCycles(t, s, cycles)
 }
 
-func (c *contender) isTooSlow(measured []benchreport.Point, x float64) bool {
-	return len(measured) >= 2 && benchreport.Extrapolate(measured, x).Y > c.limit
-}
-
-func (c *contender) measureCycles(t *testing.T, s *speed, n int) {
+func (c *contender) measureCycles(t *testing.T, s *speed) {
 	groups, err := cyborgrpc.GroupDicts([]arq.Group{{{Key: "resources:CUSTOM_PCI", Value: "1"}}})
 	if err != nil {
 		t.Fatal(err)
@@ -126,45 +128,40 @@ func (c *contender) measureCycles(t *testing.T, s *speed, n int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range n {
-		c.cycles = append(c.cycles, s.cycle(t, s.api, benchHost, p.ID.Value()).Seconds())
+	var cycles, logins []float64
+	for range cyclesPerRound {
+		cycles = append(cycles, s.cycle(t, s.api, benchHost, p.ID.Value()).Seconds())
 		start := time.Now()
 		s.Login("cyborg", "service")
-		c.logins = append(c.logins, time.Since(start).Seconds())
+		logins = append(logins, time.Since(start).Seconds())
 	}
+	c.cycles = append(c.cycles, benchreport.Median(cycles))
+	c.logins = append(c.logins, benchreport.Median(logins))
 }
 
-func printComparison(chart benchreport.Chart, ours, python []benchreport.Point) {
-	chart.Series = []benchreport.Series{{Name: "go-cyborg", Points: ours}, {Name: "Cyborg 17", Points: python}}
-	fmt.Printf("\n### %s\n%s\n%s\n", chart.Title, chart, benchreport.Header("devices", "Go", "Python", "Python ÷ Go"))
-	for i, p := range ours {
-		theirs, ratio := "–", "–"
-		if i < len(python) {
-			note := extrapolationNote(python[i])
-			theirs, ratio = benchreport.Format(python[i].Y, chart.Unit)+note, benchreport.Format(python[i].Y/p.Y, "")+note
+func printComparison(chart benchreport.Chart, sizes []int, ours, python map[int][]float64) {
+	chart.Series = []benchreport.Series{{Name: "go-cyborg"}, {Name: "Cyborg 17"}}
+	for i, results := range []map[int][]float64{ours, python} {
+		for _, n := range sizes {
+			chart.Series[i].Points = append(chart.Series[i].Points, benchreport.Point{X: float64(n), Y: benchreport.Median(results[n])})
 		}
-		fmt.Println(benchreport.Row(benchreport.Format(p.X, ""), benchreport.Format(p.Y, chart.Unit), theirs, ratio))
+	}
+	fmt.Printf("\n### %s\n%s\n%s\n", chart.Title, chart, benchreport.Header("devices", "Go", "Python", "Python ÷ Go"))
+	for _, n := range sizes {
+		fmt.Println(benchreport.Row(benchreport.Count(n), benchreport.FormatMedian(ours[n], chart.Unit),
+			benchreport.FormatMedian(python[n], chart.Unit), benchreport.Ratio(python[n], ours[n]).Text("")))
 	}
 }
 
-// printSpeedup prints the target for the largest size.
-func printSpeedup(name string, ours, python []benchreport.Point, limit float64) {
-	p, q := ours[len(ours)-1], python[len(ours)-1]
-	fmt.Println(benchreport.AtLeast(fmt.Sprintf("%s, %.0f devices: Python's time%s ÷ Go's", name, p.X, extrapolationNote(q)), q.Y/p.Y, limit))
-}
-
-func extrapolationNote(p benchreport.Point) string {
-	if p.Extrapolated {
-		return " *(extrapolated)*"
-	}
-	return ""
-}
-
-func printCycles(ours, python *contender) {
-	cycle, theirs, login := benchreport.Median(ours.cycles), benchreport.Median(python.cycles), benchreport.Median(python.logins)
-	fmt.Printf("\n### ARQ cycle\n\nCreate, bind, unbind and delete over RPC on a host with %.0f devices; medians of %d cycles. Python logs in to Keystone for every bind.\n",
-		ours.first[0].X, len(ours.cycles))
+func printCycles(ours, python *contender, devices int) {
+	fmt.Printf("\n### ARQ cycle\n\nCreate, bind, unbind and delete over RPC on a host with %d devices; a round is the median of %d cycles. "+
+		"Python logs in to Keystone for every bind.\n", devices, cyclesPerRound)
 	fmt.Println(benchreport.Header("Go", "Python", "Python ÷ Go", "one login"))
-	fmt.Println(benchreport.Row(benchreport.Format(cycle, "s"), benchreport.Format(theirs, "s"), benchreport.Format(theirs/cycle, ""), benchreport.Format(login, "s")))
-	fmt.Println(benchreport.AtLeast("ARQ cycle: Python's time without its login ÷ Go's", (theirs-login)/cycle, 3))
+	fmt.Println(benchreport.Row(benchreport.FormatMedian(ours.cycles, "s"), benchreport.FormatMedian(python.cycles, "s"),
+		benchreport.Ratio(python.cycles, ours.cycles).Text(""), benchreport.FormatMedian(python.logins, "s")))
+	var withoutLogin []float64
+	for i, seconds := range python.cycles {
+		withoutLogin = append(withoutLogin, seconds-python.logins[i])
+	}
+	fmt.Println(benchreport.AtLeast("ARQ cycle: Python's time without its login ÷ Go's", benchreport.Ratio(withoutLogin, ours.cycles), 3).InSummary())
 }

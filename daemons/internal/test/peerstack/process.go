@@ -83,6 +83,12 @@ func (s *Stack) PythonAPI() (stop func()) {
 	return s.startGunicorn(cyborg).stop
 }
 
+// SetPythonAPIWorkers sets the number of worker processes of the next [Stack.PythonAPI]. The default is one.
+func (s *Stack) SetPythonAPIWorkers(workers int) {
+	s.T.Helper()
+	s.configureServer(cyborg, workers)
+}
+
 func (s *Stack) startGunicorn(name string) *process {
 	s.T.Helper()
 	p := s.start("gunicorn-"+name, "GUNICORN_CMD_ARGS=--config "+s.Dir+"/gunicorn-"+name+".py", "gunicorn")
