@@ -107,6 +107,29 @@ func (t *tx) lastBind(ctx context.Context, deviceUUID string) (a BindRecord, fou
 	return t.readDeviceHolder(ctx, deviceUUID)
 }
 
+// readLastBinds is [tx.lastBind] for many devices. It needs the extension tables, and its keys are lower-case UUIDs.
+func (t *tx) readLastBinds(ctx context.Context, devices []string) (map[string]BindRecord, error) {
+	var binds []BindRecord
+	query := "SELECT x.id, " + bindRecordColumns + " FROM go_cyborg_assignments x" + joinNewest("go_cyborg_assignments")
+	if err := selectAllIn(ctx, t, &binds, query, devices); err != nil {
+		return nil, err
+	}
+	last := make(map[string]BindRecord, len(devices))
+	for _, a := range binds {
+		last[strings.ToLower(a.DeviceUUID)] = a
+	}
+	isRecorded := func(device string) bool { return last[strings.ToLower(device)].ID != 0 }
+	err := forEachChunk(slices.DeleteFunc(slices.Clone(devices), isRecorded), maxIn, func(part []string) error {
+		list, args := buildInList(part)
+		holders, err := t.readHolders(ctx, " AND u.project_id IN "+list, args...)
+		for _, a := range holders { // oldest first
+			last[strings.ToLower(a.DeviceUUID)] = a
+		}
+		return err
+	})
+	return last, err
+}
+
 // recordBind records the bind of an ARQ that has been saved as Bound. It ignores other ARQs.
 func (t *tx) recordBind(ctx context.Context, q arq.Request) error {
 	if q.State != arq.Bound || q.Handle == nil {

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"strings"
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
@@ -28,66 +29,104 @@ func (s *Store) StoredDrives(ctx context.Context, host string) (drives []cyborg.
 		if err := t.selectAll(ctx, &devices, "SELECT d.uuid FROM devices d WHERE d.hostname = ? AND "+needsCleanup+" ORDER BY d.id", host); err != nil {
 			return err
 		}
-		drives = make([]cyborg.StoredDrive, len(devices))
-		for i, device := range devices {
-			if drives[i], err = t.readStoredDrive(ctx, device); err != nil {
-				return err
-			}
-		}
-		return nil
+		drives, err = t.readStoredDrives(ctx, devices)
+		return err
 	})
 	return drives, err
 }
 
-// readStoredDrive reads the stored data of one drive. It avoids joins with Cyborg's tables, whose collation may differ
-// from that of the extension tables.
-func (t *tx) readStoredDrive(ctx context.Context, device string) (cyborg.StoredDrive, error) {
-	var row struct {
-		State   []byte  `db:"state"`
-		Record  []byte  `db:"record"`
-		Consent *string `db:"kind"`
-		Token   *string `db:"token"`
-	}
-	hasConsents, err := t.hasVersion(ctx, consentVersion)
-	if err != nil {
-		return cyborg.StoredDrive{}, err
-	}
-	consent, args := "", []any{device, device}
-	if hasConsents {
-		consent = ", (SELECT kind FROM go_cyborg_consents WHERE device_uuid = ?) AS kind, (SELECT token FROM go_cyborg_consents WHERE device_uuid = ?) AS token"
-		args = append(args, device, device)
-	}
-	_, err = t.selectOne(ctx, &row, "SELECT (SELECT state FROM go_cyborg_drive_states WHERE device_uuid = ?) AS state,"+
-		" (SELECT record FROM go_cyborg_erase_records WHERE device_uuid = ? ORDER BY id DESC LIMIT 1) AS record"+consent, args...)
-	if err != nil {
-		return cyborg.StoredDrive{}, err
-	}
-	owner, err := t.readOwner(ctx, device)
-	return cyborg.StoredDrive{
-		Device: device, State: string(row.State), LastRecord: string(row.Record), Consent: value(row.Consent), ConsentToken: value(row.Token),
-		Instance: owner.InstanceUUID, Project: owner.ProjectID, ARQ: owner.ARQUUID, Binding: owner.binding(),
-	}, err
+// driveRow holds the columns that one of the extension tables has about a drive.
+type driveRow struct {
+	Device  string `db:"device_uuid"`
+	State   []byte `db:"state"`
+	Record  []byte `db:"record"`
+	Consent string `db:"kind"`
+	Token   string `db:"token"`
 }
 
-// readOwner returns the current or last bind of a device, and the zero value during a bind. If an older conductor
-// has bound the device, the bind record has no ID.
-func (t *tx) readOwner(ctx context.Context, device string) (BindRecord, error) {
-	var current struct {
+// readStoredDrives takes one statement per table. It avoids joins with Cyborg's tables, whose collation may differ from that
+// of the extension tables.
+func (t *tx) readStoredDrives(ctx context.Context, devices []string) ([]cyborg.StoredDrive, error) {
+	states, err := t.readDriveRows(ctx, "SELECT device_uuid, state FROM go_cyborg_drive_states WHERE device_uuid IN ?", devices)
+	if err != nil {
+		return nil, err
+	}
+	records, err := t.readDriveRows(ctx, "SELECT x.device_uuid, x.record FROM go_cyborg_erase_records x"+joinNewest("go_cyborg_erase_records"), devices)
+	if err != nil {
+		return nil, err
+	}
+	var consents map[string]driveRow
+	hasConsents, err := t.hasVersion(ctx, consentVersion)
+	if hasConsents {
+		consents, err = t.readDriveRows(ctx, "SELECT device_uuid, kind, token FROM go_cyborg_consents WHERE device_uuid IN ?", devices)
+	}
+	if err != nil {
+		return nil, err
+	}
+	owners, err := t.readOwners(ctx, devices)
+	if err != nil {
+		return nil, err
+	}
+	drives := make([]cyborg.StoredDrive, len(devices))
+	for i, device := range devices {
+		key := strings.ToLower(device)
+		owner := owners[key]
+		drives[i] = cyborg.StoredDrive{
+			Device: device, State: string(states[key].State), LastRecord: string(records[key].Record),
+			Consent: consents[key].Consent, ConsentToken: consents[key].Token,
+			Instance: owner.InstanceUUID, Project: owner.ProjectID, ARQ: owner.ARQUUID, Binding: owner.binding(),
+		}
+	}
+	return drives, nil
+}
+
+// readDriveRows returns the rows by lower-case device UUID.
+func (t *tx) readDriveRows(ctx context.Context, query string, devices []string) (map[string]driveRow, error) {
+	var rows []driveRow
+	err := selectAllIn(ctx, t, &rows, query, devices)
+	byDevice := make(map[string]driveRow, len(rows))
+	for _, row := range rows {
+		byDevice[strings.ToLower(row.Device)] = row
+	}
+	return byDevice, err
+}
+
+// joinNewest restricts the table x to the newest row of each device. It has one "IN ?" for their UUIDs.
+func joinNewest(table string) string {
+	return " JOIN (SELECT MAX(id) AS id FROM " + table + " WHERE device_uuid IN ? GROUP BY device_uuid) newest ON newest.id = x.id"
+}
+
+// readOwners returns the current or last bind of each device by lower-case UUID, and none during a bind. If an older
+// conductor has bound a device, its bind record has no ID.
+func (t *tx) readOwners(ctx context.Context, devices []string) (map[string]BindRecord, error) {
+	var requests []struct {
 		BindRecord
 		State arq.State `db:"state"`
 	}
-	isReferenced, err := t.selectOne(ctx, &current, "SELECT e.uuid AS arq_uuid, COALESCE(e.instance_uuid, '') AS instance_uuid,"+
+	if err := selectAllIn(ctx, t, &requests, "SELECT d.uuid AS device_uuid, e.uuid AS arq_uuid, COALESCE(e.instance_uuid, '') AS instance_uuid,"+
 		" COALESCE(e.project_id, '') AS project_id, e.state FROM devices d JOIN deployables p ON p.device_id = d.id"+
 		" JOIN attach_handles h ON h.deployable_id = p.id JOIN extended_accelerator_requests e ON e.attach_handle_id = h.id"+
-		" WHERE d.uuid = ? ORDER BY e.id LIMIT 1", device)
-	if err != nil || (isReferenced && current.State == arq.BindStarted) {
-		return BindRecord{}, err
+		" WHERE d.uuid IN ? ORDER BY e.id", devices); err != nil {
+		return nil, err
 	}
-	last, _, err := t.lastBind(ctx, device)
-	if current.State == arq.Bound && (last.ARQUUID != current.ARQUUID || last.InstanceUUID != current.InstanceUUID) {
-		return current.BindRecord, err
+	owners, err := t.readLastBinds(ctx, devices)
+	if err != nil {
+		return nil, err
 	}
-	return last, err
+	isDecided := map[string]bool{} // the oldest ARQ of a device decides
+	for _, current := range requests {
+		key := strings.ToLower(current.DeviceUUID)
+		isRecorded := owners[key].ARQUUID == current.ARQUUID && owners[key].InstanceUUID == current.InstanceUUID
+		switch {
+		case isDecided[key]:
+		case current.State == arq.BindStarted:
+			delete(owners, key)
+		case current.State == arq.Bound && !isRecorded:
+			owners[key] = current.BindRecord
+		}
+		isDecided[key] = true
+	}
+	return owners, nil
 }
 
 // SaveDriveState replaces the agent's saved state of an NVMe device.
