@@ -24,8 +24,8 @@ packages:
   nvme/nvmesim/tcp: [nvme, nvme/nvmesim]
   # the lifecycle of drives between owners: admission, background erase, fingerprints, erase records, the state directory. Out of
   # scope: ioctls, RPC, objects.
-  nvme/pool: [internal/backoff, internal/drivestate, internal/erasepolicy, internal/placeholder, internal/spelling,
-    internal/statedir, nvme, pci]
+  nvme/pool: [internal/backoff, internal/busscan, internal/drivestate, internal/erasepolicy, internal/placeholder,
+    internal/spelling, internal/statedir, nvme, pci]
   # connects nvme/pool to the drives of a Linux host. Out of scope: decisions.
   nvme/pool/linuxhost: [nvme, nvme/linux, nvme/pool]
   # udev rules that stop a host from activating volumes on tenants' drives. Out of scope: the choice of drives.
@@ -102,6 +102,8 @@ packages:
   internal/benchreport: []
   # finds the mounts, swap areas, volumes and arrays on a block device. Out of scope: decisions.
   internal/blockuse: []
+  # shares one scan of the PCI bus between the parts of a report. Out of scope: reading the bus.
+  internal/busscan: [pci]
   # the fields of a drive's saved state that the conductor reads too. Out of scope: the other fields.
   internal/drivestate: []
   # decides whether a device may be erased, on the host and on the conductor. Out of scope: I/O.
@@ -126,8 +128,8 @@ packages:
   # the agent: the Driver interface, start-up phases, managed-mode check before a report, periodic report. Out of scope: a
   # database.
   daemons/agent: [arq, daemons/agent/internal/ledger, daemons/internal/cyborgrpc, daemons/internal/hardware,
-    daemons/internal/inventory, internal/backoff, internal/erasepolicy, internal/placeholder, internal/statedir, nvme, nvme/pool,
-    ovo, ovo/cyborg, pci, pci/sysfs, reconcile, rpc]
+    daemons/internal/inventory, internal/backoff, internal/busscan, internal/erasepolicy, internal/placeholder, internal/statedir,
+    nvme, nvme/pool, ovo, ovo/cyborg, pci, pci/sysfs, reconcile, rpc]
   # runs a complete agent with custom drivers. Out of scope: driver logic.
   daemons/agent/agentmain: [daemons/agent, daemons/internal/cmd/agent, daemons/internal/config, daemons/internal/drivers,
     daemons/internal/service, ovo/cyborg]
@@ -139,7 +141,8 @@ packages:
   # a host with simulated drives, for the demo and for tests. Out of scope: decisions.
   daemons/agent/nvmedriver/simhost: [nvme, nvme/nvmesim, nvme/pool, pci]
   # the generic PCI driver: reports selected functions as DriverDevice objects. Out of scope: rule matching.
-  daemons/agent/pcidriver: [arq, daemons/agent, daemons/internal/inventory, ovo, ovo/cyborg, pci, pci/devnames, pci/sysfs]
+  daemons/agent/pcidriver: [arq, daemons/agent, daemons/internal/inventory, internal/busscan, ovo, ovo/cyborg, pci, pci/devnames,
+    pci/sysfs]
   daemons/cyborg-agent: [daemons/agent/agentmain]
   daemons/cyborg-api: [daemons/internal/cmd/api, daemons/internal/service]
   daemons/cyborg-conductor: [daemons/internal/**]
@@ -167,7 +170,7 @@ packages:
   daemons/internal/cmd/agent: [arq, daemons/agent, daemons/agent/nvmedriver, daemons/internal/cli,
     daemons/internal/cmd/agent/explain, daemons/internal/config, daemons/internal/cyborgrpc, daemons/internal/deployment,
     daemons/internal/drivers, daemons/internal/drivers/cards, daemons/internal/drivers/pciids, daemons/internal/hardware,
-    daemons/internal/inventory, daemons/internal/messaging,
+    daemons/internal/inventory, daemons/internal/messaging, internal/busscan,
     daemons/internal/openstack/glance, daemons/internal/openstack/keystone, daemons/internal/service, internal/backoff, nvme,
     nvme/udev, ovo/cyborg, pci, pci/sysfs, reconcile, reconcile/placement, rpc, rpc/amqp]
   # renders PCI selection results as a table, JSON or HTML. Out of scope: a driver, a decision.
@@ -214,8 +217,8 @@ packages:
   daemons/internal/control/capacity: [daemons/internal/hardware, daemons/internal/store, internal/backoff, reconcile,
     reconcile/placement]
   # records reports and detects stale hosts. Out of scope: SQL.
-  daemons/internal/control/hosts: [arq, daemons/internal/control/capacity, daemons/internal/store, internal/wake, reconcile,
-    reconcile/placement]
+  daemons/internal/control/hosts: [arq, daemons/internal/control/capacity, daemons/internal/hardware, daemons/internal/store,
+    internal/wake, reconcile, reconcile/placement]
   # keeps ARQs consistent with their instances: projects, orphans, the erase gate, failed evacuations, restored databases. Out of
   # scope: SQL.
   daemons/internal/control/instances: [arq, daemons/internal/control/capacity, daemons/internal/hardware,
@@ -232,10 +235,10 @@ packages:
     rpc/amqp]
   # creates the drivers named in [agent] enabled_drivers. Out of scope: driver logic.
   daemons/internal/drivers: [arq, daemons/agent, daemons/agent/nvmedriver, daemons/agent/pcidriver, daemons/internal/config,
-    daemons/internal/drivers/*, daemons/internal/service, ovo/cyborg, pci, pci/specschema]
+    daemons/internal/drivers/*, daemons/internal/service, internal/busscan, ovo/cyborg, pci, pci/specschema]
   # the vendor drivers ported from Python Cyborg. Out of scope: device_spec rules.
-  daemons/internal/drivers/cards: [arq, daemons/agent, daemons/internal/drivers/pciids, ovo, ovo/cyborg, ovo/pyjson, pci,
-    pci/mdev]
+  daemons/internal/drivers/cards: [arq, daemons/agent, daemons/internal/drivers/pciids, internal/busscan, ovo, ovo/cyborg,
+    ovo/pyjson, pci, pci/mdev]
   # checks and runs the cleanup commands of [pci] device_spec. Out of scope: when a device is cleaned.
   daemons/internal/drivers/cleanupcmd: [daemons/agent, daemons/agent/pcidriver, pci]
   # test hosts on which the Python drivers' output was recorded. Out of scope: a driver.

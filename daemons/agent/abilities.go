@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/go-cyborg/cyborg/internal/busscan"
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -105,5 +106,8 @@ func (a *Agent) runOperation(ctx context.Context, driver int, card deviceKey, li
 	if d, ok := a.cfg.Drivers[driver].(ConcurrentDriver); ok && d.IsConcurrent() {
 		return a.cardLocks.run(ctx, card, limit, do)
 	}
-	return a.driverLocks.run(ctx, driver, limit, do)
+	return a.driverLocks.run(ctx, driver, limit, func() error {
+		defer busscan.CacheOf(a.cfg.PCI).Discard() // a discovery that waits for the lock must see the result
+		return do()
+	})
 }

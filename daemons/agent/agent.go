@@ -25,6 +25,7 @@ type Agent struct {
 
 	inspection inspectionState
 	census     censusState
+	checkIn    checkInState
 
 	cleanups cleanupJobs
 	networks networkState
@@ -65,6 +66,9 @@ func New(cfg Config) (*Agent, error) {
 
 // Run starts the agent and reports periodically until ctx is done, then returns nil. A *[ConfigError] during startup is
 // returned immediately, and no report is sent.
+//
+// With a [Remote] conductor and an [Inspector], the agent replaces up to nine reports in a row by one short call each, while
+// neither the host nor its stored state changes. The drivers and the callbacks run in every period.
 func (a *Agent) Run(ctx context.Context) error {
 	if err := a.initHost(ctx); err != nil {
 		return fmt.Errorf("agent start: %w", err)
@@ -111,18 +115,21 @@ func (a *Agent) initHost(ctx context.Context) error {
 	return errors.Join(problems...)
 }
 
-// reportPeriodically sends a report every interval until ctx is done. A slow report delays the next one.
+// reportPeriodically runs a period every interval until ctx is done. A slow period delays the next one. A requested report
+// is always complete.
 func (a *Agent) reportPeriodically(ctx context.Context) {
 	tick := time.NewTicker(a.cfg.Interval)
 	defer tick.Stop()
 	for {
+		var err error
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
+			err = a.runPeriod(ctx, a.beginPeriod(ctx))
 		case <-a.resync:
+			err = a.Report(ctx)
 		}
-		err := a.Report(ctx)
 		var config *ConfigError
 		switch {
 		case err == nil || ctx.Err() != nil || isNoRules(err):

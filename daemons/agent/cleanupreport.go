@@ -50,14 +50,14 @@ func (d *discovery) needsMark(device *cyborg.DriverDevice) bool {
 	return len(d.cleaners) > 0 && device.Type.Value() != cyborg.NVME && d.cleaners[reportedKey(device)] != nil
 }
 
-// applyCleanup calls markDevices and starts pending cleanups. The stored inventory, have, is nil if the conductor does
-// not support object operations.
-func (a *Agent) applyCleanup(ctx context.Context, have *reconcile.Inventory, found *discovery) error {
+// applyCleanup calls markDevices and starts pending cleanups.
+func (a *Agent) applyCleanup(ctx context.Context, store *storedState, found *discovery) error {
 	if len(found.cleaners) == 0 {
 		return nil
 	}
+	have := store.last // nil if the conductor does not support object operations
 	stored := indexDevices(have)
-	withheld, err := a.markDevices(ctx, stored, found)
+	withheld, err := a.markDevices(ctx, store.period, stored, found)
 	if err != nil {
 		return err
 	}
@@ -100,21 +100,23 @@ func (a *Agent) previewCleanup(ctx context.Context, found *discovery) error {
 	if !slices.ContainsFunc(found.devices, found.needsMark) {
 		return nil
 	}
-	store := &storedState{agent: a}
+	store := &storedState{agent: a, period: &period{}}
 	if _, err := a.readStored(ctx, store); err != nil && !isConductorTooOld(err) {
 		return err
 	}
-	_, err := a.markDevices(ctx, indexDevices(store.last), found)
+	_, err := a.markDevices(ctx, store.period, indexDevices(store.last), found)
 	return err
 }
 
 // markDevices adds [arq.CleanerMark] to the devices that need the mark. A device whose cleanup is not guaranteed is
 // withheld from new guests instead, and the reason is returned. The stored argument is nil if the conductor does not
 // support object operations.
-func (a *Agent) markDevices(ctx context.Context, stored map[deviceKey]*reconcile.Device, found *discovery) (withheld map[deviceKey]string, err error) {
+func (a *Agent) markDevices(
+	ctx context.Context, p *period, stored map[deviceKey]*reconcile.Device, found *discovery,
+) (withheld map[deviceKey]string, err error) {
 	var isEnforced bool
 	if stored != nil && slices.ContainsFunc(found.devices, found.needsMark) {
-		if isEnforced, err = a.isCleanupEnforced(ctx); err != nil {
+		if isEnforced, err = a.isCleanupEnforced(ctx, p); err != nil {
 			return nil, err
 		}
 	}
@@ -136,12 +138,12 @@ func (a *Agent) markDevices(ctx context.Context, stored map[deviceKey]*reconcile
 }
 
 // isCleanupEnforced asks whether the conductor honors [arq.CleanerMark].
-func (a *Agent) isCleanupEnforced(ctx context.Context) (bool, error) {
+func (a *Agent) isCleanupEnforced(ctx context.Context, p *period) (bool, error) {
 	conductor, ok := a.cfg.Conductor.(FactConductor)
 	if !ok {
 		return false, nil
 	}
-	answer, err := conductor.HostFacts().Read(ctx, a.hostname(), cyborg.FactCleanup)
+	answer, err := p.readFact(ctx, conductor, a.hostname(), cyborg.FactCleanup)
 	if err != nil && !cyborg.IsHostFactsUnsupported(err) {
 		return false, fmt.Errorf("ask whether the conductor enforces cleanup: %w", err)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
@@ -31,6 +32,7 @@ type Remote struct {
 	conductor *cyborgrpc.ConductorAPI
 	inventory Inventory
 	objects   *cyborg.Objects // a pointer keeps Remote comparable
+	calls     *atomic.Int64
 }
 
 var _ Conductor = (*Remote)(nil)
@@ -42,9 +44,14 @@ func Connect(t rpc.Transport, cfg ConnectConfig) (*Remote, error) {
 		return nil, err
 	}
 	wire := cyborgrpc.NewWire(registry)
+	calls := new(atomic.Int64)
+	countCall := func(ctx context.Context, _ rpc.CallInfo, next func(context.Context) error) error {
+		calls.Add(1)
+		return next(ctx)
+	}
 	client := rpc.NewClient(t, rpc.ClientConfig{
 		Serializer: wire, Exceptions: cyborgrpc.Exceptions(), Logger: cfg.Logger, Timeout: cfg.Timeout, RouteWait: cfg.RouteWait,
-		Observe: cfg.Observe, Interceptors: cfg.Interceptors,
+		Observe: cfg.Observe, Interceptors: append([]rpc.Interceptor{countCall}, cfg.Interceptors...),
 	})
 	conductor, err := cyborgrpc.NewConductorAPI(client, wire, cyborgrpc.Limits{Conductor: cfg.Cap})
 	if err != nil {
@@ -54,8 +61,10 @@ func Connect(t rpc.Transport, cfg ConnectConfig) (*Remote, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Remote{client: client, conductor: conductor, inventory: RemoteInventory(objects), objects: &objects}, nil
+	return &Remote{client: client, conductor: conductor, inventory: RemoteInventory(objects), objects: &objects, calls: calls}, nil
 }
+
+func (r *Remote) countCalls() int64 { return r.calls.Load() }
 
 // SupportsObjectIndirection implements [Caps].
 func (r *Remote) SupportsObjectIndirection() bool { return r.conductor.SupportsObjectIndirection() }

@@ -17,21 +17,24 @@ type definitionReader interface {
 	ReadDefinitions() []hardware.Definition
 }
 
-// saveWithDefinitions adds the guests' definitions to an inspection and sends it.
+func (a *Agent) readDefinitions() []hardware.Definition {
+	if reader, canRead := a.cfg.Inspector.(definitionReader); canRead {
+		return reader.ReadDefinitions()
+	}
+	return nil
+}
+
+// saveInspection sends an inspection.
 //
 // If a server is deleted while the inspection is on its way, the conductor sees a definition without ARQs, and would withhold
 // the devices until the next report. So the inspection is sent again if a definition has disappeared meanwhile.
-func (a *Agent) saveWithDefinitions(ctx context.Context, in hardware.Inspection) error {
-	reader, canRead := a.cfg.Inspector.(definitionReader)
-	if canRead {
-		in.Definitions = reader.ReadDefinitions()
-	}
+func (a *Agent) saveInspection(ctx context.Context, in hardware.Inspection) error {
 	for range maxInspectionSaves {
 		if err := a.saveFact(ctx, cyborg.FactInspection, in); err != nil || len(in.Definitions) == 0 {
 			return err
 		}
 		sent := in.Definitions
-		in.Definitions = reader.ReadDefinitions()
+		in.Definitions = a.readDefinitions()
 		if !hasLostDefinition(sent, in.Definitions) {
 			break
 		}

@@ -27,9 +27,9 @@ type discovery struct {
 // isIncomplete reports whether the host may have stored devices that no driver reported.
 func (d *discovery) isIncomplete() bool { return d.failed != nil || d.noRules != nil }
 
-// discover runs discovery on every driver. It fails if all drivers fail or if any returns a ConfigError.
-func (a *Agent) discover(ctx context.Context) (discovery, error) {
-	start := time.Now()
+// discover runs discovery on every driver. It fails if all drivers fail or if any returns a ConfigError. start must
+// precede the scan that the drivers share.
+func (a *Agent) discover(ctx context.Context, start time.Time) (discovery, error) {
 	all := discovery{present: map[deviceKey]bool{}, byDriver: map[string][]*cyborg.DriverDevice{}}
 	var failures, noRules []error
 	silent := 0 // number of drivers that failed and returned no devices

@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/inventory"
+	"github.com/go-cyborg/cyborg/internal/busscan"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -117,7 +118,7 @@ func (a *Agent) stubUnsettledCards(found *discovery, start time.Time) {
 func (a *Agent) newStoredStubs(stored []reconcile.Device) []*cyborg.DriverDevice {
 	var present []pci.Device
 	if a.cfg.PCI != nil && len(stored) > 0 {
-		present, _, _ = a.cfg.PCI.Scan() // if the scan fails, no device is treated as missing
+		present, _, _ = busscan.Scan(a.cfg.PCI) // if the scan fails, no device is treated as missing
 	}
 	isAbsent := func(address hardware.Address) bool {
 		return !slices.ContainsFunc(present, func(f pci.Device) bool { return f.Address == pci.Address(address) })

@@ -33,15 +33,14 @@ type inspectionState struct {
 	findings map[hardware.Finding]bool
 }
 
-// sendInspection tells the conductor what is on the bus and what is wrong with it. It runs before the report is sent,
-// so that a loss is recorded before the device is removed, and an unusable function is never schedulable.
-func (a *Agent) sendInspection(ctx context.Context, scan func() busScan, stored *reconcile.Inventory, devices []*cyborg.DriverDevice) error {
+// takeInspection finds out what is on the bus and what is wrong with it. It returns nil if the agent cannot tell.
+func (a *Agent) takeInspection(scan func() busScan, stored *reconcile.Inventory, devices []*cyborg.DriverDevice) (*hardware.Inspection, error) {
 	if a.cfg.Inspector == nil || len(scan().present) == 0 { // a bus that cannot be read is no evidence
-		return nil
+		return nil, nil
 	}
 	reported, err := toReconcileDevices(devices)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var storedDevices []reconcile.Device
 	if stored != nil {
@@ -50,19 +49,30 @@ func (a *Agent) sendInspection(ctx context.Context, scan func() busScan, stored 
 	in := a.inspect(scan(), hardware.ListRoles(storedDevices, reported))
 	in.BootID = a.readBootID()
 	in.Census = a.census.digest
+	in.Definitions = a.readDefinitions()
 	a.logNewFindings(in.Findings)
-	switch err := a.saveWithDefinitions(ctx, in); {
+	return &in, nil
+}
+
+// sendInspection sends an inspection, if there is one. It runs before the report is sent, so that a loss is recorded before
+// the device is removed, and an unusable function is never schedulable.
+func (a *Agent) sendInspection(ctx context.Context, in *hardware.Inspection) (isSaved bool, err error) {
+	if in == nil {
+		return false, nil
+	}
+	switch err := a.saveInspection(ctx, *in); {
 	case cyborg.IsHostFactsUnsupported(err):
 		if len(in.Findings) > 0 {
 			a.warnOnce("the conductor cannot record hardware faults, so unusable functions stay schedulable; upgrade the conductors, " +
 				"run cyborg-dbsync upgrade and raise [upgrade_levels] conductor")
 		}
+		return false, nil
 	case isStale(err):
-		return errStaleCensus
+		return false, errStaleCensus
 	case err != nil:
-		return fmt.Errorf("send the state of the PCI bus: %w", err)
+		return false, fmt.Errorf("send the state of the PCI bus: %w", err)
 	}
-	return nil
+	return true, nil
 }
 
 func (a *Agent) saveFact(ctx context.Context, kind string, fact any) error {

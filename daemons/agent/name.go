@@ -44,12 +44,12 @@ func (a *Agent) setHostname(name string) {
 
 // reportWithFallbackName reports under the current name, and retries with the other name if Placement has no such
 // provider. It keeps the name that succeeded.
-func (a *Agent) reportWithFallbackName(ctx context.Context) error {
+func (a *Agent) reportWithFallbackName(ctx context.Context, p *period) error {
 	name, other := a.hostname(), a.cfg.OtherName
 	if name == other {
 		other = a.cfg.Hostname
 	}
-	err := a.reportOnce(ctx)
+	err := a.reportOnce(ctx, p)
 	switch {
 	case !isNoRoot(err):
 		return err
@@ -57,7 +57,8 @@ func (a *Agent) reportWithFallbackName(ctx context.Context) error {
 		return &NoProviderError{Names: []string{name}, Err: err}
 	}
 	a.setHostname(other)
-	err = a.reportOnce(ctx)
+	*p = period{} // its check-in concerned the first name
+	err = a.reportOnce(ctx, p)
 	if err == nil {
 		a.log.Warn("resource provider not found in placement; reporting under the fallback host name", "missing", name)
 		return nil

@@ -69,9 +69,10 @@ func (a *Agent) applyManaged(ctx context.Context, store *storedState, found *dis
 
 // storedState reads and updates the host's stored state during one report.
 type storedState struct {
-	agent *Agent
-	last  *reconcile.Inventory // the latest inventory read, or nil
-	fresh bool                 // the next Inventory call may reuse last
+	agent  *Agent
+	period *period
+	last   *reconcile.Inventory // the latest inventory read, or nil
+	fresh  bool                 // the next Inventory call may reuse last
 }
 
 // Inventory implements [reconcile.ManagedStore] with five collection reads, regardless of the number of devices.
@@ -80,31 +81,36 @@ func (p *storedState) Inventory(ctx context.Context, host string) (reconcile.Inv
 		p.fresh = false
 		return *p.last, nil
 	}
-	stored, err := Stored(ctx, p.agent.cfg.Inventory, host)
+	lists, err := p.period.readLists(ctx, p.agent.cfg.Inventory, host)
 	if err != nil {
 		return reconcile.Inventory{}, err
 	}
+	stored := inventory.Stored(host, lists)
 	p.last = &stored
 	return stored, nil
 }
 
 // Stored reads a host's inventory from the conductor, in the form passed to [Custodian.Stored].
 func Stored(ctx context.Context, from Inventory, host string) (reconcile.Inventory, error) {
-	var l inventory.Lists
-	var err error
-	if l.Devices, err = from.Devices(ctx, host); err != nil {
+	lists, err := readLists(ctx, from, host)
+	if err != nil {
 		return reconcile.Inventory{}, err
+	}
+	return inventory.Stored(host, lists), nil
+}
+
+func readLists(ctx context.Context, from Inventory, host string) (l inventory.Lists, err error) {
+	if l.Devices, err = from.Devices(ctx, host); err != nil {
+		return l, err
 	}
 	if l.ControlpathIDs, err = from.ControlpathIDs(ctx, host); err != nil {
-		return reconcile.Inventory{}, err
+		return l, err
 	}
 	if l.Deployables, err = from.Deployables(ctx, host); err != nil {
-		return reconcile.Inventory{}, err
+		return l, err
 	}
-	if l.AttachHandles, l.Referenced, err = from.AttachHandles(ctx, host); err != nil {
-		return reconcile.Inventory{}, err
-	}
-	return inventory.Stored(host, l), nil
+	l.AttachHandles, l.Referenced, err = from.AttachHandles(ctx, host)
+	return l, err
 }
 
 // UpdateAttachInfo implements [reconcile.ManagedStore].

@@ -5,6 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/agent/internal/ledger"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/internal/busscan"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/pci"
 )
 
 // featureStubs is the feature name used in errors when stubs require stored state.
@@ -16,8 +23,11 @@ const featureStubs = "reading which devices are stored"
 // An error means that nothing was reported. A *[ConfigError] persists until the operator acts. A *[NoRulesError], which
 // is logged once, persists until rules are added or the conductors are upgraded. A *[NoProviderError] means that
 // Placement does not know the host.
-func (a *Agent) Report(ctx context.Context) error {
-	err := a.reportWithFallbackName(ctx)
+func (a *Agent) Report(ctx context.Context) error { return a.runPeriod(ctx, &period{}) }
+
+func (a *Agent) runPeriod(ctx context.Context, p *period) error {
+	err := a.reportWithFallbackName(ctx, p)
+	a.endPeriod(ctx, p, err)
 	if a.cfg.Reported != nil && ctx.Err() == nil {
 		a.cfg.Reported(err)
 	}
@@ -26,28 +36,40 @@ func (a *Agent) Report(ctx context.Context) error {
 
 // reportOnce sends one report under the current host name. It starts again if the conductor lacks the last census, because
 // the stored addresses that it has read may then be outdated.
-func (a *Agent) reportOnce(ctx context.Context) error {
-	err := a.discoverAndReport(ctx)
+func (a *Agent) reportOnce(ctx context.Context, p *period) error {
+	err := a.discoverAndReport(ctx, p)
 	if errors.Is(err, errStaleCensus) {
 		a.census.digest = ""
-		err = a.discoverAndReport(ctx)
+		err = a.discoverAndReport(ctx, p)
 	}
 	return err
 }
 
-func (a *Agent) discoverAndReport(ctx context.Context) error {
+// report is all that a complete period sends after its census.
+type report struct {
+	inspection *hardware.Inspection // nil if there is none
+	topology   pci.Topology
+	devices    []*cyborg.DriverDevice
+}
+
+func (a *Agent) discoverAndReport(ctx context.Context, p *period) error {
+	start := time.Now()
+	shared := busscan.CacheOf(a.cfg.PCI)
+	shared.Open()
+	defer shared.Close()
 	scan := sync.OnceValue(func() (s busScan) {
-		s.present, s.warnings, s.err = a.pciTree().Scan()
+		s.present, s.warnings, s.err = busscan.Scan(a.pciTree())
 		return s
 	})
 	if err := a.sendCensus(ctx, scan); err != nil {
 		return err
 	}
-	store := &storedState{agent: a}
+	ctx = ledger.WithListing(ctx, &p.stored.drives, p.isUnchanged)
+	store := &storedState{agent: a, period: p}
 	if err := a.syncCustodians(ctx, store); err != nil {
 		return err
 	}
-	found, err := a.discover(ctx)
+	found, err := a.discover(ctx, start)
 	if err != nil {
 		a.restoreWithoutReport(ctx, store, err)
 		return err
@@ -63,19 +85,40 @@ func (a *Agent) discoverAndReport(ctx context.Context) error {
 	if found.failed != nil {
 		a.log.Error("discovery failed; undiscovered devices are left unchanged in the database", "error", found.failed)
 	}
-	if err := a.applyCleanup(ctx, store.last, &found); err != nil {
+	if err := a.applyCleanup(ctx, store, &found); err != nil {
 		return err
 	}
-	if err := a.sendInspection(ctx, scan, store.last, found.devices); err != nil {
+	inspection, err := a.takeInspection(scan, store.last, found.devices)
+	if err != nil {
 		return err
 	}
-	if err := a.sendTopology(ctx, scan, found.devices); err != nil {
+	r := &report{inspection: inspection, topology: a.takeTopology(scan, found.devices), devices: found.devices}
+	return a.sendIfNeeded(ctx, p, r)
+}
+
+// sendIfNeeded sends a report, unless both it and the stored state are those of the baseline.
+func (a *Agent) sendIfNeeded(ctx context.Context, p *period, r *report) (err error) {
+	if p.conductor != nil {
+		if p.sent, err = a.digestReport(r); err != nil {
+			return err
+		}
+	}
+	if p.isUnchanged() && p.sent == p.baseline.sent {
+		p.isQuiet = true
+		p.isInspected = true
+		a.log.Debug("checked in", "devices", len(r.devices))
+		return nil
+	}
+	if p.isInspected, err = a.sendInspection(ctx, r.inspection); err != nil {
 		return err
 	}
-	if err := a.cfg.Conductor.ReportData(ctx, a.hostname(), found.devices); err != nil {
-		return fmt.Errorf("report %d devices: %w", len(found.devices), err)
+	if err := a.sendTopology(ctx, r.topology, r.devices); err != nil {
+		return err
 	}
-	a.log.Debug("reported", "devices", len(found.devices))
+	if err := a.cfg.Conductor.ReportData(ctx, a.hostname(), r.devices); err != nil {
+		return fmt.Errorf("report %d devices: %w", len(r.devices), err)
+	}
+	a.log.Debug("reported", "devices", len(r.devices))
 	return nil
 }
 

@@ -28,7 +28,7 @@ func (a *Agent) prepareSets(ctx context.Context, store *storedState, found *disc
 	if !slices.ContainsFunc(found.devices, isSet) {
 		return false, nil
 	}
-	isSupported, err := a.areSetsSupported(ctx)
+	isSupported, err := a.areSetsSupported(ctx, store.period)
 	if err != nil {
 		return false, err
 	}
@@ -49,12 +49,12 @@ func (a *Agent) prepareSets(ctx context.Context, store *storedState, found *disc
 	return false, nil
 }
 
-func (a *Agent) areSetsSupported(ctx context.Context) (bool, error) {
+func (a *Agent) areSetsSupported(ctx context.Context, p *period) (bool, error) {
 	conductor, ok := a.cfg.Conductor.(FactConductor)
 	if !ok || !a.cfg.Conductor.SupportsObjectIndirection() {
 		return false, nil
 	}
-	answer, err := conductor.HostFacts().Read(ctx, a.hostname(), hardware.FactSets)
+	answer, err := p.readFact(ctx, conductor, a.hostname(), hardware.FactSets)
 	if err != nil && !cyborg.IsHostFactsUnsupported(err) {
 		return false, fmt.Errorf("ask whether the conductor supports sets: %w", err)
 	}

@@ -29,27 +29,29 @@ type FactConductor interface {
 // HostFacts implements [FactConductor].
 func (r *Remote) HostFacts() cyborg.HostFacts { return r.objects.HostFact }
 
-// sendTopology tells the conductor how the PCI functions of all drivers are related. It runs before the report is sent,
-// so that a device's conflicts are stored before the device can be bound.
-func (a *Agent) sendTopology(ctx context.Context, scan func() busScan, devices []*cyborg.DriverDevice) error {
+// takeTopology returns how the PCI functions of all drivers are related. The result is empty if that is unknown.
+func (a *Agent) takeTopology(scan func() busScan, devices []*cyborg.DriverDevice) pci.Topology {
 	uses := listUses(devices)
 	if len(uses) == 0 {
-		return nil
+		return pci.Topology{}
 	}
 	topology, err := a.readTopology(scan(), uses)
 	hasNoBus := errors.Is(err, fs.ErrNotExist) || errors.Is(err, sysfs.ErrNoDevices)
-	if hasNoBus && a.cfg.PCI == nil { // a custom driver may simulate its devices
-		return nil
-	}
-	if err != nil {
+	mayBeSimulated := hasNoBus && a.cfg.PCI == nil // a custom driver may simulate its devices
+	if err != nil && !mayBeSimulated {
 		a.warnOnce("cannot read the PCI topology; conflicts between new devices are not detected", "error", err)
 	}
+	return topology
+}
+
+// sendTopology runs before the report is sent, so that a device's conflicts are stored before the device can be bound.
+func (a *Agent) sendTopology(ctx context.Context, topology pci.Topology, devices []*cyborg.DriverDevice) error {
 	if topology.IsEmpty() {
 		return nil
 	}
 	switch err := a.saveFact(ctx, cyborg.FactTopology, topology); {
 	case cyborg.IsHostFactsUnsupported(err):
-		a.warnOfConflicts(topology, uses)
+		a.warnOfConflicts(topology, listUses(devices))
 	case err != nil:
 		return fmt.Errorf("send the PCI topology: %w", err)
 	}

@@ -11,16 +11,22 @@ import (
 // Once the host uses a drive, the drive may hold the operator's data. It therefore loses its permission to be erased
 // (its admission) and is inspected like a new drive.
 
+// passGrace is how late a pass may be before the manager scans by itself.
+const passGrace = 5 * time.Second
+
 // watchHostUse scans periodically for drives that the host uses, until ctx ends. These scans are needed because
-// Reconcile is not called while the ledger is unreachable.
+// Reconcile is not called while the ledger is unreachable. The scan of a pass replaces the next one.
 func (m *Manager) watchHostUse(ctx context.Context) {
-	ticker := time.NewTicker(pollInterval)
-	defer ticker.Stop()
+	timer := time.NewTimer(pollInterval)
+	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-m.passSignal:
+			timer.Reset(pollInterval + passGrace)
+		case <-timer.C:
+			timer.Reset(pollInterval)
 			_, _ = m.scan(ctx, agedSnapshot) // Discover returns the same error
 		}
 	}

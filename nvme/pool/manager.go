@@ -48,6 +48,7 @@ type Manager struct {
 	readSlots    chan struct{} // semaphore that limits how many drives are read in full at once
 	statusSignal chan struct{} // wakes the status publisher
 	sendSignal   chan struct{} // wakes the record sender
+	passSignal   chan struct{} // tells watchHostUse that a pass has scanned the drives
 	recordsSent  atomic.Bool   // the archive has all records
 
 	followed map[string]listing // by device, at the last complete followLedger; only Reconcile uses it
@@ -83,7 +84,8 @@ func NewManager(cfg Config, ledger Ledger) (*Manager, error) {
 	return &Manager{
 		cfg: cfg, rules: parsed, dir: stateDir(cfg.Dir), ledger: ledger, archive: archive, log: cfg.Logger,
 		readSlots: make(chan struct{}, maxFullReads), statusSignal: make(chan struct{}, 1), sendSignal: make(chan struct{}, 1),
-		drives: map[pci.Address]*driveState{}, subsystems: map[string]*subsystem{},
+		passSignal: make(chan struct{}, 1),
+		drives:     map[pci.Address]*driveState{}, subsystems: map[string]*subsystem{},
 		retries: map[string]int{stageBegin: 0, stageDrive: 0, stageFinish: 0, stageRecord: 0},
 	}, nil
 }

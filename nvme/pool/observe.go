@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/go-cyborg/cyborg/internal/busscan"
 	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/pci"
 )
@@ -78,7 +79,7 @@ const (
 
 // scan observes all selected drives and records any use by the host. It writes no checkpoint.
 func (m *Manager) scan(ctx context.Context, mode scanMode) ([]*observation, error) {
-	found, warnings, err := m.cfg.Scanner.Scan()
+	found, warnings, err := m.scanBus(mode)
 	if err != nil {
 		return nil, &ScanError{err}
 	}
@@ -98,7 +99,22 @@ func (m *Manager) scan(ctx context.Context, mode scanMode) ([]*observation, erro
 		}
 	}
 	m.watchUnselected(ctx, found)
+	if mode == freshSnapshot {
+		signal(m.passSignal)
+	}
 	return drives, nil
+}
+
+// scanBus uses the scan of the caller's pass, unless an erase is due or there is no pass.
+func (m *Manager) scanBus(mode scanMode) ([]pci.Device, []pci.Warning, error) {
+	isEraseDue := false
+	for _, entry := range m.lastSnapshot().Entries {
+		isEraseDue = isEraseDue || needsErase(entry.State)
+	}
+	if mode == agedSnapshot || isEraseDue {
+		return m.cfg.Scanner.Scan()
+	}
+	return busscan.Scan(m.cfg.Scanner)
 }
 
 func (m *Manager) markSelected(matches []match) {

@@ -11,6 +11,7 @@ import (
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/agent"
 	"github.com/go-cyborg/cyborg/daemons/internal/inventory"
+	"github.com/go-cyborg/cyborg/internal/busscan"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/pci/devnames"
@@ -189,7 +190,7 @@ func (d *Driver) eligibleAddresses(all pci.Selection) []pci.Address {
 // Select scans the host and returns a decision for every function. It logs only warnings that are new since the
 // previous call.
 func (d *Driver) Select() (pci.Selection, error) {
-	found, warnings, err := d.scanner.Scan()
+	found, warnings, err := busscan.Scan(d.scanner)
 	uncounted := d.uncounted
 	d.uncounted = nil
 	if err != nil {

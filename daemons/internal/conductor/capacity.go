@@ -58,7 +58,9 @@ func (m *Manager) reserveConflicts(ctx context.Context, bound []arq.Request) {
 
 // syncReportedHost runs after every report, because a report may publish a conflicting device or rewrite its inventory.
 // A report also shows that the agent is back, so it is the time to retry the removal of mediated devices.
-func (m *Manager) syncReportedHost(ctx context.Context, host string) {
+//
+// It returns true if it has succeeded and the result is steady; see [capacity.IsSteady].
+func (m *Manager) syncReportedHost(ctx context.Context, host string) (isSteady bool) {
 	capacities, err := m.cfg.Capacity.SyncHost(ctx, host, capacity.Options{})
 	if err != nil && ctx.Err() == nil {
 		m.log.WarnContext(ctx, syncFailed, "host", host, "error", err)
@@ -69,4 +71,5 @@ func (m *Manager) syncReportedHost(ctx context.Context, host string) {
 	}) {
 		m.operationsDue.Send()
 	}
+	return err == nil && capacity.IsSteady(capacities)
 }

@@ -26,32 +26,39 @@ func (m *Manager) reportData(ctx context.Context, a cyborgrpc.ReportDataArgs) er
 // Hosts records the reports of hosts.
 type Hosts interface {
 	// RecordReport stores the result of a report. It returns true if the host's devices were suspended until now.
-	RecordReport(ctx context.Context, host string, problems []reconcile.Problem, failure error) (resumed bool)
+	RecordReport(ctx context.Context, host string, problems []reconcile.Problem, isFinal bool, failure error) (resumed bool)
+}
+
+// reportResult is the result of a report that did not fail as a whole.
+type reportResult struct {
+	problems []reconcile.Problem
+	// isFinal means that the report left nothing to retry, and nothing that the clock or a deleted allocation can make due.
+	isFinal bool
 }
 
 func (m *Manager) applyReport(ctx context.Context, host string, reported []cyborgrpc.ReportedDevice, durable func()) error {
 	defer m.busy.begin(fmt.Sprintf("report of host %s, %d devices", host, len(reported)))()
-	problems, err := m.reconcileHost(ctx, host, reported, durable)
+	result, err := m.reconcileHost(ctx, host, reported, durable)
 	if m.cfg.Hosts == nil {
 		return err
 	}
-	if resumed := m.cfg.Hosts.RecordReport(ctx, host, problems, err); resumed && err == nil {
+	if resumed := m.cfg.Hosts.RecordReport(ctx, host, result.problems, result.isFinal, err); resumed && err == nil {
 		_, err = m.reconcileHost(ctx, host, reported, durable)
 	}
 	return err
 }
 
-func (m *Manager) reconcileHost(ctx context.Context, host string, reported []cyborgrpc.ReportedDevice, durable func()) ([]reconcile.Problem, error) {
+func (m *Manager) reconcileHost(ctx context.Context, host string, reported []cyborgrpc.ReportedDevice, durable func()) (reportResult, error) {
 	reported, err := m.followRenames(ctx, host, reported)
 	if err != nil {
-		return nil, err
+		return reportResult{}, err
 	}
 	plan, err := PlanReport(ctx, m.runner, host, reported)
 	if err != nil {
-		return nil, err
+		return reportResult{}, err
 	}
 	result := m.runner.ApplyThen(ctx, plan, durable)
-	m.syncReportedHost(ctx, host)
+	isSteady := m.syncReportedHost(ctx, host)
 	level, changed := slog.LevelInfo, len(result.Devices)-result.Standing
 	if changed == 0 {
 		level = slog.LevelDebug
@@ -65,7 +72,9 @@ func (m *Manager) reconcileHost(ctx context.Context, host string, reported []cyb
 			m.cfg.Restored(result.Restored)
 		}
 	}
-	return result.Problems, ctx.Err()
+	hasFailure := slices.ContainsFunc(result.Devices, func(o reconcile.Outcome) bool { return o.Err != nil })
+	isFinal := isSteady && !hasFailure && len(result.Problems) == 0
+	return reportResult{problems: result.Problems, isFinal: isFinal}, ctx.Err()
 }
 
 // followRenames moves the allocations of devices that have new addresses. If that fails, the returned report withholds those

@@ -9,6 +9,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/agent/nvmedriver"
 	"github.com/go-cyborg/cyborg/daemons/agent/pcidriver"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/cards"
+	"github.com/go-cyborg/cyborg/internal/busscan"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/pci"
 )
@@ -46,7 +47,7 @@ func (c *HostCheck) LogWarnings(reported map[string][]*cyborg.DriverDevice) {
 	if c.Options.IsFake() {
 		return
 	}
-	present, warnings, err := c.Host.PCI.Scan()
+	present, warnings, err := busscan.Scan(c.Host.PCI)
 	if err != nil { // the drivers report this error
 		return
 	}

@@ -104,3 +104,30 @@ func (d dialect) onConflict(key string, columns ...string) string {
 	}
 	return clause + strings.Join(assignments, ", ")
 }
+
+// rowText returns an expression that turns columns of any type into one string, which differs for different values.
+func (d dialect) rowText(columns []string) string {
+	switch d.name {
+	case "mysql":
+		return "CONCAT_WS(',', QUOTE(" + strings.Join(columns, "), QUOTE(") + "))"
+	case "postgresql":
+		return "CAST(ROW(" + strings.Join(columns, ", ") + ") AS TEXT)"
+	}
+	return "quote(" + strings.Join(columns, ") || ',' || quote(") + ")"
+}
+
+// blobText returns an expression for the ASCII text in a blob column. It is empty for NULL.
+func (d dialect) blobText(column string) string {
+	if d.name == "postgresql" {
+		column = "encode(" + column + ", 'escape')"
+	}
+	return "COALESCE(" + column + ", '')"
+}
+
+// uncollated returns a string expression in a form that a UNION can combine with strings of any table.
+func (d dialect) uncollated(expression string) string {
+	if d.name == "mysql" {
+		return "CAST(" + expression + " AS BINARY)"
+	}
+	return expression
+}

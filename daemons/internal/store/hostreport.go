@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"slices"
 	"time"
@@ -23,7 +24,11 @@ func (s *Store) RecordReport(ctx context.Context, host string, summary ReportSum
 	if n := len(summary.Problems); n > maxStoredProblems {
 		summary.Problems, summary.Omitted = summary.Problems[:maxStoredProblems], n-maxStoredProblems
 	}
-	report, err := json.Marshal(summary)
+	stored := storedReport{ReportSummary: summary}
+	if summary.IsFinal {
+		stored.Receipt = rand.Text()
+	}
+	report, err := json.Marshal(stored)
 	if err != nil {
 		return former, err
 	}

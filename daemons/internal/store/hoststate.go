@@ -56,6 +56,14 @@ type ReportSummary struct {
 	Error    string              `json:"error,omitempty"` // why the whole report failed
 	Problems []reconcile.Problem `json:"problems,omitempty"`
 	Omitted  int                 `json:"omitted,omitempty"` // number of further problems that were not stored
+	// IsFinal means that the report left nothing to do; see [Store.CheckIn]. It is only written.
+	IsFinal bool `json:"-"`
+}
+
+// storedReport is the JSON form of a [ReportSummary]. A conductor that does not know receipts replaces it without one.
+type storedReport struct {
+	ReportSummary
+	Receipt string `json:"receipt,omitempty"` // random; set if the report was final
 }
 
 // HostStates returns the recorded hosts by name, with one query. A host that has devices can be missing for a while. It

@@ -81,6 +81,7 @@ func TestIntegrationHostState(t *testing.T) {
 			testStaleAndDrainSurviveRename(h)
 			testPurgeSparesARQBoundMeanwhile(h)
 			testHardwareSurvivesRename(h)
+			testCheckInOnEachEngine(h)
 			if strings.HasPrefix(url, "mysql") {
 				testReportNeedsNoTransactionOnGalera(h)
 			}

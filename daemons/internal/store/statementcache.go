@@ -11,7 +11,7 @@ import (
 // These limits bound the memory of a connection's cache. Long statements are mostly bulk statements, which vary.
 const (
 	maxCachedStatements = 256
-	maxCachedLength     = 2048
+	maxCachedLength     = 4096
 )
 
 // cachingConnector opens SQLite connections that reuse prepared statements. Preparing a statement takes about twice as

@@ -31,9 +31,9 @@ func (r *Reader) Read(ctx context.Context, host string) ([]cyborg.StoredDrive, p
 	if r.Records.ListJSON == nil {
 		return nil, pool.ArchiveAbsent
 	}
-	drives, err := r.Records.List(ctx, host)
+	drives, err := r.list(ctx, host)
 	for try := 1; try < ListTries && !r.isUnsupported && cyborg.IsDriveRecordsUnsupported(err); try++ {
-		drives, err = r.Records.List(ctx, host)
+		drives, err = r.list(ctx, host)
 	}
 	switch {
 	case err == nil:

@@ -10,6 +10,8 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/cards"
+	"github.com/go-cyborg/cyborg/internal/busscan"
+	"github.com/go-cyborg/cyborg/pci/sysfs"
 	"github.com/go-cyborg/cyborg/rpc"
 )
 
@@ -27,6 +29,15 @@ type Assembly struct {
 	WrapHost func(drivers.Host) drivers.Host
 }
 
+// sharedTree lets the agent and its drivers share one scan of the bus in each period.
+type sharedTree struct {
+	sysfs.FS
+	cache *busscan.Cache
+}
+
+// SharedScan implements [busscan.Sharer].
+func (t sharedTree) SharedScan() *busscan.Cache { return t.cache }
+
 // Assemble loads the drivers and creates the agent and its RPC endpoint, without starting either. cyborg-agent and
 // cyborg-standalone both use it, so that their agents have the same features.
 func (d Daemon) Assemble(a Assembly) (*agent.Agent, *rpc.Endpoint, error) {
@@ -42,7 +53,7 @@ func (d Daemon) Assemble(a Assembly) (*agent.Agent, *rpc.Endpoint, error) {
 	}
 	metrics := newDriveMetrics(a.Registry)
 	tree := d.newTree()
-	host := d.host(tree, c.Logger)
+	host := d.host(sharedTree{tree, &busscan.Cache{}}, c.Logger)
 	host.Cleanups, host.Records, host.Erased = a.Conductor.Cleanups(), a.Conductor.DriveRecords(), metrics.recordErase
 	host.IsService = true
 	host.Owners = a.Conductor.OwnerChecks()

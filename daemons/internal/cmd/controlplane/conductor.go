@@ -2,12 +2,15 @@ package controlplane
 
 import (
 	"context"
+	"encoding/json"
 	"sync"
 	"time"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/conductor"
+	"github.com/go-cyborg/cyborg/daemons/internal/control/hosts"
 	"github.com/go-cyborg/cyborg/daemons/internal/control/instances"
 	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/messaging"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -23,7 +26,7 @@ func (p *Plane) addConductor() error {
 	m.register(p.deps.Metrics)
 	p.gate = &instances.Gate{Store: p.deps.Store, Cloud: p.Cloud, Notify: p.Teardown.Clean, Log: p.log}
 	p.hosts = p.newHostMonitor()
-	dispatcher, err := cyborg.Local(gatedStore{p.store, p.gate}).Dispatcher(p.registry, p.deps.Hooks.Methods...)
+	dispatcher, err := cyborg.Local(gatedStore{p.store, p.gate, p.hosts}).Dispatcher(p.registry, p.deps.Hooks.Methods...)
 	if err != nil {
 		return err
 	}
@@ -73,10 +76,24 @@ func (p *Plane) addRPCServer() error {
 func (p *Plane) Serving() <-chan struct{} { return p.serving }
 
 // gatedStore wraps the store for calls from agents. It refuses to begin an erase while the drive's last instance may
-// still need the data.
+// still need the data. It also answers check-ins, which need Placement.
 type gatedStore struct {
 	Store
-	gate *instances.Gate
+	gate  *instances.Gate
+	hosts *hosts.Monitor
+}
+
+// HostFact implements [cyborg.HostFactStore].
+func (s gatedStore) HostFact(ctx context.Context, host, kind string) (string, error) {
+	if kind != hardware.FactCheckIn {
+		return s.Store.HostFact(ctx, host, kind)
+	}
+	answer, err := s.hosts.CheckIn(ctx, host)
+	if err != nil {
+		return "", err
+	}
+	text, err := json.Marshal(answer)
+	return string(text), err
 }
 
 // BeginCleanup implements [cyborg.CleanupKeeper].

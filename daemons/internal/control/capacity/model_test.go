@@ -101,12 +101,14 @@ func newModel(c *testcloud.Cloud, seed uint64) *model {
 
 func (m *model) run() {
 	checkWindows(m.Cloud, m.host)
+	m.host.AwaitQuietPeriod()
 	for range 24 {
 		m.runEvent()
 		m.checkSafety()
 		m.Pass(time.Duration(m.random.IntN(20)) * time.Second)
 		m.checkSafety()
 	}
+	m.Logf("quiet periods between the events: %d", m.host.CountQuietPeriods())
 	m.endOutages()
 	m.Pass(3 * time.Minute)
 	m.checkQuiet()
@@ -120,6 +122,8 @@ func (m *model) run() {
 		m.toggleDrain()
 	}
 	m.Pass(time.Minute)
+	m.checkQuiet()
+	m.host.AwaitQuietPeriod()
 	m.checkQuiet()
 }
 
@@ -155,6 +159,7 @@ func (m *model) listEvents() []event {
 		{2, m.crashConductor},
 		{1, m.renumber},
 		{1, m.startGuests},
+		{4, m.letHostGoQuiet},
 	}
 }
 
@@ -192,6 +197,9 @@ func (m *model) letHostGoStale() {
 	m.host.StartAgent()
 	m.isAgentUp = true
 }
+
+// letHostGoQuiet waits long enough for the agent to replace its reports by check-ins, if nothing is pending.
+func (m *model) letHostGoQuiet() { m.Pass(3 * time.Minute) }
 
 // syncProvider ignores a failure, because Placement may be down or the deployable withdrawn.
 func (m *model) syncProvider() {

@@ -69,9 +69,10 @@ func New(cfg Config) *Monitor {
 func (m *Monitor) noteInterruption() { m.interrupted.Store(true) }
 
 // RecordReport stores the result of a report. It returns true if that lifted a suspension; applying the report again
-// then makes the devices schedulable.
-func (m *Monitor) RecordReport(ctx context.Context, host string, problems []reconcile.Problem, failure error) (resumed bool) {
-	summary := store.ReportSummary{Problems: problems}
+// then makes the devices schedulable. isFinal means that repeating the report is pointless while [Monitor.CheckIn] returns
+// the same digest.
+func (m *Monitor) RecordReport(ctx context.Context, host string, problems []reconcile.Problem, isFinal bool, failure error) (resumed bool) {
+	summary := store.ReportSummary{Problems: problems, IsFinal: isFinal && failure == nil}
 	if failure != nil {
 		summary.Error = failure.Error()
 	}

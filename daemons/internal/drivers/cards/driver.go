@@ -8,6 +8,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/daemons/agent"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/pciids"
+	"github.com/go-cyborg/cyborg/internal/busscan"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/pci"
 )
@@ -127,7 +128,7 @@ func (d *Driver) InitHost(context.Context, agent.Caps) (agent.Needs, error) {
 
 // Discover implements [agent.Driver].
 func (d *Driver) Discover(context.Context) ([]*cyborg.DriverDevice, error) {
-	all, _, err := d.cfg.PCI.Scan() // the host check logs the warnings about skipped functions
+	all, _, err := busscan.Scan(d.cfg.PCI) // the host check logs the warnings about skipped functions
 	if err != nil {
 		return nil, agent.Unreadable(fmt.Errorf("discover pci devices: %w", err))
 	}

@@ -3,6 +3,7 @@ package cards
 import (
 	"slices"
 
+	"github.com/go-cyborg/cyborg/internal/busscan"
 	"github.com/go-cyborg/cyborg/pci"
 )
 
@@ -13,6 +14,9 @@ type TreeWithDrives struct {
 		Scan() ([]pci.Device, []pci.Warning, error)
 	}
 }
+
+// SharedScan implements [busscan.Sharer]. The cache then holds the drives too, so nothing else may share scans of t.Tree.
+func (t TreeWithDrives) SharedScan() *busscan.Cache { return busscan.CacheOf(t.Tree) }
 
 // Scan implements [Tree].
 func (t TreeWithDrives) Scan() ([]pci.Device, []pci.Warning, error) {

@@ -55,6 +55,7 @@ func TestInvariants(t *testing.T) {
 			p := newSimulation(w)
 			p.hasRestarts = true
 			p.run()
+			p.QuietPeriods = w.CountQuietPeriods()
 			all.add(p.tally)
 		})
 	}
@@ -64,6 +65,9 @@ func TestInvariants(t *testing.T) {
 		all.Stops, all.Restores, all.EmptyControlPlanes, all.Moves, all.Renumberings, all.Identifications, all.Starts)
 	if *runs >= 100 && (frequent < *runs || rare == 0) {
 		t.Error("the runs do not cover every kind of event")
+	}
+	if *runs >= 10 && all.QuietPeriods < *runs {
+		t.Error("the agent hardly ever replaces a report by a check-in")
 	}
 }
 
@@ -170,7 +174,7 @@ func (f forgetful) open(s reconcile.ProviderState) reconcile.ProviderState {
 type tally struct {
 	Guests, Refused, AgentsKilled, ConductorsKilled, Reboots, Outages, Python, Available, Errors int
 	SecondPorts, LayoutChanges, Activations, StaleDevs, OfflineWrites                            int
-	Certificates                                                                                 int
+	Certificates, QuietPeriods                                                                   int
 	Stops, Restores, EmptyControlPlanes, Moves                                                   int
 	Renumberings, Identifications, Starts                                                        int
 }
@@ -198,6 +202,7 @@ func (a *tally) add(b tally) {
 	a.Identifications += b.Identifications
 	a.Starts += b.Starts
 	a.Certificates += b.Certificates
+	a.QuietPeriods += b.QuietPeriods
 }
 
 // simulation is one seeded run.

@@ -41,6 +41,7 @@ type Host struct {
 	BusDown atomic.Bool
 
 	cloud   *Cloud
+	periods periodLog
 	cancel  func()
 	running sync.WaitGroup
 }
@@ -162,6 +163,7 @@ func (h *Host) StartAgent() {
 	if h.Hardware.Adjust != nil {
 		h.Hardware.Adjust(&e)
 	}
+	h.periods.observe(&e)
 	daemon := agentcmd.Daemon{Sysfs: h.Sysfs, Names: pciids.Files{filepath.Join(h.Sysfs, "pci.ids")}, Drives: h.Drives, Custom: h.Hardware.Drivers}
 	ctx, cancel := context.WithCancel(context.Background())
 	h.cancel = cancel

@@ -1,0 +1,21 @@
+package hardware
+
+// FactCheckIn is the kind of host fact that reads a [CheckIn]. Reading it records that the host's agent is alive, and that its
+// last inspection still applies.
+const FactCheckIn = "check_in"
+
+// CheckIn is the conductor's answer to an agent that asks whether its host needs a report.
+type CheckIn struct {
+	// Digest covers the rows and the resource providers that a report of the host reads.
+	Digest string `json:"digest"`
+	// Receipt is new for each report that left nothing to do. It is empty if the last report had problems, or left work that
+	// the clock or the deletion of an allocation can make due.
+	Receipt string `json:"receipt"`
+}
+
+// Confirms reports whether a report has run since an earlier check-in, changed nothing and left nothing to do. Repeating
+// that report is pointless while the answer stays the same.
+func (c CheckIn) Confirms(before CheckIn) bool {
+	hasNewReceipt := c.Receipt != "" && c.Receipt != before.Receipt
+	return hasNewReceipt && c.Digest == before.Digest
+}

@@ -1,0 +1,255 @@
+package store
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// maxDigestKeys is the number of drives, and of providers, that one statement of a check-in covers.
+const maxDigestKeys = 2048
+
+// digestSource selects the rows of one table that a report reads. Its statement has one parameter or one "IN ?".
+type digestSource struct {
+	table, alias string
+	columns      string // separated by spaces
+	from         string // joins and conditions
+	// key and extra are SQL expressions for [digestRow]. They default to the empty string.
+	key, extra string
+}
+
+// digestRow is one row of a [digestSource].
+type digestRow struct {
+	table string
+	text  string // all digested columns
+	// key is the UUID of a device that needs cleanup, or of a published provider. extra is the name of a deployable, the
+	// stored result of the last report, or non-empty if an inspection's time must be renewed.
+	key, extra string
+}
+
+// listDeviceSources returns the sources in Cyborg's own tables. Their parameter is the host.
+func listDeviceSources() []digestSource {
+	const (
+		ofHost       = " WHERE d.hostname = ?"
+		ofDeployable = " JOIN devices d ON d.id = p.device_id" + ofHost
+		ofHandle     = " JOIN deployables p ON p.id = h.deployable_id" + ofDeployable
+	)
+	return []digestSource{
+		{
+			table: "devices", alias: "d", from: ofHost, key: "CASE WHEN " + needsCleanup + " THEN d.uuid ELSE '' END",
+			columns: "id uuid type vendor model std_board_info vendor_board_info hostname status device_state created_at updated_at",
+		},
+		{
+			table: "controlpath_ids", alias: "c", from: " JOIN devices d ON d.id = c.device_id" + ofHost,
+			columns: "id uuid device_id cpid_type cpid_info",
+		},
+		{
+			table: "deployables", alias: "p", from: ofDeployable, key: "COALESCE(p.rp_uuid, '')", extra: "p.name",
+			columns: "id uuid name num_accelerators device_id driver_name rp_uuid bitstream_id updated_at",
+		},
+		{
+			table: "attributes", alias: "a", from: " JOIN deployables p ON p.id = a.deployable_id" + ofDeployable,
+			columns: "id deployable_id key value",
+		},
+		{
+			table: "attach_handles", alias: "h", from: ofHandle,
+			columns: "id uuid deployable_id cpid_id attach_type attach_info in_use created_at updated_at",
+		},
+		{
+			table: "extended_accelerator_requests", alias: "e", from: " JOIN attach_handles h ON h.id = e.attach_handle_id" + ofHandle,
+			columns: "id uuid state attach_handle_id instance_uuid project_id updated_at",
+		},
+		{
+			table: "quota_usages", alias: "u", from: " JOIN attach_handles h ON h.id = u.reserved AND " + isLease + ofHandle,
+			columns: "id resource user_id project_id reserved until_refresh in_use updated_at",
+		},
+	}
+}
+
+// listHostSources returns the sources in the extension tables whose parameter is the host.
+func (d dialect) listHostSources() []digestSource {
+	const ofHost = " WHERE x.hostname = ?"
+	// Only findings expire, so the time of a healthy host's inspection can wait for the next report.
+	isInspectionDue := "x.status IS NOT NULL AND x.inspected_at <= " + d.clock(inspectionRefresh)
+	return []digestSource{
+		{table: "go_cyborg_hosts", alias: "x", from: ofHost, columns: "hostname stale_at suspended drained_at", extra: d.blobText("x.report")},
+		{table: "go_cyborg_topologies", alias: "x", from: ofHost, columns: "hostname topology"},
+		{table: "go_cyborg_registers", alias: "x", from: ofHost, columns: "hostname has_renames"},
+		{
+			table: "go_cyborg_hardware", alias: "x", from: ofHost, columns: "hostname digest status has_unusable",
+			extra: "CASE WHEN " + isInspectionDue + " THEN 'due' ELSE '' END",
+		},
+	}
+}
+
+// listDriveSources returns the sources that are selected by the UUIDs of the devices that need cleanup.
+func listDriveSources() []digestSource {
+	const ofDrives = " WHERE x.device_uuid IN ?"
+	return []digestSource{
+		{table: "go_cyborg_drive_states", alias: "x", from: ofDrives, columns: "device_uuid state"},
+		{table: "go_cyborg_consents", alias: "x", from: ofDrives, columns: "device_uuid kind token"},
+		{table: "go_cyborg_erase_records", alias: "x", from: joinNewest("go_cyborg_erase_records"), columns: "id device_uuid record"},
+		{
+			table: "go_cyborg_assignments", alias: "x", from: joinNewest("go_cyborg_assignments"),
+			columns: "id device_uuid instance_uuid project_id arq_uuid",
+		},
+		{table: "quota_usages", alias: "u", from: " WHERE u.resource = '" + holderResource + "' AND u.project_id IN ?", columns: "id project_id user_id"},
+	}
+}
+
+// listProviderSources returns the sources that are selected by the UUIDs of providers.
+func listProviderSources() []digestSource {
+	return []digestSource{
+		{table: "go_cyborg_withholdings", alias: "x", from: " WHERE x.provider_uuid IN ?", columns: "provider_uuid units manual_units version"},
+	}
+}
+
+// CheckIn records that a host's agent is alive, unless the host is stale: only a report ends that. It returns the digest of
+// the rows that a report of the host reads, and the receipt of the last report. It usually takes three statements.
+//
+// It returns [ErrNoExtensions] unless all extension tables exist.
+func (s *Store) CheckIn(ctx context.Context, host string) (answer hardware.CheckIn, err error) {
+	var rows []digestRow
+	err = s.readWithoutTx(ctx, "CheckIn", func(t *tx) (err error) {
+		if err = t.requireVersion(ctx, registerVersion); err == nil {
+			rows, err = t.readDigestRows(ctx, host)
+		}
+		return err
+	})
+	if err != nil {
+		return answer, err
+	}
+	isInspectionDue := findExtra(rows, "go_cyborg_hardware") != ""
+	// If a statement runs late, it counts as one more check-in.
+	err = s.writeWithoutTx(ctx, "CheckIn", func(t *tx) error {
+		_, err := t.exec(ctx, "UPDATE go_cyborg_hosts SET reported_at = "+s.d.clock(0)+" WHERE hostname = ? AND stale_at IS NULL", host)
+		if err == nil && isInspectionDue {
+			_, err = t.exec(ctx, "UPDATE go_cyborg_hardware SET inspected_at = "+s.d.clock(0)+" WHERE hostname = ?", host)
+		}
+		return err
+	})
+	report := decodeOrZero[storedReport](new(findExtra(rows, "go_cyborg_hosts")))
+	return hardware.CheckIn{Digest: digestRows(rows), Receipt: report.Receipt}, err
+}
+
+// readDigestRows needs no snapshot. If a row changes between the statements, this digest or the next one differs. The second
+// statement lists the keys that the first has found, because MySQL cannot join tables whose collations differ.
+func (t *tx) readDigestRows(ctx context.Context, host string) ([]digestRow, error) {
+	devices := digestQuery{d: t.s.d}
+	devices.addForHost(listDeviceSources(), host)
+	rows, err := t.runDigestQuery(ctx, devices)
+	if err != nil {
+		return nil, err
+	}
+	drives, providers := listDigestKeys(rows)
+	for start := 0; start < max(1, len(drives), len(providers)); start += maxDigestKeys {
+		extensions := digestQuery{d: t.s.d}
+		if start == 0 {
+			extensions.addForHost(t.s.d.listHostSources(), host)
+		}
+		extensions.addForKeys(listDriveSources(), cutKeys(drives, start))
+		extensions.addForKeys(listProviderSources(), cutKeys(providers, start))
+		more, err := t.runDigestQuery(ctx, extensions)
+		if err != nil {
+			return nil, err
+		}
+		rows = append(rows, more...)
+	}
+	return rows, nil
+}
+
+// listDigestKeys returns the UUIDs of the devices that need cleanup, and of all providers.
+func listDigestKeys(rows []digestRow) (drives, providers []string) {
+	for _, row := range rows {
+		switch {
+		case row.table == "devices" && row.key != "":
+			drives = append(drives, row.key)
+		case row.table == "deployables":
+			p := reconcile.Deployable{Offer: row.key, Name: row.extra}
+			providers = append(providers, p.Provider())
+		}
+	}
+	return drives, providers
+}
+
+// cutKeys returns up to maxDigestKeys keys, beginning at start.
+func cutKeys(keys []string, start int) []string {
+	rest := keys[min(start, len(keys)):]
+	return rest[:min(maxDigestKeys, len(rest))]
+}
+
+// findExtra returns the extra value of the host's row in a table, or "".
+func findExtra(rows []digestRow, table string) string {
+	if i := slices.IndexFunc(rows, func(row digestRow) bool { return row.table == table }); i >= 0 {
+		return rows[i].extra
+	}
+	return ""
+}
+
+// digestRows does not depend on the order of the rows.
+func digestRows(rows []digestRow) string {
+	lines := make([]string, len(rows))
+	for i, row := range rows {
+		lines[i] = row.table + " " + row.text
+	}
+	slices.Sort(lines)
+	hash := sha256.New()
+	for _, line := range lines {
+		fmt.Fprintln(hash, len(line), line)
+	}
+	return hex.EncodeToString(hash.Sum(nil))
+}
+
+// digestQuery is a union of sources.
+type digestQuery struct {
+	d       dialect
+	selects []string
+	args    []any
+}
+
+func (q *digestQuery) addForHost(sources []digestSource, host string) {
+	for _, source := range sources {
+		q.selects = append(q.selects, source.buildSelect(q.d))
+		q.args = append(q.args, host)
+	}
+}
+
+func (q *digestQuery) addForKeys(sources []digestSource, keys []string) {
+	if len(keys) == 0 {
+		return
+	}
+	list, args := buildInList(keys)
+	for _, source := range sources {
+		q.selects = append(q.selects, strings.Replace(source.buildSelect(q.d), "IN ?", "IN "+list, 1))
+		q.args = append(q.args, args...)
+	}
+}
+
+// buildSelect returns a statement whose columns are those of [digestRow].
+func (source digestSource) buildSelect(d dialect) string {
+	var columns []string
+	for column := range strings.FieldsSeq(source.columns) {
+		columns = append(columns, source.alias+".`"+column+"`")
+	}
+	list := []string{"'" + source.table + "'", d.uncollated(d.rowText(columns)), "''", "''"}
+	if source.key != "" {
+		list[2] = d.uncollated(source.key)
+	}
+	if source.extra != "" {
+		list[3] = d.uncollated(source.extra)
+	}
+	return "SELECT " + strings.Join(list, ", ") + " FROM " + source.table + " " + source.alias + source.from
+}
+
+func (t *tx) runDigestQuery(ctx context.Context, q digestQuery) (rows []digestRow, err error) {
+	var row digestRow
+	err = t.scanRows(ctx, []any{&row.table, &row.text, &row.key, &row.extra}, func() { rows = append(rows, row) },
+		strings.Join(q.selects, " UNION ALL "), q.args...)
+	return rows, err
+}
