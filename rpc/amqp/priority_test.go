@@ -51,34 +51,42 @@ func TestIntegrationStaleConsumerGetsNoMessagesAndPriorityEndsWithIt(t *testing.
 					}
 				}
 			}
-			deliver := func(total int) {
+			// deliver sends six messages and returns the servers that got them. It ignores repeats of earlier messages, which
+			// the broker delivers if their acknowledgements were lost with a connection.
+			deliver := func() map[*recorder]bool {
 				t.Helper()
+				pending := map[string]bool{}
 				for range 6 {
-					must(t, sendTo(t, direct, rpc.Message{To: rpc.Address{Topic: topic}, Body: []byte("{}")}))
+					body := `{"id": "` + wire.NewID() + `"}`
+					pending[body] = true
+					must(t, sendTo(t, direct, rpc.Message{To: rpc.Address{Topic: topic}, Body: []byte(body)}))
 				}
-				waitUntil(t, 30*time.Second, "every message", func() bool { return len(relayed.bodies)+len(other.bodies) == total })
+				served := map[*recorder]bool{}
+				waitUntil(t, 30*time.Second, "every message", func() bool {
+					for _, server := range []*recorder{relayed, other} {
+						for len(server.bodies) > 0 {
+							if body := <-server.bodies; pending[body] {
+								served[server] = true
+								delete(pending, body)
+							}
+						}
+					}
+					return len(pending) == 0
+				})
+				return served
 			}
 			await(relayed, true)
 			await(other, true)
 
-			for _, total := range []int{6, 12} { // the second stale consumer has a priority itself
+			for range 2 { // the second stale consumer has a priority itself
 				r.Forget()
 				await(relayed, false, true)
-				deliver(total)
+				deliver()
 			}
 
 			r.CloseForgotten()
-			total := 12
-			pace := time.NewTicker(500 * time.Millisecond) // the recorders hold 1,000 messages
-			defer pace.Stop()
 			isServed := func(server *recorder) func() bool {
-				before := len(server.bodies)
-				return func() bool {
-					<-pace.C
-					total += 6
-					deliver(total)
-					return len(server.bodies) > before
-				}
+				return func() bool { return deliver()[server] }
 			}
 			waitUntil(t, time.Minute, "the other server to get messages again", isServed(other))
 			waitUntil(t, time.Minute, "messages with the normal priority", isServed(relayed))
