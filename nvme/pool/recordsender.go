@@ -20,7 +20,7 @@ type recordSender struct {
 	// listed is what the previous snapshot showed of the archive.
 	listed map[location]archivedChain
 	// mayLackUnlisted is true until the records of drives that have moved or were removed have been sent again. The
-	// snapshot says nothing about them, so it is set at the start and after any sign of a loss.
+	// snapshot says nothing about them, so it is set at the start and whenever a loss is possible.
 	mayLackUnlisted bool
 }
 
@@ -57,7 +57,7 @@ func (s *recordSender) sendAll(ctx context.Context) (err error) {
 	if !hasNewRecords && maps.Equal(listed, s.listed) {
 		return nil
 	}
-	s.mayLackUnlisted = s.mayLackUnlisted || s.showsLoss(listed)
+	s.mayLackUnlisted = s.mayLackUnlisted || s.showsLoss(listed) || s.hasNewListing(listed)
 	s.listed = listed
 	for _, l := range s.dir.locations() {
 		err = errors.Join(err, s.sendLocation(ctx, l))
@@ -77,6 +77,17 @@ func (s *recordSender) showsLoss(listed map[location]archivedChain) bool {
 		}
 		records, err := s.dir.readRecords(l)
 		if err != nil || now.device != before.device || countUpTo(records, now.lastRecord) < countUpTo(records, before.lastRecord) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasNewListing reports whether a drive is listed that the previous snapshot lacked. While the drive was not listed, the
+// archive may have lost the records of its former addresses without any sign.
+func (s *recordSender) hasNewListing(listed map[location]archivedChain) bool {
+	for l := range listed {
+		if _, wasListed := s.listed[l]; !wasListed {
 			return true
 		}
 	}

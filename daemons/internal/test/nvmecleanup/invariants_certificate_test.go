@@ -43,6 +43,7 @@ func (p *simulation) checkCertificates() {
 	if p.Failed() || !p.oneIn(4) {
 		return
 	}
+	p.lostRecords = p.readStateFiles("records.jsonl")
 	p.loseStateDirectory()
 	p.recordedOwners = nil
 	p.StartAgent()
@@ -67,19 +68,31 @@ func (p *simulation) checkCertificatesOfKnownServers() {
 				continue
 			}
 			isErased := p.Provider(address).Device().State == reconcile.StateAvailable
-			p.checkCertificate(s, d, isErased && p.isUseOnRecord(s))
+			// A later erase replaces a lost record, but not if another server had the drive in between.
+			isLastUser := bytes.Equal(d.secrets[len(d.secrets)-1], secret)
+			isProvable := isLastUser || !p.isRecordLost(s)
+			p.checkCertificate(s, d, isErased && p.isUseOnRecord(s) && isProvable)
 		}
 	}
 }
 
 // isUseOnRecord reports whether the host or the database has any evidence that the server had a drive.
 func (p *simulation) isUseOnRecord(s *testcloud.Server) bool {
-	var stored int
-	p.Must(p.DB.QueryRow("SELECT COUNT(*) FROM go_cyborg_erase_records WHERE instance_uuid = ?", s.ID).Scan(&stored))
 	binds, err := p.Store.BindHistory(p.Context(), s.ID)
 	p.Must(err)
-	isOnHost := slices.Contains(p.recordedOwners, s) || bytes.Contains(p.readStateFiles("records.jsonl"), []byte(s.ID))
-	return isOnHost || stored > 0 || len(binds) > 0
+	return slices.Contains(p.recordedOwners, s) || p.hasRecord(s) || len(binds) > 0
+}
+
+// hasRecord reports whether the host or the database has an erase record of the server.
+func (p *simulation) hasRecord(s *testcloud.Server) bool {
+	var stored int
+	p.Must(p.DB.QueryRow("SELECT COUNT(*) FROM go_cyborg_erase_records WHERE instance_uuid = ?", s.ID).Scan(&stored))
+	return stored > 0 || bytes.Contains(p.readStateFiles("records.jsonl"), []byte(s.ID))
+}
+
+// isRecordLost reports whether the server had an erase record, and both copies are gone.
+func (p *simulation) isRecordLost(s *testcloud.Server) bool {
+	return bytes.Contains(p.lostRecords, []byte(s.ID)) && !p.hasRecord(s)
 }
 
 func (p *simulation) checkCertificate(s *testcloud.Server, d *disk, isOwed bool) {

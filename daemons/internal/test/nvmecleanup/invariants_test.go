@@ -38,7 +38,7 @@ var (
 //  5. At most one erase runs on a drive.
 //  6. A server keeps its data until it is deleted. Once the agent has reported, it never starts with another drive.
 //  7. A server whose drive was erased and verified has a valid certificate that names no other server, unless the host and
-//     the database have both lost its use. No server whose data remains has one.
+//     the database have both lost its use, or the record of its erase. No server whose data remains has one.
 func TestInvariants(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -91,6 +91,7 @@ func TestRestoredDatabaseAfterARenumbering(t *testing.T) {
 		"lists the addresses of two renumberings ago":            111,
 		"gives the UUID of a drive under erase to another drive": 249,
 		"gives a drive under erase a new UUID":                   406,
+		"loses records while it lists no drive":                  812,
 	} {
 		t.Run(name, func(t *testing.T) {
 			inSeededWorld(t, seed, func(w *world) {
@@ -214,6 +215,7 @@ type simulation struct {
 	complain        func(string)
 	servers         []*testcloud.Server // including the deleted ones
 	recordedOwners  []*testcloud.Server // the servers that the host has recorded as owners
+	lostRecords     []byte              // the erase records that were lost with the state directory
 	backups         []backup
 	pause           bindPause
 	history         []string // the events so far
