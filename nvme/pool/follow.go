@@ -119,8 +119,8 @@ func (m *Manager) isMoveContradicted(from, to location) bool {
 // backup can give a moved drive a new identifier, and give the old one to the drive at its former address.
 func (j *job) checkListing() error {
 	for address, e := range j.lastSnapshot().Entries {
-		isOwnDrive := address == j.address && e.Drive.Serial == j.saved.Serial
-		isOtherDrive := address != j.address && e.Drive.Serial != "" && e.Drive.Serial != j.saved.Serial
+		isOwnDrive := address == j.address && e.Drive.Serial == j.savedSerial
+		isOtherDrive := j.savedSerial != "" && e.Drive.Serial != "" && e.Drive.Serial != j.savedSerial
 		switch {
 		case isOtherDrive && e.Device == j.device:
 			return &RefusedError{Device: j.device, State: e.State, Reason: "it now stands for drive " + e.Drive.Serial}
@@ -149,6 +149,7 @@ func (m *Manager) moveDirectory(from, to location) error {
 		return err
 	}
 	m.log.Info("moved nvme drive state", "serial", from.serial, "from", from.address, "to", to.address)
+	m.endPause(from.serial) // the reason for it was in the state that this one replaces
 	if c, err := m.dir.load(to); err == nil && c.Serial != "" { // earlier releases read the address from the file
 		m.commitOrLog(&c, driveLocated(to.address))
 	}

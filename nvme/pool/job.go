@@ -30,6 +30,7 @@ type job struct {
 	observation
 	subsystem   *subsystem
 	device      string      // ledger ID of the device to erase; empty for an inspection
+	savedSerial string      // saved.Serial at the start; the lease's goroutine must not read saved
 	needsResync atomic.Bool // if set, another call of Reconcile is requested when the job ends
 }
 
@@ -50,7 +51,7 @@ func (m *Manager) startJob(o *observation, device string, activity Activity, wor
 	if isStopped || s.job != nil || o.isBusy {
 		return
 	}
-	j := &job{Manager: m, observation: *o, subsystem: s, device: device}
+	j := &job{Manager: m, observation: *o, subsystem: s, device: device, savedSerial: o.saved.Serial}
 	s.job = j
 	o.isBusy = true
 	m.driveLocked(o.address).setActivity(activity)
@@ -85,6 +86,12 @@ func (j *job) pauseFor(d time.Duration) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.subsystem.pausedUntil = time.Now().Add(d)
+}
+
+func (m *Manager) endPause(key string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.subsystemLocked(key).pausedUntil = time.Time{}
 }
 
 func (j *job) reportProgress(p nvme.Progress) {
