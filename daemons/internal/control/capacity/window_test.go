@@ -90,7 +90,7 @@ func (w *windowCheck) AfterWrite(write string) {
 		switch {
 		case units.Free() <= now.bindable:
 		case now.unreserved > before.unreserved && !wasOvertaken:
-			w.cloud.Errorf("%s made %s schedulable with %+v, but binds get %d units", write, name, units, now.bindable)
+			w.cloud.Errorf("%s: %s made %s schedulable with %+v, but binds get %d units", time.Now().UTC().Format(time.StampMilli), write, name, units, now.bindable)
 		case isLowered && !isExcused:
 			w.cloud.Errorf("after %s, binds get %d units of %s, but it is schedulable with %+v", write, now.bindable, name, units)
 		}

@@ -120,7 +120,8 @@ func (p *simulation) followRecoveryProcedure() {
 	for _, s := range p.servers {
 		s.Delete()
 	}
-	if p.Moves+p.Renumberings > 0 && slices.ContainsFunc(p.Inventory().Devices, p.isVacated) {
+	mayListFormerAddress := p.Moves > 0 || (p.hadDisaster && p.Renumberings > 0)
+	if mayListFormerAddress && slices.ContainsFunc(p.Inventory().Devices, p.isVacated) {
 		p.killAgent()
 		passExactly(2 * time.Minute) // leases expire
 		if out := p.Manage("host", "forget", hostname); out.Code != 0 {

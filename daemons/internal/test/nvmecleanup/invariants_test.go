@@ -92,6 +92,8 @@ func TestRestoredDatabaseAfterARenumbering(t *testing.T) {
 		"gives the UUID of a drive under erase to another drive": 249,
 		"gives a drive under erase a new UUID":                   406,
 		"loses records while it lists no drive":                  812,
+		"replaces the state of a drive that waits for adoption":  914,
+		"has allocations of a provider that was removed since":   930,
 	} {
 		t.Run(name, func(t *testing.T) {
 			inSeededWorld(t, seed, func(w *world) {

@@ -48,12 +48,13 @@ func (c *Cloud) loadBackup(file string) (err error) {
 	return err
 }
 
-// BackupPlacement saves the inventories and allocations. The returned function puts them back. A provider that was created
+// BackupPlacement saves the providers, inventories and allocations. The returned function puts them back. A provider that was created
 // in between stays, without inventory.
 func (c *Cloud) BackupPlacement() (restore func()) {
 	c.Helper()
 	inventories, allocations := map[string]map[string]memory.ResourceInventory{}, c.listAllocations()
-	for _, p := range c.Placement.Providers("", "", "") {
+	providers := c.Placement.Providers("", "", "")
+	for _, p := range providers {
 		saved, _, err := c.Placement.Inventories(p.UUID)
 		c.Must(err)
 		inventories[p.UUID] = saved
@@ -75,6 +76,12 @@ func (c *Cloud) BackupPlacement() (restore func()) {
 		c.Helper()
 		for consumer := range c.listAllocations() {
 			c.Must(c.Placement.DeleteAllocations(consumer))
+		}
+		for _, p := range providers {
+			if _, err := c.Placement.Provider(p.UUID); err != nil { // removed since the backup
+				_, err = c.Placement.CreateProvider(p.UUID, p.Name, p.Parent)
+				c.Must(err)
+			}
 		}
 		putInventories(false) // reserved units cannot be allocated
 		if len(allocations) > 0 {
