@@ -7,7 +7,10 @@ import "github.com/go-cyborg/cyborg/reconcile"
 func IsSteady(capacities []reconcile.Capacity) bool {
 	for i := range capacities {
 		c := &capacities[i]
-		mayGainOrphan := c.NeedsAllocations && c.Used > 0 && !c.Blocked // an ARQ without an allocation becomes one with age
+		isWithholding := c.Withholding.Units > 0
+		readsAllocations := c.NeedsAllocations || isWithholding // as in findNeeds
+		// An ARQ without an allocation becomes an orphan with age.
+		mayGainOrphan := readsAllocations && c.Used > 0 && !c.Blocked
 		if mayGainOrphan {
 			return false
 		}
