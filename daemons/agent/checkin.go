@@ -27,7 +27,8 @@ type checkInConductor interface {
 
 // checkInState is what one period leaves to the next. Only the report loop uses it.
 type checkInState struct {
-	// isAllowed is true if the last period succeeded, and a conductor has its inspection. A check-in vouches for both.
+	// isAllowed is true if the last period succeeded, and a conductor has its inspection and topology. A check-in
+	// vouches for all of that.
 	isAllowed bool
 	// pause is the number of periods until the agent asks again, after a conductor that does not support check-ins.
 	pause int
@@ -61,9 +62,10 @@ type period struct {
 	baseline *baseline
 	stored   reading
 
-	sent        [sha256.Size]byte
-	isQuiet     bool
-	isInspected bool // a conductor has the period's inspection
+	sent            [sha256.Size]byte
+	isQuiet         bool
+	isInspected     bool // a conductor has the period's inspection
+	isTopologySaved bool // a conductor has the period's topology, or it is empty
 }
 
 // isUnchanged reports whether the host's rows and providers are as in the baseline. Any call of the agent, even in the
@@ -98,7 +100,7 @@ func (a *Agent) beginPeriod(ctx context.Context) *period {
 // endPeriod keeps or replaces the baseline. failure is the result of the report.
 func (a *Agent) endPeriod(ctx context.Context, p *period, failure error) {
 	state := &a.checkIn
-	state.isAllowed = failure == nil && p.isInspected
+	state.isAllowed = failure == nil && p.isInspected && p.isTopologySaved
 	state.baseline = nil
 	if !state.isAllowed || p.conductor == nil {
 		return

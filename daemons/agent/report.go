@@ -106,13 +106,14 @@ func (a *Agent) sendIfNeeded(ctx context.Context, p *period, r *report) (err err
 	if p.isUnchanged() && p.sent == p.baseline.sent {
 		p.isQuiet = true
 		p.isInspected = true
+		p.isTopologySaved = true
 		a.log.Debug("checked in", "devices", len(r.devices))
 		return nil
 	}
 	if p.isInspected, err = a.sendInspection(ctx, r.inspection); err != nil {
 		return err
 	}
-	if err := a.sendTopology(ctx, r.topology, r.devices); err != nil {
+	if p.isTopologySaved, err = a.sendTopology(ctx, r.topology, r.devices); err != nil {
 		return err
 	}
 	if err := a.cfg.Conductor.ReportData(ctx, a.hostname(), r.devices); err != nil {

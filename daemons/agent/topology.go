@@ -45,17 +45,19 @@ func (a *Agent) takeTopology(scan func() busScan, devices []*cyborg.DriverDevice
 }
 
 // sendTopology runs before the report is sent, so that a device's conflicts are stored before the device can be bound.
-func (a *Agent) sendTopology(ctx context.Context, topology pci.Topology, devices []*cyborg.DriverDevice) error {
+// An empty topology counts as saved.
+func (a *Agent) sendTopology(ctx context.Context, topology pci.Topology, devices []*cyborg.DriverDevice) (isSaved bool, err error) {
 	if topology.IsEmpty() {
-		return nil
+		return true, nil
 	}
 	switch err := a.saveFact(ctx, cyborg.FactTopology, topology); {
 	case cyborg.IsHostFactsUnsupported(err):
 		a.warnOfConflicts(topology, listUses(devices))
+		return false, nil
 	case err != nil:
-		return fmt.Errorf("send the PCI topology: %w", err)
+		return false, fmt.Errorf("send the PCI topology: %w", err)
 	}
-	return nil
+	return true, nil
 }
 
 func (a *Agent) pciTree() PCITree {

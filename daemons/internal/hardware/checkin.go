@@ -9,7 +9,7 @@ type CheckIn struct {
 	// Digest covers the rows and the resource providers that a report of the host reads.
 	Digest string `json:"digest"`
 	// Receipt is new for each report that left nothing to do. It is empty if the last report had problems, or left work that
-	// the clock or the deletion of an allocation can make due.
+	// the clock or the deletion of an allocation can make due. It is also empty if an older conductor saved the last inspection.
 	Receipt string `json:"receipt"`
 }
 

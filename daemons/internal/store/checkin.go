@@ -28,8 +28,8 @@ type digestSource struct {
 type digestRow struct {
 	table string
 	text  string // all digested columns
-	// key is the UUID of a device that needs cleanup, or of a published provider. extra is the name of a deployable, the
-	// stored result of the last report, or non-empty if an inspection's time must be renewed.
+	// key is the UUID of a device that needs cleanup or of a published provider, or the digest of an inspection. extra is the
+	// name of a deployable, the stored result of the last report, or non-empty if an inspection's time must be renewed.
 	key, extra string
 }
 
@@ -82,7 +82,7 @@ func (d dialect) listHostSources() []digestSource {
 		{table: "go_cyborg_topologies", alias: "x", from: ofHost, columns: "hostname topology"},
 		{table: "go_cyborg_registers", alias: "x", from: ofHost, columns: "hostname has_renames"},
 		{
-			table: "go_cyborg_hardware", alias: "x", from: ofHost, columns: "hostname digest status has_unusable",
+			table: "go_cyborg_hardware", alias: "x", from: ofHost, columns: "hostname digest status has_unusable", key: "x.digest",
 			extra: "CASE WHEN " + isInspectionDue + " THEN 'due' ELSE '' END",
 		},
 	}
@@ -112,6 +112,7 @@ func listProviderSources() []digestSource {
 
 // CheckIn records that a host's agent is alive, unless the host is stale: only a report ends that. It returns the digest of
 // the rows that a report of the host reads, and the receipt of the last report. It usually takes three statements.
+// The receipt is empty unless the stored inspection has [inspectionMarker], because the agent cannot tell who saved it.
 //
 // It returns [ErrNoExtensions] unless all extension tables exist.
 func (s *Store) CheckIn(ctx context.Context, host string) (answer hardware.CheckIn, err error) {
@@ -125,17 +126,24 @@ func (s *Store) CheckIn(ctx context.Context, host string) (answer hardware.Check
 	if err != nil {
 		return answer, err
 	}
-	isInspectionDue := findExtra(rows, "go_cyborg_hardware") != ""
+	inspection := findHostRow(rows, "go_cyborg_hardware")
+	isInspectionDue := inspection.extra != ""
 	// If a statement runs late, it counts as one more check-in.
 	err = s.writeWithoutTx(ctx, "CheckIn", func(t *tx) error {
-		_, err := t.exec(ctx, "UPDATE go_cyborg_hosts SET reported_at = "+s.d.clock(0)+" WHERE hostname = ? AND stale_at IS NULL", host)
-		if err == nil && isInspectionDue {
-			_, err = t.exec(ctx, "UPDATE go_cyborg_hardware SET inspected_at = "+s.d.clock(0)+" WHERE hostname = ?", host)
+		if isInspectionDue { // first, because readers drop the findings and guests of an inspection much older than reported_at
+			if _, err := t.exec(ctx, "UPDATE go_cyborg_hardware SET inspected_at = "+s.d.clock(0)+" WHERE hostname = ?", host); err != nil {
+				return err
+			}
 		}
+		_, err := t.exec(ctx, "UPDATE go_cyborg_hosts SET reported_at = "+s.d.clock(0)+" WHERE hostname = ? AND stale_at IS NULL", host)
 		return err
 	})
-	report := decodeOrZero[storedReport](new(findExtra(rows, "go_cyborg_hosts")))
-	return hardware.CheckIn{Digest: digestRows(rows), Receipt: report.Receipt}, err
+	answer.Digest = digestRows(rows)
+	if strings.HasPrefix(inspection.key, inspectionMarker) {
+		report := decodeOrZero[storedReport](new(findHostRow(rows, "go_cyborg_hosts").extra))
+		answer.Receipt = report.Receipt
+	}
+	return answer, err
 }
 
 // readDigestRows needs no snapshot. If a row changes between the statements, this digest or the next one differs. The second
@@ -184,12 +192,12 @@ func cutKeys(keys []string, start int) []string {
 	return rest[:min(maxDigestKeys, len(rest))]
 }
 
-// findExtra returns the extra value of the host's row in a table, or "".
-func findExtra(rows []digestRow, table string) string {
+// findHostRow returns the host's row in a table, or the zero value.
+func findHostRow(rows []digestRow, table string) digestRow {
 	if i := slices.IndexFunc(rows, func(row digestRow) bool { return row.table == table }); i >= 0 {
-		return rows[i].extra
+		return rows[i]
 	}
-	return ""
+	return digestRow{}
 }
 
 // digestRows does not depend on the order of the rows.

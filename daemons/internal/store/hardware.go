@@ -24,6 +24,9 @@ const (
 	inspectionRefresh = 2 * time.Minute
 	// inspectionLifetime is how long findings apply to a host that reports without inspections, as Python's agent does.
 	inspectionLifetime = 5 * time.Minute
+	// inspectionMarker begins the digest of an inspection that was stored with all its fields. Release cd42ddf3 drops the
+	// census and the definitions. It writes only hexadecimal digits, so each inspection that it handles removes the marker.
+	inspectionMarker = "v2:"
 )
 
 // ErrNothingToAcknowledge means that a card has no problem that an operator can accept.
@@ -158,7 +161,8 @@ func digestInspection(text []byte, held map[string][]hardware.Address) string {
 	for _, instance := range slices.Sorted(maps.Keys(held)) {
 		fmt.Fprintln(hash, instance, held[instance])
 	}
-	return hex.EncodeToString(hash.Sum(nil))
+	digits := hex.EncodeToString(hash.Sum(nil))
+	return inspectionMarker + digits[len(inspectionMarker):] // the column has no room for more
 }
 
 func (s *Store) logHardwareChanges(ctx context.Context, host string, former, next hardware.Status) {
