@@ -108,7 +108,7 @@ func (m *model) run() {
 		m.Pass(time.Duration(m.random.IntN(20)) * time.Second)
 		m.checkSafety()
 	}
-	m.Logf("quiet periods between the events: %d", m.host.CountQuietPeriods())
+	m.Logf("quiet periods by the last event: %d", m.host.CountQuietPeriods())
 	m.endOutages()
 	m.Pass(3 * time.Minute)
 	m.checkQuiet()
