@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"maps"
 	"reflect"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 )
 
@@ -205,16 +207,29 @@ func (t *tx) addHardwareObstacles(ctx context.Context, c *EraseCandidate, device
 	status := decodeOrZero[hardware.Status](text)
 	c.Mismatch = status.FindCleanupObstacle(&h.Devices[0])
 	c.Guests = status.ListGuestsOf(&h.Devices[0])
-	if c.Guests == nil {
+	if c.Guests == nil || c.State != nvme.Cleaning {
 		return nil
 	}
-	// These are no longer listed as owners once their erase has begun, and must not stop it.
+	return t.removeOwnersFromGuests(ctx, c, device, owners)
+}
+
+// removeOwnersFromGuests keeps the definitions of a device's owners from stopping a running erase. The candidate no longer
+// lists these owners, and a renewal of the lease names none.
+func (t *tx) removeOwnersFromGuests(ctx context.Context, c *EraseCandidate, device string, named []cyborg.DataOwner) error {
 	last, _, err := t.lastBind(ctx, device)
+	if err != nil {
+		return err
+	}
+	saved, err := t.readSavedState(ctx, device) // an unreadable state has no owners
+	if _, isUnreadable := errors.AsType[*unreadableStateError](err); err != nil && !isUnreadable {
+		return err
+	}
+	owners := slices.Concat(named, saved.owners())
 	c.Guests = slices.DeleteFunc(c.Guests, func(guest string) bool {
 		isOwner := func(o cyborg.DataOwner) bool { return strings.EqualFold(o.Instance, guest) }
 		return strings.EqualFold(last.InstanceUUID, guest) || slices.ContainsFunc(owners, isOwner)
 	})
-	return err
+	return nil
 }
 
 // FindForeignGuest returns one of Guests that is not a known owner of the device, or "". The definition of an owner is no

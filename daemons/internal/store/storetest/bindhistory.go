@@ -1,6 +1,7 @@
 package storetest
 
 import (
+	"encoding/json"
 	"errors"
 	"strings"
 	"testing"
@@ -9,7 +10,9 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/daemons/internal/store"
+	"github.com/go-cyborg/cyborg/nvme/pool"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
@@ -23,6 +26,8 @@ func RunBindHistory(t *testing.T, target Target) {
 		{"a taken handle is not restored and its record is pruned", restoreTakenHandle},
 		{"an override ends with the next bind", overrideEndsWithNextBind},
 		{"owners are matched with binds, and consent names the token", ownersAndConsent},
+		{"a definition of the last holder delays an erase that Nova is not asked about", definitionOfLastHolder},
+		{"a definition of an unrecorded owner does not stop a running erase", definitionOfUnrecordedOwner},
 		{"binds of older conductors are recorded", backfillOlderBinds},
 		{"a handle in conflict is not restored", restoreRefusesConflict},
 		{"a set belongs to one instance", setBelongsToOneInstance},
@@ -261,4 +266,56 @@ func ownersAndConsent(t *testing.T, target Target) {
 		t.Error("a running attempt lost its device")
 	}
 	f.ok(f.FinishCleanup(f.ctx, ds[0].UUID, "running", cyborg.Available, ""))
+}
+
+// defineGuest stores an inspection in which only the definition of an instance names a device.
+func (f *fixture) defineGuest(instance string, d reconcile.Device) {
+	f.Helper()
+	addresses := hardware.ListAddresses(&d)
+	f.ok(f.SaveInspection(f.ctx, f.host, hardware.Inspection{
+		Functions:   []hardware.Function{{Address: addresses[0], IDs: "144d:a80a", IsWatched: true}},
+		Definitions: []hardware.Definition{{Instance: instance, Addresses: addresses}},
+	}))
+}
+
+func (f *fixture) wantForeignGuest(situation string, d reconcile.Device, want string, owners ...cyborg.DataOwner) {
+	f.Helper()
+	c, err := f.EraseCandidate(f.ctx, d.UUID, owners...)
+	if got := c.FindForeignGuest(); err != nil || got != want {
+		f.Errorf("%s: the foreign guest is %q (%v), want %q", situation, got, err, want)
+	}
+}
+
+func definitionOfLastHolder(t *testing.T, target Target) {
+	f, instance := newFixture(t, target, nil), uuid.NewString()
+	d := f.insert(f.nvmeDevice(1))[0]
+	f.deleteAll(f.bindInstance(instance, d))
+	f.defineGuest(instance, d)
+	f.wantForeignGuest("before the erase", d, "")
+	f.ok(f.BeginCleanup(f.ctx, d.UUID, "running"))
+	f.wantForeignGuest("during the erase", d, "")
+	f.ok(f.FinishCleanup(f.ctx, d.UUID, "running", cyborg.Available, ""))
+	f.ok(f.DoubtDevice(f.ctx, d.UUID, "written since its erase"))
+	f.wantForeignGuest("before an erase about which Nova is not asked", d, instance)
+}
+
+func definitionOfUnrecordedOwner(t *testing.T, target Target) {
+	f, instance := newFixture(t, target, nil), uuid.NewString()
+	d := f.insert(f.nvmeDevice(1))[0]
+	f.ok(f.DoubtDevice(f.ctx, d.UUID, "the database was restored"))
+	state, err := json.Marshal(pool.Custody{Tenancies: []pool.Tenancy{{Owner: pool.Owner{Instance: instance}}}})
+	f.ok(err)
+	f.ok(f.SaveDriveState(f.ctx, d.UUID, string(state)))
+	f.defineGuest(instance, d)
+	f.wantForeignGuest("if the agent names no owner", d, instance)
+	f.wantForeignGuest("if the agent names the owner", d, "", cyborg.DataOwner{Instance: instance})
+	f.ok(f.BeginCleanup(f.ctx, d.UUID, "running"))
+	f.wantForeignGuest("at a renewal of the lease", d, "")
+
+	stranger := uuid.NewString()
+	f.defineGuest(stranger, d)
+	f.wantForeignGuest("with another guest's definition", d, stranger)
+	f.ok(f.SaveDriveState(f.ctx, d.UUID, `{"tenancies": 1}`))
+	f.wantForeignGuest("with an unreadable state", d, stranger)
+	f.ok(f.FinishCleanup(f.ctx, d.UUID, "running", cyborg.Available, ""))
 }
