@@ -145,7 +145,7 @@ func (f *follower) loadRegistrations(r Register) {
 			registered.Confirmation = nil
 		}
 		if f.isStoredForOccupant(&registered) {
-			registered = Registration{Entry: *f.present[registered.Address]}
+			registered = Registration{Entry: *f.present[registered.Address], IsAssumed: true}
 		}
 		byAddress[registered.Address] = registered
 	}
@@ -353,8 +353,12 @@ func (f *follower) keepAbsent() {
 			r.Address, r.SeenAt = address, nil
 		}
 		isAddressTaken := f.next[r.Address] != nil || (old.isConfirmedAbsent() && f.present[r.Address] != nil)
+		isSuperseded := old.IsAssumed && f.next[r.Address] != nil && f.next[r.Address].IDs == old.IDs
 		if isAddressTaken {
 			f.park(&r)
+		}
+		if isSuperseded {
+			f.superseded = append(f.superseded, r.Address)
 		}
 		f.register(old, &r)
 		f.checkAbsent(old, &r, m)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/reconcile"
 )
 
 // An earlier release binds servers by address and does not update the register. If the buses are renumbered meanwhile,
@@ -47,26 +48,47 @@ func (f *follower) isStoredForOccupant(registered *Registration) bool {
 	if !f.isOutdated || d == nil || occupant == nil {
 		return false
 	}
+	// The status was set for the registered card, and must follow it. Only a holder shows that the occupant is in use.
+	if d.Status == reconcile.StatusMaintaining && !d.Held() {
+		return false
+	}
 	return storedIDsOf(d) == occupant.IDs && occupant.IDs != registered.IDs
 }
 
 // doubtMoves makes the moved cards of a model ambiguous if one of them is protected. A drive's stored serial number names
 // the drive that was bound, so drives are exempt.
+//
+// An assumed registration takes its function from the one that the function had before it moved. So if a protected card of
+// that model was not found, the two may be the same card, and are treated as moved.
 func (f *follower) doubtMoves() {
 	type model struct {
 		ids      string
 		function uint8
 	}
-	moved := map[model][]int{} // indexes of f.old
+	// These hold indexes of f.old.
+	moved, assumed, missing := map[model][]int{}, map[model][]int{}, map[model][]int{}
+	isProtected := func(i int) bool { return f.isProtected[f.old[i].Address] }
 	for i, m := range f.matches {
 		old := &f.old[i]
 		isCertain := old.Confirmation != nil || driveSerialOf(f.devices[old.Address]) != ""
-		if m.IsPresent() && Address(m.Address) != old.Address && old.Parent == nil && !isCertain {
-			key := model{old.IDs, old.Address.Function}
+		key := model{old.IDs, old.Address.Function}
+		switch {
+		case isCertain, old.Parent != nil:
+		case !m.IsPresent():
+			if isProtected(i) {
+				missing[key] = append(missing[key], i)
+			}
+		case Address(m.Address) != old.Address:
 			moved[key] = append(moved[key], i)
+		case old.IsAssumed:
+			assumed[key] = append(assumed[key], i)
 		}
 	}
-	isProtected := func(i int) bool { return f.isProtected[f.old[i].Address] }
+	for key := range assumed {
+		if missing[key] != nil {
+			moved[key] = slices.Concat(moved[key], assumed[key], missing[key])
+		}
+	}
 	for _, indexes := range moved {
 		if slices.ContainsFunc(indexes, isProtected) {
 			f.makeAmbiguous(indexes)
@@ -81,7 +103,10 @@ func (f *follower) makeAmbiguous(indexes []int) {
 	for _, i := range indexes {
 		old := &f.old[i]
 		isDoubted[old.Address] = true
-		candidates = append(candidates, f.matches[i].Address)
+		candidates = append(candidates, f.matches[i].Candidates...)
+		if f.matches[i].IsPresent() {
+			candidates = append(candidates, f.matches[i].Address)
+		}
 		if occupant := f.present[old.Address]; occupant != nil && occupant.IDs == old.IDs {
 			candidates = append(candidates, pci.Address(old.Address))
 		}

@@ -42,6 +42,9 @@ type Registration struct {
 	// WasAbsent and WasShifted are those of [pci.Known].
 	WasAbsent  bool `json:"absent,omitempty"`
 	WasShifted bool `json:"shifted,omitempty"`
+	// IsAssumed means that the entry was taken from the function at Address, because an earlier release has stored the device
+	// for that function. It lasts while the function is unidentified or absent.
+	IsAssumed bool `json:"assumed,omitempty"`
 	// Former is set from a move until the rules select the function as they did before.
 	Former *FormerSelection `json:"former,omitempty"`
 	// Confirmation is an operator's decision. It lasts until the next census, and applies only if the bus has not changed.

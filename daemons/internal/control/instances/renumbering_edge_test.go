@@ -153,7 +153,7 @@ func TestDefinitionFollowsARenumberingWhileOtherCardsAreUnidentified(t *testing.
 }
 
 func TestCardThatAnEarlierReleaseStoredAtAnotherModelsAddressKeepsItsHolder(t *testing.T) {
-	runBay(t, testcloud.Hardware{Devices: listGPUs("1b slot=1") + listOtherGPUs("2b slot=2"), Config: allGPUs}, func(b bay) {
+	runTwoModels(t, func(b bay) {
 		b.Exec("CREATE TABLE saved AS SELECT * FROM go_cyborg_registers")
 		b.renumber(map[string]string{"1b": "2b", "2b": "3b"})
 		b.Pass(2 * time.Minute)
@@ -165,5 +165,100 @@ func TestCardThatAnEarlierReleaseStoredAtAnotherModelsAddressKeepsItsHolder(t *t
 		b.Pass(3 * time.Minute)
 		b.wantStart(s, onBus("2b"))
 		b.wantFree("3b")
+	})
+}
+
+// runTwoModels runs a test on a host with a card on bus 1b and one of another model on bus 2b.
+func runTwoModels(t *testing.T, test func(b bay)) {
+	runBay(t, testcloud.Hardware{Devices: listGPUs("1b slot=1") + listOtherGPUs("2b slot=2"), Config: allGPUs}, test)
+}
+
+// shiftUnderEarlierRelease moves the cards to the buses 2b and 3b while the conductor stores no census.
+func (b bay) shiftUnderEarlierRelease() {
+	b.setBootID("first")
+	b.renumber(nil)
+	b.Conductor.SetDatabaseFault(refuseCensus)
+	b.setBootID("second")
+	b.renumber(map[string]string{"1b": "2b", "2b": "3b"})
+	b.Pass(2 * time.Minute)
+}
+
+// upgrade lets the conductor store censuses again. The second census must reach the same result as the first.
+func (b bay) upgrade() {
+	b.Conductor.SetDatabaseFault(nil)
+	for range 2 {
+		b.host.StopAgent()
+		b.host.StartAgent()
+		b.Pass(2 * time.Minute)
+	}
+}
+
+func TestHeldCardThatMovedToAnotherModelsAddressWaitsForTheOperator(t *testing.T) {
+	runTwoModels(t, func(b bay) {
+		s := b.Boot(b.at("1b"))
+		b.shiftUnderEarlierRelease()
+		b.upgrade()
+		b.wantFree("3b")
+		b.wantRefusal(s)
+		b.mustManage("device", "identify", "cn1", "0000:1b:00.0=0000:2b:00.0")
+		b.Pass(3 * time.Minute)
+		b.wantStart(s, onBus("2b"))
+		b.wantFree("3b")
+		b.wantProblem()
+	})
+}
+
+func TestCardThatAnEarlierReleaseBoundAtTwoAddressesWaitsForTheOperator(t *testing.T) {
+	runTwoModels(t, func(b bay) {
+		first := b.Boot(b.at("1b"))
+		b.shiftUnderEarlierRelease()
+		second := b.Boot(b.at("2b"))
+		b.upgrade()
+		b.wantRefusal(first)
+		b.wantRefusal(second)
+		b.mustManage("device", "identify", "cn1", "0000:1b:00.0=absent", "0000:2b:00.0=0000:2b:00.0")
+		b.Pass(3 * time.Minute)
+		b.wantStart(second, onBus("2b"))
+		b.wantFree("3b")
+	})
+}
+
+func TestDisabledCardStaysDisabledAfterAShiftUnderAnEarlierRelease(t *testing.T) {
+	for name, c := range map[string]struct{ disabled, movedTo, healthy string }{
+		"it takes another model's address": {"1b", "2b", "3b"},
+		"another model takes its address":  {"2b", "3b", "2b"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runTwoModels(t, func(b bay) {
+				b.mustManage("device", "disable", "cn1", onBus(c.disabled), "--reason", "corrupts memory")
+				b.shiftUnderEarlierRelease()
+				b.upgrade()
+				if b.at(c.movedTo).Units().Free() > 0 {
+					t.Error("the disabled card is schedulable")
+				}
+				b.wantProblem("changed under an earlier release")
+				stored := b.findUnidentified()
+				b.mustManage("device", "identify", "cn1", stored+"="+onBus(c.movedTo))
+				b.Pass(3 * time.Minute)
+				b.wantFree(c.healthy)
+			})
+		})
+	}
+}
+
+// findUnidentified returns the stored address in the host's advice to run device identify.
+func (b bay) findUnidentified() string {
+	_, advice, _ := strings.Cut(b.listProblems(), "device identify cn1 ")
+	address, _, _ := strings.Cut(advice, "=")
+	return address
+}
+
+func TestCardThatAnEarlierReleaseStoredAtANewAddressKeepsItsHolder(t *testing.T) {
+	runTwoModels(t, func(b bay) {
+		b.shiftUnderEarlierRelease()
+		s := b.Boot(b.at("3b"))
+		b.upgrade()
+		b.wantStart(s, onBus("3b"))
+		b.wantFree("2b")
 	})
 }
