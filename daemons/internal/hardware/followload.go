@@ -1,0 +1,84 @@
+package hardware
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/go-cyborg/cyborg/arq"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// driveSerialOf returns the serial number that the NVMe driver has stored with a device, or "".
+func driveSerialOf(d *reconcile.Device) string {
+	if d == nil || d.Type != arq.DeviceTypeNVMe {
+		return ""
+	}
+	return readBoardValue(d.VendorBoardInfo, "serial")
+}
+
+// storedIDsOf returns the vendor and product IDs of a device in the form of [pci.Identity].
+func storedIDsOf(d *reconcile.Device) string {
+	return d.Vendor + ":" + readBoardValue(d.StdBoardInfo, "product_id")
+}
+
+func readBoardValue(board *string, key string) string {
+	var values map[string]any
+	if board != nil {
+		_ = json.Unmarshal([]byte(*board), &values) // other drivers store free text
+	}
+	value, _ := values[key].(string)
+	return value
+}
+
+// loadRegistrations sets old. It completes the register with what the stored devices and an earlier release's record show.
+func (f *follower) loadRegistrations(r Register) {
+	byAddress := map[Address]Registration{}
+	isBusUnchanged := r.Digest == f.census.Digest()
+	for _, registered := range r.Functions {
+		if !isBusUnchanged {
+			registered.Confirmation = nil
+		}
+		if f.isStoredForOccupant(&registered) {
+			registered = Registration{Entry: *f.present[registered.Address], IsAssumed: true}
+		}
+		byAddress[registered.Address] = registered
+	}
+	if r.Digest == "" {
+		for a, known := range f.record.Known {
+			if known.IDs != "" && !known.IsAbsent && known.Port == nil {
+				byAddress[a] = f.registerByAddress(a, known.IDs)
+			}
+		}
+	}
+	for a, d := range f.devices {
+		serial := driveSerialOf(d)
+		registered, isRegistered := byAddress[a]
+		if serial == "" || (!isRegistered && f.record.FindMismatch(a) != nil) { // a candidate's new device is no evidence
+			continue
+		}
+		if !isRegistered || (registered.DriveSerial != "" && registered.DriveSerial != serial) {
+			registered = f.registerByAddress(a, storedIDsOf(d))
+		}
+		registered.IsDrive = true
+		registered.DriveSerial = serial
+		byAddress[a] = registered
+	}
+	f.old = slices.SortedFunc(maps.Values(byAddress), func(x, y Registration) int { return x.Address.Compare(y.Address) })
+}
+
+// registerByAddress returns the registration of a function that no census has shown.
+func (f *follower) registerByAddress(a Address, ids string) Registration {
+	known, isKnown := f.record.Known[a]
+	r := Registration{Entry: Entry{Address: a, Parent: known.Parent}, WasAbsent: f.record.isLost(f.record.CardOf(a))}
+	r.IDs = ids
+	e := f.present[a]
+	switch {
+	case e == nil:
+	case !isKnown:
+		r.Parent = e.Parent
+	case known.BootID == f.census.BootID:
+		r.Epoch = e.Epoch
+	}
+	return r
+}
