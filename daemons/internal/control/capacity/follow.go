@@ -179,12 +179,15 @@ func (r *renaming) listConsumers(ctx context.Context) (instances []string, err e
 // instance that has none of them keeps its allocations: it is being built, and binds whichever device its provider has.
 func (r *renaming) planAllocation(instance string, have placement.Allocations, lastSet []store.BindRecord) placement.Allocations {
 	isHolder := func(holder reconcile.Holder) bool { return strings.EqualFold(holder.Instance, instance) }
-	units := r.countUnits(func(h reconcile.Handle) bool { return slices.ContainsFunc(r.facts.Holders[h.ID], isHolder) })
+	units := r.countUnits(func(_ *reconcile.Deployable, h reconcile.Handle) bool {
+		return slices.ContainsFunc(r.facts.Holders[h.ID], isHolder)
+	})
 	if len(units) == 0 {
 		// After a failed evacuation, a server has its devices without ARQs. Its allocation protects them.
-		units = r.countUnits(func(h reconcile.Handle) bool {
+		units = r.countUnits(func(p *reconcile.Deployable, h reconcile.Handle) bool {
 			wasBound := slices.ContainsFunc(lastSet, func(a store.BindRecord) bool { return a.HandleUUID == h.UUID })
-			return wasBound && len(r.facts.Holders[h.ID]) == 0
+			isTaken := len(r.facts.Holders[h.ID]) > 0
+			return wasBound && (!isTaken || r.hasUnheldUnit(p)) // the units of a provider are interchangeable
 		})
 		isLeftBehind := func(provider string) bool {
 			return slices.ContainsFunc(r.formerProviders[r.affected[provider].ID], have.Has)
@@ -203,8 +206,19 @@ func (r *renaming) planAllocation(instance string, have placement.Allocations, l
 	return want
 }
 
+// hasUnheldUnit reports whether a deployable has more units than attach handles with a holder.
+func (r *renaming) hasUnheldUnit(p *reconcile.Deployable) bool {
+	held := 0
+	for _, h := range p.Handles {
+		if len(r.facts.Holders[h.ID]) > 0 {
+			held++
+		}
+	}
+	return held < p.NumAccelerators
+}
+
 // countUnits returns the units of the affected providers whose attach handles match.
-func (r *renaming) countUnits(matches func(reconcile.Handle) bool) map[string]placement.Resources {
+func (r *renaming) countUnits(matches func(*reconcile.Deployable, reconcile.Handle) bool) map[string]placement.Resources {
 	units := map[string]placement.Resources{}
 	for uuid, p := range r.affected {
 		if p == nil {
@@ -212,7 +226,7 @@ func (r *renaming) countUnits(matches func(reconcile.Handle) bool) map[string]pl
 		}
 		handles := 0
 		for _, h := range p.Handles {
-			if matches(h) {
+			if matches(p, h) {
 				handles++
 			}
 		}

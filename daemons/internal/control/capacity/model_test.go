@@ -50,6 +50,12 @@ func TestRandomEvents(t *testing.T) {
 	}
 }
 
+// In this run a server loses the ARQ of its vGPU, another server gets that attach handle, and the card is renumbered.
+func TestAllocationWithoutARQFollowsItsCard(t *testing.T) {
+	const seed = 574
+	testcloud.Run(t, testcloud.Options{Seed: seed, Config: modelConfig}, func(c *testcloud.Cloud) { newModel(c, seed).run() })
+}
+
 // model is the test's own account of the host.
 type model struct {
 	*testcloud.Cloud

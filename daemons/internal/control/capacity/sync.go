@@ -48,12 +48,18 @@ type hostSync struct {
 }
 
 func (w *Writer) newHostSync(host string, o Options, cache *hostCache) *hostSync {
+	// The age keeps a bind that overlaps the update from looking like an orphan. Claimed deployables refuse binds, and must not
+	// become schedulable while a recent ARQ holds them.
+	orphanAge := w.cfg.OrphanAge
+	if len(o.Claims) > 0 {
+		orphanAge = 0
+	}
 	return &hostSync{
 		Writer:         w,
 		host:           host,
 		options:        o,
 		cache:          cache,
-		orphanedBefore: time.Now().Add(-w.cfg.OrphanAge),
+		orphanedBefore: time.Now().Add(-orphanAge),
 		evidence:       map[string]*evidence{},
 		isOutdated:     map[string]bool{},
 		isWritten:      map[string]bool{},

@@ -88,6 +88,21 @@ func TestOperatorCommandsKeepAnOrphanReserved(t *testing.T) {
 	})
 }
 
+func TestResumeKeepsARecentOrphanReserved(t *testing.T) {
+	testcloud.Run(t, testcloud.Options{}, func(c *testcloud.Cloud) {
+		gpu := c.AddHost("cn1", testcloud.StandardHardware()).Provider(testcloud.GPU)
+		server := c.Boot(gpu)
+		manage(c, "host", "drain", "cn1")
+		c.Must(server.Allocate())
+		c.Pass(2 * time.Second)
+		manage(c, "host", "resume", "cn1")
+		wantUnits(c, gpu, 1, 1)
+		server.Delete()
+		c.Pass(90 * time.Second)
+		wantUnits(c, gpu, 1, 0)
+	})
+}
+
 func TestPendingMdevRemovalIsReservedAndRetriedWhenItsHostReports(t *testing.T) {
 	options := testcloud.Options{Config: "[conductor]\nsweep_interval = 3600\n", API: testcloud.ProcessOptions{Manual: []string{"remove-mdevs"}}}
 	testcloud.Run(t, options, func(c *testcloud.Cloud) {
