@@ -230,6 +230,9 @@ func (r *renaming) countUnits(matches func(*reconcile.Deployable, reconcile.Hand
 				handles++
 			}
 		}
+		if handles > 0 && p.IsSet() { // one member holds the whole set, and Placement refuses a part of it
+			handles = p.NumAccelerators
+		}
 		if handles > 0 {
 			units[uuid] = placement.Resources{p.Class(): min(handles, max(1, p.NumAccelerators))} // one unit can have several handles
 		}

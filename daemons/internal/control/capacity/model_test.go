@@ -50,10 +50,16 @@ func TestRandomEvents(t *testing.T) {
 	}
 }
 
-// In this run a server loses the ARQ of its vGPU, another server gets that attach handle, and the card is renumbered.
-func TestAllocationWithoutARQFollowsItsCard(t *testing.T) {
-	const seed = 574
-	testcloud.Run(t, testcloud.Options{Seed: seed, Config: modelConfig}, func(c *testcloud.Cloud) { newModel(c, seed).run() })
+func TestAllocationOfAnIncompleteServerFollowsARenumbering(t *testing.T) {
+	t.Parallel()
+	for name, seed := range map[string]uint64{
+		"another server has the attach handle of its vGPU": 574,
+		"one member of its set has lost its ARQ":           691,
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcloud.Run(t, testcloud.Options{Seed: seed, Config: modelConfig}, func(c *testcloud.Cloud) { newModel(c, seed).run() })
+		})
+	}
 }
 
 // model is the test's own account of the host.
