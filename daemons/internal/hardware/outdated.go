@@ -41,18 +41,36 @@ func (r Record) listBoots(except string) []string {
 	return slices.Compact(boots)
 }
 
-// isStoredForOccupant reports whether an earlier release has made the device at an address describe the function that is
-// there now, which is of another model than the registered one.
-func (f *follower) isStoredForOccupant(registered *Registration) bool {
+// isRewritten reports whether an earlier release has made the device at an address describe the function that is there now,
+// which is of another model than the registered one.
+func (f *follower) isRewritten(registered *Registration) bool {
 	d, occupant := f.devices[registered.Address], f.present[registered.Address]
 	if !f.isOutdated || d == nil || occupant == nil {
 		return false
 	}
-	// The status was set for the registered card, and must follow it. Only a holder shows that the occupant is in use.
-	if d.Status == reconcile.StatusMaintaining && !d.Held() {
-		return false
-	}
 	return storedIDsOf(d) == occupant.IDs && occupant.IDs != registered.IDs
+}
+
+// isStatusDisputed reports whether a rewritten device is disabled. The operator may have meant the registered card or the
+// occupant. Only a holder shows that the device stands for the occupant.
+func (f *follower) isStatusDisputed(registered *Registration) bool {
+	d := f.devices[registered.Address]
+	return f.isRewritten(registered) && d.Status == reconcile.StatusMaintaining && !d.Held()
+}
+
+// isStoredForOccupant reports whether the device at a registration's address stands for the function that is there now.
+func (f *follower) isStoredForOccupant(registered *Registration) bool {
+	return f.isRewritten(registered) && !f.isStatusDisputed(registered)
+}
+
+// listArrivals returns the indexes of the registrations that were found at an address.
+func (f *follower) listArrivals(a Address) (indexes []int) {
+	for i, m := range f.matches {
+		if m.IsPresent() && Address(m.Address) == a {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
 }
 
 // doubtMoves makes the moved cards of a model ambiguous if one of them is protected. A drive's stored serial number names
@@ -74,6 +92,8 @@ func (f *follower) doubtMoves() {
 		key := model{old.IDs, old.Address.Function}
 		switch {
 		case isCertain, old.Parent != nil:
+		case f.isStatusDisputed(old) && f.listArrivals(old.Address) != nil:
+			moved[key] = slices.Concat(moved[key], []int{i}, f.listArrivals(old.Address))
 		case !m.IsPresent():
 			if isProtected(i) {
 				missing[key] = append(missing[key], i)
@@ -96,7 +116,7 @@ func (f *follower) doubtMoves() {
 	}
 }
 
-// makeAmbiguous lets each of the given functions, which have one model, be at any address that one of them has or had.
+// makeAmbiguous lets each of the given functions be at any address that one of them has or had.
 func (f *follower) makeAmbiguous(indexes []int) {
 	var candidates []pci.Address
 	isDoubted := map[Address]bool{}
@@ -107,7 +127,9 @@ func (f *follower) makeAmbiguous(indexes []int) {
 		if f.matches[i].IsPresent() {
 			candidates = append(candidates, f.matches[i].Address)
 		}
-		if occupant := f.present[old.Address]; occupant != nil && occupant.IDs == old.IDs {
+		occupant := f.present[old.Address]
+		isOccupantAlike := occupant != nil && occupant.IDs == old.IDs
+		if isOccupantAlike || f.isStatusDisputed(old) {
 			candidates = append(candidates, pci.Address(old.Address))
 		}
 	}

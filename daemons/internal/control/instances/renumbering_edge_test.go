@@ -246,6 +246,20 @@ func TestDisabledCardStaysDisabledAfterAShiftUnderAnEarlierRelease(t *testing.T)
 	}
 }
 
+func TestCardThatWasDisabledAfterAShiftUnderAnEarlierReleaseStaysDisabled(t *testing.T) {
+	runTwoModels(t, func(b bay) {
+		b.shiftUnderEarlierRelease()
+		b.mustManage("device", "disable", "cn1", onBus("2b"), "--reason", "corrupts memory")
+		b.upgrade()
+		b.wantFree()
+		b.mustManage("device", "identify", "cn1", onBus("2b")+"="+onBus("2b"))
+		b.mustManage("device", "acknowledge", "cn1", onBus("1b")) // the earlier release has reported it as lost
+		b.Pass(3 * time.Minute)
+		b.wantFree("3b")
+		b.wantProblem()
+	})
+}
+
 // findUnidentified returns the stored address in the host's advice to run device identify.
 func (b bay) findUnidentified() string {
 	_, advice, _ := strings.Cut(b.listProblems(), "device identify cn1 ")
