@@ -90,10 +90,13 @@ func (f *follower) doubtMoves() {
 		old := &f.old[i]
 		isCertain := old.Confirmation != nil || driveSerialOf(f.devices[old.Address]) != ""
 		key := model{old.IDs, old.Address.Function}
-		switch {
-		case isCertain, old.Parent != nil:
-		case f.isStatusDisputed(old) && f.listArrivals(old.Address) != nil:
+		if isCertain || old.Parent != nil {
+			continue
+		}
+		if f.isStatusDisputed(old) && f.listArrivals(old.Address) != nil {
 			moved[key] = slices.Concat(moved[key], []int{i}, f.listArrivals(old.Address))
+		}
+		switch {
 		case !m.IsPresent():
 			if isProtected(i) {
 				missing[key] = append(missing[key], i)
@@ -139,7 +142,7 @@ func (f *follower) makeAmbiguous(indexes []int) {
 		old := &f.old[i]
 		isOnDoubtedCard := old.Parent != nil && isDoubted[*old.Parent]
 		if isDoubted[old.Address] || isOnDoubtedCard {
-			f.matches[i] = pci.Match{Result: pci.Ambiguous, Address: pci.Address(old.Address), Candidates: candidates}
+			f.matches[i] = pci.Match{Result: pci.Ambiguous, Address: pci.Address(old.Address), Candidates: candidates, IsShifted: f.matches[i].IsShifted}
 		}
 	}
 	f.needsOperator = true

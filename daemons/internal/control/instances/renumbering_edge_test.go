@@ -175,11 +175,15 @@ func runTwoModels(t *testing.T, test func(b bay)) {
 
 // shiftUnderEarlierRelease moves the cards to the buses 2b and 3b while the conductor stores no census.
 func (b bay) shiftUnderEarlierRelease() {
+	b.renumberUnderEarlierRelease(map[string]string{"1b": "2b", "2b": "3b"})
+}
+
+func (b bay) renumberUnderEarlierRelease(buses map[string]string) {
 	b.setBootID("first")
 	b.renumber(nil)
 	b.Conductor.SetDatabaseFault(refuseCensus)
 	b.setBootID("second")
-	b.renumber(map[string]string{"1b": "2b", "2b": "3b"})
+	b.renumber(buses)
 	b.Pass(2 * time.Minute)
 }
 
@@ -257,6 +261,21 @@ func TestCardThatWasDisabledAfterAShiftUnderAnEarlierReleaseStaysDisabled(t *tes
 		b.Pass(3 * time.Minute)
 		b.wantFree("3b")
 		b.wantProblem()
+	})
+}
+
+func TestDisabledCardBetweenOtherModelsStaysDisabledAfterAShiftUnderAnEarlierRelease(t *testing.T) {
+	devices := listGPUs("1b slot=1") + listOtherGPUs("2b slot=2") + listGPUs("3b slot=3")
+	runBay(t, testcloud.Hardware{Devices: devices, Config: allGPUs}, func(b bay) {
+		b.mustManage("device", "disable", "cn1", onBus("2b"), "--reason", "corrupts memory")
+		b.renumberUnderEarlierRelease(map[string]string{"1b": "2b", "2b": "3b", "3b": "4b"})
+		b.upgrade()
+		if b.at("3b").Units().Free() > 0 {
+			t.Error("the disabled card is schedulable")
+		}
+		b.mustManage("device", "identify", "cn1", onBus("2b")+"="+onBus("3b"))
+		b.Pass(3 * time.Minute)
+		b.wantFree("2b", "4b")
 	})
 }
 
