@@ -6,7 +6,7 @@ replace github.com/go-cyborg/cyborg => ../..
 
 require (
 	github.com/go-cyborg/cyborg v0.0.0
-	google.golang.org/grpc v1.82.1
+	google.golang.org/grpc v1.83.2
 	k8s.io/api v0.37.4
 	k8s.io/apimachinery v0.37.4
 	k8s.io/client-go v0.37.4
