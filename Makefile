@@ -132,9 +132,9 @@ $(NFPM):
 	GOBIN=$(BIN) GOFLAGS= $(GO) install -trimpath github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM_VERSION)
 	@mv $(BIN)/nfpm $(NFPM)
 
-packages: $(NFPM) ## Install the packages on Debian, run the installation and migration pages, lintian and the container image.
+packages: $(NFPM) ## Install and upgrade the packages on Debian, run the installation and migration pages, lintian and the container image.
 	@NFPM=$(NFPM) ARCHES=$$($(GO) env GOHOSTARCH) packaging/build $(BIN)/packages
-	@.ci/packages $(BIN)/packages
+	@NFPM=$(NFPM) .ci/packages $(BIN)/packages
 
 reproducible: dist ## Repeat make dist in another clone with an empty build cache, and compare the checksums.
 	@set -e; out=$$(mktemp -d); trap 'rm -rf "$$out"' EXIT; umask 077; git clone -q . "$$out/clone"; \

@@ -49,7 +49,7 @@ func TestLintianReportsOnlyStaticLinking(t *testing.T) {
 	}
 }
 
-func TestPackageHasManualLicencesAndCommit(t *testing.T) {
+func TestPackageHasManualLicencesCommitAndPinnedGo(t *testing.T) {
 	root := t.TempDir()
 	runOnHost(t, "dpkg-deb", "--extract", findDeb(t), root)
 	runOnHost(t, "diff", "--recursive", "../../../../docs/operator", filepath.Join(root, "usr/share/doc/go-cyborg/docs/operator"))
@@ -59,6 +59,7 @@ func TestPackageHasManualLicencesAndCommit(t *testing.T) {
 	if runOnHost(t, "git", "tag", "--points-at", "HEAD", version) == "" {
 		version += "+" + runOnHost(t, "git", "rev-parse", "HEAD")[:12]
 	}
+	toolchain := runOnHost(t, "cat", "../../../../packaging/toolchain")
 	programs, err := os.ReadDir(filepath.Join(root, "usr/libexec/go-cyborg"))
 	testutil.Must(t, err)
 	for _, program := range programs {
@@ -71,6 +72,9 @@ func TestPackageHasManualLicencesAndCommit(t *testing.T) {
 		}
 		info, err := buildinfo.ReadFile(path)
 		testutil.Must(t, err)
+		if info.GoVersion != toolchain {
+			t.Errorf("%s is built with %s, want %s", program.Name(), info.GoVersion, toolchain)
+		}
 		for _, module := range info.Deps {
 			if !strings.Contains(string(licences), "===== "+module.Path+"@"+module.Version+"/") {
 				t.Errorf("%s links %s, whose licence is missing", program.Name(), module.Path)

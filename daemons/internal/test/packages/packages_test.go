@@ -35,15 +35,11 @@ func TestInstallPageEndsWithBoundARQ(t *testing.T) {
 
 	files, pids := s.run(describeFiles), s.run(showPID+goUnits)
 	s.run(`dpkg --install go-cyborg_*_"$(dpkg --print-architecture)".deb; cyborg-manage --version`)
-	if got := s.run(showPID + goUnits); got != pids {
-		t.Errorf("an upgrade changed the services' processes from %q to %q", pids, got)
-	}
+	s.expectUnchanged(showPID+goUnits, pids)
 
 	s.run("apt-get purge -y go-cyborg; test -s /var/lib/cyborg/cyborg.sqlite")
 	s.expect("pgrep -u cyborg || true; find /usr/bin /usr/libexec /etc/systemd -name '*cyborg*'", "")
-	if got := s.run(describeFiles); got != files {
-		t.Errorf("upgrading and purging changed /etc/cyborg from\n%s\nto\n%s", files, got)
-	}
+	s.expectUnchanged(describeFiles, files)
 }
 
 func TestMigrationPageSwitchesOneServiceAndRollsBack(t *testing.T) {
@@ -80,9 +76,7 @@ func TestMigrationPageSwitchesOneServiceAndRollsBack(t *testing.T) {
 	s.run(removePython)
 	s.expect(conductors, "inactive active")
 	s.expect("readlink /usr/bin/cyborg-dbsync", "/usr/libexec/go-cyborg/cyborg-dbsync")
-	if got := s.run(describeFiles); got != files {
-		t.Errorf("the migration changed /etc/cyborg from\n%s\nto\n%s", files, got)
-	}
+	s.expectUnchanged(describeFiles, files)
 }
 
 func TestRPMInstallsUpgradesAndErases(t *testing.T) {

@@ -14,12 +14,15 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/google/go-cmp/cmp"
 )
 
 var (
 	rootDir = flag.String("root", "", "Debian root directory with systemd")
 	baseDir = flag.String("base", "", "minimal Debian root directory for the base image")
 	distDir = flag.String("dist", "", "output directory of make dist")
+	nfpm    = flag.String("nfpm", "", "the nfpm program, which packages the previous release")
 )
 
 // system is a booted, disposable copy of the Debian root. Its only network interface is its own loopback.
@@ -28,7 +31,8 @@ type system struct {
 	pid string // of its systemd
 }
 
-func bootSystem(t *testing.T) *system {
+// bootSystem mounts the packages at /dist. Each further mount is "DIRECTORY:PATH", and read-only too.
+func bootSystem(t *testing.T, mounts ...string) *system {
 	t.Helper()
 	if *rootDir == "" || *distDir == "" {
 		t.Fatal("-root and -dist are required; run make packages")
@@ -41,6 +45,9 @@ func bootSystem(t *testing.T) *system {
 	nspawn := exec.CommandContext(t.Context(), "systemd-nspawn", "--boot", "--directory", *rootDir, "--volatile=overlay",
 		"--private-network", "--register=no", "--keep-unit", "--link-journal=no", "--console=read-only", "--hostname=localhost",
 		"--bind-ro", *distDir+":/dist")
+	for _, mount := range mounts {
+		nspawn.Args = append(nspawn.Args, "--bind-ro", mount)
+	}
 	nspawn.Env = append(os.Environ(), "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1")
 	nspawn.Stdout, nspawn.Stderr = console, console
 	nspawn.Cancel = func() error { return nspawn.Process.Signal(syscall.SIGTERM) }
@@ -107,6 +114,14 @@ func (s *system) expect(script, want string) {
 	s.t.Helper()
 	if got := strings.Join(strings.Fields(s.run(script)), " "); got != want {
 		s.t.Errorf("%s\n got: %s\nwant: %s", script, got, want)
+	}
+}
+
+// expectUnchanged checks that a script prints what it printed earlier.
+func (s *system) expectUnchanged(script, earlier string) {
+	s.t.Helper()
+	if diff := cmp.Diff(earlier, s.run(script)); diff != "" {
+		s.t.Errorf("%s\nprints something else (-earlier +now):\n%s", script, diff)
 	}
 }
 
