@@ -57,7 +57,7 @@ type deployment struct {
 	db          *sql.DB
 	proxy       *cyborgProxy
 	ledger      *ledger
-	neutron     *neutron
+	neutron     neutron
 	cn1, cn2    *host
 
 	novaPort, launcherPort int
@@ -65,9 +65,11 @@ type deployment struct {
 	projects map[string]string // project ID by user
 	daemons  map[string]daemon // running Go daemons by name
 	starts   int               // numbers the log files of the Go daemons
-	hasStubs bool              // the stubs of Glance and Neutron are in the catalog
 	servers  []*server         // servers of the current case
 }
+
+// neutron is the real service or its stub. It has one network, on physnet1.
+type neutron struct{ url, networkID string }
 
 type daemon struct {
 	stop func()
@@ -78,23 +80,28 @@ type mainFunc = func(context.Context, service.Invocation) int
 
 type object = map[string]any
 
-func newCloud(t *testing.T) cloud {
+func newCloud(t *testing.T, startNeutron func(cloud) neutron) cloud {
 	// A signal fails the current wait, so that the cleanups stop the Python services.
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	t.Cleanup(stop)
 	d := &deployment{
-		interrupted: ctx.Done(), novaPort: testutil.FreePort(t), ledger: &ledger{}, neutron: &neutron{ports: map[string]object{}},
+		interrupted: ctx.Done(), novaPort: testutil.FreePort(t), ledger: &ledger{},
 		projects: map[string]string{}, daemons: map[string]daemon{},
 	}
 	d.root = peerstack.New(t, peerstack.Config{SerialKeystone: true, ComputeURL: loopbackURL(d.novaPort)})
 	c := cloud{d.root, d}
 	t.Cleanup(c.saveLogs)
+	testutil.Must(c.T, os.CopyFS(c.File(""), os.DirFS("testdata")))
 	c.db = c.MySQL(c.Name + "_cyborg")
 	c.proxy = c.newCyborgProxy()
 	c.cn1, c.cn2 = c.newHost("cn1"), c.newHost("cn2")
 	c.projects[admin] = c.FindProject(admin)
-	c.neutron.defaultProject = c.projects[admin]
-	c.startLauncher()
+	c.AddUser("neutron", c.FindProject("service"), "service", "admin")
+	c.neutron = startNeutron(c)
+	c.AddService("network", c.neutron.url)
+	glanceURL := c.startStub("v2", answerAsGlance)
+	c.AddService("image", glanceURL)
+	c.startLauncher(glanceURL)
 	for _, user := range []string{alice, bob} {
 		c.projects[user] = c.AddProject(user)
 		c.AddUser(user, c.projects[user], "member")

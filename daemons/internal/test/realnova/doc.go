@@ -1,9 +1,9 @@
 // Package realnova tests the Go daemons under a real Nova: nova-api, nova-scheduler, nova-conductor and two
 // nova-computes, with real Keystone, Placement, RabbitMQ and MariaDB. Glance, Neutron, the hypervisor and the devices
-// are simulated.
+// are simulated. TestInteropNeutron repeats the cases for ports on a second stack, which has a real Neutron.
 //
-// All cases share one stack. Each compares Nova's servers, the ARQs, Placement and the contents of the drives with
-// its expectations, and must leave every device free. "make interop" runs them all. To run one case in the environment
+// The cases of a test share one stack. Each compares Nova's servers, the ARQs, Placement and the contents of the drives
+// with its expectations, and must leave every device free. "make interop" runs them all. To run one case in the environment
 // that .ci/interop sets up, pass go test a pattern such as "-run InteropNova/FailedEvacuation/SpawnFails".
 // The test flag -logs saves the logs of all services, and -seed selects another random sequence.
 package realnova

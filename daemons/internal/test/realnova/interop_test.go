@@ -9,7 +9,7 @@ import (
 
 func TestInteropNova(t *testing.T) {
 	start := time.Now()
-	c := newCloud(t)
+	c := newCloud(t, startNeutronStub)
 	report("the stack started in %.0f s", time.Since(start).Seconds())
 
 	c.runCase("CreateBindsAndDeleteErases", testCreateAndDelete)
@@ -50,12 +50,7 @@ func TestInteropNova(t *testing.T) {
 		c.runLongCase("FailedRebuildKeepsData", testFailedRebuild)
 		c.runLongCase("RescueKeepsData", testRescue)
 	})
-	c.subtest("Ports", func(c cloud) {
-		c.runLongCase("IntelDriver", func(c cloud) { testPortLifecycle(c, intelPort) })
-		c.runLongCase("PCIDriver", func(c cloud) { testPortLifecycle(c, genericPort) })
-		c.runLongCase("SamePortsBootAgainAtOnce", testPortReuse)
-		c.runLongCase("WithFlavorSurviveFailures", testPortsWithFlavor)
-	})
+	c.subtest("Ports", testPorts)
 	c.subtest("Restore", func(c cloud) {
 		c.runLongCase("DatabaseAlone", func(c cloud) { testRestore(c, "cyborg") })
 		c.runLongCase("DatabaseAndPlacement", func(c cloud) { testRestore(c, "cyborg", "placement") })
@@ -67,5 +62,18 @@ func TestInteropNova(t *testing.T) {
 	c.runLongCase("AuditRemediesWork", testAuditRemedies)
 	c.runLongCase("RandomSequenceLosesAndLeaksNothing", testRandomSequence)
 	c.subtest("Manual", testManual)
+	c.expectCleanAudit()
+}
+
+// TestInteropNeutron runs the manual's section on SmartNIC ports against a real Neutron, and checks its prerequisites.
+func TestInteropNeutron(t *testing.T) {
+	c := newCloud(t, startRealNeutron)
+
+	c.subtest("Ports", testPorts)
+	c.subtest("Manual", func(c cloud) {
+		c.runCase("PortGetsAVirtualFunction", testPortPage)
+		c.runCase("BuildFailsWithoutSRIOVAgent", testPortWithoutSRIOVAgent)
+		c.runCase("PortLosesProfileWithoutExtensionDriver", testPortWithoutExtensionDriver)
+	})
 	c.expectCleanAudit()
 }

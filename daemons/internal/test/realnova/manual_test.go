@@ -22,7 +22,6 @@ import (
 
 // testManual runs the commands of the tutorial and the task pages, except for the steps that need hardware.
 func testManual(c cloud) {
-	c.registerGlanceAndNeutron()
 	c.runLongCase("InstallRegistersTheService", testInstallPage)
 	c.runCase("TutorialStartsAServerWithAGPU", testTutorial)
 	c.runLongCase("HostMovesFromNovasPassthrough", testPassthroughPage)

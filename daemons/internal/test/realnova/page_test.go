@@ -3,9 +3,6 @@
 package realnova_test
 
 import (
-	"encoding/json"
-	"net/http"
-	"net/http/httptest"
 	"regexp"
 	"strings"
 
@@ -33,7 +30,7 @@ type page struct {
 // openPage starts to follow a page on a host whose agent has no drivers yet. The case fails unless it runs all commands.
 func (c cloud) openPage(name string, h *host) *page {
 	p := &page{
-		cloud: c, host: h, values: map[string]string{"compute-1": h.name, "IMAGE": imageID, "NETWORK": networkID},
+		cloud: c, host: h, values: map[string]string{"compute-1": h.name, "IMAGE": imageID, "NETWORK": c.neutron.networkID},
 		steps: pageStep.FindAllStringSubmatch(c.readFile("../../../../docs/operator/"+name), -1),
 	}
 	p.agentConfig, _, _ = strings.Cut(h.agentConfig(), "enabled_drivers")
@@ -105,25 +102,4 @@ func (p *page) runLine(command string) string {
 		p.T.Fatalf("the test cannot run %q", command)
 	}
 	return ""
-}
-
-// registerGlanceAndNeutron puts the stubs into the catalog, where the OpenStack client looks for them.
-func (c cloud) registerGlanceAndNeutron() {
-	if c.hasStubs {
-		return
-	}
-	c.hasStubs = true
-	for kind, version := range map[string]string{"image": "v2", "network": "v2.0"} {
-		stub := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Path != "/" {
-				c.serveGlanceAndNeutron(w, r)
-				return
-			}
-			links := []object{{"rel": "self", "href": "http://" + r.Host + "/" + version + "/"}}
-			w.Header().Set("Content-Type", "application/json")
-			json.NewEncoder(w).Encode(object{"versions": []object{{"id": "v2.0", "status": "CURRENT", "links": links}}})
-		}))
-		c.root.T.Cleanup(stub.Close)
-		c.AddService(kind, stub.URL)
-	}
 }

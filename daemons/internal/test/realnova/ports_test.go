@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/go-cyborg/cyborg/daemons/internal/test/testutil"
 )
@@ -28,9 +29,33 @@ func (c cloud) createPortProfiles() {
 	}
 }
 
+// createInNeutron creates a resource of a kind such as "port" in the Neutron at url, and returns its ID.
+func (c cloud) createInNeutron(url, user, kind string, fields object) string {
+	c.T.Helper()
+	status, _, response := c.Call(c.Token(user, user), http.MethodPost, url+"/v2.0/"+kind+"s", object{kind: fields})
+	testutil.Must(c.T, errorUnless(status < http.StatusMultipleChoices, "create %s %v: %d %v", kind, fields, status, response))
+	return response[kind].(object)["id"].(string)
+}
+
+// newPortFields describes a port that requests a device profile.
+func (c cloud) newPortFields(owner, profile string) object {
+	return object{
+		"network_id": c.neutron.networkID, "tenant_id": c.projects[owner], "device_profile": profile, "binding:vnic_type": "accelerator-direct",
+	}
+}
+
+func (c cloud) readBindingProfile(port string) object {
+	c.T.Helper()
+	status, _, response := c.Call(c.Token(admin, admin), http.MethodGet, c.neutron.url+"/v2.0/ports/"+port, nil)
+	testutil.Must(c.T, errorUnless(status == http.StatusOK, "read port %s: %d %v", port, status, response))
+	profile, _ := response["port"].(object)["binding:profile"].(object)
+	return profile
+}
+
 func (c cloud) createPorts(owner, profile string, n int) (ports []string) {
+	c.T.Helper()
 	for range n {
-		ports = append(ports, c.neutron.createPort(c.projects[owner], profile))
+		ports = append(ports, c.createInNeutron(c.neutron.url, owner, "port", c.newPortFields(owner, profile)))
 	}
 	return ports
 }
@@ -63,10 +88,26 @@ func (c cloud) verifyPorts(s *server) {
 	c.T.Helper()
 	_, arqs, body := c.listARQs(s, s.owner)
 	for _, port := range s.ports {
-		profile := c.neutron.bindingProfile(port)
+		profile := c.readBindingProfile(port)
 		isNamed := slices.ContainsFunc(arqs, func(a arq) bool { return a.UUID == profile["arq_uuid"] && a.address() == profile["pci_slot"] })
 		testutil.Must(c.T, errorUnless(isNamed && profile["physical_network"] == "physnet1", "port %s has %v; ARQs: %s", port, profile, body))
 	}
+}
+
+func testPorts(c cloud) {
+	c.runLongCase("IntelDriver", func(c cloud) { testPortLifecycle(c, intelPort) })
+	c.runLongCase("PCIDriver", func(c cloud) { testPortLifecycle(c, genericPort) })
+	c.runLongCase("SamePortsBootAgainAtOnce", testPortReuse)
+	c.runLongCase("WithFlavorSurviveFailures", testPortsWithFlavor)
+	c.runLongCase("WithFlavorAreAttachedTwiceAtSecondStart", testPortWithFlavorStartsAgain)
+}
+
+// expectRefusal checks that Nova refuses a request because of the server's accelerators.
+func (c cloud) expectRefusal(s *server, method, path string, body any) {
+	c.T.Helper()
+	status, response := c.callNova(admin, method, "/servers/"+s.id+path, body)
+	isRefused := status == http.StatusBadRequest && strings.Contains(fmt.Sprint(response), "accelerator")
+	testutil.Must(c.T, errorUnless(isRefused, "%s %s %v: %d %v, want 400 for accelerators", method, path, body, status, response))
 }
 
 func testPortLifecycle(c cloud, profile string) {
@@ -76,10 +117,18 @@ func testPortLifecycle(c cloud, profile string) {
 	c.rebuild(s, alice)
 	c.stop(s, alice)
 	c.start(s, alice)
-	for _, action := range []object{{"shelve": nil}, {"migrate": nil}, {"suspend": nil}, {"resize": object{"flavorRef": "pci"}}} {
-		status, response := c.callNova(admin, http.MethodPost, "/servers/"+s.id+"/action", action)
-		testutil.Must(c.T, errorUnless(status == http.StatusBadRequest, "%v: %d %v, want 400", action, status, response))
+	for _, action := range []object{
+		{"shelve": nil},
+		{"migrate": nil},
+		{"suspend": nil},
+		{"resize": object{"flavorRef": "pci"}},
+		{"os-migrateLive": object{"host": nil, "block_migration": "auto"}},
+		{"evacuate": object{}},
+	} {
+		c.expectRefusal(s, http.MethodPost, "/action", action)
 	}
+	c.expectRefusal(s, http.MethodPost, "/os-interface", object{"interfaceAttachment": object{"port_id": c.createPorts(alice, profile, 1)[0]}})
+	c.expectRefusal(s, http.MethodDelete, "/os-interface/"+s.ports[0], nil)
 	c.waitForSweeps()
 	c.verify()
 	c.verifyPorts(s)
@@ -110,6 +159,17 @@ func testPortsWithFlavor(c cloud) {
 	c.failRebuild(s, alice)
 	c.verifyPorts(s)
 	c.verify()
+}
+
+// libvirt's driver attaches a port's function as an interface. The manual warns that Nova also passes it as an accelerator.
+func testPortWithFlavorStartsAgain(c cloud) {
+	s := c.createWithPorts(alice, "pci", c.cn1, c.createPorts(alice, genericPort, 1))
+	address := c.readBindingProfile(s.ports[0])["pci_slot"].(string)
+	testutil.Must(c.T, errorUnless(c.cn1.attachedGuest(address) == "", "the first boot has the port's function as an accelerator"))
+	c.stop(s, alice)
+	c.start(s, alice)
+	c.verifyPorts(s)
+	testutil.Must(c.T, errorUnless(c.cn1.attachedGuest(address) == s.id, "Nova attaches the function only once; remove the manual's warning"))
 }
 
 // formatNICs returns the network cards of a host as a table of devices. The Intel driver names its providers after the

@@ -30,13 +30,10 @@ type novaProcess struct {
 func (c cloud) transportURL() string { return "rabbit://guest:guest@127.0.0.1:5672/" + c.Name }
 
 // startLauncher configures Nova and starts the process that forks its programs.
-func (c cloud) startLauncher() {
+func (c cloud) startLauncher(glanceURL string) {
 	for _, name := range []string{"nova_api", "nova", "nova_cell0"} {
 		c.CreateDatabase(name)
 	}
-	stub := httptest.NewServer(http.HandlerFunc(c.serveGlanceAndNeutron))
-	c.T.Cleanup(stub.Close)
-	testutil.Must(c.T, os.CopyFS(c.File(""), os.DirFS("testdata")))
 	c.Append("nova.conf", fmt.Sprintf(`[DEFAULT]
 transport_url = %[1]s
 state_path = %[2]s
@@ -49,9 +46,10 @@ connection = %[4]s
 [glance]
 endpoint_override = %[5]s
 [neutron]
-endpoint_override = %[5]s
-`, c.transportURL(), c.Dir, c.DatabaseURL("nova_api"), c.DatabaseURL("nova"), stub.URL))
-	for _, section := range []string{"neutron", "keystone_authtoken", "placement", "service_user"} {
+endpoint_override = %[6]s
+`, c.transportURL(), c.Dir, c.DatabaseURL("nova_api"), c.DatabaseURL("nova"), glanceURL, c.neutron.url))
+	c.Append("nova.conf", c.Auth("neutron", "neutron"))
+	for _, section := range []string{"keystone_authtoken", "placement", "service_user"} {
 		c.Append("nova.conf", c.Auth(section, "nova"))
 	}
 	c.launcherPort = testutil.FreePort(c.T)
@@ -138,27 +136,40 @@ func (c cloud) readLogTail(name string) string {
 	return string(text[max(0, len(text)-3000):])
 }
 
-// serveGlanceAndNeutron has every image. Every list that [neutron] does not know is empty.
-func (c cloud) serveGlanceAndNeutron(w http.ResponseWriter, r *http.Request) {
-	last := path.Base(r.URL.Path)
+// startStub serves one version of an API and returns its URL. If answer returns nil, the response is an empty list.
+func (c cloud) startStub(version string, answer func(*http.Request) object) string {
+	stub := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		response := answer(r)
+		switch {
+		case r.URL.Path == "/":
+			links := []object{{"rel": "self", "href": "http://" + r.Host + "/" + version + "/"}}
+			response = object{"versions": []object{{"id": "v2.0", "status": "CURRENT", "links": links}}}
+		case response == nil:
+			response = object{strings.ReplaceAll(path.Base(r.URL.Path), "-", "_"): []string{}}
+		}
+		w.Header().Set("Content-Type", "application/json")
+		w.Header().Set("X-Openstack-Request-Id", "req-"+uuid.NewString())
+		json.NewEncoder(w).Encode(response)
+	}))
+	c.T.Cleanup(stub.Close)
+	return stub.URL
+}
+
+// answerAsGlance has every image.
+func answerAsGlance(r *http.Request) object {
 	image := object{
 		"id": imageID, "name": "blank", "status": "active", "visibility": "public", "disk_format": "raw",
 		"container_format": "bare", "size": 1024, "min_ram": 0, "min_disk": 0, "checksum": nil, "owner": nil,
 		"tags": []string{}, "protected": false, "created_at": "2026-01-01T00:00:00Z", "updated_at": "2026-01-01T00:00:00Z",
 	}
-	response := object{strings.ReplaceAll(last, "-", "_"): []string{}}
-	switch known := c.neutron.answer(r); {
-	case known != nil:
-		response = known
+	switch {
 	case strings.HasPrefix(r.URL.Path, "/v2/schemas"):
 		for key := range image {
 			image[key] = object{}
 		}
-		response = object{"name": "image", "properties": image, "additionalProperties": object{}}
+		return object{"name": "image", "properties": image, "additionalProperties": object{}}
 	case strings.HasPrefix(r.URL.Path, "/v2/images"):
-		response = image
+		return image
 	}
-	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set("X-Openstack-Request-Id", "req-"+uuid.NewString())
-	json.NewEncoder(w).Encode(response)
+	return nil
 }

@@ -101,7 +101,6 @@ func testSets(c cloud) {
 	if testing.Short() {
 		c.T.Skip("left to make release-check")
 	}
-	c.registerGlanceAndNeutron()
 	c.openSetsPage(c.cn2).steps = nil // only its rule is needed
 	p := c.openSetsPage(c.cn1)
 	defer c.removeSets()
