@@ -120,7 +120,8 @@ func (m *Manager) isMoveContradicted(from, to location) bool {
 func (j *job) checkListing() error {
 	for address, e := range j.lastSnapshot().Entries {
 		isOwnDrive := address == j.address && e.Drive.Serial == j.savedSerial
-		isOtherDrive := j.savedSerial != "" && e.Drive.Serial != "" && e.Drive.Serial != j.savedSerial
+		// At the job's own address, another serial number is that of a replaced drive, whose device the spare continues.
+		isOtherDrive := address != j.address && e.Drive.Serial != "" && e.Drive.Serial != j.savedSerial
 		switch {
 		case isOtherDrive && e.Device == j.device:
 			return &RefusedError{Device: j.device, State: e.State, Reason: "it now stands for drive " + e.Drive.Serial}
