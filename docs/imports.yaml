@@ -286,7 +286,7 @@ packages:
   # opens the store from the [database] options. Out of scope: SQL.
   daemons/internal/store/storeconfig: [daemons/internal/config, daemons/internal/store]
   # the conformance suite that every engine runs. Out of scope: an engine.
-  daemons/internal/store/storetest: [arq, daemons/internal/hardware, daemons/internal/store, nvme, ovo/cyborg, pci, reconcile]
+  daemons/internal/store/storetest: [arq, daemons/internal/hardware, daemons/internal/store, nvme, nvme/pool, ovo/cyborg, pci, reconcile]
   # make cluster: tests the daemons on Galera and RabbitMQ clusters while nodes fail.
   daemons/internal/test/cluster: []
   # make compat: compares this tree with released versions.

@@ -150,7 +150,7 @@ func (m *Manager) moveDirectory(from, to location) error {
 		return err
 	}
 	m.log.Info("moved nvme drive state", "serial", from.serial, "from", from.address, "to", to.address)
-	m.endPause(from.serial) // the reason for it was in the state that this one replaces
+	m.endPause(from.serial)                                     // the reason for it was in the state that this one replaces
 	if c, err := m.dir.load(to); err == nil && c.Serial != "" { // earlier releases read the address from the file
 		m.commitOrLog(&c, driveLocated(to.address))
 	}
