@@ -37,10 +37,14 @@ func (b *Blocker) String() string {
 type Usage struct {
 	topology  pci.Topology
 	functions map[int64]*function // by handle ID
+	nodes     map[pci.Address]*node
+}
 
-	// With these two maps, the time to find a conflict does not depend on the size of the host.
-	byAddress  map[pci.Address][]*function
-	byRelative map[pci.Address][]*function // by each address in their relatives
+// node lists the functions that concern one address. Functions point to their nodes, so the time to find a conflict does
+// not depend on the size of the host.
+type node struct {
+	functions []*function // those at the address
+	related   []*function // those that have the address among their relatives
 }
 
 // function is an attach handle that names a PCI function, or a function of a [Guest].
@@ -48,7 +52,8 @@ type function struct {
 	pci.Use
 	handle     int64
 	deployable *Deployable
-	relatives  []pci.Address // the other members of its IOMMU group, and its parent
+	node       *node
+	relatives  []*node // the other members of its IOMMU group, and its parent
 	unusable   CauseCode
 	// isTaken means that no new bind gets the function.
 	isTaken bool
@@ -70,10 +75,9 @@ func (fn *function) toBlocker(conflict pci.Conflict) *Blocker {
 func NewUsage(f *HostFacts) *Usage {
 	handles := countHandles(f.Devices)
 	u := &Usage{
-		topology:   f.Topology,
-		functions:  make(map[int64]*function, handles),
-		byAddress:  make(map[pci.Address][]*function, handles),
-		byRelative: map[pci.Address][]*function{},
+		topology:  f.Topology,
+		functions: make(map[int64]*function, handles),
+		nodes:     make(map[pci.Address]*node, handles),
 	}
 	for i := range f.Devices {
 		d := &f.Devices[i]
@@ -118,7 +122,7 @@ func (u *Usage) addGuest(guest *Guest) {
 // listUnitMates returns the other functions of the units that have several attach handles, one of them at the address.
 // Whoever has one function of such a unit has the whole card.
 func (u *Usage) listUnitMates(address pci.Address) (mates []pci.Address) {
-	for _, fn := range u.byAddress[address] {
+	for _, fn := range u.findOrAddNode(address).functions {
 		if fn.deployable == nil || fn.deployable.NumAccelerators != 1 {
 			continue
 		}
@@ -151,20 +155,30 @@ func useOf(h *Handle) (pci.Use, bool) {
 func (u *Usage) add(fn *function) {
 	for _, member := range u.topology.Group(fn.Address) {
 		if member != fn.Address {
-			fn.relatives = append(fn.relatives, member)
+			fn.relatives = append(fn.relatives, u.findOrAddNode(member))
 		}
 	}
 	if parent, hasParent := u.topology.Parent(fn.Address); hasParent {
-		fn.relatives = append(fn.relatives, parent)
+		fn.relatives = append(fn.relatives, u.findOrAddNode(parent))
 	}
 
 	if fn.guest == nil {
 		u.functions[fn.handle] = fn
 	}
-	u.byAddress[fn.Address] = append(u.byAddress[fn.Address], fn)
-	for _, address := range fn.relatives {
-		u.byRelative[address] = append(u.byRelative[address], fn)
+	fn.node = u.findOrAddNode(fn.Address)
+	fn.node.functions = append(fn.node.functions, fn)
+	for _, relative := range fn.relatives {
+		relative.related = append(relative.related, fn)
 	}
+}
+
+func (u *Usage) findOrAddNode(address pci.Address) *node {
+	n := u.nodes[address]
+	if n == nil {
+		n = &node{}
+		u.nodes[address] = n
+	}
+	return n
 }
 
 // hold records that the function of an attach handle is in use.
@@ -288,10 +302,10 @@ func (u *Usage) findConflict(fn *function, instance string, matches func(*functi
 			}
 		}
 	}
-	search(u.byAddress[fn.Address])
-	search(u.byRelative[fn.Address])
-	for _, address := range fn.relatives {
-		search(u.byAddress[address])
+	search(fn.node.functions)
+	search(fn.node.related)
+	for _, relative := range fn.relatives {
+		search(relative.functions)
 	}
 	return first, reason
 }
