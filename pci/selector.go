@@ -98,10 +98,16 @@ type Selection struct {
 func (s Selection) Selected() []Decision { return s.withVerdict(Selected) }
 
 func (s Selection) withVerdict(v Verdict) []Decision {
-	var out []Decision
-	for _, d := range s.Decisions {
-		if d.Verdict == v {
-			out = append(out, d)
+	count := 0 // decisions are large, so growing the result would cost more than this pass
+	for i := range s.Decisions {
+		if s.Decisions[i].Verdict == v {
+			count++
+		}
+	}
+	out := slices.Grow([]Decision(nil), count)
+	for i := range s.Decisions {
+		if s.Decisions[i].Verdict == v {
+			out = append(out, s.Decisions[i])
 		}
 	}
 	return out
@@ -175,7 +181,10 @@ func driverText(driver string) string {
 
 // Select returns a decision for every device. It does not modify devices.
 func (s Selector) Select(devices []Device) Selection {
-	devices = slices.SortedStableFunc(slices.Values(devices), func(a, b Device) int { return a.Address.Compare(b.Address) })
+	byAddress := func(a, b Device) int { return a.Address.Compare(b.Address) }
+	if !slices.IsSortedFunc(devices, byAddress) { // a scan is sorted
+		devices = slices.SortedStableFunc(slices.Values(devices), byAddress)
+	}
 	facts := newHostFacts(devices, s.Names.orCyborg())
 	sel := Selection{Decisions: make([]Decision, len(devices)), Names: s.Names}
 	matching := make([][]*Rule, len(devices))

@@ -14,6 +14,7 @@ import (
 
 const (
 	devicesDir = "bus/pci/devices"
+	groupsDir  = "kernel/iommu_groups"
 	maxReaders = 8  // as in package sysfs
 	headerSize = 64 // the part of the file config that a scan reads
 )
@@ -58,18 +59,20 @@ type bareReader struct {
 }
 
 func (r *bareReader) readFunction(path string) {
-	dir, ok := r.openFunction(path)
+	dir, ok := r.openBeneath(path, unix.O_DIRECTORY)
 	if !ok {
 		return
 	}
 	r.readLink(r.root, path)
 	r.readLink(dir, "driver")
 	r.readFile(dir, "numa_node", len(r.buffer))
-	r.readLink(dir, "iommu_group")
-	isVirtual := r.readLink(dir, "physfn")
+	group := string(r.readLink(dir, "iommu_group"))
+	isVirtual := r.readLink(dir, "physfn") != nil
 	r.listDirectory(dir, "net", nil)
 	isPhysical := !isVirtual && r.readFile(dir, "sriov_totalvfs", len(r.buffer))
-	r.listDirectory(dir, "vfio-dev", nil)
+	if hasVFIO := r.listDirectory(dir, "vfio-dev", nil); hasVFIO {
+		r.probeGroupName(group)
+	}
 	r.readFile(dir, "config", headerSize)
 	r.readFile(dir, "modalias", len(r.buffer))
 	if isPhysical {
@@ -88,9 +91,16 @@ func (r *bareReader) readVirtualFunctions(dir int) {
 	}
 }
 
-func (r *bareReader) openFunction(path string) (dir int, ok bool) {
-	dir, err := unix.Openat2(r.root, path, &unix.OpenHow{Flags: unix.O_RDONLY | unix.O_CLOEXEC | unix.O_DIRECTORY, Resolve: unix.RESOLVE_BENEATH})
-	return dir, r.check(err)
+// probeGroupName looks for the file that only a group without an IOMMU has.
+func (r *bareReader) probeGroupName(group string) {
+	if fd, exists := r.openBeneath(groupsDir+"/"+filepath.Base(group)+"/name", 0); exists {
+		r.check(unix.Close(fd))
+	}
+}
+
+func (r *bareReader) openBeneath(path string, flags uint64) (fd int, exists bool) {
+	fd, err := unix.Openat2(r.root, path, &unix.OpenHow{Flags: unix.O_RDONLY | unix.O_CLOEXEC | flags, Resolve: unix.RESOLVE_BENEATH})
+	return fd, r.check(err)
 }
 
 func (r *bareReader) open(dir int, name string) (fd int, exists bool) {
@@ -98,9 +108,13 @@ func (r *bareReader) open(dir int, name string) (fd int, exists bool) {
 	return fd, r.check(err)
 }
 
-func (r *bareReader) readLink(dir int, name string) (exists bool) {
-	_, err := unix.Readlinkat(dir, name, r.buffer[:])
-	return r.check(err)
+// readLink returns the target, which is valid until the next read, or nil.
+func (r *bareReader) readLink(dir int, name string) []byte {
+	n, err := unix.Readlinkat(dir, name, r.buffer[:])
+	if !r.check(err) {
+		return nil
+	}
+	return r.buffer[:n]
 }
 
 func (r *bareReader) readFile(dir int, name string, size int) (exists bool) {
@@ -114,10 +128,10 @@ func (r *bareReader) readFile(dir int, name string, size int) (exists bool) {
 }
 
 // listDirectory appends the entries to names, unless names is nil.
-func (r *bareReader) listDirectory(dir int, name string, names *[]string) {
+func (r *bareReader) listDirectory(dir int, name string, names *[]string) (exists bool) {
 	fd, exists := r.open(dir, name)
 	if !exists {
-		return
+		return false
 	}
 	for {
 		n, err := unix.Getdents(fd, r.buffer[:])
@@ -129,6 +143,7 @@ func (r *bareReader) listDirectory(dir int, name string, names *[]string) {
 		}
 	}
 	r.check(unix.Close(fd))
+	return true
 }
 
 // check records an unexpected error and reports whether the call succeeded.
