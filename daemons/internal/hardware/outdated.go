@@ -112,38 +112,57 @@ func (f *follower) doubtMoves() {
 			moved[key] = slices.Concat(moved[key], assumed[key], missing[key])
 		}
 	}
+	// A card can be in two groups, so no match is changed before all candidates are known.
+	candidates := map[Address][]pci.Address{}
 	for _, indexes := range moved {
-		if slices.ContainsFunc(indexes, isProtected) {
-			f.makeAmbiguous(indexes)
+		if !slices.ContainsFunc(indexes, isProtected) {
+			continue
+		}
+		ofGroup := f.listPossibleAddresses(indexes)
+		for _, i := range indexes {
+			a := f.old[i].Address
+			candidates[a] = append(candidates[a], ofGroup...)
 		}
 	}
+	f.makeAmbiguous(candidates)
 }
 
-// makeAmbiguous lets each of the given functions be at any address that one of them has or had.
-func (f *follower) makeAmbiguous(indexes []int) {
-	var candidates []pci.Address
-	isDoubted := map[Address]bool{}
+// listPossibleAddresses returns the addresses that the given functions have or had.
+func (f *follower) listPossibleAddresses(indexes []int) (addresses []pci.Address) {
 	for _, i := range indexes {
 		old := &f.old[i]
-		isDoubted[old.Address] = true
-		candidates = append(candidates, f.matches[i].Candidates...)
+		addresses = append(addresses, f.matches[i].Candidates...)
 		if f.matches[i].IsPresent() {
-			candidates = append(candidates, f.matches[i].Address)
+			addresses = append(addresses, f.matches[i].Address)
 		}
 		occupant := f.present[old.Address]
 		isOccupantAlike := occupant != nil && occupant.IDs == old.IDs
 		if isOccupantAlike || f.isStatusDisputed(old) {
-			candidates = append(candidates, pci.Address(old.Address))
+			addresses = append(addresses, pci.Address(old.Address))
 		}
 	}
-	slices.SortFunc(candidates, pci.Address.Compare)
-	candidates = slices.Compact(candidates)
+	return sortAddresses(addresses)
+}
+
+// makeAmbiguous lets each registration in the map, and its virtual functions, be at any of its candidates.
+func (f *follower) makeAmbiguous(candidates map[Address][]pci.Address) {
 	for i := range f.old {
 		old := &f.old[i]
-		isOnDoubtedCard := old.Parent != nil && isDoubted[*old.Parent]
-		if isDoubted[old.Address] || isOnDoubtedCard {
-			f.matches[i] = pci.Match{Result: pci.Ambiguous, Address: pci.Address(old.Address), Candidates: candidates, IsShifted: f.matches[i].IsShifted}
+		addresses, isDoubted := candidates[old.Address]
+		if !isDoubted && old.Parent != nil {
+			addresses, isDoubted = candidates[*old.Parent]
 		}
+		if !isDoubted {
+			continue
+		}
+		f.matches[i] = pci.Match{
+			Result: pci.Ambiguous, Address: pci.Address(old.Address), Candidates: sortAddresses(addresses), IsShifted: f.matches[i].IsShifted,
+		}
+		f.needsOperator = true
 	}
-	f.needsOperator = true
+}
+
+// sortAddresses returns a sorted copy without duplicates.
+func sortAddresses(addresses []pci.Address) []pci.Address {
+	return slices.Compact(slices.SortedFunc(slices.Values(addresses), pci.Address.Compare))
 }

@@ -279,6 +279,19 @@ func TestDisabledCardBetweenOtherModelsStaysDisabledAfterAShiftUnderAnEarlierRel
 	})
 }
 
+// The card that arrives at the disabled device's address is doubted together with each model.
+func TestDoubtAboutOneModelDoesNotSpreadToAnotherAfterAShiftUnderAnEarlierRelease(t *testing.T) {
+	devices := listGPUs("1b slot=1") + listOtherGPUs("2b slot=2", "3b slot=3")
+	runBay(t, testcloud.Hardware{Devices: devices, Config: allGPUs}, func(b bay) {
+		b.mustManage("device", "disable", "cn1", onBus("1b"), "--reason", "corrupts memory")
+		b.mustManage("device", "disable", "cn1", onBus("3b"), "--reason", "overheats")
+		b.renumberUnderEarlierRelease(map[string]string{"1b": "4b", "2b": "1b", "3b": "5b"})
+		b.upgrade()
+		b.wantFree()
+		b.wantProblem("slot 1 may now be 0000:1b:00.0 or 0000:4b:00.0 bind", "slot 3 may now be 0000:1b:00.0 or 0000:5b:00.0 bind")
+	})
+}
+
 // findUnidentified returns the stored address in the host's advice to run device identify.
 func (b bay) findUnidentified() string {
 	_, advice, _ := strings.Cut(b.listProblems(), "device identify cn1 ")
