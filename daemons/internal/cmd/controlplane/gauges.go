@@ -119,9 +119,15 @@ func (m *metrics) countUnitsIfDue(ctx context.Context, read func(context.Context
 	if start.Before(m.unitsDue) && !wasCleared {
 		return m.unitsErr
 	}
-	m.unitsErr = m.exportUnits(ctx, read)
-	m.unitsDue = start.Add(unitsPauseFactor * time.Since(start))
-	return m.unitsErr
+	err := m.exportUnits(ctx, read)
+	// One failure may be a stall of the database, so only a repeated one shows how long a count takes.
+	isFirstFailure := err != nil && m.unitsErr == nil && !m.unitsDue.IsZero()
+	if !isFirstFailure {
+		m.unitsPause = unitsPauseFactor * time.Since(start)
+	}
+	m.unitsErr = err
+	m.unitsDue = start.Add(m.unitsPause)
+	return err
 }
 
 func (m *metrics) exportUnits(ctx context.Context, read func(context.Context) (*fleet.Overview, error)) error {

@@ -11,6 +11,7 @@ import (
 type metrics struct {
 	rows, units, hosts gauges
 	unitsDue           time.Time
+	unitsPause         time.Duration
 	unitsErr           error // the result of the last count of units
 	exportsProjects    bool
 
