@@ -18,6 +18,10 @@ import (
 // digest covers.
 const completeEvery = 10
 
+// unsteadyPause is the number of periods without check-ins after two reports that got no receipt. Such a host needs a report
+// in each period, to which check-ins only add cost.
+const unsteadyPause = 3
+
 // checkInConductor is an optional interface of a [Conductor]. [Remote] implements it.
 type checkInConductor interface {
 	FactConductor
@@ -30,7 +34,7 @@ type checkInState struct {
 	// isAllowed is true if the last period succeeded, and a conductor has its inspection and topology. A check-in
 	// vouches for all of that.
 	isAllowed bool
-	// pause is the number of periods until the agent asks again, after a conductor that does not support check-ins.
+	// pause is the number of periods until the agent checks in again.
 	pause int
 	// baseline is nil unless the last period confirmed it.
 	baseline *baseline
@@ -112,6 +116,9 @@ func (a *Agent) endPeriod(ctx context.Context, p *period, failure error) {
 	if !p.isQuiet {
 		// The digest from before a report would also match if the damage that the report has repaired came back.
 		after, ok := a.sendCheckIn(ctx, p.conductor)
+		if ok && after.Receipt == "" && p.before.Receipt == "" {
+			state.pause = unsteadyPause
+		}
 		if !ok || !after.Confirms(p.before) {
 			return
 		}

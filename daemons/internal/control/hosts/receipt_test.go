@@ -48,6 +48,25 @@ func TestInspectionSavedByAnOlderConductorIsSentAgain(t *testing.T) {
 	})
 }
 
+func TestHostWithoutReceiptsChecksInEveryFourthPeriod(t *testing.T) {
+	testcloud.Run(t, withoutJobs(), func(c *testcloud.Cloud) {
+		h := c.AddHost("cn1", testcloud.StandardHardware())
+		c.Boot(h.Provider(testcloud.PhysicalFunction)) // its virtual functions are withheld
+		wantCompletePeriods(c, h, 4)
+		var checkIns atomic.Int64
+		c.Conductor.SetDatabaseFault(func(at store.Point) error {
+			if at.Op == "CheckIn" && strings.HasPrefix(at.SQL, "UPDATE go_cyborg_hosts") {
+				checkIns.Add(1)
+			}
+			return nil
+		})
+		wantCompletePeriods(c, h, 8)
+		if n := checkIns.Load(); n != 4 {
+			c.Errorf("%d check-ins in eight periods, want two pairs", n)
+		}
+	})
+}
+
 func TestInterruptedCheckInDoesNotOutdateTheInspection(t *testing.T) {
 	testcloud.Run(t, withoutJobs(), func(c *testcloud.Cloud) {
 		h := c.AddHost("cn1", gpuHardware())
