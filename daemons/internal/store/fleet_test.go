@@ -262,12 +262,13 @@ func benchViewers(t *testing.T, r *countingReader, hosts, rounds int) {
 			queries[i] = r.queries
 		}
 	}
-	fmt.Printf("\nViewers that request the overview of %d hosts at the same moment:\n\n"+
+	fmt.Printf("\nViewers that request the overview of %d hosts at the same moment share one reading. Those that arrive during a reading\n"+
+		"share the next one, which doubles the CPU time.\n\n"+
 		"| viewers | CPU of the dashboard | allocated | queries |\n|---|---|---|---|\n", hosts)
 	for i, n := range viewers {
 		fmt.Printf("| %d | %.0f ms | %.0f MiB | %d |\n", n, benchreport.Median(cpu[i]), benchreport.Median(allocated[i]), queries[i])
 	}
-	name := fmt.Sprintf("dashboard of %s hosts, eight viewers ÷ one: ", benchreport.Count(hosts))
+	name := fmt.Sprintf("dashboard of %s hosts, eight simultaneous viewers ÷ one: ", benchreport.Count(hosts))
 	fmt.Println(benchreport.AtMost(name+"CPU", benchreport.Ratio(cpu[1], cpu[0]), 1.5).InSummary())
 	fmt.Println(benchreport.AtMost(name+"allocated memory", benchreport.Ratio(allocated[1], allocated[0]), 1.5))
 }

@@ -106,11 +106,11 @@ func TestSpeedBesidePython(t *testing.T) {
 
 	alone, together := create, create
 	alone.name, alone.callers, alone.requests, alone.promised = "create, 1 caller", 1, 40, 3
-	together.name, together.callers, together.requests, together.promised = "create, 32 callers", 32, 160, 10
+	together.name, together.callers, together.requests, together.promised = "create, 32 callers", 32, 640, 10
 	together.isHeadline = true
 	fmt.Printf("## REST API: Go and Cyborg 17 on the same database with %s accelerator requests\n\n", benchreport.Count(stored))
 	fmt.Printf("Python runs under gunicorn with one worker per core (%d) and four threads each. Its connections are not kept alive, so that\n"+
-		"the workers share the load. Medians of up to %d alternating rounds, after a warm-up.\n\n", runtime.NumCPU(), rounds)
+		"the workers share the load. Both APIs use the same Go conductor, which executes each create. Medians of up to %d alternating rounds, after a warm-up.\n\n", runtime.NumCPU(), rounds)
 	fmt.Println("| request | ours, requests/s | Python, requests/s |")
 	fmt.Println("|---|---|---|")
 	for _, l := range []load{
@@ -120,7 +120,7 @@ func TestSpeedBesidePython(t *testing.T) {
 		alone, together,
 	} {
 		var fast, slow []float64
-		for range benchreport.Rounds(rounds, 12*time.Second) {
+		for range benchreport.Rounds(rounds, 30*time.Second) {
 			f := perSecond(t, client, s.URL("accelerator"), token, l)
 			p := perSecond(t, client, s.URL("cyborg"), token, l)
 			fast, slow = append(fast, f), append(slow, p)

@@ -25,14 +25,15 @@ import (
 )
 
 const (
-	// concurrentPeriods limits the agents that are inside a period, because they share the CPUs with the services.
-	concurrentPeriods = 64
+	// agentGroups is the number of RPC clients. It limits the agents that are inside a period, because they share the CPUs
+	// with the services.
+	agentGroups = 64
 	// warmUpPeriods covers the first report and the complete period that follows it.
 	warmUpPeriods = 2
 )
 
-const fleetSetup = `The agents run the real agent's code in one process, on one simulated PCI tree with 8 GPUs and with one RabbitMQ client.
-In a round, every agent runs one whole period, 64 at a time. Ten consecutive rounds are measured, so that complete periods are included.
+const fleetSetup = `The agents run the real agent's code in one process, on one simulated PCI tree with 8 GPUs, and share 64 RabbitMQ clients.
+In a round, every agent runs one whole period, one at a time on each client. Ten consecutive rounds are measured, so that complete periods are included.
 The conductor is a separate process with default settings, on MariaDB. Placement is the in-memory one, served over HTTP; its CPU time
 is not counted. All processes share the machine's CPUs.`
 
@@ -66,10 +67,10 @@ func TestGrowthBench(t *testing.T) {
 	forPeriods := large.cpu / (periodsPerCycle * agent.DefaultInterval.Seconds())
 	forJobs := large.pauseCPU / pause.Seconds()
 	hosts := benchreport.Count(large.hosts)
-	fmt.Printf("\nWith one period a minute, the periods of %s hosts keep %s cores busy. The periodic jobs add %s cores, measured over %s without calls.\n"+
-		"The range of the ratio is that of the ten single rounds.\n",
-		hosts, benchreport.Format(forPeriods, ""), benchreport.Format(forJobs, ""), benchreport.Format(pause.Seconds(), "s"))
-	fmt.Println(benchreport.Headline(hosts+" quiet hosts: CPU of conductor, database and broker", benchreport.Figure{Value: forPeriods + forJobs}, "cores"))
+	fmt.Printf("\nCalculated from these CPU times, %s quiet hosts with one period a minute need **%s cores** for conductor, database and broker.\n"+
+		"That includes %s cores for the periodic jobs, measured over %s without calls. No device is bound. Placement is not included;\n"+
+		"it gets at least one request per period. The range of the ratio is that of the ten single rounds.\n",
+		hosts, benchreport.Format(forPeriods+forJobs, ""), benchreport.Format(forJobs, ""), benchreport.Format(pause.Seconds(), "s"))
 	ratio := benchreport.Ratio(large.rounds, small.rounds)
 	ratio.Value = large.seconds / small.seconds
 	fmt.Println(benchreport.AtMost(fmt.Sprintf("ten periods, %s ÷ %s hosts: time", hosts, benchreport.Count(small.hosts)), ratio, maxRatio).InSummary())
@@ -101,27 +102,31 @@ func measureFleet(t *testing.T, size int, pause time.Duration) fleetCost {
 	writeHostTree(t, sysfs, 0)
 	bus, placement := peerstack.Vhost(t), newBenchPlacement(t, hosts)
 	url, db := newBenchDatabase(t)
-	agents := newSteppedAgents(t, bus, sysfs)
-	storeHosts(t, url, placement, agents, hosts)
+	groups := make([]*steppedAgents, min(agentGroups, len(hosts)))
+	for i := range groups {
+		groups[i] = newSteppedAgents(t, bus, sysfs)
+	}
+	storeHosts(t, url, placement, groups[0], hosts)
 	conductor := startBenchConductor(t, bus, url, placement)
 	services := append(findServers(t, db), conductor)
-	var periods []func() error
-	for _, host := range hosts {
-		periods = append(periods, agents.add(host))
+	for i, host := range hosts {
+		groups[i%len(groups)].add(host)
 	}
 	for range warmUpPeriods {
-		runRound(t, periods)
+		runRound(t, groups)
 	}
 
 	f := fleetCost{hosts: len(hosts)}
-	cpuBefore, callsBefore := cpuSeconds(t, services...), agents.calls.Load()
+	cpuBefore := cpuSeconds(t, services...)
 	for i := range periodsPerCycle {
-		f.rounds = append(f.rounds, runRound(t, periods))
+		f.rounds = append(f.rounds, runRound(t, groups))
 		f.seconds += f.rounds[i]
 	}
 	cpuAfter := cpuSeconds(t, services...)
 	f.cpu = cpuAfter - cpuBefore
-	f.calls = agents.calls.Load() - callsBefore
+	for _, group := range groups {
+		f.calls += group.countCycleCalls()
+	}
 	<-time.After(pause)
 	f.pauseCPU = cpuSeconds(t, services...) - cpuAfter
 	f.mebibytes = peakMebibytes(t, conductor)
@@ -135,14 +140,13 @@ func measureFleet(t *testing.T, size int, pause time.Duration) fleetCost {
 }
 
 // runRound runs one period of every agent and returns the seconds that they take.
-func runRound(t *testing.T, periods []func() error) float64 {
-	var agents errgroup.Group
-	agents.SetLimit(concurrentPeriods)
+func runRound(t *testing.T, groups []*steppedAgents) float64 {
+	var running errgroup.Group
 	start := time.Now()
-	for _, runPeriod := range periods {
-		agents.Go(runPeriod)
+	for _, group := range groups {
+		running.Go(group.runPeriods)
 	}
-	testutil.Must(t, agents.Wait())
+	testutil.Must(t, running.Wait())
 	return time.Since(start).Seconds()
 }
 

@@ -29,6 +29,8 @@ const (
 	devicesPerAgent = 8
 	// periodsPerCycle is the number of consecutive periods among which one is complete.
 	periodsPerCycle = 10
+	// maxCallsPerPeriod is the highest mean of a quiet host over a cycle.
+	maxCallsPerPeriod = 2
 
 	gpuRule = `{"vendor_id": "10de"}`
 )
@@ -55,13 +57,18 @@ func writeHostTree(t *testing.T, dir string, others int) {
 }
 
 // steppedAgents runs agents as cyborg-agent assembles them, but lets the benchmark start each period. They share one PCI
-// tree and one RPC client.
+// tree and one RPC client, so their periods must not overlap: an agent takes any call of its client for a possible change.
 type steppedAgents struct {
 	t      *testing.T
 	daemon agentcmd.Daemon
 	remote *agent.Remote
 	dir    string
 	calls  atomic.Int64
+	// periods holds, for each agent, the function that runs its next period.
+	periods []func() error
+	// rounds counts the calls of runPeriods, and warmUpCalls the RPC calls before the first measured one.
+	rounds      int
+	warmUpCalls int64
 
 	ctx     context.Context
 	running sync.WaitGroup
@@ -100,8 +107,8 @@ func (a *steppedAgents) configure(host string) *config.Config {
 	return cfg
 }
 
-// add returns a function that runs the next period of a new agent. The first period includes the agent's start.
-func (a *steppedAgents) add(host string) (runPeriod func() error) {
+// add adds an agent. Its first period includes its start.
+func (a *steppedAgents) add(host string) {
 	begin, results := make(chan struct{}, 1), make(chan error, 2) // results has room for a period and for the end of Run
 	waitForTurn := func() {
 		select {
@@ -123,8 +130,30 @@ func (a *steppedAgents) add(host string) (runPeriod func() error) {
 		waitForTurn()
 		results <- errors.Join(errors.New("the agent has stopped"), runner.Run(a.ctx))
 	})
-	return func() error {
+	a.periods = append(a.periods, func() error {
 		begin <- struct{}{}
 		return <-results
-	}
+	})
 }
+
+// runPeriods runs the next period of each agent, one after the other. It fails if the hosts were not quiet in the cycle
+// that follows the warm-up.
+func (a *steppedAgents) runPeriods() error {
+	for _, runPeriod := range a.periods {
+		if err := runPeriod(); err != nil {
+			return err
+		}
+	}
+	a.rounds++
+	if a.rounds == warmUpPeriods {
+		a.warmUpCalls = a.calls.Load()
+	}
+	calls, most := a.countCycleCalls(), int64(len(a.periods)*periodsPerCycle*maxCallsPerPeriod)
+	if a.rounds == warmUpPeriods+periodsPerCycle && calls > most {
+		return fmt.Errorf("the hosts are not quiet: %d calls in a cycle, want at most %d", calls, most)
+	}
+	return nil
+}
+
+// countCycleCalls returns the number of calls since the warm-up.
+func (a *steppedAgents) countCycleCalls() int64 { return a.calls.Load() - a.warmUpCalls }

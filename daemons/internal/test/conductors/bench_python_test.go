@@ -163,5 +163,7 @@ func printCycles(ours, python *contender, devices int) {
 	for i, seconds := range python.cycles {
 		withoutLogin = append(withoutLogin, seconds-python.logins[i])
 	}
-	fmt.Println(benchreport.AtLeast("ARQ cycle: Python's time without its login ÷ Go's", benchreport.Ratio(withoutLogin, ours.cycles), 3).InSummary())
+	fmt.Println("\nThe target is calculated: the time of a separate login, measured after each cycle, is subtracted from Python's time.")
+	fmt.Println(benchreport.Headline("ARQ cycle, with Python's login to Keystone: Python's time ÷ Go's", benchreport.Ratio(python.cycles, ours.cycles), ""))
+	fmt.Println(benchreport.AtLeast("ARQ cycle: Python's time without its login ÷ Go's", benchreport.Ratio(withoutLogin, ours.cycles), 3))
 }

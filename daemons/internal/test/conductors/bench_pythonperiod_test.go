@@ -24,7 +24,8 @@ type agentStarter func(host string) (runPeriod func() error, stop func())
 
 func (s *speed) startGoAgent(host string) (runPeriod func() error, stop func()) {
 	agents := newSteppedAgents(s.T, "rabbit://guest:guest@127.0.0.1:5672/"+s.Name, s.File("sys"))
-	return agents.add(host), agents.stop
+	agents.add(host)
+	return agents.runPeriods, agents.stop
 }
 
 func (s *speed) startPythonAgent(host string) (runPeriod func() error, stop func()) {
