@@ -67,10 +67,9 @@ func TestUpgradeFromNewestReleaseKeepsConfigurationAndState(t *testing.T) {
 	s.expect("dpkg --verify go-cyborg | grep cyborg$", "??5?????? c /etc/logrotate.d/go-cyborg")
 	s.expect(showRunningVersions, oldProgram)
 
-	// These are the remaining steps of upgrade.md. The check exits with 1 for a warning.
+	// These are the remaining steps of upgrade.md for development mode. The check exits with 1 for a warning.
 	s.run(`runuser -u cyborg -- cyborg-status upgrade check || [ $? = 1 ]
 		runuser -u cyborg -- cyborg-dbsync upgrade
-		runuser -u cyborg -- cyborg-dbsync online_data_migrations
 		systemctl restart go-cyborg-conductor go-cyborg-api
 		systemctl restart go-cyborg-agent`)
 	s.expect(showRunningVersions, newProgram)
