@@ -111,8 +111,8 @@ func TestSpeedBesidePython(t *testing.T) {
 	fmt.Printf("## REST API: Go and Cyborg 17 on the same database with %s accelerator requests\n\n", benchreport.Count(stored))
 	fmt.Printf("Python runs under gunicorn with one worker per core (%d) and four threads each. Its connections are not kept alive, so that\n"+
 		"the workers share the load. Medians of up to %d alternating rounds, after a warm-up.\n\n"+
-		"Both APIs send each create to the same Go conductor. It shares the cores with the broker and the database, and these three\n"+
-		"limit the ratio. Only an API that bypassed the conductor would reach the target for 32 callers.\n\n", runtime.NumCPU(), rounds)
+		"Both APIs send each create to the same Go conductor, which shares the cores with the broker and the database.\n"+
+		"The creates are measured last, because they add requests.\n\n", runtime.NumCPU(), rounds)
 	fmt.Println("| request | ours, requests/s | Python, requests/s |")
 	fmt.Println("|---|---|---|")
 	for _, l := range []load{

@@ -80,10 +80,14 @@ func TestCountThatTimesOutKeepsItsPauseAndItsError(t *testing.T) {
 		if err := count(time.Second); err != nil || reads != 3 {
 			t.Errorf("after a database outage: %v after %d reads, want 3", err, reads)
 		}
-		for _, want := range []int{4, 5, 5} { // the first timeout keeps the pause of the last count
-			<-time.After(unitsPauseFactor * time.Second)
-			if err := count(2 * healthTimeout); !errors.Is(err, context.DeadlineExceeded) || reads != want {
-				t.Errorf("after a successful count: %v after %d reads, want a timeout after %d", err, reads, want)
+		const lastPause = unitsPauseFactor * time.Second // the first timeout keeps it, and the second does not
+		for _, step := range []struct {
+			wait  time.Duration
+			reads int
+		}{{lastPause, 4}, {0, 4}, {lastPause, 5}, {lastPause, 5}} {
+			<-time.After(step.wait)
+			if err := count(2 * healthTimeout); !errors.Is(err, context.DeadlineExceeded) || reads != step.reads {
+				t.Errorf("after a successful count: %v after %d reads, want a timeout after %d", err, reads, step.reads)
 			}
 		}
 	})
