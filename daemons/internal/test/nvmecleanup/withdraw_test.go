@@ -57,6 +57,28 @@ func TestDriveWrittenWhileTheAgentWasDownWaitsForAdoption(t *testing.T) {
 	}
 }
 
+func TestWithdrawnDriveCanBeKeptForAnotherUse(t *testing.T) {
+	withDrive(t, nvmesim.Config{}, func(w *world) {
+		w.Must(w.Drives.Write(slotOne, []byte(unknownData), 0))
+		w.settle(2 * time.Minute)
+		w.wantWithdrawn()
+		w.StopAgent()
+		w.selectDrives(`{"exclude_serial": "S1"}`)
+		w.StartAgent()
+		w.settle(2 * time.Hour)
+		w.want(reconcile.StateError, 1)
+
+		w.runNVMe("force-available", "--force")
+		if _, state := w.tryBind(slotOne); state == arq.Bound {
+			w.Error("the drive was bound before the report that removes it")
+		}
+		w.settle(3 * time.Minute)
+		if have := w.Inventory(); len(have.Devices) > 0 || !w.Drives.Holds(slotOne, []byte(unknownData)) {
+			w.Errorf("the drive was erased, or is still stored: %+v", have.Devices)
+		}
+	})
+}
+
 func TestLostStateDirectoryWithdrawsNoUntouchedDrive(t *testing.T) {
 	withDrive(t, nvmesim.Config{SanitizeCrypto: true}, func(w *world) {
 		w.loseStateDirectory()

@@ -144,8 +144,10 @@ func (c cloud) createLostProfiles() {
 	c.createProfiles()
 	status, response := c.callCyborgAsNova(admin, http.MethodPost, "/accelerator_requests", object{"device_profile_name": "pci"})
 	testutil.Must(c.T, errorUnless(status == http.StatusForbidden, "Nova's request for an ARQ: %d %v, want 403", status, response))
-	status, response = c.callCyborgAsNova(admin, http.MethodGet, "/accelerator_requests?instance="+c.servers[0].id, nil)
-	testutil.Must(c.T, errorUnless(status == http.StatusForbidden, "Nova's reading of ARQs for a start: %d %v, want 403", status, response))
+	for _, method := range []string{http.MethodGet, http.MethodDelete} { // as for a start and a deletion
+		status, response = c.callCyborgAsNova(admin, method, "/accelerator_requests?instance="+c.servers[0].id, nil)
+		testutil.Must(c.T, errorUnless(status == http.StatusForbidden, "Nova's %s of a server's ARQs: %d %v, want 403", method, status, response))
+	}
 }
 
 func (c cloud) readAudit() (report audit.Report) {
