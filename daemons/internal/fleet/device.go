@@ -167,7 +167,7 @@ func (b *deviceBuilder) describeErase(code reconcile.CauseCode) Reason {
 	case b.Erase.Waiting != "":
 		return Reason{
 			CodeEraseWaiting, "the erase is delayed: " + b.Erase.Waiting,
-			"check the instance; to destroy its data, run " + formatCommand("nvme allow-erase", b.UUID, "--reason TEXT"),
+			"remove that cause; if only the last instance's data is at stake, destroy it with " + formatCommand("nvme allow-erase", b.UUID, "--reason TEXT"),
 		}
 	}
 	return Reason{Code: CodeErasePending, Detail: "the device waits for its erase"}

@@ -98,7 +98,7 @@ func guestReason(b *reconcile.Blocker) Reason {
 	}
 	return Reason{
 		CodeGuest, detail,
-		"if Nova shows the server on this host, run `cyborg-manage audit --ask-hosts`; to remove a guest that nobody needs, " +
+		"if Nova shows the server on this host, run `cyborg-manage audit --ask-hosts`; to remove an unwanted guest, " +
 			"run `virsh destroy " + guest + "` and `virsh undefine --keep-nvram " + guest + "` on the host",
 	}
 }

@@ -72,8 +72,10 @@ func (r ruling) describe(device string) string {
 	text := waiting + string(r.reason)
 	giveUp := "give up the data with cyborg-manage nvme allow-erase " + device + " --reason TEXT"
 	switch {
-	case r.reason == erasepolicy.WaitForIdentity, r.reason == erasepolicy.WaitForDefinition:
+	case r.reason == erasepolicy.WaitForIdentity:
 		return text + "; follow the advice of cyborg-manage host show"
+	case r.reason == erasepolicy.WaitForDefinition:
+		return text + "; save that guest's data, then delete or undefine it"
 	case r.reason == erasepolicy.WaitForOtherDevice:
 		return waiting + fmt.Sprintf("its ARQ %s holds the same drive as device %s of host %s; delete that ARQ first",
 			r.held.ARQUUID, r.held.DeviceUUID, r.held.Hostname)

@@ -127,6 +127,9 @@ func TestDriveOfADefinedGuestIsNotErased(t *testing.T) {
 		if out := c.Manage("nvme", "list"); !strings.Contains(out.Stdout, guest.ID) {
 			t.Errorf("nvme list does not name the guest: %+v", out)
 		}
+		if out := c.Manage("host", "show", h.Name); !strings.Contains(out.Stdout, "then delete or undefine it") {
+			t.Errorf("host show gives no remedy: %+v", out)
+		}
 		guest.UndefineGuest()
 		c.Pass(5 * time.Minute)
 		if free := h.Provider(testcloud.Drive).Units().Free(); free != 1 || h.Drives.Holds(testcloud.Drive, data) {
