@@ -69,7 +69,7 @@ func TestGrowthBench(t *testing.T) {
 	hosts := benchreport.Count(large.hosts)
 	fmt.Printf("\nCalculated from these CPU times, %s quiet hosts with one period a minute need **%s cores** for conductor, database and broker.\n"+
 		"That includes %s cores for the periodic jobs, measured over %s without calls. No device is bound. Placement is not included;\n"+
-		"it gets at least one request per period. The range of the ratio is that of the ten single rounds.\n",
+		"it gets at least one request per period. The summary's ratio divides the totals of ten rounds; its range is that of the single rounds.\n",
 		hosts, benchreport.Format(forPeriods+forJobs, ""), benchreport.Format(forJobs, ""), benchreport.Format(pause.Seconds(), "s"))
 	ratio := benchreport.Ratio(large.rounds, small.rounds)
 	ratio.Value = large.seconds / small.seconds
