@@ -65,7 +65,7 @@ func TestWithdrawnDriveCanBeKeptForAnotherUse(t *testing.T) {
 		w.StopAgent()
 		w.selectDrives(`{"exclude_serial": "S1"}`)
 		w.StartAgent()
-		w.settle(2 * time.Hour)
+		w.idle(70 * time.Minute)
 		w.want(reconcile.StateError, 1)
 
 		w.runNVMe("force-available", "--force")
