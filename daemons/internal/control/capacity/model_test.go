@@ -420,6 +420,11 @@ func (m *model) checkQuiet() {
 		m.checkBindable(p, units.Free())
 	}
 	for d, detail := range m.Differences() {
+		// An interrupted cleanup cannot resume while a definition names the device.
+		isOnDefinedSet := d.Provider == m.provider(testcloud.Set).Name && m.isDefined(testcloud.Set)
+		if d.Cause == audit.OperationUnknown && isOnDefinedSet {
+			continue
+		}
 		// An ARQ that was bound during an outage gets its project from the allocation, so a leak can leave it without one.
 		isLeak := slices.Contains([]audit.Class{audit.ARQMissing, audit.AllocationMissing, audit.ARQWrongProject, testcloud.FreeUnitsDiffer}, d.Cause)
 		hasLeak := slices.ContainsFunc(m.guests, func(g *guest) bool {
