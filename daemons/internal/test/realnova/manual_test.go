@@ -195,6 +195,9 @@ func testDriveRecoveryPage(c cloud) {
 	p.runThrough("allow-erase")
 	c.waitForDriveState(drive, "error")
 	p.runThrough("nvme retry")
+	// The server still exists, and allow-erase has covered only the first attempt.
+	c.waitForLog("conductor", "nvme erase delayed", s.id, "delete or undefine it")
+	c.cn1.destroyGuest(s.id)
 	c.waitForDriveState(drive, "error")
 	testutil.Must(c.T, c.cn1.drives.Change(data.address, func(d *nvmesim.Config) { d.Keep = false }))
 	p.runThrough("force-available")
