@@ -39,7 +39,12 @@ func (m *model) undefineStray() {
 func (m *model) isDefined(address string) bool {
 	isAt := func(g *guest) bool { return g.address == address }
 	isOfOwnGuest := address != testcloud.MdevParent && slices.ContainsFunc(m.guests, isAt)
-	return isOfOwnGuest || slices.ContainsFunc(m.strays, isAt)
+	return isOfOwnGuest || m.hasStrayAt(address)
+}
+
+// hasStrayAt reports whether the definition of a foreign or deleted guest names an address.
+func (m *model) hasStrayAt(address string) bool {
+	return slices.ContainsFunc(m.strays, func(g *guest) bool { return g.address == address })
 }
 
 // isWithheldFor reports whether the conductor has stored the definition of a guest as one without an ARQ.

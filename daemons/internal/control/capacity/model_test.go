@@ -420,9 +420,10 @@ func (m *model) checkQuiet() {
 		m.checkBindable(p, units.Free())
 	}
 	for d, detail := range m.Differences() {
-		// An interrupted cleanup cannot resume while a definition names the device.
-		isOnDefinedSet := d.Provider == m.provider(testcloud.Set).Name && m.isDefined(testcloud.Set)
-		if d.Cause == audit.OperationUnknown && isOnDefinedSet {
+		// An interrupted cleanup cannot resume while a stray definition names the device.
+		isSetBlocked := m.hasStrayAt(testcloud.Set) && m.countOccupied(testcloud.Set) == 0
+		isOnBlockedSet := isSetBlocked && d.Provider == m.provider(testcloud.Set).Name
+		if d.Cause == audit.OperationUnknown && isOnBlockedSet {
 			continue
 		}
 		// An ARQ that was bound during an outage gets its project from the allocation, so a leak can leave it without one.
