@@ -164,11 +164,8 @@ func (b *deviceBuilder) describeErase(code reconcile.CauseCode) Reason {
 		return Reason{Code: CodeErasing, Detail: "the device is being erased"}
 	case code == reconcile.CauseOperationUnknown:
 		return Reason{CodeOperationUnknown, "the agent has stopped confirming the erase", "check cyborg-agent on the host"}
-	case b.Erase.Waiting != "":
-		return Reason{
-			CodeEraseWaiting, "the erase is delayed: " + b.Erase.Waiting,
-			"remove that cause; if only the last instance's data is at stake, destroy it with " + formatCommand("nvme allow-erase", b.UUID, "--reason TEXT"),
-		}
+	case b.Erase.Waiting != "": // the stored reason names the commands that end this wait
+		return Reason{CodeEraseWaiting, "the erase is delayed: " + b.Erase.Waiting, "remove that cause; the erase then starts automatically"}
 	}
 	return Reason{Code: CodeErasePending, Detail: "the device waits for its erase"}
 }

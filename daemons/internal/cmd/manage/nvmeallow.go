@@ -48,7 +48,7 @@ func (s *session) allowErase(ctx context.Context) error {
 	if err := s.store.AllowErase(ctx, d.UUID, s.newAuditEntry("nvme allow-erase", d.UUID, detail)); err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Stdout, "device %s on %s will be erased as soon as no guest has it open, unless nvme list shows another cause\n", d.UUID, cli.Printable(host))
+	fmt.Fprintf(s.Stdout, "the erase of device %s on %s is allowed; if a drive keeps waiting, cyborg-agent nvme status on that host says why\n", d.UUID, cli.Printable(host))
 	s.warnUnlessConsentPasses(ctx, "if the drive keeps waiting, run cyborg-agent nvme adopt on its host")
 	return nil
 }

@@ -34,7 +34,7 @@ func TestAllowEraseNeedsAReasonAndIsAudited(t *testing.T) {
 		w.wantManageOutput(0, "erase is waiting", "nvme", "list")
 		w.wantManageOutput(0, strandedServer, "nvme", "list", "--json")
 		w.wantManageOutput(2, "--reason is required", "nvme", "allow-erase", id)
-		w.wantManageOutput(0, "will be erased", "nvme", "allow-erase", id, "--reason", "ticket 7")
+		w.wantManageOutput(0, "is allowed", "nvme", "allow-erase", id, "--reason", "ticket 7")
 		w.wantManageOutput(0, "ticket 7", "audit-log")
 	})
 }

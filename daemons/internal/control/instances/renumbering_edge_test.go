@@ -127,7 +127,7 @@ func TestDriveOfADefinedGuestIsNotErased(t *testing.T) {
 		if out := c.Manage("nvme", "list"); !strings.Contains(out.Stdout, guest.ID) {
 			t.Errorf("nvme list does not name the guest: %+v", out)
 		}
-		if out := c.Manage("host", "show", h.Name); !strings.Contains(out.Stdout, "then delete or undefine it") {
+		if out := c.Manage("host", "show", h.Name); !strings.Contains(out.Stdout, "then remove the guest") {
 			t.Errorf("host show gives no remedy: %+v", out)
 		}
 		guest.UndefineGuest()

@@ -195,8 +195,8 @@ func testDriveRecoveryPage(c cloud) {
 	p.runThrough("allow-erase")
 	c.waitForDriveState(drive, "error")
 	p.runThrough("nvme retry")
-	// The server still exists, and allow-erase has covered only the first attempt.
-	c.waitForLog("conductor", "nvme erase delayed", s.id, "delete or undefine it")
+	// Once an erase has begun, the last server no longer counts as an owner, so its definition delays the retry.
+	c.waitForLog("conductor", "nvme erase delayed", s.id, "then remove the guest")
 	c.cn1.destroyGuest(s.id)
 	c.waitForDriveState(drive, "error")
 	testutil.Must(c.T, c.cn1.drives.Change(data.address, func(d *nvmesim.Config) { d.Keep = false }))
