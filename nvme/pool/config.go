@@ -30,7 +30,7 @@ type Config struct {
 	// Timeout limits one erase. Zero means 15 minutes.
 	Timeout time.Duration
 	// AdoptNonempty lets new drives be erased even if they hold data. It does not apply to drives that are
-	// withdrawn, or that something other than the host has used since their last erase. It also
+	// withdrawn, or that this host erased and has not used since, but whose fingerprint has changed. It also
 	// does not apply if the erase relies on the drive's other controllers being idle or declared unused.
 	AdoptNonempty bool
 	// FindGuest, if set, returns the instance whose guest has been defined with the drive at an address since the drive's

@@ -164,7 +164,7 @@ func (b *deviceBuilder) describeErase(code reconcile.CauseCode) Reason {
 		return Reason{Code: CodeErasing, Detail: "the device is being erased"}
 	case code == reconcile.CauseOperationUnknown:
 		return Reason{CodeOperationUnknown, "the agent has stopped confirming the erase", "check cyborg-agent on the host"}
-	case b.Erase.Waiting != "": // the stored reason names the commands that end this wait
+	case b.Erase.Waiting != "": // the stored reason includes the remedy, if the operator has one
 		return Reason{CodeEraseWaiting, "the erase is delayed: " + b.Erase.Waiting, "remove that cause; the erase then starts automatically"}
 	}
 	return Reason{Code: CodeErasePending, Detail: "the device waits for its erase"}

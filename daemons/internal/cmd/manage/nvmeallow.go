@@ -48,7 +48,8 @@ func (s *session) allowErase(ctx context.Context) error {
 	if err := s.store.AllowErase(ctx, d.UUID, s.newAuditEntry("nvme allow-erase", d.UUID, detail)); err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Stdout, "the erase of device %s on %s is allowed; if a drive keeps waiting, cyborg-agent nvme status on that host says why\n", d.UUID, cli.Printable(host))
+	fmt.Fprintf(s.Stdout, "the erase of device %s on %s is allowed; if it keeps waiting, see %s nvme list or, for an NVMe drive, "+
+		"cyborg-agent nvme status on that host\n", d.UUID, cli.Printable(host), Program)
 	s.warnUnlessConsentPasses(ctx, "if the drive keeps waiting, run cyborg-agent nvme adopt on its host")
 	return nil
 }
