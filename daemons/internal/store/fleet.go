@@ -114,24 +114,36 @@ func (t *tx) readFleet(ctx context.Context, q FleetQuery) (*Fleet, error) {
 	if err := t.readDevices(ctx, f, q); err != nil {
 		return nil, err
 	}
-	clause, args := q.filter("hostname")
-	states, err := t.readHostStates(ctx, clause, args...)
-	if f.HasHostStates = err == nil; IgnoreNoExtensions(err) != nil {
+	var err error
+	if f.HasExtensions, err = t.hasExtensions(ctx); err != nil {
 		return nil, err
 	}
-	for _, state := range states {
-		h := f.findOrAddHost(state.Host)
-		h.State, h.Drained = state, state.IsDrained()
-		state.markSuspended(h.Devices)
+	if f.HasExtensions { // otherwise the table of host states, which is newer, is missing too
+		if err := t.addHostStates(ctx, f, q); err != nil {
+			return nil, err
+		}
 	}
 	slices.SortFunc(f.Hosts, func(a, b *Host) int { return strings.Compare(a.State.Host, b.State.Host) })
-	if f.HasExtensions, err = t.hasExtensions(ctx); f.HasExtensions {
+	if f.HasExtensions {
 		err = errors.Join(t.readTopologies(ctx, f, q), t.readWithholdings(ctx, f, q), t.readHardware(ctx, f, q))
 	}
 	for _, h := range f.Hosts {
 		h.CannotWithhold = !f.HasExtensions
 	}
 	return f, err
+}
+
+// addHostStates adds the stored state of each selected host, and the hosts that have a state but no device.
+func (t *tx) addHostStates(ctx context.Context, f *Fleet, q FleetQuery) error {
+	clause, args := q.filter("hostname")
+	states, err := t.readHostStates(ctx, clause, args...)
+	f.HasHostStates = err == nil
+	for _, state := range states {
+		h := f.findOrAddHost(state.Host)
+		h.State, h.Drained = state, state.IsDrained()
+		state.markSuspended(h.Devices)
+	}
+	return IgnoreNoExtensions(err)
 }
 
 // readTopologies parses equal topologies once, because most fleets have few kinds of hosts.
