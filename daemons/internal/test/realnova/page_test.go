@@ -11,8 +11,9 @@ import (
 )
 
 var (
-	// pageStep matches a block of configuration, another fenced block, or an indented command.
-	pageStep = regexp.MustCompile("(?ms)^ *```(\\w*)\n(.*?)^ *```$|^ {4,}([^\n]+)$")
+	// pageStep matches a block of configuration, another fenced block, or an indented command. Its last alternative skips
+	// the indented continuation lines of a list item, which are not commands.
+	pageStep = regexp.MustCompile("(?ms)^ *```(\\w*)\n(.*?)^ *```$|^ {4,}([^\n]+)$|^ {0,3}\\S[^\n]*(?:\n {4,}[^\n]+)+")
 	argument = regexp.MustCompile(`'[^']*'|"[^"]*"|\S+`)
 )
 

@@ -104,7 +104,12 @@ func (c cloud) compareInstance(s *server) error {
 		want.host = s.host.name
 	}
 	got := c.readInstance(s)
-	return errorUnless(got == want, "server %s is %+v, want %+v", s.id, got, want)
+	if got == want {
+		return nil
+	}
+	faults := c.column(`SELECT message FROM $nova.instance_faults WHERE instance_uuid = ?
+		UNION SELECT message FROM $nova_cell0.instance_faults WHERE instance_uuid = ?`, s.id, s.id)
+	return fmt.Errorf("server %s is %+v, want %+v; its faults: %q", s.id, got, want, faults)
 }
 
 // compareDevices reports any ARQ, handle, allocation, reservation or data that no server accounts for.
