@@ -100,15 +100,15 @@ func TestVMBrokenCards(t *testing.T) {
 	testutil.Eventually(t, waitLimit, "the kernel to remove the card", func() bool {
 		return !strings.Contains(m.tryGet("/file?path="+sysfsPath(unplugged, "vendor")), "0x8086")
 	})
-	before := m.cloud.readHost().ReportedAt
-	testutil.Eventually(t, waitLimit, "the next report", func() bool { return m.cloud.readHost().ReportedAt.After(before) })
 	want := []string{"card_lost " + unplugged}
 	for _, address := range []string{sharedPort, "0000:01:00.0", "0000:02:00.0", "0000:03:00.0", "0000:04:00.0", behindSwitch} {
 		want = append(want, "pci_errors "+address)
 	}
+	// ReportedAt cannot show that the report has arrived, because the check-in before it already sets that time.
+	testutil.Eventually(t, waitLimit, "the report without the card", func() bool { return m.cloud.readHost().Units.Free == 7 })
 	h := m.cloud.readHost()
-	if !slices.Equal(listProblems(h), want) || h.Units.Free != 7 {
-		t.Errorf("after one report: %+v", h)
+	if !slices.Equal(listProblems(h), want) {
+		t.Errorf("after the report without the card: %+v", h)
 	}
 	for _, p := range h.Problems {
 		if p.Code == fleet.CodePCIErrors && !strings.Contains(p.Detail, "errors: 1,") {
