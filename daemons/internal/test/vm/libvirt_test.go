@@ -28,11 +28,12 @@ const (
 )
 
 const domainXML = `<domain type='qemu' xmlns:qemu='http://libvirt.org/schemas/domain/qemu/1.0'>
-  <name>%[1]s</name><memory unit='MiB'>32</memory><os><type arch='x86_64' machine='pc'>hvm</type></os>
+  <name>%[1]s</name><uuid>%[2]s</uuid>
+  <memory unit='MiB'>32</memory><os><type arch='x86_64' machine='pc'>hvm</type></os>
   <devices>
     <disk type='file'><driver type='raw'/><source file='/%[1]s.img'/><target dev='hda' bus='ide'/></disk>
     <serial type='file'><source path='/%[1]s.serial'/></serial><controller type='usb' model='none'/><memballoon model='none'/>
-    %s
+    %[3]s
   </devices>
   <!-- Without this, the firmware ignores the drive. -->
   <qemu:commandline><qemu:arg value='-boot'/><qemu:arg value='strict=off'/></qemu:commandline>
@@ -148,13 +149,14 @@ func (d *debian) defineGuest(name string, functions ...string) (requests []strin
 	return requests
 }
 
-// defineDomain defines a domain with the devices of bound ARQs.
+// defineDomain defines a domain with the devices of bound ARQs. As in Nova, the domain has the UUID of an instance, here
+// that of the first ARQ.
 func (d *debian) defineDomain(name string, answers []map[string]any) {
 	d.t.Helper()
 	list, err := json.Marshal(map[string]any{"arqs": answers})
 	testutil.Must(d.t, err)
 	d.write("/arqs.json", string(list))
-	d.write("/domain.xml", fmt.Sprintf(domainXML, name, d.sh("libvirt-hostdev /arqs.json")))
+	d.write("/domain.xml", fmt.Sprintf(domainXML, name, answers[0]["instance_uuid"], d.sh("libvirt-hostdev /arqs.json")))
 	d.sh(`cp /tenant.bin /%[1]s.img; truncate -s 1M /%[1]s.img
 printf %[1]s | dd of=/%[1]s.img bs=1 seek=416 conv=notrunc status=none # the tag that the guest writes
 virsh -q define --validate /domain.xml`, name)
