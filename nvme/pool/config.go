@@ -29,9 +29,10 @@ type Config struct {
 	Tool string
 	// Timeout limits one erase. Zero means 15 minutes.
 	Timeout time.Duration
-	// AdoptNonempty lets new drives be erased even if they hold data. It does not apply to drives that are
-	// withdrawn, or that this host erased and has not used since, but whose fingerprint has changed. It also
-	// does not apply if the erase relies on the drive's other controllers being idle or declared unused.
+	// AdoptNonempty lets new drives be erased even if they hold data. That includes data that the host has written.
+	// It does not apply to withdrawn drives, or if the erase relies on the drive's other controllers being idle or
+	// declared unused. It also spares a drive whose fingerprint shows a change that the host did not make, but the
+	// fingerprint cannot always be compared.
 	AdoptNonempty bool
 	// FindGuest, if set, returns the instance whose guest has been defined with the drive at an address since the drive's
 	// last erase, or "". It names an owner whose assignment the ledger lost before this host saw it. The drive is erased
