@@ -95,7 +95,7 @@ func (m *Manager) findImage(ctx context.Context, r arq.Request) (glance.Image, e
 	case err != nil:
 		return glance.Image{}, err
 	case m.cfg.Images == nil:
-		return glance.Image{}, errors.New("no image service is configured: set auth_type and its options in [glance]")
+		return glance.Image{}, errors.New("no image service is configured: set auth_type and its options in [placement], or [glance] endpoint_override")
 	case want.FunctionID != "":
 		image, err := m.cfg.Images.ByFunction(ctx, want.FunctionID)
 		image.FunctionID = want.FunctionID
