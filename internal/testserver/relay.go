@@ -191,6 +191,18 @@ func (r *Relay) LoseResponses() { r.changeEnds(func(e *end) { e.isMuted = e.isSe
 // CutAtResponse closes each open connection when the server next sends something, and discards that data.
 func (r *Relay) CutAtResponse() { r.changeEnds(func(e *end) { e.isDoomed = e.isServer }) }
 
+// CountConnections returns the number of open connections.
+func (r *Relay) CountConnections() (n int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, e := range r.conns {
+		if e.isServer {
+			n++
+		}
+	}
+	return n
+}
+
 func (r *Relay) changeEnds(change func(*end)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -55,6 +55,8 @@ type cell struct {
 	// beforeResponse runs once, when the server is certain to carry out a call and has not answered yet.
 	beforeResponse atomic.Pointer[func()]
 	openStack      openStackState
+	// allowedRepeats is how often a call may be carried out again.
+	allowedRepeats atomic.Int32
 
 	mu      sync.Mutex
 	current string           // ID of the latest call
@@ -151,6 +153,15 @@ func (c *cell) closeConnections() {
 	<-time.After(300 * time.Millisecond)
 }
 
+// cutAtResponse closes each open connection at its next response. net/http may send a repeatable call on every one of
+// them. There can be more than idleConnections, because net/http keeps a new connection that another one has overtaken.
+func (c *cell) cutAtResponse() {
+	c.relay.CutAtResponse()
+	if c.kind.isRepeatable {
+		c.allowedRepeats.Store(int32(c.relay.CountConnections()))
+	}
+}
+
 // expectSuccessAfterGap starts a call, and ends the gap one second later.
 func (c *cell) expectSuccessAfterGap(endGap func()) {
 	c.Helper()
@@ -201,8 +212,9 @@ func (c *cell) countNoted(id string) int {
 	return c.applied[id]
 }
 
-// checkApplied checks that each successful call was carried out, and that no call was carried out more than limit times.
-func (c *cell) checkApplied(limit int) {
+// checkApplied checks that each successful call was carried out, and that no call was repeated more often than allowed.
+func (c *cell) checkApplied() {
+	limit := 1 + int(c.allowedRepeats.Load())
 	for id, err := range c.results {
 		n := c.countApplied(id)
 		if n > limit || (err == nil && n == 0) {

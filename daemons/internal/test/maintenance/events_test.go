@@ -51,8 +51,6 @@ type event struct {
 	run  func(*cell)
 	// appliesTo selects the kinds; nil means all.
 	appliesTo func(kind) bool
-	// repeatsCalls is set if a repeatable call is sent again after the server has carried it out.
-	repeatsCalls bool
 	// changesServer makes the event wait until the others are over.
 	changesServer bool
 }
@@ -68,8 +66,8 @@ var events = []event{
 		c.beforeResponse.Store(new(c.relay.LoseResponses))
 		c.expectOneFailureAtMost()
 	}},
-	{name: "connection closes before the response", repeatsCalls: true, run: func(c *cell) {
-		c.beforeResponse.Store(new(c.relay.CutAtResponse))
+	{name: "connection closes before the response", run: func(c *cell) {
+		c.beforeResponse.Store(new(c.cutAtResponse))
 		if c.kind.isRepeatable {
 			c.expectSuccess()
 		}
@@ -169,15 +167,11 @@ func runEvents(t *testing.T, k kind) {
 		if e.changesServer {
 			cells.Wait()
 		}
-		limit := 1
-		if e.repeatsCalls && k.isRepeatable {
-			limit = idleConnections + 1 // net/http tries a read on each of them, and the event closes them all
-		}
 		cells.Go(func() {
 			t.Run(e.name, func(t *testing.T) {
 				c := newCell(t, k, s, authority)
 				e.run(c)
-				c.checkApplied(limit)
+				c.checkApplied()
 			})
 		})
 	}
