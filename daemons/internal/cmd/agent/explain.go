@@ -14,7 +14,7 @@ const commandExplain = "explain"
 func (d Daemon) explainCommand() cli.Command {
 	return cli.Command{
 		Use: commandExplain, Short: "Show whether each PCI function of this host is managed, and why",
-		Long:    "Changes nothing. Exits with code 1 if the agent would fail to start. The HTML output includes a diagram of the host.",
+		Long:    "Changes nothing. Exits with code 1 if the configuration has an error. The HTML output includes a diagram of the host.",
 		Example: Program + " explain -o html", Run: d.explainHost,
 		Flags: append(cli.OutputFlags("table", "json", "html"),
 			config.Option{Group: commandExplain, Name: "sysfs", Flag: "sysfs", Help: "read this copy of a host's /sys and contact no service"}),

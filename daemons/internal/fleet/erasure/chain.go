@@ -40,8 +40,8 @@ func (r Record) describeProblem(problem string) string {
 const problemFalseRestart = "the preceding record is missing, and a later record contradicts the restart that declares it lost"
 
 // chainIndex holds the links between the records of one drive. A predecessor is found by hash, because records can arrive
-// in any order. A drive can also have several chains: a new chain starts when the drive moves, or when its host loses the
-// state directory and the database has no record to continue from.
+// in any order. A drive can also have several chains: a new chain starts when the drive moves to another host, or when its
+// host loses the state directory and the database has no record to continue from.
 type chainIndex struct {
 	stored map[pool.Link]bool
 	lost   map[pool.Link]bool // records that a restart declares lost
