@@ -154,7 +154,8 @@ func (c *cell) closeConnections() {
 }
 
 // cutAtResponse closes each open connection at its next response. net/http may send a repeatable call on every one of
-// them. There can be more than idleConnections, because net/http keeps a new connection that another one has overtaken.
+// them. There can be more than idleConnections, because net/http keeps a connection that it dialed for a call even if
+// that call used another.
 func (c *cell) cutAtResponse() {
 	c.relay.CutAtResponse()
 	if c.kind.isRepeatable {

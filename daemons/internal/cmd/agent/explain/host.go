@@ -21,7 +21,7 @@ const (
 	OffBus    Verdict = "off-bus"   // missing or not answering
 	Unsafe    Verdict = "unsafe"    // reported only because of allow_unsafe_devices; retains data between tenants
 	Excluded  Verdict = "excluded"  // selected by a rule, and excluded by its address
-	Refused   Verdict = "refused"   // selected by a rule, and refused by the class guard
+	Refused   Verdict = "refused"   // selected by a rule, and refused by nvme_driver or the class guard
 	Unmatched Verdict = "unmatched" // nothing selects it
 )
 
@@ -54,7 +54,7 @@ func (v Verdict) Meaning() string {
 	case Excluded:
 		return "named in exclude_list"
 	case Refused:
-		return "by the class guard: the agent does not start"
+		return "by nvme_driver, or by the class guard, which prevents startup"
 	case Unmatched:
 		return "no rule and no driver selects it"
 	}
