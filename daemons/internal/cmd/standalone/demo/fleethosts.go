@@ -184,7 +184,7 @@ func writeDevices(sysfs, table string) error {
 }
 
 func (h fleetHost) formatConfig(dir string) string {
-	text := fmt.Sprintf("[DEFAULT]\nstate_path = %s\n[agent]\nnova_config_files =\n", strings.ReplaceAll(dir, "$", "$$"))
+	text := fmt.Sprintf("[DEFAULT]\nstate_path = %s\n[agent]\n", strings.ReplaceAll(dir, "$", "$$"))
 	if h.hasDrives() {
 		return text + "enabled_drivers = nvme_driver\n[nvme]\ndevice_spec = {\"vendor_id\": \"144d\", \"product_id\": \"a824\"}\n"
 	}

@@ -101,10 +101,13 @@ func (w *scenario) load(s settings) (*config.Config, error) {
 	return loadAgentConfig(w.dir, hostName, s.conf())
 }
 
+// withoutHostFiles keeps a simulated agent from reading the real machine's Nova configuration and guest definitions.
+const withoutHostFiles = "[agent]\nnova_config_files =\nlibvirt_guest_dir =\n"
+
 // loadAgentConfig writes text to a file in dir and loads it. It reads neither other files nor the environment.
 func loadAgentConfig(dir, host, text string) (*config.Config, error) {
 	file := filepath.Join(dir, "cyborg.conf")
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(withoutHostFiles+text), 0o600); err != nil {
 		return nil, err
 	}
 	schema, err := config.NewSchema(config.Options(config.Facts{Hostname: host, FQDN: host, Program: "cyborg-agent"}))
