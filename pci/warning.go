@@ -38,7 +38,7 @@ const (
 	WarnGone WarningCode = "gone"
 	// WarnWideDomain is reported when devices in PCI domains above ffff are left out.
 	WarnWideDomain WarningCode = "wide_domain"
-	// WarnUnreadable is reported when an optional attribute could not be read.
+	// WarnUnreadable is reported when an optional attribute could not be read, or a whole function, which is then left out.
 	WarnUnreadable WarningCode = "unreadable"
 )
 

@@ -33,25 +33,26 @@ const (
 	// ReasonFunctionTaken: the handle's PCI function is already stored on the host or reported by another device. The
 	// new device or changed deployable waits until the other row is removed.
 	ReasonFunctionTaken ProblemReason = "function_taken"
-	// ReasonTypeHeld means that a device of another type is now at the address of a held device. The stored device is
-	// kept and fully reserved.
+	// ReasonTypeHeld means that a device of another type is now at the address of a held or disabled device. The stored
+	// device is kept and fully reserved.
 	ReasonTypeHeld ProblemReason = "type_change_while_held"
-	// ReasonCardHeld means that a card with another vendor or product is now at the address of a held device. The
-	// stored device is kept and fully reserved.
+	// ReasonCardHeld means that another card or drive is now at the address of a held or disabled device, or that the
+	// device has lost its cleanup. The stored device is kept and fully reserved.
 	ReasonCardHeld ProblemReason = "card_change_while_held"
-	// ReasonTwins means that a device has two stored rows and both are held. The device is refused.
+	// ReasonTwins means that a device has two stored rows and both are held or disabled. The device is refused.
 	ReasonTwins ProblemReason = "held_twice"
 	// ReasonMissing: a held device, deployable or handle is not reported; it
 	// is retained.
 	ReasonMissing ProblemReason = "missing_but_held"
 	// ReasonDisabled: a disabled device is not reported; it is retained until it is enabled or the host is forgotten.
 	ReasonDisabled ProblemReason = "missing_but_disabled"
-	// ReasonFaulty means that the agent cannot read or describe the device. The device is kept and fully reserved.
+	// ReasonFaulty means that the agent cannot read or describe the device, or that its allocations could not
+	// follow it to a new address. The device is kept and fully reserved.
 	ReasonFaulty ProblemReason = "device_faulty"
 	// ReasonSetIncomplete means that a set lacks a member, or has too many. A stored set is kept and fully reserved.
 	ReasonSetIncomplete ProblemReason = "set_incomplete"
 	// ReasonSetWaiting means that a set was declared, changed or removed, and the new layout waits until all of its
-	// functions are free. The old devices are kept and fully reserved.
+	// functions are free, enabled and readable. The old devices are kept and fully reserved.
 	ReasonSetWaiting ProblemReason = "set_waiting"
 	// ReasonManaged: the reported managed mode differs from the stored one, which is kept. Only the agent's in-place
 	// update changes it.
@@ -70,9 +71,9 @@ const (
 	ReasonOrphan ProblemReason = "provider_without_row"
 	// ReasonForeign: the provider's name or uuid belongs to another host or service.
 	ReasonForeign ProblemReason = "foreign_provider"
-	// ReasonAllocated means that Placement refused to delete the provider of a missing device. The device is kept.
+	// ReasonAllocated means that Placement refused to empty or delete the provider of a missing device. The device is kept.
 	ReasonAllocated ProblemReason = "missing_but_allocated"
-	// ReasonUnreachable: Placement was unreachable or failed; the next report retries.
+	// ReasonUnreachable: Placement was unreachable, failed or lacks the host's provider; the next report retries.
 	ReasonUnreachable ProblemReason = "placement_unreachable"
 	// ReasonRefused: Placement refused a request.
 	ReasonRefused ProblemReason = "placement_refused"

@@ -2,8 +2,8 @@ package config
 
 func rabbitOptions(f Facts) []Option {
 	return group("oslo_messaging_rabbit", []Option{
-		{Name: "amqp_auto_delete", Kind: Bool, Default: false, Help: "declare queues as auto-delete"},
-		{Name: "amqp_durable_queues", Kind: Bool, Default: false, Help: "declare queues and exchanges as durable"},
+		{Name: "amqp_auto_delete", Kind: Bool, Default: false, Help: "declare the topic queues and the control exchange as auto-delete"},
+		{Name: "amqp_durable_queues", Kind: Bool, Default: false, Help: "declare the topic queues and the control exchange as durable"},
 		{Name: "conn_pool_min_size", Kind: Int, Default: 2, Inert: true, Help: "kept connections"},
 		{Name: "conn_pool_ttl", Kind: Int, Default: 1200, Inert: true, Help: "seconds to keep an idle connection"},
 		{Name: "direct_mandatory_flag", Kind: Bool, Default: true, Removal: "it has no effect here", Inert: true, Help: "mandatory flag on replies"},
@@ -20,7 +20,7 @@ func rabbitOptions(f Facts) []Option {
 		{Name: "response_timeout", Kind: Int, Default: 10, Min: new(1.0), Max: new(3600.0), Ours: true, Help: "seconds that a broker node may stay silent before its connections move to another node"},
 		{Name: "rabbit_ha_queues", Kind: Bool, Default: false, Help: "declare classic queues as mirrored"},
 		{Name: "rabbit_interval_max", Kind: Int, Default: 30, Min: new(1.0), Help: "maximum seconds between connection attempts"},
-		{Name: "rabbit_login_method", Default: "AMQPLAIN", Choices: []string{"PLAIN", "AMQPLAIN", "EXTERNAL", "RABBIT-CR-DEMO"}, Help: "SASL mechanism"},
+		{Name: "rabbit_login_method", Default: "AMQPLAIN", Choices: []string{"PLAIN", "AMQPLAIN", "EXTERNAL", "RABBIT-CR-DEMO"}, Help: "SASL mechanism; RABBIT-CR-DEMO is not supported"},
 		{Name: "rabbit_qos_prefetch_count", Kind: Int, Default: 0, Help: "number of messages to prefetch; 0 lets each consumer choose"},
 		{Name: "rabbit_quorum_delivery_limit", Kind: Int, Default: 0, Help: "maximum redeliveries of a message in a quorum queue; 0 uses the broker's default"},
 		{Name: "rabbit_quorum_max_memory_bytes", Kind: Int, Default: 0, Help: "maximum bytes that a quorum queue keeps in memory; 0 uses the broker's default"},

@@ -39,8 +39,8 @@ func conductorOptions() []Option {
 	return group("conductor", []Option{
 		{Name: "report_reply_budget", Kind: Float, Default: 5.0, Min: new(0.0), Ours: true, Help: "seconds to wait for Placement before replying to a report; the update continues in the background"},
 		{Name: "placement_workers", Kind: Int, Default: 4, Min: new(1.0), Ours: true, Help: "number of devices per report that are written to Placement concurrently"},
-		{Name: "release_orphaned_arqs", Kind: Bool, Default: true, Ours: true, Help: "delete the ARQs of a server without an allocation if Nova shows it as deleted, or as failed or offloaded without a host"},
-		{Name: "agent_report_period", Kind: Float, Default: 60.0, Min: new(1.0), Ours: true, Help: "seconds between the reports of an agent; a host is stale after five periods without a report"},
+		{Name: "release_orphaned_arqs", Kind: Bool, Default: true, Ours: true, Help: "delete the ARQs of a server without an allocation if Nova shows it as deleted, or as failed or offloaded without a host, unless its guest may be running"},
+		{Name: "agent_report_period", Kind: Float, Default: 60.0, Min: new(1.0), Ours: true, Help: "seconds that the conductor expects between reports, which agents send every 60 s regardless; a host is stale after five periods without a report"},
 		{Name: "project_metrics", Kind: Bool, Default: false, Ours: true, Help: "export cyborg_project_units, which has a series for each project and model in use"},
 		{Name: "suspend_stale_hosts", Kind: Bool, Default: false, Ours: true, Help: "make a stale host's devices unschedulable if they need the agent; enable only when no older conductor runs"},
 		{Name: "sweep_interval", Kind: Float, Default: 60.0, Min: new(0.1), Ours: true, Help: "seconds between the conductor's background checks; a shorter interval sends more requests"},
@@ -83,7 +83,7 @@ func nvmeOptions() []Option {
 func pciOptions() []Option {
 	return group("pci", []Option{
 		{Name: "device_spec", Kind: MultiStr, Decides: true, Deprecated: []Name{{Option: "passthrough_whitelist"}}, Help: "JSON object or list of objects selecting devices of pci_driver"},
-		{Name: "exclude_list", Kind: List, Default: []string{}, Joined: true, Decides: true, Ours: true, Help: "PCI addresses that are never selected"},
+		{Name: "exclude_list", Kind: List, Default: []string{}, Joined: true, Decides: true, Ours: true, Help: "PCI addresses that pci_driver never selects; other drivers ignore this list"},
 	})
 }
 
@@ -104,7 +104,7 @@ func operationsOptions() []Option {
 			{Name: "allow_unsafe_devices", Kind: Bool, Default: false, Decides: true, Ours: true, Help: "allow devices that retain data between tenants, such as NVMe drives, without erasing them"},
 		}),
 		group("operations", []Option{
-			{Name: "listen", Ours: true, Validate: validateListenAddress, Help: "address:port or unix:/path of the operations listener (/healthz, /readyz, /metrics, /debug/report); unset: none"},
+			{Name: "listen", Ours: true, Validate: validateListenAddress, Help: "address:port or unix:/path of the operations listener (/healthz, /readyz, /metrics; on loopback or a socket also /debug/report); unset: none"},
 		}),
 		group("oslo_reports", []Option{
 			{Name: "log_dir", Ours: true, Help: "directory for reports made on SIGUSR2; unset: standard error"},

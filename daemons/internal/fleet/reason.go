@@ -42,11 +42,11 @@ const (
 	CodeReportFailed Code = "report_failed"
 	// CodeReportOverdue means that no report was recorded for five periods, but the host is not marked stale.
 	CodeReportOverdue Code = "report_overdue"
-	// CodeMoreProblems means that the report had more problems than are stored; `host plan` lists them.
+	// CodeMoreProblems means that the report had more problems than are stored; `host plan` lists most of them.
 	CodeMoreProblems Code = "more_problems"
 	// CodeEraseOverdue means that an erase has been pending for over an hour.
 	CodeEraseOverdue Code = "erase_overdue"
-	// CodeDrive means that the agent refuses a drive, or its erase has stalled (`host show` only).
+	// CodeDrive means that the agent refuses a drive, or its erase waits or has stalled (`host show` only).
 	CodeDrive Code = "drive"
 	// CodeMismatch means that Placement and the database count different free units (`host show` only).
 	CodeMismatch Code = "placement_mismatch"

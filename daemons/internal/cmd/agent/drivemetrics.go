@@ -36,7 +36,7 @@ func newDriveMetrics(registry prometheus.Registerer) *driveMetrics {
 		age: prometheus.NewDesc("cyborg_nvme_cleanup_pending_age_seconds", "How long a drive has waited for its erase.", []string{"address"}, nil),
 		stalled: prometheus.NewDesc("cyborg_nvme_cleanup_stalled", "1 for a drive whose erase has made no progress for minutes.",
 			[]string{"address"}, nil),
-		waiting: prometheus.NewDesc("cyborg_nvme_drives_waiting", "Selected drives that are unschedulable until an operator acts.", nil, nil),
+		waiting: prometheus.NewDesc("cyborg_nvme_drives_waiting", "Selected drives that wait for an operator because they are withdrawn, in error or not admitted.", nil, nil),
 		retries: prometheus.NewDesc("cyborg_nvme_cleanup_retries_total",
 			"Retries by stage: begin, finish and record are calls to the conductor; drive is a busy or unresponsive drive.", []string{"stage"}, nil),
 		undelivered: prometheus.NewDesc("cyborg_nvme_finish_undelivered", "Finished erases whose result the conductor has not acknowledged.", nil, nil),

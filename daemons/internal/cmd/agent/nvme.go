@@ -23,7 +23,7 @@ import (
 func (d Daemon) nvmeCommand() cli.Command {
 	return cli.Command{
 		Use: "nvme", Short: "Inspect, adopt and erase the NVMe drives of this host", UsageCode: 2,
-		Flags: append(cli.OutputFlags(), cli.StringFlag("serial", "serial number of the drive, to confirm that its data may be destroyed")),
+		Flags: append(cli.OutputFlags(), cli.StringFlag("serial", "adopt, erase, force-available: serial number, to confirm which drive is meant")),
 		Commands: []cli.Command{{
 			Use: "status", Short: "Show the state of each drive and why it is unschedulable",
 			Example: Program + " nvme status --json", Run: d.withDrives(nvmeTool.printStatus),

@@ -24,12 +24,12 @@ func (t Tool) arqRestoreCommand() cli.Command {
 	return cli.Command{
 		Use: "restore [INSTANCE]", Short: "Give a server its devices back after a failed evacuation or a restored database",
 		Long: "Binds the server to the devices that it has on the host that Nova names, repairs its allocation, and releases its other\n" +
-			"devices. Drives keep their data. If the devices cannot be identified, the candidates are disabled. The command is audited\n" +
-			"and safe to repeat.",
+			"devices. The restored drives keep their data. If the devices cannot be identified, the candidates are disabled.\n" +
+			"The command is audited and safe to repeat.",
 		Example: Program + " arq restore " + exampleUUID,
 		Flags: []config.Option{
 			cli.BoolFlag("dry-run", "show the changes without making them"),
-			cli.BoolFlag("all", "restore every server that the audit names"),
+			cli.BoolFlag("all", "restore every server whose ARQs or allocation the audit finds missing or outdated"),
 			cli.StringFlag("device LIST", "PCI addresses or attach handle UUIDs that the server has, separated by commas"),
 		},
 		MaxArgs: 1, Run: t.runActions((*session).checkRestoreArgs, (*session).connectPlacement, (*session).openStore, (*session).assemble, (*session).restoreARQs),

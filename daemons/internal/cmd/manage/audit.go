@@ -20,7 +20,7 @@ func (t Tool) auditCommand() cli.Command {
 	return cli.Command{
 		Use: "audit", Short: "Check that the database, Placement and Nova agree",
 		Long: "Prints a remedy for each finding and changes nothing. The exit code is 3 with findings, " +
-			"1 if there are none but a service did not answer, and 0 otherwise.",
+			"1 if there are none but Placement or Nova did not answer, and 0 otherwise.",
 		Example: Program + " audit --json",
 		Flags: append(cli.OutputFlags(), settle, cli.BoolFlag("skip-nova", "compare only the database and Placement"),
 			cli.BoolFlag("ask-hosts", "also compare the guests' libvirt definitions, through the agents")),

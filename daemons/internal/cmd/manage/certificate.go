@@ -16,7 +16,8 @@ import (
 func (t Tool) nvmeCertificateCommand() cli.Command {
 	return cli.Command{
 		Use: "certificate [ATTEMPT]", Short: "Print the erasure certificate of each selected drive",
-		Long: "Uses the newest selected record of each drive. Exits with code 1 if that erase failed or read nothing back,\n" +
+		Long: "Uses the newest selected record of each drive, but for an instance prefers the original erase to a repeat.\n" +
+			"Exits with code 1 if that erase failed or read nothing back,\n" +
 			"its chain is broken, or a drive of the instance or host has no erase record. Without an attempt or an\n" +
 			"instance, it also refuses a drive that has been assigned, changed, disabled or removed since the erase.\n" +
 			"-o export writes a file for verify-certificate, and writes nothing unless all certificates are valid.",

@@ -28,7 +28,7 @@ type Tool struct {
 }
 
 const programHelp = "Needs the conductor's configuration, because it connects to the database, Placement and Nova.\n" +
-	"ARQ, INSTANCE, DEVICE and HANDLE are UUIDs. Erase records, drains and audited commands need the extension tables,\n" +
+	"ARQ, INSTANCE, DEVICE and HANDLE are UUIDs. Erase records, drains and most audited commands need the extension tables,\n" +
 	"which cyborg-dbsync upgrade creates. Exits with code 0 on success, 1 on failure and 2 on a usage error."
 
 // Main runs a command and returns the exit code: 0 on success, 1 on failure, 2 for a wrong command line.

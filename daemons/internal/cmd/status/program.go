@@ -36,7 +36,7 @@ func (p Program) Run(ctx context.Context) int {
 	return p.Execute(ctx, cli.Command{Short: "Check a Cyborg deployment", Commands: []cli.Command{{
 		Use: "upgrade", Short: "Prepare an upgrade", Commands: []cli.Command{{
 			Use: "check", Short: "Check the configuration, the database and the services before an upgrade",
-			Long:    "Exits with code 0 if all checks pass, 1 after a warning and 2 after a failure.",
+			Long:    "Exits with code 0 if all checks pass, 1 after a warning or if the configuration cannot be read,\nand 2 after a failed check.",
 			Example: p.Program + " upgrade check --json", Flags: cli.OutputFlags(), Run: p.checkUpgrade,
 		}},
 	}}})

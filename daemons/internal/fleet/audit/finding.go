@@ -39,7 +39,8 @@ const (
 	// Remedy: destroy and undefine the guest, then delete the server or run `arq release`.
 	GuestHostless Class = "guest_hostless"
 	// FlavorWithoutProfile means that a flavor requests a resource class itself, as in `resources:VGPU=1`, and took a unit
-	// of Cyborg without an ARQ. Remedy: set `trait:OWNER_CYBORG=forbidden` in the flavor, and create the server again.
+	// of Cyborg without an ARQ. Remedy: use a device profile or, if the provider has the trait, set
+	// `trait:OWNER_CYBORG=forbidden` in the flavor; then create the server again.
 	FlavorWithoutProfile Class = "flavor_without_profile"
 	// ARQWrongHost means that a server's ARQ is bound on another host. Remedy: run `arq restore`.
 	ARQWrongHost Class = "arq_wrong_host"
@@ -66,7 +67,8 @@ const (
 	HandleShared Class = "handle_shared"
 	// BindStuck means that no conductor works on a started bind. Remedy: start a Go conductor.
 	BindStuck Class = "bind_stuck"
-	// OperationUnknown means that a host operation was abandoned. Remedy: run `operation release`.
+	// OperationUnknown means that a host operation was abandoned. Remedy: for programming, check that it has stopped, then
+	// run `operation release`. The services resolve other operations.
 	OperationUnknown Class = "operation_unknown"
 )
 

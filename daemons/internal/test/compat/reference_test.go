@@ -86,8 +86,8 @@ func formatCode(words ...string) string {
 const optionsIntro = `# Options
 
 All programs read one set of options. ` + "`sample-config`" + ` prints it as a configuration file. An option marked "Go only" does not
-exist in Cyborg 17. A misspelling of a critical option prevents startup. Python's other options have no effect, except in the
-sections that ` + "`enabled_vgpu_types` and `enabled_nic_types`" + ` name.
+exist in Cyborg 17. A one-letter misspelling of a critical option prevents startup, unless the correct name is also set.
+Python's other options have no effect, except ` + "`enforce_token_bind`" + ` and those in the sections that ` + "`enabled_vgpu_types` and `enabled_nic_types`" + ` name.
 `
 
 func renderOptions(*testing.T) string {
@@ -197,8 +197,8 @@ var findingSections = []struct {
 		[]string{"daemons/internal/fleet/reason.go CodeReportFailed", "daemons/internal/hardware/inspection.go NoVFIODriver"},
 	},
 	{
-		"Report problems", "The conductor finds these in a host's report; `host show` and `host plan` list them. A device is *held* while it is in use.\n" +
-			"The stored rows of a refused device stay unchanged.",
+		"Report problems", "The conductor finds these in a host's report; `host show` lists them, and `host plan` those that it can foresee.\n" +
+			"A device is *held* while it is in use. The stored rows of a refused device stay unchanged.",
 		[]string{"reconcile/problem.go ReasonInvalid"},
 	},
 	{

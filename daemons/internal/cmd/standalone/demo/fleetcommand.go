@@ -25,7 +25,7 @@ import (
 func AddFleetFlag(serve cli.Command) cli.Command { return addFleetFlag(serve, 3*time.Second) }
 
 func addFleetFlag(serve cli.Command, stopTimeout time.Duration) cli.Command {
-	serve.Flags = append(serve.Flags, cli.BoolFlag("demo", "serve a simulated fleet from a temporary directory; reads no configuration"))
+	serve.Flags = append(serve.Flags, cli.BoolFlag("demo", "serve only: run a simulated fleet in a temporary directory; reads no configuration"))
 	divertDemo(&serve, func(ctx context.Context, call *cli.Call) error { return serveFleet(ctx, call, stopTimeout) })
 	for i := range serve.Commands {
 		divertDemo(&serve.Commands[i], func(context.Context, *cli.Call) error { return cli.Usagef("--demo has no configuration") })
