@@ -38,7 +38,8 @@ const (
 	WarnGone WarningCode = "gone"
 	// WarnWideDomain is reported when devices in PCI domains above ffff are left out.
 	WarnWideDomain WarningCode = "wide_domain"
-	// WarnUnreadable is reported when an optional attribute could not be read, or a whole function, which is then left out.
+	// WarnUnreadable is reported when an optional attribute or a whole function could not be read. An unreadable
+	// function is left out.
 	WarnUnreadable WarningCode = "unreadable"
 )
 

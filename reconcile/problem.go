@@ -36,8 +36,8 @@ const (
 	// ReasonTypeHeld means that a device of another type is now at the address of a held or disabled device. The stored
 	// device is kept and fully reserved.
 	ReasonTypeHeld ProblemReason = "type_change_while_held"
-	// ReasonCardHeld means that another card or drive is now at the address of a held or disabled device, or that the
-	// device has lost its cleanup. The stored device is kept and fully reserved.
+	// ReasonCardHeld means that another card or drive is now at the address of a held or disabled device, or the
+	// device is now reported without the cleanup that it needs. The stored device is kept and fully reserved.
 	ReasonCardHeld ProblemReason = "card_change_while_held"
 	// ReasonTwins means that a device has two stored rows and both are held or disabled. The device is refused.
 	ReasonTwins ProblemReason = "held_twice"
@@ -46,7 +46,7 @@ const (
 	ReasonMissing ProblemReason = "missing_but_held"
 	// ReasonDisabled: a disabled device is not reported; it is retained until it is enabled or the host is forgotten.
 	ReasonDisabled ProblemReason = "missing_but_disabled"
-	// ReasonFaulty means that the agent cannot read or describe the device, or that its allocations could not
+	// ReasonFaulty means that the agent cannot read or describe the device, or its allocations could not
 	// follow it to a new address. The device is kept and fully reserved.
 	ReasonFaulty ProblemReason = "device_faulty"
 	// ReasonSetIncomplete means that a set lacks a member, or has too many. A stored set is kept and fully reserved.

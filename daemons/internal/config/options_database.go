@@ -14,7 +14,7 @@ func databaseOptions() []Option {
 		{Name: "db_max_retries", Kind: Int, Default: 20, Inert: true, Help: "attempts (-1 forever)"},
 		{Name: "db_max_retry_interval", Kind: Int, Default: 10, Inert: true, Help: "maximum seconds between retries"},
 		{Name: "db_retry_interval", Kind: Int, Default: 1, Inert: true, Help: "seconds between retries"},
-		{Name: "max_overflow", Kind: Int, Default: 50, Help: "connections allowed in addition to max_pool_size, up to a total of 10; -1 sets no limit"},
+		{Name: "max_overflow", Kind: Int, Default: 50, Help: "connections allowed in addition to max_pool_size, while the total is below 10; -1 sets no limit"},
 		{Name: "max_pool_size", Kind: Int, Default: 5, Help: "number of connections kept in the pool"},
 		{Name: "max_retries", Kind: Int, Default: 10, Help: "connection attempts at startup; -1 retries forever"},
 		{Name: "mysql_engine", Default: "InnoDB", Inert: true, Help: "no effect with mysql+pymysql URLs"},

@@ -8,7 +8,8 @@ import (
 )
 
 // DirectRequestRemedy tells an operator what to do about a flavor that takes units of Cyborg's providers without an ARQ.
-const DirectRequestRemedy = "Set trait:OWNER_CYBORG=forbidden in the flavor, or use a device profile instead. Then create the server again."
+const DirectRequestRemedy = "Use a device profile or, if the provider has the trait, set trait:OWNER_CYBORG=forbidden in the flavor. " +
+	"Then create the server again."
 
 // DescribeDirectRequest explains why a server has an allocation of a provider but no ARQ for it.
 func DescribeDirectRequest(class, provider string) string {

@@ -67,8 +67,8 @@ const (
 	HandleShared Class = "handle_shared"
 	// BindStuck means that no conductor works on a started bind. Remedy: start a Go conductor.
 	BindStuck Class = "bind_stuck"
-	// OperationUnknown means that a host operation was abandoned. Remedy: for programming, check that it has stopped, then
-	// run `operation release`. The services resolve other operations.
+	// OperationUnknown means that a host operation was abandoned. Remedy: make sure that the host no longer works on the
+	// device, then run `operation release`. Usually only programming needs this.
 	OperationUnknown Class = "operation_unknown"
 )
 
