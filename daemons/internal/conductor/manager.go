@@ -122,7 +122,7 @@ type Config struct {
 	Instances Instances
 	// Hosts, if set, is called after each report.
 	Hosts Hosts
-	// Overdue, if set, is called by [Manager.RemindAgents] with the number of drives and cards whose cleanup has been pending for an hour.
+	// Overdue, if set, is called by [Manager.RemindAgents] with the number of drives and cards whose cleanup has been pending or running for an hour.
 	Overdue func(n int)
 	// Restored, if set, is called after restoring Placement reservations that another writer had removed. It receives
 	// their number, and must be safe for concurrent use.

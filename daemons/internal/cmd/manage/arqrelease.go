@@ -19,7 +19,7 @@ func (t Tool) arqReleaseCommand() cli.Command {
 		Example: Program + " arq release --dry-run " + exampleUUID, MinArgs: 1, MaxArgs: 1,
 		Flags: []config.Option{
 			cli.BoolFlag("dry-run", "run the checks and change nothing"),
-			cli.BoolFlag("force", "release the ARQ even if the checks of its instance fail"),
+			cli.BoolFlag("force", "override the checks; a guest may still use the device"),
 		},
 		Run: t.withStore((*session).releaseARQ),
 	}

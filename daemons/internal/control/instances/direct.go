@@ -8,7 +8,7 @@ import (
 )
 
 // DirectRequestRemedy tells an operator what to do about a flavor that takes units of Cyborg's providers without an ARQ.
-const DirectRequestRemedy = "Use a device profile or, if the provider has the trait, set trait:OWNER_CYBORG=forbidden in the flavor. " +
+const DirectRequestRemedy = "Use a device profile or, if the provider has OWNER_CYBORG, set trait:OWNER_CYBORG=forbidden in the flavor. " +
 	"Then create the server again."
 
 // DescribeDirectRequest explains why a server has an allocation of a provider but no ARQ for it.

@@ -39,7 +39,7 @@ const (
 	// Remedy: destroy and undefine the guest, then delete the server or run `arq release`.
 	GuestHostless Class = "guest_hostless"
 	// FlavorWithoutProfile means that a flavor requests a resource class itself, as in `resources:VGPU=1`, and took a unit
-	// of Cyborg without an ARQ. Remedy: use a device profile or, if the provider has the trait, set
+	// of Cyborg without an ARQ. Remedy: use a device profile or, if the provider has `OWNER_CYBORG`, set
 	// `trait:OWNER_CYBORG=forbidden` in the flavor; then create the server again.
 	FlavorWithoutProfile Class = "flavor_without_profile"
 	// ARQWrongHost means that a server's ARQ is bound on another host. Remedy: run `arq restore`.
