@@ -5,7 +5,6 @@ package testserver
 import (
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -53,6 +52,12 @@ func StartBroker(t *testing.T, plugins, more string) *Broker {
 	)
 	server := exec.Command(filepath.Join(rabbitBin, "rabbitmq-server"))
 	server.Env, server.SysProcAttr = b.env, &syscall.SysProcAttr{Setpgid: true}
+	output, err := os.Create(filepath.Join(dir, "output"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer output.Close()
+	server.Stdout, server.Stderr = output, output
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -60,6 +65,10 @@ func StartBroker(t *testing.T, plugins, more string) *Broker {
 		// Kill the node's process group. An error means that it has already exited.
 		_ = syscall.Kill(-server.Process.Pid, syscall.SIGKILL)
 		_ = server.Wait()
+		if t.Failed() {
+			text, _ := os.ReadFile(output.Name()) // only a diagnostic
+			t.Logf("output of the broker:\n%s", text)
+		}
 	})
 	return b
 }
@@ -76,15 +85,4 @@ func (b *Broker) Control(t *testing.T, args ...string) string {
 		t.Errorf("rabbitmqctl %v: %v\n%s", args, err, out)
 	}
 	return string(out)
-}
-
-// FreePort returns a TCP port of 127.0.0.1 that is not in use now.
-func FreePort(t *testing.T) int {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
 }

@@ -1,17 +1,16 @@
-// Package testutil holds small helpers for the tests of the daemons. It imports only the standard library.
+// Package testutil holds small helpers for the tests of the daemons. It imports no package of the product.
 package testutil
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
-	"net"
-	"net/netip"
 	"os"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/go-cyborg/cyborg/internal/testserver"
 )
 
 // Must ends the test if err is not nil.
@@ -48,14 +47,10 @@ func Retry(tb testing.TB, limit time.Duration, try func() error) {
 	}
 }
 
-// FreePort returns a TCP port of 127.0.0.1 that is not in use now.
+// FreePort is [testserver.FreePort].
 func FreePort(tb testing.TB) int {
 	tb.Helper()
-	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	Must(tb, err)
-	address, err := netip.ParseAddrPort(l.Addr().String())
-	Must(tb, errors.Join(err, l.Close()))
-	return int(address.Port())
+	return testserver.FreePort(tb)
 }
 
 // MemoryDir is like TempDir, but prefers a file system in memory, where syncing a file is free.
