@@ -118,7 +118,7 @@ packages:
   internal/spelling: []
   # atomic file writes and locks for state directories. Out of scope: file formats.
   internal/statedir: []
-  # a faulty TCP relay, a private broker and a certificate authority for tests. Out of scope: test cases.
+  # a faulty TCP relay, a private broker, free ports and a certificate authority for tests. Out of scope: test cases.
   internal/testserver: []
   # the TLS configuration of outgoing connections, from files that can be replaced. Out of scope: dialing.
   internal/tlsfiles: []
@@ -312,8 +312,8 @@ packages:
   # real services.
   daemons/internal/test/testcloud: [any]
   # small test helpers: waiting, errors, log buffers, free ports, temporary directories, PgBouncer, a relay that cuts off a
-  # client. Out of scope: imports of this module.
-  daemons/internal/test/testutil: []
+  # client. Out of scope: imports of the product.
+  daemons/internal/test/testutil: [internal/testserver]
   # make vm: tests managed mode and NVMe erase on a Linux kernel in QEMU.
   daemons/internal/test/vm: [daemons/internal/**, nvme/**]
   # helper program that manipulates drives inside the test VM.

@@ -21,7 +21,7 @@ import (
 // relies on the state of a session.
 func StartPgBouncer(tb testing.TB, database string, settings ...string) string {
 	tb.Helper()
-	for range 3 { // another test may take the port first
+	for range 3 { // another program may take the port first
 		if pooled, isUp := tryPgBouncer(tb, database, settings); isUp {
 			return pooled
 		}
