@@ -15,7 +15,7 @@ func TestMainJSON(t *testing.T) {
 	t.Parallel()
 	var stdout, stderr bytes.Buffer
 	if code := Main(context.Background(), []string{"-o", "json"}, &stdout, &stderr); code != 0 {
-		t.Fatalf("exit code %d: %s", code, stderr.String())
+		t.Fatalf("exit code %d: %s\n%s", code, stderr.String(), stdout.String())
 	}
 	lines := strings.Split(strings.TrimSuffix(stdout.String(), "\n"), "\n")
 	if len(lines) != len(allSteps()) {
@@ -37,7 +37,7 @@ func TestMainTables(t *testing.T) {
 	t.Parallel()
 	var stdout, stderr bytes.Buffer
 	if code := Main(context.Background(), nil, &stdout, &stderr); code != 0 {
-		t.Fatalf("exit code %d: %s", code, stderr.String())
+		t.Fatalf("exit code %d: %s\n%s", code, stderr.String(), stdout.String())
 	}
 	for _, s := range allSteps() {
 		if !strings.Contains(stdout.String(), "ok    "+s.name+":") {
