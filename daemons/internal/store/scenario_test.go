@@ -437,9 +437,11 @@ func newHostScenario(g *stage) transactions {
 	}
 }
 
+// silentHostScenario inserts the host with an old report. If it backdated a current report instead, a lagging Galera node
+// could still hold that report, and a second one in the same second would change nothing and conflict with nothing.
 func silentHostScenario(g *stage) transactions {
-	testutil.Must(g, g.report()()(g.store))
-	testutil.Must(g, errOf(g.store.Raw().Exec("UPDATE go_cyborg_hosts SET reported_at = '2001-01-01 00:00:00' WHERE hostname = '"+g.host+"'")))
+	const insert = "INSERT INTO go_cyborg_hosts (hostname, created_at, reported_at) VALUES ('%s', '%[2]s', '%[2]s')"
+	testutil.Must(g, errOf(g.store.Raw().Exec(fmt.Sprintf(insert, g.host, "2001-01-01 00:00:00"))))
 	return transactions{
 		"mark stale": prepared(func(s *store.Store) error { return errUnless(s.MarkStale(g.Context(), g.host, time.Hour)) }),
 		"forget":     prepared(func(s *store.Store) error { return s.RemoveHostState(g.Context(), g.host) }),
