@@ -42,16 +42,40 @@ func TestInstallPageEndsWithBoundARQ(t *testing.T) {
 	s.expectUnchanged(describeFiles, files)
 }
 
+// startPythonConductor installs and configures Debian's Cyborg. Its conductor exits unless it can read Placement's version document.
+const startPythonConductor = `apt-get install -y rabbitmq-server curl logrotate cyborg-conductor cyborg-agent
+systemctl stop cyborg-conductor cyborg-agent
+mkdir /srv/placement
+echo '{"versions": [{"id": "v1.0", "status": "CURRENT", "links": [{"rel": "self", "href": ""}]}]}' >/srv/placement/index.html
+systemd-run python3 -m http.server --bind 127.0.0.1 --directory /srv/placement 8778
+curl --fail --silent --retry 30 --retry-delay 1 --retry-connrefused http://127.0.0.1:8778/
+cat >/etc/cyborg/cyborg.conf <<'EOF'
+[DEFAULT]
+transport_url = rabbit://guest:guest@127.0.0.1/
+[database]
+connection = sqlite:////var/lib/cyborg/test.sqlite
+[placement]
+auth_type = none
+endpoint_override = http://127.0.0.1:8778
+EOF
+runuser -u cyborg -- cyborg-dbsync create_schema
+systemctl reset-failed
+systemctl start cyborg-conductor`
+
+// expectConductors checks the states of the Python unit and the Go unit. Python's unit is active even while its program is
+// about to fail, so the check first waits until a conductor consumes the queue.
+func (s *system) expectConductors(want string) {
+	s.t.Helper()
+	s.run(`timeout 300 sh -c 'until rabbitmqctl --silent list_consumers queue_name | grep -qx cyborg-conductor; do sleep 1; done'`)
+	s.expect(showState+" cyborg-conductor go-cyborg-conductor", want)
+}
+
 func TestMigrationPageSwitchesOneServiceAndRollsBack(t *testing.T) {
 	page := pageScripts(t, "migrate.md", 4)
 	prepare, switchToGo, rollBack, removePython := page[0], page[1], page[2], page[3]
-	const conductors = showState + " cyborg-conductor go-cyborg-conductor"
 	s := bootSystem(t)
-	s.run(`apt-get install -y rabbitmq-server curl logrotate cyborg-conductor cyborg-agent
-		systemctl stop cyborg-conductor cyborg-agent
-		printf '[DEFAULT]\ntransport_url = rabbit://guest:guest@127.0.0.1/\n[database]\nconnection = sqlite:////var/lib/cyborg/test.sqlite\n' >/etc/cyborg/cyborg.conf
-		runuser -u cyborg -- cyborg-dbsync create_schema
-		systemctl reset-failed; systemctl start cyborg-conductor`)
+	s.run(startPythonConductor)
+	s.expectConductors("active inactive")
 
 	files := s.run(describeFiles)
 	if out := s.run(pageScripts(t, "install.md", 3)[0]); !strings.Contains(out, "another Cyborg is installed") {
@@ -59,22 +83,22 @@ func TestMigrationPageSwitchesOneServiceAndRollsBack(t *testing.T) {
 	}
 	s.expect("dpkg --verify python3-cyborg cyborg-agent cyborg-conductor", "")
 	s.run("logrotate --debug /etc/logrotate.conf; cyborg-manage --version")
-	s.expect(conductors, "active inactive")
+	s.expectConductors("active inactive")
 
 	s.run(prepare + switchToGo)
-	s.expect(conductors, "inactive active")
+	s.expectConductors("inactive active")
 	s.expect(showEnabled+" cyborg-agent go-cyborg-agent", "enabled disabled")
 	pid := s.run(showPID + " go-cyborg-conductor")
 	s.run("apt-get install -y --reinstall cyborg-conductor") // runs the maintainer scripts of an update
-	s.expect(conductors, "inactive active")
+	s.expectConductors("inactive active")
 	s.expect(showPID+" go-cyborg-conductor", strings.TrimSpace(pid))
 	s.run(rollBack)
-	s.expect(conductors, "active inactive")
+	s.expectConductors("active inactive")
 	s.run("systemctl start go-cyborg-conductor")
-	s.expect(conductors, "inactive active")
+	s.expectConductors("inactive active")
 
 	s.run(removePython)
-	s.expect(conductors, "inactive active")
+	s.expectConductors("inactive active")
 	s.expect("readlink /usr/bin/cyborg-dbsync", "/usr/libexec/go-cyborg/cyborg-dbsync")
 	s.expectUnchanged(describeFiles, files)
 }

@@ -103,17 +103,22 @@ func (s *system) run(script string) string {
 	cmd.Stderr = &trace
 	out, err := cmd.Output()
 	if err != nil {
-		logs, _ := s.command(s.t.Context(), "journalctl -n 30; tail -n 15 /var/log/go-cyborg/*").Output()
-		s.t.Fatalf("%v\n%s\n%s\n%s", err, out, &trace, logs)
+		s.t.Fatalf("%v\n%s\n%s\n%s", err, out, &trace, s.recentLogs())
 	}
 	return strings.TrimSpace(string(out))
+}
+
+// recentLogs returns the end of the journal and of the log files that exist.
+func (s *system) recentLogs() []byte {
+	logs, _ := s.command(s.t.Context(), "journalctl -n 60; tail -n 15 /var/log/go-cyborg/* /var/log/cyborg/*").Output()
+	return logs
 }
 
 // expect checks the words that a script prints.
 func (s *system) expect(script, want string) {
 	s.t.Helper()
 	if got := strings.Join(strings.Fields(s.run(script)), " "); got != want {
-		s.t.Errorf("%s\n got: %s\nwant: %s", script, got, want)
+		s.t.Errorf("%s\n got: %s\nwant: %s\n%s", script, got, want, s.recentLogs())
 	}
 }
 
