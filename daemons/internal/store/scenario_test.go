@@ -437,8 +437,8 @@ func newHostScenario(g *stage) transactions {
 	}
 }
 
-// silentHostScenario inserts the host with an old report. If it backdated a current report instead, a lagging Galera node
-// could still hold that report, and a second one in the same second would change nothing and conflict with nothing.
+// silentHostScenario inserts the row with an old report time. If it backdated a current report, a lagging Galera node could
+// still hold that report's time. Another report in the same second would then change no row and cause no conflict.
 func silentHostScenario(g *stage) transactions {
 	const insert = "INSERT INTO go_cyborg_hosts (hostname, created_at, reported_at) VALUES ('%s', '%[2]s', '%[2]s')"
 	testutil.Must(g, errOf(g.store.Raw().Exec(fmt.Sprintf(insert, g.host, "2001-01-01 00:00:00"))))

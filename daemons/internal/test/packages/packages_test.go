@@ -43,12 +43,13 @@ func TestInstallPageEndsWithBoundARQ(t *testing.T) {
 }
 
 // startPythonConductor installs and configures Debian's Cyborg. Its conductor exits unless it can read Placement's version document.
+// A drop-in raises the stop timeout of 15 s, because a slow stop on a busy machine would leave the unit "failed".
 const startPythonConductor = `apt-get install -y rabbitmq-server curl logrotate cyborg-conductor cyborg-agent
 systemctl stop cyborg-conductor cyborg-agent
 mkdir /srv/placement
 echo '{"versions": [{"id": "v1.0", "status": "CURRENT", "links": [{"rel": "self", "href": ""}]}]}' >/srv/placement/index.html
 systemd-run python3 -m http.server --bind 127.0.0.1 --directory /srv/placement 8778
-curl --fail --silent --retry 30 --retry-delay 1 --retry-connrefused http://127.0.0.1:8778/
+curl --fail --silent --show-error --retry 30 --retry-delay 1 --retry-connrefused http://127.0.0.1:8778/
 cat >/etc/cyborg/cyborg.conf <<'EOF'
 [DEFAULT]
 transport_url = rabbit://guest:guest@127.0.0.1/
@@ -59,6 +60,9 @@ auth_type = none
 endpoint_override = http://127.0.0.1:8778
 EOF
 runuser -u cyborg -- cyborg-dbsync create_schema
+mkdir /etc/systemd/system/cyborg-conductor.service.d
+printf '[Service]\nTimeoutStopSec=120\n' >/etc/systemd/system/cyborg-conductor.service.d/override.conf
+systemctl daemon-reload
 systemctl reset-failed
 systemctl start cyborg-conductor`
 
@@ -77,13 +81,14 @@ func TestMigrationPageSwitchesOneServiceAndRollsBack(t *testing.T) {
 	s.run(startPythonConductor)
 	s.expectConductors("active inactive")
 
-	files := s.run(describeFiles)
+	files, pythonPID := s.run(describeFiles), s.run(showPID+" cyborg-conductor")
 	if out := s.run(pageScripts(t, "install.md", 3)[0]); !strings.Contains(out, "another Cyborg is installed") {
 		t.Errorf("the installation does not mention the Python packages:\n%s", out)
 	}
 	s.expect("dpkg --verify python3-cyborg cyborg-agent cyborg-conductor", "")
 	s.run("logrotate --debug /etc/logrotate.conf; cyborg-manage --version")
 	s.expectConductors("active inactive")
+	s.expectUnchanged(showPID+" cyborg-conductor", pythonPID)
 
 	s.run(prepare + switchToGo)
 	s.expectConductors("inactive active")

@@ -126,7 +126,7 @@ func (s *system) expect(script, want string) {
 func (s *system) expectUnchanged(script, earlier string) {
 	s.t.Helper()
 	if diff := cmp.Diff(earlier, s.run(script)); diff != "" {
-		s.t.Errorf("%s\nprints something else (-earlier +now):\n%s", script, diff)
+		s.t.Errorf("%s\nprints something else (-earlier +now):\n%s\n%s", script, diff, s.recentLogs())
 	}
 }
 
