@@ -92,15 +92,19 @@ func TestIntegrationStreamResumesAfterReconnect(t *testing.T) {
 	releaseSubscription()
 	expectNumbers(t, r, 14, 15)
 
-	// A stream that is deleted while the listener is disconnected is recreated.
+	// A stream that is deleted while the listener is disconnected is recreated, and the old offset is discarded.
 	way.Freeze()
 	n.ctl("delete_queue", streamTopic+"_fanout")
 	held = way.HoldNext("x-stream-offset")
 	way.Cut()
 	way.Thaw()
-	(<-held)()
+	releaseSubscription = <-held
+	// RabbitMQ can skip the first message of a stream if it arrives during the subscription, so send it before.
 	broadcastNumbers(t, speaker, 16, 16)
+	releaseSubscription()
 	expectNumbers(t, r, 16, 16)
+	broadcastNumbers(t, speaker, 17, 18)
+	expectNumbers(t, r, 17, 18)
 	stop()
 }
 
