@@ -99,7 +99,7 @@ func TestIntegrationStreamResumesAfterReconnect(t *testing.T) {
 	way.Cut()
 	way.Thaw()
 	releaseSubscription = <-held
-	// RabbitMQ can skip the first message of a stream if it arrives during the subscription, so send it before.
+	// RabbitMQ can skip a message that reaches an empty stream during a subscription, so the send precedes the release.
 	broadcastNumbers(t, speaker, 16, 16)
 	releaseSubscription()
 	expectNumbers(t, r, 16, 16)
