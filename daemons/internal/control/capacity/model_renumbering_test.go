@@ -56,12 +56,22 @@ func (m *model) renumber() {
 	m.buses = next
 	m.host.Hardware.Config = strings.ReplaceAll(m.host.Hardware.Config, mdevParent, m.locate(testcloud.MdevParent))
 	m.Pass(time.Minute)
-	m.host.StartAgent()
-	m.isAgentUp = true
+	m.startAgentAndAwaitReport()
 	m.checkDisabled()
 	m.startGuests()
 	m.PlacementAPI.SetFault(nil)
 	m.Pass(2 * time.Minute)
+}
+
+// startAgentAndAwaitReport waits for the first report, as the manual requires before servers start. StartAgent alone
+// also returns while the report pauses before a retry.
+func (m *model) startAgentAndAwaitReport() {
+	periodsBefore := len(m.host.Periods())
+	m.host.StartAgent()
+	m.isAgentUp = true
+	if len(m.host.Periods()) == periodsBefore {
+		m.host.AwaitPeriod()
+	}
 }
 
 // checkDisabled checks that the disabled state is that of the device, and not of its address.
