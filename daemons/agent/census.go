@@ -27,20 +27,6 @@ type renumberingObserver interface {
 	SetRenumberings(hardware.Renumberings)
 }
 
-// These optional interfaces of a [Driver] show what its rules select. The generic PCI driver has the first, the NVMe
-// driver the second, and the vendors' drivers the third.
-type (
-	selectionLister interface {
-		Select() (pci.Selection, error)
-	}
-	addressLister interface {
-		Addresses() ([]pci.Address, error)
-	}
-	optionLister interface {
-		NamedAddresses() map[pci.Address]string // the option that names each address
-	}
-)
-
 // censusState is what the agent remembers of its last census. Only the report loop uses it.
 type censusState struct {
 	// host and digest identify the last census. digest is "" if the next report must send one.
@@ -123,51 +109,6 @@ func (a *Agent) readBootTime() time.Time {
 		}
 	}
 	return time.Time{}
-}
-
-// listSelections asks the drivers what their rules select. A driver that fails selects nothing; its discovery logs why.
-func (a *Agent) listSelections(ctx context.Context) map[pci.Address]hardware.Selection {
-	selections := map[pci.Address]hardware.Selection{}
-	waiting, cancel := context.WithTimeout(ctx, discoverLimit)
-	defer cancel()
-	for i, d := range a.cfg.Drivers {
-		unlock, err := a.driverLocks.lock(waiting, i, discoverLimit)
-		if err != nil {
-			continue
-		}
-		for address, s := range listDriverSelections(d) {
-			earlier := selections[address]
-			selections[address] = hardware.Selection{By: strings.TrimSpace(earlier.By + " " + s.By), Rule: cmp.Or(earlier.Rule, s.Rule)}
-		}
-		unlock()
-	}
-	return selections
-}
-
-func listDriverSelections(driver Driver) map[pci.Address]hardware.Selection {
-	selections := map[pci.Address]hardware.Selection{}
-	switch d := driver.(type) {
-	case selectionLister:
-		selection, _ := d.Select()
-		for _, decision := range selection.Decisions {
-			switch decision.Verdict {
-			case pci.Selected, pci.Member:
-				selections[decision.Device.Address] = hardware.Selection{By: driver.Name(), Rule: decision.Rule.String()}
-			case pci.Excluded:
-				selections[decision.Device.Address] = hardware.Selection{Rule: "exclude_list"}
-			}
-		}
-	case addressLister:
-		addresses, _ := d.Addresses()
-		for _, address := range addresses {
-			selections[address] = hardware.Selection{By: driver.Name(), Rule: "the device_spec of " + driver.Name()}
-		}
-	case optionLister:
-		for address, option := range d.NamedAddresses() {
-			selections[address] = hardware.Selection{By: option, Rule: option}
-		}
-	}
-	return selections
 }
 
 // readCensusResult runs after saveFact has succeeded, so the conductor supports host facts.

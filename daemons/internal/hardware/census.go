@@ -1,6 +1,7 @@
 package hardware
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -35,6 +36,15 @@ type Selection struct {
 	By string `json:"by,omitempty"`
 	// Rule names the rule that selects or excludes the function, for messages.
 	Rule string `json:"rule,omitempty"`
+	// Settings is a digest of what the rule gives the function, such as its network and its cleanup command. It is empty if
+	// the driver or the agent does not provide one.
+	Settings string `json:"settings,omitempty"`
+}
+
+// isLike reports whether two selections have the same effect, as far as both show it.
+func (s Selection) isLike(other Selection) bool {
+	areComparable := s.Settings != "" && other.Settings != ""
+	return s.By == other.By && (!areComparable || s.Settings == other.Settings)
 }
 
 // Digest summarizes the identities of the functions. It omits the selections, which the agent computes only for a census
@@ -48,6 +58,9 @@ func (c *Census) Digest() string {
 	}
 	return hex.EncodeToString(hash.Sum(nil))
 }
+
+// card returns the address of the physical function.
+func (e *Entry) card() Address { return *cmp.Or(e.Parent, &e.Address) }
 
 func (e *Entry) sighting() pci.Sighting {
 	return pci.Sighting{Address: pci.Address(e.Address), Parent: (*pci.Address)(e.Parent), Identity: e.Identity}

@@ -126,7 +126,7 @@ func (f *follower) keepPresent() {
 			r.Serial = cmp.Or(r.Serial, old.Serial)
 		}
 		f.register(old, r)
-		if r.Former != nil && r.Former.Selection.By == r.Selection.By {
+		if r.Former != nil && r.Former.Selection.isLike(r.Selection) {
 			r.Former = nil
 		}
 		if r.Former != nil {
@@ -142,11 +142,15 @@ func (f *follower) register(old, r *Registration) {
 		return
 	}
 	f.moves[old.Address] = r.Address
-	// A stored device without a recorded selection predates the register, or belongs to a driver without rules.
-	isSelectionKnown := old.Selection.By != "" || f.devices[old.Address] == nil
-	if r.Former == nil && isSelectionKnown {
+	if r.Former == nil && f.isSelectionKnown(old) {
 		r.Former = &FormerSelection{Address: *cmp.Or(old.SeenAt, &old.Address), Selection: old.Selection}
 	}
+}
+
+// isSelectionKnown is false for a stored device without a recorded selection. Such a device predates the register, or belongs
+// to a driver without rules.
+func (f *follower) isSelectionKnown(r *Registration) bool {
+	return r.Selection.By != "" || f.devices[r.Address] == nil
 }
 
 // addMismatch keeps one mismatch for each address, and prefers the one that says what has become of a stored device.
@@ -185,7 +189,7 @@ func (f *follower) addNewFunctions() {
 		}
 	}
 	for _, e := range f.census.Functions {
-		if f.next[e.Address] == nil && !isCandidate[*cmp.Or(e.Parent, &e.Address)] {
+		if f.next[e.Address] == nil && !isCandidate[e.card()] {
 			f.next[e.Address] = &Registration{Entry: e}
 		}
 	}

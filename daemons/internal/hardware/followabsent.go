@@ -73,8 +73,7 @@ func (f *follower) yieldsToNewcomer(r *Registration) bool {
 		return r.Slot == newcomer.Slot
 	}
 	// Without slots, the newcomer may have moved here. The card keeps its status if it can be recognized when it returns.
-	isSelectedAlike := newcomer.Selection.By == r.Selection.By
-	return isSelectedAlike && r.Serial == ""
+	return newcomer.Selection.isLike(r.Selection) && r.Serial == ""
 }
 
 // park gives an absent function an address that no function has.
@@ -117,7 +116,7 @@ func (f *follower) withholdCandidates(r *Registration, m pci.Match, mayHaveDevic
 	for i := range f.census.Functions {
 		e := &f.census.Functions[i]
 		isCandidate := func(a pci.Address) bool {
-			return Address(a) == e.Address || Address(a) == *cmp.Or(e.Parent, &e.Address)
+			return Address(a) == e.Address || Address(a) == e.card()
 		}
 		if slices.ContainsFunc(m.Candidates, isCandidate) && mayHaveDevice(e) {
 			f.addMismatch(newCandidate(e.Address, r))

@@ -5,7 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/reconcile"
 )
 
 func (f *follower) matchRegistrations() {
@@ -22,7 +24,7 @@ func (f *follower) matchRegistrations() {
 		present[i] = f.census.Functions[i].sighting()
 	}
 	f.confirmChangedIDs(known)
-	f.matches = pci.Reidentify(known, present)
+	f.reidentify(known, present)
 	f.findProtected()
 	if f.isOutdated {
 		f.doubtMoves()
@@ -31,11 +33,37 @@ func (f *follower) matchRegistrations() {
 		return
 	}
 	if chosen := f.chooseCandidates(known); chosen != nil {
-		f.matches = pci.Reidentify(known, present)
+		f.reidentify(known, present)
 		for _, i := range chosen {
 			f.matches[i].Result = pci.Replaced
 		}
 	}
+}
+
+// reidentify sets matches. A new card may hold anyone's data, and cannot be cleaned while a server has its device. So it does
+// not replace such a device, which counts as absent until the server has released it.
+func (f *follower) reidentify(known []pci.Known, present []pci.Sighting) {
+	f.matches = pci.Reidentify(known, present)
+	isRefused := map[Address]bool{} // by card
+	for i, m := range f.matches {
+		if old := &f.old[i]; m.Result == pci.Replaced && isCleanupBlockedByHolder(f.devices[old.Address]) {
+			isRefused[old.card()] = true
+		}
+	}
+	for i := range f.matches {
+		if old := &f.old[i]; isRefused[old.card()] {
+			f.matches[i] = pci.Match{Result: pci.Absent, Address: pci.Address(old.Address)}
+		}
+	}
+}
+
+// isCleanupBlockedByHolder reports whether a device that is cleaned between guests has a guest. d may be nil.
+func isCleanupBlockedByHolder(d *reconcile.Device) bool {
+	if d == nil || !d.NeedsCleanup() {
+		return false
+	}
+	state := nvme.State(cmp.Or(d.State, reconcile.StateAvailable))
+	return d.Held() && state.InService()
 }
 
 // chooseCandidates confirms a candidate for each ambiguous card, and returns the indexes of those cards. None of them is
@@ -47,7 +75,7 @@ func (f *follower) chooseCandidates(known []pci.Known) (chosen []int) {
 		if old.IsDrive || old.Parent != nil || m.IsPresent() {
 			continue
 		}
-		isAlike := func(a pci.Address) bool { return !isTaken[a] && f.present[Address(a)].Selection.By == old.Selection.By }
+		isAlike := func(a pci.Address) bool { return !isTaken[a] && f.present[Address(a)].Selection.isLike(old.Selection) }
 		if k := slices.IndexFunc(m.Candidates, isAlike); k >= 0 {
 			known[i].ConfirmedAt = &m.Candidates[k]
 			isTaken[m.Candidates[k]] = true
@@ -93,19 +121,20 @@ func haveSameVendor(ids, other string) bool {
 }
 
 // findProtected sets isProtected and needsOperator. A function is protected if its device or that of one of its virtual
-// functions is in use, awaits cleanup or is disabled. So is an unselected function that may be a selected one now.
+// functions is in use, awaits cleanup or is disabled. So is a function that may be selected differently now.
 func (f *follower) findProtected() {
-	isSelected := func(a pci.Address) bool {
-		return f.present[Address(a)] != nil && f.present[Address(a)].Selection.By != ""
-	}
 	for i := range f.old {
 		r := &f.old[i]
 		d := f.devices[r.Address]
-		mayHaveBecomeSelected := d == nil && r.Selection.By == "" && slices.ContainsFunc(f.matches[i].Candidates, isSelected)
-		if !mayHaveBecomeSelected && (d == nil || !isInUseOrDisabled(d)) {
+		isSelectedDifferently := func(a pci.Address) bool {
+			e := f.present[Address(a)]
+			return e != nil && e.Selection.By != "" && !e.Selection.isLike(r.Selection)
+		}
+		mayBeReselected := f.isSelectionKnown(r) && slices.ContainsFunc(f.matches[i].Candidates, isSelectedDifferently)
+		if !mayBeReselected && (d == nil || !isInUseOrDisabled(d)) {
 			continue
 		}
-		for _, a := range []Address{r.Address, *cmp.Or(r.Parent, &r.Address)} {
+		for _, a := range []Address{r.Address, r.card()} {
 			f.isProtected[a] = true
 			f.isInUse[a] = f.isInUse[a] || (d != nil && d.Held())
 		}

@@ -121,6 +121,8 @@ func newReselected(r *Registration) Mismatch {
 		change = "is no longer selected, because of " + cmp.Or(now.Rule, former.Rule)
 	case former.By == "":
 		change = "is now selected, because of " + cmp.Or(former.Rule, now.Rule)
+	case now.Rule == former.Rule:
+		change = "now has other settings from " + now.Rule
 	default:
 		change = fmt.Sprintf("is now selected by %s instead of %s", now.Rule, former.Rule)
 	}

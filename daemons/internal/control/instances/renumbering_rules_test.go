@@ -1,0 +1,156 @@
+package instances_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/test/testcloud"
+)
+
+const cleanupKey = `, "cleanup_command": ["/bin/sh"]`
+
+// formatRules returns a configuration whose first rule gives further keys to the GPU on one bus. The second selects all others.
+func formatRules(bus, keys, otherKeys string) string {
+	return fmt.Sprintf("[agent]\nenabled_drivers = pci_driver\n[pci]\ndevice_spec = {\"address\": %q%s}\ndevice_spec = {\"vendor_id\": \"10de\"%s}\n",
+		onBus(bus), keys, otherKeys)
+}
+
+func runWithRules(t *testing.T, config string, entries []string, test func(bay)) {
+	t.Helper()
+	runBay(t, testcloud.Hardware{Devices: listGPUs(entries...), Config: config, SimulatesCleanup: true}, func(b bay) {
+		b.Pass(2 * time.Minute) // new cards are cleaned first
+		test(b)
+	})
+}
+
+func TestCardThatMovesToARuleWithOtherSettingsIsWithheld(t *testing.T) {
+	t.Parallel()
+	for name, keys := range map[string]string{
+		"cleanup_command":  cleanupKey,
+		"physical_network": `, "physical_network": "physnet1"`,
+		"resource_class":   `, "resource_class": "TRUSTED"`,
+		"traits":           `, "traits": "TRUSTED"`,
+		"managed":          `, "managed": false`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			runWithRules(t, formatRules("1b", keys, ""), []string{"1b slot=1 iommu=1", "2b slot=2 iommu=2"}, func(b bay) {
+				b.wantFree("1b", "2b")
+				b.renumber(map[string]string{"1b": "2b", "2b": "3b"})
+				b.Pass(5 * time.Minute)
+				b.wantFree("3b")
+				b.wantProblem("has moved here from 0000:1b:00.0 and is now selected by")
+
+				b.host.Hardware.Config = formatRules("2b", keys, "")
+				b.host.StartAgent()
+				b.Pass(5 * time.Minute)
+				b.wantFree("2b", "3b")
+				b.wantProblem()
+			})
+		})
+	}
+}
+
+func TestCardThatMovesToARuleWithTheSameSettingsStaysSchedulable(t *testing.T) {
+	config := formatRules("1b", `, "traits": "A,B", "managed": true`, `, "traits": "B,A"`)
+	runWithRules(t, config, []string{"1b slot=1", "2b slot=2"}, func(b bay) {
+		b.renumber(map[string]string{"1b": "2b", "2b": "3b"})
+		b.Pass(2 * time.Minute)
+		b.wantFree("2b", "3b")
+		b.wantProblem()
+	})
+}
+
+func TestSetsWhoseCardsSwapLabelsAreWithheld(t *testing.T) {
+	config := "[agent]\nenabled_drivers = pci_driver\n[pci]\n"
+	for bus, label := range map[string]string{"1b": "a", "2b": "a", "3b": "b", "4b": "b"} {
+		config += fmt.Sprintf(`device_spec = {"address": %q, "set": "label:%s", "set_size": 2}`+"\n", onBus(bus), label)
+	}
+	runWithRules(t, config, []string{"1b slot=1", "2b slot=2", "3b slot=3", "4b slot=4"}, func(b bay) {
+		countFree := func() (units int) {
+			for _, bus := range []string{"1b", "2b", "3b", "4b"} {
+				units += b.host.Set(onBus(bus)).Units().Free()
+			}
+			return units
+		}
+		if free := countFree(); free != 4 {
+			b.Fatalf("%d cards are schedulable before the move, want 4", free)
+		}
+		b.renumber(map[string]string{"2b": "3b", "3b": "2b"})
+		b.Pass(5 * time.Minute)
+		if free := countFree(); free != 0 {
+			b.Errorf("%d cards are schedulable, want none", free)
+		}
+		b.wantProblem("has moved here from 0000:2b:00.0", "has moved here from 0000:3b:00.0")
+	})
+}
+
+func TestFreeCardsWithDifferentSettingsAreNotInterchangeable(t *testing.T) {
+	const network = `, "physical_network": "physnet%d"`
+	config := formatRules("2b", fmt.Sprintf(network, 2), fmt.Sprintf(network, 1))
+	runWithRules(t, config, []string{"1b", "2b"}, func(b bay) {
+		b.renumber(map[string]string{"1b": "2b", "2b": "3b"})
+		b.Pass(5 * time.Minute)
+		b.wantFree()
+		b.wantProblem("no serial number or slot shows")
+
+		b.mustManage("device", "identify", "cn1", "0000:1b:00.0=0000:2b:00.0", "0000:2b:00.0=0000:3b:00.0")
+		b.Pass(2 * time.Minute)
+		b.wantFree()
+		b.host.Hardware.Config = formatRules("3b", fmt.Sprintf(network, 2), fmt.Sprintf(network, 1))
+		b.host.StartAgent()
+		b.Pass(2 * time.Minute)
+		b.wantFree("2b", "3b")
+		b.wantProblem()
+	})
+}
+
+func TestReplacementCardReachesNoGuestUncleaned(t *testing.T) {
+	t.Parallel()
+	const foreignData = "data of another host's guest"
+	replace := func(b bay) {
+		b.host.Memory.Write(onBus("1b"), foreignData)
+		b.replug("1b serial=new slot=1 iommu=1")
+		b.Pass(5 * time.Minute)
+	}
+	wantCleaned := func(b bay) {
+		b.wantFree("1b")
+		b.wantProblem()
+		if content := b.host.Memory.Read(onBus("1b")); content != "" {
+			b.Errorf("the new card holds %q", content)
+		}
+	}
+	for name, test := range map[string]func(bay){
+		"free card": func(b bay) {
+			replace(b)
+			wantCleaned(b)
+		},
+		"held card": func(b bay) {
+			server := b.Boot(b.at("1b"))
+			replace(b)
+			b.wantRefusal(server)
+			server.Delete()
+			b.Pass(5 * time.Minute)
+			wantCleaned(b)
+		},
+		"card that awaits cleanup": func(b bay) {
+			server := b.Boot(b.at("1b"))
+			b.host.StopAgent()
+			server.Delete()
+			replace(b)
+			wantCleaned(b)
+		},
+		"held card that the operator vouches for": func(b bay) {
+			server := b.Boot(b.at("1b"))
+			replace(b)
+			b.mustManage("device", "identify", "cn1", "0000:1b:00.0=0000:1b:00.0")
+			b.Pass(2 * time.Minute)
+			b.wantStart(server, onBus("1b"))
+			b.wantProblem()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runWithRules(t, formatRules("1b", cleanupKey, ""), []string{"1b serial=old slot=1 iommu=1"}, test)
+		})
+	}
+}
