@@ -259,7 +259,7 @@ packages:
   # verifies stored erase records; builds and exports certificates. Out of scope: SQL, HTML.
   daemons/internal/fleet/erasure: [arq, daemons/internal/store, nvme, nvme/pool]
   # decides which cards are lost or have new errors, from the agent's inspections. Out of scope: I/O.
-  daemons/internal/hardware: [arq, internal/placeholder, pci, reconcile]
+  daemons/internal/hardware: [arq, internal/placeholder, nvme, pci, reconcile]
   # converts between objects and inventory values. Out of scope: decisions.
   daemons/internal/inventory: [arq, ovo, ovo/cyborg, pci, reconcile]
   # log formats, files, rotation and syslog. Out of scope: log messages.

@@ -89,12 +89,14 @@ func listRuleSelections(driver string, selection pci.Selection) map[pci.Address]
 	return selections
 }
 
-// describeSetKind returns what the rules say about a set. Only a label comes from the rules; other names describe the host.
+// describeSetKind returns what the rules say about a set. The first word of its name gives the kind. The rest is a label, or
+// describes the host.
 func describeSetKind(set pci.Set) string {
-	if strings.HasPrefix(set.Name, "label ") {
-		return set.ResourceClass + " " + set.Name
+	kind, _, _ := strings.Cut(set.Name, " ")
+	if kind == "label" {
+		kind = set.Name
 	}
-	return set.ResourceClass
+	return set.ResourceClass + " " + kind
 }
 
 // digestSettings summarizes what a rule gives a function, so that rules with the same effect have the same digest. The

@@ -41,7 +41,7 @@ type Selection struct {
 	Settings string `json:"settings,omitempty"`
 }
 
-// isLike reports whether two selections have the same effect, as far as both show it.
+// isLike reports whether two selections have the same effect. Empty settings match all others.
 func (s Selection) isLike(other Selection) bool {
 	areComparable := s.Settings != "" && other.Settings != ""
 	return s.By == other.By && (!areComparable || s.Settings == other.Settings)

@@ -32,6 +32,7 @@ func (r Register) Follow(c Census, stored []reconcile.Device, record Record) Out
 	f.keepPresent()
 	f.keepAbsent()
 	f.parkUnregistered()
+	f.settleReplacements()
 	f.addNewFunctions()
 
 	next := r
@@ -118,9 +119,9 @@ func (f *follower) keepPresent() {
 		}
 		old := &f.old[i]
 		e := f.present[Address(m.Address)]
-		r := &Registration{Entry: *e, Former: old.Former}
+		r := &Registration{Entry: *e, Former: old.Former, IsReplacement: old.IsReplacement}
 		if m.Result == pci.Replaced {
-			f.replaced = append(f.replaced, r.Address)
+			r.IsReplacement = r.Parent == nil
 		} else { // a driver or a power state can hide a serial number
 			r.DriveSerial = cmp.Or(r.DriveSerial, old.DriveSerial)
 			r.Serial = cmp.Or(r.Serial, old.Serial)
@@ -154,8 +155,11 @@ func (f *follower) isSelectionKnown(r *Registration) bool {
 }
 
 // addMismatch keeps one mismatch for each address, and prefers the one that says what has become of a stored device.
+// One that stops the holder replaces one that does not.
 func (f *follower) addMismatch(m Mismatch) {
-	if former, exists := f.mismatches[m.Address]; !exists || former.Kind == Candidate {
+	former, exists := f.mismatches[m.Address]
+	isStricter := former.Kind == Reselected && m.Kind == Uncleaned
+	if !exists || former.Kind == Candidate || isStricter {
 		f.mismatches[m.Address] = m
 	}
 }

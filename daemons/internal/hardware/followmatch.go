@@ -1,13 +1,10 @@
 package hardware
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
-	"github.com/go-cyborg/cyborg/nvme"
 	"github.com/go-cyborg/cyborg/pci"
-	"github.com/go-cyborg/cyborg/reconcile"
 )
 
 func (f *follower) matchRegistrations() {
@@ -24,7 +21,7 @@ func (f *follower) matchRegistrations() {
 		present[i] = f.census.Functions[i].sighting()
 	}
 	f.confirmChangedIDs(known)
-	f.reidentify(known, present)
+	f.matches = pci.Reidentify(known, present)
 	f.findProtected()
 	if f.isOutdated {
 		f.doubtMoves()
@@ -33,37 +30,11 @@ func (f *follower) matchRegistrations() {
 		return
 	}
 	if chosen := f.chooseCandidates(known); chosen != nil {
-		f.reidentify(known, present)
+		f.matches = pci.Reidentify(known, present)
 		for _, i := range chosen {
 			f.matches[i].Result = pci.Replaced
 		}
 	}
-}
-
-// reidentify sets matches. A new card may hold anyone's data, and cannot be cleaned while a server has its device. So it does
-// not replace such a device, which counts as absent until the server has released it.
-func (f *follower) reidentify(known []pci.Known, present []pci.Sighting) {
-	f.matches = pci.Reidentify(known, present)
-	isRefused := map[Address]bool{} // by card
-	for i, m := range f.matches {
-		if old := &f.old[i]; m.Result == pci.Replaced && isCleanupBlockedByHolder(f.devices[old.Address]) {
-			isRefused[old.card()] = true
-		}
-	}
-	for i := range f.matches {
-		if old := &f.old[i]; isRefused[old.card()] {
-			f.matches[i] = pci.Match{Result: pci.Absent, Address: pci.Address(old.Address)}
-		}
-	}
-}
-
-// isCleanupBlockedByHolder reports whether a device that is cleaned between guests has a guest. d may be nil.
-func isCleanupBlockedByHolder(d *reconcile.Device) bool {
-	if d == nil || !d.NeedsCleanup() {
-		return false
-	}
-	state := nvme.State(cmp.Or(d.State, reconcile.StateAvailable))
-	return d.Held() && state.InService()
 }
 
 // chooseCandidates confirms a candidate for each ambiguous card, and returns the indexes of those cards. None of them is

@@ -31,6 +31,8 @@ const (
 	Candidate MismatchKind = "candidate"
 	// Reselected means that the function was recognized at a new address, where other rules apply to it.
 	Reselected MismatchKind = "reselected"
+	// Uncleaned means that the function is on a replacement card, which cannot be cleaned while a server holds one of its devices.
+	Uncleaned MismatchKind = "uncleaned"
 )
 
 // FindMismatch returns the first mismatch at one of the addresses, or nil.
@@ -111,6 +113,16 @@ func newUnidentified(r *Registration, candidates []Address, isOutdated bool) Mis
 func newCandidate(a Address, of *Registration) Mismatch {
 	detail := fmt.Sprintf("the PCI addresses have changed, and this may be the device that is stored at %s", of.Address)
 	return Mismatch{Address: a, Kind: Candidate, Detail: detail}
+}
+
+// newUncleaned lets an operator confirm only the card itself, not its virtual functions.
+func newUncleaned(a Address, card *Registration) Mismatch {
+	m := Mismatch{Address: a, Kind: Uncleaned}
+	m.Detail = fmt.Sprintf("%s has replaced the card at %s, and cannot be cleaned while an instance holds it", card.describe(), card.Address)
+	if a == card.Address {
+		m.Candidates = []Address{a}
+	}
+	return m
 }
 
 func newReselected(r *Registration) Mismatch {

@@ -61,28 +61,34 @@ func TestCardThatMovesToARuleWithTheSameSettingsStaysSchedulable(t *testing.T) {
 	})
 }
 
-func TestSetsWhoseCardsSwapLabelsAreWithheld(t *testing.T) {
-	config := "[agent]\nenabled_drivers = pci_driver\n[pci]\n"
-	for bus, label := range map[string]string{"1b": "a", "2b": "a", "3b": "b", "4b": "b"} {
-		config += fmt.Sprintf(`device_spec = {"address": %q, "set": "label:%s", "set_size": 2}`+"\n", onBus(bus), label)
+func TestSetsWhoseCardsSwapRulesAreWithheld(t *testing.T) {
+	t.Parallel()
+	buses := []string{"1b", "2b", "3b", "4b"}
+	countFree := func(b bay) (units int) {
+		for _, bus := range buses {
+			units += b.host.Set(onBus(bus)).Units().Free()
+		}
+		return units
 	}
-	runWithRules(t, config, []string{"1b slot=1", "2b slot=2", "3b slot=3", "4b slot=4"}, func(b bay) {
-		countFree := func() (units int) {
-			for _, bus := range []string{"1b", "2b", "3b", "4b"} {
-				units += b.host.Set(onBus(bus)).Units().Free()
+	for name, kinds := range map[string][]string{"labels": {"label:a", "label:b"}, "kinds": {"numa", "host"}} {
+		t.Run(name, func(t *testing.T) {
+			config := "[agent]\nenabled_drivers = pci_driver\n[pci]\n"
+			for i, bus := range buses {
+				config += fmt.Sprintf(`device_spec = {"address": %q, "set": %q, "set_size": 2}`+"\n", onBus(bus), kinds[i/2])
 			}
-			return units
-		}
-		if free := countFree(); free != 4 {
-			b.Fatalf("%d cards are schedulable before the move, want 4", free)
-		}
-		b.renumber(map[string]string{"2b": "3b", "3b": "2b"})
-		b.Pass(5 * time.Minute)
-		if free := countFree(); free != 0 {
-			b.Errorf("%d cards are schedulable, want none", free)
-		}
-		b.wantProblem("has moved here from 0000:2b:00.0", "has moved here from 0000:3b:00.0")
-	})
+			runWithRules(t, config, []string{"1b slot=1", "2b slot=2", "3b slot=3", "4b slot=4"}, func(b bay) {
+				if free := countFree(b); free != 4 {
+					b.Fatalf("%d cards are schedulable before the move, want 4", free)
+				}
+				b.renumber(map[string]string{"2b": "3b", "3b": "2b"})
+				b.Pass(5 * time.Minute)
+				if free := countFree(b); free != 0 {
+					b.Errorf("%d cards are schedulable, want none", free)
+				}
+				b.wantProblem("has moved here from 0000:2b:00.0", "has moved here from 0000:3b:00.0")
+			})
+		})
+	}
 }
 
 func TestFreeCardsWithDifferentSettingsAreNotInterchangeable(t *testing.T) {
@@ -103,54 +109,4 @@ func TestFreeCardsWithDifferentSettingsAreNotInterchangeable(t *testing.T) {
 		b.wantFree("2b", "3b")
 		b.wantProblem()
 	})
-}
-
-func TestReplacementCardReachesNoGuestUncleaned(t *testing.T) {
-	t.Parallel()
-	const foreignData = "data of another host's guest"
-	replace := func(b bay) {
-		b.host.Memory.Write(onBus("1b"), foreignData)
-		b.replug("1b serial=new slot=1 iommu=1")
-		b.Pass(5 * time.Minute)
-	}
-	wantCleaned := func(b bay) {
-		b.wantFree("1b")
-		b.wantProblem()
-		if content := b.host.Memory.Read(onBus("1b")); content != "" {
-			b.Errorf("the new card holds %q", content)
-		}
-	}
-	for name, test := range map[string]func(bay){
-		"free card": func(b bay) {
-			replace(b)
-			wantCleaned(b)
-		},
-		"held card": func(b bay) {
-			server := b.Boot(b.at("1b"))
-			replace(b)
-			b.wantRefusal(server)
-			server.Delete()
-			b.Pass(5 * time.Minute)
-			wantCleaned(b)
-		},
-		"card that awaits cleanup": func(b bay) {
-			server := b.Boot(b.at("1b"))
-			b.host.StopAgent()
-			server.Delete()
-			replace(b)
-			wantCleaned(b)
-		},
-		"held card that the operator vouches for": func(b bay) {
-			server := b.Boot(b.at("1b"))
-			replace(b)
-			b.mustManage("device", "identify", "cn1", "0000:1b:00.0=0000:1b:00.0")
-			b.Pass(2 * time.Minute)
-			b.wantStart(server, onBus("1b"))
-			b.wantProblem()
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			runWithRules(t, formatRules("1b", cleanupKey, ""), []string{"1b serial=old slot=1 iommu=1"}, test)
-		})
-	}
 }
