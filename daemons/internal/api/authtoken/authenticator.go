@@ -39,7 +39,7 @@ func New(o Options) (*Authenticator, error) {
 	o.ServiceType = cmp.Or(o.ServiceType, accelerator)
 	if o.AnyServiceToken {
 		o.Log.Warn("[" + section + "] service_token_roles_required is false: " +
-			"any valid token is accepted as a service token; set it to true")
+			"a service token that has none of service_token_roles is not rejected; set it to true")
 	}
 	k := &validator{client: session.Service("identity"), options: o}
 	return &Authenticator{options: o, session: session, tokens: newTokenCache(k.validate, o.CacheTime), queues: newQueues()}, nil

@@ -60,7 +60,7 @@ func findNamedErases(named []Record, drives map[string]drive) (list instanceEras
 	return list
 }
 
-// dropRepeats removes the records of repeat erases, which ran after the instance's data had already been erased.
+// dropRepeats removes the records of repeat erases if another record shows that the instance's data was erased.
 func dropRepeats(named []Record) []Record {
 	return slices.DeleteFunc(slices.Clone(named), func(r Record) bool {
 		return r.IsRepeat && slices.ContainsFunc(named, func(first Record) bool {
