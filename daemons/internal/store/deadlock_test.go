@@ -11,8 +11,9 @@ import (
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// Another client's INSERT ... SELECT holds the AUTO-INC lock of the deployables, and waits for a device that the store has
-// just inserted. InnoDB rolls back the smaller transaction, which is the store's, with error 1467 instead of 1213.
+// If the server takes AUTO-INC locks, another client's INSERT ... SELECT holds the lock of the deployables, and waits for a
+// device that the store has just inserted. InnoDB rolls back the smaller transaction, which is the store's, with error 1467
+// instead of 1213.
 func TestAutoIncrementDeadlockIsRetriedIntegration(t *testing.T) {
 	t.Parallel()
 	url := freshDatabase(t, needs(t, "mysql"))
@@ -59,9 +60,12 @@ func TestAutoIncrementDeadlockIsRetriedIntegration(t *testing.T) {
 		Deployables: []reconcile.Deployable{{Name: "card", NumAccelerators: 1}},
 	}})
 
+	if attempts == 0 {
+		t.Fatalf("Insert returned %v without an INSERT INTO deployables, so the other client never started", err)
+	}
 	wasRetried := attempts > 1
 	if err != nil || wasRetried != wantRetry {
-		t.Fatalf("Insert returned %v after %d attempts; want success, with a retry: %t", err, attempts, wantRetry)
+		t.Fatalf("Insert returned %v after %d attempts; want success and retried = %t", err, attempts, wantRetry)
 	}
 	testutil.Must(t, <-copied)
 	if n := readNumber("SELECT COUNT(*) FROM devices WHERE hostname = 'host'"); n != 1 {
