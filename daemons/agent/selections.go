@@ -40,9 +40,10 @@ func (a *Agent) listSelections(ctx context.Context) map[pci.Address]hardware.Sel
 		for address, s := range listDriverSelections(d) {
 			earlier := selections[address]
 			selections[address] = hardware.Selection{
-				By:       strings.TrimSpace(earlier.By + " " + s.By),
-				Rule:     cmp.Or(earlier.Rule, s.Rule),
-				Settings: cmp.Or(earlier.Settings, s.Settings),
+				By:         strings.TrimSpace(earlier.By + " " + s.By),
+				Rule:       cmp.Or(earlier.Rule, s.Rule),
+				Settings:   cmp.Or(earlier.Settings, s.Settings),
+				HasCleanup: earlier.HasCleanup || s.HasCleanup,
 			}
 		}
 		unlock()
@@ -81,7 +82,12 @@ func listRuleSelections(driver string, selection pci.Selection) map[pci.Address]
 		address := decision.Device.Address
 		switch decision.Verdict {
 		case pci.Selected, pci.Member:
-			selections[address] = hardware.Selection{By: driver, Rule: decision.Rule.String(), Settings: digestSettings(decision, setOf[address])}
+			selections[address] = hardware.Selection{
+				By:         driver,
+				Rule:       decision.Rule.String(),
+				Settings:   digestSettings(decision, setOf[address]),
+				HasCleanup: decision.Cleanup != nil,
+			}
 		case pci.Excluded:
 			selections[address] = hardware.Selection{Rule: "exclude_list"}
 		}

@@ -162,17 +162,16 @@ func describeMismatch(host string, m *hardware.Mismatch, status hardware.Status)
 
 // adviseOnMismatch returns the remedy for an address of a host that cannot be trusted.
 func adviseOnMismatch(host string, m *hardware.Mismatch, status hardware.Status) string {
-	const release = "delete or shelve the card's instances, which erases their NVMe drives"
 	const restore = "put the device back, or delete or shelve its instance, which erases its NVMe drives; enable a disabled device to remove it"
+	confirm := formatCommand("device identify", host, m.Address.String()+"="+m.Address.String())
 	switch {
 	case m.Kind == hardware.Reselected:
 		return "correct that rule and restart the agent, or accept the change with " + formatCommand("device acknowledge", host, m.Address.String())
-	case m.Kind == hardware.Uncleaned && m.Candidates != nil:
-		return release + ", or clean the card yourself and run " + formatCommand("device identify", host, m.Address.String()+"="+m.Address.String())
 	case m.Kind == hardware.Uncleaned:
-		return release + ", or follow the remedy of the card's own address"
+		return "wait for the cleanup; if an instance has the device, delete or shelve it, which erases its NVMe drives, " +
+			"or clean the device yourself and run " + confirm
 	case m.Kind == hardware.Displaced && m.Candidates != nil:
-		return restore + "; if it is the same card, run " + formatCommand("device identify", host, m.Address.String()+"="+m.Address.String())
+		return restore + "; if it is the same card, run " + confirm
 	case m.Kind == hardware.Displaced:
 		return restore
 	}

@@ -39,6 +39,8 @@ type Selection struct {
 	// Settings is a digest of what the rule gives the function, such as its network and its cleanup command. It is empty if
 	// the driver or the agent does not provide one.
 	Settings string `json:"settings,omitempty"`
+	// HasCleanup means that the rule has a cleanup command.
+	HasCleanup bool `json:"cleanup,omitempty"`
 }
 
 // isLike reports whether two selections have the same effect. Empty settings match all others.

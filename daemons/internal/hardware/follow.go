@@ -15,7 +15,7 @@ type Outcome struct {
 	// Moves must be applied to the host's devices, hardware record and topology.
 	Moves      Moves
 	Mismatches []Mismatch
-	// Replaced lists the addresses, after the moves, whose stored devices now stand for a new card.
+	// Replaced lists the addresses, after the moves, whose free devices now stand for a new card, and need any cleanup.
 	Replaced []Address
 	// Superseded lists the addresses, after the moves, of devices that were stored for a card that another device turns out
 	// to be. Such a card is not lost.
@@ -29,10 +29,10 @@ func (r Register) Follow(c Census, stored []reconcile.Device, record Record) Out
 	f.isOutdated = r.IsOutdated || f.hasMissedBoot(r)
 	f.loadRegistrations(r)
 	f.matchRegistrations()
+	f.findReplacedCards()
 	f.keepPresent()
 	f.keepAbsent()
 	f.parkUnregistered()
-	f.settleReplacements()
 	f.addNewFunctions()
 
 	next := r
@@ -72,6 +72,7 @@ type follower struct {
 	// isProtected marks the old addresses of functions that must not be confused with another; see findProtected.
 	isProtected map[Address]bool
 	isInUse     map[Address]bool // the part of isProtected that is held or awaits cleanup, itself or through a virtual function
+	isReplaced  map[Address]bool // the old addresses of cards that are, or may be, new ones
 	// needsOperator means that a protected function is ambiguous. Otherwise all candidates are interchangeable.
 	needsOperator bool
 	// isOutdated means that servers may have been bound to addresses that the register does not describe.
@@ -80,6 +81,7 @@ type follower struct {
 	next       map[Address]*Registration
 	moves      Moves
 	mismatches map[Address]Mismatch
+	uncleaned  []Mismatch // an address can have one of these beside its other mismatch
 	replaced   []Address
 	superseded []Address
 }
@@ -87,7 +89,7 @@ type follower struct {
 func newFollower(c Census, stored []reconcile.Device, record Record) *follower {
 	f := &follower{
 		census: c, record: record, present: map[Address]*Entry{}, devices: map[Address]*reconcile.Device{},
-		isProtected: map[Address]bool{}, isInUse: map[Address]bool{},
+		isProtected: map[Address]bool{}, isInUse: map[Address]bool{}, isReplaced: map[Address]bool{},
 		next: map[Address]*Registration{}, moves: Moves{}, mismatches: map[Address]Mismatch{},
 	}
 	for i := range c.Functions {
@@ -119,14 +121,13 @@ func (f *follower) keepPresent() {
 		}
 		old := &f.old[i]
 		e := f.present[Address(m.Address)]
-		r := &Registration{Entry: *e, Former: old.Former, IsReplacement: old.IsReplacement}
-		if m.Result == pci.Replaced {
-			r.IsReplacement = r.Parent == nil
-		} else { // a driver or a power state can hide a serial number
+		r := &Registration{Entry: *e, Former: old.Former}
+		if m.Result != pci.Replaced { // a driver or a power state can hide a serial number
 			r.DriveSerial = cmp.Or(r.DriveSerial, old.DriveSerial)
 			r.Serial = cmp.Or(r.Serial, old.Serial)
 		}
 		f.register(old, r)
+		f.followFirstCleanup(old, r, true)
 		if r.Former != nil && r.Former.Selection.isLike(r.Selection) {
 			r.Former = nil
 		}
@@ -155,11 +156,8 @@ func (f *follower) isSelectionKnown(r *Registration) bool {
 }
 
 // addMismatch keeps one mismatch for each address, and prefers the one that says what has become of a stored device.
-// One that stops the holder replaces one that does not.
 func (f *follower) addMismatch(m Mismatch) {
-	former, exists := f.mismatches[m.Address]
-	isStricter := former.Kind == Reselected && m.Kind == Uncleaned
-	if !exists || former.Kind == Candidate || isStricter {
+	if former, exists := f.mismatches[m.Address]; !exists || former.Kind == Candidate {
 		f.mismatches[m.Address] = m
 	}
 }
@@ -208,5 +206,7 @@ func (f *follower) listRegistrations() []Registration {
 }
 
 func (f *follower) listMismatches() []Mismatch {
-	return slices.SortedFunc(maps.Values(f.mismatches), func(x, y Mismatch) int { return x.Address.Compare(y.Address) })
+	all := append(slices.Collect(maps.Values(f.mismatches)), f.uncleaned...)
+	slices.SortStableFunc(all, func(x, y Mismatch) int { return x.Address.Compare(y.Address) })
+	return all
 }

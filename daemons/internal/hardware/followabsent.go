@@ -35,6 +35,7 @@ func (f *follower) keepAbsent() {
 			f.superseded = append(f.superseded, r.Address)
 		}
 		f.register(old, &r)
+		f.followFirstCleanup(old, &r, false)
 		f.checkAbsent(old, &r, m)
 	}
 }

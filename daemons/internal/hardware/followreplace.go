@@ -2,58 +2,74 @@ package hardware
 
 import (
 	"cmp"
-	"slices"
 
+	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/nvme"
+	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
-// A replacement card may hold anyone's data, so its devices with a cleanup must be cleaned before a guest uses them. A device
-// cannot be cleaned while a server holds it, and the whole card is then withheld.
+// FirstCleanup is the state of the cleanup that a function of a replacement card needs before any guest may use it, because
+// the card may hold anyone's data. It is empty if none is needed.
+type FirstCleanup string
 
-// settleReplacements lists the devices of replacement cards for cleanup, or withholds the cards. It runs after all moves are
-// known.
-func (f *follower) settleReplacements() {
+// The values of [FirstCleanup].
+const (
+	// CleanupDue means that the cleanup cannot be queued yet, because the function is held or absent.
+	CleanupDue FirstCleanup = "due"
+	// CleanupQueued means that the device is clean once it is available again.
+	CleanupQueued FirstCleanup = "queued"
+)
+
+// findReplacedCards sets isReplaced.
+func (f *follower) findReplacedCards() {
 	for i, m := range f.matches {
-		old := &f.old[i]
-		if !m.IsPresent() || !f.next[Address(m.Address)].IsReplacement {
-			continue
-		}
-		card := f.next[Address(m.Address)]
-		functions := f.listOldFunctions(old.Address)
-		hasHolder := slices.ContainsFunc(functions, func(a Address) bool { return isCleanupBlockedByHolder(f.devices[a]) })
-		if hasHolder && old.Confirmation == nil {
-			for _, a := range functions {
-				f.addMismatch(newUncleaned(f.moves.Apply(a), card))
-			}
-			continue
-		}
-		card.IsReplacement = false
-		for _, a := range functions {
-			// The next report removes the free device of a disabled virtual function, which is then cleaned as a new one.
-			d, now := f.devices[a], f.moves.Apply(a)
-			if d != nil && (f.present[now] != nil || isInUseOrDisabled(d)) {
-				f.replaced = append(f.replaced, now)
-			}
+		if m.Result == pci.Replaced {
+			f.isReplaced[f.old[i].card()] = true
 		}
 	}
 }
 
-// listOldFunctions returns the addresses of a card and its virtual functions before the moves.
-func (f *follower) listOldFunctions(card Address) (functions []Address) {
-	for i := range f.old {
-		if f.old[i].card() == card {
-			functions = append(functions, f.old[i].Address)
-		}
+// followFirstCleanup sets the first cleanup of r, which continues old, and withholds the function until it has ended.
+func (f *follower) followFirstCleanup(old, r *Registration, isPresent bool) {
+	r.FirstCleanup = old.FirstCleanup
+	if f.isConfirmedClean(old) {
+		r.FirstCleanup = ""
 	}
-	return functions
+	if f.isReplaced[old.card()] {
+		r.FirstCleanup = CleanupDue
+	}
+	d := f.devices[old.Address]
+	// The agent inspects a new drive itself. A rule's new command reaches the device only with the next report.
+	hasCleanup := d != nil && d.Type != arq.DeviceTypeNVMe && (d.NeedsCleanup() || r.Selection.HasCleanup)
+	switch {
+	case r.FirstCleanup == "", !hasCleanup:
+		r.FirstCleanup = ""
+	case isOutOfService(d):
+		r.FirstCleanup = CleanupQueued
+	case d.Held():
+	case r.FirstCleanup == CleanupQueued:
+		r.FirstCleanup = ""
+	case isPresent:
+		r.FirstCleanup = CleanupQueued
+		f.replaced = append(f.replaced, r.Address)
+	}
+	if r.FirstCleanup != "" {
+		f.uncleaned = append(f.uncleaned, newUncleaned(r))
+	}
 }
 
-// isCleanupBlockedByHolder reports whether a server holds a device that is cleaned between guests. d may be nil.
-func isCleanupBlockedByHolder(d *reconcile.Device) bool {
-	if d == nil || !d.NeedsCleanup() {
+// isConfirmedClean reports whether an operator has answered the function's [Uncleaned] mismatch, and not another one.
+func (f *follower) isConfirmedClean(r *Registration) bool {
+	if r.Confirmation == nil || r.isConfirmedAbsent() {
 		return false
 	}
+	m := f.record.FindMismatch(r.Address)
+	return m != nil && m.Kind == Uncleaned
+}
+
+// isOutOfService reports whether a device cannot become available without a cleanup.
+func isOutOfService(d *reconcile.Device) bool {
 	state := nvme.State(cmp.Or(d.State, reconcile.StateAvailable))
-	return d.Held() && state.InService()
+	return d.NeedsCleanup() && !state.InService()
 }

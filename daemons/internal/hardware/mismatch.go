@@ -31,13 +31,17 @@ const (
 	Candidate MismatchKind = "candidate"
 	// Reselected means that the function was recognized at a new address, where other rules apply to it.
 	Reselected MismatchKind = "reselected"
-	// Uncleaned means that the function is on a replacement card, which cannot be cleaned while a server holds one of its devices.
+	// Uncleaned means that the function is on a replacement card, and awaits its [FirstCleanup].
 	Uncleaned MismatchKind = "uncleaned"
 )
 
 // FindMismatch returns the first mismatch at one of the addresses, or nil.
 func (s Status) FindMismatch(addresses ...Address) *Mismatch {
-	i := slices.IndexFunc(s.Mismatches, func(m Mismatch) bool { return slices.Contains(addresses, m.Address) })
+	return s.findMismatchExcept("", addresses...)
+}
+
+func (s Status) findMismatchExcept(ignored MismatchKind, addresses ...Address) *Mismatch {
+	i := slices.IndexFunc(s.Mismatches, func(m Mismatch) bool { return m.Kind != ignored && slices.Contains(addresses, m.Address) })
 	if i < 0 {
 		return nil
 	}
@@ -48,16 +52,16 @@ func (s Status) FindMismatch(addresses ...Address) *Mismatch {
 // handle's address may then be another device than the one that was bound.
 func (s Status) FindWrongDevice(attachInfo string) *Mismatch {
 	address, ok := ParseAddress(attachInfo)
-	if m := s.FindMismatch(address); ok && m != nil && m.Kind != Reselected {
-		return m
+	if !ok {
+		return nil
 	}
-	return nil
+	return s.findMismatchExcept(Reselected, address)
 }
 
 // FindCleanupObstacle returns a mismatch that forbids the cleanup of a device, or nil. The cleanup could destroy the data of
 // another device, or of one that no rule was meant to select.
 func (s Status) FindCleanupObstacle(d *reconcile.Device) *Mismatch {
-	m := s.FindMismatch(ListAddresses(d)...)
+	m := s.findMismatchExcept(Uncleaned, ListAddresses(d)...)
 	// The agent compares a drive's serial number itself, and fails the erase of a drive that is absent.
 	if m != nil && m.Kind == Displaced && driveSerialOf(d) != "" {
 		return nil
@@ -115,14 +119,9 @@ func newCandidate(a Address, of *Registration) Mismatch {
 	return Mismatch{Address: a, Kind: Candidate, Detail: detail}
 }
 
-// newUncleaned lets an operator confirm only the card itself, not its virtual functions.
-func newUncleaned(a Address, card *Registration) Mismatch {
-	m := Mismatch{Address: a, Kind: Uncleaned}
-	m.Detail = fmt.Sprintf("%s has replaced the card at %s, and cannot be cleaned while an instance holds it", card.describe(), card.Address)
-	if a == card.Address {
-		m.Candidates = []Address{a}
-	}
-	return m
+func newUncleaned(r *Registration) Mismatch {
+	detail := r.describe() + " may have replaced another, and has not been cleaned since"
+	return Mismatch{Address: r.Address, Kind: Uncleaned, Detail: detail, Candidates: []Address{r.Address}}
 }
 
 func newReselected(r *Registration) Mismatch {

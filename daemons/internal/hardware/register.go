@@ -45,8 +45,8 @@ type Registration struct {
 	// IsAssumed means that the entry was taken from the function at Address, because an earlier release has stored the device
 	// for that function. It lasts while the function is unidentified or absent.
 	IsAssumed bool `json:"assumed,omitempty"`
-	// IsReplacement is set on a card that has replaced another, until its devices can be cleaned or an operator confirms it.
-	IsReplacement bool `json:"replacement,omitempty"`
+	// FirstCleanup is set from the replacement of the card until the function is cleaned, or confirmed by an operator.
+	FirstCleanup FirstCleanup `json:"first_cleanup,omitempty"`
 	// Former is set from a move until the rules select the function as they did before.
 	Former *FormerSelection `json:"former,omitempty"`
 	// Confirmation is an operator's decision. It lasts until the next census, and applies only if the bus has not changed.

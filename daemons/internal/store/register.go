@@ -84,7 +84,8 @@ func (s *Store) logCensus(ctx context.Context, host string, former hardware.Reco
 		}
 	}
 	for _, m := range outcome.Mismatches {
-		if before := former.FindMismatch(m.Address); before == nil || before.Detail != m.Detail {
+		isSame := func(before hardware.Mismatch) bool { return before.Address == m.Address && before.Detail == m.Detail }
+		if !slices.ContainsFunc(former.Mismatches, isSame) {
 			s.log.LogAttrs(ctx, slog.LevelWarn, "PCI address cannot be trusted; device withheld",
 				slog.String("host", host), slog.String("address", m.Address.String()), slog.String("cause", m.Detail))
 		}

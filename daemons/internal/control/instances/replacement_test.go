@@ -1,6 +1,7 @@
 package instances_test
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -37,7 +38,7 @@ func TestReplacementCardReachesNoGuestUncleaned(t *testing.T) {
 			server := b.Boot(b.at("1b"))
 			replace(b, "1b")
 			b.wantRefusal(server)
-			b.wantProblem("serial number new has replaced", "device identify cn1 0000:1b:00.0=0000:1b:00.0")
+			b.wantProblem("serial number new may have replaced another", "device identify cn1 0000:1b:00.0=0000:1b:00.0")
 			b.replug("1b slot=1 iommu=1") // a hidden serial number changes nothing
 			b.wantRefusal(server)
 			server.Delete()
@@ -61,6 +62,20 @@ func TestReplacementCardReachesNoGuestUncleaned(t *testing.T) {
 			replace(b, "1b")
 			b.wantCleaned(onBus("1b"))
 		},
+		"card of a server that has lost its ARQs": func(b bay) {
+			server := b.Boot(b.at("1b"))
+			b.Must(server.DeleteARQs())
+			replace(b, "1b")
+			if out := b.Manage("arq", "restore", server.ID); out.Code == 0 {
+				b.Errorf("arq restore succeeds: %+v", out)
+			}
+			b.Pass(5 * time.Minute)
+			if addresses, _ := server.Start(); addresses != nil {
+				b.Errorf("a start attaches %v", addresses)
+			}
+			server.Delete()
+			b.wantCleaned(onBus("1b"))
+		},
 		"held card that an operator has cleaned": func(b bay) {
 			server := b.Boot(b.at("1b"))
 			replace(b, "1b")
@@ -74,6 +89,19 @@ func TestReplacementCardReachesNoGuestUncleaned(t *testing.T) {
 			runWithRules(t, formatRules("1b", cleanupKey, cleanupKey), []string{"1b serial=old slot=1 iommu=1"}, test)
 		})
 	}
+}
+
+func TestReplacementCardGetsACommandThatWasAddedMeanwhile(t *testing.T) {
+	runWithRules(t, allGPUs, []string{"1b serial=old slot=1 iommu=1"}, func(b bay) {
+		server := b.Boot(b.at("1b"))
+		b.host.Hardware.Config = formatRules("1b", cleanupKey, "")
+		b.host.Memory.Write(onBus("1b"), foreignData)
+		b.replug("1b serial=new slot=1 iommu=1")
+		b.Pass(5 * time.Minute)
+		b.wantRefusal(server)
+		server.Delete()
+		b.wantCleaned(onBus("1b"))
+	})
 }
 
 func TestVirtualFunctionsOfAReplacementCardReachNoGuestUncleaned(t *testing.T) {
@@ -107,12 +135,18 @@ func TestVirtualFunctionsOfAReplacementCardReachNoGuestUncleaned(t *testing.T) {
 				server.Delete()
 				b.wantCleaned(first, second)
 			},
-			"confirmed card": func(b bay) {
+			"confirmed function": func(b bay) {
 				server := b.Boot(b.host.Provider(first))
 				replace(b, areEnabledLate)
-				b.mustManage("device", "identify", "cn1", "0000:1b:00.0=0000:1b:00.0")
+				b.mustManage("device", "identify", "cn1", first+"="+first)
 				b.wantCleaned(second)
 				b.wantStart(server, first)
+			},
+			"free functions while reports fail": func(b bay) {
+				b.PlacementAPI.SetFault(testcloud.Always(http.StatusInternalServerError))
+				replace(b, areEnabledLate)
+				b.PlacementAPI.SetFault(nil)
+				b.wantCleaned(first, second)
 			},
 			"disabled function": func(b bay) {
 				b.mustManage("device", "disable", "cn1", first)
