@@ -168,7 +168,7 @@ func adviseOnMismatch(host string, m *hardware.Mismatch, status hardware.Status)
 	case m.Kind == hardware.Reselected:
 		return "correct that rule and restart the agent, or accept the change with " + formatCommand("device acknowledge", host, m.Address.String())
 	case m.Kind == hardware.Uncleaned:
-		return "wait for the cleanup; if an instance has the device, delete or shelve it, which erases its NVMe drives, " +
+		return "wait for the cleanup, or retry it if it has failed; if an instance has the device, delete or shelve it, which erases its NVMe drives, " +
 			"or clean the device yourself and run " + confirm
 	case m.Kind == hardware.Displaced && m.Candidates != nil:
 		return restore + "; if it is the same card, run " + confirm

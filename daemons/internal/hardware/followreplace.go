@@ -15,18 +15,22 @@ type FirstCleanup string
 
 // The values of [FirstCleanup].
 const (
-	// CleanupDue means that the cleanup cannot be queued yet, because the function is held or absent.
+	// CleanupDue means that the cleanup cannot be queued yet: the function is held or absent, or its device lacks the command.
 	CleanupDue FirstCleanup = "due"
 	// CleanupQueued means that the device is clean once it is available again.
 	CleanupQueued FirstCleanup = "queued"
 )
 
-// findReplacedCards sets isReplaced.
+// findReplacedCards sets isReplaced. A card with another serial number is new even if an operator has identified it.
 func (f *follower) findReplacedCards() {
 	for i, m := range f.matches {
-		if m.Result == pci.Replaced {
-			f.isReplaced[f.old[i].card()] = true
+		old := &f.old[i]
+		if !m.IsPresent() || old.Parent != nil {
+			continue
 		}
+		serial := f.present[Address(m.Address)].Serial
+		hasOtherSerial := old.Serial != "" && serial != "" && old.Serial != serial
+		f.isReplaced[old.Address] = m.Result == pci.Replaced || hasOtherSerial
 	}
 }
 
@@ -40,21 +44,25 @@ func (f *follower) followFirstCleanup(old, r *Registration, isPresent bool) {
 		r.FirstCleanup = CleanupDue
 	}
 	d := f.devices[old.Address]
-	// The agent inspects a new drive itself. A rule's new command reaches the device only with the next report.
-	hasCleanup := d != nil && d.Type != arq.DeviceTypeNVMe && (d.NeedsCleanup() || r.Selection.HasCleanup)
+	if r.FirstCleanup == "" || d == nil || d.Type == arq.DeviceTypeNVMe { // the agent inspects a new drive itself
+		r.FirstCleanup = ""
+		return
+	}
+	// A rule's new command reaches the device only with a report, and the selection only while the function is present.
+	hasCleanup := d.NeedsCleanup() || r.Selection.HasCleanup
 	switch {
-	case r.FirstCleanup == "", !hasCleanup:
+	case isPresent && !hasCleanup:
 		r.FirstCleanup = ""
 	case isOutOfService(d):
 		r.FirstCleanup = CleanupQueued
-	case d.Held():
+	case d.Held(), !d.NeedsCleanup():
 	case r.FirstCleanup == CleanupQueued:
 		r.FirstCleanup = ""
 	case isPresent:
 		r.FirstCleanup = CleanupQueued
 		f.replaced = append(f.replaced, r.Address)
 	}
-	if r.FirstCleanup != "" {
+	if r.FirstCleanup != "" && hasCleanup {
 		f.uncleaned = append(f.uncleaned, newUncleaned(r))
 	}
 }
@@ -64,7 +72,7 @@ func (f *follower) isConfirmedClean(r *Registration) bool {
 	if r.Confirmation == nil || r.isConfirmedAbsent() {
 		return false
 	}
-	m := f.record.FindMismatch(r.Address)
+	m := f.record.findMismatchExcept(Reselected, r.Address)
 	return m != nil && m.Kind == Uncleaned
 }
 

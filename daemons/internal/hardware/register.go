@@ -127,7 +127,7 @@ func (r *Register) Confirm(found map[Address]*Address, status Status) error {
 	}
 	isTaken := map[Address]bool{}
 	for stored, now := range found {
-		m, f := status.FindMismatch(stored), r.find(stored)
+		m, f := status.findMismatchExcept(Reselected, stored), r.find(stored)
 		switch {
 		case m == nil || f == nil || m.Candidates == nil:
 			return refuse("no function at %s waits to be identified", stored)

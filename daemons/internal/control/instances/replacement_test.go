@@ -76,6 +76,16 @@ func TestReplacementCardReachesNoGuestUncleaned(t *testing.T) {
 			server.Delete()
 			b.wantCleaned(onBus("1b"))
 		},
+		"card in another slot that an operator has identified": func(b bay) {
+			server := b.Boot(b.at("1b"))
+			b.host.Memory.Write(onBus("1b"), foreignData)
+			b.replug("1b serial=new slot=2 iommu=1")
+			b.mustManage("device", "identify", "cn1", "0000:1b:00.0=0000:1b:00.0")
+			b.Pass(2 * time.Minute)
+			b.wantRefusal(server)
+			server.Delete()
+			b.wantCleaned(onBus("1b"))
+		},
 		"held card that an operator has cleaned": func(b bay) {
 			server := b.Boot(b.at("1b"))
 			replace(b, "1b")
@@ -92,15 +102,48 @@ func TestReplacementCardReachesNoGuestUncleaned(t *testing.T) {
 }
 
 func TestReplacementCardGetsACommandThatWasAddedMeanwhile(t *testing.T) {
-	runWithRules(t, allGPUs, []string{"1b serial=old slot=1 iommu=1"}, func(b bay) {
-		server := b.Boot(b.at("1b"))
+	t.Parallel()
+	replace := func(b bay) {
 		b.host.Hardware.Config = formatRules("1b", cleanupKey, "")
 		b.host.Memory.Write(onBus("1b"), foreignData)
 		b.replug("1b serial=new slot=1 iommu=1")
 		b.Pass(5 * time.Minute)
+	}
+	for name, test := range map[string]func(bay){
+		"held card": func(b bay) {
+			server := b.Boot(b.at("1b"))
+			replace(b)
+			b.wantRefusal(server)
+			server.Delete()
+		},
+		"free card while reports fail": func(b bay) {
+			b.PlacementAPI.SetFault(testcloud.Always(http.StatusInternalServerError))
+			replace(b)
+			b.wantProblem("has not been cleaned")
+			b.PlacementAPI.SetFault(nil)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runWithRules(t, allGPUs, []string{"1b serial=old slot=1 iommu=1"}, func(b bay) {
+				test(b)
+				b.wantCleaned(onBus("1b"))
+			})
+		})
+	}
+}
+
+func TestReplacementCardUnderAnotherRuleCanBeConfirmed(t *testing.T) {
+	config := formatRules("1b", cleanupKey, cleanupKey+`, "traits": "OTHER"`)
+	runWithRules(t, config, []string{"1b serial=old slot=1 iommu=1"}, func(b bay) {
+		server := b.Boot(b.at("1b"))
+		b.replug("1c serial=new slot=1 iommu=1")
 		b.wantRefusal(server)
-		server.Delete()
-		b.wantCleaned(onBus("1b"))
+		b.mustManage("device", "identify", "cn1", "0000:1c:00.0=0000:1c:00.0")
+		b.Pass(2 * time.Minute)
+		b.wantStart(server, onBus("1c"))
+		b.wantProblem("is now selected by")
+		b.mustManage("device", "acknowledge", "cn1", onBus("1c"))
+		b.Pass(2 * time.Minute)
 	})
 }
 
@@ -130,6 +173,16 @@ func TestVirtualFunctionsOfAReplacementCardReachNoGuestUncleaned(t *testing.T) {
 		for name, test := range map[string]func(bay){
 			"deleted holder": func(b bay) {
 				server := b.Boot(b.host.Provider(first))
+				replace(b, areEnabledLate)
+				b.wantRefusal(server)
+				server.Delete()
+				b.wantCleaned(first, second)
+			},
+			"command that was added meanwhile": func(b bay) {
+				b.host.Hardware.Config = strings.Replace(config, cleanupKey, "", 1)
+				boot(b, card("old")+functions)
+				server := b.Boot(b.host.Provider(first))
+				b.host.Hardware.Config = config
 				replace(b, areEnabledLate)
 				b.wantRefusal(server)
 				server.Delete()
