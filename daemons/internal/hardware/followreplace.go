@@ -48,14 +48,14 @@ func (f *follower) followFirstCleanup(old, r *Registration, isPresent bool) {
 		r.FirstCleanup = ""
 		return
 	}
-	// A rule's new command reaches the device only with a report, and the selection only while the function is present.
+	// The device gets a new command only with a report. An absent function keeps its former selection.
 	hasCleanup := d.NeedsCleanup() || r.Selection.HasCleanup
 	switch {
 	case isPresent && !hasCleanup:
 		r.FirstCleanup = ""
 	case isOutOfService(d):
 		r.FirstCleanup = CleanupQueued
-	case d.Held(), !d.NeedsCleanup():
+	case d.Held(), !d.NeedsCleanup(): // the cleanup has to wait
 	case r.FirstCleanup == CleanupQueued:
 		r.FirstCleanup = ""
 	case isPresent:
