@@ -86,6 +86,19 @@ func TestReplacementCardReachesNoGuestUncleaned(t *testing.T) {
 			server.Delete()
 			b.wantCleaned(onBus("1b"))
 		},
+		"another model while the old card awaits cleanup": func(b bay) {
+			server := b.Boot(b.at("1b"))
+			b.host.StopAgent()
+			server.Delete()
+			b.host.Memory.Write(onBus("1b"), foreignData)
+			b.host.Hardware.Devices = strings.Replace(listGPUs("1b serial=new slot=1 iommu=1"), "20b5", "2330", 1)
+			b.renumber(nil)
+			b.Pass(5 * time.Minute)
+			b.wantFree()
+			b.wantProblem("address_changed")
+			b.mustManage("device", "identify", "cn1", "0000:1b:00.0=0000:1b:00.0")
+			b.wantCleaned(onBus("1b"))
+		},
 		"held card that an operator has cleaned": func(b bay) {
 			server := b.Boot(b.at("1b"))
 			replace(b, "1b")
