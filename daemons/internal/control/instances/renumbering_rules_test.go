@@ -61,6 +61,21 @@ func TestCardThatMovesToARuleWithTheSameSettingsStaysSchedulable(t *testing.T) {
 	})
 }
 
+func TestCardWhoseRuleIsEditedDuringAMoveIsWithheld(t *testing.T) {
+	runWithRules(t, formatRules("0b", "", ""), []string{"1b slot=1"}, func(b bay) {
+		b.host.Hardware.Config = formatRules("0b", "", `, "physical_network": "physnet1"`)
+		b.renumber(map[string]string{"1b": "2b"})
+		b.Pass(2 * time.Minute)
+		b.wantFree()
+		b.wantProblem("now has other settings from [pci] device_spec, value 2")
+
+		b.mustManage("device", "acknowledge", "cn1", onBus("2b"))
+		b.Pass(2 * time.Minute)
+		b.wantFree("2b")
+		b.wantProblem()
+	})
+}
+
 func TestSetsWhoseCardsSwapRulesAreWithheld(t *testing.T) {
 	t.Parallel()
 	buses := []string{"1b", "2b", "3b", "4b"}

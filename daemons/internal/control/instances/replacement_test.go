@@ -157,6 +157,7 @@ func TestReplacementCardUnderAnotherRuleCanBeConfirmed(t *testing.T) {
 		b.wantProblem("is now selected by")
 		b.mustManage("device", "acknowledge", "cn1", onBus("1c"))
 		b.Pass(2 * time.Minute)
+		b.wantProblem()
 	})
 }
 
