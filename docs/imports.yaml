@@ -258,7 +258,7 @@ packages:
     daemons/internal/store, nvme/pool]
   # verifies stored erase records; builds and exports certificates. Out of scope: SQL, HTML.
   daemons/internal/fleet/erasure: [arq, daemons/internal/store, nvme, nvme/pool]
-  # decides which cards are lost or have new errors, from the agent's inspections. Out of scope: I/O.
+  # decides which cards are lost, moved or replaced, or have new errors, from the agent's inspections and censuses. Out of scope: I/O.
   daemons/internal/hardware: [arq, internal/placeholder, nvme, pci, reconcile]
   # converts between objects and inventory values. Out of scope: decisions.
   daemons/internal/inventory: [arq, ovo, ovo/cyborg, pci, reconcile]

@@ -95,8 +95,8 @@ func listRuleSelections(driver string, selection pci.Selection) map[pci.Address]
 	return selections
 }
 
-// describeSetKind returns what the rules say about a set. The first word of its name gives the kind. The rest is a label, or
-// describes the host.
+// describeSetKind returns a text that depends on a set's rules, but not on its addresses. The first word of the set's name
+// differs for each value of the key set. The rest can hold an address, so only a label keeps it.
 func describeSetKind(set pci.Set) string {
 	kind, _, _ := strings.Cut(set.Name, " ")
 	if kind == "label" {

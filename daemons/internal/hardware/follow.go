@@ -15,7 +15,8 @@ type Outcome struct {
 	// Moves must be applied to the host's devices, hardware record and topology.
 	Moves      Moves
 	Mismatches []Mismatch
-	// Replaced lists the addresses, after the moves, whose free devices now stand for a new card, and need any cleanup.
+	// Replaced lists the addresses, after the moves, whose free devices now stand for a new card. The caller queues the
+	// cleanup of those that have one.
 	Replaced []Address
 	// Superseded lists the addresses, after the moves, of devices that were stored for a card that another device turns out
 	// to be. Such a card is not lost.

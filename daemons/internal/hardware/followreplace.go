@@ -34,7 +34,8 @@ func (f *follower) findReplacedCards() {
 	}
 }
 
-// followFirstCleanup sets the first cleanup of r, which continues old, and withholds the function until it has ended.
+// followFirstCleanup advances the [FirstCleanup] of a function from its former registration, old, to its next one, r. It
+// withholds the function until that cleanup has run.
 func (f *follower) followFirstCleanup(old, r *Registration, isPresent bool) {
 	r.FirstCleanup = old.FirstCleanup
 	if f.isConfirmedClean(old) {
@@ -53,10 +54,10 @@ func (f *follower) followFirstCleanup(old, r *Registration, isPresent bool) {
 	switch {
 	case isPresent && !hasCleanup:
 		r.FirstCleanup = ""
-	case isOutOfService(d):
+	case isOutOfService(d): // a release or an earlier census has queued the cleanup
 		r.FirstCleanup = CleanupQueued
 	case d.Held(), !d.NeedsCleanup(): // the cleanup has to wait
-	case r.FirstCleanup == CleanupQueued:
+	case r.FirstCleanup == CleanupQueued: // the device is available again, so the cleanup has run
 		r.FirstCleanup = ""
 	case isPresent:
 		r.FirstCleanup = CleanupQueued

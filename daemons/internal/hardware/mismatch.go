@@ -40,6 +40,7 @@ func (s Status) FindMismatch(addresses ...Address) *Mismatch {
 	return s.findMismatchExcept("", addresses...)
 }
 
+// findMismatchExcept is like [Status.FindMismatch], but skips one kind. An address can be [Uncleaned] beside another mismatch.
 func (s Status) findMismatchExcept(ignored MismatchKind, addresses ...Address) *Mismatch {
 	i := slices.IndexFunc(s.Mismatches, func(m Mismatch) bool { return m.Kind != ignored && slices.Contains(addresses, m.Address) })
 	if i < 0 {
