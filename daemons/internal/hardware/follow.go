@@ -25,40 +25,49 @@ type Outcome struct {
 
 // Follow compares a census with the register, and decides which stored devices move and which addresses cannot be trusted.
 // [pci.Reidentify] recognizes the functions. stored and record are the host's devices and hardware record before the census.
+//
+// Once the outcome is applied, these invariants hold as far as the evidence can show a change:
+//
+//  1. No two stored functions share an address.
+//  2. A held or disabled card is followed to its address, or withheld there.
+//  3. A holder gets its card, that card's replacement, or a refusal.
+//  4. A repeated census changes nothing.
 func (r Register) Follow(c Census, stored []reconcile.Device, record Record) Outcome {
-	f := newFollower(c, stored, record)
-	f.isOutdated = r.IsOutdated || f.hasMissedBoot(r)
-	f.loadRegistrations(r)
-	f.matchRegistrations()
-	f.findReplacedCards()
+	f := newFollower(r, c, stored, record)
+	f.matchFunctions()
 	f.keepPresent()
 	f.keepAbsent()
 	f.parkUnregistered()
 	f.addNewFunctions()
+	return Outcome{Register: f.buildRegister(r), Moves: f.moves, Mismatches: f.listMismatches(), Replaced: f.replaced, Superseded: f.superseded}
+}
 
+// buildRegister returns the successor of r.
+func (f *follower) buildRegister(r Register) Register {
+	c := f.census
 	next := r
 	next.Digest = c.Digest()
 	next.BootID = c.BootID
 	next.Functions = f.listRegistrations()
 	next.IsOutdated = f.isOutdated && f.needsOperator
-	next.InspectedBoots = record.listBoots(c.BootID)
+	next.InspectedBoots = f.record.listBoots(c.BootID)
 	changedAt := c.TakenAt
 	if c.BootID != r.BootID && !c.BootedAt.IsZero() {
 		changedAt = c.BootedAt
 	}
-	isUnidentified := record.ListUnidentified() != nil
+	isUnidentified := f.record.ListUnidentified() != nil
 	if next.Digest != r.Digest && !isUnidentified {
 		next.ChangedAt = changedAt
 	}
 	if len(f.moves) > 0 {
-		wereUnidentified := isUnidentified && record.FindMismatch(slices.Collect(maps.Keys(f.moves))...) != nil
+		wereUnidentified := isUnidentified && f.record.FindMismatch(slices.Collect(maps.Keys(f.moves))...) != nil
 		if wereUnidentified || next.Digest == r.Digest { // the functions moved earlier, and are found only now
 			changedAt = next.ChangedAt
 		}
 		history := append(slices.Clone(r.Renumberings), Renumbering{At: changedAt, Moves: f.moves})
 		next.Renumberings = history[max(0, len(history)-maxRenumberings):]
 	}
-	return Outcome{Register: next, Moves: f.moves, Mismatches: f.listMismatches(), Replaced: f.replaced, Superseded: f.superseded}
+	return next
 }
 
 // follower is one call of [Register.Follow].
@@ -68,17 +77,13 @@ type follower struct {
 	present map[Address]*Entry
 	devices map[Address]*reconcile.Device // by the addresses of their control paths and attach handles
 
-	old     []Registration
-	matches []pci.Match // one for each of old
-	// isProtected marks the old addresses of functions that must not be confused with another; see findProtected.
-	isProtected map[Address]bool
-	isInUse     map[Address]bool // the part of isProtected that is held or awaits cleanup, itself or through a virtual function
-	isReplaced  map[Address]bool // the old addresses of cards that are, or may be, new ones
+	functions []*tracked // by ascending address
 	// needsOperator means that a protected function is ambiguous. Otherwise all candidates are interchangeable.
 	needsOperator bool
 	// isOutdated means that servers may have been bound to addresses that the register does not describe.
 	isOutdated bool
 
+	// The remaining fields collect the outcome.
 	next       map[Address]*Registration
 	moves      Moves
 	mismatches map[Address]Mismatch
@@ -87,10 +92,9 @@ type follower struct {
 	superseded []Address
 }
 
-func newFollower(c Census, stored []reconcile.Device, record Record) *follower {
+func newFollower(r Register, c Census, stored []reconcile.Device, record Record) *follower {
 	f := &follower{
 		census: c, record: record, present: map[Address]*Entry{}, devices: map[Address]*reconcile.Device{},
-		isProtected: map[Address]bool{}, isInUse: map[Address]bool{}, isReplaced: map[Address]bool{},
 		next: map[Address]*Registration{}, moves: Moves{}, mismatches: map[Address]Mismatch{},
 	}
 	for i := range c.Functions {
@@ -102,33 +106,29 @@ func newFollower(c Census, stored []reconcile.Device, record Record) *follower {
 			continue
 		}
 		for _, a := range ListAddresses(d) {
-			if other := f.devices[a]; other == nil || !isInUseOrDisabled(other) {
+			if !isInUseOrDisabled(f.devices[a]) {
 				f.devices[a] = d
 			}
 		}
 	}
+	f.isOutdated = r.IsOutdated || f.hasMissedBoot(r)
+	f.functions = f.track(f.loadRegistrations(r))
 	return f
-}
-
-func isInUseOrDisabled(d *reconcile.Device) bool {
-	return d.Held() || d.Status == reconcile.StatusMaintaining
 }
 
 // keepPresent registers the functions that were found.
 func (f *follower) keepPresent() {
-	for i, m := range f.matches {
-		if !m.IsPresent() {
+	for _, t := range f.functions {
+		if t.found == nil {
 			continue
 		}
-		old := &f.old[i]
-		e := f.present[Address(m.Address)]
-		r := &Registration{Entry: *e, Former: old.Former}
-		if m.Result != pci.Replaced { // a driver or a power state can hide a serial number
-			r.DriveSerial = cmp.Or(r.DriveSerial, old.DriveSerial)
-			r.Serial = cmp.Or(r.Serial, old.Serial)
+		r := &Registration{Entry: *t.found, Former: t.old.Former}
+		if t.match.Result != pci.Replaced { // a driver or a power state can hide a serial number
+			r.DriveSerial = cmp.Or(r.DriveSerial, t.old.DriveSerial)
+			r.Serial = cmp.Or(r.Serial, t.old.Serial)
 		}
-		f.register(old, r)
-		f.followFirstCleanup(old, r, true)
+		f.register(t, r)
+		f.followFirstCleanup(t, r)
 		if r.Former != nil && r.Former.Selection.isLike(r.Selection) {
 			r.Former = nil
 		}
@@ -138,22 +138,17 @@ func (f *follower) keepPresent() {
 	}
 }
 
-// register adds r, which continues old, and records the move.
-func (f *follower) register(old, r *Registration) {
+// register adds r, which continues t, and records the move.
+func (f *follower) register(t *tracked, r *Registration) {
+	old := &t.old
 	f.next[r.Address] = r
 	if r.Address == old.Address {
 		return
 	}
 	f.moves[old.Address] = r.Address
-	if r.Former == nil && f.isSelectionKnown(old) {
+	if r.Former == nil && t.isSelectionKnown() {
 		r.Former = &FormerSelection{Address: *cmp.Or(old.SeenAt, &old.Address), Selection: old.Selection}
 	}
-}
-
-// isSelectionKnown is false for a stored device without a recorded selection. Such a device predates the register, or belongs
-// to a driver without rules.
-func (f *follower) isSelectionKnown(r *Registration) bool {
-	return r.Selection.By != "" || f.devices[r.Address] == nil
 }
 
 // addMismatch keeps one mismatch for each address, and prefers the one that says what has become of a stored device.
@@ -172,13 +167,12 @@ func (f *follower) parkUnregistered() {
 		if f.devices[from] == nil || f.devices[to] == nil || isVacated {
 			continue
 		}
-		old := Registration{Entry: Entry{Address: to}, WasAbsent: true}
-		r := old
+		r := Registration{Entry: Entry{Address: to}, WasAbsent: true}
+		t := &tracked{old: r, device: f.devices[to], isProtected: isInUseOrDisabled(f.devices[to])}
 		f.park(&r)
-		f.register(&old, &r)
+		f.register(t, &r)
 		f.superseded = append(f.superseded, r.Address)
-		f.isProtected[to] = isInUseOrDisabled(f.devices[to])
-		f.checkAbsent(&old, &r, pci.Match{Result: pci.Absent})
+		f.withholdAbsent(t, &r)
 	}
 }
 
@@ -186,8 +180,8 @@ func (f *follower) parkUnregistered() {
 // otherwise be recognized as itself.
 func (f *follower) addNewFunctions() {
 	isCandidate := map[Address]bool{}
-	for _, m := range f.matches {
-		for _, a := range m.Candidates {
+	for _, t := range f.functions {
+		for _, a := range t.match.Candidates {
 			isCandidate[Address(a)] = f.needsOperator
 		}
 	}

@@ -10,64 +10,75 @@ import (
 
 // keepAbsent registers the functions that were not found and still matter. Parents come before their virtual functions.
 func (f *follower) keepAbsent() {
-	for i, m := range f.matches {
-		old := &f.old[i]
-		if m.IsPresent() || !f.mustKeep(old, m) {
+	for _, t := range f.functions {
+		if t.found != nil {
 			continue
 		}
-		r := *old
-		r.Confirmation = nil
-		r.WasShifted = m.IsShifted && f.needsOperator
-		isUnidentified := m.Result == pci.Ambiguous && f.needsOperator
-		r.WasAbsent = old.WasAbsent || !isUnidentified
-		if r.Parent != nil {
-			r.Parent = new(f.moves.Apply(*r.Parent))
+		switch decideAbsent(f.describeAbsent(t)) {
+		case keep:
+			f.registerAbsent(t)
+		case handOver:
+			f.replaced = append(f.replaced, t.old.Address)
+		case forget:
 		}
-		if address := Address(m.Address); address != old.Address { // a disabled virtual function follows its parent
-			r.Address, r.SeenAt = address, nil
-		}
-		isAddressTaken := f.next[r.Address] != nil || (old.isConfirmedAbsent() && f.present[r.Address] != nil)
-		isSuperseded := old.IsAssumed && f.next[r.Address] != nil && f.next[r.Address].IDs == old.IDs
-		if isAddressTaken {
-			f.park(&r)
-		}
-		if isSuperseded {
-			f.superseded = append(f.superseded, r.Address)
-		}
-		f.register(old, &r)
-		f.followFirstCleanup(old, &r, false)
-		f.checkAbsent(old, &r, m)
 	}
 }
 
-// mustKeep reports whether a function that was not found stays in the register.
-func (f *follower) mustKeep(r *Registration, m pci.Match) bool {
-	d := f.devices[r.Address]
-	switch {
-	case m.Result == pci.Ambiguous && f.needsOperator, driveSerialOf(d) != "":
-		return true
-	case d != nil && f.yieldsToNewcomer(r):
-		f.replaced = append(f.replaced, r.Address)
-		return false
-	case d != nil, f.isProtected[r.Address] && !r.isConfirmedAbsent(), r.Parent == nil && f.record.isLost(r.Address):
-		return true
+func (f *follower) describeAbsent(t *tracked) absentFacts {
+	expected := Address(t.match.Address)
+	isVacant := f.present[expected] == nil && f.next[expected] == nil
+	isCardRegistered := f.next[f.moves.Apply(t.old.card())] != nil
+	return absentFacts{
+		awaitsOperator: f.awaitsOperator(t),
+		isKnownDrive:   t.isKnownDrive(),
+		hasDevice:      t.device != nil,
+		hasSuccessor:   f.hasSuccessor(t),
+		isProtected:    t.isProtected && !t.old.isConfirmedAbsent(),
+		isLostCard:     !t.isVF() && f.record.isLost(t.old.Address),
+		isDisabledVF:   t.isVF() && isCardRegistered && isVacant,
 	}
-	// A disabled virtual function keeps its selection while its parent is registered.
-	isVacant := f.present[Address(m.Address)] == nil && f.next[Address(m.Address)] == nil
-	return r.Parent != nil && f.next[f.moves.Apply(*r.Parent)] != nil && isVacant
 }
 
-// yieldsToNewcomer reports whether the device of an absent function may describe the new function at its address, as the next
+func (f *follower) awaitsOperator(t *tracked) bool { return t.isAmbiguous() && f.needsOperator }
+
+// registerAbsent registers a function that was not found, and parks it if its address is taken.
+func (f *follower) registerAbsent(t *tracked) {
+	r := t.old
+	r.Confirmation = nil
+	r.WasShifted = t.match.IsShifted && f.needsOperator
+	r.WasAbsent = t.old.WasAbsent || !f.awaitsOperator(t)
+	if r.Parent != nil {
+		r.Parent = new(f.moves.Apply(*r.Parent))
+	}
+	if address := Address(t.match.Address); address != r.Address { // a disabled virtual function follows its parent
+		r.Address = address
+		r.SeenAt = nil
+	}
+	occupant := f.next[r.Address]
+	isOccupantRejected := t.old.isConfirmedAbsent() && f.present[r.Address] != nil
+	if occupant != nil || isOccupantRejected {
+		f.park(&r)
+	}
+	if r.IsAssumed && occupant != nil && occupant.IDs == r.IDs {
+		f.superseded = append(f.superseded, r.Address)
+	}
+	f.register(t, &r)
+	f.followFirstCleanup(t, &r)
+	f.withholdAbsent(t, &r)
+}
+
+// hasSuccessor reports whether the device of an absent function may describe the new function at its address, as the next
 // report makes it do. A disabled card passes its status on to another model in its slot.
-func (f *follower) yieldsToNewcomer(r *Registration) bool {
+func (f *follower) hasSuccessor(t *tracked) bool {
+	r := &t.old
 	newcomer := f.present[r.Address]
 	if newcomer == nil || f.next[r.Address] != nil {
 		return false
 	}
-	if !f.isProtected[r.Address] {
+	if !t.isProtected {
 		return true
 	}
-	if f.isInUse[r.Address] || newcomer.IDs == r.IDs {
+	if t.isInUse || newcomer.IDs == r.IDs {
 		return false
 	}
 	if r.Slot != "" && newcomer.Slot != "" {
@@ -81,7 +92,7 @@ func (f *follower) yieldsToNewcomer(r *Registration) bool {
 func (f *follower) park(r *Registration) {
 	r.SeenAt = cmp.Or(r.SeenAt, new(r.Address))
 	isUsed := func(a Address) bool {
-		isRegistered := slices.ContainsFunc(f.old, func(old Registration) bool { return old.Address == a })
+		isRegistered := slices.ContainsFunc(f.functions, func(t *tracked) bool { return t.old.Address == a })
 		return f.present[a] != nil || f.devices[a] != nil || f.next[a] != nil || isRegistered
 	}
 	for isUsed(r.Address) {
@@ -89,31 +100,33 @@ func (f *follower) park(r *Registration) {
 	}
 }
 
-// checkAbsent adds the mismatches of a function that was not found. r continues old.
-func (f *follower) checkAbsent(old, r *Registration, m pci.Match) {
-	d := f.devices[old.Address]
-	isProtected := f.isProtected[old.Address]
-	switch {
-	case m.Result == pci.Ambiguous && isProtected && r.Parent != nil:
-		f.addMismatch(Mismatch{Address: r.Address, Kind: Candidate, Detail: "the PCI addresses have changed, and its card, " + r.Parent.String() + ", is not identified"})
-	case m.Result == pci.Ambiguous && isProtected:
-		candidates := make([]Address, len(m.Candidates))
-		for i, a := range m.Candidates {
-			candidates[i] = Address(a)
-		}
-		f.addMismatch(newUnidentified(r, candidates, f.isOutdated))
-		f.withholdCandidates(r, m, func(*Entry) bool { return true })
-	case m.Result == pci.Ambiguous && f.needsOperator:
-		// These candidates stay unregistered too, so a server that got one could not be followed.
-		f.withholdCandidates(r, m, func(e *Entry) bool { return d != nil || e.Selection.By != "" })
-	case d == nil, !isProtected && driveSerialOf(d) == "":
-	case r.SeenAt != nil || f.present[r.Address] != nil:
+// withholdAbsent adds the mismatches of a function that was not found. r continues t.
+func (f *follower) withholdAbsent(t *tracked, r *Registration) {
+	facts := withholdingFacts{
+		awaitsOperator: f.awaitsOperator(t),
+		isKnownDrive:   t.isKnownDrive(),
+		isAmbiguous:    t.isAmbiguous(),
+		isProtected:    t.isProtected,
+		isVF:           t.isVF(),
+		hasDevice:      t.device != nil,
+		isAddressTaken: r.SeenAt != nil || f.present[r.Address] != nil,
+	}
+	switch decideWithholding(facts) {
+	case withholdWithCard:
+		f.addMismatch(newFunctionOfUnidentified(r))
+	case withholdUnidentified:
+		f.addMismatch(newUnidentified(r, t.match, f.isOutdated))
+		f.addCandidates(r, t.match, func(*Entry) bool { return true })
+	case withholdCandidates:
+		f.addCandidates(r, t.match, func(e *Entry) bool { return facts.hasDevice || e.Selection.By != "" })
+	case withholdDisplaced:
 		f.addMismatch(newDisplaced(r, f.present[r.Address]))
+	case withholdNothing:
 	}
 }
 
-// withholdCandidates adds a mismatch for each candidate of r, and each of their virtual functions, that may have a device.
-func (f *follower) withholdCandidates(r *Registration, m pci.Match, mayHaveDevice func(*Entry) bool) {
+// addCandidates adds a mismatch for each candidate of r, and each of their virtual functions, that may have a device.
+func (f *follower) addCandidates(r *Registration, m pci.Match, mayHaveDevice func(*Entry) bool) {
 	for i := range f.census.Functions {
 		e := &f.census.Functions[i]
 		isCandidate := func(a pci.Address) bool {

@@ -1,6 +1,7 @@
 package hardware
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -31,8 +32,20 @@ func readBoardValue(board *string, key string) string {
 	return value
 }
 
-// loadRegistrations sets old. It completes the register with what the stored devices and an earlier release's record show.
-func (f *follower) loadRegistrations(r Register) {
+// track returns one record for each registration, by ascending address.
+func (f *follower) track(registrations map[Address]Registration) []*tracked {
+	byAddress := make(map[Address]*tracked, len(registrations))
+	for a, r := range registrations {
+		byAddress[a] = &tracked{old: r, device: f.devices[a]}
+	}
+	for _, t := range byAddress {
+		t.card = cmp.Or(byAddress[t.old.card()], t)
+	}
+	return slices.SortedFunc(maps.Values(byAddress), func(x, y *tracked) int { return x.old.Address.Compare(y.old.Address) })
+}
+
+// loadRegistrations completes the register with what the stored devices and an earlier release's record show.
+func (f *follower) loadRegistrations(r Register) map[Address]Registration {
 	byAddress := map[Address]Registration{}
 	isBusUnchanged := r.Digest == f.census.Digest()
 	for _, registered := range r.Functions {
@@ -64,7 +77,7 @@ func (f *follower) loadRegistrations(r Register) {
 		registered.DriveSerial = serial
 		byAddress[a] = registered
 	}
-	f.old = slices.SortedFunc(maps.Values(byAddress), func(x, y Registration) int { return x.Address.Compare(y.Address) })
+	return byAddress
 }
 
 // registerByAddress returns the registration of a function that no census has shown.

@@ -7,58 +7,77 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-func (f *follower) matchRegistrations() {
-	var known []pci.Known
-	for i := range f.old {
-		k := f.old[i].known()
-		if f.old[i].isConfirmedAbsent() {
-			k.IDs = "absent" // matches no function
-		}
-		known = append(known, k)
-	}
-	present := make([]pci.Sighting, len(f.census.Functions))
-	for i := range present {
-		present[i] = f.census.Functions[i].sighting()
-	}
-	f.confirmChangedIDs(known)
-	f.matches = pci.Reidentify(known, present)
+// matchFunctions finds the registered functions in the census.
+func (f *follower) matchFunctions() {
+	f.reidentify(nil)
 	f.findProtected()
 	if f.isOutdated {
 		f.doubtMoves()
 	}
-	if f.needsOperator {
-		return
-	}
-	if chosen := f.chooseCandidates(known); chosen != nil {
-		f.matches = pci.Reidentify(known, present)
-		for _, i := range chosen {
-			f.matches[i].Result = pci.Replaced
-		}
+	if !f.needsOperator {
+		f.pairInterchangeable()
 	}
 }
 
-// chooseCandidates confirms a candidate for each ambiguous card, and returns the indexes of those cards. None of them is
+// reidentify sets the match of each function. A function in pinned is taken to be at the given address.
+func (f *follower) reidentify(pinned map[*tracked]pci.Address) {
+	known := make([]pci.Known, len(f.functions))
+	for i, t := range f.functions {
+		known[i] = t.old.known()
+		if t.old.isConfirmedAbsent() {
+			known[i].IDs = "absent" // matches no function
+		}
+		if a, isPinned := pinned[t]; isPinned {
+			known[i].ConfirmedAt = &a
+		}
+	}
+	f.confirmChangedIDs(known)
+	present := make([]pci.Sighting, len(f.census.Functions))
+	for i := range present {
+		present[i] = f.census.Functions[i].sighting()
+	}
+	for i, m := range pci.Reidentify(known, present) {
+		f.setMatch(f.functions[i], m)
+	}
+}
+
+func (f *follower) setMatch(t *tracked, m pci.Match) {
+	t.match = m
+	t.found = nil
+	if m.IsPresent() {
+		t.found = f.present[Address(m.Address)]
+	}
+}
+
+// pairInterchangeable chooses a candidate for each ambiguous card, and treats it as a replacement. None of these cards is
 // protected, so a wrong choice does no harm, and a card that has only moved is not reported as lost.
-func (f *follower) chooseCandidates(known []pci.Known) (chosen []int) {
+func (f *follower) pairInterchangeable() {
+	var chosen []*tracked
+	pinned := map[*tracked]pci.Address{}
 	isTaken := map[pci.Address]bool{}
-	for i, m := range f.matches {
-		old := &f.old[i]
-		if old.IsDrive || old.Parent != nil || m.IsPresent() {
-			continue
+	for _, t := range f.functions {
+		isAlike := func(a pci.Address) bool {
+			return !isTaken[a] && f.present[Address(a)].Selection.isLike(t.old.Selection)
 		}
-		isAlike := func(a pci.Address) bool { return !isTaken[a] && f.present[Address(a)].Selection.isLike(old.Selection) }
-		if k := slices.IndexFunc(m.Candidates, isAlike); k >= 0 {
-			known[i].ConfirmedAt = &m.Candidates[k]
-			isTaken[m.Candidates[k]] = true
-			chosen = append(chosen, i)
+		switch {
+		case t.isVF():
+		case t.match.Result == pci.Recognized: // the second comparison must not undo the first
+			pinned[t] = t.match.Address
+		case !t.old.IsDrive:
+			if i := slices.IndexFunc(t.match.Candidates, isAlike); i >= 0 {
+				pinned[t] = t.match.Candidates[i]
+				isTaken[pinned[t]] = true
+				chosen = append(chosen, t)
+			}
 		}
 	}
-	for i, m := range f.matches { // the second comparison must not undo the first
-		if m.IsPresent() && chosen != nil && f.old[i].Parent == nil && m.Result != pci.Replaced {
-			known[i].ConfirmedAt = &m.Address
-		}
+	if chosen == nil {
+		return
 	}
-	return chosen
+	f.reidentify(pinned)
+	for _, t := range chosen {
+		t.match.Result = pci.Replaced
+	}
 }
 
 // confirmChangedIDs gives a function the IDs that new firmware has given it, if an operator's confirmation or a drive's
@@ -91,25 +110,19 @@ func haveSameVendor(ids, other string) bool {
 	return strings.HasPrefix(other, vendor+":")
 }
 
-// findProtected sets isProtected and needsOperator. A function is protected if its device or that of one of its virtual
-// functions is in use, awaits cleanup or is disabled. So is a function that may be selected differently now.
+// findProtected marks the protected functions, and sets needsOperator.
 func (f *follower) findProtected() {
-	for i := range f.old {
-		r := &f.old[i]
-		d := f.devices[r.Address]
+	for _, t := range f.functions {
 		isSelectedDifferently := func(a pci.Address) bool {
 			e := f.present[Address(a)]
-			return e != nil && e.Selection.By != "" && !e.Selection.isLike(r.Selection)
+			return e != nil && e.Selection.By != "" && !e.Selection.isLike(t.old.Selection)
 		}
-		mayBeReselected := f.isSelectionKnown(r) && slices.ContainsFunc(f.matches[i].Candidates, isSelectedDifferently)
-		if !mayBeReselected && (d == nil || !isInUseOrDisabled(d)) {
+		mayBeReselected := t.isSelectionKnown() && slices.ContainsFunc(t.match.Candidates, isSelectedDifferently)
+		if !mayBeReselected && !isInUseOrDisabled(t.device) {
 			continue
 		}
-		for _, a := range []Address{r.Address, r.card()} {
-			f.isProtected[a] = true
-			f.isInUse[a] = f.isInUse[a] || (d != nil && d.Held())
-		}
-		if f.matches[i].Result == pci.Ambiguous {
+		t.protect()
+		if t.isAmbiguous() {
 			f.needsOperator = true
 		}
 	}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/go-cyborg/cyborg/arq"
 	"github.com/go-cyborg/cyborg/nvme"
-	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -21,49 +20,28 @@ const (
 	CleanupQueued FirstCleanup = "queued"
 )
 
-// findReplacedCards sets isReplaced. A card with another serial number is new even if an operator has identified it.
-func (f *follower) findReplacedCards() {
-	for i, m := range f.matches {
-		old := &f.old[i]
-		if !m.IsPresent() || old.Parent != nil {
-			continue
-		}
-		serial := f.present[Address(m.Address)].Serial
-		hasOtherSerial := old.Serial != "" && serial != "" && old.Serial != serial
-		f.isReplaced[old.Address] = m.Result == pci.Replaced || hasOtherSerial
+// followFirstCleanup advances the [FirstCleanup] of a function, and withholds the function until that cleanup has run. r
+// continues t.
+func (f *follower) followFirstCleanup(t *tracked, r *Registration) {
+	facts := firstCleanupFacts{
+		state:            t.old.FirstCleanup,
+		isConfirmedClean: f.isConfirmedClean(&t.old),
+		isCardReplaced:   t.card.isReplacedCard(),
+		isPresent:        t.found != nil,
+		ruleHasCleanup:   r.Selection.HasCleanup,
 	}
-}
-
-// followFirstCleanup advances the [FirstCleanup] of a function from its former registration, old, to its next one, r. It
-// withholds the function until that cleanup has run.
-func (f *follower) followFirstCleanup(old, r *Registration, isPresent bool) {
-	r.FirstCleanup = old.FirstCleanup
-	if f.isConfirmedClean(old) {
-		r.FirstCleanup = ""
+	if d := t.device; d != nil && d.Type != arq.DeviceTypeNVMe {
+		facts.hasDevice = true
+		facts.deviceHasCleanup = d.NeedsCleanup()
+		facts.isHeld = d.Held()
+		facts.isOutOfService = isOutOfService(d)
 	}
-	if f.isReplaced[old.card()] {
-		r.FirstCleanup = CleanupDue
-	}
-	d := f.devices[old.Address]
-	if r.FirstCleanup == "" || d == nil || d.Type == arq.DeviceTypeNVMe { // the agent inspects a new drive itself
-		r.FirstCleanup = ""
-		return
-	}
-	// The device gets a new command only with a report. An absent function keeps its former selection.
-	hasCleanup := d.NeedsCleanup() || r.Selection.HasCleanup
-	switch {
-	case isPresent && !hasCleanup:
-		r.FirstCleanup = ""
-	case isOutOfService(d): // a release or an earlier census has queued the cleanup
-		r.FirstCleanup = CleanupQueued
-	case d.Held(), !d.NeedsCleanup(): // the cleanup has to wait
-	case r.FirstCleanup == CleanupQueued: // the device is available again, so the cleanup has run
-		r.FirstCleanup = ""
-	case isPresent:
-		r.FirstCleanup = CleanupQueued
+	step := decideFirstCleanup(facts)
+	r.FirstCleanup = step.state
+	if step.mustQueue {
 		f.replaced = append(f.replaced, r.Address)
 	}
-	if r.FirstCleanup != "" && hasCleanup {
+	if step.isWithheld {
 		f.uncleaned = append(f.uncleaned, newUncleaned(r))
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/go-cyborg/cyborg/pci"
 	"github.com/go-cyborg/cyborg/reconcile"
 )
 
@@ -101,9 +102,11 @@ func newDisplaced(r *Registration, occupant *Entry) Mismatch {
 	return m
 }
 
-func newUnidentified(r *Registration, candidates []Address, isOutdated bool) Mismatch {
-	texts := make([]string, len(candidates))
-	for i, a := range candidates {
+func newUnidentified(r *Registration, match pci.Match, isOutdated bool) Mismatch {
+	candidates := make([]Address, len(match.Candidates))
+	texts := make([]string, len(match.Candidates))
+	for i, a := range match.Candidates {
+		candidates[i] = Address(a)
 		texts[i] = a.String()
 	}
 	detail := fmt.Sprintf("the PCI addresses have changed, and no serial number or slot shows whether %s is now at %s",
@@ -113,6 +116,11 @@ func newUnidentified(r *Registration, candidates []Address, isOutdated bool) Mis
 			r.describe(), strings.Join(texts, " or "))
 	}
 	return Mismatch{Address: r.Address, Kind: Unidentified, Detail: detail, Candidates: candidates}
+}
+
+func newFunctionOfUnidentified(r *Registration) Mismatch {
+	detail := fmt.Sprintf("the PCI addresses have changed, and its card, %s, is not identified", r.Parent)
+	return Mismatch{Address: r.Address, Kind: Candidate, Detail: detail}
 }
 
 func newCandidate(a Address, of *Registration) Mismatch {

@@ -63,14 +63,14 @@ func (f *follower) isStoredForOccupant(registered *Registration) bool {
 	return f.isRewritten(registered) && !f.isStatusDisputed(registered)
 }
 
-// listArrivals returns the indexes of the registrations that were found at an address.
-func (f *follower) listArrivals(a Address) (indexes []int) {
-	for i, m := range f.matches {
-		if m.IsPresent() && Address(m.Address) == a {
-			indexes = append(indexes, i)
+// listArrivals returns the registered functions that were found at an address.
+func (f *follower) listArrivals(a Address) (arrivals []*tracked) {
+	for _, t := range f.functions {
+		if t.found != nil && t.found.Address == a {
+			arrivals = append(arrivals, t)
 		}
 	}
-	return indexes
+	return arrivals
 }
 
 // doubtMoves makes the moved cards of a model ambiguous if one of them is protected. A drive's stored serial number names
@@ -83,28 +83,26 @@ func (f *follower) doubtMoves() {
 		ids      string
 		function uint8
 	}
-	// These hold indexes of f.old.
-	moved, assumed, missing := map[model][]int{}, map[model][]int{}, map[model][]int{}
-	isProtected := func(i int) bool { return f.isProtected[f.old[i].Address] }
-	for i, m := range f.matches {
-		old := &f.old[i]
-		isCertain := old.Confirmation != nil || driveSerialOf(f.devices[old.Address]) != ""
+	moved, assumed, missing := map[model][]*tracked{}, map[model][]*tracked{}, map[model][]*tracked{}
+	for _, t := range f.functions {
+		old := &t.old
+		isCertain := old.Confirmation != nil || t.isKnownDrive()
 		key := model{old.IDs, old.Address.Function}
-		if isCertain || old.Parent != nil {
+		if isCertain || t.isVF() {
 			continue
 		}
 		if f.isStatusDisputed(old) && f.listArrivals(old.Address) != nil {
-			moved[key] = slices.Concat(moved[key], []int{i}, f.listArrivals(old.Address))
+			moved[key] = slices.Concat(moved[key], []*tracked{t}, f.listArrivals(old.Address))
 		}
 		switch {
-		case !m.IsPresent():
-			if isProtected(i) {
-				missing[key] = append(missing[key], i)
+		case t.found == nil:
+			if t.isProtected {
+				missing[key] = append(missing[key], t)
 			}
-		case Address(m.Address) != old.Address:
-			moved[key] = append(moved[key], i)
+		case t.found.Address != old.Address:
+			moved[key] = append(moved[key], t)
 		case old.IsAssumed:
-			assumed[key] = append(assumed[key], i)
+			assumed[key] = append(assumed[key], t)
 		}
 	}
 	for key := range assumed {
@@ -113,27 +111,26 @@ func (f *follower) doubtMoves() {
 		}
 	}
 	// A card can be in two groups, so no match is changed before all candidates are known.
-	candidates := map[Address][]pci.Address{}
-	for _, indexes := range moved {
-		if !slices.ContainsFunc(indexes, isProtected) {
+	candidates := map[*tracked][]pci.Address{}
+	for _, group := range moved {
+		if !slices.ContainsFunc(group, func(t *tracked) bool { return t.isProtected }) {
 			continue
 		}
-		ofGroup := f.listPossibleAddresses(indexes)
-		for _, i := range indexes {
-			a := f.old[i].Address
-			candidates[a] = append(candidates[a], ofGroup...)
+		ofGroup := f.listPossibleAddresses(group)
+		for _, t := range group {
+			candidates[t] = append(candidates[t], ofGroup...)
 		}
 	}
 	f.makeAmbiguous(candidates)
 }
 
 // listPossibleAddresses returns the addresses that the given functions have or had.
-func (f *follower) listPossibleAddresses(indexes []int) (addresses []pci.Address) {
-	for _, i := range indexes {
-		old := &f.old[i]
-		addresses = append(addresses, f.matches[i].Candidates...)
-		if f.matches[i].IsPresent() {
-			addresses = append(addresses, f.matches[i].Address)
+func (f *follower) listPossibleAddresses(functions []*tracked) (addresses []pci.Address) {
+	for _, t := range functions {
+		old := &t.old
+		addresses = append(addresses, t.match.Candidates...)
+		if t.found != nil {
+			addresses = append(addresses, t.match.Address)
 		}
 		occupant := f.present[old.Address]
 		isOccupantAlike := occupant != nil && occupant.IDs == old.IDs
@@ -144,20 +141,19 @@ func (f *follower) listPossibleAddresses(indexes []int) (addresses []pci.Address
 	return sortAddresses(addresses)
 }
 
-// makeAmbiguous lets each registration in the map, and its virtual functions, be at any of its candidates.
-func (f *follower) makeAmbiguous(candidates map[Address][]pci.Address) {
-	for i := range f.old {
-		old := &f.old[i]
-		addresses, isDoubted := candidates[old.Address]
-		if !isDoubted && old.Parent != nil {
-			addresses, isDoubted = candidates[*old.Parent]
+// makeAmbiguous lets each function in the map, and its virtual functions, be at any of its candidates.
+func (f *follower) makeAmbiguous(candidates map[*tracked][]pci.Address) {
+	for _, t := range f.functions {
+		addresses, isDoubted := candidates[t]
+		if !isDoubted {
+			addresses, isDoubted = candidates[t.card]
 		}
 		if !isDoubted {
 			continue
 		}
-		f.matches[i] = pci.Match{
-			Result: pci.Ambiguous, Address: pci.Address(old.Address), Candidates: sortAddresses(addresses), IsShifted: f.matches[i].IsShifted,
-		}
+		f.setMatch(t, pci.Match{
+			Result: pci.Ambiguous, Address: pci.Address(t.old.Address), Candidates: sortAddresses(addresses), IsShifted: t.match.IsShifted,
+		})
 		f.needsOperator = true
 	}
 }
