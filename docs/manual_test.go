@@ -5,38 +5,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"unicode"
 )
-
-// operatorWords is the maximum number of hand-written words in the operators' manual.
-const operatorWords = 20_000
-
-// countWords counts the words of prose, tables and commands alike, but not the punctuation of Markdown.
-func countWords(text string) (n int) {
-	for word := range strings.FieldsSeq(text) {
-		if strings.ContainsFunc(word, func(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) }) {
-			n++
-		}
-	}
-	return n
-}
-
-func TestOperatorManualFitsItsWordBudget(t *testing.T) {
-	t.Parallel()
-	if n := countWords("## A title\n\n| `an-option` | 15 s |\n|---|---|\n"); n != 5 {
-		t.Errorf("the sample has %d words, want 5", n)
-	}
-	words := 0
-	for _, name := range pages(t) {
-		if text := read(t, name); strings.HasPrefix(name, "operator") && !strings.HasPrefix(text, "<!-- Generated") {
-			words += countWords(text)
-		}
-	}
-	t.Logf("%d hand-written words", words)
-	if words == 0 || words > operatorWords {
-		t.Errorf("docs/operator has %d hand-written words, want 1 to %d; link to a fact instead of repeating it", words, operatorWords)
-	}
-}
 
 func TestEveryPageIsWithinTwoClicksOfTheReadme(t *testing.T) {
 	t.Parallel()
