@@ -44,6 +44,7 @@ type cleanupJob struct {
 	functions []pci.Address // PCI functions that a guest could have open
 	absent    []pci.Address // members of a set that have left the host
 	isResumed bool          // an earlier attempt was interrupted
+	turn      turn
 	stateDir  string
 	sysfs     string
 	log       *slog.Logger
@@ -53,6 +54,10 @@ type cleanupJob struct {
 // device stays unavailable, and a later report starts another job.
 func (j *cleanupJob) run(ctx context.Context) error {
 	if err := j.waitUntilUnused(ctx); err != nil {
+		return err
+	}
+	defer j.turn.release()
+	if err := j.waitForTurn(ctx); err != nil {
 		return err
 	}
 	attempt := j.chooseAttempt()
@@ -136,6 +141,9 @@ func (j *cleanupJob) reportLostFailure(ctx context.Context) error {
 // cleanWithRetries calls the cleaner until it succeeds or the tries run out. The failure result is the cleaner's last
 // error. The err result is set if the cleanup was interrupted.
 func (j *cleanupJob) cleanWithRetries(ctx context.Context) (failure, err error) {
+	if err := j.turn.acquire(ctx); err != nil { // only a resumed job can still lack its turn
+		return nil, err
+	}
 	for try := 0; ; try++ {
 		if err := j.waitUntilUnused(ctx); err != nil {
 			return nil, err

@@ -257,6 +257,8 @@ func (a *Agent) startCleanupJob(job *cleanupJob, work func(context.Context) erro
 		if err == nil {
 			c.noteStatus(deviceKey{pci: job.target.Address}, "finished")
 			a.requestResync() // the next report publishes the device
+		} else if errors.Is(err, errQueued) {
+			a.noteQueued(job)
 		} else if ctx.Err() == nil {
 			a.notePostponed(job, err.Error())
 		}
@@ -268,7 +270,7 @@ func (a *Agent) sysfsRoot() string { return cmp.Or(a.cfg.Sysfs, "/sys") }
 func (a *Agent) newCleanupJob(match functionMatch, row *reconcile.Device) *cleanupJob {
 	address := deviceKeyOf(row.ControlPath.Info).pci
 	job := &cleanupJob{
-		target: CleanupTarget{UUID: row.UUID, Address: address}, absent: match.absent,
+		target: CleanupTarget{UUID: row.UUID, Address: address}, absent: match.absent, turn: newTurn(match.driver),
 		isResumed: row.State == reconcile.StateCleaning, stateDir: a.cfg.StateDir, sysfs: a.sysfsRoot(),
 		log: a.log.With("driver", match.driver.Name(), "device", row.UUID, "address", address.String()),
 	}

@@ -82,6 +82,7 @@ func nvmeOptions() []Option {
 // device_spec.
 func pciOptions() []Option {
 	return group("pci", []Option{
+		{Name: "cleanup_concurrency", Kind: Int, Default: 1, Min: new(1.0), Ours: true, Help: "number of cards or sets of this host whose cleanup_command may run at the same time"},
 		{Name: "device_spec", Kind: MultiStr, Decides: true, Deprecated: []Name{{Option: "passthrough_whitelist"}}, Help: "JSON object or list of objects selecting devices of pci_driver"},
 		{Name: "exclude_list", Kind: List, Default: []string{}, Joined: true, Decides: true, Ours: true, Help: "PCI addresses that pci_driver never selects; other drivers ignore this list"},
 	})

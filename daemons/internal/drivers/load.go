@@ -81,6 +81,7 @@ type Options struct {
 	DeviceSpec    []pci.OptionValue // [pci] device_spec
 	ExcludeList   []string          // [pci] exclude_list
 	ExcludePlaces []string          // source position of each ExcludeList element
+	MaxCleanups   int               // [pci] cleanup_concurrency
 	NovaFiles     []string          // [agent] nova_config_files
 	AllowUnsafe   bool              // [workarounds] allow_unsafe_devices
 	VGPUTypes     []cards.VGPUType  // [gpu_devices] enabled_vgpu_types with their sections
@@ -128,6 +129,7 @@ func OptionsOf(cfg *config.Config) Options {
 		}
 		return cfg.List(section, option)
 	}
+	o.MaxCleanups = int(cfg.Int("pci", "cleanup_concurrency"))
 	o.NovaFiles = cfg.List("agent", "nova_config_files")
 	o.Enabled = list("agent", "enabled_drivers")
 	for _, name := range list("gpu_devices", "enabled_vgpu_types") {
@@ -205,7 +207,7 @@ func newDriver(name string, o Options, host Host) (agent.Driver, error) {
 			DeviceSpec: o.DeviceSpec, ExcludeList: o.ExcludeList, ExcludePlaces: o.ExcludePlaces, AllowUnsafe: o.AllowUnsafe,
 			Host: o.Host, Schema: specschema.Check, Scanner: host.PCI, Logger: host.Logger,
 			DevNamesFile: o.StateFile("devnames.json"), ReadOnly: !host.IsService,
-		}, host.RunCleanup)
+		}, cleanupcmd.Options{Run: host.RunCleanup, Concurrency: o.MaxCleanups})
 	case fake.Name:
 		return fake.New(o.Host), nil
 	case nvmedriver.Name:

@@ -18,21 +18,28 @@ import (
 // Runner runs a command and returns the end of its output. [Run] is the real one.
 type Runner func(ctx context.Context, command []string) (output string, err error)
 
+// Options say how a [Driver] runs its commands.
+type Options struct {
+	Run         Runner // defaults to [Run]
+	Concurrency int    // [pci] cleanup_concurrency; defaults to 1
+}
+
 // Driver is the generic PCI driver of a host on which some rule has a cleanup command.
 type Driver struct {
 	*pcidriver.Driver
 	rules []pci.Rule // those with a command
 	run   Runner
+	turns chan struct{}
 	log   *slog.Logger
 
 	mu       sync.Mutex
 	cleanups map[pci.Address]*pci.Cleanup // of the last selection
 }
 
-// New returns a *[Driver] if a rule has a cleanup command, and otherwise the plain *[pcidriver.Driver]. run may be nil.
-func New(cfg pcidriver.Config, run Runner) (agent.Driver, error) {
-	d := &Driver{run: run, log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))}
-	if run == nil {
+// New returns a *[Driver] if a rule has a cleanup command, and otherwise the plain *[pcidriver.Driver].
+func New(cfg pcidriver.Config, o Options) (agent.Driver, error) {
+	d := &Driver{run: o.Run, turns: make(chan struct{}, max(o.Concurrency, 1)), log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))}
+	if d.run == nil {
 		d.run = Run
 	}
 	spec, _ := cfg.Names.ParseDeviceSpec(cfg.DeviceSpec, nil) // pcidriver.New returns the error
@@ -82,6 +89,10 @@ func (d *Driver) findCleanup(function pci.Address) *pci.Cleanup {
 
 // CleansFunction reports whether the last discovery selected a function with a cleanup command.
 func (d *Driver) CleansFunction(function pci.Address) bool { return d.findCleanup(function) != nil }
+
+// CleanupTurns returns the semaphore with which the agent limits concurrent commands. Vendors' tools can fail beside a second
+// instance, so all rules share it.
+func (d *Driver) CleanupTurns() chan struct{} { return d.turns }
 
 // CleanFunctions runs the command of the functions, with their addresses as its last arguments. The members of a stored set
 // can have different commands after the rules have changed. Each command then runs once, for its own functions.

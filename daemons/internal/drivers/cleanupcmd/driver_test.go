@@ -40,12 +40,12 @@ func expectError(t *testing.T, err error, want string) {
 
 func TestOnlyARuleWithACommandChangesTheDriver(t *testing.T) {
 	t.Parallel()
-	plain, err := New(configOf(`{"vendor_id": "10de"}`), nil)
+	plain, err := New(configOf(`{"vendor_id": "10de"}`), Options{})
 	if _, isPlain := plain.(*pcidriver.Driver); !isPlain || agent.CleansDevices(plain) {
 		t.Errorf("got %T, %v", plain, err)
 	}
 	cfg := configOf(`{"cleanup_command": ["/bin/sh"]}`)
-	if d, err := New(cfg, nil); !agent.CleansDevices(d) {
+	if d, err := New(cfg, Options{}); !agent.CleansDevices(d) {
 		t.Errorf("got %T, %v", d, err)
 	}
 	_, err = pcidriver.New(cfg)
@@ -55,7 +55,7 @@ func TestOnlyARuleWithACommandChangesTheDriver(t *testing.T) {
 func TestProgramIsCheckedAtStartupAndBeforeEachRun(t *testing.T) {
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "scrub")
-	d, err := New(configOf(`{"cleanup_command": ["`+program+`"]}`), nil)
+	d, err := New(configOf(`{"cleanup_command": ["`+program+`"]}`), Options{})
 	must(t, err)
 	_, err = d.InitHost(t.Context(), caps(true))
 	expectError(t, err, "cyborg.conf:7: [pci] device_spec, value 1, /cleanup_command: the program "+program+" does not exist")
@@ -77,10 +77,10 @@ func TestProgramIsCheckedAtStartupAndBeforeEachRun(t *testing.T) {
 func TestCommandThatExceedsItsTimeoutFails(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		d, err := New(configOf(`{"cleanup_command": ["/bin/sh"], "cleanup_timeout": 90}`), func(ctx context.Context, _ []string) (string, error) {
+		d, err := New(configOf(`{"cleanup_command": ["/bin/sh"], "cleanup_timeout": 90}`), Options{Run: func(ctx context.Context, _ []string) (string, error) {
 			<-ctx.Done()
 			return "40 % done", nil
-		})
+		}})
 		must(t, err)
 		_, err = d.Discover(t.Context())
 		must(t, err)
@@ -95,10 +95,10 @@ func TestCommandThatExceedsItsTimeoutFails(t *testing.T) {
 func TestTimeoutDoesNotHideAStuckProcess(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		d, err := New(configOf(`{"cleanup_command": ["/bin/sh"]}`), func(ctx context.Context, _ []string) (string, error) {
+		d, err := New(configOf(`{"cleanup_command": ["/bin/sh"]}`), Options{Run: func(ctx context.Context, _ []string) (string, error) {
 			<-ctx.Done()
 			return "", &survivorError{pids: []int{4711}}
-		})
+		}})
 		must(t, err)
 		_, err = d.Discover(t.Context())
 		must(t, err)
