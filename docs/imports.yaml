@@ -127,7 +127,7 @@ packages:
 
   # the agent: the Driver interface, start-up phases, managed-mode check before a report, periodic report. Out of scope: a
   # database.
-  daemons/agent: [arq, daemons/agent/internal/ledger, daemons/internal/cyborgrpc, daemons/internal/hardware,
+  daemons/agent: [arq, daemons/agent/internal/ledger, daemons/internal/cyborgrpc, daemons/internal/guestdir, daemons/internal/hardware,
     daemons/internal/inventory, internal/backoff, internal/busscan, internal/erasepolicy, internal/placeholder, internal/statedir,
     nvme, nvme/pool, ovo, ovo/cyborg, pci, pci/sysfs, reconcile, rpc]
   # runs a complete agent with custom drivers. Out of scope: driver logic.
@@ -170,9 +170,11 @@ packages:
   daemons/internal/cmd/agent: [arq, daemons/agent, daemons/agent/nvmedriver, daemons/internal/cli,
     daemons/internal/cmd/agent/explain, daemons/internal/config, daemons/internal/cyborgrpc, daemons/internal/deployment,
     daemons/internal/drivers, daemons/internal/drivers/cards, daemons/internal/drivers/pciids, daemons/internal/hardware,
-    daemons/internal/inventory, daemons/internal/messaging, internal/busscan,
+    daemons/internal/guestdir, daemons/internal/inventory, daemons/internal/messaging, internal/busscan,
     daemons/internal/openstack/glance, daemons/internal/openstack/keystone, daemons/internal/service, internal/backoff, nvme,
     nvme/udev, ovo/cyborg, pci, pci/sysfs, reconcile, reconcile/placement, rpc, rpc/amqp]
+  # reads libvirt's guest definitions. Out of scope: libvirt's API, decisions.
+  daemons/internal/guestdir: [daemons/internal/cyborgrpc, daemons/internal/hardware, pci]
   # renders PCI selection results as a table, JSON or HTML. Out of scope: a driver, a decision.
   daemons/internal/cmd/agent/explain: [daemons/internal/cli]
   # cyborg-api: opens the listener and the connections that cyborg.conf names. Out of scope: handlers, the PCI tree.
@@ -301,6 +303,8 @@ packages:
   daemons/internal/test/nvmecleanup: []
   # tests the memory of a real cyborg-api under overload.
   daemons/internal/test/overload: []
+  # tests that each way to hand out a device has each protection, or says that it is off.
+  daemons/internal/test/protections: []
   # make packages: installs the packages and runs the installation and migration pages.
   daemons/internal/test/packages: []
   # test environment: real Keystone, Placement, broker and databases, a Nova stub, and the Go and Python daemons. Out of scope:

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/guestdir"
 	"github.com/go-cyborg/cyborg/ovo"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
 	"github.com/go-cyborg/cyborg/reconcile"
@@ -22,6 +23,11 @@ type Agent struct {
 	objects *ovo.Registry // checks that reported devices can be serialized
 
 	resync chan struct{} // requests an early report
+
+	host   hostReader
+	guests *guestdir.Directory
+	// isHostReal is set once the devices are known to be those of the bus that the agent reads; see recognizeHost.
+	isHostReal bool
 
 	inspection inspectionState
 	census     censusState
@@ -61,13 +67,16 @@ func New(cfg Config) (*Agent, error) {
 	a.lastPaths = make([][]reconcile.ControlPath, len(cfg.Drivers))
 	a.setHostname(cfg.Hostname)
 	a.loadNetworks()
+	a.host = newHostReader(cfg)
+	a.guests = cfg.chooseGuests()
+	a.isHostReal = a.host.isVouchedFor
 	return a, nil
 }
 
 // Run starts the agent and reports periodically until ctx is done, then returns nil. A *[ConfigError] during startup is
 // returned immediately, and no report is sent.
 //
-// With a [Remote] conductor and an [Inspector], the agent replaces up to nine reports in a row by one short call each, while
+// With a [Remote] conductor and devices that are on the bus, the agent replaces up to nine reports in a row by one short call each, while
 // neither the host nor its stored state changes. The drivers and the callbacks run in every period.
 func (a *Agent) Run(ctx context.Context) error {
 	if err := a.initHost(ctx); err != nil {

@@ -17,16 +17,6 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// identifier is an optional interface of an [Inspector].
-type identifier interface {
-	Identify(devices []pci.Device) []pci.Sighting
-}
-
-// renumberingObserver is an optional interface of an [Inspector] that reads addresses from old files.
-type renumberingObserver interface {
-	SetRenumberings(hardware.Renumberings)
-}
-
 // censusState is what the agent remembers of its last census. Only the report loop uses it.
 type censusState struct {
 	// host and digest identify the last census. digest is "" if the next report must send one.
@@ -47,12 +37,11 @@ func isStale(err error) bool {
 // compares a stored address with the host. It makes no call while the bus stays the same.
 func (a *Agent) sendCensus(ctx context.Context, scan func() busScan) error {
 	state := &a.census
-	reader, canIdentify := a.cfg.Inspector.(identifier)
-	canSend := canIdentify && a.cfg.Conductor.SupportsObjectIndirection()
+	canSend := a.isHostReal && a.host.identify != nil && a.cfg.Conductor.SupportsObjectIndirection()
 	if !canSend || len(scan().present) == 0 { // a bus that cannot be read is no evidence
 		return nil
 	}
-	census := a.takeCensus(reader, scan().present)
+	census := a.takeCensus(scan().present)
 	digest := census.Digest()
 	if state.host == a.hostname() && state.digest == digest && len(state.mismatches) == 0 {
 		return nil
@@ -80,9 +69,9 @@ func (a *Agent) sendCensus(ctx context.Context, scan func() busScan) error {
 	return nil
 }
 
-func (a *Agent) takeCensus(reader identifier, present []pci.Device) hardware.Census {
+func (a *Agent) takeCensus(present []pci.Device) hardware.Census {
 	census := hardware.Census{BootID: a.readBootID()}
-	for _, s := range reader.Identify(present) {
+	for _, s := range a.host.identify(present) {
 		e := hardware.Entry{Address: hardware.Address(s.Address), Parent: (*hardware.Address)(s.Parent), Identity: s.Identity}
 		if s.Parent == nil {
 			e.Epoch = cmp.Or(e.Epoch, census.BootID)
@@ -113,9 +102,16 @@ func (a *Agent) readBootTime() time.Time {
 
 // readCensusResult runs after saveFact has succeeded, so the conductor supports host facts.
 func (a *Agent) readCensusResult(ctx context.Context) error {
-	text, err := a.cfg.Conductor.(FactConductor).HostFacts().Read(ctx, a.hostname(), hardware.FactCensus)
+	read := a.cfg.Conductor.(FactConductor).HostFacts().Read
+	if read == nil {
+		return errors.ErrUnsupported
+	}
+	text, err := read(ctx, a.hostname(), hardware.FactCensus)
 	if err != nil {
 		return err
+	}
+	if !strings.HasPrefix(strings.TrimSpace(text), "{") { // a fake conductor may give one answer for every kind of fact
+		return errors.ErrUnsupported
 	}
 	var result hardware.CensusResult
 	if err := json.Unmarshal([]byte(text), &result); err != nil {
@@ -125,9 +121,7 @@ func (a *Agent) readCensusResult(ctx context.Context) error {
 		a.log.Warn("PCI addresses have changed and some devices are withheld; run cyborg-manage host show", "first", result.Mismatches[0].String())
 	}
 	a.census.mismatches = result.Mismatches
-	if observer, ok := a.cfg.Inspector.(renumberingObserver); ok {
-		observer.SetRenumberings(result.Renumberings)
-	}
+	a.guests.SetRenumberings(result.Renumberings)
 	return nil
 }
 

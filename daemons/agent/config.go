@@ -35,15 +35,17 @@ type Config struct {
 	// Inventory reads and updates stored state. It is required if the conductor's RPC version cap allows object
 	// operations.
 	Inventory Inventory
-	// PCI is used to find reported functions that cannot be assigned at the same time; see [pci.Topology]. If nil, the
-	// agent reads /sys.
+	// PCI reads the host's functions. If nil, the agent reads Sysfs. A tree that lacks the other methods of
+	// [github.com/go-cyborg/cyborg/pci/sysfs.FS], such as a wrapper, also needs Sysfs: it is never combined with /sys by default.
 	PCI PCITree
-	// Inspector, if not nil, makes the agent tell the conductor of lost and degraded cards, and of functions with which no
-	// guest can start. It must read the same tree as PCI.
+	// Inspector, if not nil, replaces those methods of the PCI tree that it has. It must read the same tree as PCI.
 	Inspector Inspector
+	// Guests shows which functions the host's guests have, so that those of a guest without an ARQ are withheld. If nil, it is
+	// /etc/libvirt/qemu, provided that Sysfs is /sys or that neither Sysfs nor PCI is set.
+	Guests *GuestDirectory
 	// RequireVFIODriver counts a function with managed: false as unusable while it has no VFIO driver.
 	RequireVFIODriver bool
-	// Inspected, if not nil, is called before every report with the health of the devices' functions and their parents. It needs Inspector.
+	// Inspected, if not nil, is called before every report with the health of the devices' functions and their parents.
 	Inspected func(map[pci.Address]pci.Health)
 	// FallbackMediator is optional and is used only if no driver is a [Mediator]. It removes and recreates the mediated
 	// devices of existing guests. The agent may call it concurrently for different cards.
@@ -59,8 +61,8 @@ type Config struct {
 	// have a physical_network. If it is "", the list is lost at a restart, and a Cyborg 17 conductor could then
 	// replace those handles.
 	NetworksFile string
-	// Sysfs is the mount point of sysfs; empty means /sys. Before a device is cleaned, the agent uses sysfs to check
-	// that no guest has the device open.
+	// Sysfs is the mount point of sysfs; empty means /sys. The agent identifies devices there, and checks that no guest has
+	// a device open before it is cleaned.
 	Sysfs string
 	// Interval is the time between two reports; 0 means [DefaultInterval].
 	Interval time.Duration

@@ -67,7 +67,7 @@ func (a *Agent) requestResync() {
 
 // syncCustodians passes the stored inventory to every [Custodian]. If the inventory cannot be read, the report must be
 // skipped, because known drives would look new.
-func (a *Agent) syncCustodians(ctx context.Context, store *storedState) error {
+func (a *Agent) syncCustodians(ctx context.Context, scan func() busScan, store *storedState) error {
 	if !slices.ContainsFunc(a.cfg.Drivers, CleansDevices) {
 		return nil
 	}
@@ -83,6 +83,9 @@ func (a *Agent) syncCustodians(ctx context.Context, store *storedState) error {
 		return fmt.Errorf("%s: %w", cmp.Or(a.feature, featureStubs), err)
 	}
 	store.fresh = true
+	if err := a.recognizeStored(scan, have.Devices); err != nil {
+		return err
+	}
 	for _, c := range a.custodians() {
 		c.Stored(ctx, have)
 	}

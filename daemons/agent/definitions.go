@@ -3,25 +3,41 @@ package agent
 import (
 	"context"
 	"slices"
+	"time"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/guestdir"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/pci"
 )
 
 // maxInspectionSaves limits how often one inspection is sent while guests keep being deleted.
 const maxInspectionSaves = 3
 
-// definitionReader is an optional interface of an [Inspector].
-type definitionReader interface {
-	// ReadDefinitions omits the definitions that it cannot read.
-	ReadDefinitions() []hardware.Definition
+// defaultGuestDir is where libvirt keeps the definitions of QEMU guests.
+const defaultGuestDir = "/etc/libvirt/qemu"
+
+// GuestDirectory holds libvirt's persistent guest definitions. It belongs to one agent, and is safe for concurrent use.
+type GuestDirectory guestdir.Directory
+
+// NewGuestDirectory returns the directory at path, without reading it. An empty path has no definitions.
+func NewGuestDirectory(path string) *GuestDirectory { return (*GuestDirectory)(guestdir.New(path)) }
+
+// FindGuest returns the instance that has been defined with a PCI function since a given time, or "" unless there is
+// exactly one. Pass it to the NVMe driver as its Config.FindGuest.
+func (g *GuestDirectory) FindGuest(address pci.Address, since time.Time) string {
+	return (*guestdir.Directory)(g).FindGuest(address, since)
 }
 
-func (a *Agent) readDefinitions() []hardware.Definition {
-	if reader, canRead := a.cfg.Inspector.(definitionReader); canRead {
-		return reader.ReadDefinitions()
+// chooseGuests never combines this machine's guests with another PCI tree.
+func (c Config) chooseGuests() *guestdir.Directory {
+	switch {
+	case c.Guests != nil:
+		return (*guestdir.Directory)(c.Guests)
+	case c.findSysfs() == defaultSysfs:
+		return guestdir.New(defaultGuestDir)
 	}
-	return nil
+	return guestdir.New("")
 }
 
 // saveInspection sends an inspection.
@@ -34,7 +50,7 @@ func (a *Agent) saveInspection(ctx context.Context, in hardware.Inspection) erro
 			return err
 		}
 		sent := in.Definitions
-		in.Definitions = a.readDefinitions()
+		in.Definitions = a.guests.ReadDefinitions()
 		if !hasLostDefinition(sent, in.Definitions) {
 			break
 		}

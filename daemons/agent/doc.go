@@ -15,10 +15,19 @@
 //		Drivers:   []agent.Driver{mine},
 //		Conductor: conductor,
 //		Inventory: conductor.Inventory(),
+//		StateDir:  "/var/lib/my-agent/cleanup",
+//		Logger:    slog.Default(),
 //	})
 //	err = a.Run(ctx)
 //
 // Packages pcidriver and nvmedriver provide cyborg-agent's PCI and NVMe drivers, which can be combined with custom ones.
+//
+// # Protections
+//
+// Such an agent has the protections of cyborg-agent: devices keep their holders when PCI addresses change, and functions
+// that are unusable, or that a guest has without an ARQ, are withheld. It reads /sys and /etc/libvirt/qemu for this; see
+// [Config.Sysfs] and [Config.Guests]. If none of the drivers' devices is on that bus, they count as simulated, and are reported
+// without these protections.
 //
 // # Phases
 //

@@ -15,7 +15,8 @@ import (
 )
 
 // Inspector reads what a scan leaves out. [github.com/go-cyborg/cyborg/pci/sysfs.FS] implements it. If it
-// also has the methods PortErrors and LacksIOMMU of that type, the agent uses them.
+// also has the methods Identify, PortErrors or LacksIOMMU of that type, the agent uses them. It takes the missing ones from
+// [Config.PCI] or [Config.Sysfs].
 type Inspector interface {
 	Health(a pci.Address) (pci.Health, error)
 	LacksVFIODriver(d pci.Device) bool
@@ -35,7 +36,8 @@ type inspectionState struct {
 
 // takeInspection finds out what is on the bus and what is wrong with it. It returns nil if the agent cannot tell.
 func (a *Agent) takeInspection(scan func() busScan, stored *reconcile.Inventory, devices []*cyborg.DriverDevice) (*hardware.Inspection, error) {
-	if a.cfg.Inspector == nil || len(scan().present) == 0 { // a bus that cannot be read is no evidence
+	isWanted := a.isHostReal || a.cfg.Inspector != nil
+	if !isWanted || len(scan().present) == 0 { // a bus that cannot be read is no evidence
 		return nil, nil
 	}
 	reported, err := toReconcileDevices(devices)
@@ -49,7 +51,7 @@ func (a *Agent) takeInspection(scan func() busScan, stored *reconcile.Inventory,
 	in := a.inspect(scan(), hardware.ListRoles(storedDevices, reported))
 	in.BootID = a.readBootID()
 	in.Census = a.census.digest
-	in.Definitions = a.readDefinitions()
+	in.Definitions = a.guests.ReadDefinitions()
 	a.logNewFindings(in.Findings)
 	return &in, nil
 }
@@ -76,15 +78,14 @@ func (a *Agent) sendInspection(ctx context.Context, in *hardware.Inspection) (is
 }
 
 func (a *Agent) saveFact(ctx context.Context, kind string, fact any) error {
-	conductor, ok := a.cfg.Conductor.(FactConductor)
-	if !ok || !a.cfg.Conductor.SupportsObjectIndirection() {
+	if !a.canSendFacts() {
 		return errors.ErrUnsupported
 	}
 	value, err := json.Marshal(fact)
 	if err != nil {
 		return err
 	}
-	return conductor.HostFacts().Save(ctx, a.hostname(), kind, string(value))
+	return a.cfg.Conductor.(FactConductor).HostFacts().Save(ctx, a.hostname(), kind, string(value))
 }
 
 func (a *Agent) inspect(scan busScan, roles map[pci.Address]hardware.Role) (in hardware.Inspection) {
@@ -121,18 +122,10 @@ func (a *Agent) inspect(scan busScan, roles map[pci.Address]hardware.Role) (in h
 	return in
 }
 
-// iommuReader is an optional interface of an [Inspector].
-type iommuReader interface {
-	LacksIOMMU() bool
-}
-
 func (a *Agent) newChecker() hardware.Checker {
-	checker := hardware.Checker{Attribute: a.pciTree().Attribute}
-	if reader, ok := a.cfg.Inspector.(iommuReader); ok {
-		checker.LacksIOMMU = reader.LacksIOMMU()
-	}
+	checker := hardware.Checker{Attribute: a.pciTree().Attribute, LacksIOMMU: a.host.lacksIOMMU()}
 	if a.cfg.RequireVFIODriver {
-		checker.LacksVFIODriver = a.cfg.Inspector.LacksVFIODriver
+		checker.LacksVFIODriver = a.host.inspector.LacksVFIODriver
 	}
 	return checker
 }
@@ -165,7 +158,7 @@ func (a *Agent) hasOwnHealth(d pci.Device) bool {
 
 // checkHealth returns a finding if the card's link is too narrow. It sets the health fields of f, and adds f to all.
 func (a *Agent) checkHealth(f *hardware.Function, all map[pci.Address]pci.Health) []hardware.Finding {
-	health, err := a.cfg.Inspector.Health(pci.Address(f.Address))
+	health, err := a.host.inspector.Health(pci.Address(f.Address))
 	if err != nil {
 		a.log.Debug("cannot read the health of a card", "error", err)
 		f.IsLinkUnknown = true

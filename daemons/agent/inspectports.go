@@ -7,18 +7,9 @@ import (
 	"github.com/go-cyborg/cyborg/pci"
 )
 
-// portReader is an optional interface of an [Inspector].
-type portReader interface {
-	PortErrors() ([]pci.PortErrors, error)
-}
-
 // inspectPorts adds the error counters of the ports above the watched cards to functions, and watches those ports.
 func (a *Agent) inspectPorts(functions map[pci.Address]hardware.Function) {
-	reader, ok := a.cfg.Inspector.(portReader)
-	if !ok {
-		return
-	}
-	ports, err := reader.PortErrors()
+	ports, err := a.host.portErrors()
 	if err != nil {
 		a.log.Debug("cannot read the error counters of the ports", "error", err)
 	}

@@ -66,10 +66,13 @@ func (a *Agent) discoverAndReport(ctx context.Context, p *period) error {
 	}
 	ctx = ledger.WithListing(ctx, &p.stored.drives, p.isUnchanged)
 	store := &storedState{agent: a, period: p}
-	if err := a.syncCustodians(ctx, store); err != nil {
+	if err := a.syncCustodians(ctx, scan, store); err != nil {
 		return err
 	}
 	found, err := a.discover(ctx, start)
+	if err := a.recognizeHost(ctx, scan, store, found.devices); err != nil {
+		return err
+	}
 	if err != nil {
 		a.restoreWithoutReport(ctx, store, err)
 		return err

@@ -62,7 +62,7 @@ func (a *Agent) sendTopology(ctx context.Context, topology pci.Topology, devices
 
 func (a *Agent) pciTree() PCITree {
 	if a.cfg.PCI == nil {
-		return sysfs.New("/sys")
+		return sysfs.New(a.sysfsRoot())
 	}
 	return a.cfg.PCI
 }

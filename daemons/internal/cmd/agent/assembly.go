@@ -10,6 +10,7 @@ import (
 	"github.com/go-cyborg/cyborg/daemons/internal/config"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers"
 	"github.com/go-cyborg/cyborg/daemons/internal/drivers/cards"
+	"github.com/go-cyborg/cyborg/daemons/internal/guestdir"
 	"github.com/go-cyborg/cyborg/internal/busscan"
 	"github.com/go-cyborg/cyborg/pci/sysfs"
 	"github.com/go-cyborg/cyborg/rpc"
@@ -57,8 +58,9 @@ func (d Daemon) Assemble(a Assembly) (*agent.Agent, *rpc.Endpoint, error) {
 	host.Cleanups, host.Records, host.Erased = a.Conductor.Cleanups(), a.Conductor.DriveRecords(), metrics.recordErase
 	host.IsService = true
 	host.Owners = a.Conductor.OwnerChecks()
-	guestDir := &guestDirectory{path: a.Config.String("agent", "libvirt_guest_dir")}
-	host.FindGuest = guestDir.findGuest
+	guestDir := guestdir.New(a.Config.String("agent", "libvirt_guest_dir"))
+	host.FindGuest = guestDir.FindGuest
+	c.Guests = (*agent.GuestDirectory)(guestDir)
 	if a.WrapHost != nil {
 		host = a.WrapHost(host)
 	}
@@ -68,7 +70,7 @@ func (d Daemon) Assemble(a Assembly) (*agent.Agent, *rpc.Endpoint, error) {
 	}
 	metrics.watchDrivers(loaded)
 	if !a.Options.IsFake() {
-		c.Inspector = inspector{tree, guestDir, host.Drives}
+		c.Inspector = inspector{tree, host.Drives}
 		c.Inspected = newCardMetrics(a.Registry).set
 		c.RequireVFIODriver = a.Config.Bool("agent", "require_vfio_driver")
 	}

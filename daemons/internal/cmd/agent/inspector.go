@@ -6,10 +6,9 @@ import (
 	"github.com/go-cyborg/cyborg/pci/sysfs"
 )
 
-// inspector gives the agent what a scan leaves out: the health and identities of functions, and the guests' definitions.
+// inspector gives the agent what a scan leaves out: the health and identities of functions.
 type inspector struct {
 	sysfs.FS
-	*guestDirectory
 	drives nvmedriver.Machine
 }
 

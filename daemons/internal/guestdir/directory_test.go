@@ -1,4 +1,4 @@
-package agent
+package guestdir
 
 import (
 	"os"
@@ -48,13 +48,13 @@ func TestGuestsListOnlyHostAddresses(t *testing.T) {
 		Instance: "392b6a46-6f33-5ecb-9304-a77cb8081da7", Devices: []string{"10000:5e:00.4", "c2177883-f1bb-47f0-914d-32a22e3a8804", "0000:81:02.1", "0000:10:00.0"},
 	}}
 	testutil.Must(t, os.WriteFile(filepath.Join(dir, "b.xml"), []byte(domainXML[:400]), 0o600))
-	if got := (&guestDirectory{path: dir}).readGuests(time.Time{}); len(got) != 2 || !reflect.DeepEqual(got[:1], want) || !strings.Contains(got[1].Problem, "b.xml") {
+	if got := (&Directory{path: dir}).ListGuests(time.Time{}); len(got) != 2 || !reflect.DeepEqual(got[:1], want) || !strings.Contains(got[1].Problem, "b.xml") {
 		t.Errorf("guests = %v, want %v and the truncated file", got, want)
 	}
-	if got := (&guestDirectory{path: filepath.Join(dir, "missing")}).readGuests(time.Time{}); len(got) != 1 || !strings.Contains(got[0].Problem, "libvirt_guest_dir") {
+	if got := (&Directory{path: filepath.Join(dir, "missing")}).ListGuests(time.Time{}); len(got) != 1 || !strings.Contains(got[0].Problem, "libvirt_guest_dir") {
 		t.Errorf("guests of a missing directory = %v", got)
 	}
-	if got := (&guestDirectory{path: ""}).readGuests(time.Time{}); len(got) > 0 {
+	if got := (&Directory{path: ""}).ListGuests(time.Time{}); len(got) > 0 {
 		t.Errorf("guests without a directory = %v", got)
 	}
 }
@@ -70,11 +70,11 @@ func TestInspectionHasOnlyReadableDefinitionsWithFunctions(t *testing.T) {
 	}
 	testutil.Must(t, os.Mkdir(filepath.Join(dir, "directory.xml"), 0o700))
 	testutil.Must(t, os.Chtimes(filepath.Join(dir, "a.xml"), time.Time{}, writtenAt))
-	got := (&guestDirectory{path: dir}).ReadDefinitions()
+	got := (&Directory{path: dir}).ReadDefinitions()
 	if len(got) != 1 || got[0].Name != "instance-00000001" || !got[0].WrittenAt.Equal(writtenAt) || len(got[0].Addresses) != 2 {
 		t.Errorf("definitions = %+v, want that of a.xml", got)
 	}
-	if got := (&guestDirectory{path: filepath.Join(dir, "missing")}).ReadDefinitions(); len(got) > 0 {
+	if got := (&Directory{path: filepath.Join(dir, "missing")}).ReadDefinitions(); len(got) > 0 {
 		t.Errorf("definitions of a missing directory = %+v", got)
 	}
 }
@@ -99,7 +99,7 @@ func TestOnlyOneRecentDefinitionNamesAGuest(t *testing.T) {
 	dir, address, erasedAt := t.TempDir(), pci.Address{Bus: 1}, time.Unix(1e9, 0)
 	want := func(situation, instance string) {
 		t.Helper()
-		if got := (&guestDirectory{path: dir}).findGuest(address, erasedAt); got != instance {
+		if got := (&Directory{path: dir}).FindGuest(address, erasedAt); got != instance {
 			t.Errorf("%s: got %q, want %q", situation, got, instance)
 		}
 	}

@@ -1,4 +1,5 @@
-package agent
+// Package guestdir reads libvirt's persistent guest definitions, which show the devices of running and stopped guests.
+package guestdir
 
 import (
 	"cmp"
@@ -14,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/go-cyborg/cyborg/daemons/internal/cyborgrpc"
 	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
 	"github.com/go-cyborg/cyborg/pci"
 )
@@ -27,17 +29,20 @@ type domain struct {
 	devices []string // all PCI addresses, and the UUIDs of mediated devices
 }
 
-// guestDirectory holds libvirt's persistent guest definitions. It is safe for concurrent use.
-type guestDirectory struct {
+// Directory holds libvirt's persistent guest definitions. It is safe for concurrent use.
+type Directory struct {
 	path         string // "" if there is none
 	renumberings atomic.Pointer[hardware.Renumberings]
 }
 
+// New returns the directory at path, without reading it. An empty path has no definitions.
+func New(path string) *Directory { return &Directory{path: path} }
+
 // SetRenumberings makes older definitions name the functions that had their addresses when they were written.
-func (g *guestDirectory) SetRenumberings(r hardware.Renumberings) { g.renumberings.Store(&r) }
+func (g *Directory) SetRenumberings(r hardware.Renumberings) { g.renumberings.Store(&r) }
 
 // translate replaces the addresses of a definition by the current ones.
-func (g *guestDirectory) translate(d *domain) {
+func (g *Directory) translate(d *domain) {
 	renumberings := g.renumberings.Load()
 	if renumberings == nil {
 		return
@@ -53,7 +58,7 @@ func (g *guestDirectory) translate(d *domain) {
 }
 
 // ReadDefinitions returns the readable definitions that have PCI functions.
-func (g *guestDirectory) ReadDefinitions() (definitions []hardware.Definition) {
+func (g *Directory) ReadDefinitions() (definitions []hardware.Definition) {
 	domains, _ := g.readDomains(time.Time{}) // what cannot be read is no evidence of a guest; audit --ask-hosts names it
 	for _, d := range domains {
 		if len(d.Addresses) > 0 {
@@ -65,7 +70,7 @@ func (g *guestDirectory) ReadDefinitions() (definitions []hardware.Definition) {
 
 // readDomains skips the definitions that were last written before since, and returns nothing without a directory. One bad
 // definition does not hide the others.
-func (g *guestDirectory) readDomains(since time.Time) (domains []domain, problems []error) {
+func (g *Directory) readDomains(since time.Time) (domains []domain, problems []error) {
 	files, err := os.ReadDir(g.path)
 	if err != nil && g.path != "" {
 		return nil, []error{fmt.Errorf("read [agent] libvirt_guest_dir: %w", err)}
@@ -157,4 +162,30 @@ func (s domainSource) formatAddress() (string, error) {
 		return "", fmt.Errorf("invalid PCI address: %w", err)
 	}
 	return fmt.Sprintf("%04x:%02x:%02x.%x", domain, bus, slot, function), nil
+}
+
+// ListGuests returns the result of readDomains in the form of list_guests.
+func (g *Directory) ListGuests(since time.Time) []cyborgrpc.Guest {
+	guests := []cyborgrpc.Guest{}
+	domains, problems := g.readDomains(since)
+	for _, d := range domains {
+		guests = append(guests, cyborgrpc.Guest{Instance: d.Instance, Devices: d.devices})
+	}
+	for _, problem := range problems {
+		guests = append(guests, cyborgrpc.Guest{Problem: problem.Error()})
+	}
+	return guests
+}
+
+// FindGuest returns the instance that has been defined with a PCI function since a given time, or "" unless there is
+// exactly one. An unreadable definition may have the function too. Older definitions are ignored, because that of a
+// deleted or evacuated server stays while nova-compute is down.
+func (g *Directory) FindGuest(address pci.Address, since time.Time) string {
+	guests := slices.DeleteFunc(g.ListGuests(since), func(guest cyborgrpc.Guest) bool {
+		return guest.Problem == "" && !slices.Contains(guest.Devices, address.String())
+	})
+	if len(guests) != 1 {
+		return ""
+	}
+	return guests[0].Instance
 }

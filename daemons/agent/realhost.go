@@ -1,0 +1,108 @@
+package agent
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/go-cyborg/cyborg/daemons/internal/hardware"
+	"github.com/go-cyborg/cyborg/ovo/cyborg"
+	"github.com/go-cyborg/cyborg/pci"
+	"github.com/go-cyborg/cyborg/reconcile"
+)
+
+// A driver may invent its devices, and the bus then says nothing about them. So the census and the inspection begin once a
+// device has been recognized on the bus, and continue until the agent ends.
+
+// recognizeHost looks for the discovered devices on the bus. It returns errStaleCensus if the report must start again with a census.
+func (a *Agent) recognizeHost(ctx context.Context, scan func() busScan, store *storedState, discovered []*cyborg.DriverDevice) error {
+	if !a.needsRecognition(scan) {
+		return nil
+	}
+	present := scan().present
+	reported, _ := toReconcileDevices(discovered) // an invalid device fails the report later
+	reported = slices.DeleteFunc(reported, func(d reconcile.Device) bool { return d.Stub })
+	if containsMatch(reported, present, isAtOwnAddress) {
+		return a.acceptHost()
+	}
+	if len(reported) > 0 || !a.canSendFacts() {
+		return nil
+	}
+	// A renumbering can leave the drivers without devices, while servers still hold the stored addresses.
+	stored, err := store.Inventory(ctx, a.hostname())
+	if err != nil {
+		return nil // the next period looks again
+	}
+	store.fresh = true
+	if containsMatch(stored.Devices, present, hasAddressOf) {
+		return a.acceptHost()
+	}
+	return a.recognizeStored(scan, stored.Devices)
+}
+
+// recognizeStored is like recognizeHost for stored devices, which may have moved.
+func (a *Agent) recognizeStored(scan func() busScan, stored []reconcile.Device) error {
+	if !a.needsRecognition(scan) {
+		return nil
+	}
+	if containsMatch(stored, scan().present, isAtOwnAddress) || containsMatch(stored, scan().present, hasModelOf) {
+		return a.acceptHost()
+	}
+	return nil
+}
+
+func (a *Agent) needsRecognition(scan func() busScan) bool {
+	return !a.isHostReal && a.host.identify != nil && len(scan().present) > 0
+}
+
+func (a *Agent) acceptHost() error {
+	a.isHostReal = true
+	if a.canSendFacts() {
+		return errStaleCensus
+	}
+	return nil
+}
+
+func (a *Agent) canSendFacts() bool {
+	conductor, ok := a.cfg.Conductor.(FactConductor)
+	return ok && a.cfg.Conductor.SupportsObjectIndirection() && conductor.HostFacts().Save != nil
+}
+
+// containsMatch reports whether any device matches any function. It skips bridges, which no guest gets.
+func containsMatch(devices []reconcile.Device, present []pci.Device, matches func(*reconcile.Device, pci.Device) bool) bool {
+	for i := range devices {
+		d := &devices[i]
+		isMatch := func(f pci.Device) bool { return !f.Class.IsForwardingBridge() && matches(d, f) }
+		if slices.ContainsFunc(present, isMatch) {
+			return true
+		}
+	}
+	return false
+}
+
+// isAtOwnAddress compares the vendor too, because an invented address may exist by chance. A vendor's name contradicts nothing.
+func isAtOwnAddress(d *reconcile.Device, f pci.Device) bool {
+	vendor := parsePCIID(d.Vendor)
+	return (vendor == "" || vendor == f.VendorID) && hasAddressOf(d, f)
+}
+
+func hasAddressOf(d *reconcile.Device, f pci.Device) bool {
+	return slices.Contains(hardware.ListAddresses(d), hardware.Address(f.Address))
+}
+
+// hasModelOf also searches std_board_info, which has the product ID if the model is a name.
+func hasModelOf(d *reconcile.Device, f pci.Device) bool {
+	isInBoardInfo := d.StdBoardInfo != nil && strings.Contains(*d.StdBoardInfo, f.ProductID+`"`)
+	hasProduct := parsePCIID(d.Model) == f.ProductID || isInBoardInfo
+	return hasProduct && parsePCIID(d.Vendor) == f.VendorID
+}
+
+// parsePCIID returns a vendor or product ID in the form of [pci.Device], or "" if text is not one.
+func parsePCIID(text string) string {
+	id := strings.TrimPrefix(strings.ToLower(text), "0x")
+	if _, err := strconv.ParseUint(id, 16, 16); err != nil || len(id) != 4 {
+		return ""
+	}
+	return id
+}
